@@ -82,7 +82,7 @@ func ExampleMutex_TryAcquire() {
 	_ = first.Release(ctx)
 	// Output:
 	// <nil>
-	// lockapi: acquire "nightly": not acquired: held by another client
+	// lockapi: acquire "nightly": not acquired: the lock is held, or an earlier request waits for it
 }
 
 func ExampleMutex_WithReentrantOwner() {

@@ -3,7 +3,6 @@ package lockapi
 import (
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -34,14 +33,8 @@ func publicSpec(s api.LockSpec) LockSpec {
 func publicHeld(h api.HeldView) HeldLock { return HeldLock{publicSpec(h.LockSpec), Token(h.Token)} }
 
 func publicParty(id api.SessionID, label, owner string, m api.Mode) Party {
-	p := Party{Session: uint64(id), Label: label, Mode: publicMode(m)}
-	isExplicit := id != api.ReservedSession && !strings.HasPrefix(owner, admin.OwnerPrefix)
-	if n, ok := admin.NoteOf(&api.HolderView{Session: id, Label: label, Owner: owner}); ok && !isExplicit {
-		p.Who, p.Why = n.Who, n.Why()
-	} else {
-		p.Owner = admin.ShownOwner(owner)
-	}
-	return p
+	owner, n := admin.OwnerOf(&api.HolderView{Session: id, Label: label, Owner: owner})
+	return Party{Session: uint64(id), Label: label, Owner: owner, Who: n.Who, Why: n.Why(), Mode: publicMode(m)}
 }
 
 func publicDependency(l api.Link) Dependency {

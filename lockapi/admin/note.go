@@ -98,6 +98,19 @@ func NoteOf(h *api.HolderView) (n Note, ok bool) {
 	return n, err == nil && n.Who != ""
 }
 
+// OwnerOf decodes a hold's owner for a structured interface. It returns either the owner that the
+// application gave, or the hold's note, or neither if lockd has generated the owner.
+func OwnerOf(h *api.HolderView) (owner string, n Note) {
+	if h.IsMinHold() {
+		return "", Note{}
+	}
+	isExplicit := h.Session != api.ReservedSession && !strings.HasPrefix(h.Owner, OwnerPrefix)
+	if n, ok := NoteOf(h); ok && !isExplicit {
+		return "", n
+	}
+	return ShownOwner(h.Owner), Note{}
+}
+
 // String encodes the note as a key's value.
 func (n *Note) String() string {
 	var text strings.Builder

@@ -36,9 +36,12 @@ func ShownLinks(links []api.Link) []api.Link {
 // ShownParty returns a party for use in a sentence: without a generated owner, and with the name
 // and the reason instead of a note in JSON.
 func ShownParty(p api.Party) api.Party {
-	if n, ok := admin.NoteOf(&api.HolderView{Session: p.Session, Owner: p.Owner}); ok {
+	switch n, ok := admin.NoteOf(&api.HolderView{Session: p.Session, Owner: p.Owner}); {
+	case ok:
 		p.Label, p.Owner = n.Holder(), n.Why()
-	} else {
+	case (&api.HolderView{Session: p.Session, Label: p.Label}).IsMinHold():
+		p.Owner = ""
+	default:
 		p.Owner = admin.ShownOwner(p.Owner)
 	}
 	return p

@@ -16,8 +16,8 @@ var (
 	// ErrLost: the grant ended before it was released.
 	ErrLost = errors.New("lost: the grant ended before it was released; check the token at the resource")
 	// ErrNotAcquired: the service responded that another owner holds the lock or waits for it.
-	// Never use it for a missing response.
-	ErrNotAcquired = errors.New("not acquired: held by another client")
+	// That owner can belong to the same client. Never use it for a missing response.
+	ErrNotAcquired = errors.New("not acquired: the lock is held, or an earlier request waits for it")
 	// ErrDeadlock: the acquire would complete a cycle of waits. See DeadlockError.
 	ErrDeadlock = errors.New("deadlock: this acquire would wait forever; release your locks and start over")
 	// ErrNotDue: a scheduled job's tick has nothing to do. See TickError.
@@ -59,7 +59,7 @@ type LimitError struct {
 	// Identity is whose quota is exhausted: the client's name in the policy, or its address. It is
 	// empty if the limit is not per client, or if all clients together have reached it.
 	Identity string
-	Allowed  uint64 // the identity's current quota: as much as is still free
+	Allowed  uint64 // the identity's current quota, which shrinks as other identities use more
 }
 
 func (e *LimitError) Error() string {
@@ -70,8 +70,11 @@ func (e *LimitError) Error() string {
 	if e.Limit == api.LimitJobs {
 		remedy = "retire jobs with lockd jobs forget"
 	}
-	return fmt.Sprintf("quota of %s exceeded (%s): it may have %d now, as much as is free for all "+
-		"clients, and asked for %d; %s", e.Identity, e.Limit, e.Allowed, e.Value, remedy)
+	if e.Limit == api.LimitQueueShare || e.Limit == api.LimitWaiters {
+		remedy = "start fewer acquires at a time"
+	}
+	return fmt.Sprintf("quota of %s exceeded (%s): it may have %d now, and asked for %d; %s",
+		e.Identity, e.Limit, e.Allowed, e.Value, remedy)
 }
 
 // Result returns the result for which ErrorOf returns e.

@@ -50,7 +50,7 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 		}
 	}
 	for _, p := range []*process{c.run("--connect-timeout", "1s", "--wait", "0", "job", "--", "true"), waits} {
-		if code := p.wait(t); code != 69 || strings.Contains(p.Stderr.String(), "held by another") {
+		if code := p.wait(t); code != 69 || strings.Contains(p.Stderr.String(), "not acquired: busy") {
 			t.Errorf("%v exits with %d: %s", p.Cmd.Args[3:], code, p.Stderr.String())
 		}
 	}

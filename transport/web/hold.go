@@ -33,7 +33,7 @@ func (s *Server) hold(w http.ResponseWriter, r *http.Request, name string) error
 		return newLockError(http.StatusConflict, api.StatusBusy, lock,
 			"not held: a prefix lock blocks the name, or this Idempotency-Key's hold has ended and a new hold needs a new one")
 	case !held:
-		return newLockError(http.StatusConflict, api.StatusBusy, lock, "another client holds the lock or waits for it")
+		return newLockError(http.StatusConflict, api.StatusBusy, lock, "the lock is held, or an earlier request waits for it")
 	}
 	return respond(w, jsondoc.NewLock(lock))
 }

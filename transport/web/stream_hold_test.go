@@ -37,10 +37,10 @@ func TestStreamMinHoldNeedsADeliveredGrant(t *testing.T) {
 func TestStreamShowsNotes(t *testing.T) {
 	long := strings.Repeat("é", 200)
 	for note, want := range map[string]string{
-		`"who":"anna","why":"fix: now"`: "anna|fix: now|for anna: fix: now",
-		`"who":"anna"`:                  "anna|<nil>|for anna",
-		`"why":"fix"`:                   "<nil>|fix|fix",
-		`"why":"` + long + `"`:          "<nil>|" + long[:114] + "…|" + long[:114] + "…",
+		`"who":"anna","why":"fix: now"`: "anna|fix: now|",
+		`"who":"anna"`:                  "anna|<nil>|",
+		`"why":"fix"`:                   "<nil>|fix|",
+		`"why":"` + long + `"`:          "<nil>|" + long[:114] + "…|",
 	} {
 		_, address := serveStreams(t, newBackend(t))
 		c, _ := openStreamAs(t, address, 1, "")

@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
@@ -181,7 +182,9 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 	h := a.Holder
 	k.held = true
 	k.identity = h.Identity
-	info := map[string]any{"Who": h.Label + " " + h.Owner, "Operation": "a lockd client", "Created": time.Time{}}
+	info := map[string]any{
+		"Who": display.Holder(h), "Info": display.Detail(h), "Operation": "a lockd client", "Created": time.Time{},
+	}
 	if h.ByValue && json.Unmarshal([]byte(h.Value), &k.by) == nil {
 		k.token = h.Token
 		if k.by.ID != "" {

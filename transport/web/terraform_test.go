@@ -236,3 +236,14 @@ func TestTerraformRecallsCachedLock(t *testing.T) {
 		}
 	}
 }
+
+func TestTerraformShowsASessionsNote(t *testing.T) {
+	b := newBackend(t)
+	_, address := serveStreams(t, b)
+	c, _ := openStreamAs(t, address, 1, "")
+	c.call(1, tryA+`,"who":"anna","why":"fix"`, "ok")
+	got := askForState(newTestServer(t, b).Server, "LOCK", "a", `{"ID":"1"}`).Body.String()
+	assert.Contains(t, got, ` for anna"`)
+	assert.Contains(t, got, `"Info":"fix"`)
+	assert.NotContains(t, got, "~")
+}

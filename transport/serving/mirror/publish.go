@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -19,7 +20,7 @@ func (m *Mirror) publish(ctx context.Context, names map[string]mark) error {
 			if h.Token > n.token {
 				n.token = h.Token
 				n.label = h.Label
-				n.owner = h.Owner
+				n.owner, _ = admin.OwnerOf(&h)
 			}
 		}
 		notices = append(notices, n)

@@ -108,6 +108,7 @@ func TestPublished(t *testing.T) {
 		is := read()
 		return is["holders"] == "1" && is["token"] == grant.Token.String() && is["label"] != ""
 	})
+	require.Empty(t, read()["owner"], "the application has set no owner")
 	w.release(grant)
 	kit.WaitFor(t, "its release is published", func() bool {
 		is := read()

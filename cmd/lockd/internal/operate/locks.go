@@ -215,6 +215,9 @@ func show(out io.Writer, lock api.LockView) error {
 		} else if ok {
 			owner, note = "", fmt.Sprintf("%s is held by %s\n", cli.Printable(lock.Name), cli.Holding(&h, time.Now()))
 		}
+		if h.IsMinHold() {
+			owner = ""
+		}
 		label += cli.RecallMark(h.Cached, h.Recalled)
 		fmt.Fprintf(w, "held by\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", label, cli.Printable(owner), h.Session,
 			mode(h.Mode, h.Permits, lock.Limit), h.Token, formatDuration(cli.HeldFor(&h)), expiry(&h))

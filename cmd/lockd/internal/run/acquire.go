@@ -23,7 +23,7 @@ import (
 const promptTimeout = 100 * time.Millisecond
 
 // withdrawalTimeout is how long after --wait the service has to confirm that run has left the
-// queue. Only then is "held by another client" certain. It covers a distant cluster or an election.
+// queue. Only then is "busy" certain. It covers a distant cluster or an election.
 const withdrawalTimeout = 5 * time.Second
 
 // openInTime opens the lock service with a timeout. The local backend blocks while another process,
@@ -88,8 +88,8 @@ func (f *runFlags) acquireLocks(
 			if queued {
 				by += "; other clients are ahead in the queue for the free names"
 			}
-			return nil, cli.Error(int(f.busyExit), fmt.Errorf("%q: not acquired: held by another client (--wait %v): %s",
-				name, f.wait.value, strings.TrimPrefix(by, "held by ")))
+			return nil, cli.Error(int(f.busyExit), fmt.Errorf("%q: not acquired: busy (--wait %v): %s",
+				name, f.wait.value, by))
 		}
 	}
 	return grant, f.acquireError(err, cmp.Or(f.wait.value, f.ConnectTimeout()))
@@ -133,7 +133,7 @@ func (f *runFlags) acquireError(err error, within time.Duration) error {
 	case errors.Is(err, lockapi.ErrNotAcquired) && !f.wait.set:
 		return cli.Error(int(f.busyExit), fmt.Errorf("%s: not acquired: %s", f.request, f.whyNotWaiting()))
 	case errors.Is(err, lockapi.ErrNotAcquired):
-		return cli.Error(int(f.busyExit), fmt.Errorf("%s: not acquired: held by another client (--wait %v)",
+		return cli.Error(int(f.busyExit), fmt.Errorf("%s: not acquired: busy (--wait %v)",
 			f.request, f.wait.value))
 	case errors.Is(err, lockapi.ErrUnavailable):
 		return fmt.Errorf("%s: %w", f.request, err)

@@ -124,8 +124,8 @@ func TestAcquireGivesUp(t *testing.T) {
 		{"no session, try", "a", fault{silentFrom: api.OpOpen}, 0, 30 * s, unavailable, `^"a": `},
 		{"no response", "a", fault{silentFrom: api.OpAcquire}, 60 * s, 60 * s, unavailable, `1m0s, so the holder is unknown`},
 		{"no response, try", "a", fault{silentFrom: api.OpAcquire}, 0, 30 * s, unavailable, `30s, so the holder is unknown`},
-		{"held, try", "held", fault{}, 0, 0, held, `\(--wait 0s\): other since `},
-		{"an election is not waiting", "held", fault{downFor: 7 * s}, 10 * s, 17 * s, held, `10s\): other since `},
+		{"held, try", "held", fault{}, 0, 0, held, `\(--wait 0s\): held by other since `},
+		{"an election is not waiting", "held", fault{downFor: 7 * s}, 10 * s, 17 * s, held, `10s\): held by other since `},
 		{"only a queue", "queued", fault{}, 10 * s, 10 * s, held, `^"queued": not acquired: .* 10s\)$`},
 		{"no right to read", "a", fault{readErr: lockapi.ErrForbidden}, 0, 0, 0, `^$`},
 	} {

@@ -2,6 +2,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 )
@@ -187,7 +189,15 @@ func formatTime(at time.Time) string {
 
 // describe returns an event as a sentence, or "" if another event already covers it.
 func describe(d *jsondoc.Event) string {
-	who := (api.Party{Session: d.Session, Label: d.Label, Owner: d.Owner}).String()
+	party := api.Party{Session: d.Session, Label: cmp.Or(d.Label, d.Who), Owner: d.Owner}
+	switch {
+	case d.Label == "":
+	case d.Who != "":
+		party.Owner = admin.RunOwner(d.Who, d.Why)
+	case d.Why != "":
+		party.Owner = d.Why
+	}
+	who := party.String()
 	how := map[string]string{"shared": " (shared)", "permits": fmt.Sprintf(" (%d permits)", d.Permits)}[d.Mode]
 	switch d.Kind {
 	case "granted":

@@ -16,6 +16,8 @@ type Event struct {
 	Session api.SessionID `json:"session,string"` // 0 if it has none
 	Label   string        `json:"label,omitempty"`
 	Owner   string        `json:"owner,omitempty"`
+	Who     string        `json:"who,omitempty"`
+	Why     string        `json:"why,omitempty"`
 	Mode    string        `json:"mode"`
 	Permits api.Permits   `json:"permits,omitempty"`
 	Grant   api.GrantID   `json:"grant,omitempty,string"`
@@ -25,14 +27,12 @@ type Event struct {
 // NewEvent converts a change to its JSON form. Reason is omitted for a normal release or a granted
 // wait.
 func NewEvent(e *api.Change) Event {
+	owner, n := admin.OwnerOf(&api.HolderView{Session: e.Session, Label: e.Label, Owner: e.Owner})
 	d := Event{
 		Index: e.Index, AtMS: int64(e.At) / int64(api.Millisecond), Kind: e.Kind.String(), Name: e.Name, Session: e.Session,
 		Label: e.Label,
-		Owner: admin.ShownOwner(e.Owner), Mode: backend.ModeName(e.Mode), Permits: e.Permits, Grant: e.Grant,
-		Token: e.Token,
-	}
-	if by, ok := admin.NoteOf(&api.HolderView{Session: e.Session, Owner: e.Owner}); ok {
-		d.Owner = by.Holder()
+		Owner: owner, Mode: backend.ModeName(e.Mode), Permits: e.Permits, Grant: e.Grant,
+		Token: e.Token, Who: n.Holder(), Why: n.Why(),
 	}
 	if e.Reason != 0 && e.Reason != api.StatusOK {
 		d.Reason = e.Reason.String()

@@ -36,8 +36,8 @@ func TestEventJSON(t *testing.T) {
 	}), `{"index":1,"at_ms":1000,"kind":"left","reason":"timeout","name":"x","session":"2","label":"l","owner":"o",
 		"mode":"permits","permits":3,"grant":"4","token":"5"}`)
 	for owner, want := range map[string]string{"~1.1": "", note.String(): "anna"} {
-		if e := jsondoc.NewEvent(&api.Change{Owner: owner, Reason: api.StatusOK}); e.Owner != want || e.Reason != "" {
-			t.Errorf("got %+v; want the owner %q, and no reason", e, want)
+		if e := jsondoc.NewEvent(&api.Change{Owner: owner, Reason: api.StatusOK}); e.Who != want || e.Reason != "" {
+			t.Errorf("got %+v; want who %q, and no reason", e, want)
 		}
 	}
 }

@@ -85,6 +85,8 @@ type Holder struct {
 	ExpiresInMS *int64        `json:"expires_in_ms"` // unless renewed; 0 if overdue, null if never
 	Who         string        `json:"who,omitempty"` // the person or Terraform run; see Note
 	Why         string        `json:"why,omitempty"`
+	Manual      bool          `json:"manual,omitempty"`   // it is a manual hold
+	KeyHash     string        `json:"key_hash,omitempty"` // by which a client recognizes its own manual hold
 
 	Cached  bool `json:"cached,omitempty"`  // its client keeps it for reuse, and might not be using it
 	Listens bool `json:"listens,omitempty"` // it accepts recalls
@@ -122,6 +124,8 @@ type Waiter struct {
 	Permits   api.Permits   `json:"permits"`
 	Position  uint32        `json:"position"` // from 1
 	WaitingMS int64         `json:"waiting_ms"`
+	Who       string        `json:"who,omitempty"`
+	Why       string        `json:"why,omitempty"`
 
 	Disconnected bool `json:"disconnected,omitempty"` // it is not granted until its client returns
 	Skipped      bool `json:"skipped,omitempty"`      // later requests go first
@@ -137,20 +141,22 @@ func NewLock(v api.LockView) Lock {
 	}
 	for i := range v.Holders {
 		h := &v.Holders[i]
-		n, _ := admin.NoteOf(h)
+		owner, n := admin.OwnerOf(h)
 		d.Holders = append(d.Holders, Holder{
-			Session: h.Session, Label: h.Label, Identity: h.Identity, Owner: admin.ShownOwner(h.Owner),
+			Session: h.Session, Label: h.Label, Identity: h.Identity, Owner: owner,
 			Mode:    backend.ModeName(h.Mode),
 			Permits: h.Permits,
 			Count:   h.Count, Token: h.Token, HeldMS: millis(h.Held + api.Duration(n.Before)), ExpiresInMS: expiry(h),
 			Who: n.Holder(), Why: n.Why(), Cached: h.Cached, Listens: h.Listens, Wanted: h.Recalled,
+			Manual: n.Operation == admin.NoteByHand, KeyHash: n.KeyHash,
 		})
 	}
 	for i := range v.Waiters {
 		w := &v.Waiters[i]
+		owner, n := admin.OwnerOf(&api.HolderView{Session: w.Session, Label: w.Label, Owner: w.Owner})
 		d.Waiters = append(d.Waiters, Waiter{
-			Session: w.Session, Label: w.Label, Owner: admin.ShownOwner(w.Owner), Mode: backend.ModeName(w.Mode),
-			Permits:  w.Permits,
+			Session: w.Session, Label: w.Label, Owner: owner, Mode: backend.ModeName(w.Mode),
+			Permits: w.Permits, Who: n.Holder(), Why: n.Why(),
 			Position: w.Position, WaitingMS: millis(w.Waiting), Disconnected: w.Disconnected, Skipped: w.Skipped,
 		})
 	}

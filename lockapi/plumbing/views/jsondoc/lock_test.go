@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"reflect"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/require"
@@ -69,7 +68,7 @@ func TestLockJSON(t *testing.T) {
 
 func TestViewKeepsWhatTheDocumentShows(t *testing.T) {
 	const ms = api.Millisecond
-	note := admin.Note{Who: "anna", Operation: admin.NoteByHand, Before: time.Second}
+	note := admin.Note{Who: "anna", Identity: "ops", Operation: admin.NoteByHand, KeyHash: api.HashHoldKey("k")}
 	want := api.LockView{
 		Name: "a/x", Kind: api.KindSemaphore, Limit: 9, Holds: 3, Cached: 1, Waits: 2,
 		Holders: []api.HolderView{
@@ -77,7 +76,7 @@ func TestViewKeepsWhatTheDocumentShows(t *testing.T) {
 				Session: 1, Label: "l", Identity: "i", Owner: "o", Mode: api.Counted, Permits: 2, Count: 3, Token: 4,
 				Held: 5 * ms, Expires: 6 * ms, Cached: true, Listens: true, Recalled: true,
 			},
-			{Owner: note.String(), Mode: api.Exclusive, Held: 7 * ms, Expires: api.KeyTTLMax},
+			{Owner: note.String(), Identity: "ops", Mode: api.Exclusive, Held: 7 * ms, Expires: api.KeyTTLMax},
 		},
 		Waiters: []api.WaiterView{{
 			Session: 2, Label: "w", Owner: "p", Mode: api.Shared, Permits: 1, Position: 1, Waiting: 8 * ms,
@@ -87,5 +86,34 @@ func TestViewKeepsWhatTheDocumentShows(t *testing.T) {
 	}
 	if got := new(jsondoc.NewLock(want)).View(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+// Holders, waiters and events show an owner only if the application gave one.
+func TestOwnersAreDecoded(t *testing.T) {
+	manual := admin.Note{KeyHash: api.HashHoldKey("k"), Operation: admin.NoteByHand, Who: "anna", Info: "fix"}
+	for _, c := range []struct {
+		session       api.SessionID
+		label, stored string
+		want          [3]string // owner, who and why
+	}{
+		{1, "l", "~1.7", [3]string{}},
+		{1, "l", admin.NotedOwner("~1.7", "anna", "fix"), [3]string{"", "anna", "fix"}},
+		{1, "l", admin.NotedOwner("~1.7", "", "fix"), [3]string{"", "", "fix"}},
+		{1, "l", "for sale", [3]string{"for sale", "", ""}},
+		{0, "", manual.String(), [3]string{"", "anna", "fix"}},
+		{0, "", `{"ID":"1","Who":"anna","Operation":"OperationTypeApply"}`, [3]string{"", "anna", "terraform Apply"}},
+		{0, "an ended job", "17", [3]string{}},
+	} {
+		lock := jsondoc.NewLock(api.LockView{
+			Holders: []api.HolderView{{Session: c.session, Label: c.label, Owner: c.stored}},
+			Waiters: []api.WaiterView{{Session: c.session, Label: c.label, Owner: c.stored}},
+		})
+		h, w := lock.Holders[0], lock.Waiters[0]
+		e := jsondoc.NewEvent(&api.Change{Session: c.session, Label: c.label, Owner: c.stored})
+		require.Equal(t, c.want, [3]string{h.Owner, h.Who, h.Why})
+		require.Equal(t, c.want, [3]string{w.Owner, w.Who, w.Why})
+		require.Equal(t, c.want, [3]string{e.Owner, e.Who, e.Why})
+		require.Equal(t, lock, jsondoc.NewLock(lock.View()))
 	}
 }

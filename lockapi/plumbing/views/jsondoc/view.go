@@ -1,6 +1,8 @@
 package jsondoc
 
 import (
+	"strings"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -21,7 +23,8 @@ func (d *Lock) View() api.LockView {
 	}
 	for _, w := range d.Waiters {
 		v.Waiters = append(v.Waiters, api.WaiterView{
-			Session: w.Session, Label: w.Label, Owner: w.Owner, Mode: modeOf(w.Mode), Permits: w.Permits,
+			Session: w.Session, Label: w.Label, Mode: modeOf(w.Mode), Permits: w.Permits,
+			Owner:    encodeOwner(w.Owner, w.Label, admin.Note{Who: w.Who, Info: w.Why}),
 			Position: w.Position, Waiting: duration(w.WaitingMS), Disconnected: w.Disconnected, Skipped: w.Skipped,
 		})
 	}
@@ -33,17 +36,34 @@ func (d *Lock) View() api.LockView {
 
 // View converts a holder back: see Lock.View.
 func (d *Holder) View() api.HolderView {
+	n := admin.Note{KeyHash: d.KeyHash, Who: d.Who, Info: d.Why}
+	if d.Manual {
+		n.Operation = admin.NoteByHand
+	}
+	if who, ok := strings.CutSuffix(d.Who, " ("+d.Identity+")"); ok && d.Label == "" {
+		n.Who, n.Identity = who, d.Identity
+	}
 	h := api.HolderView{
-		Session: d.Session, Label: d.Label, Identity: d.Identity, Owner: d.Owner, Mode: modeOf(d.Mode),
+		Session: d.Session, Label: d.Label, Identity: d.Identity, Owner: encodeOwner(d.Owner, d.Label, n),
+		Mode: modeOf(d.Mode), Held: duration(d.HeldMS),
 		Permits: d.Permits, Count: d.Count, Token: d.Token, Expires: api.KeyTTLMax,
 		Cached: d.Cached, Listens: d.Listens, Recalled: d.Wanted,
 	}
-	n, _ := admin.NoteOf(&h)
-	h.Held = duration(d.HeldMS) - api.Duration(n.Before)
 	if d.ExpiresInMS != nil {
 		h.Expires = duration(*d.ExpiresInMS)
 	}
 	return h
+}
+
+// encodeOwner is the inverse of admin.OwnerOf.
+func encodeOwner(owner, label string, n admin.Note) string {
+	switch {
+	case n.Who == "" && n.Info == "":
+		return owner
+	case label == "":
+		return n.String()
+	}
+	return admin.NotedOwner(admin.OwnerPrefix, n.Who, n.Info)
 }
 
 func modeOf(name string) api.Mode {
