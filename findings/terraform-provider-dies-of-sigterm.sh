@@ -4,7 +4,7 @@
 # Both programs treat SIGTERM like SIGINT, and ask their providers to stop. The providers share their
 # process group, and ignore only SIGINT.
 #
-# Why it matters: timeout(1), systemd's default KillMode and lockd run all send SIGTERM to the providers
+# Why it matters: timeout(1) and systemd's default KillMode send SIGTERM to the providers
 # too. A dead provider cannot report the resource that it was creating.
 #
 # Observed with hashicorp/time 0.14.0: after SIGTERM for the program alone, or SIGINT for its group, the

@@ -4,15 +4,18 @@ package terraform
 
 import (
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
 
-// script takes the state lock too. Its shell dies of a stop, while OpenTofu still has to save.
-const script = "tofu apply -auto-approve; echo deployed"
+const (
+	// apply takes the state lock too.
+	apply = "tofu apply -auto-approve"
+	// script's shell dies of a stop, while OpenTofu still has to save.
+	script = apply + "; echo deployed"
+)
 
 func tenTimes(t *testing.T, cancel func(*testing.T, *project)) {
 	t.Helper()
@@ -26,60 +29,60 @@ func tenTimes(t *testing.T, cancel func(*testing.T, *project)) {
 	}
 }
 
-func TestCanceledScriptSavesItsState(t *testing.T) {
+// stop signals lockd while its apply creates a resource, and waits for the end.
+func (p *project) stop(t *testing.T, command string, sig syscall.Signal) {
+	t.Helper()
+	run := p.start(t, "lockd run prod -- "+command)
+	run.Signal(sig)
+	run.AwaitText(t, interrupted)
+	p.finishCreating(t)
+	awaitEnd(t, run)
+}
+
+func TestStoppedApplyKeepsItsResource(t *testing.T) {
+	t.Parallel()
+	tenTimes(t, func(t *testing.T, p *project) { p.stop(t, apply, syscall.SIGTERM) })
+}
+
+func TestStoppedScriptKeepsItsResource(t *testing.T) {
+	t.Parallel()
+	tenTimes(t, func(t *testing.T, p *project) { p.stop(t, "sh -c '"+script+"'", syscall.SIGTERM) })
+}
+
+func TestTimedOutApplyKeepsItsResource(t *testing.T) {
 	t.Parallel()
 	tenTimes(t, func(t *testing.T, p *project) {
-		run := p.start(t, "lockd run prod -- sh -c '"+script+"'", halfway)
-		require.ElementsMatch(t, []string{"prod", "state"}, p.cluster.Held(t))
-		run.Signal(syscall.SIGTERM)
+		run := p.start(t, "lockd run --max-run 30s prod -- "+apply) // enough to start on a busy host
+		run.AwaitText(t, interrupted)
+		p.finishCreating(t)
 		awaitEnd(t, run)
+		require.Equal(t, 124, run.Cmd.ProcessState.ExitCode())
 	})
 }
 
-// recipe returns the guide's command for CI.
-func (p *project) recipe(t *testing.T) string {
-	t.Helper()
-	return strings.Replace(fromGuide(t, `lockd run .* bash -c .*`), "tofu", p.program, 1)
-}
-
-// This is why the guide needs a recipe.
-func TestProviderDiesOfSIGTERM(t *testing.T) {
+func TestEitherSignalSparesTheProvider(t *testing.T) {
 	t.Parallel()
-	withBoth(t, func(t *testing.T, p *project) {
-		run := p.start(t, "lockd run prod -- "+p.program+" apply -lock=false -auto-approve", providerBusy)
-		run.Signal(syscall.SIGTERM)
-		awaitEnd(t, run)
-		require.NotContains(t, run.Output(), providerStopped)
-		p.wantSavedAndFree(t)
-	})
-}
-
-func TestRecipeSparesTheProvider(t *testing.T) {
-	t.Parallel()
-	for _, stop := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
-		t.Run(stop.String(), func(t *testing.T) {
+	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
+		t.Run(sig.String(), func(t *testing.T) {
 			t.Parallel()
 			withBoth(t, func(t *testing.T, p *project) {
-				run := p.start(t, p.recipe(t), providerBusy)
-				run.Signal(stop)
-				awaitEnd(t, run)
-				require.Contains(t, run.Output(), providerStopped)
+				p.stop(t, p.program+" apply -lock=false -auto-approve", sig)
 				p.wantSavedAndFree(t)
 			})
 		})
 	}
 }
 
-// The recipe's process group must not let the apply outlive its lock.
-func TestRecipeEndsWithItsLock(t *testing.T) {
+func TestApplyAndProviderEndWithTheirLock(t *testing.T) {
 	t.Parallel()
 	withBoth(t, func(t *testing.T, p *project) {
-		run := p.start(t, p.recipe(t), halfway)
+		line := "lockd run prod -- " + p.program + " apply -lock=false -auto-approve"
+		run := p.start(t, line)
 		p.run(t, 0, "lockd revoke --force prod")
 		awaitEnd(t, run)
 		require.Equal(t, 74, run.Cmd.ProcessState.ExitCode())
 
-		run = p.start(t, p.recipe(t), halfway)
+		run = p.start(t, line)
 		run.Signal(syscall.SIGKILL)
 		awaitEnd(t, run)
 		p.run(t, 0, "lockd run --wait 1m prod -- "+p.program+" plan -lock=false")

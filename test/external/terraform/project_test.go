@@ -8,8 +8,8 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
-	"regexp"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -23,12 +23,8 @@ import (
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
-// What an apply of testdata/main.tf prints.
-const (
-	halfway         = "time_sleep.slow: Creating"
-	providerBusy    = "time_sleep.slow: Still creating"
-	providerStopped = "Original Error: context canceled"
-)
+// interrupted is what an apply prints when it begins a graceful shutdown.
+const interrupted = "Gracefully shutting down"
 
 // A slowState is a state server that takes 2 s for a write, and drops it if the client has left.
 type slowState struct{ saved atomic.Value }
@@ -62,6 +58,7 @@ type project struct {
 	lockAddress string
 	cluster     *servers.Lockd
 	state       slowState
+	pipe        *os.File // the provider is creating its resource until this is closed
 }
 
 func newProject(t *testing.T, program string) *project {
@@ -72,6 +69,7 @@ func newProject(t *testing.T, program string) *project {
 	p := &project{program: program, dir: t.TempDir(), cluster: servers.StartLockd(t, 1)}
 	require.NoError(t, os.CopyFS(p.dir, os.DirFS("testdata")))
 	require.NoError(t, os.Symlink(p.cluster.Binary, p.dir+"/lockd"))
+	require.NoError(t, syscall.Mkfifo(p.dir+"/pipe", 0o600))
 	server := httptest.NewServer(&p.state)
 	t.Cleanup(server.Close)
 	node := p.cluster.Nodes[0].Address
@@ -114,13 +112,32 @@ func (p *project) run(t *testing.T, code int, line string) string {
 	return string(out)
 }
 
-// start returns once a command has printed text. Its session is killed when the test ends.
-func (p *project) start(t *testing.T, line, text string) *servers.Process {
+// start returns once an apply is creating its resource. Its session is killed when the test ends.
+func (p *project) start(t *testing.T, line string) *servers.Process {
 	t.Helper()
 	process := servers.LaunchCmd(t, p.command(line))
 	t.Cleanup(func() { _ = exec.Command("pkill", "-KILL", "--session", strconv.Itoa(process.PID())).Run() })
-	process.AwaitText(t, text)
+	process.Await(t, "the provider creates its resource", func() bool { return p.openPipe(t) })
 	return process
+}
+
+// openPipe succeeds once the provider has opened the other end.
+func (p *project) openPipe(t *testing.T) bool {
+	t.Helper()
+	pipe, err := os.OpenFile(p.dir+"/pipe", os.O_WRONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return false
+	}
+	t.Cleanup(func() { _ = pipe.Close() })
+	p.pipe = pipe
+	return true
+}
+
+// finishCreating lets the provider of an interrupted apply finish.
+func (p *project) finishCreating(t *testing.T) {
+	t.Helper()
+	assert.Contains(t, p.cluster.Held(t), "prod", "the lock is free during the shutdown")
+	require.NoError(t, p.pipe.Close())
 }
 
 // awaitEnd waits until a command and all of its descendants have exited.
@@ -134,16 +151,7 @@ func awaitEnd(t *testing.T, process *servers.Process) {
 
 func (p *project) wantSavedAndFree(t *testing.T) {
 	t.Helper()
-	assert.Contains(t, p.state.text(), `"finished"`, "the state has lost a resource")
+	state := strings.ReplaceAll(p.state.text(), " ", "")
+	assert.Contains(t, state, `"filename":"created"`, "the state has lost a resource")
 	assert.Empty(t, p.cluster.Held(t))
-}
-
-// fromGuide returns the guide's first match of a pattern.
-func fromGuide(t *testing.T, pattern string) string {
-	t.Helper()
-	guide, err := os.ReadFile("../../../docs/guide/terraform.md")
-	require.NoError(t, err)
-	found := regexp.MustCompile(pattern).Find(guide)
-	require.NotEmpty(t, found, pattern)
-	return string(found)
 }

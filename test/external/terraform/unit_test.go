@@ -4,40 +4,37 @@ package terraform
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/require"
-
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/systemd"
 )
 
-// stopUnit runs a script under the shipped job unit with additional settings, stops it once it has
-// printed text, and returns its output.
-func (p *project) stopUnit(t *testing.T, script, text string, settings ...string) string {
+func TestStoppedUnitKeepsItsResource(t *testing.T) {
+	t.Parallel()
+	for name, command := range map[string][]string{"plain": strings.Fields(apply), "script": {"sh", "-c", script}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			tenTimes(t, func(t *testing.T, p *project) { p.stopUnit(t, command) })
+		})
+	}
+}
+
+// stopUnit is stop under the shipped job unit.
+func (p *project) stopUnit(t *testing.T, command []string) {
 	t.Helper()
-	unit := systemd.Start(t).Install(t, systemd.Job, "deploy",
-		p.cluster.Binary, "run", "prod", "--", "sh", "-c", script)
+	command = append([]string{p.cluster.Binary, "run", "prod", "--"}, command...)
+	unit := systemd.Start(t).Install(t, systemd.Job, "deploy", command...)
+	settings := []string{"[Service]", "WorkingDirectory=" + p.dir}
 	for _, variable := range p.environment { // the manager would replace an inherited PATH
 		settings = append(settings, "Environment="+strconv.Quote(variable))
 	}
-	unit.DropIn(t, append([]string{"[Service]", "WorkingDirectory=" + p.dir}, settings...)...)
+	unit.DropIn(t, settings...)
 	unit.Do(t, "start", "--no-block")
-	unit.AwaitOutput(t, text)
-	require.ElementsMatch(t, []string{"prod", "state"}, p.cluster.Held(t))
-	unit.Do(t, "stop")
-	return unit.Output()
-}
-
-func TestStoppedUnitSavesItsState(t *testing.T) {
-	t.Parallel()
-	tenTimes(t, func(t *testing.T, p *project) { p.stopUnit(t, script, halfway) })
-}
-
-func TestKillSignalSparesTheProvider(t *testing.T) {
-	t.Parallel()
-	withBoth(t, func(t *testing.T, p *project) {
-		out := p.stopUnit(t, p.program+" apply -auto-approve; exit", providerBusy, fromGuide(t, `KillSignal=\w+`))
-		require.Contains(t, out, providerStopped)
-		p.wantSavedAndFree(t)
-	})
+	kit.WaitFor(t, "the provider creates its resource", func() bool { return p.openPipe(t) })
+	unit.Do(t, "stop", "--no-block")
+	unit.AwaitOutput(t, interrupted)
+	p.finishCreating(t)
+	unit.Await(t, "MainPID", "0")
 }

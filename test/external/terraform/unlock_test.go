@@ -12,7 +12,7 @@ import (
 func TestForceUnlock(t *testing.T) {
 	t.Parallel()
 	withBoth(t, func(t *testing.T, p *project) {
-		p.start(t, p.program+" apply -auto-approve", halfway)
+		p.start(t, p.program+" apply -auto-approve")
 		unlock := p.program + " force-unlock -force "
 		p.run(t, 1, unlock+"an-old-id")
 		id := regexp.MustCompile(`ID=(\S+)`).FindStringSubmatch(p.run(t, 1, p.program+" plan"))

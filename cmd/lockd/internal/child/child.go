@@ -35,7 +35,7 @@ type Command struct {
 	Limit time.Duration
 	// AwaitAll makes Run end the command's remaining processes even after a normal exit.
 	AwaitAll bool
-	// Signals are forwarded to the command's group. See Notify.
+	// Signals are forwarded to the command; SIGINT and SIGQUIT to its group. See Notify.
 	Signals <-chan os.Signal
 	// OnWanted is sent to the command, but not its group, once Wanted, which can be nil, is closed.
 	OnWanted syscall.Signal
@@ -66,8 +66,8 @@ type Result struct {
 	// StillRunning reports that the grant was lost and that this user lacks permission to kill one
 	// of the command's processes.
 	StillRunning bool
-	// Signal is SIGINT, SIGQUIT or SIGTERM if the command's group received it and the command died
-	// of it. The runner should then die of it too (ExitBySignal), because an enclosing script uses
+	// Signal is SIGINT, SIGQUIT or SIGTERM if the command received it and died of it.
+	// The runner should then die of it too (ExitBySignal), because an enclosing script uses
 	// that to decide whether to continue.
 	Signal syscall.Signal
 	// FromTerminal reports that the terminal sent Signal while the command was in the foreground,

@@ -290,11 +290,11 @@ func TestBackgroundProcessSurvivesExit(t *testing.T) {
 	assert.NoError(t, syscall.Kill(pid, syscall.SIGKILL), "the background process")
 }
 
-// Signals reach the whole group.
+// A signal reaches only the command, which can then stop its child in its own way.
 func TestSignals(t *testing.T) {
 	signals := make(chan os.Signal)
-	c := shell(`trap 'wait; echo outer; exit 6' USR1
-		sh -c 'trap "echo inner; exit" USR1; echo up; while :; do sleep 0.01; done' &
+	c := shell(`trap 'kill $!; wait; echo outer; exit 6' USR1
+		sh -c 'trap "echo inner; exit" TERM; echo up; while :; do sleep 0.01; done' &
 		while :; do sleep 0.01; done`)
 	c.Signals = signals
 	out := outputOf(t, &c)

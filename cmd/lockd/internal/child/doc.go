@@ -54,14 +54,16 @@
 //
 // The runner forwards SIGWINCH, SIGCONT and every signal whose default action is to terminate,
 // except SIGPIPE, SIGURG, SIGPROF and SIGCHLD, which it causes itself, and 32 to 34, which belong
-// to the C library.
+// to the C library. A terminating signal, like the SIGTERM of Command.Limit, goes to the command
+// alone, which knows how to stop its children. Only SIGINT and SIGQUIT go to its group, as from a
+// terminal. So does the SIGTERM of an expiring lease.
 //
 // # Shutdown
 //
 // A stop is not a lost lease: the lease is being renewed, so there is no hurry. Many programs
 // abandon their cleanup on a second signal, so the runner adds none to a process that has had one.
-// Command.OnWanted does not count as one, because it spares the group. The command has no deadline,
-// unless it has a limit.
+// Command.OnWanted does not count as one, because the command can choose to continue. The command
+// has no deadline, unless it has a limit.
 //
 // If it exits on or after a signal, Run waits for its remaining processes, such as the tool that a
 // shell script was running. Each gets SIGTERM when it becomes an orphan, unless it has been asked

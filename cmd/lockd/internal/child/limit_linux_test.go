@@ -13,7 +13,7 @@ func TestLimitGivesGracePeriod(t *testing.T) {
 		s.grace = 30 * time.Second
 		time.Sleep(s.enforceLimit())
 		s.enforceLimit()
-		h.want(t, 30*time.Second, "0 CONT@0s, 0 KILL@30s, 0 TERM@0s, 1 TERM@0s")
+		h.want(t, 30*time.Second, "0 CONT@0s, 0 KILL@30s, 0 TERM@0s, 1 CONT@0s, 1 KILL@30s")
 	})
 }
 
@@ -32,7 +32,7 @@ func TestLimitEndsRemainingProcesses(t *testing.T) {
 		s.enforceLimit()
 		time.Sleep(29 * time.Second)
 		require.Equal(t, Result{TimedOut: true, Forced: true}, s.result(), "the limit is not reported")
-		h.want(t, time.Since(h.start), "1 CONT@0s, 1 KILL@30.011s, 1 TERM@0s")
+		h.want(t, time.Since(h.start), "1 CONT@0s, 1 KILL@30.011s, 1 TERM@29s")
 	})
 }
 

@@ -94,6 +94,20 @@ func (p *process) hasEnded() bool {
 	}
 }
 
+// recipient returns where a signal goes while the lease lasts, as an argument of kill(2). Programs
+// expect SIGINT and SIGQUIT for their whole group, as from a terminal, and other signals for
+// themselves: Terraform's providers die of SIGTERM, and Gunicorn's workers of SIGHUP.
+func (p *process) recipient(sig unix.Signal) int {
+	//fault:stop-signals-children true
+	if sig == unix.SIGINT || sig == unix.SIGQUIT {
+		return -p.pid
+	}
+	return p.pid
+}
+
+// isExiting reports whether the command has had an interrupt, alone or with its group.
+func (p *process) isExiting() bool { return IsInterrupt(p.told[p.pid]) || IsInterrupt(p.told[-p.pid]) }
+
 // signalGroup signals the processes that remain in the group, if any. The error is
 // EPERM if this user may signal none of them.
 func (p *process) signalGroup(sig unix.Signal) error { return p.send(-p.pid, sig) }

@@ -20,16 +20,13 @@ const emptyScans = 6
 // it scans less often while there are some.
 const quietMax = 2 * time.Second
 
-// terminate asks the command's group to exit, and reports whether that was news. Many programs
-// abandon their cleanup on a second request.
-func (s *supervisor) terminate() bool {
-	if IsInterrupt(s.process.told[-s.process.pid]) {
+// terminate asks the command (its pid) or its group (-pid) to exit, and reports whether that was
+// the command's first request. Many programs abandon their cleanup on a second one.
+func (s *supervisor) terminate(to int) bool {
+	if s.process.isExiting() {
 		return false
 	}
-	s.process.told[-s.process.pid] = unix.SIGTERM
-	s.process.noteSessions()
-	s.signal(unix.SIGTERM)
-	s.signal(unix.SIGCONT) // a stopped command cannot exit
+	s.deliver(to, unix.SIGTERM)
 	return true
 }
 
@@ -40,7 +37,7 @@ func (s *supervisor) enforceLimit() time.Duration {
 	case s.process.hasEnded(), s.lost(): // a command whose lock is lost must not get SIGCONT
 	case !s.timedOut:
 		s.timedOut, s.graceEnd = true, time.Now().Add(s.grace)
-		s.terminate()
+		s.terminate(s.process.recipient(unix.SIGTERM))
 		return s.grace
 	default:
 		s.endGrace()

@@ -9,6 +9,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// While the command runs, its children get only a terminal's signals and an expiring lease's.
+//
+//fault:stop-signals-children
+func TestSignalRecipients(t *testing.T) {
+	forward := func(sig unix.Signal) func(*supervisor) {
+		return func(s *supervisor) { s.receive(sig) }
+	}
+	for _, c := range []struct {
+		event    func(*supervisor)
+		received string
+	}{
+		{forward(unix.SIGTERM), "0 CONT@0s, 0 TERM@0s, 1 CONT@0s"},
+		{forward(unix.SIGHUP), "0 CONT@0s, 0 HUP@0s, 1 CONT@0s"},
+		{forward(unix.SIGUSR2), "0 USR2@0s"},
+		{forward(unix.SIGINT), "0 CONT@0s, 0 INT@0s, 1 CONT@0s, 1 INT@0s"},
+		{forward(unix.SIGQUIT), "0 CONT@0s, 0 QUIT@0s, 1 CONT@0s, 1 QUIT@0s"},
+		{func(s *supervisor) { s.enforceLimit() }, "0 CONT@0s, 0 TERM@0s, 1 CONT@0s"},
+		{func(s *supervisor) { s.checkGrant() }, "0 CONT@0s, 0 TERM@0s, 1 TERM@0s"},
+	} {
+		simulate(t, 500*ms, "stubborn, child", func(t *testing.T, h *host, s *supervisor) {
+			c.event(s)
+			h.want(t, 0, c.received)
+		})
+	}
+}
+
 // Each process that the command leaves behind is asked to exit once, and gets the grace period.
 //
 //fault:stop-signals-twice
@@ -22,7 +48,8 @@ func TestRemainingProcessesGetOneSignal(t *testing.T) {
 		{"zombie, stubborn", unix.SIGTERM, "1 CONT@0s, 1 KILL@1.011s, 1 TERM@0s"},
 		{"zombie, plain", unix.SIGINT, "1 CONT@0s, 1 INT@0s, 1 KILL@1.011s"},
 		{"zombie, async", unix.SIGINT, "1 CONT@0s, 1 INT@0s, 1 TERM@0s"},
-		{"zombie, plain", unix.SIGUSR1, "1 TERM@0s, 1 USR1@0s"},
+		{"zombie, plain", unix.SIGUSR1, "1 TERM@0s"},
+		{"zombie, stubborn, child", unix.SIGTERM, "1 CONT@0s, 1 KILL@1.011s, 1 TERM@0s, 2 CONT@0s, 2 KILL@1.011s"},
 		{"zombie, job, child", unix.SIGTERM, "1 TERM@0s, 2 TERM@1ms"},
 		{"zombie, stubborn, child job", unix.SIGTERM, "1 CONT@0s, 1 KILL@1.011s, 1 TERM@0s, 2 KILL@1.011s"},
 	} {
@@ -120,7 +147,7 @@ func TestWaiterDoesNotRepeatAStop(t *testing.T) {
 
 func TestIgnoredSignalDoesNotUndoAStop(t *testing.T) {
 	simulate(t, time.Hour, "zombie, stubborn async", func(t *testing.T, h *host, s *supervisor) {
-		s.receive(unix.SIGTERM)
+		s.terminate(-commandPID)
 		s.receive(unix.SIGINT)
 		s.process.terminateOrphans()
 		h.want(t, 0, "1 CONT@0s, 1 INT@0s, 1 TERM@0s")

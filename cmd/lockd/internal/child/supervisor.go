@@ -134,28 +134,34 @@ func (s *supervisor) supervise() Result {
 	return Result{Lost: true, StillRunning: true}
 }
 
-// receive notes a signal for the runner, and forwards it to the group of a command that still runs.
+// receive notes a signal for the runner, and forwards it to a command that still runs.
 func (s *supervisor) receive(sig unix.Signal) {
 	s.signaled = true
 	s.stopped = s.stopped || isStop(sig)
 	if s.process.hasEnded() {
 		return
 	}
-	if isStop(sig) && s.process.told[-s.process.pid] != unix.SIGTERM {
+	s.deliver(s.process.recipient(sig), sig)
+}
+
+// deliver sends a terminating signal to the command (its pid) or to its group (-pid), and records a
+// request to exit.
+func (s *supervisor) deliver(to int, sig unix.Signal) {
+	if isStop(sig) && s.process.told[to] != unix.SIGTERM {
 		//fault:stop-signals-twice skip
-		s.process.told[-s.process.pid] = sig
+		s.process.told[to] = sig
 	}
 	s.process.noteSessions()
-	s.signal(sig)
+	s.warnIfDenied(sig, s.process.send(to, sig))
 	if needsContinue(sig) {
-		s.signal(unix.SIGCONT)
+		s.signal(unix.SIGCONT) // a stopped command cannot exit, nor can one that waits for a stopped child
 	}
 }
 
 // ask tells the command that its lock is wanted. The rest of its group is not signaled, so that the
 // step that it has started can finish. A command that is shutting down gets no second interrupt.
 func (s *supervisor) ask() {
-	repeats := IsInterrupt(s.onWanted) && IsInterrupt(s.process.told[-s.process.pid])
+	repeats := IsInterrupt(s.onWanted) && s.process.isExiting()
 	if !s.process.hasEnded() && !repeats {
 		s.asked = true
 		s.process.noteSessions()
@@ -192,8 +198,9 @@ func (s *supervisor) leaseLeft() time.Duration {
 	return time.Until(until)
 }
 
-// checkGrant terminates the command if the lease is expiring, and returns when to check again. A
-// command that is already shutting down gets no SIGTERM, so a late renewal can still save it.
+// checkGrant terminates the command's whole group if the lease is expiring, because there is no
+// time to pass a signal on. It returns when to check again. A command that is already shutting down
+// gets no SIGTERM, so a late renewal can still save it.
 func (s *supervisor) checkGrant() time.Duration {
 	left := s.leaseLeft()
 	next := min(max(left/4, checkIntervalMin), checkIntervalMax)
@@ -204,7 +211,7 @@ func (s *supervisor) checkGrant() time.Duration {
 		return checkIntervalMax
 	case left > s.leaseGrace:
 		return min(left-s.leaseGrace, next)
-	case !s.terminating && !s.process.hasEnded() && s.terminate():
+	case !s.terminating && !s.process.hasEnded() && s.terminate(-s.process.pid):
 		s.terminating, s.killAt, s.forced = true, s.grant.ValidUntil(), true
 	}
 	return min(left, next)

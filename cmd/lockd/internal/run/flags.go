@@ -56,6 +56,7 @@ Examples:
 
 COMMAND gets the lock's name in LOCKD_NAME and its fencing token in LOCKD_TOKEN.
 If the lock is lost, COMMAND is terminated before another client can acquire it.
+Signals are forwarded to COMMAND alone; INT and QUIT go to its process group.
 The run is recorded for lockd jobs. For crontab lines, see docs/guide/cron.md; for
 signals, job control and setuid programs, docs/reference/lockd-run.md.
 

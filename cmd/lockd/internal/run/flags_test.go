@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -132,7 +133,7 @@ func TestFinishGivesUp(t *testing.T) {
 			grant, err := f.acquireLocks(t.Context(), b, client, io.Discard)
 			require.NoError(t, err)
 			start := time.Now()
-			err = f.finish(grant, c.end, c.end.Result == job.Interrupted, nil)
+			err = f.finish(grant, c.end, child.Result{Lost: c.end.Result == job.Interrupted}, nil)
 			if took := time.Since(start); err == nil || took.Round(time.Second) != c.took {
 				t.Errorf("%+v: %v after %v", c, err, took)
 			}

@@ -169,13 +169,19 @@ func (j *jobFlags) endOf(result child.Result, output string) job.End {
 	return end
 }
 
-// finish reports the run's end and closes the client, which releases the lock.
-func (f *runFlags) finish(grant *lockapi.Grant, end job.End, isLost bool, signals <-chan os.Signal) error {
+// finish reports the run's end and closes the client, which releases the lock. If a process of the
+// command might still run, the lock is left to expire instead. That gives a service manager, which
+// can kill the process, the time to do so.
+func (f *runFlags) finish(grant *lockapi.Grant, end job.End, result child.Result, signals <-chan os.Signal) error {
+	//fault:run-releases-under-command false
+	if result.StillRunning {
+		return nil
+	}
 	timeout := f.ttl
 	switch {
-	case f.schedule.isSet() && (!isLost || end.Result == job.OK): // without the report, the job would run again
+	case f.schedule.isSet() && (!result.Lost || end.Result == job.OK): // without the report, the job would run again
 		timeout += f.ConnectTimeout()
-	case isLost:
+	case result.Lost:
 		timeout = closeTimeoutLost
 	}
 	return withTimeout(timeout, signals, func(ctx context.Context) error {

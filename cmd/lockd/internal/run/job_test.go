@@ -234,3 +234,15 @@ func TestMissingCommandAtATerminalIsRecorded(t *testing.T) {
 	f.reportNotStarted(ctx, cli.Error(cli.ExitNoCommand, exec.ErrNotFound))
 	require.Len(t, s.runs("j"), 1)
 }
+
+//fault:run-releases-under-command
+func TestLockOfUnkillableCommandIsLeftToExpire(t *testing.T) {
+	client, err := lockapi.Open(t.Context(), "mem://", lockapi.Options{})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, client.Close(context.Background())) }()
+	grant, err := client.Mutex("a").Acquire(t.Context())
+	require.NoError(t, err)
+	result := child.Result{Lost: true, StillRunning: true}
+	require.NoError(t, new(runFlags).finish(grant, job.End{Result: job.Interrupted}, result, nil))
+	require.NoError(t, grant.Err())
+}

@@ -111,7 +111,7 @@ func (f *runFlags) execute(grant *lockapi.Grant, signals chan os.Signal, stderr 
 	case end.Result != job.OK && result.Code != 0:
 		err = cli.Error(result.Code, nil)
 	}
-	failed := f.finish(grant, end, result.Lost, signals)
+	failed := f.finish(grant, end, result, signals)
 	if failed != nil && !result.Lost {
 		fmt.Fprintf(stderr, "lockd: %s: cannot release: the lock will expire after its TTL: %v\n", f.request, failed)
 	}
@@ -196,7 +196,7 @@ func lookPath(command string) (string, error) {
 // notExecuted attaches the exit code that a shell would use, and a hint.
 func (f *runFlags) notExecuted(err error) error {
 	switch _, there := os.Stat(f.path); {
-	case errors.Is(err, exec.ErrNotFound) && strings.ContainsAny(f.args[0], " \t"):
+	case f.path == "" && !errors.Is(err, fs.ErrPermission) && strings.ContainsAny(f.args[0], " \t\n;|&<>"):
 		err = fmt.Errorf("%w; to run a shell command line, use sh -c '...'", err)
 	case errors.Is(err, syscall.ENOEXEC):
 		err = fmt.Errorf("%w; a script needs a shebang line such as #!/bin/sh", err)

@@ -70,6 +70,9 @@ func TestExecErrorHints(t *testing.T) {
 		says       string
 	}{
 		{"echo hi", "", exec.ErrNotFound, cli.ExitNoCommand, "sh -c"},
+		{"cd /srv && ./import", "", unix.ENOENT, cli.ExitNoCommand, "sh -c"},
+		{"./export|./import", "", unix.ENOENT, cli.ExitNoCommand, "sh -c"},
+		{"my script", there, unix.ENOENT, cli.ExitNoCommand, "first line"},
 		{"script", there, unix.ENOEXEC, cli.ExitNoExecute, "#!/bin/sh"},
 		{"script", there, unix.ENOENT, cli.ExitNoCommand, "first line"},
 	} {

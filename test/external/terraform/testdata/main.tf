@@ -1,13 +1,12 @@
 terraform {
   backend "http" {}
   required_providers {
-    time = { source = "registry.terraform.io/hashicorp/time" }
+    local = { source = "registry.terraform.io/hashicorp/local" }
   }
 }
 
-resource "time_static" "finished" {}
-
-resource "time_sleep" "slow" {
-  create_duration = "5m"
-  depends_on      = [time_static.finished]
+# The source is a named pipe, so the test decides when the provider finishes.
+resource "local_file" "slow" {
+  source   = "pipe"
+  filename = "created"
 }
