@@ -17,7 +17,8 @@ import (
 )
 
 func TestPlantedPython(t *testing.T) {
-	checkFaults(t, "python/tests", needPython(t), "-m", "unittest", "--failfast", "test_lease", "test_protocol")
+	checkFaults(t, "python/tests", needPython(t), "-m", "unittest", "--failfast",
+		"test_lease", "test_protocol", "test_work")
 }
 
 func TestPlantedJavaScript(t *testing.T) {

@@ -41,6 +41,7 @@ FEATURES = [
     "values",
     "wanted",
     "within",
+    "work",
 ]
 
 ERROR_CODES = {
@@ -95,7 +96,8 @@ def pose_as_inside(grants):
     owner = current_owner()
     owner.blocks.clear()
     for grant in grants:
-        request = Acquire(grant._spec, deadline=None)
+        running = (request for request in grant._engine.work.copy() if request.hold is grant._hold)
+        request = next(running, Acquire(grant._spec, deadline=None))
         request.hold = grant._hold
         owner.blocks[Claim(owner, grant._engine, request)] = None
 
@@ -128,27 +130,50 @@ class OrderedStop(asyncio.CancelledError):
     """What it raises for a `release` with `stop`."""
 
 
-class JobCall:
-    """Calls a job in the background, with a function that runs until `finish`."""
+class Work:
+    """Runs a block or a job in the background, until `finish`."""
 
     _current = ContextVar("call")  # a job would take each call's `self` or closure for other work
 
-    def __init__(self, job, terms, uses_asyncio):
+    def __init__(self, uses_asyncio):
         self._uses_asyncio = uses_asyncio
         self._started = Future()
-        self._order = Future()
+        self._orders = asyncio.Queue() if uses_asyncio else queue.SimpleQueue()
         self._returned = Future()
 
-        function = job(self._work_async if uses_asyncio else self._work)
+    async def enter(self, lock, within):
+        async def block():
+            pose_as_inside(within)
+            if self._uses_asyncio:
+                async with lock as grant:
+                    await self._obey(grant)
+            else:
+                with lock as grant:
+                    await self._obey(grant)
+
+        return await self._start(block)
+
+    async def tick(self, job, terms):
+        function = job(self._run_async if self._uses_asyncio else self._run)
         tick = function.force if terms.get("force") else function
-        call = self._call(tick, terms.get("argument"))
-        if uses_asyncio:
+        return await self._start(lambda: tick(terms.get("argument")))
+
+    async def call_inside(self, function):
+        done = Future()
+
+        async def order():
+            done.set_result(await result(function()))
+
+        self._orders.put_nowait(order)
+        await self._wait(done)
+
+    async def _start(self, function):
+        """Returns the grant, or None if the job is not due."""
+        call = self._call(function)
+        if self._uses_asyncio:
             self._task = asyncio.create_task(call)
         else:
             threading.Thread(target=next, args=(call.__await__(), None), daemon=True).start()
-
-    async def start(self):
-        """Returns the run's grant, or None if the job is not due."""
         try:
             return await self._wait(self._started)
         except asyncio.CancelledError:
@@ -157,34 +182,40 @@ class JobCall:
             raise
 
     async def finish(self, failure, stop):
-        if stop:
-            self._order.set_exception(OrderedStop(failure))
-        elif failure:
-            self._order.set_exception(OrderedFailure(failure))
-        else:
-            self._order.set_result(None)
+        def end():
+            if stop:
+                raise OrderedStop(failure)
+            if failure:
+                raise OrderedFailure(failure)
+            return True
+
+        self._orders.put_nowait(end)
         try:
             await self._wait(self._returned)
         except OrderedFailure:
             if self._started.result().lost:
                 raise lockd.LockLost from None
 
-    @staticmethod
-    def _work(_argument):
-        call = JobCall._current.get()
-        call._started.set_result(lockd.job_grant())
-        call._order.result()
+    async def _obey(self, grant):
+        """Calls each order, until one returns True or raises."""
+        self._started.set_result(grant)
+        while True:
+            order = await result(self._orders.get())
+            if await result(order()):
+                return
 
     @staticmethod
-    async def _work_async(_argument):
-        call = JobCall._current.get()
-        call._started.set_result(lockd.asyncio.job_grant())
-        await call._wait(call._order)
+    def _run(_argument):
+        next(Work._current.get()._obey(lockd.job_grant()).__await__(), None)
 
-    async def _call(self, function, argument):
+    @staticmethod
+    async def _run_async(_argument):
+        await Work._current.get()._obey(lockd.asyncio.job_grant())
+
+    async def _call(self, function):
         self._current.set(self)
         try:
-            await result(function(argument))
+            await result(function())
         except OrderedStop as stop:
             self._returned.set_exception(OrderedFailure(stop))
         except Exception as error:
@@ -209,7 +240,7 @@ class Driver:
         self.clients = {}
         self.grants = {}
         self.tasks = {}
-        self.job_calls = {}
+        self.work = {}
         self.fake = None
         self.resolver = Resolver()
 
@@ -224,7 +255,7 @@ class Driver:
             grant = self.grants.get(request_id)
             emit(id=request_id, **response)
             if grant is not None:
-                Listener(grant._hold, lambda: grant.lost and emit(lost=request_id))
+                Listener(grant._hold, lambda: self.notify(request_id, grant))
         except asyncio.CancelledError:
             emit(id=request_id, error="canceled")
         except lockd.Error as error:
@@ -232,6 +263,12 @@ class Driver:
             emit(id=request_id, error=code, message=str(error))
         finally:
             self.tasks.pop(request_id, None)
+
+    def notify(self, grant_id, grant):
+        if grant.lost and grant_id in self.work:
+            emit(stop=grant_id)
+        if grant.lost and grant._hold.error:
+            emit(lost=grant_id)
 
     def client(self, request):
         return self.clients[request.get("client", 0)]
@@ -298,15 +335,15 @@ class Driver:
             attempts=terms.get("attempts"),
             lock=self.lock(request),
         )
-        call = JobCall(job, terms, self.uses_asyncio)
+        call = Work(self.uses_asyncio)
         try:
-            grant = await call.start()
+            grant = await call.tick(job, terms)
         except lockd.NotRun:
             return {"ok": False}
         if grant is None:
             return {"ok": False, "not_due": True}
         self.grants[request["id"]] = grant
-        self.job_calls[request["id"]] = call
+        self.work[request["id"]] = call
         slot_ms = round(grant.slot.timestamp() * 1000) if grant.slot else 0
         return {"ok": True, "tokens": [str(grant.token)], "slot_ms": slot_ms}
 
@@ -315,14 +352,31 @@ class Driver:
             return await self.start_job(request)
         lock = self.lock(request)
         wait_ms = request.get("wait_ms", 0)
-        pose_as_inside(self.grants[i] for i in request.get("within", []) if i in self.grants)
-        if not await result(lock.acquire(None if wait_ms < 0 else wait_ms / 1000)):
-            return {"ok": False}
-        self.grants[request["id"]] = lock.grant
-        return {"ok": True, "tokens": [str(token) for token in lock.grant.tokens.values()]}
+        timeout = None if wait_ms < 0 else wait_ms / 1000
+        within = [self.grants[i] for i in request.get("within", []) if i in self.grants]
+        if request.get("work"):
+            work = Work(self.uses_asyncio)
+            try:
+                grant = await work.enter(lock(timeout), within)
+            except lockd.NotAcquired:
+                return {"ok": False}
+            self.work[request["id"]] = work
+        else:
+            pose_as_inside(within)
+            try:
+                if not await result(lock.acquire(timeout)):
+                    return {"ok": False}
+            finally:
+                pose_as_inside([])  # the thread serves other requests next
+            grant = lock.grant
+        self.grants[request["id"]] = grant
+        return {"ok": True, "tokens": [str(token) for token in grant.tokens.values()]}
 
     async def op_check(self, request):
-        return await self.while_held(self.grants.get(request["grant"]), lambda g: g.check())
+        try:
+            return await self.while_held(self.grants.get(request["grant"]), lambda g: g.check())
+        except lockd.Closed:  # its work must stop, but the grant is valid
+            return {"ok": True}
 
     async def op_extend(self, request):
         max_hold = request.get("max_hold_ms", 0) / 1000
@@ -336,7 +390,7 @@ class Driver:
 
     async def op_release(self, request):
         grant = self.grants.pop(request["grant"], None)
-        if call := self.job_calls.pop(request["grant"], None):
+        if call := self.work.pop(request["grant"], None):
             failure, stop = request.get("fail"), request.get("stop")
             return await self.while_held(grant, lambda _: call.finish(failure, stop))
         return await self.while_held(grant, lambda g: g.release())
@@ -375,7 +429,11 @@ class Driver:
         return {"ok": True}
 
     async def op_close(self, request):
-        await result(self.client(request).close())
+        close = self.client(request).close
+        if work := self.work.get(request.get("grant")):
+            await work.call_inside(close)
+        else:
+            await result(close())
         return {"ok": True}
 
 

@@ -220,5 +220,5 @@ class SecurityTest(Case):
         nodes = sorted([free_address(), free_address()])
         lock = self.client(nodes, timeout=0.1).lock(self.name)
         self.assertRaisesRegex(
-            lockd.Unavailable, f"{nodes[0]}: .*refused.*{nodes[1]}", lock.acquire
+            lockd.Unavailable, f"{nodes[0]}: .*refused.*{nodes[1]}", lock.acquire, 0
         )

@@ -14,8 +14,9 @@ from lockd._protocol.connection import Role
 from lockd._protocol.credentials import Credentials
 from lockd._protocol.dialer import NotLockd
 from lockd._protocol.engine import Engine, EngineOptions
-from lockd._protocol.requests import Inspect
+from lockd._protocol.requests import Acquire, Inspect
 from lockd._protocol.session import SessionOptions
+from lockd._protocol.spec import Part, Spec, Terms
 
 HUNG = "hung"
 REFUSED = ConnectionRefusedError("refused")
@@ -110,6 +111,31 @@ class DialingTest(unittest.TestCase):
         self.assertEqual(self.connection and self.connection.address.ip, ip)
         still_open = [other for other in self.network.dialed if not other.close.called]
         self.assertIn(still_open, [[], [self.connection]], "the round must close the others")
+
+    def acquire(self, deadline):
+        request = Acquire(Spec([Part("a")], Terms()), deadline)
+        self.engine._session.submit(request)
+        self.engine._session.advance()
+        return request
+
+    def test_refusals_fail_a_try_but_not_a_wait(self):
+        self.create(a=REFUSED, b=REFUSED)
+        attempt, wait = self.acquire(None), self.acquire(inf)
+        self.wait(2)
+        self.assertFalse(attempt.done)
+        self.wait(1.2)
+        self.assertIsInstance(attempt.error, lockd.Unavailable)
+        self.wait(60)
+        self.assertFalse(wait.done)
+        self.assertIn(wait, self.engine._session.waiting)
+        [notice] = self.engine.notices
+        self.assertIn("waiting", notice.text)
+
+    def test_try_outlasts_an_election(self):
+        self.create(a=REFUSED, b=Role.LEADERLESS)
+        attempt = self.acquire(None)
+        self.wait(9)
+        self.assertFalse(attempt.done)
 
     def test_best_role_wins(self):
         nodes = {"a": HUNG, "b": REFUSED, "c": Role.LEADERLESS}

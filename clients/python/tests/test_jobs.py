@@ -20,6 +20,7 @@ from unittest import mock
 from world import (
     PATIENCE,
     Case,
+    FakeCase,
     command,
     directory,
     free_address,
@@ -146,7 +147,7 @@ class Contract:
             @self.job(client)
             def exits():
                 client._engine.close(PATIENCE, is_exit=True)
-                lockd.job_grant().lost.wait()
+                until(lambda: lockd.job_grant()._hold.done)
                 if checks:
                     lockd.job_grant().check()
 
@@ -168,7 +169,6 @@ class Contract:
         def job():
             inner = client.lock(held)
             inner.acquire()
-            in_thread(client.close)()
             client.close()
             self.assertRaises(lockd.Closed, waiting)
             self.until_lock_has(1, 0, name=awaited)
@@ -177,9 +177,9 @@ class Contract:
             with client.lock(self.name + "/later") as later:
                 later.store("value")
             inner.grant.check()
-            return lockd.job_grant().check() > 0
+            self.assertRaises(lockd.Closed, lockd.job_grant().check)
 
-        self.assertTrue(job())
+        job()
         self.assertEqual(self.results(), ["ok"])
         self.until_lock_has(0, 0, name=held)
         until(lambda: client._engine.stopped.done)
@@ -537,25 +537,9 @@ class NodeTest(Contract, Case):
         self.assertEqual(self.results(), ["ok"])
 
 
-class FakeTest(Contract, unittest.TestCase):
-    name = "report"
-
-    def setUp(self):
-        self.cluster = lockd.testing.FakeCluster()
-        self.addCleanup(self.cluster.close)
-
-    def client(self, kind=lockd.Client, **options):
-        create = self.cluster.client if kind is lockd.Client else self.cluster.async_client
-        return create(ttl=PATIENCE, **options)
-
+class FakeTest(Contract, FakeCase):
     def runs(self):
         return [(run.result, run.output) for run in self.cluster.runs(self.name)]
-
-    def revoke(self):
-        self.cluster.revoke(self.name)
-
-    def until_lock_has(self, *counts, name=name):
-        until(lambda: (self.cluster.holders(name), self.cluster.waiters(name)) == counts)
 
     def test_future_tick_is_retried_only_after_an_outage(self):
         future = {"status": "bad_tick", "error": "future", "tick": {"verdict": "future"}}

@@ -4,7 +4,7 @@ import pickle
 import threading
 import time
 
-from world import PATIENCE, Case, in_thread, lockd, until
+from world import PATIENCE, Case, FakeCase, in_thread, lockd, until
 
 
 class LockTests:
@@ -357,22 +357,7 @@ class NodeTest(LockTests, Case):
         self.assertEqual((holder["who"], holder["why"]), ("anna", "release 4.2"))
 
 
-class FakeTest(LockTests, Case):
-    def setUp(self):
-        self.name = self.id()
-        self.cluster = lockd.testing.FakeCluster()
-        self.addCleanup(self.cluster.close)
-
-    def client(self, **options):
-        return self.cluster.client(ttl=PATIENCE, **options)
-
-    def revoke(self, name=None):
-        self.cluster.revoke(name or self.name)
-
-    def until_lock_has(self, holders, waiters):
-        until(lambda: self.cluster.holders(self.name) == holders)
-        until(lambda: self.cluster.waiters(self.name) == waiters)
-
+class FakeTest(LockTests, FakeCase):
     def test_loss_is_visible_immediately(self):
         lock = self.client().lock(self.name)
         for _ in range(50):

@@ -79,7 +79,7 @@ class ProcessTest(Case):
         self.finish(self.program("client.lock(name).acquire()"), "")
         self.until_lock_has(holders=0, waiters=0)  # the TTL is too long to explain that
 
-    def test_exit_leaves_the_lock_of_a_running_thread_to_expire(self):
+    def test_exit_leaves_all_locks_to_expire_while_work_runs(self):
         program = self.program("""
             import threading
 
@@ -91,15 +91,29 @@ class ProcessTest(Case):
             inside = threading.Event()
             threading.Thread(target=work, daemon=True).start()
             inside.wait()
-            ended = threading.Thread(target=client.lock(name + "/ended").acquire, daemon=True)
-            ended.start()
-            ended.join()
             client.lock(name + "/main").acquire()
         """)
         self.finish(program, "")
-        self.until_lock_has(holders=0, waiters=0, name=self.name + "/ended")
-        self.until_lock_has(holders=0, waiters=0, name=self.name + "/main")
-        self.assertEqual(self.http(self.name)["holder_count"], 1)
+        for name in self.name, self.name + "/main":
+            self.assertEqual(self.http(name)["holder_count"], 1)
+
+    def test_exit_releases_a_plain_grant_only_if_its_thread_has_ended(self):
+        for pause, holders in (0, 0), (1000, 1):
+            program = self.program(f"""
+                import queue, threading, time
+
+                def work():
+                    lock = client.lock(name)
+                    lock.acquire()
+                    grants.put(lock.grant)
+                    time.sleep({pause})
+
+                grants = queue.Queue()
+                threading.Thread(target=work, daemon={pause > 0}).start()
+                grant = grants.get()
+            """)
+            self.finish(program, "")
+            self.assertEqual(self.http(self.name)["holder_count"], holders)
 
     def test_exit_handler_can_lock(self):
         prelude = "import atexit\natexit.register(lambda: print(client.lock(name).acquire()))\n"
@@ -209,6 +223,7 @@ class ProcessTest(Case):
         with mock.patch("time.clock_gettime", after_sleep):
             self.assertRaises(lockd.LockLost, lock.grant.check)
         self.assertRaises(lockd.LockLost, lock.grant.check)  # it is never revived
+        self.assertRaises(lockd.LockLost, lock.release)
         self.until_lock_has(holders=0, waiters=0)
 
     @large

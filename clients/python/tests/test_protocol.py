@@ -178,6 +178,56 @@ class ProtocolTest(unittest.TestCase):
         self.assertEqual(hold.remaining(), 0)
         self.assertEqual(len(self.sent("release")), 1)
 
+    def expired(self, *, has_work, **terms):
+        """Returns a delivered grant whose lease has ended in an outage, which is now over."""
+        hold = self.grant(self.request(acquire(**terms)))
+        hold.is_delivered = True
+        hold.has_work = has_work
+        self.renew_after(9.5)
+        self.assertTrue(hold.done and hold.error)
+        return hold
+
+    def renew_after(self, seconds):
+        self.time += seconds
+        lines = self.sent()
+        self.assertEqual([line["op"] for line in lines], ["renew"])
+        self.receive(id=lines[0]["id"], status="ok", at_ms=self.ms())
+
+    def test_expired_grant_is_retained_until_its_work_returns(self):
+        hold = self.expired(has_work=True, min_hold_ms=1000)
+        for request in Extend(hold, 5000), Store(hold, "a", b""):
+            self.assertIsInstance(self.submit(request).error, lockd.LockLost)
+        for _ in range(10):
+            self.renew_after(4)
+        self.assertEqual(hold.remaining(), 0)
+        self.assertGreater(self.session.advance(), self.time + 1)  # it does not spin
+        self.request(Release(hold))
+        self.assertNotIn("void", self.line)
+
+    def test_retention_ends_with_the_grant(self):
+        hold = self.expired(has_work=True)
+        self.receive(event="lost", grant=hold.id, error="revoked")
+        self.submit(Release(hold))
+        self.assertEqual(self.sent(), [])
+
+    def test_expired_plain_grant_is_released_after_a_ttl(self):
+        hold = self.expired(has_work=False)
+        self.renew_after(4)
+        self.renew_after(4)
+        self.assertEqual(self.session.advance(), self.time + 2)
+        self.time += 2
+        self.assertEqual([line["grant"] for line in self.sent()], [hold.id])
+
+    def test_campaign_behind_a_retained_term_continues_in_a_new_session(self):
+        self.expired(has_work=True, candidate="anna")
+        self.submit(acquire(candidate="anna"))
+        self.session.withdraw(self.submit(acquire(candidate="anna")))
+        self.renew_after(4)
+        self.receive(event="ended")
+        self.connect()
+        self.receive(event="opened", session="8")
+        self.assertEqual(len(self.sent("acquire")), 1)
+
     def test_stale_grant_needs_a_renewal(self):
         for max_hold, expected in (60, True), (0.1, False):
             request = self.request()

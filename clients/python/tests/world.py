@@ -184,3 +184,31 @@ class Case(unittest.TestCase):
         rest = process.communicate(timeout=PATIENCE)[0]
         self.assertEqual((process.returncode, rest), (0, rest if output is None else output))
         return rest
+
+
+class FakeCase(unittest.TestCase):
+    """Like Case, on a fake cluster."""
+
+    def setUp(self):
+        self.name = self.id()
+        self.cluster = lockd.testing.FakeCluster()
+        self.addCleanup(self.cluster.close)
+
+    def client(self, kind=lockd.Client, **options):
+        create = self.cluster.client if kind is lockd.Client else self.cluster.async_client
+        return create(ttl=PATIENCE, **options)
+
+    def revoke(self, name=None):
+        self.cluster.revoke(name or self.name)
+
+    def until_lock_has(self, holders, waiters, name=None):
+        until(lambda: self.cluster.holders(name or self.name) == holders)
+        until(lambda: self.cluster.waiters(name or self.name) == waiters)
+
+
+def expire(grant):
+    """Ends a grant's local lease, as an outage would, while the cluster still has the grant."""
+    grant._hold.until_ms = -1e9
+    assert grant.lost
+    grant._engine._post(lambda: None)
+    until(lambda: grant._hold.done)

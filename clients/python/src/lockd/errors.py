@@ -47,7 +47,10 @@ class Unavailable(Error, ConnectionError):
 
 
 class Closed(Error, RuntimeError):
-    """The client was closed before or during the call, so a retry cannot succeed."""
+    """The client was closed before or during the call, so a retry cannot succeed.
+
+    From `Grant.check`, it tells a block or a job to stop. The lock is held until that has ended.
+    """
 
 
 class Forbidden(Error, PermissionError):

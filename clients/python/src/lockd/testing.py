@@ -15,8 +15,9 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from ._async.client import Client as AsyncClient
-from ._core.calls import call, close
+from ._core.calls import call
 from ._core.client import Hook
+from ._core.close import close
 from ._core.grant import slot_time
 from ._fake.dialer import FakeDialer
 from ._protocol.engine import Engine
@@ -131,7 +132,7 @@ class FakeCluster:
     def close(self) -> None:
         """Closes all of the cluster's clients."""
         for engine in list(self._engines):
-            run(close(engine))
+            run(close(engine, blocks_thread=True))
 
     def __enter__(self) -> FakeCluster:
         return self

@@ -2,8 +2,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from .._core.calls import close
 from .._core.client import BaseClient
+from .._core.close import close
 from .._core.job import Days, Job, job_terms
 from .._protocol.spec import Part, Spec
 from .._waiting import run_async
@@ -135,15 +135,18 @@ class Client(BaseClient):
         return Job(self, terms, lock, self.lock)
 
     async def close(self) -> None:
-        """Ends all grants, and makes pending and later calls raise Closed. It can be called again.
+        """Tells all blocks and jobs to stop, and releases all grants once they have ended.
 
-        It waits for up to the client's `timeout`. If no node responds, the locks expire after the
-        TTL. Jobs' results are delivered first.
+        In them, `grant.check()` raises Closed and `grant.lost` is set, but their grants stay
+        usable, and they can acquire further locks. All other acquires raise Closed.
 
-        If a job's function is running, it fails the acquires outside jobs and returns immediately.
-        The client keeps all its grants, and ends them once the last run has reported.
+        It waits 10 seconds for that work, and then logs a warning and returns. It does not wait if
+        the caller is inside such work. The client still closes after the work.
+
+        It then waits for up to the client's `timeout`. If no node responds, the locks expire after
+        the TTL. It can be called again.
         """
-        await run_async(close(self._engine))
+        await run_async(close(self._engine, blocks_thread=False))
 
     async def __aenter__(self) -> Client:
         return self

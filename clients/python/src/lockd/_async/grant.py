@@ -6,10 +6,13 @@ from .._waiting import run_async
 
 
 class Lost(BaseLost):
-    """An event that is set once a grant is lost. The object is also true from then on."""
+    """An event that is set once a grant is lost. The object is also true from then on.
+
+    It is also set while the client's `close` waits for the grant's block or job.
+    """
 
     async def wait(self, timeout: float | None = None) -> bool:
-        """Waits until the grant has ended, and returns whether it was lost.
+        """Waits until the event is set or the grant is released, and returns whether it is set.
 
         Args:
             timeout: The seconds after which to return False, or None for no limit.
@@ -33,6 +36,7 @@ class Wanted(BaseWanted):
         Raises:
             LockLost: The grant was lost.
             NotHeld: The grant was released.
+            Closed: As for `Grant.check`.
             Unsupported: The cluster cannot report that a lock is wanted.
         """
         return await run_async(self._wait(timeout))
@@ -43,6 +47,9 @@ class Grant(BaseGrant):
 
     A grant ends when it is released, or it is lost: its lease or its max hold expires, an operator
     releases it, or the client is closed. A grant that has ended never becomes valid again.
+
+    The client does not free an expired grant's lock until its block or job has ended. After
+    `acquire`, it waits for the release, but for at most one TTL.
     """
 
     @property

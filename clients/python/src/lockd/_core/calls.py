@@ -44,12 +44,6 @@ def call(engine: Engine, request: Request, timeout: float) -> Steps[None]:
         raise copy.copy(request.error)  # threads can share an error, but not its traceback
 
 
-def close(engine: Engine) -> Steps[None]:
-    engine.close(engine.options.timeout)
-    if not engine.runs:  # the caller might be one, or block one
-        yield from wait_for(engine, engine.stopped, engine.options.timeout + SLEEP_MAX)
-
-
 def refuse_pickling(what: object) -> NoReturn:
     raise TypeError(
         f"cannot pickle or copy a lockd {type(what).__name__}, which belongs to one process: "

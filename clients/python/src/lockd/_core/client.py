@@ -55,8 +55,8 @@ class BaseClient:
         Args:
             endpoints: The nodes, each as HOST:PORT. The default is 127.0.0.1:7600.
             ttl: The seconds for which locks outlive a crashed process, from 0.5 to a day.
-            timeout: The seconds to wait for the first connection, and for the response to a try or
-                to any call other than an acquire. Once connected, acquires wait through outages.
+            timeout: The seconds to wait for the response to a try, or to any call other than an
+                acquire. An acquire waits through outages for as long as its own timeout allows.
             label: The client's name in listings. The default is host/pid/program.
             cluster: The ID of the only cluster that may serve this client.
             ca: The PEM file with the cluster's CA. It enables TLS.

@@ -11,7 +11,7 @@ from .._protocol.lease import Hold, Wanted
 from .._protocol.requests import Extend, Release, Store, Watch
 from .._protocol.spec import to_milliseconds
 from .._waiting import Steps
-from ..errors import Ambiguous, Error, Invalid, LockLost, NotHeld, Unavailable
+from ..errors import Ambiguous, Closed, Error, Invalid, LockLost, NotHeld, Unavailable
 from .calls import call, refuse_pickling, wait_for
 
 _VALUE_SIZE_MAX = 4096
@@ -65,7 +65,17 @@ class BaseGrant:
         Raises:
             LockLost: The grant has ended, and another client might hold the lock.
             NotHeld: The grant was released.
+            Closed: The client's `close` waits for the grant's block or job, which should end now.
         """
+        left = self._check_held()
+        if self._must_stop():
+            raise Closed(f"the client was closed, so the work under {self._spec.name!r} must stop")
+        return left
+
+    def _must_stop(self) -> bool:
+        return self._engine.closed and self._hold.has_work
+
+    def _check_held(self) -> float:
         left = self._hold.remaining()
         if left:
             return left
@@ -79,7 +89,7 @@ class BaseGrant:
     def _extend(self, max_hold: float) -> Steps[None]:
         request = Extend(self._hold, to_milliseconds("max_hold", max_hold))
         yield from self._call(request)
-        self.check()
+        self._check_held()
 
     def _store(self, value: str | bytes, name: str | None) -> Steps[None]:
         if name is None and len(self._spec.parts) == 1:
@@ -94,11 +104,11 @@ class BaseGrant:
         yield from self._call(Store(self._hold, name, data))
 
     def _call(self, request: Extend | Store) -> Steps[None]:
-        self.check()
+        self._check_held()
         try:
             yield from call(self._engine, request, self._engine.options.timeout)
         except LockLost:
-            self.check()  # its error names the lock
+            self._check_held()  # its error names the lock
             raise
 
     def _release(self) -> Steps[None]:
@@ -110,7 +120,9 @@ class BaseGrant:
         hold = self._hold
         was_valid = hold.remaining() > 0
         request = Release(hold)
-        if was_valid and self._engine.options.background_release:
+        if not was_valid:
+            request.is_background = True
+        elif self._engine.options.background_release:
             request.is_background = self._engine.admits_background_release(hold)
         self._engine.submit(request)
         # Only now, so that a release that KeyboardInterrupt has cut short can be repeated.
@@ -125,7 +137,7 @@ class BaseGrant:
             if self._hold.error:
                 raise self._loss(self._hold.error)
             return  # it was released before
-        if request.is_background or engine.is_ending:
+        if request.is_background or engine.stopped.done:
             return
         yield from wait_for(engine, request, engine.options.timeout)
         if not request.done:
@@ -155,13 +167,13 @@ class BaseLost:
         return self.is_set()
 
     def is_set(self) -> bool:
-        """Reads the clock, and returns whether the grant was lost. A release is not a loss."""
+        """Reads the clock, and returns whether the holder must stop. A release is not a loss."""
         hold = self._grant._hold
-        return not hold.remaining() and hold.error is not None
+        return self._grant._must_stop() if hold.remaining() else hold.error is not None
 
     def _wait(self, timeout: float | None) -> Steps[bool]:
         hold = self._grant._hold
-        if hold.remaining():  # in a forked child, nothing else would notice the loss
+        if hold.remaining() and not self.is_set():  # nothing would wake a forked child
             yield from wait_for(self._grant._engine, hold, inf if timeout is None else timeout)
         return self.is_set()
 

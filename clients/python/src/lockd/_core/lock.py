@@ -8,7 +8,7 @@ from collections.abc import Callable, Coroutine
 from math import inf
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, NoReturn, TypeVar
 
-from .._native import green_library, now, this_thread
+from .._native import green_library, now
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
 from .._protocol.messages import LockView
@@ -20,7 +20,7 @@ from ..errors import Ambiguous, Closed, Error, Invalid, LockLost, NotAcquired, N
 from .block import Blocks
 from .calls import call, logger, refuse_pickling
 from .grant import BaseGrant
-from .owner import Claim, Owner, active_run, current_owner
+from .owner import Claim, Owner, current_owner, enclosing_work
 
 if TYPE_CHECKING:
     from .client import BaseClient
@@ -90,7 +90,7 @@ class BaseLock(Generic[G]):
         """
         try:
             return self.grant.check() > 0
-        except (NotHeld, LockLost):
+        except (NotHeld, LockLost, Closed):
             return False
 
     def _new_grant(self, engine: Engine, hold: Hold) -> G:
@@ -156,8 +156,8 @@ class BaseLock(Generic[G]):
         if within and engine.options.background_release:
             for hold in within:
                 hold.enclosed = (*(other for other in hold.enclosed if not other.done), request)
-        if (grant := active_run.get()) and self._spec.job is None:
-            request.is_for_run = grant._engine is engine
+        if self._spec.job is None:  # a closed client starts no run
+            request.parents = enclosing_work()
         return Claim(owner, engine, request)
 
     def _take(self, claim: Claim[G], register: Callable[[Claim[G]], None]) -> Steps[G | None]:
@@ -173,15 +173,13 @@ class BaseLock(Generic[G]):
                 yield from call(claim.engine, request, timeout)
                 if request.hold is not None:
                     claim.grant = self._new_grant(claim.engine, request.hold)
-                    claim.grant.check()  # the caller can resume long after the grant has arrived
+                    claim.check(claim.grant)  # the caller can resume long after its arrival
                     register(claim)
                 outcome = "not_acquired" if request.hold is None else "acquired"
             finally:
                 self._report(claim, outcome)
-            if request.hold is not None and claim.grant is not None:
-                request.hold.thread = this_thread()
-                claim.grant.check()  # the hook can block
-                request.hold.is_delivered = True
+            if claim.grant is not None:
+                claim.deliver(claim.grant)
             return claim.grant
         except BaseException:
             claim.withdraw()
@@ -259,7 +257,9 @@ class BaseLock(Generic[G]):
             raise self._blocks.end_unknown()
         grant = self._grant_of(claim)
         self._blocks.end(claim)  # first, because the next holder might end its block at once
-        return _await_release(grant._release(), error_type)
+        release = grant._release()
+        claim.engine.end_work(claim.request)
+        return _await_release(release, error_type)
 
     def _extend(self, grant: G, max_hold: float) -> Steps[bool]:
         try:
@@ -292,7 +292,7 @@ class BaseLock(Generic[G]):
 
     def _leads(self) -> bool:
         # A candidate has at most one valid grant, so every caller means the same one.
-        return bool(self.grants)
+        return any(not grant._must_stop() for grant in self.grants)
 
     def _leader(self) -> Steps[str | None]:
         lock = yield from self._inspect(self.name)

@@ -8,9 +8,10 @@ import weakref
 from contextvars import ContextVar
 from typing import Any, Generic, Optional, TypeVar
 
-from .._native import now
+from .._native import now, this_thread
 from .._protocol.engine import Engine
 from .._protocol.requests import Acquire
+from ..errors import Closed
 from .grant import BaseGrant
 
 G = TypeVar("G", bound=BaseGrant)
@@ -19,9 +20,6 @@ _Blocks = dict["Claim[Any]", None]
 """Open `with` blocks, in order. Unlike a list's, a dict's removal is fast and atomic."""
 
 _probe: ContextVar[None] = ContextVar("lockd.probe")
-
-active_run: ContextVar[BaseGrant | None] = ContextVar("lockd.run", default=None)
-"""The grant of the job whose function the caller is inside."""
 
 
 class Owner:
@@ -70,9 +68,33 @@ class Claim(Generic[G]):
         """Whether it has a grant that still has to be released, even a lost one."""
         return self.grant is not None and not self.grant._release_began
 
+    def deliver(self, grant: G) -> None:
+        """Is an acquire's last step. If it raises, the caller must not start.
+
+        The checks come last, so either they fail, or the engine sees that the grant is in use.
+        """
+        hold = grant._hold
+        hold.thread = this_thread()
+        if self in self.blocks:
+            hold.has_work = True
+            self.engine.work[self.request] = hold
+        was_delivered = hold.is_delivered
+        try:
+            hold.is_delivered = True
+            self.check(grant)
+        except BaseException:
+            hold.is_delivered = was_delivered
+            raise
+
+    def check(self, grant: G) -> None:
+        if self.engine.closed and self.engine.refuses(self.request):
+            raise Closed("the client was closed")
+        grant._check_held()
+
     def withdraw(self) -> None:
         """Leaves the queue or releases the grant, without waiting. Any thread can call it."""
         self.engine.withdraw(self.request)
+        self.engine.end_work(self.request)
         self.grant = None
         self.end_block()
 
@@ -118,6 +140,11 @@ def current_owner() -> Owner:
         living = {other: owners[other] for other in owners if _is_alive(other)}
         _owners.set({**living, caller: owner})
     return owner
+
+
+def enclosing_work() -> list[Acquire]:
+    """Returns the acquires of the caller's blocks and jobs, and of those whose context it has."""
+    return [claim.request for owner in _owners.get({}).values() for claim in owner.blocks.copy()]
 
 
 def _is_alive(caller: _Caller) -> bool:

@@ -11,6 +11,7 @@ import time
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
+from contextvars import ContextVar
 from typing import Any, TypeVar
 
 from .._native import now
@@ -25,7 +26,7 @@ from ..errors import BadTick, Closed, LockLost, NotHeld, NotRun, Unavailable
 from .calls import logger, wait_for
 from .grant import BaseGrant, slot_time
 from .lock import BaseLock
-from .owner import Claim, active_run, current_owner
+from .owner import Claim, current_owner
 from .work import is_a
 
 G = TypeVar("G", bound=BaseGrant)
@@ -36,11 +37,12 @@ _STALE_TICK = 60  # after this many seconds in flight, a tick's clock can look s
 _SHUTDOWN_CODES = (None, 0, 128 + signal.SIGINT, 128 + signal.SIGTERM, signal.SIGTERM - 256)
 
 _running: set[BaseGrant] = set()  # of all threads
+_innermost: ContextVar[BaseGrant | None] = ContextVar("lockd.run", default=None)
 
 
 def current(new_grant: Callable[[Engine, Hold], G]) -> G:
     """Returns the grant of the caller's run, as a grant of the caller's API."""
-    grant = active_run.get()
+    grant = _innermost.get()
     if grant is None:
         raise NotHeld("not inside a job: call job_grant() in the job's function, and pass it on")
     return new_grant(grant._engine, grant._hold)
@@ -76,9 +78,6 @@ class Attempt:
             return None
         if claim.grant is None:
             raise NotRun(f"job {name!r} did not run: {self._obstacle(tick)}")
-        if claim.engine.closed:  # it might have released the grant as undelivered
-            self._end = End(result="not_started", output="the client was closed")
-            raise Closed("the client was closed")
         if tick and not self._job.force and time.time() * 1000 >= tick["deadline_ms"]:
             reason = "the grant arrived after the slot's window had ended"
             self._end = End(result="not_started", output=reason)
@@ -127,7 +126,7 @@ class Attempt:
             claim = lock._claim(current_owner(), self._wait, blocks_thread)
             self._claim = claim
             try:
-                yield from lock._take(claim, self._register)
+                yield from lock._take(claim, Claim.begin_block)
                 return claim
             except Unavailable:
                 # Nothing calls a catch-up again, so it waits until a node responds.
@@ -144,15 +143,11 @@ class Attempt:
                 if not is_stale or verdict not in ("skewed", "future"):
                     raise
 
-    def _register(self, claim: Claim[BaseGrant]) -> None:
-        claim.engine.runs.add(self)  # before `start` checks whether the client is closed
-        claim.begin_block()
-
     @contextmanager
     def running(self, grant: BaseGrant) -> Iterator[None]:
         """Makes the run current, and notes how the function ends."""
         began = now()
-        previous = active_run.set(grant)
+        previous = _innermost.set(grant)
         try:
             _running.add(grant)
             yield
@@ -165,7 +160,7 @@ class Attempt:
             _running.discard(grant)
             self._end["took_ms"] = int((now() - began) * 1000)
             with suppress(ValueError):  # a coroutine can be closed in any context
-                active_run.reset(previous)
+                _innermost.reset(previous)
 
     def finish(self) -> Steps[None]:
         """Releases the grant, if any, and waits until the cluster has recorded the run's end."""
@@ -176,16 +171,18 @@ class Attempt:
         was_valid = hold.remaining() > 0
         report = RunReport(self._job.name, hold, self._end)
         release = Release(hold, report)
-        claim.engine.submit(release)
+        submit = claim.engine.submit
+        # fault:python-release-precedes-result submit -> submit(Release(hold)) or submit
+        submit(release)  # R3: even an expired grant's release carries the result
         if was_valid:
             hold.released = True
         claim.end_block()
-        was_ending = claim.engine.is_ending
-        claim.engine.end_run(self)
+        was_exiting = claim.engine.is_exiting
+        claim.engine.end_work(claim.request)
         # A coroutine that is being closed must not suspend, and a fork's parent owns the run.
         if self._is_closing or claim.engine.pid != os.getpid():
             return
-        if was_ending:
+        if was_exiting:
             yield from self._report_after_close(claim.engine, hold)
         else:
             yield from self._confirm(claim.engine, report)
@@ -198,11 +195,8 @@ class Attempt:
 
     def __exit__(self, *exception: object) -> None:
         """Frees the lock if KeyboardInterrupt has cut `finish` short."""
-        if self._claim is None:
-            return
-        if self._claim.grant is not None:
+        if self._claim is not None and self._claim.grant is not None:
             self._claim.withdraw()
-        self._claim.engine.end_run(self)
 
     def _report_after_close(self, closed: Engine, hold: Hold) -> Steps[None]:
         """Reports in a session of its own. If the closed one has reported too, that is harmless."""
@@ -265,7 +259,9 @@ def _end_of(error: BaseException, grant: BaseGrant) -> End:
     if isinstance(error, SystemExit):
         is_stopped = error.code in _SHUTDOWN_CODES
     else:
-        is_stopped = not isinstance(error, Exception) or (is_lost and grant._engine.is_ending)
+        is_told = isinstance(error, Closed) and grant._engine.closed
+        is_exit = is_lost and grant._engine.is_exiting
+        is_stopped = not isinstance(error, Exception) or is_told or is_exit
     if is_stopped:
         return End(result="stopped")
     frames = error.__traceback__

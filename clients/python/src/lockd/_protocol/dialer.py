@@ -33,6 +33,10 @@ class TimedOut(Unavailable):
     """A node did not respond, as opposed to refusing the connection."""
 
 
+class Refused(Unavailable):
+    """Nothing listens at an address."""
+
+
 class NoDescriptor(Unavailable):
     """A dial has failed at the limit of open files, which says nothing about the node."""
 
@@ -175,7 +179,8 @@ def _translate(error: Exception) -> Error:
         return error
     if isinstance(error, OSError) and error.errno in (errno.EMFILE, errno.ENFILE):
         return NoDescriptor(str(error))
-    return Unavailable(f"{error}: is lockd running there?")
+    kind = Refused if isinstance(error, ConnectionRefusedError) else Unavailable
+    return kind(f"{error}: is lockd running there?")
 
 
 def _refusal(response: _Response) -> Error:

@@ -33,6 +33,7 @@ from .promise import Promise
 from .relay import Relay
 from .releases import PENDING_MAX, PendingReleases, is_forked_worker
 from .requests import Acquire, Release, Request
+from .running import RunningWork
 from .session import Session, SessionOptions
 from .spec import Spec
 
@@ -41,7 +42,6 @@ logger = logging.getLogger("lockd")
 SLEEP_MAX = 1.0
 """Every wait is split into steps of this many seconds, because timers stop in system sleep."""
 
-_SETBACKS_BEFORE_WARNING = 10
 _NOTICES_MAX = 10
 _WAKEUP_READ_SIZE = 4096
 _WAKER_WAIT_MAX = 0.002  # seconds
@@ -51,7 +51,7 @@ _WAKER_WAIT_MAX = 0.002  # seconds
 class EngineOptions:
     dialer: Dialer
     session: SessionOptions
-    timeout: float  # for the first connection, and for a response
+    timeout: float  # for a response
     background_release: bool = False
 
 
@@ -67,7 +67,8 @@ class Engine:
         self.pid = os.getpid()  # the only process that can use it
         self.closed = False  # it takes no new work
         self.is_ending = False  # the session's end has begun
-        self.runs: set[object] = set()  # of jobs; each postpones that end
+        self.is_exiting = False  # so that end does not wait for work
+        self.work = RunningWork()
         self.unreferenced = False  # the application has dropped the client
         self.has_connected = False
         self.stopped = Promise()
@@ -85,6 +86,7 @@ class Engine:
         self.failover = self._link.failover
         self._session = Session(options.session)
         self._releases = PendingReleases(partial(log, logging.WARNING))
+        self._close_timeout: float | None = None  # set while `close` waits for work
         self._stop_at = inf
 
     @property
@@ -133,24 +135,29 @@ class Engine:
         self._post(lambda: self._session.withdraw(acquire))
 
     def close(self, timeout: float, *, is_exit: bool = False) -> None:
-        """Ends the session, and settles `stopped` within `timeout` seconds of the last run's end.
+        """Ends the session, and settles `stopped` within `timeout` seconds of its work's end.
 
-        If the program is exiting, it does not wait for runs.
+        If the program is exiting, it does not wait for work.
         """
         self.closed = True
         if self._started.acquire(blocking=False):  # no thread has started, and now none can
             self._shut_down(0)
             self._stop()
         elif is_exit:
-            self._post(partial(self._shut_down, timeout, this_thread()))
+            self.is_exiting = True
+            self._post(partial(self._exit, timeout, this_thread()))
         else:
-            self._post(partial(self._close_after_runs, timeout))
+            self._post(partial(self._stop_work, timeout))
 
-    def end_run(self, run: object) -> None:
-        """Lets a postponed `close` continue. A second call is harmless."""
-        self.runs.discard(run)
+    def end_work(self, acquire: Acquire) -> None:
+        """Lets a postponed `close` continue, after the release. A second call is harmless."""
+        self.work.pop(acquire, None)
         if self.closed:
-            self.close(self.options.timeout)
+            self._post(lambda: None)
+
+    def refuses(self, acquire: Acquire) -> bool:
+        """Returns whether the client is closed, and the acquire is not nested in running work."""
+        return self.closed and not self.work.includes_any(acquire.parents)
 
     def disown(self) -> None:
         """In a forked child, closes the parent's sockets, so that nodes see the parent exit."""
@@ -201,7 +208,7 @@ class Engine:
         self.stopped.settle()
         self._drain_inbox()
         self._give_up(Closed("the client was closed"))
-        for request in self._releases.advance(self._refuses):
+        for request in self._releases.advance():
             request.fail(Closed("the client was closed"))
         self.relay.run()
 
@@ -210,22 +217,21 @@ class Engine:
             item = self._inbox.popleft()
             if not isinstance(item, Request):
                 item()
+            elif self.closed and isinstance(item, Acquire) and self.refuses(item):
+                item.fail(Closed("the client was closed"))
             elif not (self._releases.pending and self._releases.defers(item)):
                 self._submit(item)
         if self._releases.pending:
-            for request in self._releases.advance(self._refuses):
+            for request in self._releases.advance():
                 self._submit(request)
-        if self.unreferenced and not self._session.holds:
-            self.closed = True
-            self._shut_down(self.options.timeout)
-
-    def _refuses(self, request: Request) -> bool:
-        return self.closed and isinstance(request, Acquire) and not request.is_for_run
+        if self.unreferenced and not self._session.holds and not self.closed:
+            self.close(self.options.timeout)
+        # fault:python-close-releases-under-work not self.work -> True
+        if self._close_timeout is not None and not self.work and not self._inbox:
+            self._shut_down(self._close_timeout)
+            self._close_timeout = None
 
     def _submit(self, request: Request) -> None:
-        if self._refuses(request):
-            request.fail(Closed("the client was closed"))
-            return
         self._session.submit(request)
         if isinstance(request, Release) and request.is_background:
             self._releases.add(request)
@@ -341,18 +347,30 @@ class Engine:
     def _record_setback(self) -> None:
         failover = self.failover
         failover.record_setback()
-        if failover.setbacks == _SETBACKS_BEFORE_WARNING:
-            text = f"lockd is unavailable; retrying: {failover.describe()}"
+        is_overdue = now() - failover.failing_since >= self.options.timeout
+        if failover.should_warn():
+            text = f"lockd is unavailable; waiting and retrying: {failover.describe()}"
             self.notices.append(Notice(logging.WARNING, text))
         rejection = failover.rejection(has_connected=self.has_connected)
         if rejection and now() >= self._session.lease.deadline():
             self._give_up(rejection)
-        elif not self.has_connected and now() - failover.failing_since >= self.options.timeout:
-            self._give_up(Unavailable(failover.describe()))
+        elif is_overdue and not self.has_connected:
+            self._give_up(Unavailable(failover.describe()), spares_waits=True)
+        elif failover.is_down:
+            self._fail_acquires(lambda a: a.deadline is None, Unavailable(failover.describe()))
 
-    def _give_up(self, error: Error) -> None:
+    def _fail_acquires(self, matches: Callable[[Acquire], bool], error: Error) -> None:
+        for request in [*self._session.waiting, *self._releases.deferred]:
+            if isinstance(request, Acquire) and matches(request):
+                request.fail(error)
+                self._session.withdraw(request)
+
+    def _give_up(self, error: Error, *, spares_waits: bool = False) -> None:
         for request in self._end_session(LockLost(str(error))):
-            request.fail(error)
+            if spares_waits and isinstance(request, Acquire) and request.outlasts_outages:
+                self._session.submit(request)
+            else:
+                request.fail(error)
         if self._stop_at < inf:
             self._shut_down(0)
 
@@ -368,21 +386,26 @@ class Engine:
         unfinished = self._session.end(loss)
         self._session = Session(self.options.session)
         self._link.close()
-        self.failover.dial_at = 0
-        self.failover.failing_since = inf
+        self.failover.start_over()
         return unfinished
 
-    def _close_after_runs(self, timeout: float) -> None:
-        """Releases nothing during a run, because the job's function can hold further locks."""
-        if self.runs:
-            self._session.fail_waiters()
-        else:
-            self._shut_down(timeout)
+    def _stop_work(self, timeout: float) -> None:
+        """Releases nothing, because work can rely on any of the client's grants."""
+        self._close_timeout = timeout
+        if self.work or self._releases.deferred:  # otherwise the session's end is enough
+            self._fail_acquires(self.refuses, Closed("the client was closed"))
+        for hold in self.work.copy().values():
+            hold.wake_holder()
 
-    def _shut_down(self, timeout: float, exiting: ThreadRef | None = None) -> None:
+    def _exit(self, timeout: float, exiting: ThreadRef) -> None:
+        """Daemon threads and later exit handlers continue until the process ends."""
+        threads = {hold.thread() for hold in self._session.holds.values() if hold.thread}
+        self._shut_down(timeout, keeps_locks=bool(self.work or threads - {None, exiting()}))
+
+    def _shut_down(self, timeout: float, *, keeps_locks: bool = False) -> None:
         self.is_ending = True
         if self._session.closing is None:
-            self._session.close(exiting)
+            self._session.close(keeps_locks=keeps_locks)
         if not self._must_close() and self._link.connection is None:
             timeout = 0
         self._stop_at = min(self._stop_at, now() + timeout)

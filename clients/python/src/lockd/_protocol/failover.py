@@ -9,7 +9,7 @@ from .._native import now
 from ..errors import Error, Unavailable, Unsupported
 from .addresses import Address, Directory
 from .connection import Role
-from .dialer import NoDescriptor, NotLockd, TimedOut
+from .dialer import NoDescriptor, NotLockd, Refused, TimedOut
 
 # All in seconds.
 _TIMEOUT_MIN = 0.25
@@ -20,6 +20,8 @@ _GRACE_MAX = 0.5
 _PAUSE_PER_SETBACK = 0.02
 _PAUSE_MAX = 0.4
 _SUSPICION = 10.0
+_QUIET_OUTAGE = 1.0  # a failover is shorter, and is not worth a warning
+_RESTART_MAX = 2.5  # a try outlasts a quick restart, and fails within another pause
 # The first and the longest pause between optional rounds, for the roles that have any.
 _SEARCH_PAUSES = {
     Role.FOLLOWER: (10.0, 60.0),
@@ -40,6 +42,8 @@ class Failover:
         self.search_at = dict.fromkeys(Role, inf) | dict.fromkeys(_SEARCH_PAUSES, 0.0)
         """The earliest time for an optional round, by the current node's role."""
         self.failing_since = inf
+        self._refused_since = inf  # by every address
+        self._warn_at = inf
         self.setbacks = 0  # since the last response
         self._first_timeout = min(max(ttl / 6, _TIMEOUT_MIN), _FIRST_TIMEOUT_MAX)
         self.timeout = self._first_timeout
@@ -59,6 +63,16 @@ class Failover:
     def request_timeout(self) -> float:
         """It grows less than a dial's, because a hung node would otherwise outlast the lease."""
         return min(self.timeout, self._request_limit)
+
+    @property
+    def is_down(self) -> bool:
+        """Whether every address keeps refusing connections, which no election explains."""
+        return now() - self._refused_since >= _RESTART_MAX
+
+    def start_over(self) -> None:
+        """Lets a new session dial immediately, and gives it the whole timeout."""
+        self.dial_at = 0
+        self.failing_since = inf
 
     def double_timeout(self) -> None:
         self.timeout = min(2 * self.timeout, _TIMEOUT_MAX)
@@ -93,6 +107,7 @@ class Failover:
         if self.setbacks or self._errors:
             self.setbacks = 0
             self._errors = {}
+            self._refused_since = inf
         if self.timeout > self._first_timeout and now() - sent < self._first_timeout / 2:
             self.timeout = self._first_timeout
 
@@ -113,7 +128,18 @@ class Failover:
 
     def record_setback(self) -> None:
         self.dial_at = now() + _jitter(min(_PAUSE_PER_SETBACK * self.setbacks, _PAUSE_MAX))
+        if not self.setbacks:
+            self._warn_at = now() + _QUIET_OUTAGE
         self.setbacks += 1
+        kinds = {type(self._errors.get(address)) for address in self.directory.addresses}
+        self._refused_since = min(self._refused_since, now()) if kinds == {Refused} else inf
+
+    def should_warn(self) -> bool:
+        """Returns True after one of the setbacks of an outage."""
+        if now() < self._warn_at:
+            return False
+        self._warn_at = inf
+        return True
 
     def rejection(self, *, has_connected: bool) -> Error | None:
         """Returns an error if every address has failed, and none of them only temporarily."""

@@ -89,7 +89,7 @@ class Lease:
 
 
 class Hold(Promise):
-    """The state of one grant. The promise is settled once the grant has ended.
+    """The state of one grant. The promise is settled once its holder must stop.
 
     Any thread can set `released` or `error`, and neither is ever reset.
     """
@@ -97,10 +97,12 @@ class Hold(Promise):
     __slots__ = (
         "enclosed",
         "error",
+        "has_work",
         "id",
         "is_delivered",
         "lease",
         "promised",
+        "release_at",
         "released",
         "spec",
         "thread",
@@ -121,20 +123,22 @@ class Hold(Promise):
         self.promised = -inf  # its deadline by earlier samples; only the engine changes it
         self.is_delivered = False  # its caller has received it
         self.thread: ThreadRef | None = None  # that caller's
+        self.has_work = False  # a block or a job's function releases it when it ends
+        self.release_at = inf  # once it has expired, unless it has work
         self.enclosed: tuple[Promise, ...] = ()  # acquires within it, with background releases
         self.released = False
         self.error: Error | None = None  # why it was lost
         self.wanted = Wanted()
 
-    def is_in_use(self, exiting: ThreadRef | None) -> bool:
-        """Returns whether work might continue: in a job, or on a thread that exit ignores."""
-        if self.released or not self.is_delivered:
-            return False
-        if self.spec.job is not None:
-            return True
-        if exiting is None or self.thread is None:
-            return False
-        return self.thread() not in (None, exiting())
+    def retain(self, time: float) -> float:
+        """Tells the holder of an expired grant to stop, and returns when to release it unasked."""
+        self.end(self.error)
+        if not self.is_delivered:
+            return time
+        # fault:python-lost-grant-kept-forever time -> inf
+        self.release_at = min(self.release_at, time + self.lease.ttl_ms / 1000)  # R2
+        # fault:python-release-under-work inf -> time
+        return inf if self.has_work else self.release_at  # R1
 
     def deadline(self) -> float:
         """Returns when the grant ends. It never decreases."""
@@ -157,7 +161,7 @@ class Hold(Promise):
             self.error = LockLost("its max hold expired")
         else:
             self.error = LockLost("the session was not renewed in time")
-        self.lease.next_expiry = -inf  # release it, even if a renewal has just arrived
+        self.lease.next_expiry = -inf  # notify its holder, even if a renewal has just arrived
         return 0
 
     def end(self, error: Error | None) -> None:
@@ -165,6 +169,9 @@ class Hold(Promise):
         if not self.released and not self.error:
             self.error = error
             self.released = error is None
+        self.wake_holder()
+
+    def wake_holder(self) -> None:
         self.settle()
         self.wanted.settle()
 

@@ -25,7 +25,7 @@ class PendingReleases:
 
     def __init__(self, warn: Callable[[str], None]) -> None:
         self.pending: list[Release] = []
-        self._deferred: dict[Request, list[Release]] = {}
+        self.deferred: dict[Request, list[Release]] = {}
         self._warn = warn
 
     def add(self, release: Release) -> None:
@@ -37,26 +37,26 @@ class PendingReleases:
         """Returns whether a new request must wait. Later releases do not prolong that wait."""
         earlier = [release for release in self.pending if _would_see(request, release)]
         if earlier:
-            self._deferred[request] = earlier
+            self.deferred[request] = earlier
         return bool(earlier)
 
-    def advance(self, is_refused: Callable[[Request], bool]) -> list[Request]:
+    def advance(self) -> list[Request]:
         """Forgets the finished releases, and returns the requests that need wait no longer."""
         pending = []
         for release in self.pending:
             if not release.done:
                 pending.append(release)
-            elif release.error or not release.response:
+            elif not release.was_lost and (release.error or not release.response):
                 reason = release.error or "the session ended before a node confirmed it"
                 self._warn(f"the background release of {release.hold.spec.name!r} failed: {reason}")
         self.pending = pending
         ready = [
             request
-            for request, earlier in self._deferred.items()
-            if request.done or is_refused(request) or all(release.done for release in earlier)
+            for request, earlier in self.deferred.items()
+            if request.done or all(release.done for release in earlier)
         ]
         for request in ready:
-            del self._deferred[request]
+            del self.deferred[request]
         return ready
 
 

@@ -46,7 +46,7 @@ class Acquire(Request):
         "deadline",
         "early_result",
         "hold",
-        "is_for_run",
+        "parents",
         "queued",
         "salt",
         "spec",
@@ -60,11 +60,16 @@ class Acquire(Request):
         self.spec = spec
         self.deadline = deadline
         self.within = within
-        self.is_for_run = False  # it comes from a job's function, which `close` lets finish
+        self.parents: Sequence[Acquire] = ()  # of the work that makes it, which `close` lets finish
         self.salt = 0
         self.queued = False  # at any time
         self.early_result: Message | None = None  # a `done` event that overtook the response
         self.hold: Hold | None = None
+
+    @property
+    def outlasts_outages(self) -> bool:
+        """Whether it waits for a first connection. A tick must not outlast its slot."""
+        return self.deadline is not None and not (self.spec.job and self.spec.job.schedule)
 
     def fields(self) -> str:
         if self.deadline is None:
@@ -74,8 +79,8 @@ class Acquire(Request):
         else:
             wait_ms = max(1, ceil((self.deadline - self.sent) * 1000))
         fields = f'{self.spec.fields},"wait_ms":{wait_ms},"salt":{self.salt}'
-        # An earlier session's grants have ended, so they are left out too.
-        if self.within and (within := [hold.id for hold in self.within if hold.remaining()]):
+        if self.within:
+            within = [hold.id for hold in self.within]
             fields += f',"within":{json.dumps(within)}'
         if self.spec.job is not None:
             fields += f',"job":{self.spec.job.encode()}'
@@ -143,13 +148,14 @@ class Declare(Request):
 
 
 class Release(HoldRequest):
-    __slots__ = ("is_background", "report", "void")
+    __slots__ = ("is_background", "report", "void", "was_lost")
     op = "release"
 
     def __init__(self, hold: Hold, report: RunReport | None = None) -> None:
         super().__init__(hold)
         self.report = report
         self.is_background = False  # its caller does not wait for it
+        self.was_lost = hold.error is not None
         # A grant that no caller has received must not leave its min hold or a lost run behind.
         self.void = hold.spec.leaves_trace and not hold.is_delivered
 
@@ -221,13 +227,10 @@ class Close(Request):
 
     def follows(self, request: Request) -> bool:
         """Returns whether the session's end cannot stand in for a request."""
-        if not self.is_sent and isinstance(request, (Abandon, Release)):
-            return True
         if isinstance(request, Abandon):
-            return isinstance(request.target, Acquire) and request.target.spec.leaves_trace
-        if isinstance(request, Release) and (request.void or request.is_background):
-            return True
-        return has_result(request)
+            target = request.target
+            return not self.is_sent or (isinstance(target, Acquire) and target.spec.leaves_trace)
+        return isinstance(request, (Release, RunReport))
 
 
 def has_result(request: Request) -> bool:

@@ -7,9 +7,9 @@ Safety:
 
     - Its rules hold. Enforced by `Window.send` (L1), `Lease` (L2 to L4), `respond` in
       transport/web/stream_message.go (L5), and `Lease.renew` and `Hold.remaining` (L6).
-    - A grant is checked last before its delivery. Enforced by `_deliver` and `BaseLock._take`.
+    - A grant is checked last before its delivery. Enforced by `_deliver` and `Claim.deliver`.
     - A grant ends here before its release is sent. Enforced by `_submit_for_hold` and `close`.
-    - Exit frees no lock whose job or acquiring thread still runs. Enforced by `Hold.is_in_use`.
+    - No lock is freed under running work. Enforced by `Hold.retain` (R1) and `RunningWork` (R4).
     - A request has one id and one line, in one session. Enforced by `Window` and `end`.
     - A rolled-back cluster renews nothing. Enforced by the stamp in `connected`.
     - A forked child uses neither the session nor its grants. Enforced by comparing PIDs.
@@ -26,8 +26,9 @@ from dataclasses import dataclass
 from math import inf
 from typing import NamedTuple
 
-from .._native import ThreadRef, now
+from .._native import now
 from ..errors import Closed, Error, Invalid, LockLost
+from .campaigns import Campaigns
 from .lease import Hold, Lease
 from .messages import Message, error_for
 from .requests import (
@@ -77,7 +78,7 @@ class Session:
         self.id = ""  # until it is opened
         self.lease = Lease(options.ttl)
         self.window = Window()
-        self.holds: dict[str, Hold] = {}
+        self.holds: dict[str, Hold] = {}  # valid, or expired and retained
         self.closing: Close | None = None
         self._label = options.label()
         self._stamp = ""  # the highest so far, by which a cluster notices that it was rolled back
@@ -85,6 +86,7 @@ class Session:
         self._unconfirmed: dict[int, _Unconfirmed] = {}  # by the id of the acquire
         self._early_losses: dict[str, _EarlyLoss] = {}  # by grant
         self._stores = Stores(self.window)
+        self._campaigns = Campaigns(self.holds)
         self._renewal: Renew | None = None  # in flight
         self._renewal_interval = min(options.ttl / 3, _RENEWAL_INTERVAL_MAX)
         self._renew_at = inf
@@ -93,6 +95,11 @@ class Session:
     def has_results(self) -> bool:
         """Whether the end of a job's run is still to be delivered."""
         return any(map(has_result, [*self.window.unanswered.values(), *self.window.backlog]))
+
+    @property
+    def waiting(self) -> list[Request]:
+        """The unfinished acquires, and the requests that have not been sent."""
+        return [*self._acquires.values(), *self.window.backlog, *self._campaigns.waiting]
 
     def connected(self, cluster: str) -> None:
         """Starts the output for a new connection."""
@@ -119,6 +126,11 @@ class Session:
     def submit(self, request: Request) -> None:
         if isinstance(request, HoldRequest):
             self._submit_for_hold(request)
+        elif self.closing is None and isinstance(request, Acquire):
+            if request.within:
+                request.within = [h for h in request.within if self.holds.get(h.id) is h]
+            if not (request.spec.terms.candidate and self._campaigns.intercepts(request)):
+                self.window.backlog.append(request)
         elif self.closing is None or (isinstance(request, RunReport) and not self.closing.id):
             self.window.backlog.append(request)
         else:
@@ -126,7 +138,7 @@ class Session:
 
     def _submit_for_hold(self, request: HoldRequest) -> None:
         hold = request.hold
-        if self.holds.get(hold.id) is not hold:
+        if self.holds.get(hold.id) is not hold or (hold.error and not isinstance(request, Release)):
             # It was released or lost. Its ID could belong to another grant by now.
             request.finish_without_hold(hold.error or LockLost("it was released"))
             if isinstance(request, Release) and request.report:
@@ -153,6 +165,11 @@ class Session:
         """Does what is due, and returns when to call it again."""
         time = now()
         self._expire(time)
+        due = inf
+        if self._campaigns.waiting:
+            for campaign in self._campaigns.clear():
+                self.submit(campaign)
+            due = self._campaigns.due
         if self._renewal is None and time >= self._renew_at:
             self._renewal = Renew()
             self._renew_at = time + self._renewal_interval
@@ -168,7 +185,7 @@ class Session:
                 return time
             self.window.send(self.closing)
 
-        due = self.window.retry_at
+        due = min(due, self.window.retry_at)
         if self._renewal is None:
             due = min(due, self._renew_at)
         if self.holds:
@@ -183,29 +200,21 @@ class Session:
         elif request := self.window.unanswered.get(message["id"]):
             self._handle_response(request, message)
 
-    def fail_waiters(self) -> None:
-        """Fails the acquires that no job's function has made."""
-        for request in [*self._acquires.values(), *self.window.backlog]:
-            if isinstance(request, Acquire) and not request.is_for_run:
-                request.fail(Closed("the client was closed"))
-                self.withdraw(request)
-
-    def close(self, exiting: ThreadRef | None = None) -> None:
+    def close(self, *, keeps_locks: bool = False) -> None:
         """Ends all grants, and fails all requests except those that must precede the session's end.
 
-        If the thread `exiting` ends the program while a grant is in use, that end would free its
-        lock, so the session is left to expire. `closing` is done once nothing is left to send.
+        With `keeps_locks`, the session and its delivered grants are left to expire. `closing` is
+        done once nothing is left to send.
         """
         window = self.window
         loss = LockLost("the client was closed")
-        unused = [hold for hold in self.holds.values() if not hold.is_in_use(exiting)]
-        closing = Close(is_sent=len(unused) == len(self.holds))
+        closing = Close(is_sent=not keeps_locks)
         # Closing counts every grant as delivered, so first withdraw the others' min holds and runs.
         for acquire in list(self._acquires.values()):
             if closing.follows(Abandon(acquire)):
                 self._fail(acquire, Closed("the client was closed"))
-        for hold in unused:
-            if closing.follows(Release(hold)):
+        for hold in list(self.holds.values()):
+            if not hold.is_delivered and (keeps_locks or hold.spec.leaves_trace):
                 hold.end(loss)
                 self.submit(Release(hold))
         sent = [r for r in window.unanswered.values() if closing.follows(r)]
@@ -236,7 +245,7 @@ class Session:
             hold.end(loss)
         sent: dict[int, Request] = {**self.window.unanswered, **self._acquires}
         requests = [sent[request_id] for request_id in sorted(sent)]
-        requests += [*self.window.backlog, *self._stores.clear()]
+        requests += [*self.window.backlog, *self._stores.clear(), *self._campaigns.clear()]
         self.holds.clear()
         self.window.unanswered.clear()
         self.window.backlog.clear()
@@ -254,7 +263,7 @@ class Session:
         return unfinished
 
     def _expire(self, time: float) -> None:
-        """Releases the grants that are no longer valid, because the session might still be open."""
+        """Notifies the holders of expired grants, and releases those that are not retained."""
         if not self.holds or time < self.lease.next_expiry:
             return
         # This comes first, because Hold.remaining can lower it again on another thread.
@@ -264,7 +273,11 @@ class Session:
             if hold.remaining():
                 self.lease.track(hold)
             elif not hold.released:  # otherwise its holder's release is on its way
-                self.submit(Release(hold))
+                release_at = hold.retain(time)
+                if release_at <= time:
+                    self.submit(Release(hold))
+                elif release_at < self.lease.next_expiry:
+                    self.lease.next_expiry = release_at
 
     def _handle_event(self, message: Message) -> None:
         self.window.seen = message.get("seen", self.window.seen)
@@ -364,9 +377,9 @@ class Session:
             self._deliver(acquire, hold, is_confirmed=False)
         elif any(h.tokens == result["tokens"] and h.remaining() for h in self.holds.values()):
             self._fail(acquire, Invalid("this candidate already leads: resign first"))
-        else:  # a campaign has overtaken its own resignation, so it starts over
+        else:  # a campaign has overtaken the release of its last term, so it starts over
             self._abandon(acquire)
-            self.window.backlog.append(acquire)
+            self.submit(acquire)
 
     def _deliver(self, acquire: Acquire, hold: Hold, *, is_confirmed: bool) -> None:
         """Passes a grant to its caller if it is valid now, and otherwise awaits a later renewal."""

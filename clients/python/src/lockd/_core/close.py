@@ -1,0 +1,28 @@
+"""Closes a client, and waits for its work (R4)."""
+
+from __future__ import annotations
+
+from .._protocol.engine import SLEEP_MAX, Engine
+from .._waiting import Steps
+from .calls import logger, wait_for
+from .owner import enclosing_work
+
+_WORK_TIMEOUT = 10  # seconds; well within the time that supervisors allow for a shutdown
+
+
+def close(engine: Engine, *, blocks_thread: bool) -> Steps[None]:
+    engine.close(engine.options.timeout)
+    work = engine.work
+    if work.includes_any(enclosing_work()) or (blocks_thread and work.needs_this_thread()):
+        return  # that work cannot end before this call does
+    if work:
+        yield from wait_for(engine, engine.stopped, _WORK_TIMEOUT)
+    if names := work.names():
+        logger.warning(
+            "the work under %s still runs %g s after close(), so the client keeps its locks until "
+            "that work ends: call grant.check() between its steps",
+            ", ".join(map(repr, names)),
+            _WORK_TIMEOUT,
+        )
+        return
+    yield from wait_for(engine, engine.stopped, engine.options.timeout + SLEEP_MAX)

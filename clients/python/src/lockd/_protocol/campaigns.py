@@ -1,0 +1,44 @@
+"""A node would let a candidate re-enter its expired term, so its next campaign waits here."""
+
+from __future__ import annotations
+
+from math import inf
+
+from .._native import now
+from ..errors import Invalid
+from .lease import Hold
+from .requests import Acquire
+
+
+class Campaigns:
+    """The campaigns that wait until their session no longer retains an earlier term (R1)."""
+
+    def __init__(self, holds: dict[str, Hold]) -> None:
+        self.waiting: list[Acquire] = []
+        self._holds = holds
+
+    @property
+    def due(self) -> float:
+        """When the first of them times out."""
+        return min((campaign.deadline or inf for campaign in self.waiting), default=inf)
+
+    def intercepts(self, campaign: Acquire) -> bool:
+        """Returns whether a campaign must not be sent. It then waits here, or has finished."""
+        terms = (hold for hold in self._holds.values() if hold.spec.fields == campaign.spec.fields)
+        term = next((hold for hold in terms if not hold.remaining() and hold.error), None)
+        if term is None:
+            return False
+        if term in campaign.within:
+            campaign.fail(Invalid("this candidate has lost its term: leave that block first"))
+        elif campaign.deadline is None or now() >= campaign.deadline:
+            campaign.settle()
+        else:
+            campaign.queued = True
+            self.waiting.append(campaign)
+        return True
+
+    def clear(self) -> list[Acquire]:
+        """Forgets all campaigns, and returns the unfinished ones."""
+        unfinished = [campaign for campaign in self.waiting if not campaign.done]
+        self.waiting = []
+        return unfinished

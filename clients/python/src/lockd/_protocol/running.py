@@ -1,0 +1,32 @@
+"""The blocks and jobs that run under a client's grants. Each postpones the client's end (R4)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from .._native import this_thread
+from .lease import Hold
+from .requests import Acquire
+
+
+class RunningWork(dict[Acquire, Hold]):
+    """The acquires whose work has not returned. Callers change it, without a mutex.
+
+    Safety:
+        Invariant: the engine closes its session only if no work runs, and none can start.
+
+        - A caller adds its acquire, and then starts only if the client is open, or if it is nested
+          in work that is still here. Enforced by `Claim.deliver`.
+        - A caller submits its release, and then removes its acquire. The engine finds this
+          empty, and then its inbox. Enforced by `Engine.end_work` and `Engine._drain_inbox`.
+    """
+
+    def includes_any(self, acquires: Iterable[Acquire]) -> bool:
+        return any(acquire in self for acquire in acquires)
+
+    def needs_this_thread(self) -> bool:
+        thread = this_thread()
+        return any(hold.thread == thread for hold in self.copy().values())
+
+    def names(self) -> list[str]:
+        return sorted({hold.spec.name for hold in self.copy().values()})
