@@ -216,6 +216,12 @@ class SecurityTest(Case):
         with mock.patch("lockd._protocol.dialer.Socket", side_effect=AssertionError):
             self.assertRaisesRegex(lockd.Invalid, "unencrypted", lock.acquire)
 
+    def test_backend_url_is_named_but_not_shown(self):
+        for url in "redis://:secret@host:6379", "etcd://a:2379,b:2379", "local:///run/secret":
+            with self.assertRaisesRegex(lockd.Unsupported, "needs a lockd cluster") as caught:
+                lockd.Client(url)
+            self.assertNotIn("secret", str(caught.exception))
+
     def test_unreachable_cluster(self):
         nodes = sorted([free_address(), free_address()])
         lock = self.client(nodes, timeout=0.1).lock(self.name)

@@ -24,6 +24,40 @@ class DecoratorTest(Case):
         self.assertEqual((charge.__name__, charge.__doc__), ("charge", "Charges."))
         self.assertFalse(self.lock.is_locked())
 
+    def test_name_is_filled_in_from_the_arguments(self):
+        client = self.client()
+        name = self.name + "/{order.real}/{{{unit}}}"
+        locks = [client.lock(name), client.rlock(name), client.rwlock(name).read]
+        locks += [client.all([self.name, name]), client.election(name, "anna")]
+        decorators = [lock(timeout=0) for lock in locks]
+        decorators.append(client.job(self.name, lock=decorators[0]))
+
+        def charge(order, unit="eur"):
+            return order
+
+        async def charge_async(order, unit="eur"):
+            return order
+
+        refusals = lockd.NotAcquired, lockd.NotRun
+        with self.client().lock(self.name + "/17/{eur}"):
+            for decorator in decorators:
+                self.assertRaises(refusals, decorator(charge), order=17)
+                self.assertRaises(refusals, asyncio.run, decorator(charge_async)(17))
+                self.assertEqual(decorator(charge)(18), 18)
+                self.assertRaisesRegex(lockd.Invalid, "address", decorator(charge), 1, object())
+                self.assertRaisesRegex(lockd.Invalid, "{order}", decorator, lambda unit: None)
+
+    def test_argument_is_not_a_template(self):
+        client = self.client()
+        name = self.name + "/{tenant}"
+        slots = client.semaphore(name, 2)
+        for function in (
+            slots(lambda tenant: slots.grant),
+            client.job(name)(lambda tenant: lockd.job_grant()),
+            client.job(self.name, lock=name)(lambda tenant: lockd.job_grant()),
+        ):
+            self.assertEqual(list(function("{a}").tokens), [self.name + "/{a}"])
+
     def test_timeout(self):
         @self.lock(timeout=0)
         def work():

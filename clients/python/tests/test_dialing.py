@@ -13,9 +13,9 @@ from lockd._protocol.addresses import Address
 from lockd._protocol.connection import Role
 from lockd._protocol.credentials import Credentials
 from lockd._protocol.dialer import NotLockd
-from lockd._protocol.engine import Engine, EngineOptions
+from lockd._protocol.engine import Engine
+from lockd._protocol.options import EngineOptions, SessionOptions
 from lockd._protocol.requests import Acquire, Inspect
-from lockd._protocol.session import SessionOptions
 from lockd._protocol.spec import Part, Spec, Terms
 
 HUNG = "hung"

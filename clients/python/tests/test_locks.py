@@ -1,5 +1,6 @@
 """The synchronous API, on a node and on the fake. The conformance suite tests the protocol."""
 
+import os
 import pickle
 import threading
 import time
@@ -8,7 +9,7 @@ from world import PATIENCE, Case, FakeCase, in_thread, lockd, until
 
 
 class LockTests:
-    def test_contract(self):
+    def test_acquire_and_release(self):
         lock = self.client().lock(self.name)
         other = self.client().lock(self.name)
         self.assertFalse(lock.is_locked())
@@ -83,21 +84,22 @@ class LockTests:
             grant.extend(3600)
             self.assertGreater(grant.check(), 60)
 
-    def test_extend_is_false_only_for_another_holder(self):
-        lock = self.client().lock(self.name, max_hold=60)
-        lock.acquire()
-        self.revoke()
-        self.assertRaises(lockd.LockLost, lock.extend, 60)
-        with self.client().lock(self.name):
-            self.assertIs(lock.extend(60), False)
-
-    def test_extend_is_not_false_while_there_is_room(self):
+    def test_holders(self):
         client = self.client()
-        for lock in client.semaphore(self.name, 2), client.rwlock(self.name).read:
-            lock.acquire()
-            self.revoke()
-            with client.all([lock]):
-                self.assertRaises(lockd.LockLost, lock.extend, 60)
+        slots = client.semaphore(self.name, 5, permits=2, who="anna", why="export")
+        both = client.rwlock(self.name + "/rw")
+        self.assertEqual(slots.holders(), [])
+        with slots as first, both.read as second:
+            holders = self.client().all([self.name, both.read.name]).holders()
+            self.assertEqual([holder.token for holder in both.holders()], [second.token])
+        self.assertEqual(
+            [(h.name, h.mode, h.permits, h.token, h.who, h.why) for h in holders],
+            [
+                (self.name, "permits", 2, first.token, "anna", "export"),
+                (both.read.name, "shared", 0, second.token, "", ""),
+            ],
+        )
+        self.assertIn(f"/{os.getpid()}/", holders[0].label)
 
     def test_nested_blocks_detect_a_deadlock(self):
         client = self.client()
@@ -259,7 +261,7 @@ class LockTests:
         client = self.client()
         with client.lock(self.name) as grant:
             for value in client, client.lock("a"), client.rwlock("a"), grant:
-                self.assertRaisesRegex(TypeError, "module level", pickle.dumps, value)
+                self.assertRaisesRegex(TypeError, "workers import", pickle.dumps, value)
 
     def test_bad_arguments_harm_no_grant(self):
         client = self.client()
@@ -330,7 +332,7 @@ class LockTests:
         self.assertIs(manager.acquire_all(["slots"], timeout=0), True)
         self.assertRaises(lockd.NotHeld, in_thread(manager.release_all, ["slots"]))
         in_thread(manager.release_all)()
-        self.assertRaisesRegex(lockd.Invalid, "together", manager.release_all, ["slots", "shelf"])
+        self.assertRaises(lockd.NotHeld, manager.release_all, ["slots", "other"])
         self.assertEqual(manager.stats["held"], 2)
 
         self.revoke(self.name + "/slots")

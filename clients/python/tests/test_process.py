@@ -2,6 +2,7 @@
 
 import contextlib
 import gc
+import re
 import signal
 import sysconfig
 import time
@@ -75,8 +76,33 @@ class ProcessTest(Case):
             self.assertRaises(KeyboardInterrupt, lock.is_locked)
         self.assertFalse(lock.is_locked())
 
+    def test_dropped_grant_warns_and_stays_held(self):
+        program = self.program("""
+            import gc, threading, warnings
+            del warnings.filters[0]  # the prelude's
+
+            def acquire(suffix):
+                lock = client.lock(name + suffix)
+                lock.acquire()
+                return lock
+
+            kept = acquire("/kept").grant, acquire("/listed").grants
+            acquire("/released").release()
+            acquire("/handle")
+            shared = client.lock(name + "/thread")
+            thread = threading.Thread(target=shared.acquire)
+            thread.start()
+            thread.join()
+            del thread
+            for _ in range(3):
+                gc.collect()
+            assert shared.is_locked()
+        """)
+        dropped = re.findall(r"/(\w+)' was dropped", self.finish(program))
+        self.assertCountEqual(dropped, ["handle", "thread"])
+
     def test_exit_releases(self):
-        self.finish(self.program("client.lock(name).acquire()"), "")
+        self.finish(self.program("lock = client.lock(name); lock.acquire()"), "")
         self.until_lock_has(holders=0, waiters=0)  # the TTL is too long to explain that
 
     def test_exit_leaves_all_locks_to_expire_while_work_runs(self):
@@ -116,8 +142,10 @@ class ProcessTest(Case):
             self.assertEqual(self.http(self.name)["holder_count"], holders)
 
     def test_exit_handler_can_lock(self):
-        prelude = "import atexit\natexit.register(lambda: print(client.lock(name).acquire()))\n"
-        program = self.program("client = lockd.Client(ttl=120, timeout=120)", prelude)
+        prelude = "import atexit\natexit.register(lambda: print(lock.acquire()))\n"
+        program = self.program(
+            "client = lockd.Client(ttl=120, timeout=120)\nlock = client.lock(name)", prelude
+        )
         self.finish(program, "True\n")
 
     def test_interrupt_leaves_the_queue(self):
@@ -168,8 +196,8 @@ class ProcessTest(Case):
             method(client.lock(self.name))
             return client._engine
 
-        holding = engine_after(lockd.Lock.acquire)
-        idle = engine_after(lockd.Lock.is_locked)
+        holding = engine_after(lockd.DistributedLock.acquire)
+        idle = engine_after(lockd.DistributedLock.is_locked)
         gc.collect()
         until(lambda: not idle.is_running)
         self.assertTrue(holding.unreferenced and not holding.closed)

@@ -10,9 +10,9 @@ from world import lockd
 
 from lockd._protocol.addresses import Directory
 from lockd._protocol.connection import Role
-from lockd._protocol.engine import Engine, EngineOptions
+from lockd._protocol.engine import Engine
+from lockd._protocol.options import EngineOptions, SessionOptions
 from lockd._protocol.requests import Acquire, Extend, Inspect, Release, RunReport, Store, Watch
-from lockd._protocol.session import SessionOptions
 from lockd._protocol.spec import JobTerms, Part, Spec, Terms
 from lockd._protocol.window import WINDOW_SIZE
 

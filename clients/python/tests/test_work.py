@@ -99,6 +99,7 @@ class WorkTests:
             async with client.lock(self.name) as grant:
                 started.set()
                 await grant.lost.wait()
+                self.assert_taken()
                 with mock.patch("lockd._core.close.wait_for", self.fail):
                     await asyncio.gather(clean_up(), client.close())
 

@@ -15,6 +15,7 @@ import unittest
 import urllib.error
 import urllib.parse
 import urllib.request
+import warnings
 from concurrent.futures import Future
 from unittest import mock
 
@@ -41,7 +42,10 @@ _scratch = tempfile.mkdtemp(prefix="lockd-python-")
 atexit.register(shutil.rmtree, _scratch, ignore_errors=True)
 _shared = []
 
+# Many tests drop a grant on purpose, to keep its lock taken.
 _PRELUDE = f"""
+import warnings
+warnings.filterwarnings("ignore", "a grant of")
 client = lockd.Client(ttl={PATIENCE}, timeout={PATIENCE})
 lockd._protocol.process._EXIT_TIMEOUT = {PATIENCE}
 """
@@ -117,6 +121,7 @@ class Case(unittest.TestCase):
         if not _shared:
             _shared.append(free_address())
             start_nodes(_shared)
+        warnings.filterwarnings("ignore", "a grant of")
         self.address = _shared[0]
         self.name = self.id()
         # Otherwise a short wait raises Unavailable if the node's response is a second late.
@@ -191,6 +196,7 @@ class FakeCase(unittest.TestCase):
 
     def setUp(self):
         self.name = self.id()
+        warnings.filterwarnings("ignore", "a grant of")
         self.cluster = lockd.testing.FakeCluster()
         self.addCleanup(self.cluster.close)
 
@@ -208,7 +214,12 @@ class FakeCase(unittest.TestCase):
 
 def expire(grant):
     """Ends a grant's local lease, as an outage would, while the cluster still has the grant."""
-    grant._hold.until_ms = -1e9
-    assert grant.lost
-    grant._engine._post(lambda: None)
-    until(lambda: grant._hold.done)
+    hold = grant._hold
+
+    def pass_deadline():
+        hold.until_ms = -1e9
+        hold.promised = 0
+        hold.lease.next_expiry = 0
+
+    grant._engine._post(pass_deadline)
+    until(lambda: hold.done)

@@ -26,6 +26,8 @@
 // To add a host, pin it in environments.txt or package.json, add its rows to python_test.go or
 // javascript_test.go, and run TestGuides with -update.
 //
+// TestPythonGuide copies samples from the Python guide into python/guide, and runs the tests there.
+//
 // # Schedulers
 //
 // runSchedulers has a trial of its own. Three replicas of a scheduler tick the job $LOCK every two

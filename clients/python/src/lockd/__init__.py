@@ -11,10 +11,10 @@ a cluster in memory for tests.
 """
 
 from ._core.job import Job
-from ._records import Report, Stats, Stored
+from ._records import Holder, LockStats, Report, Stored
 from ._sync.client import Client
 from ._sync.grant import Grant, Lost, Wanted, job_grant
-from ._sync.lock import Election, Lock, RWLock, Semaphore
+from ._sync.lock import BaseLock, DistributedLock, Election, ReadWriteLock, ReentrantLock, Semaphore
 from ._sync.manager import LockManager
 from .errors import (
     Ambiguous,
@@ -37,26 +37,29 @@ __version__ = "0.1.0"
 __all__ = [
     "Ambiguous",
     "BadTick",
+    "BaseLock",
     "Client",
     "Closed",
     "Deadlock",
+    "DistributedLock",
     "Election",
     "Error",
     "Forbidden",
     "Grant",
+    "Holder",
     "Invalid",
     "Job",
-    "Lock",
     "LockLost",
     "LockManager",
+    "LockStats",
     "Lost",
     "NotAcquired",
     "NotHeld",
     "NotRun",
-    "RWLock",
+    "ReadWriteLock",
+    "ReentrantLock",
     "Report",
     "Semaphore",
-    "Stats",
     "Stored",
     "Unavailable",
     "Unsupported",

@@ -13,6 +13,7 @@ from .errors import Invalid, Unsupported
 FileName = Union[str, "os.PathLike[str]"]
 
 _DEFAULT_ENDPOINT = "127.0.0.1:7600"
+_CLUSTER_SCHEMES = ("lockd", "http", "https", "ws", "wss")  # wrong too, but meant for a node
 _FILE_NAME = "client.json"
 _SYSTEM_DIRECTORY = "/etc/lockd"
 _IDENTITY_KEYS = {"cert", "key", "auth-token-file"}
@@ -37,9 +38,10 @@ def resolve(
     if not settings.backend and not is_complete:
         _complete(settings, _find_file(config))
 
-    if settings.backend:
-        raise Unsupported(
-            "a backend URL is configured, but this client needs a cluster: give it endpoints"
+    if settings.backend or any(map(_is_backend_url, settings.endpoints)):
+        raise Unsupported(  # without the URL, which can have a password
+            "this client needs a lockd cluster, and cannot use a backend URL such as redis://, "
+            "etcd:// or local://: give it the nodes' endpoints, or run `lockd dev` to try it"
         )
     settings.endpoints = settings.endpoints or [_DEFAULT_ENDPOINT]
     if not all(map(is_endpoint, settings.endpoints)):
@@ -51,6 +53,11 @@ def resolve(
             raise Invalid(f"{key} must be the name of an existing file")  # it might be a secret
         settings.files[key] = os.path.abspath(name)
     return settings
+
+
+def _is_backend_url(endpoint: str) -> bool:
+    scheme, separator, _ = endpoint.partition("://")
+    return bool(separator) and scheme not in _CLUSTER_SCHEMES
 
 
 def _from_variables() -> Settings:

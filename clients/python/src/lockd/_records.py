@@ -6,6 +6,36 @@ from dataclasses import dataclass
 from typing import Literal, TypedDict
 
 Outcome = Literal["acquired", "not_acquired", "failed"]
+Mode = Literal["exclusive", "shared", "permits"]
+
+
+@dataclass(frozen=True)
+class Holder:
+    """One holder of a lock, from `DistributedLock.holders`."""
+
+    name: str
+    """The lock that it holds."""
+
+    mode: Mode
+    """How it holds the lock. It is `permits` for a semaphore."""
+
+    permits: int
+    """How many of a semaphore's permits it has, or 0 for any other lock."""
+
+    token: int
+    """Its fencing token."""
+
+    who: str
+    """The requester that it has named, or an empty string."""
+
+    why: str
+    """The reason that it has given, or an empty string."""
+
+    label: str
+    """Its client's label."""
+
+    held: float
+    """The seconds since it got the lock."""
 
 
 @dataclass(frozen=True)
@@ -47,7 +77,7 @@ class Stored:
         return self.value.decode()
 
 
-class Stats(TypedDict):
+class LockStats(TypedDict):
     """A manager's statistics. Each `acquire_all` counts once, however many locks it takes."""
 
     held: int

@@ -1,8 +1,8 @@
 """A cluster in memory, for testing code that takes locks.
 
-    cluster = lockd.testing.FakeCluster()
-    with pytest.raises(lockd.LockLost), cluster.client().lock("nightly"):
-        cluster.revoke("nightly")
+    with lockd.testing.FakeCluster() as cluster:
+        with pytest.raises(lockd.LockLost), app.client.lock("nightly"):
+            cluster.revoke("nightly")
 
 Its clients are the real classes, with the real leases. Only the nodes are replaced.
 """
@@ -13,14 +13,16 @@ import weakref
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
+from typing import TypeVar
 
 from ._async.client import Client as AsyncClient
 from ._core.calls import call
-from ._core.client import Hook
+from ._core.client import BaseClient, Hook, open_fakes
 from ._core.close import close
 from ._core.grant import slot_time
 from ._fake.dialer import FakeDialer
 from ._protocol.engine import Engine
+from ._protocol.process import cancel_declarations
 from ._protocol.requests import Inspect
 from ._sync.client import Client
 from ._waiting import run
@@ -29,6 +31,8 @@ from .errors import Closed, Invalid
 __all__ = ["FakeCluster", "RecordedRun"]
 
 _TTL = 10
+
+_C = TypeVar("_C", bound=BaseClient)
 
 
 @dataclass(frozen=True)
@@ -49,33 +53,33 @@ class FakeCluster:
     """Locks for the clients of one process. It needs no server, and reads no configuration.
 
     It has FIFO queues, increasing tokens, max and min holds, deadlock detection, `wanted`, stored
-    values and jobs. It has no access policy and no outages. As a context manager, it closes its
-    clients at the end.
+    values and jobs. It has no access policy and no outages.
+
+    From its creation until `close`, every client of the process uses it instead of the network,
+    even one that decorated functions at import. If several are open, they use the newest. Only a
+    session from before keeps its connection, so that it loses no lock.
     """
 
     def __init__(self) -> None:
         self._dialer = FakeDialer()
         # Not the clients, because a grant can outlive its client.
         self._engines: weakref.WeakSet[Engine] = weakref.WeakSet()
-        self._clients: weakref.WeakSet[Client | AsyncClient] = weakref.WeakSet()
+        self._clients: weakref.WeakSet[BaseClient] = weakref.WeakSet()
+        self._stand_ins: weakref.WeakKeyDictionary[BaseClient, Client] = weakref.WeakKeyDictionary()
+        open_fakes.append(self._stand_in)
+        cancel_declarations()
 
     def client(
         self, *, ttl: float = _TTL, on_report: Hook | None = None, background_release: bool = False
     ) -> Client:
         """Returns a new `lockd.Client` of this cluster. The arguments are as for that class."""
-        client = Client._with_dialer(self._dialer, ttl, on_report, background_release)
-        self._clients.add(client)
-        self._engines.add(client._engine)
-        return client
+        return self._add(Client._with_dialer(self._dialer, ttl, on_report, background_release))
 
     def async_client(
         self, *, ttl: float = _TTL, on_report: Hook | None = None, background_release: bool = False
     ) -> AsyncClient:
         """Returns a new `lockd.asyncio.Client` of this cluster."""
-        client = AsyncClient._with_dialer(self._dialer, ttl, on_report, background_release)
-        self._clients.add(client)
-        self._engines.add(client._engine)
-        return client
+        return self._add(AsyncClient._with_dialer(self._dialer, ttl, on_report, background_release))
 
     def revoke(self, name: str) -> int:
         """Revokes the grants of all of a lock's holders, and returns how many there were.
@@ -130,12 +134,29 @@ class FakeCluster:
             ]
 
     def close(self) -> None:
-        """Closes all of the cluster's clients."""
+        """Closes the cluster's sessions. Other clients then return to what they used."""
         for engine in list(self._engines):
             run(close(engine, blocks_thread=True))
+        with suppress(ValueError):  # it was closed before
+            open_fakes.remove(self._stand_in)
 
     def __enter__(self) -> FakeCluster:
         return self
 
     def __exit__(self, *exception: object) -> None:
         self.close()
+
+    def _add(self, client: _C) -> _C:
+        self._clients.add(client)
+        self._engines.add(client._engine)
+        return client
+
+    def _stand_in(self, client: BaseClient) -> Client:
+        if known := self._stand_ins.get(client):
+            return known
+        session = client._options.session
+        background_release = client._options.background_release
+        new = Client._with_dialer(
+            self._dialer, session.ttl, None, background_release, session.label()
+        )
+        return self._stand_ins.setdefault(client, self._add(new))

@@ -66,8 +66,8 @@ class Grant(BaseGrant):
         """
         return Wanted(self)
 
-    async def extend(self, max_hold: float) -> None:
-        """Moves the end of the max hold to `max_hold` seconds from now, but never earlier.
+    async def extend(self, ttl: float) -> None:
+        """Moves the end of the max hold to `ttl` seconds from now, but never earlier.
 
         A grant without a max hold needs no extension, because the client renews it.
 
@@ -76,10 +76,10 @@ class Grant(BaseGrant):
             NotHeld: The grant was released.
             Unavailable: No node responded. It is unknown whether the cluster has extended it.
         """
-        await run_async(self._extend(max_hold))
+        await run_async(self._extend(ttl))
 
     async def store(self, value: str | bytes, *, name: str | None = None) -> None:
-        """Replaces the lock's value, which outlives the grant: see `Lock.load`.
+        """Replaces the lock's value, which outlives the grant: see `DistributedLock.load`.
 
         Only an exclusive holder can store, so a delayed store never overwrites a later holder's
         value. Stores take effect in the order of the calls.

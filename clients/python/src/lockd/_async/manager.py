@@ -9,7 +9,7 @@ from .._protocol.spec import Spec
 from .._waiting import run_async
 from .client import Client
 from .grant import Grant
-from .lock import Lock
+from .lock import DistributedLock
 from .must_await import MustAwait
 
 
@@ -22,7 +22,7 @@ class LockManager(BaseLockManager[Grant]):
             raise TypeError("this client needs lockd.LockManager")
         super().__init__(client)
 
-    def register_lock(self, name: str, lock: Lock) -> None:
+    def register_lock(self, name: str, lock: DistributedLock) -> None:
         """Gives a lock, a semaphore or one side of a read-write lock a name in this manager.
 
         Raises:
@@ -36,7 +36,7 @@ class LockManager(BaseLockManager[Grant]):
         """Acquires up to 64 locks in one step, and holds none while it waits.
 
         The order of the names therefore cannot cause a deadlock. If a lock has options such as
-        `max_hold`, they apply to all. The timeout, result and errors are as for `Lock.acquire`.
+        `max_hold`, they apply to all. The timeout, result and errors are as for a lock's `acquire`.
 
         Raises:
             Invalid: A name is not registered, or two of the locks have different options.
@@ -46,13 +46,14 @@ class LockManager(BaseLockManager[Grant]):
     def release_all(self, names: Iterable[str] | None = None) -> Coroutine[Any, Any, None]:
         """Releases these locks of the caller, or all that the caller has acquired here.
 
+        Locks from one `acquire_all` are freed together, once the last of them is released.
+
         Raises:
             NotHeld: This thread or task has not acquired one of the names. Nothing is released.
-            Invalid: The names are only part of one `acquire_all`. Nothing is released.
             LockLost: A grant had already been lost. The others are released too.
             Unavailable: No node has confirmed a release, which continues in the background.
         """
         return run_async(self._release_all(names))
 
-    def _new_lock(self, client: BaseClient, spec: Spec) -> Lock:
-        return Lock(client, spec)
+    def _new_lock(self, client: BaseClient, spec: Spec) -> DistributedLock:
+        return DistributedLock(client, spec)

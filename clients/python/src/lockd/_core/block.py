@@ -3,7 +3,8 @@
 Python passes `__exit__` nothing that identifies the block, and blocks on one handle can overlap, as
 on a semaphore. So the caller identifies it, and each caller can have only one open block per
 handle. A block in a generator can end under another caller, as in FastAPI. That is certain only if
-it is the handle's only block, which it always is on a new handle from `lock()`.
+it is the handle's only block, which it always is on a new handle from `lock()`. Blocks that have
+re-entered one hold are interchangeable, so they count as one.
 
 There is no mutex, because a signal handler or a finalizer can end a block at any time.
 """
@@ -31,7 +32,8 @@ class Blocks(Generic[G]):
 
     def begin(self, claim: Claim[G]) -> None:
         """Opens a block that has its grant. A nested wait that could never end has failed."""
-        if claim.blocks and self._opened_by(claim.blocks) is not None:
+        outer = self._opened_by(claim.blocks) if claim.blocks else None
+        if outer is not None and outer.request.hold is not claim.request.hold:
             raise Ambiguous(
                 f"this thread or task already has an open block on this handle of {self._name!r}, "
                 f"so their ends could be confused: {_ADVICE}"
@@ -55,7 +57,7 @@ class Blocks(Generic[G]):
                 "__exit__ might be the cleanup of an __enter__ that failed to acquire "
                 f"{self._name!r}: {_ADVICE}"
             )
-        return claims[0] if len(claims) == 1 else None
+        return claims[-1] if len({claim.request.hold for claim in claims}) == 1 else None
 
     def end(self, claim: Claim[G]) -> None:
         """Forgets a block, whose grant the caller must release. A second call is harmless."""
@@ -78,8 +80,8 @@ class Blocks(Generic[G]):
         claim.withdraw()
 
     def _opened_by(self, blocks: dict[Claim[G], None]) -> Claim[G] | None:
-        """Returns the one among an owner's blocks that is on this handle, if any."""
-        for claim in list(blocks):  # another thread can end one
+        """Returns the latest among an owner's blocks that is on this handle, if any."""
+        for claim in reversed(list(blocks)):  # another thread can end one
             if claim in self._claims:
                 return claim
         return None

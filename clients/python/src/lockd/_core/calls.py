@@ -8,6 +8,7 @@ from typing import NoReturn
 
 from .._native import now, on_own_thread
 from .._protocol.engine import SLEEP_MAX, Engine
+from .._protocol.notices import log_notices
 from .._protocol.promise import Promise
 from .._protocol.requests import Request
 from .._waiting import Steps
@@ -25,11 +26,11 @@ def wait_for(engine: Engine, promise: Promise, timeout: float) -> Steps[None]:
     while not promise.done and left > 0:
         yield promise, min(left, SLEEP_MAX), engine.relay
         if engine.notices:
-            engine.log_notices()
+            log_notices(engine.notices)
         if not promise.done:
             left = deadline - now()
     if engine.notices:  # the promise might have been done from the start
-        engine.log_notices()
+        log_notices(engine.notices)
 
 
 def call(engine: Engine, request: Request, timeout: float) -> Steps[None]:
@@ -47,5 +48,6 @@ def call(engine: Engine, request: Request, timeout: float) -> Steps[None]:
 def refuse_pickling(what: object) -> NoReturn:
     raise TypeError(
         f"cannot pickle or copy a lockd {type(what).__name__}, which belongs to one process: "
-        "create the client at module level, and pass a lock's name or grant.token instead"
+        "define the client and the functions that use it in a module that the workers import, "
+        "not in the main script or a notebook, and pass a lock's name or grant.token"
     )

@@ -11,16 +11,16 @@ from typing import Any, NoReturn, TypeVar
 
 from .._config import FileName, resolve
 from .._protocol.dialer import Dialer, NetworkDialer
-from .._protocol.engine import Engine, EngineOptions
+from .._protocol.engine import Engine
 from .._protocol.lease import MARGIN_MIN
+from .._protocol.options import EngineOptions, SessionOptions
 from .._protocol.process import ProcessEngine
-from .._protocol.session import SessionOptions
 from .._protocol.spec import YEAR, Part, Spec, Terms, check_text, to_milliseconds
 from .._records import Report
 from ..errors import Invalid
 from .calls import refuse_pickling
 from .functions import Functions
-from .lock import BaseLock
+from .lock import Handle
 
 Self = TypeVar("Self", bound="BaseClient")
 Hook = Callable[[Report], object]
@@ -29,6 +29,9 @@ _TTL_MIN = 0.5
 _TTL_MAX = 86400
 _LABEL_SIZE_MAX = 128
 _NOTE_SIZE_MAX = 1024  # the node truncates it further
+
+open_fakes: list[Callable[[BaseClient], BaseClient]] = []
+"""For each open FakeCluster, oldest first, a function that returns a client's stand-in."""
 
 
 class BaseClient:
@@ -74,7 +77,7 @@ class BaseClient:
 
         Raises:
             Invalid: An argument or the configuration is wrong.
-            Unsupported: The configuration names a backend instead of a cluster.
+            Unsupported: It is given a backend's URL, such as redis://, instead of a cluster.
         """
         files = {"ca": ca, "cert": cert, "key": key, "auth-token-file": auth_token_file}
         dialer = NetworkDialer(resolve(endpoints, files, config))
@@ -93,10 +96,11 @@ class BaseClient:
         ttl: float,
         on_report: Hook | None,
         background_release: bool,
+        label: str | None = None,
     ) -> Self:
         """Creates a client that reads no configuration."""
         client = cls.__new__(cls)
-        client._configure(dialer, ttl, YEAR, None, None, on_report, background_release)
+        client._configure(dialer, ttl, YEAR, label, None, on_report, background_release)
         return client
 
     def _configure(
@@ -117,13 +121,28 @@ class BaseClient:
             check_text("label", label, _LABEL_SIZE_MAX)
         session = SessionOptions(float(ttl), lambda: label or _default_label())
         options = EngineOptions(dialer, session, float(timeout), bool(background_release))
-        self._process_engine = ProcessEngine(options, str(cluster or ""))
+        self._own_engine = ProcessEngine(options, str(cluster or ""))
+        self._own_functions = Functions()
+        self._options = options
         self._on_report = on_report
-        self._functions = Functions()
+
+    def _acting(self) -> BaseClient:
+        """Returns the client whose session to use. Decorators bind this one before a test runs."""
+        if (newest := open_fakes[-1:]) and isinstance(self._options.dialer, NetworkDialer):
+            return newest[0](self)
+        return self
+
+    @property
+    def _process_engine(self) -> ProcessEngine:
+        return self._acting()._own_engine
+
+    @property
+    def _functions(self) -> Functions:
+        return self._acting()._own_functions
 
     @property
     def _engine(self) -> Engine:
-        return self._process_engine.get()
+        return (self._process_engine if open_fakes else self._own_engine).get()
 
     def _terms(
         self, max_hold: float | None, min_hold: float | None, who: str | None, why: str | None
@@ -150,15 +169,15 @@ class BaseClient:
         terms = Terms(candidate=check_text("candidate", candidate, _LABEL_SIZE_MAX))
         return Spec([Part(name)], terms)
 
-    def _combined_spec(self, locks: Iterable[str | BaseLock[Any]], terms: Terms) -> Spec:
+    def _combined_spec(self, locks: Iterable[str | Handle[Any]], terms: Terms) -> Spec:
         if isinstance(locks, str):
             raise Invalid("pass a list of names, not one string")
         parts: list[Part] = []
         for lock in locks:
             if isinstance(lock, str):
                 parts.append(Part(lock))
-            elif not isinstance(lock, BaseLock):
-                raise TypeError("expected a name, a lock, or an RWLock's `read` or `write`")
+            elif not isinstance(lock, Handle):
+                raise TypeError("expected a name, a lock, or a ReadWriteLock's `read` or `write`")
             elif lock._client is not self:
                 raise Invalid(f"{lock.name!r} belongs to another client")
             elif lock._spec.terms not in (Terms(), terms):
@@ -167,6 +186,7 @@ class BaseClient:
                     "acquired together share one max_hold, min_hold, who and why"
                 )
             else:
+                lock._require_combinable()
                 parts += lock._spec.parts
         return Spec(parts, terms)
 

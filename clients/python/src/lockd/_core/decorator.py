@@ -8,18 +8,37 @@ from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager
 from typing import Any, Generic, TypeVar, cast
 
+from .._protocol.spec import Spec
 from .grant import BaseGrant
-from .lock import BaseLock
+from .lock import Handle
+from .template import Template
 
 F = TypeVar("F", bound=Callable[..., Any])
 G = TypeVar("G", bound=BaseGrant)
 
 
+class LockTemplate:
+    """Gives each call of a function a handle of its own, named after the call's arguments."""
+
+    def __init__(self, lock: Handle[Any], function: Callable[..., object]) -> None:
+        self._lock = lock
+        self._names = [Template(part.name, function) for part in lock._spec.parts]
+        self._has_braces = "{" in lock.name or "}" in lock.name
+
+    def fill(self, args: tuple[object, ...], kwargs: dict[str, object]) -> Handle[Any]:
+        spec = self._lock._spec
+        if self._has_braces:
+            pairs = zip(spec.parts, self._names)
+            parts = [part._replace(name=name.fill(args, kwargs)) for part, name in pairs]
+            spec = Spec(parts, spec.terms)
+        return self._lock._copy(spec, self._lock._block_timeout)
+
+
 class _AsyncBlock(Generic[G]):
     """Lets an `async` function wait for a synchronous lock without blocking its event loop."""
 
-    def __init__(self, lock: BaseLock[G]) -> None:
-        self._lock = lock._for_one_block()
+    def __init__(self, lock: Handle[G]) -> None:
+        self._lock = lock
 
     async def __aenter__(self) -> G:
         return await self._lock._enter_async()
@@ -41,41 +60,41 @@ def discard_deferred(result: object) -> bool:
     return inspect.isgenerator(result) or inspect.isasyncgen(result)
 
 
-def decorate(lock: BaseLock[Any], function: F) -> F:
+def decorate(lock: Handle[Any], function: F) -> F:
     """Returns a function that holds the lock for the whole of each call, or raises TypeError."""
     if is_generator_function(function):
-        raise TypeError("a generator runs after its call has returned: put `with lock:` inside it")
+        raise TypeError("a generator runs after its call has returned: lock its consumer")
     if inspect.isclass(function) or isinstance(function, (staticmethod, classmethod)):
         raise TypeError("a lock decorates a function: put it directly above the `def`")
     if inspect.iscoroutinefunction(function):
-        return cast(F, _decorate_async(lock, function))
+        return cast(F, _decorate_async(LockTemplate(lock, function), function))
     if not isinstance(lock, AbstractContextManager):
         raise TypeError("a lock of lockd.asyncio decorates only `async def`: use lockd.Client")
-    return cast(F, _decorate_plain(lock, function))
+    return cast(F, _decorate_plain(LockTemplate(lock, function), function))
 
 
 def _decorate_async(
-    lock: BaseLock[Any], function: Callable[..., Awaitable[object]]
+    lock: LockTemplate, function: Callable[..., Awaitable[object]]
 ) -> Callable[..., Awaitable[object]]:
     @functools.wraps(function)
     async def locked(*args: object, **kwargs: object) -> object:
-        async with _AsyncBlock(lock):
+        async with _AsyncBlock(lock.fill(args, kwargs)):
             return await function(*args, **kwargs)
 
     return locked
 
 
-def _decorate_plain(lock: BaseLock[Any], function: Callable[..., object]) -> Callable[..., object]:
+def _decorate_plain(lock: LockTemplate, function: Callable[..., object]) -> Callable[..., object]:
     @functools.wraps(function)
     def locked(*args: object, **kwargs: object) -> object:
-        with cast("AbstractContextManager[object]", lock._for_one_block()):
+        with cast("AbstractContextManager[object]", lock.fill(args, kwargs)):
             result = function(*args, **kwargs)
         if not discard_deferred(result):
             return result
         # Another decorator has hidden what kind of function it is.
         raise TypeError(
             f"the function returned a {type(result).__name__}, which would run without the lock: "
-            "put the lock directly above the `def`, or `with lock:` inside it"
+            "put the lock directly above the `def` that does the work"
         )
 
     return locked

@@ -8,7 +8,7 @@ from typing import NoReturn
 
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold, Wanted
-from .._protocol.requests import Extend, Release, Store, Watch
+from .._protocol.requests import Acquire, Extend, Release, Store, Watch
 from .._protocol.spec import to_milliseconds
 from .._waiting import Steps
 from ..errors import Ambiguous, Closed, Error, Invalid, LockLost, NotHeld, Unavailable
@@ -26,6 +26,8 @@ class BaseGrant:
         self._engine = engine
         self._spec = hold.spec
         self._hold = hold
+        self._acquire: Acquire | None = None  # unless it is recovered through `lock.grants`
+        self._sentinel: object = None
         self._release_began = False  # even if the grant was lost by then
 
     def __repr__(self) -> str:
@@ -73,7 +75,7 @@ class BaseGrant:
         return left
 
     def _must_stop(self) -> bool:
-        return self._engine.closed and self._hold.has_work
+        return self._engine.closed and self._hold.runs_work()
 
     def _check_held(self) -> float:
         left = self._hold.remaining()
@@ -86,8 +88,8 @@ class BaseGrant:
     def _loss(self, reason: Error) -> LockLost:
         return LockLost(f"{self._spec.name!r} is no longer held: {reason}")
 
-    def _extend(self, max_hold: float) -> Steps[None]:
-        request = Extend(self._hold, to_milliseconds("max_hold", max_hold))
+    def _extend(self, ttl: float) -> Steps[None]:
+        request = Extend(self._hold, to_milliseconds("ttl", ttl))
         yield from self._call(request)
         self._check_held()
 
@@ -118,6 +120,9 @@ class BaseGrant:
                 f"the job releases {self._spec.name!r} itself: return from its function"
             )
         hold = self._hold
+        if hold.outlives(self._acquire):
+            self._release_began = True
+            return self._report_loss()
         was_valid = hold.remaining() > 0
         request = Release(hold)
         if not was_valid:
@@ -127,16 +132,19 @@ class BaseGrant:
         self._engine.submit(request)
         # Only now, so that a release that KeyboardInterrupt has cut short can be repeated.
         self._release_began = True
-        if was_valid:
-            hold.released = True
-        return self._confirm_release(request, was_valid)
-
-    def _confirm_release(self, request: Release, was_valid: bool) -> Steps[None]:
-        engine = self._engine
+        hold.sentinel = None
         if not was_valid:
-            if self._hold.error:
-                raise self._loss(self._hold.error)
-            return  # it was released before
+            return self._report_loss()
+        hold.released = True
+        return self._confirm_release(request)
+
+    def _report_loss(self) -> Steps[None]:
+        yield from ()
+        if not self._hold.remaining() and self._hold.error:
+            raise self._loss(self._hold.error)
+
+    def _confirm_release(self, request: Release) -> Steps[None]:
+        engine = self._engine
         if request.is_background or engine.stopped.done:
             return
         yield from wait_for(engine, request, engine.options.timeout)

@@ -15,8 +15,8 @@ from .._protocol.spec import NAME_SIZE_MAX, JobTerms, check_text, to_millisecond
 from .._waiting import run, run_async
 from .._zone import load_zone, local_zone
 from ..errors import Invalid
-from .decorator import discard_deferred, is_generator_function
-from .lock import BaseLock
+from .decorator import LockTemplate, discard_deferred, is_generator_function
+from .lock import Handle
 from .run import Attempt
 from .work import Kind, Work
 
@@ -109,18 +109,23 @@ class Job:
         self,
         client: BaseClient,
         terms: JobTerms,
-        lock: str | BaseLock[Any] | None,
-        new_lock: Callable[[str], BaseLock[Any]],
+        lock: str | Handle[Any] | None,
+        new_lock: Callable[[str], Handle[Any]],
     ) -> None:
         if isinstance(lock, str):
             lock = new_lock(lock)
-        if lock is not None and (not isinstance(lock, BaseLock) or lock._spec.terms.candidate):
-            raise TypeError("lock must be a name, a lock, a semaphore, or one side of an RWLock")
+        if lock is not None and (not isinstance(lock, Handle) or lock._spec.terms.candidate):
+            raise TypeError(
+                "lock must be a name, a lock, a semaphore, or one side of a ReadWriteLock"
+            )
         if lock is not None and lock._client is not client:
             raise Invalid(f"{lock.name!r} belongs to another client")
+        if lock is not None:
+            lock._require_combinable()
         self._client = client
         self._terms = terms
-        self._lock_for: Callable[[str], BaseLock[Any]] = lambda name: lock or new_lock(name)
+        self._lock = lock
+        self._new_lock = new_lock
 
     def __repr__(self) -> str:
         return f"<Job {self._terms.name!r}>"
@@ -143,7 +148,7 @@ class Job:
 
         All three record the result or the exception, and pass it on. If the cluster does not
         confirm the record within the client's `timeout`, they log a warning, and the client keeps
-        trying. Besides the errors of `Lock.acquire`, they raise:
+        trying. Besides the errors of `DistributedLock.acquire`, they raise:
 
         - NotRun: The slot has not succeeded, and cannot start: its window has ended, even
           while the call waited for the lock, its attempts are used up, the job was forgotten, or
@@ -153,7 +158,7 @@ class Job:
         - LockLost: The function has returned, but another run might have overlapped with it.
 
         Raises:
-            Invalid: The job's name refers to a parameter that the function lacks.
+            Invalid: The job's or the lock's name refers to a parameter that the function lacks.
             TypeError: The job could not cover the function's work, as with a generator.
         """
         # A Celery task, for example, is callable, but its worker would bypass the job.
@@ -163,16 +168,18 @@ class Job:
         if is_generator_function(function):
             raise TypeError("a generator runs after its call has returned: decorate its consumer")
         is_async = inspect.iscoroutinefunction(function)
-        if not is_async and not self._lock_for(self._terms.name)._is_synchronous:
+        if not is_async and not self._new_lock(self._terms.name)._is_synchronous:
             raise TypeError("a job of lockd.asyncio decorates only `async def`: use lockd.Client")
 
         work = Work(self._terms, function)
+        template = None if self._lock is None else LockTemplate(self._lock, function)
         if self._terms.schedule:
             work.rank = self._client._functions.rank(self._terms.name, work.function)
 
         def attempt(kind: Kind, args: tuple[object, ...], kwargs: dict[str, object]) -> Attempt:
             terms = work.terms(args, kwargs, kind)
-            return Attempt(self._lock_for(terms.name), terms, work.function)
+            lock = template.fill(args, kwargs) if template else self._new_lock(terms.name)
+            return Attempt(lock, terms, work.function)
 
         # The result is a real function, because schedulers inspect it, and store it by its name.
         wrap = _wrap_async if is_async else _wrap_plain

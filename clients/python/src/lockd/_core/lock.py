@@ -11,12 +11,13 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, NoReturn, TypeVar
 from .._native import green_library, now
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
-from .._protocol.messages import LockView
+from .._protocol.messages import HolderView, LockView
 from .._protocol.requests import Acquire, Inspect
-from .._protocol.spec import YEAR, Part, Spec
-from .._records import Outcome, Report, Stored
+from .._protocol.spec import YEAR, Spec
+from .._records import Holder, Outcome, Report, Stored
 from .._waiting import Steps, run, run_async
-from ..errors import Ambiguous, Closed, Error, Invalid, LockLost, NotAcquired, NotHeld, Unavailable
+from ..errors import Ambiguous, Closed, Invalid, LockLost, NotAcquired, NotHeld, Unavailable
+from . import leaks
 from .block import Blocks
 from .calls import call, logger, refuse_pickling
 from .grant import BaseGrant
@@ -26,15 +27,15 @@ if TYPE_CHECKING:
     from .client import BaseClient
 
 G = TypeVar("G", bound=BaseGrant)
-Self = TypeVar("Self", bound="BaseLock[Any]")
+Self = TypeVar("Self", bound="Handle[Any]")
 
 _WITHIN_MAX = 64
 # The cluster ends a wait. The client allows it this many seconds more to say so.
 _RESPONSE_ALLOWANCE = 1
 
 
-class BaseLock(Generic[G]):
-    """What the synchronous and the asynchronous `Lock` share. G is their class of grant."""
+class Handle(Generic[G]):
+    """What the synchronous and the asynchronous locks share. G is their class of grant."""
 
     _is_synchronous: ClassVar[bool]
 
@@ -42,7 +43,7 @@ class BaseLock(Generic[G]):
         self._client = client
         self._spec = spec
         self._block_timeout = inf
-        self._identity = object()  # shared with the handles from `_with_timeout`
+        self._identity = object()  # shared with the handles from `_copy`
         # Each owner's claims from `acquire`. Only an owner changes its list, so no mutex is needed.
         self._acquired: weakref.WeakKeyDictionary[Owner, list[Claim[G]]]
         self._acquired = weakref.WeakKeyDictionary()
@@ -80,7 +81,10 @@ class BaseLock(Generic[G]):
         Use it to recover a grant whose caller has ended, such as an earlier notebook cell.
         """
         engine = self._client._engine
-        return [self._new_grant(engine, hold) for hold in engine.holds(self._spec)]
+        grants = [self._new_grant(engine, hold) for hold in engine.holds(self._spec)]
+        for grant in grants:
+            grant._sentinel = leaks.share(grant._hold)
+        return grants
 
     def owned(self) -> bool:
         """Returns whether the caller certainly holds the lock, without using the network.
@@ -96,16 +100,16 @@ class BaseLock(Generic[G]):
     def _new_grant(self, engine: Engine, hold: Hold) -> G:
         raise NotImplementedError
 
-    def _with_timeout(self: Self, timeout: float | None) -> Self:
+    def _require_combinable(self) -> None:
+        """Raises Invalid if the lock would behave differently as a part of another acquire."""
+
+    def _copy(self: Self, spec: Spec, timeout: float | None) -> Self:
         """Returns a handle with the same grants, whose blocks wait for `timeout` seconds."""
-        handle = type(self)(self._client, self._spec)
+        handle = type(self)(self._client, spec)
         handle._identity = self._identity
         handle._acquired = self._acquired
         handle._block_timeout = wait_seconds(timeout, blocking=True)
         return handle
-
-    def _for_one_block(self: Self) -> Self:
-        return self._with_timeout(self._block_timeout)
 
     def _grant_of(self, claim: Claim[G] | None) -> G:
         grant = None if claim is None else claim.grant
@@ -123,12 +127,12 @@ class BaseLock(Generic[G]):
         blocks = self._open_blocks(owner) if owner.blocks else None
         if not blocks or (acquired is not None and acquired.start > blocks[-1].start):
             return acquired
-        if acquired is not None or len(blocks) > 1:
+        if len({claim.request.hold for claim in [*claims[-1:], *blocks]}) > 1:
             raise Ambiguous(
                 f"this thread or task has several grants of {self.name!r}: "
                 "use the one from `with lock as grant`"
             )
-        return blocks[0]
+        return acquired or blocks[-1]  # if there are several, they have re-entered one hold
 
     def _open_claims(self, owner: Owner) -> list[Claim[G]]:
         return [claim for claim in self._acquired.get(owner, ()) if claim.is_open]
@@ -152,6 +156,8 @@ class BaseLock(Generic[G]):
             if claim.engine is engine and claim.request.hold is not None
         ]
         deadline = now() + wait if wait else None
+        if len(within) > 1:
+            within = list(dict.fromkeys(within))  # re-entries share a hold
         request = Acquire(self._spec, deadline, within[-_WITHIN_MAX:])
         if within and engine.options.background_release:
             for hold in within:
@@ -170,10 +176,11 @@ class BaseLock(Generic[G]):
         outcome: Outcome = "failed"
         try:
             try:
-                yield from call(claim.engine, request, timeout)
+                yield from self._request(claim, timeout)
                 if request.hold is not None:
                     claim.grant = self._new_grant(claim.engine, request.hold)
-                    claim.check(claim.grant)  # the caller can resume long after its arrival
+                    if self._client._on_report:  # otherwise the check at its delivery is enough
+                        claim.check(claim.grant)
                     register(claim)
                 outcome = "not_acquired" if request.hold is None else "acquired"
             finally:
@@ -184,6 +191,9 @@ class BaseLock(Generic[G]):
         except BaseException:
             claim.withdraw()
             raise
+
+    def _request(self, claim: Claim[G], timeout: float) -> Steps[None]:
+        return call(claim.engine, claim.request, timeout)
 
     def _report(self, claim: Claim[G], outcome: Outcome) -> None:
         hook = self._client._on_report
@@ -261,26 +271,19 @@ class BaseLock(Generic[G]):
         claim.engine.end_work(claim.request)
         return _await_release(release, error_type)
 
-    def _extend(self, grant: G, max_hold: float) -> Steps[bool]:
+    def _extend(self, grant: G, ttl: float) -> Steps[bool]:
         try:
-            yield from grant._extend(max_hold)
+            yield from grant._extend(ttl)
         except LockLost:
-            if (yield from self._is_taken_over(grant)):
-                return False
-            raise
+            return False
         return True
 
-    def _is_taken_over(self, lost: G) -> Steps[bool]:
-        """Returns whether the cluster confirms that a later holder excludes a lost grant."""
+    def _holders(self) -> Steps[list[Holder]]:
+        holders = []
         for part in self._spec.parts:
-            try:
-                lock = yield from self._inspect(part.name)
-            except Error:
-                return False
-            token = lost.tokens[part.name]
-            if any(int(h["token"]) > token for h in lock["holders"]) and _excludes(lock, part):
-                return True
-        return False
+            lock = yield from self._inspect(part.name)
+            holders += [_holder(part.name, view) for view in lock["holders"]]
+        return holders
 
     def _is_locked(self) -> Steps[bool]:
         for part in self._spec.parts:
@@ -331,11 +334,17 @@ def wait_seconds(timeout: float | None, blocking: bool) -> float:
     return timeout
 
 
-def _excludes(lock: LockView, part: Part) -> bool:
-    """Returns whether a lock's holders leave no room for a request."""
-    if part.mode == "permits":
-        return part.permits + sum(holder["permits"] for holder in lock["holders"]) > lock["limit"]
-    return any(part.mode != "shared" or holder["mode"] != "shared" for holder in lock["holders"])
+def _holder(name: str, view: HolderView) -> Holder:
+    return Holder(
+        name=name,
+        mode=view["mode"],
+        permits=view["permits"] if view["mode"] == "permits" else 0,
+        token=int(view["token"]),
+        who=view.get("who", ""),
+        why=view.get("why", ""),
+        label=view["label"],
+        held=view["held_ms"] / 1000,
+    )
 
 
 def _await_release(release: Steps[None], error_type: type[BaseException] | None) -> Steps[None]:

@@ -10,12 +10,12 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from .._protocol.lease import Hold
 from .._protocol.spec import Spec, Terms
-from .._records import Stats
+from .._records import LockStats
 from .._waiting import Steps
-from ..errors import Error, Invalid, LockLost, NotHeld
+from ..errors import Deadlock, Error, Invalid, LockLost, NotHeld
 from .client import BaseClient
 from .grant import BaseGrant
-from .lock import BaseLock, wait_seconds
+from .lock import Handle, wait_seconds
 from .owner import Claim, Owner, current_owner
 
 G = TypeVar("G", bound=BaseGrant)
@@ -25,6 +25,7 @@ class _Set(NamedTuple):
     """The result of one `acquire_all`."""
 
     names: frozenset[str]
+    unreleased: set[str]  # the grant is released with the last of them
     claim: Claim[Any]
 
 
@@ -32,7 +33,7 @@ class BaseLockManager(Generic[G]):
     def __init__(self, client: BaseClient | None) -> None:
         self._client = client
         self._registers_on_use = client is not None
-        self._locks: dict[str, BaseLock[G]] = {}
+        self._locks: dict[str, Handle[G]] = {}
         # Only an owner changes its list.
         self._sets: weakref.WeakKeyDictionary[Owner, list[_Set]] = weakref.WeakKeyDictionary()
         self._mutex = threading.RLock()  # guards the fields below; a signal handler can re-enter
@@ -41,11 +42,11 @@ class BaseLockManager(Generic[G]):
         self._holds_at_last_count = 0
 
     @property
-    def stats(self) -> Stats:
+    def stats(self) -> LockStats:
         """All callers' grants and acquires now, and the totals since the manager's creation."""
         with self._mutex:
             self._count_ended_holds()
-            return Stats(
+            return LockStats(
                 held=len(self._holds),
                 waiting=self._counts["waiting"],
                 acquisitions=self._counts["acquisitions"],
@@ -63,18 +64,21 @@ class BaseLockManager(Generic[G]):
         """
         for acquired in reversed(self._open_sets(current_owner())):
             grant: G | None = acquired.claim.grant
-            if name in acquired.names and grant is not None:
+            if name in acquired.unreleased and grant is not None:
                 return grant
         raise NotHeld(f"this thread or task has not acquired {name!r}")
 
-    def _new_lock(self, client: BaseClient, spec: Spec) -> BaseLock[G]:
+    def _new_lock(self, client: BaseClient, spec: Spec) -> Handle[G]:
         raise NotImplementedError
 
-    def _register(self, name: str, lock: BaseLock[G]) -> None:
-        if not isinstance(lock, BaseLock):
-            raise TypeError("expected a lock or a semaphore, or an RWLock's `read` or `write`")
+    def _register(self, name: str, lock: Handle[G]) -> None:
+        if not isinstance(lock, Handle):
+            raise TypeError(
+                "expected a lock or a semaphore, or a ReadWriteLock's `read` or `write`"
+            )
         if lock._spec.terms.candidate:
             raise Invalid("an election cannot be registered")
+        lock._require_combinable()
         with self._mutex:
             self._client = self._client or lock._client
             if lock._client is not self._client:
@@ -85,12 +89,12 @@ class BaseLockManager(Generic[G]):
     def _open_sets(self, owner: Owner) -> list[_Set]:
         return [acquired for acquired in self._sets.get(owner, []) if acquired.claim.is_open]
 
-    def _combine(self, names: list[str]) -> BaseLock[G]:
+    def _combine(self, names: list[str]) -> Handle[G]:
         unknown = [name for name in names if name not in self._locks]
         if self._client is None or (unknown and not self._registers_on_use):
             raise Invalid(f"not registered: {unknown}; call register_lock first")
         locks = [self._locks.get(name, name) for name in names]
-        options = (lock._spec.terms for lock in locks if isinstance(lock, BaseLock))
+        options = (lock._spec.terms for lock in locks if isinstance(lock, Handle))
         terms = next((terms for terms in options if terms != Terms()), Terms())
         return self._new_lock(self._client, self._client._combined_spec(locks, terms))
 
@@ -102,16 +106,18 @@ class BaseLockManager(Generic[G]):
         return self._take(lock, frozenset(listed), current_owner(), wait)
 
     def _take(
-        self, lock: BaseLock[G], names: frozenset[str], owner: Owner, wait: float
+        self, lock: Handle[G], names: frozenset[str], owner: Owner, wait: float
     ) -> Steps[bool]:
         def register(claim: Claim[G]) -> None:
-            self._sets[owner] = [*self._open_sets(owner), _Set(names, claim)]
+            self._sets[owner] = [*self._open_sets(owner), _Set(names, set(names), claim)]
 
         with self._mutex:
             self._counts["waiting"] += 1
         outcome = "failures"
         grant = None
         try:
+            if wait:
+                self._refuse_kept(names, owner)
             grant = yield from lock._take(lock._claim(owner, wait, lock._is_synchronous), register)
             outcome = "timeouts" if grant is None else "acquisitions"
             return grant is not None
@@ -123,6 +129,20 @@ class BaseLockManager(Generic[G]):
                 if len(self._holds) > 2 * self._holds_at_last_count:  # in amortized constant time
                     self._count_ended_holds()
 
+    def _refuse_kept(self, names: frozenset[str], owner: Owner) -> None:
+        """Keeps an owner from waiting for a lock that it has released, but that is not yet free."""
+        for earlier in self._open_sets(owner):
+            kept = (earlier.names - earlier.unreleased) & names
+            if any(self._is_exclusive(name) for name in kept):
+                raise Deadlock(
+                    f"{sorted(kept)} stay held until the caller releases "
+                    f"{sorted(earlier.unreleased)}, because they were acquired together"
+                )
+
+    def _is_exclusive(self, name: str) -> bool:
+        lock = self._locks.get(name)
+        return lock is None or any(part.mode == "exclusive" for part in lock._spec.parts)
+
     def _count_ended_holds(self) -> None:
         for hold in [hold for hold in self._holds if not hold.remaining()]:
             self._holds.discard(hold)
@@ -133,7 +153,7 @@ class BaseLockManager(Generic[G]):
         """Starts all releases now, and returns the steps that await them."""
         sets = self._open_sets(current_owner())
         if names is not None:
-            sets = _select(sets, set(_to_list(names)))
+            sets = _strike_off(sets, set(_to_list(names)))
         grants: list[G | None] = [acquired.claim.grant for acquired in sets]
         return _await_all([grant._release() for grant in grants if grant is not None])
 
@@ -145,21 +165,14 @@ def _to_list(names: Iterable[str]) -> list[str]:
     return listed
 
 
-def _select(sets: list[_Set], names: set[str]) -> list[_Set]:
-    """Returns the latest sets that together have exactly these names."""
-    selected = []
-    missing = names.copy()
-    for acquired in reversed(sets):
-        if acquired.names <= missing:
-            selected.append(acquired)
-            missing -= acquired.names
-    for acquired in sets:
-        if acquired.names & missing:
-            together = sorted(acquired.names)
-            raise Invalid(f"{together} were acquired together, and must be released together")
-    if missing:
+def _strike_off(sets: list[_Set], names: set[str]) -> list[_Set]:
+    """Removes each name from the latest set that has it, and returns the sets with none left."""
+    latest = {name: acquired for acquired in sets for name in acquired.unreleased}
+    if missing := names - latest.keys():
         raise NotHeld(f"this thread or task has not acquired {sorted(missing)}")
-    return selected
+    for name in names:
+        latest[name].unreleased.remove(name)
+    return [acquired for acquired in sets if not acquired.unreleased]
 
 
 def _await_all(releases: list[Steps[None]]) -> Steps[None]:

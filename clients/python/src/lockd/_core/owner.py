@@ -10,8 +10,10 @@ from typing import Any, Generic, Optional, TypeVar
 
 from .._native import now, this_thread
 from .._protocol.engine import Engine
+from .._protocol.lease import Hold
 from .._protocol.requests import Acquire
 from ..errors import Closed
+from . import leaks
 from .grant import BaseGrant
 
 G = TypeVar("G", bound=BaseGrant)
@@ -28,11 +30,12 @@ class Owner:
     The context matters for a thread pool that gives each job its own, as web frameworks do.
     """
 
-    __slots__ = ("__weakref__", "_token", "blocks", "failed_entry", "loop_blocks")
+    __slots__ = ("__weakref__", "_token", "blocks", "failed_entry", "loop_blocks", "reentrant")
 
     def __init__(self, loop_blocks: _Blocks | None) -> None:
         self.blocks: _Blocks = {}
         self.loop_blocks = loop_blocks  # for a task, the blocks of all tasks on its thread
+        self.reentrant: dict[tuple[Engine, str], Hold] = {}  # by name, from any handle
         self.failed_entry: object = None  # the handle's blocks, if its last `__enter__` raised
         self._token = _probe.set(None)
 
@@ -52,11 +55,21 @@ class Owner:
 class Claim(Generic[G]):
     """One acquire, from before it is submitted until its grant is released."""
 
-    __slots__ = ("blocks", "engine", "grant", "handle", "loop_blocks", "request", "start")
+    __slots__ = (
+        "blocks",
+        "engine",
+        "grant",
+        "handle",
+        "loop_blocks",
+        "reentrant",
+        "request",
+        "start",
+    )
 
     def __init__(self, owner: Owner, engine: Engine, request: Acquire) -> None:
         self.blocks = owner.blocks  # not the owner, which is the weak key of its claims
         self.loop_blocks = owner.loop_blocks
+        self.reentrant = owner.reentrant
         self.engine = engine
         self.request = request
         self.start = now()
@@ -74,10 +87,13 @@ class Claim(Generic[G]):
         The checks come last, so either they fail, or the engine sees that the grant is in use.
         """
         hold = grant._hold
+        grant._acquire = self.request
         hold.thread = this_thread()
         if self in self.blocks:
             hold.has_work = True
             self.engine.work[self.request] = hold
+        else:
+            grant._sentinel = leaks.watch(self.engine, hold)
         was_delivered = hold.is_delivered
         try:
             hold.is_delivered = True
@@ -93,7 +109,12 @@ class Claim(Generic[G]):
 
     def withdraw(self) -> None:
         """Leaves the queue or releases the grant, without waiting. Any thread can call it."""
-        self.engine.withdraw(self.request)
+        hold = self.request.hold
+        if hold is None:
+            self.engine.withdraw(self.request)
+        elif not hold.outlives(self.request):
+            self.engine.withdraw(self.request)
+            hold.sentinel = None
         self.engine.end_work(self.request)
         self.grant = None
         self.end_block()

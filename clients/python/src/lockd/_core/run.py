@@ -25,7 +25,7 @@ from .._waiting import Steps
 from ..errors import BadTick, Closed, LockLost, NotHeld, NotRun, Unavailable
 from .calls import logger, wait_for
 from .grant import BaseGrant, slot_time
-from .lock import BaseLock
+from .lock import Handle
 from .owner import Claim, current_owner
 from .work import is_a
 
@@ -51,7 +51,7 @@ def current(new_grant: Callable[[Engine, Hold], G]) -> G:
 class Attempt:
     """Its caller runs `start`, then the function inside `running`, and always `finish`."""
 
-    def __init__(self, lock: BaseLock[Any], job: JobTerms, function: object) -> None:
+    def __init__(self, lock: Handle[Any], job: JobTerms, function: object) -> None:
         self._lock = lock
         self._function = function
         self._wait = lock._block_timeout

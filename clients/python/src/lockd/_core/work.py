@@ -7,19 +7,17 @@ import functools
 import hashlib
 import inspect
 import os
-import re
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import date, time, timedelta
 from decimal import Decimal
 from enum import Enum
 from pathlib import PurePath
-from string import Formatter
 from typing import Literal
 from uuid import UUID
 
 from .._protocol.spec import NAME_SIZE_MAX, JobTerms, check_text
-from ..errors import Invalid
+from .template import Template
 
 Kind = Literal["tick", "catch_up", "force"]
 
@@ -65,20 +63,16 @@ class Work:
         # A decorator in between can supply arguments, so only its own signature binds the caller.
         self._outer_signature = inspect.signature(function, follow_wrapped=False)
         self.rank = 0  # among the different functions under the job's name
-        self._parameters = _parameters_in(terms.name)
+        self._template = Template(terms.name, function)
+        self._parameters = self._template.parameters
         # The last call's objects stay alive, or the next call's could have the same addresses.
         self._objects: list[object] = []
-        if unknown := self._parameters - self._signature.parameters.keys():
-            raise Invalid(
-                f"the job's name has {{{min(unknown)}}}, but the function has no such parameter: "
-                "for a literal brace, write two"
-            )
 
     def declaration(self) -> JobTerms | None:
         """Returns the terms of a scheduled job whose name is known before any call."""
         if self._parameters or not self._terms.schedule:
             return None
-        return self._terms._replace(name=self._name({}))
+        return self._terms._replace(name=self._name((), {}))
 
     def terms(self, args: tuple[object, ...], kwargs: dict[str, object], kind: Kind) -> JobTerms:
         """Raises TypeError if the function does not take the arguments."""
@@ -87,8 +81,8 @@ class Work:
         except TypeError as error:
             hint = "" if kind == "tick" else f". For a method, pass the instance to {kind}()"
             raise TypeError(f"job {self._terms.name!r}: {error}{hint}") from None
-        passed, arguments = self._bind(args, kwargs)
-        terms = self._terms._replace(name=self._name(arguments))
+        passed = self._bind(args, kwargs)
+        terms = self._terms._replace(name=self._name(args, kwargs))
         if not terms.schedule:
             return terms
         if kind == "force":
@@ -125,36 +119,15 @@ class Work:
                 positions[name] = "**" if parameter.kind is parameter.VAR_KEYWORD else position
         return {positions.get(k, k): v for k, v in given.items() if k not in self._parameters}
 
-    def _bind(
-        self, args: tuple[object, ...], kwargs: dict[str, object]
-    ) -> tuple[dict[str, object], dict[str, object]]:
-        """Returns the arguments by name: those that were passed, and those with the defaults."""
+    def _bind(self, args: tuple[object, ...], kwargs: dict[str, object]) -> dict[str, object]:
+        """Returns the arguments that were passed, by name."""
         try:
-            bound = self._signature.bind(*args, **kwargs)
+            return self._signature.bind(*args, **kwargs).arguments
         except TypeError:
-            if self._parameters:
-                raise
-            return {"*": args, **kwargs}, {}  # a decorator supplies the rest
-        passed = bound.arguments.copy()
-        bound.apply_defaults()
-        return passed, bound.arguments
+            return {"*": args, **kwargs}  # a decorator supplies the rest
 
-    def _name(self, arguments: dict[str, object]) -> str:
-        name = self._terms.name.format_map(arguments)
-        if self._parameters and re.search(r" at 0x[0-9a-fA-F]+>", name):
-            raise Invalid(
-                f"the job's name {name!r} has an address, so every process would run it: "
-                "name an attribute, as in {tenant.id}"
-            )
-        return check_text("a job's name", name, NAME_SIZE_MAX)
-
-
-def _parameters_in(name: str) -> set[str]:
-    try:
-        fields = [field for _, field, _, _ in Formatter().parse(name) if field is not None]
-    except ValueError as error:
-        raise Invalid(f"the job's name: {error}: for a literal brace, write two") from None
-    return {re.split(r"[.\[]", field)[0] for field in fields}
+    def _name(self, args: tuple[object, ...], kwargs: dict[str, object]) -> str:
+        return check_text("a job's name", self._template.fill(args, kwargs), NAME_SIZE_MAX)
 
 
 def _unbind(function: object) -> tuple[object, dict[str, object]]:

@@ -11,7 +11,7 @@ from math import inf
 from typing import Any
 
 from .._native import now
-from .._protocol.messages import End, Holder, LockView, Message, StoredValue
+from .._protocol.messages import End, HolderView, LockView, Message, StoredValue
 from .._protocol.spec import Part
 from .jobs import Job, tick
 from .table import Entry, Table
@@ -33,10 +33,12 @@ class Node:
     def __init__(self) -> None:
         self.table = Table()
         self.jobs: dict[str, Job] = {}
+        self._labels: dict[Session, str] = {}
         self._values: dict[str, tuple[StoredValue, int]] = {}  # with the time of the store
 
     def handle(self, session: Session, line: Line) -> None:
         if line["op"] == "open":
+            self._labels[session] = line["label"]
             session(Message(event="opened", session="1", cluster=CLUSTER_ID))
             return
         self.advance()
@@ -58,6 +60,7 @@ class Node:
             if entry.session is session and entry.job:
                 entry.session = None
         self.end_session(session)
+        self._labels.pop(session, None)
 
     def revoke(self, name: str) -> int:
         holders = self.table.holders(name).copy()
@@ -135,6 +138,9 @@ class Node:
             line["id"],
             [Part(**lock) for lock in line["locks"]],
             owner=line.get("candidate", ""),
+            label=self._labels[session],
+            who=line.get("who", ""),
+            why=line.get("why", ""),
             within=line.get("within", []),
             timeout_at=inf if wait_ms < 0 else _time() + wait_ms,
             max_hold=line.get("max_hold_ms", 0),
@@ -200,9 +206,10 @@ class Node:
 
     def _release(self, entry: Entry) -> None:
         self._end_run(entry, End(result="lost"))
-        if entry.min_hold and entry.kept_until > _time():
+        kept_until = entry.granted_at + entry.min_hold
+        if kept_until > _time():
             entry.session = None
-            entry.ends_at = entry.kept_until
+            entry.ends_at = kept_until
         else:
             self.table.remove(entry)
 
@@ -227,8 +234,15 @@ class Node:
         for entry in self.table.holders(name):
             part = entry.part(name)
             token = entry.tokens[entry.parts.index(part)]
-            holder = Holder(
-                owner=entry.owner, mode=part.mode, permits=part.permits, token=str(token)
+            holder = HolderView(
+                owner=entry.owner,
+                mode=part.mode,
+                permits=part.permits,
+                token=str(token),
+                label=entry.label,
+                who=entry.who,
+                why=entry.why,
+                held_ms=_time() - entry.granted_at,
             )
             view["holders"].append(holder)
             view["limit"] = min(view["limit"] or part.limit, part.limit)

@@ -18,6 +18,9 @@ class Entry:
     request_id: int
     parts: list[Part]
     owner: str = ""
+    label: str = ""
+    who: str = ""
+    why: str = ""
     within: list[str] = field(default_factory=list)
     timeout_at: float = inf
     max_hold: int = 0
@@ -25,7 +28,7 @@ class Entry:
     grant: str = ""
     tokens: list[int] = field(default_factory=list)
     ends_at: float = inf
-    kept_until: int = 0
+    granted_at: int = 0
     is_watched: bool = False
     was_wanted: bool = False
     job: str = ""
@@ -86,7 +89,7 @@ class Table:
             self._holders.setdefault(part.name, []).append(entry)
         entry.grant = str(self._last_token)
         entry.ends_at = time + entry.max_hold if entry.max_hold else inf
-        entry.kept_until = time + entry.min_hold
+        entry.granted_at = time
         self.grants[entry.grant] = entry
 
     def remove(self, entry: Entry) -> None:

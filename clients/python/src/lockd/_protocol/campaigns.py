@@ -15,12 +15,8 @@ class Campaigns:
 
     def __init__(self, holds: dict[str, Hold]) -> None:
         self.waiting: list[Acquire] = []
+        self.due = inf  # when the first of them times out
         self._holds = holds
-
-    @property
-    def due(self) -> float:
-        """When the first of them times out."""
-        return min((campaign.deadline or inf for campaign in self.waiting), default=inf)
 
     def intercepts(self, campaign: Acquire) -> bool:
         """Returns whether a campaign must not be sent. It then waits here, or has finished."""
@@ -35,10 +31,12 @@ class Campaigns:
         else:
             campaign.queued = True
             self.waiting.append(campaign)
+            self.due = min(self.due, campaign.deadline)
         return True
 
     def clear(self) -> list[Acquire]:
         """Forgets all campaigns, and returns the unfinished ones."""
         unfinished = [campaign for campaign in self.waiting if not campaign.done]
         self.waiting = []
+        self.due = inf
         return unfinished

@@ -50,6 +50,11 @@ class Declarer:
         except (Unsupported, RuntimeError) as error:  # as in uWSGI's master
             _logger.debug("job %r is not registered until its first call: %s", job.name, error)
 
+    def cancel(self) -> None:
+        self.is_canceled = True
+        if self.engine is not None:
+            self.engine.close(SLEEP_MAX)
+
     def _is_wanted(self) -> bool:
         return not (self.is_canceled or self.client.closed or self.client.unreferenced)
 
@@ -66,7 +71,7 @@ class Declarer:
         engine = self._new_engine()
         self.engine = engine
         try:
-            while self._pending:
+            while self._pending and self._is_wanted():
                 request = Declare(self._pending[0])
                 engine.submit(request)
                 self._wait(engine, request, _ATTEMPT)

@@ -7,7 +7,6 @@ import os
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext, suppress
-from dataclasses import dataclass
 from functools import partial
 from math import inf
 
@@ -24,20 +23,18 @@ from .._native import (
 )
 from ..errors import Closed, Error, LockLost, Unavailable
 from .connection import Connection, Role
-from .dialer import Dialer
 from .lease import Hold
 from .link import Link
 from .messages import Message, error_for
 from .notices import Notice, add_notice
+from .options import EngineOptions
 from .promise import Promise
 from .relay import Relay
 from .releases import PENDING_MAX, PendingReleases, is_forked_worker
 from .requests import Acquire, Release, Request
 from .running import RunningWork
-from .session import Session, SessionOptions
+from .session import Session
 from .spec import Spec
-
-logger = logging.getLogger("lockd")
 
 SLEEP_MAX = 1.0
 """Every wait is split into steps of this many seconds, because timers stop in system sleep."""
@@ -45,14 +42,6 @@ SLEEP_MAX = 1.0
 _NOTICES_MAX = 10
 _WAKEUP_READ_SIZE = 4096
 _WAKER_WAIT_MAX = 0.002  # seconds
-
-
-@dataclass(frozen=True)
-class EngineOptions:
-    dialer: Dialer
-    session: SessionOptions
-    timeout: float  # for a response
-    background_release: bool = False
 
 
 class Engine:
@@ -117,15 +106,6 @@ class Engine:
             and not is_forked_worker()
             and len(self._inbox) + len(self._releases.pending) < PENDING_MAX
         )
-
-    def log_notices(self) -> None:
-        """Emits the notices on the caller's thread."""
-        while True:
-            try:
-                notice = self.notices.popleft()
-            except IndexError:
-                return
-            logger.log(notice.level, "%s", notice.text, exc_info=notice.error)
 
     def submit(self, request: Request) -> None:
         self._post(request)
@@ -338,7 +318,7 @@ class Engine:
 
     def _must_close(self) -> bool:
         """Returns whether the cluster must be told something before the engine stops."""
-        return bool(self._session.id) or self._session.has_results
+        return bool(self._session.id) or self._session.window.has_results
 
     def _disconnect(self, error: Error) -> None:
         self._link.disconnect(error)

@@ -7,7 +7,7 @@ time, the cluster's own clock. All other times are seconds on the clock `now`.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from math import inf
 from typing import NamedTuple
 
@@ -96,6 +96,7 @@ class Hold(Promise):
 
     __slots__ = (
         "enclosed",
+        "entries",
         "error",
         "has_work",
         "id",
@@ -104,6 +105,7 @@ class Hold(Promise):
         "promised",
         "release_at",
         "released",
+        "sentinel",
         "spec",
         "thread",
         "tick",
@@ -123,12 +125,19 @@ class Hold(Promise):
         self.promised = -inf  # its deadline by earlier samples; only the engine changes it
         self.is_delivered = False  # its caller has received it
         self.thread: ThreadRef | None = None  # that caller's
-        self.has_work = False  # a block or a job's function releases it when it ends
+        self.has_work = False  # it was delivered to a block or a job
         self.release_at = inf  # once it has expired, unless it has work
+        self.sentinel: Callable[[], object] | None = None  # a weak reference that warns of a leak
+        # A reentrant lock's unreleased acquires, and whether each is a block's.
+        self.entries: dict[Promise, bool] | None = None
         self.enclosed: tuple[Promise, ...] = ()  # acquires within it, with background releases
         self.released = False
         self.error: Error | None = None  # why it was lost
         self.wanted = Wanted()
+
+    def runs_work(self) -> bool:
+        """Returns whether a block or a job will release it."""
+        return self.has_work if self.entries is None else any(self.entries.copy().values())
 
     def retain(self, time: float) -> float:
         """Tells the holder of an expired grant to stop, and returns when to release it unasked."""
@@ -138,7 +147,17 @@ class Hold(Promise):
         # fault:python-lost-grant-kept-forever time -> inf
         self.release_at = min(self.release_at, time + self.lease.ttl_ms / 1000)  # R2
         # fault:python-release-under-work inf -> time
-        return inf if self.has_work else self.release_at  # R1
+        return inf if self.runs_work() else self.release_at  # R1
+
+    def outlives(self, entry: Promise | None) -> bool:
+        """Ends one acquire, or all for None. Returns whether others keep a reentrant lock held."""
+        if self.entries is None:
+            return False
+        if entry is None:
+            self.entries.clear()
+        elif self.entries.pop(entry, False) and self.error:
+            self.lease.next_expiry = -inf  # it might now be retained only as a plain grant
+        return bool(self.entries)
 
     def deadline(self) -> float:
         """Returns when the grant ends. It never decreases."""
@@ -169,6 +188,7 @@ class Hold(Promise):
         if not self.released and not self.error:
             self.error = error
             self.released = error is None
+        self.sentinel = None
         self.wake_holder()
 
     def wake_holder(self) -> None:

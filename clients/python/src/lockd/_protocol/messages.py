@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TypedDict
 
+from .._records import Mode
 from ..errors import (
     BadTick,
     Deadlock,
@@ -16,9 +17,13 @@ from ..errors import (
 )
 
 
-class Holder(TypedDict):
+class HolderView(TypedDict, total=False):
     owner: str
-    mode: str
+    label: str
+    who: str
+    why: str
+    held_ms: int
+    mode: Mode
     permits: int
     token: str
 
@@ -33,7 +38,7 @@ class StoredValue(TypedDict, total=False):
 class LockView(TypedDict, total=False):
     """The result of `inspect`."""
 
-    holders: list[Holder]
+    holders: list[HolderView]
     limit: int
     blocker: object
     stored: StoredValue

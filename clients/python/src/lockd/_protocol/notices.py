@@ -18,3 +18,13 @@ class Notice(NamedTuple):
 def add_notice(notices: deque[Notice], level: int, text: str) -> None:
     if level > logging.DEBUG or not notices:  # it must not displace a warning
         notices.append(Notice(level, text))
+
+
+def log_notices(notices: deque[Notice]) -> None:
+    """Emits the notices on the caller's thread."""
+    while True:
+        try:
+            notice = notices.popleft()
+        except IndexError:
+            return
+        logging.getLogger("lockd").log(notice.level, "%s", notice.text, exc_info=notice.error)

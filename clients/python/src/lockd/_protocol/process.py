@@ -11,7 +11,9 @@ from functools import partial
 from .._native import allows_daemon_threads, await_native_calls
 from .._waiting import ThreadWaiter
 from .declarer import Declarer
-from .engine import Engine, EngineOptions
+from .engine import Engine
+from .notices import log_notices
+from .options import EngineOptions
 from .spec import JobTerms
 
 _EXIT_TIMEOUT = 1.0
@@ -45,10 +47,12 @@ class ProcessEngine:
     def declare(self, job: JobTerms) -> None:
         """Registers a job in the background. A forked child leaves earlier ones to its parent."""
         engine = self.get()
-        if self._declarer is None or self._declarer.client is not engine:
-            self._declarer = Declarer(engine, partial(spare_engine, engine))
-            _declarers.add(self._declarer)
-        self._declarer.add(job)
+        declarer = self._declarer
+        if declarer is None or declarer.client is not engine or declarer.is_canceled:
+            declarer = Declarer(engine, partial(spare_engine, engine))
+            _declarers.add(declarer)
+            self._declarer = declarer
+        declarer.add(job)
 
     def __del__(self) -> None:
         self._engine.unreferenced = True
@@ -65,9 +69,14 @@ def _new_engine(options: EngineOptions, cluster: str) -> Engine:
     return engine
 
 
-def _close_all() -> None:
+def cancel_declarations() -> None:
+    """Stops registering the jobs that have been defined so far."""
     for declarer in list(_declarers):
-        declarer.is_canceled = True
+        declarer.cancel()
+
+
+def _close_all() -> None:
+    cancel_declarations()
     running = [e for e in list(_engines) if e.pid == os.getpid() and e.is_running]
     for engine in running:
         engine.close(_EXIT_TIMEOUT, is_exit=True)
@@ -75,7 +84,7 @@ def _close_all() -> None:
     for engine in [e for e in running if e not in spares]:  # a declaration never delays the exit
         ThreadWaiter(engine.relay).wait(engine.stopped, 2 * _EXIT_TIMEOUT)
         if engine.options.background_release:  # no later call can log a failed one
-            engine.log_notices()
+            log_notices(engine.notices)
 
 
 def _after_fork() -> None:

@@ -21,8 +21,6 @@ from __future__ import annotations
 import json
 import os
 from collections import deque
-from collections.abc import Callable
-from dataclasses import dataclass
 from math import inf
 from typing import NamedTuple
 
@@ -31,6 +29,7 @@ from ..errors import Closed, Error, Invalid, LockLost
 from .campaigns import Campaigns
 from .lease import Hold, Lease
 from .messages import Message, error_for
+from .options import SessionOptions
 from .requests import (
     Abandon,
     Acquire,
@@ -43,18 +42,11 @@ from .requests import (
     RunReport,
     Store,
     Watch,
-    has_result,
 )
 from .stores import Stores
 from .window import Window
 
 _RENEWAL_INTERVAL_MAX = 10
-
-
-@dataclass(frozen=True)
-class SessionOptions:
-    ttl: float
-    label: Callable[[], str]
 
 
 class _Unconfirmed(NamedTuple):
@@ -90,11 +82,6 @@ class Session:
         self._renewal: Renew | None = None  # in flight
         self._renewal_interval = min(options.ttl / 3, _RENEWAL_INTERVAL_MAX)
         self._renew_at = inf
-
-    @property
-    def has_results(self) -> bool:
-        """Whether the end of a job's run is still to be delivered."""
-        return any(map(has_result, [*self.window.unanswered.values(), *self.window.backlog]))
 
     @property
     def waiting(self) -> list[Request]:
@@ -165,11 +152,9 @@ class Session:
         """Does what is due, and returns when to call it again."""
         time = now()
         self._expire(time)
-        due = inf
         if self._campaigns.waiting:
             for campaign in self._campaigns.clear():
                 self.submit(campaign)
-            due = self._campaigns.due
         if self._renewal is None and time >= self._renew_at:
             self._renewal = Renew()
             self._renew_at = time + self._renewal_interval
@@ -185,7 +170,7 @@ class Session:
                 return time
             self.window.send(self.closing)
 
-        due = min(due, self.window.retry_at)
+        due = min(self.window.retry_at, self._campaigns.due)
         if self._renewal is None:
             due = min(due, self._renew_at)
         if self.holds:

@@ -8,8 +8,9 @@ import time
 from collections.abc import Sequence
 from datetime import datetime, tzinfo
 from math import ceil
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
+from .._records import Mode
 from ..errors import Invalid
 
 YEAR = 365 * 86400
@@ -22,7 +23,7 @@ class Part(NamedTuple):
     """One of the locks of an acquire."""
 
     name: str
-    mode: Literal["exclusive", "shared", "permits"] = "exclusive"
+    mode: Mode = "exclusive"
     permits: int = 0
     limit: int = 0
 

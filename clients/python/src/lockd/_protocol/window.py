@@ -7,7 +7,7 @@ from collections import OrderedDict, deque
 from math import inf
 
 from .._native import now
-from .requests import Acquire, Request
+from .requests import Acquire, Request, has_result
 
 WINDOW_SIZE = 1024
 
@@ -31,6 +31,11 @@ class Window:
     def mark(self) -> int:
         """The lowest id that has no response."""
         return next(iter(self.unanswered), self.next_id)
+
+    @property
+    def has_results(self) -> bool:
+        """Whether the end of a job's run is still to be delivered."""
+        return any(map(has_result, [*self.unanswered.values(), *self.backlog]))
 
     def open(self) -> None:
         """Writes all unanswered requests, and from now on each new one."""

@@ -7,7 +7,7 @@ from .._core.close import close
 from .._core.job import Days, Job, job_terms
 from .._protocol.spec import Part, Spec
 from .._waiting import run
-from .lock import Election, Lock, RWLock, Semaphore
+from .lock import DistributedLock, Election, ReadWriteLock, ReentrantLock, Semaphore
 
 
 class Client(BaseClient):
@@ -25,11 +25,12 @@ class Client(BaseClient):
         min_hold: float | None = None,
         who: str | None = None,
         why: str | None = None,
-    ) -> Lock:
+    ) -> DistributedLock:
         """Returns a handle on an exclusive lock, without using the network.
 
         Args:
-            name: 1 to 512 bytes in UTF-8.
+            name: 1 to 512 bytes in UTF-8. In a decorator, it is a format string for the call's
+                arguments, such as "order/{order}".
             max_hold: The seconds after which a grant is lost unless it is extended, even though the
                 client keeps renewing. It must exceed 0.2, the least safety margin.
             min_hold: The seconds after a grant for which the lock stays taken, even if its holder
@@ -40,7 +41,19 @@ class Client(BaseClient):
         Raises:
             Invalid: An argument is out of range.
         """
-        return Lock(self, Spec([Part(name)], self._terms(max_hold, min_hold, who, why)))
+        return DistributedLock(self, Spec([Part(name)], self._terms(max_hold, min_hold, who, why)))
+
+    def rlock(
+        self,
+        name: str,
+        *,
+        max_hold: float | None = None,
+        min_hold: float | None = None,
+        who: str | None = None,
+        why: str | None = None,
+    ) -> ReentrantLock:
+        """Returns a handle on a lock that its holder can acquire again. See `lock`."""
+        return ReentrantLock(self, Spec([Part(name)], self._terms(max_hold, min_hold, who, why)))
 
     def rwlock(
         self,
@@ -50,12 +63,12 @@ class Client(BaseClient):
         min_hold: float | None = None,
         who: str | None = None,
         why: str | None = None,
-    ) -> RWLock:
+    ) -> ReadWriteLock:
         """Returns a handle on a read-write lock. The arguments are as for `lock`."""
         terms = self._terms(max_hold, min_hold, who, why)
-        return RWLock(
-            read=Lock(self, Spec([Part(name, "shared")], terms)),
-            write=Lock(self, Spec([Part(name)], terms)),
+        return ReadWriteLock(
+            read=DistributedLock(self, Spec([Part(name, "shared")], terms)),
+            write=DistributedLock(self, Spec([Part(name)], terms)),
         )
 
     def semaphore(
@@ -78,19 +91,24 @@ class Client(BaseClient):
 
     def all(
         self,
-        locks: Iterable[str | Lock],
+        locks: Iterable[str | DistributedLock],
         *,
         max_hold: float | None = None,
         min_hold: float | None = None,
         who: str | None = None,
         why: str | None = None,
-    ) -> Lock:
+    ) -> DistributedLock:
         """Returns a handle that acquires up to 64 locks together, and holds none while it waits.
 
         Each item is the name of an exclusive lock, or one of this client's locks or semaphores. The
         other arguments are as for `lock`, and apply to all items.
+
+        While it waits, later acquires of any of its locks wait behind it. So to combine a narrow
+        limit with a wide one, nest their blocks instead, with the narrow one outside.
         """
-        return Lock(self, self._combined_spec(locks, self._terms(max_hold, min_hold, who, why)))
+        return DistributedLock(
+            self, self._combined_spec(locks, self._terms(max_hold, min_hold, who, why))
+        )
 
     def election(self, name: str, candidate: str) -> Election:
         """Returns a handle on an election, for a candidate whose name has 1 to 128 bytes."""
@@ -105,7 +123,7 @@ class Client(BaseClient):
         days: Days | None = None,
         window: float | None = None,
         attempts: int | None = None,
-        lock: str | Lock | None = None,
+        lock: str | DistributedLock | None = None,
         max_run: float | None = None,
     ) -> Job:
         """Returns a decorator that runs a function once per slot, however many processes call it.
@@ -126,6 +144,7 @@ class Client(BaseClient):
                 half the time to the next one, from 2 minutes to 3 hours.
             attempts: How often a slot's function can start, from 1 to 255. The default is no limit.
             lock: What a run holds: a name, or one of this client's locks. The default is `name`.
+                Its name is a format string too.
             max_run: The seconds after which a run is shown as hung. It is not stopped.
 
         Raises:

@@ -1,27 +1,45 @@
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, NoReturn, TypeVar, overload
 
 from .._core.decorator import decorate
-from .._core.lock import BaseLock
+from .._core.lock import Handle
+from .._core.reentrant import ReentrantHandle
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
-from .._records import Stored
+from .._records import Holder, Stored
 from .._waiting import run
 from ..errors import Error
 from .grant import Grant
 
 F = TypeVar("F", bound=Callable[..., Any])
-Self = TypeVar("Self", bound="Lock")
+Self = TypeVar("Self", bound="DistributedLock")
 
 
-class Lock(BaseLock[Grant]):
+class BaseLock(ABC):
+    """The interface of a lock. `DistributedLock` implements it, and describes the errors."""
+
+    @abstractmethod
+    def acquire(self, timeout: float | None = None) -> bool:
+        """Waits `timeout` seconds, or indefinitely for None. Returns whether it got the lock."""
+
+    @abstractmethod
+    def release(self) -> None:
+        """Releases the caller's lock."""
+
+    @abstractmethod
+    def is_locked(self) -> bool:
+        """Returns whether any caller holds the lock."""
+
+
+class DistributedLock(Handle[Grant], BaseLock):
     """A handle on a lock, from `Client.lock` or `Client.all`.
 
     Threads and tasks can share a handle. Each acquire is a separate holder, so they exclude each
-    other, and the lock is not reentrant.
+    other, and only a `ReentrantLock` lets its holder acquire again.
 
     `with lock as grant:` waits for the lock, and releases the grant at the end. It then raises
     LockLost if the grant was lost, unless the block itself raised. The thread or task identifies
@@ -62,19 +80,18 @@ class Lock(BaseLock[Grant]):
         """
         run(self._release())
 
-    def extend(self, max_hold: float) -> bool:
-        """Moves the end of the caller's max hold to `max_hold` seconds from now, but never earlier.
+    def extend(self, ttl: float) -> bool:
+        """Moves the end of the caller's max hold to `ttl` seconds from now, but never earlier.
 
-        Returns True if the caller still holds the lock, and False if it was lost and a later holder
-        now excludes the caller. A lock without a max hold needs no extension.
+        Returns True if the caller still holds the lock, and False if it was lost. A lock without a
+        max hold needs no extension, because the client renews it.
 
         Raises:
             NotHeld: The caller has no grant.
             Ambiguous: As for `grant`.
-            LockLost: The grant was lost, but no other holder is known.
             Unavailable: No node responded. It is unknown whether the cluster has extended it.
         """
-        return run(self._extend(self.grant, max_hold))
+        return run(self._extend(self.grant, ttl))
 
     def is_locked(self) -> bool:
         """Asks the cluster whether any client, including this one, holds or blocks the lock.
@@ -86,6 +103,13 @@ class Lock(BaseLock[Grant]):
             Forbidden: The cluster's policy does not let this client read the lock.
         """
         return run(self._is_locked())
+
+    def holders(self) -> list[Holder]:
+        """Asks the cluster for the lock's holders, in any mode, and at most 1,000 for each name.
+
+        The result can be stale when it arrives. The errors are as for `is_locked`.
+        """
+        return run(self._holders())
 
     def load(self) -> Stored | None:
         """Returns what a holder has stored with `Grant.store`, or None. The lock can be free.
@@ -115,12 +139,18 @@ class Lock(BaseLock[Grant]):
         With `@lock`, each call of the function holds the lock. `with lock(timeout=5):` and
         `@lock(timeout=5)` raise NotAcquired instead of waiting for more than 5 seconds.
 
+        A decorator fills in the lock's name from each call's arguments, as in "order/{order.id}".
+        For a literal brace, write two.
+
         Raises:
+            Invalid: The name refers to a parameter that the function lacks.
             TypeError: The lock could not cover the function's work, as with a generator.
         """
         if callable(function_or_timeout):
             return decorate(self, function_or_timeout)
-        return self._with_timeout(timeout if function_or_timeout is None else function_or_timeout)
+        return self._copy(
+            self._spec, timeout if function_or_timeout is None else function_or_timeout
+        )
 
     def __enter__(self) -> Grant:
         return self._enter()
@@ -144,7 +174,16 @@ class Lock(BaseLock[Grant]):
         return Grant(engine, hold)
 
 
-class Semaphore(Lock):
+class ReentrantLock(DistributedLock, ReentrantHandle[Grant]):
+    """A lock that the thread that holds it can acquire again, from `Client.rlock`.
+
+    As with `threading.RLock`, it is freed once each acquire has been released. A re-entry can use
+    any of the client's reentrant handles with that name, and needs no network. It has the first
+    acquire's token, lease and options. After a loss, it raises LockLost until all are released.
+    """
+
+
+class Semaphore(DistributedLock):
     """A handle that acquires some of a semaphore's permits, from `Client.semaphore`.
 
     `is_locked` returns whether all permits are taken.
@@ -161,7 +200,7 @@ class Semaphore(Lock):
         return self._spec.parts[0].permits
 
 
-class Election(Lock):
+class Election(DistributedLock):
     """A candidate's handle on an election, from `Client.election`. The leader holds the lock."""
 
     def campaign(self, timeout: float | None = None) -> bool:
@@ -181,40 +220,44 @@ class Election(Lock):
         return run(self._leader())
 
 
-class RWLock:
+class ReadWriteLock:
     """A lock that many readers or one writer can hold, from `Client.rwlock`.
 
     Readers and writers wait in one FIFO queue, so neither starves.
     """
 
-    def __init__(self, read: Lock, write: Lock) -> None:
+    def __init__(self, read: DistributedLock, write: DistributedLock) -> None:
         self.read = read
         """The shared side, as in `with rwlock.read:`."""
         self.write = write
         """The exclusive side, as in `with rwlock.write:`."""
 
     def __repr__(self) -> str:
-        return f"<RWLock {self.write.name!r}>"
+        return f"<ReadWriteLock {self.write.name!r}>"
 
     def __call__(self, *args: object, **kwargs: object) -> NoReturn:
         raise TypeError("a read-write lock has two sides: use its `read` or its `write`")
 
     def acquire_read(self, timeout: float | None = None, *, blocking: bool = True) -> bool:
-        """Acquires the lock for reading. See `Lock.acquire`."""
+        """Acquires the lock for reading. See `DistributedLock.acquire`."""
         return self.read.acquire(timeout, blocking=blocking)
 
     def release_read(self) -> None:
-        """Releases the caller's read lock. See `Lock.release`."""
+        """Releases the caller's read lock. See `DistributedLock.release`."""
         self.read.release()
 
     def acquire_write(self, timeout: float | None = None, *, blocking: bool = True) -> bool:
-        """Acquires the lock for writing. See `Lock.acquire`."""
+        """Acquires the lock for writing. See `DistributedLock.acquire`."""
         return self.write.acquire(timeout, blocking=blocking)
 
     def release_write(self) -> None:
-        """Releases the caller's write lock. See `Lock.release`."""
+        """Releases the caller's write lock. See `DistributedLock.release`."""
         self.write.release()
 
     def is_locked(self) -> bool:
-        """Asks the cluster whether the lock has a reader or a writer. See `Lock.is_locked`."""
+        """Asks the cluster whether the lock has a reader or a writer."""
         return self.write.is_locked()
+
+    def holders(self) -> list[Holder]:
+        """Asks the cluster for the readers or the writer. See `DistributedLock.holders`."""
+        return self.write.holders()
