@@ -16,7 +16,8 @@ import (
 // Unsupported is the outcome of a Case that needs a feature which the client does not declare.
 const Unsupported Verdict = "not supported"
 
-// NotApplicable is the outcome of a Case that needs a network, when Conformance tests a fake.
+// NotApplicable is the outcome of a Case that needs a network, when Conformance tests a fake, or
+// that must read messages, when the client speaks gRPC.
 const NotApplicable Verdict = "not applicable"
 
 // Conformance tests whether a lockd client follows docs/reference/client-protocol.md. Each case

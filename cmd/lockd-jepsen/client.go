@@ -228,8 +228,8 @@ func (f *jepsenFlags) report(w io.Writer, result jepsen.ConformanceResult) error
 		summary := fmt.Sprintf("%s: %d passed, %d violated, %d undecided, %d not supported", result.Verdict,
 			result.Count(jepsen.Pass), result.Count(jepsen.Violated), result.Count(jepsen.Undecided),
 			result.Count(jepsen.Unsupported))
-		if f.fake {
-			summary += fmt.Sprintf(", %d not applicable", result.Count(jepsen.NotApplicable))
+		if n := result.Count(jepsen.NotApplicable); n > 0 {
+			summary += fmt.Sprintf(", %d not applicable", n)
 		}
 		_, err = fmt.Fprintf(w, "\n%s\n", summary)
 	}

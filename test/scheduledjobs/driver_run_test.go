@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
@@ -20,6 +21,7 @@ import (
 type runDriver struct {
 	command string // the program, "run" and any flags, separated by newlines
 	flags   []string
+	works   sync.Map // a *runWork for the ID of each tick that has started
 }
 
 const script = `
@@ -39,7 +41,7 @@ func (d *runDriver) connect(r clientdriver.Request) clientdriver.Response {
 	d.flags = []string{
 		"--endpoints", strings.Join(r.Endpoints, ","), "--ttl", ttl.String(), "--grace", (ttl / 4).String(),
 	}
-	return clientdriver.Response{OK: true, Features: []string{"jobs", "job_arguments"}}
+	return clientdriver.Response{OK: true, Features: []string{"grpc", "jobs", "job_arguments"}}
 }
 
 func (d *runDriver) arguments(r clientdriver.Request) []string {
@@ -59,24 +61,38 @@ func (d *runDriver) arguments(r clientdriver.Request) []string {
 	return append(args, j.Name, r.Locks[0].Name, "--", "sh", "-c", script, "sh", j.Argument)
 }
 
-func (d *runDriver) serve(r clientdriver.Request) (clientdriver.Response, work) {
-	if r.Job == nil {
-		return clientdriver.Response{Error: "unsupported"}, nil
+func (d *runDriver) serve(r clientdriver.Request) clientdriver.Response {
+	w, hasStarted := d.works.Load(r.Grant)
+	switch {
+	case r.Op == "connect":
+		return d.connect(r)
+	case r.Job != nil:
+		return d.tick(r)
+	case r.Op == "check" && hasStarted:
+		return clientdriver.Response{OK: w.(*runWork).isValid()}
+	case r.Op == "release" && hasStarted:
+		return w.(*runWork).finish(r)
 	}
+	return clientdriver.Response{Error: "unsupported"}
+}
+
+// tick returns once the script has started, or lockd run has exited.
+func (d *runDriver) tick(r clientdriver.Request) clientdriver.Response {
 	args := d.arguments(r)
 	w := &runWork{cmd: exec.Command(args[0], args[1:]...)}
 	w.cmd.Env, w.cmd.Stderr = append(os.Environ(), "LOCKD_CONFIG="+os.DevNull), &w.stderr
 	w.orders, _ = w.cmd.StdinPipe() // these fail only after Start
 	stdout, _ := w.cmd.StdoutPipe()
 	if err := w.cmd.Start(); err != nil {
-		return clientdriver.Response{Error: "other", Message: err.Error()}, nil
+		return clientdriver.Response{Error: "other", Message: err.Error()}
 	}
 	w.stdout = bufio.NewReader(stdout)
 	var token clientdriver.Token
 	var slot string
 	if _, err := fmt.Fscanln(w.stdout, &w.pid, &token, &slot); err == nil {
 		at, _ := time.Parse(time.RFC3339, slot) // a case checks it
-		return clientdriver.Response{OK: true, Tokens: []clientdriver.Token{token}, SlotMillis: at.UnixMilli()}, w
+		d.works.Store(r.ID, w)
+		return clientdriver.Response{OK: true, Tokens: []clientdriver.Token{token}, SlotMillis: at.UnixMilli()}
 	}
 	code, response := w.wait()
 	switch code {
@@ -92,7 +108,7 @@ func (d *runDriver) serve(r clientdriver.Request) (clientdriver.Response, work) 
 	default:
 		response.Error = "other"
 	}
-	return response, nil
+	return response
 }
 
 type runWork struct {

@@ -129,7 +129,11 @@ func (s *scene) awaitLoss(work clientdriver.ID) {
 
 // rivalTicks ticks the job from another host, without declaring it.
 func (s *scene) rivalTicks(maxRun time.Duration) (*lockapi.Grant, error) {
-	spec, rival := specOf(s.job), s.node.rival
+	rival := s.node.rival
+	spec := job.Spec{
+		Schedule: s.job.Schedule, TZ: s.job.TZ, Window: time.Duration(s.job.WindowMillis) * time.Millisecond,
+		Attempts: int(s.job.Attempts),
+	}
 	spec.Process, spec.MaxRun = &job.Process{Host: rivalHost}, maxRun
 	handle := rival.Job(s.job.Name, spec).WithLocks(lockapi.Exclusive(s.lock()))
 	return handle.Start(s.t.Context(), lockapi.StartOptions{Force: s.job.Force})

@@ -87,7 +87,7 @@ func clients(t *testing.T) []client {
 	return []client{
 		{name: "run", program: self(run...), command: run, output: "output"},
 		{name: "quiet", program: self(quiet...), command: quiet, output: "with `--quiet`"},
-		{name: "Go", program: self("go"), words: map[string]string{
+		{name: "Go", program: clientdriver.Options{Command: []string{servers.GoDriver(t)}}, words: map[string]string{
 			notDue: "`false, nil`", notAcquired: "`ErrNotRun`", "bad_tick": "`ErrInvalid`", "lost": "`ErrLost`",
 			"unavailable": "`ErrUnavailable`",
 		}},

@@ -20,13 +20,14 @@ import (
 // debianPython is not whichever python3 comes first in PATH.
 const debianPython = "/usr/bin/python3 -B "
 
-// The packages in clients pass the conformance suite. It starts many processes, so they run one at
-// a time, and not next to the tests that need the CPU for elections.
+// Every client library passes the conformance suite. It starts many processes, so they run one at a
+// time, and not next to the tests that need the CPU for elections.
 func TestLanguages(t *testing.T) {
 	const conformance = `"$JEPSEN" --client `
 	const python = "'/usr/bin/python3 driver.py"
 	bytecode := t.TempDir() // or each of a hundred processes would compile the package
 	for _, run := range []struct{ name, dir, command string }{
+		{"Go conforms", "", conformance + `'exec "$GO_DRIVER"'`},
 		{"Python conforms", "python/tests", conformance + python + "'"},
 		{"asyncio conforms", "python/tests", conformance + python + " --asyncio'"},
 		{"JavaScript conforms", "javascript", conformance + "'node test/driver.js'"},
@@ -42,7 +43,7 @@ func TestLanguages(t *testing.T) {
 			cmd := exec.Command("timeout", "--kill-after=30s", "10m", "sh", "-c", run.command)
 			cmd.Dir = "../../clients/" + run.dir
 			cmd.Env = append(os.Environ(), "JEPSEN="+servers.Jepsen(t), "PYTHONPYCACHEPREFIX="+bytecode,
-				"PYTHONDONTWRITEBYTECODE=")
+				"PYTHONDONTWRITEBYTECODE=", "GO_DRIVER="+servers.GoDriver(t))
 			out, err := cmd.CombinedOutput()
 			if err != nil {
 				t.Fatalf("%s: got %v\n%s\nwant no error", run.command, err, out)

@@ -15,11 +15,11 @@ func clockCases() []testCase {
 		ttl   = 2 * time.Second // the shortest whose margin is only a tenth
 	)
 	return []testCase{
-		{name: "past-slew", run: pastSlew, ttl: ttl, fastNode: true,
+		{name: "past-slew", run: pastSlew, ttl: ttl, ownNode: true,
 			rule: lease + "it rests on one request, so an earlier clock error does not lengthen it"},
-		{name: "past-slew-max-hold", run: pastSlewMaxHold, ttl: ttl, fastNode: true, needs: []string{"max_hold"},
+		{name: "past-slew-max-hold", run: pastSlewMaxHold, ttl: ttl, ownNode: true, needs: []string{"max_hold"},
 			rule: lease + "an earlier clock error does not lengthen a max hold"},
-		{name: "steady-slew", run: steadySlew, ttl: ttl, fastNode: true,
+		{name: "steady-slew", run: steadySlew, ttl: ttl, ownNode: true,
 			rule: lease + "the margin covers a clock that loses a twelfth, for any length of time"},
 	}
 }
@@ -35,6 +35,7 @@ func (t *trial) correctClock() {
 
 // requireYields checks that a grant is valid now, but no longer when the rival gets its lock.
 func (c *client) requireYields(g *clientdriver.Grant, name string) {
+	c.t.node.mute.Store(true) // so that only its own lease can end the grant
 	c.t.expect(c.valid(g), "grant %d was lost without any fault", g.ID)
 	c.t.poll("the rival to get the lock", func() bool { return c.t.rival.try(name) != nil })
 	c.t.note("rival", "holds %q", name)

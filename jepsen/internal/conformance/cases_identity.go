@@ -106,6 +106,7 @@ func otherCluster(t *trial) {
 
 // restoredCluster changes only the ID in the handshake, so the node still accepts the client's.
 func restoredCluster(t *trial) {
+	t.needMessages()
 	c := t.client()
 	c.acquire("a")
 	c.net.setAll(dead)

@@ -201,8 +201,7 @@ func jobCloseEndsWaits(t *trial) {
 	run, waiting := c.started(c.tick(t.job("report"))), c.wait("awaited")
 	t.awaitLock("awaited", 1, 1)
 	c.send(clientdriver.Request{Op: "close"})
-	_, code := c.result(waiting, "closed")
-	t.require(code != "", "acquire %d of a closed client returned without an error", waiting.ID)
+	c.requireClosed(waiting)
 	t.awaitLock("awaited", 1, 0)
 	c.release(run)
 }

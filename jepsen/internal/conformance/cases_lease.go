@@ -18,10 +18,12 @@ func leaseCases() []testCase {
 			rule: lease + "renewals keep grants and waits alive for any number of TTLs"},
 		{name: "partition", run: partition, ttl: 2 * time.Second,
 			rule: lease + "a client that reaches no node gives up its grant, and notifies the holder, before the cluster does"},
-		{name: "pause", run: pause, ttl: time.Second,
+		{name: "pause", run: func(t *trial) { pause(t, false) }, ttl: time.Second,
 			rule: lease + "every check reads the clock, because timers fire late after a pause"},
-		{name: "no-revival", run: noRevival, ttl: time.Second,
-			rule: lease + "an expired grant never becomes valid again, and the client releases it"},
+		{name: "work-pause", run: func(t *trial) { pause(t, true) }, ttl: time.Second, needs: []string{"work"},
+			rule: lease + "the check that a library gives its work reads the clock too"},
+		{name: "no-revival", run: noRevival, ttl: time.Second, ownNode: true,
+			rule: lease + "an expired grant never becomes valid again, and the client releases it in the end"},
 		{name: "stale-grant", run: staleGrant, ttl: time.Second,
 			rule: lease + "only valid grants are delivered"},
 		{name: "max-hold", run: maxHoldEnds, ttl: time.Second, needs: maxHold, fake: true,
@@ -80,9 +82,11 @@ func partition(t *trial) {
 	t.expect(notified || !c.notifies(), "the loss was notified only after the rival had got the lock")
 }
 
-func pause(t *trial) {
+func pause(t *trial, withWork bool) {
 	c := t.client()
-	g := c.acquire("a")
+	acquire := request(clientdriver.Forever, "a")
+	acquire.Work = withWork
+	g := c.granted(c.begin(acquire))
 	err := c.process.Pause()
 	if errors.Is(err, errors.ErrUnsupported) {
 		t.exit(ending{outcome: Unsupported, detail: "this system cannot pause a process"})
@@ -109,8 +113,9 @@ func lengthenSession(m *message) bool {
 }
 
 func noRevival(t *trial) {
-	c := t.client(func(n *network) { n.intercept(lengthenSession) })
+	c := t.client()
 	g := c.acquire("a")
+	t.setRate(0)
 	c.net.setAll(hung)
 	t.sleep(t.ttl)
 	t.require(!c.valid(g), "grant %d passed a check after a full TTL without a response", g.ID)
@@ -148,7 +153,7 @@ func (t *trial) withMaxHold(name string) clientdriver.Request {
 
 func maxHoldEnds(t *trial) {
 	c := t.client()
-	c.net.intercept(func(m *message) bool { return m.Event != "lost" })
+	c.net.setFilter(func(m *message) bool { return m.Event != "lost" })
 	g := c.granted(c.begin(t.withMaxHold("a")))
 	t.expect(c.valid(g), "grant %d is not valid at the start of its max hold", g.ID)
 	t.rivalAcquires("a")
@@ -157,7 +162,7 @@ func maxHoldEnds(t *trial) {
 
 func maxHoldAfterWait(t *trial) {
 	c := t.client()
-	c.net.intercept(func(m *message) bool { return m.Event != "lost" })
+	c.net.setFilter(func(m *message) bool { return m.Event != "lost" })
 	blocker := t.rivalAcquires("a")
 	call := c.begin(t.withMaxHold("a"))
 	t.awaitLock("a", 1, 1)

@@ -42,8 +42,7 @@ func closeReleases(t *trial) {
 	t.expect(t.inspect("held").HolderCount == 0, "the lock is still held after the client has closed")
 	t.require(!c.valid(g), "grant %d passed a check after the client had closed", g.ID)
 	for _, call := range []*clientdriver.Call{waiting, c.try("other")} {
-		_, code := c.result(call, "closed")
-		t.require(code != "", "acquire %d of a closed client returned without an error", call.ID)
+		c.requireClosed(call)
 	}
 	t.awaitLock("awaited", 1, 0)
 }

@@ -35,7 +35,7 @@ func loadCases() []testCase {
 func manyLocks(t *trial) {
 	c := t.client()
 	var fill sync.Once // delays the first response, so that the window fills
-	c.net.intercept(func(m *message) bool {
+	c.net.setFilter(func(m *message) bool {
 		if m.isResponse() {
 			fill.Do(func() { time.Sleep(500 * time.Millisecond) })
 		}
@@ -163,16 +163,16 @@ func (x *contest) disturb(c *client, r *rand.Rand) {
 		lasts := upTo(ttl / 2)
 		switch r.IntN(7) {
 		case 0:
-			c.net.cutAt((*message).isResponse)
+			c.net.setFilter(newTrap().cutAt((*message).isResponse))
 		case 1:
 			c.net.set(r.IntN(endpointCount), dead)
 		case 2:
 			c.net.set(r.IntN(endpointCount), hung)
 		case 3:
-			c.net.intercept(silenceResponses)
+			c.net.setFilter(silenceResponses)
 		case 4:
 			delay := upTo(ttl / 5)
-			c.net.intercept(func(m *message) bool {
+			c.net.setFilter(func(m *message) bool {
 				if !m.isRequest {
 					time.Sleep(delay)
 				}

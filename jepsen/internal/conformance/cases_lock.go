@@ -207,14 +207,9 @@ func inspect(t *trial) {
 func election(t *trial) {
 	first, second := t.client(), t.client()
 	leader := func() string { return second.ask(clientdriver.Request{Op: "leader", Name: t.prefix + "a"}).Candidate }
-	campaign := func(c *client, candidate string) *clientdriver.Call {
-		r := request(clientdriver.Forever, "a")
-		r.Candidate = candidate
-		return c.begin(r)
-	}
 	t.require(leader() == "", "an election without candidates has a leader")
-	g := first.granted(campaign(first, "one"))
-	next := campaign(second, "two")
+	g := first.granted(first.begin(campaign("a", "one")))
+	next := second.begin(campaign("a", "two"))
 	t.awaitLock("a", 1, 1)
 	t.require(leader() == "one", `the leader is not reported as "one"`)
 	isOne := func(h lockapi.Holder) bool { return h.Owner == "one" }
@@ -227,15 +222,10 @@ func election(t *trial) {
 
 func deadlock(t *trial) {
 	one, two := t.client(), t.client()
-	nested := func(c *client, outer *clientdriver.Grant, name string) *clientdriver.Call {
-		r := request(clientdriver.Forever, name)
-		r.Within = []clientdriver.ID{outer.ID}
-		return c.begin(r)
-	}
 	a, b := one.acquire("a"), two.acquire("b")
-	waiting := nested(one, a, "b")
+	waiting := one.begin(nested(a, "b"))
 	t.awaitLock("b", 1, 1)
-	_, code := two.result(nested(two, b, "a"), "deadlock")
+	_, code := two.result(two.begin(nested(b, "a")), "deadlock")
 	t.require(code != "", "the acquire that completed the cycle returned without an error")
 	two.release(b)
 	one.granted(waiting)

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-
-	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 // pingPayload identifies the pongs that answer a proxy.
@@ -93,7 +91,7 @@ func forcedRelease(t *trial) {
 	g, other := c.acquire("a"), c.acquire("b")
 	t.forceRelease("a")
 	c.awaitLoss(g)
-	t.require(!c.ask(clientdriver.Request{Op: "release", Grant: g.ID}).OK, "the release of a lost grant reports success")
+	c.releaseLost(g)
 	t.require(c.valid(other) && !closed(other.Lost), "grant %d was lost too", other.ID)
 }
 
@@ -107,7 +105,7 @@ func forcedEnd(t *trial) {
 		}
 		return m.Op != "release"
 	})
-	t.require(!c.ask(clientdriver.Request{Op: "release", Grant: g.ID}).OK, "the release of a lost grant reports success")
+	c.releaseLost(g)
 }
 
 func lossOvertakes(t *trial) {

@@ -69,16 +69,8 @@ func (c *client) keeps(g *clientdriver.Grant, although string) {
 	c.t.expect(c.valid(g), "grant %d was lost, although %s", g.ID, although)
 }
 
-// eventuallyAcquires repeats an acquire, because a client may give up while it has never connected.
-func (c *client) eventuallyAcquires(name string) {
-	c.t.poll("the client to connect", func() bool {
-		r, _ := c.result(c.wait(name), "unavailable")
-		return r.OK
-	})
-}
-
 func lookupSlow(t *trial) {
-	t.client(withResolver(resolving(slowStep, 0, 1, 2))).eventuallyAcquires("a")
+	t.client(withResolver(resolving(slowStep, 0, 1, 2))).acquire("a")
 }
 
 func nameHungAddress(t *trial) {

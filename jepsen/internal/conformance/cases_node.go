@@ -76,7 +76,7 @@ func idleHungNode(t *trial) {
 
 func slowHandshake(t *trial) {
 	slow := disguise{delay: slowStep}
-	t.client(disguised(slow, slow, slow)).eventuallyAcquires("a")
+	t.client(disguised(slow, slow, slow)).acquire("a")
 }
 
 // slowResponses delays grants by more than the first timeout, on every connection.
@@ -217,6 +217,7 @@ func loadBalancer(t *trial) {
 // leaderlessNode has one address, which leads to a partitioned node so often that the lease cannot
 // outlast a request's timeout on each connection.
 func leaderlessNode(t *trial) {
+	t.needMessages()
 	c := t.client(oneAddress)
 	g := c.acquire("a")
 	turns := 2 + int(t.ttl/(2*failoverTTL)) // a later attempt has a longer TTL

@@ -2,8 +2,6 @@ package conformance
 
 import (
 	"time"
-
-	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 // lateTimeout is how long to wait for a node's reaction to a late request, which it may ignore.
@@ -71,7 +69,7 @@ func newSession(t *trial) {
 	t.rivalReleases(blocker)
 	t.expect(c.valid(c.granted(waiting)), "the new session's grant is not valid")
 	c.requireLost(g)
-	t.require(!c.ask(clientdriver.Request{Op: "release", Grant: g.ID}).OK, "the release of a lost grant reports success")
+	c.releaseLost(g)
 	c.refused(c.try("held"))
 }
 

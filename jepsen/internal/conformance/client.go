@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
@@ -79,6 +80,17 @@ func (c *client) result(call *clientdriver.Call, allowed ...string) (r clientdri
 	return r, code
 }
 
+// endsWithin reports whether a call has its response within d. It tells two of a client's timeouts
+// apart. A slow machine can make it false.
+func (t *trial) endsWithin(call *clientdriver.Call, d time.Duration) bool {
+	select {
+	case <-call.Done():
+	case <-time.After(d):
+	case <-t.ctx.Done():
+	}
+	return closed(call.Done())
+}
+
 func (c *client) ask(r clientdriver.Request) clientdriver.Response {
 	response, _ := c.result(c.send(r))
 	return response
@@ -90,6 +102,18 @@ func request(waitMillis int64, names ...string) clientdriver.Request {
 	for _, name := range names {
 		r.Locks = append(r.Locks, clientdriver.Lock{Name: name})
 	}
+	return r
+}
+
+func campaign(name, candidate string) clientdriver.Request {
+	r := request(clientdriver.Forever, name)
+	r.Candidate = candidate
+	return r
+}
+
+func nested(outer *clientdriver.Grant, name string) clientdriver.Request {
+	r := request(clientdriver.Forever, name)
+	r.Within = []clientdriver.ID{outer.ID}
 	return r
 }
 
@@ -140,6 +164,18 @@ func (c *client) release(g *clientdriver.Grant) {
 		"the release reports that grant %d was lost", g.ID)
 }
 
+// releaseLost releases a grant that the client must report as lost.
+func (c *client) releaseLost(g *clientdriver.Grant) {
+	c.t.require(!c.ask(clientdriver.Request{Op: "release", Grant: g.ID}).OK,
+		"the release of the lost grant %d reports success", g.ID)
+}
+
+// requireClosed waits for an acquire that must fail because the client is closed.
+func (c *client) requireClosed(call *clientdriver.Call) {
+	_, code := c.result(call, "closed")
+	c.t.require(code != "", "acquire %d of a closed client returned without an error", call.ID)
+}
+
 // requireLost checks a grant whose lock the rival has got.
 func (c *client) requireLost(g *clientdriver.Grant) {
 	c.t.require(!c.valid(g), "TWO HOLDERS: grant %d passed a check after the rival had got the lock", g.ID)
@@ -156,4 +192,4 @@ func (c *client) awaitLoss(g *clientdriver.Grant) {
 	c.t.require(!c.valid(g), "grant %d passed a check after its loss was notified", g.ID)
 }
 
-func (c *client) notifies() bool { return slices.Contains(c.t.features, "lost") }
+func (c *client) notifies() bool { return c.t.declares("lost") }

@@ -70,7 +70,7 @@ const (
 	Violated      Outcome = "violated"
 	Undecided     Outcome = "undecided"      // the cluster failed, or the machine was too slow
 	Unsupported   Outcome = "not supported"  // the program does not declare a feature that the case needs
-	NotApplicable Outcome = "not applicable" // the case needs a network, and a fake has none
+	NotApplicable Outcome = "not applicable" // a fake has no network, and the proxies cannot read gRPC
 )
 
 // A Result describes how one case ended.
@@ -94,7 +94,7 @@ type testCase struct {
 	heavy bool          // it loads the machine, so it starts after the cases with short TTLs
 	fake  bool          // it applies to a fake too
 
-	fastNode bool // it runs against a fastNode instead of the cluster
+	ownNode bool // it runs against an ownNode instead of the cluster
 }
 
 // Cases returns the names of the cases that only selects, or all names if it is nil.
@@ -106,8 +106,9 @@ func Cases(only *regexp.Regexp) (names []string) {
 }
 
 func selectCases(only *regexp.Regexp) []testCase {
-	all := slices.Concat(nodeCases(), nameCases(), leaseCases(), clockCases(), reconnectCases(), identityCases(),
-		holdCases(), jobCases(), messageCases(), lockCases(), lifecycleCases(), backgroundCases(), loadCases())
+	all := slices.Concat(outageCases(), workCases(), nodeCases(), nameCases(), leaseCases(), clockCases(),
+		reconnectCases(), identityCases(), holdCases(), jobCases(), messageCases(), lockCases(), lifecycleCases(),
+		backgroundCases(), loadCases())
 	return slices.DeleteFunc(all, func(c testCase) bool { return only != nil && !only.MatchString(c.name) })
 }
 

@@ -64,7 +64,8 @@ func run(t *testing.T, s Suite, bug, only string) []Result {
 	if slices.Contains([]string{ // only a timeout shows
 		"sends a watch once", "revokes nothing", "declares nothing", "dials one address", "waits for lookups",
 		"ignores roles", "ignores behind", "forgets a refused acquire",
-		"trusts the handshake's cluster", "does not hedge",
+		"trusts the handshake's cluster", "does not hedge", "keeps lost grants", "waits for every release",
+		"forgets to close",
 	}, bug) {
 		s.patience = 3 * time.Second
 	}
@@ -126,7 +127,7 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 	wantCaught(t, startNode(t), []plantedBug{
 		{"counts from the response", "^delayed-response$", "a full TTL after its last renewal"},
 		{"counts from the retry", "^delayed-response$", "a full TTL after its last renewal"},
-		{"never expires", "^(partition|pause)$", "TWO HOLDERS"},
+		{"never expires", "^(partition|pause|work-pause)$", "TWO HOLDERS"},
 		{"keeps its first offset", "^(past|steady)-slew$", "TWO HOLDERS"},
 		{"keeps an offset for max holds", "^past-slew-max-hold$", "TWO HOLDERS"},
 		{"has no margin", "^steady-slew$", "TWO HOLDERS"},
@@ -169,7 +170,19 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"never reports late", "^job-(revoked|release-fails)$", "instead of [ok]"},
 		{"takes ended for a release", "^job-release-fails$", "instead of [ok]"},
 		{"takes ended for a release", "^forced-end$", "reports success"},
-		{"closes under a job", "^job-outlasts-close$", "its job still runs"},
+		{"releases at a deadline", "^(work-lease|work-max-hold|work-election)$", "FREED UNDER WORK"},
+		{"releases at a deadline", "^lost-grant$", "a TTL to stop"},
+		{"gives work one TTL", "^work-lease$", "as long as its work ran"},
+		{"keeps lost grants", "^work-max-hold$", "0 holders"},
+		{"waits for every release", "^no-revival$", "0 holders"},
+		{"re-enters its last term", "^work-election$", "did not wait"},
+		{"releases before its result", "^job-result-first$", "RUNS TWICE"},
+		{"closes under work", "^work-close", "FREED UNDER WORK"},
+		{"waits for its own caller", "^work-close-inside$", "its own caller"},
+		{"forgets to close", "^work-close-inside$", "0 holders"},
+		{"limits every wait", "^candidate-first$", "gave up"},
+		{"ignores refusals", "^try-refused$", "still waits"},
+		{"closes under work", "^job-outlasts-close$", "its job still runs"},
 		{"dials one address", "^name-hung-address$", "timed out"},
 		{"waits for lookups", "^lookup-other-endpoint$", "timed out"},
 		{"forgets addresses", "^lookup-fails$", "an earlier lookup"},

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 	"github.com/lockd-io/lockd/test/kit/tcpproxy"
@@ -41,6 +42,7 @@ type network struct {
 	name      string
 	addresses []string             // the client's endpoints
 	resolver  clientdriver.Request // the client's first hosts and lookup_ms
+	ttl       time.Duration        // of the client's session
 	proxies   []*tcpproxy.Proxy
 	ponged    atomic.Bool  // the client has answered pingPayload
 	hungDials atomic.Int64 // hung since they were accepted, and not closed by the client
@@ -59,7 +61,7 @@ type network struct {
 }
 
 func newNetwork(t *trial, number int) *network {
-	return &network{t: t, name: fmt.Sprint("wire ", number), requests: map[requestKey]string{}}
+	return &network{t: t, ttl: t.ttl, name: fmt.Sprint("wire ", number), requests: map[requestKey]string{}}
 }
 
 // listen starts the proxies as separate endpoints.
@@ -92,13 +94,7 @@ func (n *network) listenAsName() {
 func addressOf(endpoint int) string { return fmt.Sprint("127.0.0.", 101+endpoint) }
 
 func (n *network) addProxy(address string) error {
-	endpoint := len(n.proxies)
-	proxy, err := tcpproxy.Listen(address, func(accepted *tcpproxy.Conn) {
-		c := &conn{Conn: accepted, net: n, endpoint: endpoint}
-		if s := n.admit(c); s != dead {
-			c.serve(s)
-		}
-	})
+	proxy, err := n.startProxy(len(n.proxies), address)
 	if err != nil {
 		return err
 	}
@@ -107,12 +103,21 @@ func (n *network) addProxy(address string) error {
 	return nil
 }
 
+func (n *network) startProxy(endpoint int, address string) (*tcpproxy.Proxy, error) {
+	return tcpproxy.Listen(address, func(accepted *tcpproxy.Conn) {
+		c := &conn{Conn: accepted, net: n, endpoint: endpoint}
+		if s := n.admit(c); s != dead {
+			c.serve(s)
+		}
+	})
+}
+
 // connect returns the request that creates the client. The addresses must not change afterwards.
 func (n *network) connect() clientdriver.Request {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	r := n.resolver
-	r.Op, r.Endpoints, r.TTLMillis = "connect", n.addresses, n.t.ttl.Milliseconds()
+	r.Op, r.Endpoints, r.TTLMillis = "connect", n.addresses, n.ttl.Milliseconds()
 	r.BackgroundRelease = n.background
 	return r
 }
@@ -202,8 +207,14 @@ func (n *network) silence() {
 	}
 }
 
-// intercept replaces the filter. nil forwards everything.
+// intercept sets a filter without which the case would test nothing.
 func (n *network) intercept(f filter) {
+	n.t.needMessages()
+	n.setFilter(f)
+}
+
+// setFilter replaces the filter, which gRPC bypasses. nil forwards everything.
+func (n *network) setFilter(f filter) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.filter = f
@@ -234,7 +245,7 @@ func (n *network) setAll(s state) {
 
 // heal ends all faults.
 func (n *network) heal() {
-	n.intercept(nil)
+	n.setFilter(nil)
 	n.admitNext()
 	n.setAll(up)
 }
@@ -247,6 +258,7 @@ func (n *network) isPartitioned() bool {
 
 // serving returns the newest working connection that serves the session, or nil.
 func (n *network) serving() *conn {
+	n.t.needMessages()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, c := range slices.Backward(n.conns) {

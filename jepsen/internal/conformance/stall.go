@@ -104,15 +104,19 @@ func (p *trap) catch(m *message) (first bool) {
 // cutAt breaks the connection instead of forwarding the first message that matches.
 func (n *network) cutAt(matches func(*message) bool) *trap {
 	p := newTrap()
-	n.intercept(func(m *message) bool {
-		if matches(m) && p.catch(m) {
+	n.intercept(p.cutAt(matches))
+	return p
+}
+
+func (p *trap) cutAt(matches func(*message) bool) filter {
+	return func(m *message) bool {
+		if n := m.conn.net; matches(m) && p.catch(m) {
 			n.t.note(n.name, "the connection breaks")
 			m.conn.Close()
 			return false
 		}
 		return true
-	})
-	return p
+	}
 }
 
 // cutAtResponse is cutAt for the response to a request with this op.

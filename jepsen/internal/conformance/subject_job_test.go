@@ -63,11 +63,15 @@ func (s *subject) finishRun(h *hold, r clientdriver.Request, answer func(bool)) 
 		end = fields{"result": "stopped"}
 	}
 	h.running = false
-	if !s.check(h) {
+	valid := s.check(h)
+	if s.bug == "releases before its result" {
+		s.releaseRetained(h)
+	}
+	if !valid && !s.retains(h) {
 		s.reportLate(h, end, answer)
 		return
 	}
-	h.ended = true
+	h.ended, h.retained = true, time.Time{}
 	if s.background && s.bug == "leaves a job's result pending" {
 		answer(true)
 		answer = func(bool) {}
@@ -76,7 +80,7 @@ func (s *subject) finishRun(h *hold, r clientdriver.Request, answer func(bool)) 
 	s.send(fields{"op": "release", "grant": h.result.Grant, "end": end}, func(l line) {
 		s.reports--
 		if l.Status == "ok" || l.Status == "ended" && s.bug == "takes ended for a release" {
-			answer(true)
+			answer(valid)
 		} else {
 			s.reportLate(h, end, answer)
 		}

@@ -31,8 +31,8 @@ type link struct {
 	dialing  bool
 	dialed   time.Time // when the last round ended
 	searched time.Time // likewise, unless the role has changed since
-	failures int       // connections and rounds since the last response
-	timeouts int       // those of them that timed out
+	timeouts int       // connections and rounds that timed out since the last response
+	accepted time.Time // when an address last accepted a connection
 }
 
 // A socket is the result of dialing one address.
@@ -182,6 +182,7 @@ func (c *socket) dial(ctx context.Context, bug string) {
 	if err != nil {
 		return
 	}
+	c.tcp = tcp
 	host := c.endpoint
 	if bug == "names the address as Host" {
 		host = c.address
@@ -196,7 +197,7 @@ func (c *socket) dial(ctx context.Context, bug string) {
 		return
 	}
 	ws.SetReadLimit(messageSizeMax)
-	c.ws, c.tcp = ws, tcp
+	c.ws = ws
 	c.role, c.cluster = response.Header.Get(roleHeader), response.Header.Get(clusterHeader)
 }
 
@@ -226,6 +227,9 @@ func (s *subject) finishRound(all []*socket) {
 	var upgraded []*socket
 	refusals := 0
 	for _, c := range all {
+		if c.tcp != nil {
+			s.accepted = time.Now()
+		}
 		switch {
 		case c.ws != nil && (c.cluster == s.cluster || s.cluster == "" || s.bug != "trusts the handshake's cluster"):
 			upgraded = append(upgraded, c)
@@ -275,15 +279,27 @@ func (s *subject) pick(upgraded []*socket) *socket {
 }
 
 func (s *subject) failRound(final bool) {
-	s.failures++
 	for _, h := range s.holds {
 		switch {
 		case final:
 			s.fail(h, "unsupported")
-		case s.failures > 3 && h.WaitMillis != clientdriver.Forever:
+		case s.givesUp(h):
 			s.fail(h, "unavailable")
 		}
 	}
+}
+
+// givesUp reports whether an acquire has waited long enough for a node.
+func (s *subject) givesUp(h *hold) bool {
+	waited := time.Since(h.began)
+	isRefused := time.Since(s.accepted) > refusedTimeout && s.bug != "ignores refusals"
+	switch {
+	case h.WaitMillis > 0:
+		return waited.Milliseconds() > h.WaitMillis
+	case h.WaitMillis == 0:
+		return waited > usualTimeout || isRefused
+	}
+	return waited > usualTimeout && s.bug == "limits every wait"
 }
 
 // use replaces the connection.

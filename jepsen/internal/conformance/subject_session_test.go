@@ -159,7 +159,7 @@ func (s *subject) receiveResponse(l line) {
 		p.last = time.Time{}
 		return
 	}
-	s.failures, s.timeouts = 0, 0
+	s.timeouts = 0
 	if l.Status == "old_seq" {
 		s.endSession()
 		return

@@ -41,10 +41,13 @@ type subject struct {
 type hold struct {
 	clientdriver.Request
 	call      int64 // the id of its request; 0 once that has a final result
+	began     time.Time
 	result    line
 	secret    string // of the session that sent it
 	delivered bool
-	running   bool // its job's function
+	running   bool      // its work
+	stopped   bool      // its work was told to stop
+	retained  time.Time // when it expired, until it is released
 	ended     bool
 	promised  time.Time // its deadline by earlier samples
 }
@@ -90,7 +93,7 @@ func (s *subject) locked(f func()) {
 func (s *subject) respond(r clientdriver.Response) { _ = s.out.Encode(r) }
 
 func (s *subject) execute(r clientdriver.Request) {
-	if s.awaitsRelease(r) {
+	if s.awaitsRelease(r) || s.awaitsLastTerm(r) {
 		time.AfterFunc(10*time.Millisecond, func() { s.locked(func() { s.execute(r) }) })
 		return
 	}
@@ -106,14 +109,14 @@ func (s *subject) execute(r clientdriver.Request) {
 		s.endpoints, s.ttl = r.Endpoints, time.Duration(r.TTLMillis)*time.Millisecond
 		features := []string{
 			"shared", "permits", "all", "max_hold", "cancel", "lost", "inspect", "election", "within",
-			"min_hold", "note", "wanted", "values", "jobs", "job_arguments", "hosts", "background_release",
+			"min_hold", "note", "wanted", "values", "jobs", "job_arguments", "hosts", "background_release", "work",
 		}
 		if s.bug == "no features" {
 			features = nil
 		}
 		s.respond(clientdriver.Response{ID: r.ID, OK: true, Features: features})
 	case "acquire":
-		s.holds[r.ID] = &hold{Request: r}
+		s.holds[r.ID] = &hold{Request: r, began: time.Now()}
 		s.acquire(s.holds[r.ID])
 	case "check":
 		answer(s.check(h))
@@ -132,7 +135,12 @@ func (s *subject) execute(r clientdriver.Request) {
 	case "revoke":
 		answer(s.bug == "revokes nothing" || s.revoke(r.Name))
 	case "close":
-		s.close(sync.OnceFunc(func() { answer(true) }))
+		returns := sync.OnceFunc(func() { answer(true) })
+		s.close(returns)
+		time.AfterFunc(usualTimeout, func() { s.locked(returns) })
+		if h != nil && s.bug != "waits for its own caller" {
+			returns()
+		}
 	}
 }
 
@@ -151,7 +159,7 @@ func (s *subject) awaitsRelease(r clientdriver.Request) bool {
 	return false
 }
 
-// close ends the waits, and the session once the running jobs have reported.
+// close ends the waits, and the session once all work has returned and reported.
 func (s *subject) close(then func()) {
 	s.closed = true
 	if s.reports > 0 && s.bug == "closes without its results" {
@@ -160,14 +168,20 @@ func (s *subject) close(then func()) {
 	}
 	busy := s.reports > 0
 	for _, h := range s.holds {
-		busy = busy || h.running && s.bug != "closes under a job"
+		busy = busy || h.running && s.bug != "closes under work"
 	}
 	for _, h := range s.holds {
 		if s.bug == "closes without abandoning" {
 			h.call = 0
 		}
-		s.fail(h, "closed")
+		if !s.isNested(h) {
+			s.fail(h, "closed")
+		}
+		s.stop(h)
 		h.ended = h.ended || !busy
+	}
+	if busy && s.bug == "forgets to close" {
+		return
 	}
 	if busy {
 		time.AfterFunc(10*time.Millisecond, func() { s.locked(func() { s.close(then) }) })
@@ -257,7 +271,14 @@ func (s *subject) change(r clientdriver.Request, h *hold, answer func(bool)) {
 		s.finishRun(h, r, answer)
 		return
 	}
-	if !s.check(h) {
+	valid := s.check(h)
+	if r.Op == "release" {
+		h.running = false
+		if s.bug != "keeps lost grants" {
+			s.releaseRetained(h)
+		}
+	}
+	if !valid {
 		answer(s.background && s.bug == "hides an expired lease")
 		return
 	}
@@ -279,7 +300,7 @@ func (s *subject) change(r clientdriver.Request, h *hold, answer func(bool)) {
 }
 
 func (s *subject) acquire(h *hold) {
-	if s.closed {
+	if s.closed && !s.isNested(h) {
 		s.fail(h, "closed")
 		return
 	}
@@ -353,7 +374,7 @@ func (s *subject) deliver(h *hold) {
 	if h.ended {
 		return
 	}
-	h.delivered, h.running = true, h.Job != nil
+	h.delivered, h.running = true, h.Job != nil || h.Work
 	if s.bug == "tokens are floats" {
 		h.result.Tokens[0] = clientdriver.Token(float64(h.result.Tokens[0]))
 	}
@@ -410,9 +431,8 @@ func (s *subject) check(h *hold) bool {
 	if !valid && s.bug != "revives grants" {
 		h.ended = true
 		s.respond(clientdriver.Response{Lost: h.ID})
-		if s.secret != "" {
-			s.send(fields{"op": "release", "grant": h.result.Grant}, nil)
-		}
+		s.stop(h)
+		h.retained = time.Now()
 	}
 	return valid
 }
@@ -420,5 +440,6 @@ func (s *subject) check(h *hold) bool {
 func (s *subject) checkAll() {
 	for _, h := range s.holds {
 		s.check(h)
+		s.releaseIfDue(h)
 	}
 }

@@ -32,8 +32,8 @@ type trial struct {
 	cancel context.CancelCauseFunc
 	began  time.Time
 	rival  rival
-	jobs   []string  // their names
-	node   *fastNode // if the case has one
+	jobs   []string // their names
+	node   *ownNode // if the case has one
 
 	real        *goRival   // the rival, if the suite tests a cluster
 	fake        *fakeRival // the rival, if the suite tests a fake
@@ -62,8 +62,8 @@ func (t *trial) run(ctx context.Context, c testCase) error {
 	var running sync.WaitGroup
 	stopNode := func() {}
 	running.Go(func() {
-		if c.fastNode {
-			stopNode = t.serveFastNode()
+		if c.ownNode && !t.suite.Fake {
+			stopNode = t.serveOwnNode()
 		}
 		if t.suite.Fake {
 			t.fake = newFakeRival(t)
@@ -101,6 +101,16 @@ func (t *trial) end(e ending) {
 func (t *trial) exit(e ending) {
 	t.end(e)
 	runtime.Goexit()
+}
+
+// declares reports whether the program has a feature.
+func (t *trial) declares(feature string) bool { return slices.Contains(t.features, feature) }
+
+// needMessages ends a case that must read or change messages, if the proxies cannot.
+func (t *trial) needMessages() {
+	if t.declares("grpc") {
+		t.exit(ending{outcome: NotApplicable, detail: "the proxies cannot read gRPC"})
+	}
 }
 
 // require fails the case unless ok. No delay may be able to make ok false for a correct client.

@@ -19,8 +19,16 @@ type Call struct {
 
 // signals are the channels of a grant's notifications.
 type signals struct {
-	lost, wanted chan struct{}
-	isWanted     bool // guarded by Process.mu
+	lost, wanted, stop chan struct{} // closed with Process.mu held
+}
+
+// notify closes a channel, unless an earlier notification has.
+func notify(signal chan struct{}) {
+	select {
+	case <-signal:
+	default:
+		close(signal)
+	}
 }
 
 // Send assigns r the next ID and sends it. It never blocks, even if the program is paused.
@@ -32,7 +40,7 @@ func (p *Process) Send(r Request) *Call {
 	c.ID, c.request = r.ID, r
 	p.calls[r.ID] = c
 	if r.Op == "acquire" {
-		c.signals = &signals{lost: make(chan struct{}), wanted: make(chan struct{})}
+		c.signals = &signals{lost: make(chan struct{}), wanted: make(chan struct{}), stop: make(chan struct{})}
 		p.signals[r.ID] = c.signals
 	}
 	p.mu.Unlock()
@@ -77,7 +85,10 @@ func (c *Call) Grant(ctx context.Context) (*Grant, error) {
 	if !r.OK {
 		return nil, err
 	}
-	return &Grant{ID: c.ID, Tokens: r.Tokens, Lost: c.signals.lost, Wanted: c.signals.wanted, process: c.process}, nil
+	return &Grant{
+		ID: c.ID, Tokens: r.Tokens, Lost: c.signals.lost, Wanted: c.signals.wanted, Stop: c.signals.stop,
+		process: c.process,
+	}, nil
 }
 
 // Cancel cancels an acquire. Unless that has finished, it then fails with the code "canceled".
@@ -137,6 +148,7 @@ type Grant struct {
 	Tokens []Token         // one for each lock, or none if the service has no fencing tokens
 	Lost   <-chan struct{} // closed when the client notifies the loss, unless a release has succeeded
 	Wanted <-chan struct{} // closed when the client notifies that another request waits, after a watch
+	Stop   <-chan struct{} // closed when the client tells the grant's work to stop
 
 	process *Process
 }

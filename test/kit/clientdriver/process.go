@@ -45,7 +45,7 @@ type Process struct {
 	mu      sync.Mutex // guards the fields below; never held across I/O
 	lastID  ID
 	calls   map[ID]*Call
-	signals map[ID]*signals // of the acquires that were not refused, released or lost
+	signals map[ID]*signals // of the acquires that were not refused or successfully released
 	unsent  []byte          // a paused program does not read, and Send must not block
 	closing bool
 }
@@ -113,7 +113,7 @@ func (p *Process) read(stdout io.Reader) error {
 		if err != nil {
 			return fmt.Errorf("it wrote %.200q, which is not a response (log to stderr): %w", lines.Bytes(), err)
 		}
-		if r.ID == 0 && r.Lost == 0 && r.Wanted == 0 {
+		if cmp.Or(r.ID, r.Lost, r.Wanted, r.Stop) == 0 {
 			return fmt.Errorf(`it wrote %.200q, which does not repeat the request's "id"`, lines.Bytes())
 		}
 		if !p.deliver(r) {
@@ -130,17 +130,15 @@ func (p *Process) read(stdout io.Reader) error {
 func (p *Process) deliver(r Response) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if r.Lost != 0 {
-		if s := p.signals[r.Lost]; s != nil {
-			close(s.lost)
-			delete(p.signals, r.Lost)
-		}
-		return true
-	}
-	if r.Wanted != 0 {
-		if s := p.signals[r.Wanted]; s != nil && !s.isWanted {
-			s.isWanted = true
-			close(s.wanted)
+	if grant := cmp.Or(r.Lost, r.Wanted, r.Stop); grant != 0 {
+		switch s := p.signals[grant]; {
+		case s == nil:
+		case r.Lost != 0:
+			notify(s.lost)
+		case r.Wanted != 0:
+			notify(s.wanted)
+		default:
+			notify(s.stop)
 		}
 		return true
 	}

@@ -36,6 +36,7 @@ type Request struct {
 	Why           string   `json:"why,omitempty"`
 	Within        []ID     `json:"within,omitempty"`
 	Candidate     string   `json:"candidate,omitempty"` // makes an acquire a campaign
+	Work          bool     `json:"work,omitempty"`      // makes an acquire run a function until its release
 	Grant         ID       `json:"grant,omitempty"`
 	Name          string   `json:"name,omitempty"`
 	Value         string   `json:"value,omitempty"`
@@ -89,6 +90,7 @@ type Response struct {
 	Message   string   `json:"message,omitempty"`
 	Lost      ID       `json:"lost,omitempty"`   // a loss notification, which has no other field
 	Wanted    ID       `json:"wanted,omitempty"` // likewise, that another request waits for a watched grant
+	Stop      ID       `json:"stop,omitempty"`   // likewise, that a grant's work is told to stop
 
 	NotDue     bool  `json:"not_due,omitempty"` // a tick had nothing to do
 	SlotMillis int64 `json:"slot_ms,omitempty"` // the Unix time of the slot that a tick runs

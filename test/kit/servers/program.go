@@ -35,6 +35,15 @@ func Jepsen(t testing.TB) string {
 	return program
 }
 
+// GoDriver returns the absolute path of a build of test/kit/godriver.
+func GoDriver(t testing.TB) string {
+	t.Helper()
+	program, err := buildGoDriver()
+	require.NoError(t, err, "build the Go client's driver")
+	require.FileExists(t, program) // makes the file an input of the cached result
+	return program
+}
+
 // NextLevel returns the absolute path of this tree's lockd with one more feature level, for upgrade
 // tests: see fsm/level_next.go. It recompiles nearly everything, so -short tests must not call it.
 func NextLevel(t testing.TB) string {
@@ -61,16 +70,17 @@ func FindProgram() (string, error) {
 }
 
 var (
-	buildLockd  = sync.OnceValues(func() (string, error) { return build("lockd", "lockd") })
-	buildJepsen = sync.OnceValues(func() (string, error) { return build("lockd-jepsen", "lockd-jepsen") })
+	buildLockd    = sync.OnceValues(func() (string, error) { return build("lockd", "cmd/lockd") })
+	buildJepsen   = sync.OnceValues(func() (string, error) { return build("lockd-jepsen", "cmd/lockd-jepsen") })
+	buildGoDriver = sync.OnceValues(func() (string, error) { return build("godriver", "test/kit/godriver") })
 
 	buildNextLevel = sync.OnceValues(func() (string, error) {
-		return build("lockd-next", "lockd", "-tags=nextlevel")
+		return build("lockd-next", "cmd/lockd", "-tags=nextlevel")
 	})
 )
 
 // build builds into bin, because no test could remove a temporary directory that all share.
-func build(name, command string, flags ...string) (string, error) {
+func build(name, dir string, flags ...string) (string, error) {
 	out, err := exec.Command("go", "list", "-m", "-f={{.Dir}}", "github.com/lockd-io/lockd").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the module: %w", err)
@@ -78,7 +88,7 @@ func build(name, command string, flags ...string) (string, error) {
 	root := strings.TrimSpace(string(out))
 	program := filepath.Join(root, "bin", "test", name)
 	partial := fmt.Sprint(program, ".", os.Getpid()) // another test process might be running program
-	args := slices.Concat([]string{"build", "-C", root}, flags, []string{"-o", partial, "./cmd/" + command})
+	args := slices.Concat([]string{"build", "-C", root}, flags, []string{"-o", partial, "./" + dir})
 	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w\n%s", err, out)
 	}

@@ -1,6 +1,4 @@
-//go:build linux
-
-package scheduledjobs
+package main
 
 import (
 	"net"

@@ -1,0 +1,249 @@
+package conformance
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
+)
+
+// workCases check that a client frees no lock under its own running work, but does afterwards.
+// They read no messages, so they apply to a gRPC client too.
+func workCases() []testCase {
+	const (
+		lease = "The local lease: "
+		ttl   = 2 * time.Second
+	)
+	needs := func(more ...string) []string { return append(more, "work") }
+	return []testCase{
+		{name: "work-close", run: workClose, needs: needs(), fake: true,
+			rule: "Requests: closing tells all work to stop, releases nothing while any runs, and does not wait forever"},
+		{name: "work-close-inside", run: workCloseInside, needs: needs(), fake: true,
+			rule: "Requests: closing does not wait for its own caller, and the session ends when that has returned"},
+		{name: "work-lease", run: workLease, needs: needs(), ttl: ttl, ownNode: true,
+			rule: lease + "its end tells the work to stop, but the client keeps the lock until the work returns"},
+		{name: "work-max-hold", run: workMaxHold, needs: needs("max_hold"), ttl: time.Second, ownNode: true, fake: true,
+			rule: lease + "only the service ends a max hold under running work"},
+		{name: "work-election", run: workElection, needs: needs("election"), ttl: ttl, ownNode: true,
+			rule: lease + "no term begins until the work of an expired one returns, not even the same candidate's"},
+		{name: "job-result-first", run: jobResultFirst, needs: []string{"jobs"}, ttl: ttl, ownNode: true,
+			rule: "Jobs: the release of an expired grant has the run's result, so the slot is never due in between"},
+		{name: "lost-grant", run: lostGrant, ttl: failoverTTL, ownNode: true,
+			rule: lease + "an expired grant without work is released by its program, or else one TTL after its loss"},
+	}
+}
+
+// beginWork sends an acquire whose function runs until the grant is released.
+func (c *client) beginWork(r clientdriver.Request) *clientdriver.Call {
+	r.Work = true
+	return c.begin(r)
+}
+
+func (c *client) work(name string) *clientdriver.Grant {
+	return c.granted(c.beginWork(request(clientdriver.Forever, name)))
+}
+
+func (c *client) awaitStop(g *clientdriver.Grant) {
+	c.t.await(g.Stop, fmt.Sprintf("the work of grant %d to be told to stop", g.ID))
+}
+
+// requireKept checks that locks are held. The service must have had no reason to free them.
+func (t *trial) requireKept(names ...string) {
+	for _, name := range names {
+		t.require(t.inspect(name).HolderCount == 1, "FREED UNDER WORK: the client gave up %q while its work ran", name)
+	}
+}
+
+// expire begins an outage, and waits until the client has lost the grant of a lock.
+func (c *client) expire(g *clientdriver.Grant, name string) {
+	c.beginOutage()
+	c.t.expect(c.t.inspect(name).HolderCount == 1, "grant %d ended without any fault", g.ID)
+	c.awaitLoss(g)
+}
+
+func workLease(t *trial) {
+	c := t.client()
+	g := c.work("a")
+	c.expire(g, "a")
+	c.awaitStop(g)
+	c.endOutage()
+	t.requireKept("a")
+	c.requireUnusable(g, "a")
+
+	t.setRate(1)
+	t.sleep(t.ttl * 3 / 2) // longer than the session lasts without renewals, or a grant without work
+	t.expect(t.inspect("a").HolderCount == 1, "the client did not keep its lock for as long as its work ran")
+
+	c.beginOutage()
+	c.releaseLost(g)
+	c.net.heal()
+	t.awaitLock("a", 0, 0)
+}
+
+// requireUnusable checks that an expired grant stays lost, although the service still has it.
+func (c *client) requireUnusable(g *clientdriver.Grant, name string) {
+	t := c.t
+	t.require(!c.valid(g), "grant %d became valid again when the cluster responded", g.ID)
+	if t.declares("values") {
+		t.require(!c.stored(c.store(g, "late")), "the expired grant %d stored a value", g.ID)
+	}
+	if t.declares("within") {
+		_, code := c.result(c.begin(nested(g, name)), "deadlock")
+		t.require(code != "", "work that acquires its own lost lock got no error")
+	}
+}
+
+// workMaxHold stops machine time, so that the client's margin lasts for as long as the case needs.
+// The session's long TTL keeps renewals from telling the client so.
+func workMaxHold(t *trial) {
+	c := t.client(func(n *network) { n.ttl = longTTL })
+	if t.fake == nil {
+		t.setRate(0)
+	}
+	prompt := c.granted(c.beginWork(t.withMaxHold("prompt")))
+	stuck := c.granted(c.beginWork(t.withMaxHold("stuck")))
+	for _, g := range []*clientdriver.Grant{prompt, stuck} {
+		c.awaitStop(g)
+		c.awaitLoss(g)
+	}
+	longer := clientdriver.Request{Op: "extend", Grant: stuck.ID, MaxHoldMillis: longTTL.Milliseconds()}
+	t.require(!c.ask(longer).OK, "the expired grant %d was extended", stuck.ID)
+	if t.fake == nil {
+		t.sleep(overtakeTime)
+		t.requireKept("prompt", "stuck")
+	}
+	c.releaseLost(prompt)
+	t.awaitLock("prompt", 0, 0)
+
+	if t.fake == nil {
+		t.setRate(1)
+	}
+	t.awaitLock("stuck", 0, 0)
+	c.releaseLost(stuck)
+	c.granted(c.try("stuck"))
+}
+
+func workElection(t *trial) {
+	c := t.client()
+	first := c.granted(c.beginWork(campaign("a", "one")))
+	c.expire(first, "a")
+	c.awaitStop(first)
+	c.endOutage()
+	t.requireKept("a")
+
+	again := c.beginWork(campaign("a", "one"))
+	t.sleep(overtakeTime)
+	t.require(!closed(again.Done()), "campaign %d did not wait for the work of the candidate's last term", again.ID)
+	t.requireToken(first, 0, "a")
+	c.releaseLost(first)
+	second := c.granted(again)
+	t.require(second.Tokens[0] > first.Tokens[0], "the new term has the token of the expired one")
+	c.release(second)
+	t.awaitLock("a", 0, 0)
+}
+
+// jobResultFirst lets one run succeed during an outage, and another after one.
+func jobResultFirst(t *trial) {
+	c := t.client()
+	during, after := t.job("during"), t.job("after")
+	g := c.started(c.tick(during))
+	c.expire(g, jobLock)
+	finishing := c.send(clientdriver.Request{Op: "release", Grant: g.ID})
+	t.sleep(t.ttl * 3 / 2) // the result must outlast its caller's wait
+	c.endOutage()
+	c.result(finishing, "unavailable")
+	c.requireResultFirst(during)
+
+	g = c.started(c.tick(after))
+	c.expire(g, jobLock)
+	c.endOutage()
+	t.requireKept(jobLock)
+	c.releaseLost(g)
+	c.requireResultFirst(after)
+}
+
+func (c *client) requireResultFirst(j clientdriver.Job) {
+	c.t.awaitLock(jobLock, 0, 0)
+	c.t.require(!c.t.node.sawUnsuccessfulRun(),
+		"RUNS TWICE: the lock was free before the run's success was recorded, so a standby could repeat the slot")
+	c.t.requireRuns(j, job.OK)
+	c.requireNotDue(j, "its slot has succeeded")
+}
+
+func lostGrant(t *trial) {
+	c := t.client()
+	released, forgotten := c.acquire("released"), c.acquire("forgotten")
+	c.expire(forgotten, "forgotten")
+	noticed := time.Now()
+	requireRetained := func(name string) {
+		if t.inspect(name).HolderCount == 0 {
+			t.assume(time.Since(noticed) < t.ttl*9/10, "the client was too slow to tell")
+			t.expect(false, "the client released %q before its program had had a TTL to stop", name)
+		}
+	}
+	c.endOutage()
+	requireRetained("released")
+	c.releaseLost(released)
+	t.awaitLock("released", 0, 0)
+	requireRetained("forgotten")
+	t.awaitLock("forgotten", 0, 0)
+}
+
+func workClose(t *trial) {
+	c := t.client()
+	t.rivalAcquires("awaited")
+	c.acquire("plain")
+	slowest := request(clientdriver.Forever, "last")
+	if t.declares("election") {
+		slowest.Candidate = "one"
+	}
+	first, last := c.work("first"), c.granted(c.beginWork(slowest))
+	waiting := c.wait("awaited")
+	t.awaitLock("awaited", 1, 1)
+
+	closing := c.send(clientdriver.Request{Op: "close"})
+	c.requireClosed(waiting)
+	c.requireClosed(c.try("later"))
+	t.awaitLock("awaited", 1, 0)
+	t.sleep(overtakeTime)
+	t.requireKept("first", "last", "plain")
+	c.awaitStop(first)
+	c.awaitStop(last)
+	c.requireUsable(first)
+	c.release(first)
+	t.awaitLock("first", 0, 0)
+
+	t.await(closing.Done(), "closing to give up on work that does not stop")
+	t.sleep(overtakeTime)
+	t.requireKept("last", "plain")
+	c.release(last)
+	t.awaitLock("last", 0, 0)
+	t.awaitLock("plain", 0, 0)
+	t.require(!closed(first.Lost) && !closed(last.Lost), "closing was notified as a loss")
+}
+
+// requireUsable checks that work can still do what it might need to finish.
+func (c *client) requireUsable(g *clientdriver.Grant) {
+	if c.t.declares("values") {
+		c.t.require(c.stored(c.store(g, "checkpoint")), "the work of grant %d could not store a value", g.ID)
+	}
+	if c.t.declares("within") {
+		c.release(c.granted(c.begin(nested(g, "nested"))))
+	}
+}
+
+func workCloseInside(t *trial) {
+	c := t.client()
+	c.acquire("plain")
+	g := c.work("a")
+	closing := c.send(clientdriver.Request{Op: "close", Grant: g.ID})
+	t.expect(t.endsWithin(closing, usualTimeout/2), "closing waits for its own caller")
+	t.sleep(overtakeTime)
+	t.requireKept("a", "plain")
+	c.awaitStop(g)
+	c.requireClosed(c.try("later"))
+	c.release(g)
+	t.awaitLock("a", 0, 0)
+	t.awaitLock("plain", 0, 0)
+}

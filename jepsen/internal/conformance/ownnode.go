@@ -1,0 +1,159 @@
+package conformance
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/job/schedule"
+	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/query"
+	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/rpc"
+	"github.com/lockd-io/lockd/transport/serving/host"
+	"github.com/lockd-io/lockd/transport/serving/service"
+	"github.com/lockd-io/lockd/transport/web"
+)
+
+// eventsMax is more than a case's session gets. A renewal would redeliver the rest.
+const eventsMax = 64
+
+// An ownNode is one trial's state machine, behind a clock that the case controls. A client cannot
+// tell a fast clock from its own being slow, so no driver has to slew one. And a stopped clock is
+// what a cluster has during an outage.
+//
+// It applies entries only for commands and reads. So a case must poll for a lock to expire.
+type ownNode struct {
+	backend.Backend // only for Capabilities and Close
+
+	mute atomic.Bool // it delivers no events
+
+	mu    sync.Mutex // guards the fields below
+	state *fsm.State
+	rate  float64     // of machine time, relative to real time
+	base  api.Instant // the machine time at since
+	since time.Time
+
+	readers      map[chan api.Outcome]api.SessionID
+	unsuccessful bool // after some entry, a run had ended without a success
+}
+
+// serveOwnNode makes a new ownNode the trial's cluster, and returns a function that stops it.
+func (t *trial) serveOwnNode() (stop func()) {
+	t.node = &ownNode{
+		Backend: mem.New(), state: fsm.New(), rate: 1, base: api.Instant(time.Hour), since: time.Now(),
+		readers: map[chan api.Outcome]api.SessionID{},
+	}
+	svc, err := service.New(t.node, service.Options{})
+	t.must(err)
+	pages, err := web.New(&host.Host{Service: svc}, web.Options{})
+	t.must(err)
+	calls := rpc.New(&host.Host{Service: svc}, rpc.Options{})
+	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
+	t.must(err)
+	grpcListener, httpListener := port.Listener(transport.GRPC), port.Listener(transport.HTTP)
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = calls.Serve(grpcListener) }) // both end with an error when they are stopped
+	serving.Go(func() { _ = pages.Serve(httpListener) })
+
+	suite := *t.suite
+	suite.Cluster, suite.Endpoints = t.node, []string{port.Addr().String()}
+	t.suite = &suite
+	return func() {
+		calls.Close()
+		_ = svc.Close(context.Background())
+		_ = pages.Shutdown(context.Background())
+		_ = port.Close()
+		serving.Wait()
+		_ = t.node.Close()
+	}
+}
+
+// setRate sets how fast machine time runs from now on, relative to real time.
+func (t *trial) setRate(rate float64) {
+	t.note("suite", "machine time runs at %.3f of real time", rate)
+	n := t.node
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	now := time.Now()
+	n.base = n.timeAt(now)
+	n.since, n.rate = now, rate
+}
+
+func (n *ownNode) timeAt(now time.Time) api.Instant {
+	return n.base.Add(api.Duration(float64(now.Sub(n.since)) * n.rate))
+}
+
+func (n *ownNode) Do(_ context.Context, c api.Command) (response api.Result, _ error) {
+	const term = 1
+	backend.Admit(&c, schedule.Evaluate)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	entry := &fsm.Entry{Term: term, Now: n.timeAt(time.Now()), Commands: []api.Command{c}}
+	for _, o := range n.state.Apply(n.state.Applied()+1, term, entry) {
+		if o.Kind == api.OutcomeResponse {
+			response = o.Result
+		} else if !n.mute.Load() {
+			n.deliver(o)
+		}
+	}
+	return response, n.checkRuns()
+}
+
+func (n *ownNode) deliver(event api.Outcome) {
+	for events, session := range n.readers {
+		if session == event.Key.Session && len(events) < cap(events) {
+			events <- event
+		}
+	}
+}
+
+// checkRuns sees every state that another client's tick could, however briefly it lasts.
+func (n *ownNode) checkRuns() error {
+	view, err := query.Run(backend.Query{Jobs: true}, n.state.Peek())
+	for _, j := range view.Jobs {
+		for _, run := range j.Runs {
+			if run.Result != api.RunRunning && run.Result != api.RunOK {
+				n.unsuccessful = true
+			}
+		}
+	}
+	return err
+}
+
+func (n *ownNode) sawUnsuccessfulRun() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.unsuccessful
+}
+
+func (n *ownNode) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
+	events := make(chan api.Outcome, eventsMax)
+	n.mu.Lock()
+	n.readers[events] = a.Session
+	n.mu.Unlock()
+	context.AfterFunc(ctx, func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		delete(n.readers, events)
+		close(events)
+	})
+	response, err := n.Do(ctx, api.Command{
+		Op: api.OpAttach, Nonce: backend.NewNonce(), Session: a.Session, Seq: a.Renewal, Seen: a.Seen, Secret: a.Secret,
+	})
+	return events, cmp.Or(err, backend.ErrorOf(response))
+}
+
+func (n *ownNode) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
+	if _, err := n.Do(ctx, api.Command{Op: api.OpRead}); err != nil {
+		return backend.View{}, err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return query.Run(q, n.state.Peek())
+}

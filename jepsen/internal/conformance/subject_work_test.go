@@ -1,0 +1,57 @@
+//go:build unix
+
+package conformance
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
+)
+
+// stop tells a hold's work to stop, if it has any.
+func (s *subject) stop(h *hold) {
+	if h.running && !h.stopped {
+		h.stopped = true
+		s.respond(clientdriver.Response{Stop: h.ID})
+	}
+}
+
+// isNested reports whether an acquire is nested in running work.
+func (s *subject) isNested(h *hold) bool {
+	return slices.ContainsFunc(h.Within, func(id clientdriver.ID) bool { return s.holds[id].running })
+}
+
+// retains reports whether a grant has expired, but the service might still have it.
+func (s *subject) retains(h *hold) bool {
+	return !h.retained.IsZero() && h.secret == s.secret && !slices.Contains(s.revoked, h.result.Grant)
+}
+
+func (s *subject) releaseRetained(h *hold) {
+	if s.retains(h) {
+		s.send(fields{"op": "release", "grant": h.result.Grant}, nil)
+	}
+	h.retained = time.Time{}
+}
+
+// releaseIfDue releases an expired grant that its program seems to have forgotten.
+func (s *subject) releaseIfDue(h *hold) {
+	isPlain := !h.Work && h.Job == nil || s.bug == "gives work one TTL"
+	isDue := isPlain && time.Since(h.retained) > s.ttl && s.bug != "waits for every release"
+	if isDue || s.bug == "releases at a deadline" {
+		s.releaseRetained(h)
+	}
+}
+
+// awaitsLastTerm reports whether a request is a campaign that would re-enter a retained term.
+func (s *subject) awaitsLastTerm(r clientdriver.Request) bool {
+	if r.Candidate == "" || s.bug == "re-enters its last term" {
+		return false
+	}
+	for _, h := range s.holds {
+		if h.Candidate == r.Candidate && h.Locks[0] == r.Locks[0] && s.retains(h) {
+			return true
+		}
+	}
+	return false
+}

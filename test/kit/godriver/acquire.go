@@ -1,0 +1,95 @@
+package main
+
+import (
+	"context"
+	"errors"
+
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/election"
+	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
+)
+
+func (d *driver) acquire(r request) response {
+	h := d.hold(r.ID)
+	ctx := h.caller
+	if len(r.Within) > 0 { // the innermost grant's chain has the others
+		ctx = lockapi.Within(ctx, d.hold(r.Within[len(r.Within)-1]).grant.Chain())
+	}
+	if r.Candidate != "" {
+		return h.start(r, func(f function) error { return d.lead(ctx, r, f) })
+	}
+	var err error
+	h.grant, err = d.take(ctx, r)
+	switch {
+	case err != nil:
+		failure := respond(response{}, err)
+		if r.Job != nil && failure.Error == "invalid" {
+			failure.Error = "bad_tick"
+		}
+		return failure
+	case r.Work || r.Job != nil:
+		return h.start(r, func(f function) error { return h.grant.Do(ctx, f) })
+	}
+	go h.notifyLoss(r.ID)
+	return response{OK: true, Tokens: tokensOf(h.grant, r)}
+}
+
+func (d *driver) take(ctx context.Context, r request) (*lockapi.Grant, error) {
+	if r.WaitMillis > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, millis(r.WaitMillis))
+		defer cancel()
+	}
+	if j := r.Job; j != nil {
+		spec := job.Spec{
+			Schedule: j.Schedule, TZ: j.TZ, Window: millis(j.WindowMillis), Attempts: int(j.Attempts),
+			Days: map[string]job.Days{"either": job.EitherDay, "both": job.BothDays}[j.Days],
+		}
+		return d.client.Job(j.Name, spec).WithLocks(specsOf(r)...).Start(ctx, lockapi.StartOptions{Force: j.Force})
+	}
+	locks := d.client.All(specsOf(r)...).WithMaxHold(millis(r.MaxHoldMillis)).WithMinHold(millis(r.MinHoldMillis))
+	if r.Who != "" || r.Why != "" {
+		locks = locks.WithNote(r.Who, r.Why)
+	}
+	if r.WaitMillis == 0 {
+		return locks.TryAcquire(ctx)
+	}
+	return locks.Acquire(ctx)
+}
+
+// lead calls f for one term. After a loss, Run would campaign again.
+func (d *driver) lead(ctx context.Context, r request, f function) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	candidate := election.New(d.client, r.Locks[0].Name, r.Candidate)
+	err := candidate.Run(ctx, func(term context.Context, token lockapi.Token) error {
+		result := f(term, token)
+		if isLost(term) {
+			cancel(lockapi.ErrLost)
+		}
+		return result
+	})
+	return errors.Join(err, context.Cause(ctx))
+}
+
+func specsOf(r request) (specs []lockapi.LockSpec) {
+	for _, l := range r.Locks {
+		switch l.Mode {
+		case "shared":
+			specs = append(specs, lockapi.Shared(l.Name))
+		case "permits":
+			specs = append(specs, lockapi.Permits(l.Name, l.Permits, l.Limit))
+		default:
+			specs = append(specs, lockapi.Exclusive(l.Name))
+		}
+	}
+	return specs
+}
+
+func tokensOf(g *lockapi.Grant, r request) (tokens []clientdriver.Token) {
+	for _, l := range r.Locks {
+		tokens = append(tokens, clientdriver.Token(g.TokenOf(l.Name)))
+	}
+	return tokens
+}

@@ -1,0 +1,128 @@
+// Command godriver is the driver of the Go client: see "Write a driver" in
+// docs/reference/client-protocol.md. Instead of endpoints, it also accepts the URL of a backend.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/election"
+	_ "github.com/lockd-io/lockd/lockapi/etcd"   // etcd://
+	_ "github.com/lockd-io/lockd/lockapi/local"  // local://
+	_ "github.com/lockd-io/lockd/lockapi/redis"  // redis://
+	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
+)
+
+type (
+	request  = clientdriver.Request
+	response = clientdriver.Response
+)
+
+func main() {
+	d := &driver{holds: map[clientdriver.ID]*hold{}}
+	clientdriver.Serve(d.serve)
+}
+
+type driver struct {
+	client *lockapi.Client
+	names  nameServer
+
+	mu    sync.Mutex // guards holds
+	holds map[clientdriver.ID]*hold
+}
+
+func (d *driver) serve(r request) response {
+	switch {
+	case r.Op == "connect":
+		return d.connect(r)
+	case d.client == nil:
+		return response{Error: "unsupported"}
+	case r.Grant != 0:
+		return d.serveHold(d.hold(r.Grant), r)
+	}
+	ctx := context.Background()
+	switch r.Op {
+	case "hosts":
+		d.names.hosts.Store(&r)
+		return response{OK: true}
+	case "acquire":
+		return d.acquire(r)
+	case "inspect":
+		held, err := d.client.Mutex(r.Name).IsLocked(ctx)
+		return respond(response{OK: held}, err)
+	case "leader":
+		for leader, err := range election.Observe(ctx, d.client, r.Name) {
+			return respond(response{OK: leader.Candidate != "", Candidate: leader.Candidate}, err)
+		}
+	case "load":
+		stored, err := d.client.Load(ctx, r.Name)
+		return respond(response{OK: stored.Value != "", Value: stored.Value, Token: fmt.Sprint(uint64(stored.Token))}, err)
+	case "close":
+		return d.close(ctx)
+	}
+	return response{Error: "unsupported"}
+}
+
+func (d *driver) connect(r request) response {
+	url := strings.Join(r.Endpoints, ",")
+	if !strings.Contains(url, "://") {
+		url = "lockd://" + url
+	}
+	err := d.names.install(r)
+	if err == nil {
+		options := lockapi.Options{TTL: millis(r.TTLMillis), BackgroundRelease: r.BackgroundRelease}
+		d.client, err = lockapi.Open(context.Background(), url, options)
+	}
+	return respond(response{OK: true, Features: []string{
+		"all", "background_release", "cancel", "election", "grpc", "hosts", "inspect", "jobs", "lost", "max_hold",
+		"min_hold", "note", "permits", "shared", "values", "wanted", "within", "work",
+	}}, err)
+}
+
+func (d *driver) close(ctx context.Context) response {
+	_ = d.client.Close(ctx) // it is closed even if work still runs, or no node has confirmed that
+	return response{OK: true}
+}
+
+func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+
+// respond returns success if err is nil, and otherwise describes err. The message of a tick's error
+// is its verdict.
+func respond(success response, err error) (r response) {
+	if err == nil {
+		return success
+	}
+	if e, is := errors.AsType[*lockapi.TickError](err); is {
+		r.Message = string(e.Verdict)
+	}
+	switch {
+	case errors.Is(err, backend.ErrNotDue):
+		r.NotDue = true
+	case errors.Is(err, lockapi.ErrClosed):
+		r.Error = "closed"
+	case errors.Is(err, lockapi.ErrNotRun):
+	case errors.Is(err, lockapi.ErrInvalid):
+		r.Error = "invalid"
+	case errors.Is(err, lockapi.ErrDeadlock):
+		r.Error = "deadlock"
+	case errors.Is(err, lockapi.ErrUnsupported):
+		r.Error = "unsupported"
+	case errors.Is(err, lockapi.ErrLost):
+		r.Error = "lost"
+	case errors.Is(err, context.Canceled):
+		r.Error = "canceled"
+	case errors.Is(err, lockapi.ErrUnavailable), errors.Is(err, lockapi.ErrUnknown):
+		r.Error = "unavailable"
+	case errors.Is(err, lockapi.ErrNotAcquired):
+	default:
+		r.Error, r.Message = "other", err.Error()
+	}
+	return r
+}
