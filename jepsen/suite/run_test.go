@@ -148,6 +148,9 @@ func (run *trial) startClients() func(context.Context) clientResult {
 	if run.workload == dnsName {
 		return run.startByName()
 	}
+	if run.workload == outage {
+		return run.startSlowWork()
+	}
 	t, load := run.t, run.workload
 	if settingOf(load) != nil {
 		load = "mixed"
@@ -209,6 +212,10 @@ func (run *trial) injectFaults(ctx context.Context, faults []testbed.Fault) []te
 	}
 	if run.workload == dnsName { // a majority is always reachable, and most faults outlast a TTL
 		n.Single, n.FaultMax, n.PauseMax = true, 20*time.Second, 6*time.Second
+	}
+	if run.workload == outage { // between two, the work has time to stop, and the next to start
+		n.Single, n.PauseMax = true, 20*time.Second
+		n.FaultMin, n.FaultMax = 5*time.Second, 30*time.Second
 	}
 	events, err := n.Run(ctx, some)
 	if err != nil {

@@ -29,6 +29,7 @@ var settings = []setting{
 	{background, func(*testing.T, *testbed.Rig, string) error { return nil }},
 	{slewDaemon, prepareSlewed(slew.Fast, slew.Slow)},
 	{slewOscillator, prepareSlewed(slew.FastOscillator)},
+	{outage, func(*testing.T, *testbed.Rig, string) error { return nil }},
 }
 
 // settingOf returns the setting with this name, or nil if the name is a plain workload.

@@ -30,7 +30,7 @@ var (
 	hours     = flag.Float64("hours", 0, "repeat all workloads with successive seeds for this many hours")
 	nodeCount = flag.Int("nodes", 3, "initial number of nodes")
 	only      = flag.String("only", "", "regexp of the faults to inject")
-	clients   = flag.String("clients", "", "regexp of the clients of the workloads together, background, loss, dns-name")
+	clients   = flag.String("clients", "", "regexp of the clients of together, background, loss, dns-name and outage")
 	lockd     = flag.String("lockd", "", "lockd binary to test; built from this tree if empty")
 	reportDir = flag.String("report", "", "directory for histories, logs and reports; a temporary one if empty")
 	enough    = flag.Bool("enough", false, "fail if the run falls short of the minimums for a full run")

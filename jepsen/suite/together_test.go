@@ -43,6 +43,8 @@ func defaultFaults(workload string) []string {
 			"leader-kill", "follower-kill", "all-kill", "rolling-restart", "follower-pause", "leader-pause",
 			"leader-partition", "server-partition", "leader-isolation", "server-isolation", powerFailure,
 		}
+	case outage:
+		return []string{"all-kill", "majority-kill", "all-pause", "full-partition"}
 	case loss:
 		return []string{testbed.AllDisksLost, testbed.AllDisksOld}
 	}

@@ -3,6 +3,7 @@
 package testbed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,7 @@ type Nemesis struct {
 	Faults   []Fault
 	Seed     uint64
 	Skip     int           // faults to skip at first, so that runs with one seed cover all faults
+	FaultMin time.Duration // minimum duration of a fault; 0 means a quarter of FaultMax
 	FaultMax time.Duration // maximum duration of a fault
 	PauseMax time.Duration // maximum time between faults
 	Single   bool          // never inject several faults together
@@ -126,7 +128,8 @@ func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
 			n.Log(fmt.Sprintf("%6.1fs %s%s: %s", e.Begin.Sub(n.start).Seconds(), strings.Repeat("  + ", min(i, 1)), f.Name, hit))
 		}
 	}
-	lasts := n.FaultMax/4 + time.Duration(n.rng.Int64N(int64(n.FaultMax*3/4)+1))
+	shortest := cmp.Or(n.FaultMin, n.FaultMax/4)
+	lasts := shortest + time.Duration(n.rng.Int64N(int64(n.FaultMax-shortest)+1))
 	if len(faults) == 1 && faults[0].serves {
 		lasts = servesFor
 	}

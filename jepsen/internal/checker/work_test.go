@@ -1,0 +1,36 @@
+package checker_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/checker"
+)
+
+func TestLockOutlastsWork(t *testing.T) {
+	var (
+		closed   = history.Work{Stopped: 10, Held: 19, To: 20, Expiry: 15}
+		retained = history.Work{Stopped: 10, Lost: true, Held: 19, To: 20, Expiry: 24}
+		unseen   = history.Work{Stopped: 10, Lost: true, Held: 5, To: 20, Expiry: 10}
+		expired  = history.Work{Stopped: 10, Lost: true, Held: 12, Gone: 15, To: 20, Expiry: 10}
+		released = history.Work{Stopped: 10, Lost: true, Held: 12, Gone: 15, To: 20, Expiry: 24}
+		leaked   = history.Work{Stopped: 10, Lost: true, Held: 19, To: 20, Expiry: 24, Leaked: true}
+		untold   = history.Work{Held: 19, To: 20, Expiry: 24}
+	)
+	for name, c := range map[string]struct {
+		works []history.Work
+		want  checker.Verdict
+	}{
+		"the service may expire a lock": {[]history.Work{closed, retained, expired}, checker.Pass},
+		"the session has survived":      {[]history.Work{closed, retained, released}, checker.Violated},
+		"a lock is never released":      {[]history.Work{closed, retained, leaked}, checker.Violated},
+		"no lock outlasts a lease":      {[]history.Work{closed, expired, unseen}, checker.Undecided},
+		"no lock outlasts a close":      {[]history.Work{retained, untold}, checker.Undecided},
+		"no work":                       {nil, checker.Undecided},
+	} {
+		assert.Equal(t, c.want, checker.LockOutlastsWork(c.works, true).Verdict, name)
+	}
+	assert.Equal(t, checker.Pass, checker.LockOutlastsWork([]history.Work{closed}, false).Verdict, "without outages")
+}
