@@ -54,5 +54,5 @@ func occasionOf(w history.Work) string {
 	if w.Lost {
 		return "after its lease had ended"
 	}
-	return "within its lease"
+	return "after a close"
 }

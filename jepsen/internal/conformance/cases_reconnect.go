@@ -139,6 +139,7 @@ func lateDuplicate(t *trial) {
 }
 
 func otherServer(t *trial) {
+	t.needMessages() // to gRPC, the proxies' 404 is only a broken connection
 	c := t.client(meet(notFound, notFound, notFound))
 	_, code := c.result(c.try("a"), "unsupported")
 	t.require(code != "", "an acquire returned without an error, although every endpoint responds with 404")

@@ -18,7 +18,7 @@ func workCases() []testCase {
 	needs := func(more ...string) []string { return append(more, "work") }
 	return []testCase{
 		{name: "work-close", run: workClose, needs: needs(), fake: true,
-			rule: "Requests: closing tells all work to stop, releases nothing while any runs, and does not wait forever"},
+			rule: "Requests: closing tells all work to stop, waits for a limited time, and releases nothing while any runs"},
 		{name: "work-close-inside", run: workCloseInside, needs: needs(), fake: true,
 			rule: "Requests: closing does not wait for its own caller, and the session ends when that has returned"},
 		{name: "work-lease", run: workLease, needs: needs(), ttl: ttl, ownNode: true,
@@ -208,6 +208,7 @@ func workClose(t *trial) {
 	t.awaitLock("awaited", 1, 0)
 	t.sleep(overtakeTime)
 	t.requireKept("first", "last", "plain")
+	t.expect(!closed(closing.Done()), "closing did not wait for the work")
 	c.awaitStop(first)
 	c.awaitStop(last)
 	c.requireUsable(first)

@@ -66,7 +66,12 @@ func (c *conn) serve(s state) {
 	}
 	if strings.HasPrefix(head, "PRI * HTTP/2") { // gRPC, for which only states and delays apply
 		_, _ = io.WriteString(c.Server, head) // the read reports a failure
-		c.Relay(func(tcpproxy.Chunk) bool { return !c.silent.Load() })
+		c.Relay(func(chunk tcpproxy.Chunk) bool {
+			if !chunk.FromClient {
+				hideAddresses(chunk.Data, nodes)
+			}
+			return !c.silent.Load()
+		})
 		return
 	}
 	if host := headerOf(head, "Host"); !c.net.hasEndpoint(host) {
@@ -99,6 +104,16 @@ func (c *conn) serve(s state) {
 		}
 		return false // each line is forwarded separately
 	})
+}
+
+// hideAddresses changes the ports of the nodes' addresses to 1, without changing any length. A gRPC
+// client learns these addresses, and would use them to get around the proxies.
+func hideAddresses(data []byte, nodes []string) {
+	for _, node := range nodes {
+		port := strings.LastIndex(node, ":") + 1
+		unused := fmt.Appendf(nil, "%s%0*d", node[:port], len(node)-port, 1)
+		copy(data, bytes.ReplaceAll(data, []byte(node), unused))
+	}
 }
 
 func (c *conn) forwardsEnd(fromClient bool) bool {

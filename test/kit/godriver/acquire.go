@@ -14,7 +14,7 @@ func (d *driver) acquire(r request) response {
 	h := d.hold(r.ID)
 	ctx := h.caller
 	if len(r.Within) > 0 { // the innermost grant's chain has the others
-		ctx = lockapi.Within(ctx, d.hold(r.Within[len(r.Within)-1]).grant.Chain())
+		ctx = d.hold(r.Within[len(r.Within)-1]).nest(ctx)
 	}
 	if r.Candidate != "" {
 		return h.start(r, func(f function) error { return d.lead(ctx, r, f) })

@@ -67,6 +67,16 @@ func whileHeld(err error) response {
 	return respond(response{OK: true}, err)
 }
 
+// nest returns a context that is nested in the hold, but ends only with caller.
+func (h *hold) nest(caller context.Context) context.Context {
+	if h.work == nil {
+		return lockapi.Within(caller, h.grant.Chain())
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(h.work))
+	context.AfterFunc(caller, cancel)
+	return ctx
+}
+
 func isLost(work context.Context) bool {
 	return work.Err() != nil && errors.Is(context.Cause(work), lockapi.ErrLost)
 }

@@ -52,7 +52,7 @@ func (w *work) run(running context.Context) (err error) {
 			w.program.Send(clientdriver.Request{Op: "close"})
 		}
 	}
-	w.To, w.Lost = history.HostClock(), isNotified(w.grant.Lost)
+	w.To = history.HostClock()
 	if _, err := w.grant.Release(ctx); isUnexpected(err) {
 		return err
 	}
@@ -95,7 +95,7 @@ func (w *work) observe(ctx context.Context) error {
 		err = w.probe(ctx)
 	}
 	if w.Stopped == 0 && (isNotified(w.grant.Stop) || isNotified(w.grant.Lost)) {
-		w.Stopped = history.HostClock()
+		w.Stopped, w.Lost = history.HostClock(), !w.isClosed
 	}
 	return err
 }
