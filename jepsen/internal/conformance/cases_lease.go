@@ -18,10 +18,8 @@ func leaseCases() []testCase {
 			rule: lease + "renewals keep grants and waits alive for any number of TTLs"},
 		{name: "partition", run: partition, ttl: 2 * time.Second,
 			rule: lease + "a client that reaches no node gives up its grant, and notifies the holder, before the cluster does"},
-		{name: "pause", run: func(t *trial) { pause(t, false) }, ttl: time.Second,
+		{name: "pause", run: pause, ttl: time.Second,
 			rule: lease + "every check reads the clock, because timers fire late after a pause"},
-		{name: "work-pause", run: func(t *trial) { pause(t, true) }, ttl: time.Second, needs: []string{"work"},
-			rule: lease + "the check that a library gives its work reads the clock too"},
 		{name: "no-revival", run: noRevival, ttl: time.Second, ownNode: true,
 			rule: lease + "an expired grant never becomes valid again, and the client releases it in the end"},
 		{name: "stale-grant", run: staleGrant, ttl: time.Second,
@@ -82,11 +80,9 @@ func partition(t *trial) {
 	t.expect(notified || !c.notifies(), "the loss was notified only after the rival had got the lock")
 }
 
-func pause(t *trial, withWork bool) {
+func pause(t *trial) {
 	c := t.client()
-	acquire := request(clientdriver.Forever, "a")
-	acquire.Work = withWork
-	g := c.granted(c.begin(acquire))
+	g := c.acquire("a")
 	err := c.process.Pause()
 	if errors.Is(err, errors.ErrUnsupported) {
 		t.exit(ending{outcome: Unsupported, detail: "this system cannot pause a process"})

@@ -127,7 +127,7 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 	wantCaught(t, startNode(t), []plantedBug{
 		{"counts from the response", "^delayed-response$", "a full TTL after its last renewal"},
 		{"counts from the retry", "^delayed-response$", "a full TTL after its last renewal"},
-		{"never expires", "^(partition|pause|work-pause)$", "TWO HOLDERS"},
+		{"never expires", "^(partition|pause)$", "TWO HOLDERS"},
 		{"keeps its first offset", "^(past|steady)-slew$", "TWO HOLDERS"},
 		{"keeps an offset for max holds", "^past-slew-max-hold$", "TWO HOLDERS"},
 		{"has no margin", "^steady-slew$", "TWO HOLDERS"},

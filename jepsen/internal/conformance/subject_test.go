@@ -168,7 +168,7 @@ func (s *subject) close(then func()) {
 	}
 	busy := s.reports > 0
 	for _, h := range s.holds {
-		busy = busy || h.running && s.bug != "closes under work"
+		busy = busy || h.running && s.bug != "closes under work" || h.Work && s.isReleasing(h)
 	}
 	for _, h := range s.holds {
 		if s.bug == "closes without abandoning" {

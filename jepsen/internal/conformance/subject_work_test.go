@@ -27,6 +27,16 @@ func (s *subject) retains(h *hold) bool {
 	return !h.retained.IsZero() && h.secret == s.secret && !slices.Contains(s.revoked, h.result.Grant)
 }
 
+// isReleasing reports whether a grant's release is in flight. A later request could overtake it.
+func (s *subject) isReleasing(h *hold) bool {
+	for _, p := range s.pending {
+		if p.request["op"] == "release" && p.request["grant"] == h.result.Grant {
+			return true
+		}
+	}
+	return false
+}
+
 func (s *subject) releaseRetained(h *hold) {
 	if s.retains(h) {
 		s.send(fields{"op": "release", "grant": h.result.Grant}, nil)
@@ -49,7 +59,7 @@ func (s *subject) awaitsLastTerm(r clientdriver.Request) bool {
 		return false
 	}
 	for _, h := range s.holds {
-		if h.Candidate == r.Candidate && h.Locks[0] == r.Locks[0] && s.retains(h) {
+		if h.Candidate == r.Candidate && h.Locks[0] == r.Locks[0] && (s.retains(h) || s.isReleasing(h)) {
 			return true
 		}
 	}
