@@ -16,9 +16,9 @@ const (
 func outageCases() []testCase {
 	return []testCase{
 		{name: "candidate-first", run: candidateFirst,
-			rule: "Reconnect: a wait without a limit outlasts an outage, even before the first connection"},
+			rule: "Waits during an outage: a wait without a limit outlasts one, even before the first connection"},
 		{name: "try-refused", run: tryRefused,
-			rule: "Reconnect: a try fails early if every address refuses connections, but outlasts an election"},
+			rule: "Waits during an outage: a try fails early if every address refuses connections, but outlasts an election"},
 	}
 }
 

@@ -11,26 +11,23 @@ import (
 // workCases check that a client frees no lock under its own running work, but does afterwards.
 // They read no messages, so they apply to a gRPC client too.
 func workCases() []testCase {
-	const (
-		lease = "The local lease: "
-		ttl   = 2 * time.Second
-	)
+	const ttl = 2 * time.Second
 	needs := func(more ...string) []string { return append(more, "work") }
 	return []testCase{
 		{name: "work-close", run: workClose, needs: needs(), fake: true,
-			rule: "Requests: closing tells all work to stop, waits for a limited time, and releases nothing while any runs"},
+			rule: "Work: closing tells all work to stop, waits for a limited time, and releases nothing while any runs"},
 		{name: "work-close-inside", run: workCloseInside, needs: needs(), fake: true,
-			rule: "Requests: closing does not wait for its own caller, and the session ends when that has returned"},
+			rule: "Work: closing does not wait for its own caller, and the session ends when that has returned"},
 		{name: "work-lease", run: workLease, needs: needs(), ttl: ttl, ownNode: true,
-			rule: lease + "its end tells the work to stop, but the client keeps the lock until the work returns"},
+			rule: "Work: the end of a lease tells the work to stop, but the client keeps the lock until the work returns"},
 		{name: "work-max-hold", run: workMaxHold, needs: needs("max_hold"), ttl: time.Second, ownNode: true, fake: true,
-			rule: lease + "only the service ends a max hold under running work"},
+			rule: "Work: only the service ends a max hold under running work"},
 		{name: "work-election", run: workElection, needs: needs("election"), ttl: ttl, ownNode: true,
-			rule: lease + "no term begins until the work of an expired one returns, not even the same candidate's"},
+			rule: "Work: no term begins until the work of an expired one returns, not even the same candidate's"},
 		{name: "job-result-first", run: jobResultFirst, needs: []string{"jobs"}, ttl: ttl, ownNode: true,
-			rule: "Jobs: the release of an expired grant has the run's result, so the slot is never due in between"},
+			rule: "Work: the release of an expired grant has the run's result, so the slot is never due in between"},
 		{name: "lost-grant", run: lostGrant, ttl: failoverTTL, ownNode: true,
-			rule: lease + "an expired grant without work is released by its program, or else one TTL after its loss"},
+			rule: "Work: an expired grant without work is released by its program, or else one TTL after its loss"},
 	}
 }
 
