@@ -295,7 +295,8 @@ class Election extends Lock {
    */
   async leader() {
     const { holders } = await this.#core.inspect(Lock.nameOf(this));
-    return holders.find(({ mode }) => mode === 'exclusive')?.owner || null;
+    const leader = holders.find(({ mode }) => mode === 'exclusive');
+    return leader ? leader.owner || leader.who || '' : null;
   }
 }
 

@@ -299,7 +299,10 @@ class Handle(Generic[G]):
 
     def _leader(self) -> Steps[str | None]:
         lock = yield from self._inspect(self.name)
-        return lock["holders"][0]["owner"] if lock["holders"] else None
+        if not lock["holders"]:
+            return None
+        leader = lock["holders"][0]
+        return leader["owner"] or leader.get("who", "")
 
     def _load(self) -> Steps[Stored | None]:
         if len(self._spec.parts) > 1:
