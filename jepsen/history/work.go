@@ -16,8 +16,8 @@ type Work struct {
 	Stopped int64 `json:"stopped,omitempty"`
 	Lost    bool  `json:"lost,omitempty"`
 
-	// Held is the start of the last read before To that showed the grant, and Gone is the end of the
-	// first one that did not.
+	// Held is the start of the last read before To that showed the grant, and Gone is the end of
+	// the first one that did not.
 	Held int64 `json:"held,omitempty"`
 	Gone int64 `json:"gone,omitempty"`
 	// Expiry is the earliest time at which the service can have expired the grant's session, given

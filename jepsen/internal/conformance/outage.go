@@ -24,7 +24,7 @@ func (c *client) endOutage() {
 func (n *network) stopListening() {
 	n.setAll(dead)
 	for _, proxy := range n.proxies {
-		// This connection stays in TIME_WAIT, so the system does not assign its port to another case.
+		// This connection stays in TIME_WAIT, so no other case is assigned its port.
 		last, err := net.Dial("tcp", proxy.Address())
 		n.t.must(err)
 		_, _ = io.Copy(io.Discard, last) // until the proxy closes it
