@@ -35,3 +35,14 @@ func TestPythonGuide(t *testing.T) {
 		require.NoError(t, err, string(out))
 	}
 }
+
+// TestPythonGreenClose shuts a client down as the guide does, on green threads.
+func TestPythonGreenClose(t *testing.T) {
+	requireInstalled(t, pins{"web": readPins(t)["web"]})
+	tr := newTrial(t, row{environment: "web"}, "LOCKD_ENDPOINTS="+servers.StartLockd(t, 1).Nodes.Endpoints())
+	installPython(tr)
+	for _, library := range []string{"gevent", "eventlet"} {
+		out, err := tr.shell("python green_close.py " + library).CombinedOutput()
+		require.NoError(t, err, string(out))
+	}
+}

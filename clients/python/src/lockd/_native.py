@@ -39,6 +39,17 @@ def green_library() -> Literal["gevent", "eventlet"] | None:
     return None
 
 
+def in_green_hub() -> bool:
+    """Returns whether the caller is a hub's callback or signal handler, which cannot wait."""
+    library = green_library()
+    if library is None:
+        return False
+    current = sys.modules["greenlet"].getcurrent()
+    if library == "gevent":
+        return current is sys.modules["gevent.hub"].get_hub()
+    return current is sys.modules["eventlet.hubs"].get_hub().greenlet
+
+
 def _original(module: str, name: str) -> Any:
     """Returns a module's attribute as it was before any patch, or None if it has none."""
     library = green_library()

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+from .._native import green_library, in_green_hub
 from .._protocol.engine import SLEEP_MAX, Engine
 from .._waiting import Steps
 from .calls import logger, wait_for
 from .owner import enclosing_work
 
-_WORK_TIMEOUT = 10  # seconds; well within the time that supervisors allow for a shutdown
+_WORK_TIMEOUT = 10  # seconds
 
 
 def close(engine: Engine, *, blocks_thread: bool) -> Steps[None]:
     engine.close(engine.options.timeout)
+    if in_green_hub():
+        return
+    blocks_thread = blocks_thread and not green_library()
     work = engine.work
     if work.includes_any(enclosing_work()) or (blocks_thread and work.needs_this_thread()):
         return  # that work cannot end before this call does
