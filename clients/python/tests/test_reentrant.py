@@ -4,6 +4,7 @@ import asyncio
 import random
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextvars import copy_context
 
 from world import Case, FakeCase, expire, in_thread, lockd
 
@@ -51,6 +52,31 @@ class ReentrantTests:
             self.assertTrue(lock.is_locked())
         with lock(timeout=0) as grant:
             self.assertGreater(grant.token, lost.token)
+
+    def test_holder_reenters_in_a_copy_of_its_context(self):
+        lock = self.client().rlock(self.name)
+        token = lock(timeout=0)(lambda: lock.grant.token)
+        with lock as grant:
+            self.assertEqual(copy_context().run(token), grant.token)
+            self.assertRaises(lockd.NotAcquired, in_thread(copy_context().run, token))
+        self.assertTrue(copy_context().run(lock.acquire, 0))
+        self.assertRaises(lockd.NotAcquired, copy_context().run, token)  # a sibling
+
+    def test_block_that_released_early_does_not_release_another(self):
+        lock = self.client().rlock(self.name)
+
+        def generate():
+            with lock as grant:
+                yield grant
+
+        for finish in list, lambda generator: generator.close():
+            generator = generate()
+            early = next(generator)
+            with lock as grant:
+                early.release()
+                finish(generator)
+                grant.check()
+            self.assertFalse(lock.is_locked())
 
     def test_recovered_grant_ends_all_levels(self):
         lock = self.client().rlock(self.name)

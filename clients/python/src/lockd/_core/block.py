@@ -57,7 +57,7 @@ class Blocks(Generic[G]):
                 "__exit__ might be the cleanup of an __enter__ that failed to acquire "
                 f"{self._name!r}: {_ADVICE}"
             )
-        return claims[-1] if len({claim.request.hold for claim in claims}) == 1 else None
+        return _first_to_end(claims) if len({claim.request.hold for claim in claims}) == 1 else None
 
     def end(self, claim: Claim[G]) -> None:
         """Forgets a block, whose grant the caller must release. A second call is harmless."""
@@ -80,11 +80,9 @@ class Blocks(Generic[G]):
         claim.withdraw()
 
     def _opened_by(self, blocks: dict[Claim[G], None]) -> Claim[G] | None:
-        """Returns the latest among an owner's blocks that is on this handle, if any."""
-        for claim in reversed(list(blocks)):  # another thread can end one
-            if claim in self._claims:
-                return claim
-        return None
+        """Returns the next to end among an owner's blocks on this handle, if any."""
+        own = [claim for claim in list(blocks) if claim in self._claims]  # threads can end them
+        return _first_to_end(own) if own else None
 
     def _count_end(self) -> None:
         del self._running[-1:]
@@ -93,3 +91,11 @@ class Blocks(Generic[G]):
             for claim in remaining:
                 self._claims.pop(claim, None)
                 claim.withdraw()
+
+
+def _first_to_end(claims: list[Claim[G]]) -> Claim[G]:
+    """Chooses among one hold's blocks. A released one goes first, as the others might still run."""
+    for claim in claims[:-1]:
+        if not claim.is_open:
+            return claim
+    return claims[-1]

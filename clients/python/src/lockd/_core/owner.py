@@ -158,6 +158,8 @@ def current_owner() -> Owner:
     owner = owners.get(caller)
     if owner is None or not owner.is_in_its_context():
         owner = Owner(None if task is None else _thread.loop_blocks)
+        if caller in owners:  # it is still the holder in a copy of its context
+            owner.reentrant.update(owners[caller].reentrant)
         living = {other: owners[other] for other in owners if _is_alive(other)}
         _owners.set({**living, caller: owner})
     return owner
