@@ -49,8 +49,8 @@ func TestUnreached(t *testing.T) {
 			defer client.Close(ctx)
 			again, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
-			_, tried := client.Mutex("x").TryAcquire(again)
-			for _, err := range []error{b.Reach(ctx), inspected, tried} {
+			_, acquired := client.Mutex("x").Acquire(again)
+			for _, err := range []error{b.Reach(ctx), inspected, acquired} {
 				var u *UnreachedError
 				if !errors.As(err, &u) || !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) {
 					t.Fatalf("got %v; want an UnreachedError with ErrUnavailable and the context's error", err)

@@ -53,6 +53,17 @@ class ReentrantTests:
         with lock(timeout=0) as grant:
             self.assertGreater(grant.token, lost.token)
 
+    def test_lost_hold_without_a_release_fails_only_one_acquire(self):
+        lock = self.client().rlock(self.name)
+        lock.acquire()
+        lost = lock.grant
+        expire(lost)
+        self.assertRaises(lockd.LockLost, lock.acquire)
+        self.assertFalse(lock.acquire(blocking=False))  # it is retained for a TTL
+        self.assertRaises(lockd.LockLost, lost.release)
+        self.assertTrue(lock.acquire())
+        lock.release()
+
     def test_holder_reenters_in_a_copy_of_its_context(self):
         lock = self.client().rlock(self.name)
         token = lock(timeout=0)(lambda: lock.grant.token)

@@ -138,7 +138,8 @@ class FakeTest(WorkTests, FakeCase):
         @client.job(self.name)
         def job():
             client.close()
-            lockd.job_grant().check()
+            while not lockd.job_grant().lost.wait(0.01):  # leaving it would pass for a success
+                lockd.job_grant().check()
 
         self.assertRaises(lockd.Closed, job)
         self.assertEqual([run.result for run in self.cluster.runs(self.name)], ["stopped"])

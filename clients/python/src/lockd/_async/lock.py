@@ -174,7 +174,7 @@ class ReentrantLock(DistributedLock, ReentrantHandle[Grant]):
 
     As with `threading.RLock`, it is freed once each acquire has been released. A re-entry can use
     any of the client's reentrant handles with that name, and needs no network. It has the first
-    acquire's token, lease and options. After a loss, it raises LockLost until all are released.
+    acquire's token, lease and options. Re-entering a lost lock raises LockLost.
     """
 
 

@@ -177,7 +177,10 @@ class BaseLost:
     def is_set(self) -> bool:
         """Reads the clock, and returns whether the holder must stop. A release is not a loss."""
         hold = self._grant._hold
-        return self._grant._must_stop() if hold.remaining() else hold.error is not None
+        if not hold.remaining():
+            return hold.error is not None
+        # A job that left its loop and returned would be recorded as a success.
+        return hold.spec.job is None and self._grant._must_stop()
 
     def _wait(self, timeout: float | None) -> Steps[bool]:
         hold = self._grant._hold

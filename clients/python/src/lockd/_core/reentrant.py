@@ -26,7 +26,10 @@ class ReentrantHandle(Handle[G]):
         for ended in [key for key, hold in held.copy().items() if not hold.entries]:
             held.pop(ended, None)
         key = claim.engine, self.name
-        if key in held and _reenter(claim, held[key]):
+        entered = held.get(key)
+        if entered and not entered.remaining() and not entered.runs_work():
+            del held[key]  # this acquire reports the loss, and no release might ever follow
+        if entered and _reenter(claim, entered):
             return
         yield from super()._request(claim, timeout)
         if hold := claim.request.hold:
