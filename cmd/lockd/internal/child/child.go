@@ -35,7 +35,7 @@ type Command struct {
 	Limit time.Duration
 	// AwaitAll makes Run end the command's remaining processes even after a normal exit.
 	AwaitAll bool
-	// Signals are forwarded to the command; SIGINT and SIGQUIT to its group. See Notify.
+	// Signals are forwarded to the command; those of a terminal to its group. See Notify.
 	Signals <-chan os.Signal
 	// OnWanted is sent to the command, but not its group, once Wanted, which can be nil, is closed.
 	OnWanted syscall.Signal

@@ -100,8 +100,13 @@ func (p *process) anyAlive() bool { return len(p.descendants()) > 0 }
 // many of the command's processes might be alive. A process that still has a parent is left to it.
 func (p *process) terminateOrphans() int {
 	live, zombies := p.search()
+	isDue := func(r processInfo) bool { return r.parent == os.Getpid() && !p.wasTold(r) }
+	//fault:stop-truncates-pipeline false
+	if slices.ContainsFunc(live, isDue) {
+		delayEOF(live)
+	}
 	for _, r := range live {
-		if r.parent != os.Getpid() || p.wasTold(r) {
+		if !isDue(r) {
 			continue
 		}
 		p.told[r.pid] = unix.SIGTERM

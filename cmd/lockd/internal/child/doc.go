@@ -55,8 +55,8 @@
 // The runner forwards SIGWINCH, SIGCONT and every signal whose default action is to terminate,
 // except SIGPIPE, SIGURG, SIGPROF and SIGCHLD, which it causes itself, and 32 to 34, which belong
 // to the C library. A terminating signal, like the SIGTERM of Command.Limit, goes to the command
-// alone, which knows how to stop its children. Only SIGINT and SIGQUIT go to its group, as from a
-// terminal. So does the SIGTERM of an expiring lease.
+// alone, which knows how to stop its children. Only SIGINT, SIGQUIT and a hangup go to its group,
+// as from a terminal. So does the SIGTERM of an expiring lease.
 //
 // # Shutdown
 //

@@ -94,17 +94,6 @@ func (p *process) hasEnded() bool {
 	}
 }
 
-// recipient returns where a signal goes while the lease lasts, as an argument of kill(2). Programs
-// expect SIGINT and SIGQUIT for their whole group, as from a terminal, and other signals for
-// themselves: Terraform's providers die of SIGTERM, and Gunicorn's workers of SIGHUP.
-func (p *process) recipient(sig unix.Signal) int {
-	//fault:stop-signals-children true
-	if sig == unix.SIGINT || sig == unix.SIGQUIT {
-		return -p.pid
-	}
-	return p.pid
-}
-
 // isExiting reports whether the command has had an interrupt, alone or with its group.
 func (p *process) isExiting() bool { return IsInterrupt(p.told[p.pid]) || IsInterrupt(p.told[-p.pid]) }
 

@@ -37,7 +37,7 @@ func (s *supervisor) enforceLimit() time.Duration {
 	case s.process.hasEnded(), s.lost(): // a command whose lock is lost must not get SIGCONT
 	case !s.timedOut:
 		s.timedOut, s.graceEnd = true, time.Now().Add(s.grace)
-		s.terminate(s.process.recipient(unix.SIGTERM))
+		s.terminate(s.recipient(unix.SIGTERM))
 		return s.grace
 	default:
 		s.endGrace()

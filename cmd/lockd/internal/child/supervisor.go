@@ -141,7 +141,20 @@ func (s *supervisor) receive(sig unix.Signal) {
 	if s.process.hasEnded() {
 		return
 	}
-	s.deliver(s.process.recipient(sig), sig)
+	s.deliver(s.recipient(sig), sig)
+}
+
+// recipient returns where a signal goes while the lease lasts, as an argument of kill(2). Programs
+// expect a terminal's signals for their whole group: make and su do not pass a hangup on. They
+// expect others for themselves: Terraform's providers die of SIGTERM, and Gunicorn's workers of
+// a reload's SIGHUP.
+func (s *supervisor) recipient(sig unix.Signal) int {
+	isHangup := sig == unix.SIGHUP && s.terminal.hasHungUp()
+	//fault:stop-signals-children true
+	if sig == unix.SIGINT || sig == unix.SIGQUIT || isHangup {
+		return -s.process.pid
+	}
+	return s.process.pid
 }
 
 // deliver sends a terminating signal to the command (its pid) or to its group (-pid), and records a

@@ -51,6 +51,9 @@ func (t *terminal) foreground() int {
 	return group
 }
 
+// hasHungUp reports whether the runner had a terminal, and has lost it.
+func (t *terminal) hasHungUp() bool { return t.fd >= 0 && t.foreground() == noGroup }
+
 // setForeground puts a group into the foreground. The runner may be in the background.
 func (t *terminal) setForeground(group int) {
 	withoutTTOU(func() {

@@ -1,0 +1,28 @@
+package child
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"golang.org/x/sys/unix"
+)
+
+// The reader is two scripts deep, so its SIGTERM comes after the writer's. One that ignores
+// SIGTERM must still reach the end of its input.
+//
+//fault:stop-truncates-pipeline
+func TestStoppedPipelineDoesNotLookComplete(t *testing.T) {
+	for trap, want := range map[string]string{"echo stopped; exit": "stopped", "": "complete"} {
+		c := shell(`sleep 600 | ( ( (trap '` + trap + `' TERM; echo ready; read line; echo complete); :); :)`)
+		signals := make(chan os.Signal)
+		c.Signals = signals
+		out := outputOf(t, &c)
+		done := startRun(t, newGrant(time.Hour), c)
+		readLine(t, out)
+		signals <- unix.SIGTERM
+		awaitEnd(t, done)
+		assert.Equal(t, want, readLine(t, out))
+	}
+}
