@@ -5,8 +5,8 @@
 
 const { validateWorkResult } = require('./validate.js');
 
-/** A property's name, which minifiers leave alone. */
-const MARK = 'lockdWork';
+/** A property's name, which minifiers leave alone. No caller's name or path may contain it. */
+const MARK = '$lockd$work';
 
 const { [MARK]: callWork } = {
   /**
@@ -15,7 +15,7 @@ const { [MARK]: callWork } = {
    * @param {(grant: Grant) => Value} work
    * @param {Grant} grant
    */
-  async lockdWork(work, grant) {
+  async $lockd$work(work, grant) {
     return validateWorkResult(await work(grant));
   },
 };

@@ -124,16 +124,17 @@ class Core {
     }
   }
 
-  /** Waits for running work for at most the timeout, and not at all if that can be the caller. */
-  async close() {
+  /** Waits for running work for at most `timeout` ms, and not at all if that can be the caller. */
+  async close(timeout = this.settings.timeout) {
     this.#beginClose('the client was closed');
+    let isInTime = true;
     if (this.work.isRunning) {
       await new Promise(resolve => timers.setImmediate(resolve));
       if (!isAwaitedByWork()) {
-        await this.work.awaitFunctions(this.settings.timeout);
+        isInTime = await this.work.awaitFunctions(timeout);
       }
     }
-    if (!this.work.isRunning) {
+    if (isInTime && !this.work.isRunning) {
       await this.#closing;
     }
     await this.reports.settled();

@@ -99,7 +99,7 @@ class RunningWork {
   }
 
   /**
-   * Resolves once the stopped functions have finished, or after `timeout` milliseconds. It ignores
+   * Resolves to whether the stopped functions finish within `timeout` milliseconds. It ignores
    * blocks, because nothing shows whether the caller is inside one.
    * @param {number} timeout
    */
@@ -110,6 +110,7 @@ class RunningWork {
         this.#waiters.push(() => resolve(timers.clearTimeout(timer)));
       });
     }
+    return this.#functions === 0;
   }
 
   /** @param {number} timeout */

@@ -11,6 +11,9 @@ const { fakes } = require('./open-fakes.js');
 /** @import { OpenFake } from './open-fakes.js' */
 /** @import { ClientOptions } from './settings.js' */
 
+/** How long `close` waits for work, in milliseconds. Test runners allow a hook 2 to 10 s. */
+const STOP_TIMEOUT = 1000;
+
 /**
  * A cluster that needs no server, socket or configuration file. Its clients are real ones.
  *
@@ -54,11 +57,11 @@ class FakeCluster {
 
   /**
    * Closes all of the cluster's clients, so that their timers do not outlive the test. Other
-   * clients then return to what they used before.
+   * clients then return to what they used before. Running work gets a second to stop.
    * @returns {Promise<void>}
    */
   async close() {
-    await Promise.all([...this.#fake.cores.values()].map(core => core.close()));
+    await Promise.all([...this.#fake.cores.values()].map(core => core.close(STOP_TIMEOUT)));
     fakes.open = fakes.open.filter(fake => fake !== this.#fake);
   }
 

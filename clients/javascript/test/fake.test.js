@@ -101,3 +101,14 @@ test('while it is open, it serves the clients and jobs that a module made at imp
   await lock.isLocked();
   assert.notEqual(proxy.connections, 0);
 });
+
+test('work that never returns does not make a test runner time out in close', async t => {
+  const clock = new VirtualTime(t);
+  const cluster = fakeFor(t);
+  const lock = cluster.client().lock('a');
+  const finish = await new Promise(started => lock.run(() => new Promise(started)));
+  const closed = track(cluster.close());
+  await clock.pass(1500);
+  finish();
+  assert.deepEqual(closed, { value: undefined });
+});

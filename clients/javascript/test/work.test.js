@@ -190,3 +190,19 @@ scripted('close waits for a function although a block is open', async node => {
   await node.respond(await node.next('release'));
   assert.deepEqual(closed, { value: undefined });
 });
+
+scripted('close does not take a caller for work because of its name', async node => {
+  await start(node, FORMS.run);
+  const lockdWorker = async () => await node.client.close();
+  const closed = track(lockdWorker());
+  assert.deepEqual([await node.serve(500), closed], [[], {}]);
+});
+
+scripted('close waits for one timeout if the release gets no response', async node => {
+  const work = await start(node, FORMS.run);
+  const closed = track(node.client.close());
+  await node.serve(1000);
+  work.finish();
+  await node.pass(9500);
+  assert.deepEqual(closed, { value: undefined });
+});
