@@ -117,6 +117,11 @@ func (p *project) start(t *testing.T, line string) *servers.Process {
 	t.Helper()
 	process := servers.LaunchCmd(t, p.command(line))
 	t.Cleanup(func() { _ = exec.Command("pkill", "-KILL", "--session", strconv.Itoa(process.PID())).Run() })
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(process.Output())
+		}
+	})
 	process.Await(t, "the provider creates its resource", func() bool { return p.openPipe(t) })
 	return process
 }
