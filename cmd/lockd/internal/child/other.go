@@ -24,6 +24,7 @@ func ownPath() (string, error)                                    { return os.Ex
 func ignored(unix.Signal) bool                                    { return false }
 func disableCoreDump()                                            {}
 func (p *process) noteSessions()                                  {}
+func (p *process) keepInputsOpen()                                {}
 func (p *process) reapOrphans()                                   {}
 func (p *process) reap()                                          {} // awaitChange has reaped it
 func (p *process) stopAll() bool                                  { return p.signalGroup(unix.SIGSTOP) == nil }

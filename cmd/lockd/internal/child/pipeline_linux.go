@@ -12,6 +12,9 @@ import (
 // eofDelay is how long a script has to die of SIGTERM, so that its children get theirs.
 const eofDelay = time.Second
 
+// keepInputsOpen precedes a signal for the command alone, which can itself be a pipe's writer.
+func (p *process) keepInputsOpen() { delayEOF(p.descendants()) }
+
 // delayEOF keeps the pipes that the processes have as standard input open for eofDelay.
 //
 // Orphans get SIGTERM one by one. In "pg_dump | upload.sh", the uploader would otherwise reach the

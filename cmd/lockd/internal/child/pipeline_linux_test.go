@@ -26,3 +26,19 @@ func TestStoppedPipelineDoesNotLookComplete(t *testing.T) {
 		assert.Equal(t, want, readLine(t, out))
 	}
 }
+
+// The command's end of the pipe closes as it dies, before there is any orphan.
+//
+//fault:stop-truncates-commands-pipe
+func TestStoppedWriterDoesNotLookComplete(t *testing.T) {
+	c := shell(`exec bash -c 'exec 3> >( (trap "echo stopped; exit" TERM; echo ready; read line; echo complete); :)
+		exec sleep 600'`)
+	signals := make(chan os.Signal)
+	c.Signals = signals
+	out := outputOf(t, &c)
+	done := startRun(t, newGrant(time.Hour), c)
+	readLine(t, out)
+	signals <- unix.SIGTERM
+	awaitEnd(t, done)
+	assert.Equal(t, "stopped", readLine(t, out))
+}

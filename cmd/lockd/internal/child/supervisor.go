@@ -165,6 +165,10 @@ func (s *supervisor) deliver(to int, sig unix.Signal) {
 		s.process.told[to] = sig
 	}
 	s.process.noteSessions()
+	//fault:stop-truncates-commands-pipe false
+	if to == s.process.pid {
+		s.process.keepInputsOpen()
+	}
 	s.warnIfDenied(sig, s.process.send(to, sig))
 	if needsContinue(sig) {
 		s.signal(unix.SIGCONT) // a stopped command cannot exit, nor can one that waits for a stopped child
