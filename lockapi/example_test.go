@@ -78,11 +78,11 @@ func ExampleMutex_TryAcquire() {
 	first, err := client.Mutex("nightly").TryAcquire(ctx)
 	fmt.Println(err)
 	_, err = client.Mutex("nightly").TryAcquire(ctx)
-	fmt.Println(err)
+	fmt.Println(errors.Is(err, lockapi.ErrNotAcquired))
 	_ = first.Release(ctx)
 	// Output:
 	// <nil>
-	// lockapi: acquire "nightly": not acquired: the lock is held, or an earlier request waits for it
+	// true
 }
 
 func ExampleMutex_WithReentrantOwner() {

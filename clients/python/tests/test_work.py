@@ -138,8 +138,35 @@ class FakeTest(WorkTests, FakeCase):
         @client.job(self.name)
         def job():
             client.close()
-            while not lockd.job_grant().lost.wait(0.01):  # leaving it would pass for a success
-                lockd.job_grant().check()
+            lockd.job_grant().lost.wait()
 
         self.assertRaises(lockd.Closed, job)
         self.assertEqual([run.result for run in self.cluster.runs(self.name)], ["stopped"])
+
+    def test_no_condition_lets_a_closed_job_pass_for_a_success(self):
+        client = self.client()
+        election = client.election(self.name + "/leader", "ann")
+        lock = client.lock(self.name + "/step")
+
+        @client.job(self.name)
+        def job():
+            with lock as step:
+                client.close()
+                for condition in term.lost.wait, step.lost.is_set, lock.owned, election.is_leader:
+                    self.assertRaises(lockd.Closed, condition)
+
+        with election as term:
+            job()
+            self.assertTrue(term.lost)
+
+    def test_close_wakes_a_job_that_waits_until_its_lock_is_wanted(self):
+        client = self.client()
+
+        @client.job(self.name)
+        def job():
+            wanted = lockd.job_grant().wanted
+            client.close()
+            until(lambda: wanted._wanted.done)
+            wanted.wait()
+
+        self.assertRaises(lockd.Closed, job)

@@ -91,10 +91,12 @@ class Handle(Generic[G]):
 
         Raises:
             Ambiguous: As for `grant`.
+            Closed: The client's `close` waits for the caller's job.
         """
         try:
-            return self.grant.check() > 0
-        except (NotHeld, LockLost, Closed):
+            grant = self.grant
+            return grant._check_held() > 0 and not grant._reports_close()
+        except (NotHeld, LockLost):
             return False
 
     def _new_grant(self, engine: Engine, hold: Hold) -> G:
@@ -295,7 +297,7 @@ class Handle(Generic[G]):
 
     def _leads(self) -> bool:
         # A candidate has at most one valid grant, so every caller means the same one.
-        return any(not grant._must_stop() for grant in self.grants)
+        return any(not grant._reports_close() for grant in self.grants)
 
     def _leader(self) -> Steps[str | None]:
         lock = yield from self._inspect(self.name)

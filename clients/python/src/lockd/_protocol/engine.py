@@ -375,8 +375,7 @@ class Engine:
         if self.work or self._releases.deferred:  # otherwise the session's end is enough
             self._fail_acquires(self.refuses, Closed("the client was closed"))
         for hold in self.work.copy().values():
-            if hold.spec.job is None:  # only `check` stops a job
-                hold.wake_holder()
+            hold.wake_holder()
 
     def _exit(self, timeout: float, exiting: ThreadRef) -> None:
         """Daemon threads and later exit handlers continue until the process ends."""

@@ -8,7 +8,8 @@ from .._waiting import run
 class Lost(BaseLost):
     """An event that is set once a grant is lost. The object is also true from then on.
 
-    It is also set while the client's `close` waits for the grant's block, but not for its job.
+    It is also set while the client's `close` waits for the grant's block. In a job, reading it then
+    raises Closed, so that half a run does not count as a success.
     """
 
     def wait(self, timeout: float | None = None) -> bool:
