@@ -256,6 +256,9 @@ class Driver:
             emit(id=request_id, **response)
             if grant is not None:
                 Listener(grant._hold, lambda: self.notify(request_id, grant))
+                if "job" in request:
+                    job = request_id, grant
+                    threading.Thread(target=self.await_close, args=job, daemon=True).start()
         except asyncio.CancelledError:
             emit(id=request_id, error="canceled")
         except lockd.Error as error:
@@ -265,14 +268,21 @@ class Driver:
             self.tasks.pop(request_id, None)
 
     def notify(self, grant_id, grant):
-        try:
-            must_stop = bool(grant.lost)
-        except lockd.Closed:  # in a job
-            must_stop = True
-        if must_stop and grant_id in self.work:
+        if grant.lost and grant_id in self.work:
             emit(stop=grant_id)
-        if must_stop and grant._hold.error:
+        if grant.lost and grant._hold.error:
             emit(lost=grant_id)
+
+    @staticmethod
+    def await_close(grant_id, grant):
+        """A job learns of a close only from its checks."""
+        try:
+            while grant.check():
+                time.sleep(0.02)
+        except lockd.Closed:
+            emit(stop=grant_id)
+        except lockd.Error:
+            pass
 
     def client(self, request):
         return self.clients[request.get("client", 0)]

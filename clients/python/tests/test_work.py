@@ -138,7 +138,8 @@ class FakeTest(WorkTests, FakeCase):
         @client.job(self.name)
         def job():
             client.close()
-            lockd.job_grant().lost.wait()
+            while not lockd.job_grant().lost.wait(0.01):  # leaving it would pass for a success
+                lockd.job_grant().check()
 
         self.assertRaises(lockd.Closed, job)
         self.assertEqual([run.result for run in self.cluster.runs(self.name)], ["stopped"])
@@ -170,3 +171,23 @@ class FakeTest(WorkTests, FakeCase):
             wanted.wait()
 
         self.assertRaises(lockd.Closed, job)
+
+    def test_close_leaves_a_job_watching_for_a_loss(self):
+        async def main():
+            client = self.cluster.async_client()
+
+            @client.job(self.name)
+            async def job():
+                grant = lockd.asyncio.job_grant()
+                watcher = asyncio.ensure_future(grant.lost.wait())
+                await asyncio.sleep(0)
+                await client.close()
+                await grant.store("the close has been handled")
+                done, _ = await asyncio.wait([watcher], timeout=0.05)
+                self.assertFalse(done, "a job that races it against its work would return halfway")
+                self.cluster.revoke(self.name)
+                self.assertTrue(await watcher)
+
+            await job()
+
+        self.assertRaises(lockd.LockLost, asyncio.run, main())

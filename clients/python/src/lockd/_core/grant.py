@@ -194,7 +194,8 @@ class BaseLost:
         hold = self._grant._hold
         if not hold.remaining():
             return hold.error is not None
-        return self._grant._reports_close()
+        # A job's watcher is often another thread or task, whose Closed would never reach the job.
+        return hold.spec.job is None and self._grant._reports_close()
 
     def _wait(self, timeout: float | None) -> Steps[bool]:
         hold = self._grant._hold

@@ -375,7 +375,10 @@ class Engine:
         if self.work or self._releases.deferred:  # otherwise the session's end is enough
             self._fail_acquires(self.refuses, Closed("the client was closed"))
         for hold in self.work.copy().values():
-            hold.wake_holder()
+            if hold.spec.job is None:
+                hold.wake_holder()
+            else:  # a job's `lost` goes on waiting for a real loss
+                hold.wanted.settle()
 
     def _exit(self, timeout: float, exiting: ThreadRef) -> None:
         """Daemon threads and later exit handlers continue until the process ends."""
