@@ -153,12 +153,15 @@ class FakeTest(WorkTests, FakeCase):
         def job():
             with lock as step:
                 client.close()
-                for condition in term.lost.wait, step.lost.is_set, lock.owned, election.is_leader:
-                    self.assertRaises(lockd.Closed, condition)
+                self.assertFalse(term.lost.wait(0.01) or in_thread(step.lost.is_set)())
+                self.assertTrue(lock.owned() and election.is_leader())
+                self.assertRaises(lockd.Closed, step.check)
 
         with election as term:
+            is_stopped = in_thread(term.lost.wait)
             job()
-            self.assertTrue(term.lost)
+            self.assertTrue(is_stopped())
+            self.assertFalse(election.is_leader())
 
     def test_close_wakes_a_job_that_waits_until_its_lock_is_wanted(self):
         client = self.client()

@@ -8,9 +8,7 @@ from .._waiting import run_async
 class Lost(BaseLost):
     """An event that is set once a grant is lost. The object is also true from then on.
 
-    It is also set while the client's `close` waits for the grant's block. In a job, reading it then
-    raises Closed, so that half a run does not count as a success. A close does not affect the
-    event of the job's own grant.
+    It is also set while the client's `close` waits for the grant's block, once no job runs.
     """
 
     async def wait(self, timeout: float | None = None) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextvars import ContextVar
 from datetime import datetime, timezone
 from math import inf
 from typing import NoReturn
@@ -16,9 +15,6 @@ from ..errors import Ambiguous, Closed, Error, Invalid, LockLost, NotHeld, Unava
 from .calls import call, refuse_pickling, wait_for
 
 _VALUE_SIZE_MAX = 4096
-
-innermost_run: ContextVar[BaseGrant | None] = ContextVar("lockd.run", default=None)
-"""The grant of the job in which the caller runs."""
 
 
 def slot_time(slot_ms: int) -> datetime:
@@ -82,15 +78,8 @@ class BaseGrant:
         return self._engine.closed and self._hold.runs_work()
 
     def _reports_close(self) -> bool:
-        """Is `_must_stop` for a loop's condition, which raises Closed in a job.
-
-        A job that left its loop and returned would be recorded as a success.
-        """
-        if not self._must_stop():
-            return False
-        if self._spec.job is not None or innermost_run.get() is not None:
-            self.check()
-        return True
+        """Is `_must_stop` for a loop's condition: see `RunningWork.has_job`."""
+        return self._must_stop() and not self._engine.work.has_job()
 
     def _check_held(self) -> float:
         left = self._hold.remaining()
@@ -194,8 +183,7 @@ class BaseLost:
         hold = self._grant._hold
         if not hold.remaining():
             return hold.error is not None
-        # A job's watcher is often another thread or task, whose Closed would never reach the job.
-        return hold.spec.job is None and self._grant._reports_close()
+        return self._grant._reports_close()
 
     def _wait(self, timeout: float | None) -> Steps[bool]:
         hold = self._grant._hold

@@ -91,7 +91,6 @@ class Handle(Generic[G]):
 
         Raises:
             Ambiguous: As for `grant`.
-            Closed: The client's `close` waits for the caller's job.
         """
         try:
             grant = self.grant

@@ -11,6 +11,7 @@ import time
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
+from contextvars import ContextVar
 from typing import Any, TypeVar
 
 from .._native import now
@@ -23,7 +24,7 @@ from .._protocol.spec import JobTerms, Spec
 from .._waiting import Steps
 from ..errors import BadTick, Closed, LockLost, NotHeld, NotRun, Unavailable
 from .calls import logger, wait_for
-from .grant import BaseGrant, innermost_run, slot_time
+from .grant import BaseGrant, slot_time
 from .lock import Handle
 from .owner import Claim, current_owner
 from .work import is_a
@@ -36,11 +37,12 @@ _STALE_TICK = 60  # after this many seconds in flight, a tick's clock can look s
 _SHUTDOWN_CODES = (None, 0, 128 + signal.SIGINT, 128 + signal.SIGTERM, signal.SIGTERM - 256)
 
 _running: set[BaseGrant] = set()  # of all threads
+_innermost: ContextVar[BaseGrant | None] = ContextVar("lockd.run", default=None)
 
 
 def current(new_grant: Callable[[Engine, Hold], G]) -> G:
     """Returns the grant of the caller's run, as a grant of the caller's API."""
-    grant = innermost_run.get()
+    grant = _innermost.get()
     if grant is None:
         raise NotHeld("not inside a job: call job_grant() in the job's function, and pass it on")
     return new_grant(grant._engine, grant._hold)
@@ -145,7 +147,7 @@ class Attempt:
     def running(self, grant: BaseGrant) -> Iterator[None]:
         """Makes the run current, and notes how the function ends."""
         began = now()
-        previous = innermost_run.set(grant)
+        previous = _innermost.set(grant)
         try:
             _running.add(grant)
             yield
@@ -158,7 +160,7 @@ class Attempt:
             _running.discard(grant)
             self._end["took_ms"] = int((now() - began) * 1000)
             with suppress(ValueError):  # a coroutine can be closed in any context
-                innermost_run.reset(previous)
+                _innermost.reset(previous)
 
     def finish(self) -> Steps[None]:
         """Releases the grant, if any, and waits until the cluster has recorded the run's end."""

@@ -206,6 +206,8 @@ class Engine:
                 self._submit(request)
         if self.unreferenced and not self._session.holds and not self.closed:
             self.close(self.options.timeout)
+        if self._close_timeout is not None:
+            self.work.wake()
         # fault:python-close-releases-under-work not self.work -> True
         if self._close_timeout is not None and not self.work and not self._inbox:
             self._shut_down(self._close_timeout)
@@ -374,11 +376,6 @@ class Engine:
         self._close_timeout = timeout
         if self.work or self._releases.deferred:  # otherwise the session's end is enough
             self._fail_acquires(self.refuses, Closed("the client was closed"))
-        for hold in self.work.copy().values():
-            if hold.spec.job is None:
-                hold.wake_holder()
-            else:  # a job's `lost` goes on waiting for a real loss
-                hold.wanted.settle()
 
     def _exit(self, timeout: float, exiting: ThreadRef) -> None:
         """Daemon threads and later exit handlers continue until the process ends."""

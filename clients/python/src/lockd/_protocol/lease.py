@@ -189,9 +189,6 @@ class Hold(Promise):
             self.error = error
             self.released = error is None
         self.sentinel = None
-        self.wake_holder()
-
-    def wake_holder(self) -> None:
         self.settle()
         self.wanted.settle()
 

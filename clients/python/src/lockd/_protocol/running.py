@@ -24,6 +24,22 @@ class RunningWork(dict[Acquire, Hold]):
     def includes_any(self, acquires: Iterable[Acquire]) -> bool:
         return any(acquire in self for acquire in acquires)
 
+    def has_job(self) -> bool:
+        """Returns whether a job runs. A close then shows only as an exception, and in no flag.
+
+        Any thread's loop might be a part of that job. If it ended, the job would return, and half
+        a run would be recorded as a success.
+        """
+        return any(hold.spec.job for hold in self.copy().values())
+
+    def wake(self) -> None:
+        """Ends the waits that a close affects by now."""
+        sets_flags = not self.has_job()
+        for hold in self.copy().values():
+            hold.wanted.settle()
+            if sets_flags:
+                hold.settle()
+
     def needs_this_thread(self) -> bool:
         thread = this_thread()
         return any(hold.thread == thread for hold in self.copy().values())

@@ -156,8 +156,8 @@ class Client(BaseClient):
     def close(self) -> None:
         """Tells all blocks and jobs to stop, and releases all grants once they have ended.
 
-        In them, `grant.check()` raises Closed, and a block's `grant.lost` is set. Their grants stay
-        usable, and they can acquire further locks. All other acquires raise Closed.
+        In them, `grant.check()` raises Closed. Once no job runs, `grant.lost` is set too. Their
+        grants stay usable, and they can acquire further locks. All other acquires raise Closed.
 
         It waits 10 seconds for that work, and then logs a warning and returns. It does not wait if
         the caller is inside such work, or on its thread. The client still closes after the work.
