@@ -10,12 +10,14 @@ import (
 )
 
 // The reader is two scripts deep, so its SIGTERM comes after the writer's. One that ignores
-// SIGTERM must still reach the end of its input.
+// SIGTERM must still reach the end of its input. The command outlives the delay that began with its
+// own signal.
 //
 //fault:stop-truncates-pipeline
 func TestStoppedPipelineDoesNotLookComplete(t *testing.T) {
 	for trap, want := range map[string]string{"echo stopped; exit": "stopped", "": "complete"} {
-		c := shell(`sleep 600 | ( ( (trap '` + trap + `' TERM; echo ready; read line; echo complete); :); :)`)
+		c := shell(`trap 'sleep 2; exit' TERM
+			sleep 600 | ( ( (trap '` + trap + `' TERM; echo ready; read line; echo complete); :); :) & wait`)
 		signals := make(chan os.Signal)
 		c.Signals = signals
 		out := outputOf(t, &c)
