@@ -40,6 +40,12 @@ func (n *Node) receive(raw net.Conn) {
 		n.driver.Serve(n.ctx, conn)
 	case transport.KindFleet:
 		n.serveFleet(conn)
+	case transport.KindGossip:
+		if n.gossip == nil {
+			conn.Close()
+		} else if err := n.gossip.Serve(conn); err != nil && n.ctx.Err() == nil {
+			n.cfg.Logger.Debug("gossip stream ended", "peer", conn.Peer.ID, "error", err)
+		}
 	case transport.KindProbe:
 		n.prober.Serve(n.ctx, conn)
 	case transport.KindForward:

@@ -104,7 +104,7 @@ func TestIntactSnapshotIsNotDamaged(t *testing.T) {
 	_, held, _ := state.Sizes()
 	assert.Equal(t, 1, held, "locks in the backup")
 
-	_, err = Open(Config{ID: cfg.ID, DataDir: cfg.DataDir, Listen: a.address, ClusterKey: w.key, NoGossip: true})
+	_, err = Open(Config{ID: cfg.ID, DataDir: cfg.DataDir, Listen: a.address, ClusterKey: w.key})
 	assert.ErrorIs(t, err, ErrBug)
 	require.NotErrorIs(t, err, ErrCorrupt, "it is reported as corrupt")
 }

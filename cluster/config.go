@@ -31,18 +31,18 @@ type Config struct {
 	// processes cannot share it. Required, but see SetDefaults.
 	DataDir string
 
-	// Listen is the HOST:PORT to listen on. Required. Port 0 picks a free port;
-	// if Advertise names the port, it must not change across restarts. Gossip listens on the next
-	// port, over TCP and UDP (see NoGossip).
+	// Listen is the HOST:PORT of the node's only socket. Required. Port 0 picks a free port; if
+	// Advertise names the port, it must not change across restarts.
 	Listen string
 
 	// Advertise is the HOST:PORT at which other nodes reach this one. It defaults to the listen
 	// address, which then must not be a wildcard such as 0.0.0.0.
 	Advertise string
 
-	// Join lists the HOST:PORTs of other nodes or of their gossip listeners. The node uses them to
-	// find its cluster, or the empty nodes to bootstrap one with. One reachable address is enough,
-	// and the list may include the node's own. A member uses them only to rediscover other nodes.
+	// Join lists the HOST:PORT of every initial member, and can include the node's own. The node
+	// uses them to find its cluster, or the empty nodes to bootstrap one with, and learns of other
+	// nodes by gossip. A shorter list works too, but then a node that has lost its disk can form a
+	// second cluster with new nodes.
 	Join []string
 
 	// Moved confirms that this node has moved and that the process at its old address has stopped
@@ -58,11 +58,6 @@ type Config struct {
 	// AutoFinalize finalizes an upgrade as soon as all members run the new version. Otherwise an
 	// operator runs `lockd upgrade finalize`, and can roll back until then.
 	AutoFinalize bool
-
-	// NoGossip disables gossip. The node then knows only the addresses in Join, those it learns
-	// from the nodes there, and the members' addresses. Gossip is for discovery only and never
-	// affects membership.
-	NoGossip bool
 
 	// BootstrapExpect is how many empty nodes bootstrap a new cluster together. It must be the same
 	// on each, and more than half of the nodes that could bootstrap, or two clusters could form.
@@ -304,7 +299,6 @@ func (c Config) withDefaults() Config {
 	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, heartbeatTimeoutDefault)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, snapshotBytesDefault)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, trailingLogsDefault)
-	c.NoGossip = c.NoGossip || c.Voters > 0
 	c.LeaveOnClose = c.LeaveOnClose || c.hasDefaultDir()
 	c.Moved = c.Moved || c.hasDefaultDir() // the node confirms that itself
 	return c

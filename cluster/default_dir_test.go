@@ -49,7 +49,7 @@ func usedDefaultDir(t *testing.T) (c Config, reset func()) {
 	require.NoError(t, a.raft.Snapshot().Error())
 	used := a.cfg.DataDir
 	c = Config{ID: a.cfg.ID, DataDir: filepath.Join(t.TempDir(), "default"), Listen: a.address, ClusterKey: w.key,
-		NoGossip: true, Voters: 3, Join: []string{a.address}, Logger: slog.New(slog.DiscardHandler)}
+		Voters: 3, Join: []string{a.address}, Logger: slog.New(slog.DiscardHandler)}
 	c.defaults.dir = c.DataDir
 	w.kill(a)
 	return c, func() {

@@ -21,7 +21,6 @@ func TestEmbeddedClientExplainsWait(t *testing.T) {
 	t.Parallel()
 	n, err := Open(Config{
 		ID: "a", DataDir: t.TempDir(), Listen: "127.0.0.1:0", Join: []string{"127.0.0.1:2"}, BootstrapExpect: 3,
-		NoGossip: true,
 	})
 	require.NoError(t, err)
 	defer n.Abort()
@@ -45,7 +44,7 @@ func TestNextStartIsReported(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	n, err := Open(Config{
-		ID: "a", DataDir: dir, Listen: "127.0.0.1:0", NoGossip: true,
+		ID: "a", DataDir: dir, Listen: "127.0.0.1:0",
 		Wiring: wiring.Extras{
 			NextStart: func() error { return errors.New(strings.Repeat("line\n", problemSizeMax)) },
 		},

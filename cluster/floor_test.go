@@ -310,7 +310,7 @@ func startFleetIn(t *testing.T, years ...int) (all []*Node) {
 	for i, year := range years {
 		n, err := openNode(Config{
 			ID: strconv.Itoa(i), DataDir: t.TempDir(), Listen: listed[i], ClusterKey: make([]byte, 32), Voters: 3,
-			Discover: func(context.Context) ([]string, error) { return listed, nil }, NoGossip: true,
+			Discover: func(context.Context) ([]string, error) { return listed, nil },
 		}, testHooks{wallClock: func() api.WallTime { return startOf(year) }})
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = n.Abort() })

@@ -47,7 +47,7 @@ func TestFullDisk(t *testing.T) {
 func TestOpenSaysWhatToDo(t *testing.T) {
 	dir := t.TempDir()
 	open := func(id, dir, listen string) error {
-		n, err := Open(Config{ID: id, DataDir: dir, Listen: listen, BootstrapExpect: 1, NoGossip: true})
+		n, err := Open(Config{ID: id, DataDir: dir, Listen: listen, BootstrapExpect: 1})
 		if err == nil {
 			err = n.Abort()
 		}
@@ -61,7 +61,7 @@ func TestOpenSaysWhatToDo(t *testing.T) {
 	defer taken.Close()
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
-	n, err := Open(Config{ID: "b", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true})
+	n, err := Open(Config{ID: "b", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1})
 	require.NoError(t, err)
 	defer n.Abort()
 	for _, c := range []struct{ id, dir, listen, says string }{

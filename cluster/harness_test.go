@@ -242,7 +242,7 @@ func (w *testCluster) start(id string) {
 	c := w.nodes[id]
 	cfg := Config{
 		ID: id, DataDir: filepath.Join(w.dir, id), Wiring: wiring.Extras{Port: c.port}, ClusterKey: w.key,
-		BootstrapExpect: w.expect, HeartbeatTimeout: testHeartbeatTimeout, NoGossip: true,
+		BootstrapExpect: w.expect, HeartbeatTimeout: testHeartbeatTimeout,
 	}
 	if os.Getenv("LOCKD_TEST_LOG") != "" {
 		cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("at", id)

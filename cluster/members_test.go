@@ -300,12 +300,12 @@ func TestBackup(t *testing.T) {
 func TestInitialMemberAsNonVoter(t *testing.T) {
 	at := []string{porttest.Address(t), porttest.Address(t), porttest.Address(t)}
 	key := porttest.ClusterKey()
-	a := openGossiping(t, key, "a", at[0], 3)
+	a := openJoining(t, key, "a", at[0], 3)
 	if _, taken := a.members.Lock.Acquire(api.Nonce{Hi: 1}, "the operator's change", a.now()); !taken {
 		t.Fatal("no turn")
 	}
-	b := openGossiping(t, key, "b", at[1], 3, at[0])
-	c := openGossiping(t, key, "c", at[2], 3, at[0])
+	b := openJoining(t, key, "b", at[1], 3, at[0])
+	c := openJoining(t, key, "c", at[2], 3, at[0])
 	clustertest.Eventually(t, "a to wait for the operator", func() bool {
 		return strings.Contains(a.driver.Status(), "the operator's change")
 	})

@@ -31,7 +31,7 @@ func (n internalNode) Metrics() admin.Metrics {
 		Streams: n.server.Count(), Voters: len(n.members.Voters()),
 	}
 	if n.gossip != nil {
-		m.GossipMembers = len(n.gossip.Members())
+		m.GossipMembers = 1 + len(n.gossip.Addresses())
 	}
 	if current.Proposer != nil {
 		m.InboxBytes = current.Proposer.Inbox.Size()

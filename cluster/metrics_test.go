@@ -63,7 +63,7 @@ func TestMetrics(t *testing.T) {
 	})
 	m := leader.Metrics()
 	if !m.Leader || !m.Ready || m.Term == 0 || m.LeaderChanges == 0 || m.Voters != 3 || m.Streams != 2 ||
-		m.GossipMembers != 0 {
+		m.GossipMembers == 0 {
 		t.Errorf("the leader's: %+v", m)
 	}
 	// A command that times out is resent, and the duplicate is counted too.

@@ -168,7 +168,7 @@ func TestCopyOfAClusterOfOne(t *testing.T) {
 	w.grants(a)
 	for _, confirmed := range []bool{false, true} {
 		n, err := openNode(Config{
-			ID: "a", DataDir: w.copyOf(a), Listen: porttest.Address(t), ClusterKey: w.key, BootstrapExpect: 1, NoGossip: true,
+			ID: "a", DataDir: w.copyOf(a), Listen: porttest.Address(t), ClusterKey: w.key, BootstrapExpect: 1,
 			Moved: confirmed,
 		}, testHooks{oldAddressTimeout: testTimeout})
 		if err == nil {

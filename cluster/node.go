@@ -57,7 +57,7 @@ type Node struct {
 	members       *membership.Manager
 	prober        *probe.Prober
 	driver        *bootstrap.Driver
-	gossip        *gossip.Gossip   // nil if gossip is off
+	gossip        *gossip.Gossip   // nil in a fleet
 	pilot         *autopilot.Pilot // nil without Config.Voters
 	wasReady      *atomic.Bool     // likewise; see Ready
 	listener      net.Listener

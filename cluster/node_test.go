@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
-	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -285,22 +284,21 @@ func TestOpenReportsMistakes(t *testing.T) {
 	assert.ErrorIs(t, err, lockapi.ErrClosed)
 }
 
-// If a first start fails because the gossip port is taken, no data directory is created, and
+// If a first start fails because the port is taken, no data directory is created, and
 // another node may use the path.
 func TestFailedStartCreatesNothing(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer taken.Close()
-	beneath, _ := member.PortBelow(taken.Addr().String())
 	dir := filepath.Join(t.TempDir(), "data")
-	if n, err := Open(Config{ID: "a", DataDir: dir, Listen: beneath, BootstrapExpect: 1}); err == nil {
+	if n, err := Open(Config{ID: "a", DataDir: dir, Listen: taken.Addr().String(), BootstrapExpect: 1}); err == nil {
 		_ = n.Abort()
 		t.Fatal("started")
 	}
 	if list, err := os.ReadDir(dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("left behind: %v, %v", list, err)
 	}
-	n, err := Open(Config{ID: "b", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true})
+	n, err := Open(Config{ID: "b", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1})
 	require.NoError(t, err)
 	_ = n.Abort()
 }

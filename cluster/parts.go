@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -27,8 +28,8 @@ import (
 
 // open creates the node's components in dependency order.
 func (n *Node) open() error {
-	// Open the ports first, so that no data directory is created if they are in use.
-	if err := n.openPorts(); err != nil {
+	// Open the port first, so that no data directory is created if it is in use.
+	if err := n.openPort(); err != nil {
 		return err
 	}
 	writeTimeout := cmp.Or(n.hooks.writeTimeout, storage.WriteTimeout(n.cfg.HeartbeatTimeout))
@@ -39,7 +40,7 @@ func (n *Node) open() error {
 	return n.startRaft()
 }
 
-func (n *Node) openPorts() (err error) {
+func (n *Node) openPort() (err error) {
 	if n.port == nil {
 		if n.port, err = transport.Listen(n.cfg.Listen,
 			transport.Options{Logger: n.cfg.Logger, Credentials: n.cfg.Credentials}); err != nil {
@@ -48,17 +49,7 @@ func (n *Node) openPorts() (err error) {
 		n.closers = append(n.closers, n.port.Close)
 	}
 	n.address = n.cfg.advertised(n.port.Addr())
-	if n.cfg.NoGossip {
-		return nil
-	}
-	n.gossip, err = gossip.New(n.port.Addr(), gossip.Options{
-		ID: n.cfg.ID, Address: n.address, ClusterKey: n.cfg.ClusterKey, Join: n.cfg.Join,
-		Known: func() []string { return n.members.Addresses() }, Logger: n.cfg.Logger,
-	})
-	if err == nil {
-		n.closers = append(n.closers, n.gossip.Close)
-	}
-	return err
+	return nil
 }
 
 func (n *Node) openDisk(writeTimeout time.Duration) (err error) {
@@ -132,7 +123,14 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 	if n.cfg.Voters > 0 {
 		n.pilot = n.newPilot()
 		n.wasReady = cmp.Or(n.cfg.Wiring.WasReady, new(atomic.Bool))
+		return
 	}
+	n.gossip = gossip.New(gossip.Options{
+		Address: n.address, Join: n.cfg.Join, Members: n.members.Addresses, Logger: n.cfg.Logger,
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			return n.peers.Dial(ctx, transport.KindGossip, address)
+		},
+	})
 }
 
 func (n *Node) startRaft() (err error) {
@@ -194,9 +192,6 @@ func (n *Node) locate(id raft.ServerID) (at member.ServerAddress, known bool) {
 func (n *Node) hints() []string {
 	if n.pilot != nil {
 		return n.fleetHints()
-	}
-	if n.gossip == nil {
-		return nil
 	}
 	return n.gossip.Addresses()
 }

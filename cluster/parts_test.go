@@ -21,7 +21,7 @@ func openEmpty(t *testing.T, c Config) *Node {
 	t.Helper()
 	clustertest.Parallel(t)
 	c.ID, c.DataDir = "empty", t.TempDir()
-	c.Listen, c.NoGossip = "127.0.0.1:0", true
+	c.Listen = "127.0.0.1:0"
 	n, err := Open(c)
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, n.Abort()) })

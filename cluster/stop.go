@@ -104,9 +104,6 @@ func (n *Node) drain(ctx context.Context) {
 	if err := n.Transfer(ctx); err != nil {
 		n.cfg.Logger.Warn("leadership transfer failed; the other nodes must elect a leader", "error", err)
 	}
-	if n.gossip != nil {
-		_ = n.gossip.Leave() // on failure, the other nodes detect the departure
-	}
 	// A spare can send no command. Any that it accepted while it started was retried at a member.
 	if !n.isSpare() {
 		if pending := n.pending.Drain(ctx, errStopping, n.done); pending > 0 {

@@ -6,7 +6,7 @@ node-id: n1
 # Private to this node. A different path needs ReadWritePaths= in the unit.
 data-dir: /var/lib/lockd
 
-# The address at which peers reach this node. Gossip uses the next port, over TCP and UDP.
+# The address at which peers reach this node.
 listen: 10.0.0.1:7600
 
 # The nodes that bootstrap the cluster. Use the same list and count on each of them.

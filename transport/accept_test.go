@@ -113,14 +113,8 @@ func TestClosedPortAcceptsNothing(t *testing.T) {
 	})
 }
 
-func TestTakenPorts(t *testing.T) {
+func TestTakenPort(t *testing.T) {
 	taken := openPort(t, Options{}).Addr().(*net.TCPAddr)
 	_, err := Listen(taken.String(), Options{})
 	require.ErrorContains(t, err, "listen on another port")
-	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer udp.Close()
-	for _, port := range []int{taken.Port, udp.LocalAddr().(*net.UDPAddr).Port} {
-		require.False(t, nextPortIsFree(&net.TCPAddr{IP: taken.IP, Port: port - 1}), "gossip would get a taken port")
-	}
 }

@@ -14,7 +14,7 @@ import (
 
 func TestGoldenFormat(t *testing.T) {
 	golden.Check(t, "transport", func(w io.Writer) {
-		fmt.Fprintf(w, "%s %c\n", nodeMagic, []Kind{KindRaft, KindForward, KindControl, KindFleet, KindProbe})
+		fmt.Fprintf(w, "%s %c\n", nodeMagic, []Kind{KindRaft, KindForward, KindControl, KindFleet, KindProbe, KindGossip})
 		id := Identity{Cluster: [16]byte{1, 15: 2}, Instance: api.Nonce{Hi: 3, Lo: 4}, ID: "n1"}
 		for _, body := range [][]byte{
 			appendHello(nil, &hello{identity: id, random: random{5, 31: 6}}),

@@ -45,13 +45,6 @@ const (
 	// nodeWarningInterval is the minimum time between two warnings about a node's failed TLS
 	// handshake. Nodes redial several times a second.
 	nodeWarningInterval = 10 * time.Second
-	// freePortTries is how many times Listen tries to find two consecutive free ports. The port
-	// after a free one is almost always free too.
-	freePortTries = 16
-	// freePortFirst and freePorts define the range that Listen searches. Linux's ephemeral ports
-	// start at 32768.
-	freePortFirst = 22_000
-	freePorts     = 10_000
 	// ListenerBacklog limits one protocol's connections waiting for Accept, like a socket's
 	// backlog.
 	ListenerBacklog = 2048

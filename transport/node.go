@@ -27,10 +27,13 @@ const (
 	KindFleet Kind = 'M'
 	// KindProbe carries the probes with which two voters measure their link.
 	KindProbe Kind = 'P'
+	// KindGossip carries the protocol of hashicorp/memberlist.
+	KindGossip Kind = 'G'
 )
 
 var kinds = map[Kind]string{
 	KindRaft: "raft", KindForward: "forward", KindControl: "control", KindFleet: "fleet", KindProbe: "probe",
+	KindGossip: "gossip",
 }
 
 // String returns a name for logs.

@@ -6,10 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
-	"math/rand/v2"
 	"net"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -64,11 +61,11 @@ type Port struct {
 	work      sync.WaitGroup
 }
 
-// Listen opens a Port on a TCP address, HOST:PORT. If PORT is 0, it chooses a free port whose
-// successor is also free for TCP and UDP, because a node uses that one for gossip. A protocol's
+// Listen opens a Port on a TCP address, HOST:PORT. If PORT is 0, it chooses a free port. A protocol's
 // connections are refused until Listener is called for it.
 func Listen(address string, o Options) (*Port, error) {
-	listener, err := listen(address)
+	config := net.ListenConfig{KeepAliveConfig: keepAlive()}
+	listener, err := config.Listen(context.Background(), "tcp", address)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, fmt.Errorf("transport: %w: stop the process that uses it, or listen on another port", err)
 	}
@@ -76,45 +73,6 @@ func Listen(address string, o Options) (*Port, error) {
 		return nil, fmt.Errorf("transport: %w", err)
 	}
 	return NewPort(listener, o), nil
-}
-
-// listen opens a socket. For port 0 it picks one below the ephemeral range, where an outgoing
-// connection could take the next port before gossip does. It picks an even one, so that other
-// nodes that do the same neither take nor probe the next.
-func listen(address string) (net.Listener, error) {
-	config := net.ListenConfig{KeepAliveConfig: keepAlive()}
-	if host, port, err := net.SplitHostPort(address); err == nil && port == "0" {
-		for range freePortTries {
-			number := freePortFirst + 2*rand.IntN(freePorts/2)
-			listener, err := config.Listen(context.Background(), "tcp", net.JoinHostPort(host, strconv.Itoa(number)))
-			if err == nil && nextPortIsFree(listener.Addr()) {
-				return listener, nil
-			}
-			if err == nil {
-				_ = listener.Close()
-			}
-		}
-	}
-	return config.Listen(context.Background(), "tcp", address)
-}
-
-// nextPortIsFree reports whether the port after address's was free a moment ago.
-func nextPortIsFree(address net.Addr) bool {
-	at, ok := address.(*net.TCPAddr)
-	if !ok || at.Port == math.MaxUint16 {
-		return false
-	}
-	above := net.JoinHostPort(at.IP.String(), strconv.Itoa(at.Port+1))
-	tcp, err := net.Listen("tcp", above)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = tcp.Close() }()
-	udp, err := net.ListenPacket("udp", above)
-	if err != nil {
-		return false
-	}
-	return udp.Close() == nil
 }
 
 // NewPort creates a Port from an existing socket and takes ownership of it.

@@ -450,15 +450,3 @@ func TestInvalidAddress(t *testing.T) {
 		t.Error("no error for an invalid address")
 	}
 }
-
-// Gossip opens the port above only later. Meanwhile, no other node may pick or probe it.
-func TestPortZeroLeavesOthersTheirGossipPorts(t *testing.T) {
-	for range 32 {
-		listener, err := listen("127.0.0.1:0")
-		require.NoError(t, err)
-		if port := listener.Addr().(*net.TCPAddr).Port; port%2 != 0 {
-			t.Errorf("picked port %d, want an even one", port)
-		}
-		require.NoError(t, listener.Close())
-	}
-}

@@ -16,9 +16,8 @@ const fleetClusterKey = "lockd: authenticated by the fleet's certificates"
 // UseFleetKey configures a node, whose ID must be set, to be secure with a fleet's key alone. It
 // sets Credentials, which need not be closed.
 //
-// Unless the node already has a ClusterKey, UseFleetKey also sets a public one and NoGossip,
-// because TLS does not cover gossip. The caller must not change these three fields afterwards. On
-// error, the configuration is unchanged.
+// Unless the node already has a ClusterKey, UseFleetKey also sets a public one. The caller must not
+// change these two fields afterwards. On error, the configuration is unchanged.
 //
 // Experimental: it can change or be removed in a minor release.
 func UseFleetKey(node *cluster.Config, fleet certs.Fleet) error {
@@ -33,7 +32,6 @@ func UseFleetKey(node *cluster.Config, fleet certs.Fleet) error {
 	node.Wiring.Reissue = fleet.Node
 	if len(node.ClusterKey) == 0 {
 		node.ClusterKey = []byte(fleetClusterKey)
-		node.NoGossip = true
 	}
 	return nil
 }

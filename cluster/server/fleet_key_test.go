@@ -184,12 +184,10 @@ func TestPublicClusterKeyAdmitsNoNode(t *testing.T) {
 func TestUseFleetKey(t *testing.T) {
 	node := cluster.Config{ID: "n1"}
 	require.NoError(t, UseFleetKey(&node, fleetOf("a")))
-	require.True(t, node.NoGossip, "gossip would use a public key")
 	require.Error(t, UseFleetKey(&node, fleetOf("b")), "existing credentials were replaced")
 
 	node = cluster.Config{ID: "n1", ClusterKey: []byte("the operator's")}
 	require.NoError(t, UseFleetKey(&node, fleetOf("a")))
-	require.False(t, node.NoGossip, "the cluster key was overridden")
 	require.Equal(t, "the operator's", string(node.ClusterKey), "the cluster key was overridden")
 }
 

@@ -42,7 +42,6 @@ func alone(t *testing.T, c Config) Config {
 	c.Node.DataDir = t.TempDir()
 	c.Node.Listen = "127.0.0.1:0"
 	c.Node.BootstrapExpect = 1
-	c.Node.NoGossip = true
 	return c
 }
 

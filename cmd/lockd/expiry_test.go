@@ -31,7 +31,7 @@ func TestCommandsWarnAboutTheirCertificate(t *testing.T) {
 	require.NoError(t, err)
 	defer own.Close()
 	s, err := server.Open(server.Config{Node: cluster.Config{
-		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true, Credentials: own,
+		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, Credentials: own,
 	}})
 	require.NoError(t, err)
 	defer s.Abort()

@@ -116,8 +116,7 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 	case some(isWebServer):
 		return notFound, proxyAdvice
 	case some(is(errOtherProtocol)), some(is(syscall.ECONNRESET)), some(is(io.EOF)):
-		return notFound, "is that the right port? Clients use a node's --listen port, not the gossip port above it; " +
-			proxyAdvice
+		return notFound, "is that the right port? Clients use a node's --listen port; " + proxyAdvice
 	case some(is(syscall.ECONNREFUSED)):
 		return notFound, "is it running? Check the port too, which is usually 7600"
 	case some(func(err error) bool { return errors.As(err, new(*net.DNSError)) }):

@@ -40,11 +40,11 @@ func TestLikelyCause(t *testing.T) {
 		{new(certs.Credentials).Explain(errors.New("remote error: tls: expired certificate")),
 			"check --ca, --cert and --key"},
 		{status.Error(codes.Unimplemented, "unknown service lockd.v1.Lockd"), "etcd://b:1"},
-		{status.Error(codes.Unavailable, "error reading server preface: EOF"), "not the gossip port"},
+		{status.Error(codes.Unavailable, "error reading server preface: EOF"), "is that the right port?"},
 		{errors.New("tls: no application protocol"), "a proxy must pass gRPC"},
 		{status.Error(codes.Unimplemented, "unexpected HTTP status code received from server: 404 (Not Found); "+
 			"transport: received unexpected content-type"), "(Not Found)): a proxy must pass gRPC"},
-		{syscall.ECONNRESET, "not the gossip port"},
+		{syscall.ECONNRESET, "is that the right port?"},
 		{&net.OpError{Err: &net.DNSError{Err: "no such host"}}, "check the host name"},
 		{context.DeadlineExceeded, "firewall"},
 	} {

@@ -22,7 +22,7 @@ func Example() {
 	defer os.RemoveAll(dir)
 	node, err := server.Open(server.Config{
 		Node: cluster.Config{
-			ID: "n1", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true,
+			ID: "n1", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1,
 		},
 	})
 	if err != nil {

@@ -76,7 +76,6 @@ spec:
             - --listen=:7600
             - --advertise=$(POD_NAME).$(POD_NAMESPACE).svc:7600
             - --join=lockd-0.$(POD_NAMESPACE).svc:7600,lockd-1.$(POD_NAMESPACE).svc:7600,lockd-2.$(POD_NAMESPACE).svc:7600
-            - --no-gossip # all addresses are known
             - --bootstrap-expect=$(REPLICAS)
             - --data-dir=/data/node # not /data itself, whose mode Kubernetes controls
             - --cluster-key-file=/secret/key

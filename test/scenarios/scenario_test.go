@@ -45,7 +45,7 @@ func newScenario(t *testing.T, tune ...func(*cluster.Config)) *scenario {
 		s.nodes = append(s.nodes, &node{cfg: cluster.Config{
 			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Listen: address, Join: addresses, BootstrapExpect: 3,
 			ClusterKey:       key,
-			HeartbeatTimeout: 300 * time.Millisecond, NoGossip: true,
+			HeartbeatTimeout: 300 * time.Millisecond,
 		}})
 	}
 	t.Cleanup(func() { // runs before the directories are removed

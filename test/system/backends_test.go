@@ -38,7 +38,7 @@ func TestBackends(t *testing.T) {
 	redis, etcd := fmt.Sprintf("127.0.0.1:%d", ports[0]), fmt.Sprintf("127.0.0.1:%d", ports[1])
 	servers.Launch(t, "redis-server", "--port", fmt.Sprint(ports[0]), "--save", "", "--dir", t.TempDir()).AwaitText(t,
 		"Ready to accept")
-	peer := fmt.Sprintf("http://127.0.0.1:%d", ports[1]+1)
+	peer := "http://" + porttest.Address(t)
 	servers.Launch(t, installed.Etcd("etcd"), "--data-dir", filepath.Join(t.TempDir(), "etcd"),
 		"--listen-client-urls", "http://"+etcd, "--advertise-client-urls", "http://"+etcd,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer).AwaitText(t,

@@ -84,9 +84,6 @@ func badBytes(t *testing.T, c *cluster) []refusal {
 		request  = "POST /v1/sessions HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nConnection: close\r\n"
 		silent   = "without a response"
 	)
-	host, port, err := net.SplitHostPort(n.Address)
-	require.NoError(t, err)
-	gossip := net.JoinHostPort(host, fmt.Sprint(number(t, port)+1))
 	return []refusal{
 		{"random bytes", sendBytes(n.Address, noise), "closed", silent},
 		{"nothing", sendBytesAndClose(n.Address, nil), "closed", silent},
@@ -119,7 +116,6 @@ func badBytes(t *testing.T, c *cluster) []refusal {
 		{"a node's stream and random bytes", sendBytes(n.Address, append([]byte("LKD1F"), noise...)), "closed", silent},
 		{"a node's stream that ends", sendBytesAndClose(n.Address, []byte("LKD1R\x00\x04abc")), "closed", silent},
 		{"a node's stream of an unknown kind", sendBytes(n.Address, []byte("LKD1X")), "closed", silent},
-		{"random bytes for gossip", sendBytes(gossip, noise), "closed", silent},
 		{"a node with another key", c.rejectedNode("another cluster's, 0123456789"), "not admitted",
 			"give both nodes the same key"},
 		{"a node without a key", c.rejectedNode(""), "not admitted", "give both nodes the same key"},

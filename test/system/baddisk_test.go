@@ -158,7 +158,6 @@ func badNodes(t *testing.T) []refusal {
 			return fmt.Sprintf("running: %v", p.Running()), p.Stderr.String()
 		}, "running: true", "until space is freed"},
 		{"a port in use", occupied(port), "exit 1", "on another port"},
-		{"a gossip port in use", occupied(port + 1), "exit 1", "on another port"},
 		{"a directory in use", func(t *testing.T) (string, string) {
 			dir := filepath.Join(t.TempDir(), "data")
 			p := start(t, exec.Command(binary, singleNode(dir, port)...))

@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit"
@@ -35,7 +33,6 @@ func TestFewDescriptors(t *testing.T) {
 			t.Errorf("%s did not log its low open file limit", n.ID)
 		}
 		openIdleConnections(t, n.Address)
-		openIdleConnections(t, gossipOf(t, n.Address))
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
@@ -110,11 +107,4 @@ func openIdleConnections(t *testing.T, address string) {
 		})
 	}
 	began.Wait()
-}
-
-func gossipOf(t *testing.T, listen string) string {
-	t.Helper()
-	at, err := net.ResolveTCPAddr("tcp", listen)
-	require.NoError(t, err)
-	return fmt.Sprintf("%s:%d", at.IP, at.Port+1)
 }

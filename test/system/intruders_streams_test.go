@@ -4,16 +4,9 @@ package system
 
 import (
 	"context"
-	"crypto/aes"
-	"crypto/cipher"
-	"crypto/hkdf"
-	"crypto/rand"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -160,72 +153,19 @@ func (i intruder) bootOf(t *testing.T, n *node, as certs.Files, who transport.Id
 	return from.Boot
 }
 
-// gossip sends the intruder's ping, unencrypted if it has no CA, followed by a valid one. Packets
-// are handled in order, so once the second is acknowledged, the first either has been or never will
-// be.
+// gossip opens a packet stream, sends a ping, and waits until the packet is acknowledged.
 func (i *intruder) gossip(at string) string {
-	host, port, _ := net.SplitHostPort(at)
-	number, _ := strconv.Atoi(port)
-	above := net.JoinHostPort(host, strconv.Itoa(number+1))
-	tried, err := net.Dial("udp", above)
+	c, err := i.dial(at, transport.KindGossip)
 	if err != nil {
 		return err.Error()
 	}
-	defer tried.Close()
-	right, err := net.Dial("udp", above)
-	if err != nil {
+	defer c.Close()
+	const ping = "\x00\x81\xa5SeqNo\x01"
+	if _, err := c.Write(append([]byte{'P', byte(len(ping)), 0}, ping...)); err != nil {
 		return err.Error()
 	}
-	defer right.Close()
-	key := i.key
-	if !i.files.Given() {
-		key = ""
+	if _, err := io.ReadFull(c, make([]byte, 1)); err != nil {
+		return err.Error()
 	}
-	answer := make([]byte, 1<<10)
-	for end := time.Now().Add(waitTimeout); time.Now().Before(end); {
-		_, err := tried.Write(ping(key))
-		if err == nil {
-			_, err = right.Write(ping(clusterKey))
-		}
-		if err != nil {
-			return err.Error()
-		}
-		_ = right.SetReadDeadline(time.Now().Add(time.Second))
-		if _, err := right.Read(answer); err != nil {
-			continue // a packet was lost
-		}
-		_ = tried.SetReadDeadline(time.Now().Add(10 * time.Millisecond)) // any reply has already arrived
-		if _, err := tried.Read(answer); err != nil {
-			return "no reply to gossip"
-		}
-		return ""
-	}
-	return "the gossip port does not respond"
-}
-
-// ping returns a memberlist packet: the label and a ping for any recipient, encrypted if there is a
-// key.
-func ping(clusterKey string) []byte {
-	const label = "lockd"
-	packet := append([]byte{244, byte(len(label))}, label...)
-	message := append([]byte{0, 0x82}, "\xa5SeqNo\x01\xa4Node\xa0"...)
-	if clusterKey == "" {
-		return append(packet, message...)
-	}
-	key, err := hkdf.Key(sha256.New, []byte(strings.TrimSpace(clusterKey)), nil, "lockd gossip 1", 32)
-	if err != nil {
-		panic(err)
-	}
-	block, err := aes.NewCipher(key)
-	if err != nil {
-		panic(err)
-	}
-	sealer, err := cipher.NewGCM(block)
-	if err != nil {
-		panic(err)
-	}
-	nonce := make([]byte, sealer.NonceSize())
-	_, _ = rand.Read(nonce)
-	packet = append(append(packet, 1), nonce...)
-	return sealer.Seal(packet, nonce, message, []byte(label))
+	return ""
 }

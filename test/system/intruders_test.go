@@ -72,7 +72,6 @@ var refusals = []struct{ told, word string }{
 	{"the certificate is for node", "id"},
 	{"the peer belongs to another cluster", "cluster"},
 	{"different cluster key", "key"},
-	{"no reply to gossip", "key"},
 	{"finds another process at", "copy"},
 	{"finds another node at", "copy"},
 	{"or runs on a copy of its data directory", "copy"},

@@ -29,7 +29,7 @@ const (
 
 // idleReplica runs one replica until ctx ends.
 func idleReplica(ctx context.Context, e *bench.Env) (err error) {
-	node := cluster.Config{NoGossip: true, ClusterKey: []byte("the key of an idle benchmark cluster")}
+	node := cluster.Config{ClusterKey: []byte("the key of an idle benchmark cluster")}
 	var files certs.Files
 	role := e.Flags.String("role", voter, "voter, non-voter or empty")
 	dir := e.Flags.String("data", "", "the replica's directory")

@@ -18,7 +18,7 @@ func Example() {
 	}
 	defer os.RemoveAll(dir)
 	s, err := server.Open(server.Config{
-		Node:         cluster.Config{ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true},
+		Node:         cluster.Config{ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1},
 		ExternalURLs: []string{"https://locks.example.com"},
 	})
 	if err != nil {

@@ -67,7 +67,6 @@ export function startNodes(addresses, ...flags) {
     addresses.join(),
     '--bootstrap-expect',
     addresses.length,
-    '--no-gossip',
   ];
   return Promise.all(
     addresses.map((address, i) => startNode(address, ['--node-id', `n${i}`, ...shared, ...flags])),

@@ -77,7 +77,7 @@ def start_node(node_id, address, cluster, flags):
     }
     arguments = [f"--{name}={value}" for name, value in options.items()]
     node = subprocess.Popen(
-        [BINARY, "serve", "--no-gossip", *arguments, *flags], stdout=subprocess.PIPE
+        [BINARY, "serve", *arguments, *flags], stdout=subprocess.PIPE
     )
     atexit.register(node.communicate)
     atexit.register(node.kill)

@@ -12,9 +12,8 @@ import (
 
 // A Cluster is what faults act on. The hosts that are not servers run clients.
 type Cluster struct {
-	Network    *netns.Network
-	Servers    []*netns.Host
-	GossipPort uint16 // 0 if the service has none
+	Network *netns.Network
+	Servers []*netns.Host
 
 	// Kill and Pause act on the servers' processes.
 	Kill, Pause func(servers []*netns.Host) Undo
@@ -76,7 +75,6 @@ func NetworkFaults() []Fault {
 		{"full-partition", AllServers, drop(100, withPeers), "no server reaches another"},
 		{"packet-loss", AllServers, drop(20, bothWays), "a fifth of all packets are lost"},
 		{"peer-packet-loss", AllServers, drop(50, withPeers), "half of the packets between servers are lost"},
-		{"gossip-loss", AllServers, drop(100, gossip), "all gossip is lost"},
 		{"leader-unreachable", Leader, drop(100, fromClients), "the clients' packets to the leader are lost"},
 		{"client-partition", Holder, drop(100, bothWays), "all packets from and to the holder are lost"},
 		{"peer-resets", AllServers, reject(30, withPeers), "30% of the packets between servers get a reset"},

@@ -25,7 +25,6 @@ func fromClients(p packet) bool { return inbound(p) && !p.cluster.isServer(p.Fro
 func fromPeers(p packet) bool   { return inbound(p) && p.cluster.isServer(p.From) }
 func toPeers(p packet) bool     { return outbound(p) && p.cluster.isServer(p.To) }
 func withPeers(p packet) bool   { return fromPeers(p) || toPeers(p) }
-func gossip(p packet) bool      { return withPeers(p) && p.Port == p.cluster.GossipPort }
 func fromNext(p packet) bool    { return inbound(p) && p.From == p.cluster.next(p.To) }
 func withNext(p packet) bool    { return fromNext(p) || outbound(p) && p.To == p.cluster.next(p.From) }
 

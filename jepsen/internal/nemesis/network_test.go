@@ -12,27 +12,24 @@ import (
 // fault hits server 1.
 func TestFilters(t *testing.T) {
 	hosts := []*netns.Host{{}, {}, {}, {}}
-	cluster := &Cluster{Servers: hosts[1:], GossipPort: 7601}
+	cluster := &Cluster{Servers: hosts[1:]}
 	for name, c := range map[string]struct {
 		selects filter
-		port    uint16
 		want    string
 	}{
-		"inbound":       {inbound, 7600, "0>1 2>1 3>1"},
-		"both ways":     {bothWays, 7600, "0>1 1>0 1>2 1>3 2>1 3>1"},
-		"from clients":  {fromClients, 7600, "0>1"},
-		"from peers":    {fromPeers, 7600, "2>1 3>1"},
-		"to peers":      {toPeers, 7600, "1>2 1>3"},
-		"with peers":    {withPeers, 7600, "1>2 1>3 2>1 3>1"},
-		"gossip":        {gossip, 7601, "1>2 1>3 2>1 3>1"},
-		"not gossip":    {gossip, 7600, ""},
-		"from the next": {fromNext, 7600, "2>1"},
-		"with the next": {withNext, 7600, "1>2 2>1"},
+		"inbound":       {inbound, "0>1 2>1 3>1"},
+		"both ways":     {bothWays, "0>1 1>0 1>2 1>3 2>1 3>1"},
+		"from clients":  {fromClients, "0>1"},
+		"from peers":    {fromPeers, "2>1 3>1"},
+		"to peers":      {toPeers, "1>2 1>3"},
+		"with peers":    {withPeers, "1>2 1>3 2>1 3>1"},
+		"from the next": {fromNext, "2>1"},
+		"with the next": {withNext, "1>2 2>1"},
 	} {
 		var links []string
 		for i, from := range hosts {
 			for k, to := range hosts {
-				if i != k && c.selects(packet{netns.Packet{From: from, To: to, Port: c.port}, cluster, hosts[1:2]}) {
+				if i != k && c.selects(packet{netns.Packet{From: from, To: to}, cluster, hosts[1:2]}) {
 					links = append(links, fmt.Sprintf("%d>%d", i, k))
 				}
 			}

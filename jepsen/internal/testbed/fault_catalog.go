@@ -46,12 +46,11 @@ func (r *Rig) selectHosts(ctx context.Context, t nemesis.Target, rng *rand.Rand)
 
 func (r *Rig) cluster(rng *rand.Rand) *nemesis.Cluster {
 	return &nemesis.Cluster{
-		Network:    r.net,
-		Servers:    r.hostsOf(r.Nodes...),
-		GossipPort: gossipPort,
-		Kill:       func(hosts []*netns.Host) nemesis.Undo { return r.stopNodes(r.nodesOn(hosts), syscall.SIGKILL) },
-		Pause:      func(hosts []*netns.Host) nemesis.Undo { return pauseNodes(r.nodesOn(hosts)) },
-		Delay:      func() time.Duration { return time.Duration(5+rng.IntN(100)) * time.Millisecond },
+		Network: r.net,
+		Servers: r.hostsOf(r.Nodes...),
+		Kill:    func(hosts []*netns.Host) nemesis.Undo { return r.stopNodes(r.nodesOn(hosts), syscall.SIGKILL) },
+		Pause:   func(hosts []*netns.Host) nemesis.Undo { return pauseNodes(r.nodesOn(hosts)) },
+		Delay:   func() time.Duration { return time.Duration(5+rng.IntN(100)) * time.Millisecond },
 	}
 }
 

@@ -18,7 +18,6 @@ import (
 
 const (
 	port       = "7600"
-	gossipPort = 7601
 	volumeSize = 160 << 20 // a few log segments, plus snapshots
 )
 

@@ -34,13 +34,13 @@ func startEtcd(t *testing.T, program string) *servers.Cluster {
 	t.Helper()
 	var nodes []*launcher.Node
 	var peers []string
-	ports := []int{porttest.Port(t), porttest.Port(t), porttest.Port(t)}
-	for i, port := range ports {
-		nodes = append(nodes, &launcher.Node{ID: fmt.Sprintf("m%d", i+1), Address: fmt.Sprintf("127.0.0.1:%d", port)})
-		peers = append(peers, fmt.Sprintf("m%d=http://127.0.0.1:%d", i+1, port+1))
+	peerAddresses := porttest.Addresses(t, 3)
+	for i, address := range peerAddresses {
+		nodes = append(nodes, &launcher.Node{ID: fmt.Sprintf("m%d", i+1), Address: porttest.Address(t)})
+		peers = append(peers, fmt.Sprintf("m%d=http://%s", i+1, address))
 	}
 	for i, n := range nodes {
-		client, peer := "http://"+n.Address, fmt.Sprintf("http://127.0.0.1:%d", ports[i]+1)
+		client, peer := "http://"+n.Address, "http://"+peerAddresses[i]
 		n.Program = program
 		n.Args = []string{"--name", n.ID, "--data-dir", filepath.Join(t.TempDir(), n.ID), "--logger", "zap",
 			"--log-level", "warn",

@@ -132,13 +132,14 @@ func (p *patroniServers) start(t *testing.T, number, port int, cluster []string)
 		t.Fatalf("got %v, %v; want one program", programs, err)
 	}
 	file := filepath.Join(p.home, fmt.Sprintf("%d.yml", number))
-	text := fmt.Sprintf(configuration, number, port, port+1, strings.Join(cluster, ","), p.home, programs[0])
+	apiPort := porttest.Port(t)
+	text := fmt.Sprintf(configuration, number, port, apiPort, strings.Join(cluster, ","), p.home, programs[0])
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
 	sources := cmp.Or(*patroni, filepath.Join(p.home, "usr/lib/python3/dist-packages"))
 	command := append(p.user[:len(p.user):len(p.user)], "env", "--chdir", filepath.Join(p.home, "data"),
 		"PYTHONPATH="+sources, "/usr/bin/python3", "-B", "-m", "patroni", file)
 	s := &postgres{
-		Process: servers.Launch(t, command...), number: number, port: port,
+		Process: servers.Launch(t, command...), number: number, port: port, apiPort: apiPort,
 		data: filepath.Join(p.home, "data", strconv.Itoa(number)),
 	}
 	t.Cleanup(func() {
@@ -153,8 +154,8 @@ func (p *patroniServers) start(t *testing.T, number, port int, cluster []string)
 // A postgres is a PostgreSQL server and its Patroni process.
 type postgres struct {
 	*servers.Process
-	number, port int
-	data         string
+	number, port, apiPort int
+	data                  string
 }
 
 // kill kills Patroni and PostgreSQL, as a host failure would.
@@ -185,7 +186,7 @@ func (s *postgres) renew(t *testing.T, with target) {
 		return r.Kvs[0].Lease
 	}
 	old := lease()
-	request, _ := http.NewRequest(http.MethodPatch, fmt.Sprintf("http://127.0.0.1:%d/config", s.port+1),
+	request, _ := http.NewRequest(http.MethodPatch, fmt.Sprintf("http://127.0.0.1:%d/config", s.apiPort),
 		strings.NewReader(`{"ttl":25}`))
 	r, err := http.DefaultClient.Do(request)
 	require.NoError(t, err)
@@ -195,7 +196,7 @@ func (s *postgres) renew(t *testing.T, with target) {
 
 // replicates reports whether the server follows the primary.
 func (s *postgres) replicates() bool {
-	r, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/replica?lag=1MB", s.port+1))
+	r, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/replica?lag=1MB", s.apiPort))
 	if err != nil {
 		return false
 	}

@@ -9,26 +9,25 @@ import (
 	"testing"
 )
 
-// The ports are below the ephemeral range, and below those that transport.Listen picks for port 0.
-// So they are still free when a server restarts.
+// The ports are below the ephemeral range, so they are still free when a server restarts.
 const (
 	lowest = 10_000
-	pairs  = 6_000
+	ports  = 12_000
 )
 
 // Tests run in parallel, so each call uses a different port, and each process starts at a random
 // one.
 var (
-	first = rand.IntN(pairs)
+	first = rand.IntN(ports)
 	tried atomic.Int64 //nolint:gochecknoglobals // ports belong to the process
 )
 
 // Port returns a free TCP port. No other call returns it before the test ends, not even in another
-// process while the server is down. The port above it is also free, for TCP and UDP.
+// process while the server is down.
 func Port(t testing.TB) int {
 	t.Helper()
-	for range pairs {
-		if port := lowest + 2*((first+int(tried.Add(1)))%pairs); reserve(t, port) && free(port+1) {
+	for range ports {
+		if port := lowest + (first+int(tried.Add(1)))%ports; reserve(t, port) {
 			return port
 		}
 	}
@@ -66,14 +65,4 @@ func reserve(t testing.TB, port int) bool {
 	t.Cleanup(func() { _ = claim.Close() })
 	stream, err := net.Listen("tcp", loopback(port))
 	return err == nil && stream.Close() == nil
-}
-
-func free(port int) bool {
-	stream, err := net.Listen("tcp", loopback(port))
-	if err != nil {
-		return false
-	}
-	defer stream.Close()
-	packets, err := net.ListenPacket("udp", loopback(port))
-	return err == nil && packets.Close() == nil
 }

@@ -71,7 +71,7 @@ func newWorldHolding(t *testing.T, hold time.Duration) *world {
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
 	w := &world{t: t, ctx: ctx, redis: redistest.Start(t, false)}
 	node, err := cluster.Open(cluster.Config{
-		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", NoGossip: true, BootstrapExpect: 1, Logger: log,
+		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, Logger: log,
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = node.Abort() })

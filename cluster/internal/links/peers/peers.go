@@ -172,7 +172,7 @@ func (p *Peers) dialOne(
 			}
 			return p.checkAcceptor(kind, peer, at.Address)
 		})
-	if err != nil || kind == transport.KindControl {
+	if err != nil || isOpen(kind) {
 		return c, err
 	}
 	if err := p.announce(ctx, c); err != nil {
@@ -221,7 +221,7 @@ func (p *Peers) DialFleet(ctx context.Context, address string) (*transport.Conn,
 
 // isOpen reports whether nodes outside the cluster may open a kind of stream.
 func isOpen(kind transport.Kind) bool {
-	return kind == transport.KindControl || kind == transport.KindFleet
+	return kind == transport.KindControl || kind == transport.KindFleet || kind == transport.KindGossip
 }
 
 // admit applies the checks that need only the handshake.
@@ -242,7 +242,7 @@ func (p *Peers) admit(kind transport.Kind, peer transport.Identity) error {
 }
 
 func (p *Peers) checkAcceptor(kind transport.Kind, peer transport.Identity, address string) error {
-	if err := p.admit(kind, peer); err != nil || kind == transport.KindControl {
+	if err := p.admit(kind, peer); err != nil || isOpen(kind) {
 		return err
 	}
 	if at, known := p.Locate(peer.ID); known && at.Ref == member.RefOf(peer) && at.Address != address {

@@ -58,13 +58,6 @@ func (d *Driver) report() peers.Report {
 	return r
 }
 
-// responded reports whether an error proves that a node responded.
-func responded(err error) bool {
-	var refused *transport.RefusedError
-	return errors.Is(err, transport.ErrKey) || errors.Is(err, transport.ErrCluster) || errors.Is(err, transport.ErrSelf) ||
-		errors.As(err, &refused)
-}
-
 // call sends q to an address and records the replies. If the address is a DNS name from Join, it
 // calls all of the name's addresses.
 func (d *Driver) call(ctx context.Context, address string, q peers.Request) {
@@ -76,7 +69,7 @@ func (d *Driver) call(ctx context.Context, address string, q peers.Request) {
 	heard := make([]callResult, len(resolved))
 	var calls sync.WaitGroup
 	for i, target := range resolved {
-		calls.Go(func() { heard[i] = d.askAt(ctx, target, q, joined) })
+		calls.Go(func() { heard[i].reply, heard[i].err = d.Peers.Ask(ctx, target, q) })
 	}
 	calls.Wait()
 	if ctx.Err() != nil && !slices.ContainsFunc(heard, func(s callResult) bool { return s.err == nil }) {
@@ -112,18 +105,4 @@ func (d *Driver) call(ctx context.Context, address string, q peers.Request) {
 type callResult struct {
 	reply peers.Reply
 	err   error
-}
-
-// askAt sends q to one address. If a Join address does not respond, it tries the port below.
-func (d *Driver) askAt(ctx context.Context, target string, q peers.Request, joined bool) callResult {
-	a, err := d.Peers.Ask(ctx, target, q)
-	if err != nil && !responded(err) && joined {
-		// Join can contain gossip addresses. The node itself listens on the port below.
-		if beneath, ok := member.PortBelow(target); ok {
-			if b, errBeneath := d.Peers.Ask(ctx, beneath, q); errBeneath == nil || responded(errBeneath) {
-				a, err = b, errBeneath
-			}
-		}
-	}
-	return callResult{a, err}
 }

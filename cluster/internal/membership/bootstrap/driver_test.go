@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -361,11 +360,7 @@ func TestDriverFormsOneNode(t *testing.T) {
 
 func TestDriverFormsThreeNodes(t *testing.T) {
 	configs := testConfigs(t, 3)
-	// Each node knows only one other, by its gossip port.
-	host, port, _ := net.SplitHostPort(configs[1].Listen)
-	var number int
-	_, _ = fmt.Sscan(port, &number)
-	configs[2].Join = []string{net.JoinHostPort(host, fmt.Sprint(number+1))}
+	configs[2].Join = []string{configs[1].Listen} // each node knows only one other
 	var nodes []*testNode
 	for _, cfg := range configs {
 		nodes = append(nodes, startNode(t, cfg, nodeTweaks{}))

@@ -1,23 +1,21 @@
-// Package gossip disseminates node addresses using HashiCorp's memberlist.
+// Package gossip disseminates node addresses with HashiCorp's memberlist. It lets members that have
+// moved find each other, and new nodes find every member, even if Join lists only some of them.
 //
-// Invariant: gossip is only a hint. Any holder of the cluster key can claim anything, so gossip
-// never grants membership or proves an identity.
+// It has no socket and no key of its own: it runs over the same authenticated streams as Raft.
+//
+// Invariant: gossip is only a hint. Any authenticated node can claim anything, so gossip never
+// grants membership or proves an identity. A gossiped address is used like a Join address: the node
+// there is asked who it is. A cluster keeps working if gossip is silent or wrong.
 package gossip
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log"
 	"log/slog"
-	mathrand "math/rand/v2"
 	"net"
-	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -27,223 +25,114 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// Gossiped addresses are used like Join addresses: the node there is asked for its identity over an
-// authenticated stream. A cluster keeps working if gossip is silent or wrong.
-//
-// A node gossips for its whole lifetime, whether or not it is a member. So a node is discovered
-// even if its own Join addresses are all dead: members keep trying their Join addresses, and share
-// their member lists with the nodes there.
-
 const (
-	// aloneInterval is how often a node without peers retries all known addresses.
-	aloneInterval = time.Second
-	// missingInterval is how often a node with peers retries the addresses of missing nodes.
-	missingInterval = 10 * time.Second
-	// gossipMembersMax limits the number of tracked nodes. It far exceeds the size of any cluster.
-	gossipMembersMax = 256
-	// With gossipProbeInterval and gossipProbeTimeout, a dead node is detected within seconds,
-	// which suffices because no decision depends on it. After Close, a probe ends within the
-	// interval.
-	gossipProbeInterval = 500 * time.Millisecond
-	gossipProbeTimeout  = 200 * time.Millisecond
-	// gossipLeaveTimeout is how long a stopping node waits for its departure to be broadcast.
-	gossipLeaveTimeout = time.Second
+	// searchInterval is how often a node that is alone, or misses a member, tries the addresses at
+	// which gossip knows no node. Otherwise it does so every idleSearchInterval.
+	searchInterval     = time.Second
+	idleSearchInterval = 10 * time.Second
+	// No decision depends on how soon a dead node is detected, so probes are rare.
+	probeInterval = 2 * time.Second
+	probeTimeout  = time.Second
+	// spreadInterval is how often a node passes on what it has learned. It also wakes an idle node.
+	spreadInterval = 500 * time.Millisecond
 )
 
-// A Gossip is this node's gossip endpoint.
+// A Gossip is this node's gossip endpoint. It runs whether or not the node is a member, so a node
+// whose own Join addresses are all dead is still discovered if another node lists it.
 type Gossip struct {
 	Options
-	self      nodeMeta
-	transport *gossipTransport
-	key       []byte // derived from the cluster key; used for gossip only
-	log       *libraryLog
-
-	list atomic.Pointer[memberlist.Memberlist] // nil until Run has created it
-	left atomic.Bool
-
-	mu    sync.Mutex // guards the field below
-	nodes map[string]nodeMeta
+	transport *streamTransport
+	nodes     *liveNodes
 }
 
 type Options struct {
-	ID, Address string          // this node's ID and advertised address
-	ClusterKey  []byte          // may be empty on loopback only
-	Join        []string        // node or gossip addresses
-	Known       func() []string // returns the members' addresses from Raft's configuration
-	Logger      *slog.Logger
+	Address string          // this node's advertised address, which is its name in memberlist
+	Join    []string        // Config.Join
+	Members func() []string // returns the other members' addresses, from Raft's configuration
+	// Dial opens an authenticated stream, whose other end is passed to Serve.
+	Dial   func(ctx context.Context, address string) (net.Conn, error)
+	Logger *slog.Logger
 }
 
-// New opens the gossip sockets on the port above bound.
-func New(bound net.Addr, o Options) (*Gossip, error) {
-	key := gossipKey(o.ClusterKey)
-	filter, err := newFilter(key)
-	if err != nil {
-		return nil, fmt.Errorf("cluster: gossip: %w", err)
-	}
-	address, ok := member.PortAbove(bound.String())
-	if !ok {
-		return nil, fmt.Errorf("cluster: gossip needs the port above %s: listen on a lower port, or disable gossip", bound)
-	}
-	g := &Gossip{
-		Options: o, self: nodeMeta{o.ID, o.Address}, key: key,
-		log: &libraryLog{o.Logger, hashilog.NewRepeats()}, nodes: make(map[string]nodeMeta),
-	}
-	if g.transport, err = listenGossip(address, filter, g.log.refused); err != nil {
-		return nil, err
-	}
-	return g, nil
+func New(o Options) *Gossip {
+	return &Gossip{Options: o, transport: newTransport(o.Dial), nodes: newLiveNodes()}
 }
 
-// Run gossips until ctx is done.
+// Run gossips until ctx is done, and then closes all streams.
 func (g *Gossip) Run(ctx context.Context) {
-	defer g.Close()
-	list := g.create(ctx)
-	if list == nil {
+	list, err := memberlist.Create(g.config())
+	if err != nil {
+		g.Logger.Error("no gossip", "error", err)
+		_ = g.transport.Shutdown() // never fails
 		return
 	}
+	var joins sync.WaitGroup
+	var joining sync.Map // by address, so that a silent one neither delays the others nor piles up
 	for ctx.Err() == nil {
-		g.joinMissing(ctx, list)
-		every := missingInterval
-		if len(g.Members()) < 2 {
-			every = aloneInterval
+		members := g.Members()
+		for _, address := range slices.DeleteFunc(slices.Concat(g.Join, members), g.nodes.has) {
+			if _, busy := joining.LoadOrStore(address, nil); !busy {
+				joins.Go(func() {
+					defer joining.Delete(address)
+					g.join(ctx, list, address)
+				})
+			}
 		}
-		wait.For(ctx, nil, every+mathrand.N(every/4))
+		every := idleSearchInterval
+		if missing := slices.DeleteFunc(members, g.nodes.has); len(missing) > 0 || len(g.Addresses()) == 0 {
+			every = searchInterval
+		}
+		wait.For(ctx, nil, wait.Tick(every))
 	}
+	_ = list.Shutdown() // never fails
+	joins.Wait()
 }
 
-// create starts memberlist once this node knows its own address. It returns nil if ctx is done
-// first or memberlist fails to start.
-func (g *Gossip) create(ctx context.Context) *memberlist.Memberlist {
-	above, _ := member.PortAbove(g.self.address)
-	host, port, _ := net.SplitHostPort(above)
-	number, _ := strconv.Atoi(port)
-	own := g.ownAddress(ctx, host)
-	if own == nil {
-		return nil
+// join exchanges node lists with each unknown address of a name.
+func (g *Gossip) join(ctx context.Context, list *memberlist.Memberlist, name string) {
+	var joins sync.WaitGroup
+	for _, address := range slices.DeleteFunc(member.Resolve(ctx, name), g.nodes.has) {
+		joins.Go(func() {
+			_, _ = list.Join([]string{address + "/" + placeholderHost}) // memberlist logs a failure
+		})
 	}
-	g.transport.start(own, number)
-	list, err := memberlist.Create(g.config(number))
-	if err != nil {
-		g.log.logOnce(slog.LevelError, "no gossip", err)
-		return nil
-	}
-	g.list.Store(list)
-	return list
+	joins.Wait()
 }
 
-func (g *Gossip) config(port int) *memberlist.Config {
+func (g *Gossip) config() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
-	c.Name = g.self.address
-	c.Label = gossipLabel
-	c.SecretKey = g.key
-	c.Transport, c.ProtocolVersion = g.transport, memberlist.ProtocolVersionMax
-	c.BindPort, c.AdvertisePort = port, port
-	c.TCPTimeout = gossipTimeout
-	c.ProbeInterval = gossipProbeInterval
-	c.ProbeTimeout = gossipProbeTimeout
-	c.AwarenessMaxMultiplier = 1
-	// A node's name here is its advertised address, which can be a DNS name. Accept a new IP
-	// address for it once the old one is dead; by default memberlist must first forget the node.
-	c.DeadNodeReclaimTime = time.Nanosecond
-	c.EnableCompression = false // see filter.go
+	c.Name = g.Address
+	c.Transport = g.transport
+	c.RequireNodeNames = true
+	c.DisableTcpPings = true // every ping already travels over TCP
+	c.ProtocolVersion = memberlist.ProtocolVersionMax
+	c.TCPTimeout = streamTimeout
+	c.ProbeInterval = probeInterval
+	c.ProbeTimeout = probeTimeout
+	c.GossipInterval = spreadInterval
+	c.AwarenessMaxMultiplier = 1 // so that a probe outlasts Run by at most probeInterval
+	c.EnableCompression = false  // see filter.go
 	c.MsgpackUseNewTimeFormat = true
-	c.Delegate = delegate{g}
-	c.Events = delegate{g}
-	c.Alive = delegate{g}
-	c.Logger = log.New(g.log, "", 0)
+	c.Events = g.nodes
+	c.Alive = g.nodes
+	c.Logger = log.New(libraryLog{g.Logger}, "", 0)
 	return c
 }
 
-// joinMissing contacts the nodes that gossip does not know yet.
-func (g *Gossip) joinMissing(ctx context.Context, list *memberlist.Memberlist) {
-	var missing []string
-	present := g.Members()
-	for _, address := range slices.Concat(g.Join, g.Known()) {
-		beneath, _ := member.PortBelow(address)
-		if !slices.ContainsFunc(present, func(m nodeMeta) bool { return m.address == address || m.address == beneath }) {
-			missing = append(missing, address)
-		}
-	}
-	slices.Sort(missing)
-	for _, address := range slices.Compact(missing) {
-		above, _ := member.PortAbove(address)
-		for _, try := range []string{above, address} { // address can be a node's or a gossip address
-			if g.joinAt(ctx, list, try) {
-				break
-			}
-			if ctx.Err() != nil || g.left.Load() {
-				return
-			}
-		}
-	}
-}
+// Serve handles a stream from an authenticated node until it ends, and closes it.
+func (g *Gossip) Serve(c net.Conn) error { return g.transport.serve(c) }
 
-// joinAt contacts all addresses of a DNS name, and reports whether any responded.
-func (g *Gossip) joinAt(ctx context.Context, list *memberlist.Memberlist, name string) (joined bool) {
-	for _, address := range member.Resolve(ctx, name) {
-		if ctx.Err() != nil || g.left.Load() {
-			return joined
-		}
-		if _, err := netip.ParseAddrPort(address); err == nil { // otherwise it did not resolve
-			n, _ := list.Join([]string{address})
-			joined = joined || n > 0
-		}
-	}
-	return joined
-}
-
-// Members returns the live nodes, including this one, sorted by address.
-func (g *Gossip) Members() []nodeMeta {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	var all []nodeMeta
-	for _, m := range g.nodes {
-		all = append(all, m)
-	}
-	slices.SortFunc(all, func(a, b nodeMeta) int { return strings.Compare(a.address, b.address) })
-	return all
-}
-
-// Addresses returns the addresses of the other live nodes.
+// Addresses returns the sorted addresses of the other live nodes.
 func (g *Gossip) Addresses() []string {
-	var all []string
-	for _, m := range g.Members() {
-		if m.address != g.self.address {
-			all = append(all, m.address)
-		}
-	}
-	return all
-}
-
-// Leave announces that this node is stopping, and waits for at most gossipLeaveTimeout. Afterwards
-// the node still receives gossip, but no longer participates.
-func (g *Gossip) Leave() error {
-	list := g.list.Load()
-	if list == nil || g.left.Swap(true) {
-		return nil
-	}
-	return list.Leave(gossipLeaveTimeout)
-}
-
-// Close stops gossiping. It is idempotent.
-func (g *Gossip) Close() error {
-	g.left.Store(true)
-	if list := g.list.Load(); list != nil {
-		_ = list.Shutdown()
-	}
-	return g.transport.Shutdown()
+	return slices.DeleteFunc(g.nodes.all(), func(address string) bool { return address == g.Address })
 }
 
 // libraryLog receives memberlist's log lines. They are logged only for debugging, since no decision
-// depends on them. The exception is a peer with a different key, which is logged as a warning once
-// a minute.
-type libraryLog struct {
-	to      *slog.Logger
-	repeats *hashilog.Repeats
-}
+// depends on them.
+type libraryLog struct{ to *slog.Logger }
 
 // Write implements io.Writer. Each call is one line, with its level in brackets.
-func (l *libraryLog) Write(line []byte) (int, error) {
+func (l libraryLog) Write(line []byte) (int, error) {
 	level, text := hashilog.LevelTrace, strings.TrimSpace(string(line))
 	if rest, found := strings.CutPrefix(text, "["); found {
 		name, message, _ := strings.Cut(rest, "] ")
@@ -254,19 +143,4 @@ func (l *libraryLog) Write(line []byte) (int, error) {
 	}
 	l.to.Log(context.Background(), level, "gossip", "message", text)
 	return len(line), nil
-}
-
-// refused logs input that the filter rejected.
-func (l *libraryLog) refused(from net.Addr, why error) {
-	host, _, _ := net.SplitHostPort(from.String())
-	if !errors.Is(why, errNoLabel) && l.repeats.Due(host+"\x00"+why.Error()) {
-		l.to.Warn("gossip refused", "from", host, "why", why)
-	}
-}
-
-// logOnce logs an error, unless it was logged within the last minute.
-func (l *libraryLog) logOnce(level slog.Level, what string, err error) {
-	if l.repeats.Due(what + "\x00" + err.Error()) {
-		l.to.Log(context.Background(), level, what, "error", err)
-	}
 }

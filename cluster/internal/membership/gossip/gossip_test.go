@@ -1,65 +1,115 @@
 package gossip
 
 import (
-	"errors"
+	"context"
+	"fmt"
+	"io"
 	"log/slog"
 	"net"
-	"slices"
-	"strings"
+	"sync"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 	"github.com/stretchr/testify/require"
-
-	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
-	"github.com/lockd-io/lockd/test/kit"
-	"github.com/lockd-io/lockd/test/kit/porttest"
 )
 
-// gossipAs starts a node that advertises a DNS name, on a new loopback port. It detects failures
-// quickly, and never forgets a dead node.
-func gossipAs(t *testing.T, name string) (_ *Gossip, _ *memberlist.Memberlist, address string) {
-	t.Helper()
-	bound, err := net.ResolveTCPAddr("tcp", porttest.Address(t))
-	require.NoError(t, err)
-	g, err := New(bound, Options{ID: "n", Address: name, ClusterKey: testKey, Logger: slog.New(slog.DiscardHandler)})
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = g.Close() })
-	g.transport.start(bound.IP, bound.Port+1)
-	c := g.config(bound.Port + 1)
-	c.ProbeInterval, c.ProbeTimeout, c.GossipToTheDeadTime = 50*time.Millisecond, 20*time.Millisecond, time.Hour
-	list, err := memberlist.Create(c)
-	require.NoError(t, err)
-	g.list.Store(list)
-	return g, list, g.transport.tcp.Addr().String()
+// A network connects nodes with pipes. A dial to silentAddress never completes.
+type network struct {
+	nodes sync.Map // *Gossip by address
 }
 
-// A node crashes, and its name then leads to another address, as a pod's does.
-func TestNodeReturnsAtNewAddress(t *testing.T) {
-	const moving = "b.example:7600"
-	a, _, first := gossipAs(t, "a.example:7600")
-	for _, life := range []string{"first", "second"} {
-		b, list, _ := gossipAs(t, moving)
-		kit.WaitFor(t, "the node to be listed at its "+life+" address", func() bool {
-			_, _ = list.Join([]string{first})
-			return slices.Contains(a.Addresses(), moving)
-		})
-		require.NoError(t, b.Close())
-		kit.WaitFor(t, "the node to be declared dead", func() bool { return len(a.Addresses()) == 0 })
+const silentAddress = "10.0.0.0:1"
+
+func (n *network) dial(ctx context.Context, address string) (net.Conn, error) {
+	if address == silentAddress {
+		<-ctx.Done()
+	}
+	peer, found := n.nodes.Load(address)
+	if !found {
+		return nil, syscall.ECONNREFUSED
+	}
+	here, there := net.Pipe()
+	go func() { _ = peer.(*Gossip).Serve(vanishing{there}) }()
+	return here, nil
+}
+
+// vanishing is a connection whose end goes unnoticed, like that to a host that has lost power.
+type vanishing struct{ net.Conn }
+
+func (v vanishing) Close() error {
+	_ = v.SetDeadline(time.Now()) // ends a Read in progress
+	time.Sleep(time.Millisecond)
+	_ = v.SetDeadline(time.Time{})
+	_, err := io.Copy(io.Discard, v.Conn)
+	return err
+}
+
+// start runs a node whose other members have moved away from silentAddress.
+func (n *network) start(t *testing.T, address string, join ...string) (_ *Gossip, stop func()) {
+	g := New(Options{
+		Address: address, Join: join, Dial: n.dial, Logger: slog.New(slog.DiscardHandler),
+		Members: func() []string { return []string{silentAddress} },
+	})
+	n.nodes.Store(address, g)
+	ctx, cancel := context.WithCancel(t.Context())
+	go g.Run(ctx)
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // for memberlist's last probe
+	return g, func() {
+		n.nodes.Delete(address)
+		cancel()
 	}
 }
 
-// A wrong key is logged once per host, whatever its port. Traffic that is not gossip is not logged.
-func TestRefusedGossipIsLogged(t *testing.T) {
-	var lines strings.Builder
-	l := &libraryLog{slog.New(slog.NewTextHandler(&lines, nil)), hashilog.NewRepeats()}
-	for port, host := range []byte{1, 1, 2} {
-		from := &net.UDPAddr{IP: net.IPv4(127, 0, 0, host), Port: port}
-		l.refused(from, errors.New("wrong key"))
-		l.refused(from, errNoLabel)
+func host(i int) string { return fmt.Sprintf("10.0.0.%d:7600", i) }
+
+// Each node knows only the next, which starts after it. A silent address delays nothing.
+func TestChainOfSeeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := new(network)
+		first, _ := n.start(t, host(1), host(2))
+		for i := 2; i <= 5; i++ {
+			time.Sleep(2 * searchInterval)
+			g, _ := n.start(t, host(i), host(i+1))
+			time.Sleep(2 * searchInterval)
+			require.Len(t, g.Addresses(), i-1)
+		}
+		time.Sleep(5 * time.Minute)
+		require.Equal(t, []string{host(2), host(3), host(4), host(5)}, first.Addresses())
+	})
+}
+
+// A host vanishes, and its name then leads to another, as a pod's does.
+func TestNodeReturnsOnAnotherHost(t *testing.T) {
+	const name = "b.example:7600"
+	synctest.Test(t, func(t *testing.T) {
+		n := new(network)
+		a, _ := n.start(t, host(1))
+		for range 2 {
+			_, stop := n.start(t, name, host(1))
+			time.Sleep(10 * time.Second)
+			for range 100 {
+				require.Equal(t, []string{name}, a.Addresses())
+				time.Sleep(time.Second)
+			}
+			stop()
+			time.Sleep(20 * time.Second)
+			require.Empty(t, a.Addresses())
+		}
+	})
+}
+
+func TestNodesAreBounded(t *testing.T) {
+	nodes := newLiveNodes()
+	require.Error(t, nodes.NotifyAlive(&memberlist.Node{Name: "no address"}))
+	require.Error(t, nodes.NotifyAlive(&memberlist.Node{Name: "a:1", Meta: make([]byte, memberlist.MetaMaxSize+1)}))
+	for i := range nodesMax {
+		n := &memberlist.Node{Name: host(i)}
+		require.NoError(t, nodes.NotifyAlive(n))
+		nodes.NotifyJoin(n)
 	}
-	if strings.Count(lines.String(), "\n") != 2 {
-		t.Errorf("got %v; want two lines", lines.String())
-	}
+	require.Error(t, nodes.NotifyAlive(&memberlist.Node{Name: "a:1"}))
+	require.NoError(t, nodes.NotifyAlive(&memberlist.Node{Name: host(1)}), "one that is known")
 }

@@ -10,189 +10,142 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+)
 
-	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/transport"
+// A stream's first byte says what it carries.
+const (
+	carriesPackets  = 'P'
+	carriesExchange = 'X'
 )
 
 const (
-	// gossipPacketMax is the size of the largest UDP packet.
-	gossipPacketMax = 1 << 16
-	// gossipStreamsMax limits concurrent incoming streams. Each is one short exchange, and a
-	// cluster has a few per minute.
-	gossipStreamsMax = 32
-	// gossipTimeout limits one stream exchange, including the dial.
-	gossipTimeout = 3 * time.Second
-	// gossipPause is the delay after a temporary socket error.
-	gossipPause = 50 * time.Millisecond
+	// exchangesMax limits concurrent incoming exchanges. A cluster has a few per minute.
+	exchangesMax = 32
+	// streamTimeout limits a dial, an exchange, and the delivery of a packet.
+	streamTimeout = 3 * time.Second
+	// placeholderHost is every node's IP address in memberlist, which insists on one. The transport
+	// dials a node's name instead, so a DNS name keeps working when its address changes.
+	placeholderHost = "127.0.0.1"
 )
 
-// A gossipTransport is memberlist's transport: a UDP and a TCP socket on the port above the node's.
-// Unlike memberlist's own transport, it filters its input, limits the number of streams, and closes
-// everything on Shutdown.
-type gossipTransport struct {
-	filter  *filter
-	udp     *net.UDPConn
-	tcp     *net.TCPListener
-	refused func(from net.Addr, why error)
+// A streamTransport runs memberlist over streams between nodes.
+type streamTransport struct {
+	dial      func(ctx context.Context, address string) (net.Conn, error)
+	packets   chan *memberlist.Packet
+	exchanges chan net.Conn
+	slots     map[byte]chan struct{} // semaphores for incoming streams, by what they carry
 
-	packets chan *memberlist.Packet
-	streams chan net.Conn
+	ctx     context.Context // canceled by Shutdown, which closes all streams
+	cancel  context.CancelFunc
+	senders sync.WaitGroup
 
-	ctx    context.Context // canceled by Shutdown, which closes all streams
-	cancel context.CancelFunc
-	loops  sync.WaitGroup
-	slots  chan struct{} // semaphore for incoming streams
-
-	advertised net.IP
-	port       int
+	mu     sync.Mutex             // guards queues, and orders Shutdown after the start of a sender
+	queues map[string]chan []byte // outgoing packets, by address; each has a sender
 }
 
-var _ memberlist.Transport = (*gossipTransport)(nil)
+var _ memberlist.NodeAwareTransport = (*streamTransport)(nil)
 
-func listenGossip(address string, filter *filter, refused func(net.Addr, error)) (*gossipTransport, error) {
-	tcp, err := net.Listen("tcp", address)
-	if err != nil {
-		return nil, gossipInUse(address, err)
-	}
-	udp, err := net.ListenPacket("udp", tcp.Addr().String())
-	if err != nil {
-		_ = tcp.Close()
-		return nil, gossipInUse(address, err)
-	}
-	t := &gossipTransport{
-		filter: filter, udp: udp.(*net.UDPConn), tcp: tcp.(*net.TCPListener), refused: refused,
-		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), slots: make(chan struct{}, gossipStreamsMax),
+func newTransport(dial func(context.Context, string) (net.Conn, error)) *streamTransport {
+	t := &streamTransport{
+		dial: dial, packets: make(chan *memberlist.Packet), exchanges: make(chan net.Conn),
+		queues: make(map[string]chan []byte),
+		slots: map[byte]chan struct{}{
+			carriesPackets:  make(chan struct{}, nodesMax),
+			carriesExchange: make(chan struct{}, exchangesMax),
+		},
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	return t, nil
+	return t
 }
 
-func gossipInUse(address string, err error) error {
-	return fmt.Errorf("cluster: gossip needs the port above the listen port, for TCP and UDP: %s: %w "+
-		"(free it, listen on another port, or disable gossip)", address, err)
+func (*streamTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
+	return net.ParseIP(placeholderHost), 1, nil
 }
 
-func (t *gossipTransport) start(advertised net.IP, port int) {
-	t.advertised, t.port = advertised, port
-	t.loops.Go(t.receive)
-	t.loops.Go(t.accept)
+func (t *streamTransport) PacketCh() <-chan *memberlist.Packet { return t.packets }
+
+func (t *streamTransport) StreamCh() <-chan net.Conn { return t.exchanges }
+
+// WriteTo is never called on a NodeAwareTransport, and neither is DialTimeout.
+func (*streamTransport) WriteTo([]byte, string) (time.Time, error) {
+	return time.Time{}, errors.ErrUnsupported
 }
 
-func (t *gossipTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
-	return t.advertised, t.port, nil
+func (*streamTransport) DialTimeout(string, time.Duration) (net.Conn, error) {
+	return nil, errors.ErrUnsupported
 }
 
-func (t *gossipTransport) WriteTo(b []byte, address string) (time.Time, error) {
-	to, err := net.ResolveUDPAddr("udp", address) // always an IP address, so there is no DNS lookup
-	if err == nil {
-		_, err = t.udp.WriteTo(b, to)
-	}
-	return time.Now(), err
-}
-
-func (t *gossipTransport) PacketCh() <-chan *memberlist.Packet { return t.packets }
-
-func (t *gossipTransport) StreamCh() <-chan net.Conn { return t.streams }
-
-func (t *gossipTransport) DialTimeout(address string, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(t.ctx, min(timeout, gossipTimeout))
-	defer cancel()
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+func (t *streamTransport) DialAddressTimeout(to memberlist.Address, _ time.Duration) (net.Conn, error) {
+	s, err := t.open(to.Name, carriesExchange)
 	if err != nil {
 		return nil, err
 	}
-	return t.stream(c, false), nil
+	return &exchange{Conn: s}, nil
 }
 
-// Shutdown implements memberlist.Transport. It is idempotent.
-func (t *gossipTransport) Shutdown() error {
+func (t *streamTransport) Shutdown() error {
+	t.mu.Lock()
 	t.cancel()
-	_ = t.udp.Close()
-	_ = t.tcp.Close()
-	t.loops.Wait()
+	t.mu.Unlock()
+	t.senders.Wait()
 	return nil
 }
 
-func (t *gossipTransport) receive() {
-	buffer := make([]byte, gossipPacketMax)
-	for t.ctx.Err() == nil {
-		n, from, err := t.udp.ReadFrom(buffer)
-		at := time.Now()
-		if err != nil {
-			wait.For(t.ctx, nil, gossipPause)
-			continue
-		}
-		if err := t.filter.packet(buffer[:n]); err != nil {
-			t.refused(from, err)
-			continue
-		}
-		packet := &memberlist.Packet{Buf: append([]byte(nil), buffer[:n]...), From: from, Timestamp: at}
-		select {
-		case t.packets <- packet:
-		case <-t.ctx.Done():
-		}
+func (t *streamTransport) open(address string, carries byte) (*stream, error) {
+	ctx, cancel := context.WithTimeout(t.ctx, streamTimeout)
+	defer cancel()
+	c, err := t.dial(ctx, address)
+	if err != nil {
+		return nil, err
 	}
+	s := t.newStream(c)
+	if _, err := s.Write([]byte{carries}); err != nil {
+		s.cancel()
+		return nil, err
+	}
+	return s, nil
 }
 
-func (t *gossipTransport) accept() {
-	var descriptors transport.Descriptors
-	for t.ctx.Err() == nil {
-		c, err := t.tcp.Accept()
-		if err != nil {
-			wait.For(t.ctx, nil, gossipPause)
-			continue
-		}
-		if descriptors.Low() {
-			_ = c.Close() // too many files are open; packets and outgoing streams still work
-			continue
-		}
-		select {
-		case t.slots <- struct{}{}:
-		default:
-			_ = c.Close()
-			continue
-		}
-		select {
-		case t.streams <- t.stream(c, true):
-		case <-t.ctx.Done():
-		}
+func (t *streamTransport) serve(c net.Conn) error {
+	s := t.newStream(c)
+	defer s.cancel()
+	var carries [1]byte
+	if _, err := io.ReadFull(s, carries[:]); err != nil {
+		return err
 	}
+	slots := t.slots[carries[0]]
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+	default:
+		return fmt.Errorf("%w: more than %d streams of type %q", errRefused, cap(slots), carries[0])
+	}
+	if carries[0] == carriesPackets {
+		return t.receive(s)
+	}
+	select {
+	case t.exchanges <- &exchange{Conn: s}:
+		<-s.closed
+	case <-s.closed:
+	}
+	return nil
 }
 
-func (t *gossipTransport) stream(c net.Conn, incoming bool) net.Conn {
-	return &gossipConn{
-		Conn: c, transport: t, incoming: incoming, release: context.AfterFunc(t.ctx, func() { _ = c.Close() }),
-	}
-}
-
-// A gossipConn is a stream whose input is filtered on the first Read.
-type gossipConn struct {
+// A stream is a connection that Shutdown closes too.
+type stream struct {
 	net.Conn
-	transport *gossipTransport
-	incoming  bool
-	release   func() bool // reports whether the stream was open
-
-	content io.Reader // the filtered input; memberlist is the only reader
-	err     error
+	cancel context.CancelFunc
+	closed <-chan struct{}
 }
 
-func (c *gossipConn) Read(b []byte) (int, error) {
-	if c.content == nil && c.err == nil {
-		c.content, c.err = c.transport.filter.stream(c.Conn, c.incoming)
-		if errors.Is(c.err, errGossip) {
-			c.transport.refused(c.RemoteAddr(), c.err)
-		}
-	}
-	if c.err != nil {
-		return 0, c.err
-	}
-	return c.content.Read(b)
+func (t *streamTransport) newStream(c net.Conn) *stream {
+	ctx, cancel := context.WithCancel(t.ctx)
+	context.AfterFunc(ctx, func() { _ = c.Close() })
+	_ = c.SetDeadline(time.Now().Add(streamTimeout))
+	return &stream{c, cancel, ctx.Done()}
 }
 
-func (c *gossipConn) Close() error {
-	if c.release() && c.incoming {
-		<-c.transport.slots
-	}
-	return c.Conn.Close()
+func (s *stream) Close() error {
+	s.cancel()
+	return nil
 }

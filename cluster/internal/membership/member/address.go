@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"strconv"
 	"sync"
@@ -74,20 +73,6 @@ func Unspecified(address string) bool {
 	}
 	ip := net.ParseIP(host)
 	return host == "" || ip != nil && ip.IsUnspecified()
-}
-
-// PortAbove returns address with the next higher port, which a node uses for gossip.
-func PortAbove(address string) (string, bool) { return offsetPort(address, 1) }
-
-// PortBelow returns address with the next lower port.
-func PortBelow(address string) (string, bool) { return offsetPort(address, -1) }
-
-func offsetPort(address string, by int) (string, bool) {
-	host, port, err := net.SplitHostPort(address)
-	number, portErr := strconv.Atoi(port)
-	shifted := number + by
-	valid := err == nil && portErr == nil && number > 0 && shifted > 0 && shifted <= math.MaxUint16
-	return net.JoinHostPort(host, strconv.Itoa(shifted)), valid
 }
 
 // resolvedMax limits how many of a DNS name's addresses are used. It far exceeds the size of any

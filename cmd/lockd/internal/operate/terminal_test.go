@@ -76,7 +76,7 @@ func serveBackend(t *testing.T, b backend.Backend) *terminal {
 // serveNode returns a terminal for a cluster of one node.
 func serveNode(t *testing.T) *terminal {
 	s, err := server.Open(server.Config{Node: cluster.Config{
-		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, NoGossip: true,
+		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1,
 		Logger: slog.New(slog.DiscardHandler),
 	}})
 	require.NoError(t, err)

@@ -40,7 +40,9 @@ type serveFlags struct {
 }
 
 const serveHelp = `Run one node. Three nodes tolerate one failure, and five tolerate two.
-All protocols share one port. --join takes that port, and may include this node.
+All protocols share one port. List every initial member in --join, which can
+include this node: with fewer, a node that has lost its disk can form a second
+cluster with new ones. Nodes learn all other addresses by gossip.
 
 The node prints "ready node=ID listen=HOST:PORT" once it has caught up with the
 leader. On SIGTERM or SIGINT it transfers leadership, drains its clients and
@@ -54,8 +56,7 @@ Off loopback, a node needs two things:
   - --tls-ca, --tls-cert and --tls-key, from "lockd cert" or your own CA, which
     are reloaded when they change. On a trusted network, --insecure skips TLS.
 Alternatively, --fleet-key-file or LOCKD_FLEET_KEY replaces both. Nodes and
-clients then derive their certificates from that key (at least 32 random bytes),
-and gossip is off unless --cluster-key-file is given too.
+clients then derive their certificates from that key (at least 32 random bytes).
 
 A member is bound to the address that it advertises. To change that address,
 start it once with --moved and the new one, but only if the process at the old
@@ -112,7 +113,7 @@ func Command() *cobra.Command {
 	cli.GroupFlags(command, []cli.FlagGroup{
 		{Title: "This node", Flags: "node-id data-dir listen advertise moved external-url"},
 		{Title: "Configuration and checks", Flags: "config check probe"},
-		{Title: "Forming a cluster", Flags: "join bootstrap-expect bootstrap-alone no-gossip await-backup"},
+		{Title: "Forming a cluster", Flags: "join bootstrap-expect bootstrap-alone await-backup"},
 		{Title: "Automatic membership and upgrades", Flags: "voters zone leave-on-close auto-finalize"},
 		{Title: "Leadership", Flags: "leader-priority heartbeat-timeout"},
 		{
@@ -138,7 +139,7 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.config.Listen, "listen", "", "listen on `HOST:PORT`")
 	flags.StringVar(&f.config.Advertise, "advertise", "",
 		"`HOST:PORT` at which peers and clients reach this node (default: --listen)")
-	flags.StringSliceVar(&f.config.Join, "join", nil, "find other nodes at `HOST:PORT,...`; one reachable node is enough")
+	flags.StringSliceVar(&f.config.Join, "join", nil, "find other nodes at `HOST:PORT,...`; list every initial member")
 	flags.IntVar(&f.config.BootstrapExpect, "bootstrap-expect", 0, "bootstrap a new cluster of this many nodes")
 	flags.BoolVar(&f.config.BootstrapAlone, "bootstrap-alone", false,
 		"with --bootstrap-expect 1: bootstrap even if nodes in --join do not respond")
@@ -151,7 +152,6 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 	f.addVoters(flags)
 	flags.StringVar(&f.clusterKeyFile, "cluster-key-file", "", "`FILE` with the cluster key, which all nodes share")
 	f.addTLS(flags)
-	flags.BoolVar(&f.config.NoGossip, "no-gossip", false, "disable gossip (on PORT+1), and find nodes only through --join")
 	flags.StringVar(&f.pprof, "pprof", "", "serve Go profiles on `HOST:PORT`, which must be loopback")
 	flags.String("config", "", "read flags from a YAML `FILE`")
 	flags.BoolVar(&f.probeOnly, "probe", false,

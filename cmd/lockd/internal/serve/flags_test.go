@@ -12,7 +12,7 @@ import (
 
 func TestIneffectiveFlagsAreRejected(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "lockd.yaml")
-	require.NoError(t, os.WriteFile(file, []byte("no-gossip: true\n---\npolicy: policy.yaml\n"), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte("insecure: true\n---\npolicy: policy.yaml\n"), 0o600))
 	for flags, want := range map[string]string{
 		"--await-backup":                     "bootstrap-expect",
 		"--probe":                            "one at a time",

@@ -28,11 +28,9 @@ func TestFleetKeyIsEnoughOffLoopback(t *testing.T) {
 	inKeyDir(t)
 	c := validated(t, "--listen 192.0.2.1:7600 --fleet-key-file a").config
 	require.NotNil(t, c.Credentials, "the node is unprotected")
-	require.True(t, c.NoGossip, "the node is unprotected")
 	c = validated(t, "--listen 192.0.2.1:7600 --fleet-key-file a --cluster-key-file b").config
-	require.NotNil(t, c.Credentials, "gossip does not use its key")
-	require.False(t, c.NoGossip, "gossip does not use its key")
-	require.EqualValues(t, 'b', c.ClusterKey[0], "gossip does not use its key")
+	require.NotNil(t, c.Credentials, "the node is unprotected")
+	require.EqualValues(t, 'b', c.ClusterKey[0], "the cluster key was overridden")
 	for line, want := range map[string]string{
 		"--fleet-name prod":                         "but not its key",
 		"--fleet-key-file a --tls-ca ca.pem":        "not both",

@@ -49,12 +49,12 @@ func TestFlagsReachTheNode(t *testing.T) {
 	require.NoError(t, os.WriteFile("key", []byte(" secret\n"), 0o600))
 	require.NoError(t, os.WriteFile("yaml", []byte("join: [a:1, b:1]\nnode-id: other"), 0o600))
 	f := parsed(t, `--config yaml --cluster-key-file key --advertise localhost:2 --bootstrap-expect 3 --bootstrap-alone
-		--await-backup --auto-finalize --moved localhost:2 --no-gossip --heartbeat-timeout 5ns
+		--await-backup --auto-finalize --moved localhost:2 --heartbeat-timeout 5ns
 		--snapshot-bytes 6 --snapshot-interval 7ns --trailing-logs 8 --mirror redis://r --guard g/ --publish p/`)
 	require.NoError(t, f.check())
 	want := cluster.Config{
 		ID: "n1", DataDir: "d", Listen: "127.0.0.1:1", Advertise: "localhost:2", Join: []string{"a:1", "b:1"},
-		BootstrapExpect: 3, BootstrapAlone: true, AwaitBackup: true, AutoFinalize: true, Moved: true, NoGossip: true,
+		BootstrapExpect: 3, BootstrapAlone: true, AwaitBackup: true, AutoFinalize: true, Moved: true,
 		HeartbeatTimeout: 5, SnapshotBytes: 6, SnapshotInterval: 7, TrailingLogs: 8,
 		Guard: []string{"g/"}, ClusterKey: []byte("secret"),
 	}

@@ -61,7 +61,6 @@ spec:
             - --listen=:7600
             - --advertise=$(POD_NAME).$(POD_NAMESPACE).svc:7600
             - --join={{ join "," $join }}
-            - --no-gossip # all addresses are known
             - --bootstrap-expect=$(REPLICAS)
             - --data-dir=/data/node # not /data itself, whose mode Kubernetes controls
             - --cluster-key-file=/secret/key

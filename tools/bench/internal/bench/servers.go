@@ -33,7 +33,7 @@ type Cluster []*Server
 // Lockd is three lockd nodes. flags, if not nil, returns extra flags for a node.
 func Lockd(binary string, flags func(s *Server) []string) Service {
 	return Service{3, func(s *Server, all Cluster) error {
-		nodes := launcher.NewCluster(binary, s.Dir, all.Addresses(), "--no-gossip", "--log-level", "error")
+		nodes := launcher.NewCluster(binary, s.Dir, all.Addresses(), "--log-level", "error")
 		s.Node = nodes[slices.Index(all, s)]
 		if flags != nil {
 			s.Args = append(s.Args, flags(s)...)
