@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
 	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/transport"
 )
 
 // openJoining opens a node outside a world, with its own Join list.
@@ -99,5 +100,41 @@ func TestGossipMembers(t *testing.T) {
 	})
 	if got := stranger.gossip.Addresses(); len(got) != 0 {
 		t.Errorf("the stranger hears of %v", got)
+	}
+}
+
+// All nodes join through a, which restarts empty. It refuses all streams, and so learns of its
+// cluster only from their handshakes.
+//
+//fault:handshake-is-no-sighting
+func TestWipedSeedRemembersItsCluster(t *testing.T) {
+	key, at := porttest.ClusterKey(), porttest.Addresses(t, 3)
+	var nodes []*Node
+	for i, id := range []string{"a", "b", "c"} {
+		nodes = append(nodes, openJoining(t, key, id, at[i], 3, at[0]))
+	}
+	for _, n := range nodes {
+		clustertest.Eventually(t, "three voters", func() bool { return len(n.members.Voters()) == 3 })
+	}
+	require.NoError(t, nodes[0].Abort())
+	wiped, err := openNode(
+		Config{ID: "a", DataDir: t.TempDir(), Listen: at[0], Join: at[:1], BootstrapExpect: 3, ClusterKey: key},
+		testHooks{refuseStream: func(transport.Kind, string) bool { return true }})
+	require.NoError(t, err)
+	defer wiped.Abort()
+	clustertest.Eventually(t, "the sighting to be saved", func() bool {
+		return wiped.identity.Record().Seen.Cluster == nodes[1].identity.ClusterID()
+	})
+}
+
+func TestShortJoinListIsReported(t *testing.T) {
+	key, at := porttest.ClusterKey(), porttest.Addresses(t, 3)
+	for n, want := range map[*Node]string{
+		openJoining(t, key, "a", at[0], 3, at...):        "^$",
+		openJoining(t, key, "b", at[1], 3, at[0], at[2]): "^$",
+		openJoining(t, key, "c", at[2], 3, at[0], at[2]): "1, instead of at least 2",
+	} {
+		clustertest.Eventually(t, "three voters", func() bool { return len(n.members.Voters()) == 3 })
+		require.Regexp(t, want, n.driver.SeedProblem(t.Context()), n.cfg.ID)
 	}
 }

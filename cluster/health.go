@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/fsm"
@@ -48,14 +49,20 @@ func (n internalNode) MembersHealth(ctx context.Context) []admin.NodeHealth {
 	return all
 }
 
+// seedLookupTimeout keeps slow DNS from making a member look unresponsive.
+const seedLookupTimeout = 500 * time.Millisecond
+
 func (n *Node) ownHealth() *admin.NodeHealth {
+	lookup, cancel := context.WithTimeout(n.ctx, seedLookupTimeout)
+	defer cancel()
+	join := n.driver.SeedProblem(lookup)
 	status, _ := n.internal().Status(n.ctx) // never fails
 	space := n.storage.Space()
 	links, _ := n.links()
 	return &admin.NodeHealth{
 		ID: status.Node, Responded: true, Term: status.Term, Applied: status.AppliedIndex,
 		DiskFree: space.Free, DiskSize: space.Size, DiskLow: space.Low,
-		Waiting: status.Waiting, Condition: status.Condition, Links: links,
+		Waiting: status.Waiting, Condition: status.Condition, Links: links, Join: join,
 		Commits: n.machine.History.Commits(), ClientCertificates: n.port.ClientCertificates(),
 		Quotas: n.port.Usage().NearQuotas(),
 	}

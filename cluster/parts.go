@@ -84,7 +84,7 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 		MaxLevel: n.hooks.knows, Level: n.machine.Level, OldAddressTimeout: n.hooks.oldAddressTimeout,
 		Members: &n.table, Moved: n.cfg.Moved, Unconfirmed: n.dir.unconfirmed, WallClock: n.hooks.wallClock,
 		CloseStreams: func(of member.Ref, except api.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.refused,
-		Logger: n.cfg.Logger,
+		Sighted: func(c member.ClusterID) { n.driver.Sighted(c) }, Logger: n.cfg.Logger,
 	})
 	n.raftTransport = raftpatch.New(raftpatch.Options{
 		Self: member.ServerAddress{Ref: self, Address: n.address}, Locate: n.locate, Members: &n.table,

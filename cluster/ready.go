@@ -254,6 +254,9 @@ func (n internalNode) Status(context.Context) (admin.Status, error) {
 	for _, m := range n.members.Nodes() {
 		s.Nodes = append(s.Nodes, admin.NodeStatus{ID: m.ID, Address: m.Address, Voter: m.Voter, Alive: m.Alive})
 	}
+	for _, r := range n.driver.Discovered() {
+		s.Discovered = append(s.Discovered, admin.DiscoveredNode{ID: r.ID, Address: r.Address})
+	}
 	if n.pilot != nil {
 		n.addFleet(&s)
 	}

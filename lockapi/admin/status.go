@@ -16,6 +16,9 @@ type Status struct {
 	Level        api.Level    `json:"level"`
 	Nodes        []NodeStatus `json:"nodes"`
 
+	// Discovered lists the empty nodes that have found the cluster, and wait for an operator to add
+	// them. One that has a member's ID waits to replace that member.
+	Discovered []DiscoveredNode `json:"discovered,omitempty"`
 	// Predecessors lists the clusters that this one has replaced, from a backup or in a fleet,
 	// newest first. Their clients can continue here.
 	Predecessors []string `json:"predecessors,omitempty"`
@@ -94,6 +97,12 @@ type NodeStatus struct {
 	Leaving bool   `json:"leaving,omitempty"`
 }
 
+// A DiscoveredNode is a running node that belongs to no cluster yet.
+type DiscoveredNode struct {
+	ID      string `json:"id"`
+	Address string `json:"address"`
+}
+
 // NodeHealth is one member's response to a health poll by another.
 type NodeHealth struct {
 	ID        string    `json:"id"`
@@ -106,6 +115,8 @@ type NodeHealth struct {
 	DiskLow   bool      `json:"disk_low"`          // full or nearly full, so the node avoids leadership
 	Waiting   string    `json:"waiting,omitempty"` // as in Status
 	Condition Condition `json:"condition"`
+	// Join describes why the node could form a second cluster if it lost its disk, or is empty.
+	Join string `json:"join,omitempty"`
 	// WallClock is the member's wall clock at the end of the poll, or 0 if that is unknown.
 	WallClock api.WallTime `json:"-"`
 	// Links has a voter's links to the other voters that respond to it, by ID.

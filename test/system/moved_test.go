@@ -33,12 +33,13 @@ func (n *node) moveTo(address, join string) {
 }
 
 // awaitAddresses waits until every node reports all nodes as alive at their current addresses.
-func (c *cluster) awaitAddresses() {
+func (c *cluster) awaitAddresses(flags ...string) {
 	c.t.Helper()
 	poll(c.t, "all nodes know each other's addresses", func() bool {
 		for _, asked := range c.nodes {
 			var s status
-			if query(&s, "status", "--endpoints", asked.Address) != nil || s.Leader == "" || len(s.Nodes) != len(c.nodes) {
+			args := append([]string{"status", "--endpoints", asked.Address}, flags...)
+			if query(&s, args...) != nil || s.Leader == "" || len(s.Nodes) != len(c.nodes) {
 				return false
 			}
 			for i, n := range s.Nodes { // both are sorted by ID

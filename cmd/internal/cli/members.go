@@ -10,7 +10,8 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
 )
 
-// PrintMembers prints a cluster's members, with tabs between the columns, and a fleet's summary.
+// PrintMembers prints a cluster's members and the nodes that wait to be added, with tabs between
+// the columns, and a fleet's summary.
 func PrintMembers(w io.Writer, s admin.Status) {
 	zones := slices.ContainsFunc(s.Nodes, func(n admin.NodeStatus) bool { return n.Zone != "" })
 	row := func(id, address, role, alive, zone string) {
@@ -27,6 +28,17 @@ func PrintMembers(w io.Writer, s admin.Status) {
 			role += ", leaving"
 		}
 		row(n.ID, n.Address, role, map[bool]string{true: "yes", false: "no"}[n.Alive], n.Zone)
+	}
+	if len(s.Discovered) > 0 {
+		fmt.Fprintln(w, "\nDISCOVERED\tADDRESS\tWAITS FOR")
+	}
+	for _, d := range s.Discovered {
+		id, address := Printable(d.ID), Printable(d.Address)
+		action := "add"
+		if slices.ContainsFunc(s.Nodes, func(n admin.NodeStatus) bool { return n.ID == d.ID }) {
+			action = "replace " + id
+		}
+		fmt.Fprintf(w, "%s\t%s\tlockd members %s %s %s\n", id, address, action, id, address)
 	}
 	if fleet := diagnose.FleetOf(&s); fleet != nil {
 		fmt.Fprintf(w, "\n%s\n", fleet.Summary)

@@ -27,6 +27,9 @@ func StatusResponse(s admin.Status) *lockdv1.StatusResponse {
 			Id: n.ID, Address: n.Address, Voter: n.Voter, Alive: n.Alive, Zone: n.Zone, Leaving: n.Leaving,
 		})
 	}
+	for _, n := range s.Discovered {
+		m.Discovered = append(m.Discovered, &lockdv1.Member{Id: n.ID, Address: n.Address})
+	}
 	if f := s.Fleet; f != nil {
 		m.Fleet = &lockdv1.Fleet{
 			Spare: f.Spare, Spares: uint32(f.Spares), Tolerates: uint32(f.Tolerates), Problems: f.Problems,
@@ -57,6 +60,9 @@ func StatusOf(m *lockdv1.StatusResponse) admin.Status {
 			ID: n.GetId(), Address: n.GetAddress(), Voter: n.GetVoter(), Alive: n.GetAlive(),
 			Zone: n.GetZone(), Leaving: n.GetLeaving(),
 		})
+	}
+	for _, n := range m.GetDiscovered() {
+		s.Discovered = append(s.Discovered, admin.DiscoveredNode{ID: n.GetId(), Address: n.GetAddress()})
 	}
 	if f := m.GetFleet(); f != nil {
 		s.Fleet = &admin.FleetStatus{

@@ -34,6 +34,7 @@ func Checks() []Check {
 		{ClientCertificate, Warning, "a client's certificate expires soon, or has expired", expiringClients, nil},
 		{"invalid-file", Warning, "a file that a node reads at its next start is invalid", ofNodes(invalidFile), nil},
 		{"data-dir", Warning, "a member has restarted with an empty data directory", nil, emptied},
+		{"join", Warning, "a node that loses its disk could form a second cluster", ofNodes(fewSeeds), nil},
 		{"down", Warning, "a node is down", ofCluster(nodesDown), nil},
 		{"redundancy", Warning, "the cluster cannot tolerate any node failure", ofCluster(noRedundancy), nil},
 		{"fleet", Warning, "a replica cannot vote, or discovery does not match the replicas", fleetProblems, nil},
@@ -134,6 +135,11 @@ func expiringCertificate(_ *Survey, m *Member) (problem, remedy string) {
 
 func invalidFile(_ *Survey, m *Member) (problem, remedy string) {
 	return m.Health.Condition.Files, "fix this before the node restarts"
+}
+
+func fewSeeds(_ *Survey, m *Member) (problem, remedy string) {
+	return m.Health.Join, "list every member in join, without bootstrap-alone, or remove bootstrap-expect; " +
+		"then restart the node"
 }
 
 func nodesDown(s *Survey) (problem, remedy string) {

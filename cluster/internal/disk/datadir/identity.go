@@ -96,7 +96,7 @@ func newRecord(id string) Record {
 	return Record{Version: api.FormatVersion, Ref: member.Ref{ID: id, Instance: member.Instance(backend.NewNonce())}}
 }
 
-// A Sighting is a cluster, and the address at which one of its members responded.
+// A Sighting is a cluster, and the address at which one of its members responded, if any has.
 type Sighting struct {
 	Cluster member.ClusterID `json:"cluster_id"`
 	Address string           `json:"address"`

@@ -71,6 +71,9 @@ type Options struct {
 	// CloseStreams closes the Raft streams to a member, except those to the process with the given
 	// boot ID. It may be nil.
 	CloseStreams func(of member.Ref, except api.Nonce)
+	// Sighted is called for every authenticated handshake, in either direction, in which the peer
+	// names a cluster while this node has none. It may be nil.
+	Sighted func(member.ClusterID)
 	// Fail is called once if the cluster permanently refuses this node. It must not block.
 	Fail func(error)
 	// MaxLevel is the highest feature level that this node advertises. The default is
@@ -226,6 +229,10 @@ func isOpen(kind transport.Kind) bool {
 
 // admit applies the checks that need only the handshake.
 func (p *Peers) admit(kind transport.Kind, peer transport.Identity) error {
+	//fault:handshake-is-no-sighting false
+	if c := member.ClusterID(peer.Cluster); c.Known() && !p.Identity.ClusterID().Known() && p.Sighted != nil {
+		p.Sighted(c)
+	}
 	if kind != transport.KindFleet && p.Unconfirmed() {
 		return errUnconfirmed
 	}

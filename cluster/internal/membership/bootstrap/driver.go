@@ -126,6 +126,22 @@ func (d *Driver) Status() string {
 	return d.waitingFor()
 }
 
+// Discovered returns the empty nodes that have recently asked this member about its cluster, sorted
+// by ID. Gossip leads them to every member.
+func (d *Driver) Discovered() (waiting []peers.Report) {
+	if d.Passive || d.Status() != "" {
+		return nil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, s := range d.formation.contacted(d.now()) {
+		if s.Empty() && !d.Hooks.Member(s.Ref) {
+			waiting = append(waiting, s.Report)
+		}
+	}
+	return waiting
+}
+
 func (d *Driver) waitingFor() string {
 	switch self := d.formation.self; {
 	case d.addStatus != "":

@@ -35,6 +35,9 @@ func (d *Driver) handle(ctx context.Context, peer transport.Identity, q peers.Re
 	if !membersOnly && refusal == (peers.Refusal{}) {
 		r.Refusal = d.respond(q)
 	}
+	if refusal.Code == peers.RefusedIDInUse {
+		d.formation.observe(d.now(), q.From) // it waits to replace the member with its ID
+	}
 	r.From = d.report()
 	return r
 }

@@ -17,6 +17,9 @@
 //   - That node has moved its promise only after the first proposer abdicated, which is final, and
 //     excludes bootstrapping. Enforced by [formation.step] (F3, F4).
 //   - A promise or an abdication is durable before it is revealed. Enforced by [Driver.save].
+//   - A member that loses its disk, and with it its promise, forms no second cluster with new nodes.
+//     Enforced by [formation.silentQuorum] (F7) if Join lists the other members, and otherwise by
+//     [Driver.Sighted] (F6) once they have dialed it.
 //   - The nodes know of each other. Left to the user: "Neither knows of the other" in
 //     docs/reference/limits.md.
 package bootstrap
@@ -55,7 +58,10 @@ import (
 //   - F5. A proposer with E promises, including its own, creates the cluster ID, bootstraps a
 //     single-node cluster, and then adds the other E-1 nodes one at a time.
 //   - F6. A node that learns of an existing cluster only waits to be added, even if that cluster
-//     goes silent or the node restarts (see memory.go).
+//     goes silent or the node restarts (see memory.go). Every authenticated handshake that names
+//     a cluster counts.
+//   - F7. A proposer does not bootstrap while the Join addresses that do not respond could be a
+//     quorum of E (see seeds.go).
 //
 // Liveness, if all nodes can reach each other: promises go to nodes that propose or have abdicated,
 // and abdications go to lower IDs. So the lowest proposer remains, and gets every promise that it
@@ -140,13 +146,12 @@ func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) 
 			next.Promised = f.self.Ref
 		}
 	case f.self.Ref:
-		if promised := f.promisedPeers(now); len(promised) >= f.expect-1 && !f.tooManyCandidates(now) {
+		promised := f.promisedPeers(now)
+		if len(promised) >= f.expect-1 && !f.tooManyCandidates(now) && f.silentQuorum(now) == nil {
 			next.Cluster, next.Seen = f.newClusterID, datadir.Sighting{} // F5
 			next.InitialMembers = append([]datadir.InitialMember{{Ref: f.self.Ref, Address: f.address, Level: f.level}},
 				promised[:f.expect-1]...)
-			next.AwaitBackup = f.awaitBackup || slices.ContainsFunc(f.contacted(now), func(s observation) bool {
-				return s.AwaitBackup // even if it is not an initial member
-			})
+			next.AwaitBackup = f.replacesLostCluster(now)
 			return next, nil
 		}
 		for _, s := range f.peers(now) {
@@ -162,6 +167,11 @@ func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) 
 		}
 	}
 	return next, ask
+}
+
+// replacesLostCluster reports whether any node has AwaitBackup, even if it is no initial member.
+func (f *formation) replacesLostCluster(now time.Duration) bool {
+	return f.awaitBackup || slices.ContainsFunc(f.contacted(now), func(s observation) bool { return s.AwaitBackup })
 }
 
 // mayPropose implements F1. Nodes with a lower ID that have promised to join another node do not

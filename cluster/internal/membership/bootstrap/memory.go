@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,11 +19,30 @@ import (
 // A node also defers to other empty nodes that have met a cluster. It neither saves that nor passes
 // it on, or nodes that are emptied one at a time would keep reminding each other.
 
+// Sighted records that a member of a cluster has made contact with this empty node, even if its
+// stream is refused. The leader's attempts to replicate might be all that a wiped member sees.
+func (d *Driver) Sighted(c member.ClusterID) {
+	if d.Passive {
+		return // the autopilot decides what a fleet's node remembers
+	}
+	defer d.wake()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.formation.sight(datadir.Sighting{Cluster: c})
+}
+
+// sight keeps the first cluster, and the first address that is known for it.
+func (f *formation) sight(s datadir.Sighting) {
+	if !f.sighting.Cluster.Known() || f.sighting.Address == "" && f.sighting.Cluster == s.Cluster {
+		f.sighting = s
+	}
+}
+
 // remember records what a report says about existing clusters.
 func (f *formation) remember(r peers.Report) {
 	//fault:cluster-forgotten false
-	if !r.Empty() && !f.sighting.Cluster.Known() {
-		f.sighting = datadir.Sighting{Cluster: r.Cluster, Address: r.Address}
+	if !r.Empty() {
+		f.sight(datadir.Sighting{Cluster: r.Cluster, Address: r.Address})
 	}
 	if !r.SeenCluster.Known() {
 		delete(f.witnesses, r.ID)
@@ -42,7 +62,7 @@ func (f *formation) seenCluster() member.ClusterID {
 // remembered describes the cluster that keeps this node from forming another, or returns "".
 func (f *formation) remembered() string {
 	if seen := f.seenCluster(); seen.Known() {
-		return fmt.Sprintf("has seen cluster %s at %s", seen, f.sighting.Address)
+		return fmt.Sprintf("has seen cluster %s at %s", seen, cmp.Or(f.sighting.Address, "an unknown address"))
 	}
 	if f.awaitBackup || len(f.witnesses) == 0 {
 		return ""

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
@@ -94,4 +97,17 @@ func TestAwaitBackupEndsTheMemory(t *testing.T) {
 	if next, _ := proposer.step(0); !next.Cluster.Known() || !next.AwaitBackup {
 		t.Errorf("got %+v; want a cluster that awaits the backup", next)
 	}
+}
+
+// A handshake has no address, which a later report supplies.
+func TestSightingWithoutAddress(t *testing.T) {
+	f := testFormation("n3", "")
+	r := memberReport("n8", 9)
+	f.sight(datadir.Sighting{Cluster: r.Cluster})
+	require.False(t, takesPart(f))
+	require.NotContains(t, f.addresses(), "")
+	f.observe(time.Hour, r)
+	f.sight(datadir.Sighting{Cluster: r.Cluster})
+	saved, _ := f.step(time.Hour)
+	require.Equal(t, datadir.Sighting{Cluster: r.Cluster, Address: r.Address}, saved.Seen)
 }

@@ -85,7 +85,7 @@ func (f *formation) addHints(now time.Duration, addresses []string) {
 // addresses returns the addresses to probe: Join addresses, contacted nodes, and hints.
 func (f *formation) addresses() []string {
 	all := slices.Clone(f.join)
-	if f.sighting.Cluster.Known() {
+	if f.sighting.Address != "" {
 		all = append(all, f.sighting.Address)
 	}
 	for key := range f.seen {

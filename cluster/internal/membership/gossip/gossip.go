@@ -70,7 +70,9 @@ func (g *Gossip) Run(ctx context.Context) {
 	var joining sync.Map // by address, so that a silent one neither delays the others nor piles up
 	for ctx.Err() == nil {
 		members := g.Members()
-		for _, address := range slices.DeleteFunc(slices.Concat(g.Join, members), g.nodes.has) {
+		// A restarted node responds to its peers' pings, but memberlist does not add their senders.
+		known := slices.Concat(g.Join, members, g.transport.recipients())
+		for _, address := range slices.DeleteFunc(known, g.nodes.has) {
 			if _, busy := joining.LoadOrStore(address, nil); !busy {
 				joins.Go(func() {
 					defer joining.Delete(address)

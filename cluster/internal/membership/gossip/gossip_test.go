@@ -113,3 +113,20 @@ func TestNodesAreBounded(t *testing.T) {
 	require.Error(t, nodes.NotifyAlive(&memberlist.Node{Name: "a:1"}))
 	require.NoError(t, nodes.NotifyAlive(&memberlist.Node{Name: host(1)}), "one that is known")
 }
+
+// A seed lists no other node. If it restarts before it is missed, no node joins it either.
+func TestRestartedSeedRejoins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := new(network)
+		_, stop := n.start(t, host(1))
+		n.start(t, host(2), host(1))
+		for range 10 {
+			time.Sleep(time.Minute)
+			stop()
+			var seed *Gossip
+			seed, stop = n.start(t, host(1))
+			time.Sleep(streamTimeout + 3*probeInterval)
+			require.Equal(t, []string{host(2)}, seed.Addresses())
+		}
+	})
+}

@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -46,6 +48,13 @@ func (t *streamTransport) WriteToAddress(b []byte, to memberlist.Address) (time.
 	default:
 	}
 	return time.Now(), nil
+}
+
+// recipients returns the addresses to which packets were sent recently.
+func (t *streamTransport) recipients() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Keys(t.queues))
 }
 
 // send delivers a queue's packets until the stream fails or is idle. The next packet then starts

@@ -25,6 +25,9 @@ func newMembers() *cobra.Command {
 		Long: `List the cluster's nodes as the leader sees them. A node is alive if the leader
 has had contact with it within an election timeout.
 
+Empty nodes that have been discovered follow, each with the command that adds
+it. --json prints only members: see .discovered in "lockd status --json".
+
 Without a leader, this shows the view of the first endpoint that responds, and
 only that node is marked alive. If it is not a member yet, the output says what
 it is waiting for (on standard error with --json).` + cli.ReadHelp,
@@ -119,7 +122,7 @@ func membersChanges() []*cobra.Command {
 	return []*cobra.Command{
 		newMembersChange("add ID HOST:PORT", "Add a node",
 			`Add a node to the cluster. Start it with an empty data directory and --join set
-to any member. It catches up first, and is then promoted to voter. With
+to the members. It catches up first, and is then promoted to voter. With
 --non-voter it stays a non-voter, which serves clients and can be promoted
 later. Nodes that run with --voters add each other, and do not need this.`,
 			`  lockd members add n4 10.0.0.4:7600`),

@@ -17,11 +17,12 @@
 package lockdv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -2446,6 +2447,7 @@ type StatusResponse struct {
 	Condition     *Condition             `protobuf:"bytes,11,opt,name=condition,proto3" json:"condition,omitempty"`                            // the responding node's
 	Fleet         *Fleet                 `protobuf:"bytes,12,opt,name=fleet,proto3" json:"fleet,omitempty"`                                    // set if the nodes manage their own membership
 	GraceNanos    int64                  `protobuf:"varint,13,opt,name=grace_nanos,json=graceNanos,proto3" json:"grace_nanos,omitempty"`       // how much longer Hello.in_grace_period lasts
+	Discovered    []*Member              `protobuf:"bytes,14,rep,name=discovered,proto3" json:"discovered,omitempty"`                          // empty nodes that wait to be added, with only an ID and an address
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2569,6 +2571,13 @@ func (x *StatusResponse) GetGraceNanos() int64 {
 		return x.GraceNanos
 	}
 	return 0
+}
+
+func (x *StatusResponse) GetDiscovered() []*Member {
+	if x != nil {
+		return x.Discovered
+	}
+	return nil
 }
 
 // Fleet describes a cluster whose nodes manage their own membership.
@@ -3079,7 +3088,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\rwaiting_nanos\x18\a \x01(\x03R\fwaitingNanos\x12\"\n" +
 	"\fdisconnected\x18\b \x01(\bR\fdisconnected\x12\x18\n" +
 	"\askipped\x18\t \x01(\bR\askipped\"\x0f\n" +
-	"\rStatusRequest\"\xb4\x03\n" +
+	"\rStatusRequest\"\xe6\x03\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -3096,7 +3105,10 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\tcondition\x18\v \x01(\v2\x13.lockd.v1.ConditionR\tcondition\x12%\n" +
 	"\x05fleet\x18\f \x01(\v2\x0f.lockd.v1.FleetR\x05fleet\x12\x1f\n" +
 	"\vgrace_nanos\x18\r \x01(\x03R\n" +
-	"graceNanos\"\xe5\x01\n" +
+	"graceNanos\x120\n" +
+	"\n" +
+	"discovered\x18\x0e \x03(\v2\x10.lockd.v1.MemberR\n" +
+	"discovered\"\xe5\x01\n" +
 	"\x05Fleet\x12\x14\n" +
 	"\x05spare\x18\x01 \x01(\bR\x05spare\x12\x16\n" +
 	"\x06spares\x18\x02 \x01(\rR\x06spares\x12\x1c\n" +
@@ -3286,19 +3298,20 @@ var file_lockd_v1_lockd_proto_depIdxs = []int32{
 	32, // 32: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
 	31, // 33: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
 	30, // 34: lockd.v1.StatusResponse.fleet:type_name -> lockd.v1.Fleet
-	6,  // 35: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
-	17, // 36: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
-	14, // 37: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
-	28, // 38: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
-	7,  // 39: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
-	18, // 40: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
-	15, // 41: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
-	29, // 42: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
-	39, // [39:43] is the sub-list for method output_type
-	35, // [35:39] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	32, // 35: lockd.v1.StatusResponse.discovered:type_name -> lockd.v1.Member
+	6,  // 36: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
+	17, // 37: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
+	14, // 38: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
+	28, // 39: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
+	7,  // 40: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
+	18, // 41: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
+	15, // 42: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
+	29, // 43: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
+	40, // [40:44] is the sub-list for method output_type
+	36, // [36:40] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_lockd_v1_lockd_proto_init() }

@@ -1,0 +1,44 @@
+package bootstrap
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+)
+
+// n1 has lost its disk, and has the promises of the new nodes n4 and n5.
+//
+//fault:silent-quorum-ignored
+func TestSilentQuorumPreventsBootstrap(t *testing.T) {
+	n1, n4 := testRef("n1"), testRef("n4")
+	silent := seedState{asked: true, size: 1, silent: 1}
+	name := func(silent int, responding ...member.Ref) map[string]seedState {
+		return map[string]seedState{"lockd:1": {asked: true, size: 3, silent: silent, nodes: responding}}
+	}
+	for what, c := range map[string]struct {
+		seeds              map[string]seedState
+		awaitBackup, forms bool
+	}{
+		"two are silent":         {seeds: map[string]seedState{"n2:1": silent, "n3:1": silent}},
+		"two were not asked yet": {seeds: map[string]seedState{"n2:1": {}, "n3:1": {}}},
+		"two behind a name":      {seeds: name(2, n1)},
+		"two with IPv6 too":      {seeds: name(4, n1, n1)},
+		"one behind a name":      {seeds: name(1, n1, n4), forms: true},
+		"one is silent":          {seeds: map[string]seedState{"n2:1": silent, testAddress("n1"): {}}, forms: true},
+		"the cluster is lost":    {seeds: name(2, n1), awaitBackup: true, forms: true},
+	} {
+		f := testFormation("n1", "n1")
+		f.seeds, f.join, f.awaitBackup = c.seeds, slices.Collect(maps.Keys(c.seeds)), c.awaitBackup
+		f.observe(0, testReport("n4", "n1"))
+		f.observe(0, testReport("n5", "n1"))
+		next, _ := f.step(0)
+		require.Equal(t, c.forms, next.Cluster.Known(), what)
+		if !c.forms {
+			require.Contains(t, f.waitingFor(0), "quorum of a running cluster", what)
+		}
+	}
+}
