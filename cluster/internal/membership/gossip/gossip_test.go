@@ -83,7 +83,7 @@ func TestChainOfSeeds(t *testing.T) {
 
 // A host vanishes, and its name then leads to another, as a pod's does.
 func TestNodeReturnsOnAnotherHost(t *testing.T) {
-	const name = "b.example:7600"
+	name := host(2) // an IP address needs no DNS, and is a name to the transport
 	synctest.Test(t, func(t *testing.T) {
 		n := new(network)
 		a, _ := n.start(t, host(1))
@@ -125,7 +125,7 @@ func TestRestartedSeedRejoins(t *testing.T) {
 			stop()
 			var seed *Gossip
 			seed, stop = n.start(t, host(1))
-			time.Sleep(streamTimeout + 3*probeInterval)
+			time.Sleep(streamTimeout + 5*probeInterval) // memberlist can skip every other probe
 			require.Equal(t, []string{host(2)}, seed.Addresses())
 		}
 	})
