@@ -57,7 +57,8 @@ func (m *Mutex) Acquire(ctx context.Context) (*Grant, error) { return m.q.acquir
 // That takes a round trip to the client, or 5 s if it does not respond.
 //
 // If ctx is nested in a grant of the same lock (see Within), the holder is not another client, and
-// the error is ErrDeadlock, as for Acquire.
+// the error is ErrDeadlock, as for Acquire. With redis:// and etcd://, that grant must be this
+// Client's.
 func (m *Mutex) TryAcquire(ctx context.Context) (*Grant, error) { return m.q.acquire(ctx, false) }
 
 // AcquireAsync runs Acquire in the background and returns immediately. Pending.Result reports the

@@ -1,6 +1,7 @@
 package backendtest
 
 import (
+	"context"
 	"errors"
 	"testing"
 
@@ -14,6 +15,9 @@ func deadlockClauses() []clause {
 		{"the acquire that completes a cycle fails, and the other clients continue", detects, deadlock},
 		{"an acquire within a grant of another session belongs to it", detects, deadlockOfProcesses},
 		{"a client that wants to can wait in a deadlock", detects, waitsInDeadlock},
+		{"an acquire within a grant of the same lock is a deadlock", 0, nestedInItself},
+		{"only a reader can be nested in a reader", shared, nestedInReader},
+		{"nested permits are a deadlock if they exceed the limit together", semaphores, nestedPermits},
 		{"an acquire does not wait if too many do", detects, maxWaiters},
 	}
 }
@@ -64,6 +68,61 @@ func waitsInDeadlock(t *testing.T, b backend.Backend) {
 		t.Error("the wait continues after its grant has ended")
 	}
 	two.granted(other)
+}
+
+// tryWithin expects the error want from a try under ctx.
+func tryWithin(ctx context.Context, t *testing.T, try func(context.Context) (*lockapi.Grant, error), want error) {
+	t.Helper()
+	if _, err := try(ctx); !errors.Is(err, want) {
+		t.Fatalf("got %v; want %v", err, want)
+	}
+}
+
+// After ErrNotAcquired, the caller would skip its work, although no other client does it.
+func nestedInItself(t *testing.T, b backend.Backend) {
+	u := newUser(t, b)
+	m := u.Mutex(name("nested"))
+	g := u.take(m)
+	within := context.WithoutCancel(kit.GrantContext(g))
+	tryWithin(within, t, m.TryAcquire, lockapi.ErrDeadlock)
+	tryWithin(within, t, m.Acquire, lockapi.ErrDeadlock)
+	tryWithin(lockapi.Within(u.ctx, g.Chain()), t, m.TryAcquire, lockapi.ErrDeadlock)
+	tryWithin(within, t, u.Mutex(name("other")).TryAcquire, nil)
+	u.refused(m, lockapi.ErrNotAcquired) // another goroutine is another holder
+	u.release(g)
+	tryWithin(within, t, m.TryAcquire, nil)
+
+	owned := u.Mutex(name("reentrant")).WithReentrantOwner("me")
+	within = kit.GrantContext(u.take(owned))
+	tryWithin(within, t, owned.WithReentrantOwner("you").TryAcquire, lockapi.ErrDeadlock)
+	tryWithin(within, t, owned.TryAcquire, nil)
+
+	patient := newUserWith(t, b, lockapi.Options{WaitInDeadlocks: true})
+	m = patient.Mutex(name("undetected"))
+	tryWithin(kit.GrantContext(patient.take(m)), t, m.TryAcquire, lockapi.ErrNotAcquired)
+}
+
+func nestedInReader(t *testing.T, b backend.Backend) {
+	u := newUser(t, b)
+	n := name("read")
+	within := kit.GrantContext(u.take(u.All(lockapi.Shared(n))))
+	tryWithin(within, t, u.RWMutex(n).TryAcquire, lockapi.ErrDeadlock)
+	tryWithin(within, t, u.RWMutex(n).TryRAcquire, nil)
+
+	written := u.RWMutex(name("written"))
+	tryWithin(kit.GrantContext(u.take(written)), t, written.TryRAcquire, lockapi.ErrDeadlock)
+}
+
+func nestedPermits(t *testing.T, b backend.Backend) {
+	u := newUser(t, b)
+	n := name("permits")
+	one, two := u.All(lockapi.Permits(n, 1, 3)), u.All(lockapi.Permits(n, 2, 3))
+	outer := kit.GrantContext(u.take(one))
+	inner, cancel := u.take(one).Context(outer)
+	defer cancel()
+	tryWithin(outer, t, two.TryAcquire, lockapi.ErrNotAcquired) // the second grant can end first
+	tryWithin(inner, t, two.TryAcquire, lockapi.ErrDeadlock)
+	tryWithin(inner, t, one.TryAcquire, nil)
 }
 
 func maxWaiters(t *testing.T, b backend.Backend) {

@@ -94,6 +94,9 @@ func waitLimit(ctx context.Context, wait bool) api.Duration {
 // neither a grant nor an error if a cached grant was recalled and ended before it arrived.
 func (s *Session) acquire(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
 	a := newPendingAcquire(ctx, s.client, q, wait)
+	if err := s.checkNesting(a); err != nil {
+		return nil, err
+	}
 	if q.Cache > 0 {
 		a.cmd.Cache, a.keepFor = s.blockFor(q.Spec.Name), q.Cache
 	}

@@ -119,3 +119,48 @@ func (a *pendingAcquire) nest(ctx context.Context, in *Client, holds bool) {
 	c.Within = a.within.refs(in)
 	c.Detect = !in.config.WaitInDeadlocks && (holds && c.Wait != 0 || len(c.Within) > 0)
 }
+
+// checkNesting returns ErrDeadlock if the session's grants in which a is nested keep it from being
+// granted. A backend without deadlock detection would report them as another client's, and the
+// caller would skip its work, or wait for itself.
+func (s *Session) checkNesting(a *pendingAcquire) error {
+	if len(a.within) == 0 || s.client.capabilities.Deadlocks || s.client.config.WaitInDeadlocks {
+		return nil
+	}
+	held := s.enclosingLocks(a)
+	for _, want := range a.cmd.Specs {
+		free := want.Limit
+		for _, has := range held {
+			if has.Name != want.Name || has.Kind != want.Kind || has.Limit != want.Limit {
+				continue // another lock, or the backend's ErrConflict
+			}
+			free -= min(free, has.Permits)
+			if want.Mode == api.Exclusive || has.Mode == api.Exclusive || want.Permits > free {
+				self := api.Party{Session: s.currentID(), Label: s.client.config.Label}
+				cycle := []api.Link{{Name: want.Name, Mode: want.Mode, Waiter: self, Blocker: self, Has: has.Mode}}
+				return &backend.DeadlockError{Cycle: cycle}
+			}
+		}
+	}
+	return nil
+}
+
+// enclosingLocks returns the locks of the session's valid grants in which a is nested, except those
+// of its own reentrant owner.
+func (s *Session) enclosingLocks(a *pendingAcquire) (held []api.LockSpec) {
+	s.mu.Lock()
+	defer s.unlock()
+	s.expire(s.now())
+	var seen []*Grant // a chain can have a grant both from its context and from Within
+	for _, l := range a.within {
+		g := s.grants[l.ref.Grant]
+		if g == nil || g.cause != nil || g.owner == a.cmd.Owner || slices.Contains(seen, g) {
+			continue
+		}
+		if own := g.ref(); l.ref == own || l.ref == own.Narrow() {
+			seen = append(seen, g)
+			held = append(held, g.specs()...)
+		}
+	}
+	return held
+}
