@@ -135,9 +135,18 @@ func ExampleGrant_Extend() {
 
 	grant, _ := client.Mutex("report").WithMaxHold(time.Minute).Acquire(ctx)
 	defer grant.Release(ctx)
-	fmt.Println(grant.Extend(ctx, time.Hour))
+	fmt.Println(grant.Extend(ctx, time.Hour)) // the grant now ends in an hour
+
+	// Without a max hold, the client renews a grant until it is released. It already lasts longer
+	// than an hour, so Extend succeeds while it is valid.
+	unlimited, _ := client.Mutex("archive").Acquire(ctx)
+	fmt.Println(unlimited.Extend(ctx, time.Hour))
+	_ = unlimited.Release(ctx)
+	fmt.Println(errors.Is(unlimited.Extend(ctx, time.Hour), lockapi.ErrNotHeld))
 	// Output:
 	// <nil>
+	// <nil>
+	// true
 }
 
 func ExampleClient_List() {

@@ -117,8 +117,10 @@ func (g *Grant) ValidUntil() time.Time { return g.state.ValidUntil() }
 // Without capability.Set.Recalls, the channel is never closed.
 func (g *Grant) Wanted() <-chan struct{} { return g.state.Wanted() }
 
-// Extend moves the end of the grant's max hold to d from now, but never earlier. It does nothing if
-// the grant has no max hold. d has the same limits as for Mutex.WithMaxHold.
+// Extend moves the end of the grant's max hold to d from now, but never earlier. d has the same
+// limits as for Mutex.WithMaxHold. A grant without a max hold has no end to move, because the client
+// keeps renewing it: Extend succeeds while it is valid, and sets no limit. Options.TTL, the time for
+// which a lock survives its client, never changes.
 //
 // On success the grant is valid. The error is ErrLost if the grant was lost, and ErrNotHeld if it
 // was released. If ctx ends first, the error matches ErrUnknown and ctx's error: the grant might or

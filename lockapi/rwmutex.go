@@ -48,8 +48,9 @@ func (m *RWMutex) shared() *request {
 
 // WithReentrantOwner returns a copy of m that acquires for the given owner: see
 // Mutex.WithReentrantOwner. An owner that reads can take the read lock again, ahead of waiting
-// writers. Acquiring in the other mode fails with ErrConflict: use Grant.Upgrade or
-// Grant.Downgrade.
+// writers. Acquiring in the other mode fails with ErrConflict, even for a writer, because an owner
+// has one hold in one mode. A writer can read under a further Acquire. To change the mode, use
+// Grant.Upgrade or Grant.Downgrade.
 func (m *RWMutex) WithReentrantOwner(owner string) *RWMutex { return &RWMutex{m.q.withOwner(owner)} }
 
 // WithNote returns a copy of m whose acquires say for whom they are, and why: see Mutex.WithNote.

@@ -20,6 +20,13 @@
 //	defer cancel()
 //	work(held, hold.Token("shelf"))
 //
+// For the guarantees of lockapi.Mutex.Do, call hold.Grant("shelf").Do, which covers all the hold's
+// locks of that service.
+//
+// A manager registers specs rather than Mutexes, because it acquires a service's locks in one
+// request, which cannot have several max holds or reentrant owners. For either, use
+// lockapi.Client.All.
+//
 // # Several locks
 //
 // AcquireAll acquires all its locks or none. It sends one command per service (lockapi.Client.All),

@@ -11,7 +11,7 @@ import (
 // Stats are a manager's statistics since its creation.
 type Stats struct {
 	Locks map[string]LockStats // by registered name
-	Total LockStats            // the sum of Locks
+	Total LockStats            // the sum of Locks, so an acquire of two locks counts twice
 }
 
 // LockStats are the statistics of one lock. The field tags give the type and name of the metric
