@@ -157,6 +157,7 @@ func (n *Node) startRaft() (err error) {
 		ID: n.cfg.ID, Seeds: n.seeds(), Expect: n.cfg.BootstrapExpect, Alone: n.cfg.BootstrapAlone, Await: n.cfg.AwaitBackup,
 		Passive:  n.pilot != nil,
 		Identity: n.identity, Peers: n.peers, Hints: n.hints, Logger: n.cfg.Logger,
+		Bare: n.cfg.Wiring.Port == nil,
 		Hooks: bootstrap.Hooks{
 			Bootstrap: n.members.Bootstrap, Begin: n.begin, AskLeader: n.members.AskLeader,
 			Member: n.members.IsMember, Respond: n.respond,

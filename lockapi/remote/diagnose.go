@@ -110,6 +110,9 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 			"and LOCKD_FLEET_NAME or --fleet-name"
 	case some(func(err error) bool { return errors.As(err, new(*certs.Problem)) }):
 		return insecure, "check --ca, --cert and --key, or ca, cert and key in the URL or in client.json"
+	case some(func(err error) bool { return strings.Contains(err.Error(), "is not served at this time") }):
+		return "no node serves clients", "retry if it is starting, stopping or overloaded. A node from cluster.Open " +
+			"never serves them: its program must call Node.Admin, or use server.Open instead"
 	case otherService >= 0:
 		return notFound, "that is not a lockd node; for an etcd server, use the backend etcd://" +
 			e.Endpoints[otherService].Endpoint

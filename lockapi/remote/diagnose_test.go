@@ -47,6 +47,7 @@ func TestLikelyCause(t *testing.T) {
 		{syscall.ECONNRESET, "is that the right port?"},
 		{&net.OpError{Err: &net.DNSError{Err: "no such host"}}, "check the host name"},
 		{context.DeadlineExceeded, "firewall"},
+		{status.Error(codes.Unavailable, transport.GRPC.Refusal), "use server.Open"},
 	} {
 		e := &UnreachedError{Endpoints: []EndpointError{{"a:1", dial.ErrSilent}, {"b:1", reason(c.err)}}}
 		if text := e.Error(); !strings.Contains(text, c.want) || !strings.Contains(text, "a:1 (no response), b:1 (") {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -51,6 +52,7 @@ type Options struct {
 	Expect int      // Config.BootstrapExpect
 	Alone  bool     // Config.BootstrapAlone
 	Await  bool     // Config.AwaitBackup
+	Bare   bool     // no server shares the port, so lockd commands cannot reach the node
 	// Passive means that the driver neither probes nor proposes. It waits until the node is
 	// admitted, or until Amend has given it initial members.
 	Passive  bool
@@ -150,6 +152,9 @@ func (d *Driver) waitingFor() string {
 		return fmt.Sprintf("was admitted to cluster %s and is waiting for that to be committed", self.Cluster)
 	}
 	text := d.formation.waitingFor(d.now())
+	if d.Bare && strings.Contains(text, "lockd members ") {
+		text += " (members from cluster.Open serve no commands: call Admin().ChangeMembers on one instead)"
+	}
 	if len(d.callErrors) > 0 {
 		var list []string
 		for address, err := range d.callErrors {
