@@ -1,20 +1,18 @@
-// Package cluster embeds a lockd node in a Go program. Three or five instances of the program then
-// agree on locks through Raft, without a separate server.
+// Package cluster implements a lockd node, without gRPC or HTTP. To embed lockd, start with a
+// package that builds on it: [github.com/lockd-io/lockd/cluster/server] for three or five fixed
+// members, or [github.com/lockd-io/lockd/cluster/fleet] for replicas that come and go.
+//
+// A node from [Open] serves only its own process and the other nodes. No lockd command can reach
+// it, so even replacing a lost disk takes code that calls [Node.Admin].
 //
 //	node, err := cluster.Open(cluster.Config{
 //		ID: "a", DataDir: "/var/lib/app/locks", Listen: "10.0.0.1:7600",
-//		Join: []string{"10.0.0.2:7600", "10.0.0.3:7600"}, BootstrapExpect: 3, ClusterKey: key,
+//		Join: []string{"10.0.0.1:7600", "10.0.0.2:7600", "10.0.0.3:7600"}, // every member
+//		BootstrapExpect: 3, ClusterKey: key,
 //	})
 //	...
 //	defer node.Close(ctx)
 //	client, err := lockapi.New(node.Backend(), lockapi.Options{})
-//
-// Such a node serves only its own process and the other nodes, and links no gRPC. To serve remote
-// clients, the lockd command, metrics and the dashboard too, open it with package
-// [github.com/lockd-io/lockd/cluster/server] instead.
-//
-// If the instances come and go with new addresses and empty disks, use package
-// [github.com/lockd-io/lockd/cluster/fleet].
 //
 // # Running a node
 //

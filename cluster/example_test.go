@@ -11,7 +11,8 @@ import (
 )
 
 // A cluster of one node, with a client in the same process. For three nodes, give each its own ID,
-// directory and address, and all the same Join, ClusterKey and a BootstrapExpect of 3.
+// directory and address, the same ClusterKey, a BootstrapExpect of 3, and all three addresses in
+// Join.
 func Example() {
 	ctx := context.Background()
 	dir, err := os.MkdirTemp("", "lockd-")

@@ -5,7 +5,6 @@ package examples_test
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"flag"
 	"fmt"
@@ -48,7 +47,7 @@ func buildAndRun(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", dir, // links faster without symbols
-		"./twobackends", "./nightly", "./caching", "./printer", "./serve", "./fleet")
+		"./twobackends", "./nightly", "./caching", "./printer", "./embed", "./fleet", "../cmd/lockd", "../cmd/lockd-jepsen")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "%v\n%s", err, out)
 		return 1
@@ -66,7 +65,7 @@ type process struct {
 	t      *testing.T
 	cmd    *exec.Cmd
 	lines  *bufio.Scanner // standard output
-	stderr bytes.Buffer
+	stderr kit.LogBuffer
 }
 
 // start starts an example, and kills it at the end of the test.
@@ -127,11 +126,12 @@ func (p *process) signal(s syscall.Signal) {
 	require.NoError(p.t, p.cmd.Process.Signal(s))
 }
 
-// serve starts examples/serve, and returns its process and its URL.
+// serve starts a cluster of one node, and returns its process and its URL.
 func serve(t *testing.T) (node *process, url string) {
 	t.Helper()
-	node = start(t, "serve", "n1", t.TempDir(), "127.0.0.1:0")
-	return node, "lockd://" + node.await("serving on ")
+	node = start(t, "lockd", "serve", "--node-id=n1", "--data-dir", t.TempDir(), "--listen=127.0.0.1:0",
+		"--bootstrap-expect=1")
+	return node, "lockd://" + node.await("ready node=n1 listen=")
 }
 
 // everywhere runs a test with host-local locks and with a cluster.
@@ -328,13 +328,4 @@ func TestTwoBackends(t *testing.T) {
 		p.success()
 	}
 	wantFile(t, archive, "backup 1\nbackup 2\nbackup 3\n")
-}
-
-// A node that serves clients exits on a signal.
-func TestServe(t *testing.T) {
-	kit.Large(t)
-	t.Parallel()
-	node, _ := serve(t)
-	node.signal(syscall.SIGINT)
-	node.success()
 }

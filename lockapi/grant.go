@@ -118,9 +118,9 @@ func (g *Grant) ValidUntil() time.Time { return g.state.ValidUntil() }
 func (g *Grant) Wanted() <-chan struct{} { return g.state.Wanted() }
 
 // Extend moves the end of the grant's max hold to d from now, but never earlier. d has the same
-// limits as for Mutex.WithMaxHold. A grant without a max hold has no end to move, because the client
-// keeps renewing it: Extend succeeds while it is valid, and sets no limit. Options.TTL, the time for
-// which a lock survives its client, never changes.
+// limits as for Mutex.WithMaxHold. A grant without a max hold has no end to move, because the
+// client keeps renewing it: Extend succeeds while it is valid, and sets no limit. Options.TTL, the
+// time for which a lock survives its client, never changes.
 //
 // On success the grant is valid. The error is ErrLost if the grant was lost, and ErrNotHeld if it
 // was released. If ctx ends first, the error matches ErrUnknown and ctx's error: the grant might or

@@ -7,26 +7,26 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
+	"slices"
 	"time"
-	"unicode"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
-// Config configures a replica. All replicas can have the same. It needs exactly one of Peers,
+// Config configures a replica. All replicas can have the same. It needs exactly one of Join,
 // Discover and Alone.
 //
 // Printing a Config does not reveal its keys.
 type Config struct {
-	// Peers is the HOST:PORT of a DNS name that resolves to all running replicas, or a list of
-	// HOST:PORTs that is separated by commas. It must include this replica.
-	Peers string
+	// Join lists all running replicas, including this one, as HOST:PORTs. Usually it is one DNS
+	// name that resolves to all of them. Empty strings are ignored, as from splitting an unset
+	// variable.
+	Join []string
 
 	// Discover returns the HOST:PORT of every running replica, including this one, instead of
-	// Peers. A few replicas call it about once a second. It must return when ctx ends.
+	// Join. A few replicas call it about once a second. It must return when ctx ends.
 	Discover func(ctx context.Context) ([]string, error)
 
 	// Alone runs a single replica without a Key, as on a laptop. It listens on loopback by default,
@@ -37,11 +37,11 @@ type Config struct {
 
 	// Key is the fleet's secret: at least 32 random bytes, such as the output of
 	// "openssl rand -base64 32". Any process that has it can take and release every lock.
-	Key []byte
+	Key []byte `json:"-"`
 
 	// OtherKeys are trusted too, so that the key can be replaced in three deployments: see
 	// [certs.Fleet].
-	OtherKeys [][]byte
+	OtherKeys [][]byte `json:"-"`
 
 	// Name separates fleets that might have the same key, such as staging and production.
 	Name string
@@ -62,7 +62,7 @@ type Config struct {
 	// listed address to respond, because a silent one might have a cluster.
 	MinReplicas int
 
-	// Listen is the HOST:PORT to listen on. The default is all addresses, at the port in Peers or
+	// Listen is the HOST:PORT to listen on. The default is all addresses, at the port in Join or
 	// 7600.
 	Listen string
 
@@ -122,13 +122,11 @@ func (c *Config) validate() error {
 			wrong = append(wrong, cluster.FieldError{Field: field, Problem: problem})
 		}
 	}
-	hasPeers := c.Peers != "" || c.Discover != nil
-	refuse(!hasPeers && !c.Alone, "Peers", "required: the HOST:PORT of a DNS name that lists every replica, "+
+	hasPeers := len(c.join()) > 0 || c.Discover != nil
+	refuse(!hasPeers && !c.Alone, "Join", "required: the HOST:PORT of a DNS name that lists every replica, "+
 		"or a list of them (or set Discover; or Alone, if the locks need not exclude any other process)")
-	refuse(c.Peers != "" && len(c.peers()) == 0, "Peers", "contains no address")
-	refuse(c.Peers != "" && c.Discover != nil, "Discover", "cannot be used with Peers")
 	refuse(c.Alone && (hasPeers || len(c.Key) > 0 || len(c.OtherKeys) > 0), "Alone",
-		"cannot be used with Peers, Discover or a key, which are for sharing locks with other replicas")
+		"cannot be used with Join, Discover or a key, which are for sharing locks with other replicas")
 	if err := c.keys().Validate(); err != nil {
 		refuse(true, "Key", err.Error())
 	}
@@ -138,8 +136,8 @@ func (c *Config) validate() error {
 	return nil
 }
 
-func (c *Config) peers() []string {
-	return strings.FieldsFunc(c.Peers, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+func (c *Config) join() []string {
+	return slices.DeleteFunc(slices.Clone(c.Join), func(address string) bool { return address == "" })
 }
 
 // keys returns the fleet's keys. A replica that is alone gets a random one, so that other users of
@@ -154,7 +152,7 @@ func (c *Config) keys() certs.Fleet {
 func (c *Config) node() cluster.Config {
 	return cluster.Config{
 		ID: c.ID, DataDir: c.DataDir, Listen: c.Listen, Advertise: c.Advertise, Moved: c.DataDir != "",
-		Join: c.peers(), Discover: c.Discover, Zone: c.Zone, LeaderPriority: c.LeaderPriority,
+		Join: c.join(), Discover: c.Discover, Zone: c.Zone, LeaderPriority: c.LeaderPriority,
 		Voters: cmp.Or(c.Voters, votersDefault), StandbysMax: standbys, BootstrapAlone: c.Alone,
 		LeaveOnClose: c.LeaveOnClose, BootstrapExpect: c.MinReplicas,
 		HeartbeatTimeout: c.HeartbeatTimeout, Logger: c.Logger,
@@ -164,9 +162,10 @@ func (c *Config) node() cluster.Config {
 // inOwnFields renames the fields of a cluster.Config in an error.
 func inOwnFields(err error) error {
 	if bad, ok := errors.AsType[*cluster.ConfigError](err); ok {
-		names := map[string]string{"Join": "Peers", "BootstrapExpect": "MinReplicas"}
 		for i := range bad.Fields {
-			bad.Fields[i].Field = cmp.Or(names[bad.Fields[i].Field], bad.Fields[i].Field)
+			if bad.Fields[i].Field == "BootstrapExpect" {
+				bad.Fields[i].Field = "MinReplicas"
+			}
 		}
 	}
 	return err

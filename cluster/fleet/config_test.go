@@ -13,15 +13,16 @@ import (
 	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
-func TestExactlyOneOfPeersDiscoverAndAlone(t *testing.T) {
+func TestExactlyOneOfJoinDiscoverAndAlone(t *testing.T) {
 	key, discover := []byte(testKey), new(testFleet).discover
 	for _, tc := range []struct {
 		config Config
 		field  string
 	}{
-		{Config{}, "Peers"},
-		{Config{Peers: "127.0.0.1:1", Discover: discover, Key: key}, "Discover"},
-		{Config{Alone: true, Peers: "127.0.0.1:1"}, "Alone"},
+		{Config{}, "Join"},
+		{Config{Join: []string{""}, Key: key}, "Join"},
+		{Config{Join: []string{"127.0.0.1:1"}, Discover: discover, Key: key}, "Discover"},
+		{Config{Alone: true, Join: []string{"127.0.0.1:1"}}, "Alone"},
 		{Config{Alone: true, Discover: discover}, "Alone"},
 		{Config{Alone: true, Key: key}, "Alone"},
 		{Config{Alone: true, OtherKeys: [][]byte{key}}, "Alone"},
@@ -46,14 +47,14 @@ func TestRequireRefusesAlone(t *testing.T) {
 	require.Empty(t, left, "the replica has left its directory behind")
 }
 
-func TestRequireAcceptsPeers(t *testing.T) {
+func TestRequireAcceptsJoin(t *testing.T) {
 	f := newTestFleet(t, func(c *Config) { c.Client.Require.Survives = capability.SurvivesMinority })
 	f.launch(f.list())
 }
 
 func TestPrintedConfigOmitsKeys(t *testing.T) {
-	c := Config{Peers: "billing:7600", Key: []byte(testKey), OtherKeys: [][]byte{[]byte(testKey)}}
-	public := Config{Peers: c.Peers}
+	c := Config{Join: []string{"billing:7600"}, Key: []byte(testKey), OtherKeys: [][]byte{[]byte(testKey)}}
+	public := Config{Join: c.Join}
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%x"} {
 		want := fmt.Sprintf(verb, public)
 		for _, printed := range []any{c, &c} {

@@ -3,10 +3,10 @@
 // in a Kubernetes Deployment or an autoscaling group.
 //
 //	locks, err := fleet.Open(ctx, fleet.Config{
-//		Peers: os.Getenv("LOCKD_PEERS"), // "billing-lockd:7600"
-//		Key:   []byte(os.Getenv("LOCKD_FLEET_KEY")),
-//		Name:  os.Getenv("LOCKD_FLEET_NAME"),
-//		Zone:  os.Getenv("NODE_NAME"),
+//		Join: strings.Split(os.Getenv("LOCKD_PEERS"), ","), // "billing-lockd:7600"
+//		Key:  []byte(os.Getenv("LOCKD_FLEET_KEY")),
+//		Name: os.Getenv("LOCKD_FLEET_NAME"),
+//		Zone: os.Getenv("NODE_NAME"),
 //	})
 //	...
 //	defer locks.Close(context.Background())

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// This replica is alone, as on a laptop. In production it has Peers and a Key instead.
+// This replica is alone, as on a laptop. In production it has Join and a Key instead.
 func Example() {
 	ctx := context.Background()
 	locks, err := fleet.Open(ctx, fleet.Config{Alone: true})

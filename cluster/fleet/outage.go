@@ -46,7 +46,7 @@ func (c *connection) watchOutages() {
 	ctx, done := wait.Until(context.Background(), c.node.Done())
 	defer done()
 	c.outages.Run(ctx, func() error {
-		if c.node.Server().Node().Ready() != nil {
+		if c.node.Server().Ready() != nil {
 			return nil
 		}
 		return c.Diagnose()

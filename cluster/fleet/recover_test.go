@@ -15,7 +15,7 @@ import (
 func (f *testFleet) declareLost(r *testReplica) (cluster string) {
 	f.t.Helper()
 	f.awaitWaiting(r, "lockd fleet recover")
-	cluster, err := r.node.Server().Node().Admin().DeclareLost()
+	cluster, err := r.node.Server().Admin().DeclareLost()
 	require.NoError(f.t, err)
 	return cluster
 }

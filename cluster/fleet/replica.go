@@ -12,21 +12,19 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/internal/ownclient"
 	"github.com/lockd-io/lockd/cluster/plumbing/supervisor"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// Together, these fit in the 30 s that Kubernetes, ECS and systemd allow after SIGTERM.
-const (
-	// leaveTimeout is what Close reserves for the node.
-	leaveTimeout = 15 * time.Second
-	// closeTimeout is the least time in which the application's functions must return.
-	closeTimeout = 5 * time.Second
-)
+// leaveTimeout is what Close reserves for the node. With the client's time, it fits in the 30 s
+// that Kubernetes, ECS and systemd allow after SIGTERM.
+const leaveTimeout = 15 * time.Second
 
 // A Replica is this process's part in a fleet. [Replica.Client] takes the fleet's locks. Only Open
 // creates a valid Replica. All methods are safe for concurrent use.
@@ -66,28 +64,33 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	if err := node.SetDefaults(ctx, c.Name); err != nil {
 		return err
 	}
-	if err := server.UseFleetKey(&node, c.keys()); err != nil {
-		return err
+	keys := c.keys()
+	served := server.Config{
+		Node: node, Key: keys.Key, OtherKeys: keys.OtherKeys, Name: keys.Name,
+		ExternalURLs: c.ExternalURLs, PublicHandler: true,
 	}
-	served := server.Config{Node: node, ExternalURLs: c.ExternalURLs, PublicHandler: true}
 	if r.node, err = supervisor.Open(served); err != nil {
 		return err
 	}
 	go r.reportFailure(c.Logger)
-	if err := r.connect(c, &node); err != nil {
+	if err := r.connect(c, &node, keys); err != nil {
 		return errors.Join(err, r.abandon(c, node.DataDir))
 	}
 	return nil
 }
 
 // connect creates the client. Its only endpoint is the replica's own node, which names the members.
-func (r *Replica) connect(c *Config, node *cluster.Config) (err error) {
+func (r *Replica) connect(c *Config, node *cluster.Config, keys certs.Fleet) error {
+	credentials, err := keys.Node(node.ID)
+	if err != nil {
+		return err
+	}
 	own := cmp.Or(node.Advertise, r.node.Server().Addr().String())
 	if node.Advertise != c.Advertise { // a guess, which can be wrong; the node listens on all addresses
 		_, port, _ := net.SplitHostPort(own)
 		own = net.JoinHostPort("127.0.0.1", port)
 	}
-	if r.backend, err = remote.Open([]string{own}, remote.Options{Credentials: node.Credentials}); err != nil {
+	if r.backend, err = remote.Open([]string{own}, remote.Options{Credentials: credentials}); err != nil {
 		return err
 	}
 	c.Client.Logger = cmp.Or(c.Client.Logger, c.Logger)
@@ -149,43 +152,19 @@ func (r *Replica) Client() *lockapi.Client { return r.client }
 // 5 s if that is more. Further calls return the same result.
 func (r *Replica) Close(ctx context.Context) error {
 	r.stopOnce.Do(func() {
-		ctx, limit := wait.ForShutdown(ctx), closeTimeout+leaveTimeout
+		ctx, limit := wait.ForShutdown(ctx), ownclient.CloseTimeout+leaveTimeout
 		if deadline, has := ctx.Deadline(); has {
 			limit = time.Until(deadline)
 		}
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		closed := r.closeClient(ctx, max(closeTimeout, limit-leaveTimeout))
+		disconnect := func(context.Context) error { return r.backend.Close() }
+		closed := ownclient.Close(ctx, r.client, leaveTimeout, r.Health, disconnect)
 		if err := errors.Join(closed, r.node.Close(ctx)); err != nil {
 			r.stopErr = fmt.Errorf("fleet: %w", err)
 		}
 	})
 	return r.stopErr
-}
-
-// closeClient releases the locks, unless a function still runs under one of them.
-func (r *Replica) closeClient(ctx context.Context, limit time.Duration) error {
-	// Without a leader, the client would use up the time that the node needs to wait for one.
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	err := r.client.Close(ctx)
-	//fault:leave-ends-renewals false
-	if errors.Is(err, lockapi.ErrStillRunning) {
-		go r.closeBackendLater()
-		return err
-	}
-	if errors.Is(err, lockapi.ErrUnknown) && r.Health() != nil {
-		err = nil // when all members stop, the last has no quorum to close its session, which expires
-	}
-	return errors.Join(err, r.backend.Close())
-}
-
-// closeBackendLater closes the backend once the client has closed itself.
-func (r *Replica) closeBackendLater() {
-	defer r.backend.Close()
-	for err := lockapi.ErrStillRunning; errors.Is(err, lockapi.ErrStillRunning); {
-		err = r.client.Close(context.Background())
-	}
 }
 
 // ID returns Config.ID, or its default. It suits an election's candidate. The default changes if
@@ -205,16 +184,16 @@ func (r *Replica) ID() string {
 //     A failed lookup restarts that time.
 //
 // Once it is ready, it stays so until it stops.
-func (r *Replica) Ready() error { return r.node.Server().Node().Ready() }
+func (r *Replica) Ready() error { return r.node.Server().Ready() }
 
 // Health returns nil if this replica is in contact with a leader that grants locks, and otherwise
 // says what it is waiting for. Use it for alerts. Do not use it for a probe: restarting a replica,
 // or taking it out of service, only widens an outage.
-func (r *Replica) Health() error { return r.node.Server().Node().Health() }
+func (r *Replica) Health() error { return r.node.Server().Health() }
 
 // Admin returns the status, metrics and operator actions of the replica's current node. A replica
 // can replace its node, so call Admin for each use. Package admin is not stable.
-func (r *Replica) Admin() admin.Node { return r.node.Server().Node().Admin() }
+func (r *Replica) Admin() admin.Node { return r.node.Server().Admin() }
 
 // Done returns a channel that is closed when the replica has stopped, or its node has failed, for
 // example because of its disk. The fleet then replaces the node. The client works for as long as it

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/internal/ownclient"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -205,7 +206,7 @@ func TestQuorumLoss(t *testing.T) {
 	kit.WaitFor(t, "the survivor's log to have the value", func() bool {
 		return survivor.status().AppliedIndex >= max(all[1].status().AppliedIndex, all[2].status().AppliedIndex)
 	})
-	_, err = survivor.node.Server().Node().Admin().DeclareLost()
+	_, err = survivor.node.Server().Admin().DeclareLost()
 	require.ErrorIs(t, err, backend.ErrRefused)
 	cluster := survivor.status().ClusterID
 	f.crash(all[1:]...)
@@ -274,7 +275,7 @@ func TestCloseHonorsALongerDeadline(t *testing.T) {
 		_ = replica.Client().Mutex("x").Do(f.context(), func(ctx context.Context, _ lockapi.Token) error {
 			close(began)
 			<-ctx.Done()
-			time.Sleep(closeTimeout + time.Second)
+			time.Sleep(ownclient.CloseTimeout + time.Second)
 			return nil
 		})
 	}()
@@ -360,8 +361,8 @@ func TestCloseHandsOverTheVote(t *testing.T) {
 func TestInvalidConfig(t *testing.T) {
 	key := []byte(testKey)
 	for field, c := range map[string]Config{
-		"Peers":       {Key: key},
-		"Key":         {Peers: "127.0.0.1:1"},
+		"Join":        {Key: key},
+		"Key":         {Join: []string{"127.0.0.1:1"}},
 		"MinReplicas": {Alone: true, MinReplicas: 2},
 		"Voters":      {Alone: true, Voters: 2},
 	} {

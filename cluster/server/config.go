@@ -9,14 +9,29 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/host"
 )
 
-// Config configures a server. Only Node is required.
+// Config configures a server. Only Node is required. Printing or logging a Config does not reveal
+// its keys.
 type Config struct {
 	// Node configures the node. Its address, Credentials and Logger also apply to every protocol.
 	Node cluster.Config
+	// Client configures [Server.Client]. Its Logger defaults to Node.Logger.
+	Client lockapi.Options
+
+	// Key encrypts and authenticates all traffic, so that Node needs no ClusterKey, and must have
+	// no Credentials. It is at least 32 random bytes, as from "openssl rand -base64 32". Commands
+	// and clients take it as LOCKD_FLEET_KEY. Any process that has it can act as any node or
+	// client, even under a policy.
+	Key []byte `json:"-"`
+	// OtherKeys are trusted too, so that the key can be replaced in three rolling restarts: see
+	// [github.com/lockd-io/lockd/lockapi/certs.Fleet]. They require Key.
+	OtherKeys [][]byte `json:"-"`
+	// Name separates clusters that might have the same Key, which it requires.
+	Name string
 	// Insecure allows an address other than loopback without TLS. Traffic is then unencrypted, and
 	// without a policy, every host that reaches the port can release any lock.
 	Insecure bool
@@ -50,6 +65,15 @@ type Config struct {
 	AuditWriter io.Writer
 }
 
+// Format implements fmt.Formatter. It omits the keys, and Protocols, which can have a password.
+func (c Config) Format(s fmt.State, verb rune) {
+	type withoutSecrets Config // and without this method
+	c.Key, c.OtherKeys = nil, nil
+	c.Node.ClusterKey = nil
+	c.Protocols = nil
+	fmt.Fprintf(s, fmt.FormatString(s, verb)+" (keys and protocols omitted)", withoutSecrets(c))
+}
+
 // A Protocol is a [github.com/lockd-io/lockd/transport/resp.Protocol] or a
 // [github.com/lockd-io/lockd/transport/etcd.Protocol].
 type Protocol interface {
@@ -58,9 +82,17 @@ type Protocol interface {
 	Start(*transport.Port, *host.Host) (host.Extension, error)
 }
 
-// validate returns a *cluster.ConfigError that lists the invalid fields, or nil. It leaves Node to
-// cluster.Open, which knows the port's address.
-func (c *Config) validate() error {
+// Validate returns a *cluster.ConfigError for invalid fields, or nil. It opens nothing, so Open can
+// still reject a file, Client, or an address that needs TLS.
+func (c Config) Validate() error {
+	if err := c.prepare(); err != nil {
+		return err
+	}
+	return c.Node.Validate()
+}
+
+// prepare checks the server's own fields, and applies Key. The error is a *cluster.ConfigError.
+func (c *Config) prepare() error {
 	var wrong []cluster.FieldError
 	refuse := func(bad bool, field, problem string) {
 		if bad {
@@ -71,6 +103,12 @@ func (c *Config) validate() error {
 	refuse(c.PublicHandler && c.PolicyFile != "", "PublicHandler", "cannot be used with PolicyFile")
 	refuse(c.AuditFile != "" && c.AuditWriter != nil, "AuditWriter", "cannot be used with AuditFile")
 	refuse(c.AuditFile == auditToWriter, "AuditFile", "not a file: set AuditWriter instead")
+	if len(c.Key) > 0 || len(c.OtherKeys) > 0 || c.Name != "" {
+		err := c.keys().Validate()
+		refuse(err != nil, "Key", fmt.Sprint(err))
+		refuse(c.Node.Credentials != nil, "Credentials", "cannot be used with Key")
+		refuse(c.Insecure, "Insecure", "cannot be used with Key")
+	}
 	listed := make(map[string]bool)
 	for _, p := range c.Protocols {
 		name := strings.TrimPrefix(fmt.Sprintf("%T", p), "*")
@@ -79,7 +117,7 @@ func (c *Config) validate() error {
 		listed[name] = true
 	}
 	if wrong == nil {
-		return nil
+		return c.useKey()
 	}
 	return &cluster.ConfigError{Fields: wrong}
 }

@@ -42,7 +42,7 @@ func TestOptionsReachTheNodeAndProtocols(t *testing.T) {
 	c.RegisterGRPC = func(grpc.ServiceRegistrar) { registered = true }
 	s := start(t, c)
 	require.True(t, registered, "the program's gRPC services are not registered")
-	status, err := s.Node().Admin().Status(t.Context())
+	status, err := s.Admin().Status(t.Context())
 	require.NoError(t, err)
 	require.NotEmpty(t, status.Condition.Policy, "the status lacks the policy's hash")
 	until := s.counts(t.Context())[0].(counts).Until

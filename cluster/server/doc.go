@@ -1,16 +1,17 @@
-// Package server opens a lockd node and serves it to other processes. It is what "lockd serve"
-// runs, for programs that embed a node.
+// Package server embeds a lockd node in each of three or five processes with fixed addresses and
+// persistent disks. It is what "lockd serve" runs. If the processes come and go, use package
+// [github.com/lockd-io/lockd/cluster/fleet], which has the same methods.
 //
-//	s, err := server.Open(server.Config{
+//	locks, err := server.Open(server.Config{
 //		Node: cluster.Config{
-//			ID: "a", DataDir: "/var/lib/app/locks", Listen: "10.0.0.1:7600",
-//			Join: peers, BootstrapExpect: 3, ClusterKey: key, Credentials: credentials,
+//			ID: "a", DataDir: "/var/lib/app/locks", Listen: "10.0.0.1:7600", BootstrapExpect: 3,
+//			Join: []string{"10.0.0.1:7600", "10.0.0.2:7600", "10.0.0.3:7600"}, // every member
 //		},
-//		Protocols: []server.Protocol{etcd.Protocol{}},
+//		Key: []byte(os.Getenv("LOCKD_FLEET_KEY")),
 //	})
 //	...
-//	defer s.Close(ctx)
-//	client, err := lockapi.New(s.Node().Backend(), lockapi.Options{})
+//	defer locks.Close(context.Background())
+//	err = locks.Client().Mutex("invoice/17").Do(ctx, bill)
 //
 // The node's port always serves gRPC and HTTP: lockd's clients, every lockd command including top
 // and doctor, /metrics, /healthz, /readyz, and the dashboard at /ui. The Redis and etcd protocols
@@ -18,14 +19,14 @@
 //
 // # Security
 //
-// The cluster key authenticates nodes, not clients. Without TLS or a policy, every client that
-// reaches the port may do everything, even release other clients' locks. So an address other than
-// loopback requires TLS ([cluster.Config.Credentials], from package lockapi/certs) or
-// [Config.Insecure]. With TLS, a client needs a certificate from the same CA, or the Redis password
-// if there is one. With [Config.PolicyFile], it has the rights that the policy gives it.
+// Without TLS or a policy, every client that reaches the port may do everything, even release other
+// clients' locks. So an address other than loopback requires [Config.Insecure] or TLS: from
+// [Config.Key], or from your own CA, with [cluster.Config.Credentials] and a ClusterKey. With TLS,
+// a client needs the key, a certificate from that CA, or the Redis password if there is one. With
+// [Config.PolicyFile], it has the rights that the policy gives it.
 //
 // # Closing
 //
 // Call [Server.Close] on SIGTERM, so that no client waits for a timeout. If the node fails
-// ([cluster.Node.Done]), close the server and exit.
+// ([Server.Done]), close the server and exit.
 package server

@@ -10,11 +10,10 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
-	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// A node serves a client that could be in another process.
+// A cluster of one node. For three, give each its own ID, directory and address, the same Key, a
+// BootstrapExpect of 3, and all three addresses in Join.
 func Example() {
 	dir, err := os.MkdirTemp("", "lockd-")
 	if err != nil {
@@ -30,17 +29,7 @@ func Example() {
 	defer s.Close(context.Background())
 
 	ctx := context.Background()
-	connection, err := remote.Open([]string{s.Addr().String()}, remote.Options{})
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer connection.Close()
-	client, err := lockapi.New(connection, lockapi.Options{})
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer client.Close(ctx)
-	grant, err := client.Mutex("invoice/17").Acquire(ctx)
+	grant, err := s.Client().Mutex("invoice/17").Acquire(ctx) // waits for the cluster to form
 	if err != nil {
 		log.Fatal(err)
 	}

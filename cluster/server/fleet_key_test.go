@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -23,6 +24,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/resp"
 )
 
 // fleetOf returns a fleet whose keys repeat the given letters. The first one issues.
@@ -44,9 +46,7 @@ func clientOptions(t *testing.T, f certs.Fleet) remote.Options {
 // startInFleet serves a cluster of one node until the test ends.
 func startInFleet(t *testing.T, f certs.Fleet) *Server {
 	t.Helper()
-	node := cluster.Config{ID: "n1"}
-	require.NoError(t, UseFleetKey(&node, f))
-	s := start(t, Config{Node: node})
+	s := start(t, Config{Key: f.Key, OtherKeys: f.OtherKeys, Name: f.Name})
 	require.NoError(t, s.Node().WaitHealthy(t.Context()))
 	return s
 }
@@ -181,14 +181,54 @@ func TestPublicClusterKeyAdmitsNoNode(t *testing.T) {
 	}
 }
 
-func TestUseFleetKey(t *testing.T) {
-	node := cluster.Config{ID: "n1"}
-	require.NoError(t, UseFleetKey(&node, fleetOf("a")))
-	require.Error(t, UseFleetKey(&node, fleetOf("b")), "existing credentials were replaced")
+func TestKeyKeepsClusterKey(t *testing.T) {
+	const own = "the operator's own key"
+	c := alone(t, Config{Key: fleetOf("a").Key, Node: cluster.Config{ClusterKey: []byte(own)}})
+	require.NoError(t, c.prepare())
+	require.NotNil(t, c.Node.Credentials)
+	require.Equal(t, own, string(c.Node.ClusterKey))
+}
 
-	node = cluster.Config{ID: "n1", ClusterKey: []byte("the operator's")}
-	require.NoError(t, UseFleetKey(&node, fleetOf("a")))
-	require.Equal(t, "the operator's", string(node.ClusterKey), "the cluster key was overridden")
+func TestKeyIsNeverIgnored(t *testing.T) {
+	key := fleetOf("a").Key
+	other, err := fleetOf("b").Node("n1")
+	require.NoError(t, err)
+	plaintext, err := transport.Listen("127.0.0.1:0", transport.Options{})
+	require.NoError(t, err)
+	defer plaintext.Close()
+	onPlaintext := Config{Key: key}
+	onPlaintext.Node.Wiring.Port = plaintext
+	for field, configs := range map[string][]Config{
+		"Key":         {{Key: key[1:]}, {Name: "prod"}, {OtherKeys: [][]byte{key}}},
+		"Insecure":    {{Key: key, Insecure: true}},
+		"Credentials": {{Key: key, Node: cluster.Config{Credentials: other}}, onPlaintext},
+	} {
+		for _, c := range configs {
+			_, err := Open(alone(t, c))
+			var bad *cluster.FieldError
+			require.ErrorAs(t, err, &bad)
+			require.Equal(t, field, bad.Field)
+			require.EqualError(t, alone(t, c).Validate(), err.Error())
+		}
+	}
+}
+
+func TestPrintedConfigOmitsSecrets(t *testing.T) {
+	show := func(secret string) string {
+		key := []byte(secret)
+		c := Config{
+			Node: cluster.Config{ClusterKey: key}, Key: key, OtherKeys: [][]byte{key},
+			Protocols: []Protocol{resp.Protocol{Password: secret}},
+		}
+		var out strings.Builder
+		fmt.Fprintf(&out, "%v %+v %#v %s %x", c, &c, c, c, c)
+		var record slog.Record
+		record.Add("config", c)
+		require.NoError(t, slog.NewTextHandler(&out, nil).Handle(t.Context(), record))
+		require.NoError(t, slog.NewJSONHandler(&out, nil).Handle(t.Context(), record))
+		return out.String()
+	}
+	require.Equal(t, show("one"), show("another"))
 }
 
 // Two voters commit only if they connect, so each lock proves that adjacent steps are compatible.
@@ -204,8 +244,7 @@ func TestFleetKeyRotation(t *testing.T) {
 		node := cluster.Config{
 			ID: fmt.Sprint("n", i), DataDir: dirs[i], Listen: addresses[i], Join: addresses, BootstrapExpect: 2,
 		}
-		require.NoError(t, UseFleetKey(&node, f))
-		s, err := Open(Config{Node: node})
+		s, err := Open(Config{Node: node, Key: f.Key, OtherKeys: f.OtherKeys, Name: f.Name})
 		require.NoError(t, err)
 		t.Cleanup(func() { assert.NoError(t, s.Abort()) })
 		servers[i] = s

@@ -13,6 +13,8 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -39,6 +41,10 @@ type Server struct {
 	handler    http.Handler
 	running    sync.WaitGroup // the calls of host.Server.Serve
 
+	clientOptions lockapi.Options
+	clientOnce    sync.Once       // guards client
+	client        *lockapi.Client // a closed one until Client is called
+
 	aborted  context.Context // canceled by Abort, which cuts a Close short
 	cancel   context.CancelFunc
 	stopOnce sync.Once
@@ -46,14 +52,16 @@ type Server struct {
 }
 
 // Open starts a node and serves it. It returns once the port accepts clients, whose requests wait
-// until the node is healthy (see [cluster.Node.WaitHealthy]). On error, nothing is left running.
+// until the node is healthy (see [cluster.Node.WaitHealthy]). For invalid fields, the error is a
+// *cluster.ConfigError. On error, nothing is left running.
 func Open(c Config) (*Server, error) {
-	if err := c.validate(); err != nil {
+	if err := c.prepare(); err != nil {
 		return nil, err
 	}
 	s := &Server{log: logqueue.New(c.Node.Logger), inFleet: c.Node.Voters > 0}
 	s.aborted, s.cancel = context.WithCancel(context.Background())
-	for _, step := range []func(*Config) error{s.openAuthorizer, s.openNode, s.openHost, s.startProtocols} {
+	steps := []func(*Config) error{s.openAuthorizer, s.openNode, s.checkClient, s.openHost, s.startProtocols}
+	for _, step := range steps {
 		if err := step(&c); err != nil {
 			return nil, errors.Join(err, s.Abort())
 		}
@@ -61,8 +69,35 @@ func Open(c Config) (*Server, error) {
 	return s, nil
 }
 
-// Node returns the node, for in-process clients and for its Health and Ready. Close the server, not
-// the node.
+// Client returns the program's own client, which is the same on every call. It calls the node
+// directly, so no policy applies to it, and it loses its locks if the node fails. It has no session
+// until it needs one. Close the server, which closes the client too.
+func (s *Server) Client() *lockapi.Client {
+	s.clientOnce.Do(func() {
+		s.client, _ = lockapi.New(s.node.Backend(), s.clientOptions) // see checkClient
+	})
+	return s.client
+}
+
+// Ready is for a readiness probe, and is what /readyz reports. For a fixed member, it equals
+// Health. So a node that waits to be added is not ready, but the members must be able to reach it.
+func (s *Server) Ready() error { return s.node.Ready() }
+
+// Health returns nil if locks can be granted through this node, and otherwise says what it is
+// waiting for. Do not restart a process because of it: that only widens an outage.
+func (s *Server) Health() error { return s.node.Health() }
+
+// Done returns a channel that is closed when the node has been closed or has failed, for example
+// because of its disk. A failed server must still be closed.
+func (s *Server) Done() <-chan struct{} { return s.node.Done() }
+
+// Err returns why the node has failed, or nil: see [cluster.Node.Err].
+func (s *Server) Err() error { return s.node.Err() }
+
+// Admin returns the node's status, metrics and operator actions. Package admin is not stable.
+func (s *Server) Admin() admin.Node { return s.node.Admin() }
+
+// Node returns the layer below, as for a second client. Close the server, not the node.
 func (s *Server) Node() *cluster.Node { return s.node }
 
 // Addr returns the address on which the server listens.
@@ -102,7 +137,7 @@ func (s *Server) openNode(c *Config) (err error) {
 		s.ownsPort = true
 	}
 	if isExposed(s.port) && !c.Insecure {
-		return fieldError("Credentials", errors.New("required off loopback: or set Insecure to accept plaintext"))
+		return fieldError("Key", errors.New("required off loopback: or use Node.Credentials, or set Insecure for plaintext"))
 	}
 	if c.Node.Logger != nil {
 		c.Node.Logger = s.log // one queue keeps the lines in order
@@ -111,6 +146,18 @@ func (s *Server) openNode(c *Config) (err error) {
 	c.Node.Wiring.Policy = func() (string, error) { return s.authorizer.PolicyHash(), s.authorizer.Failure() }
 	s.node, err = cluster.Open(c.Node)
 	return err
+}
+
+// checkClient tries Config.Client, so that Server.Client cannot fail. It keeps no open client,
+// which would log every outage even in a program that takes no locks.
+func (s *Server) checkClient(c *Config) (err error) {
+	s.clientOptions = c.Client
+	s.clientOptions.Logger = cmp.Or(c.Client.Logger, c.Node.Logger)
+	c.Client.Logger = slog.New(slog.DiscardHandler)
+	if s.client, err = lockapi.New(s.node.Backend(), c.Client); err != nil {
+		return fieldError("Client", err)
+	}
+	return s.client.Close(context.Background())
 }
 
 // openHost starts what the protocols share.

@@ -261,11 +261,11 @@ func TestAbortDuringClose(t *testing.T) {
 	}
 	<-p.closed
 	select {
-	case <-s.Node().Done():
+	case <-s.Done():
 		t.Error("the node stopped before its clients")
 	default:
 	}
 	assert.ErrorIs(t, s.Abort(), io.ErrClosedPipe)
 	assert.ErrorIs(t, <-stopped, io.ErrClosedPipe)
-	<-s.Node().Done()
+	<-s.Done()
 }

@@ -6,8 +6,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/ownclient"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi"
 )
 
 // How long Close waits for clients to move. Running clients move immediately, but one might be
@@ -17,14 +19,33 @@ const (
 	fleetDrainTimeout = 2 * time.Second // a fleet's node needs its time for leaving
 )
 
-// Close shuts the server down gracefully: it transfers leadership, asks clients to move to other
-// nodes, waits for their requests, and closes the node as [cluster.Node.Close] does.
+// Close shuts the server down gracefully. It closes [Server.Client], which releases its locks. It
+// then transfers leadership, asks remote clients to move to other nodes, waits for their requests,
+// and closes the node, which remains a member.
 //
-// Close waits at most 5 s for clients and other nodes, or until ctx ends. A ctx that has already
-// ended, such as that of SIGTERM, does not count. Unfinished steps are logged and skipped. The
-// server is closed even after an error. Further calls return the same result.
+// Closing the client cancels the functions that run under its locks: see [lockapi.Client.Close].
+// They get 5 s, or all but the last 5 s until ctx's deadline if that is more. If one is still
+// running then, the error is lockapi.ErrStillRunning: the server keeps running, to keep the locks,
+// and stops when the last function has returned. Work under a grant from Acquire must have ended
+// before the call. Without a leader, locks are left to expire, which is not an error.
+//
+// Close then waits at most 5 s for remote clients and other nodes. Every wait ends with ctx, unless
+// that had already ended, as after SIGTERM. Unfinished steps are logged and skipped. After any
+// other error, the server is closed too. A further call waits in the same way.
 func (s *Server) Close(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(wait.ForShutdown(ctx))
+	ctx = wait.ForShutdown(ctx)
+	return ownclient.Close(ctx, s.lastClient(), drainTimeout, s.Health, s.stop)
+}
+
+// lastClient returns the client, and keeps Client from opening one afterwards.
+func (s *Server) lastClient() *lockapi.Client {
+	s.clientOnce.Do(func() {})
+	return s.client
+}
+
+// stop is Close after the client has been closed.
+func (s *Server) stop(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stop := context.AfterFunc(s.aborted, cancel)
 	defer stop()
@@ -48,12 +69,17 @@ func (s *Server) Close(ctx context.Context) error {
 
 // Abort disconnects all clients and stops the node immediately, even during a Close. The outcome of
 // requests in flight is unknown, and if the node leads, the other nodes must elect a leader. The
-// address and the data directory may then be reused. Further calls return the same result.
+// address and the data directory may then be reused. The locks of [Server.Client] are left to
+// expire, and the functions under them are canceled. Further calls return the same result.
 func (s *Server) Abort() error {
 	s.cancel()
 	s.stopOnce.Do(func() {
 		err := s.stopProtocols(s.aborted)
 		s.stopErr = errors.Join(err, s.release())
+		// After the node, so that no lock is released under running work.
+		if client := s.lastClient(); client != nil {
+			go func() { _ = client.Close(context.Background()) }()
+		}
 	})
 	return s.stopErr
 }

@@ -11,6 +11,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/lockd-io/lockd/cluster/fleet"
@@ -24,7 +25,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	replica, err := fleet.Open(ctx, fleet.Config{
-		Peers:  os.Getenv("LOCKD_PEERS"),
+		Join:   strings.Split(os.Getenv("LOCKD_PEERS"), ","),
 		Key:    []byte(os.Getenv("LOCKD_FLEET_KEY")),
 		Listen: os.Getenv("LOCKD_LISTEN"),
 		Alone:  *alone,

@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -39,7 +40,7 @@ func run(address string, alone bool) (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	locks, err := fleet.Open(ctx, fleet.Config{
-		Peers:  os.Getenv("LOCKD_PEERS"),
+		Join:   strings.Split(os.Getenv("LOCKD_PEERS"), ","),
 		Key:    []byte(os.Getenv("LOCKD_FLEET_KEY")),
 		Name:   os.Getenv("LOCKD_FLEET_NAME"), // keeps staging and production apart
 		Zone:   os.Getenv("NODE_NAME"),        // spreads the voters over hosts

@@ -86,18 +86,22 @@ func sample(ctx context.Context, key []byte, bill func(context.Context, lockapi.
 // Each line of Go in these pages is in a program that a test runs.
 func TestEmbeddingSnippets(t *testing.T) {
 	t.Chdir(treeRoot)
-	for page, path := range map[string]string{
-		"docs/guide/embedding.md":          "examples/fleet/main.go",
-		"docs/reference/embedded-nodes.md": "examples/embed/main.go",
-		"docs/guide/go.md":                 "test/external/linked/postgresql/guide_test.go",
+	for page, paths := range map[string][]string{
+		"docs/guide/embedding.md":          {"examples/fleet/main.go"},
+		"docs/reference/embedded-nodes.md": {"examples/embed/main.go", "test/external/linked/hclog/hclog_test.go"},
+		"docs/guide/go.md":                 {"test/external/linked/postgresql/guide_test.go"},
 	} {
-		source, err := os.ReadFile(path)
-		require.NoError(t, err)
+		var source []byte
+		for _, path := range paths {
+			program, err := os.ReadFile(path)
+			require.NoError(t, err)
+			source = append(source, program...)
+		}
 		words := func(code string) string { return strings.Join(strings.Fields(code), " ") }
 		snippets := markdown.Read(t, page).Samples("go")
 		for line := range strings.Lines(strings.Join(snippets, "")) {
 			if !strings.Contains(words(string(source)), words(line)) {
-				t.Errorf("%s does not have this line of %s: %s", path, page, line)
+				t.Errorf("%s does not have this line of %s: %s", paths, page, line)
 			}
 		}
 	}
@@ -113,18 +117,18 @@ func TestEmbedding(t *testing.T) {
 	}
 	checkMinimumVersions(t, page)
 	for example, listed := range map[string][]string{
-		"embed": embedded,
-		"fleet": slices.Concat(embedded, inFleet),
-		"serve": slices.Concat(embedded, inFleet),
+		"cluster/example_test.go": embedded,
+		"examples/embed/main.go":  slices.Concat(embedded, inFleet),
+		"examples/fleet/main.go":  slices.Concat(embedded, inFleet),
 	} {
-		source, err := os.ReadFile("examples/" + example + "/main.go")
+		source, err := os.ReadFile(example)
 		require.NoError(t, err)
 		dir := newModule(t, string(source))
 		run(t, dir, "list", "-deps") // fails unless go.mod has every module that is linked
 		got := slices.Sorted(slices.Values(required(t, dir)))
 		want := slices.Sorted(slices.Values(append([]string{module}, listed...)))
 		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("the requirements of examples/%s (-want +got):\n%s", example, diff)
+			t.Errorf("the requirements of %s (-want +got):\n%s", example, diff)
 		}
 	}
 }

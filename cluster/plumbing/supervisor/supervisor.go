@@ -48,7 +48,7 @@ func Open(c server.Config) (*Supervisor, error) {
 	go func() {
 		defer close(s.done)
 		for running := true; running; running = s.reopen() {
-			<-s.Server().Node().Done()
+			<-s.Server().Done()
 		}
 	}()
 	return s, nil
@@ -56,15 +56,9 @@ func Open(c server.Config) (*Supervisor, error) {
 
 // openAgain opens a server whose node has retired. If it ran on a copy of a default directory, it
 // gets an ID of its own.
-func openAgain(c *server.Config) (_ *server.Server, err error) {
-	before := c.Node.ID
+func openAgain(c *server.Config) (*server.Server, error) {
 	if err := c.Node.SetDefaults(context.Background(), ""); err != nil { // only the ID and a guess can change
 		return nil, err
-	}
-	if reissue := c.Node.Wiring.Reissue; reissue != nil && c.Node.ID != before {
-		if c.Node.Credentials, err = reissue(c.Node.ID); err != nil {
-			return nil, err
-		}
 	}
 	return server.Open(*c)
 }
@@ -73,7 +67,7 @@ func openAgain(c *server.Config) (_ *server.Server, err error) {
 func (s *Supervisor) reopen() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	failure := s.current.Node().Err()
+	failure := s.current.Err()
 	if !errors.Is(failure, cluster.ErrRetired) {
 		s.err = failure
 		return false

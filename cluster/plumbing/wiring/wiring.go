@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/lockd-io/lockd/fsm"
-	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -16,9 +15,6 @@ type Extras struct {
 	// it in Close. Otherwise the caller owns the port and must keep it open while the node runs.
 	// Listen must then be empty or name the same address, and Credentials be nil or the Port's.
 	Port *transport.Port
-
-	// Reissue returns the node's credentials for another ID, if they come from a fleet's key.
-	Reissue func(id string) (*certs.Credentials, error)
 
 	// Policy returns the hash of the active access policy and the error of its last reload. The
 	// node only reports them, in its status and to lockd doctor.

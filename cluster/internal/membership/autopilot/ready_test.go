@@ -93,7 +93,7 @@ func TestOnlyAnswersEndTheSearch(t *testing.T) {
 	require.True(t, readyAfter(1, &net.DNSError{IsNotFound: true}), `"no such name" is not an answer`)
 }
 
-// The old replicas find a release with a wrong Peers, which could not find the next one.
+// The old replicas find a release with a wrong Join, which could not find the next one.
 //
 //fault:wrong-peers-roll-out
 func TestWrongDiscoveryStallsARollout(t *testing.T) {

@@ -36,7 +36,7 @@ partitioned, they keep granting the same locks as the new cluster. If they can
 restart with their disks, do that instead: nothing is lost then.
 
 Run it against any replica, from inside the fleet's network. It asks every
-endpoint, every member, and every address that discovery (--join, or Peers)
+endpoint, every member, and every address that discovery (--join, or Join)
 lists. It changes nothing and exits with 1 if a replica has a leader, if the
 running voters can elect one, or if none of the fleet's own addresses responds,
 as through a port-forward. A replica also refuses for a few seconds after it has

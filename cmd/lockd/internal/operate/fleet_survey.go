@@ -121,7 +121,7 @@ func (s *survey) checkReach() error {
 		}
 	}
 	return errors.New("could check nothing, because the replicas know no member, and their discovery lists no " +
-		"address: repair discovery (--join, or Peers) first")
+		"address: repair discovery (--join, or Join) first")
 }
 
 // rank orders replicas by what they know. One that knows the members also knows the longest lease,

@@ -112,7 +112,7 @@ func dev(ctx context.Context, f *devFlags, stdout, stderr io.Writer) (err error)
 			return err
 		}
 		nodes = append(nodes, s)
-		go func() { <-s.Node().Done(); stopped(s.Node().Err()) }()
+		go func() { <-s.Done(); stopped(s.Err()) }()
 	}
 	if err := checkAddresses(ctx, nodes, addresses); err != nil {
 		return err
@@ -157,7 +157,7 @@ func checkDevDir(dir string) error {
 // would look for each other there and never become ready.
 func checkAddresses(ctx context.Context, nodes []*server.Server, addresses []string) error {
 	for i, s := range nodes {
-		status, err := s.Node().Admin().Status(ctx)
+		status, err := s.Admin().Status(ctx)
 		if err != nil {
 			return err
 		}

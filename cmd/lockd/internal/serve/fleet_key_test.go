@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/cluster/server"
 )
 
 // inKeyDir changes to a directory with the key files a and b.
@@ -26,11 +28,11 @@ func validated(t *testing.T, line string) *serveFlags {
 
 func TestFleetKeyIsEnoughOffLoopback(t *testing.T) {
 	inKeyDir(t)
-	c := validated(t, "--listen 192.0.2.1:7600 --fleet-key-file a").config
-	require.NotNil(t, c.Credentials, "the node is unprotected")
-	c = validated(t, "--listen 192.0.2.1:7600 --fleet-key-file a --cluster-key-file b").config
-	require.NotNil(t, c.Credentials, "the node is unprotected")
-	require.EqualValues(t, 'b', c.ClusterKey[0], "the cluster key was overridden")
+	c := validated(t, "--listen 192.0.2.1:7600 --fleet-key-file a --insecure").secured(server.Config{})
+	require.EqualValues(t, 'a', c.Key[0], "the node is unprotected")
+	c = validated(t, "--listen 192.0.2.1:7600 --fleet-key-file a --cluster-key-file b").secured(server.Config{})
+	require.EqualValues(t, 'a', c.Key[0], "the node is unprotected")
+	require.EqualValues(t, 'b', c.Node.ClusterKey[0], "the cluster key is ignored")
 	for line, want := range map[string]string{
 		"--fleet-name prod":                         "but not its key",
 		"--fleet-key-file a --tls-ca ca.pem":        "not both",

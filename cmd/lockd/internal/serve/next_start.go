@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/plumbing/supervisor"
+	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -133,6 +134,8 @@ func (f *serveFlags) validate(running *serveFlags) error {
 		if err := f.openCredentials(); err != nil {
 			return err
 		}
+	}
+	if f.config.Credentials != nil {
 		f.config.Credentials.Close()
 	}
 	if f.journal != running.journal {
@@ -141,7 +144,7 @@ func (f *serveFlags) validate(running *serveFlags) error {
 		}
 	}
 	return cmp.Or(checkOutput("--audit-log", f.access.audit), checkOutput("--journal", f.journal),
-		inFlags(f.config.Validate()))
+		inFlags(f.secured(server.Config{}).Validate()))
 }
 
 // checkOutput returns an error if a file to append to is a directory, or its directory is missing.

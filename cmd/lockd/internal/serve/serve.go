@@ -53,7 +53,6 @@ func serve(command *cobra.Command, f *serveFlags) error {
 		return err
 	}
 	c := server.Config{
-		Insecure:     f.insecure,
 		Protocols:    protocols(password, &f.mirror),
 		ExternalURLs: f.externalURLs,
 	}
@@ -86,7 +85,7 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	_ = os.Unsetenv("NOTIFY_SOCKET") // child processes must not use it
 	ctx, _ := cli.Interruptible(command.Context())
 	next := &nextStart{running: f}
-	c.Node = f.config
+	c = f.secured(c)
 	c.Node.Wiring.NextStart = next.problem
 	s, err := supervisor.Open(c)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) { // not exit code 64: a booting host might get the address soon

@@ -24,8 +24,8 @@ func (f *serveFlags) addTLS(flags *pflag.FlagSet) {
 // hasTLS reports whether the node has certificate files or a fleet's key.
 func (f *serveFlags) hasTLS() bool { return f.tls.Given() || f.fleet.Given() }
 
-// openCredentials issues the TLS certificate from a fleet's key, or loads it, if there is one, and
-// checks that it is valid for this node and its advertised address.
+// openCredentials reads a fleet's keys. Otherwise it loads the TLS certificate, if there is one,
+// and checks that it is valid for this node and its advertised address.
 func (f *serveFlags) openCredentials() error {
 	if !f.hasTLS() {
 		return nil
@@ -34,7 +34,7 @@ func (f *serveFlags) openCredentials() error {
 		f.config.Logger.Warn("--insecure has no effect with --tls-cert or a fleet key: every connection needs TLS")
 	}
 	if f.fleet.Given() {
-		return f.useFleetKey()
+		return f.readFleetKeys()
 	}
 	address := f.advertised()
 	host, _, err := net.SplitHostPort(address)

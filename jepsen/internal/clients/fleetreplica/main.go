@@ -75,7 +75,7 @@ func (r *replica) run() (err error) {
 	floods := make(chan os.Signal, 1)
 	signal.Notify(floods, syscall.SIGALRM)
 	r.Replica, err = fleet.Open(ctx, fleet.Config{
-		Peers: os.Getenv("LOCKD_PEERS"), Key: []byte(os.Getenv("LOCKD_FLEET_KEY")),
+		Join: strings.Split(os.Getenv("LOCKD_PEERS"), ","), Key: []byte(os.Getenv("LOCKD_FLEET_KEY")),
 		Logger: slog.Default(),
 	})
 	if ctx.Err() != nil && err != nil {
