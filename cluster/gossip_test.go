@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -137,4 +138,23 @@ func TestShortJoinListIsReported(t *testing.T) {
 		clustertest.Eventually(t, "three voters", func() bool { return len(n.members.Voters()) == 3 })
 		require.Regexp(t, want, n.driver.SeedProblem(t.Context()), n.cfg.ID)
 	}
+}
+
+// Two nodes have each formed a cluster, and only then is one given the other's address.
+func TestOtherClusterIsReported(t *testing.T) {
+	key, at := porttest.ClusterKey(), porttest.Addresses(t, 2)
+	cfg := Config{ID: "a", DataDir: t.TempDir(), Listen: at[0], BootstrapExpect: 1, ClusterKey: key}
+	b := openJoining(t, key, "b", at[1], 1)
+	a, err := Open(cfg)
+	require.NoError(t, err)
+	clustertest.Eventually(t, "two clusters", func() bool { return a.Health() == nil && b.Health() == nil })
+	require.NoError(t, a.Abort())
+
+	var log kit.LogBuffer
+	cfg.Join, cfg.Logger = at, slog.New(slog.NewTextHandler(&log, nil))
+	a, err = Open(cfg)
+	require.NoError(t, err)
+	defer a.Abort()
+	clustertest.Eventually(t, "an error", func() bool { return strings.Contains(log.String(), "found another cluster") })
+	require.Empty(t, a.gossip.Addresses())
 }

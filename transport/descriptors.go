@@ -12,22 +12,17 @@ const (
 	levelCritical                 // none: the rest are reserved for the node's files
 )
 
-// Descriptors reports whether the process has enough file descriptors for another connection. It
+// descriptors reports whether the process has enough file descriptors for another connection. It
 // counts the whole process's descriptors, not only one server's. The zero value is ready to use. It
 // is not safe for concurrent use.
-type Descriptors struct {
+type descriptors struct {
 	lastLevel descriptorLevel // result of the last count
 	recountIn int             // number of connections until the next count
 }
 
-// Low reports whether the remaining descriptors are reserved for the node's own files and for
-// authenticated nodes. The caller must then close the connection that it has just accepted, unless
-// its peer is authenticated. Call it once for each accepted connection.
-func (d *Descriptors) Low() bool { return d.level() != levelNormal }
-
 // level returns the current level. It does not recount for every connection; see
 // recountFreeDivisor.
-func (d *Descriptors) level() descriptorLevel {
+func (d *descriptors) level() descriptorLevel {
 	if d.recountIn > 0 {
 		d.recountIn--
 		return d.lastLevel

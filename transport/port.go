@@ -52,7 +52,7 @@ type Port struct {
 	lastNodeWarning atomic.Int64  // Unix time in nanoseconds
 
 	// Used only by the accept loop:
-	descriptors Descriptors
+	descriptors descriptors
 	lastWarning time.Time // time of the last warning about descriptors
 
 	open      context.Context // canceled when Close starts

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
@@ -21,7 +21,7 @@ import (
 // Printing a Config does not reveal its keys.
 type Config struct {
 	// Join lists all running replicas, including this one, as HOST:PORTs. Usually it is one DNS
-	// name that resolves to all of them. Empty strings are ignored, as from splitting an unset
+	// name that resolves to all of them. Spaces and empty strings are ignored, as from splitting a
 	// variable.
 	Join []string
 
@@ -137,7 +137,7 @@ func (c *Config) validate() error {
 }
 
 func (c *Config) join() []string {
-	return slices.DeleteFunc(slices.Clone(c.Join), func(address string) bool { return address == "" })
+	return strings.Fields(strings.Join(c.Join, " "))
 }
 
 // keys returns the fleet's keys. A replica that is alone gets a random one, so that other users of

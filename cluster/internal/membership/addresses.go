@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
@@ -18,17 +17,15 @@ import (
 )
 
 const (
-	// searchInterval is how often a member probes the Join and gossip addresses of non-members for
-	// other clusters.
-	searchInterval = 10 * time.Second
+	// checkInterval is how often a member at its own address repeats CheckAddresses.
+	checkInterval = 10 * time.Second
 	// moveRetryInterval is how often a member that has moved announces its new address.
 	moveRetryInterval = 500 * time.Millisecond
 )
 
 // CheckAddresses is the leader.Dependent that periodically checks this node's membership and
 // address. Without a leader, it asks whether this node was removed. If this node has moved, it asks
-// the leader to commit the new address; otherwise it searches for nodes that have formed another
-// cluster by mistake.
+// the leader to commit the new address.
 func (m *Manager) CheckAddresses(ctx context.Context, current *leader.Leader) {
 	for ctx.Err() == nil {
 		at, known := m.Member(m.ID)
@@ -42,8 +39,7 @@ func (m *Manager) CheckAddresses(ctx context.Context, current *leader.Leader) {
 			m.reportMove(ctx, current, at.ServerAddress)
 		default:
 			m.mismatch.Store(nil)
-			m.findOtherClusters(ctx)
-			every = searchInterval
+			every = checkInterval
 		}
 		wait.For(ctx, nil, wait.Tick(every))
 	}
@@ -107,27 +103,6 @@ func (m *Manager) otherAddresses(ctx context.Context) []string {
 	slices.Sort(all)
 	all = slices.Compact(all)
 	return slices.DeleteFunc(all, func(a string) bool { return a == m.Address })
-}
-
-// findOtherClusters probes the addresses at which this node expects its own cluster. If another
-// cluster responds, both sides log an error: nodes that were meant to form one cluster have formed
-// two, which can grant the same lock twice.
-func (m *Manager) findOtherClusters(ctx context.Context) {
-	members := m.Addresses()
-	var calls sync.WaitGroup
-	for _, address := range m.otherAddresses(ctx) {
-		if !slices.Contains(members, address) {
-			calls.Go(func() {
-				_, err := m.Peers.Ask(ctx, address, peers.Request{Kind: peers.RequestIdentify})
-				var refused *transport.RefusedError
-				if errors.As(err, &refused) && refused.Peer.Cluster != m.Identity.ClusterID() &&
-					member.ClusterID(refused.Peer.Cluster).Known() {
-					m.Peers.LogOtherCluster(address, refused.Peer)
-				}
-			})
-		}
-	}
-	calls.Wait()
 }
 
 // Addresses returns the addresses of the other members.

@@ -175,6 +175,9 @@ func (p *Peers) dialOne(
 			}
 			return p.checkAcceptor(kind, peer, at.Address)
 		})
+	if refused, is := errors.AsType[*transport.RefusedError](err); is && kind == transport.KindGossip {
+		p.logOtherCluster(address, refused.Peer)
+	}
 	if err != nil || isOpen(kind) {
 		return c, err
 	}
