@@ -1,0 +1,28 @@
+// Package boltlog keeps Raft's log in raft-boltdb's BoltStore, as an alternative to package
+// raftlog, whose contract and errors it shares.
+//
+// BoltStore accepts gaps and returns corrupt entries as they are, so this package adds contiguous
+// indexes, checksums, and a verification of the whole file. It reserves no space: a write to a full
+// disk fails like any other.
+//
+// # Safety
+//
+// Invariant: Open returns every acknowledged entry that was not deleted, or fails.
+//
+// Assumptions:
+//
+//   - An entry is acknowledged only after its transaction has committed, and no transaction follows
+//     one that has failed. Enforced by [Log.flush] and [Log.commit].
+//   - A lost file does not pass for a new one, although bbolt initializes a missing or empty file.
+//     Enforced by [Create] and [checkPages].
+//   - bbolt, which trusts its pages, opens only a well-formed tree. Enforced by [checkPages].
+//   - A corrupt or foreign entry is noticed: its checksum covers all its fields and the directory's
+//     instance. Enforced by [unseal].
+//   - A missing entry is noticed, and so is a replaced one that an old page brings back: each entry
+//     has its predecessor's term, which identifies all earlier entries. Enforced by [Log.verify].
+//   - An fsync is durable. Left to the user: "disks that honor fsync" in
+//     docs/reference/guarantees.md.
+//   - The end of the log does not revert to older contents, as it does when bbolt takes a corrupt
+//     meta page for a torn write. Left to the user: "damage can shorten the log's end unnoticed" in
+//     docs/reference/guarantees.md.
+package boltlog

@@ -1,0 +1,158 @@
+package boltlog
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"time"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
+	berrors "go.etcd.io/bbolt/errors"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
+)
+
+const (
+	fileName = "log.db"
+	// keyOwner identifies the directory even if the log is empty.
+	keyOwner = "lockd.instance"
+	// lockWait is short because the caller has locked the data directory, so no node is about to
+	// release the file.
+	lockWait = time.Second
+)
+
+func damagedf(format string, args ...any) error {
+	return fmt.Errorf("%w: %s: %s", raftlog.ErrDamaged, fileName, fmt.Sprintf(format, args...))
+}
+
+// Exists reports whether dir has this kind of log, intact or not.
+func Exists(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, fileName))
+	return err == nil
+}
+
+// Create creates an empty log with the given owner in dir, which must not exist. It is atomic:
+// after a crash, dir is either complete or absent.
+func Create(dir string, owner raftlog.Owner) error {
+	building := filepath.Clean(dir) + datadir.TemporarySuffix
+	if err := errors.Join(os.RemoveAll(building), os.Mkdir(building, 0o700)); err != nil {
+		return err
+	}
+	store, err := openStore(building, false)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(store.Set([]byte(keyOwner), owner[:]), store.Close(), raftlog.SyncDir(building)); err != nil {
+		return err
+	}
+	if err := os.Rename(building, dir); err != nil {
+		return err
+	}
+	return raftlog.SyncDir(filepath.Dir(building))
+}
+
+// Open verifies and opens the log in dir, which must have the given owner. If anything is corrupt
+// or missing, it returns raftlog.ErrDamaged and changes nothing.
+func Open(dir string, owner raftlog.Owner) (*Log, error) {
+	l, err := Read(dir, owner)
+	if err := errors.Join(err, l.Close()); err != nil {
+		return nil, err
+	}
+	// BoltStore commits a transaction when it opens a file for writing. That also makes the last
+	// one durable, if its process died before the fsync.
+	err = l.guard(func() (err error) {
+		l.store, err = openStore(dir, false)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+// Read opens the log in dir read-only. After an error, the log has the entries that were verified
+// before it, which might be none. The caller must close the log even then.
+func Read(dir string, owner raftlog.Owner) (*Log, error) {
+	l := &Log{owner: owner, progress: func() {}}
+	return l, l.guard(func() (err error) {
+		//fault:bolt-trusts-pages skip
+		if err := checkPages(filepath.Join(dir, fileName)); err != nil {
+			return err
+		}
+		if l.store, err = openStore(dir, true); err != nil {
+			return err
+		}
+		return l.verify()
+	})
+}
+
+func openStore(dir string, readOnly bool) (*raftboltdb.BoltStore, error) {
+	store, err := raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, fileName), BoltOptions: &bbolt.Options{
+		Timeout:  lockWait,
+		ReadOnly: readOnly,
+		PageSize: pageSize,
+		// After a compaction, the freelist would add hundreds of kilobytes to every append.
+		NoFreelistSync: true,
+		FreelistType:   bbolt.FreelistMapType,
+	}})
+	if errors.Is(err, berrors.ErrTimeout) {
+		return nil, fmt.Errorf("%s is locked: stop the program that has opened it", fileName)
+	}
+	return store, err
+}
+
+// verify reads all entries, and extends the log's bounds over the valid ones.
+func (l *Log) verify() error {
+	//fault:bolt-accepts-foreign-log false
+	if owner, err := l.store.Get([]byte(keyOwner)); err != nil || !bytes.Equal(owner, l.owner[:]) {
+		return damagedf("it belongs to another data directory, or its instance ID is corrupt")
+	}
+	first, err := l.store.FirstIndex()
+	if err != nil {
+		return err
+	}
+	last, err := l.store.LastIndex()
+	if err != nil {
+		return err
+	}
+	var entry raft.Log
+	if last == 0 && errors.Is(l.store.GetLog(0, &entry), raft.ErrLogNotFound) { // otherwise 0 is a corrupt key
+		return nil
+	}
+	for index := first; index <= last; index++ {
+		previousTerm, err := l.read(index, &entry)
+		if err != nil {
+			return err
+		}
+		//fault:bolt-accepts-replaced-entry false
+		if index > first && previousTerm != l.lastTerm {
+			return damagedf("entry %d follows term %d, want %d", index, l.lastTerm, previousTerm)
+		}
+		l.first = first
+		l.last = index
+		l.lastTerm = entry.Term
+	}
+	return nil
+}
+
+// guard runs calls of bbolt, and reports a panic, or a fault in its memory map, as damage. bbolt
+// might still hold its mutexes then, so it is never called again, not even to close the file.
+func (l *Log) guard(call func() error) (err error) {
+	if earlier := l.panicked.Load(); earlier != nil {
+		return *earlier
+	}
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if p := recover(); p != nil {
+			err = damagedf("%v", p)
+			l.panicked.Store(new(err))
+		}
+	}()
+	return call()
+}
