@@ -31,6 +31,11 @@ type Config struct {
 	// processes cannot share it. Required, but see SetDefaults.
 	DataDir string
 
+	// LogStore selects how DataDir stores the Raft log. The default is LogStoreWAL. Open rejects a
+	// directory that was created with the other store, and changes nothing in it. Members can
+	// differ, so migrate by replacing them one at a time. It cannot be used with Voters.
+	LogStore LogStore
+
 	// Listen is the HOST:PORT of the node's only socket. Required. Port 0 picks a free port; if
 	// Advertise names the port, it must not change across restarts.
 	Listen string
@@ -185,6 +190,16 @@ type Config struct {
 	withoutLogger bool     // Logger was nil before withDefaults
 }
 
+// A LogStore is a way to store the Raft log.
+type LogStore string
+
+const (
+	// LogStoreWAL is lockd's own write-ahead log, with one fsync per write.
+	LogStoreWAL LogStore = "wal"
+	// LogStoreBoltDB is hashicorp/raft-boltdb, with two. A full disk can stop the node.
+	LogStoreBoltDB LogStore = "boltdb"
+)
+
 // Defaults and bounds of Config.
 const (
 	// heartbeatTimeoutDefault keeps a failover within 3.5 s, even with a second round. If only
@@ -255,6 +270,8 @@ func (c *Config) Validate() error {
 	err := member.ValidID(c.ID)
 	refuse(err != nil, "ID", "", "%v", err)
 	refuse(c.DataDir == "", "DataDir", "", "required")
+	refuse(c.LogStore != "" && c.LogStore != LogStoreWAL && c.LogStore != LogStoreBoltDB, "LogStore",
+		strconv.Quote(string(c.LogStore)), "must be %s or %s", LogStoreWAL, LogStoreBoltDB)
 	refuse(c.Wiring.Port == nil && c.Listen == "", "Listen", "", "required")
 	if c.Listen != "" {
 		address("Listen", c.Listen, member.ValidAddress(c.Listen, member.Listenable))

@@ -99,7 +99,7 @@ func TestDamageIsSetAside(t *testing.T) {
 		} {
 			reset()
 			require.NoError(t, damage(inDir(t, c, file)))
-			check(file+" "+how, file != "raft.db" || how == "deleted") // the vote file repairs it
+			check(file+" "+how, file != "raft.db") // the vote file repairs it
 		}
 	}
 	// The last is what a crash leaves while the directory is being set aside.

@@ -53,12 +53,17 @@ func (n *Node) openPort() (err error) {
 }
 
 func (n *Node) openDisk(writeTimeout time.Duration) (err error) {
+	kind := storage.LogKind(n.cfg.LogStore)
+	if err := kind.Check(n.cfg.DataDir); err != nil { // before openIdentity, which can write
+		return fmt.Errorf("cluster: data directory %s: %w", n.cfg.DataDir, err)
+	}
 	if err := n.openIdentity(); err != nil {
 		return err
 	}
 	n.storage, err = storage.Open(n.cfg.DataDir, storage.Options{
 		WriteTimeout: writeTimeout, Fail: n.fail, OnWrite: n.observeWrite, OnStored: n.hooks.onLogWrite, Logger: n.cfg.Logger,
 		OnAppend: func(last uint64) { n.raftTransport.Appending(last) },
+		Log:      kind,
 	})
 	if err == nil {
 		n.closers = append(n.closers, n.storage.Close)

@@ -130,7 +130,7 @@ func badNodes(t *testing.T) []refusal {
 		{"an identity that is not JSON", damage("identity.json", func(b []byte) []byte { return b[:len(b)/2] }), "exit 1",
 			"keep a copy"},
 		{"an identity that is empty", damage("identity.json", func([]byte) []byte { return nil }), "exit 1", "keep a copy"},
-		{"a directory without its votes", without("raft.db"), "exit 1", "restore it as it was"},
+		{"a directory without its votes", without("vote"), "exit 1", "restore it as it was"},
 		{"a directory without its log", without("log"), "exit 1", "restore it as it was"},
 		{"a log without segments", without(segment), "exit 1", "keep a copy"},
 		{"a directory of another node", func(t *testing.T) (string, string) {

@@ -28,5 +28,5 @@
 //     docs/reference/guarantees.md.
 //   - Corruption does not extend to the end of the log, where it looks like a torn write (Alagappan
 //     et al., Protocol-Aware Recovery for Consensus-Based Storage, FAST 2018, section 3.3). Left to
-//     the user: "Corruption in the very last write" in docs/reference/guarantees.md.
+//     the user: "Corruption in the last block" in docs/reference/guarantees.md.
 package raftlog

@@ -33,6 +33,12 @@ func Read(dir string, owner Owner) (*Log, error) {
 	return l, l.load()
 }
 
+// Exists reports whether dir has a segment, intact or not.
+func Exists(dir string) bool {
+	_, _, err := listSegments(dir)
+	return err == nil
+}
+
 // load reads all segments, and repairs the end of the last one.
 func (l *Log) load() error {
 	numbers, stale, err := listSegments(l.dir)

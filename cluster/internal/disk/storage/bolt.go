@@ -40,15 +40,6 @@ type boltMirror struct {
 	writing bool       // the writer is running, or has failed
 }
 
-// findMirror returns a directory's mirror without opening it. Only a new directory may lack it.
-func findMirror(dir string, identity datadir.Record) (*boltMirror, error) {
-	path := filepath.Join(dir, datadir.StoreFile)
-	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) && identity.InUse() {
-		return nil, errMissing(datadir.StoreFile)
-	}
-	return &boltMirror{path: path}, nil
-}
-
 // read returns the stored hard state, and sets valid. Call it before reset.
 func (m *boltMirror) read(owner raftlog.Owner) (stored numberedHardState, err error) {
 	stored, m.valid, err = readBolt(m.path, owner)

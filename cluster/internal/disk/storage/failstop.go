@@ -46,7 +46,7 @@ type failStop struct {
 	failed   error
 }
 
-// A logFile is the subset of raftlog.Log that failStop uses.
+// A logFile is the subset of logStore that failStop uses.
 type logFile interface {
 	raft.LogStore
 	raft.MonotonicLogStore

@@ -17,17 +17,20 @@ import (
 )
 
 // openLog opens the Raft log. Like the vote file, the log records its directory's instance ID.
-func openLog(dir string, identity datadir.Record) (*raftlog.Log, error) {
+func openLog(dir string, identity datadir.Record, kind LogKind) (logStore, error) {
+	if err := kind.Check(dir); err != nil {
+		return nil, err
+	}
 	path, own := filepath.Join(dir, datadir.LogDir), logOwner(identity.Instance)
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		if identity.InUse() {
 			return nil, errMissing(datadir.LogDir)
 		}
-		if err := raftlog.Create(path, own); err != nil {
+		if err := kind.create(path, own); err != nil {
 			return nil, fmt.Errorf("%s: %w", datadir.LogDir, err)
 		}
 	}
-	log, err := raftlog.Open(path, own)
+	log, err := kind.open(path, own)
 	if errors.Is(err, raftlog.ErrDamaged) {
 		err = failure.Damaged(fmt.Errorf("%w (%s)", err, failure.AdviceDamaged))
 	}
@@ -58,7 +61,7 @@ func logOwner(i member.Instance) (owner raftlog.Owner) {
 // It rejects a log with a gap after the snapshot, on which Raft panics. It also rejects a corrupt
 // newest snapshot unless the log reaches back far enough to replace it: Raft would silently use the
 // previous snapshot and lose the entries in between.
-func reconcileLog(log *raftlog.Log, snaps raft.SnapshotStore, list []*raft.SnapshotMeta) error {
+func reconcileLog(log raft.LogStore, snaps raft.SnapshotStore, list []*raft.SnapshotMeta) error {
 	first, _ := log.FirstIndex() // in memory, so it cannot fail
 	last, _ := log.LastIndex()
 	if len(list) == 0 {

@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
@@ -40,7 +39,7 @@ func Salvage(dir string, identity datadir.Record) (*fsm.State, error) {
 type applyFunc func(*fsm.State, api.Index, api.Term, *fsm.Entry) []api.Outcome
 
 func salvageWith(dir string, identity datadir.Record, apply applyFunc) (*fsm.State, error) {
-	log, damage := raftlog.Read(filepath.Join(dir, datadir.LogDir), logOwner(identity.Instance))
+	log, damage := readLog(filepath.Join(dir, datadir.LogDir), logOwner(identity.Instance))
 	defer func() { _ = log.Close() }() // even if it is corrupt
 	list, unreadable := namedSnapshots(filepath.Join(dir, datadir.SnapshotDir))
 	s, skipped := newestSnapshot(dir, list)
@@ -85,7 +84,7 @@ func newestSnapshot(dir string, list []snapshotName) (_ salvage, skipped error) 
 }
 
 // replay applies the remaining log entries up to end. The error explains why it stopped early.
-func (s *salvage) replay(log *raftlog.Log, end uint64, apply applyFunc) error {
+func (s *salvage) replay(log raft.LogStore, end uint64, apply applyFunc) error {
 	first, _ := log.FirstIndex() // in memory, so it cannot fail
 	var entry raft.Log
 	switch {

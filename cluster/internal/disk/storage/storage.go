@@ -1,5 +1,5 @@
-// Package storage implements Raft's durable state: the log (package raftlog), the current term and
-// vote (a fixed-size file, mirrored in bbolt), and snapshots.
+// Package storage implements Raft's durable state: the log (package raftlog or boltlog), the
+// current term and vote (a fixed-size file, mirrored in bbolt), and snapshots.
 //
 // Nothing is acknowledged after a write has failed or hung ([failStop]). [voteStore], [asyncSync]
 // and [privateSnapshots] each have their own safety argument.
@@ -19,7 +19,6 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
-	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 )
 
 const (
@@ -47,7 +46,7 @@ type Storage struct {
 	snaps    raft.SnapshotStore
 	space    *space
 	votes    *voteStore
-	log      *raftlog.Log
+	log      logStore
 	started  atomic.Pointer[raft.Raft]
 
 	reloads sync.Mutex // serializes changes to Raft's settings
@@ -57,6 +56,8 @@ type Storage struct {
 
 // Options configure Open.
 type Options struct {
+	// Log is the kind of log to create, and the only kind that Open accepts.
+	Log LogKind
 	// WriteTimeout is how long a leader's write can take before another node should lead. The
 	// function WriteTimeout computes the usual value.
 	WriteTimeout time.Duration
@@ -100,7 +101,7 @@ func Open(dir string, o Options) (*Storage, error) {
 			}
 		}}
 	err = s.failStop.withRecover("open", func() error {
-		if s.log, err = openLog(dir, identity); err != nil {
+		if s.log, err = openLog(dir, identity, o.Log); err != nil {
 			return err
 		}
 		s.log.Watch(s.failStop.progress)

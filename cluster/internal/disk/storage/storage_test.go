@@ -239,14 +239,14 @@ func TestStorageRefusesPartOfADirectory(t *testing.T) {
 			t.Fatalf("got %v; want ErrNotExist", err)
 		}
 	})
-	t.Run("unbound without store", func(t *testing.T) {
+	t.Run("unbound without votes", func(t *testing.T) {
 		dir := t.TempDir()
 		mustStorage(t, dir).close(t)
-		require.NoError(t, os.Remove(filepath.Join(dir, datadir.StoreFile)))
+		require.NoError(t, os.Remove(filepath.Join(dir, datadir.VoteFile)))
 		mustStorage(t, dir) // not in use by other nodes
 	})
 	for part, want := range map[string]string{
-		datadir.StoreFile: "partly wiped", datadir.VoteFile: "vote is missing", datadir.LogDir: "log is missing",
+		datadir.VoteFile: "vote is missing", datadir.LogDir: "log is missing",
 		datadir.SnapshotDir: "snapshots is missing",
 	} {
 		t.Run("bound without "+part, func(t *testing.T) {

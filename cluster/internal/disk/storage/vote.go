@@ -3,13 +3,13 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"sync"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
-	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 )
 
 // errDamagedVote means that the stored term or vote is not what this node wrote.
@@ -65,10 +65,7 @@ func openVotes(dir string, identity datadir.Record) (_ *voteStore, err error) {
 			err = fmt.Errorf("%s: %w (%s)", datadir.VoteFile, err, failure.AdviceDamaged)
 		}
 	}()
-	v := new(voteStore)
-	if v.mirror, err = findMirror(dir, identity); err != nil {
-		return nil, err
-	}
+	v := &voteStore{mirror: &boltMirror{path: filepath.Join(dir, datadir.StoreFile)}}
 	if v.primary, err = openVoteFile(dir, identity); err != nil {
 		return nil, err
 	}
@@ -109,7 +106,7 @@ func latestHardState(
 
 // checkTerm rejects a term that is lower than an entry's or a snapshot's. Raft raises the term
 // first, so the term was lost, and possibly a vote with it.
-func (v *voteStore) checkTerm(log *raftlog.Log, snapshots []*raft.SnapshotMeta) error {
+func (v *voteStore) checkTerm(log raft.LogStore, snapshots []*raft.SnapshotMeta) error {
 	var entry raft.Log
 	if last, _ := log.LastIndex(); last > 0 {
 		if err := log.GetLog(last, &entry); err != nil {

@@ -78,7 +78,8 @@ func TestLostWriteIsRestored(t *testing.T) {
 // However raft.db is corrupted, the vote file has the last vote, and a restart repairs raft.db.
 func TestRaftDBIsRepaired(t *testing.T) {
 	for name, spoil := range map[string]func(t *testing.T, path string){
-		"zeros": func(t *testing.T, path string) { writeAll(t, path, make([]byte, 32<<10)) },
+		"missing": func(t *testing.T, path string) { require.NoError(t, os.Remove(path)) },
+		"zeros":   func(t *testing.T, path string) { writeAll(t, path, make([]byte, 32<<10)) },
 		// except the first two, which have checksums
 		"no page":    func(t *testing.T, path string) { damageFile(t, path, 2*4096) },
 		"it was cut": func(t *testing.T, path string) { writeAll(t, path, make([]byte, 100)) },
@@ -115,6 +116,10 @@ func TestDamagedVoteIsRefused(t *testing.T) {
 			damageFile(t, filepath.Join(dir, datadir.StoreFile), 0)
 			damageFile(t, filepath.Join(dir, datadir.VoteFile), pairSize)
 		},
+		"a missing raft.db, and one pair": func(t *testing.T, dir string) {
+			require.NoError(t, os.Remove(filepath.Join(dir, datadir.StoreFile)))
+			damageFile(t, filepath.Join(dir, datadir.VoteFile), pairSize)
+		},
 		"a short vote file": func(t *testing.T, dir string) {
 			require.NoError(t, os.Truncate(filepath.Join(dir, datadir.VoteFile), slotSize))
 		},
@@ -139,8 +144,11 @@ func readVoteFiles(t *testing.T, dir string) string {
 	all := ""
 	for _, name := range []string{datadir.StoreFile, datadir.VoteFile} {
 		data, err := os.ReadFile(filepath.Join(dir, name))
+		if errors.Is(err, os.ErrNotExist) {
+			continue
+		}
 		require.NoError(t, err)
-		all += string(data)
+		all += name + string(data)
 	}
 	return all
 }

@@ -111,7 +111,7 @@ func Command() *cobra.Command {
 	}
 	f.add(command.Flags())
 	cli.GroupFlags(command, []cli.FlagGroup{
-		{Title: "This node", Flags: "node-id data-dir listen advertise moved external-url"},
+		{Title: "This node", Flags: "node-id data-dir log-store listen advertise moved external-url"},
 		{Title: "Configuration and checks", Flags: "config check probe"},
 		{Title: "Forming a cluster", Flags: "join bootstrap-expect bootstrap-alone await-backup"},
 		{Title: "Automatic membership and upgrades", Flags: "voters zone leave-on-close auto-finalize"},
@@ -136,6 +136,8 @@ func Command() *cobra.Command {
 func (f *serveFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.config.ID, "node-id", "", "permanent name of this node, unique in its cluster")
 	flags.StringVar(&f.config.DataDir, "data-dir", "", "this node's own data directory; initially empty or missing")
+	flags.StringVar((*string)(&f.config.LogStore), "log-store", "",
+		"`STORE` of the Raft log: wal or boltdb; permanent for a data directory (default wal)")
 	flags.StringVar(&f.config.Listen, "listen", "", "listen on `HOST:PORT`")
 	flags.StringVar(&f.config.Advertise, "advertise", "",
 		"`HOST:PORT` at which peers and clients reach this node (default: --listen)")

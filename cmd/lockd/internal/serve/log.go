@@ -20,7 +20,7 @@ func (l *logFlags) add(flags *pflag.FlagSet, level string) {
 
 func completeLogFlags(command *cobra.Command) {
 	for flag, values := range map[string][]string{
-		"log-level": {"debug", "info", "warn", "error"}, "log-format": {"text", "json"},
+		"log-level": {"debug", "info", "warn", "error"}, "log-format": {"text", "json"}, "log-store": {"wal", "boltdb"},
 	} {
 		// fails only for an unknown flag
 		_ = command.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))

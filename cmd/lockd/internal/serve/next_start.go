@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/plumbing/supervisor"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
@@ -86,6 +87,8 @@ func (f *serveFlags) breakingChange(next *serveFlags) string {
 		return fmt.Sprintf("use --node-id %s, but the data directory belongs to %s", now.ID, was.ID)
 	case filepath.Clean(now.DataDir) != filepath.Clean(was.DataDir):
 		return fmt.Sprintf("use --data-dir %s, but the data is in %s", now.DataDir, was.DataDir)
+	case next.logStore() != f.logStore():
+		return fmt.Sprintf("use --log-store %s, but the data directory has %s", next.logStore(), f.logStore())
 	case next.advertised() != f.advertised() && !now.Moved:
 		return fmt.Sprintf("advertise %s instead of %s, which needs --moved", next.advertised(), f.advertised())
 	case !trusts(f.fleetKeys, next.fleetKeys), !trusts(next.fleetKeys, f.fleetKeys):
@@ -101,6 +104,10 @@ func (f *serveFlags) breakingChange(next *serveFlags) string {
 
 // advertised returns the address at which other nodes reach this one.
 func (f *serveFlags) advertised() string { return cmp.Or(f.config.Advertise, f.config.Listen) }
+
+func (f *serveFlags) logStore() cluster.LogStore {
+	return cmp.Or(f.config.LogStore, cluster.LogStoreWAL)
+}
 
 // printCheck implements --check.
 func (f *serveFlags) printCheck(out io.Writer) error {
