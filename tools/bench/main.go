@@ -35,6 +35,7 @@ var benchmarks = []struct {
 	{"secure", secure, "the cost of TLS and of a policy"},
 	{"sessions", sessions, "the cost of idle sessions"},
 	{"sites", sites, "clusters that span sites (needs root)"},
+	{"stores", stores, "the log store boltdb against the default, wal"},
 }
 
 // children are the subcommands that benchmarks start as separate processes.
