@@ -40,6 +40,7 @@ func runPauses(t *testing.T) {
 	require.NoError(t, os.MkdirAll(dir, 0o700))
 	r, err := testbed.New(dir, lockdBinary(t), 3)
 	require.NoError(t, err)
+	chooseLogStores(r)
 	defer func() { assert.NoError(t, r.Close()) }()
 	faults, _ := possibleFaults(t, r)
 	if *only == "" {

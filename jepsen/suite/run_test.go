@@ -74,8 +74,7 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	t := run.t
 	defer func() { // runs even if the cluster does not recover
 		if t.Failed() {
-			t.Logf("to reproduce: make jepsen ARGS='-seed=%d -duration=%v' WORKLOAD=%s; -report=DIR keeps the logs",
-				*seed, *duration, run.workload)
+			t.Logf("to reproduce: %s; -report=DIR keeps the logs", run.makeCommand())
 		}
 	}()
 	require.NoError(t, os.MkdirAll(run.dir, 0o700))
@@ -87,6 +86,7 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	run.rig, err = testbed.New(run.dir, run.binary, *nodeCount, flags...)
 	require.NoError(t, err)
 	defer func() { assert.NoError(t, run.rig.Close()) }()
+	chooseLogStores(run.rig)
 	if s := settingOf(run.workload); s != nil {
 		require.NoError(t, s.prepare(t, run.rig, run.dir))
 	}
@@ -121,11 +121,18 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	run.page.Title, run.page.Service, run.page.Verdict, run.page.Findings = "lockd, "+run.workload, "lockd", got.Verdict,
 		got.Findings
 	run.page.Findings = append(run.page.Findings, findingsOf(agreed)...)
-	run.page.Facts = append(run.page.Facts, fmt.Sprintf(
-		"to reproduce: make jepsen ARGS='-seed=%d -duration=%v' WORKLOAD=%s",
-		*seed, *duration, run.workload))
+	run.page.Facts = append(run.page.Facts, "to reproduce: "+run.makeCommand())
 	run.page.Clients, run.page.Figures, run.page.Outcomes = trialClients, sum.list(), got.Outcomes
 	run.writeReport()
+}
+
+// makeCommand returns the command that repeats the trial.
+func (run *trial) makeCommand() string {
+	args := fmt.Sprintf("-seed=%d -duration=%v", *seed, *duration)
+	if *logStores != "" {
+		args += " -log-store=" + *logStores
+	}
+	return fmt.Sprintf("make jepsen ARGS='%s' WORKLOAD=%s", args, run.workload)
 }
 
 // startClients starts the clients and returns a function that waits for their verdict.

@@ -29,6 +29,7 @@ var (
 	duration  = flag.Duration("duration", 150*time.Second, "how long each workload runs")
 	hours     = flag.Float64("hours", 0, "repeat all workloads with successive seeds for this many hours")
 	nodeCount = flag.Int("nodes", 3, "initial number of nodes")
+	logStores = flag.String("log-store", "", "comma-separated log stores, which the nodes get in turn")
 	only      = flag.String("only", "", "regexp of the faults to inject")
 	clients   = flag.String("clients", "", "regexp of the clients of together, background, loss, dns-name and outage")
 	lockd     = flag.String("lockd", "", "lockd binary to test; built from this tree if empty")
@@ -114,6 +115,13 @@ func lockdBinary(t *testing.T) string {
 		return *lockd
 	}
 	return servers.Program(t)
+}
+
+// chooseLogStores applies -log-store.
+func chooseLogStores(r *testbed.Rig) {
+	if *logStores != "" {
+		r.UseLogStores(strings.Split(*logStores, ",")...)
+	}
 }
 
 // possibleFaults returns the faults that -only selects and this host supports, and a message for

@@ -8,8 +8,12 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 )
+
+// boltLog is the name of the log's only file on a node with --log-store boltdb.
+const boltLog = "log.db"
 
 func diskFaults() []Fault {
 	return []Fault{
@@ -31,7 +35,11 @@ func diskFaults() []Fault {
 			if err != nil || len(data) == 0 {
 				return err
 			}
-			data[rng.IntN(min(len(data), 1<<20))] ^= 1 << rng.IntN(8)
+			at := rng.IntN(min(len(data), 1<<20))
+			for filepath.Base(path) == boltLog && data[at] == 0 { // most of that file is padding
+				at = rng.IntN(len(data))
+			}
+			data[at] ^= 1 << rng.IntN(8)
 			return os.WriteFile(path, data, 0o600)
 		}),
 		damageFile("truncated-file", func(path string, rng *rand.Rand) error {
@@ -135,6 +143,10 @@ func damageFile(name string, damage func(path string, rng *rand.Rand) error) Fau
 				return nil, n.ID, fmt.Errorf("no files: %w", err)
 			}
 			file := files[rng.IntN(len(files))]
+			bolt := filepath.Join(n.DataDir(), "log", boltLog)
+			if slices.Contains(files, bolt) && rng.IntN(3) > 0 { // the other files are the same with both stores
+				file = bolt
+			}
 			if err := damage(file, rng); err != nil {
 				return nil, n.ID, err
 			}

@@ -90,6 +90,13 @@ func (r *Rig) AddFlags(flags ...string) {
 	}
 }
 
+// UseLogStores assigns log stores to the nodes in turn. Call it before Start.
+func (r *Rig) UseLogStores(stores ...string) {
+	for i, n := range r.Nodes {
+		n.SetFlag("--log-store", stores[i%len(stores)])
+	}
+}
+
 // Close kills all nodes and removes the disks and the network. It keeps the logs.
 func (r *Rig) Close() error {
 	var failed []error
