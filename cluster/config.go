@@ -190,6 +190,13 @@ type Config struct {
 	withoutLogger bool     // Logger was nil before withDefaults
 }
 
+// Format implements fmt.Formatter. It omits ClusterKey.
+func (c Config) Format(s fmt.State, verb rune) {
+	type withoutKey Config // and without this method
+	c.ClusterKey = nil
+	fmt.Fprintf(s, fmt.FormatString(s, verb), withoutKey(c))
+}
+
 // A LogStore is a way to store the Raft log.
 type LogStore string
 

@@ -126,6 +126,7 @@ func TestWipedSeedRemembersItsCluster(t *testing.T) {
 	clustertest.Eventually(t, "the sighting to be saved", func() bool {
 		return wiped.identity.Record().Seen.Cluster == nodes[1].identity.ClusterID()
 	})
+	clustertest.Eventually(t, "its status", func() bool { return strings.Contains(wiped.driver.Status(), "contacted by") })
 }
 
 func TestShortJoinListIsReported(t *testing.T) {

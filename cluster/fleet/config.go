@@ -37,11 +37,11 @@ type Config struct {
 
 	// Key is the fleet's secret: at least 32 random bytes, such as the output of
 	// "openssl rand -base64 32". Any process that has it can take and release every lock.
-	Key []byte `json:"-"`
+	Key []byte
 
 	// OtherKeys are trusted too, so that the key can be replaced in three deployments: see
 	// [certs.Fleet].
-	OtherKeys [][]byte `json:"-"`
+	OtherKeys [][]byte
 
 	// Name separates fleets that might have the same key, such as staging and production.
 	Name string

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -81,6 +82,26 @@ func TestLastMemberClosesWithoutQuorum(t *testing.T) {
 	for _, s := range servers {
 		require.NoError(t, s.Close(t.Context()))
 	}
+}
+
+// The function has returned, and only its release waits for a quorum.
+func TestUnconfirmedReleaseIsNoRunningWork(t *testing.T) {
+	kit.Large(t)
+	t.Parallel()
+	servers := startMembers(t, 2)
+	s := servers[0]
+	closed := make(chan error)
+	_ = s.Client().Mutex("a").Do(t.Context(), func(ctx context.Context, _ lockapi.Token) error {
+		require.NoError(t, servers[1].Abort())
+		kit.WaitFor(t, "quorum loss", func() bool { return s.Health() != nil })
+		go func() {
+			err := s.Close(t.Context())
+			closed <- errors.Join(err, s.Abort())
+		}()
+		<-ctx.Done()
+		return nil
+	})
+	require.NoError(t, <-closed)
 }
 
 func TestClientNeedsNoRights(t *testing.T) {

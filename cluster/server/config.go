@@ -26,10 +26,10 @@ type Config struct {
 	// no Credentials. It is at least 32 random bytes, as from "openssl rand -base64 32". Commands
 	// and clients take it as LOCKD_FLEET_KEY. Any process that has it can act as any node or
 	// client, even under a policy.
-	Key []byte `json:"-"`
+	Key []byte
 	// OtherKeys are trusted too, so that the key can be replaced in three rolling restarts: see
 	// [github.com/lockd-io/lockd/lockapi/certs.Fleet]. They require Key.
-	OtherKeys [][]byte `json:"-"`
+	OtherKeys [][]byte
 	// Name separates clusters that might have the same Key, which it requires.
 	Name string
 	// Insecure allows an address other than loopback without TLS. Traffic is then unencrypted, and
@@ -69,7 +69,6 @@ type Config struct {
 func (c Config) Format(s fmt.State, verb rune) {
 	type withoutSecrets Config // and without this method
 	c.Key, c.OtherKeys = nil, nil
-	c.Node.ClusterKey = nil
 	c.Protocols = nil
 	fmt.Fprintf(s, fmt.FormatString(s, verb)+" (keys and protocols omitted)", withoutSecrets(c))
 }

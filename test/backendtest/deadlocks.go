@@ -123,6 +123,9 @@ func nestedPermits(t *testing.T, b backend.Backend) {
 	tryWithin(outer, t, two.TryAcquire, lockapi.ErrNotAcquired) // the second grant can end first
 	tryWithin(inner, t, two.TryAcquire, lockapi.ErrDeadlock)
 	tryWithin(inner, t, one.TryAcquire, nil)
+
+	owned := u.All(lockapi.Permits(name("owned"), 2, 3)).WithReentrantOwner("me")
+	tryWithin(kit.GrantContext(u.take(owned)), t, owned.TryAcquire, lockapi.ErrDeadlock)
 }
 
 func maxWaiters(t *testing.T, b backend.Backend) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -106,7 +108,7 @@ func (r *running) enclosesLocked(within chain) bool {
 }
 
 // cancelAndWait cancels the functions, and waits until all have ended. The error matches
-// ErrStillRunning.
+// ErrStillRunning, or ErrUnknown if only their releases are outstanding.
 func (r *running) cancelAndWait(ctx context.Context) error {
 	if r.cancel() {
 		return nil
@@ -114,10 +116,21 @@ func (r *running) cancelAndWait(ctx context.Context) error {
 	if r.encloses(ctx) { // the caller would wait for itself
 		return ErrStillRunning
 	}
-	if err := awaitOnClose(ctx, r.drained, drainTimeout); err != nil {
+	switch err := awaitOnClose(ctx, r.drained, drainTimeout); {
+	case err == nil:
+		return nil
+	case r.allReleased():
+		return fmt.Errorf("%w: %w", backend.ErrUnknown, err)
+	default:
 		return fmt.Errorf("%w: %w", ErrStillRunning, err)
 	}
-	return nil
+}
+
+func (r *running) allReleased() bool {
+	r.mu.Lock()
+	holds := slices.Collect(maps.Values(r.holds))
+	r.mu.Unlock()
+	return !slices.ContainsFunc(holds, func(h Hold) bool { return !errors.Is(h.Err(), backend.ErrNotHeld) })
 }
 
 // cancel cancels the functions, and reports whether none is running.

@@ -146,7 +146,7 @@ func (s *Session) checkNesting(a *pendingAcquire) error {
 }
 
 // enclosingLocks returns the locks of the session's valid grants in which a is nested, except those
-// of its own reentrant owner.
+// that its owner can reenter. Permits are never reentrant.
 func (s *Session) enclosingLocks(a *pendingAcquire) (held []api.LockSpec) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -154,12 +154,16 @@ func (s *Session) enclosingLocks(a *pendingAcquire) (held []api.LockSpec) {
 	var seen []*Grant // a chain can have a grant both from its context and from Within
 	for _, l := range a.within {
 		g := s.grants[l.ref.Grant]
-		if g == nil || g.cause != nil || g.owner == a.cmd.Owner || slices.Contains(seen, g) {
+		if g == nil || g.cause != nil || slices.Contains(seen, g) {
 			continue
 		}
 		if own := g.ref(); l.ref == own || l.ref == own.Narrow() {
 			seen = append(seen, g)
-			held = append(held, g.specs()...)
+			for _, spec := range g.specs() {
+				if g.owner != a.cmd.Owner || spec.Permits > 0 {
+					held = append(held, spec)
+				}
+			}
 		}
 	}
 	return held

@@ -136,6 +136,9 @@ func (f *formation) waitingFor(now time.Duration) string {
 		return fmt.Sprintf("%s is in cluster %s, and this node waits to be added to it: lockd members add %s %s",
 			s.ID, s.Cluster, f.self.ID, f.address)
 	}
+	if now < f.sightedUntil && f.seenCluster().Known() {
+		return fmt.Sprintf("was contacted by cluster %s, and is looking for its members", f.seenCluster())
+	}
 	if why := f.remembered(); why != "" {
 		return why + adviceSilentCluster
 	}

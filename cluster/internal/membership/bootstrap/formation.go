@@ -84,6 +84,7 @@ type formation struct {
 	conflictSource  string                      // the node that reported this node's ID to be in use, or ""
 	abdicated       member.Ref                  // the proposer that has this node's promise, if it has abdicated
 	sighting        datadir.Sighting            // step saves it as self.Seen
+	sightedUntil    time.Duration               // until when the last handshake shows that a cluster runs
 	witnesses       map[string]member.ClusterID // the clusters that other empty nodes have seen, by ID
 }
 

@@ -29,6 +29,7 @@ func (d *Driver) Sighted(c member.ClusterID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.formation.sight(datadir.Sighting{Cluster: c})
+	d.formation.sightedUntil = d.now() + recentFor
 }
 
 // sight keeps the first cluster, and the first address that is known for it.

@@ -20,13 +20,18 @@ const probeTimeout = 5 * time.Second
 // probe returns an error unless the local node with the same flags is ready. It exists because the
 // container image has no shell or curl, and only the node's own settings have its address and
 // certificates.
-func (f *serveFlags) probe(ctx context.Context, out io.Writer) error {
+func (f *serveFlags) probe(ctx context.Context, out io.Writer) (err error) {
 	if _, _, err := splitListen(f.config.Listen); err != nil {
 		return err
 	}
 	f.config.Logger = slog.New(slog.DiscardHandler)
 	if err := f.openCredentials(); err != nil {
 		return err
+	}
+	if f.fleet.Given() {
+		if f.config.Credentials, err = f.fleetKeys.Node(f.config.ID); err != nil {
+			return cli.Usagef("%w", err)
+		}
 	}
 	// Verify the advertised name, but dial the listen address. The node can be ready even if it is
 	// unreachable from outside.
