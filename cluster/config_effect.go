@@ -24,7 +24,7 @@ func (c *Config) conflicts() (wrong []FieldError) {
 		"cannot be used with Voters on a node that looks for others")
 	refuse(c.Voters > 0 && c.AwaitBackup, "AwaitBackup", "cannot be used with Voters")
 	refuse(c.Voters > 0 && len(c.Guard) > 0, "Guard", "cannot be used with Voters")
-	refuse(c.Voters > 0 && c.LogStore != "", "LogStore", "cannot be used with Voters")
+	refuse(c.Voters > 0 && c.LogStore == LogStoreBoltDB, "LogStore", "cannot be used with Voters")
 	refuse(c.Voters == 0 && c.StandbysMax != 0, "StandbysMax", "requires Voters")
 	refuse(c.Voters == 0 && c.LeaveOnClose, "LeaveOnClose", "requires Voters")
 	refuse(c.Voters == 0 && c.Zone != "", "Zone", "requires Voters")

@@ -19,10 +19,11 @@
 //   - A corrupt or foreign entry is noticed: its checksum covers all its fields and the directory's
 //     instance. Enforced by [unseal].
 //   - A missing entry is noticed, and so is a replaced one that an old page brings back: each entry
-//     has its predecessor's term, which identifies all earlier entries. Enforced by [Log.verify].
+//     has its predecessor's term, which identifies all earlier entries, and each append records the
+//     log's bounds. Enforced by [Log.verify].
 //   - An fsync is durable. Left to the user: "disks that honor fsync" in
 //     docs/reference/guarantees.md.
-//   - The end of the log does not revert to older contents, as it does when bbolt takes a corrupt
+//   - The whole tree does not revert to an older version, as it does when bbolt takes a corrupt
 //     meta page for a torn write. Left to the user: "damage can shorten the log's end unnoticed" in
 //     docs/reference/guarantees.md.
 package boltlog

@@ -147,7 +147,8 @@ func (l *Log) flush() error {
 	if l.failed != nil || len(l.pending) == 0 {
 		return l.failed
 	}
-	if err := l.commit(func() error { return l.store.StoreLogs(l.pending) }); err != nil {
+	records := append([]*raft.Log{boundsRecord(l.owner, l.first, l.last)}, l.pending...)
+	if err := l.commit(func() error { return l.store.StoreLogs(records) }); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -174,13 +175,26 @@ func (l *Log) DeleteRange(low, high uint64) error {
 	if l.last == 0 || max(low, l.first) > min(high, l.last) {
 		return nil
 	}
-	if err := l.exclude(low, high); err != nil {
+	if low <= l.first {
+		low = boundsIndex + 1 // with any entries that an interrupted deletion has left
+	}
+	if err := l.narrow(low, high); err != nil {
 		return err
 	}
 	return l.commit(func() error { return l.store.DeleteRange(low, high) })
 }
 
-// exclude narrows the bounds before a deletion, so that no reader takes it for damage.
+// narrow stores the bounds that hold both before and after a deletion, because BoltStore cannot
+// write and delete in one transaction.
+func (l *Log) narrow(low, high uint64) error {
+	first := l.first
+	if err := l.exclude(low, high); err != nil {
+		return err
+	}
+	return l.commit(func() error { return l.store.StoreLog(boundsRecord(l.owner, max(first, l.first), l.last)) })
+}
+
+// exclude narrows the bounds in memory before a deletion, so that no reader takes it for damage.
 func (l *Log) exclude(low, high uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

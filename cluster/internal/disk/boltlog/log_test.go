@@ -4,6 +4,7 @@ package boltlog
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -64,7 +65,8 @@ func writeFile(t *testing.T, dir string, data []byte) {
 
 func TestGoldenFormat(t *testing.T) {
 	golden.Check(t, "boltlog", func(w io.Writer) {
-		fmt.Fprintln(w, fileName, keyOwner, pageSize)
+		fmt.Fprintln(w, fileName, pageSize)
+		fmt.Fprintf(w, "bounds: %x\n", boundsRecord(testOwner(), 1, 2).Data)
 		entry := raft.Log{Index: 1, Term: 2, Type: raft.LogBarrier, Data: []byte("data"), Extensions: []byte("ext"),
 			AppendedAt: time.Unix(3, 4)}
 		fmt.Fprintf(w, "extensions: %x\n", seal(entry, testOwner(), 5).Extensions)
@@ -142,6 +144,37 @@ func damage(rng *rand.Rand, intact []byte) []byte {
 		page[rng.IntN(pageSize>>rng.IntN(9))] ^= 1 << rng.IntN(8) // a page's structure is at its start
 	}
 	return data
+}
+
+// Any part of a tree is a well-formed tree too, but has only some of the entries.
+//
+//fault:bolt-ignores-bounds
+func TestPartOfTheTreeIsRejected(t *testing.T) {
+	l, dir := newLog(t, 500)
+	require.NoError(t, l.Close())
+	data := readFile(t, dir)
+	m := newestMeta(data)
+	_, root, _ := bytes.Cut(data[m.Root*pageSize:], []byte("logs"))
+	intact := decode[uint64](root)
+	for page := uint64(metaPages); page < m.Pages; page++ {
+		binary.NativeEndian.PutUint64(root, page)
+		writeFile(t, dir, data)
+		l, err := Read(dir, testOwner())
+		require.NoError(t, l.Close())
+		require.Equal(t, page != intact, errors.Is(err, raftlog.ErrDamaged), "page %d", page)
+	}
+}
+
+// The process dies between the two transactions of a deletion.
+func TestInterruptedDeletion(t *testing.T) {
+	for _, c := range []struct{ low, high, first uint64 }{{1, 4, 5}, {6, 9, 1}, {1, 9, 1}} {
+		l, dir := newLog(t, 9)
+		require.NoError(t, errors.Join(l.narrow(c.low, c.high), l.Close()))
+		l = mustOpen(t, dir)
+		require.Equal(t, []uint64{c.first, 9}, []uint64{l.first, l.last})
+		require.NoError(t, errors.Join(l.DeleteRange(l.first, l.last), l.Close()))
+		require.Zero(t, mustOpen(t, dir).last)
+	}
 }
 
 // Like a torn write in raftlog, a corrupt meta page costs the last write and nothing else.

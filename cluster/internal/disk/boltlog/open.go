@@ -1,7 +1,7 @@
 package boltlog
 
 import (
-	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -20,8 +20,6 @@ import (
 
 const (
 	fileName = "log.db"
-	// keyOwner identifies the directory even if the log is empty.
-	keyOwner = "lockd.instance"
 	// lockWait is short because the caller has locked the data directory, so no node is about to
 	// release the file.
 	lockWait = time.Second
@@ -48,7 +46,8 @@ func Create(dir string, owner raftlog.Owner) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(store.Set([]byte(keyOwner), owner[:]), store.Close(), raftlog.SyncDir(building)); err != nil {
+	err = store.StoreLog(boundsRecord(owner, 1, 0))
+	if err := errors.Join(err, store.Close(), raftlog.SyncDir(building)); err != nil {
 		return err
 	}
 	if err := os.Rename(building, dir); err != nil {
@@ -109,22 +108,17 @@ func openStore(dir string, readOnly bool) (*raftboltdb.BoltStore, error) {
 
 // verify reads all entries, and extends the log's bounds over the valid ones.
 func (l *Log) verify() error {
-	//fault:bolt-accepts-foreign-log false
-	if owner, err := l.store.Get([]byte(keyOwner)); err != nil || !bytes.Equal(owner, l.owner[:]) {
-		return damagedf("it belongs to another data directory, or its instance ID is corrupt")
+	var entry raft.Log
+	if _, err := l.read(boundsIndex, &entry); err != nil || len(entry.Data) != boundsSize {
+		return damagedf("it belongs to another data directory, or its first record is corrupt")
 	}
-	first, err := l.store.FirstIndex()
-	if err != nil {
-		return err
-	}
+	first := binary.LittleEndian.Uint64(entry.Data)
 	last, err := l.store.LastIndex()
 	if err != nil {
 		return err
 	}
-	var entry raft.Log
-	if last == 0 && errors.Is(l.store.GetLog(0, &entry), raft.ErrLogNotFound) { // otherwise 0 is a corrupt key
-		return nil
-	}
+	//fault:bolt-ignores-bounds skip
+	last = max(last, binary.LittleEndian.Uint64(entry.Data[8:]))
 	for index := first; index <= last; index++ {
 		previousTerm, err := l.read(index, &entry)
 		if err != nil {

@@ -157,7 +157,6 @@ func TestLogFailsAfterClose(t *testing.T) {
 	})
 }
 
-//fault:bolt-accepts-foreign-log
 func TestLogRejectsAnotherOwner(t *testing.T) {
 	forEachKind(t, func(t *testing.T, l *testLog) {
 		require.NoError(t, l.Close())

@@ -7,7 +7,6 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/boltlog"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 )
 
@@ -51,8 +50,8 @@ func (k LogKind) Check(dir string) error {
 	if stored == "" || stored == wanted {
 		return nil
 	}
-	return fmt.Errorf("its log store is %s, not %s (nothing was changed): set log-store to %s, or %s",
-		stored, wanted, stored, failure.AdviceReplace)
+	return fmt.Errorf("its log store is %s, not %s (nothing was changed): set log-store to %s, "+
+		`or see "Change the log store" in docs/operate/runbook.md`, stored, wanted, stored)
 }
 
 func (k LogKind) create(path string, owner raftlog.Owner) error {
