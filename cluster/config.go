@@ -33,7 +33,7 @@ type Config struct {
 
 	// LogStore selects how DataDir stores the Raft log. The default is LogStoreWAL. Open rejects a
 	// directory that was created with the other store, and changes nothing in it. Members can
-	// differ, so migrate by replacing them one at a time. It cannot be used with Voters.
+	// differ, so migrate by replacing them one at a time. Voters requires the default.
 	LogStore LogStore
 
 	// Listen is the HOST:PORT of the node's only socket. Required. Port 0 picks a free port; if
@@ -44,7 +44,7 @@ type Config struct {
 	// address, which then must not be a wildcard such as 0.0.0.0.
 	Advertise string
 
-	// Join lists the HOST:PORT of every initial member, and can include the node's own. The node
+	// Join lists the HOST:PORT of every member, and can include the node's own. The node
 	// uses them to find its cluster, or the empty nodes to bootstrap one with, and learns of other
 	// nodes by gossip. A shorter list works too, but then a node that has lost its disk can form a
 	// second cluster with new nodes.

@@ -257,6 +257,7 @@ func (n internalNode) Status(context.Context) (admin.Status, error) {
 	for _, r := range n.driver.Discovered() {
 		s.Discovered = append(s.Discovered, admin.DiscoveredNode{ID: r.ID, Address: r.Address})
 	}
+	s.Discovered = slices.Compact(s.Discovered) // a node that was emptied again has two reports
 	if n.pilot != nil {
 		n.addFleet(&s)
 	}

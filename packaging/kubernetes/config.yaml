@@ -12,6 +12,8 @@ metadata:
 data:
   # How many nodes form a new cluster. It is not in the pod template, so that scaling restarts no pod.
   replicas: "3"
+  # The nodes after the first three, for --join.
+  moreNodes: ""
   # The nodes reload the policy. A certificate's name includes the cluster, since a CA can be shared.
   policy.yaml: |
     identities:

@@ -76,6 +76,7 @@ spec:
             - --listen=:7600
             - --advertise=$(POD_NAME).$(POD_NAMESPACE).svc:7600
             - --join=lockd-0.$(POD_NAMESPACE).svc:7600,lockd-1.$(POD_NAMESPACE).svc:7600,lockd-2.$(POD_NAMESPACE).svc:7600
+            - --join=$(MORE_NODES)
             - --bootstrap-expect=$(REPLICAS)
             - --data-dir=/data/node # not /data itself, whose mode Kubernetes controls
             - --cluster-key-file=/secret/key
@@ -86,6 +87,8 @@ spec:
           env:
             - name: REPLICAS
               valueFrom: {configMapKeyRef: {name: lockd, key: replicas}}
+            - name: MORE_NODES
+              valueFrom: {configMapKeyRef: {name: lockd, key: moreNodes}}
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE

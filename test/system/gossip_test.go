@@ -4,6 +4,7 @@ package system
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -32,6 +33,9 @@ func TestChainOfSeedsAfterMove(t *testing.T) {
 	c.all().Kill()
 	addresses := porttest.Addresses(t, len(c.nodes))
 	for i, n := range c.nodes {
+		silent, err := net.Listen("tcp", n.Address) // like a host that is gone, it never responds
+		require.NoError(t, err)
+		defer silent.Close()
 		n.moveTo(addresses[i], addresses[min(i+1, len(addresses)-1)])
 		n.SetFlag("--moved", n.Address)
 	}
@@ -57,7 +61,7 @@ func TestWipedSeedAndNewNodesWait(t *testing.T) {
 			return strings.Contains(p.Stdout.String(), want)
 		})
 	}
-	await("doctor", "join lists too few")
+	await("doctor", "join omits")
 
 	seed.Kill()
 	require.NoError(t, os.RemoveAll(seed.DataDir()))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
@@ -27,11 +28,14 @@ const (
 // address. Without a leader, it asks whether this node was removed. If this node has moved, it asks
 // the leader to commit the new address.
 func (m *Manager) CheckAddresses(ctx context.Context, current *leader.Leader) {
+	var polls sync.WaitGroup
+	defer polls.Wait()
 	for ctx.Err() == nil {
 		at, known := m.Member(m.ID)
 		every := moveRetryInterval
 		if current.ID == "" && m.wasMember() {
-			m.CheckRemoved(ctx)
+			// Old addresses can be silent, and must not delay the poll of those that gossip finds.
+			polls.Go(func() { m.CheckRemoved(ctx) })
 		}
 		switch {
 		case !known || at.Ref != m.Self():
@@ -62,7 +66,7 @@ func (m *Manager) RejectDuplicate() error {
 }
 
 // reportMove asks the leader to commit this node's new address. If there is no leader, the
-// preceding poll has announced the address, so that the members can elect one. Without Config.Moved
+// poll announces the address, so that the members can elect one. Without Config.Moved
 // they refuse this node, and it stops.
 func (m *Manager) reportMove(ctx context.Context, current *leader.Leader, at member.ServerAddress) {
 	why := fmt.Sprintf("is a member of its cluster at %s, and has moved to %s", at.Address, m.Address)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -116,23 +117,23 @@ func TestQuorumLoss(t *testing.T) {
 	}
 }
 
-// A member searches for other clusters rarely. One that has moved announces its address often.
+// A member without a leader polls rarely. One that has moved announces its address often.
 func TestCheckAddressesInterval(t *testing.T) {
 	m := newTestManager(t, "C")
 	for _, test := range []struct {
 		address, leader string
-		want            int
-	}{{m.Address, "c", 6}, {m.Address, "", 2 * 6}, {"moved:1", "c", 0}, {"moved:1", "", 120}} {
-		polls := 0
-		m.Address, m.Hints = test.address, func() []string { polls++; return nil }
+		want            int32
+	}{{m.Address, "c", 0}, {m.Address, "", 6}, {"moved:1", "c", 0}, {"moved:1", "", 120}} {
+		var polls atomic.Int32
+		m.Address, m.Hints = test.address, func() []string { polls.Add(1); return nil }
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute-1)
 			defer cancel()
 			m.CheckAddresses(ctx, &leader.Leader{ID: test.leader})
 		})
 		moved := test.address == "moved:1"
-		if polls != test.want || m.Misplaced() != moved || strings.Contains(m.NoLeaderReason(), "--moved") != moved {
-			t.Errorf("%+v: %d polls, misplaced: %t, %q", test, polls, m.Misplaced(), m.NoLeaderReason())
+		if polls.Load() != test.want || m.Misplaced() != moved || strings.Contains(m.NoLeaderReason(), "--moved") != moved {
+			t.Errorf("%+v: %d polls, misplaced: %t, %q", test, polls.Load(), m.Misplaced(), m.NoLeaderReason())
 		}
 	}
 }

@@ -33,14 +33,21 @@ func PrintMembers(w io.Writer, s admin.Status) {
 		fmt.Fprintln(w, "\nDISCOVERED\tADDRESS\tWAITS FOR")
 	}
 	for _, d := range s.Discovered {
-		id, address := Printable(d.ID), Printable(d.Address)
-		action := "add"
-		if slices.ContainsFunc(s.Nodes, func(n admin.NodeStatus) bool { return n.ID == d.ID }) {
-			action = "replace " + id
-		}
-		fmt.Fprintf(w, "%s\t%s\tlockd members %s %s %s\n", id, address, action, id, address)
+		fmt.Fprintf(w, "%s\t%s\t%s\n", Printable(d.ID), Printable(d.Address), Printable(waitsFor(d, s.Nodes)))
 	}
 	if fleet := diagnose.FleetOf(&s); fleet != nil {
 		fmt.Fprintf(w, "\n%s\n", fleet.Summary)
+	}
+}
+
+// waitsFor returns what an operator must do about a discovered node.
+func waitsFor(d admin.DiscoveredNode, members []admin.NodeStatus) string {
+	switch i := slices.IndexFunc(members, func(n admin.NodeStatus) bool { return n.ID == d.ID }); {
+	case i < 0:
+		return fmt.Sprintf("lockd members add %s %s", d.ID, d.Address)
+	case members[i].Alive && members[i].Address != d.Address:
+		return "an ID that no running member has"
+	default:
+		return fmt.Sprintf("lockd members replace %s %s %s", d.ID, d.ID, d.Address)
 	}
 }

@@ -2,8 +2,10 @@ package peers
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -185,6 +187,27 @@ func TestUncommittedMoveStopsNoNode(t *testing.T) {
 		t.Errorf("a member that is where the cluster has it is stopped for good: %v", err)
 	default:
 	}
+}
+
+func TestMoveEndsDialsToTheOldAddress(t *testing.T) {
+	known := newMemberList(t)
+	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
+	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
+	old, err := net.Listen("tcp", porttest.Address(t))
+	require.NoError(t, err)
+	at := member.ServerAddress{Ref: b.serverAddress().Ref, Address: old.Addr().String()}
+	known.set(at)
+	dialed := make(chan error, 1)
+	go func() {
+		_, err := a.DialAt(t.Context(), transport.KindRaft, at)
+		dialed <- err
+	}()
+	silent, err := old.Accept()
+	require.NoError(t, errors.Join(err, old.Close()))
+	defer silent.Close()
+	b.Moved = true
+	require.Zero(t, a.Check(t.Context(), b.SelfReport()))
+	require.ErrorIs(t, <-dialed, context.Canceled)
 }
 
 // Exactly the refusals that need an operator stop the node.

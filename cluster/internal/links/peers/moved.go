@@ -149,11 +149,29 @@ func (p *Peers) checkMove(ctx context.Context, at member.ServerAddress, announce
 	}
 	p.mu.Lock()
 	p.moves[announced.ID] = move{from: committed.Address, to: to}
+	for cancel, address := range p.dials {
+		if address == at.Address {
+			(*cancel)()
+		}
+	}
 	p.mu.Unlock()
 	p.Logger.Warn("a member has moved", "member", announced.ID, "from", at.Address, "to", announced.Address)
 	p.rememberPeer(announced)
 	p.closeOthers(announced)
 	return Refusal{}
+}
+
+// cancelOnMove ends a dial when a member turns out to have left its address. Otherwise Raft would
+// try the new address only after the old one has timed out.
+func (p *Peers) cancelOnMove(address string, cancel context.CancelFunc) (stop func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.dials[&cancel] = address
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.dials, &cancel)
+	}
 }
 
 // closeOthers closes the streams to all of a member's processes except the accepted one.

@@ -45,12 +45,13 @@ type Peers struct {
 	key   transport.Key
 	names *dnsCache
 
-	mu           sync.Mutex              // guards the fields below; never held across I/O
-	verified     map[string]process      // by ID: peers that responded at their advertised address
-	moves        map[string]move         // by ID: members that are not at their configured address
-	lastRefusals map[string]string       // by ID: the last refusal logged
-	clocks       map[string]clockReading // by ID
-	stopped      bool                    // Fail was called
+	mu           sync.Mutex                     // guards the fields below; never held across I/O
+	verified     map[string]process             // by ID: peers that responded at their advertised address
+	moves        map[string]move                // by ID: members that are not at their configured address
+	lastRefusals map[string]string              // by ID: the last refusal logged
+	clocks       map[string]clockReading        // by ID
+	dials        map[*context.CancelFunc]string // the addresses of dials in progress; see cancelOnMove
+	stopped      bool                           // Fail was called
 }
 
 type Options struct {
@@ -101,7 +102,7 @@ func New(o Options) *Peers {
 	return &Peers{
 		Options: o, Boot: member.Instance(backend.NewNonce()), key: transport.NewKey(o.Key), names: newDNSCache(),
 		verified: make(map[string]process), moves: make(map[string]move), lastRefusals: make(map[string]string),
-		clocks: make(map[string]clockReading),
+		clocks: make(map[string]clockReading), dials: make(map[*context.CancelFunc]string),
 	}
 }
 
@@ -128,7 +129,10 @@ func (p *Peers) DialAt(ctx context.Context, kind transport.Kind, at member.Serve
 		return nil, fmt.Errorf("this node does not dial: %w", errUnconfirmed)
 	}
 	ctx, cancel := context.WithTimeout(ctx, transport.HandshakeTimeout+announceTimeout)
-	defer cancel() // closes the connections that lose the race
+	defer cancel()     // closes the connections that lose the race
+	if !isOpen(kind) { // M3 needs the response of an old address
+		defer p.cancelOnMove(at.Address, cancel)()
+	}
 	addresses := p.names.addresses(ctx, at.Address)
 	if len(addresses) == 1 {
 		return p.dialOne(ctx, kind, at, addresses[0])
@@ -203,7 +207,7 @@ func (p *Peers) Accept(ctx context.Context, nc net.Conn) (*transport.Conn, error
 		p.LogRefusal(host, transport.ErrHandshake)
 	}
 	if errors.Is(err, transport.ErrCluster) {
-		if why := errors.Unwrap(err); p.Changed(host, why) {
+		if why := errors.Unwrap(err); p.Changed(host+why.Error(), why) { // a host can have several nodes
 			p.Logger.Error("refused a node from another cluster", "peer", host, "why", why)
 		}
 	}

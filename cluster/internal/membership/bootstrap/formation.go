@@ -60,8 +60,8 @@ import (
 //   - F6. A node that learns of an existing cluster only waits to be added, even if that cluster
 //     goes silent or the node restarts (see memory.go). Every authenticated handshake that names
 //     a cluster counts.
-//   - F7. A proposer does not bootstrap while the Join addresses that do not respond could be a
-//     quorum of E (see seeds.go).
+//   - F7. A node neither bootstraps nor promises while its Join addresses that do not respond could
+//     be a quorum of E (see seeds.go).
 //
 // Liveness, if all nodes can reach each other: promises go to nodes that propose or have abdicated,
 // and abdications go to lower IDs. So the lowest proposer remains, and gets every promise that it
@@ -138,7 +138,7 @@ func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) 
 	if f.expect == 0 || f.conflictSource != "" || len(f.sameID(now, f.self.ID)) > 0 {
 		return next, nil
 	}
-	if _, found := f.cluster(now); found || f.remembered() != "" { // F6
+	if _, found := f.cluster(now); found || f.remembered() != "" || f.silentQuorum(now) != nil { // F6, F7
 		return next, nil
 	}
 	switch f.self.Promised {
@@ -147,8 +147,7 @@ func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) 
 			next.Promised = f.self.Ref
 		}
 	case f.self.Ref:
-		promised := f.promisedPeers(now)
-		if len(promised) >= f.expect-1 && !f.tooManyCandidates(now) && f.silentQuorum(now) == nil {
+		if promised := f.promisedPeers(now); len(promised) >= f.expect-1 && !f.tooManyCandidates(now) {
 			next.Cluster, next.Seen = f.newClusterID, datadir.Sighting{} // F5
 			next.InitialMembers = append([]datadir.InitialMember{{Ref: f.self.Ref, Address: f.address, Level: f.level}},
 				promised[:f.expect-1]...)
@@ -219,6 +218,9 @@ func (f *formation) promise(now time.Duration, r peers.Report) (next datadir.Rec
 	}
 	if why := f.remembered(); why != "" {
 		return next, why
+	}
+	if f.silentQuorum(now) != nil { // F7
+		return next, "has join addresses that do not respond"
 	}
 	switch {
 	case f.self.Promised == r.Ref:

@@ -3,7 +3,9 @@ package bootstrap
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -17,9 +19,10 @@ import (
 // silentQuorum implements F7. It returns the seeds that do not respond, once for each node behind
 // them, if these could be a quorum and no operator has confirmed that they are none.
 func (f *formation) silentQuorum(now time.Duration) (silent []string) {
+	contacted := f.contacted(now)
 	for _, address := range f.join {
 		switch s := f.seeds[address]; {
-		case address == f.address:
+		case address == f.address, slices.ContainsFunc(contacted, func(o observation) bool { return o.Address == address }):
 		case len(s.nodes) == 0:
 			silent = append(silent, address)
 		case s.silent > 0:
@@ -42,28 +45,33 @@ func (s seedState) unheard() int {
 	return max(0, s.size-len(heard))
 }
 
-// SeedProblem describes why F7 would not protect this member after the loss of its disk, or returns
-// "". It resolves the seeds, and returns "" if ctx ends first.
+// SeedProblem describes why F7 might not protect this member after the loss of its disk, or returns
+// "". It resolves names, and returns "" if ctx ends first.
 func (d *Driver) SeedProblem(ctx context.Context) string {
-	needed := min(d.Expect/2+1, len(d.Peers.Members.Members())-1)
-	if d.Passive || d.Expect == 0 || needed <= 0 {
+	if d.Passive || d.Expect == 0 {
 		return ""
 	}
 	const danger = "if this node loses its disk, it can form a second cluster"
-	if d.Alone {
-		return "bootstrap-alone is still set: " + danger
-	}
-	own := member.Resolve(ctx, d.Peers.Address)
-	others := 0
-	for _, seed := range d.formation.join { // immutable
-		resolved := member.Resolve(ctx, seed)
-		others += countNodes(resolved)
-		if slices.ContainsFunc(resolved, func(address string) bool { return slices.Contains(own, address) }) {
-			others--
+	var omitted []string
+	for _, voter := range d.Peers.Members.Voters() {
+		switch {
+		case voter.ID == d.ID:
+		case d.Alone:
+			return "bootstrap-alone is still set: " + danger
+		case !d.isSeed(ctx, voter.Address):
+			omitted = append(omitted, voter.Address)
 		}
 	}
-	if others >= needed || ctx.Err() != nil {
+	if omitted == nil || ctx.Err() != nil {
 		return ""
 	}
-	return fmt.Sprintf("join lists too few other nodes (%d, instead of at least %d): %s", others, needed, danger)
+	return fmt.Sprintf("join omits %s: %s", strings.Join(omitted, ", "), danger)
+}
+
+func (d *Driver) isSeed(ctx context.Context, address string) bool {
+	if slices.Contains(d.Seeds, address) {
+		return true
+	}
+	seeds, _ := member.ResolveAll(ctx, net.DefaultResolver, d.Seeds) // a name that fails lists no node
+	return slices.ContainsFunc(member.Resolve(ctx, address), func(a string) bool { return slices.Contains(seeds, a) })
 }

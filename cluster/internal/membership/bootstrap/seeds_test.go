@@ -37,6 +37,8 @@ func TestSilentQuorumPreventsBootstrap(t *testing.T) {
 		f.observe(0, testReport("n5", "n1"))
 		next, _ := f.step(0)
 		require.Equal(t, c.forms, next.Cluster.Known(), what)
+		_, refusal := f.promise(0, testReport("n0", "n0")) // whose own seeds might all respond
+		require.Equal(t, c.forms, refusal == "", what)
 		if !c.forms {
 			require.Contains(t, f.waitingFor(0), "quorum of a running cluster", what)
 		}

@@ -232,7 +232,7 @@ func TestChecks(t *testing.T) {
 		{"a snapshot was unrestorable", func(w *fakeCluster) {
 			w.says["n2"] = func(s *admin.Status) { s.Condition.Snapshot = "it cannot be restored" }
 		}, "snapshot n2: it cannot be restored"},
-		{"a short join list", func(w *fakeCluster) { w.join = "join lists too few" }, "join n2: join lists too few"},
+		{"a short join list", func(w *fakeCluster) { w.join = "join omits b:1" }, "join n2: join omits b:1"},
 		{"an emptied data directory", func(w *fakeCluster) { w.empty("n3") }, "data-dir n3: empty data directory"},
 		{"one node is down", func(w *fakeCluster) { w.die("n3") }, "down : no response from n3; if one more"},
 		{"a spare is down", func(w *fakeCluster) {

@@ -40,7 +40,7 @@ type serveFlags struct {
 }
 
 const serveHelp = `Run one node. Three nodes tolerate one failure, and five tolerate two.
-All protocols share one port. List every initial member in --join, which can
+All protocols share one port. List every member in --join, which can
 include this node: with fewer, a node that has lost its disk can form a second
 cluster with new ones. Nodes learn all other addresses by gossip.
 
@@ -141,7 +141,7 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.config.Listen, "listen", "", "listen on `HOST:PORT`")
 	flags.StringVar(&f.config.Advertise, "advertise", "",
 		"`HOST:PORT` at which peers and clients reach this node (default: --listen)")
-	flags.StringSliceVar(&f.config.Join, "join", nil, "find other nodes at `HOST:PORT,...`; list every initial member")
+	flags.StringSliceVar(&f.config.Join, "join", nil, "find other nodes at `HOST:PORT,...`; list every member")
 	flags.IntVar(&f.config.BootstrapExpect, "bootstrap-expect", 0, "bootstrap a new cluster of this many nodes")
 	flags.BoolVar(&f.config.BootstrapAlone, "bootstrap-alone", false,
 		"with --bootstrap-expect 1: bootstrap even if nodes in --join do not respond")

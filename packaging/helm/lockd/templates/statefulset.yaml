@@ -61,6 +61,7 @@ spec:
             - --listen=:7600
             - --advertise=$(POD_NAME).$(POD_NAMESPACE).svc:7600
             - --join={{ join "," $join }}
+            - --join=$(MORE_NODES)
             - --bootstrap-expect=$(REPLICAS)
             - --data-dir=/data/node # not /data itself, whose mode Kubernetes controls
             - --cluster-key-file=/secret/key
@@ -77,6 +78,8 @@ spec:
           env:
             - name: REPLICAS
               valueFrom: {configMapKeyRef: {name: {{ $name }}, key: replicas}}
+            - name: MORE_NODES
+              valueFrom: {configMapKeyRef: {name: {{ $name }}, key: moreNodes}}
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
