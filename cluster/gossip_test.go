@@ -134,7 +134,7 @@ func TestShortJoinListIsReported(t *testing.T) {
 	for n, want := range map[*Node]string{
 		openJoining(t, key, "a", at[0], 3, at...):        "^$",
 		openJoining(t, key, "b", at[1], 3, at[0], at[2]): "^$",
-		openJoining(t, key, "c", at[2], 3, at[0], at[2]): "join omits " + at[1] + ":",
+		openJoining(t, key, "c", at[2], 3, at[0], at[2]): "no entry of its own for " + at[1] + ":",
 	} {
 		clustertest.Eventually(t, "three voters", func() bool { return len(n.members.Voters()) == 3 })
 		require.Regexp(t, want, n.driver.SeedProblem(t.Context()), n.cfg.ID)

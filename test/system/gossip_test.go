@@ -61,7 +61,7 @@ func TestWipedSeedAndNewNodesWait(t *testing.T) {
 			return strings.Contains(p.Stdout.String(), want)
 		})
 	}
-	await("doctor", "join omits")
+	await("doctor", "join has no entry")
 
 	seed.Kill()
 	require.NoError(t, os.RemoveAll(seed.DataDir()))

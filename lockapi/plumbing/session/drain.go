@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -119,18 +117,23 @@ func (r *running) cancelAndWait(ctx context.Context) error {
 	switch err := awaitOnClose(ctx, r.drained, drainTimeout); {
 	case err == nil:
 		return nil
-	case r.allReleased():
+	case r.allReturned():
 		return fmt.Errorf("%w: %w", backend.ErrUnknown, err)
 	default:
 		return fmt.Errorf("%w: %w", ErrStillRunning, err)
 	}
 }
 
-func (r *running) allReleased() bool {
+// allReturned reports whether all functions have returned, and only their releases remain.
+func (r *running) allReturned() bool {
 	r.mu.Lock()
-	holds := slices.Collect(maps.Values(r.holds))
-	r.mu.Unlock()
-	return !slices.ContainsFunc(holds, func(h Hold) bool { return !errors.Is(h.Err(), backend.ErrNotHeld) })
+	defer r.mu.Unlock()
+	for _, h := range r.holds {
+		if h.grant.finishing.Load() < h.grant.functions.Load() {
+			return false
+		}
+	}
+	return true
 }
 
 // cancel cancels the functions, and reports whether none is running.

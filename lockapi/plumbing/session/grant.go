@@ -27,6 +27,7 @@ type Grant struct {
 	count   uint32       // next to the booleans, which keeps the allocation in its size class
 
 	functions atomic.Int32 // that run under it: see Hold.Begin
+	finishing atomic.Int32 // how many of them have returned, and are in Hold.Finish
 
 	// Guarded by Session.mu.
 	confirmed bool          // handed to the application

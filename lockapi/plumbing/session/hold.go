@@ -78,6 +78,8 @@ func (h Hold) Discard() {
 
 // Finish is Grant.Finish.
 func (h Hold) Finish(ctx context.Context, end api.RunEnd) error {
+	h.grant.finishing.Add(1)
+	defer h.grant.finishing.Add(-1)
 	if h.grant.run == nil {
 		return h.Release(ctx)
 	}

@@ -138,8 +138,8 @@ func invalidFile(_ *Survey, m *Member) (problem, remedy string) {
 }
 
 func fewSeeds(_ *Survey, m *Member) (problem, remedy string) {
-	return m.Health.Join, "list every member in join, without bootstrap-alone, or remove bootstrap-expect; " +
-		"then restart the node"
+	return m.Health.Join, "remove bootstrap-expect and bootstrap-alone, or expect the voters and list each one's " +
+		"advertised address in join; then restart the node"
 }
 
 func nodesDown(s *Survey) (problem, remedy string) {

@@ -147,7 +147,7 @@ func (l *Log) flush() error {
 	if l.failed != nil || len(l.pending) == 0 {
 		return l.failed
 	}
-	records := append([]*raft.Log{boundsRecord(l.owner, l.first, l.last)}, l.pending...)
+	records := append([]*raft.Log{boundsRecord(l.owner, l.first, l.last, l.lastTerm)}, l.pending...)
 	if err := l.commit(func() error { return l.store.StoreLogs(records) }); err != nil {
 		return err
 	}
@@ -191,7 +191,8 @@ func (l *Log) narrow(low, high uint64) error {
 	if err := l.exclude(low, high); err != nil {
 		return err
 	}
-	return l.commit(func() error { return l.store.StoreLog(boundsRecord(l.owner, max(first, l.first), l.last)) })
+	bounds := boundsRecord(l.owner, max(first, l.first), l.last, l.lastTerm)
+	return l.commit(func() error { return l.store.StoreLog(bounds) })
 }
 
 // exclude narrows the bounds in memory before a deletion, so that no reader takes it for damage.

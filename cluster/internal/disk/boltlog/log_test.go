@@ -66,7 +66,7 @@ func writeFile(t *testing.T, dir string, data []byte) {
 func TestGoldenFormat(t *testing.T) {
 	golden.Check(t, "boltlog", func(w io.Writer) {
 		fmt.Fprintln(w, fileName, pageSize)
-		fmt.Fprintf(w, "bounds: %x\n", boundsRecord(testOwner(), 1, 2).Data)
+		fmt.Fprintf(w, "bounds: %x\n", boundsRecord(testOwner(), 1, 2, 3).Data)
 		entry := raft.Log{Index: 1, Term: 2, Type: raft.LogBarrier, Data: []byte("data"), Extensions: []byte("ext"),
 			AppendedAt: time.Unix(3, 4)}
 		fmt.Fprintf(w, "extensions: %x\n", seal(entry, testOwner(), 5).Extensions)
@@ -89,6 +89,7 @@ func TestInvalidRecordsAreRejected(t *testing.T) {
 		"no checksum":       changed(func(r *raft.Log) { r.Extensions = nil }),
 		"another directory": seal(raft.Log{Index: 6, Term: 2}, raftlog.Owner{9}, 2),
 		"after a gap":       seal(raft.Log{Index: 7, Term: 2}, testOwner(), 2),
+		"a replaced end":    seal(raft.Log{Index: 5, Term: 1}, testOwner(), 2),
 		"a replaced entry":  seal(raft.Log{Index: 1, Term: 1}, testOwner(), 0),
 	} {
 		l, dir := newLog(t, 5)

@@ -46,7 +46,7 @@ func Create(dir string, owner raftlog.Owner) error {
 	if err != nil {
 		return err
 	}
-	err = store.StoreLog(boundsRecord(owner, 1, 0))
+	err = store.StoreLog(boundsRecord(owner, 1, 0, 0))
 	if err := errors.Join(err, store.Close(), raftlog.SyncDir(building)); err != nil {
 		return err
 	}
@@ -109,16 +109,18 @@ func openStore(dir string, readOnly bool) (*raftboltdb.BoltStore, error) {
 // verify reads all entries, and extends the log's bounds over the valid ones.
 func (l *Log) verify() error {
 	var entry raft.Log
-	if _, err := l.read(boundsIndex, &entry); err != nil || len(entry.Data) != boundsSize {
+	endTerm, err := l.read(boundsIndex, &entry)
+	if err != nil || len(entry.Data) != boundsSize {
 		return damagedf("it belongs to another data directory, or its first record is corrupt")
 	}
 	first := binary.LittleEndian.Uint64(entry.Data)
+	end := binary.LittleEndian.Uint64(entry.Data[8:])
 	last, err := l.store.LastIndex()
 	if err != nil {
 		return err
 	}
 	//fault:bolt-ignores-bounds skip
-	last = max(last, binary.LittleEndian.Uint64(entry.Data[8:]))
+	last = max(last, end)
 	for index := first; index <= last; index++ {
 		previousTerm, err := l.read(index, &entry)
 		if err != nil {
@@ -127,6 +129,9 @@ func (l *Log) verify() error {
 		//fault:bolt-accepts-replaced-entry false
 		if index > first && previousTerm != l.lastTerm {
 			return damagedf("entry %d follows term %d, want %d", index, l.lastTerm, previousTerm)
+		}
+		if index == end && entry.Term != endTerm {
+			return damagedf("entry %d has term %d, want %d", index, entry.Term, endTerm)
 		}
 		l.first = first
 		l.last = index

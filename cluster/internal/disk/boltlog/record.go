@@ -64,13 +64,13 @@ func checksum(record *raft.Log, owner raftlog.Owner) uint32 {
 
 // boundsIndex is the key of a record that no entry can have. Its Data is the log's first index, and
 // an index that the log reaches, as two u64. A corrupt page number can leave a well-formed part of
-// the tree, so the tree alone does not prove where the log ends.
+// the tree, so the tree alone does not prove where the log ends. Its trailer has the last term.
 const (
 	boundsIndex = 0
 	boundsSize  = 16
 )
 
-func boundsRecord(owner raftlog.Owner, first, last uint64) *raft.Log {
+func boundsRecord(owner raftlog.Owner, first, last, lastTerm uint64) *raft.Log {
 	data := binary.LittleEndian.AppendUint64(nil, first)
-	return seal(raft.Log{Index: boundsIndex, Data: binary.LittleEndian.AppendUint64(data, last)}, owner, 0)
+	return seal(raft.Log{Index: boundsIndex, Data: binary.LittleEndian.AppendUint64(data, last)}, owner, lastTerm)
 }

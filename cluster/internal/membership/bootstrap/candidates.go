@@ -170,7 +170,7 @@ func (f *formation) waitingFor(now time.Duration) string {
 	case f.silentQuorum(now) != nil:
 		return fmt.Sprintf("will not bootstrap without a response from %s, which could be the quorum of a running "+
 			"cluster: start or reconnect these nodes. If they belong to no cluster, remove them from join",
-			strings.Join(slices.Compact(f.silentQuorum(now)), ", "))
+			strings.Join(f.silentQuorum(now), ", "))
 	case p == f.self.Ref:
 		return fmt.Sprintf("has %d of %d promises to form a cluster", len(f.promisedPeers(now))+1, f.expect)
 	case p != member.Ref{}:

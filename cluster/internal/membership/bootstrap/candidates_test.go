@@ -62,7 +62,8 @@ func TestFormationWithTooManyCandidates(t *testing.T) {
 			"is in cluster"},
 		{"a node that responded once and is now silent", 1, false, []string{seat2},
 			map[string]seedState{seat2: answered("n2")}, nil, false, "no response from"},
-		{"two of three", 2, false, []string{seat2, seat4}, map[string]seedState{seat2: answered("n2")},
+		{"two of three", 2, false, []string{seat2, seat4},
+			map[string]seedState{seat2: answered("n2"), seat4: behind(1, 1)},
 			[]peers.Report{testReport("n2", "n3")}, true, ""},
 		{"two of four", 2, false, []string{seat2, seat4, "x:1"}, map[string]seedState{seat2: answered("n2")},
 			[]peers.Report{testReport("n2", "n3")}, false, "4 nodes could bootstrap"},
@@ -74,9 +75,9 @@ func TestFormationWithTooManyCandidates(t *testing.T) {
 			"4 nodes could bootstrap"},
 		{"two behind one name, with unused second addresses", 2, false, []string{"lockd:1"},
 			map[string]seedState{"lockd:1": behind(2, 2, "n2", "n3")}, []peers.Report{testReport("n2", "n3")}, true, ""},
-		{"two behind a second name that is of use elsewhere", 2, false, []string{seat2, "lockd:1"},
+		{"two behind a second name, which might be another cluster's", 2, false, []string{seat2, "lockd:1"},
 			map[string]seedState{seat2: answered("n2"), "lockd:1": behind(2, 2)},
-			[]peers.Report{testReport("n2", "n3")}, true, ""},
+			[]peers.Report{testReport("n2", "n3")}, false, "remove them from join"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			promised := ""

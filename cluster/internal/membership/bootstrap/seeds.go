@@ -3,9 +3,7 @@ package bootstrap
 import (
 	"context"
 	"fmt"
-	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -16,21 +14,22 @@ import (
 // three could form a cluster before n2 and n3 reach them, or during a partition. F0 allows that,
 // because five nodes are too few for two clusters of three, but n1 would then have counted twice.
 
-// silentQuorum implements F7. It returns the seeds that do not respond, once for each node behind
-// them, if these could be a quorum and no operator has confirmed that they are none.
+// silentQuorum implements F7. It returns the seeds that do not respond, if the nodes behind them
+// could be a quorum and no operator has confirmed that they are none.
 func (f *formation) silentQuorum(now time.Duration) (silent []string) {
-	contacted := f.contacted(now)
+	heard := []string{f.address}
+	for _, o := range f.contacted(now) {
+		heard = append(heard, o.Address)
+	}
+	nodes := 0
 	for _, address := range f.join {
-		switch s := f.seeds[address]; {
-		case address == f.address, slices.ContainsFunc(contacted, func(o observation) bool { return o.Address == address }):
-		case len(s.nodes) == 0:
+		if unheard := f.seeds[address].unheard(); unheard > 0 && !slices.Contains(heard, address) {
 			silent = append(silent, address)
-		case s.silent > 0:
-			silent = append(silent, slices.Repeat([]string{address}, s.unheard())...)
+			nodes += unheard
 		}
 	}
 	//fault:silent-quorum-ignored true
-	if len(silent) <= f.expect/2 || f.alone || f.replacesLostCluster(now) {
+	if nodes <= f.expect/2 || f.alone || f.replacesLostCluster(now) {
 		return nil
 	}
 	return silent
@@ -38,40 +37,52 @@ func (f *formation) silentQuorum(now time.Duration) (silent []string) {
 
 // unheard returns how many of the nodes behind a name have responded at none of their addresses.
 func (s seedState) unheard() int {
+	if !s.asked {
+		return seenMax // a name can stand for any number
+	}
 	heard := make(map[member.Ref]bool)
 	for _, r := range s.nodes {
 		heard[r] = true
 	}
-	return max(0, s.size-len(heard))
+	return min(s.silent, s.size-len(heard))
 }
 
 // SeedProblem describes why F7 might not protect this member after the loss of its disk, or returns
-// "". It resolves names, and returns "" if ctx ends first.
+// "". It resolves names until ctx ends.
 func (d *Driver) SeedProblem(ctx context.Context) string {
-	if d.Passive || d.Expect == 0 {
+	const danger = ": if this node loses its disk, it can form a second cluster"
+	voters := d.Peers.Members.Voters()
+	others := slices.DeleteFunc(slices.Clone(voters), func(v member.Member) bool { return v.ID == d.ID })
+	switch {
+	case d.Passive || d.Expect == 0 || len(others) == 0:
 		return ""
+	case d.Alone:
+		return "bootstrap-alone is still set" + danger
+	case d.Expect/2 > len(voters)/2:
+		return fmt.Sprintf("bootstrap-expect is %d, but there are %d voters%s", d.Expect, len(voters), danger)
 	}
-	const danger = "if this node loses its disk, it can form a second cluster"
-	var omitted []string
-	for _, voter := range d.Peers.Members.Voters() {
-		switch {
-		case voter.ID == d.ID:
-		case d.Alone:
-			return "bootstrap-alone is still set: " + danger
-		case !d.isSeed(ctx, voter.Address):
-			omitted = append(omitted, voter.Address)
+	for _, voter := range others {
+		if d.hasOwnSeed(ctx, voter.Address) {
+			continue
 		}
+		if ctx.Err() != nil {
+			return "DNS is too slow to tell whether join lists " + voter.Address
+		}
+		return "join has no entry of its own for " + voter.Address + danger
 	}
-	if omitted == nil || ctx.Err() != nil {
-		return ""
-	}
-	return fmt.Sprintf("join omits %s: %s", strings.Join(omitted, ", "), danger)
+	return ""
 }
 
-func (d *Driver) isSeed(ctx context.Context, address string) bool {
+// hasOwnSeed reports whether a seed stands for an address and no other node. A name for several
+// nodes does not count, because it might list only those that are reachable.
+func (d *Driver) hasOwnSeed(ctx context.Context, address string) bool {
 	if slices.Contains(d.Seeds, address) {
 		return true
 	}
-	seeds, _ := member.ResolveAll(ctx, net.DefaultResolver, d.Seeds) // a name that fails lists no node
-	return slices.ContainsFunc(member.Resolve(ctx, address), func(a string) bool { return slices.Contains(seeds, a) })
+	wanted := member.Resolve(ctx, address)
+	isWanted := func(address string) bool { return slices.Contains(wanted, address) }
+	return slices.ContainsFunc(d.Seeds, func(seed string) bool {
+		resolved := member.Resolve(ctx, seed)
+		return countNodes(resolved) == 1 && slices.ContainsFunc(resolved, isWanted)
+	})
 }

@@ -23,13 +23,15 @@ func TestSilentQuorumPreventsBootstrap(t *testing.T) {
 		seeds              map[string]seedState
 		awaitBackup, forms bool
 	}{
-		"two are silent":         {seeds: map[string]seedState{"n2:1": silent, "n3:1": silent}},
-		"two were not asked yet": {seeds: map[string]seedState{"n2:1": {}, "n3:1": {}}},
-		"two behind a name":      {seeds: name(2, n1)},
-		"two with IPv6 too":      {seeds: name(4, n1, n1)},
-		"one behind a name":      {seeds: name(1, n1, n4), forms: true},
-		"one is silent":          {seeds: map[string]seedState{"n2:1": silent, testAddress("n1"): {}}, forms: true},
-		"the cluster is lost":    {seeds: name(2, n1), awaitBackup: true, forms: true},
+		"two are silent":           {seeds: map[string]seedState{"n2:1": silent, "n3:1": silent}},
+		"two were not asked yet":   {seeds: map[string]seedState{"n2:1": {}, "n3:1": {}}},
+		"a name was not asked yet": {seeds: map[string]seedState{"lockd:1": {}}},
+		"all behind a name":        {seeds: name(3)},
+		"two behind a name":        {seeds: name(2, n1)},
+		"two with IPv6 too":        {seeds: name(4, n1, n1)},
+		"one behind a name":        {seeds: name(1, n1, n4), forms: true},
+		"one is silent":            {seeds: map[string]seedState{"n2:1": silent, testAddress("n1"): {}}, forms: true},
+		"the cluster is lost":      {seeds: name(2, n1), awaitBackup: true, forms: true},
 	} {
 		f := testFormation("n1", "n1")
 		f.seeds, f.join, f.awaitBackup = c.seeds, slices.Collect(maps.Keys(c.seeds)), c.awaitBackup
