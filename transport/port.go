@@ -61,8 +61,8 @@ type Port struct {
 	work      sync.WaitGroup
 }
 
-// Listen opens a Port on a TCP address, HOST:PORT. If PORT is 0, it chooses a free port. A protocol's
-// connections are refused until Listener is called for it.
+// Listen opens a Port on a TCP address, HOST:PORT. If PORT is 0, it chooses a free port. A
+// protocol's connections are refused until Listener is called for it.
 func Listen(address string, o Options) (*Port, error) {
 	config := net.ListenConfig{KeepAliveConfig: keepAlive()}
 	listener, err := config.Listen(context.Background(), "tcp", address)
