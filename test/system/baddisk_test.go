@@ -105,14 +105,11 @@ func badNodes(t *testing.T) []refusal {
 			return command(singleNode(dir, port)...)(t)
 		}
 	}
-	occupied := func(port int) func(*testing.T) (string, string) {
-		return func(t *testing.T) (string, string) {
-			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-			require.NoError(t, err)
-			defer l.Close()
-			at := port - port%2
-			return command(singleNode(filepath.Join(t.TempDir(), "data"), at)...)(t)
-		}
+	occupied := func(t *testing.T) (string, string) {
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+		require.NoError(t, err)
+		defer l.Close()
+		return command(singleNode(filepath.Join(t.TempDir(), "data"), port)...)(t)
 	}
 	config := filepath.Join(t.TempDir(), "lockd.yaml")
 	writeFile(t, config, "node-id: a\nlisten-on: 127.0.0.1:1\n")
@@ -157,7 +154,7 @@ func badNodes(t *testing.T) []refusal {
 			defer p.Kill()
 			return fmt.Sprintf("running: %v", p.Running()), p.Stderr.String()
 		}, "running: true", "until space is freed"},
-		{"a port in use", occupied(port), "exit 1", "on another port"},
+		{"a port in use", occupied, "exit 1", "on another port"},
 		{"a directory in use", func(t *testing.T) (string, string) {
 			dir := filepath.Join(t.TempDir(), "data")
 			p := start(t, exec.Command(binary, singleNode(dir, port)...))

@@ -63,7 +63,7 @@ func (f *formation) candidates(now time.Duration) (heard []observation, silent [
 		if address == f.address || f.alone && s.asked {
 			continue
 		}
-		if !s.asked || s.silent > 0 || len(s.nodes) == 0 || !slices.ContainsFunc(s.nodes, present) {
+		if s.unheard() > 0 || !slices.ContainsFunc(s.nodes, present) {
 			silent = append(silent, slices.Repeat([]string{address}, s.missing(f.self.Ref, heard))...)
 		}
 	}

@@ -58,8 +58,8 @@ func (d *Driver) SeedProblem(ctx context.Context) string {
 		return ""
 	case d.Alone:
 		return "bootstrap-alone is still set" + danger
-	case d.Expect/2 > len(voters)/2:
-		return fmt.Sprintf("bootstrap-expect is %d, but there are %d voters%s", d.Expect, len(voters), danger)
+	case min(len(others), len(voters)/2+1) <= d.Expect/2: // F7 would overlook that many
+		return fmt.Sprintf("bootstrap-expect is %d, and there are only %d voters%s", d.Expect, len(voters), danger)
 	}
 	for _, voter := range others {
 		if d.hasOwnSeed(ctx, voter.Address) {
