@@ -81,8 +81,8 @@ func (n *Nemesis) next(together int) (chosen []Fault) {
 		if len(n.queue) == 0 {
 			n.queue = n.shuffled()
 			if len(later) >= len(n.queue) {
-				n.queue = nil
-				return chosen // no other fault can be added
+				n.queue, later = nil, nil
+				break // no other fault can be added
 			}
 		}
 		f := n.queue[0]
