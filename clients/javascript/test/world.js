@@ -62,12 +62,7 @@ export function freeAddress() {
 
 /** Starts a cluster. It runs until the test process exits. */
 export function startNodes(addresses, ...flags) {
-  const shared = [
-    '--join',
-    addresses.join(),
-    '--bootstrap-expect',
-    addresses.length,
-  ];
+  const shared = ['--join', addresses.join(), '--bootstrap-expect', addresses.length];
   return Promise.all(
     addresses.map((address, i) => startNode(address, ['--node-id', `n${i}`, ...shared, ...flags])),
   );

@@ -76,9 +76,7 @@ def start_node(node_id, address, cluster, flags):
         "audit-log": os.devnull,
     }
     arguments = [f"--{name}={value}" for name, value in options.items()]
-    node = subprocess.Popen(
-        [BINARY, "serve", *arguments, *flags], stdout=subprocess.PIPE
-    )
+    node = subprocess.Popen([BINARY, "serve", *arguments, *flags], stdout=subprocess.PIPE)
     atexit.register(node.communicate)
     atexit.register(node.kill)
     return node
