@@ -1,10 +1,12 @@
 package transport
 
 import (
+	"bufio"
 	"crypto/hkdf"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -134,6 +136,29 @@ func acceptHandshake(
 		return kind, peer, err
 	}
 	return kind, peer, refusal
+}
+
+// PeekDialer returns the node ID in the hello of a stream without TLS, or "" for any other
+// connection. It consumes nothing. The ID is an unverified claim, for proxies that inject faults.
+func PeekDialer(r *bufio.Reader) string {
+	const sizeAt = len(nodeMagic) + 1 // after the stream's kind
+	const helloAt = sizeAt + 2
+	if magic, _ := r.Peek(len(nodeMagic)); string(magic) != nodeMagic {
+		return ""
+	}
+	start, err := r.Peek(helloAt)
+	if err != nil {
+		return ""
+	}
+	start, err = r.Peek(helloAt + int(binary.LittleEndian.Uint16(start[sizeAt:])))
+	if err != nil {
+		return ""
+	}
+	h, err := decodeHello(start[helloAt:])
+	if err != nil {
+		return ""
+	}
+	return h.identity.ID
 }
 
 // checkPeer returns the reason to refuse an authenticated peer, or nil to admit it.

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -505,6 +506,19 @@ func TestVersions(t *testing.T) {
 		t.Errorf("%v, want a refusal of the format version, with advice", err)
 	}
 	_ = x.Close()
+}
+
+func TestPeekDialer(t *testing.T) {
+	body := appendHello(nil, &hello{identity: nodeA})
+	stream := "LKD1R" + string([]byte{byte(len(body)), 0}) + string(body)
+	for text, want := range map[string]string{
+		stream: nodeA.ID, stream[:20]: "", "LKD1": "", "LKD1R\x00\x00": "", "LKD1R\xff\xff": "", "GET / HTTP/1.1": "",
+	} {
+		r := bufio.NewReader(bytes.NewBufferString(text))
+		if got := PeekDialer(r); got != want || r.Buffered() != len(text) {
+			t.Errorf("%q: got %q with %d bytes left, want %q with all", text, got, r.Buffered(), want)
+		}
+	}
 }
 
 // Garbage yields ErrHandshake, and an oversized message is not read.

@@ -15,7 +15,7 @@ import (
 type Host struct {
 	Address netip.Addr
 
-	namespace *os.File
+	namespace *os.File // nil on a loopback network
 	device    *os.File // the TUN device
 
 	// entering is held during Enter. A child that is stopped between fork and exec would block the
@@ -28,6 +28,9 @@ func (h *Host) Path() string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(),
 
 // Command returns the command line that runs args on the host, without an intermediate process.
 func (h *Host) Command(args ...string) []string {
+	if h.namespace == nil {
+		return slices.Clip(args)
+	}
 	return slices.Clip(append([]string{"nsenter", "--net=" + h.Path()}, args...))
 }
 

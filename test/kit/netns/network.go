@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
 const (
@@ -27,12 +29,16 @@ type Network struct {
 	mu    sync.Mutex      // guards the fields below; never held across I/O
 	rules []*Rule         // replaced, never modified
 	open  map[flow]uint32 // TCP connections, once per direction, with the sender's last ACK number
+
+	// Only a loopback network has these.
+	proxies []*tcpproxy.Proxy
+	relayed map[*relay]struct{}
 }
 
 // A Packet is what a Rule knows about an IP packet.
 type Packet struct {
 	From, To *Host
-	Port     uint16 // the destination, for TCP and UDP
+	Port     uint16 // the destination, for TCP and UDP; 0 on a loopback network
 	TCP      bool
 	Data     bool // it is a TCP segment with a payload
 }
@@ -76,7 +82,11 @@ func NewSubnet(subnet [3]byte, count int) (*Network, error) {
 
 // Close kills the hosts' processes and removes the hosts.
 func (n *Network) Close() (err error) {
+	n.closeProxies()
 	for _, h := range n.Hosts {
+		if h.namespace == nil {
+			continue
+		}
 		h.Kill()
 		err = errors.Join(err, h.device.Close(), h.namespace.Close())
 	}
@@ -109,6 +119,9 @@ func decide(rules []*Rule, p Packet) (sum Action) {
 
 // Reset resets all of a host's TCP connections to other hosts, at both ends, even idle ones.
 func (n *Network) Reset(h *Host) {
+	for _, r := range n.relaysOf(h) {
+		r.Reset()
+	}
 	n.reset(func(f flow) bool { return f.from.Addr() == h.Address || f.to.Addr() == h.Address })
 }
 

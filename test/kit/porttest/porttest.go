@@ -3,6 +3,7 @@ package porttest
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"sync/atomic"
@@ -26,13 +27,18 @@ var (
 // process while the server is down.
 func Port(t testing.TB) int {
 	t.Helper()
-	for range ports {
-		if port := lowest + (first+int(tried.Add(1)))%ports; reserve(t, port) {
-			return port
-		}
+	port, claim, err := reserve()
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal("no free ports")
-	return 0
+	t.Cleanup(func() { _ = claim.Close() })
+	return port
+}
+
+// Reserve is like Address, outside a test. The address is reserved until claim is closed.
+func Reserve() (address string, claim io.Closer, err error) {
+	port, claim, err := reserve()
+	return loopback(port), claim, err
 }
 
 // Address is like Port, but returns a loopback address.
@@ -56,13 +62,19 @@ func ClusterKey() []byte { return fmt.Appendf(nil, "%032x", rand.Uint64()) }
 
 func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
 
-// reserve claims a TCP port for the rest of the test, by holding the UDP port with that number.
-func reserve(t testing.TB, port int) bool {
-	claim, err := net.ListenPacket("udp", loopback(port))
-	if err != nil {
-		return false
+// reserve claims a free TCP port, by holding the UDP port with that number.
+func reserve() (port int, claim io.Closer, err error) {
+	for range ports {
+		port = lowest + (first+int(tried.Add(1)))%ports
+		if claim, err = net.ListenPacket("udp", loopback(port)); err != nil {
+			continue
+		}
+		var stream net.Listener
+		if stream, err = net.Listen("tcp", loopback(port)); err == nil {
+			_ = stream.Close()
+			return port, claim, nil
+		}
+		_ = claim.Close()
 	}
-	t.Cleanup(func() { _ = claim.Close() })
-	stream, err := net.Listen("tcp", loopback(port))
-	return err == nil && stream.Close() == nil
+	return 0, nil, fmt.Errorf("no free ports: %w", err)
 }
