@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/jepsen/internal/testbed"
 )
 
 var (
@@ -47,9 +49,9 @@ func TestWallClock(t *testing.T) {
 	for i, workload := range []string{"mixed", "engine"} {
 		run := trial{
 			t: t, dir: filepath.Join(dir, "clock", workload), binary: lockdBinary(t), workload: workload, number: i,
-			stepped: true,
+			Trial: testbed.Trial{ClockStepped: true},
 		}
-		var all figures
+		var all testbed.Figures
 		run.with(ctx, &all, func(ctx context.Context) {
 			// end uses the monotonic clock.
 			for end := time.Now().Add(*duration - quietTime); time.Until(end) > 0 && ctx.Err() == nil; made++ {

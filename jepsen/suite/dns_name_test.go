@@ -58,10 +58,10 @@ func withHosts(r *testbed.Rig, dir string, args ...string) *exec.Cmd {
 
 // startByName is startClients for this workload.
 func (run *trial) startByName() func(context.Context) clientResult {
-	_, port, _ := net.SplitHostPort(run.rig.Nodes[0].Address)
-	return run.startTraced(withHosts(run.rig, run.dir, kit.Build(run.t, "../internal/clients/allprotocols"),
+	_, port, _ := net.SplitHostPort(run.Rig.Nodes[0].Address)
+	return run.startTraced(withHosts(run.Rig, run.dir, kit.Build(run.t, "../internal/clients/allprotocols"),
 		"-dns-name", net.JoinHostPort(clusterName, port), "-clients", "../../clients", "-only", *clients,
-		"-time", duration.String(), "-seed", fmt.Sprint(*seed)))
+		"-time", clientsTime().String(), "-seed", fmt.Sprint(*seed)))
 }
 
 // lostLocks returns a finding for each lock that a client has lost, with the fault before it.
@@ -72,7 +72,7 @@ func (run *trial) lostLocks(trace *history.Trace, began time.Time) (found []chec
 			continue
 		}
 		at, fault := time.Duration(max(t.To, t.Requested)-start), "no fault"
-		for _, e := range run.events {
+		for _, e := range run.Events {
 			if since := at - e.Begin.Sub(began); since > 0 {
 				fault = fmt.Sprintf("%.1f s after the start of %s: %s", since.Seconds(), e.Fault, e.Target)
 			}

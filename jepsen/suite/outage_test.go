@@ -46,7 +46,7 @@ func (w *slowWorker) hasOutages() bool { return strings.HasPrefix(w.url, "lockd:
 
 func (run *trial) slowWorkers() []*slowWorker {
 	const python = "../../clients/python/tests/driver.py"
-	cluster, goDriver := "lockd://"+run.rig.Endpoints(), []string{servers.GoDriver(run.t)}
+	cluster, goDriver := "lockd://"+run.Rig.Endpoints(), []string{servers.GoDriver(run.t)}
 	return slices.DeleteFunc([]*slowWorker{
 		{by: "Go", url: cluster, driver: goDriver},
 		{by: "Go, host-local", url: "local://" + run.t.TempDir(), driver: goDriver},
@@ -67,7 +67,7 @@ func (run *trial) startSlowWork() func(context.Context) clientResult {
 		args := append([]string{program, w.by, w.url}, w.driver...)
 		w.cmd = exec.CommandContext(t.Context(), program, args[1:]...)
 		if w.hasOutages() {
-			w.cmd = run.rig.Command(t.Context(), args...)
+			w.cmd = run.Rig.Command(t.Context(), args...)
 		}
 		w.cmd.Stdout, w.cmd.Stderr = &w.stdout, &w.stderr
 		w.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // forward Ctrl-C only after recovery

@@ -42,7 +42,7 @@ func runPauses(t *testing.T) {
 	require.NoError(t, err)
 	chooseLogStores(r)
 	defer func() { assert.NoError(t, r.Close()) }()
-	faults, _ := possibleFaults(t, r)
+	faults := possibleFaults(t, &testbed.Trial{Rig: r})
 	if *only == "" {
 		faults = slices.DeleteFunc(faults, func(f testbed.Fault) bool { return !slices.Contains(faultsBesidePauses, f.Name) })
 	}
@@ -100,5 +100,8 @@ func injectFaults(t *testing.T, r *testbed.Rig, faults []testbed.Fault) int {
 		Log: func(text string) { t.Log(text) }}
 	events, err := n.Run(ctx, some)
 	assert.NoError(t, err, "the nemesis")
+	for _, e := range events {
+		assert.False(t, e.NoElection, "%s caused no election", e.Fault)
+	}
 	return len(events)
 }

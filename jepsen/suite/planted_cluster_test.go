@@ -23,7 +23,7 @@ import (
 // startRig starts a cluster into which faults can be injected.
 func startRig(t *testing.T, dir, binary string) *testbed.Rig {
 	t.Helper()
-	r, err := testbed.New(dir, binary, 3, "--snapshot-bytes", "50000", "--trailing-logs", "16")
+	r, err := testbed.New(dir, binary, 3, testbed.ShortLog()...)
 	require.NoError(t, err)
 	if err := r.Start(); err != nil {
 		t.Fatal(errors.Join(err, r.Close()))

@@ -23,7 +23,7 @@ func (run *trial) startProtocolClients(p *protocol) func(context.Context) client
 	require.NoError(t, err)
 	defer recorded.Close()
 	var stderr bytes.Buffer
-	cmd := run.rig.Command(context.Background(), p.command(t, run.rig.Endpoints(), *seed, *duration)...)
+	cmd := run.Rig.Command(context.Background(), p.command(t, run.Rig.Endpoints(), *seed, clientsTime())...)
 	cmd.Stdout, cmd.Stderr = recorded, &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	began := time.Now()
@@ -38,7 +38,7 @@ func (run *trial) startProtocolClients(p *protocol) func(context.Context) client
 		if err := cmd.Wait(); err != nil {
 			t.Errorf("the clients: %v\n%s", err, stderr.String())
 		}
-		judge := run.rig.Command(context.Background(), servers.Jepsen(t), "judge", "--json",
+		judge := run.Rig.Command(context.Background(), servers.Jepsen(t), "judge", "--json",
 			"--out", filepath.Join(run.dir, "history"), recorded.Name())
 		out, err := judge.Output()
 		if failed := json.Unmarshal(out, &got); failed != nil {

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -18,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
 	"github.com/lockd-io/lockd/test/kit/servers"
@@ -25,15 +27,12 @@ import (
 
 // A trial runs one workload against one cluster under injected faults.
 type trial struct {
+	testbed.Trial
 	t        *testing.T
 	dir      string
 	binary   string
 	workload string // or the name of a setting
 	number   int    // index of the workload; each starts with different faults
-	rig      *testbed.Rig
-	events   []testbed.Event
-	broken   bool // the cluster has not recovered from the last event
-	stepped  bool // the wall clock was stepped, so log timestamps are wrong
 	page     report.Page
 }
 
@@ -42,6 +41,10 @@ const trialClients = 20
 
 // quietTime is how long clients keep running after the last fault.
 const quietTime = 15 * time.Second
+
+// clientsTime only ends clients that outlive the test. The trial interrupts them after the quiet
+// time, however long the last fault took.
+func clientsTime() time.Duration { return *duration + 10*time.Minute }
 
 // A clientResult is the output of `lockd-jepsen --json`.
 type clientResult struct {
@@ -58,19 +61,18 @@ type clientResult struct {
 }
 
 // withFaults runs the trial under injected faults and adds its figures to all.
-func (run *trial) withFaults(ctx context.Context, all *figures) {
+func (run *trial) withFaults(ctx context.Context, all *testbed.Figures) {
 	run.with(ctx, all, func(ctx context.Context) {
-		faults, missing := possibleFaults(run.t, run.rig)
+		faults := possibleFaults(run.t, &run.Trial)
 		if usual := defaultFaults(run.workload); usual != nil && *only == "" {
 			faults = slices.DeleteFunc(faults, func(f testbed.Fault) bool { return !slices.Contains(usual, f.Name) })
 		}
-		run.page.Facts = append(run.page.Facts, missing...)
-		run.events = run.injectFaults(ctx, faults)
+		run.injectFaults(ctx, faults)
 	})
 }
 
 // with runs the trial while disturb disrupts the cluster, which must then recover unaided.
-func (run *trial) with(ctx context.Context, all *figures, disturb func(context.Context)) {
+func (run *trial) with(ctx context.Context, all *testbed.Figures, disturb func(context.Context)) {
 	t := run.t
 	defer func() { // runs even if the cluster does not recover
 		if t.Failed() {
@@ -79,51 +81,78 @@ func (run *trial) with(ctx context.Context, all *figures, disturb func(context.C
 	}()
 	require.NoError(t, os.MkdirAll(run.dir, 0o700))
 	var err error
-	flags := []string{"--snapshot-bytes", "50000", "--trailing-logs", "16"}
+	flags := testbed.ShortLog()
 	if run.workload == together {
 		flags = nil // some faults need a leader that still has the whole log
 	}
-	run.rig, err = testbed.New(run.dir, run.binary, *nodeCount, flags...)
+	run.Rig, err = testbed.New(run.dir, run.binary, *nodeCount, flags...)
 	require.NoError(t, err)
-	defer func() { assert.NoError(t, run.rig.Close()) }()
-	chooseLogStores(run.rig)
+	defer func() { assert.NoError(t, run.Rig.Close()) }()
+	chooseLogStores(run.Rig)
 	if s := settingOf(run.workload); s != nil {
-		require.NoError(t, s.prepare(t, run.rig, run.dir))
+		require.NoError(t, s.prepare(t, run.Rig, run.dir))
 	}
-	require.NoError(t, run.rig.Start())
-	awaitReady(t, run.rig)
+	require.NoError(t, run.Rig.Start())
+	awaitReady(t, run.Rig)
 	work := run.startClients()
 	disturb(ctx)
-	awaitReady(t, run.rig)
-	got := work(ctx)
+	run.Recover()
+	quiet, done := context.WithTimeout(ctx, quietTime)
+	defer done()
+	got := work(quiet)
 	if got.Idle > quietTime.Seconds()/2 {
 		t.Errorf("no client used the lock for %.1f s after the last fault: it is granted to a client that is unaware of it",
 			got.Idle)
 	}
-	agreed := run.checkLiveness()
+	run.conclude(&got, all)
+}
 
-	timeline, err := run.rig.Timeline()
-	assert.NoError(t, err)
-	sum := figures{
-		operations: got.Operations, searched: got.Searched, shown: got.Shown, witnessed: got.Witnessed, expired: got.Expired,
-		terms: len(timeline.Terms), snapshots: timeline.SnapshotsInstalled, processes: len(timeline.Processes),
-		compared: agreed.Entries,
+// conclude checks the cluster after its clients have exited, and writes the report.
+func (run *trial) conclude(got *clientResult, all *testbed.Figures) {
+	t := run.t
+	run.NodeSessions = protocolOf(run.workload) != nil ||
+		slices.Contains([]string{together, loss, background, slewDaemon}, run.workload)
+	run.LongHolds = run.workload == outage || run.workload == dnsName
+	assert.NoError(t, run.loadHistory())
+	run.Check(run.page.History, got.Began)
+	for _, finding := range run.Findings() {
+		t.Error(finding)
 	}
-	for _, e := range run.events {
-		sum.fault(e.Fault)
+	sum := run.Figures()
+	sum.Add(&testbed.Figures{
+		Operations: got.Operations, Searched: got.Searched, Shown: got.Shown, Witnessed: got.Witnessed, Expired: got.Expired,
+	})
+	all.Add(&sum)
+	page := &run.page
+	page.Title = "lockd, " + run.workload
+	page.Service = "lockd"
+	page.Verdict = run.Verdict(got.Verdict)
+	page.Findings = slices.Concat(got.Findings, run.Findings())
+	page.Facts = append(page.Facts, "to reproduce: "+run.makeCommand())
+	page.Clients = trialClients
+	page.Figures = sum.List()
+	page.Outcomes = got.Outcomes
+	run.Draw(page, got.Began)
+	t.Logf("seed %d: %s: %v; %v", *seed, page.Verdict, &sum, got.Outcomes)
+	saveFile(t, filepath.Join(run.dir, "report.html"), page.Write)
+}
+
+// loadHistory adds the history of operations or of leases to the page, unless it has the holds.
+func (run *trial) loadHistory() (err error) {
+	if run.page.Holds {
+		return nil
 	}
-	all.add(&sum)
-	t.Logf("seed %d: %s: %v; %v", *seed, got.Verdict, &sum, got.Outcomes)
-	run.reportFaults(got.Began)
-	if !run.stepped {
-		run.reportTimeline(timeline, got.Began)
+	run.page.History, err = loadFile(filepath.Join(run.dir, "history", "history.jsonl"), history.Load)
+	if !errors.Is(err, os.ErrNotExist) {
+		return err
 	}
-	run.page.Title, run.page.Service, run.page.Verdict, run.page.Findings = "lockd, "+run.workload, "lockd", got.Verdict,
-		got.Findings
-	run.page.Findings = append(run.page.Findings, findingsOf(agreed)...)
-	run.page.Facts = append(run.page.Facts, "to reproduce: "+run.makeCommand())
-	run.page.Clients, run.page.Figures, run.page.Outcomes = trialClients, sum.list(), got.Outcomes
-	run.writeReport()
+	run.page.Holds = true
+	leases, err := loadFile(filepath.Join(run.dir, "history", "leases.jsonl"), history.LoadLeases)
+	for i, b := range leases {
+		run.page.History = append(run.page.History, history.Op{
+			ID: i, Client: b.Client, Kind: history.Acquire, Call: b.From, Return: b.To, Status: history.OK})
+	}
+	return err
 }
 
 // makeCommand returns the command that repeats the trial.
@@ -163,15 +192,13 @@ func (run *trial) startClients() func(context.Context) clientResult {
 		load = "mixed"
 	}
 	ttl := "1s" // short, so that many expire
-	limit := *duration
 	if load == "engine" {
-		ttl = "4s"         // these clients should keep their locks
-		limit += time.Hour // they are interrupted below
+		ttl = "4s" // these clients should keep their locks
 	}
 	var stdout, stderr bytes.Buffer
-	cmd := run.rig.Command(context.Background(), servers.Jepsen(t), "--endpoints", run.rig.Endpoints(),
+	cmd := run.Rig.Command(context.Background(), servers.Jepsen(t), "--endpoints", run.Rig.Endpoints(),
 		"--workload", load, "--seed", fmt.Sprint(*seed),
-		"--time", limit.String(), "--clients", fmt.Sprint(trialClients), "--ttl", ttl, "--wait", "100ms", "--timeout", "2s",
+		"--time", clientsTime().String(), "--clients", fmt.Sprint(trialClients), "--ttl", ttl, "--wait", "100ms", "--timeout", "2s",
 		"--out", filepath.Join(run.dir, "history"), "--json")
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // forward Ctrl-C only after recovery
@@ -181,11 +208,6 @@ func (run *trial) startClients() func(context.Context) clientResult {
 		_ = cmd.Wait()
 	})
 	return func(ctx context.Context) (got clientResult) {
-		if load == "engine" { // Idle needs the whole quiet time, however long the last fault took
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, quietTime)
-			defer cancel()
-		}
 		stopping := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(os.Interrupt) })
 		defer stopping()
 		ended := cmd.Wait()
@@ -203,17 +225,14 @@ func (run *trial) startClients() func(context.Context) clientResult {
 }
 
 // injectFaults injects faults and finishes with a power failure on all nodes.
-func (run *trial) injectFaults(ctx context.Context, faults []testbed.Fault) []testbed.Event {
+func (run *trial) injectFaults(ctx context.Context, faults []testbed.Fault) {
 	t := run.t
-	some := *duration - quietTime
-	ctx, done := context.WithTimeout(ctx, some)
-	defer done()
 	faultMax := 4 * time.Second
 	if run.workload == together {
 		faultMax = 7 * time.Second // longer than these clients' timeout
 	}
 	n := testbed.Nemesis{
-		Rig: run.rig, Faults: faults, Seed: *seed, Skip: run.number * len(faults) / 6, FaultMax: faultMax,
+		Rig: run.Rig, Faults: faults, Seed: *seed, Skip: run.number * len(faults) / 6, FaultMax: faultMax,
 		PauseMax: 2 * time.Second,
 		Log:      func(text string) { t.Log(text) },
 	}
@@ -224,16 +243,11 @@ func (run *trial) injectFaults(ctx context.Context, faults []testbed.Fault) []te
 		n.Single, n.PauseMax = true, 20*time.Second
 		n.FaultMin, n.FaultMax = 5*time.Second, 30*time.Second
 	}
-	events, err := n.Run(ctx, some)
-	if err != nil {
-		run.events, run.broken = events, true
-		t.Fatalf("the nemesis: %v", err)
+	run.Inject(ctx, &n, *duration-quietTime)
+	if *only == "" && !n.Single && !run.Broken {
+		e := testbed.Event{Fault: testbed.PowerFailure, Target: "all nodes", Begin: time.Now()}
+		require.NoError(t, run.Rig.FailPower(run.Rig.Nodes...))
+		e.End = time.Now()
+		run.Events = append(run.Events, e)
 	}
-	if *only == "" && !n.Single {
-		at := time.Now()
-		require.NoError(t, run.rig.FailPower(run.rig.Nodes...))
-		events = append(events, testbed.Event{Fault: powerFailure, Target: "all nodes", Begin: at, End: time.Now()})
-	}
-	require.NoError(t, run.rig.Start())
-	return events
 }

@@ -57,7 +57,7 @@ func TestSuite(t *testing.T) {
 		workloads = append(workloads, s.name)
 	}
 	checkSelection(t, append([]string{"pauses", "local", "fleet"}, workloads...))
-	var all figures
+	var all testbed.Figures
 	began := time.Now()
 	for round := 0; ctx.Err() == nil; round++ {
 		for i, name := range workloads {
@@ -83,7 +83,7 @@ func TestSuite(t *testing.T) {
 		*seed++
 	}
 	if *enough && ctx.Err() == nil {
-		all.checkEnough(t)
+		checkEnough(t, &all)
 	}
 }
 
@@ -124,27 +124,17 @@ func chooseLogStores(r *testbed.Rig) {
 	}
 }
 
-// possibleFaults returns the faults that -only selects and this host supports, and a message for
-// each unsupported one.
-func possibleFaults(t *testing.T, r *testbed.Rig) (some []testbed.Fault, missing []string) {
+// possibleFaults returns the faults that -only selects and this host supports, and logs the others.
+func possibleFaults(t *testing.T, run *testbed.Trial) []testbed.Fault {
 	t.Helper()
 	pattern, err := regexp.Compile(*only)
 	require.NoError(t, err)
-	for _, f := range testbed.Faults() {
-		if !pattern.MatchString(f.Name) {
-			continue
-		}
-		if err := f.Possible(r); err != nil {
-			missing = append(missing, "NOT TRIED: "+err.Error())
-			t.Log(missing[len(missing)-1])
-			continue
-		}
-		some = append(some, f)
+	faults, err := run.SelectFaults(pattern)
+	require.NoError(t, err, "-only")
+	for _, line := range run.NotTried() {
+		t.Log("NOT TRIED:", line)
 	}
-	if len(some) == 0 {
-		t.Fatalf("no fault is called %q, or none is possible", *only)
-	}
-	return some, missing
+	return faults
 }
 
 func awaitReady(t *testing.T, r *testbed.Rig) {

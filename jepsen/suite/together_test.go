@@ -41,7 +41,8 @@ func defaultFaults(workload string) []string {
 	case background, slewDaemon, slewOscillator:
 		return []string{
 			"leader-kill", "follower-kill", "all-kill", "rolling-restart", "follower-pause", "leader-pause",
-			"leader-partition", "server-partition", "leader-isolation", "server-isolation", powerFailure,
+			"leader-partition", "server-partition", "leader-isolation", "server-isolation",
+			testbed.PowerFailure,
 		}
 	case outage:
 		return []string{"all-kill", "majority-kill", "all-pause", "full-partition"}
@@ -126,22 +127,22 @@ func (run *trial) startTogether() func(context.Context) clientResult {
 	args := []string{
 		"-intruder", filepath.Join(run.dir, intruderAuthToken), "-guest", filepath.Join(run.dir, guestAuthToken),
 		"-policy", filepath.Join(run.dir, policyFile), "-guarded", guardedName, "-redis",
-		run.rig.ClientsHost() + ":" + redisPort,
+		run.Rig.ClientsHost() + ":" + redisPort,
 	}
 	if *lockd == "" { // another build might not accept this build's node
-		address, key, files, err := run.rig.Embedding("embedded")
+		address, key, files, err := run.Rig.Embedding("embedded")
 		require.NoError(t, err)
 		args = append(args, "-embed", address, "-embed-key", key, "-embed-cert", files.Cert, "-embed-cert-key", files.Key)
 	}
 	cmd := run.togetherCommand(args...)
-	run.rig.OnLost = func() { run.endEmbedded(cmd) }
+	run.Rig.OnLost = func() { run.endEmbedded(cmd) }
 	return run.startTraced(cmd)
 }
 
 // startLoss is startClients for the workload "loss".
 func (run *trial) startLoss() func(context.Context) clientResult {
 	cmd := run.togetherCommand()
-	announceLosses(run.t, run.rig, cmd)
+	announceLosses(run.t, run.Rig, cmd)
 	return run.startTraced(cmd)
 }
 
@@ -155,10 +156,10 @@ func (run *trial) clientsCommand(program string, flags ...string) *exec.Cmd {
 	if *lockd == "" { // another build might not accept these clients
 		flags = append(flags, "-clients", "../../clients")
 	}
-	return run.rig.Command(context.Background(), append([]string{
-		program, "-endpoints", run.rig.Endpoints(),
+	return run.Rig.Command(context.Background(), append([]string{
+		program, "-endpoints", run.Rig.Endpoints(),
 		"-names", strings.Join(togetherNames(), ","),
-		"-quiet", quietNames, "-lockd", run.binary, "-time", duration.String(), "-seed", fmt.Sprint(*seed),
+		"-quiet", quietNames, "-lockd", run.binary, "-time", clientsTime().String(), "-seed", fmt.Sprint(*seed),
 		"-only", *clients,
 	}, flags...)...)
 }
@@ -201,8 +202,8 @@ func (run *trial) endEmbedded(clients *exec.Cmd) {
 		return
 	}
 	_ = clients.Process.Signal(syscall.SIGHUP)
-	embedded := &testbed.Node{Node: &launcher.Node{Address: run.rig.ClientsHost() + ":7600"}}
-	for run.rig.Get(context.Background(), embedded, "/healthz").Run() == nil {
+	embedded := &testbed.Node{Node: &launcher.Node{Address: run.Rig.ClientsHost() + ":7600"}}
+	for run.Rig.Get(context.Background(), embedded, "/healthz").Run() == nil {
 		time.Sleep(100 * time.Millisecond)
 	}
 }
@@ -228,7 +229,7 @@ func (run *trial) judgeTogether(trace *history.Trace, began time.Time) clientRes
 		caching := cachingOf(trace)
 		t.Log(caching)
 		run.page.Facts = append(run.page.Facts, caching.String())
-		if *clients == "" && *lockd == "" && !run.broken { // another build might not cache
+		if *clients == "" && *lockd == "" && !run.Broken { // another build might not cache
 			caching.checkEnough(t, time.Since(began))
 		}
 	}
@@ -237,7 +238,7 @@ func (run *trial) judgeTogether(trace *history.Trace, began time.Time) clientRes
 		for _, language := range languagesOf(trace, *clients) {
 			t.Log(language)
 			run.page.Facts = append(run.page.Facts, language.String())
-			if !run.broken {
+			if !run.Broken {
 				language.checkEnough(t, time.Since(began))
 			}
 		}
@@ -262,7 +263,7 @@ func (run *trial) reportTallies(trace *history.Trace) {
 	case slewDaemon, slewOscillator:
 		all = expiryTallies(trace)
 	}
-	full := *duration >= talliedAfter && *clients == "" && *only == "" && *lockd == "" && !run.broken
+	full := *duration >= talliedAfter && *clients == "" && *only == "" && *lockd == "" && !run.Broken
 	for _, n := range all {
 		run.t.Log(n)
 		run.page.Facts = append(run.page.Facts, n.String())
@@ -277,14 +278,14 @@ func (run *trial) addFaults(trace *history.Trace, began time.Time) {
 	now, clock := time.Now(), history.HostClock()
 	at := func(t time.Time) int64 { return clock - int64(now.Sub(t)) }
 	healthy := history.Event{What: "the cluster works", Kind: history.Healthy, From: at(began)}
-	for _, e := range run.events {
+	for _, e := range run.Events {
 		a, end := history.Event{What: e.Fault + ": " + strings.TrimSpace(e.Target), From: at(e.Begin), To: at(e.End)}, e.End
 		if !e.Serves.IsZero() {
 			end = e.Serves
 		}
 		if e.Fault == testbed.LostAndRestored {
 			a.Kind, a.To = history.Restored, at(end)
-			for _, again := range run.rig.GrantsAgain { // the operator stays longer, for the restored holds
+			for _, again := range run.Rig.GrantsAgain { // the operator stays longer, for the restored holds
 				if again.After(e.Begin) {
 					a.To = min(a.To, at(again))
 				}
@@ -298,7 +299,7 @@ func (run *trial) addFaults(trace *history.Trace, began time.Time) {
 		healthy.From = max(healthy.From, at(end))
 	}
 	healthy.To = min(clock, at(began.Add(*duration)))
-	if !run.broken && healthy.From < healthy.To {
+	if !run.Broken && healthy.From < healthy.To {
 		trace.Events = append(trace.Events, healthy)
 	}
 }

@@ -18,6 +18,8 @@ type Fault struct {
 	// serves means that the cluster must keep serving clients once the fault has begun. Such a
 	// fault lasts for servesFor, so that clients would notice an outage.
 	serves bool
+	// root means that a rootless rig cannot inject the fault.
+	root bool
 	// commands are the programs that the fault runs, and probe checks its other prerequisites.
 	commands []string
 	probe    func(r *Rig) error
@@ -53,6 +55,9 @@ func Faults() []Fault {
 // Possible returns nil if this host and cluster support the fault, or an error that says what is
 // missing.
 func (f Fault) Possible(r *Rig) error {
+	if f.root && r.rootless {
+		return fmt.Errorf("%s: %w", f.Name, ErrNeedsRoot)
+	}
 	for _, command := range f.commands {
 		if _, err := exec.LookPath(command); err != nil {
 			return fmt.Errorf("%s: %w", f.Name, err)

@@ -12,23 +12,26 @@ import (
 	"syscall"
 )
 
+// PowerFailure names the fault in which all nodes lose their unsynced writes.
+const PowerFailure = "power-failure"
+
 // boltLog is the name of the log's only file on a node with --log-store boltdb.
 const boltLog = "log.db"
 
 func diskFaults() []Fault {
 	return []Fault{
-		{Name: "power-failure", target: targetDisk,
+		{Name: PowerFailure, target: targetDisk, root: true,
 			begin: func(_ context.Context, r *Rig, _ *rand.Rand) (func() error, string, error) {
 				return r.Start, idsOf(r.Nodes), r.FailPower(r.Nodes...)
 			}},
-		{Name: "node-power-loss", target: targetDisk,
+		{Name: "node-power-loss", target: targetDisk, root: true,
 			begin: func(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 				n := r.anyNode(rng)
 				return r.Start, n.ID, r.FailPower(n)
 			}},
-		{Name: "node-full-disk", target: targetDisk, begin: fillDisks(randomNode)},
-		{Name: "majority-full-disk", target: targetDisk, begin: fillDisks(majority)},
-		{Name: "hung-disk", target: targetDisk, probe: canFreeze, begin: freezeDisk},
+		{Name: "node-full-disk", target: targetDisk, root: true, begin: fillDisks(randomNode)},
+		{Name: "majority-full-disk", target: targetDisk, root: true, begin: fillDisks(majority)},
+		{Name: "hung-disk", target: targetDisk, root: true, probe: canFreeze, begin: freezeDisk},
 		{Name: "wiped-disk", target: targetDisk, begin: wipeDisk},
 		damageFile("flipped-bit", func(path string, rng *rand.Rand) error {
 			data, err := os.ReadFile(path)
@@ -61,7 +64,7 @@ func (r *Rig) FailPower(nodes ...*Node) error {
 	copies := make([]string, len(nodes))
 	var err error
 	for i, n := range nodes {
-		if copies[i], err = n.disk.Snapshot(); err != nil {
+		if copies[i], err = n.volume.Snapshot(); err != nil {
 			return err
 		}
 	}
@@ -69,7 +72,7 @@ func (r *Rig) FailPower(nodes ...*Node) error {
 		n.kill()
 	}
 	for i, n := range nodes {
-		if err := n.disk.Restore(copies[i]); err != nil {
+		if err := n.volume.Restore(copies[i]); err != nil {
 			return err
 		}
 	}
@@ -80,7 +83,7 @@ func (r *Rig) FailPower(nodes ...*Node) error {
 // long exits.
 func freezeDisk(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	n := r.anyNode(rng)
-	thaw, err := n.disk.Freeze()
+	thaw, err := n.volume.Freeze()
 	return func() error {
 		if err := thaw(); err != nil {
 			return err
@@ -153,7 +156,7 @@ func damageFile(name string, damage func(path string, rng *rand.Rand) error) Fau
 			return func() error {
 				n.awaitOpened(stopTimeout)
 				if n.Running() {
-					return os.Remove(before)
+					return os.RemoveAll(before)
 				}
 				return r.restoreDisk(n, before)
 			}, n.ID + " " + filepath.Base(file), n.start()

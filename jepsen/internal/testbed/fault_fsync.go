@@ -52,7 +52,7 @@ func fsyncFault(name, inject string, who selector, then func(*Rig, []*Node) erro
 		}
 		return undo, idsOf(nodes), nil
 	}
-	return Fault{Name: name, target: targetDisk, commands: []string{"strace"}, probe: canTrace, begin: begin}
+	return Fault{Name: name, target: targetDisk, root: true, commands: []string{"strace"}, probe: canTrace, begin: begin}
 }
 
 // canTrace returns an error if this host does not allow tracing other processes.

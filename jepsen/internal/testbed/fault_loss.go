@@ -46,18 +46,29 @@ func loseDisks(ctx context.Context, r *Rig, _ *rand.Rand) (func() error, string,
 	})
 }
 
-// rollBackDisks copies all disks, lets the cluster continue, and then restarts it from the copies.
 func rollBackDisks(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+	hit, err := r.RollBack(ctx, func() error {
+		wait.For(ctx, nil, copyAgeMin+time.Duration(rng.Int64N(int64(2*copyAgeMin))))
+		return nil
+	})
+	return r.Start, hit, err
+}
+
+// RollBack copies all disks, lets the cluster continue while meanwhile runs, and then restarts it
+// from the copies. It returns a description of them. OnStateLost must be set.
+func (r *Rig) RollBack(ctx context.Context, meanwhile func() error) (hit string, err error) {
 	copies, copied, err := r.copyDisks()
 	if err != nil {
-		return nil, "", err
+		return "", err
 	}
 	if err := r.awaitRecovery(ctx); err != nil {
-		return nil, "", err
+		return "", err
 	}
-	wait.For(ctx, nil, copyAgeMin+time.Duration(rng.Int64N(int64(2*copyAgeMin))))
-	hit := fmt.Sprintf("%s, %.1f s old", idsOf(r.Nodes), time.Since(copied).Seconds())
-	return r.Start, hit, r.loseState(ctx, copied, func(n *Node) error { return n.disk.Restore(copies[n]) })
+	if err := meanwhile(); err != nil {
+		return "", err
+	}
+	hit = fmt.Sprintf("%s, %.1f s old", idsOf(r.Nodes), time.Since(copied).Seconds())
+	return hit, r.loseState(ctx, copied, func(n *Node) error { return n.disk.Restore(copies[n]) })
 }
 
 // copyDisks copies all disks while the nodes are paused, and returns a time during that pause.
@@ -68,6 +79,10 @@ func (r *Rig) copyDisks() (copies map[*Node]string, at time.Time, err error) {
 	}
 	copies = make(map[*Node]string)
 	for _, n := range r.Nodes {
+		// The signal takes effect later, and a directory that still changes cannot be copied.
+		if err := n.Pause(); err != nil && !errors.Is(err, os.ErrProcessDone) {
+			return nil, at, err
+		}
 		if copies[n], err = n.disk.Snapshot(); err != nil {
 			return nil, at, err
 		}

@@ -34,7 +34,7 @@ func returnOldDisk(ctx context.Context, r *Rig, rng *rand.Rand) (undo func() err
 	}
 	if err := r.replace(ctx, replaced); err != nil {
 		return func() error {
-			return errors.Join(r.restoreMembers(), os.Remove(before))
+			return errors.Join(r.restoreMembers(), os.RemoveAll(before))
 		}, replaced.ID + " (failed)", nil
 	}
 	reconnect := r.partition(late, rng)

@@ -20,7 +20,7 @@ func processFaults() []Fault {
 		{Name: "rolling-restart", target: targetProcess, begin: rollingRestart},
 		{Name: "leadership-transfers", target: targetProcess, begin: transferLeadership},
 		{Name: "frequent-snapshots", target: targetProcess, begin: frequentSnapshots},
-		{Name: "cpu-starvation", target: targetProcess, begin: starveCPU},
+		{Name: "cpu-starvation", target: targetProcess, commands: []string{"sh"}, begin: starveCPU},
 	})
 }
 
@@ -115,6 +115,7 @@ func starveCPU(context.Context, *Rig, *rand.Rand) (func() error, string, error) 
 	}
 	for range 8 {
 		cmd := exec.Command("sh", "-c", "while :; do :; done")
+		cmd.SysProcAttr = tether()
 		if err := cmd.Start(); err != nil {
 			return nil, "", fmt.Errorf("%w (%w)", err, undo())
 		}

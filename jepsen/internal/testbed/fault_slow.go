@@ -29,7 +29,7 @@ func slowFaults() []Fault {
 }
 
 func slowDisks(name string, who selector) Fault {
-	return Fault{Name: name, target: targetSlow, probe: canFreeze,
+	return Fault{Name: name, target: targetSlow, root: true, probe: canFreeze,
 		begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 			nodes := who(ctx, r, rng)
 			most := slowness[rng.IntN(len(slowness))]
@@ -42,7 +42,7 @@ func slowDisks(name string, who selector) Fault {
 			}
 			var ends []func()
 			for _, n := range nodes {
-				ends = append(ends, n.disk.Slow(pause))
+				ends = append(ends, n.volume.Slow(pause))
 			}
 			return func() error {
 				for _, end := range ends {
@@ -55,7 +55,7 @@ func slowDisks(name string, who selector) Fault {
 
 // canFreeze returns an error if file systems cannot be frozen here.
 func canFreeze(r *Rig) error {
-	thaw, err := r.Nodes[0].disk.Freeze()
+	thaw, err := r.Nodes[0].volume.Freeze()
 	if err != nil {
 		return fmt.Errorf("freeze a file system: %w", err)
 	}

@@ -21,7 +21,7 @@ func fillDisks(who selector) func(context.Context, *Rig, *rand.Rand) (func() err
 		}
 		nodes := who(ctx, r, rng)
 		for _, n := range nodes {
-			end, err := n.disk.Fill()
+			end, err := n.volume.Fill()
 			if err != nil {
 				return nil, "", errors.Join(err, giveBack())
 			}

@@ -5,7 +5,6 @@ package testbed
 import (
 	"bufio"
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -107,7 +106,7 @@ func (t *Timeline) read(node string, log io.Reader) error {
 		case strings.Contains(line, `msg="snapshot restored"`) && started:
 			t.SnapshotsInstalled++
 		case strings.Contains(line, fsmbug.Err.Error()): // which clients might never notice
-			return errors.New(line)
+			return fmt.Errorf("%w: %s", fsmbug.Err, line)
 		}
 	}
 	return lines.Err()

@@ -21,6 +21,9 @@ type Event struct {
 	Target     string
 	Begin, End time.Time
 	Serves     time.Time // when the cluster must serve despite the fault; zero if only after End
+	// NoElection means that the fault isolated the leader of a healthy cluster for a long time, and
+	// that no other node took over.
+	NoElection bool
 }
 
 // A Nemesis injects faults into a cluster.
@@ -29,6 +32,7 @@ type Nemesis struct {
 	Faults   []Fault
 	Seed     uint64
 	Skip     int           // faults to skip at first, so that runs with one seed cover all faults
+	First    []string      // faults that begin the run, in this order, if they are among Faults
 	FaultMin time.Duration // minimum duration of a fault; 0 means a quarter of FaultMax
 	FaultMax time.Duration // maximum duration of a fault
 	PauseMax time.Duration // maximum time between faults
@@ -48,6 +52,7 @@ func (n *Nemesis) Run(ctx context.Context, lasts time.Duration) ([]Event, error)
 	n.rng, n.start = rand.New(rand.NewPCG(n.Seed, 2)), time.Now()
 	n.queue = n.shuffled()
 	n.queue = append(n.queue[n.Skip%len(n.queue):], n.queue[:n.Skip%len(n.queue)]...)
+	slices.SortStableFunc(n.queue, func(a, b Fault) int { return n.rank(a) - n.rank(b) })
 	for {
 		wait.For(ctx, nil, n.PauseMax/2+time.Duration(n.rng.Int64N(int64(n.PauseMax/2)+1)))
 		if ctx.Err() != nil {
@@ -64,6 +69,14 @@ func (n *Nemesis) Run(ctx context.Context, lasts time.Duration) ([]Event, error)
 			return n.events, err
 		}
 	}
+}
+
+// rank returns a fault's position in First. All other faults share the position after that.
+func (n *Nemesis) rank(f Fault) int {
+	if i := slices.Index(n.First, f.Name); i >= 0 {
+		return i
+	}
+	return len(n.First)
 }
 
 // shuffled returns all faults in an order determined by the seed.
@@ -110,6 +123,8 @@ func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
 			n.events[first+i].End = time.Now()
 		}
 	}()
+	// An election shows that partitions take effect. A second fault could cause or prevent one.
+	mustElect := len(faults) == 1 && faults[0].isolatesLeader() && n.Rig.canSpareLeader(ctx)
 	for i, f := range faults {
 		if i > 0 { // stagger them
 			wait.For(ctx, nil, time.Duration(n.rng.Int64N(int64(n.FaultMax/4)+1)))
@@ -134,5 +149,8 @@ func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
 		lasts = servesFor
 	}
 	wait.For(ctx, nil, lasts)
+	if mustElect {
+		n.events[first].NoElection = !n.Rig.awaitSuccessor(ctx, n.events[first].Target)
+	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"sync"
 	"syscall"
@@ -19,10 +20,14 @@ import (
 // A Node is one cluster member, across restarts.
 type Node struct {
 	*launcher.Node
-	disk    *volume.Volume
+	disk    disk
+	volume  *volume.Volume // the same disk; nil in a rootless rig
+	env     []string       // nil means this process's environment
 	log     *os.File
 	reader  logReader // copies standard error to log
 	Journal string    // file with its state hash at each index
+	// proxy, if not nil, makes the node reachable at its address until stop is called.
+	proxy func() (stop func(), err error)
 
 	mu         sync.Mutex // guards Program and the fields below, and orders starts and signals
 	extraFlags []string   // flags for the next start
@@ -31,7 +36,7 @@ type Node struct {
 
 func newNode(server *launcher.Node, log *os.File) *Node {
 	n := &Node{Node: server, log: log}
-	n.Redirect = n.redirect
+	n.Redirect = n.prepare
 	return n
 }
 
@@ -53,7 +58,38 @@ func (n *Node) start() error {
 	if n.joins {
 		flags = append(flags, "--bootstrap-expect", "0")
 	}
-	return n.Start(flags...)
+	started := make(chan error)
+	go func() {
+		runtime.LockOSThread() // the node is tethered to this thread, which no other goroutine may end
+		defer runtime.UnlockOSThread()
+		err := n.Start(flags...)
+		process := n.Latest()
+		started <- err
+		if err == nil {
+			<-process.Exited()
+		}
+	}()
+	return <-started
+}
+
+// prepare sets up a process that is about to start. Its proxy lasts only as long as it does,
+// because followers recognize a dead leader by refused connections.
+func (n *Node) prepare(cmd *exec.Cmd) (atExit func(), err error) {
+	cmd.Env = n.env
+	cmd.SysProcAttr = tether()
+	endLog, err := n.redirect(cmd)
+	if err != nil || n.proxy == nil {
+		return endLog, err
+	}
+	stopProxy, err := n.proxy()
+	if err != nil {
+		endLog()
+		return nil, err
+	}
+	return func() {
+		stopProxy()
+		endLog()
+	}, nil
 }
 
 // redirect sends a process's output to the node's log, between marks for its start and its exit.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/netns"
+	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
@@ -30,6 +32,9 @@ type Rig struct {
 	net     *netns.Network // host 0 runs the clients
 	newer   string         // a build of lockd with a higher feature level: see SwitchTo
 	trust   *trust         // see Encrypt; nil without TLS
+
+	rootless bool        // see NewRootless
+	ports    []io.Closer // claims on loopback ports
 
 	mayRestore bool // see AllowRestore
 	// GrantsAgain has the end of each restore's grace period.
@@ -54,33 +59,48 @@ func New(dir, binary string, nodes int, flags ...string) (_ *Rig, err error) {
 			r.Close()
 		}
 	}()
-	key := filepath.Join(dir, "key")
-	if err := os.WriteFile(key, []byte("0123456789abcdef0123456789abcdef\n"), 0o600); err != nil {
-		return nil, err
-	}
 	var addresses []string
 	for i := 1; i <= nodes; i++ {
 		addresses = append(addresses, r.net.Hosts[i].Address.String()+":"+port)
 	}
-	flags = append([]string{"--cluster-key-file", key, "--insecure"}, flags...)
-	r.servers = launcher.NewCluster(binary, dir, addresses, flags...)
-	for i, server := range r.servers {
-		n := newNode(server, nil)
+	if err := r.addNodes(addresses, append([]string{"--insecure"}, flags...)); err != nil {
+		return nil, err
+	}
+	for i, n := range r.Nodes {
 		n.Prefix = r.net.Hosts[i+1].Command()
 		n.Get = func(ctx context.Context, path string) ([]byte, error) { return r.Get(ctx, n, path, "--fail").Output() }
-		at := filepath.Join(dir, n.ID)
-		if n.disk, err = volume.New(at, volumeSize); err != nil {
+		if n.volume, err = volume.New(filepath.Join(dir, n.ID), volumeSize); err != nil {
 			return nil, err
 		}
-		if n.log, err = os.Create(filepath.Join(at, "log")); err != nil {
-			return nil, err
-		}
-		n.Journal = filepath.Join(at, "journal")
-		n.SetFlag("--journal", n.Journal)
-		n.SetFlag("--data-dir", filepath.Join(n.disk.Dir, "data"))
-		r.Nodes = append(r.Nodes, n)
+		n.disk = n.volume
+		n.SetFlag("--data-dir", filepath.Join(n.volume.Dir, "data"))
 	}
 	return r, nil
+}
+
+// addNodes adds a node for each address, with a log and a journal but without a disk.
+func (r *Rig) addNodes(addresses, flags []string) error {
+	key := filepath.Join(r.dir, "key")
+	if err := os.WriteFile(key, append(porttest.ClusterKey(), '\n'), 0o600); err != nil {
+		return err
+	}
+	flags = append([]string{"--cluster-key-file", key}, flags...)
+	r.servers = launcher.NewCluster(r.binary, r.dir, addresses, flags...)
+	for _, server := range r.servers {
+		at := filepath.Join(r.dir, server.ID)
+		if err := os.MkdirAll(at, 0o755); err != nil {
+			return err
+		}
+		log, err := os.Create(filepath.Join(at, "log"))
+		if err != nil {
+			return err
+		}
+		n := newNode(server, log)
+		n.Journal = filepath.Join(at, "journal")
+		n.SetFlag("--journal", n.Journal)
+		r.Nodes = append(r.Nodes, n)
+	}
+	return nil
 }
 
 // AddFlags adds flags to every node, from its next start.
@@ -101,18 +121,19 @@ func (r *Rig) UseLogStores(stores ...string) {
 func (r *Rig) Close() error {
 	var failed []error
 	for _, n := range r.Nodes {
-		if n.disk != nil {
-			_ = command("fsfreeze", "--unfreeze", n.disk.Dir) // a fault might still be active
+		if n.volume != nil {
+			_ = command("fsfreeze", "--unfreeze", n.volume.Dir) // a fault might still be active
 		}
 		n.kill()
 		if n.disk != nil {
 			failed = append(failed, n.disk.Unmount())
 		}
-		if n.log != nil {
-			failed = append(failed, n.log.Close())
-		}
+		failed = append(failed, n.log.Close())
 	}
 	failed = append(failed, r.net.Close())
+	for _, claim := range r.ports {
+		failed = append(failed, claim.Close())
+	}
 	return errors.Join(failed...)
 }
 
@@ -141,6 +162,10 @@ func (r *Rig) ClientsHost() string { return r.net.Hosts[0].Address.String() }
 func (r *Rig) Command(ctx context.Context, args ...string) *exec.Cmd {
 	full := r.net.Hosts[0].Command(args...)
 	cmd := exec.CommandContext(ctx, full[0], full[1:]...)
+	if r.rootless {
+		cmd.Env = append(withoutHostSettings(), "LOCKD_CONFIG="+os.DevNull)
+		cmd.SysProcAttr = tether()
+	}
 	if r.trust != nil {
 		cmd.Env = append(os.Environ(), "LOCKD_CA="+r.trust.client.CA, "LOCKD_CERT="+r.trust.client.Cert,
 			"LOCKD_KEY="+r.trust.client.Key)

@@ -1,0 +1,74 @@
+//go:build linux
+
+package testbed
+
+import (
+	"fmt"
+
+	"github.com/lockd-io/lockd/jepsen/internal/report"
+)
+
+// Figures measure how much a run has tested.
+type Figures struct {
+	Operations, Searched, Shown, Witnessed, Expired int
+	Terms, Snapshots, Processes, Compared           int
+	Faults                                          int
+	Kinds                                           map[string]int
+}
+
+func (f *Figures) fault(name string) {
+	if f.Kinds == nil {
+		f.Kinds = make(map[string]int)
+	}
+	f.Kinds[name]++
+	f.Faults++
+}
+
+// Add adds the figures of another run.
+func (f *Figures) Add(more *Figures) {
+	f.Operations += more.Operations
+	f.Searched += more.Searched
+	f.Shown += more.Shown
+	f.Witnessed += more.Witnessed
+	f.Expired += more.Expired
+	f.Terms += more.Terms
+	f.Snapshots += more.Snapshots
+	f.Processes += more.Processes
+	f.Compared += more.Compared
+	for name, n := range more.Kinds {
+		for range n {
+			f.fault(name)
+		}
+	}
+}
+
+// List returns the figures with their names.
+func (f *Figures) List() []report.Figure {
+	return []report.Figure{
+		{What: "operations", Count: f.Operations},
+		{What: "of them searched for an order", Count: f.Searched},
+		{What: "of these decided by the witness's order", Count: f.Shown},
+		{What: "operations judged by their positions", Count: f.Witnessed},
+		{What: "sessions expired", Count: f.Expired},
+		{What: "faults", Count: f.Faults},
+		{What: "kinds of faults", Count: len(f.Kinds)},
+		{What: "cluster-wide power failures", Count: f.Kinds[PowerFailure]},
+		{What: "node processes", Count: f.Processes},
+		{What: "terms", Count: f.Terms},
+		{What: "snapshots installed", Count: f.Snapshots},
+		{What: "node states compared", Count: f.Compared},
+	}
+}
+
+func (f *Figures) String() string {
+	many := report.Plural
+	return fmt.Sprintf("%s, %d of them searched (%d by the witness's order), %d by their positions; %s expired; %s of "+
+		"%s, %s cluster-wide; "+
+		"%s, %s, %s installed; %s compared",
+		many(f.Operations, "operation", "operations"), f.Searched, f.Shown, f.Witnessed,
+		many(f.Expired, "session", "sessions"),
+		many(f.Faults, "fault", "faults"), many(len(f.Kinds), "kind", "kinds"),
+		many(f.Kinds[PowerFailure], "power failure", "power failures"),
+		many(f.Processes, "node process", "node processes"), many(f.Terms, "term", "terms"),
+		many(f.Snapshots, "snapshot", "snapshots"), many(f.Compared, "state", "states"))
+}

@@ -1,0 +1,53 @@
+//go:build linux
+
+package testbed
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/lockd-io/lockd/jepsen/internal/report"
+)
+
+// NotTried describes the selected faults that the rig does not support.
+func (t *Trial) NotTried() (lines []string) {
+	for _, err := range t.notTried {
+		lines = append(lines, err.Error())
+	}
+	return lines
+}
+
+// Figures returns the trial's figures, without those of its clients.
+func (t *Trial) Figures() Figures {
+	f := Figures{
+		Terms: len(t.timeline.Terms), Snapshots: t.timeline.SnapshotsInstalled, Processes: len(t.timeline.Processes),
+		Compared: t.compared,
+	}
+	for _, e := range t.Events {
+		f.fault(e.Fault)
+	}
+	return f
+}
+
+// Draw adds the faults, the terms and the nodes' processes to a report, whose history has its time
+// 0 at began.
+func (t *Trial) Draw(page *report.Page, began time.Time) {
+	now := time.Now() // the end of whatever has not ended
+	at := func(when time.Time) int64 { return int64(cmp.Or(when, now).Sub(began)) }
+	for _, line := range t.NotTried() {
+		page.Facts = append(page.Facts, "NOT TRIED: "+line)
+	}
+	for _, e := range t.Events {
+		page.Faults = append(page.Faults, report.Fault{Name: e.Fault, Target: e.Target, Begin: at(e.Begin), End: at(e.End)})
+	}
+	if t.ClockStepped {
+		return
+	}
+	for _, r := range t.timeline.Terms {
+		page.Terms = append(page.Terms, report.Term{Node: r.Node, Number: r.Number, Begin: at(r.Start), End: at(r.End)})
+	}
+	for _, p := range t.timeline.Processes {
+		page.Processes = append(page.Processes,
+			report.Process{Node: p.Node, Begin: at(p.Start), Ready: at(cmp.Or(p.Ready, p.End)), End: at(p.End)})
+	}
+}

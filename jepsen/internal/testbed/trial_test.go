@@ -1,0 +1,97 @@
+//go:build linux
+
+package testbed
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
+	"github.com/lockd-io/lockd/test/kit/servers"
+)
+
+func TestGrantAfterLastHeal(t *testing.T) {
+	began := time.Now()
+	events := []Event{{End: began.Add(20)}, {End: began.Add(10)}}
+	for name, c := range map[string]struct {
+		op   history.Op
+		want string
+	}{
+		"after both faults":  {history.Op{Kind: history.Acquire, Status: history.OK, Call: 21, Return: 22}, "pass"},
+		"between their ends": {history.Op{Kind: history.Acquire, Status: history.OK, Call: 11, Return: 12}, "undecided"},
+		"a late response":    {history.Op{Kind: history.Acquire, Status: history.OK, Call: 5, Return: 22}, "undecided"},
+		"a refusal":          {history.Op{Kind: history.Acquire, Status: history.Fail, Call: 21, Return: 22}, "undecided"},
+		"no acquire":         {history.Op{Kind: history.Open, Status: history.OK, Call: 21, Return: 22}, "undecided"},
+	} {
+		trial := Trial{Events: events}
+		trial.checkEvidence(history.History{c.op}, began)
+		assert.Equal(t, c.want, trial.Verdict("pass"), name)
+		assert.Equal(t, "undecided", trial.Verdict("undecided"), name)
+		assert.Equal(t, "violated", trial.Verdict("violated"), name)
+	}
+}
+
+func newRootlessTrial(t *testing.T, binary string) *Trial {
+	t.Helper()
+	r, err := NewRootless(t.TempDir(), binary, 3)
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, r.Close()) })
+	return &Trial{Rig: r}
+}
+
+func TestRootlessFaults(t *testing.T) {
+	trial := newRootlessTrial(t, "lockd")
+	_, err := trial.SelectFaults(regexp.MustCompile("power|slow|full-disk|hung|fsync"))
+	require.ErrorIs(t, err, ErrNeedsRoot)
+	faults, err := trial.SelectFaults(regexp.MustCompile(""))
+	require.NoError(t, err)
+	assert.GreaterOrEqual(t, len(faults), 30)
+}
+
+func TestIsolationMustCauseElection(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits in vain for an election")
+	}
+	trial := newRootlessTrial(t, servers.Program(t))
+	trial.LongHolds = true // there are no clients
+	isolate := func(faults ...Fault) string {
+		trial.Recover()
+		n := Nemesis{Rig: trial.Rig, rng: rand.New(rand.NewPCG(1, 1))}
+		require.NoError(t, n.inject(t.Context(), faults))
+		trial.Events = n.events
+		trial.checkEvidence(nil, time.Now())
+		return trial.Verdict("pass")
+	}
+	faults, err := trial.SelectFaults(regexp.MustCompile("leader-partition"))
+	require.NoError(t, err)
+	require.Equal(t, "pass", isolate(faults...), trial.Findings())
+
+	ineffective := faults[0]
+	ineffective.begin = func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
+		return r.Start, r.leaderOrAny(ctx, rng).ID, nil
+	}
+	// A busy host can cause an election of its own, or delay the recovery from the previous one.
+	for range 5 {
+		if isolate(ineffective) == "undecided" {
+			break
+		}
+	}
+	assert.Contains(t, fmt.Sprint(trial.Findings()), "caused no election")
+}
+
+func TestBugInLogIsViolation(t *testing.T) {
+	trial := newRootlessTrial(t, "lockd")
+	require.NoError(t, os.WriteFile(filepath.Join(trial.Rig.dir, "n2", "log"), []byte(fsmbug.Err.Error()), 0o600))
+	trial.CheckLogs()
+	assert.Equal(t, "violated", trial.Verdict("undecided"))
+}
