@@ -150,6 +150,11 @@ func TestDashboard(t *testing.T) {
 		if n := ask[int](b, `document.querySelectorAll('#findings a').length`); n != 2 {
 			t.Errorf("%d links to locks", n)
 		}
+		const top = `document.querySelector(%q).getBoundingClientRect().top`
+		for _, width := range []int64{400, ask[int64](b, "innerWidth")} {
+			b.look(width, "light")
+			b.until("findings that cannot displace the waits", fmt.Sprintf(top+" > "+top, "#findings", "#waits"))
+		}
 		quiet(t)
 	})
 
