@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
@@ -81,10 +82,16 @@ func (s *session) randomWants() (wants []api.LockSpec) {
 	return wants
 }
 
+// randomOwner picks one of the session's two owners. They take locks in any order, so they are
+// marked as generated: nodes would otherwise warn of potential deadlocks for a day after the test.
+func (s *session) randomOwner() string {
+	return fmt.Sprint(admin.OwnerPrefix, 1+s.client.rng.IntN(2))
+}
+
 func (s *session) acquire(ctx context.Context) (alive bool) {
 	c := s.client
 	wants := s.randomWants()
-	cmd := s.numbered(api.Command{Op: api.OpAcquire, Specs: wants, Owner: fmt.Sprintf("o%d", c.rng.IntN(2))})
+	cmd := s.numbered(api.Command{Op: api.OpAcquire, Specs: wants, Owner: s.randomOwner()})
 	op := history.Op{Kind: history.Acquire, Session: s.recorded, Owner: cmd.Owner, Wants: LockSpecs(wants)}
 	if c.rng.IntN(2) == 0 {
 		cmd.Wait = api.Duration(c.load.Wait)
