@@ -69,7 +69,8 @@ func TestEmbed(t *testing.T) {
 	wantFile(t, counter, "100")
 	awaitHealth()
 
-	require.Contains(t, output(t, "lockd-jepsen", "--time=2s"), "pass")
+	require.Contains(t, output(t, "lockd-jepsen", "test", "--time=2s", "--out", t.TempDir()), "is linearizable")
+	require.NotContains(t, output(t, "lockd", "advise"), "jepsen/", "a finished test leaves no advice")
 	for _, node := range nodes {
 		node.signal(syscall.SIGTERM)
 		node.success()

@@ -8,7 +8,7 @@
 # timeout, such as select's, still works.
 #
 # Why it matters: under a clock fault, a Python lock client or Patroni fails at its first retry
-# delay, which looks like a reaction to the jump. `lockd-jepsen --client` replaces time.sleep in such
+# delay, which looks like a reaction to the jump. `lockd-jepsen adapter` replaces time.sleep in such
 # trials.
 #
 # Observed (Debian 12): "select: slept", "time.sleep: [Errno 22] Invalid argument".

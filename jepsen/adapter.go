@@ -53,7 +53,7 @@ type Adapter struct {
 	service clientdriver.Service
 }
 
-// An AdapterResult has one trial per fault. As JSON, it is the output of lockd-jepsen --client.
+// An AdapterResult has one trial per fault. As JSON, it is the output of lockd-jepsen adapter.
 type AdapterResult struct {
 	Verdict TrialVerdict `json:"verdict"` // the worst of the trials
 	Service string       `json:"service"`

@@ -2,10 +2,6 @@ package jepsen
 
 import (
 	"cmp"
-	"errors"
-	"io"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
@@ -22,7 +18,7 @@ const (
 	Undecided Verdict = "undecided" // the check timed out, or there was nothing to check
 )
 
-// A Result describes a checked history. As JSON, it is the output of lockd-jepsen --json.
+// A Result describes a checked history. As JSON, it is the output of lockd-jepsen test --json.
 type Result struct {
 	Verdict    Verdict        `json:"verdict"`
 	Seed       uint64         `json:"seed,omitzero"`  // unknown for a recorded history
@@ -37,8 +33,16 @@ type Result struct {
 	Idle       float64        `json:"idle_seconds,omitempty"` // engine workload: time since the last hold ended
 	Findings   []string       `json:"findings"`
 
+	// Linearizability is the verdict of that check alone. RunEngine leaves it empty.
+	Linearizability Verdict `json:"linearizability,omitempty"`
+	// Evidence has, by finding, the IDs of the operations that it names.
+	Evidence map[string][]int `json:"evidence,omitempty"`
+	// Service, if the caller sets it, names the tested service in the report.
+	Service string `json:"-"`
+
 	history history.History
-	search  checker.Linear
+	holds   bool // history has local leases instead of operations
+	clients int  // concurrent clients; 0 if unknown
 }
 
 // Check checks that a history is linearizable, and that each response fits the log position that
@@ -48,7 +52,8 @@ func Check(h history.History, searchTime time.Duration) *Result {
 	r := &Result{
 		Verdict: Verdict(search.Verdict.String()), Operations: len(h), Groups: search.Parts, Searched: search.Ops,
 		Shown: search.Shown, Witnessed: witness.Ops, Expired: h.Unclosed(), Outcomes: make(map[string]int),
-		Findings: describe(search.Findings), history: h, search: search,
+		Findings: describe(search.Findings), history: h,
+		Linearizability: Verdict(search.Verdict.String()), Evidence: evidenceOf(search.Findings, witness.Findings),
 	}
 	for i := range h {
 		r.Outcomes[string(h[i].Kind)+" "+cmp.Or(h[i].Code, string(h[i].Status))]++
@@ -76,37 +81,4 @@ func describe(findings []checker.Finding) []string {
 		lines = append(lines, f.String())
 	}
 	return lines
-}
-
-// HasPicture reports whether Save writes history.html.
-func (r *Result) HasPicture() bool { return r.search.Drawn() }
-
-// Save creates dir if necessary, and writes the history to history.jsonl and history.edn. If a part
-// of it is not linearizable, history.html visualizes that part. Save replaces earlier files.
-func (r *Result) Save(dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	files := map[string]func(io.Writer) error{
-		"history.jsonl": func(w io.Writer) error { return history.Save(w, r.history) },
-		"history.edn":   func(w io.Writer) error { return history.WriteEDN(w, r.history) },
-	}
-	if r.HasPicture() {
-		files["history.html"] = func(w io.Writer) error {
-			_, err := r.search.Picture(w)
-			return err
-		}
-	} else {
-		_ = os.Remove(filepath.Join(dir, "history.html")) // left by an earlier run
-	}
-	for name, write := range files {
-		file, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(write(file), file.Close()); err != nil {
-			return err
-		}
-	}
-	return nil
 }

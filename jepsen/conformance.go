@@ -47,7 +47,7 @@ type Case struct {
 	Seconds  float64  `json:"seconds"`
 }
 
-// A ConformanceResult has all selected cases. As JSON, it is the output of lockd-jepsen --client.
+// A ConformanceResult has all selected cases. As JSON, it is the output of lockd-jepsen client.
 type ConformanceResult struct {
 	Verdict Verdict `json:"verdict"`
 	Seed    uint64  `json:"seed"`

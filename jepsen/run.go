@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/report"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
@@ -32,6 +33,7 @@ func RunLoad(ctx context.Context, load *workload.Load, o LoadOptions) *Result {
 	}
 	r := Check(record.History(), cmp.Or(o.SearchTime, 2*time.Minute))
 	r.Seed = load.Seed
+	r.clients = load.Clients
 	r.Began = record.Began()
 	if err != nil {
 		r.Findings = slices.Insert(r.Findings, 0, err.Error())
@@ -62,9 +64,10 @@ func RunEngine(ctx context.Context, e *workload.Engine) (*Result, error) {
 func engineResult(leases []history.LocalLease, tally workload.Tally, runErr error) *Result {
 	r := &Result{
 		Verdict: Pass, Operations: len(leases), Groups: 1, Findings: CheckLeases(leases),
+		history: report.HoldsOf(leases), holds: true,
 		Outcomes: map[string]int{
-			"held": len(leases), "write ok": tally.Taken, "write overtaken": tally.Refused,
-			"writes of the twin lost": tally.TwinLost(),
+			"acquire ok": len(leases), "write ok": tally.Taken, "write overtaken": tally.Refused,
+			"write lost_without_fencing": tally.TwinLost(),
 		},
 	}
 	if lost := tally.Lost(); lost > 0 {

@@ -8,22 +8,65 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 
-	"github.com/spf13/pflag"
+	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/jepsen"
 )
 
-// runAdapter tests an adapter's service under each selected fault.
-func (f *jepsenFlags) runAdapter(ctx context.Context, flags *pflag.FlagSet, a *jepsen.Adapter, stdout io.Writer) error {
-	if err := f.checkAdapter(flags, a); err != nil {
+type adapterFlags struct {
+	programFlags
+	ttl time.Duration
+	out string
+}
+
+func newAdapter() *cobra.Command {
+	var f adapterFlags
+	command := &cobra.Command{
+		Use:   "adapter PROGRAM",
+		Short: "Test any other lock service under faults",
+		Long: `  lockd-jepsen adapter 'python3 adapter.py' --only 'none|client-pause'
+  sudo lockd-jepsen adapter 'python3 adapter.py'
+
+adapter starts a lock service, and injects pauses, crashes, packet loss, clock
+jumps and disk faults, most of which need root. It is a violation if a fault
+breaks or stalls the lock.
+
+PROGRAM is a shell command that wraps the service's client, in any language.
+docs/reference/jepsen-adapters.md shows how to write one.
+
+` + exitCodesHelp,
+		RunE: func(command *cobra.Command, args []string) error { return f.runProgram(command, args[0], f.run) },
+	}
+	flags := command.Flags()
+	f.addProgramFlags(flags, "faults")
+	flags.DurationVar(&f.ttl, "ttl", 2*time.Second, "the lock's TTL; each fault takes about ten")
+	flags.StringVar(&f.out, "out", "", "keep the logs in `DIR`")
+	return command
+}
+
+// run tests an adapter's service under each selected fault.
+func (f *adapterFlags) run(ctx context.Context, command *cobra.Command) error {
+	if err := f.check(); err != nil {
 		return err
 	}
-	a.Seed, a.Dir = f.load.Seed, f.out
-	if flags.Changed("ttl") {
-		a.TTL = f.load.TTL
+	a, err := jepsen.NewAdapter(ctx, f.program...)
+	if errors.Is(err, jepsen.ErrNotAdapter) {
+		return cli.Usagef("%w: if it drives a lockd client, use lockd-jepsen client", err)
 	}
+	if err != nil {
+		return err
+	}
+	if err := a.Supported(); err != nil {
+		return fmt.Errorf("start the servers of %s: %w", cli.Printable(a.Service()), err)
+	}
+	a.Only = f.only
+	a.Seed = f.seed
+	a.Dir = f.out
+	a.TTL = f.ttl
+	stdout := command.OutOrStdout()
 	if !f.asJSON {
 		fmt.Fprintf(stdout, "%s, TTL %v, seed %d. Each fault takes about %v.\n\n"+rowFormat, cli.Printable(a.Service()),
 			a.TTL, a.Seed, 10*a.TTL, "FAULT", "VERDICT", "UPDATES", "LOST", "GAP", "OLD HOLDER NOTIFIED")
@@ -34,25 +77,19 @@ func (f *jepsenFlags) runAdapter(ctx context.Context, flags *pflag.FlagSet, a *j
 		}
 	})
 	if err != nil {
-		return cli.Error(cli.ExitFailure, fmt.Errorf("--client: %w", err))
+		return err
 	}
 	return f.reportTrials(stdout, result)
 }
 
-func (f *jepsenFlags) checkAdapter(flags *pflag.FlagSet, a *jepsen.Adapter) error {
-	if err := rejectFlags(flags, "an adapter", "time", "prefix", "endpoints"); err != nil {
-		return err
-	}
-	if err := a.Supported(); err != nil {
-		return cli.Error(cli.ExitFailure, fmt.Errorf("start the servers of %s: %w", cli.Printable(a.Service()), err))
-	}
+func (f *adapterFlags) check() error {
 	if entries, _ := os.ReadDir(f.out); len(entries) > 0 {
 		return cli.Usagef("--out %s: the directory is not empty", f.out)
 	}
-	if jepsen.Faults(a.Only) == nil {
+	if jepsen.Faults(f.only) == nil {
 		return cli.Usagef("--only %s: matches none of %s", f.only, strings.Join(jepsen.Faults(nil), ", "))
 	}
-	return nil
+	return cli.CheckTTL(f.ttl)
 }
 
 const rowFormat = "%-17s  %-18s  %7s  %5s  %6s  %s\n"
@@ -77,7 +114,7 @@ has started. To prevent it, make the resource check fencing tokens.
 
 // reportTrials prints the timelines and the worst verdict. It returns an error if the service is
 // broken or stalled, or if nothing was tested.
-func (f *jepsenFlags) reportTrials(w io.Writer, result jepsen.AdapterResult) (err error) {
+func (f *adapterFlags) reportTrials(w io.Writer, result jepsen.AdapterResult) (err error) {
 	counts := map[jepsen.TrialVerdict]int{}
 	for _, r := range result.Trials {
 		counts[r.Verdict]++
@@ -99,8 +136,12 @@ func (f *jepsenFlags) reportTrials(w io.Writer, result jepsen.AdapterResult) (er
 	} else {
 		_, err = fmt.Fprintf(w, "\n%s: %s\n", result.Verdict, strings.Join(summary, ", "))
 	}
-	if err == nil && !result.Passed() {
-		return cli.Error(cli.ExitFailure, errors.New("the service did not pass: "+string(result.Verdict)))
+	switch {
+	case err != nil || result.Passed():
+		return err
+	case result.Verdict == jepsen.NotRun:
+		return errUndecided
+	default:
+		return errViolated
 	}
-	return err
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,13 +11,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
@@ -27,45 +28,41 @@ import (
 // stopTimeout is how long the private cluster may take to stop before it is killed.
 const stopTimeout = 10 * time.Second
 
-// runClient runs the suite that fits the program: trials for an adapter, and otherwise the
-// conformance suite.
-func (f *jepsenFlags) runClient(ctx context.Context, flags *pflag.FlagSet, stdout, stderr io.Writer) error {
-	err := rejectFlags(flags, "--client",
-		"workload", "clients", "wait", "timeout", "search-time", "resource", "first-client", "backend")
-	if err != nil {
-		return err
+type clientFlags struct {
+	cli.Service
+	programFlags
+	fake   bool
+	time   time.Duration
+	prefix string
+}
+
+func newClient() *cobra.Command {
+	var f clientFlags
+	command := &cobra.Command{
+		Use:   "client PROGRAM",
+		Short: "Test whether a lockd client library follows the protocol",
+		Long: `  lockd-jepsen client 'ruby driver.rb'
+  lockd-jepsen client 'ruby driver.rb' --only 'partition|pause'
+
+client delays a library's responses, breaks its connections and competes for its
+locks. A failure names the broken rule, and shows the exchange. Without
+--endpoints, it starts a cluster with the lockd next to this program or in PATH.
+
+PROGRAM is a shell command that drives the library, in any language.
+docs/reference/client-protocol.md has the rules, and shows how to write one.
+
+` + exitCodesHelp,
+		RunE: func(command *cobra.Command, args []string) error { return f.runProgram(command, args[0], f.run) },
 	}
-	if strings.TrimSpace(f.client) == "" {
-		return cli.Usagef("--client is empty: give the command line of an adapter or of a client's driver")
-	}
-	if err := f.check(); err != nil {
-		return err
-	}
-	only, err := regexp.Compile(f.only)
-	if err != nil {
-		return cli.Usagef("--only: %w", err)
-	}
-	command := []string{"sh", "-c", f.client}
-	if runtime.GOOS == "windows" {
-		command = strings.Fields(f.client)
-	}
-	ctx, received := cli.Interruptible(ctx)
-	switch adapter, failed := jepsen.NewAdapter(ctx, command...); {
-	case errors.Is(failed, jepsen.ErrNotAdapter):
-		suite := &jepsen.Conformance{Command: command, Prefix: f.prefix, Fake: f.fake, Only: only, Seed: f.load.Seed}
-		err = f.runConformance(ctx, flags, suite, stdout, stderr)
-	case failed != nil:
-		err = cli.Error(cli.ExitFailure, fmt.Errorf("--client: %w", failed))
-	case f.fake:
-		err = cli.Usagef("--fake does not apply to an adapter")
-	default:
-		adapter.Only = only
-		err = f.runAdapter(ctx, flags, adapter, stdout)
-	}
-	if sig := received(); sig != nil {
-		return cli.SignalError(sig, false)
-	}
-	return err
+	flags := command.Flags()
+	f.addProgramFlags(flags, "cases")
+	flags.BoolVar(&f.fake, "fake", false, "test the library's in-memory fake, without a cluster")
+	flags.Lookup("fake").Annotations = map[string][]string{cli.TypedOnly: {}}
+	flags.DurationVar(&f.time, "time", 4*time.Second, `duration of the case "random"`)
+	flags.StringVar(&f.prefix, "prefix", "", prefixUsage)
+	f.AddFlags(command)
+	flags.Lookup("backend").Hidden = true // check rejects it
+	return command
 }
 
 // rejectFlags returns a usage error if one of the flags was given.
@@ -78,16 +75,36 @@ func rejectFlags(flags *pflag.FlagSet, subject string, names ...string) error {
 	return nil
 }
 
-func (f *jepsenFlags) runConformance(ctx context.Context, flags *pflag.FlagSet, suite *jepsen.Conformance,
-	stdout, stderr io.Writer) (err error) {
-	if err := rejectFlags(flags, `a program that describes no "service"`, "ttl", "out"); err != nil {
+func (f *clientFlags) check(ctx context.Context, flags *pflag.FlagSet) error {
+	if err := rejectFlags(flags, "a client library", "backend"); err != nil {
 		return err
 	}
-	if jepsen.Cases(suite.Only) == nil {
+	if f.time <= 0 {
+		return cli.Usagef("--time must be longer than 0")
+	}
+	if jepsen.Cases(f.only) == nil {
 		return cli.Usagef("--only %s: matches none of %s", f.only, strings.Join(jepsen.Cases(nil), ", "))
 	}
-	if flags.Changed("time") {
-		suite.Time = f.load.Time
+	// An adapter speaks the same protocol, and would fail every case.
+	switch _, err := jepsen.NewAdapter(ctx, f.program...); {
+	case err == nil:
+		return cli.Usagef(`the program describes a "service": use lockd-jepsen adapter`)
+	case errors.Is(err, jepsen.ErrNotAdapter):
+		return nil
+	default:
+		return err
+	}
+}
+
+// run runs the conformance suite.
+func (f *clientFlags) run(ctx context.Context, command *cobra.Command) (err error) {
+	flags, stdout := command.Flags(), command.OutOrStdout()
+	if err := f.check(ctx, flags); err != nil {
+		return err
+	}
+	suite := &jepsen.Conformance{
+		Command: f.program, Prefix: cmp.Or(f.prefix, randomPrefix()), Fake: f.fake, Only: f.only, Seed: f.seed,
+		Time: f.time,
 	}
 	var stop func()
 	switch {
@@ -98,7 +115,7 @@ func (f *jepsenFlags) runConformance(ctx context.Context, flags *pflag.FlagSet, 
 	case flags.Changed("endpoints"):
 		stop, err = f.openGiven(ctx, suite)
 	default:
-		stop, err = openPrivate(ctx, suite, stderr)
+		stop, err = openPrivate(ctx, suite, command.ErrOrStderr())
 	}
 	if err != nil {
 		return err
@@ -110,15 +127,15 @@ func (f *jepsenFlags) runConformance(ctx context.Context, flags *pflag.FlagSet, 
 		}
 	})
 	if err != nil {
-		return cli.Error(cli.ExitFailure, fmt.Errorf("--client: %w", err))
+		return err
 	}
 	return f.report(stdout, result)
 }
 
 // openGiven connects the suite to the cluster at --endpoints.
-func (f *jepsenFlags) openGiven(ctx context.Context, s *jepsen.Conformance) (func(), error) {
+func (f *clientFlags) openGiven(ctx context.Context, s *jepsen.Conformance) (func(), error) {
 	if f.UsesTLS() {
-		return nil, cli.Usagef("--client cannot inject faults into TLS connections: omit --endpoints to use a " +
+		return nil, cli.Usagef("cannot inject faults into TLS connections: omit --endpoints to use a " +
 			"private cluster")
 	}
 	if err := f.CheckReachable(ctx); err != nil {
@@ -130,7 +147,7 @@ func (f *jepsenFlags) openGiven(ctx context.Context, s *jepsen.Conformance) (fun
 	}
 	if f.Endpoints() == nil {
 		b.Close()
-		return nil, cli.Usagef("--client needs a cluster, and %s is not one", &f.Service)
+		return nil, cli.Usagef("a client library needs a cluster, and %s is not one", &f.Service)
 	}
 	s.Cluster = b
 	s.AuthTokenFile = f.AuthTokenFile()
@@ -214,7 +231,7 @@ func printCase(w io.Writer, r jepsen.Case) {
 }
 
 // report prints the failures and the verdict, and returns an error unless the client passed.
-func (f *jepsenFlags) report(w io.Writer, result jepsen.ConformanceResult) error {
+func (f *clientFlags) report(w io.Writer, result jepsen.ConformanceResult) error {
 	for _, r := range result.Cases {
 		if !f.asJSON && (r.Outcome == jepsen.Violated || r.Outcome == jepsen.Undecided) {
 			fmt.Fprint(w, cli.PrintableLines(fmt.Sprintf("\n%s: %s\n  docs/reference/client-protocol.md, %s\n  %s\n",
@@ -233,8 +250,5 @@ func (f *jepsenFlags) report(w io.Writer, result jepsen.ConformanceResult) error
 		}
 		_, err = fmt.Fprintf(w, "\n%s\n", summary)
 	}
-	if err == nil && result.Verdict != jepsen.Pass {
-		return cli.Error(cli.ExitFailure, fmt.Errorf("the client did not pass: %s", result.Verdict))
-	}
-	return err
+	return cmp.Or(err, verdictError(result.Verdict))
 }

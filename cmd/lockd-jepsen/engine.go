@@ -22,7 +22,7 @@ const ownWork = 100 * time.Microsecond
 
 // engine runs the application workload and checks the intervals in which its clients considered
 // their leases valid.
-func (f *jepsenFlags) engine(ctx context.Context, stderr io.Writer) (_ *jepsen.Result, err error) {
+func (f *testFlags) engine(ctx context.Context, stderr io.Writer) (_ *jepsen.Result, err error) {
 	record := history.NewRecorder()
 	e := workload.Engine{
 		Seed: f.load.Seed, Clients: f.load.Clients, FirstClient: f.first, Time: f.load.Time, TTL: f.load.TTL,
@@ -64,9 +64,6 @@ func (f *jepsenFlags) engine(ctx context.Context, stderr io.Writer) (_ *jepsen.R
 }
 
 // create creates a file in --out.
-func (f *jepsenFlags) create(name string) (*os.File, error) {
-	if err := os.MkdirAll(f.out, 0o700); err != nil {
-		return nil, err
-	}
+func (f *testFlags) create(name string) (*os.File, error) {
 	return os.OpenFile(filepath.Join(f.out, name), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 }

@@ -17,7 +17,7 @@ import (
 )
 
 type judgeFlags struct {
-	jepsenFlags
+	checkFlags
 	lock history.Lock // applies to EDN histories
 }
 
@@ -26,12 +26,14 @@ func newJudge() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "judge FILE",
 		Short: "Check a recorded history, of any lock service",
-		Long: `judge checks whether a recorded history is linearizable. It needs no running
-service.
+		Long: `  lockd-jepsen judge history.jsonl
+  lockd-jepsen judge store/latest/history.edn --reentrant
+
+judge says whether a recorded history is linearizable, and writes report.html.
 
 FILE can be EDN, as Jepsen records it: maps with :process, :type and :f
 (:acquire, :release), and optionally :client and :fence. Otherwise FILE has one
-JSON operation per line, as lockd-jepsen --out saves it:
+JSON operation per line, as lockd-jepsen test saves it:
 
   {"client":1,"kind":"acquire","session":7,
    "wants":[{"name":"x","mode":"exclusive"}],
@@ -41,13 +43,9 @@ JSON operation per line, as lockd-jepsen --out saves it:
 does not report: tokens, grant IDs, positions, TTLs. The Go type history.Op
 documents all fields. "-" is standard input.
 
-It exits with 0 if the history is linearizable, and with 1 if it is not, the
-search timed out, or FILE is not a history.`,
-		Example: `  lockd-jepsen --out /tmp/history; lockd-jepsen judge /tmp/history/history.jsonl
-  lockd-jepsen judge store/latest/history.edn --reentrant
-  lockd-jepsen judge --permits 2 --out /tmp/picture semaphore.edn`,
+Exit codes: 0 pass, 1 violated, 2 undecided, 65 if FILE is not a history.`,
 		RunE: func(command *cobra.Command, args []string) error {
-			return cli.WithExitCode(f.run(args[0], command.InOrStdin(), command.OutOrStdout()))
+			return exitCode(f.run(args[0], command.InOrStdin(), command.OutOrStdout()))
 		},
 	}
 	flags := command.Flags()
@@ -69,19 +67,12 @@ func (f *judgeFlags) run(path string, stdin io.Reader, stdout io.Writer) error {
 	}
 	h, err := f.read(path, stdin)
 	if err != nil {
-		return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w", path, err))
+		return cli.Error(exitBadInput, fmt.Errorf("%s: %w", path, err))
 	}
-	result := jepsen.Check(h, f.searchTime)
-	if err := f.save(result); err != nil {
-		return fmt.Errorf("--out: %w", err)
-	}
-	if err := printJepsen(stdout, result, f.asJSON); err != nil {
+	if err := f.prepare(); err != nil {
 		return err
 	}
-	if result.Verdict != jepsen.Pass {
-		return cli.Error(cli.ExitFailure, f.verdictError(result))
-	}
-	return nil
+	return f.conclude(stdout, jepsen.Check(h, f.searchTime))
 }
 
 // checkOverwrite returns an error if saving the history in --out would overwrite FILE.
@@ -93,27 +84,12 @@ func (f *judgeFlags) checkOverwrite(path string) error {
 	if err != nil {
 		return nil // reading it will report the error
 	}
-	for _, name := range []string{"history.jsonl", "history.edn", "history.html"} {
+	for _, name := range []string{"history.jsonl", "history.edn", "report.html"} {
 		if there, err := os.Stat(filepath.Join(f.out, name)); err == nil && os.SameFile(given, there) {
 			return cli.Usagef("--out %s: would overwrite %s; give another directory", f.out, path)
 		}
 	}
 	return nil
-}
-
-func (f *judgeFlags) verdictError(r *jepsen.Result) error {
-	switch {
-	case r.Operations == 0:
-		return errors.New("the history is empty")
-	case r.Verdict == jepsen.Undecided:
-		return errors.New("not decided in time: raise --search-time, or use each name only for some seconds when you record")
-	case f.out == "":
-		return errors.New("the history is not linearizable; --out DIR saves a picture of it")
-	case r.HasPicture():
-		return fmt.Errorf("the history is not linearizable: see %s", filepath.Join(f.out, "history.html"))
-	default:
-		return errors.New("the history is not linearizable")
-	}
 }
 
 func (f *judgeFlags) read(path string, stdin io.Reader) (history.History, error) {

@@ -1,7 +1,8 @@
 // Command lockd-jepsen tests whether a lock service or a client library keeps its guarantees.
 //
-//	lockd-jepsen                       run a workload against a cluster, and check its history
-//	lockd-jepsen --client PROGRAM      test a client library, or any lock service, under faults
+//	lockd-jepsen test                  test a running cluster or a backend
+//	lockd-jepsen adapter PROGRAM       test any other lock service under faults
+//	lockd-jepsen client PROGRAM        test a client library
 //	lockd-jepsen judge FILE            check a recorded history
 //	lockd-jepsen resource ADDRESS      serve a resource that several workloads share
 //

@@ -14,21 +14,22 @@ import (
 func newResource() *cobra.Command {
 	return &cobra.Command{
 		Use:   "resource ADDRESS",
-		Short: "Serve a resource for several processes with --workload engine",
-		Long: `resource serves a resource that several "lockd-jepsen --workload engine
+		Short: "Serve a resource that several tests share, with --workload engine",
+		Long: `  lockd-jepsen resource /tmp/resource &
+  lockd-jepsen test --workload engine --resource /tmp/resource --prefix try/ --first-client 1 --ttl 2s &
+  lockd-jepsen test --workload engine --resource /tmp/resource --prefix try/ --first-client 101 --ttl 2s &
+  kill -STOP %2; sleep 5; kill -CONT %2
+
+resource serves a resource that several "lockd-jepsen test --workload engine
 --resource ADDRESS" processes share, so that you can pause or kill one while it
 holds the lock. They need the same --prefix and distinct --first-client numbers.
 
 The resource checks fencing tokens; its twin does not. When interrupted, the
 command prints how many updates each has lost, and exits with 1 if the fenced
 one has lost any.`,
-		Example: `  lockd-jepsen resource /tmp/resource &
-  lockd-jepsen --workload engine --resource /tmp/resource --prefix try/ --first-client 1 --ttl 2s &
-  lockd-jepsen --workload engine --resource /tmp/resource --prefix try/ --first-client 101 --ttl 2s &
-  kill -STOP %2; sleep 5; kill -CONT %2`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(command *cobra.Command, args []string) error {
-			return cli.WithExitCode(shareResource(command.Context(), args[0], command.OutOrStdout()))
+			return exitCode(shareResource(command.Context(), args[0], command.OutOrStdout()))
 		},
 	}
 }
@@ -54,8 +55,8 @@ func shareResource(ctx context.Context, address string, stdout io.Writer) error 
 		return err
 	}
 	fmt.Fprintln(stdout, tally)
-	if lost := tally.Lost(); lost > 0 {
-		return cli.Error(cli.ExitFailure, fmt.Errorf("the fenced resource lost %d of %d writes", lost, tally.Taken))
+	if tally.Lost() > 0 {
+		return errViolated
 	}
 	return nil
 }

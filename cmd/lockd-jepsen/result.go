@@ -1,68 +1,120 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
+	"os"
+	"path/filepath"
 	"time"
+
+	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/jepsen"
-	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// save writes the history in --out, if that is given.
-func (f *jepsenFlags) save(r *jepsen.Result) error {
+// Exit codes. No error shares one with a verdict.
+const (
+	exitViolated  = 1
+	exitUndecided = 2
+	exitBadInput  = 65 // EX_DATAERR
+)
+
+const exitCodesHelp = "Exit codes: 0 pass, 1 violated, 2 undecided, 64 or higher without a verdict."
+
+// Verdicts other than a pass. They have been printed, so they need no message.
+var (
+	errViolated  = cli.Error(exitViolated, nil)
+	errUndecided = cli.Error(exitUndecided, nil)
+)
+
+// verdictError returns the error that ends the program with a verdict's exit code.
+func verdictError(v jepsen.Verdict) error {
+	switch v {
+	case jepsen.Pass:
+		return nil
+	case jepsen.Violated:
+		return errViolated
+	default:
+		return errUndecided
+	}
+}
+
+// exitCode is like cli.WithExitCode, but reserves 1 for a violation.
+func exitCode(err error) error {
+	err = cli.WithExitCode(err)
+	if cli.ExitCode(err) == exitViolated && !errors.Is(err, errViolated) {
+		return cli.Error(cli.ExitSoftware, err)
+	}
+	return err
+}
+
+// checkFlags are the flags of the commands that check a history.
+type checkFlags struct {
+	out        string
+	searchTime time.Duration
+	asJSON     bool
+}
+
+func (f *checkFlags) addCheckFlags(flags *pflag.FlagSet) {
+	flags.StringVar(&f.out, "out", "",
+		"write report.html and the history to `DIR` (default: a temporary one, or none with --json)")
+	flags.DurationVar(&f.searchTime, "search-time", 2*time.Minute,
+		"time limit of the linearizability search, per group of names")
+	flags.BoolVar(&f.asJSON, "json", false, "one JSON object")
+}
+
+// prepare creates --out, so that a wrong one fails before there is a history to lose.
+func (f *checkFlags) prepare() error {
 	if f.out == "" {
 		return nil
 	}
-	return r.Save(f.out)
-}
-
-// progress shows a progress line on a terminal.
-func (f *jepsenFlags) progress(record *history.Recorder, stderr io.Writer) (stop func()) {
-	if f.asJSON {
-		return func() {}
+	if err := os.MkdirAll(f.out, 0o700); err != nil {
+		return cli.Usagef("--out: %w", err)
 	}
-	return cli.ShowProgress(context.Background(), stderr, func(ctx context.Context) {
-		tick := time.NewTicker(time.Second)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				fmt.Fprintf(stderr, "\r%v of %v, %d operations ", time.Duration(record.Now()).Round(time.Second), f.load.Time,
-					record.Len())
-			case <-ctx.Done():
-				fmt.Fprint(stderr, "\rjudging                                        \r")
-				return
-			}
-		}
-	})
+	return nil
 }
 
-func printJepsen(w io.Writer, r *jepsen.Result, asJSON bool) error {
+// conclude prints and saves a result, and returns its verdict's error. A violation keeps its exit
+// code even if the report cannot be written.
+func (f *checkFlags) conclude(w io.Writer, r *jepsen.Result) error {
+	err := errors.Join(printResult(w, r, f.asJSON), f.save(w, r))
+	switch {
+	case err == nil:
+		return verdictError(r.Verdict)
+	case r.Verdict == jepsen.Violated:
+		return cli.Error(exitViolated, fmt.Errorf("%w (%w is for the violation)", err, errViolated))
+	default:
+		return err
+	}
+}
+
+// save writes the report and the history, and says where they are.
+func (f *checkFlags) save(w io.Writer, r *jepsen.Result) (err error) {
+	dir := f.out
+	if dir == "" {
+		if f.asJSON {
+			return nil
+		}
+		if dir, err = os.MkdirTemp("", "lockd-jepsen-"); err != nil {
+			return fmt.Errorf("save the report: %w", err)
+		}
+	}
+	if err := r.Save(dir); err != nil {
+		return fmt.Errorf("save the report: %w", err)
+	}
+	if !f.asJSON {
+		_, err = fmt.Fprintln(w, "report:", filepath.Join(dir, "report.html"))
+	}
+	return err
+}
+
+func printResult(w io.Writer, r *jepsen.Result, asJSON bool) error {
 	if asJSON {
 		return json.NewEncoder(w).Encode(r)
 	}
-	fmt.Fprintf(w, "%s: %d operations in %d groups of names, %d of them by their positions as well",
-		r.Verdict, r.Operations, r.Groups, r.Witnessed)
-	if r.Seed != 0 {
-		fmt.Fprintf(w, "; seed %d", r.Seed)
-	}
-	fmt.Fprintln(w)
-	var outcomes []string
-	for what, n := range r.Outcomes {
-		outcomes = append(outcomes, fmt.Sprintf("%s %d", what, n))
-	}
-	slices.Sort(outcomes)
-	fmt.Fprintf(w, "  %s\n", strings.Join(outcomes, ", "))
-	for _, finding := range r.Findings {
-		if _, err := fmt.Fprintf(w, "  %s\n", finding); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err := fmt.Fprintln(w, cli.PrintableLines(r.String()))
+	return err
 }

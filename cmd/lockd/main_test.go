@@ -186,7 +186,7 @@ func again() {
 	for {
 		out, err := exec.Command(os.Args[2], os.Args[3:]...).CombinedOutput()
 		text := string(out)
-		undecided := strings.Contains(text, "did not pass: undecided") ||
+		undecided := strings.HasPrefix(text, "undecided:") || strings.Contains(text, `"verdict":"undecided"`) ||
 			strings.Contains(text, context.DeadlineExceeded.Error())
 		if err != nil && !undecided {
 			fmt.Print(text)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/workload"
@@ -63,25 +63,20 @@ func judgeOnce(t *testing.T, l *workload.Load, seen map[string]int) {
 		for _, f := range got.Findings {
 			t.Errorf("got %v; want no finding", f)
 		}
-		keep(t, h, &got)
+		keep(t, h)
 	}
 	if w := checker.Witnessed(h); w.Verdict != checker.Pass || w.Ops < answered/2 {
 		t.Errorf("the witness of %d of %d operations: %v", w.Ops, answered, w.Findings)
-		keep(t, h, &got)
+		keep(t, h)
 	}
 }
 
-// keep saves a non-linearizable history and its visualization in a directory that outlives the
-// test.
-func keep(t *testing.T, h history.History, l *checker.Linear) {
+// keep saves a non-linearizable history and its report in a directory that outlives the test.
+func keep(t *testing.T, h history.History) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "lockd-history-")
 	require.NoError(t, err)
-	saveFile(t, filepath.Join(dir, "history.jsonl"), func(w io.Writer) error { return history.Save(w, h) })
-	saveFile(t, filepath.Join(dir, "history.html"), func(w io.Writer) error {
-		_, err := l.Picture(w)
-		return err
-	})
+	require.NoError(t, jepsen.Check(h, time.Minute).Save(dir))
 	t.Logf("kept in %s", dir)
 }
 

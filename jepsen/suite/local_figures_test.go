@@ -50,7 +50,7 @@ func (f *localFigures) add(more *localFigures) {
 func (f *localFigures) list() []report.Figure {
 	return []report.Figure{
 		{What: "operations", Count: f.operations},
-		{What: "of them searched for an order", Count: f.searched},
+		{What: "of them on locks, and checked for linearizability", Count: f.searched},
 		{What: "grants", Count: f.granted},
 		{What: "processes killed", Count: f.faults[killed]},
 		{What: "processes stopped for a while", Count: f.faults[stopped]},

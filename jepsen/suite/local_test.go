@@ -94,7 +94,7 @@ func (l *localTrial) check() localFigures {
 	}
 	if l.t.Failed() {
 		l.t.Logf("to reproduce: make jepsen ARGS='-seed=%d -duration=%v' WORKLOAD=local/%s", *seed, *duration, l.workload)
-		keep(l.t, l.history, &got)
+		keep(l.t, l.history)
 	}
 	figures := l.figures(&got)
 	l.t.Logf("seed %d: %v: %v", *seed, got.Verdict, &figures)
@@ -112,7 +112,7 @@ func (l *localTrial) writeReport(findings []string, got *checker.Linear, figures
 	page := report.Page{
 		Title: "lockapi/local, " + l.workload, Service: "a directory", Clients: localProcesses * localClients,
 		Verdict: got.Verdict.String(), Findings: findings, Figures: figures.list(), Outcomes: make(report.Outcomes),
-		History: l.history, Faults: l.faults,
+		History: l.history, Faults: l.faults, Linearizability: got.Verdict.String(),
 	}
 	for i := range l.history {
 		o := &l.history[i]

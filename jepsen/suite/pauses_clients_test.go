@@ -86,7 +86,7 @@ func (p *pausedClients) start(place int) {
 	p.t.Helper()
 	c := &clientProcess{firstClient: 1 + len(p.all)*clientsPerProcess, done: make(chan error, 1)}
 	c.dir = filepath.Join(p.dir, fmt.Sprintf("clients-%d", c.firstClient))
-	c.cmd = p.r.Command(context.Background(), servers.Jepsen(p.t), "--endpoints", p.r.Endpoints(),
+	c.cmd = p.r.Command(context.Background(), servers.Jepsen(p.t), "test", "--endpoints", p.r.Endpoints(),
 		"--workload", "engine", "--prefix", "pauses/",
 		"--resource", p.resource, "--first-client", fmt.Sprint(c.firstClient), "--clients", fmt.Sprint(clientsPerProcess),
 		"--ttl", pausedTTL.String(),

@@ -147,7 +147,7 @@ func (e *experiment) startClients(t *testing.T, lasts time.Duration, more ...str
 	if e.timeout > 0 {
 		timeout = e.timeout
 	}
-	args := append([]string{e.clients, "--endpoints", e.nodes.Endpoints(), "--workload", e.workload,
+	args := append([]string{e.clients, "test", "--endpoints", e.nodes.Endpoints(), "--workload", e.workload,
 		"--seed", fmt.Sprint(e.seed*100 + e.runs), "--time", lasts.String(), "--clients", "12", "--ttl", sessionTTL.String(),
 		"--timeout", timeout.String(), "--search-time", searchMax, "--json"}, more...)
 	if p := protocolOf(e.workload); p != nil {

@@ -34,7 +34,7 @@ func (p *plantedFault) isTraced() bool {
 
 // command returns the equivalent shell command.
 func (p *plantedFault) command() string {
-	text := "lockd-jepsen --workload " + p.workload
+	text := "lockd-jepsen test --workload " + p.workload
 	if p.isLocal() {
 		text = "make jepsen WORKLOAD=local/" + p.workload
 	}

@@ -46,7 +46,7 @@ const quietTime = 15 * time.Second
 // time, however long the last fault took.
 func clientsTime() time.Duration { return *duration + 10*time.Minute }
 
-// A clientResult is the output of `lockd-jepsen --json`.
+// A clientResult is the output of `lockd-jepsen test --json`.
 type clientResult struct {
 	Verdict    string
 	Began      time.Time
@@ -196,7 +196,7 @@ func (run *trial) startClients() func(context.Context) clientResult {
 		ttl = "4s" // these clients should keep their locks
 	}
 	var stdout, stderr bytes.Buffer
-	cmd := run.Rig.Command(context.Background(), servers.Jepsen(t), "--endpoints", run.Rig.Endpoints(),
+	cmd := run.Rig.Command(context.Background(), servers.Jepsen(t), "test", "--endpoints", run.Rig.Endpoints(),
 		"--workload", load, "--seed", fmt.Sprint(*seed),
 		"--time", clientsTime().String(), "--clients", fmt.Sprint(trialClients), "--ttl", ttl, "--wait", "100ms", "--timeout", "2s",
 		"--out", filepath.Join(run.dir, "history"), "--json")

@@ -23,7 +23,7 @@ const debianPython = "/usr/bin/python3 -B "
 // Every client library passes the conformance suite. It starts many processes, so they run one at a
 // time, and not next to the tests that need the CPU for elections.
 func TestLanguages(t *testing.T) {
-	const conformance = `"$JEPSEN" --client `
+	const conformance = `"$JEPSEN" client `
 	const python = "'/usr/bin/python3 driver.py"
 	bytecode := t.TempDir() // or each of a hundred processes would compile the package
 	for _, run := range []struct{ name, dir, command string }{

@@ -1,4 +1,4 @@
-// Lets `lockd-jepsen --client` drive this package through JSON lines: see "Write a driver" in
+// Lets `lockd-jepsen client` drive this package through JSON lines: see "Write a driver" in
 // docs/reference/client-protocol.md.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import dns from 'node:dns';

@@ -1,4 +1,4 @@
-// What only the fake does. api.test.js and `lockd-jepsen --fake` compare it with a real cluster.
+// What only the fake does. api.test.js and `lockd-jepsen client --fake` compare it with a cluster.
 import assert from 'node:assert/strict';
 import { setImmediate as settle } from 'node:timers/promises';
 import { LockLostError, NotAcquiredError } from '../src/index.mjs';

@@ -1,4 +1,4 @@
-// Jobs, with a real cluster and with the fake. `lockd-jepsen --client` has the cases with faults.
+// Jobs, with a real cluster and with the fake. `lockd-jepsen client` has the cases with faults.
 import assert from 'node:assert/strict';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # flock(1) on a file. The kernel releases the lock when its holder exits, so it has no TTL.
 #
-#     lockd-jepsen --client 'bash flock.sh'
+#     lockd-jepsen adapter 'bash flock.sh'
 
 describe() {
   jq -nc --arg version "$(flock --version)" '{service: {

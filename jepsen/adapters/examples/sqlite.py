@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A lease in a table of SQLite, with fencing tokens. It needs no server.
 
-    lockd-jepsen --client 'python3 sqlite.py'
+    lockd-jepsen adapter 'python3 sqlite.py'
 """
 import json, os, sqlite3, sys, time
 

@@ -21,9 +21,9 @@ type tick struct {
 	Text string
 }
 
-// timeAxis returns an axis with at most 15 intervals, or more if each is an hour.
+// timeAxis returns an axis with at most 15 intervals.
 func timeAxis(last int64) axis {
-	a := axis{Last: seconds(last), Step: 3600}
+	a := axis{Last: seconds(last), Step: 3600 * round(seconds(last)/3600/15)}
 	for _, s := range []float64{1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800} {
 		if a.Last/s <= 15 {
 			a.Step = s

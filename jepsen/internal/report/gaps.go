@@ -128,6 +128,9 @@ func faultLabel(name, to string) string {
 func formatTime(ns int64) string { return fmt.Sprintf("%.1f s", seconds(ns)) }
 
 func formatDuration(ns int64) string {
+	if ns > 0 && ns < 1e6 {
+		return fmt.Sprintf("%.2f ms", float64(ns)/1e6)
+	}
 	if ns < 1e9 {
 		return fmt.Sprintf("%d ms", ns/1e6)
 	}

@@ -4,6 +4,8 @@ package report
 
 import (
 	"io"
+	"slices"
+	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
 )
@@ -40,38 +42,46 @@ type Figure struct {
 
 // A Page is the content of a report.
 type Page struct {
-	Title    string
-	Service  string // such as "lockd"
-	Clients  int    // concurrent clients; 0 counts those in the history
-	Verdict  string // pass, violated or undecided
-	Facts    []string
-	Findings []string
-	Figures  []Figure
-	Outcomes Outcomes
-	History  history.History
+	Title   string
+	Service string // such as "lockd"
+	Clients int    // concurrent clients; 0 counts those in the history
+	Verdict string // pass, violated or undecided
+	// Linearizability is the verdict of that check alone, or "" if it did not run.
+	Linearizability string
+	Note            string // shown under the verdict
+	Facts           []string
+	NotTried        []string // what the run could not test, and why
+	Findings        []string
+	Evidence        map[string][]int // by finding, the IDs of the operations that it names
+	Figures         []Figure
+	Outcomes        Outcomes
+	History         history.History
 	// Holds means that History contains hold intervals instead of operations.
 	Holds     bool
 	Faults    []Fault
 	Terms     []Term
 	Processes []Process
 
-	end int64 // end of the plotted range
+	origin int64 // the time that is plotted as 0
+	end    int64 // end of the plotted range
 }
 
 // A drawing is the template's data.
 type drawing struct {
 	Page
-	Summary   string
-	Kinds     []kindOutcomes
-	Gaps      []gap
-	Time      axis
-	Rows      []row
-	Rate      chart
-	Latency   chart
-	Intervals []interval // the charts as a table
-	FaultRows []faultRow
-	TermRows  []termRow
-	Labels    labels
+	Summary    string
+	Violations []violation
+	Timed      bool // the history is long enough for rates and latencies
+	Kinds      []kindOutcomes
+	Gaps       []gap
+	Time       axis
+	Rows       []row
+	Rate       chart
+	Latency    chart
+	Intervals  []interval // the charts as a table
+	FaultRows  []faultRow
+	TermRows   []termRow
+	Labels     labels
 }
 
 // labels are the strings that depend on Page.Holds.
@@ -80,7 +90,7 @@ type labels struct{ Rate, Took, Gap, NoGap, Dots string }
 var operationLabels = labels{
 	Rate: "Responses per second", Took: "Latency",
 	Gap: "Gaps of over a second without a response", NoGap: "There was never more than a second without a response.",
-	Dots: "Blue dots succeeded, brown squares failed, and red crosses at the top got no response.",
+	Dots: "Blue dots succeeded, brown squares were refused, and red crosses at the top got no response.",
 }
 
 var holdLabels = labels{
@@ -91,6 +101,7 @@ var holdLabels = labels{
 
 // Write renders the page.
 func (p Page) Write(w io.Writer) error {
+	p.rebase()
 	first, last := p.span()
 	p.clamp(last)
 	d := drawing{Page: p, Time: timeAxis(p.end), Labels: operationLabels}
@@ -100,12 +111,36 @@ func (p Page) Write(w io.Writer) error {
 	d.Gaps = p.gaps(first, last)
 	d.Summary = p.summary(last)
 	d.Kinds = p.Outcomes.kinds()
+	d.Timed = last >= timedMin
+	d.Violations = p.violations()
 	d.rows()
 	d.rate()
 	d.latencies()
 	d.intervals()
 	d.tables()
 	return page.Execute(w, &d)
+}
+
+// timedMin is the shortest history whose times are taken for real. In a shorter one, they probably
+// only number the events.
+const timedMin = int64(time.Millisecond)
+
+// rebase moves the first call to 0 if the clock began long before it, as Unix time did. A page with
+// faults or nodes is from a test bed, whose clock begins with the run.
+func (p *Page) rebase() {
+	first, _ := p.span()
+	if first >= 0 && first < int64(time.Minute) || len(p.Faults)+len(p.Processes) > 0 {
+		return
+	}
+	p.origin = first - 1 // a Return of 0 means none
+	p.History = slices.Clone(p.History)
+	for i := range p.History {
+		o := &p.History[i]
+		o.Call -= p.origin
+		if o.Return != 0 {
+			o.Return -= p.origin
+		}
+	}
 }
 
 // span returns when the first operation began and the last ended.
@@ -145,4 +180,16 @@ func (p *Page) clamp(last int64) {
 // responded reports whether the service responded to o.
 func responded(o *history.Op) bool {
 	return o.Status != history.Unknown && o.Code != history.Unavailable && o.Return > 0
+}
+
+func granted(o *history.Op) bool { return o.Kind == history.Acquire && o.Status == history.OK }
+
+// HoldsOf converts local leases to the History of a Page with Holds.
+func HoldsOf(leases []history.LocalLease) (h history.History) {
+	for i, l := range leases {
+		h = append(h, history.Op{
+			ID: i, Client: l.Client, Kind: history.Acquire, Call: l.From, Return: l.To, Status: history.OK,
+		})
+	}
+	return h
 }

@@ -98,7 +98,7 @@ func TestPage(t *testing.T) {
 // The page is self-contained and well formed, and its charts have text alternatives.
 func TestPageIsSelfContained(t *testing.T) {
 	for name, p := range map[string]Page{
-		"full": sample(), "empty": {}, "holds": {Holds: true, History: sample().History},
+		"full": sample(), "violated": twoHolders(), "empty": {}, "holds": {Holds: true, History: sample().History},
 	} {
 		text := written(t, p)
 		for _, never := range []string{"http:", "https:", "src=", "url(", "@import", "<script", "map[", "NaN", "Inf", "%!"} {
@@ -148,23 +148,13 @@ func TestSummary(t *testing.T) {
 		change func(*Page)
 		want   string
 	}{
-		"it is right": {func(*Page) {}, "For 10 seconds 5 clients asked 2 nodes of lockd for locks 66 times, while 3 " +
-			"faults of 2 kinds were injected, such as \"pause all\". " +
-			"Another leader took over 1 time. No violation was found: no lock had conflicting holders, and every response can " +
-			"be explained. Verdict: pass."},
+		"it is right": {func(*Page) {}, "5 clients made 66 calls to 2 nodes of lockd in 10.0 s, while 3 " +
+			"faults of 2 kinds were injected, such as \"pause all\". Another leader took over 1 time."},
 		"one fault": {func(p *Page) { p.Faults, p.Clients = p.Faults[:1], 1 },
-			"1 client asked 2 nodes of lockd for locks 66 times, while 1 fault was injected: pause all."},
-		"it is left alone": {func(p *Page) { p.Faults = nil }, "66 times, without faults."},
-		"it is wrong": {func(p *Page) {
-			p.Verdict, p.Findings = "violated", []string{"two held x."}
-		}, "1 violation was found; the first: two held x. Verdict: violated."},
-		"very wrong": {func(p *Page) {
-			p.Verdict, p.Findings = "violated", []string{"two held x", "and y"}
-		}, "2 violations were found; the first: two held x. Verdict"},
-		"timed out":         {func(p *Page) { p.Verdict = "undecided" }, "such a run counts as failed. Verdict: undecided."},
-		"passed by mistake": {func(p *Page) { p.Findings = []string{"two held x"} }, "1 violation was found"},
-		"holds":             {func(p *Page) { p.Holds = true }, "5 clients held a lock of 2 nodes of lockd 66 times"},
-		"unnamed service":   {func(p *Page) { p.Service, p.Processes = "", nil }, "asked the service for locks"},
+			"1 client made 66 calls to 2 nodes of lockd in 10.0 s, while 1 fault was injected: pause all."},
+		"it is left alone": {func(p *Page) { p.Faults = nil }, "No faults were recorded."},
+		"holds":            {func(p *Page) { p.Holds = true }, "5 clients held a lock of 2 nodes of lockd 66 times"},
+		"unnamed service":  {func(p *Page) { p.Service, p.Processes = "", nil }, "calls to the service"},
 	} {
 		p := sample()
 		c.change(&p)
@@ -211,4 +201,40 @@ func TestReasons(t *testing.T) {
 	if got := strings.Join(p.reasons(5000*ms, 6500*ms), "|"); got != "no leader from 2.0 s" {
 		t.Errorf("got %q; want %q", got, "no leader from 2.0 s")
 	}
+}
+
+// The headline claims nothing that was not checked.
+func TestHeadline(t *testing.T) {
+	for want, p := range map[string]Page{
+		"the history is linearizable":                           {Verdict: "pass"},
+		"no lock had conflicting holders":                       {Verdict: "pass", Holds: true},
+		"a check failed":                                        {Verdict: "pass", Findings: []string{"the nodes differ"}},
+		"the history is not linearizable":                       {Verdict: "violated", Linearizability: "violated"},
+		"the history is linearizable, but another check failed": {Verdict: "violated", Linearizability: "pass"},
+		"too little evidence that the service is linearizable":  {Verdict: "undecided", Linearizability: "pass"},
+	} {
+		require.Equal(t, want, p.Headline())
+	}
+}
+
+func TestOrderOfSections(t *testing.T) {
+	p := twoHolders()
+	p.Facts = []string{"seed 7"}
+	p.NotTried = []string{"power failures"}
+	require.Regexp(t, `(?s)not linearizable</h1>.*<svg.*What went wrong.*seed 7.*power failures</li></ul>\s*</main>`,
+		written(t, p))
+}
+
+// A recorded history can be on any clock.
+func TestOtherClocks(t *testing.T) {
+	for _, origin := range []int64{1.8e18, -1e12} {
+		p := twoHolders()
+		for i := range p.History {
+			p.History[i].Call += origin
+			p.History[i].Return += origin
+		}
+		require.Contains(t, written(t, p), "in 3.0 s")
+		require.Equal(t, origin, p.History[0].Call, "the caller's history")
+	}
+	require.LessOrEqual(t, len(timeAxis(1.8e18).Ticks), 16)
 }

@@ -61,8 +61,12 @@ func placeText(spans []span, i int, text string) {
 	}
 }
 
-// rows adds a row for the leaders, one for each node, and one for each kind of fault.
+// rows adds rows for the violations, the grants, the leaders, each node and each kind of fault.
 func (d *drawing) rows() {
+	if spans := d.violationSpans(); spans != nil {
+		d.Rows = append(d.Rows, row{Name: "violations", Spans: spans})
+	}
+	d.Rows = append(d.Rows, row{Name: "locks granted", Spans: d.grantSpans()})
 	if len(d.Terms) > 0 {
 		d.Rows = append(d.Rows, row{Name: "leader (term)", Spans: d.termSpans()})
 	}
@@ -83,6 +87,37 @@ func (d *drawing) rows() {
 	for i := range d.Rows {
 		d.Rows[i].Y = rowHeight * float64(i)
 	}
+}
+
+// violationSpans marks each violation that has a timeline.
+func (d *drawing) violationSpans() (spans []span) {
+	for _, v := range d.Violations {
+		if v.Lanes != nil {
+			s := d.span(v.at, v.at, "violation", "", v.Title)
+			s.W = 5
+			spans = append(spans, s)
+		}
+	}
+	return spans
+}
+
+// grantSpans returns the periods in which grants follow each other closely.
+func (d *drawing) grantSpans() (spans []span) {
+	var times []int64
+	for i := range d.History {
+		if o := &d.History[i]; granted(o) {
+			times = append(times, o.Return)
+		}
+	}
+	slices.Sort(times)
+	first := 0
+	for i, t := range times {
+		if i+1 == len(times) || times[i+1]-t > d.end/barsMax {
+			spans = append(spans, d.span(times[first], t, "bars", "", Plural(i+1-first, "grant", "grants")))
+			first = i + 1
+		}
+	}
+	return spans
 }
 
 // faults adds a row for each kind of fault, in order of first occurrence, labeled with the affected

@@ -10,7 +10,27 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// summary describes the test, its findings and the verdict in a few sentences.
+// Headline says what the verdict means.
+func (p *Page) Headline() string {
+	switch {
+	case p.Verdict == "undecided" && p.Holds:
+		return "too little evidence that the locks are exclusive"
+	case p.Verdict == "undecided":
+		return "too little evidence that the service is linearizable"
+	case p.Verdict == "pass" && len(p.Findings) == 0 && p.Holds:
+		return "no lock had conflicting holders"
+	case p.Verdict == "pass" && len(p.Findings) == 0:
+		return "the history is linearizable"
+	case p.Linearizability == "violated":
+		return "the history is not linearizable"
+	case p.Linearizability == "pass":
+		return "the history is linearizable, but another check failed"
+	default:
+		return "a check failed"
+	}
+}
+
+// summary describes the test in a few sentences.
 func (p *Page) summary(last int64) string {
 	all, nodes := make(map[int]bool), make(map[string]bool)
 	for i := range p.History {
@@ -25,18 +45,21 @@ func (p *Page) summary(last int64) string {
 	if len(nodes) > 0 {
 		of = Plural(len(nodes), "node", "nodes") + " of " + service
 	}
-	asked := fmt.Sprintf("asked %s for locks %s", of, Plural(len(p.History), "time", "times"))
+	asked := fmt.Sprintf("made %s to %s", Plural(len(p.History), "call", "calls"), of)
 	if p.Holds {
 		asked = fmt.Sprintf("held a lock of %s %s", of, Plural(len(p.History), "time", "times"))
 	}
-	text := fmt.Sprintf("For %.0f seconds %s %s", seconds(last), Plural(clients, "client", "clients"), asked)
+	text := Plural(clients, "client", "clients") + " " + asked
+	if last >= timedMin {
+		text += " in " + formatDuration(last)
+	}
 	kinds := make(map[string]bool)
 	for _, f := range p.Faults {
 		kinds[f.Name] = true
 	}
 	switch {
 	case len(p.Faults) == 0:
-		text += ", without faults. "
+		text += ". No faults were recorded. "
 	case len(p.Faults) == 1:
 		text += fmt.Sprintf(", while 1 fault was injected: %s. ", p.Faults[0].Name)
 	default:
@@ -46,18 +69,10 @@ func (p *Page) summary(last int64) string {
 	if n := len(p.elections()); n > 0 {
 		text += fmt.Sprintf("Another leader took over %s. ", Plural(n, "time", "times"))
 	}
-	switch n := len(p.Findings); {
-	case p.Verdict == "pass" && n == 0:
-		text += "No violation was found: no lock had conflicting holders, and every response can be explained."
-	case p.Verdict == "undecided":
-		text += "The checker timed out; such a run counts as failed."
-	case n == 0:
-		text += "No reason was given for the verdict."
-	default:
-		text += fmt.Sprintf("%s found; the first: %s.",
-			Plural(n, "violation was", "violations were"), strings.TrimSuffix(p.Findings[0], "."))
+	if p.origin != 0 {
+		text += "The charts count time from the first call. "
 	}
-	return text + " Verdict: " + p.Verdict + "."
+	return strings.TrimSpace(text)
 }
 
 // Plural formats a count with its noun: "1 kill", "1,402 kills".
@@ -104,8 +119,18 @@ var meanings = map[string]string{
 	history.Abandoned:       "withdrawn by its client",
 	history.Unavailable:     "no node accepted it: it had no effect",
 	history.NoSession:       "refused: the client's session had ended",
-	"mode_conflict":         "refused: its owner held it in another mode",
+	"mode_conflict":         "refused: the client held the lock in another mode, such as shared",
+	"kind_conflict":         "refused: a semaphore was used as a lock, or the reverse",
+	"limit_conflict":        "refused: the semaphore has another size",
+	"limit":                 "refused: it exceeds a limit of the service",
+	"bad_secret":            "refused: the node did not recognize the session",
+	"old_seq":               "refused: a delayed duplicate of an earlier call",
+	"lost_without_fencing":  "lost by a copy of the resource that ignores tokens, as expected after a pause",
 	"overtaken":             "refused by the resource: a later holder had used it",
+}
+
+func meaning(outcome string) string {
+	return cmp.Or(meanings[outcome], fmt.Sprintf("refused with the code %q", outcome))
 }
 
 // kinds groups the outcomes by kind, most frequent outcome first.
@@ -121,7 +146,7 @@ func (o Outcomes) kinds() (all []kindOutcomes) {
 		}
 		all[i].Total += n
 		all[i].Answers = append(all[i].Answers, outcome{
-			Answer: strings.ReplaceAll(answer, "_", " "), Meaning: meanings[answer], Count: n,
+			Answer: strings.ReplaceAll(answer, "_", " "), Meaning: meaning(answer), Count: n,
 		})
 	}
 	slices.SortFunc(all, func(a, b kindOutcomes) int { return cmp.Compare(a.Kind, b.Kind) })
@@ -138,8 +163,10 @@ func (o Outcomes) kinds() (all []kindOutcomes) {
 }
 
 // String formats the outcomes on one line, for logs.
-func (o Outcomes) String() string {
-	var lines []string
+func (o Outcomes) String() string { return strings.Join(o.Lines(), "; ") }
+
+// Lines returns a line for each kind of operation.
+func (o Outcomes) Lines() (lines []string) {
 	for _, k := range o.kinds() {
 		var answers []string
 		for _, a := range k.Answers {
@@ -147,5 +174,5 @@ func (o Outcomes) String() string {
 		}
 		lines = append(lines, k.Kind+": "+strings.Join(answers, ", "))
 	}
-	return strings.Join(lines, "; ")
+	return lines
 }
