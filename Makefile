@@ -13,6 +13,8 @@ CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/.
 	./test/backendtest ./test/kit/... ./test/scenarios ./jepsen/workload
 # Each history of the simulation runs on one goroutine.
 RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)
+# The suite's flags in ARGS, as lockd-jepsen run spells them.
+RUN_ARGS = $(subst --duration,--time,$(subst --report,--out,$(patsubst -%,--%,$(ARGS:--%=-%))))
 
 .PHONY: build run install test test-full test-race test-system jepsen spec faults fuzz bench nightly
 .PHONY: coverage compile-race lint lint-adapters apidiff fmt proto deps package release clean help
@@ -67,10 +69,14 @@ test-system: build ## upgrades, and real processes under kills, pauses and parti
 		./test/system ./test/kit/netns ./test/kit/volume ./jepsen/internal/blackbox $(ARGS)
 	go test -tags=root -vet=off -count=1 -run=Container ./lockapi/local
 
-jepsen: build ## check histories under real faults (root; make deps): WORKLOAD=mixed ARGS=-duration=1m
+jepsen: build ## check histories under real faults (more as root; make deps): WORKLOAD=mixed ARGS=-duration=1m
+ifeq ($(shell id -u),0)
 	go test -tags=root -vet=off -count=1 -timeout=0 -v ./jepsen/suite \
 		-run='Test(Suite|Pauses|Local|Fleet)/$(WORKLOAD)' \
 		$(if $(WORKLOAD)$(filter -only% -duration%,$(ARGS)),,-enough) $(ARGS)
+else
+	bin/lockd-jepsen run $(if $(WORKLOAD),--workload='$(WORKLOAD)') $(RUN_ARGS)
+endif
 
 spec: ## model-check the lease argument with Spin (make deps); ARGS=-large takes minutes
 	go test -tags=spin -vet=off -count=1 -timeout=30m -v -run='TestModels|TestTraces' \

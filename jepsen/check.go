@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
+	"github.com/lockd-io/lockd/jepsen/internal/report"
 )
 
 // A Verdict is the outcome of a check. Only Pass is a success.
@@ -43,6 +44,8 @@ type Result struct {
 	history history.History
 	holds   bool // history has local leases instead of operations
 	clients int  // concurrent clients; 0 if unknown
+	// drawTrial, if not nil, adds a test bed's faults and nodes to the report.
+	drawTrial func(*report.Page)
 }
 
 // Check checks that a history is linearizable, and that each response fits the log position that

@@ -6,6 +6,7 @@
 //     has clients that record one.
 //   - [RunLoad] and [RunEngine] run a workload against a service, and check it. They inject no
 //     faults: kill or partition servers while they run.
+//   - A [Cluster] starts lockd processes and tests them under faults, without root.
 //   - An [Adapter] starts any lock service and tests it under faults, through a program in any
 //     language.
 //   - [Conformance] tests whether a lockd client, in any language, follows the protocol.

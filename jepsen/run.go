@@ -21,12 +21,12 @@ type LoadOptions struct {
 
 // RunLoad runs a load and checks its history. It is also a violation if one command gets two
 // different responses, or if a lock outlives all clients. If ctx ends, RunLoad checks the history
-// so far.
+// so far, after waiting up to 15 s for its locks to expire.
 func RunLoad(ctx context.Context, load *workload.Load, o LoadOptions) *Result {
 	record := cmp.Or(o.Recorder, history.NewRecorder())
 	err := load.Run(ctx, record)
 	if err == nil {
-		err = load.AwaitNoHolders(ctx)
+		err = awaitNoHolders(ctx, load)
 	}
 	if o.OnRecorded != nil {
 		o.OnRecorded()
@@ -42,6 +42,20 @@ func RunLoad(ctx context.Context, load *workload.Load, o LoadOptions) *Result {
 		}
 	}
 	return r
+}
+
+// stoppedWaitMax limits the wait for free locks after a load was stopped. It allows the whole check
+// at the usual TTL of a second.
+const stoppedWaitMax = 15 * time.Second
+
+// awaitNoHolders also checks a load that ctx has stopped, which is how every trial ends.
+func awaitNoHolders(ctx context.Context, load *workload.Load) error {
+	if ctx.Err() == nil {
+		return load.AwaitNoHolders(ctx)
+	}
+	ctx, done := context.WithTimeout(context.WithoutCancel(ctx), stoppedWaitMax)
+	defer done()
+	return load.AwaitNoHolders(ctx)
 }
 
 // RunEngine runs applications that use the Go client. It checks their local leases, and that their

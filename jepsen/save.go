@@ -62,6 +62,9 @@ func (r *Result) page() report.Page {
 	if r.Seed != 0 {
 		page.Facts = []string{fmt.Sprintf("seed %d", r.Seed)}
 	}
+	if r.drawTrial != nil {
+		r.drawTrial(&page)
+	}
 	return page
 }
 

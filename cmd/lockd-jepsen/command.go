@@ -16,7 +16,8 @@ func newRoot() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "lockd-jepsen",
 		Short: "Test whether a lock service keeps its guarantees",
-		Long: `  lockd-jepsen test --endpoints 10.0.0.1:7600
+		Long: `  lockd-jepsen run
+  lockd-jepsen test --endpoints 10.0.0.1:7600
 
 lockd-jepsen tests whether a lock service keeps its guarantees. It records the
 history of its clients' calls, and checks that it is linearizable: that one
@@ -42,7 +43,8 @@ configuration file, as for lockd.`,
 			return cli.Error(cli.ExitUsage, command.Help())
 		},
 	}
-	command.AddCommand(newTest(), newJudge(), newAdapter(), newClient(), newResource(), cli.Version(), cli.Manual())
+	command.AddCommand(newRun(), newTest(), newJudge(), newAdapter(), newClient(), newResource())
+	command.AddCommand(cli.Version(), cli.Manual())
 	return cli.Program(command)
 }
 

@@ -100,6 +100,10 @@ func (p *plantedFault) rounds() []time.Duration {
 // Each fault has its own cluster, and -parallel says how many run at a time.
 func TestPlanted(t *testing.T) {
 	t.Parallel()
+	if *rootless {
+		plantRootless(t)
+		return
+	}
 	all := selected(t, func(p plantedFault) bool {
 		return !p.isLocal() && p.workload != fleet && p.workload != slewDaemon
 	})

@@ -147,6 +147,14 @@ func (r *Rig) Start() error {
 	return nil
 }
 
+// Bootstrap starts a new cluster and waits until it is ready. It fails as soon as a node exits.
+func (r *Rig) Bootstrap(ctx context.Context) error {
+	if err := r.Start(); err != nil {
+		return err
+	}
+	return r.servers.AwaitReady(ctx)
+}
+
 // Endpoints returns the comma-separated addresses of all nodes.
 func (r *Rig) Endpoints() string { return r.servers.Endpoints() }
 

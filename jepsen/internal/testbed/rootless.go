@@ -8,6 +8,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -61,6 +62,13 @@ func NewRootless(dir, binary string, nodes int, flags ...string) (_ *Rig, err er
 		n.SetFlag("--data-dir", filepath.Join(disk.path, "data"))
 	}
 	return r, nil
+}
+
+// CheckRootless returns an error if a rootless rig supports no fault whose name matches.
+func CheckRootless(only *regexp.Regexp) error {
+	trial := Trial{Rig: &Rig{rootless: true}}
+	_, err := trial.SelectFaults(only)
+	return err
 }
 
 // proxy starts a node's proxy. The previous one's socket can outlive it, in any child process that

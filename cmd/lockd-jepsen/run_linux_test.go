@@ -1,0 +1,123 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/launcher"
+	"github.com/lockd-io/lockd/test/kit/servers"
+)
+
+// A testRun is a process of lockd-jepsen run.
+type testRun struct {
+	*launcher.Process
+	t   *testing.T
+	out string
+}
+
+// startRun offers no program but lockd, and settings that would break a node or a command.
+func startRun(t *testing.T, flags ...string) *testRun {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("make test does not build lockd-jepsen")
+	}
+	bin := t.TempDir()
+	require.NoError(t, os.Symlink(servers.Program(t), filepath.Join(bin, "lockd")))
+	out := t.TempDir()
+	cmd := exec.Command(servers.Jepsen(t), append([]string{"run", "--out", out}, flags...)...)
+	cmd.Env = []string{"PATH=" + bin, "LOCKD_POLICY=/missing", "LOCKD_CA=/missing"}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	p, err := launcher.Start(cmd)
+	require.NoError(t, err)
+	t.Cleanup(p.Kill)
+	return &testRun{p, t, out}
+}
+
+func (r *testRun) await(condition func() bool) {
+	r.t.Helper()
+	require.Eventually(r.t, condition, 2*time.Minute, 10*time.Millisecond, "%v%v", &r.Stdout, &r.Stderr)
+}
+
+func (r *testRun) awaitOutput(text string) {
+	r.t.Helper()
+	r.await(func() bool { return strings.Contains(r.Output(), text) })
+}
+
+func (r *testRun) exitCode() int {
+	<-r.Exited()
+	return r.Cmd.ProcessState.ExitCode()
+}
+
+// nodes counts the nodes' processes, without zombies.
+func (r *testRun) nodes() (count int) {
+	files, _ := filepath.Glob("/proc/*/cmdline")
+	for _, file := range files {
+		if line, _ := os.ReadFile(file); bytes.Contains(line, []byte("--data-dir\x00"+r.out)) {
+			count++
+		}
+	}
+	return count
+}
+
+func TestRunDemo(t *testing.T) {
+	t.Parallel()
+	r := startRun(t, "--demo")
+	require.Equal(t, exitViolated, r.exitCode(), r.Output())
+	assert.Contains(t, r.Output(), "guarantees exclude")
+	assert.FileExists(t, filepath.Join(r.out, "report.html"))
+}
+
+func TestRunJudgesAfterCtrlC(t *testing.T) {
+	t.Parallel()
+	r := startRun(t, "--only", "leader-partition", "--time", "1h")
+	r.awaitOutput("leader-partition: ")
+	require.NoError(t, syscall.Kill(-r.PID(), syscall.SIGINT))
+	<-r.Exited()
+	assert.Contains(t, r.Output(), "\npass: ")
+	assert.Zero(t, r.nodes())
+	page, err := os.ReadFile(filepath.Join(r.out, "report.html"))
+	require.NoError(t, err)
+	assert.Contains(t, string(page), "A kill does not test fsync")
+}
+
+func TestKilledRunLeavesNoPausedNode(t *testing.T) {
+	t.Parallel()
+	r := startRun(t, "--only", "all-pause", "--time", "1h")
+	r.awaitOutput("all-pause: ")
+	require.Equal(t, 3, r.nodes())
+	r.Kill()
+	r.await(func() bool { return r.nodes() == 0 })
+}
+
+func TestRunWithoutFaultIsUndecided(t *testing.T) {
+	t.Parallel()
+	r := startRun(t, "--time", "1ns")
+	assert.Equal(t, exitUndecided, r.exitCode(), r.Output())
+	assert.Contains(t, r.Output(), "before its first fault")
+}
+
+func TestRunUsage(t *testing.T) {
+	for flags, want := range map[string]string{
+		"--nodes 2":         "must be 3 to 7",
+		"--workload engine": "must be one of",
+		"--only power":      "power-failure: needs root",
+		"--only typo":       "no name matches",
+		"--demo --seed 1":   "follows a script",
+		"--out .":           "must be empty",
+	} {
+		r := startRun(t, strings.Fields(flags)...)
+		assert.Equal(t, 64, r.exitCode(), flags)
+		assert.Contains(t, r.Output(), want)
+		left, _ := os.ReadDir(r.out)
+		assert.Empty(t, left, "a corrected command could not use the same --out")
+	}
+}

@@ -1,0 +1,129 @@
+package jepsen
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/testbed"
+	"github.com/lockd-io/lockd/jepsen/workload"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/remote"
+)
+
+const (
+	demoLock = "invoices"
+	// demoTTL outlasts the demo on any host, so that no expiry explains the second grant.
+	demoTTL = 10 * time.Minute
+	// demoPause separates the steps on the report's timeline.
+	demoPause = 500 * time.Millisecond
+)
+
+// Demo causes a real violation, as DemoExplanation describes, and checks its history like any
+// other. It ignores Workload, Time, Seed and Only. Errors are as for Run, but there is no result if
+// ctx ends first.
+func (c *Cluster) Demo(ctx context.Context) (_ *Result, err error) {
+	trial, err := c.newTrial()
+	if err != nil {
+		return nil, err
+	}
+	rig := trial.Rig
+	defer func() { err = errors.Join(err, rig.Close()) }()
+	if err := c.start(ctx, rig); err != nil {
+		return nil, err
+	}
+	record := history.NewRecorder()
+	step := func(text string) { c.logf("%6.1fs %s", time.Duration(record.Now()).Seconds(), text) }
+	acquire := func(client int) error {
+		wait.For(ctx, nil, demoPause)
+		status, err := acquireAndKeep(ctx, rig, record, client)
+		if err != nil {
+			return fmt.Errorf("client %d: %w", client, err)
+		}
+		step(fmt.Sprintf("client %d acquires %q for %v: %v", client, demoLock, demoTTL, status))
+		wait.For(ctx, nil, demoPause)
+		return nil
+	}
+
+	rollback := testbed.Event{Fault: testbed.AllDisksOld}
+	rig.OnStateLost = func(time.Time) {
+		rollback.Begin = time.Now()
+		step("all nodes are killed, and restart from the copies")
+	}
+	step("all disks are copied")
+	if rollback.Target, err = rig.RollBack(ctx, func() error { return acquire(1) }); err != nil {
+		return nil, err
+	}
+	rollback.End = time.Now()
+	if err := acquire(2); err != nil {
+		return nil, err
+	}
+
+	r := Check(record.History(), clusterSearchTime)
+	r.Began = record.Began()
+	trial.Events = []testbed.Event{rollback}
+	trial.CheckLogs()
+	r.addTrial(trial, DemoExplanation, "lockd-jepsen run --demo")
+	return r, nil
+}
+
+// acquireAndKeep records a client that tries the lock and then falls silent, as if it were paused.
+// It records no log positions, which would show the same violation a second time.
+func acquireAndKeep(ctx context.Context, rig *testbed.Rig, record *history.Recorder, client int) (api.Status, error) {
+	b, err := remote.Open(strings.Split(rig.Endpoints(), ","), remote.Options{})
+	if err != nil {
+		return 0, err
+	}
+	defer b.Close()
+	ctx, done := context.WithTimeout(ctx, clusterTimeout)
+	defer done()
+
+	open := api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.Duration(demoTTL)}
+	_, _ = rand.Read(open.Secret[:])
+	op := record.Call(history.Op{Client: client, Kind: history.Open, TTL: int64(demoTTL)})
+	opened, err := retry(ctx, func() (api.Result, error) { return b.Do(ctx, open) })
+	if err != nil {
+		return 0, err
+	}
+	op.Session = uint64(opened.Session)
+	status, code := workload.Outcome(opened.Status)
+	record.Return(op, status, code)
+
+	specs := []api.LockSpec{backend.Exclusive(demoLock)}
+	attachment := backend.Attachment{Session: opened.Session, Secret: open.Secret}
+	op = record.Call(history.Op{
+		Client: client, Kind: history.Acquire, Session: op.Session, Wants: workload.LockSpecs(specs),
+	})
+	acquired, err := retry(ctx, func() (api.Result, error) {
+		attachment.Renewal++
+		if _, err := b.Attach(ctx, attachment); err != nil { // a node accepts only attached sessions
+			return api.Result{}, err
+		}
+		return b.Do(ctx, api.Command{Op: api.OpAcquire, Session: opened.Session, Seq: 1, Mark: 1, Specs: specs})
+	})
+	if err != nil {
+		return 0, err
+	}
+	if acquired.Status == api.StatusOK {
+		workload.SetGrant(op, acquired)
+	}
+	status, code = workload.Outcome(acquired.Status)
+	record.Return(op, status, code)
+	return acquired.Status, nil
+}
+
+// retry sends a command until it gets a response or ctx ends.
+func retry(ctx context.Context, send func() (api.Result, error)) (api.Result, error) {
+	for {
+		r, err := send()
+		if err == nil || !wait.For(ctx, nil, 100*time.Millisecond) {
+			return r, err
+		}
+	}
+}
