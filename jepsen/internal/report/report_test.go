@@ -152,7 +152,7 @@ func TestSummary(t *testing.T) {
 			"faults of 2 kinds were injected, such as \"pause all\". Another leader took over 1 time."},
 		"one fault": {func(p *Page) { p.Faults, p.Clients = p.Faults[:1], 1 },
 			"1 client made 66 calls to 2 nodes of lockd in 10.0 s, while 1 fault was injected: pause all."},
-		"it is left alone": {func(p *Page) { p.Faults = nil }, "No faults were recorded."},
+		"it is left alone": {func(p *Page) { p.Faults = nil }, "The test itself injected no faults."},
 		"holds":            {func(p *Page) { p.Holds = true }, "5 clients held a lock of 2 nodes of lockd 66 times"},
 		"unnamed service":  {func(p *Page) { p.Service, p.Processes = "", nil }, "calls to the service"},
 	} {

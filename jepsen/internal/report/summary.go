@@ -59,7 +59,7 @@ func (p *Page) summary(last int64) string {
 	}
 	switch {
 	case len(p.Faults) == 0:
-		text += ". No faults were recorded. "
+		text += ". The test itself injected no faults. "
 	case len(p.Faults) == 1:
 		text += fmt.Sprintf(", while 1 fault was injected: %s. ", p.Faults[0].Name)
 	default:
@@ -68,6 +68,9 @@ func (p *Page) summary(last int64) string {
 	}
 	if n := len(p.elections()); n > 0 {
 		text += fmt.Sprintf("Another leader took over %s. ", Plural(n, "time", "times"))
+	}
+	if len(all) > clients {
+		text += "A client gets a new number whenever it restarts. "
 	}
 	if p.origin != 0 {
 		text += "The charts count time from the first call. "

@@ -15,6 +15,8 @@ const (
 	violationsShown = 2
 	// timelinesMax limits the timelines, because each one scans the history.
 	timelinesMax = 50
+	// labelWidthMin is the percentage of a lane that a bar needs for its label.
+	labelWidthMin = 9
 )
 
 // A violation is a finding, with a timeline if it names operations.
@@ -97,8 +99,8 @@ func (p *Page) operationLane(o *history.Op) lane {
 	return l
 }
 
-// heldUntil returns the earliest time at which a grant might have ended. It errs on the early side,
-// so that a timeline never shows two holders that the history does not prove.
+// heldUntil returns the earliest time at which a grant might have ended. A bar that lasted until
+// the release's response would show two holders at every handoff.
 func (p *Page) heldUntil(acquire *history.Op) int64 {
 	until := int64(math.MaxInt64)
 	var ttl, renewed int64
@@ -113,7 +115,8 @@ func (p *Page) heldUntil(acquire *history.Op) int64 {
 		if mightEnd(o, acquire) {
 			until = min(until, o.Call)
 		}
-		if o.Status == history.OK && o.Kind != history.Loss && o.Kind != history.Ended {
+		logged := o.At != nil && !o.Indeterminate() // even a refusal renews the session then
+		if (o.Status == history.OK || logged) && o.Kind != history.Loss && o.Kind != history.Ended {
 			renewed = max(renewed, o.Call)
 		}
 	}
@@ -125,6 +128,9 @@ func (p *Page) heldUntil(acquire *history.Op) int64 {
 
 // mightEnd reports whether o, which is in the acquire's session, might have ended its grant.
 func mightEnd(o, acquire *history.Op) bool {
+	if o.Code == history.Unavailable {
+		return false
+	}
 	if o.Kind == history.Close || o.Kind == history.Ended {
 		return true
 	}
@@ -151,6 +157,9 @@ func (v *violation) placeBars() {
 			b := &l.Bars[i]
 			b.X = at(b.begin)
 			b.W = at(b.end) - b.X
+			if b.W < labelWidthMin {
+				b.Text = ""
+			}
 		}
 	}
 }
@@ -178,8 +187,10 @@ func sentence(o *history.Op) string {
 		return asked + ", and gets it."
 	case o.Kind == history.Inspect:
 		return asked + ", and sees " + Plural(len(o.Holders), "holder", "holders") + "."
-	default:
+	case o.Kind == history.Loss || o.Kind == history.Ended:
 		return asked + "."
+	default:
+		return asked + ", and succeeds."
 	}
 }
 

@@ -46,17 +46,17 @@ func (f *Figures) Add(more *Figures) {
 func (f *Figures) List() []report.Figure {
 	return []report.Figure{
 		{What: "operations", Count: f.Operations},
-		{What: "of them searched for an order", Count: f.Searched},
-		{What: "of these decided by the witness's order", Count: f.Shown},
-		{What: "operations judged by their positions", Count: f.Witnessed},
+		{What: "of them on locks, and checked for linearizability", Count: f.Searched},
+		{What: "of these checked with the log's order as a hint", Count: f.Shown},
+		{What: "operations also replayed in the log's order", Count: f.Witnessed},
 		{What: "sessions expired", Count: f.Expired},
 		{What: "faults", Count: f.Faults},
 		{What: "kinds of faults", Count: len(f.Kinds)},
 		{What: "cluster-wide power failures", Count: f.Kinds[PowerFailure]},
-		{What: "node processes", Count: f.Processes},
-		{What: "terms", Count: f.Terms},
-		{What: "snapshots installed", Count: f.Snapshots},
-		{What: "node states compared", Count: f.Compared},
+		{What: "node starts", Count: f.Processes},
+		{What: "leaders elected", Count: f.Terms},
+		{What: "copies of the state sent to a lagging node", Count: f.Snapshots},
+		{What: "log entries after which the nodes' states were compared", Count: f.Compared},
 	}
 }
 
