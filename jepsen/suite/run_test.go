@@ -58,6 +58,9 @@ type clientResult struct {
 	Outcomes   report.Outcomes
 	Idle       float64 `json:"idle_seconds"`
 	Findings   []string
+
+	Linearizability string
+	Evidence        map[string][]int
 }
 
 // withFaults runs the trial under injected faults and adds its figures to all.
@@ -129,6 +132,8 @@ func (run *trial) conclude(got *clientResult, all *testbed.Figures) {
 	page.Verdict = run.Verdict(got.Verdict)
 	page.Findings = slices.Concat(got.Findings, run.Findings())
 	page.Facts = append(page.Facts, "to reproduce: "+run.makeCommand())
+	page.Linearizability = got.Linearizability
+	page.Evidence = got.Evidence
 	page.Clients = trialClients
 	page.Figures = sum.List()
 	page.Outcomes = got.Outcomes
@@ -148,10 +153,7 @@ func (run *trial) loadHistory() (err error) {
 	}
 	run.page.Holds = true
 	leases, err := loadFile(filepath.Join(run.dir, "history", "leases.jsonl"), history.LoadLeases)
-	for i, b := range leases {
-		run.page.History = append(run.page.History, history.Op{
-			ID: i, Client: b.Client, Kind: history.Acquire, Call: b.From, Return: b.To, Status: history.OK})
-	}
+	run.page.History = report.HoldsOf(leases)
 	return err
 }
 

@@ -70,7 +70,7 @@ const text = `<!doctype html>
 {{end}}{{with .Violations}}<h2>{{if eq $.Verdict "undecided"}}What is missing{{else}}What went wrong{{end}}</h2>
 {{range shown .}}{{template "violation" .}}{{end}}{{with folded .}}<details><summary>Show {{len .}} more</summary>
 {{range .}}{{template "violation" .}}{{end}}</details>
-{{end}}{{end}}{{if .Timed}}<h2>Availability</h2>
+{{end}}{{end}}{{if .Measured}}<h2>Availability</h2>
 {{if or .FaultRows .TermRows}}<details><summary>Show faults and leaders as tables</summary>
 <div class="scroll" tabindex="0" role="region" aria-label="tables of faults and leaders">
 <table><caption>Faults</caption><thead><tr><th scope="col">fault</th><th scope="col">node</th><th scope="col" class="n">from</th><th scope="col" class="n">for</th><th scope="col" class="n">first response after it</th></tr></thead>
@@ -113,7 +113,9 @@ const text = `<!doctype html>
 <li>A client holds its locks in a <b>session</b>, which it opens, renews and closes. The session expires if the client is silent for its time to live (<b>TTL</b>).</li>
 <li>To <b>inspect</b> a lock is to ask who holds it. To <b>store</b> is to save a value in it.</li>
 <li>The <b>leader</b> is the node that puts all calls in order, in a <b>log</b>. The other nodes are <b>followers</b>, and a <b>quorum</b> is a majority of the nodes.</li>
-<li>The <b>seed</b> determines the test's random choices.</li></ul>
+<li>The <b>seed</b> determines the test's random choices.</li>
+{{range $term, $meaning := .Glossary}}<li><b>{{$term}}</b>: {{$meaning}}.</li>
+{{end}}</ul>
 {{with .NotTried}}<h2>What was not tried</h2>
 <ul>{{range .}}<li>{{.}}</li>{{end}}</ul>
 {{end}}</main></body></html>

@@ -50,7 +50,8 @@ type Page struct {
 	Linearizability string
 	Note            string // shown under the verdict
 	Facts           []string
-	NotTried        []string // what the run could not test, and why
+	NotTried        []string          // what the run could not test, and why
+	Glossary        map[string]string // further terms, such as the names of faults
 	Findings        []string
 	Evidence        map[string][]int // by finding, the IDs of the operations that it names
 	Figures         []Figure
@@ -71,7 +72,8 @@ type drawing struct {
 	Page
 	Summary    string
 	Violations []violation
-	Timed      bool // the history is long enough for rates and latencies
+	Timed      bool // the history is long enough for a time axis
+	Measured   bool // it also has enough operations for rates and latencies
 	Kinds      []kindOutcomes
 	Gaps       []gap
 	Time       axis
@@ -112,6 +114,7 @@ func (p Page) Write(w io.Writer) error {
 	d.Summary = p.summary(last)
 	d.Kinds = p.Outcomes.kinds()
 	d.Timed = last >= timedMin
+	d.Measured = d.Timed && len(p.History) >= measuredMin
 	d.Violations = p.violations()
 	d.rows()
 	d.rate()
@@ -124,6 +127,9 @@ func (p Page) Write(w io.Writer) error {
 // timedMin is the shortest history whose times are taken for real. In a shorter one, they probably
 // only number the events.
 const timedMin = int64(time.Millisecond)
+
+// measuredMin is the fewest operations whose rates and percentiles mean anything.
+const measuredMin = 20
 
 // rebase moves the first call to 0 if the clock began long before it, as Unix time did. A page with
 // faults or nodes is from a test bed, whose clock begins with the run.

@@ -4,8 +4,10 @@ package testbed
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/jepsen/internal/nemesis"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 )
 
@@ -34,8 +36,12 @@ func (t *Trial) Figures() Figures {
 func (t *Trial) Draw(page *report.Page, began time.Time) {
 	now := time.Now() // the end of whatever has not ended
 	at := func(when time.Time) int64 { return int64(cmp.Or(when, now).Sub(began)) }
-	for _, line := range t.NotTried() {
-		page.Facts = append(page.Facts, "NOT TRIED: "+line)
+	page.NotTried = append(page.NotTried, t.NotTried()...)
+	page.Glossary = make(map[string]string)
+	for _, f := range slices.Concat(nemesis.ProcessFaults(), nemesis.NetworkFaults()) {
+		if slices.ContainsFunc(t.Events, func(e Event) bool { return e.Fault == f.Name }) {
+			page.Glossary[f.Name] = f.Description
+		}
 	}
 	for _, e := range t.Events {
 		page.Faults = append(page.Faults, report.Fault{Name: e.Fault, Target: e.Target, Begin: at(e.Begin), End: at(e.End)})
