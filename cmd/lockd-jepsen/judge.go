@@ -40,8 +40,9 @@ JSON operation per line, as lockd-jepsen test saves it:
    "call":10,"return":25,"status":"ok"}
 
 (on one line; times are nanoseconds on a single clock). Omit what the service
-does not report: tokens, grant IDs, positions, TTLs. The Go type history.Op
-documents all fields. "-" is standard input.
+does not report: tokens, positions, TTLs. If a session uses several locks, give
+each acquire and its release a "grant" with a number of your choice. The Go type
+history.Op documents all fields. "-" is standard input.
 
 Exit codes: 0 pass, 1 violated, 2 undecided, 65 if FILE is not a history.`,
 		RunE: func(command *cobra.Command, args []string) error {

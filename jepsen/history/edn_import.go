@@ -1,6 +1,8 @@
 package history
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -17,9 +19,9 @@ type Lock struct {
 }
 
 // FromEDN reads and validates a history in Jepsen's format: maps with :process, :type (:invoke,
-// then :ok, :fail or :info) and :f (:acquire or :release). It skips maps whose :process is not a
-// number, such as :nemesis. Any other operation is an error, because a verdict on part of a history
-// says nothing about the whole.
+// then :ok, :fail or :info) and :f (:acquire or :release). It skips the faults of a :process such
+// as :nemesis. Any other operation is an error, because a verdict on part of a history says nothing
+// about the whole. Errors name the offending line.
 //
 // The holder is the :client in the map or its :value, in which case every process must name its
 // client. Otherwise the holder is the process. A release applies to a lock of the same holder. An
@@ -38,13 +40,18 @@ func FromEDN(r io.Reader, lock Lock) (History, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := importer{lock: lock, open: make(map[int64]int), sessions: make(map[clientLock]uint64)}
+	f := importer{
+		lock: lock, open: make(map[int64]int), keys: make(map[string]any), sessions: make(map[clientLock]uint64),
+	}
 	if err := f.findClients(events); err != nil {
 		return nil, err
 	}
 	for i, event := range events {
 		process, is := event.process()
 		if !is {
+			if kind, _ := event.get("f").(keyword); kind == "acquire" || kind == "release" {
+				return nil, fmt.Errorf("line %d: :process is %#v, want a number from 0", event.line, event.get("process"))
+			}
 			continue
 		}
 		f.now++
@@ -52,10 +59,10 @@ func FromEDN(r io.Reader, lock Lock) (History, error) {
 			f.now = max(f.now, at)
 		}
 		if err := f.event(i, process, event); err != nil {
-			return nil, fmt.Errorf("map %d, of process %d: %w", i, process, err)
+			return nil, fmt.Errorf("line %d: %w", event.line, err)
 		}
 	}
-	return f.h, f.h.Validate()
+	return f.h, f.h.validate(f.lines)
 }
 
 // An importer builds a history from EDN events.
@@ -63,15 +70,12 @@ type importer struct {
 	lock     Lock
 	now      int64
 	h        History
+	lines    []int                 // of the invocations in h
+	keys     map[string]any        // lock name -> its EDN value
 	open     map[int64]int         // process -> index in h of its pending operation
 	clients  map[int64]any         // process -> client; nil if each process is its own client
 	sessions map[clientLock]uint64 // used unless process numbers serve as session IDs
 }
-
-// anyGrant is the ID of every grant, because Jepsen does not identify them: a release applies to
-// any grant of its session. A crashed process's release can arrive late and end a grant that its
-// client has acquired since.
-const anyGrant = 1
 
 // A clientLock is one client of one lock. Each gets its own session, because a client's holds on
 // different locks are independent.
@@ -112,11 +116,14 @@ func (f *importer) findClients(events []ednMap) error {
 	for _, event := range events {
 		process, is := event.process()
 		client := f.field(event, "client")
-		if !is || !isName(client) {
+		if !is || client == nil {
 			continue
 		}
+		if !isName(client) {
+			return fmt.Errorf("line %d: :client must be a string, a keyword or a number", event.line)
+		}
 		if known := clients[process]; known != nil && known != client {
-			return fmt.Errorf("process %d is client %v and client %v", process, known, client)
+			return fmt.Errorf("line %d: process %d is client %v and client %v", event.line, process, known, client)
 		}
 		clients[process] = client
 	}
@@ -126,7 +133,8 @@ func (f *importer) findClients(events []ednMap) error {
 	f.clients = clients
 	for _, event := range events {
 		if process, is := event.process(); is && clients[process] == nil {
-			return fmt.Errorf("process %d has no :client: add one to its maps, or remove it from all maps", process)
+			return fmt.Errorf("line %d: process %d has no :client: add one to its maps, or remove it from all maps",
+				event.line, process)
 		}
 	}
 	return nil
@@ -160,8 +168,7 @@ func (f *importer) event(i int, process int64, event ednMap) error {
 		return fmt.Errorf(":%s of a :%s without an :invoke", how, kind)
 	default:
 		delete(f.open, process)
-		f.complete(&f.h[at], how, event)
-		return nil
+		return f.complete(&f.h[at], how, event)
 	}
 }
 
@@ -170,10 +177,17 @@ func (f *importer) invoke(i int, process int64, kind Kind, event ednMap) error {
 	if err != nil {
 		return err
 	}
+	token, err := f.token(event)
+	if err := cmp.Or(err, f.checkUnread(event)); err != nil {
+		return err
+	}
+	if token > 0 && kind == Acquire {
+		return errors.New("no check reads the token of an :invoke: put it in the :ok")
+	}
+	// Jepsen has no grant IDs, so a release applies to any grant of its session. A crashed
+	// process's release can arrive late and end a grant that its client has acquired since.
 	o := Op{ID: i, Client: int(process), Session: f.session(process, name), Kind: kind, Call: f.now, Status: Unknown}
-	if kind == Release {
-		o.Grant = anyGrant
-	} else {
+	if kind == Acquire {
 		o.Wait = -1
 		o.Wants = []LockSpec{{Name: name, Mode: Exclusive}}
 		if f.lock.Limit > 0 {
@@ -185,6 +199,7 @@ func (f *importer) invoke(i int, process int64, kind Kind, event ednMap) error {
 	}
 	f.open[process] = len(f.h)
 	f.h = append(f.h, o)
+	f.lines = append(f.lines, event.line)
 	return nil
 }
 
@@ -196,7 +211,12 @@ func (f *importer) name(event ednMap) (string, error) {
 	if !isName(key) {
 		return "", fmt.Errorf(":value is %v, want [name value]", event.get("value"))
 	}
-	return fmt.Sprint(key), nil
+	name := fmt.Sprint(key)
+	if known := f.keys[name]; known != nil && known != key {
+		return "", fmt.Errorf("the name %s appears with two types, so it could be one lock or two", name)
+	}
+	f.keys[name] = key
+	return name, nil
 }
 
 func (f *importer) session(process int64, name string) uint64 {
@@ -214,22 +234,57 @@ func (f *importer) session(process int64, name string) uint64 {
 }
 
 // complete records an operation's response. :info means that there was none.
-func (f *importer) complete(o *Op, how keyword, event ednMap) {
+func (f *importer) complete(o *Op, how keyword, event ednMap) error {
+	if key, _ := f.value(event); key != nil && f.session(int64(o.Client), fmt.Sprint(key)) != o.Session {
+		return fmt.Errorf("the lock %v is not the one in the :invoke", key)
+	}
 	if how == "info" {
-		return
+		return nil
 	}
 	o.Status, o.Return = OK, f.now
-	switch {
-	case how == "fail":
-		o.Status, o.Code = Fail, code(event.get("error"))
-	case o.Kind == Acquire:
-		o.Grant = anyGrant
-		for _, what := range []keyword{"token", "fence"} {
-			if token, is := f.field(event, what).(int64); is && token > 0 {
-				o.Tokens = []uint64{uint64(token)}
-			}
+	if how == "fail" {
+		o.Status, o.Code = Fail, code(f.field(event, "error"))
+		return nil
+	}
+	token, err := f.token(event)
+	if token > 0 && o.Kind == Acquire {
+		o.Tokens = []uint64{token}
+	}
+	return cmp.Or(err, f.checkUnread(event))
+}
+
+// token returns the map's fencing token, or 0 if it has none.
+func (f *importer) token(event ednMap) (token uint64, err error) {
+	_, value := f.value(event)
+	inner, _ := value.(ednMap)
+	for _, given := range []any{event.get("fence"), event.get("token"), inner.get("fence"), inner.get("token")} {
+		switch n, is := given.(int64); {
+		case given == nil:
+		case !is || n < 0:
+			return 0, fmt.Errorf("the token is %#v, want an integer from 0 to 2^63-1", given)
+		case token != 0 && token != uint64(n):
+			return 0, fmt.Errorf("two tokens, %d and %d", token, n)
+		default:
+			token = uint64(n)
 		}
 	}
+	return token, nil
+}
+
+// checkUnread rejects what seems to describe the lock, its holder or its token in a way that the
+// importer does not read. Other keys are allowed, because Jepsen's tests add many of their own.
+func (f *importer) checkUnread(event ednMap) error {
+	_, value := f.value(event)
+	if _, is := value.(ednMap); !is && value != nil {
+		return fmt.Errorf("no check reads the :value %v: want nil, a map with :client or :fence, or [name value] "+
+			"in a keyed history", value)
+	}
+	for _, key := range []keyword{"name", "key", "lock", "wants", "mode", "permits", "session", "owner", "tokens", "ttl"} {
+		if f.field(event, key) != nil {
+			return fmt.Errorf("no check reads :%s: remove it, or use JSON, as in lockd's history.jsonl", key)
+		}
+	}
+	return nil
 }
 
 // code converts an :error to a code. For a vector such as [:not-found "..."], it uses the first
@@ -238,8 +293,10 @@ func code(value any) string {
 	if parts, is := value.([]any); is && len(parts) > 0 {
 		value = parts[0]
 	}
-	if word, is := value.(keyword); is {
-		return strings.ReplaceAll(string(word), "-", "_")
+	word, is := value.(keyword)
+	code := strings.ReplaceAll(string(word), "-", "_")
+	if !is || code == NoSession || code == Abandoned { // these allow an effect, which :fail rules out
+		return "refused"
 	}
-	return "refused"
+	return code
 }

@@ -23,10 +23,10 @@ func TestFromEDN(t *testing.T) {
 	}
 	want := History{
 		{ID: 0, Client: 3, Kind: Acquire, Session: 3, Owner: "0", Wants: []LockSpec{{Name: "lock", Mode: Exclusive}},
-			Wait: -1, Grant: 1,
+			Wait: -1,
 			Call: 10, Return: 20, Status: OK, Tokens: []uint64{7}},
-		{ID: 2, Client: 1, Kind: Release, Session: 1, Grant: 1, Call: 11, Return: 30, Status: Fail, Code: "not_held"},
-		{ID: 5, Client: 3, Kind: Release, Session: 3, Grant: 1, Call: 40, Status: Unknown},
+		{ID: 2, Client: 1, Kind: Release, Session: 1, Call: 11, Return: 30, Status: Fail, Code: "not_held"},
+		{ID: 5, Client: 3, Kind: Release, Session: 3, Call: 40, Status: Unknown},
 	}
 	for name, text := range map[string]string{
 		"lines":    strings.Join(lines, "\n"),
@@ -70,6 +70,8 @@ func TestFromEDNWithClients(t *testing.T) {
 
 func TestFromEDNRefuses(t *testing.T) {
 	const ask = "{:process 1 :type :invoke :f :acquire}\n"
+	const keyed = "{:process 1 :type :invoke :f :acquire :value [:x nil]}\n"
+	const granted = "{:process 1 :type :ok :f :acquire "
 	for name, c := range map[string]struct {
 		text, want string
 		lock       Lock
@@ -92,7 +94,18 @@ func TestFromEDNRefuses(t *testing.T) {
 		"more after the unknown": {text: ask + "{:process 1 :type :info :f :acquire}" + ask, want: "operation pending"},
 		"no key":                 {text: ask, want: "want [name value]", lock: Lock{Keyed: true}},
 		"two clients":            {text: "{:process 1 :client 1}{:process 1 :client 2}", want: "client 1 and client 2"},
-		"no client":              {text: "{:process 1 :client 1}{:process 2}", want: "process 2 has no :client"},
+		"a quoted token":         {text: ask + granted + `:fence "5"}`, want: `line 2: the token is "5"`},
+		"a huge token":           {text: ask + granted + ":fence 18446744073709551616N}", want: "line 2: the token is"},
+		"two tokens":             {text: ask + granted + ":fence 1 :value {:token 2}}", want: "line 2: two tokens"},
+		"a key twice":            {text: ask + granted + ":fence 1 :fence 2}", want: "line 2: :fence appears twice"},
+		"a bare value":           {text: ask + granted + ":value 7}", want: "line 2: no check reads the :value 7"},
+		"a name, but not keyed":  {text: keyed, want: "line 1: no check reads the :value"},
+		"a name elsewhere":       {text: ask + granted + ":lock :x}", want: "line 2: no check reads :lock"},
+		"a named process":        {text: ask + `{:process "a" :f :acquire}`, want: `line 2: :process is "a"`},
+		"a client in a vector":   {text: ask + granted + ":client [1]}", want: "line 2: :client must be"},
+		"another name": {text: keyed + granted + ":value [:y nil]}", want: "line 2: the lock y",
+			lock: Lock{Keyed: true}},
+		"no client": {text: "{:process 1 :client 1}{:process 2}", want: "process 2 has no :client"},
 	} {
 		if h, err := FromEDN(strings.NewReader(c.text), c.lock); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v %v, want %q", name, h, err, c.want)

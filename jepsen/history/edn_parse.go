@@ -2,7 +2,6 @@ package history
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -15,14 +14,17 @@ type keyword string
 // A symbol is any other EDN word, including floats and characters, which lock histories do not use.
 type symbol string
 
-// An ednMap holds alternating keys and values.
-type ednMap []any
+// An ednMap is a map, and the line on which it begins.
+type ednMap struct {
+	pairs []any // alternating keys and values
+	line  int
+}
 
 // get returns the value of a key, or nil if there is none, as in Clojure.
 func (m ednMap) get(key keyword) any {
-	for i := 0; i+1 < len(m); i += 2 {
-		if m[i] == any(key) {
-			return m[i+1]
+	for i := 0; i+1 < len(m.pairs); i += 2 {
+		if m.pairs[i] == any(key) {
+			return m.pairs[i+1]
 		}
 	}
 	return nil
@@ -36,13 +38,21 @@ type ednReader struct {
 	text  []byte
 	at    int
 	depth int
+
+	counted, newlines int // text[:counted] has this many newlines
 }
 
 // ednDepthMax limits nesting, to protect the stack. A lock operation needs three levels.
 const ednDepthMax = 64
 
 func (r *ednReader) errorf(what string) error {
-	return fmt.Errorf("line %d: %s", 1+bytes.Count(r.text[:r.at], []byte("\n")), what)
+	return fmt.Errorf("line %d: %s", r.line(), what)
+}
+
+func (r *ednReader) line() int {
+	r.newlines += bytes.Count(r.text[r.counted:r.at], []byte("\n"))
+	r.counted = r.at
+	return 1 + r.newlines
 }
 
 // values parses values up to the closing bracket end, or to the end of the input if end is 0.
@@ -93,11 +103,7 @@ func (r *ednReader) value() (any, error) {
 	case '(':
 		return r.values(')')
 	case '{':
-		pairs, err := r.values('}')
-		if err == nil && len(pairs)%2 != 0 {
-			err = r.errorf("map key has no value")
-		}
-		return ednMap(pairs), err
+		return r.pairs()
 	case '"':
 		return r.quoted()
 	case ')', ']', '}':
@@ -109,6 +115,28 @@ func (r *ednReader) value() (any, error) {
 		return symbol(`\` + string(r.text[r.at:r.at+size]) + r.word(r.at+size)), nil
 	}
 	return atom(r.word(r.at - 1)), nil
+}
+
+// pairs parses a map after its opening brace.
+func (r *ednReader) pairs() (any, error) {
+	line := r.line()
+	pairs, err := r.values('}')
+	if err != nil {
+		return nil, err
+	}
+	if len(pairs)%2 != 0 {
+		return nil, r.errorf("map key has no value")
+	}
+	seen := make(map[keyword]bool)
+	for i := 0; i < len(pairs); i += 2 {
+		if key, is := pairs[i].(keyword); is {
+			if seen[key] {
+				return nil, r.errorf(fmt.Sprintf(":%s appears twice", key))
+			}
+			seen[key] = true
+		}
+	}
+	return ednMap{pairs, line}, nil
 }
 
 // tagged parses what follows a #: a set, or a tag and its value.
@@ -205,12 +233,15 @@ func ednMaps(text []byte) ([]ednMap, error) {
 		}
 	}
 	maps := make([]ednMap, len(values))
+	line := 1
 	for i, value := range values {
 		m, is := value.(ednMap)
 		if !is {
-			return nil, errors.New("element " + strconv.Itoa(i) + " is not a map: want one map per invocation or completion")
+			return nil, fmt.Errorf("line %d or later: element %d is not a map: want one map per invocation or completion",
+				line, i)
 		}
 		maps[i] = m
+		line = m.line
 	}
 	return maps, nil
 }

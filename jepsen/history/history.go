@@ -8,11 +8,9 @@ package history
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 )
 
 // Kind is the type of an operation.
@@ -150,6 +148,11 @@ func (o *Op) Indeterminate() bool {
 	return o.Status == Unknown || o.Status == Fail && o.Code == NoSession
 }
 
+// UsesGrant reports whether the operation applies to the grant of an earlier acquire.
+func (o *Op) UsesGrant() bool {
+	return o.Kind == Release || o.Kind == Extend || o.Kind == Store || o.Kind == Loss
+}
+
 // Names returns the names of the operation's locks.
 func (o *Op) Names() []string {
 	if o.Kind == Inspect {
@@ -186,107 +189,4 @@ func (h History) Unclosed() int {
 		}
 	}
 	return len(open)
-}
-
-// errorsMax limits the errors that Validate lists, because a recorder bug affects every operation.
-const errorsMax = 8
-
-// Validate checks that the history is well formed. A verdict on a history that no clients could
-// have observed is worthless.
-func (h History) Validate() error {
-	var errs []error
-	ids := make(map[int]bool, len(h))
-	busy := make(map[int]int64) // client -> return time of its last operation
-	var sessionless *Op         // the first operation without a session
-	sorted := slices.Clone(h)
-	sorted.Sort()
-	for i := range sorted {
-		o := &sorted[i]
-		if err := o.validate(); err != nil {
-			errs = append(errs, fmt.Errorf("operation %d: %w", o.ID, err))
-		}
-		if ids[o.ID] {
-			errs = append(errs, fmt.Errorf("operation %d appears twice", o.ID))
-		}
-		ids[o.ID] = true
-		if o.Kind == Loss || o.Kind == Ended {
-			continue
-		}
-		if until, known := busy[o.Client]; known && o.Call < until {
-			errs = append(errs, fmt.Errorf("operation %d: client %d still has an operation pending", o.ID, o.Client))
-		}
-		if o.Session == 0 && o.Kind != Inspect && o.Kind != Open {
-			if sessionless == nil {
-				sessionless = o
-			}
-			// The two clients would count as one reentrant holder, and any lock would pass.
-			if sessionless.Client != o.Client {
-				errs = append(errs,
-					fmt.Errorf(`operation %d: clients %d and %d have no session, or both 0: give each a "session" of its own, such as its number`,
-						o.ID, sessionless.Client, o.Client))
-			}
-		}
-		busy[o.Client] = o.Return
-		if o.Return == 0 {
-			busy[o.Client] = math.MaxInt64
-		}
-	}
-	if more := len(errs) - errorsMax; more > 0 {
-		errs = append(errs[:errorsMax], fmt.Errorf("and %d more", more))
-	}
-	return errors.Join(errs...)
-}
-
-func (o *Op) validate() error {
-	switch o.Kind {
-	case Open, Renew, Close, Release, Extend, Loss, Ended:
-	case Acquire:
-		if len(o.Wants) == 0 {
-			return errors.New(`acquire has no locks: set "wants", such as [{"name":"x","mode":"exclusive"}]`)
-		}
-		if o.TTL != 0 {
-			return errors.New(`acquire has a "ttl": set it on the open, and use one session per lock if locks have TTLs`)
-		}
-		if n := len(o.Tokens); o.Status == OK && n > 0 && n != len(o.Wants) {
-			return fmt.Errorf("%d tokens for %d names", n, len(o.Wants))
-		}
-	case Store:
-		if len(o.Wants) != 1 || len(o.Tokens) != 1 {
-			return errors.New(`store needs one name in "wants" and its token in "tokens"`)
-		}
-	case Inspect:
-		if o.Name == "" {
-			return errors.New(`inspect has no name: set "name"`)
-		}
-	default:
-		return fmt.Errorf("unknown kind %q: want open, renew, close, acquire, release, extend, store, inspect, loss or ended",
-			o.Kind)
-	}
-	if meant := strings.ReplaceAll(strings.ToLower(o.Code), "-", "_"); meant != o.Code &&
-		slices.Contains(checkedCodes, meant) {
-		return fmt.Errorf("code %q is not checked: use %q", o.Code, meant)
-	}
-	for _, w := range o.Wants {
-		switch {
-		case w.Name == "":
-			return errors.New("empty name")
-		case w.Mode != Exclusive && w.Mode != Shared && w.Mode != Permits:
-			return fmt.Errorf("unknown mode %q: want exclusive, shared or permits", w.Mode)
-		case w.Mode == Permits && (w.Permits == 0 || w.Limit == 0):
-			return errors.New("no permits or no limit")
-		}
-	}
-	switch o.Status {
-	case OK, Fail:
-		if o.Return == 0 {
-			return fmt.Errorf("%s without a response: set \"return\", or use the status unknown", o.Status)
-		}
-	case Unknown:
-	default:
-		return fmt.Errorf("unknown status %q: want ok, fail or unknown", o.Status)
-	}
-	if o.Return != 0 && o.Return < o.Call {
-		return errors.New("return precedes call")
-	}
-	return nil
 }

@@ -29,7 +29,7 @@ func all() History {
 			Holders: []Holder{{Session: 7, Mode: Exclusive, Token: 4}},
 		},
 		{
-			ID: 4, Client: 2, Kind: Acquire, Session: 8, Wants: []LockSpec{{Name: "a", Mode: Exclusive}}, Call: 9, Return: 10,
+			ID: 4, Client: 2, Kind: Acquire, Session: 7, Wants: []LockSpec{{Name: "a", Mode: Exclusive}}, Call: 9, Return: 10,
 			Status: Fail, Code: NoSession,
 		},
 		{ID: 5, Client: 1, Kind: Release, Session: 7, Grant: 3, Call: 10, Status: Unknown},

@@ -1,0 +1,48 @@
+package history
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// Load does not guess, and names the line. Each history consists of one session's calls.
+func TestLoadRefusesAmbiguity(t *testing.T) {
+	const (
+		x       = `"wants":[{"name":"x","mode":"exclusive"}]`
+		y       = `"wants":[{"name":"y","mode":"exclusive"}]`
+		acquire = `"status":"ok","kind":"acquire",`
+		release = `"status":"ok","kind":"release"`
+		open    = `"status":"ok","kind":"open"`
+	)
+	for want, ops := range map[string][]string{
+		`line 3: release could apply to two acquires (line 1 and line 2)`: {acquire + x, acquire + y, release},
+
+		`line 2: no check reads "name"`:          {acquire + x, release + `,"name":"x"`},
+		`line 2: no check reads "tokens"`:        {acquire + x, release + `,"tokens":[1]`},
+		`line 1: no check reads "ttl"`:           {`"status":"ok","kind":"renew","ttl":5`},
+		`line 1: no check reads "code"`:          {acquire + x + `,"code":"busy"`},
+		`line 1: no check reads "value"`:         {`"status":"ok","kind":"inspect","name":"x","value":"v"`},
+		`line 2: release has no "grant"`:         {acquire + x + `,"grant":1`, release},
+		`line 2: release has a "grant"`:          {acquire + x, release + `,"grant":1`},
+		`line 2: release applies to a whole`:     {acquire + x, release + "," + y},
+		`line 2: release could apply to another`: {acquire + x, release + `,"owner":"b"`},
+		`line 2: session 1 already has`:          {open, open},
+		`line 2: nothing says when session 1`:    {open, `"status":"fail","kind":"renew","code":"no_session"`},
+		`line 1: "wants" appears twice`:          {acquire + x + "," + y},
+		`line 1: only an acquire`:                {`"status":"fail","kind":"release","code":"abandoned"`},
+		`line 1: "ended" cannot fail`:            {`"status":"fail","kind":"ended"`},
+		`line 1: holder: unknown mode`:           {`"status":"ok","kind":"inspect","name":"x","holders":[{"session":1}]`},
+	} {
+		var text strings.Builder
+		for i, op := range ops {
+			fmt.Fprintf(&text, `{"id":%d,"session":1,"call":%d,"return":%d,%s}`+"\n", 100+i, 2*i, 2*i+1, op)
+		}
+		_, err := Load(strings.NewReader(text.String()))
+		assert.ErrorContains(t, err, want)
+	}
+	_, err := Load(strings.NewReader(`{"kind":"open","status":"ok","return":1}`))
+	assert.ErrorContains(t, err, `line 1: no time of the call`)
+}
