@@ -210,6 +210,8 @@ func (e *experiment) injectFaults(t *testing.T, lasts time.Duration) (finding st
 func findingKinds() map[string]string {
 	return map[string]string{
 		"no order of":              "no order",
+		". Yet client":             "no order",
+		"but its later":            "a session was used after its end",
 		"of its TTL left":          "a session expired early",
 		"was overtaken by":         "a waiter was overtaken",
 		"is impossible:":           "a response is impossible at its position",

@@ -83,7 +83,9 @@ func (w *witness) candidates(o *history.Op) (all []*history.Op) {
 	names := o.Names()
 	var acquires []*history.Op
 	for _, u := range w.unknown {
-		if u.Kind == history.Acquire && u.Call <= o.Return && seen[u.Session] {
+		// lockd's workloads leave a session after an unanswered acquire, but other recorders need not.
+		own := u.Session == o.Session && u.Code != history.Abandoned
+		if u.Kind == history.Acquire && u.Call <= o.Return && (seen[u.Session] || own) {
 			acquires = append(acquires, u)
 			names = append(names, u.Names()...)
 		}
@@ -98,14 +100,13 @@ func (w *witness) candidates(o *history.Op) (all []*history.Op) {
 		if u.Kind == history.Acquire || u.Call > o.Return || !holders[u.Session] {
 			continue
 		}
-		if u.Kind == history.Close && mayBeGone(w.lastAlive[u.Session], o) || u.Kind == history.Release &&
-			w.mayBeReleased(u, o) {
+		if u.Kind == history.Close && mayBeGone(w.lastAlive[u.Session], o) || u.UsesGrant() && w.mayBeReleased(u, o) {
 			all = append(all, u)
 		}
 	}
 	for _, session := range slices.Sorted(maps.Keys(holders)) {
 		s := w.lifetimes[session]
-		if s == nil || s.closed || !mayBeGone(w.lastAlive[session], o) {
+		if s == nil || s.closed != nil || !mayBeGone(w.lastAlive[session], o) {
 			continue
 		}
 		if s.earliestEnd() <= o.Return {

@@ -11,39 +11,44 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/model"
 )
 
-// A violation is the first response that makes a part non-linearizable. info is the result of
-// searching the history up to that point.
-type violation struct {
-	op   history.Op
-	info porcupine.LinearizationInfo
-}
-
-// findFirst bisects a non-linearizable part for its first violation. This works because every
-// extension of a non-linearizable prefix is non-linearizable. It returns false if any search
-// exceeds limit.
-func findFirst(m porcupine.Model, part history.History, limit time.Duration) (violation, bool) {
+// firstViolation describes a non-linearizable part that has no simple contradiction. It bisects the
+// part for the first impossible response, which works because every extension of a non-linearizable
+// prefix is non-linearizable. The finding names no operation if a search exceeds limit.
+func firstViolation(rules model.Rules, part history.History, limit time.Duration) Finding {
+	f := Finding{
+		What: fmt.Sprintf("There is no order of the operations on %s that explains their responses.", namesOf(part)),
+	}
 	answers := slices.DeleteFunc(slices.Clone(part), func(o history.Op) bool { return o.End() == math.MaxInt64 })
-	slices.SortFunc(answers, func(a, b history.Op) int { return cmp.Compare(a.End(), b.End()) })
+	slices.SortFunc(answers, func(a, b history.Op) int { return cmp.Compare(a.Return, b.Return) })
 	decided := true
-	var found violation
 	at := sort.Search(len(answers), func(i int) bool {
-		result, info := porcupine.CheckOperationsVerbose(m, operations(knownAt(part, answers[i].End())), limit)
-		decided = decided && result != porcupine.Unknown
-		if result != porcupine.Illegal {
-			return false
+		if !decided {
+			return true
 		}
-		found = violation{op: answers[i], info: info} // the earliest so far
-		return true
+		result := search(rules, knownAt(part, answers[i].Return), limit)
+		decided = result != porcupine.Unknown
+		return result == porcupine.Illegal
 	})
-	return found, decided && at < len(answers)
+	if !decided || at == len(answers) {
+		return f
+	}
+	o := &answers[at]
+	f.What += " The first impossible response came at " + instant(o.Return)
+	if tied := at+1 < len(answers) && answers[at+1].Return == o.Return; !tied && recorded(o) {
+		f.What += fmt.Sprintf(", when client %d %s", o.Client, deed(o))
+		f.Ops = []int{o.ID}
+	}
+	f.What += "."
+	return f
 }
 
-// knownAt returns the part as it was known at time t.
+// knownAt returns the part without the responses after time t.
 func knownAt(part history.History, t int64) (known history.History) {
 	for _, o := range part {
-		if o.Call > t {
+		if o.Call > t || o.End() > t && model.ReadOnly(&o) {
 			continue
 		}
 		if o.End() > t {
@@ -52,17 +57,4 @@ func knownAt(part history.History, t int64) (known history.History) {
 		known = append(known, o)
 	}
 	return known
-}
-
-func (v *violation) String() string {
-	return fmt.Sprintf("the first violation is the response at %v: %s", time.Duration(v.op.End()), v.op.String())
-}
-
-// annotated returns the data for a visualization, with the violation marked.
-func (v *violation) annotated() porcupine.LinearizationInfo {
-	v.info.AddAnnotations([]porcupine.Annotation{{
-		ClientId: v.op.Client, Start: v.op.End(), Description: "first violation", Details: v.String(),
-		BackgroundColor: "#b00020", TextColor: "#ffffff",
-	}})
-	return v.info
 }

@@ -97,13 +97,15 @@ func TestJepsenRegisters(t *testing.T) {
 // A search that times out does not pass.
 func TestUndecided(t *testing.T) {
 	var text strings.Builder
+	// One release cannot free two permits, but only the search knows that.
+	text.WriteString("{:client 0 :process 40 :type :invoke :f :release}\n")
 	for i := range 40 { // each might have been granted, in any order
-		fmt.Fprintf(&text, "{:process %d :type :invoke :f :acquire}\n", i)
+		fmt.Fprintf(&text, "{:client %d :process %d :type :invoke :f :acquire}\n", max(i-1, 0), i)
 	}
 	for i := range 40 {
 		fmt.Fprintf(&text, "{:process %d :type :ok :f :acquire}\n", i)
 	}
-	h, err := history.FromEDN(strings.NewReader(text.String()), history.Lock{Limit: 39})
+	h, err := history.FromEDN(strings.NewReader(text.String()), history.Lock{Limit: 38})
 	require.NoError(t, err)
 	got := Linearizable(h, 100*time.Millisecond)
 	if got.Verdict != Undecided || len(got.Findings) != 1 || !strings.Contains(got.Findings[0].What, "found in 100ms") {

@@ -2,8 +2,7 @@ package checker
 
 import (
 	"fmt"
-	"io"
-	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,10 +19,6 @@ type Linear struct {
 	Parts    int // locks, or groups of locks that were acquired together
 	Shown    int // operations that were linearized using the witness's order
 	Findings []Finding
-
-	// For the first non-linearizable part.
-	model porcupine.Model
-	info  porcupine.LinearizationInfo
 }
 
 // drift is the tolerated clock drift, as a fraction of a TTL.
@@ -33,7 +28,7 @@ const drift = 0.01
 // allows. It uses porcupine, which implements Lowe's version of the Wing and Gong algorithm. The
 // result does not depend on the positions that the service reports: they only suggest an order when
 // the search is slow (see narrowed). limit is the timeout for the full search of each part. Two
-// quicker attempts come first, each with a tenth of limit.
+// quicker attempts come first, each with a tenth of limit, and so does a look for contradictions.
 func Linearizable(h history.History, limit time.Duration) Linear {
 	if err := h.Validate(); err != nil {
 		return Linear{Verdict: Violated, Findings: []Finding{{What: "invalid history: " + err.Error()}}}
@@ -43,52 +38,52 @@ func Linearizable(h history.History, limit time.Duration) Linear {
 		w, _ := witnessOf(whole)
 		return w.order
 	})
-	h, early := addExpiries(h)
+	h, early := addExpiries(resolveGrants(h))
 	split, foreign := partition(splitAbandoned(h))
-	out := Linear{Verdict: Pass, Findings: append(early, foreign...)}
-	if len(out.Findings) > 0 {
-		out.Verdict = Violated
-	}
+	out := Linear{Verdict: Pass, Parts: len(split)}
+	var timeouts []Finding
 	short := max(limit/10, 1) // 0 means no limit
 	for _, part := range split {
 		out.Ops += countOps(part)
-		out.Parts++
-		m := modelOf(part)
-		if porcupine.CheckOperationsTimeout(m, operations(withoutAbandoned(part)), short) == porcupine.Ok {
+		rules := rulesOf(part)
+		if search(rules, withoutAbandoned(part), short) == porcupine.Ok {
 			continue
 		}
-		if ops, agrees := narrowed(part, witnessOrder()); agrees &&
-			porcupine.CheckOperationsTimeout(m, ops, short) == porcupine.Ok {
+		if found := contradictions(rules, part, limit); len(found) > 0 {
+			out.Findings = append(out.Findings, found...)
+			continue
+		}
+		if ops, agrees := narrowed(part, witnessOrder()); agrees && len(witnessOrder()) > 0 &&
+			porcupine.CheckOperationsTimeout(modelOf(part), ops, short) == porcupine.Ok {
 			out.Shown += countOps(part)
 			continue
 		}
-		result, info := porcupine.CheckOperationsVerbose(m, operations(part), limit)
-		switch result {
+		switch search(rules, part, limit) {
 		case porcupine.Ok:
-			continue
 		case porcupine.Illegal:
-			out.Verdict = Violated
-			finding := Finding{
-				What: "no order of the operations on " + namesOf(part) + " explains their responses", Ops: idsOf(part),
-			}
-			if out.model.Step == nil {
-				out.model, out.info = m, info
-				if f, found := findFirst(m, part, short); found {
-					out.info = f.annotated()
-					why, by := evidence(part, &f.op)
-					finding = Finding{What: finding.What + "; " + f.String() + why, Ops: append([]int{f.op.ID}, by...)}
-				}
-			}
-			out.Findings = append(out.Findings, finding)
+			out.Findings = append(out.Findings, firstViolation(rules, part, short))
 		default:
-			if out.Verdict == Pass {
-				out.Verdict = Undecided
-			}
-			out.Findings = append(out.Findings,
+			out.Verdict = Undecided
+			timeouts = append(timeouts,
 				Finding{What: fmt.Sprintf("no order of %d operations of %s found in %v", len(part), namesOf(part), limit)})
 		}
 	}
+	out.Findings = slices.Concat(out.Findings, firstFew(early), firstFew(foreign))
+	if len(out.Findings) > 0 {
+		out.Verdict = Violated
+	}
+	out.Findings = append(out.Findings, timeouts...)
 	return out
+}
+
+// sessionFindingsMax limits similar findings, because one loss of data ends every session.
+const sessionFindingsMax = 3
+
+func firstFew(found []Finding) []Finding {
+	if more := len(found) - sessionFindingsMax; more > 1 {
+		return append(found[:sessionFindingsMax], Finding{What: fmt.Sprintf("%d similar findings are omitted.", more)})
+	}
+	return found
 }
 
 // countOps counts the recorded operations that are unique to this part. The end of a session can be
@@ -103,56 +98,30 @@ func countOps(part history.History) (n int) {
 	return n
 }
 
-// Drawn reports whether Picture has a part to draw.
-func (l *Linear) Drawn() bool { return l.model.Step != nil }
-
-// Picture writes an HTML visualization of the first non-linearizable part, up to its first
-// violation. It returns false if there is no such part.
-func (l *Linear) Picture(w io.Writer) (bool, error) {
-	if !l.Drawn() {
-		return false, nil
-	}
-	return true, porcupine.Visualize(l.model, l.info, w)
-}
-
-func modelOf(part history.History) porcupine.Model {
+func rulesOf(part history.History) model.Rules {
 	rules := model.Rules{TriesOnly: true}
 	for i := range part {
 		if o := &part[i]; o.Kind == history.Acquire && o.Wait != 0 {
 			rules.TriesOnly = false
 		}
 	}
+	return rules
+}
+
+func modelOf(part history.History) porcupine.Model {
+	rules := rulesOf(part)
 	return porcupine.Model{
 		Init: func() any { return model.State{} },
 		Step: func(state, input, _ any) (bool, any) {
 			next, ok := rules.Step(state.(model.State), input.(*history.Op))
 			return ok, next
 		},
-		Equal:             func(a, b any) bool { return a.(model.State).Equal(b.(model.State)) },
-		Hash:              func(s any) uint64 { return s.(model.State).Hash() },
-		DescribeOperation: func(input, _ any) string { return input.(*history.Op).String() },
-		DescribeState:     func(s any) string { return s.(model.State).String() },
+		Equal: func(a, b any) bool { return a.(model.State).Equal(b.(model.State)) },
+		Hash:  func(s any) uint64 { return s.(model.State).Hash() },
 	}
 }
 
-func operations(part history.History) []porcupine.Operation {
-	last := int64(0)
-	for i := range part {
-		last = max(last, part[i].Call, part[i].Return)
-	}
-	ops := make([]porcupine.Operation, len(part))
-	for i := range part {
-		o := &part[i]
-		end := o.End()
-		if end == math.MaxInt64 {
-			end = last + 1 // last of all; the visualization needs a finite end
-		}
-		ops[i] = porcupine.Operation{ClientId: o.Client, Input: o, Call: o.Call, Return: end}
-	}
-	return ops
-}
-
-// namedMax limits the names or operations that a finding lists.
+// namedMax limits the names that a finding lists.
 const namedMax = 8
 
 func namesOf(part history.History) string {
@@ -174,11 +143,4 @@ func namesOf(part history.History) string {
 		}
 	}
 	return text
-}
-
-func idsOf(part history.History) (ids []int) {
-	for i := range part[:min(len(part), namedMax)] {
-		ids = append(ids, part[i].ID)
-	}
-	return ids
 }

@@ -1,7 +1,6 @@
 package checker
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
@@ -81,19 +80,5 @@ func TestFirstViolation(t *testing.T) {
 	got := Linearizable(h, time.Minute)
 	if len(got.Findings) != 1 || !slices.Equal(got.Findings[0].Ops, []int{11, 10}) {
 		t.Errorf("found %v, want operation 11, and 10 against it", got.Findings)
-	}
-}
-
-func TestPicture(t *testing.T) {
-	var page bytes.Buffer
-	bad := histories(t, "bad")["mutex_two_holders"]
-	got := Linearizable(bad, time.Minute)
-	if drawn, err := got.Picture(&page); err != nil || !drawn || !strings.Contains(page.String(), "acquire x") ||
-		!strings.Contains(page.String(), "first violation") {
-		t.Fatalf("got %v, %v, %v; want a picture of the acquire and the first violation", drawn, err, page.Len())
-	}
-	fine := Linearizable(histories(t, "good")["mutex_turns"], time.Minute)
-	if drawn, err := fine.Picture(&page); err != nil || drawn {
-		t.Fatalf("got %v, %v; want no picture", drawn, err)
 	}
 }

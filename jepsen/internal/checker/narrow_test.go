@@ -14,7 +14,7 @@ import (
 // splitOf returns the parts that Linearizable searches, and the witness's order.
 func splitOf(h history.History) ([]history.History, map[opKey]int) {
 	w, _ := witnessOf(h)
-	whole, _ := addExpiries(h)
+	whole, _ := addExpiries(resolveGrants(h))
 	split, _ := partition(splitAbandoned(whole))
 	return split, w.order
 }
@@ -47,10 +47,29 @@ func TestNarrowedIsSound(t *testing.T) {
 	}
 }
 
-// This semaphore part of 305 operations was undecided after a minute of searching. The witness's
-// order decides it immediately, once the first attempt has used up its tenth of the limit.
+// This semaphore part of 305 operations is undecided after a minute of plain searching.
+func TestHardSemaphore(t *testing.T) {
+	if got := Linearizable(historiesOf(t, "shown")["semaphore"], time.Minute); got.Verdict != Pass {
+		t.Errorf("%v, %v", got.Verdict, got.Findings)
+	}
+}
+
+// The last of forty concurrent readers has the first token, so the search tries every subset of the
+// other readers before it. The witness's order decides it.
 func TestWitnessOrderDecides(t *testing.T) {
-	got := Linearizable(historiesOf(t, "shown")["semaphore"], kit.Size(time.Minute, 10*time.Second))
+	var h history.History
+	for i := range 40 {
+		token := uint64(i + 2)
+		if i == 39 {
+			token = 1
+		}
+		h = append(h, history.Op{
+			ID: i, Client: i, Session: token, Kind: history.Acquire, Call: int64(i), Return: 100, Status: history.OK,
+			Wants: []history.LockSpec{{Name: "x", Mode: history.Shared}}, Tokens: []uint64{token},
+			At: &history.Position{Index: token},
+		})
+	}
+	got := Linearizable(h, kit.Size(time.Minute, 10*time.Second))
 	if got.Verdict != Pass || got.Ops == 0 || got.Shown != got.Ops {
 		t.Errorf("%v, %d of %d operations shown, %v", got.Verdict, got.Shown, got.Ops, got.Findings)
 	}
@@ -71,4 +90,13 @@ func TestNarrowedFindsWitnessOrder(t *testing.T) {
 			}
 		}
 	}
+}
+
+// operations returns a part for a plain search, without any of the checker's shortcuts.
+func operations(part history.History) []porcupine.Operation {
+	ops := make([]porcupine.Operation, len(part))
+	for i := range part {
+		ops[i] = porcupine.Operation{Input: &part[i], Call: part[i].Call, Return: part[i].End()}
+	}
+	return ops
 }

@@ -1,8 +1,39 @@
 package checker
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/lockd-io/lockd/jepsen/history"
 )
+
+// A grantKey identifies a grant, or several that history.Validate has found interchangeable.
+type grantKey struct{ session, id uint64 }
+
+func grantOf(o *history.Op) grantKey { return grantKey{o.Session, o.Grant} }
+
+// mayGrant reports whether o is an acquire that might have held its locks at some time.
+func mayGrant(o *history.Op) bool {
+	return o.Kind == history.Acquire && (o.Status == history.OK || o.Indeterminate() || o.Code == history.Abandoned)
+}
+
+// resolveGrants clears the grant IDs that no acquire of the same session has. Such an ID can only
+// belong to an acquire that got no response, whose grant has the ID 0 in the model.
+func resolveGrants(h history.History) history.History {
+	issued := make(map[grantKey]bool)
+	for i := range h {
+		if mayGrant(&h[i]) {
+			issued[grantOf(&h[i])] = true
+		}
+	}
+	h = slices.Clone(h)
+	for i := range h {
+		if o := &h[i]; o.UsesGrant() && o.Code != history.NotHeld && !issued[grantOf(o)] {
+			o.Grant = 0
+		}
+	}
+	return h
+}
 
 // partition splits a history into parts that can be checked independently. Locks that were ever
 // acquired together share a part. A session's end is in every part in which the session acquired a
@@ -18,9 +49,7 @@ func partition(h history.History) (all []history.History, found []Finding) {
 			names.union(all[0], name)
 		}
 	}
-	type ofSession struct{ session, grant uint64 }
-	grants := make(map[ofSession]string)  // one name of each grant
-	unanswered := make(map[uint64]string) // likewise for an acquire with an unknown outcome
+	grants := make(map[grantKey]string) // one name of each grant
 	sessions := make(map[uint64]map[string]bool)
 	for i := range h {
 		if o := &h[i]; o.Kind == history.Acquire {
@@ -29,11 +58,8 @@ func partition(h history.History) (all []history.History, found []Finding) {
 				sessions[o.Session] = make(map[string]bool)
 			}
 			sessions[o.Session][root] = true
-			switch {
-			case o.Status == history.OK || o.Code == history.Abandoned:
-				grants[ofSession{o.Session, o.Grant}] = root
-			case o.Status == history.Unknown:
-				unanswered[o.Session] = root
+			if mayGrant(o) {
+				grants[grantOf(o)] = root
 			}
 		}
 	}
@@ -52,15 +78,14 @@ func partition(h history.History) (all []history.History, found []Finding) {
 		case history.Acquire, history.Inspect:
 			put(names.find(o.Names()[0]), o)
 		case history.Release, history.Extend, history.Store, history.Loss:
-			root, known := grants[ofSession{o.Session, o.Grant}]
-			if !known {
-				root, known = unanswered[o.Session]
-			}
+			root, known := grants[grantOf(&o)]
 			switch {
 			case known:
 				put(root, o)
 			case o.Status == history.OK:
-				found = append(found, Finding{What: o.String() + ": that session was never given this grant", Ops: []int{o.ID}})
+				what := fmt.Sprintf("Client %d's %s succeeded at %s, but its session was never given that lock.",
+					o.Client, o.Kind, instant(o.Return))
+				found = append(found, Finding{What: what, Ops: []int{o.ID}})
 			}
 		case history.Close, history.Ended:
 			for root := range sessions[o.Session] {

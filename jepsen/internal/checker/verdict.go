@@ -12,7 +12,7 @@ type Verdict int
 
 // Verdicts.
 const (
-	Undecided Verdict = iota // timed out, which fails the run
+	Undecided Verdict = iota // timed out or saw too little, which fails the run
 	Pass
 	Violated
 )
@@ -32,12 +32,15 @@ func (v Verdict) String() string {
 // A Finding is one violation.
 type Finding struct {
 	What string
-	Ops  []int // IDs of the first few operations involved
+	Ops  []int // IDs of the recorded operations that cannot all be true, if known
 }
 
 func (f Finding) String() string {
 	if len(f.Ops) == 0 {
 		return f.What
+	}
+	if len(f.Ops) == 1 {
+		return fmt.Sprintf("%s (operation %d)", f.What, f.Ops[0])
 	}
 	return fmt.Sprintf("%s (operations %s)", f.What, strings.Trim(fmt.Sprint(f.Ops), "[]"))
 }

@@ -47,6 +47,7 @@ func Witnessed(h history.History) Witness {
 // witnessOf replays a history, and returns the witness and the number of operations with a
 // position.
 func witnessOf(h history.History) (w *witness, positions int) {
+	h = resolveGrants(h)
 	w = &witness{
 		lifetimes: lifetimes(h), lastAlive: make(map[uint64]history.Position), lastHeld: make(map[uint64]history.Position),
 		single: singleNames(h), uncertain: make(map[string][]uncertainty), order: make(map[opKey]int),
@@ -60,7 +61,7 @@ func witnessOf(h history.History) (w *witness, positions int) {
 				ops = append(ops, over)
 			}
 		case o.Indeterminate() || o.At == nil && o.Status == history.OK:
-			if o.Kind == history.Acquire || o.Kind == history.Release || o.Kind == history.Close {
+			if o.Kind == history.Acquire || o.Kind == history.Release || o.Kind == history.Loss || o.Kind == history.Close {
 				unknown := *o
 				unknown.Status = history.Unknown // its outcome or its position is unknown
 				w.unknown = append(w.unknown, &unknown)
@@ -130,7 +131,9 @@ func (w *witness) report(what string, ops ...*history.Op) {
 	}
 	f := Finding{What: what}
 	for _, o := range ops {
-		f.Ops = append(f.Ops, o.ID)
+		if o.Kind != "" { // not the initial value of checkValues
+			f.Ops = append(f.Ops, o.ID)
+		}
 	}
 	w.found = append(w.found, f)
 }

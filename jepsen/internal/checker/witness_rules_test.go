@@ -261,6 +261,7 @@ func TestWitnessRules(t *testing.T) {
 			s.refused(2, "x", history.Busy, 30)
 		}, "the lock was free"},
 		"refused because of a session that is over": {func(s *builder) {
+			s.add(history.Op{Kind: history.Open, Session: 1, TTL: 1})
 			s.refused(1, "x", history.NoSession, 10)
 			s.refused(2, "x", history.Busy, 30)
 		}, "the lock was free"},

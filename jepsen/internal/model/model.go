@@ -17,12 +17,12 @@ import (
 type hold struct {
 	want  history.LockSpec
 	token uint64 // 0 if unknown
-	after uint64 // for a first hold with an unknown token: an exclusive lower bound
+	after uint64 // for an unknown token: an exclusive lower bound
 }
 
 // A grant is the result of a successful acquire.
 type grant struct {
-	id      uint64 // 0 if the acquire got no response
+	id      uint64 // 0 if unknown
 	session uint64
 	owner   string
 	holds   []hold
@@ -41,6 +41,25 @@ type Rules struct {
 	// TriesOnly means that no operation in the history waits. A try can then fail only because the
 	// lock is held, never because a waiter is ahead of it.
 	TriesOnly bool
+}
+
+// Ignores reports whether o changes no state, and is allowed in every state.
+func (r Rules) Ignores(o *history.Op) bool {
+	switch {
+	case !ReadOnly(o) || o.Status == history.OK:
+		return false
+	case o.Status == history.Unknown:
+		return true
+	case o.Kind == history.Acquire:
+		return o.Code != history.Busy || !r.TriesOnly
+	}
+	return o.Code != history.NotHeld
+}
+
+// ReadOnly reports whether o changes no state.
+func ReadOnly(o *history.Op) bool {
+	return o.Kind == history.Inspect || o.Kind == history.Extend || o.Kind == history.Store ||
+		o.Status == history.Fail && o.Code != history.Abandoned
 }
 
 // Step reports whether o's response is allowed in state s, and returns the next state. An operation
@@ -64,7 +83,8 @@ func (r Rules) Step(s State, o *history.Op) (State, bool) {
 }
 
 func (r Rules) acquire(s State, o *history.Op) (State, bool) {
-	next, admitted := s.give(o)
+	next, available := s.give(o)
+	admitted := available && !s.hasEnded(o.Session)
 	if o.Code == history.Abandoned {
 		if at, burnt := slices.BinarySearch(s.abandoned, o.Grant); burnt {
 			s.abandoned = slices.Delete(slices.Clone(s.abandoned), at, at+1) // the acquire occurs only once
@@ -87,20 +107,14 @@ func (r Rules) acquire(s State, o *history.Op) (State, bool) {
 		// Handled below.
 	}
 	if o.Code == history.Busy && r.TriesOnly {
-		return s, !admitted
+		return s, !available
 	}
 	return s, true
 }
 
-// give returns s with o's locks granted, or false if that is not allowed.
+// give returns s with o's locks granted, or false if their holders or tokens rule that out.
 func (s State) give(o *history.Op) (State, bool) {
-	if s.hasEnded(o.Session) {
-		return s, false
-	}
-	g := grant{session: o.Session, owner: o.Owner, holds: make([]hold, len(o.Wants))}
-	if o.Status == history.OK || o.Code == history.Abandoned {
-		g.id = o.Grant
-	}
+	g := grant{id: o.Grant, session: o.Session, owner: o.Owner, holds: make([]hold, len(o.Wants))}
 	next := s
 	next.grants = slices.Clone(s.grants)
 	depth := uint32(1)
@@ -114,16 +128,16 @@ func (s State) give(o *history.Op) (State, bool) {
 		if !ok {
 			return s, false
 		}
-		switch {
-		case n == 0 && token != 0:
+		if n == 0 && token != 0 {
 			if token <= next.token {
 				return s, false // tokens must increase
 			}
 			next.token = token
-		case n > 0 && token == 0:
-			token = own
 		}
 		g.holds[i] = hold{want: want, token: token}
+		if n > 0 && token == 0 {
+			g.holds[i] = own
+		}
 		if n == 0 && token == 0 && want.Mode != history.Permits {
 			g.holds[i].after = before
 		}
@@ -138,8 +152,8 @@ func (s State) give(o *history.Op) (State, bool) {
 }
 
 // admits reports whether o's owner can acquire a lock now. n is the number of grants that the owner
-// already has for the lock, and own is their token. An unknown token is set to token.
-func (s *State) admits(o *history.Op, want *history.LockSpec, token uint64) (own uint64, n uint32, ok bool) {
+// already has for the lock, and own is one of their holds. An unknown token is set to token.
+func (s *State) admits(o *history.Op, want *history.LockSpec, token uint64) (own hold, n uint32, ok bool) {
 	taken := uint64(want.Permits)
 	for i := range s.grants {
 		g := &s.grants[i]
@@ -151,27 +165,27 @@ func (s *State) admits(o *history.Op, want *history.LockSpec, token uint64) (own
 			mine := g.session == o.Session && g.owner == o.Owner
 			switch {
 			case h.want.Limit != want.Limit: // a different limit, or not a semaphore
-				return 0, 0, false
+				return hold{}, 0, false
 			case want.Mode == history.Permits:
 				taken += uint64(h.want.Permits)
 			case mine && h.want.Mode != want.Mode:
-				return 0, 0, false
+				return hold{}, 0, false
 			case mine:
 				if h.token != 0 && token != 0 && h.token != token {
-					return 0, 0, false // one hold has one token
+					return hold{}, 0, false // one hold has one token
 				}
 				n++
-				own = max(own, h.token)
+				own = *h
 			case want.Mode == history.Exclusive || h.want.Mode == history.Exclusive:
-				return 0, 0, false
+				return hold{}, 0, false
 			}
 		}
 	}
 	if want.Mode == history.Permits {
-		return 0, 0, taken <= uint64(want.Limit)
+		return hold{}, 0, taken <= uint64(want.Limit)
 	}
-	if n > 0 && token != 0 && own == 0 && !s.learn(o, want.Name, token) {
-		return 0, 0, false
+	if n > 0 && token != 0 && own.token == 0 && !s.learn(o, want.Name, token) {
+		return hold{}, 0, false
 	}
 	return own, n, true
 }
@@ -204,22 +218,13 @@ func (s State) find(session, id uint64) int {
 	return slices.IndexFunc(s.grants, func(g grant) bool { return g.id == id && g.session == session })
 }
 
-// findAny is like find, but also matches the grant of an acquire that got no response. A session
-// has at most one such grant, because its client makes no further calls.
-func (s State) findAny(session, id uint64) int {
-	if at := s.find(session, id); at >= 0 {
-		return at
-	}
-	return s.find(session, 0)
-}
-
 func (s State) release(o *history.Op) (State, bool) {
-	at := s.findAny(o.Session, o.Grant)
+	at := s.find(o.Session, o.Grant)
 	switch {
 	case o.Code == history.Abandoned:
 		return s.abandon(o), true
 	case o.Status == history.Fail:
-		return s, o.Code != history.NotHeld || s.find(o.Session, o.Grant) < 0
+		return s, o.Code != history.NotHeld || at < 0
 	case at < 0:
 		return s, o.Status == history.Unknown
 	}
@@ -246,7 +251,7 @@ func (s State) abandon(o *history.Op) State {
 func (s State) extended(o *history.Op) bool {
 	switch {
 	case o.Status == history.OK:
-		return s.findAny(o.Session, o.Grant) >= 0
+		return s.find(o.Session, o.Grant) >= 0
 	case o.Status == history.Fail && o.Code == history.NotHeld:
 		return s.find(o.Session, o.Grant) < 0
 	}

@@ -14,7 +14,12 @@ import (
 // grants appear as one hold.
 func (s State) allowsView(o *history.Op) bool {
 	seen := slices.Clone(o.Holders)
-	for _, have := range s.holders(o.Name) {
+	held := s.holders(o.Name)
+	// An unknown token matches any other, so it must not take the match of a known one.
+	knownFirst := func(a, b history.Holder) int { return cmp.Compare(b.Token, a.Token) }
+	slices.SortFunc(seen, knownFirst)
+	slices.SortFunc(held, knownFirst)
+	for _, have := range held {
 		at := slices.IndexFunc(seen, func(h history.Holder) bool {
 			return h.Session == have.Session && h.Owner == have.Owner && h.Mode == have.Mode && h.Permits == have.Permits &&
 				(h.Token == have.Token || h.Token == 0 || have.Token == 0)
@@ -75,32 +80,6 @@ func (g *grant) String() string {
 	return fmt.Sprintf("%d/%s #%d %v", g.session, g.owner, g.id, holds)
 }
 
-// String returns a human-readable form of the state.
-func (s State) String() string {
-	if len(s.grants) == 0 {
-		return "nothing is held"
-	}
-	var lines []string
-	for i := range s.grants {
-		g := &s.grants[i]
-		for _, h := range g.holds {
-			line := fmt.Sprintf("%s: %s by %d", h.want.Name, h.want.Mode, g.session)
-			if g.owner != "" {
-				line += "/" + g.owner
-			}
-			if h.want.Mode == history.Permits {
-				line += fmt.Sprintf(" (%d of %d)", h.want.Permits, h.want.Limit)
-			}
-			if h.token != 0 {
-				line += fmt.Sprintf(" token %d", h.token)
-			}
-			lines = append(lines, line)
-		}
-	}
-	slices.Sort(lines)
-	return strings.Join(lines, "\n")
-}
-
 // Holders returns the sessions that hold a name.
 func (s State) Holders(name string) (sessions []uint64) {
 	for _, h := range s.holders(name) {
@@ -109,12 +88,15 @@ func (s State) Holders(name string) (sessions []uint64) {
 	return sessions
 }
 
+// Grants returns the number of grants that are held.
+func (s State) Grants() int { return len(s.grants) }
+
 // Holds reports whether the session holds the grant.
 func (s State) Holds(session, id uint64) bool { return s.find(session, id) >= 0 }
 
 // Tokens returns the tokens of a held grant.
 func (s State) Tokens(session, id uint64) (tokens []uint64) {
-	if at := s.findAny(session, id); at >= 0 {
+	if at := s.find(session, id); at >= 0 {
 		for _, h := range s.grants[at].holds {
 			tokens = append(tokens, h.token)
 		}
