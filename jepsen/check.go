@@ -16,7 +16,7 @@ type Verdict string
 const (
 	Pass      Verdict = "pass"
 	Violated  Verdict = "violated"
-	Undecided Verdict = "undecided" // the check timed out, or there was nothing to check
+	Undecided Verdict = "undecided" // the check timed out, or the run tested too little
 )
 
 // A Result describes a checked history. As JSON, it is the output of lockd-jepsen test --json.
@@ -50,8 +50,41 @@ type Result struct {
 
 // Check checks that a history is linearizable, and that each response fits the log position that
 // the service reported for it, if any. searchTime limits the search in each group of names.
+//
+// A violation always wins. Otherwise the verdict is Undecided if no lock was granted, or if a
+// history of 100 or more operations ends with a long time in which every acquire failed: a third of
+// its length, from 5 to 30 s, and at least three TTLs. An invalid history is Undecided too.
 func Check(h history.History, searchTime time.Duration) *Result {
+	if err := h.Validate(); err != nil {
+		return &Result{
+			Verdict: Undecided, Linearizability: Undecided, Operations: len(h),
+			Findings: []string{"invalid history: " + err.Error()}, history: h,
+		}
+	}
+	r := findViolations(h, searchTime)
+	r.requireProgress(checker.ProgressOf(h))
+	return r
+}
+
+// requireProgress makes a result without a violation undecided if its run tested too little.
+func (r *Result) requireProgress(p checker.Progress) {
+	missing := p.Missing()
+	if missing == "" || r.Verdict == Violated {
+		return
+	}
+	r.Verdict = Undecided
+	r.Findings = append(r.Findings, missing)
+	if r.Linearizability == Pass {
+		r.Linearizability = Undecided
+	}
+}
+
+// findViolations checks a history from a correct recorder, so an invalid one is a violation.
+func findViolations(h history.History, searchTime time.Duration) *Result {
 	search, witness := checker.Linearizable(h, searchTime), checker.Witnessed(h)
+	if search.Verdict == checker.Violated {
+		witness.Findings = nil // it would repeat the violation, and list all its consequences
+	}
 	r := &Result{
 		Verdict: Verdict(search.Verdict.String()), Operations: len(h), Groups: search.Parts, Searched: search.Ops,
 		Shown: search.Shown, Witnessed: witness.Ops, Expired: h.Unclosed(), Outcomes: make(map[string]int),
@@ -64,10 +97,6 @@ func Check(h history.History, searchTime time.Duration) *Result {
 	if witness.Verdict == checker.Violated {
 		r.Verdict = Violated
 		r.Findings = append(r.Findings, describe(witness.Findings)...)
-	}
-	if len(h) == 0 {
-		r.Verdict = Undecided
-		r.Findings = append(r.Findings, "no call got a response")
 	}
 	return r
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
@@ -21,17 +22,20 @@ type LoadOptions struct {
 
 // RunLoad runs a load and checks its history. It is also a violation if one command gets two
 // different responses, or if a lock outlives all clients. If ctx ends, RunLoad checks the history
-// so far, after waiting up to 15 s for its locks to expire.
+// so far, after waiting up to 15 s for its locks to expire. A run of any size needs the grants
+// that Check describes.
 func RunLoad(ctx context.Context, load *workload.Load, o LoadOptions) *Result {
 	record := cmp.Or(o.Recorder, history.NewRecorder())
+	began := record.Now()
 	err := load.Run(ctx, record)
+	length := min(record.Now()-began, int64(load.Time))
 	if err == nil {
 		err = awaitNoHolders(ctx, load)
 	}
 	if o.OnRecorded != nil {
 		o.OnRecorded()
 	}
-	r := Check(record.History(), cmp.Or(o.SearchTime, 2*time.Minute))
+	r := findViolations(record.History(), cmp.Or(o.SearchTime, 2*time.Minute))
 	r.Seed = load.Seed
 	r.clients = load.Clients
 	r.Began = record.Began()
@@ -41,6 +45,9 @@ func RunLoad(ctx context.Context, load *workload.Load, o LoadOptions) *Result {
 			r.Verdict = Violated
 		}
 	}
+	progress := checker.ProgressOf(r.history)
+	progress.End = began + length // calls that hang leave no time in the history
+	r.requireProgress(progress)
 	return r
 }
 
@@ -59,9 +66,13 @@ func awaitNoHolders(ctx context.Context, load *workload.Load) error {
 }
 
 // RunEngine runs applications that use the Go client. It checks their local leases, and that their
-// fenced resource lost no write. An error means that the resource could not be read.
+// fenced resource lost no write. An error means that the resource could not be read. A run of any
+// size needs the grants that Check describes.
 func RunEngine(ctx context.Context, e *workload.Engine) (*Result, error) {
+	began := e.Clock()
 	leases, runErr := e.Run(ctx)
+	length := min(e.Clock()-began, int64(e.Time))
+	progress := checker.Progress{Grants: len(leases), Began: began, End: began + length, TTL: e.TTL}
 	tally, err := e.Resource.Tally()
 	if err != nil {
 		return nil, fmt.Errorf("the resource: %w", err)
@@ -71,7 +82,9 @@ func RunEngine(ctx context.Context, e *workload.Engine) (*Result, error) {
 	if len(leases) > 0 {
 		last := slices.MaxFunc(leases, func(a, b history.LocalLease) int { return cmp.Compare(a.To, b.To) })
 		r.Idle = time.Duration(e.Clock() - last.To).Seconds()
+		progress.LastUse = last.To
 	}
+	r.requireProgress(progress)
 	return r, nil
 }
 
@@ -90,11 +103,8 @@ func engineResult(leases []history.LocalLease, tally workload.Tally, runErr erro
 	if runErr != nil {
 		r.Findings = append(r.Findings, runErr.Error())
 	}
-	switch {
-	case len(r.Findings) > 0:
+	if len(r.Findings) > 0 {
 		r.Verdict = Violated
-	case len(leases) == 0:
-		r.Verdict, r.Findings = Undecided, []string{"no client ever held the lock"}
 	}
 	return r
 }

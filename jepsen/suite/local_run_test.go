@@ -120,6 +120,10 @@ func (l *localTrial) run(ctx context.Context, lasts time.Duration) {
 // judge returns the violations. A search that times out (checker.Undecided) is not a violation.
 func (l *localTrial) judge() (findings []string, got checker.Linear) {
 	got = checker.Linearizable(l.history, localSearch)
+	if missing := checker.ProgressOf(l.history).Missing(); missing != "" && got.Verdict == checker.Pass {
+		got.Verdict = checker.Undecided
+		got.Findings = []checker.Finding{{What: missing}}
+	}
 	all := checker.Witnessed(l.history).Findings
 	if got.Verdict == checker.Violated {
 		all = append(got.Findings, all...)

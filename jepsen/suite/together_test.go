@@ -224,6 +224,11 @@ func (run *trial) judgeTogether(trace *history.Trace, began time.Time) clientRes
 		got.Findings = append(got.Findings, found.String())
 		t.Error(found)
 	}
+	if missing := checker.ProgressOf(run.page.History).Missing(); missing != "" && len(findings) == 0 {
+		got.Verdict = checker.Undecided.String()
+		got.Findings = []string{missing}
+		t.Error(missing)
+	}
 	t.Log(holdsByClient(trace))
 	if run.workload != dnsName && run.workload != background {
 		caching := cachingOf(trace)
