@@ -2,6 +2,7 @@ package jepsen
 
 import (
 	"context"
+	"crypto/rand"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -71,6 +72,7 @@ type dying struct {
 
 func (d dying) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if time.Now().Before(d.at) {
+		time.Sleep(time.Millisecond) // otherwise all calls are simultaneous
 		return d.Backend.Do(ctx, c)
 	}
 	<-ctx.Done()
@@ -83,7 +85,7 @@ func TestRunsNeedEvidence(t *testing.T) {
 	for life, want := range map[time.Duration]Verdict{0: Undecided, 2 * time.Second: Undecided, time.Hour: Pass} {
 		synctest.Test(t, func(t *testing.T) {
 			open := func(int) (backend.Backend, error) {
-				return dying{storetest.Open(t, "mem://"), time.Now().Add(life)}, nil
+				return dying{storetest.Open(t, "mem://"+rand.Text()), time.Now().Add(life)}, nil
 			}
 			b, err := open(0)
 			require.NoError(t, err)
@@ -93,9 +95,13 @@ func TestRunsNeedEvidence(t *testing.T) {
 			}, LoadOptions{})
 			assert.Equal(t, want, r.Verdict, "load, %v: %q", life, r.Findings)
 
+			clock := func() int64 {
+				time.Sleep(time.Millisecond) // a holder spins on its clock
+				return time.Now().UnixNano()
+			}
 			r, err = RunEngine(t.Context(), &workload.Engine{
 				Clients: 1, FirstClient: 1, Time: length, TTL: time.Second, Name: "x", Work: time.Millisecond,
-				Resource: new(workload.Resource), Clock: history.NewRecorder().Now, Open: open,
+				Resource: new(workload.Resource), Clock: clock, Open: open,
 			})
 			require.NoError(t, err)
 			assert.Equal(t, want, r.Verdict, "engine, %v: %q", life, r.Findings)

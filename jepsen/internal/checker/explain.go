@@ -90,7 +90,7 @@ func (w *witness) candidates(o *history.Op) (all []*history.Op) {
 			names = append(names, u.Names()...)
 		}
 	}
-	holders := make(map[uint64]bool)
+	holders := map[uint64]bool{o.Session: true} // a release need not name its locks
 	for _, name := range names {
 		for _, session := range w.state.Holders(name) {
 			holders[session] = true
