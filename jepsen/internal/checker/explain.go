@@ -83,7 +83,7 @@ func (w *witness) candidates(o *history.Op) (all []*history.Op) {
 	names := o.Names()
 	var acquires []*history.Op
 	for _, u := range w.unknown {
-		// lockd's workloads leave a session after an unanswered acquire, but other recorders need not.
+		// In another recorder's history, a session can continue after an unanswered acquire.
 		own := u.Session == o.Session && u.Code != history.Abandoned
 		if u.Kind == history.Acquire && u.Call <= o.Return && (seen[u.Session] || own) {
 			acquires = append(acquires, u)
