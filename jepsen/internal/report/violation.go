@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// violationsShown is how many findings are open at first. Later ones tend to have the same cause.
+	// violationsShown is how many findings are open at first. Later ones often share their cause.
 	violationsShown = 2
 	// timelinesMax limits the timelines, because each one scans the history.
 	timelinesMax = 50
