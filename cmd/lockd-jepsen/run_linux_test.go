@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/servers"
@@ -91,6 +92,9 @@ func TestRunJudgesAfterCtrlC(t *testing.T) {
 
 func TestKilledRunLeavesNoPausedNode(t *testing.T) {
 	t.Parallel()
+	// Adopt the nodes, as a container's shell would. Otherwise the kernel resumes their orphaned
+	// process groups, and they can end on their own.
+	require.NoError(t, unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
 	r := startRun(t, "--only", "all-pause", "--time", "1h")
 	r.awaitOutput("all-pause: ")
 	require.Equal(t, 3, r.nodes())

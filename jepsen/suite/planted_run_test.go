@@ -244,6 +244,7 @@ func findingKinds() map[string]string {
 		"panic: ":                  "a process panics",
 		"got no response for":      "a call hangs",
 		"did not exit":             "a process does not exit",
+		fsmbug.Err.Error():         "a node reports a bug",
 	}
 }
 
