@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
@@ -28,9 +29,7 @@ type testRun struct {
 // startRun offers no program but lockd, and settings that would break a node or a command.
 func startRun(t *testing.T, flags ...string) *testRun {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("make test does not build lockd-jepsen")
-	}
+	kit.Large(t)
 	bin := t.TempDir()
 	require.NoError(t, os.Symlink(servers.Program(t), filepath.Join(bin, "lockd")))
 	out := t.TempDir()

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -65,8 +66,11 @@ func (p *plantedFault) catchRootless(t *testing.T, lockd string) (last rootlessR
 		}
 		require.NoError(t, err)
 		last = run
-		if r.Verdict != jepsen.Pass { // as with root, a cluster that does not recover counts
-			return last, fmt.Sprintf("%s: %s", r.Verdict, kindOf(r.Findings[0]))
+		// As with root, a cluster that does not recover counts, but a search that times out does not.
+		for _, found := range r.Findings {
+			if r.Verdict != jepsen.Pass && !strings.Contains(found, " found in ") {
+				return last, fmt.Sprintf("%s: %s", r.Verdict, kindOf(found))
+			}
 		}
 	}
 	if why == "" {

@@ -200,8 +200,8 @@ func (run *trial) startClients() func(context.Context) clientResult {
 	var stdout, stderr bytes.Buffer
 	cmd := run.Rig.Command(context.Background(), servers.Jepsen(t), "test", "--endpoints", run.Rig.Endpoints(),
 		"--workload", load, "--seed", fmt.Sprint(*seed),
-		"--time", clientsTime().String(), "--clients", fmt.Sprint(trialClients), "--ttl", ttl, "--wait", "100ms", "--timeout", "2s",
-		"--out", filepath.Join(run.dir, "history"), "--json")
+		"--time", clientsTime().String(), "--clients", fmt.Sprint(trialClients), "--ttl", ttl, "--wait", "100ms",
+		"--timeout", "2s", "--out", filepath.Join(run.dir, "history"), "--json")
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // forward Ctrl-C only after recovery
 	require.NoError(t, cmd.Start())

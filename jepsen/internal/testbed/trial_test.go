@@ -17,6 +17,7 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -59,9 +60,7 @@ func TestRootlessFaults(t *testing.T) {
 }
 
 func TestIsolationMustCauseElection(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits in vain for an election")
-	}
+	kit.Large(t)
 	trial := newRootlessTrial(t, servers.Program(t))
 	trial.LongHolds = true // there are no clients
 	isolate := func(faults ...Fault) string {
