@@ -110,7 +110,7 @@ const text = `<!doctype html>
 {{end}}{{with .Facts}}<ul>{{range .}}<li>{{.}}</li>{{end}}</ul>
 {{end}}<h2>Glossary</h2>
 <ul><li>A <b>grant</b> is a successful acquire. Its <b>token</b> is a number that must rise from holder to holder, so that a resource can reject a former holder (<b>fencing</b>).</li>
-<li>A client holds its locks in a <b>session</b>, which it opens, renews and closes. The session expires if the client is silent for its time to live (<b>TTL</b>).</li>
+<li>A client holds its locks in a <b>session</b>, which it opens, renews and closes. The session expires if the client is silent for its time to live (<b>TTL</b>). Until then, its <b>lease</b> is valid.</li>
 <li>To <b>inspect</b> a lock is to ask who holds it. To <b>store</b> is to save a value in it.</li>
 <li>The <b>leader</b> is the node that puts all calls in order, in a <b>log</b>. The other nodes are <b>followers</b>, and a <b>quorum</b> is a majority of the nodes.</li>
 <li>The <b>seed</b> determines the test's random choices.</li>

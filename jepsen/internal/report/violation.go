@@ -128,7 +128,7 @@ func (p *Page) heldUntil(acquire *history.Op) int64 {
 
 // mightEnd reports whether o, which is in the acquire's session, might have ended its grant.
 func mightEnd(o, acquire *history.Op) bool {
-	if o.Code == history.Unavailable {
+	if o.Status == history.Fail && !o.Indeterminate() {
 		return false
 	}
 	if o.Kind == history.Close || o.Kind == history.Ended {

@@ -53,7 +53,7 @@ func TestHeldUntil(t *testing.T) {
 		"release without an ID": {history.Op{Kind: history.Release, Call: 20}, 20},
 		"earlier release":       {history.Op{Kind: history.Release, Call: 1, Return: 2}, never},
 		"another grant":         {history.Op{Kind: history.Release, Grant: 8, Call: 20}, never},
-		"undelivered close":     {history.Op{Kind: history.Close, Code: history.Unavailable, Call: 20}, never},
+		"refused release":       {history.Op{Kind: history.Release, Grant: 7, Status: history.Fail, Call: 20}, never},
 		"close":                 {history.Op{Kind: history.Close, Call: 20}, 20},
 		"another session":       {history.Op{Kind: history.Close, Session: 2, Call: 20}, never},
 		"expiry":                {history.Op{Kind: history.Open, TTL: 100, Status: history.OK}, 110},
