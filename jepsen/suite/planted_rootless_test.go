@@ -66,7 +66,7 @@ func (p *plantedFault) catchRootless(t *testing.T, lockd string) (last rootlessR
 		}
 		require.NoError(t, err)
 		last = run
-		// As with root, a cluster that does not recover counts, but a search that times out does not.
+		// As with root, a cluster that does not recover counts, but a search timeout does not.
 		for _, found := range r.Findings {
 			if r.Verdict != jepsen.Pass && !strings.Contains(found, " found in ") {
 				return last, fmt.Sprintf("%s: %s", r.Verdict, kindOf(found))
