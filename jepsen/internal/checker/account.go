@@ -38,6 +38,8 @@ func (a *account) held(tenures ...*tenure) *account {
 	for _, t := range tenures {
 		var until string
 		switch end := t.mayEnd; {
+		case end == nil && t.denied != nil:
+			until = "had not released it"
 		case end == nil:
 			until = "never gave it up"
 		case end.Kind == history.Release:

@@ -103,22 +103,35 @@ func (l *lockHistory) tooManyHolders(o *history.Op) *account {
 			holders = append(holders, t)
 			permits += uint64(t.want.Permits)
 		case t.want.Limit != next.want.Limit:
-			return newAccount("was held with two different limits at once").held(t).yet(o, next.acquired())
+			return conflict("was held with two different limits at once", o, next.acquired(), t)
 		case t.want.Mode != next.want.Mode:
-			return newAccount("had a reader and a writer at once").held(t).yet(o, next.acquired())
+			return conflict("had a reader and a writer at once", o, next.acquired(), t)
 		case t.want.Mode == history.Exclusive && !sameOwner(t.Op, o):
 			did := next.acquired()
 			if t.Client == o.Client {
 				did = "acquired it again, as a separate holder,"
 			}
-			return newAccount("had two holders at once").held(t).yet(o, did)
+			return conflict("had two holders at once", o, did, t)
 		}
 	}
 	if permits <= uint64(next.want.Limit) {
 		return nil
 	}
 	headline := fmt.Sprintf("has a limit of %d, but %d permits were held at once", next.want.Limit, permits)
-	return newAccount(headline).held(holders...).yet(o, next.acquired())
+	return conflict(headline, o, next.acquired(), holders...)
+}
+
+// conflict explains a grant that the holders left no room for. A holder that was told "not held" no
+// longer relied on the lock, so the account is then about that response.
+func conflict(headline string, grant *history.Op, did string, holders ...*tenure) *account {
+	for _, t := range holders {
+		if t.forgottenBy(grant.Return) {
+			a := newAccount("forgot a holder").held(t).yet(t.denied, deed(t.denied))
+			a.add(fmt.Sprintf("Client %d %s at %s.", grant.Client, did, instant(grant.Return)), grant)
+			return a
+		}
+	}
+	return newAccount(headline).held(holders...).yet(grant, did)
 }
 
 func (l *lockHistory) staleToken(o *history.Op) *account {

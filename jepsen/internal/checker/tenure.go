@@ -14,6 +14,7 @@ type tenure struct {
 	token  uint64      // 0 if unknown
 	mayEnd *history.Op // the first call that might have ended the hold, or nil
 	ended  *history.Op // the first response by which it had certainly ended, or nil
+	denied *history.Op // the first "not held" response to a call made after the grant, or nil
 }
 
 // newTenure returns the tenure of acquire.Wants[i], given the operations of its session.
@@ -25,6 +26,9 @@ func newTenure(acquire *history.Op, i int, session []*history.Op) *tenure {
 	var released *history.Op
 	unique := true // no other acquire has this grant ID
 	for _, o := range session {
+		if o.UsesGrant() && o.Code == history.NotHeld && o.Grant == t.Grant && t.End() < o.Call {
+			t.denied = firstReturned(t.denied, o)
+		}
 		switch {
 		case o == acquire || model.ReadOnly(o) || !endsSession(o) && o.Grant != t.Grant:
 			continue
@@ -65,6 +69,11 @@ func (t *tenure) heldThroughout(o *history.Op) bool {
 // heldAt reports whether the lock was certainly held just after a time.
 func (t *tenure) heldAt(at int64) bool {
 	return t.Status == history.OK && t.Return <= at && at < t.heldUntil()
+}
+
+// forgottenBy reports whether the service wrongly denied the hold, to a call made by a time.
+func (t *tenure) forgottenBy(at int64) bool {
+	return t.denied != nil && t.denied.Call <= at && t.heldThroughout(t.denied)
 }
 
 // mayOverlap reports whether the lock might have been held between o's call and its response.
