@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/test/kit"
@@ -41,6 +42,11 @@ func TestBruteForce(t *testing.T) {
 			tally["wrong"]++
 			require.Less(t, tally["wrong"], 5)
 		}
+		if !s.lied { // after a lie, the valid order need not be that of the positions
+			whole := jepsen.Check(h, time.Minute)
+			require.NotEqual(t, jepsen.Violated, whole.Verdict, "seed %d: %v\n%s", seed, whole.Findings, text)
+			tally["witnessed"] += min(whole.Witnessed, 1)
+		}
 		require.Empty(t, checker.FalseContradictions(h), "seed %d\n%s", seed, text)
 		for _, f := range got.Findings {
 			for _, id := range f.Ops {
@@ -52,6 +58,7 @@ func TestBruteForce(t *testing.T) {
 	}
 	t.Log(tally)
 	require.Greater(t, min(tally["pass"], tally["violated"]), size/4, "one verdict is rare")
+	require.Greater(t, tally["witnessed"], size/20, "truthful positions are rare")
 	require.Less(t, tally["refused"], size/4)
 }
 

@@ -47,6 +47,7 @@ func TestGoodHistories(t *testing.T) {
 			if got := Linearizable(h, time.Minute); got.Verdict != Pass {
 				t.Fatalf("got %v, %v; want %v", got.Verdict, got.Findings, Pass)
 			}
+			require.Empty(t, Witnessed(h).Findings)
 		})
 	}
 }

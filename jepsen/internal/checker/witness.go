@@ -48,6 +48,7 @@ func Witnessed(h history.History) Witness {
 // position.
 func witnessOf(h history.History) (w *witness, positions int) {
 	h = resolveGrants(h)
+	clearInheritedTokens(h)
 	w = &witness{
 		lifetimes: lifetimes(h), lastAlive: make(map[uint64]history.Position), lastHeld: make(map[uint64]history.Position),
 		single: singleNames(h), uncertain: make(map[string][]uncertainty), order: make(map[opKey]int),
@@ -84,6 +85,33 @@ func witnessOf(h history.History) (w *witness, positions int) {
 		w.apply(o)
 	}
 	return w, len(ops)
+}
+
+// clearInheritedTokens makes a token unknown if its acquire might have reentered one with an
+// unknown outcome. Such a token was issued at an unknown position, perhaps long before the witness
+// inserts that acquire, so only the search can check it.
+func clearInheritedTokens(h history.History) {
+	unknown := make(map[uint64][]*history.Op) // by session
+	for i := range h {
+		if u := &h[i]; u.Kind == history.Acquire && u.Indeterminate() && u.Code != history.Abandoned {
+			unknown[u.Session] = append(unknown[u.Session], u)
+		}
+	}
+	for i := range h {
+		o := &h[i]
+		if o.Kind != history.Acquire || len(o.Tokens) != len(o.Wants) {
+			continue
+		}
+		for j, want := range o.Wants {
+			reenters := func(u *history.Op) bool {
+				return sameOwner(u, o) && u.Call <= o.Return && slices.Contains(u.Wants, want)
+			}
+			if want.Mode != history.Permits && slices.ContainsFunc(unknown[o.Session], reenters) {
+				o.Tokens = slices.Clone(o.Tokens) // shared with the recorded history
+				o.Tokens[j] = 0
+			}
+		}
+	}
 }
 
 // position returns where an operation took effect. An inspection sees the state after a whole log
