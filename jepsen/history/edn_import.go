@@ -25,9 +25,9 @@ type Lock struct {
 //
 // The holder is the :client in the map or its :value, in which case every process must name its
 // client. Otherwise the holder is the process. A release applies to a lock of the same holder. An
-// :ok acquire can carry a fencing token in :fence or :token; 0 means none. The :error of a :fail
-// becomes its code. The checkers verify :not-held, but not failed acquires, because Jepsen does not
-// record waiters.
+// :ok acquire can carry a fencing token in :fence or :token; 0 means none, and is refused after a
+// real token. The :error of a :fail becomes its code. The checkers verify :not-held, but not failed
+// acquires, because Jepsen does not record waiters.
 //
 // As in Jepsen, the order of the maps is the order of events, and :time only provides durations. An
 // operation's ID is the zero-based :index of its invocation.
@@ -247,7 +247,8 @@ func (f *importer) complete(o *Op, how keyword, event ednMap) error {
 		return nil
 	}
 	token, err := f.token(event)
-	if token > 0 && o.Kind == Acquire {
+	explicit := f.field(event, "fence") != nil || f.field(event, "token") != nil
+	if explicit && o.Kind == Acquire {
 		o.Tokens = []uint64{token}
 	}
 	return cmp.Or(err, f.checkUnread(event))

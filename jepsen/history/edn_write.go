@@ -109,7 +109,7 @@ func (o *Op) value(kind string) string {
 		}
 		fields = append(fields, ":holders ["+strings.Join(holders, " ")+"]")
 	}
-	if kind == "fail" {
+	if kind == "fail" && o.Code != "" {
 		fields = append(fields, ":error :"+strings.ReplaceAll(o.Code, "_", "-"))
 	}
 	return "{" + strings.Join(fields, ", ") + "}"

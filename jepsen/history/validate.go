@@ -35,6 +35,7 @@ func (h History) validate(lines []int) error {
 	if len(v.errs) == 0 {
 		v.checkSessions()
 		v.checkGrants()
+		v.checkZeroTokens()
 	}
 	if more := len(v.errs) - errorsMax; more > 0 {
 		v.errs = append(v.errs[:errorsMax], fmt.Errorf("and %d more", more))
@@ -112,6 +113,25 @@ func (v *validator) checkSessions() {
 	for _, o := range v.ops {
 		if o.Code == NoSession && o.Kind != Open && !mayEnd[o.Session] {
 			v.errorf(o, `nothing says when session %d may end: add an "open" with a "ttl", or an "ended"`, o.Session)
+		}
+	}
+}
+
+// checkZeroTokens rejects a token of 0, which the checkers read as none, after a real one for the
+// same lock: it can be a counter that was reset. Only a file is checked, in which 0 is explicit.
+func (v *validator) checkZeroTokens() {
+	fenced := make(map[LockSpec]*Op)
+	for _, o := range v.ops {
+		if o.Kind != Acquire || v.lines[o] == 0 {
+			continue
+		}
+		for i, token := range o.Tokens {
+			if token != 0 {
+				fenced[o.Wants[i]] = o
+			} else if earlier := fenced[o.Wants[i]]; earlier != nil {
+				v.errorf(o, "token 0 follows a real token (%s): omit it if there was none, or add 1 to all tokens",
+					v.where(earlier))
+			}
 		}
 	}
 }

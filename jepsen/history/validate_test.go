@@ -46,3 +46,23 @@ func TestLoadRefusesAmbiguity(t *testing.T) {
 	_, err := Load(strings.NewReader(`{"kind":"open","status":"ok","return":1}`))
 	assert.ErrorContains(t, err, `line 1: no time of the call`)
 }
+
+// A service may have no tokens, but must not fall back to 0.
+func TestZeroTokenAfterRealOne(t *testing.T) {
+	const (
+		asJSON = `{"client":%[1]d,"session":%[1]d,"call":%[1]d,"return":9,"kind":"acquire","status":"ok",` +
+			`"wants":[{"name":"x","mode":"exclusive"}],"tokens":[%[2]d]}` + "\n"
+		asEDN = "{:process %[1]d :type :invoke :f :acquire} {:process %[1]d :type :ok :f :acquire :fence %[2]d}\n"
+	)
+	for _, first := range []int{0, 5} {
+		_, jsonErr := Load(strings.NewReader(fmt.Sprintf(asJSON, 1, first) + fmt.Sprintf(asJSON, 2, 0)))
+		_, ednErr := FromEDN(strings.NewReader(fmt.Sprintf(asEDN, 1, first)+fmt.Sprintf(asEDN, 2, 0)), Lock{})
+		for _, err := range []error{jsonErr, ednErr} {
+			if first == 0 {
+				assert.NoError(t, err)
+			} else {
+				assert.ErrorContains(t, err, "line 2: token 0")
+			}
+		}
+	}
+}

@@ -25,7 +25,7 @@ func TestJepsenLocks(t *testing.T) {
 			seeds := kit.Size(400, 60)
 			for seed := range uint64(seeds) {
 				ops, text := jepsenRun(rand.New(rand.NewPCG(seed, 2)), rules)
-				h, err := history.FromEDN(strings.NewReader(text), rules.lock)
+				h, err := history.FromEDN(strings.NewReader(strings.ReplaceAll(text, ":fence 0", "")), rules.lock)
 				if err != nil {
 					t.Fatalf("seed %d: %v in\n%s", seed, err, text)
 				}
