@@ -30,7 +30,8 @@ func (s *lifetime) earliestEnd() int64 {
 	if s.ttl == 0 {
 		return s.killed
 	}
-	return s.acked.Call + int64(float64(s.ttl)*(1-drift))
+	life := int64(float64(s.ttl) * (1 - drift))
+	return min(s.acked.Call, math.MaxInt64-life) + life // saturates
 }
 
 // lifetimes returns the lifetime of each session. Every command that reaches the state machine
