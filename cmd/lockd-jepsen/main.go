@@ -11,6 +11,7 @@ package main
 
 import (
 	"os"
+	"os/signal"
 	"syscall"
 	"time"
 
@@ -23,6 +24,8 @@ import (
 
 func main() {
 	logging.Disable() // go-redis would log to stderr in its own format
+	// A closed pipe must not lose the report. Child processes would inherit signal.Ignore.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	os.Exit(cli.Execute(newRoot(), os.Args[1:], os.Stdout, os.Stderr, exitBySignal))
 }
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -23,6 +24,8 @@ const (
 )
 
 const exitCodesHelp = "Exit codes: 0 pass, 1 violated, 2 undecided, 64 or higher without a verdict."
+
+const interruptedHelp = "\nAn interrupted run that would pass ends by its signal instead: 130 for Ctrl-C."
 
 // Verdicts other than a pass. They have been printed, so they need no message.
 var (
@@ -74,13 +77,24 @@ func (f *checkFlags) prepare() error {
 	if err := os.MkdirAll(f.out, 0o700); err != nil {
 		return cli.Usagef("--out: %w", err)
 	}
-	return nil
+	probe, err := os.CreateTemp(f.out, "probe-")
+	if err != nil {
+		return cli.Usagef("--out: %w", err)
+	}
+	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
 
-// conclude prints and saves a result, and returns its verdict's error. A violation keeps its exit
+// conclude saves and prints a result, and returns its verdict's error. A violation keeps its exit
 // code even if the report cannot be written.
 func (f *checkFlags) conclude(w io.Writer, r *jepsen.Result) error {
-	err := errors.Join(printResult(w, r, f.asJSON), f.save(w, r))
+	page, err := f.save(r)
+	printErr := printResult(w, r, f.asJSON)
+	if err == nil && printErr == nil && !f.asJSON {
+		_, printErr = fmt.Fprintln(w, "report:", page)
+	}
+	if !errors.Is(printErr, syscall.EPIPE) { // the verdict stands if its reader has left
+		err = errors.Join(err, printErr)
+	}
 	switch {
 	case err == nil:
 		return verdictError(r.Verdict)
@@ -91,24 +105,21 @@ func (f *checkFlags) conclude(w io.Writer, r *jepsen.Result) error {
 	}
 }
 
-// save writes the report and the history, and says where they are.
-func (f *checkFlags) save(w io.Writer, r *jepsen.Result) (err error) {
+// save writes the report and the history, and returns the report's path.
+func (f *checkFlags) save(r *jepsen.Result) (page string, err error) {
 	dir := f.out
 	if dir == "" {
 		if f.asJSON {
-			return nil
+			return "", nil
 		}
 		if dir, err = os.MkdirTemp("", "lockd-jepsen-"); err != nil {
-			return fmt.Errorf("save the report: %w", err)
+			return "", fmt.Errorf("save the report: %w", err)
 		}
 	}
 	if err := r.Save(dir); err != nil {
-		return fmt.Errorf("save the report: %w", err)
+		return "", fmt.Errorf("save the report: %w", err)
 	}
-	if !f.asJSON {
-		_, err = fmt.Fprintln(w, "report:", filepath.Join(dir, "report.html"))
-	}
-	return err
+	return filepath.Join(dir, "report.html"), nil
 }
 
 func printResult(w io.Writer, r *jepsen.Result, asJSON bool) error {

@@ -44,7 +44,7 @@ nodes, damages their files and changes the membership. It says whether the
 history is linearizable, and writes report.html. Ctrl-C checks the history so
 far. It needs Linux, and lockd next to this program or in PATH, but no root.
 
-` + exitCodesHelp,
+` + exitCodesHelp + interruptedHelp,
 		RunE: func(command *cobra.Command, _ []string) error { return exitCode(f.run(command)) },
 	}
 	flags := command.Flags()

@@ -46,7 +46,7 @@ history so far. The test's locks expire within twice --ttl.
 --workload engine checks the Go client instead: no two applications may rely on
 one lock at the same time, and the resource that it protects must lose no write.
 
-` + exitCodesHelp,
+` + exitCodesHelp + interruptedHelp,
 		RunE: func(command *cobra.Command, _ []string) error {
 			return exitCode(f.run(command.Context(), command.OutOrStdout(), command.ErrOrStderr()))
 		},
@@ -61,7 +61,8 @@ one lock at the same time, and the resource that it protects must lose no write.
 	flags.DurationVar(&f.load.Wait, "wait", 200*time.Millisecond, "how long acquires wait")
 	flags.DurationVar(&f.load.Timeout, "timeout", 3*time.Second, "how long clients wait for a response")
 	flags.Uint64Var(&f.load.Seed, "seed", 0, "random seed for the clients (default: random)")
-	flags.StringVar(&f.prefix, "prefix", "", prefixUsage)
+	flags.StringVar(&f.prefix, "prefix", "",
+		"start of all lock names; a random part follows, except with --workload engine")
 	f.addCheckFlags(flags)
 	flags.StringVar(&f.resource, "resource", "", "with --workload engine, use the resource at `ADDRESS`, which several "+
 		"processes can share (see lockd-jepsen resource)")
@@ -72,7 +73,10 @@ one lock at the same time, and the resource that it protects must lose no write.
 }
 
 func (f *testFlags) check() error {
-	f.prefix = cmp.Or(f.prefix, randomPrefix())
+	// Stored values outlive a run, so each needs new names. Engine processes must share theirs.
+	if f.prefix == "" || f.workload != workload.EngineName {
+		f.prefix += randomPrefix()
+	}
 	f.load.Seed = cmp.Or(f.load.Seed, randomSeed())
 	f.load.Names = workload.Names(f.workload, f.prefix)
 	if f.load.Names == nil && f.workload != workload.EngineName {
