@@ -19,7 +19,7 @@ func checkEnough(t *testing.T, f *testbed.Figures) {
 		{"kinds of faults", len(f.Kinds), 18},
 		{"operations by their positions", f.Witnessed, 100_000},
 		{"operations searched", f.Searched, 30_000},
-		{"sessions expired", f.Expired, 300},
+		{"sessions left to expire", f.Expired, 300},
 		{"terms", f.Terms, 10},
 		{"snapshots installed", f.Snapshots, 5},
 		{"cluster-wide power failures", f.Kinds[testbed.PowerFailure], 3},

@@ -49,7 +49,7 @@ func (f *Figures) List() []report.Figure {
 		{What: "of them on locks, and checked for linearizability", Count: f.Searched},
 		{What: "of these checked with the log's order as a hint", Count: f.Shown},
 		{What: "operations also replayed in the log's order", Count: f.Witnessed},
-		{What: "sessions expired", Count: f.Expired},
+		{What: "sessions left to expire", Count: f.Expired},
 		{What: "faults", Count: f.Faults},
 		{What: "kinds of faults", Count: len(f.Kinds)},
 		{What: "cluster-wide power failures", Count: f.Kinds[PowerFailure]},
