@@ -52,8 +52,9 @@ type Result struct {
 // the service reported for it, if any. searchTime limits the search in each group of names.
 //
 // A violation always wins. Otherwise the verdict is Undecided if no lock was granted, or if a
-// history of 100 or more operations ends with a long time in which every acquire failed: a third of
-// its length, from 5 to 30 s, and at least three TTLs. An invalid history is Undecided too.
+// history with 100 operations, or 10 unanswered acquires or opens, ends with a long time in which
+// every acquire failed: a third of its length, from 5 to 30 s, and at least three TTLs. An invalid
+// history is Undecided too.
 func Check(h history.History, searchTime time.Duration) *Result {
 	if err := h.Validate(); err != nil {
 		return &Result{

@@ -3,6 +3,7 @@ package jepsen
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -23,7 +24,7 @@ type LoadOptions struct {
 // RunLoad runs a load and checks its history. It is also a violation if one command gets two
 // different responses, or if a lock outlives all clients. If ctx ends, RunLoad checks the history
 // so far, after waiting up to 15 s for its locks to expire. A run of any size needs the grants
-// that Check describes.
+// that Check describes, and is undecided if the service no longer responds at its end.
 func RunLoad(ctx context.Context, load *workload.Load, o LoadOptions) *Result {
 	record := cmp.Or(o.Recorder, history.NewRecorder())
 	began := record.Now()
@@ -39,7 +40,8 @@ func RunLoad(ctx context.Context, load *workload.Load, o LoadOptions) *Result {
 	r.Seed = load.Seed
 	r.clients = load.Clients
 	r.Began = record.Began()
-	if err != nil {
+	silent := errors.Is(err, workload.ErrNoResponse)
+	if err != nil && !silent {
 		r.Findings = slices.Insert(r.Findings, 0, err.Error())
 		if r.Operations > 0 {
 			r.Verdict = Violated
@@ -47,6 +49,7 @@ func RunLoad(ctx context.Context, load *workload.Load, o LoadOptions) *Result {
 	}
 	progress := checker.ProgressOf(r.history)
 	progress.End = began + length // calls that hang leave no time in the history
+	progress.Silent = silent
 	r.requireProgress(progress)
 	return r
 }

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -12,32 +13,53 @@ import (
 // time stops while there is no leader.
 const leftoverTTLs = 10
 
+// silenceMin is the shortest silence that counts as an outage, rather than as a busy host.
+const silenceMin = 5 * time.Second
+
+// ErrNoResponse means that AwaitNoHolders could not tell whether the locks are free.
+var ErrNoResponse = errors.New("the service did not respond to the final check")
+
 // AwaitNoHolders waits, after Run, until the sessions that clients left open have expired and all
-// locks are free. The error names a lock that is still held after ten TTLs. It returns nil if ctx
-// ends or the service does not respond, because the state is then unknown.
+// locks are free. The error names a lock that is still held after ten TTLs in which the service
+// responded. It is ErrNoResponse if an outage lasts for ten TTLs or until ctx ends, and at least
+// 5 s. Otherwise the end of ctx is not an error.
 func (l *Load) AwaitNoHolders(ctx context.Context) error {
-	until := time.Now().Add(leftoverTTLs * l.TTL)
+	limit := leftoverTTLs * l.TTL
 	ticker := time.NewTicker(l.TTL / leftoverTTLs)
 	defer ticker.Stop()
-	for i := 0; ; i++ {
-		held, known := l.findHeld(ctx, l.Backends[i%len(l.Backends)])
-		switch expired := time.Now().After(until); {
-		case known && held == "", expired && !known:
+	var responsive, silent time.Duration
+	route := 0
+	last := time.Now()
+	for ctx.Err() == nil && silent < max(limit, silenceMin) {
+		held, known := l.findHeld(ctx, l.Backends[route%len(l.Backends)])
+		elapsed := time.Since(last)
+		last = last.Add(elapsed)
+		switch {
+		case !known:
+			silent += elapsed
+			route++
+		case held == "":
 			return nil
-		case expired:
-			return fmt.Errorf("%s, %v after all clients exited", held, leftoverTTLs*l.TTL)
+		case responsive >= limit:
+			return fmt.Errorf("%s, %v after all clients exited", held, limit)
+		default:
+			responsive += min(elapsed, l.TTL) // a slow response can hide an outage
+			silent = 0
 		}
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
-			return nil
 		}
 	}
+	if silent >= silenceMin {
+		return ErrNoResponse
+	}
+	return nil
 }
 
 // findHeld returns a held lock, if any, and reports whether the service responded.
 func (l *Load) findHeld(ctx context.Context, b backend.Backend) (held string, known bool) {
-	ctx, cancel := context.WithTimeout(ctx, l.TTL)
+	ctx, cancel := context.WithTimeout(ctx, max(l.TTL, time.Second))
 	defer cancel()
 	for _, name := range l.Names {
 		view, err := b.Inspect(ctx, backend.Query{Prefix: name.Name})

@@ -47,3 +47,37 @@ func TestAwaitNoHolders(t *testing.T) {
 		}
 	})
 }
+
+// A recovering backend does not respond until up.
+type recovering struct {
+	backend.Backend
+	up time.Time
+}
+
+func (r recovering) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
+	if time.Now().Before(r.up) {
+		return backend.View{}, context.DeadlineExceeded
+	}
+	return r.Backend.Inspect(ctx, q)
+}
+
+// An outage does not count toward the ten TTLs, and one that does not end is reported.
+func TestAwaitNoHoldersInOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := mem.New()
+		defer b.Close()
+		r, err := b.Do(t.Context(), api.Command{
+			Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.Duration(12 * time.Second),
+		})
+		require.NoError(t, err)
+		r, err = b.Do(t.Context(), api.Command{Op: api.OpAcquire, Session: r.Session, Seq: 1, Mark: 1,
+			Owner: "o", Specs: []api.LockSpec{backend.Exclusive("left/b/17")}})
+		require.NoError(t, err)
+		require.Equal(t, api.StatusOK, r.Status)
+		load := Load{TTL: time.Second, Names: Names("mutex", "left/")}
+		load.Backends = []backend.Backend{recovering{b, time.Now().Add(9 * time.Second)}}
+		require.NoError(t, load.AwaitNoHolders(t.Context()))
+		load.Backends = []backend.Backend{recovering{b, time.Now().Add(time.Hour)}}
+		require.ErrorIs(t, load.AwaitNoHolders(t.Context()), ErrNoResponse)
+	})
+}

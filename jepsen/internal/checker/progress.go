@@ -19,6 +19,9 @@ const (
 // be an example, whose times are arbitrary.
 const runOpsMin = 100
 
+// runUnansweredMin unanswered acquires or opens also mark a run, which a dead service keeps small.
+const runUnansweredMin = 10
+
 // Progress is the evidence that a run has tested something. A service that grants nothing violates
 // nothing. Times are on the history's clock.
 type Progress struct {
@@ -26,11 +29,13 @@ type Progress struct {
 	Began, End int64         // clients wanted locks during this time
 	LastUse    int64         // when a lock was last granted, or released by its holder
 	TTL        time.Duration // the longest one
+	Silent     bool          // the service did not respond to the final check
 }
 
 // ProgressOf returns the progress in a history. A history does not say until when its clients
 // wanted locks, so End is its last unsuccessful call. A caller that knows better sets End.
 func ProgressOf(h history.History) (p Progress) {
+	unanswered := 0
 	for i := range h {
 		o := &h[i]
 		if i == 0 || o.Call < p.Began {
@@ -43,9 +48,15 @@ func ProgressOf(h history.History) (p Progress) {
 			p.LastUse = max(p.LastUse, o.Return)
 		case o.Status == history.OK && o.Kind == history.Release:
 			p.LastUse = max(p.LastUse, o.Return)
-		case o.Status != history.OK && len(h) >= runOpsMin && (o.Kind == history.Acquire || o.Kind == history.Open):
+		case o.Status != history.OK && (o.Kind == history.Acquire || o.Kind == history.Open):
 			p.End = max(p.End, o.Call, o.Return)
+			if o.Status == history.Unknown {
+				unanswered++
+			}
 		}
+	}
+	if len(h) < runOpsMin && unanswered < runUnansweredMin {
+		p.End = 0
 	}
 	return p
 }
@@ -57,6 +68,9 @@ func (p Progress) Missing() string {
 	}
 	length, idle := time.Duration(p.End-p.Began), time.Duration(p.End-p.LastUse)
 	if idle <= max(min(length/3, idleAllowedMax), idleAllowedMin, idleAllowedTTLs*p.TTL) {
+		if p.Silent {
+			return "The service did not respond to the final check, so the end of the run tested nothing."
+		}
 		return ""
 	}
 	return fmt.Sprintf("No lock was granted in the last %.1f s of %.1f s, so the end of the run tested nothing.",

@@ -68,5 +68,8 @@ func run(dir, kind string, load *workload.Load) error {
 	if err == nil {
 		err = load.AwaitNoHolders(context.WithoutCancel(ctx))
 	}
+	if errors.Is(err, workload.ErrNoResponse) {
+		err = nil // another process can be paused while it has the state locked
+	}
 	return errors.Join(err, lost, b.Close())
 }
