@@ -54,7 +54,8 @@ func TestCheckNeedsEvidence(t *testing.T) {
 		"a violation wins":       {violated, Violated},
 		"a stall in a short run": {readers(100, 5*s, 4*s), Pass},
 		"a stall in a long run":  {readers(100, 60*s, 15*s), Pass},
-		"a long lease":           {append(readers(100, 15*s, 13*s), open), Pass},
+		"a long lease":           {append(readers(100, 15*s, 10*s), open), Pass},
+		"a lease beyond the run": {append(readers(100, 15*s, 13*s), open), Undecided},
 		"an example":             {readers(10, time.Hour, 59*time.Minute), Pass},
 	} {
 		r := Check(c.h, time.Minute)

@@ -22,7 +22,7 @@ var ErrNoResponse = errors.New("the service did not respond to the final check")
 // AwaitNoHolders waits, after Run, until the sessions that clients left open have expired and all
 // locks are free. The error names a lock that is still held after ten TTLs in which the service
 // responded. It is ErrNoResponse if an outage lasts for ten TTLs or until ctx ends, and at least
-// 5 s. Otherwise the end of ctx is not an error.
+// 5 s, or if no attempt got a response. Otherwise the end of ctx is not an error.
 func (l *Load) AwaitNoHolders(ctx context.Context) error {
 	limit := leftoverTTLs * l.TTL
 	ticker := time.NewTicker(l.TTL / leftoverTTLs)
@@ -31,9 +31,10 @@ func (l *Load) AwaitNoHolders(ctx context.Context) error {
 	route := 0
 	last := time.Now()
 	for ctx.Err() == nil && silent < max(limit, silenceMin) {
-		held, known := l.findHeld(ctx, l.Backends[route%len(l.Backends)])
-		elapsed := time.Since(last)
-		last = last.Add(elapsed)
+		timeout := max(l.TTL, time.Second) + silent // it grows, because listing a large Redis takes seconds
+		held, known := l.findHeld(ctx, l.Backends[route%len(l.Backends)], timeout)
+		elapsed := min(time.Since(last), timeout) // any more is a pause of this process
+		last = time.Now()
 		switch {
 		case !known:
 			silent += elapsed
@@ -51,15 +52,15 @@ func (l *Load) AwaitNoHolders(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	if silent >= silenceMin {
+	if silent >= silenceMin || silent > 0 && responsive == 0 {
 		return ErrNoResponse
 	}
 	return nil
 }
 
 // findHeld returns a held lock, if any, and reports whether the service responded.
-func (l *Load) findHeld(ctx context.Context, b backend.Backend) (held string, known bool) {
-	ctx, cancel := context.WithTimeout(ctx, max(l.TTL, time.Second))
+func (l *Load) findHeld(ctx context.Context, b backend.Backend, timeout time.Duration) (held string, known bool) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, name := range l.Names {
 		view, err := b.Inspect(ctx, backend.Query{Prefix: name.Name})

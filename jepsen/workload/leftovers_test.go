@@ -81,3 +81,13 @@ func TestAwaitNoHoldersInOutage(t *testing.T) {
 		require.ErrorIs(t, load.AwaitNoHolders(t.Context()), ErrNoResponse)
 	})
 }
+
+func TestInterruptedCheckOfSilentService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		silent := recovering{up: time.Now().Add(time.Hour)}
+		load := Load{TTL: time.Second, Names: Names("mutex", "left/"), Backends: []backend.Backend{silent}}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		require.ErrorIs(t, load.AwaitNoHolders(ctx), ErrNoResponse)
+	})
+}

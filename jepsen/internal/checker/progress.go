@@ -67,9 +67,13 @@ func (p Progress) Missing() string {
 		return "No lock was ever granted, so nothing was tested."
 	}
 	length, idle := time.Duration(p.End-p.Began), time.Duration(p.End-p.LastUse)
-	if idle <= max(min(length/3, idleAllowedMax), idleAllowedMin, idleAllowedTTLs*p.TTL) {
+	allowed := max(min(length/3, idleAllowedMax), idleAllowedMin, idleAllowedTTLs*p.TTL)
+	if length >= idleAllowedMin {
+		allowed = min(allowed, length/4*3) // a long TTL does not excuse the whole run
+	}
+	if idle <= allowed {
 		if p.Silent {
-			return "The service did not respond to the final check, so the end of the run tested nothing."
+			return "The service did not list its locks for the final check: it is down, too slow, or forbids that."
 		}
 		return ""
 	}
