@@ -94,6 +94,9 @@ func (w *simWorld) start(n *simNode) {
 		boot: member.Instance{Hi: 2, Lo: w.boots}, address: simAddress(n.number), expect: w.expect,
 		newClusterID: member.ClusterID(fmt.Appendf(nil, "%08d%08d", n.number, w.boots)), join: n.join, started: w.now,
 	})
+	for _, address := range n.join { // as after a timeout; a node that awaits its first call does nothing
+		n.up.recordSeed(address, seedState{size: 1, silent: 1})
+	}
 }
 
 // save simulates a write to disk. The node may crash before or after it.
