@@ -85,7 +85,7 @@ func RunEngine(ctx context.Context, e *workload.Engine) (*Result, error) {
 	if len(leases) > 0 {
 		last := slices.MaxFunc(leases, func(a, b history.LocalLease) int { return cmp.Compare(a.To, b.To) })
 		r.Idle = time.Duration(e.Clock() - last.To).Seconds()
-		progress.LastUse = last.To
+		progress.LastUse = last.From // a lease can outlast the service
 	}
 	r.requireProgress(progress)
 	return r, nil
