@@ -17,7 +17,7 @@
 //   - That node has moved its promise only after the first proposer abdicated, which is final, and
 //     excludes bootstrapping. Enforced by [formation.step] (F3, F4).
 //   - A promise or an abdication is durable before it is revealed. Enforced by [Driver.save].
-//   - A member that loses its disk, and with it its promise, forms no second cluster with new nodes.
+//   - A member that loses its disk, with its promise, forms no second cluster with new nodes.
 //     Enforced by [formation.silentQuorum] (F7) if Join lists the other members, and otherwise by
 //     [Driver.Sighted] (F6) once they have dialed it.
 //   - The nodes know of each other. Left to the user: "Neither knows of the other" in
