@@ -121,6 +121,8 @@ func respond(success response, err error) (r response) {
 	case errors.Is(err, lockapi.ErrUnavailable), errors.Is(err, lockapi.ErrUnknown):
 		r.Error = "unavailable"
 	case errors.Is(err, lockapi.ErrNotAcquired):
+	case errors.Is(err, context.DeadlineExceeded): // the wait ended before any response
+		r.Error = "unavailable"
 	default:
 		r.Error, r.Message = "other", err.Error()
 	}
