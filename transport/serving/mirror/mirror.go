@@ -167,22 +167,25 @@ func (m *Mirror) lead(ctx context.Context, changed <-chan struct{}) {
 	all.Go(func() { m.work(ctx, m.guarded, checkPeriod, g.reconcile) })
 	all.Go(func() { m.work(ctx, m.published, publishedLife/3, m.publish) })
 	all.Go(func() { m.listen(ctx) })
+	<-ctx.Done() // even if no task has anything to do: run would start the term again
 	all.Wait()
 }
 
 // prepare commits the guarded prefixes and returns the cluster ID, retrying until ctx is done.
 // complete is false if the previous list of prefixes is still in effect.
 func (m *Mirror) prepare(ctx context.Context) (cluster string, complete bool, err error) {
-	for said := false; ; said = true {
+	for failures := 0; ; failures++ {
 		r, err := m.guardNames(ctx)
 		if err == nil && (r.Status == api.StatusOK || r.Status == api.StatusBusy) {
-			status, err := m.node.Status(ctx)
-			return status.ClusterID, r.Status == api.StatusOK, err
+			var status admin.Status
+			if status, err = m.node.Status(ctx); err == nil {
+				return status.ClusterID, r.Status == api.StatusOK, nil
+			}
 		}
-		if !said && ctx.Err() == nil {
+		if failures == 0 && ctx.Err() == nil {
 			m.log.Error("cannot set the guarded prefixes; not mirroring to Redis yet", "status", r.Status, "error", err)
 		}
-		if !wait.For(ctx, nil, between(retryMin, retryMax)) {
+		if !wait.For(ctx, nil, wait.Backoff(failures, retryMin, checkPeriod)) {
 			return "", false, ctx.Err()
 		}
 	}

@@ -1,0 +1,57 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+// A countingLeader is a node that always leads, and counts its commands.
+type countingLeader struct {
+	Node      // the rest is not used
+	statusErr error
+	commands  atomic.Int64
+}
+
+func (*countingLeader) Leader() (id, address string)   { return "n1", "" }
+func (*countingLeader) LeaderChanges() <-chan struct{} { return nil }
+
+func (n *countingLeader) Status(context.Context) (admin.Status, error) {
+	return admin.Status{}, n.statusErr
+}
+
+func (n *countingLeader) Do(context.Context, api.Command) (api.Result, error) {
+	n.commands.Add(1)
+	time.Sleep(time.Millisecond) // otherwise a busy loop would stop virtual time
+	return api.Result{Status: api.StatusOK}, nil
+}
+
+// A mirror without prefixes commits one command per term, and backs off if it cannot start.
+func TestLeaderWithNothingToDo(t *testing.T) {
+	for statusErr, most := range map[error]int64{nil: 1, errors.New("no status"): 130} {
+		synctest.Test(t, func(t *testing.T) {
+			server, err := newServer("redis://127.0.0.1:1/0")
+			assert.NoError(t, err)
+			defer server.client.Close()
+			node := &countingLeader{statusErr: statusErr}
+			m := &Mirror{
+				node: node, self: "n1", server: server, log: slog.New(slog.DiscardHandler),
+				guarded: newWorklist(nil), published: newWorklist(nil),
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			m.run(ctx)
+			assert.Positive(t, node.commands.Load())
+			assert.LessOrEqual(t, node.commands.Load(), most)
+		})
+	}
+}
