@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 )
 
 // A Diagnoser is a Backend that can tell why its service does not respond. A lockapi.Client logs
@@ -35,7 +36,7 @@ func Explain(d Diagnoser, err error) error {
 		return err
 	}
 	switch why := d.Diagnose(); {
-	case why == nil:
+	case why == nil, strings.Contains(err.Error(), why.Error()):
 		return err
 	case unavailable:
 		return fmt.Errorf("%w: %w", err, why)

@@ -120,7 +120,7 @@ func (s *Session) acquire(ctx context.Context, q *Request, wait bool, queued *bo
 	if s.mayHaveLeftMinHold(a, err) {
 		err = fmt.Errorf("%w: the session ended, and the lock might have been granted just before", backend.ErrUnknown)
 	}
-	return g, err
+	return g, s.client.checkStalled(a.cmd.Specs, err)
 }
 
 // send sends the acquire and waits for its final result.

@@ -30,6 +30,7 @@ type Client struct {
 	warnings     warningQueue
 	diagnoser    backend.Diagnoser // nil if the backend is none, or without Config.OutageLogger
 	dialer       dialer            // nil if the backend is none
+	store        externalStore     // nil if the backend is none
 	stopReports  func()            // ends the logging of outages
 	alertLog     *slog.Logger      // see AlertLog
 	releaseLog   *slog.Logger      // gets the failures of pending releases
@@ -73,6 +74,7 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 	c.running = newRunning()
 	c.async = async.Of(c.backend)
 	c.dialer, _ = c.backend.(dialer)
+	c.store, _ = c.backend.(externalStore)
 	c.config, c.warnings.call = o.withDefaults(), o.OnWarning
 	c.releaseLog = c.config.Logger
 	if o.BackgroundRelease && o.Logger == nil { // the application might have no other way to notice

@@ -14,7 +14,7 @@ import (
 func (s *Session) expire(now time.Duration) {
 	//fault:local-lease-never-expires false
 	if s.held > 0 && now >= s.lease.Deadline() {
-		cause := fmt.Errorf("%w: the session was not renewed in time", backend.ErrLost)
+		cause := s.client.expiryError()
 		s.warnLost(cause)
 		for _, g := range s.grants {
 			if g.confirmed {

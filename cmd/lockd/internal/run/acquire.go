@@ -92,7 +92,7 @@ func (f *runFlags) acquireLocks(
 				name, f.wait.value, by))
 		}
 	}
-	return grant, f.acquireError(err, cmp.Or(f.wait.value, f.ConnectTimeout()))
+	return grant, f.acquireError(b, err, cmp.Or(f.wait.value, f.ConnectTimeout()))
 }
 
 // contact checks that a node with a leader is reachable. After that, run retries indefinitely.
@@ -120,7 +120,7 @@ func connectsPromptly(ctx context.Context, client *lockapi.Client, limit time.Du
 // acquireError attaches the exit code to the error of an acquire whose timeout was within. A
 // missing response must not be reported as "held": on that exit code, a script might leave its work
 // to a holder that does not exist.
-func (f *runFlags) acquireError(err error, within time.Duration) error {
+func (f *runFlags) acquireError(b backend.Backend, err error, within time.Duration) error {
 	var conflict *lockapi.ConflictError
 	var deadlock *lockapi.DeadlockError
 	switch {
@@ -139,7 +139,8 @@ func (f *runFlags) acquireError(err error, within time.Duration) error {
 		return fmt.Errorf("%s: %w", f.request, err)
 	case errors.Is(err, context.DeadlineExceeded):
 		return cli.Error(cli.ExitUnavailable,
-			fmt.Errorf("%s: not acquired: no response within %v, so the holder is unknown%s", f.request, within, f.statusHint()))
+			fmt.Errorf("%s: not acquired: no response within %v, so the holder is unknown%s",
+				f.request, within, f.statusHint()+storeDiagnosis(b)))
 	case errors.Is(err, lockapi.ErrUnknown): // with --min-hold
 		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%s: %w", f.request, err))
 	}
@@ -161,6 +162,16 @@ func (f *runFlags) usesCluster() bool { return strings.HasPrefix(f.String(), rem
 func (f *runFlags) statusHint() string {
 	if f.usesCluster() {
 		return "; run lockd status"
+	}
+	return ""
+}
+
+// storeDiagnosis returns why requests to Redis or etcd fail, after a colon, or "".
+func storeDiagnosis(b backend.Backend) string {
+	if d, ok := b.(backend.Diagnoser); ok && b.Capabilities().Backend != remote.Scheme {
+		if why := d.Diagnose(); why != nil {
+			return ": " + why.Error()
+		}
 	}
 	return ""
 }

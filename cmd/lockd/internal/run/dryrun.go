@@ -36,7 +36,7 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 	}
 	switch {
 	case err != nil:
-		return f.acquireError(err, f.ConnectTimeout())
+		return f.acquireError(b, err, f.ConnectTimeout())
 	case p.Free && f.request.need > 0 && int(f.request.need) < len(f.request.names): // the other names might be held
 		_, err := fmt.Fprintf(out, "%s: enough of them are free (--need %d)%s\n", f.request, f.request.need, cached)
 		return err
@@ -47,7 +47,7 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 	// The backend's view has what lockapi leaves out, such as the notes of manual holds.
 	view, err := session.Inspect(ctx, b, backend.Query{Name: p.Lock.Name})
 	if err != nil {
-		return f.acquireError(err, f.ConnectTimeout())
+		return f.acquireError(b, err, f.ConnectTimeout())
 	}
 	lock := view.Locks[0]
 	by := cmp.Or(f.request.blocker(&lock), "other clients are ahead in the queue")

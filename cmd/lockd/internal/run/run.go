@@ -60,7 +60,7 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 		_ = closeClient(client, timeout, signals) // the acquire's error is the one to report
 		return err
 	}
-	return f.execute(grant, signals, stderr)
+	return f.execute(b, grant, signals, stderr)
 }
 
 // openAndNotify opens the lock service and subscribes to signals, which takes a millisecond. A
@@ -82,7 +82,7 @@ func (f *runFlags) newClient(b backend.Backend) (*lockapi.Client, error) {
 }
 
 // execute runs the command under the grant, and then closes the client.
-func (f *runFlags) execute(grant *lockapi.Grant, signals chan os.Signal, stderr io.Writer) error {
+func (f *runFlags) execute(b backend.Backend, grant *lockapi.Grant, signals chan os.Signal, stderr io.Writer) error {
 	result, output, err := f.supervise(grant, signals, stderr)
 	for len(signals) > 0 {
 		<-signals // meant for the command; they must not interrupt the release
@@ -95,7 +95,7 @@ func (f *runFlags) execute(grant *lockapi.Grant, signals chan os.Signal, stderr 
 		end = job.End{Result: job.NotStarted, Output: err.Error()}
 	case result.Lost:
 		err = cli.Error(cli.ExitLost, fmt.Errorf("%s: lock lost (%s); %s %s",
-			f.request, lossReason(grant), f.args[0], f.commandOutcome(result, end)))
+			f.request, lossReason(b, grant), f.args[0], f.commandOutcome(result, end)))
 	case result.TimedOut:
 		err = cli.Error(cli.ExitTimedOut, fmt.Errorf("%s: %s was terminated after --max-run %v",
 			f.request, f.args[0], f.job.maxRun))
@@ -159,11 +159,11 @@ func (f *runFlags) commandOutcome(result child.Result, end job.End) string {
 }
 
 // lossReason explains why a grant was lost, or was about to be.
-func lossReason(grant *lockapi.Grant) string {
+func lossReason(b backend.Backend, grant *lockapi.Grant) string {
 	if cause := grant.Err(); cause != nil {
 		return strings.TrimPrefix(cause.Error(), lockapi.ErrLost.Error()+": ")
 	}
-	return "it could not be renewed in time"
+	return "it could not be renewed in time" + storeDiagnosis(b)
 }
 
 // closeClient closes the client, which releases the lock. It gives up on a timeout or a signal, and

@@ -45,7 +45,9 @@ func (f *runFlags) reportWait(ctx context.Context, b backend.Backend, stderr io.
 // waitReason explains why the locks have not been granted yet.
 func (f *runFlags) waitReason(ctx context.Context, b backend.Backend) string {
 	name, by, queued, err := f.heldBy(ctx, b)
-	switch {
+	switch why := storeDiagnosis(b); {
+	case by == "" && why != "":
+		return "retrying" + why
 	case err != nil:
 		return fmt.Sprintf("no response yet from %s: %v", f, err)
 	case by != "" && len(f.request.names) == 1:
