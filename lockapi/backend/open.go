@@ -2,7 +2,6 @@ package backend
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -47,9 +46,6 @@ func Open(ctx context.Context, rawURL string) (Backend, error) {
 		err = urlquery.Check(u)
 	}
 	if err != nil {
-		if detail := new(url.Error); errors.As(err, &detail) {
-			err = detail.Err // omit the URL, which can contain a password
-		}
 		return nil, fmt.Errorf("lockapi: open: %w: %w", ErrInvalid, err)
 	}
 	open, err := opener(u.Scheme)

@@ -38,7 +38,7 @@ var alerts = []struct{ alert, advice string }{
 	{"tls: expired certificate",
 		"this side's certificate has expired, or is not valid yet by the clock of the other side"},
 	{alertBadCertificate, "the other side refuses this side's certificate, and says why in its log"},
-	{alertNoTLS, "the other side does not use TLS, or not version 1.3"},
+	{alertNoTLS, "the other side does not use TLS, or only an older version"},
 }
 
 // explain is Explain without a Fleet.
@@ -51,7 +51,7 @@ func explain(err error) error {
 	case isFromFleet(rejected(err)):
 		return &Problem{ErrFleetKey, "the other side uses a fleet key, and this side has none"}
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return &Problem{err, "use the ca.pem of this cluster"}
+		return &Problem{err, "use the ca.pem of the CA that issued the other side's certificate"}
 	case errors.As(err, &name):
 		return &Problem{err, "connect to a name that is in the certificate, or issue one for " + name.Host}
 	case errors.As(err, &invalid):

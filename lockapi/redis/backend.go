@@ -3,7 +3,6 @@ package redis
 import (
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -18,12 +17,15 @@ import (
 	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
+	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
+	"github.com/lockd-io/lockd/lockapi/plumbing/redisurl"
 )
 
 // Backend is one process's connection to the locks in Redis. It implements backend.Backend.
 type Backend struct {
+	servers       *redisurl.Servers // owns the masters' clients
 	masters       masters
 	subscriptions []*subscription // one per master
 	process       string          // random ID, included in all values
@@ -49,10 +51,10 @@ type Backend struct {
 
 var _ backend.Backend = (*Backend)(nil)
 
-func newBackend(m masters) *Backend {
+func newBackend(m masters, servers *redisurl.Servers) *Backend {
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &Backend{
-		masters: m, process: rand.Text(), ctx: ctx, cancel: cancel, now: bootclock.System(),
+		servers: servers, masters: m, process: rand.Text(), ctx: ctx, cancel: cancel, now: bootclock.System(),
 		sessions: make(map[api.SessionID]*session),
 		names:    make(map[string]*name), gates: make(map[string]*acquire), positions: make(map[string]*acquire),
 		grants: make(map[api.GrantID]*acquire),
@@ -179,8 +181,10 @@ func (b *Backend) Close() error {
 	var err error
 	if first {
 		for i, s := range b.masters {
-			err = errors.Join(err, b.subscriptions[i].pubsub.Close(), s.close())
+			s.cancel()
+			err = errors.Join(err, b.subscriptions[i].pubsub.Close())
 		}
+		err = errors.Join(err, b.servers.Close())
 	}
 	b.machine.Wait()
 	return err
@@ -201,9 +205,10 @@ func (b *Backend) failure(err error) error {
 			return fmt.Errorf("redis: %w; check the credentials in the URL and the user's permissions", err)
 		}
 	}
+	err = b.servers.Explain(err)
 	var theirs *net.OpError
 	// TLS alert
-	if errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, &theirs) && theirs.Op == "remote error" {
+	if errors.As(err, new(*certs.Problem)) || errors.As(err, &theirs) && theirs.Op == "remote error" {
 		return fmt.Errorf("redis: %w; check ca, cert and key in the URL", err)
 	}
 	return fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)

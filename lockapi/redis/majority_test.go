@@ -52,7 +52,7 @@ func TestSessionEndsDuringAcquire(t *testing.T) {
 		}
 		return []any{}
 	})
-	b := newBackend(masters{s})
+	b := backendOf(masters{s})
 	defer b.Close()
 	do := func(c api.Command) api.Result {
 		r, err := b.Do(context.Background(), c)
@@ -109,7 +109,7 @@ func TestLateRelease(t *testing.T) {
 			return []any{int64(0), int64(5)}
 		}))
 	}
-	b := newBackend(m)
+	b := backendOf(m)
 	defer b.Close()
 	own, err := b.Do(t.Context(), api.Command{
 		Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Hour,

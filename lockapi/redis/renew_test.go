@@ -115,7 +115,7 @@ func TestFreshKeysOutlastASlowClock(t *testing.T) {
 // A session's keys are fresh when a command starts, and the process is paused before the response.
 // The local lease must not count from the end of the pause.
 func TestPauseBeforeResponse(t *testing.T) {
-	b := newBackend(masters{newScripted(t, func(*redis.Script, []any, []any) any { return []any{} })})
+	b := backendOf(masters{newScripted(t, func(*redis.Script, []any, []any) any { return []any{} })})
 	defer b.Close()
 	own, err := b.Do(t.Context(), api.Command{
 		Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Hour,
@@ -149,7 +149,7 @@ func TestAllKeysLost(t *testing.T) {
 		}
 		return []any{}
 	})
-	b := newBackend(masters{server})
+	b := backendOf(masters{server})
 	defer b.Close()
 	own, err := b.Do(t.Context(), api.Command{
 		Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Hour,
@@ -200,7 +200,7 @@ func TestKeysOutlastALoss(t *testing.T) {
 				}
 				return []any{}
 			})
-			b := newBackend(masters{server})
+			b := backendOf(masters{server})
 			defer b.Close()
 			c, err := lockapi.New(b, lockapi.Options{TTL: 2 * time.Second})
 			require.NoError(t, err)

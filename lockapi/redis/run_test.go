@@ -172,7 +172,7 @@ func TestCloseEndsSharedPipelines(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		waiting := c.start(ctx, "slow too")
 		cancel() // as Backend.Close does
-		require.NoError(t, c.close())
+		c.cancel()
 		require.Error(t, (<-waiting).(error))
 		require.Zero(t, time.Since(began))
 		close(c.resume)

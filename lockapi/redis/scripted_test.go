@@ -6,7 +6,12 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/lockd-io/lockd/lockapi/plumbing/redisurl"
 )
+
+// backendOf returns a backend for servers that have no URL.
+func backendOf(m masters) *Backend { return newBackend(m, new(redisurl.Servers)) }
 
 // newHooked returns a server whose commands are handled by h, without a network.
 func newHooked(t *testing.T, h hook) *server {

@@ -48,7 +48,7 @@ type server struct {
 
 	acquiring, renewing, releasing *redis.Script
 
-	ctx    context.Context // of shared pipelines and releases; canceled by close
+	ctx    context.Context // of shared pipelines and releases; canceled by Backend.Close
 	cancel func()
 
 	mu         sync.Mutex            // guards pipeliners
@@ -63,12 +63,6 @@ func newServer(client redis.UniversalClient, prefix, label string, spread bool) 
 		releasing: redis.NewScript(releaseScript),
 		ctx:       ctx, cancel: cancel, pipeliners: make(map[string]*pipeliner),
 	}
-}
-
-// close ends all requests and connections.
-func (s *server) close() error {
-	s.cancel()
-	return s.client.Close()
 }
 
 // labeled adds the server's address to an error. It returns nil for nil.
