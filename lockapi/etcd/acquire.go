@@ -117,7 +117,7 @@ func (b *Backend) take(a *acquire) (acquireReply, error) {
 
 // enqueueTxn returns the transaction that creates an acquire's keys and reads their queues.
 func (b *Backend) enqueueTxn(a *acquire) change {
-	var c change
+	c := change{work: workEnqueue}
 	for _, p := range a.keys {
 		c.do = append(c.do, clientv3.OpPut(p.key, encodeValue(p.content), clientv3.WithLease(clientv3.LeaseID(a.session.id))))
 	}

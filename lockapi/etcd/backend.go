@@ -16,8 +16,10 @@ import (
 	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
+	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
+	"github.com/lockd-io/lockd/lockapi/internal/trouble"
 )
 
 // Backend is one process's connection to the locks in etcd. It implements backend.Backend.
@@ -29,7 +31,13 @@ type Backend struct {
 	now     func() time.Duration // includes system suspend
 	ctx     context.Context      // canceled by Close
 	cancel  func()
-	lastErr atomic.Pointer[error] // set if the last write failed
+	trouble trouble.Log
+
+	account     *account           // nil without a user
+	credentials *certs.Credentials // nil without TLS
+
+	watcher    atomic.Pointer[clientv3.Watcher] // for new watches
+	newWatcher func() clientv3.Watcher
 
 	mu       machine.Mutex // guards the fields below; never held during a request to etcd
 	machine  *machine.Machine
@@ -37,7 +45,8 @@ type Backend struct {
 	calls    map[api.Key]*call
 	opened   map[api.Nonce]api.SessionID
 	sessions map[api.SessionID]*session
-	last     uint64 // see unique
+	revoking map[api.SessionID]*session // ended here, but not yet in etcd
+	last     uint64                     // see unique
 	names    map[string]*name
 	keys     map[string]*queueKey // by key
 	acquires map[acquireID]*acquire
@@ -61,7 +70,7 @@ func newBackend(client *clientv3.Client, prefix string) *Backend {
 		ctx: ctx, cancel: cancel,
 		calls: make(map[api.Key]*call), opened: make(map[api.Nonce]api.SessionID),
 		sessions: make(map[api.SessionID]*session), names: make(map[string]*name),
-		keys:     make(map[string]*queueKey),
+		keys: make(map[string]*queueKey), revoking: make(map[api.SessionID]*session),
 		acquires: make(map[acquireID]*acquire), waits: make(map[api.WaiterID]*acquire),
 		grants: make(map[api.GrantID]*acquire), holds: make(map[holdID]*hold),
 	}
@@ -70,6 +79,9 @@ func newBackend(client *clientv3.Client, prefix string) *Backend {
 	b.machine.OpenOwn()
 	b.machine.State.Watch(true)
 	b.machine.State.UseTokens(nil, b.machine.Own())
+	b.watcher.Store(&client.Watcher)
+	b.newWatcher = func() clientv3.Watcher { return clientv3.NewWatcher(client) }
+	b.machine.Go(func() { b.trouble.LogOutages(ctx) })
 	return b
 }
 
@@ -122,6 +134,8 @@ func (b *Backend) run(under *call, c *api.Command, work func() (api.Result, erro
 	if err != nil {
 		under.err = b.failure(err)
 	} else if err := b.awaitRevisions(b.ctx, func() bool { return b.provisional.complete(&response) }); err != nil {
+		under.err = b.unknown(err)
+	} else if err := b.confirmEnd(c, &response); err != nil {
 		under.err = b.unknown(err)
 	} else {
 		under.result = response
@@ -189,6 +203,9 @@ func (b *Backend) Close() error {
 	b.readers.Close()
 	err := b.client.Close()
 	b.machine.Wait()
+	if b.credentials != nil {
+		b.credentials.Close()
+	}
 	if errors.Is(err, context.Canceled) { // already closed
 		err = nil
 	}
@@ -197,5 +214,5 @@ func (b *Backend) Close() error {
 
 // unknown returns the error for a caller that stopped waiting for the response.
 func (b *Backend) unknown(err error) error {
-	return fmt.Errorf("etcd: %w: %w", backend.ErrUnknown, b.reason(err))
+	return fmt.Errorf("etcd: %w: %w", backend.ErrUnknown, err)
 }

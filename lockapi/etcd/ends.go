@@ -6,11 +6,12 @@ import (
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // opsMax is etcd's default limit of operations per transaction.
@@ -52,8 +53,11 @@ func (b *Backend) flush() <-chan struct{} {
 		confirm()
 		b.mu.Unlock()
 		for _, s := range sessions {
-			b.revoke(s)
+			if !b.revoke(s) {
+				return
+			}
 			b.mu.Lock()
+			delete(b.revoking, s.id)
 			b.forget(s.left)
 			b.publish(s.end)
 			b.mu.Unlock()
@@ -71,15 +75,23 @@ func (b *Backend) forget(places []*queueKey) {
 	b.flush() // any entry can end what is due
 }
 
-// delete deletes queue keys of a session.
+// delete deletes queue keys of a session. It retries even a refusal, because the keys block other
+// processes for as long as the session is renewed.
 func (b *Backend) delete(s *session, places []*queueKey) {
 	for some := range slices.Chunk(places, opsMax) {
-		var c change
+		c := change{work: workDelete}
 		for _, p := range some {
-			c.do = append(c.do, clientv3.OpDelete(p.key))
+			if p.created > 0 { // otherwise write has left none, and might have lacked the permission
+				c.do = append(c.do, clientv3.OpDelete(p.key))
+			}
 		}
-		_, err := b.write(s, c)
-		b.check(s, err)
+		for n := 0; len(c.do) > 0; n++ {
+			_, err := b.write(s, c)
+			b.check(s, err)
+			if err == nil || !refused(err) || !wait.For(b.ctx, nil, backend.PauseAfter(err, n)) {
+				break
+			}
+		}
 		b.mu.Lock()
 		b.forget(some)
 		b.mu.Unlock()
@@ -108,15 +120,43 @@ func (b *Backend) retire(o *api.Outcome) bool {
 	delete(b.opened, s.nonce)
 	end := *o
 	s.over, s.end = true, &end
+	b.revoking[s.id] = s
 	b.ending = append(b.ending, s)
 	return true
 }
 
-// revoke revokes a session's lease, and with it all its keys. If that fails, the lease expires.
-func (b *Backend) revoke(s *session) {
-	_, _ = try(b, func(ctx context.Context) (*pb.LeaseRevokeResponse, error) {
-		return b.leases.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: int64(s.id)})
+// revoke revokes a session's lease, and with it all its keys. It returns false if b is closed
+// before etcd has confirmed that.
+func (b *Backend) revoke(s *session) bool {
+	defer s.cancel()
+	return b.untilSuccess(b.ctx, workRevoke, func(ctx context.Context) error {
+		_, err := b.leases.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: int64(s.id)})
+		if errors.Is(rpctypes.Error(err), rpctypes.ErrLeaseNotFound) {
+			return nil
+		}
+		return err
 	})
+}
+
+// confirmEnd holds back a response that tells of an end until etcd has confirmed it. If a renewal
+// that overlaps a close got "session gone" earlier, its client would exit before the revocation.
+func (b *Backend) confirmEnd(c *api.Command, r *api.Result) error {
+	if r.Status != api.StatusSessionGone && c.Op != api.OpRelease && c.Op != api.OpClose {
+		return nil
+	}
+	b.mu.Lock()
+	ending := b.revoking[c.Session]
+	if s := b.sessions[c.Session]; s != nil && s.over { // lost, so its keys remain until it expires
+		*r = api.Result{Status: api.StatusSessionGone}
+	}
+	b.mu.Unlock()
+	if ending != nil {
+		<-ending.ctx.Done()
+	}
+	if b.ctx.Err() != nil {
+		return backend.ErrClosed
+	}
+	return nil
 }
 
 // lose tells a client that it can no longer rely on its session, and withdraws its waiters. Its
@@ -151,42 +191,8 @@ func (b *Backend) check(s *session, err error) {
 
 // watchSession watches a session's record, so that its client learns of a deletion immediately,
 // even while waiting.
-func (b *Backend) watchSession(s *session) {
-	for over := false; !over; {
-		r, err := try(b, func(ctx context.Context) (*clientv3.GetResponse,
-			error) {
-			return b.client.Get(ctx, b.recordOf(s.id))
-		})
-		if err != nil {
-			return
-		}
-		b.check(s, b.checkRecord(s, r.Kvs)) // events since the last watch may have been compacted
-		over = b.watchRecord(s, r.Header.Revision+1)
-	}
-}
-
-// watchRecord returns true when the session ends, or false when the watch does.
-func (b *Backend) watchRecord(s *session, from int64) bool {
-	ctx, cancel := context.WithCancel(b.ctx)
-	defer cancel()
-	events := b.client.Watch(ctx, b.recordOf(s.id), clientv3.WithRev(from))
-	for {
-		b.mu.Lock()
-		over := s.over
-		b.mu.Unlock()
-		if over {
-			return true
-		}
-		r, open := <-events
-		if !open {
-			return false
-		}
-		for _, e := range r.Events {
-			var record []*mvccpb.KeyValue
-			if e.Type != clientv3.EventTypeDelete {
-				record = append(record, e.Kv)
-			}
-			b.check(s, b.checkRecord(s, record))
-		}
+func (b *Backend) watchSession(s *session, created int64) {
+	if b.awaitDeletion(s.ctx, workWatch, watchedKey{key: b.recordOf(s.id), created: created, seen: created}) {
+		b.check(s, errGone)
 	}
 }

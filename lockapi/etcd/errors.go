@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // codeOf returns the gRPC code of an etcd client error.
@@ -34,10 +35,15 @@ func refused(err error) bool {
 	}
 }
 
-// badCertificate reports whether the TLS handshake failed. Only the error string reveals that.
+// badCertificate reports whether TLS has rejected a handshake, as opposed to a server that stopped
+// during one. Only the error string reveals that.
 func badCertificate(err error) bool {
-	return strings.Contains(err.Error(), "authentication handshake failed")
+	_, cause, _ := strings.Cut(err.Error(), "authentication handshake failed")
+	return strings.Contains(cause, "tls: ")
 }
+
+// isFull reports whether etcd has exceeded its quota. The request that exceeds it takes effect.
+func isFull(err error) bool { return errors.Is(rpctypes.Error(err), rpctypes.ErrNoSpace) }
 
 // failure returns the error for a command that did not reach the state machine.
 func (b *Backend) failure(err error) error {
@@ -46,20 +52,27 @@ func (b *Backend) failure(err error) error {
 		return fmt.Errorf("etcd: %w", backend.ErrClosed)
 	case errors.Is(err, errGone) || errors.Is(err, rpctypes.ErrLeaseNotFound):
 		return fmt.Errorf("etcd: %w: %w", backend.ErrUnknown, err) // the state machine will report it to the retry
-	case badCertificate(err):
-		return fmt.Errorf("etcd: %w; check ca, cert and key in the URL", err)
 	case strings.Contains(err.Error(), "this is a lockd node"): // a lockd node's response to every acquire
 		return fmt.Errorf("etcd: %w: %w", backend.ErrInvalid, err)
 	case refused(err):
-		return fmt.Errorf("etcd: %w; check the credentials in the URL and the user's permissions", err)
+		return fmt.Errorf("etcd: %w", b.advise(err))
 	}
-	return fmt.Errorf("etcd: %w: %w", backend.ErrUnavailable, b.reason(err))
+	return fmt.Errorf("etcd: %w: %w", backend.ErrUnavailable, b.advise(err))
 }
 
-// reason adds the last etcd error to a context error.
-func (b *Backend) reason(err error) error {
-	if trouble := b.lastErr.Load(); trouble != nil && !errors.Is(err, *trouble) {
-		return fmt.Errorf("%w (%w)", err, *trouble)
+// advise adds to an error from etcd what to do about it.
+func (b *Backend) advise(err error) error {
+	explained := b.credentials.Explain(err)
+	switch {
+	case badCertificate(err) || errors.As(explained, new(*certs.Problem)):
+		if unloaded := b.credentials.Failure(); unloaded != nil {
+			return fmt.Errorf("%w; the changed files cannot be loaded: %w", explained, unloaded)
+		}
+		return fmt.Errorf("%w; check ca, cert and key in the URL", explained)
+	case isFull(err):
+		return fmt.Errorf("%w; compact and defragment etcd, then run etcdctl alarm disarm", rpctypes.ErrNoSpace)
+	case refused(err) && codeOf(err) != codes.NotFound:
+		return fmt.Errorf("%w; check the credentials in the URL and the user's permissions", rpctypes.Error(err))
 	}
 	return err
 }

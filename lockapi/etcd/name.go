@@ -29,11 +29,9 @@ type name struct {
 // A remoteWaiter is another process's queue key. The state machine's own session holds or waits on
 // its behalf.
 type remoteWaiter struct {
-	key     string
-	created int64
-	seen    int64 // the last revision at which it was seen
-	want    api.LockSpec
-	seq     api.Seq // of the own session's acquire
+	watchedKey
+	want api.LockSpec
+	seq  api.Seq // of the own session's acquire
 }
 
 // nameOf returns the state of a name, creating it if needed. b.mu is held.
@@ -136,7 +134,7 @@ func (b *Backend) addOther(n *name, q *queueAt, kv *mvccpb.KeyValue) error {
 	// Each key has its own owner, so that none passes a local waiter. A reentry needs no priority:
 	// its process keeps the hold's first key until the last grant ends.
 	owner := sha256.Sum256(kv.Key)
-	s := &remoteWaiter{key: string(kv.Key), created: kv.CreateRevision, seen: q.revision}
+	s := &remoteWaiter{watchedKey: watchedKey{key: string(kv.Key), created: kv.CreateRevision, seen: q.revision}}
 	want, r := enterAs(c.want(q.name), func(w api.LockSpec) api.Result {
 		c := b.machine.Number(api.Command{
 			Op: api.OpAcquire, Specs: []api.LockSpec{w}, Owner: fmt.Sprintf("%x", owner), Wait: api.Forever,

@@ -2,21 +2,22 @@ package etcd
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/url"
 	"strings"
-	"sync/atomic"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/internal/tlsfile"
+	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/internal/grpctls"
 )
 
 const (
@@ -34,75 +35,101 @@ func init() {
 
 // open opens the URLs that the package comment describes. It does not connect yet.
 func open(_ context.Context, u *url.URL) (backend.Backend, error) {
-	config, prefix, err := configOf(u)
+	s, err := parseURL(u)
+	var own *certs.Credentials
+	if err == nil && s.secure {
+		own, err = certs.OpenClient(nil, s.files)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("etcd: %w: %w", backend.ErrInvalid, err)
 	}
-	redial := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: dialTimeout}
-	redial.Backoff.MaxDelay = redialDelayMax
-	config.DialOptions = append(config.DialOptions, grpc.WithConnectParams(redial))
-	// With a user, New would fetch an auth token and fail if the servers are unreachable. Pretend
-	// that auth is disabled until New returns; the first request then fetches the token.
-	var opened atomic.Bool
-	config.DialOptions = append(config.DialOptions, grpc.WithChainUnaryInterceptor(
-		func(ctx context.Context, method string, request, reply any, c *grpc.ClientConn, invoke grpc.UnaryInvoker,
-			o ...grpc.CallOption) error {
-			if !opened.Load() {
-				return rpctypes.ErrGRPCAuthNotEnabled
-			}
-			return invoke(ctx, method, request, reply, c, append(o, grpc.WaitForReady(false))...) // fail fast, with the cause
-		}))
-	client, err := clientv3.New(config)
+	client, err := clientv3.New(s.config(own))
 	if err != nil {
+		if own != nil {
+			own.Close()
+		}
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
-	opened.Store(true)
-	return newBackend(client, prefix), nil
+	if s.account != nil {
+		s.account.auth = pb.NewAuthClient(client.ActiveConnection())
+	}
+	b := newBackend(client, s.prefix)
+	b.account, b.credentials = s.account, own
+	return b, nil
 }
 
-func configOf(u *url.URL) (c clientv3.Config, prefix string, err error) {
+// settings is the content of a URL.
+type settings struct {
+	endpoints []string
+	prefix    string
+	secure    bool
+	files     certs.Files
+	account   *account // nil without a user
+}
+
+// config configures etcd's client, which knows neither the user nor the certificates.
+func (s *settings) config(own *certs.Credentials) clientv3.Config {
+	redial := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: dialTimeout}
+	redial.Backoff.MaxDelay = redialDelayMax
+	options := []grpc.DialOption{grpc.WithConnectParams(redial), grpc.WithChainUnaryInterceptor(failFast)}
+	if s.account != nil {
+		options = append(options, grpc.WithChainUnaryInterceptor(s.account.interceptUnary),
+			grpc.WithChainStreamInterceptor(s.account.interceptStream))
+	}
+	if own != nil {
+		secured := grpctls.New(own, grpctls.Options{MinVersion: tls.VersionTLS12})
+		options = append(options, grpc.WithTransportCredentials(secured))
+	}
+	return clientv3.Config{
+		Endpoints: s.endpoints, DialOptions: options, Logger: zap.NewNop(),
+		MaxUnaryRetries: uint(len(s.endpoints)) + 1, // this package retries, and can then report the cause
+		// A partitioned server does not close its connections.
+		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 3 * time.Second,
+	}
+}
+
+// failFast makes a request fail with the cause, instead of waiting for a connection.
+func failFast(
+	ctx context.Context, method string, request, reply any, c *grpc.ClientConn, invoke grpc.UnaryInvoker,
+	o ...grpc.CallOption,
+) error {
+	return invoke(ctx, method, request, reply, c, append(o, grpc.WaitForReady(false))...)
+}
+
+func parseURL(u *url.URL) (s settings, err error) {
 	query := u.Query()
 	take := func(key string) string {
 		value := query.Get(key)
 		query.Del(key)
 		return value
 	}
-	prefix = take("prefix")
-	ca := take("ca")
-	cert := take("cert")
-	key := take("key")
+	s.prefix = take("prefix")
+	s.files = certs.Files{CA: take("ca"), Cert: take("cert"), Key: take("key")}
 	scheme := "http://"
-	if u.Scheme == "etcds" || ca+cert+key != "" {
+	if s.secure = u.Scheme == "etcds" || s.files.Given(); s.secure {
 		scheme = "https://"
-		if c.TLS, err = tlsfile.Read(ca, cert, key); err != nil {
-			return c, "", err
-		}
 	}
 	for _, host := range strings.Split(u.Host, ",") {
 		if host == "" {
-			return c, "", errors.New("the URL must name the servers: etcd://HOST:PORT,HOST:PORT,HOST:PORT")
+			return s, errors.New("the URL must name the servers: etcd://HOST:PORT,HOST:PORT,HOST:PORT")
 		}
 		if !strings.Contains(host[strings.LastIndexByte(host, ']')+1:], ":") {
 			host += ":2379"
 		}
-		c.Endpoints = append(c.Endpoints, scheme+host)
+		s.endpoints = append(s.endpoints, scheme+host)
 	}
 	switch {
 	case u.Path != "" && u.Path != "/":
-		return c, "", fmt.Errorf("unexpected path; to set a key prefix, use ?prefix=%s", strings.TrimPrefix(u.Path, "/")+"/")
+		return s, fmt.Errorf("unexpected path; to set a key prefix, use ?prefix=%s", strings.TrimPrefix(u.Path, "/")+"/")
 	case len(query) > 0:
-		return c, "", fmt.Errorf("unknown parameters: %s; supported: prefix, ca, cert, key", query.Encode())
+		return s, fmt.Errorf("unknown parameters: %s; supported: prefix, ca, cert, key", query.Encode())
 	}
 	if u.User != nil {
-		c.Username = u.User.Username()
-		c.Password, _ = u.User.Password()
-		if c.Username == "" || c.Password == "" { // etcd's client would not authenticate
-			return c, "", errors.New("a user needs a password, and a password needs a user: etcd://USER:PASSWORD@HOST:PORT")
+		s.account = &account{user: u.User.Username()}
+		s.account.password, _ = u.User.Password()
+		if s.account.user == "" || s.account.password == "" {
+			return s, errors.New("a user needs a password, and a password needs a user: etcd://USER:PASSWORD@HOST:PORT")
 		}
 	}
-	c.Logger = zap.NewNop()
-	c.MaxUnaryRetries = uint(len(c.Endpoints)) + 1 // this package retries, and can then report the cause
-	// A partitioned server does not close its connections.
-	c.DialKeepAliveTime, c.DialKeepAliveTimeout = 10*time.Second, 3*time.Second
-	return c, prefix, nil
+	return s, nil
 }

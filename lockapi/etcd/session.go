@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"time"
 
@@ -25,6 +26,9 @@ type session struct {
 	label string
 	nonce api.Nonce // of its OpOpen
 	ttl   time.Duration
+
+	ctx    context.Context // ends once the lease is revoked, or the backend is closed
+	cancel func()
 
 	// b.mu guards the fields below.
 	seen    int64         // the last revision of its record
@@ -51,7 +55,7 @@ func (b *Backend) open(c *api.Command) (api.Result, error) {
 	b.mu.Unlock()
 	s := &session{id: id, label: c.Label, ttl: time.Duration(c.TTL)}
 	seconds := int64((s.ttl + spare(s.ttl) + time.Second - 1) / time.Second)
-	lease, err := try(b, func(ctx context.Context) (*pb.LeaseGrantResponse, error) {
+	lease, err := try(b, workOpen, func(ctx context.Context) (*pb.LeaseGrantResponse, error) {
 		s.renewed = b.now()
 		return b.leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: int64(s.id), TTL: seconds})
 	})
@@ -62,13 +66,14 @@ func (b *Backend) open(c *api.Command) (api.Result, error) {
 		return api.Result{}, err
 	}
 	s.life = time.Duration(lease.TTL) * time.Second
-	written, err := try(b, func(ctx context.Context) (*clientv3.PutResponse, error) {
+	written, err := try(b, workOpen, func(ctx context.Context) (*clientv3.PutResponse, error) {
 		return b.client.Put(ctx, b.recordOf(s.id), "", clientv3.WithLease(clientv3.LeaseID(s.id)))
 	})
 	if err != nil {
 		return api.Result{}, err
 	}
 	s.seen = written.Header.Revision
+	s.ctx, s.cancel = context.WithCancel(b.ctx)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.machine.State.NextSession(s.id)
@@ -80,7 +85,7 @@ func (b *Backend) open(c *api.Command) (api.Result, error) {
 	}
 	s.nonce = c.Nonce
 	b.sessions[s.id], b.opened[s.nonce] = s, s.id
-	b.machine.Go(func() { b.watchSession(s) })
+	b.machine.Go(func() { b.watchSession(s, written.Header.Revision) })
 	return response, nil
 }
 
@@ -115,6 +120,7 @@ func (b *Backend) renew(s *session) error {
 	ctx, cancel := context.WithTimeout(b.ctx, tryTimeout)
 	defer cancel()
 	left, err := b.keepAlive(ctx, s.id)
+	b.note(workRenew, err)
 	if err == nil && left > 0 {
 		err = b.verify(s)
 	}
@@ -134,18 +140,23 @@ func (b *Backend) renew(s *session) error {
 // only if a quorum read succeeds afterwards in the same term; otherwise another leader may have
 // started its countdown earlier.
 func (b *Backend) keepAlive(ctx context.Context, id api.SessionID) (time.Duration, error) {
-	stream, err := b.leases.LeaseKeepAlive(ctx)
+	var r *pb.LeaseKeepAliveResponse
+	err := b.account.do(ctx, func() error {
+		stream, err := b.leases.LeaseKeepAlive(ctx)
+		if err != nil {
+			return err
+		}
+		// After io.EOF, Recv has the cause.
+		if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(id)}); err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		r, err = stream.Recv()
+		_ = stream.CloseSend()
+		return err
+	})
 	if err != nil {
 		return 0, err
 	}
-	if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(id)}); err != nil {
-		return 0, err
-	}
-	r, err := stream.Recv()
-	if err != nil {
-		return 0, err
-	}
-	_ = stream.CloseSend()
 	read, err := b.client.Get(ctx, b.recordOf(id), clientv3.WithKeysOnly())
 	if err != nil {
 		return 0, err

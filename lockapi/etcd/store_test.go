@@ -51,6 +51,7 @@ func (s *store) open(t *testing.T) *Backend {
 	client.KV, client.Watcher = s, s
 	b := newBackend(client, "")
 	b.leases = s
+	b.newWatcher = func() clientv3.Watcher { return s }
 	t.Cleanup(func() { _ = b.Close() })
 	return b
 }

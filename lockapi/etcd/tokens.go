@@ -25,6 +25,7 @@ func (b *Backend) withTokens(tokens []api.Token, do func()) {
 func (b *Backend) drawFor(p *queueKey) api.Token {
 	for n := 0; ; n++ {
 		r, err := b.write(p.session, change{
+			work:       workHandOver(p.name),
 			conditions: []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(p.key), "=", p.created)},
 			do:         []clientv3.Op{clientv3.OpPut(b.prefix+tokenKey, "")},
 		})

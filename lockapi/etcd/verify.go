@@ -24,7 +24,7 @@ func (b *Backend) verify(s *session) error {
 	}
 	b.mu.Unlock()
 	for some := range slices.Chunk(places, opsMax) {
-		var c change
+		c := change{work: workVerify}
 		for _, p := range some {
 			c.do = append(c.do, clientv3.OpGet(p.key, clientv3.WithCountOnly()))
 		}

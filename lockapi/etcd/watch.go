@@ -2,12 +2,14 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // queue adds a to a name's waiters. b.mu is held.
@@ -29,7 +31,7 @@ func (b *Backend) unqueue(a *acquire, of string) {
 
 // watch performs handoffs of a name as long as it has local waiters.
 func (b *Backend) watch(of string, n *name) {
-	for {
+	for failures := 0; ; {
 		b.mu.Lock()
 		first := b.firstWaiter(n)
 		if len(n.waits) == 0 || b.ctx.Err() != nil {
@@ -44,8 +46,14 @@ func (b *Backend) watch(of string, n *name) {
 			ahead = n.blockersOf(first.keyFor(of))
 		}
 		b.mu.Unlock()
-		if b.awaitDeletion(ahead, n.wakeup) {
-			b.handOver(first, of)
+		if !b.awaitBlockers(of, ahead, n.wakeup) {
+			continue
+		}
+		if err := b.handOver(first, of); err == nil {
+			failures = 0
+		} else if !errors.Is(err, errAbandoned) {
+			wait.For(b.ctx, nil, backend.PauseAfter(err, failures))
+			failures++
 		}
 	}
 }
@@ -83,20 +91,16 @@ func (n *name) blockersOf(p *queueKey) (all []remoteWaiter) {
 	return all
 }
 
-// awaitDeletion waits until one of the keys is deleted. It returns false if it is woken first.
-func (b *Backend) awaitDeletion(waiters []remoteWaiter, changed <-chan struct{}) bool {
-	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(b.ctx))
+// awaitBlockers waits until one of the keys is deleted. It returns false if it is woken first.
+func (b *Backend) awaitBlockers(of string, waiters []remoteWaiter, changed <-chan struct{}) bool {
+	ctx, cancel := context.WithCancel(b.ctx)
 	defer cancel()
 	gone := make(chan struct{}, 1)
 	for _, p := range waiters {
-		deleted := b.client.Watch(ctx, p.key, clientv3.WithRev(p.seen+1), clientv3.WithFilterPut())
 		b.machine.Go(func() {
-			for r := range deleted {
-				if len(r.Events) > 0 || r.Err() != nil { // after an error, the queue is read again
-					break
-				}
+			if b.awaitDeletion(ctx, workHandOver(of), p.watchedKey) {
+				wait.Wake(gone)
 			}
-			wait.Wake(gone)
 		})
 	}
 	select {
@@ -111,9 +115,10 @@ func (b *Backend) awaitDeletion(waiters []remoteWaiter, changed <-chan struct{})
 
 // handOver releases the keys that have left a name's queue in the state machine, which grants a if
 // nothing blocks it.
-func (b *Backend) handOver(a *acquire, of string) {
+func (b *Backend) handOver(a *acquire, of string) error {
 	p := a.keyFor(of)
 	r, err := b.write(a.session, change{
+		work: workHandOver(of), waiter: p,
 		conditions: []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(p.key), "=", p.created)},
 		// The write draws the token.
 		do: []clientv3.Op{clientv3.OpPut(p.key, "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease()),
@@ -122,7 +127,7 @@ func (b *Backend) handOver(a *acquire, of string) {
 	})
 	if err != nil {
 		b.check(a.session, err)
-		return
+		return err
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -130,10 +135,11 @@ func (b *Backend) handOver(a *acquire, of string) {
 		if p.ended == 0 {
 			b.lose(a.session)
 		}
-		return
+		return nil
 	}
 	q := b.seenQueue(of, r.Header.Revision, r.Responses[1].GetResponseRange().Kvs)
 	tokens := []api.Token{api.Token(r.Header.Revision)}
 	b.withTokens(tokens, func() { _ = b.compare(&q, 0, true) }) // adds no keys, so it cannot fail
 	b.flush()
+	return nil
 }
