@@ -54,7 +54,8 @@ func (s *etcdCluster) permit(p clientv3.PermissionType) {
 
 // received returns how many requests for a method the first member has received.
 func (s *etcdCluster) received(method string) int {
-	request, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, "http://"+s.members[0].address+"/metrics", nil)
+	url := "http://" + s.members[0].address + "/metrics"
+	request, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, url, nil)
 	require.NoError(s.t, err)
 	request.Close = true
 	r, err := http.DefaultClient.Do(request)

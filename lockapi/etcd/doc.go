@@ -13,6 +13,9 @@
 //	ca         PEM file with the CA that issued the servers' certificates
 //	cert, key  PEM files with the client's certificate and private key
 //
+// The files are reloaded when they change. A user logs in once, and again when etcd refuses its
+// auth token.
+//
 // The servers must run etcd 3.4 or later. For a lockd node, use lockd://HOST:PORT and package
 // remote instead.
 //
@@ -34,7 +37,7 @@
 //
 //   - Every response follows a recent renewal, which a quorum read in the same term has confirmed.
 //     Enforced by lockFresh and keepAlive.
-//   - A delayed transaction has no effect. Enforced by write.
+//   - A delayed put has no effect. Enforced by write.
 //   - A token is a revision at which the holder's key existed. Enforced by handOver and drawFor.
 //   - The remaining keys of a lost session or grant outlast its local lease. Enforced by lose and
 //     miss.
