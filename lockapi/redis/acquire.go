@@ -38,6 +38,7 @@ type acquire struct {
 	entered  []*hold        // the hold for each of wants; nil if it holds nothing
 	held     []api.HeldView // the holds it last entered
 	count    uint32         // reentry count of the first hold
+	release  confirmation   // of the end of its grant
 	position position
 	refusal  api.Result
 	definite bool // the refusal is final: it does not wait
@@ -101,15 +102,14 @@ func (b *Backend) acquire(ctx context.Context, c api.Command, minHold time.Durat
 		case <-ctx.Done():
 			return api.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnknown, ctx.Err())
 		}
-		if first || a.err != nil {
+		if first && a.result.Status != api.StatusSessionGone || a.err != nil {
 			return a.result, a.err
 		}
 		if a.definite {
 			inner.Wait = 0 // as in the first attempt
 		}
 	}
-	response, _, err := b.execute(ctx, c.Session, inner) // a retry, or no session: the state machine responds
-	return response, err
+	return b.execute(ctx, inner) // a retry, or no session: the state machine responds
 }
 
 func (b *Backend) newAcquire(s *session, c *api.Command, gate []api.LockSpec, minHold time.Duration) *acquire {

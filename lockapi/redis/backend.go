@@ -5,26 +5,24 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
-	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
+	"github.com/lockd-io/lockd/lockapi/internal/trouble"
 	"github.com/lockd-io/lockd/lockapi/plumbing/redisurl"
 )
 
 // Backend is one process's connection to the locks in Redis. It implements backend.Backend.
 type Backend struct {
+	trouble.Log
+
 	servers       *redisurl.Servers // owns the masters' clients
 	masters       masters
 	subscriptions []*subscription // one per master
@@ -34,6 +32,7 @@ type Backend struct {
 	now           func() time.Duration // includes system suspend, like key TTLs
 	asked         atomic.Uint64        // number of acquires sent to Redis
 	listen        sync.Once            // subscribes to handoffs to this process
+	eviction      evictionCheck
 
 	mu        machine.Mutex // guards the fields below; never held during a request to Redis
 	machine   *machine.Machine
@@ -46,7 +45,7 @@ type Backend struct {
 	grants    map[api.GrantID]*acquire
 	returning []*hold // to be released in Redis by flush
 	returned  chan struct{}
-	ended     []api.Outcome // session ends, delivered after the release because the client may then exit
+	endings   map[api.SessionID]*ending
 }
 
 var _ backend.Backend = (*Backend)(nil)
@@ -57,7 +56,8 @@ func newBackend(m masters, servers *redisurl.Servers) *Backend {
 		servers: servers, masters: m, process: rand.Text(), ctx: ctx, cancel: cancel, now: bootclock.System(),
 		sessions: make(map[api.SessionID]*session),
 		names:    make(map[string]*name), gates: make(map[string]*acquire), positions: make(map[string]*acquire),
-		grants: make(map[api.GrantID]*acquire),
+		grants: make(map[api.GrantID]*acquire), endings: make(map[api.SessionID]*ending),
+		eviction: evictionCheck{done: make(chan struct{})},
 	}
 	b.machine = machine.New(&b.mu, b.now, func() {
 		b.apply()
@@ -68,11 +68,12 @@ func newBackend(m masters, servers *redisurl.Servers) *Backend {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.machine.OpenOwn()
+	b.machine.Go(func() { b.LogOutages(ctx) })
 	for _, s := range m {
 		n := newSubscription(ctx, s)
 		b.subscriptions = append(b.subscriptions, n)
 		b.machine.Go(func() { n.subscribe(ctx) })
-		b.machine.Go(func() { n.run(b.onMessage) })
+		b.machine.Go(func() { n.run(ctx, b.onMessage) })
 	}
 	return b
 }
@@ -99,18 +100,7 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	case valid && c.Op == api.OpAcquire:
 		return b.acquire(ctx, c, minHold)
 	}
-	response, released, err := b.execute(ctx, c.Session, c)
-	if err != nil || released == nil {
-		return response, err
-	}
-	select {
-	case <-released:
-		return response, nil
-	case <-ctx.Done():
-		return api.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnknown, ctx.Err())
-	case <-b.ctx.Done():
-		return api.Result{}, fmt.Errorf("redis: %w", backend.ErrUnknown)
-	}
+	return b.execute(ctx, c)
 }
 
 // supports reports whether the servers can execute a valid command.
@@ -130,28 +120,25 @@ func (b *Backend) supports(c *api.Command) bool {
 	return c.Behalf == api.BehalfSelf
 }
 
-// execute applies a command to the state machine. released is closed when Redis has released the
-// holds that the command ended; it is nil if there are none.
-func (b *Backend) execute(
-	ctx context.Context, id api.SessionID, c api.Command,
-) (response api.Result, released <-chan struct{}, err error) {
+// execute applies a command to the state machine, and waits until Redis has released the holds that
+// it ended.
+func (b *Backend) execute(ctx context.Context, c api.Command) (api.Result, error) {
+	id := c.Session
 	if c.Op == api.OpClose {
 		id = 0 // its keys need no renewal
 	}
 	if err := b.lockFresh(ctx, id); err != nil {
-		return api.Result{}, nil, b.failure(err)
+		return api.Result{}, b.failure(err)
 	}
-	defer b.mu.Unlock()
-	response = b.apply(c)
+	response := b.apply(c)
 	if c.Op == api.OpOpen && response.Status == api.StatusOK && b.sessions[response.Session] == nil {
 		b.sessions[response.Session] = newSession(response.Session, &c)
+		b.eviction.start.Do(func() { b.machine.Go(b.checkEviction) })
 	}
 	b.prune(&c)
-	released = b.flush()
-	if withdrawn := b.withdrawn.Awaited(&c); withdrawn != nil {
-		released = withdrawn
-	}
-	return response, released, nil
+	awaited := b.confirmationOf(&c, b.flush())
+	b.mu.Unlock()
+	return b.confirm(ctx, response, awaited)
 }
 
 // Attach implements backend.Backend.
@@ -188,28 +175,4 @@ func (b *Backend) Close() error {
 	}
 	b.machine.Wait()
 	return err
-}
-
-// failure returns the error for a command that did not reach the state machine.
-func (b *Backend) failure(err error) error {
-	switch {
-	case errors.Is(err, backend.ErrClosed) || b.ctx.Err() != nil:
-		return fmt.Errorf("redis: %w", backend.ErrClosed)
-	case errors.Is(err, backend.ErrUnavailable):
-		return err
-	case strings.Contains(err.Error(), "this is a lockd node"): // see identity
-		return fmt.Errorf("redis: %w: the server is a lockd node, not Redis; use a lockd:// URL", backend.ErrInvalid)
-	}
-	for _, refusal := range []string{"WRONGPASS", "NOAUTH", "NOPERM"} {
-		if redis.HasErrorPrefix(err, refusal) {
-			return fmt.Errorf("redis: %w; check the credentials in the URL and the user's permissions", err)
-		}
-	}
-	err = b.servers.Explain(err)
-	var theirs *net.OpError
-	// TLS alert
-	if errors.As(err, new(*certs.Problem)) || errors.As(err, &theirs) && theirs.Op == "remote error" {
-		return fmt.Errorf("redis: %w; check ca, cert and key in the URL", err)
-	}
-	return fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)
 }

@@ -29,6 +29,12 @@ func TestCommand(t *testing.T) {
 	if code, _, log := run("x", "--", program, "run", "--wait", "100ms", "x", "--", "true"); code != 75 {
 		t.Errorf("a run within a run, which Redis does not know: code %d: %s", code, log)
 	}
+	s.client.Do(ctx, "CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "volatile-lru")
+	for flag, want := range map[string]int{"--quiet=false": 1, "--quiet": 0} {
+		if _, _, log := run(flag, "--wait", "3s", "theirs", "--", "true"); strings.Count(log, "can evict") != want {
+			t.Errorf("%s: want %d warnings of eviction: %s", flag, want, log)
+		}
+	}
 	s.stop()
 	if code, _, log := run("--connect-timeout", "1s", "x", "--", "true"); code != 69 ||
 		!strings.Contains(log, "connection refused") {

@@ -1,6 +1,8 @@
 package redis
 
 import (
+	"time"
+
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
@@ -42,9 +44,9 @@ func (b *Backend) apply(command ...api.Command) api.Result {
 		o := &events[i]
 		b.translate(o)
 		if o.Kind == api.OutcomeEnded {
+			unconfirmed := b.holdBackEnd(o)
 			b.forget(o.Key.Session)
-			if b.returned != nil {
-				b.ended = append(b.ended, *o)
+			if unconfirmed {
 				continue
 			}
 		}
@@ -82,6 +84,7 @@ func (b *Backend) follow(a *acquire, change *api.Change) (left bool) {
 			a.keep()
 		}
 		b.leave(a)
+		a.release = confirmation{done: b.returned, expires: time.Duration(b.machine.Now()) + a.session.life}
 		b.finish(a)
 	case api.ChangeExtended, api.ChangeLine, api.ChangeMessage:
 		// The holders and waiters stay the same.

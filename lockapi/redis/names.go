@@ -13,8 +13,8 @@ import (
 // A hold is a local owner's hold of a name in Redis. Each semaphore acquire has its own.
 type hold struct {
 	want    api.LockSpec
-	id      string // in Redis
-	session *session
+	id      string   // in Redis
+	session *session // nil if a close need not wait for its release
 	owner   string
 	token   api.Token
 	count   int // acquires that have entered it
@@ -199,6 +199,9 @@ func (b *Backend) request(
 // acquireMissing acquires the missing names, which enter has reserved.
 func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 	id, sent, taken, err := b.request(a, missing)
+	for i := range missing {
+		b.note("acquire", missing[i].Name, err)
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	close(b.names[missing[0].Name].asking)
@@ -220,7 +223,7 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 		var got []*hold
 		for i := range missing {
 			got = append(got, &hold{
-				want: missing[i], id: id, session: a.session, owner: a.owner, count: 1, since: b.machine.State.Now(), renewed: sent,
+				want: missing[i], id: id, owner: a.owner, count: 1, since: b.machine.State.Now(), renewed: sent,
 			})
 		}
 		switch {
@@ -235,6 +238,7 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 		default:
 			for i, h := range got {
 				h.token = taken.tokens[i]
+				h.session = a.session
 				a.session.add(h)
 				b.names[h.want.Name].add(h)
 			}

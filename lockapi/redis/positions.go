@@ -85,7 +85,7 @@ func (b *Backend) clearPosition(a *acquire) {
 func (b *Backend) leaveQueue(a *acquire) {
 	if id := a.position.id; id != "" {
 		b.clearPosition(a)
-		b.releaseLater([]*hold{{want: a.wants[0], id: id}})
+		b.releaseLater([]*hold{{want: a.wants[0], id: id, session: a.session}})
 	}
 }
 

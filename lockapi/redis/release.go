@@ -45,6 +45,7 @@ func (b *Backend) extendKeys(a *acquire) error {
 		return nil
 	}
 	lost, err := b.masters.renew(b.ctx, holds, max(a.minHold, a.session.life)) // it might restore a key
+	b.note("renew", "", err)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(lost) > 0 {
@@ -64,6 +65,9 @@ func (b *Backend) releaseLater(holds []*hold) {
 		if b.returned == nil {
 			b.returned = make(chan struct{})
 		}
+		if h.session != nil {
+			h.session.returning++
+		}
 		delete(b.positions, h.id)
 		b.nameOf(h.want.Name).returning = b.returned
 		b.returning = append(b.returning, h)
@@ -75,19 +79,15 @@ func (b *Backend) releaseLater(holds []*hold) {
 func (b *Backend) flush() <-chan struct{} {
 	holds := b.returning
 	done := b.returned
-	ended := b.ended
 	if done == nil || b.ctx.Err() != nil {
 		return nil
 	}
 	b.returning = nil
 	b.returned = nil
-	b.ended = nil
 	confirm := b.withdrawn.Send(&b.readers)
 	b.machine.Go(func() {
-		for b.masters.release(b.ctx, holds) != nil && b.ctx.Err() == nil {
-			// The keys may expire meanwhile and go to another holder, which is safe because a
-			// release compares ids.
-			wait.For(b.ctx, nil, retryAfter)
+		if !b.releaseAll(holds) {
+			return
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -99,10 +99,27 @@ func (b *Backend) flush() <-chan struct{} {
 			b.tidy(h.want.Name)
 		}
 		confirm()
-		for i := range ended {
-			b.readers.Deliver(&ended[i])
+		for _, h := range holds {
+			if h.session != nil {
+				b.countReleased(h.session)
+			}
 		}
 		close(done)
 	})
 	return done
+}
+
+// releaseAll retries a release until Redis confirms it. It returns false if the backend is closed
+// first. The keys may expire meanwhile and go to another holder, which is safe because a release
+// compares ids.
+func (b *Backend) releaseAll(holds []*hold) bool {
+	for n := 0; ; n++ {
+		err := b.masters.release(b.ctx, holds)
+		for _, h := range holds {
+			b.note("release", h.want.Name, err)
+		}
+		if err == nil || !wait.For(b.ctx, nil, backoff(n)) {
+			return err == nil
+		}
+	}
 }

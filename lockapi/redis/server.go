@@ -190,7 +190,11 @@ func (s *server) restore(ctx context.Context, holds []*hold, life time.Duration)
 // renew extends the holds and returns those that are lost. It shares no pipeline, so that a backlog
 // of acquires cannot cost the session.
 func (s *server) renew(ctx context.Context, holds []*hold, life time.Duration) (lost []*hold, err error) {
-	batches := s.batches(holds)
+	size := batchMax
+	if _, cluster := s.client.(*redis.ClusterClient); cluster {
+		size = 1 // while a slot moves, Redis refuses a script whose keys are on both sides
+	}
+	batches := slices.Collect(slices.Chunk(holds, size))
 	calls := batchCalls(s.prefix, batches, life.Milliseconds())
 	for i := range calls {
 		for _, h := range batches[i] {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 )
 
@@ -25,7 +26,13 @@ type session struct {
 	finished []*acquire // acquires that no longer wait or hold anything
 	holds    map[*hold]struct{}
 
-	renewed time.Duration // the earliest renewal among holds
+	renewed   time.Duration // the earliest renewal among holds
+	returning int           // holds and queue positions whose release Redis has not confirmed
+
+	// Every command of a stale session asks for a renewal, so their own backoff is not enough. Only
+	// the renewal in flight uses these fields.
+	failures int
+	retryAt  time.Time
 }
 
 func newSession(id api.SessionID, c *api.Command) *session {
@@ -57,16 +64,23 @@ func (b *Backend) lockFresh(ctx context.Context, id api.SessionID) error {
 
 // renew renews a session's holds. The client loses those that Redis has lost.
 func (b *Backend) renew(s *session) error {
+	if pause := time.Until(s.retryAt); pause > 0 {
+		wait.For(b.ctx, nil, pause)
+	}
 	b.mu.Lock()
 	holds := slices.Collect(maps.Keys(s.holds))
 	b.mu.Unlock()
 	sent := b.now()
 	lost, err := b.masters.renew(b.ctx, holds, s.life)
+	b.note("renew", "", err)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if err != nil || b.ctx.Err() != nil {
+		s.retryAt = time.Now().Add(min(backoff(s.failures), s.spare/4))
+		s.failures++
 		return err
 	}
+	s.failures = 0
 	for _, h := range holds {
 		h.renewed = sent
 	}
@@ -109,14 +123,7 @@ func (b *Backend) lose(s *session, lost []*hold) {
 	}
 }
 
-func (a *acquire) isOver() bool {
-	select {
-	case <-a.over:
-		return true
-	default:
-		return false
-	}
-}
+func (a *acquire) isOver() bool { return isClosed(a.over) }
 
 // finish records that a no longer waits or holds anything. b.mu is held.
 func (b *Backend) finish(a *acquire) {

@@ -2,13 +2,18 @@ package redis
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/internal/wait"
 )
+
+// pingInterval is how often a subscription writes to its connection, to notice that it is broken.
+const pingInterval = 3 * time.Second
 
 // A subscription receives one server's release messages for the keys that this process waits for.
 type subscription struct {
@@ -46,9 +51,13 @@ func (n *subscription) follow(name string, readers int) {
 // blocks only this goroutine; go-redis resubscribes when it reconnects.
 func (n *subscription) subscribe(ctx context.Context) {
 	subscribed := make(map[string]bool)
+	ping := time.NewTicker(pingInterval)
+	defer ping.Stop()
 	for {
 		select {
 		case <-n.more:
+		case <-ping.C:
+			_ = n.pubsub.Ping(ctx)
 		case <-ctx.Done():
 			return
 		}
@@ -80,10 +89,17 @@ func (n *subscription) channel(name string) string { return channelPrefix + n.se
 
 // run calls hear for each message. An empty message means that the name may be free: it was
 // released, or earlier messages were missed.
-func (n *subscription) run(hear func(name, message string)) {
-	for message := range n.pubsub.ChannelWithSubscriptions() {
+func (n *subscription) run(ctx context.Context, hear func(name, message string)) {
+	for failures := 0; ctx.Err() == nil; {
+		message, err := n.pubsub.Receive(ctx) // go-redis's own loop would redial ten times a second
+		if err != nil && !isRefusedSubscription(err) {
+			wait.For(ctx, nil, backoff(failures))
+			failures++
+		}
 		channel, text := "", ""
 		switch m := message.(type) {
+		case *redis.Pong:
+			failures = 0
 		case *redis.Subscription:
 			channel = m.Channel
 		case *redis.Message:
@@ -93,4 +109,11 @@ func (n *subscription) run(hear func(name, message string)) {
 			hear(name, text)
 		}
 	}
+}
+
+// isRefusedSubscription reports whether err is the reply to a SUBSCRIBE or UNSUBSCRIBE. Nothing
+// retries those, because waiters also poll, and a pause would let the replies pile up.
+func isRefusedSubscription(err error) bool {
+	return errors.As(err, new(redis.Error)) &&
+		(strings.Contains(err.Error(), "channel") || strings.Contains(err.Error(), "subscribe"))
 }

@@ -9,9 +9,6 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// retryAfter is the delay between attempts to reach an unresponsive server.
-const retryAfter = 100 * time.Millisecond
-
 // pollAfter is the minimum poll interval of a name's first waiter; the maximum is twice that.
 // Polling keeps the queue position, and detects expired keys, lost messages and releases by clients
 // that do not publish. Only tests change it.
@@ -49,6 +46,7 @@ func (b *Backend) wait(a *acquire) {
 	if !b.hasPosition(a) {
 		a.wakeUp() // they may have been released before the subscription
 	}
+	failures := 0
 	for {
 		poll := time.NewTimer(pollAfter + rand.N(pollAfter))
 		select {
@@ -64,15 +62,23 @@ func (b *Backend) wait(a *acquire) {
 		if a.isOver() || b.ctx.Err() != nil {
 			return
 		}
-		if b.take(a) == nil && b.grantWaiter(a) { // after an error, the next poll retries
+		switch granted, err := b.tryWaiter(a); {
+		case granted:
 			return
+		case err == nil:
+			failures = 0
+		default: // the release that follows a failed request wakes a immediately
+			wait.For(b.ctx, a.over, backoff(failures))
+			failures++
 		}
 	}
 }
 
-// grantWaiter has the state machine grant a, which has taken its names. It returns false if a must
-// retry.
-func (b *Backend) grantWaiter(a *acquire) bool {
+// tryWaiter takes a's names, and has the state machine grant it. It returns false if a must retry.
+func (b *Backend) tryWaiter(a *acquire) (bool, error) {
+	if err := b.take(a); err != nil {
+		return false, err
+	}
 	err := b.lockFresh(b.ctx, a.session.id)
 	if err != nil {
 		b.mu.Lock()
@@ -86,7 +92,7 @@ func (b *Backend) grantWaiter(a *acquire) bool {
 		b.leave(a)
 	}
 	b.flush()
-	return err == nil && !lost
+	return err == nil && !lost, err
 }
 
 func (b *Backend) hasPosition(a *acquire) bool {

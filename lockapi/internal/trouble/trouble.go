@@ -121,6 +121,9 @@ func (l *Log) find(matches func(Work, failure) bool) error {
 // ReportOutages implements backend.Diagnoser.
 func (l *Log) ReportOutages(to *slog.Logger) (stop func()) { return l.outages.Subscribe(to) }
 
+// Warn logs text once to each logger of ReportOutages, even a later one. It ignores "".
+func (l *Log) Warn(text string) { l.outages.SetWarning(text) }
+
 // LogOutages serves ReportOutages, and discards stale failures, until ctx ends.
 func (l *Log) LogOutages(ctx context.Context) {
 	l.outages.Run(ctx, func() error {

@@ -1,0 +1,86 @@
+package redis
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/internal/trouble"
+)
+
+// backoffMin and backoffMax bound the delay after a failed request. A name stays blocked for that
+// long after the server has recovered.
+const backoffMin, backoffMax = 100 * time.Millisecond, time.Second
+
+// backoff returns the delay after failure n, counted from 0.
+func backoff(n int) time.Duration { return wait.Backoff(n, backoffMin, backoffMax) }
+
+// failure returns the error for a command that did not reach the state machine.
+func (b *Backend) failure(err error) error {
+	switch {
+	case errors.Is(err, backend.ErrClosed) || b.ctx.Err() != nil:
+		return fmt.Errorf("redis: %w", backend.ErrClosed)
+	case errors.Is(err, backend.ErrUnavailable):
+		return err
+	case strings.Contains(err.Error(), "this is a lockd node"): // see identity
+		return fmt.Errorf("redis: %w: the server is a lockd node, not Redis; use a lockd:// URL", backend.ErrInvalid)
+	}
+	err = b.explain(err)
+	if isAccessError(err) || isTLSError(err) {
+		return fmt.Errorf("redis: %w", err)
+	}
+	return fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)
+}
+
+// note records the outcome of a request, for the errors that end waits and leases. awaited is the
+// name that cannot be acquired while the request fails, or "".
+func (b *Backend) note(kind, awaited string, err error) {
+	if err != nil {
+		err = b.explain(err)
+	}
+	b.Note(trouble.Work{Kind: kind, Awaited: awaited}, err)
+}
+
+// explain adds the remedy to a request's error, if one is known.
+func (b *Backend) explain(err error) error {
+	err = b.servers.Explain(err)
+	var advice string
+	switch {
+	case isAccessError(err):
+		advice = "check the credentials in the URL and the user's permissions"
+	case isTLSError(err):
+		advice = "check ca, cert and key in the URL"
+	case redis.HasErrorPrefix(err, "OOM"):
+		advice = "free memory in Redis, or raise maxmemory"
+	case redis.HasErrorPrefix(err, "READONLY"):
+		advice = "unless a failover is in progress, use the master's address, or mode=sentinel"
+	case redis.HasErrorPrefix(err, "TRYAGAIN"):
+		advice = "finish moving the slot"
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
+		advice = "the server closed the connection: if that persists, it might need rediss://, " +
+			"or be an unsupported proxy such as twemproxy (nutcracker)"
+	default:
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, advice)
+}
+
+func isAccessError(err error) bool {
+	return redis.HasErrorPrefix(err, "WRONGPASS") || redis.HasErrorPrefix(err, "NOAUTH") || denied(err)
+}
+
+func isTLSError(err error) bool {
+	alert, is := errors.AsType[*net.OpError](err)
+	return is && alert.Op == "remote error" || errors.As(err, new(*certs.Problem)) ||
+		errors.As(err, new(*tls.CertificateVerificationError))
+}
