@@ -16,10 +16,12 @@
 //	cert, key  PEM files with the client's certificate and private key
 //	sentinel_username, sentinel_password
 //
-// The server must run Redis 5 or later (tested with 7). For a lockd node, use lockd://HOST:PORT and
-// package remote instead. With ACLs, the user needs
+// The server must run Redis 5 or later (tested with 6.2 to 8.8), or Valkey. For a lockd node, use
+// lockd://HOST:PORT and package remote instead. With ACLs, the user needs
 //
 //	~PREFIX* &lockd:released:PREFIX* +@read +@write +@scripting +@pubsub +@connection +time
+//
+// With +info too, the client warns if a server can evict locks. It reloads changed PEM files.
 //
 // Share one client between all goroutines: their acquires and releases then share round trips.
 //
@@ -64,6 +66,7 @@
 //   - Redlock does not support semaphores.
 //   - In a Redis Cluster, names that are acquired together must share a {TAG}. A tag in the prefix
 //     puts all names on one server.
+//   - While a slot moves key by key, its locks are renewed, but cannot be acquired or released.
 //   - If the network silently drops a client's connections, its acquires and releases can stall for
 //     5 s.
 //   - Inspect shows all holders, but only this process's waiters.
