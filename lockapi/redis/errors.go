@@ -66,8 +66,8 @@ func (b *Backend) explain(err error) error {
 		advice = "unless a failover is in progress, use the master's address, or mode=sentinel"
 	case redis.HasErrorPrefix(err, "TRYAGAIN"):
 		advice = "finish moving the slot"
-	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
-		advice = "the server closed the connection: if that persists, it might need rediss://, " +
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+		advice = "the server closed the connection: if that persists, it might need rediss:// or another certificate, " +
 			"or be an unsupported proxy such as twemproxy (nutcracker)"
 	default:
 		return err
