@@ -181,7 +181,7 @@ func (f *testFleet) awaitShape(all []*testReplica, voters, standbys int) (voting
 		members := all[leader].status().Nodes
 		for _, m := range members {
 			i := slices.IndexFunc(all, func(r *testReplica) bool { return r.ID() == m.ID })
-			if i < 0 || !m.Alive {
+			if i < 0 || !m.Alive || all[i].status().Fleet.Spare { // a new standby has no log at first
 				return false
 			}
 			if m.Voter {
