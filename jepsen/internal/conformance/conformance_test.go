@@ -87,6 +87,8 @@ func TestCorrectClientPasses(t *testing.T) {
 	for _, r := range run(t, startNode(t), "none", "") {
 		if r.Outcome != Pass {
 			t.Errorf("got %v; want a pass", describe(r))
+		} else if r.Attempts > 1 {
+			t.Logf("%s needed %d attempts", r.Case, r.Attempts)
 		}
 	}
 }

@@ -32,7 +32,7 @@ type link struct {
 	dialed   time.Time // when the last round ended
 	searched time.Time // likewise, unless the role has changed since
 	timeouts int       // connections and rounds that timed out since the last response
-	accepted time.Time // when an address last accepted a connection
+	accepted time.Time // when an address last did not refuse a connection
 }
 
 // A socket is the result of dialing one address.
@@ -227,7 +227,7 @@ func (s *subject) finishRound(all []*socket) {
 	var upgraded []*socket
 	refusals := 0
 	for _, c := range all {
-		if c.tcp != nil {
+		if c.tcp != nil || c.timedOut { // a hedge that starts at the deadline has no connection
 			s.accepted = time.Now()
 		}
 		switch {
