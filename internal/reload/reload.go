@@ -26,12 +26,18 @@ type Value[T any] struct {
 	load     func() (T, error)
 	files    []string
 	logger   *slog.Logger
-	current  atomic.Pointer[T]
+	current  atomic.Pointer[version[T]]
 	seen     []stamp // as of the last load attempt
 	again    bool    // the first load of this version failed, which is not reported yet
 	failure  atomic.Pointer[error]
 	stop     context.CancelFunc
 	watching sync.WaitGroup
+}
+
+// A version is the result of one successful load.
+type version[T any] struct {
+	value    T
+	replaced chan struct{}
 }
 
 // A stamp identifies a file's version by its content, because deployments can give every version
@@ -51,7 +57,7 @@ func Open[T any](logger *slog.Logger, load func() (T, error), files ...string) (
 	if err != nil {
 		return nil, err
 	}
-	v.current.Store(&first)
+	v.current.Store(&version[T]{first, make(chan struct{})})
 	ctx, stop := context.WithCancel(context.Background())
 	v.stop = stop
 	v.watching.Go(func() {
@@ -63,7 +69,10 @@ func Open[T any](logger *slog.Logger, load func() (T, error), files ...string) (
 }
 
 // Get returns the current value with one atomic load.
-func (v *Value[T]) Get() T { return *v.current.Load() }
+func (v *Value[T]) Get() T { return v.current.Load().value }
+
+// Changed returns a channel that is closed once Get returns a newer value.
+func (v *Value[T]) Changed() <-chan struct{} { return v.current.Load().replaced }
 
 // Failure returns an error if the files currently fail to load and the value is an earlier one.
 func (v *Value[T]) Failure() error {
@@ -94,7 +103,7 @@ func (v *Value[T]) check() {
 	next, err := v.load()
 	switch {
 	case err == nil:
-		v.current.Store(&next)
+		close(v.current.Swap(&version[T]{next, make(chan struct{})}).replaced)
 		v.failure.Store(nil)
 		v.logger.Info("loaded changed files", "files", v.files)
 	case changed:

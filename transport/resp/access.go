@@ -35,6 +35,32 @@ func (c *conn) identify(who *access.Caller) {
 	c.trust(who.Known())
 }
 
+// closeOutdated closes each connection whose credential leaves the policy, until Shutdown. Redis
+// clients authenticate only when they connect, so they would never present a rotated auth token.
+// Idle connections count too: a pool replaces a closed one without failing a command, and a
+// subscriber would miss its messages.
+func (s *server) closeOutdated() {
+	for s.ctx.Err() == nil {
+		changed := s.service.Authorizer.PolicyChanged()
+		closed := 0
+		s.mu.Lock()
+		for c := range s.conns {
+			if c.who.Load().Outdated() {
+				c.shutdown()
+				closed++
+			}
+		}
+		s.mu.Unlock()
+		if closed > 0 {
+			s.logger.Info("closing Redis connections whose credentials have changed in the policy", "connections", closed)
+		}
+		select {
+		case <-changed:
+		case <-s.ctx.Done():
+		}
+	}
+}
+
 // identity returns the identity that the call is charged to.
 func (x *call) identity() string { return x.who.IdentityOrAddress() }
 

@@ -2,6 +2,9 @@ package resp
 
 import (
 	"fmt"
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -33,6 +36,41 @@ func TestLoginNeedsAnAuthToken(t *testing.T) {
 			t.Errorf("%q: got %t, %q; want known: %t, and otherwise WRONGPASS", password, known, x.bytes, want)
 		}
 	}
+}
+
+// go-redis 9.24 presents a rotated auth token only on a new connection, and does not redial after
+// NOPERM.
+func TestRemovedAuthTokenClosesItsConnections(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "policy.yaml")
+	allow := func(hashes string) {
+		text := "identities: [{name: app, auth-tokens: [" + hashes + "], rules: [{prefix: '', rights: [acquire]}]}]\n"
+		require.NoError(t, os.WriteFile(file+".new", []byte(text), 0o600))
+		require.NoError(t, os.Rename(file+".new", file))
+	}
+	allow(access.HashAuthToken("old") + ", " + access.HashAuthToken("new"))
+	authorizer, err := access.Open(access.Options{Policy: file})
+	require.NoError(t, err)
+	t.Cleanup(authorizer.Close)
+	_, address := serveWith(t, newBackend(t), service.Options{Authorizer: authorizer}, options{})
+	login := func(authToken string) *testClient {
+		c := dial(t, address)
+		require.Equal(t, "+OK", c.ask("AUTH "+authToken))
+		return c
+	}
+	idle, blocked, subscriber, rotated := login("old"), login("old"), login("old"), login("new")
+	require.Equal(t, "+OK", idle.ask("SET x v NX"))
+	blocked.send("PING\r\nBLPOP signal 0\r\n")
+	blocked.wantReplies("+PONG")
+	subscriber.ask("SUBSCRIBE released")
+
+	allow(access.HashAuthToken("new"))
+	for name, c := range map[string]*testClient{"idle": idle, "blocked": blocked, "subscriber": subscriber} {
+		require.NoError(t, c.SetReadDeadline(time.Now().Add(time.Minute)))
+		_, err := c.Read(make([]byte, 1))
+		require.ErrorIs(t, err, io.EOF, name)
+	}
+	require.Equal(t, "+OK", rotated.ask("SET x v IFEQ v"))
 }
 
 // WATCH, LOCKD.FENCE, KEYS and SCAN reveal nothing about an unreadable key.

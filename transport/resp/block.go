@@ -97,7 +97,7 @@ func (x *call) await(do step) (reply any, ok bool) {
 		case <-up:
 			forget()
 			return nil, true
-		case <-x.conn.server.ctx.Done(): // the client will reconnect to another node
+		case <-x.conn.reading.Done(): // the client will reconnect
 			forget()
 			x.quiet = true
 			return nil, false

@@ -27,6 +27,8 @@ type conn struct {
 	id      int64
 	ctx     context.Context // canceled when the connection closes
 	cancel  context.CancelFunc
+	reading context.Context // canceled by shutdown
+	stop    context.CancelFunc
 	who     atomic.Pointer[access.Caller] // set by the reader goroutine
 	scripts script.Client
 
@@ -81,6 +83,7 @@ type conn struct {
 func newConn(s *server, nc net.Conn, id int64) *conn {
 	c := &conn{server: s, net: nc, id: id, version: 2, pushes: 2, last: make(map[string]*call), stage: new(stage)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.reading, c.stop = context.WithCancel(s.ctx)
 	c.room = sync.NewCond(&c.mu)
 	c.reader.from = bufio.NewReaderSize(nc, bufferSize)
 	c.identifyPeer()
@@ -111,8 +114,16 @@ func (c *conn) abort() {
 	_ = c.net.Close()
 }
 
+// shutdown stops reading commands, and ends blocked ones. The connection closes once the others
+// have replied.
+func (c *conn) shutdown() {
+	c.stop()
+	_ = c.net.SetReadDeadline(time.Unix(1, 0))
+}
+
 // serve serves the connection until it closes.
 func (c *conn) serve() {
+	defer c.stop()
 	c.read()
 	var draining sync.WaitGroup
 	if c.quit {
@@ -164,9 +175,14 @@ func (c *conn) read() {
 				c.expect(slot)
 				c.send(slot, r.bytes)
 			}
-			if !errors.Is(err, os.ErrDeadlineExceeded) { // a deadline means Shutdown, which lets running commands reply
+			if !errors.Is(err, os.ErrDeadlineExceeded) { // a deadline means shutdown, which lets running commands reply
 				c.disconnected()
 			}
+			break
+		}
+		if c.who.Load().Outdated() { // a client retries after a disconnect, but not after NOPERM
+			c.reader.meter.Free()
+			c.shutdown()
 			break
 		}
 		now := time.Now()

@@ -55,7 +55,7 @@ type server struct {
 	mu      sync.Mutex // guards the fields below
 	closed  bool
 	conns   map[*conn]struct{}
-	serving sync.WaitGroup // connections
+	serving sync.WaitGroup // connections, and closeOutdated
 }
 
 // newServer returns a server. The caller retains ownership of the service.
@@ -70,6 +70,9 @@ func newServer(svc *service.Service, o options) *server {
 	s.hub = newHub(s, o.Follow, svc.Panics)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.work, s.abort = context.WithCancel(context.Background())
+	if svc.Authorizer.HasPolicy() {
+		s.serving.Go(s.closeOutdated)
+	}
 	return s
 }
 
@@ -136,7 +139,7 @@ func (s *server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	s.closed = true
 	for c := range s.conns {
-		_ = c.net.SetReadDeadline(time.Unix(1, 0))
+		c.shutdown()
 	}
 	s.mu.Unlock()
 	defer s.hub.follower.close()

@@ -59,6 +59,15 @@ func (a *Authorizer) PolicyHash() string {
 	return a.policy.Get().hash
 }
 
+// PolicyChanged returns a channel that is closed once a newer policy is in force, or nil if there
+// is no policy.
+func (a *Authorizer) PolicyChanged() <-chan struct{} {
+	if a.policy == nil {
+		return nil
+	}
+	return a.policy.Changed()
+}
+
 // Failure returns an error if the policy file is currently invalid and an earlier version is in
 // force.
 func (a *Authorizer) Failure() error {

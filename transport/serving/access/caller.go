@@ -41,6 +41,7 @@ type decision struct {
 	policy       *Policy // nil if there is none
 	identity     *Identity
 	badAuthToken bool
+	outdated     bool // see Caller.Outdated
 }
 
 // A secureConn is a connection that might be encrypted, such as one from a transport.Port.
@@ -102,8 +103,9 @@ func (c *Caller) decide() *decision {
 	if c.authorizer.policy != nil {
 		policy = c.authorizer.policy.Get()
 	}
-	if d := c.last.Load(); d != nil && d.policy == policy {
-		return d
+	last := c.last.Load()
+	if last != nil && last.policy == policy {
+		return last
 	}
 	d := &decision{policy: policy}
 	switch {
@@ -126,9 +128,14 @@ func (c *Caller) decide() *decision {
 			}
 		}
 	}
+	d.outdated = last != nil && (last.outdated || last.identity.Name != d.identity.Name)
 	c.last.Store(d)
 	return d
 }
+
+// Outdated reports whether a new policy has removed the client's credential, or has given it to
+// another identity.
+func (c *Caller) Outdated() bool { return c.decide().outdated }
 
 // HasPolicy reports whether the node has a policy. Auth tokens are meaningless without one.
 func (c *Caller) HasPolicy() bool { return c.authorizer.HasPolicy() }
