@@ -137,7 +137,7 @@ func TestShortJoinListIsReported(t *testing.T) {
 		openJoining(t, key, "c", at[2], 3, at[0], at[2]): "no entry of its own for " + at[1] + ":",
 	} {
 		clustertest.Eventually(t, "three voters", func() bool { return len(n.members.Voters()) == 3 })
-		require.Regexp(t, want, n.driver.SeedProblem(t.Context()), n.cfg.ID)
+		require.Regexp(t, want, n.driver.SeedProblem(t.Context(), n.members.Voters()), n.cfg.ID)
 	}
 }
 

@@ -55,7 +55,7 @@ const seedLookupTimeout = 500 * time.Millisecond
 func (n *Node) ownHealth() *admin.NodeHealth {
 	lookup, cancel := context.WithTimeout(n.ctx, seedLookupTimeout)
 	defer cancel()
-	join := n.driver.SeedProblem(lookup)
+	join := n.driver.SeedProblem(lookup, n.members.Voters())
 	status, _ := n.internal().Status(n.ctx) // never fails
 	space := n.storage.Space()
 	links, _ := n.links()

@@ -49,9 +49,8 @@ func (s seedState) unheard() int {
 
 // SeedProblem describes why F7 might not protect this member after the loss of its disk, or returns
 // "". It resolves names until ctx ends.
-func (d *Driver) SeedProblem(ctx context.Context) string {
+func (d *Driver) SeedProblem(ctx context.Context, voters []member.Member) string {
 	const danger = ": if this node loses its disk, it can form a second cluster"
-	voters := d.Peers.Members.Voters()
 	others := slices.DeleteFunc(slices.Clone(voters), func(v member.Member) bool { return v.ID == d.ID })
 	switch {
 	case d.Passive || d.Expect == 0 || len(others) == 0:

@@ -1,6 +1,8 @@
 package bootstrap
 
 import (
+	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -45,4 +47,26 @@ func TestSilentQuorumPreventsBootstrap(t *testing.T) {
 			require.Contains(t, f.waitingFor(0), "quorum of a running cluster", what)
 		}
 	}
+}
+
+func TestSeedProblem(t *testing.T) {
+	var voters []member.Member
+	var all []string
+	for i := 1; i <= 3; i++ {
+		var m member.Member
+		m.ID, m.Address = fmt.Sprint("n", i), fmt.Sprintf("127.0.0.%d:7600", i)
+		voters, all = append(voters, m), append(all, m.Address)
+	}
+	problem := func(ctx context.Context, o Options) string {
+		o.ID = "n1"
+		return (&Driver{Options: o}).SeedProblem(ctx, voters)
+	}
+	require.Empty(t, problem(t.Context(), Options{Expect: 3, Seeds: all}))
+	require.Empty(t, problem(t.Context(), Options{Seeds: all[:1]}), "it cannot bootstrap")
+	require.Contains(t, problem(t.Context(), Options{Expect: 3, Seeds: all, Alone: true}), "bootstrap-alone")
+	require.Contains(t, problem(t.Context(), Options{Expect: 5, Seeds: all}), "only 3 voters")
+
+	expired, cancel := context.WithCancel(t.Context())
+	cancel()
+	require.Contains(t, problem(expired, Options{Expect: 3, Seeds: all[:2]}), "DNS is too slow")
 }
