@@ -1,6 +1,10 @@
 # Prometheus rules for any number of lockd clusters. Scrape each node once, and give each cluster its
 # own label `job` or `namespace`. See docs/reference/metrics.md for the metrics, and
-# docs/operate/runbook.md for what to do.
+# docs/operate/runbook.md for what to do. The rules suit scrape intervals from 15 s to a minute.
+#
+# `for` starts over whenever a fault pauses. So where a fault can come and go, a rule adds up its
+# seconds within a window instead: 15 * count_over_time((FAULT)[WINDOW:15s]). One scrape can stand
+# for 75 s, so no rule fires for less.
 groups:
   - name: lockd
     rules:
@@ -12,13 +16,15 @@ groups:
           (lockd_leader or last_over_time(lockd:up[1d]) or up{job=~"(.*[/-])?lockd"})
       - alert: LockdNoLeader
         # A cluster whose targets have all disappeared is missed for an hour.
+        # Scrapes can miss a leader that moves, but a node is ready only if it has one.
         expr: >-
+          15 * count_over_time((
           group by (namespace, job) (last_over_time(lockd:up[1h]))
-          unless on (namespace, job) lockd_leader == 1
-        for: 30s
+          unless on (namespace, job) (lockd_leader == 1 or lockd_ready == 1)
+          )[10m:15s]) > 75
         labels: {severity: page}
         annotations:
-          summary: "Prometheus sees no leader in {{ $labels.job }}"
+          summary: "{{ $labels.job }} has had no leader for {{ $value | humanizeDuration }} of the last 10 minutes"
           description: "Without one, locks are neither granted nor expired. Run `lockd status` to see which nodes are up. A quorum must be running and connected."
       - alert: LockdSeveralLeaders
         expr: sum by (namespace, job) (lockd_leader) > 1
@@ -35,15 +41,16 @@ groups:
           summary: "Prometheus has no lockd target"
           description: "No other alert can fire. Check the scrape configuration."
       - alert: LockdNodeDown
-        expr: lockd:up == 0 or lockd_ready == 0
-        for: 2m
+        # A node that crashes can be back before the next scrape.
+        expr: >-
+          15 * count_over_time((lockd:up == 0 or lockd_ready == 0)[15m:15s]) > 135
+          or (changes(process_start_time_seconds[30m]) > 3 and lockd:up)
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} is not ready"
+          summary: "{{ $labels.instance }} is not ready, or keeps failing"
           description: "GET /readyz on that node gives the reason. One more failure could cost the cluster its quorum."
       - alert: LockdDiskLow
-        expr: lockd_disk_low == 1
-        for: 1m
+        expr: 15 * count_over_time((lockd_disk_low == 1)[10m:15s]) > 75
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} is running out of disk space"
@@ -76,8 +83,10 @@ groups:
           summary: Dead clients' locks are expiring late
           description: The leader is short of CPU time, or its disk is stalling.
       - alert: LockdMirrorDown
-        expr: lockd_mirror_redis_up == 0 and on (namespace, job, instance) lockd_leader == 1
-        for: 1m
+        expr: >-
+          15 * count_over_time((
+          group by (namespace, job) (lockd_mirror_redis_up == 0 and on (namespace, job, instance) lockd_leader == 1)
+          )[10m:15s]) > 75
         labels: {severity: page}
         annotations:
           summary: "The leader of {{ $labels.job }} cannot reach Redis"
@@ -107,15 +116,20 @@ groups:
           summary: "A client's certificate expires soon in {{ $labels.job }}"
           description: "`lockd doctor` names the client, its hosts and the date."
       - alert: LockdCriticalFinding
-        expr: lockd:findings{severity="critical"} > 0
-        for: 5m
+        # During a rolling restart, some node is often not ready, but none of them for long.
+        expr: >-
+          15 * count_over_time((lockd:findings{severity="critical", check!="readiness"} > 0)[20m:15s]) > 300
+          or 15 * count_over_time((lockd:findings{severity="critical", check="readiness"} > 0)[20m:15s]) > 300
+          and on (namespace, job) 15 * count_over_time((lockd_ready == 0)[20m:15s]) > 300
         labels: {severity: page}
         annotations:
           summary: "The check {{ $labels.check }} fails in {{ $labels.job }}"
           description: "`lockd doctor` has the details and the remedy."
       - alert: LockdFinding
-        expr: lockd:findings{severity="warning", check!~"(client-)?certificate|job"} > 0
-        for: 30m
+        # The second condition ends the alert long before the window has passed.
+        expr: >-
+          60 * count_over_time((lockd:findings{severity="warning", check!~"(client-)?certificate|job"} > 0)[2h:1m]) > 1800
+          and max_over_time(lockd:findings[15m]) > 0
         labels: {severity: ticket}
         annotations:
           summary: "The check {{ $labels.check }} warns in {{ $labels.job }}"

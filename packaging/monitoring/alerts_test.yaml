@@ -38,12 +38,13 @@ tests:
       - {series: 'lockd_ready{namespace="a", job="locks", instance="n1"}', values: 1x60}
       - {series: 'up{namespace="b", job="locks", instance="n0"}', values: 1x60}
       - {series: 'lockd_leader{namespace="b", job="locks", instance="n0"}', values: 0x60}
-      - {series: 'lockd_ready{namespace="b", job="locks", instance="n0"}', values: 1x60}
+      - {series: 'lockd_ready{namespace="b", job="locks", instance="n0"}', values: 0x60}
     promql_expr_test:
       - expr: *firing
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="LockdNoLeader", namespace="b", job="locks"}', value: 1}
+          - {labels: '{alertname="LockdNodeDown", namespace="b", job="locks", instance="n0"}', value: 1}
           - {labels: '{alertname="LockdSeveralLeaders", namespace="a", job="locks"}', value: 1}
   - name: a cluster stays down for more than a day
     interval: 1m
@@ -72,7 +73,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="LockdNoLeader", namespace="a", job="locks"}', value: 1}
       - expr: *firing
-        eval_time: 70m
+        eval_time: 75m
         exp_samples: []
   - name: a cluster has never responded
     interval: 1m
@@ -210,7 +211,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="LockdDiskSlow", namespace="a", job="locks", instance="n0"}', value: 1}
           - {labels: '{alertname="LockdDiskLow", namespace="a", job="locks", instance="n0"}', value: 1}
-          - {labels: '{alertname="LockdMirrorDown", namespace="a", job="locks", instance="n0"}', value: 1}
+          - {labels: '{alertname="LockdMirrorDown", namespace="a", job="locks"}', value: 1}
           - {labels: '{alertname="LockdOverloaded", namespace="a", job="locks", instance="n0"}', value: 1}
           - {labels: '{alertname="LockdTimeNotCounted", namespace="a", job="locks", instance="n0"}', value: 1}
           - {labels: '{alertname="LockdLeaderChanges", namespace="a", job="locks"}', value: 1}

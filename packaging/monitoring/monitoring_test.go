@@ -66,12 +66,16 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-func TestAlertsFire(t *testing.T) {
+func TestAlertsFire(t *testing.T) { runCases(t, "alerts_test.yaml") }
+
+// runCases runs a file of rule tests.
+func runCases(t *testing.T, file string) {
+	t.Helper()
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Fatalf("%v: run .ci/deps prometheus, and add ~/.cache/lockd-clients/prometheus/usr/bin to PATH", err)
 	}
-	if out, err := exec.Command(promtool, "test", "rules", "alerts_test.yaml").CombinedOutput(); err != nil {
+	if out, err := exec.Command(promtool, "test", "rules", file).CombinedOutput(); err != nil {
 		t.Errorf("got %v\n%s\nwant no error", err, out)
 	}
 }
