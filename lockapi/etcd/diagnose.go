@@ -17,7 +17,7 @@ var _ backend.Diagnoser = (*Backend)(nil)
 // The kinds of work that no particular waiter depends on.
 var (
 	workOpen    = trouble.Work{Kind: "open"}
-	workRenew   = trouble.Work{Kind: "renew"}
+	workRenew   = trouble.Work{Kind: "renew", Vital: true}
 	workVerify  = trouble.Work{Kind: "verify"}
 	workWatch   = trouble.Work{Kind: "watch"}
 	workEnqueue = trouble.Work{Kind: "enqueue"}

@@ -33,6 +33,8 @@ type Work struct {
 	Kind string
 	// Awaited is set if this lock's waiters cannot get it while the work fails, even if it is free.
 	Awaited string
+	// Vital says that this is true of every lock.
+	Vital bool
 }
 
 // A Log holds the last failure of each Work. It implements backend.Diagnoser. The zero value is
@@ -98,7 +100,7 @@ func (l *Log) Diagnose() error {
 
 // Stalled is Diagnose for the work that a lock's waiters depend on.
 func (l *Log) Stalled(name string) error {
-	return l.find(func(w Work, _ failure) bool { return w.Awaited != "" && w.Awaited == name })
+	return l.find(func(w Work, _ failure) bool { return w.Vital || w.Awaited != "" && w.Awaited == name })
 }
 
 func (l *Log) find(matches func(Work, failure) bool) error {

@@ -31,5 +31,8 @@ func TestOnlyCurrentFailuresAreReported(t *testing.T) {
 		require.EqualError(t, l.Diagnose(), "full", "a timeout says less")
 		time.Sleep(staleAfter)
 		require.NoError(t, l.Diagnose(), "the work was given up")
+
+		l.Note(Work{Kind: "log in", Vital: true}, full)
+		require.EqualError(t, l.Stalled("y"), "full")
 	})
 }

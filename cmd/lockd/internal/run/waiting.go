@@ -46,7 +46,7 @@ func (f *runFlags) reportWait(ctx context.Context, b backend.Backend, stderr io.
 func (f *runFlags) waitReason(ctx context.Context, b backend.Backend) string {
 	name, by, queued, err := f.heldBy(ctx, b)
 	switch why := storeDiagnosis(b); {
-	case by == "" && why != "":
+	case why != "": // the queue's head would look like a holder, even if it cannot get the lock
 		return "retrying" + why
 	case err != nil:
 		return fmt.Sprintf("no response yet from %s: %v", f, err)
