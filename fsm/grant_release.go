@@ -48,15 +48,22 @@ func (s *State) grantOfCommand(ss *session, c *api.Command) (*grant, api.Status)
 
 // loseGrant ends a grant that its client has not released, and notifies its session.
 func (s *State) loseGrant(g *grant, why api.Status) {
+	s.notifyOfLoss(g, why)
+	s.endGrant(g, why)
+}
+
+func (s *State) notifyOfLoss(g *grant, why api.Status) {
 	if ss := s.session(g.session); ss != nil {
 		s.addEvent(ss, api.OutcomeLoss, 0, api.Result{Status: why, Grant: g.id, Token: g.token})
 	}
-	s.endGrant(g, why)
 }
 
 // endGrant ends all rows of g's grant. For a single-name grant, it returns how many grants remain
 // in the hold.
-func (s *State) endGrant(g *grant, why api.Status) (left uint32) {
+func (s *State) endGrant(g *grant, why api.Status) (left uint32) { return s.endGrantKeeping(g, why, 0) }
+
+// endGrantKeeping is endGrant, but the names stay taken at least until kept, as with a MinHold.
+func (s *State) endGrantKeeping(g *grant, why api.Status, kept api.Instant) (left uint32) {
 	rows := s.namesOf(g.session, g.id)
 	s.timers.remove(g.timer)
 	s.beforeGrantEnds(g, rows, why) // hook
@@ -66,7 +73,7 @@ func (s *State) endGrant(g *grant, why api.Status) (left uint32) {
 	s.steps += changeSteps * len(rows)
 	ref, name := g.ref(), g.name // endRow recycles g
 	for _, row := range rows {
-		left = s.endRow(row, why)
+		left = s.endRow(row, why, kept)
 	}
 	s.afterGrantEnds(ref, name) // hook
 	if len(rows) > 1 {
@@ -77,12 +84,12 @@ func (s *State) endGrant(g *grant, why api.Status) (left uint32) {
 
 // endRow ends a grant of one name, and returns how many grants remain in its hold. The hold ends
 // with its last grant.
-func (s *State) endRow(row *grant, why api.Status) (left uint32) {
+func (s *State) endRow(row *grant, why api.Status, kept api.Instant) (left uint32) {
 	s.noteGrant(api.ChangeEnded, row, why)
 	s.grants.Delete(row)
 	s.quotas.Add(row.identity, quota.Grants, -1)
 	s.quotas.Add(row.identity, quota.KeyBytes, -row.valueSize())
-	l, minHoldEnd := s.ownLock(s.lockOf(row)), row.keptUntil(why)
+	l, minHoldEnd := s.ownLock(s.lockOf(row)), max(kept, row.keptUntil(why))
 	l.holders.remove(row)
 	if row.count != nil {
 		*row.count--

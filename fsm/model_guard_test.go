@@ -116,7 +116,8 @@ func (m *model) confirm(c *api.Command) api.Status {
 			m.addEvent(m.sessions[g.session], api.OutcomeLoss, 0, api.Result{
 				Status: api.StatusForced, Grant: g.id, Token: g.names[0].token,
 			})
-			m.endGrant(g)
+			g.names[0].left = g.guard.until
+			m.undoGrant(g)
 		} else if until > g.guard.until {
 			g.guard.since, g.guard.until = c.Since, until
 			g.setEnd()

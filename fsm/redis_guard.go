@@ -167,13 +167,11 @@ func (s *State) confirm(c *api.Command) api.Result {
 	return api.Result{Status: api.StatusOK}
 }
 
-// denyTurn records that another client holds a turn's key.
+// denyTurn records that another client holds, or might hold, a turn's key.
 func (s *State) denyTurn(holds []*grant, w *waiter) api.Result {
 	switch {
 	case w == nil:
-		for _, g := range holds {
-			s.loseGrant(g, api.StatusForced)
-		}
+		s.revoke(holds)
 	case w.try || w.awaitsRecall:
 		s.refuseWaiter(w, api.StatusBusy)
 	case !w.denied:
@@ -183,6 +181,18 @@ func (s *State) denyTurn(holds []*grant, w *waiter) api.Result {
 		s.enqueue(&told)
 	}
 	return api.Result{Status: api.StatusOK}
+}
+
+// revoke ends the grants of a guarded hold, but frees the name no earlier than their expiry would
+// have. The client might miss the event, or still be stopping its work, when Redis lets the next
+// waiter have the key.
+func (s *State) revoke(holds []*grant) {
+	for _, g := range holds[:len(holds)-1] {
+		s.loseGrant(g, api.StatusForced)
+	}
+	last := holds[len(holds)-1]
+	s.notifyOfLoss(last, api.StatusForced)
+	s.endGrantKeeping(last, api.StatusForced, last.guard.until)
 }
 
 // isNext reports whether a waiter for a guarded name lacks only its key.
