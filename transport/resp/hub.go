@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/serving/contain"
 )
@@ -81,7 +82,11 @@ func (h *hub) announceHold(change *api.Change, later []api.Change) {
 	}
 	clientPublishes := change.ByValue && change.Reason == api.StatusOK // a Redis client's own release
 	if change.Kind == api.ChangeEnded && !clientPublishes {
-		h.subscriptions.publishRelease(change.Name, change.Owner)
+		value := change.Owner
+		if !change.ByValue {
+			value, _ = admin.OwnerOf(&api.HolderView{Session: change.Session, Label: change.Label, Owner: value})
+		}
+		h.subscriptions.publishRelease(change.Name, value)
 	}
 }
 

@@ -58,11 +58,13 @@ func TestReleaseChannels(t *testing.T) {
 	f.send(api.Change{Kind: api.ChangeEnded, Name: "rw", Reason: api.StatusOK}) // by an HTTP client without a session
 	f.send(api.Change{Kind: api.ChangeEnded, Name: "jobs:1"})
 	f.send(api.Change{Kind: api.ChangeEnded, Name: "@simple-redis-mutex:lock-" + "x", Owner: "me"})
+	f.send(api.Change{Kind: api.ChangeEnded, Name: "@simple-redis-mutex:lock-y", Session: 1, Owner: "~1"})
 	for _, want := range []string{
 		`*["message" "redisson_lock__channel:{a}" "0"]`,
 		`*["message" "redisson_rwlock:{rw}" "1"]`, // wakes all readers of a client
 		`*["message" "jobs-release" "jobs:1"]`,
 		`*["message" "` + mutexReleases + `" "{\"key\":\"@simple-redis-mutex:lock-x\",\"value\":\"me\"}"]`,
+		`*["message" "` + mutexReleases + `" "{\"key\":\"@simple-redis-mutex:lock-y\",\"value\":\"\"}"]`,
 	} {
 		c.wantReplies(want)
 	}
