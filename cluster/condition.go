@@ -39,6 +39,13 @@ func (n *Node) condition() admin.Condition {
 	return c
 }
 
+func (n *Node) mirrorProblem() string {
+	if n.cfg.Wiring.Mirror == nil {
+		return ""
+	}
+	return oneLine(n.cfg.Wiring.Mirror())
+}
+
 // CheckDataDir returns an error if the data directory has been emptied or removed. The node keeps
 // working with its open files, but would restart without its state. With Config.Voters that is no
 // error, because the node would join as a new one.

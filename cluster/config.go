@@ -85,10 +85,10 @@ type Config struct {
 	// BootstrapExpect. A node that is already a member logs a warning.
 	AwaitBackup bool
 
-	// Guard selects the names that the Redis mirror of "lockd serve" guards, for nodes that
-	// bootstrap a mirrored cluster. Without it, until the first mirror runs, clients could acquire
-	// guarded names that a Redis client holds. Set it on all of them: a node logs a warning if its
-	// cluster does not guard these names.
+	// Guard selects the names that the Redis mirror guards, for nodes that bootstrap a mirrored
+	// cluster. Without it, until the first mirror runs, clients could acquire guarded names that a
+	// Redis client holds. server.Open takes it from its mirror. A node logs a warning if its cluster
+	// does not guard these names.
 	//
 	// Experimental: it can change or be removed in a minor release.
 	Guard []string

@@ -64,6 +64,6 @@ func (n *Node) ownHealth() *admin.NodeHealth {
 		DiskFree: space.Free, DiskSize: space.Size, DiskLow: space.Low,
 		Waiting: status.Waiting, Condition: status.Condition, Links: links, Join: join,
 		Commits: n.machine.History.Commits(), ClientCertificates: n.port.ClientCertificates(),
-		Quotas: n.port.Usage().NearQuotas(),
+		Quotas: n.port.Usage().NearQuotas(), Mirror: n.mirrorProblem(),
 	}
 }

@@ -73,12 +73,19 @@ func (c Config) Format(s fmt.State, verb rune) {
 	fmt.Fprintf(s, fmt.FormatString(s, verb)+" (keys and protocols omitted)", withoutSecrets(c))
 }
 
-// A Protocol is a [github.com/lockd-io/lockd/transport/resp.Protocol] or a
-// [github.com/lockd-io/lockd/transport/etcd.Protocol].
+// A Protocol is a [github.com/lockd-io/lockd/transport/resp.Protocol], a
+// [github.com/lockd-io/lockd/transport/etcd.Protocol] or a
+// [github.com/lockd-io/lockd/transport/mirror.Protocol].
 type Protocol interface {
 	// Start adds the protocol to a server. Open calls it once. On error, nothing is left running.
 	// Its types are not stable, so another implementation can break in a minor release.
 	Start(*transport.Port, *host.Host) (host.Extension, error)
+}
+
+// A mirroring protocol has settings that a new cluster needs before it serves its first client.
+type mirroring interface {
+	Validate() error
+	Guarded() []string
 }
 
 // Validate returns a *cluster.ConfigError for invalid fields, or nil. It opens nothing, so Open can
@@ -90,7 +97,8 @@ func (c Config) Validate() error {
 	return c.Node.Validate()
 }
 
-// prepare checks the server's own fields, and applies Key. The error is a *cluster.ConfigError.
+// prepare checks the server's own fields, and applies Key and the guarded names. The error is a
+// *cluster.ConfigError.
 func (c *Config) prepare() error {
 	var wrong []cluster.FieldError
 	refuse := func(bad bool, field, problem string) {
@@ -114,6 +122,11 @@ func (c *Config) prepare() error {
 		refuse(p == nil, "Protocols", "contains nil")
 		refuse(listed[name], "Protocols", "contains "+name+" twice")
 		listed[name] = true
+		if m, ok := p.(mirroring); ok {
+			err := m.Validate()
+			refuse(err != nil, "Protocols", fmt.Sprint(name, ": ", err))
+			c.Node.Guard = m.Guarded()
+		}
 	}
 	if wrong == nil {
 		return c.useKey()

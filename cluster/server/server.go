@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -40,6 +41,8 @@ type Server struct {
 	monitor    *diagnose.Monitor
 	handler    http.Handler
 	running    sync.WaitGroup // the calls of host.Server.Serve
+
+	mirrorProblem atomic.Pointer[func() error] // set once a mirror has started
 
 	clientOptions lockapi.Options
 	clientOnce    sync.Once       // guards client
@@ -144,6 +147,12 @@ func (s *Server) openNode(c *Config) (err error) {
 	}
 	c.Node.Wiring.Port = s.port
 	c.Node.Wiring.Policy = func() (string, error) { return s.authorizer.PolicyHash(), s.authorizer.Failure() }
+	c.Node.Wiring.Mirror = func() error {
+		if problem := s.mirrorProblem.Load(); problem != nil {
+			return (*problem)()
+		}
+		return nil
+	}
 	s.node, err = cluster.Open(c.Node)
 	return err
 }
@@ -215,6 +224,9 @@ func (s *Server) startProtocols(c *Config) error {
 			return err
 		}
 		s.host.Extensions = append(s.host.Extensions, e)
+		if e.MirrorProblem != nil {
+			s.mirrorProblem.Store(&e.MirrorProblem)
+		}
 	}
 	names := append(hosts(c.Node, s.port), c.Hosts...)
 	pages, err := web.New(&s.host, web.Options{Hosts: names, ExternalURLs: c.ExternalURLs})

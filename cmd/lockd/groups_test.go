@@ -86,6 +86,7 @@ func TestExperimentalAsDocumented(t *testing.T) {
 		documented = append(documented, match[1])
 	}
 	slices.Sort(marked)
+	marked = slices.Compact(marked) // serve and dev share flags
 	slices.Sort(documented)
 	if len(marked) == 0 || !slices.Equal(marked, documented) {
 		t.Errorf("the help marks %q, and the stability page lists %q; want the same", marked, documented)

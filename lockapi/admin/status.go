@@ -117,6 +117,8 @@ type NodeHealth struct {
 	Condition Condition `json:"condition"`
 	// Join describes why the node could form a second cluster if it lost its disk, or is empty.
 	Join string `json:"join,omitempty"`
+	// Mirror describes why the node cannot mirror locks to its Redis server, or is empty.
+	Mirror string `json:"mirror,omitempty"`
 	// WallClock is the member's wall clock at the end of the poll, or 0 if that is unknown.
 	WallClock api.WallTime `json:"-"`
 	// Links has a voter's links to the other voters that respond to it, by ID.

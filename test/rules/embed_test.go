@@ -152,11 +152,12 @@ func TestProtocolsAreOptional(t *testing.T) {
 	etcd := []string{module + "/transport/etcd", "go.etcd.io/etcd", "github.com/grpc-ecosystem"}
 	always := []string{module + "/cmd", "github.com/spf13", "github.com/yuin/gopher-lua"}
 	for dir, unwanted := range map[string][]string{
-		"cluster":        slices.Concat(always, redis, etcd, []string{"google.golang.org", "github.com/prometheus"}),
-		"cluster/fleet":  slices.Concat(always, redis, etcd),
-		"cluster/server": slices.Concat(always, redis, etcd),
-		"transport/resp": slices.Concat(always, etcd),
-		"transport/etcd": slices.Concat(always, redis),
+		"cluster":          slices.Concat(always, redis, etcd, []string{"google.golang.org", "github.com/prometheus"}),
+		"cluster/fleet":    slices.Concat(always, redis, etcd),
+		"cluster/server":   slices.Concat(always, redis, etcd),
+		"transport/resp":   slices.Concat(always, etcd),
+		"transport/mirror": slices.Concat(always, etcd, []string{module + "/transport/resp"}),
+		"transport/etcd":   slices.Concat(always, redis),
 	} {
 		for _, linked := range dependencies(t, dir) {
 			if under(linked, unwanted) {

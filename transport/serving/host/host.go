@@ -59,6 +59,8 @@ type Extension struct {
 	Handler SubHandler
 	// Metrics returns a struct whose tags name metrics, like those of admin.Metrics.
 	Metrics func() any
+	// MirrorProblem returns why locks cannot be mirrored to Redis, or nil. It must not block.
+	MirrorProblem func() error
 
 	// Interrupt ends the requests that need the service to clean up. It is called before the
 	// service closes, and must return when ctx ends.

@@ -1,10 +1,7 @@
 // Package mirror publishes a cluster's locks in a Redis server and makes them mutually exclusive
 // with the locks of plain Redis clients.
 //
-//	m, err := mirror.Start(node, mirror.Options{
-//		URL: "redis://10.0.0.1:6379/0", Publish: []string{"jobs/"}, Guard: []string{"lock:"},
-//		Follow: ...})
-//	defer m.Close()
+// Programs start it through package transport/mirror.
 //
 // The mirror is active on the leader; on followers it only tracks changes. Nothing else in the
 // cluster waits for Redis.
@@ -41,8 +38,20 @@
 //     first have ended. Enforced by package fsm.
 //   - Only the keys of ended turns are replaced or deleted, even by a deposed leader's mirror.
 //     Enforced by guard.next, takeScript and dropScript.
-//   - Redis keeps its keys, and its clock does not jump forward. Left to the user: "Remaining
-//     risks" in docs/operate/redis-mirror.md.
+//   - Redis has one master, which keeps its keys, and whose clock does not jump forward. Left to
+//     the user: "Remaining risks" in docs/operate/redis-mirror.md.
+//
+// If another client has a holder's key, or the address has led only to replicas for replicaMax, the
+// last assumption has failed. The mirror then revokes the grant, to shorten the overlap.
+//
+// Invariant: a revocation frees a name no earlier than its key's confirmed deadline, so lockd's own
+// clients exclude each other even if the holder misses the event.
+//
+// Assumptions:
+//
+//   - The client gives up by that deadline. Enforced by package session.
+//   - The name stays taken until then, under any leader. Enforced by fsm.State.revoke.
+//   - A replica extends no deadline. Enforced by takeScript, which writes whenever it succeeds.
 //
 // # How it works
 //

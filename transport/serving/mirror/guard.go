@@ -2,8 +2,11 @@ package mirror
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -14,6 +17,9 @@ type guard struct {
 	*Mirror
 	own  string // prefix of this cluster's values
 	gaps gaps   // used only by reconcile
+	// readOnlySince is when Redis first responded as a replica after it last set a key, or zero. It
+	// is used only by reconcile.
+	readOnlySince time.Time
 
 	mu     sync.Mutex // guards the field below
 	states map[string]State
@@ -64,7 +70,44 @@ func (g *guard) reconcile(ctx context.Context, names map[string]mark) error {
 			g.set(tasks[i].name, Unreachable)
 		}
 	}
+	if redis.IsReadOnlyError(err) {
+		if g.readOnlySince.IsZero() {
+			g.readOnlySince = time.Now()
+		} else if time.Since(g.readOnlySince) >= replicaMax {
+			g.revokeAll(ctx)
+		}
+	}
 	return err
+}
+
+// revokeAll ends every guarded grant. Redis clients lock on a master that the mirror does not
+// reach, and that might never have had the keys. The next reconcile retries what fails.
+func (g *guard) revokeAll(ctx context.Context) {
+	revoked := g.counters.evicted.Load()
+	for s := (sweep{prefixes: g.guarded.prefixes}); !s.done(); {
+		page, err := s.next(ctx, g.node)
+		if err != nil {
+			return // the node is stopping
+		}
+		var told sync.WaitGroup
+		for i := range page.Locks {
+			l := &page.Locks[i]
+			if len(l.Holders) == 0 || l.Holders[0].Turn == 0 {
+				continue
+			}
+			told.Go(func() {
+				r, err := g.commit(ctx, l.Name, l.Holders[0].Turn, l.Holders[0].Since, 0)
+				if err == nil && r.Status == api.StatusOK {
+					g.counters.evicted.Add(1)
+				}
+			})
+		}
+		told.Wait()
+	}
+	if revoked = g.counters.evicted.Load() - revoked; revoked > 0 {
+		g.log.Error("Redis is still a replica; revoked the guarded locks: point the mirror at the master",
+			"redis", g.server.address, "locks", revoked)
+	}
 }
 
 // next returns the next step for a name, if any: a key to set, or the highest turn whose key is to
@@ -121,6 +164,9 @@ func (g *guard) take(ctx context.Context, tasks []task) error {
 	for i := range tasks {
 		keys[i] = tasks[i].key
 	}
+	if !slices.ContainsFunc(tasks, g.needsEntry) {
+		return g.poll(ctx, tasks, keys)
+	}
 	// The client counts from a command that it sent before this machine time, so read it before
 	// setting the keys. Use the time of a log entry: the next leader resumes from there, and
 	// deadlines are seen even when the cluster is idle.
@@ -149,8 +195,36 @@ func (g *guard) take(ctx context.Context, tasks []task) error {
 	return nil
 }
 
+// needsEntry reports whether a task is likely to have something to tell the state machine.
+func (g *guard) needsEntry(t task) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	s := g.states[t.name]
+	return t.held || s != Unreachable && (s != Foreign || len(t.unnotified) > 0)
+}
+
+// poll tries to set the keys of waiters without a log entry, so that a long wait for Redis or one
+// of its clients costs the cluster nothing. If there is news, take then repeats the call.
+func (g *guard) poll(ctx context.Context, tasks []task, keys []key) error {
+	responses, err := g.server.take(ctx, g.own, keyLife(g.options.Hold), keys)
+	if err != nil {
+		return err
+	}
+	for i := range tasks {
+		if t := &tasks[i]; responses[i] == keyInUse {
+			g.set(t.name, Foreign)
+			g.guarded.addLater(t.name, mark{turn: t.turn}, between(pollMin, pollMax))
+		} else {
+			g.recordTaken(t, responses[i])
+			g.guarded.add(t.name, mark{turn: t.turn})
+		}
+	}
+	return nil
+}
+
 // recordTaken records that a task's key is set.
 func (g *guard) recordTaken(t *task, response int64) {
+	g.readOnlySince = time.Time{}
 	if t.held {
 		g.set(t.name, Held)
 		if response != keyKept {
@@ -196,7 +270,7 @@ func (g *guard) refuse(ctx context.Context, t *task, since api.Instant, told *sy
 }
 
 // commit commits that a turn's key was set after the machine time since and lasts for hold from
-// then. A zero hold means that another client has the key.
+// then. A zero hold means that another client has the key, or might have it.
 func (g *guard) commit(
 	ctx context.Context, name string, turn api.WaiterID, since api.Instant, hold time.Duration,
 ) (api.Result, error) {

@@ -103,9 +103,8 @@ func TestOtherNames(t *testing.T) {
 	require.NoError(t, w.redis.Client.HSet(w.ctx, "lock:h", "a", "b").Err())
 	_, err := w.client.Mutex("lock:h").TryAcquire(w.ctx)
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "the key is a hash, and an attempt to acquire the lock gets")
-	if keys, err := w.redis.Client.Keys(w.ctx, "*").Result(); err != nil || len(keys) != 1 || keys[0] != "lock:h" {
-		t.Errorf("keys %q, %v", keys, err)
-	}
+	isCounter := func(key string) bool { return strings.HasPrefix(key, counterMark) }
+	assert.Equal(t, []string{"lock:h"}, slices.DeleteFunc(w.redis.Client.Keys(w.ctx, "*").Val(), isCounter))
 }
 
 // The lost key of a held lock is restored. If another client takes it first, the holder loses the

@@ -28,14 +28,23 @@ const (
 	// A key that another client holds is polled at random intervals in this range, as Redis clients
 	// do.
 	pollMin, pollMax = 25 * time.Millisecond, 100 * time.Millisecond
-	// The backoff after an error is random in this range.
-	retryMin, retryMax = 50 * time.Millisecond, 300 * time.Millisecond
+	// The backoff after an error doubles within this range.
+	retryMin, retryMax = 50 * time.Millisecond, checkPeriod
+	// subscribeRetryMax is longer, because the mirror also works without notifications.
+	subscribeRetryMax = 30 * time.Second
+	// failureLife is how long failed work outweighs a successful probe: until after its retry.
+	failureLife = retryMax + 2*callTimeout
+	// replicaMax is how long the address may lead to a replica before guarded grants end. It gives
+	// DNS, a proxy or the sentinels time to follow a failover.
+	replicaMax = 3 * time.Second
 	// passingMax is how long the cluster may pass a key among its own clients. It then leaves the
 	// key free for gapLife, so that a polling Redis client can get it.
 	passingMax, gapLife = time.Second, 100 * time.Millisecond
 
 	// publishedLife is the TTL of a published hash, which is refreshed after a third of it.
 	publishedLife = time.Minute
+	// unpublishedMax bounds the changed names that wait for Redis, or for this node to lead.
+	unpublishedMax = 100_000
 )
 
 // keyLife returns the TTL of a guarded name's key. When a leader fails, its last write is at most a

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,12 +37,14 @@ type Changes interface {
 	Close()
 }
 
+// allNames stands for every name in Options.Publish.
+const allNames = "*"
+
 // Options configure what is mirrored, and where.
 type Options struct {
-	// URL is the Redis server: redis://[USER:PASSWORD@]HOST:PORT/DB, or rediss://. It may include
-	// go-redis parameters.
+	// URL is the Redis server, or its sentinels, as package redisurl reads it.
 	URL string
-	// Publish lists the prefixes of names whose holders are written to Redis.
+	// Publish lists the prefixes of names whose holders are written to Redis; "*" means all.
 	Publish []string
 	// Guard lists the prefixes of names that also exclude Redis clients.
 	Guard []string
@@ -57,10 +60,10 @@ type Options struct {
 // Check validates the options. It does not connect.
 func (o *Options) Check() error {
 	var wrong []error
-	if s, err := newServer(o.URL); err != nil {
+	if s, err := newServer(o.URL, slog.New(slog.DiscardHandler)); err != nil {
 		wrong = append(wrong, fmt.Errorf("invalid Redis URL, want redis://HOST:PORT/DB: %w", err))
 	} else {
-		_ = s.client.Close() // it has not connected
+		_ = s.close() // it has not connected
 	}
 	for _, prefixes := range [][]string{o.Publish, o.Guard} {
 		if len(prefixes) > prefixesMax {
@@ -71,6 +74,9 @@ func (o *Options) Check() error {
 				wrong = append(wrong, fmt.Errorf("prefix %q: must be a valid name prefix (%s)", prefix, api.LimitName))
 			}
 		}
+	}
+	if slices.Contains(o.Guard, allNames) {
+		wrong = append(wrong, errors.New("cannot guard all names: list the prefixes of the keys that Redis clients lock"))
 	}
 	if o.Hold != 0 && (o.Hold < holdMin || o.Hold > holdMax) {
 		wrong = append(wrong, fmt.Errorf("hold %v: must be %v to %v", o.Hold, holdMin, holdMax))
@@ -116,11 +122,17 @@ func Start(node Node, o Options) (*Mirror, error) {
 	}
 	m := &Mirror{node: node, options: o, log: o.Logger, self: status.Node, stop: stop}
 	m.guarded, m.published = newWorklist(o.Guard), newWorklist(o.Publish)
-	m.server, _ = newServer(o.URL) // validated by Check
-	m.server.contact.log = o.Logger
+	if slices.Contains(o.Publish, allNames) {
+		m.published.prefixes = []string{""}
+	}
+	m.published.sizeMax = unpublishedMax
+	if m.server, err = newServer(o.URL, o.Logger); err != nil {
+		stop()
+		return nil, fmt.Errorf("mirror: %w", err)
+	}
 	m.running.Go(func() { m.follow(ctx) })
 	m.running.Go(func() { m.run(ctx) })
-	m.running.Go(func() { m.server.watch(ctx) })
+	m.running.Go(func() { m.watch(ctx) })
 	return m, nil
 }
 
@@ -130,7 +142,7 @@ func (m *Mirror) Close() error {
 	m.stop()
 	m.running.Wait()
 	logqueue.Flush(m.log)
-	return m.server.client.Close()
+	return m.server.close()
 }
 
 // run mirrors whenever this node leads.
@@ -162,10 +174,11 @@ func (m *Mirror) lead(ctx context.Context, changed <-chan struct{}) {
 	g := newGuard(m, cluster)
 	m.guard.Store(g)
 	defer m.guard.Store(nil)
+	p := &publisher{Mirror: m, cluster: cluster}
 	var all sync.WaitGroup
 	all.Go(func() { m.complete(ctx, complete) })
-	all.Go(func() { m.work(ctx, m.guarded, checkPeriod, g.reconcile) })
-	all.Go(func() { m.work(ctx, m.published, publishedLife/3, m.publish) })
+	all.Go(func() { work(ctx, m.guarded, func() { m.markGuarded(ctx) }, g.reconcile) })
+	all.Go(func() { work(ctx, m.published, p.check, p.publish) })
 	all.Go(func() { m.listen(ctx) })
 	<-ctx.Done() // even if no task has anything to do: run would start the term again
 	all.Wait()
@@ -185,7 +198,7 @@ func (m *Mirror) prepare(ctx context.Context) (cluster string, complete bool, er
 		if failures == 0 && ctx.Err() == nil {
 			m.log.Error("cannot set the guarded prefixes; not mirroring to Redis yet", "status", r.Status, "error", err)
 		}
-		if !wait.For(ctx, nil, wait.Backoff(failures, retryMin, checkPeriod)) {
+		if !wait.For(ctx, nil, wait.Backoff(failures, retryMin, retryMax)) {
 			return "", false, ctx.Err()
 		}
 	}
@@ -205,13 +218,13 @@ func (m *Mirror) complete(ctx context.Context, done bool) {
 		m.log.Warn("guarded prefixes not updated: an etcd client is waiting for a name under a new prefix; "+
 			"retrying until it gets the lock or leaves", "guard", m.node.Guarded())
 	}
-	for !done {
-		if !wait.For(ctx, nil, between(checkPeriod, 2*checkPeriod)) {
+	for failures := 0; !done; failures++ {
+		if !wait.For(ctx, nil, wait.Backoff(failures, checkPeriod, 5*checkPeriod)) {
 			return
 		}
 		r, err := m.guardNames(ctx)
 		done = err == nil && r.Status == api.StatusOK
 	}
-	m.log.Info("mirroring locks to Redis", "redis", m.server.client.Options().Addr, "publish", m.options.Publish, "guard",
+	m.log.Info("mirroring locks to Redis", "redis", m.server.address, "publish", m.options.Publish, "guard",
 		m.options.Guard)
 }

@@ -39,9 +39,9 @@ func (n *countingLeader) Do(context.Context, api.Command) (api.Result, error) {
 func TestLeaderWithNothingToDo(t *testing.T) {
 	for statusErr, most := range map[error]int64{nil: 1, errors.New("no status"): 130} {
 		synctest.Test(t, func(t *testing.T) {
-			server, err := newServer("redis://127.0.0.1:1/0")
+			server, err := newServer("redis://127.0.0.1:1/0", slog.New(slog.DiscardHandler))
 			assert.NoError(t, err)
-			defer server.client.Close()
+			defer server.close()
 			node := &countingLeader{statusErr: statusErr}
 			m := &Mirror{
 				node: node, self: "n1", server: server, log: slog.New(slog.DiscardHandler),
@@ -53,5 +53,23 @@ func TestLeaderWithNothingToDo(t *testing.T) {
 			assert.Positive(t, node.commands.Load())
 			assert.LessOrEqual(t, node.commands.Load(), most)
 		})
+	}
+}
+
+// A notice shows neither an encoded owner nor a value that would release the lock.
+func TestNotice(t *testing.T) {
+	for want, holders := range map[notice][]api.HolderView{
+		{token: 5, label: "web for alice", mode: "exclusive"}: {
+			{Session: 1, Token: 5, Label: "web", Owner: admin.NotedOwner("~1", "alice", ""), Mode: api.Exclusive},
+		},
+		{token: 5, label: "app (no session)", mode: "exclusive"}: {
+			{Token: 5, Identity: "app", Owner: "secret", ByValue: true, Mode: api.Exclusive},
+		},
+		{token: 6, label: "b", owner: "import", mode: "permits", permits: 5}: {
+			{Session: 1, Token: 6, Label: "b", Owner: "import", Mode: api.Counted, Permits: 2},
+			{Session: 2, Token: 5, Label: "a", Mode: api.Counted, Permits: 3},
+		},
+	} {
+		assert.Equal(t, want, noticeOf(&api.LockView{Holders: holders}, 0))
 	}
 }

@@ -4,8 +4,12 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // listen marks guarded names on keyspace notifications until ctx is done. It is only an
@@ -23,22 +27,37 @@ func (m *Mirror) listen(ctx context.Context) {
 	for _, prefix := range m.guarded.prefixes {
 		patterns = append(patterns, escape.Replace(channel+prefix)+"*")
 	}
+	for failures := 0; ; failures++ {
+		began := time.Now()
+		m.receive(ctx, channel, patterns)
+		if time.Since(began) > subscribeRetryMax {
+			failures = 0
+		}
+		if !wait.For(ctx, nil, wait.Backoff(failures, retryMin, subscribeRetryMax)) {
+			return
+		}
+	}
+}
+
+// receive handles one subscription until it fails. go-redis's own loop would not back off.
+func (m *Mirror) receive(ctx context.Context, channel string, patterns []string) {
 	subscription := m.server.client.PSubscribe(ctx, patterns...)
 	defer subscription.Close()
-	all := subscription.ChannelWithSubscriptions()
+	defer context.AfterFunc(ctx, func() { _ = subscription.Close() })()
 	for {
-		select {
-		case message := <-all:
-			switch message := message.(type) {
-			case *redis.Subscription:
-				m.markAll(ctx, m.guarded)
-			case *redis.Message:
-				if message.Payload == "del" || message.Payload == "expired" || message.Payload == "evicted" {
-					m.guarded.add(strings.TrimPrefix(message.Channel, channel), mark{check: true})
-				}
-			}
-		case <-ctx.Done():
+		message, err := subscription.Receive(ctx)
+		if err != nil {
 			return
+		}
+		switch message := message.(type) {
+		case *redis.Subscription:
+			m.markGuarded(ctx)
+		case *redis.Message:
+			name := strings.TrimPrefix(message.Channel, channel)
+			freed := message.Payload == "del" || message.Payload == "expired" || message.Payload == "evicted"
+			if freed && api.ValidName(name) { // not every key is a name, and a probe's never is
+				m.guarded.add(name, mark{check: true})
+			}
 		}
 	}
 }

@@ -2,30 +2,116 @@ package mirror
 
 import (
 	"context"
+	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 )
 
-// publish writes the holders of the names. After an error it can be retried with the same names.
-func (m *Mirror) publish(ctx context.Context, names map[string]mark) error {
+// A publisher writes the hashes of published names while the node leads.
+//
+// Every write also increments a counter in Redis, and so does a check every second. If the counter
+// has not risen, Redis was flushed or has returned to an older state. A sweep then rewrites all
+// hashes, as one does before they expire. Its pages alternate with the names that have changed.
+type publisher struct {
+	*Mirror
+	cluster string
+
+	count    int64 // the counter's last value
+	checkDue bool
+	sweep    sweep
+	swept    time.Time // when the last sweep began
+}
+
+func (p *publisher) check() { p.checkDue = true }
+
+// publish writes the holders of the names, and a page of the sweep. After an error it can be
+// retried with the same names.
+func (p *publisher) publish(ctx context.Context, names map[string]mark) error {
 	notices := make([]notice, 0, len(names))
 	for name := range names {
-		v, err := m.node.Inspect(ctx, backend.Query{Name: name, Stale: true})
+		v, err := p.node.Inspect(ctx, backend.Query{Name: name, Stale: true})
 		if err != nil {
 			return err
 		}
-		n := notice{name: name, index: v.Index, holders: v.Locks[0].Holds}
-		for _, h := range v.Locks[0].Holders {
-			if h.Token > n.token {
-				n.token = h.Token
-				n.label = h.Label
-				n.owner, _ = admin.OwnerOf(&h)
-			}
-		}
-		notices = append(notices, n)
+		notices = append(notices, noticeOf(&v.Locks[0], v.Index))
 	}
-	written, err := m.server.publish(ctx, notices)
-	m.counters.published.Add(uint64(written))
-	return err
+	if err := p.write(ctx, notices); err != nil {
+		return err
+	}
+	if p.sweep.done() && (p.published.missed.Swap(false) || time.Since(p.swept) >= publishedLife/3) {
+		p.sweep, p.swept = sweep{prefixes: p.published.prefixes}, time.Now()
+	}
+	if p.sweep.done() {
+		return nil
+	}
+	return p.publishPage(ctx)
+}
+
+func (p *publisher) publishPage(ctx context.Context) error {
+	rest := p.sweep
+	page, err := rest.next(ctx, p.node)
+	if err != nil {
+		return err
+	}
+	notices := make([]notice, len(page.Locks))
+	for i := range page.Locks {
+		notices[i] = noticeOf(&page.Locks[i], page.Index)
+	}
+	if err := p.write(ctx, notices); err != nil {
+		return err
+	}
+	p.sweep = rest
+	p.published.signal()
+	return nil
+}
+
+func (p *publisher) write(ctx context.Context, notices []notice) error {
+	if len(notices) == 0 && !p.checkDue {
+		return nil
+	}
+	written, count, err := p.server.publish(ctx, p.cluster, p.self, notices)
+	if err != nil {
+		return err
+	}
+	p.counters.published.Add(uint64(written))
+	if count <= p.count {
+		p.published.missed.Store(true)
+	}
+	p.count, p.checkDue = count, false
+	return nil
+}
+
+// A notice is what is published about a name.
+type notice struct {
+	name    string
+	index   api.Index // of the state that it describes
+	holders uint32
+	permits uint64 // of the listed holders of a semaphore
+	limit   api.Permits
+
+	// These describe the latest holder, and are zero if the name is free.
+	token              api.Token
+	label, owner, mode string
+}
+
+func noticeOf(l *api.LockView, index api.Index) notice {
+	n := notice{name: l.Name, index: index, holders: l.Holds, limit: l.Limit}
+	var latest *api.HolderView
+	for i := range l.Holders {
+		h := &l.Holders[i]
+		n.permits += uint64(h.Permits)
+		if h.Token > n.token {
+			latest, n.token = h, h.Token
+		}
+	}
+	if latest != nil {
+		n.label, n.mode = display.Holder(latest), backend.ModeName(latest.Mode)
+		if !latest.ByValue { // any client that knows a value can release its lock
+			n.owner, _ = admin.OwnerOf(latest)
+		}
+	}
+	return n
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -121,9 +122,9 @@ func TestReconcile(t *testing.T) {
 			if name == later {
 				s.guarded = nil
 			}
-			server, err := newServer("redis://127.0.0.1:1/0")
+			server, err := newServer("redis://127.0.0.1:1/0", slog.New(slog.DiscardHandler))
 			require.NoError(t, err)
-			defer server.client.Close()
+			defer server.close()
 			server.client.AddHook(s)
 			g := newGuard(&Mirror{
 				node: s, server: server, options: Options{Hold: hold}, log: slog.New(slog.DiscardHandler),
@@ -154,4 +155,28 @@ func TestMarks(t *testing.T) {
 			t.Errorf("%v: got %+v; want the highest turn, and a check", turns, got)
 		}
 	}
+}
+
+// However often a name is checked, it has one pending poll.
+func TestOneDelayedMark(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorklist([]string{"lock:"})
+		w.addLater("lock:a", mark{turn: 7}, time.Second)
+		w.addLater("lock:a", mark{}, 3*time.Second)
+		time.Sleep(2 * time.Second)
+		require.Empty(t, w.take(9))
+		time.Sleep(2 * time.Second)
+		require.Equal(t, map[string]mark{"lock:a": {turn: 7}}, w.take(9))
+	})
+}
+
+// A full list drops names, and asks for a sweep instead.
+func TestFullWorklist(t *testing.T) {
+	w := newWorklist([]string{""})
+	w.sizeMax = 1
+	w.add("a", mark{})
+	require.False(t, w.missed.Load())
+	w.add("b", mark{})
+	require.True(t, w.missed.Load())
+	require.Len(t, w.take(9), 1)
 }

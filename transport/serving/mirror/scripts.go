@@ -26,7 +26,7 @@ const (
 
 // takeScript sets keys for turns. ARGV: the value prefix, the TTL in ms, the turns. An existing
 // key's TTL is never shortened, because a client may still rely on it. Nor is the key rewritten,
-// which Redis would refuse when out of memory.
+// which Redis would refuse when out of memory. But its TTL always is, which a replica refuses.
 const takeScript = turnOf + `
 local responses = {}
 for i, key in ipairs(KEYS) do
@@ -43,8 +43,8 @@ for i, key in ipairs(KEYS) do
   end
   if responses[i] < 3 then
     redis.call('SET', key, own .. turn, 'PX', ARGV[2])
-  elseif responses[i] == 3 and redis.call('PTTL', key) < tonumber(ARGV[2]) then
-    redis.call('PEXPIRE', key, ARGV[2])
+  elseif responses[i] == 3 then
+    redis.call('PEXPIRE', key, math.max(redis.call('PTTL', key), tonumber(ARGV[2])))
   end
 end
 return responses`
@@ -61,21 +61,46 @@ for i, key in ipairs(KEYS) do
 end
 return dropped`
 
-// publishScript writes the hashes of names, unless they reflect a later log entry. ARGV: the TTL in
-// ms, then for each key the entry's index, the number of holders, and the latest holder's label,
-// owner and token. A free name keeps its last holder's token.
+// publishScript writes the hashes of names, unless they reflect a later entry of the same cluster's
+// log. KEYS: the counter, then the hashes. ARGV: the TTL in ms, the cluster, then eight fields for
+// each hash. A free name keeps its last holder's token. It returns the number of hashes written,
+// and the counter. A retry increments that again, which is harmless.
 const publishScript = `
 local written = 0
-for i, key in ipairs(KEYS) do
-  local at = 5 * i - 3
-  local last = redis.pcall('HGET', key, 'index')
-  if type(last) ~= 'table' and (tonumber(last or 0) <= tonumber(ARGV[at])) then
-    redis.call('HSET', key, 'index', ARGV[at], 'holders', ARGV[at + 1], 'label', ARGV[at + 2], 'owner', ARGV[at + 3])
-    if ARGV[at + 4] ~= '0' then
-      redis.call('HSET', key, 'token', ARGV[at + 4])
+for i = 2, #KEYS do
+  local key = KEYS[i]
+  local index, token, holders, label, owner, mode, permits, limit = unpack(ARGV, 8 * i - 13, 8 * i - 6)
+  local last = redis.pcall('HMGET', key, 'cluster', 'index')
+  if not last.err and (last[1] ~= ARGV[2] or (tonumber(last[2]) or 0) <= tonumber(index)) then
+    redis.call('HSET', key, 'cluster', ARGV[2], 'index', index, 'holders', holders, 'label', label,
+      'owner', owner, 'mode', mode, 'permits', permits, 'limit', limit)
+    if token ~= '0' then
+      redis.call('HSET', key, 'token', token)
     end
     redis.call('PEXPIRE', key, ARGV[1])
     written = written + 1
   end
 end
-return written`
+local count = redis.call('INCR', KEYS[1])
+redis.call('PEXPIRE', KEYS[1], ARGV[1])
+return {written, count}`
+
+// probeScript runs the other scripts on keys that are no lock's, and leaves none behind. KEYS:
+// ARGV[1] guarded keys, then pairs of a counter and a hash. It also makes the reads whose errors
+// those scripts take for another client's key.
+const probeScript = `
+local function take(KEYS, ARGV)` + takeScript + ` end
+local function drop(KEYS, ARGV)` + dropScript + ` end
+local function publish(KEYS, ARGV)` + publishScript + ` end
+local guarded = tonumber(ARGV[1])
+for i = 1, guarded do
+  redis.call('GET', KEYS[i])
+  take({KEYS[i]}, {'lockd:probe:', '1000', '1'})
+  take({KEYS[i]}, {'lockd:probe:', '1000', '1'})
+  drop({KEYS[i]}, {'lockd:probe:', '1'})
+end
+for i = guarded + 1, #KEYS, 2 do
+  redis.call('HMGET', KEYS[i + 1], 'index')
+  publish({KEYS[i], KEYS[i + 1]}, {'0', '', '0', '0', '0', '', '', '', '0', '0'})
+end
+return 1`

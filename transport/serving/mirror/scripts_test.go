@@ -18,10 +18,7 @@ import (
 func newTestServer(t *testing.T) (*server, *redistest.Server) {
 	t.Helper()
 	r := redistest.Start(t, false)
-	s, err := newServer(r.URL())
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = s.client.Close() })
-	return s, r
+	return openServer(t, r.URL()), r
 }
 
 // A key may be replaced or deleted only if it belongs to an ended turn of this cluster.
@@ -89,7 +86,7 @@ func TestPublishedInOrder(t *testing.T) {
 		{name: "x", index: 9, holders: 0},
 		{name: "x", index: 7, holders: 1, label: "seven", token: 77},
 	} {
-		if _, err := s.publish(ctx, []notice{n}); err != nil {
+		if _, _, err := s.publish(ctx, "c1", "n1", []notice{n}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -97,6 +94,9 @@ func TestPublishedInOrder(t *testing.T) {
 	if got["index"] != "9" || got["holders"] != "0" || got["label"] != "" || got["token"] != "55" {
 		t.Errorf("published: %v", got)
 	}
+	written, _, err := s.publish(ctx, "c2", "n1", []notice{{name: "x", index: 1}})
+	require.NoError(t, err)
+	require.EqualValues(t, 1, written, "a new cluster's log starts over")
 }
 
 // Redis shows a name's holder and token, and when the name is free.
@@ -133,9 +133,8 @@ func TestDocumentedScript(t *testing.T) {
 		write("281474976710658", "d") {
 		t.Error("the token of the last writer does not decide")
 	}
-	if _, err := s.publish(ctx, []notice{{name: "x", index: 1, holders: 1, token: 281474976710661}}); err != nil {
-		t.Fatal(err)
-	}
+	_, _, err := s.publish(ctx, "c1", "n1", []notice{{name: "x", index: 1, holders: 1, token: 281474976710661}})
+	require.NoError(t, err)
 	if write("281474976710660", "e") || !write("281474976710661", "f") || !write("1125899906842624000", "g") {
 		t.Error("the published token does not decide")
 	}

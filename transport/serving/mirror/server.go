@@ -3,74 +3,95 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
-	"net/url"
 	"strconv"
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/urlquery"
-	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/plumbing/redisurl"
 )
 
-// publishedMark is the key prefix of published names.
-const publishedMark = "lockd:held:"
+const (
+	publishedMark = "lockd:held:"   // the key prefix of published names
+	counterMark   = "lockd:mirror:" // the key prefix of a publisher's counter
+)
 
-// A server is the Redis server, with the three scripts.
+// A server is the Redis server, with the scripts.
 type server struct {
-	client                       *redis.Client
-	taking, dropping, publishing *redis.Script
-	contact                      contact
+	opened                                *redisurl.Servers
+	address                               string
+	client                                *redis.Client
+	taking, dropping, publishing, probing *redis.Script
+	contact                               contact
 }
 
-func newServer(address string) (*server, error) {
-	o, err := redis.ParseURL(address)
-	var bad *url.Error
-	if errors.As(err, &bad) {
-		return nil, bad.Err // omit the URL, which may contain a password
-	}
+// newServer does not connect. The caller must close the server.
+func newServer(address string, log *slog.Logger) (*server, error) {
+	u, err := urlquery.Parse(address)
 	if err != nil {
 		return nil, err
 	}
-	u, _ := url.Parse(address) // go-redis has parsed it
-	overridden := urlquery.Forbid(u.Query(), "the mirror sets it, so remove it", "context_timeout_enabled", "pool_size")
-	if err := errors.Join(urlquery.Check(u), overridden); err != nil {
+	query := u.Query()
+	if mode := redisurl.Mode(query.Get("mode")); mode == redisurl.Cluster || mode == redisurl.Redlock {
+		return nil, fmt.Errorf("mode=%s: the mirror needs one master, so use a single server or mode=sentinel", mode)
+	}
+	err = errors.Join(
+		urlquery.Check(u),
+		urlquery.Forbid(query, "the mirror sets it, so remove it", "pool_size", "max_retries"),
+		urlquery.Forbid(query, "a guarded lock has its name as its key, so put the prefix in the names", "prefix"),
+	)
+	if err != nil {
 		return nil, err
 	}
-	// Only some cloud services support maintenance notifications.
-	o.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
-	o.ContextTimeoutEnabled = true
-	// After PoolSize failed dials, go-redis 9.24 dials only once a second. A Redis that has lost
+	// After pool_size failed dials, go-redis 9.24 dials only once a second. A Redis that has lost
 	// its keys must get them back as soon as it is up.
-	o.PoolSize = dialsMax
+	query.Set("pool_size", strconv.Itoa(dialsMax))
+	// go-redis closes a connection that fails or gets READONLY, so this retry redials. The mirror
+	// makes the later ones, with its own backoff.
+	query.Set("max_retries", "1")
+	u.RawQuery = query.Encode()
+	opened, err := redisurl.Open(u, redisurl.Options{Logger: log})
+	if err != nil {
+		return nil, err
+	}
 	return &server{
-		client: redis.NewClient(o), taking: redis.NewScript(takeScript), dropping: redis.NewScript(dropScript),
-		publishing: redis.NewScript(publishScript), contact: contact{log: slog.New(slog.DiscardHandler)},
+		opened: opened, address: opened.All[0].Address, client: opened.All[0].Client.(*redis.Client),
+		taking: redis.NewScript(takeScript), dropping: redis.NewScript(dropScript),
+		publishing: redis.NewScript(publishScript), probing: redis.NewScript(probeScript),
+		contact: contact{log: log},
 	}, nil
 }
 
+func (s *server) close() error { return s.opened.Close() }
+
+// run runs one of the scripts that do the work.
 func (s *server) run(ctx context.Context, script *redis.Script, keys []string, arguments []any) *redis.Cmd {
-	limited, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	response := script.Run(limited, s.client, keys, arguments...)
-	s.contact.note(ctx, response.Err())
+	// A Redis Cluster would accept the first guarded lock, and the second would cost both.
+	if err := s.contact.problem(); errors.Is(err, errCluster) {
+		return redis.NewCmdResult(nil, err)
+	}
+	response := s.call(ctx, script, keys, arguments)
+	if err := response.Err(); err != nil && ctx.Err() == nil {
+		s.contact.fail(err, failureLife)
+	}
 	return response
 }
 
-// watch pings Redis every second until ctx is done, so that its health is known even while no name
-// is in use.
-func (s *server) watch(ctx context.Context) {
-	for {
-		limited, cancel := context.WithTimeout(ctx, callTimeout)
-		s.contact.note(ctx, s.client.Ping(limited).Err())
-		cancel()
-		if !wait.For(ctx, nil, between(checkPeriod, checkPeriod+retryMax)) {
-			return
-		}
+func (s *server) call(ctx context.Context, script *redis.Script, keys []string, arguments []any) *redis.Cmd {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	response := script.Run(ctx, s.client, keys, arguments...)
+	switch err := response.Err(); {
+	case redis.HasErrorPrefix(err, "CROSSSLOT"), redis.HasErrorPrefix(err, "MOVED"):
+		response.SetErr(fmt.Errorf("%w: %w", errCluster, err))
+	case err != nil:
+		response.SetErr(s.opened.Explain(err))
 	}
+	return response
 }
 
 // A key is a guarded name and a turn.
@@ -104,25 +125,19 @@ func arguments(keys []key, first ...any) (names []string, all []any) {
 	return names, all
 }
 
-// A notice is what is published about a name.
-type notice struct {
-	name    string
-	index   api.Index // of the state that it describes
-	holders uint32
-	label   string    // of the latest holder's session
-	owner   string    // the latest holder's owner
-	token   api.Token // 0 if the name is free
-}
-
-// publish writes notices, skipping those that are outdated.
-func (s *server) publish(ctx context.Context, notices []notice) (written int64, err error) {
-	if len(notices) == 0 {
-		return 0, nil
-	}
-	keys, arguments := make([]string, 0, len(notices)), []any{publishedLife.Milliseconds()}
-	for _, n := range notices {
+// publish writes notices, skipping those that are outdated. It also increments the node's counter,
+// and returns its new value as count.
+func (s *server) publish(ctx context.Context, cluster, node string, all []notice) (written, count int64, err error) {
+	keys, arguments := []string{counterMark + cluster + ":" + node}, []any{publishedLife.Milliseconds(), cluster}
+	for i := range all {
+		n := &all[i]
 		keys = append(keys, publishedMark+n.name)
-		arguments = append(arguments, uint64(n.index), n.holders, n.label, n.owner, n.token.String())
+		arguments = append(arguments,
+			uint64(n.index), n.token.String(), n.holders, n.label, n.owner, n.mode, n.permits, uint64(n.limit))
 	}
-	return s.run(ctx, s.publishing, keys, arguments).Int64()
+	results, err := s.run(ctx, s.publishing, keys, arguments).Int64Slice()
+	if err != nil {
+		return 0, 0, err
+	}
+	return results[0], results[1], nil
 }

@@ -1,9 +1,6 @@
 package mirror
 
 import (
-	"context"
-	"log/slog"
-	"sync"
 	"sync/atomic"
 )
 
@@ -19,7 +16,8 @@ const (
 	Held
 	// Foreign means that another Redis client holds the key.
 	Foreign
-	// Unguarded means that the name was granted before its prefix was guarded, so it has no key.
+	// Unguarded means that the name was granted before its prefix was guarded, so it has no key,
+	// or that it is kept after a revocation.
 	Unguarded
 	// Unreachable means that Redis does not respond. The name is not granted, and its holder loses
 	// it after Options.Hold.
@@ -59,7 +57,7 @@ type counters struct{ taken, deleted, lost, evicted, published atomic.Uint64 }
 // GET /metrics.
 type Metrics struct {
 	Names     StateCounts `gauge:"lockd_mirror_names,state" help:"Guarded names in use, on the leader."`
-	Up        bool        `gauge:"lockd_mirror_redis_up" help:"1 if the last request to the --mirror Redis server succeeded."`
+	Up        bool        `gauge:"lockd_mirror_redis_up" help:"1 if the --mirror Redis server accepts the mirror's calls."`
 	Taken     uint64      `counter:"lockd_mirror_keys_total,what=taken" help:"Operations on the Redis keys of guarded names."`
 	Deleted   uint64      `counter:"lockd_mirror_keys_total,what=deleted"`
 	Lost      uint64      `counter:"lockd_mirror_keys_total,what=lost"`
@@ -85,41 +83,4 @@ func (m *Mirror) Metrics() Metrics {
 		all.Names = g.count()
 	}
 	return all
-}
-
-// A contact tracks whether Redis is reachable, and logs changes.
-type contact struct {
-	log *slog.Logger
-
-	mu     sync.Mutex // guards the fields below
-	tried  bool
-	up     bool
-	errors uint64
-}
-
-// note records the result of a call, unless ctx is done.
-func (c *contact) note(ctx context.Context, err error) {
-	if ctx.Err() != nil {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err != nil {
-		c.errors++
-	}
-	if up := err == nil; up != c.up || !c.tried {
-		c.up, c.tried = up, true
-		if up {
-			c.log.Info("Redis is reachable")
-		} else {
-			c.log.Error("Redis is unreachable: while this node leads, guarded locks are not granted and held ones will expire",
-				"error", err)
-		}
-	}
-}
-
-func (c *contact) read() (up bool, errors uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.up, c.errors
 }

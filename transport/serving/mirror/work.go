@@ -13,20 +13,22 @@ import (
 // follow marks the names that change, on every node.
 func (m *Mirror) follow(ctx context.Context) {
 	buffer := make([]api.Change, 0, batchMax)
-	for {
+	for failures := 0; ; failures++ {
 		changes, err := m.options.Follow()
 		if err != nil {
 			return // the node is stopping
 		}
+		m.published.missed.Store(true)
 		for err == nil {
 			var all []api.Change
 			all, err = changes.Next(ctx, buffer)
 			for i := range all {
 				m.note(&all[i])
+				failures = 0
 			}
 		}
 		changes.Close()
-		if ctx.Err() != nil {
+		if !wait.For(ctx, nil, wait.Backoff(failures, retryMin, retryMax)) {
 			return
 		}
 	}
@@ -41,50 +43,67 @@ func (m *Mirror) note(c *api.Change) {
 	}
 }
 
-// work reconciles marked names, and all names in use once per period, until ctx is done.
-func (m *Mirror) work(
-	ctx context.Context, w *worklist, period time.Duration, look func(context.Context, map[string]mark) error,
-) {
+// work reconciles marked names until ctx is done. It calls check first, and then every checkPeriod.
+func work(ctx context.Context, w *worklist, check func(), reconcile func(context.Context, map[string]mark) error) {
 	if len(w.prefixes) == 0 {
 		return
 	}
-	all := time.NewTicker(period)
-	defer all.Stop()
-	m.markAll(ctx, w)
-	for ctx.Err() == nil {
+	checks := time.NewTicker(checkPeriod)
+	defer checks.Stop()
+	check()
+	for failures := 0; ; {
+		names := w.take(batchMax)
+		if reconcile(ctx, names) == nil {
+			failures = 0
+		} else {
+			for name, mark := range names {
+				w.add(name, mark)
+			}
+			wait.For(ctx, nil, wait.Backoff(failures, retryMin, retryMax))
+			failures++
+		}
 		select {
-		case <-all.C:
-			m.markAll(ctx, w)
+		case <-checks.C:
+			check()
 		case <-w.wake:
 		case <-ctx.Done():
+			return
 		}
-		names := w.take(batchMax)
-		if len(names) == 0 || look(ctx, names) == nil {
-			continue
-		}
-		for name, mark := range names {
-			w.add(name, mark)
-		}
-		wait.For(ctx, nil, between(retryMin, retryMax))
 	}
 }
 
-// markAll marks the names that are in use.
-func (m *Mirror) markAll(ctx context.Context, w *worklist) {
-	for _, prefix := range w.prefixes {
-		q := backend.Query{Prefix: prefix, Stale: true}
-		for more := true; more; {
-			page, err := m.node.Inspect(ctx, q)
-			if err != nil {
-				return // the node is stopping
-			}
-			for i := range page.Locks {
-				q.After = page.Locks[i].Name
-				w.add(q.After, mark{check: true})
-			}
-			more = page.More
+// markGuarded marks the guarded names that are in use.
+func (m *Mirror) markGuarded(ctx context.Context) {
+	for s := (sweep{prefixes: m.guarded.prefixes}); !s.done(); {
+		page, err := s.next(ctx, m.node)
+		if err != nil {
+			return // the node is stopping
+		}
+		for i := range page.Locks {
+			m.guarded.add(page.Locks[i].Name, mark{check: true})
 		}
 	}
+}
+
+// A sweep is a position in the list of the names in use under some prefixes.
+type sweep struct {
+	prefixes []string // those that remain
+	after    string   // within the first
+}
+
+func (s *sweep) done() bool { return len(s.prefixes) == 0 }
+
+// next returns at most batchMax locks, and advances past them.
+func (s *sweep) next(ctx context.Context, node Node) (backend.View, error) {
+	page, err := node.Inspect(ctx, backend.Query{Prefix: s.prefixes[0], After: s.after, Limit: batchMax, Stale: true})
+	switch {
+	case err != nil:
+	case page.More:
+		s.after = page.Locks[len(page.Locks)-1].Name
+	default:
+		*s = sweep{prefixes: s.prefixes[1:]}
+	}
+	return page, err
 }
 
 func between(least, most time.Duration) time.Duration { return least + rand.N(most-least) }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -24,14 +25,25 @@ func (m mark) and(other mark) mark {
 type worklist struct {
 	prefixes []string
 	wake     chan struct{} // signaled if there may be names
+	sizeMax  int           // of names; 0 means no limit
+	missed   atomic.Bool   // changes were missed, so all names in use need reconciling
 
 	mu      sync.Mutex // guards the fields below
 	names   map[string]mark
 	earlier map[string]mark // marked before the last call to age
+	later   map[string]*delayedMark
+}
+
+type delayedMark struct {
+	mark  mark
+	timer *time.Timer
 }
 
 func newWorklist(prefixes []string) *worklist {
-	return &worklist{prefixes: prefixes, wake: make(chan struct{}, 1), names: make(map[string]mark)}
+	return &worklist{
+		prefixes: prefixes, wake: make(chan struct{}, 1),
+		names: make(map[string]mark), later: make(map[string]*delayedMark),
+	}
 }
 
 // covers reports whether a name is under one of the prefixes.
@@ -44,16 +56,36 @@ func isBelow(prefixes []string, name string) bool {
 // add marks a name.
 func (w *worklist) add(name string, m mark) {
 	w.mu.Lock()
-	w.names[name] = w.names[name].and(m)
+	if w.sizeMax == 0 || len(w.names) < w.sizeMax {
+		w.names[name] = w.names[name].and(m)
+	} else {
+		w.missed.Store(true)
+	}
 	w.mu.Unlock()
 	w.signal()
 }
 
 func (w *worklist) signal() { wait.Wake(w.wake) }
 
-// addLater marks a name after a delay.
+// addLater marks a name after a delay, which replaces any earlier one. Otherwise each periodic
+// check of a name would start another chain of polls.
 func (w *worklist) addLater(name string, m mark, after time.Duration) {
-	time.AfterFunc(after, func() { w.add(name, m) })
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if old := w.later[name]; old != nil {
+		old.timer.Stop()
+		m = m.and(old.mark)
+	}
+	delayed := &delayedMark{mark: m}
+	w.later[name] = delayed
+	delayed.timer = time.AfterFunc(after, func() {
+		w.mu.Lock()
+		if w.later[name] == delayed {
+			delete(w.later, name)
+		}
+		w.mu.Unlock()
+		w.add(name, m)
+	})
 }
 
 // take removes and returns at most limit names, and signals wake if more remain.

@@ -43,6 +43,7 @@ type world struct {
 type recorder struct {
 	serving.Node
 	busy      atomic.Bool // an etcd client is waiting for a name that is to be guarded
+	reads     atomic.Int64
 	mu        sync.Mutex
 	confirmed []api.Command
 }
@@ -52,6 +53,9 @@ func (r *recorder) Do(ctx context.Context, c api.Command) (api.Result, error) {
 		r.mu.Lock()
 		r.confirmed = append(r.confirmed, c)
 		r.mu.Unlock()
+	}
+	if c.Op == api.OpRead {
+		r.reads.Add(1)
 	}
 	if c.Op == api.OpGuard && r.busy.Load() {
 		return api.Result{Status: api.StatusBusy}, nil

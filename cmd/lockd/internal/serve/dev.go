@@ -36,6 +36,7 @@ type devFlags struct {
 	dir    string
 	listen string
 	log    logFlags
+	mirror mirrorFlags
 }
 
 func Dev() *cobra.Command {
@@ -50,7 +51,8 @@ unless --dir names one.
 When a leader is elected, it prints "ready endpoints=...". Ctrl-C stops it.`,
 		Example: `  lockd dev
   lockd dev --dir ./data            # keeps locks and tokens across restarts
-  lockd dev --listen 127.0.0.1:9000 # on 9000, 9010 and 9020`,
+  lockd dev --listen 127.0.0.1:9000 # on 9000, 9010 and 9020
+  lockd dev --mirror redis://127.0.0.1:6379/0 --publish '*'`,
 		RunE: func(command *cobra.Command, _ []string) error {
 			return cli.WithExitCode(dev(command.Context(), &f, command.OutOrStdout(), command.ErrOrStderr()))
 		},
@@ -60,6 +62,13 @@ When a leader is elected, it prints "ready endpoints=...". Ctrl-C stops it.`,
 	flags.StringVar(&f.listen, "listen", cli.EndpointDefault,
 		"listen on `HOST:PORT`; the other nodes use PORT+10 and PORT+20")
 	f.log.add(command.Flags(), "error")
+	f.mirror.add(flags)
+	cli.GroupFlags(command, []cli.FlagGroup{
+		{Title: "The cluster", Flags: "dir listen"},
+		{Title: "Logging", Flags: "log-level log-format"},
+		{Title: "Mirroring to Redis", Flags: "mirror publish"},
+		{Title: "Guarded Redis names" + cli.Experimental, Flags: "guard guard-hold"},
+	}...)
 	completeLogFlags(command)
 	return command
 }
@@ -76,6 +85,9 @@ func dev(ctx context.Context, f *devFlags, stdout, stderr io.Writer) (err error)
 	defer out.Flush()
 	if !onLoopback(f.listen) {
 		return cli.Usagef("--listen %s: dev listens on loopback only; use lockd serve for other addresses", f.listen)
+	}
+	if err := f.mirror.check(); err != nil {
+		return err
 	}
 	ctx, restore := signal.NotifyContext(ctx, cli.TerminationSignals()...)
 	defer restore()
@@ -104,7 +116,7 @@ func dev(ctx context.Context, f *devFlags, stdout, stderr io.Writer) (err error)
 	}()
 	for i, port := range ports {
 		id := "n" + strconv.Itoa(i+1)
-		s, err := server.Open(server.Config{Protocols: protocols("", new(mirrorFlags)), Node: cluster.Config{
+		s, err := server.Open(server.Config{Protocols: protocols("", &f.mirror), Node: cluster.Config{
 			ID: id, DataDir: filepath.Join(dir, id), Join: addresses, BootstrapExpect: devNodes, ClusterKey: key,
 			Wiring: wiring.Extras{Port: port}, Logger: logger.With("node", id),
 		}})

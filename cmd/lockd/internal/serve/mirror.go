@@ -2,59 +2,66 @@ package serve
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 
 	"github.com/spf13/pflag"
 
+	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/transport"
+	"github.com/lockd-io/lockd/transport/mirror"
 	"github.com/lockd-io/lockd/transport/serving"
 	"github.com/lockd-io/lockd/transport/serving/host"
-	"github.com/lockd-io/lockd/transport/serving/mirror"
 )
 
-type mirrorFlags struct{ options mirror.Options }
+type mirrorFlags struct{ options mirror.Protocol }
 
 func (f *mirrorFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.options.URL, "mirror", "",
 		"mirror locks to the Redis server at `URL` (redis://HOST:PORT/DB); must match on all nodes")
 	flags.StringSliceVar(&f.options.Publish, "publish", nil,
-		"with --mirror: publish the holders of names that start with `PREFIX,...`")
+		"with --mirror: publish the holders of names that start with `PREFIX,...`; '*' for all")
 	flags.StringSliceVar(&f.options.Guard, "guard", nil,
 		"with --mirror: make names that start with `PREFIX,...` exclude Redis lock clients too (SET NX PX)")
-	flags.DurationVar(&f.options.Hold, "guard-hold", 0,
+	flags.DurationVar(&f.options.GuardHold, "guard-hold", 0,
 		"how long clients keep guarded locks while Redis is unreachable (default 30s)")
 }
 
 func (f *mirrorFlags) check() error {
 	o := &f.options
 	switch {
-	case o.URL == "" && (o.Publish != nil || o.Guard != nil || o.Hold != 0):
+	case o.URL == "" && (o.Publish != nil || o.Guard != nil || o.GuardHold != 0):
 		return cli.Usagef("--publish, --guard and --guard-hold need --mirror, the URL of a Redis server")
 	case o.URL == "":
 		return nil
 	}
-	if err := o.Check(); err != nil {
+	if err := o.Validate(); err != nil {
 		return cli.Usagef("--mirror: %w", err)
 	}
 	return nil
 }
 
-// Start implements server.Protocol: it mirrors locks to Redis until the server stops. Without a
-// URL, it only warns if the cluster needs a mirror.
-func (f *mirrorFlags) Start(_ *transport.Port, h *host.Host) (host.Extension, error) {
-	o := f.options
-	if o.URL == "" {
-		go warnOfNoMirror(h.Node, h.Logger)
-		return host.Extension{}, nil
+// protocol returns the mirror, or noMirror without --mirror.
+func (f *mirrorFlags) protocol() server.Protocol {
+	if f.options.URL == "" {
+		return noMirror{}
 	}
-	o.Logger = h.Logger
-	o.Follow = func() (mirror.Changes, error) { return h.Node.Follow(0) }
-	m, err := mirror.Start(h.Node, o)
-	if err != nil {
-		return host.Extension{}, err
-	}
-	return host.Extension{Metrics: func() any { return m.Metrics() }, Close: m.Close}, nil
+	return f.options
+}
+
+// noMirror only warns if the cluster needs a mirror.
+type noMirror struct{}
+
+// Start implements server.Protocol.
+func (noMirror) Start(_ *transport.Port, h *host.Host) (host.Extension, error) {
+	go warnOfNoMirror(h.Node, h.Logger)
+	return host.Extension{MirrorProblem: func() error {
+		if guarded := h.Node.Guarded(); len(guarded) > 0 {
+			return fmt.Errorf("no --mirror, but the cluster guards %q", guarded)
+		}
+		return nil
+	}}, nil
 }
 
 // warnOfNoMirror logs an error whenever this node becomes leader and cannot grant guarded names. It

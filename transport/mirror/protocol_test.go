@@ -1,0 +1,49 @@
+package mirror_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/transport/mirror"
+)
+
+func configWith(t *testing.T, p mirror.Protocol) server.Config {
+	return server.Config{
+		Node:      cluster.Config{ID: "a", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1},
+		Protocols: []server.Protocol{p},
+	}
+}
+
+func TestInvalidFields(t *testing.T) {
+	for _, url := range []string{"", "redis://:secret@host:port", "redis://:secret@host?mode=cluster"} {
+		err := configWith(t, mirror.Protocol{URL: url}).Validate()
+		require.ErrorAs(t, err, new(*cluster.ConfigError), url)
+		require.NotContains(t, err.Error(), "secret")
+	}
+}
+
+// Without Redis, a server grants the names that are not guarded, and reports the problem.
+func TestUnreachableRedis(t *testing.T) {
+	s, err := server.Open(configWith(t, mirror.Protocol{
+		URL: "redis://:secret@127.0.0.1:1", Publish: []string{"*"}, Guard: []string{"lock:"},
+	}))
+	require.NoError(t, err)
+	defer s.Abort()
+	require.NoError(t, s.Node().WaitHealthy(t.Context()))
+	_, err = s.Client().Mutex("other").Acquire(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, []string{"lock:"}, s.Node().Serving().Guarded())
+	kit.WaitFor(t, "there is a finding", func() bool {
+		page := httptest.NewRecorder()
+		s.Handler().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "http://localhost/v1/findings", nil))
+		require.NotContains(t, page.Body.String(), "secret")
+		return strings.Contains(page.Body.String(), "cannot mirror to Redis at 127.0.0.1:1")
+	})
+}
