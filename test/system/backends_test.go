@@ -4,9 +4,7 @@ package system
 
 import (
 	"flag"
-	"fmt"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -23,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/installed"
 	"github.com/lockd-io/lockd/test/kit/markdown"
-	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/redistest"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -34,15 +32,8 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the documentation tables t
 func TestBackends(t *testing.T) {
 	program := kit.Build(t, "github.com/lockd-io/lockd/examples/tour")
 	t.Parallel()
-	ports := []int{porttest.Port(t), porttest.Port(t)}
-	redis, etcd := fmt.Sprintf("127.0.0.1:%d", ports[0]), fmt.Sprintf("127.0.0.1:%d", ports[1])
-	servers.Launch(t, "redis-server", "--port", fmt.Sprint(ports[0]), "--save", "", "--dir", t.TempDir()).AwaitText(t,
-		"Ready to accept")
-	peer := "http://" + porttest.Address(t)
-	servers.Launch(t, installed.Etcd("etcd"), "--data-dir", filepath.Join(t.TempDir(), "etcd"),
-		"--listen-client-urls", "http://"+etcd, "--advertise-client-urls", "http://"+etcd,
-		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer).AwaitText(t,
-		"serving client traffic")
+	redis := redistest.Start(t, false).Address
+	etcd := servers.StartEtcd(t, installed.Etcd("etcd"), 1).Nodes.Endpoints()
 	var first string
 	table := "| URL | fair queues | fencing tokens | readers | semaphores | several at once | locks survive |\n" +
 		"|---|---|---|---|---|---|---|\n"

@@ -7,7 +7,9 @@ import (
 	"bytes"
 	"context"
 	"net"
+	"os"
 	"os/exec"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -31,6 +33,7 @@ type Server struct {
 	Client *redis.Client
 
 	t         *testing.T
+	program   string
 	dir       string
 	persist   bool
 	arguments []string
@@ -42,9 +45,22 @@ type Server struct {
 // The arguments come first on its command line.
 func Start(t *testing.T, persist bool, arguments ...string) *Server {
 	t.Helper()
-	s := &Server{Address: porttest.Address(t), t: t, dir: t.TempDir(), persist: persist, arguments: arguments}
+	return StartProgram(t, "redis-server", persist, arguments...)
+}
+
+// StartProgram is like Start, for any build of Redis or Valkey.
+func StartProgram(t *testing.T, program string, persist bool, arguments ...string) *Server {
+	t.Helper()
+	s := &Server{
+		Address: porttest.Address(t), t: t, program: program, dir: t.TempDir(), persist: persist, arguments: arguments,
+	}
+	var password string
+	if i := slices.Index(arguments, "--requirepass"); i >= 0 {
+		password = arguments[i+1]
+	}
 	s.Client = redis.NewClient(&redis.Options{
-		Addr: s.Address, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+		Addr: s.Address, Password: password,
+		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	})
 	t.Cleanup(func() { _ = s.Client.Close() })
 	s.Restart()
@@ -63,7 +79,7 @@ func (s *Server) Restart() {
 		keep = "yes"
 	}
 	_, port, _ := net.SplitHostPort(s.Address)
-	s.process = exec.Command("redis-server", s.arguments...)
+	s.process = exec.Command(s.program, s.arguments...)
 	s.process.Args = append(s.process.Args,
 		"--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", keep, "--dir", s.dir)
 	s.process.Stdout, s.process.Stderr = &s.output, &s.output
@@ -79,9 +95,12 @@ func (s *Server) Restart() {
 }
 
 // Kill ends the server with SIGKILL.
-func (s *Server) Kill() {
-	_ = s.process.Process.Kill()
-	_ = s.process.Wait() // it was killed
+func (s *Server) Kill() { s.Stop(os.Kill) }
+
+// Stop sends a signal, and waits for the server to exit.
+func (s *Server) Stop(signal os.Signal) {
+	_ = s.process.Process.Signal(signal)
+	_ = s.process.Wait() // an error only reports the signal
 }
 
 // Pause suspends the process until Continue, and waits until it has stopped. To clients this looks

@@ -46,11 +46,17 @@ func NewCluster(t *testing.T, size int, flags ...string) launcher.Cluster {
 // StartLockd starts a new cluster for the duration of the test, and waits until it is ready.
 func StartLockd(t *testing.T, size int, flags ...string) *Lockd {
 	t.Helper()
+	return StartNodes(t, NewCluster(t, size, flags...))
+}
+
+// StartNodes is like StartLockd, for a result of NewCluster that the test has adjusted.
+func StartNodes(t *testing.T, nodes launcher.Cluster) *Lockd {
+	t.Helper()
 	kind := Kind{
 		Ready:  func(n *launcher.Node) bool { return strings.Contains(n.Latest().Stdout.String(), readyLine) },
 		Leader: func(n *launcher.Node) string { return n.Status(t.Context()).Leader },
 	}
-	return &Lockd{Cluster: Start(t, kind, NewCluster(t, size, flags...)...), Binary: Program(t)}
+	return &Lockd{Cluster: Start(t, kind, nodes...), Binary: Program(t)}
 }
 
 // Held returns the names of all locks.
