@@ -1,0 +1,12 @@
+//go:build external
+
+// Package stores tests the backends and the mirror on servers as people run them: with TLS, client
+// certificates and passwords, for longer than a credential lasts.
+//
+//   - TestContract runs package backendtest.
+//   - TestIdle counts what holders and waiters cause while they do nothing.
+//   - TestMaintenance expires credentials, replaces the CA and restarts the servers under them.
+//
+// They need redis-server and valkey-server in PATH, and etcd from `.ci/deps etcd`. TestIdle needs
+// no Valkey. The last two mostly wait, so pass -parallel=16. `.ci/nightly servers` runs all three.
+package stores
