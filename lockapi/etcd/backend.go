@@ -32,6 +32,7 @@ type Backend struct {
 	ctx     context.Context      // canceled by Close
 	cancel  func()
 	trouble trouble.Log
+	writing chan struct{} // one element for each write in flight
 
 	account     *account           // nil without a user
 	credentials *certs.Credentials // nil without TLS
@@ -67,7 +68,7 @@ func newBackend(client *clientv3.Client, prefix string) *Backend {
 	b := &Backend{
 		client: client, leases: clientv3.RetryLeaseClient(client), prefix: prefix, process: rand.Text(),
 		now: bootclock.System(),
-		ctx: ctx, cancel: cancel,
+		ctx: ctx, cancel: cancel, writing: make(chan struct{}, writesMax),
 		calls: make(map[api.Key]*call), opened: make(map[api.Nonce]api.SessionID),
 		sessions: make(map[api.SessionID]*session), names: make(map[string]*name),
 		keys: make(map[string]*queueKey), revoking: make(map[api.SessionID]*session),

@@ -19,6 +19,10 @@ import (
 // or it is partitioned, in which case another server may respond.
 const tryTimeout = 2 * time.Second
 
+// writesMax bounds the writes in flight. If a burst queued in etcd for longer than tryTimeout, all
+// of it would be sent again and again, and keep etcd from ever catching up.
+const writesMax = 128
+
 // errGone means that a session has ended, in etcd or locally, so a retry is pointless.
 var errGone = errors.New("the session has ended")
 
@@ -42,14 +46,17 @@ type change struct {
 func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 	uncertain := false // a put might have taken effect
 	for n := 0; ; n++ {
+		leave := b.admit(&c)
 		b.mu.Lock()
 		seen, over := s.seen, s.over
 		abandoned := c.waiter != nil && c.waiter.ended > 0
 		b.mu.Unlock()
 		if over {
+			leave()
 			return nil, errGone
 		}
 		if abandoned {
+			leave()
 			return nil, errAbandoned
 		}
 		key := b.recordOf(s.id)
@@ -58,6 +65,7 @@ func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 			clientv3.Compare(clientv3.ModRevision(key), "=", seen))...)
 		r, err := t.Then(c.do...).Else(append(slices.Clip(c.otherwise), clientv3.OpGet(key))...).Commit()
 		cancel()
+		leave()
 		b.note(c.work, err)
 		switch {
 		case errors.Is(err, rpctypes.ErrLeaseNotFound):
@@ -86,6 +94,16 @@ func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 			return nil, err
 		}
 	}
+}
+
+// admit waits until an attempt may start; the caller must call leave after it. A read never waits,
+// because renewals need them. Close ends the attempts in flight, and so this wait too.
+func (b *Backend) admit(c *change) (leave func()) {
+	if !slices.ContainsFunc(c.do, func(op clientv3.Op) bool { return !op.IsGet() }) {
+		return func() {}
+	}
+	b.writing <- struct{}{}
+	return func() { <-b.writing }
 }
 
 // checkRecord checks that the session's record exists, and notes its revision.
