@@ -3,6 +3,9 @@ package trouble
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,4 +38,41 @@ func TestOnlyCurrentFailuresAreReported(t *testing.T) {
 		l.Note(Work{Kind: "log in", Vital: true}, full)
 		require.EqualError(t, l.Stalled("y"), "full")
 	})
+}
+
+func TestNewerFailuresReplaceOlderOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l Log
+		for _, text := range []string{"a", "b", "c", "b", "a"} {
+			time.Sleep(time.Millisecond)
+			l.Note(Work{Kind: text}, errors.New(text))
+			require.EqualError(t, l.Diagnose(), text)
+		}
+		time.Sleep(staleAfter)
+		l.Note(Work{}, errors.New("full"))
+		l.Note(Work{}, os.ErrDeadlineExceeded)
+		require.EqualError(t, l.Diagnose(), "full")
+		time.Sleep(staleAfter / 2)
+		l.Note(Work{}, os.ErrDeadlineExceeded)
+		require.ErrorContains(t, l.Diagnose(), "timeout", "the store has gone silent")
+	})
+}
+
+func TestOnlyRepeatedFailuresAreLogged(t *testing.T) {
+	for failures, want := range map[int]int{1: 0, 5: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			var l Log
+			var out strings.Builder
+			stop := l.ReportOutages(slog.New(slog.NewTextHandler(&out, nil)))
+			go l.LogOutages(t.Context())
+			for range failures {
+				l.Note(Work{}, errors.New("full"))
+				time.Sleep(time.Second)
+			}
+			time.Sleep(2 * staleAfter)
+			stop()
+			synctest.Wait()
+			require.Equal(t, want, strings.Count(out.String(), "full"))
+		})
+	}
 }

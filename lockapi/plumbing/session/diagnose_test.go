@@ -37,8 +37,15 @@ func TestErrorsSayWhatTheStoreSaid(t *testing.T) {
 		assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "another name")
 		_, err = c.Mutex("x").TryAcquire(w.Ctx)
 		assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "the store has responded")
+		ctx, cancel := context.WithCancel(w.Ctx)
+		time.AfterFunc(time.Second, cancel)
+		_, err = c.Mutex("x").Acquire(ctx)
+		assert.ErrorIs(t, err, lockapi.ErrUnavailable)
+		assert.ErrorIs(t, err, context.Canceled)
 
 		store.Cut()
+		_, err = c.Mutex("x").Acquire(w.Timeout(time.Second))
+		assert.NotContains(t, err.Error(), "was not acquired", "only the store can say so")
 		for held.Valid() {
 			store.Note(trouble.Work{Kind: "renew"}, errors.New("wrong password"))
 			time.Sleep(time.Second)
