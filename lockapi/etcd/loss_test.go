@@ -38,6 +38,7 @@ func TestLossOfOneKey(t *testing.T) {
 		}
 	}
 	storetest.AwaitLost(t, lost)
+	assert.ErrorContains(t, lost.Err(), "an operator released it")
 	assert.NoError(t, storetest.Hold(t, u.Mutex("b")).Release(ctx))
 	if !kept.Valid() {
 		t.Error("the other grant is lost, too")

@@ -168,16 +168,19 @@ func (s *Session) handleGranted(o *api.Outcome) {
 }
 
 func (s *Session) handleLoss(o *api.Outcome) {
+	g := s.grants[o.Result.Grant]
 	why := "an operator released it, or the service has lost it"
 	switch o.Result.Status {
 	case api.StatusMaxHold:
-		why = "its max hold expired"
+		if g == nil || g.until != 0 { // a key that an external store has lost has this status, too
+			why = "its max hold expired"
+		}
 	case api.StatusRecallTimeout:
 		why = "it was cached, and this client did not respond to its recall in time"
 	default: // keep the general reason
 	}
 	cause := fmt.Errorf("%w: %s", backend.ErrLost, why)
-	if g := s.grants[o.Result.Grant]; g != nil {
+	if g != nil {
 		s.finish(g, cause)
 		return
 	}

@@ -46,13 +46,16 @@ func TestFullEventChannelRequestsARenewal(t *testing.T) {
 // The cause of a loss says what happened. The grant lacks a token, as from a faulty backend.
 func TestCauseOfALoss(t *testing.T) {
 	s := testSession(t, silent{})
-	for status, want := range map[api.Status]string{api.StatusMaxHold: "max hold", api.StatusForced: "operator"} {
+	for want, test := range map[string]struct {
+		status api.Status
+		until  api.Instant
+	}{"max hold": {api.StatusMaxHold, 1}, "has lost it": {api.StatusMaxHold, 0}, "operator": {api.StatusForced, 1}} {
 		c := api.Command{Specs: []api.LockSpec{backend.Exclusive("a"), backend.Exclusive("b")}}
 		g := newGrant(s, &c, &api.Result{Grant: 1})
-		s.grants[1] = g
-		s.handleLoss(&api.Outcome{Result: api.Result{Status: status, Grant: 1}})
+		s.grants[1], g.until = g, test.until
+		s.handleLoss(&api.Outcome{Result: api.Result{Status: test.status, Grant: 1}})
 		if !strings.Contains(g.cause.Error(), want) || FirstHold(g, g.token).TokenOf("b") != 0 {
-			t.Errorf("%v: %v, token %d", status, g.cause, FirstHold(g, g.token).TokenOf("b"))
+			t.Errorf("%v: %v, token %d", test.status, g.cause, FirstHold(g, g.token).TokenOf("b"))
 		}
 	}
 }
