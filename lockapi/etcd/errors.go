@@ -26,6 +26,9 @@ func refused(err error) bool {
 	if badCertificate(err) {
 		return true
 	}
+	if errors.Is(rpctypes.Error(err), rpctypes.Error(rpctypes.ErrGRPCNotSupportedForLearner)) {
+		return false // another member will serve it
+	}
 	switch codeOf(err) {
 	case codes.InvalidArgument, codes.PermissionDenied, codes.Unauthenticated, codes.NotFound, codes.OutOfRange,
 		codes.FailedPrecondition:

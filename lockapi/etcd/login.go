@@ -45,6 +45,7 @@ type account struct {
 type login struct {
 	done     chan struct{}
 	err      error
+	needless bool      // authentication was disabled
 	failures int       // in a row, including this one
 	keep     time.Time // no other login starts earlier; zero until done
 }
@@ -67,7 +68,7 @@ func (a *account) do(ctx context.Context, ask func() error) error {
 			return l.err
 		}
 		err := ask()
-		if !tokenRefused(err) {
+		if !l.outdatedBy(err) {
 			return err
 		}
 		if n+1 == refusalsMax || !wait.For(ctx, nil, backend.PauseAfter(nil, n)) {
@@ -106,6 +107,7 @@ func (a *account) logIn(l *login, failures int) {
 	defer close(l.done)
 	if err == nil || errors.Is(rpctypes.Error(err), rpctypes.ErrAuthNotEnabled) {
 		a.token, l.keep = r.GetToken(), time.Now().Add(tokenSpread)
+		l.needless = err != nil
 		return
 	}
 	pause := backend.PauseAfter(err, failures)
@@ -115,13 +117,17 @@ func (a *account) logIn(l *login, failures int) {
 	l.err, l.failures, l.keep = err, failures+1, time.Now().Add(pause)
 }
 
-// tokenRefused reports whether a new login could help. Depending on the request and the version,
+// outdatedBy reports whether a new login could help. Depending on the request and the version,
 // etcd says so with different codes.
-func tokenRefused(err error) bool {
+func (l *login) outdatedBy(err error) bool {
 	if err == nil {
 		return false
 	}
 	text := err.Error()
+	// Without a token, etcd takes the common name of the client's certificate for the user.
+	if l.needless && strings.Contains(text, "permission denied") {
+		return true
+	}
 	return strings.Contains(text, "invalid auth token") || strings.Contains(text, "user name is empty") ||
 		strings.Contains(text, "revision of auth store is old") || strings.Contains(text, "revision in header is old")
 }

@@ -70,6 +70,10 @@ func (b *Backend) open(c *api.Command) (api.Result, error) {
 		return b.client.Put(ctx, b.recordOf(s.id), "", clientv3.WithLease(clientv3.LeaseID(s.id)))
 	})
 	if err != nil {
+		// Each retry would leave another lease. If this fails too, the lease expires.
+		ctx, cancel := context.WithTimeout(b.ctx, tryTimeout)
+		defer cancel()
+		_, _ = b.leases.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: int64(s.id)})
 		return api.Result{}, err
 	}
 	s.seen = written.Header.Revision
