@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -40,17 +41,19 @@ func (c *conn) identify(who *access.Caller) {
 // Idle connections count too: a pool replaces a closed one without failing a command, and a
 // subscriber would miss its messages.
 func (s *server) closeOutdated() {
+	defer s.service.Panics.Contain(protocolName, nil)
 	for s.ctx.Err() == nil {
 		changed := s.service.Authorizer.PolicyChanged()
-		closed := 0
 		s.mu.Lock()
-		for c := range s.conns {
+		conns := slices.Collect(maps.Keys(s.conns))
+		s.mu.Unlock()
+		closed := 0
+		for _, c := range conns {
 			if c.who.Load().Outdated() {
 				c.shutdown()
 				closed++
 			}
 		}
-		s.mu.Unlock()
 		if closed > 0 {
 			s.logger.Info("closing Redis connections whose credentials have changed in the policy", "connections", closed)
 		}
