@@ -29,6 +29,15 @@ func TestInvalidFields(t *testing.T) {
 	}
 }
 
+func TestMistypedPrefixes(t *testing.T) {
+	for _, prefix := range []string{"lock:*", "*:lock", " lock:"} {
+		for _, p := range []mirror.Protocol{{Guard: []string{prefix}}, {Publish: []string{prefix}}} {
+			p.URL = "redis://host"
+			require.ErrorContains(t, p.Validate(), "only the start of the names", prefix)
+		}
+	}
+}
+
 // Without Redis, a server grants the names that are not guarded, and reports the problem.
 func TestUnreachableRedis(t *testing.T) {
 	s, err := server.Open(configWith(t, mirror.Protocol{

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -72,6 +73,11 @@ func (o *Options) Check() error {
 		for _, prefix := range prefixes {
 			if !api.ValidName(prefix) {
 				wrong = append(wrong, fmt.Errorf("prefix %q: must be a valid name prefix (%s)", prefix, api.LimitName))
+			}
+			// These are valid in names, but "lock:*" or "a:, b:" would silently match nothing.
+			if prefix != allNames && strings.Contains(prefix, "*") || strings.HasPrefix(prefix, " ") {
+				wrong = append(wrong, fmt.Errorf(
+					`prefix %q: give only the start of the names, like "lock:", without * or a leading space`, prefix))
 			}
 		}
 	}
