@@ -192,6 +192,7 @@ func (s *State) revoke(holds []*grant) {
 	}
 	last := holds[len(holds)-1]
 	s.notifyOfLoss(last, api.StatusForced)
+	//fault:revoked-name-is-freed-early last.guard.until -> last.until
 	s.endGrantKeeping(last, api.StatusForced, last.guard.until)
 }
 
