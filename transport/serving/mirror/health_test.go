@@ -132,3 +132,14 @@ func TestPollsWithoutEntries(t *testing.T) {
 	do(t, w.redis, "DEL lock:a")
 	w.release(pending())
 }
+
+// With appendfsync always, each probe would otherwise cost an fsync.
+func TestProbeIsNotPersisted(t *testing.T) {
+	r := redistest.Start(t, true)
+	size := func() string { return r.Client.InfoMap(t.Context(), "persistence").Item("Persistence", "aof_current_size") }
+	before := size()
+	require.NotEmpty(t, before)
+	s := openServer(t, r.URL())
+	kit.WaitFor(t, "the probe passes", func() bool { return s.probe(t.Context(), []string{"lock:"}, []string{""}) == nil })
+	require.Equal(t, before, size())
+}

@@ -92,6 +92,7 @@ const probeScript = `
 local function take(KEYS, ARGV)` + takeScript + ` end
 local function drop(KEYS, ARGV)` + dropScript + ` end
 local function publish(KEYS, ARGV)` + publishScript + ` end
+redis.set_repl(redis.REPL_NONE) -- spares an idle server's append-only file and replicas
 local guarded = tonumber(ARGV[1])
 for i = 1, guarded do
   redis.call('GET', KEYS[i])
