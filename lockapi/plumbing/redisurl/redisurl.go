@@ -194,7 +194,9 @@ func (s *Servers) connect(u url.URL, hosts []string, query url.Values) (redis.Un
 		}
 		o.IdentitySuffix = s.identity
 		o.Dialer = s.dialer(o.TLSConfig, o.DialTimeout)
-		return redis.NewFailoverClient(o), nil
+		client := redis.NewFailoverClient(o)
+		client.AddHook(masterCheck{client.Options()})
+		return client, nil
 	}
 	return nil, fmt.Errorf("mode=%s: must be redlock, sentinel or cluster", s.Mode)
 }
