@@ -82,7 +82,7 @@ func newBackend(client *clientv3.Client, prefix string) *Backend {
 	b.machine.State.UseTokens(nil, b.machine.Own())
 	b.watcher.Store(&client.Watcher)
 	b.newWatcher = func() clientv3.Watcher { return clientv3.NewWatcher(client) }
-	b.machine.Go(func() { b.trouble.LogOutages(ctx) })
+	b.machine.Go(func() { b.trouble.LogOutages(ctx, "etcd") })
 	return b
 }
 

@@ -21,8 +21,6 @@ import (
 
 // Backend is one process's connection to the locks in Redis. It implements backend.Backend.
 type Backend struct {
-	trouble.Log
-
 	servers       *redisurl.Servers // owns the masters' clients
 	masters       masters
 	subscriptions []*subscription // one per master
@@ -33,6 +31,7 @@ type Backend struct {
 	asked         atomic.Uint64        // number of acquires sent to Redis
 	listen        sync.Once            // subscribes to handoffs to this process
 	eviction      evictionCheck
+	trouble       trouble.Log
 
 	mu        machine.Mutex // guards the fields below; never held during a request to Redis
 	machine   *machine.Machine
@@ -68,7 +67,7 @@ func newBackend(m masters, servers *redisurl.Servers) *Backend {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.machine.OpenOwn()
-	b.machine.Go(func() { b.LogOutages(ctx) })
+	b.machine.Go(func() { b.trouble.LogOutages(ctx, "Redis") })
 	for _, s := range m {
 		n := newSubscription(ctx, s)
 		b.subscriptions = append(b.subscriptions, n)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"strings"
 	"syscall"
@@ -42,14 +43,32 @@ func (b *Backend) failure(err error) error {
 	return fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)
 }
 
-// note records the outcome of a request, for the errors that end waits and leases. awaited is the
-// name that cannot be acquired while the request fails, or "".
-func (b *Backend) note(kind, awaited string, err error) {
+var (
+	workList  = trouble.Work{Kind: "list"}
+	workRead  = trouble.Work{Kind: "read"}
+	workRenew = trouble.Work{Kind: "renew", Vital: true} // a stale session is granted nothing
+)
+
+func workAcquire(name string) trouble.Work { return trouble.Work{Kind: "acquire", Awaited: name} }
+func workRelease(name string) trouble.Work { return trouble.Work{Kind: "release", Awaited: name} }
+
+// note records the outcome of a request, for the errors that end waits and leases.
+func (b *Backend) note(w trouble.Work, err error) {
 	if err != nil {
 		err = b.explain(err)
 	}
-	b.Note(trouble.Work{Kind: kind, Awaited: awaited}, err)
+	b.trouble.Note(w, err)
 }
+
+// Diagnose implements backend.Diagnoser. It returns Redis's last response to work that keeps
+// failing.
+func (b *Backend) Diagnose() error { return b.trouble.Diagnose() }
+
+// Stalled returns why a lock cannot be passed to its waiters in this process, or nil.
+func (b *Backend) Stalled(name string) error { return b.trouble.Stalled(name) }
+
+// ReportOutages implements backend.Diagnoser.
+func (b *Backend) ReportOutages(l *slog.Logger) (stop func()) { return b.trouble.ReportOutages(l) }
 
 // explain adds the remedy to a request's error, if one is known.
 func (b *Backend) explain(err error) error {

@@ -53,7 +53,7 @@ func (b *Backend) checkEviction() {
 func (b *Backend) setCaveat(text string) {
 	b.eviction.finish.Do(func() {
 		b.eviction.caveat = text
-		b.Warn(text)
+		b.trouble.Warn(text)
 		close(b.eviction.done)
 	})
 }

@@ -25,12 +25,12 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 		return backend.View{}, fmt.Errorf("redis: %w: jobs need a lockd cluster, or local://", backend.ErrUnsupported)
 	}
 	names, more, err := b.page(ctx, q)
-	b.note("list", "", err)
+	b.note(workList, err)
 	if err != nil {
 		return backend.View{}, b.failure(err)
 	}
 	held, err := b.masters.readHolders(ctx, names)
-	b.note("read", "", err)
+	b.note(workRead, err)
 	if err != nil {
 		return backend.View{}, b.failure(err)
 	}

@@ -58,9 +58,11 @@ func (m masters) acquire(
 	if t.refusal.Status == 0 && !denied(err) {
 		return t, err
 	}
+	// A server that lacks the holder's key grants every attempt. If it announced their releases,
+	// the waiters would keep waking each other. After a split vote, they retry and poll.
 	var some []*hold
 	for _, w := range wants {
-		some = append(some, &hold{want: w, id: id})
+		some = append(some, &hold{want: w, id: id, silent: true})
 	}
 	// Even after a denial, a server with other permissions might have set the keys.
 	if err := cmp.Or(err, m.release(ctx, some)); err != nil {

@@ -22,6 +22,7 @@ type hold struct {
 	renewed time.Duration // a time before the key was last set or renewed
 	least   time.Duration // when the last MinHold of its ended grants expires
 	left    time.Duration // MinHold remaining at the last release; the name stays locked that long
+	silent  bool          // its release wakes no waiter
 }
 
 // A name is this process's state for a lock. It is dropped when idle.
@@ -200,7 +201,7 @@ func (b *Backend) request(
 func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 	id, sent, taken, err := b.request(a, missing)
 	for i := range missing {
-		b.note("acquire", missing[i].Name, err)
+		b.note(workAcquire(missing[i].Name), err)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

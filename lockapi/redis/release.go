@@ -45,7 +45,7 @@ func (b *Backend) extendKeys(a *acquire) error {
 		return nil
 	}
 	lost, err := b.masters.renew(b.ctx, holds, max(a.minHold, a.session.life)) // it might restore a key
-	b.note("renew", "", err)
+	b.note(workRenew, err)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(lost) > 0 {
@@ -116,7 +116,7 @@ func (b *Backend) releaseAll(holds []*hold) bool {
 	for n := 0; ; n++ {
 		err := b.masters.release(b.ctx, holds)
 		for _, h := range holds {
-			b.note("release", h.want.Name, err)
+			b.note(workRelease(h.want.Name), err)
 		}
 		if err == nil || !wait.For(b.ctx, nil, backoff(n)) {
 			return err == nil

@@ -94,7 +94,7 @@ if #KEYS == 3 and ARGV[2] == '0' and redis.call('EXISTS', KEYS[2]) == 0 then
   local value = redis.pcall('GET', KEYS[1])
   if type(value) == 'string' and string.sub(value, 1, #ARGV[1]) == ARGV[1] then
     redis.call('DEL', KEYS[1])
-    redis.call('PUBLISH', ARGV[3] .. KEYS[1], '')
+    if ARGV[3] ~= '' then redis.call('PUBLISH', ARGV[3] .. KEYS[1], '') end
     return 0
   end
 end`
@@ -246,7 +246,7 @@ for i = 1, keys do
   end
   if part and redis.pcall('HLEN', key) == 1 then redis.call('DEL', key) end
   local free = not part and left == 0 or redis.call('EXISTS', key) == 0
-  if released and not (free and queued and pass(key, queue, '') == 'handed') then
+  if released and channel ~= '' and not (free and queued and pass(key, queue, '') == 'handed') then
     redis.call('PUBLISH', channel .. key, '')
   end
 end

@@ -151,7 +151,7 @@ func (s *server) acquireCall(id string, wants []api.LockSpec, life time.Duration
 		c.keys = append(c.keys, s.prefix+w.Name)
 		c.arguments = append(c.arguments, limitOf(w), uint32(max(1, w.Permits)))
 	}
-	s.addOwn(&c)
+	s.addOwn(&c, channelPrefix)
 	return c
 }
 
@@ -162,10 +162,10 @@ func newCall(n int) call {
 }
 
 // addOwn appends the queue keys, the token counter and the arguments for a handoff to a call whose
-// keys share a slot.
-func (s *server) addOwn(c *call) {
+// keys share a slot. channel is channelPrefix, or "" for a release that publishes nothing.
+func (s *server) addOwn(c *call, channel string) {
 	_, cluster := s.client.(*redis.ClusterClient) // there, PUBLISH counts only one server's subscribers
-	c.arguments = append(c.arguments, channelPrefix, s.prefix, cluster)
+	c.arguments = append(c.arguments, channel, s.prefix, cluster)
 	tag := ""
 	if s.spread {
 		tag = "{" + tags()[slotOf(c.keys[0])] + "}"
@@ -223,10 +223,14 @@ func (s *server) release(holds []*hold) error {
 	batches := s.batches(holds)
 	calls := batchCalls(s.prefix, batches)
 	for i := range calls {
+		channel := ""
 		for _, h := range batches[i] {
 			calls[i].arguments = append(calls[i].arguments, h.left.Milliseconds())
+			if !h.silent {
+				channel = channelPrefix
+			}
 		}
-		s.addOwn(&calls[i])
+		s.addOwn(&calls[i], channel)
 	}
 	if len(calls) == 1 {
 		_, err := s.runShared(s.ctx, s.releasing, calls[0])

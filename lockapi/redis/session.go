@@ -72,7 +72,7 @@ func (b *Backend) renew(s *session) error {
 	b.mu.Unlock()
 	sent := b.now()
 	lost, err := b.masters.renew(b.ctx, holds, s.life)
-	b.note("renew", "", err)
+	b.note(workRenew, err)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if err != nil || b.ctx.Err() != nil {

@@ -73,7 +73,7 @@ func shortPathCalls() map[string][]call {
 				c.arguments = append(c.arguments, argument)
 			}
 		}
-		s.addOwn(&c)
+		s.addOwn(&c, channelPrefix)
 		return c
 	}
 	return map[string][]call{

@@ -83,7 +83,7 @@ func TestSubscriptionBacksOff(t *testing.T) {
 	assert.Greater(t, time.Since(began), 1500*time.Millisecond)
 }
 
-// One of a slot's two locks has moved to another master.
+// One of a slot's locks has moved to another master.
 func TestMigratingSlot(t *testing.T) {
 	for _, prefix := range []string{"", "{b}"} {
 		t.Run("prefix="+prefix, func(t *testing.T) {
@@ -92,13 +92,19 @@ func TestMigratingSlot(t *testing.T) {
 			all, ctx := startMasters(t), storetest.Context(t)
 			u := storetest.User(t, clusterURL(all)+"&prefix="+prefix, lockapi.Options{TTL: ttl})
 			moved, left := storetest.Hold(t, u.Mutex("{b}moved")), storetest.Hold(t, u.Mutex("{b}left"))
+			ended := storetest.Hold(t, u.Mutex("{b}ended"))
 			from, to := all[0].client, all[1].client
 			slot, target := from.ClusterKeySlot(ctx, "b").Val(), to.ClusterMyID(ctx).Val()
 			require.NoError(t, to.Do(ctx, "CLUSTER", "SETSLOT", slot, "IMPORTING", from.ClusterMyID(ctx).Val()).Err())
 			require.NoError(t, from.Do(ctx, "CLUSTER", "SETSLOT", slot, "MIGRATING", target).Err())
 			host, port, _ := net.SplitHostPort(all[1].address)
 			require.Equal(t, "OK", from.Migrate(ctx, host, port, prefix+moved.Name, 0, time.Minute).Val())
+			released := make(chan error, 1)
+			go func() { released <- ended.Release(ctx) }() // refused until the slot has moved
 			renewed(t, ttl, moved, left)
+			if prefix == "" {
+				assert.NoError(t, storetest.Hold(t, u.Mutex("unrelated")).Release(ctx))
+			}
 
 			for _, key := range from.ClusterGetKeysInSlot(ctx, int(slot), 10).Val() {
 				require.NoError(t, from.Migrate(ctx, host, port, key, 0, time.Minute).Err())
@@ -106,6 +112,7 @@ func TestMigratingSlot(t *testing.T) {
 			for _, s := range []*server{all[1], all[0], all[2]} {
 				require.NoError(t, s.client.Do(ctx, "CLUSTER", "SETSLOT", slot, "NODE", target).Err())
 			}
+			<-released // its key might have expired first
 			assert.NoError(t, moved.Release(ctx))
 			assert.NoError(t, left.Release(ctx))
 		})

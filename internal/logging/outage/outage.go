@@ -3,6 +3,7 @@
 package outage
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -25,6 +26,9 @@ const (
 // A Reporter logs one backend's outages. The zero value is ready to use, and it is safe for
 // concurrent use.
 type Reporter struct {
+	// Service is what the log calls unavailable. Empty means lockd. Only Run reads it.
+	Service string
+
 	mu      sync.Mutex // guards the fields below, and the subscriptions
 	logs    map[*slog.Logger]*subscription
 	warning string // see SetWarning
@@ -104,13 +108,15 @@ func (r *Reporter) Run(ctx context.Context, diagnose func() error) {
 	}
 }
 
+func (r *Reporter) name() string { return cmp.Or(r.Service, "lockd") }
+
 func (r *Reporter) report(why error, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, s := range r.logs {
 		if s.reported.IsZero() || now.Sub(s.reported) >= repeatAfter {
 			s.reported = now
-			s.queued.Warn("lockd is unavailable; retrying", "cause", why.Error())
+			s.queued.Warn(r.name()+" is unavailable; retrying", "cause", why.Error())
 		}
 	}
 }
@@ -121,7 +127,7 @@ func (r *Reporter) reportEnd(lasted time.Duration) {
 	for _, s := range r.logs {
 		if !s.reported.IsZero() {
 			s.reported = time.Time{}
-			s.queued.Info("lockd is available", "outage", lasted.Round(pollInterval))
+			s.queued.Info(r.name()+" is available", "outage", lasted.Round(pollInterval))
 		}
 	}
 }

@@ -1,7 +1,7 @@
 // Package trouble remembers why requests to an external store fail, so that an error that ends a
 // wait or a lease can say what the store said.
 //
-// A backend embeds a Log, runs LogOutages until it is closed, and calls Note with the outcome of
+// A backend has a Log, runs LogOutages until it is closed, and calls Note with the outcome of
 // each attempt. The client engine does the rest.
 package trouble
 
@@ -127,7 +127,8 @@ func (l *Log) ReportOutages(to *slog.Logger) (stop func()) { return l.outages.Su
 func (l *Log) Warn(text string) { l.outages.SetWarning(text) }
 
 // LogOutages serves ReportOutages, and discards stale failures, until ctx ends.
-func (l *Log) LogOutages(ctx context.Context) {
+func (l *Log) LogOutages(ctx context.Context, store string) {
+	l.outages.Service = store
 	l.outages.Run(ctx, func() error {
 		return l.find(func(_ Work, f failure) bool { return f.last.Sub(f.first) >= outageMin })
 	})

@@ -64,7 +64,7 @@ func TestOnlyRepeatedFailuresAreLogged(t *testing.T) {
 			var l Log
 			var out strings.Builder
 			stop := l.ReportOutages(slog.New(slog.NewTextHandler(&out, nil)))
-			go l.LogOutages(t.Context())
+			go l.LogOutages(t.Context(), "etcd")
 			for range failures {
 				l.Note(Work{}, errors.New("full"))
 				time.Sleep(time.Second)
