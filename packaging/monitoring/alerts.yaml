@@ -47,8 +47,8 @@ groups:
           or (changes(process_start_time_seconds[30m]) > 3 and lockd:up)
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} is not ready, or keeps failing"
-          description: "GET /readyz on that node gives the reason. One more failure could cost the cluster its quorum."
+          summary: "{{ $labels.instance }} has been down or not ready, or keeps restarting"
+          description: "GET /readyz on that node, or its log, gives the reason. `lockd status` shows which nodes are up."
       - alert: LockdDiskLow
         expr: 15 * count_over_time((lockd_disk_low == 1)[10m:15s]) > 75
         labels: {severity: ticket}
@@ -67,7 +67,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: The leader changed {{ $value | humanize }} times within an hour
-          description: A disk, CPU or network stall is exceeding the heartbeat timeout.
+          description: Unless restarts or transfers explain it, a disk, CPU or network stall is exceeding the heartbeat timeout.
       - alert: LockdOverloaded
         expr: rate(lockd_pending_refused_total[5m]) + rate(lockd_inbox_refused_total[5m]) > 0
         for: 5m
@@ -89,8 +89,8 @@ groups:
           )[10m:15s]) > 75
         labels: {severity: page}
         annotations:
-          summary: "The leader of {{ $labels.job }} cannot reach Redis"
-          description: "Guarded locks are not granted, and held ones are lost."
+          summary: "The leader of {{ $labels.job }} could not use Redis for {{ $value | humanizeDuration }} of the last 10 minutes"
+          description: "`lockd doctor` says why, while it lasts. With --guard, guarded locks are not granted, and held ones can be lost. With --publish, the holders in Redis are out of date."
   # Every node reports the findings of its whole cluster. A partitioned node would blame the others,
   # so only ready nodes and the leader count. A fixed threshold for certificates would always fire for
   # short-lived ones.
