@@ -20,6 +20,10 @@ const { timers } = require('./runtime.js');
 const FIRST_TIMEOUT = { min: 250, max: 2000 };
 const LONGEST_TIMEOUT = { min: 4000, max: 16_000 };
 const LINGER_MAX = 500;
+/** By then, a silent leader usually has a successor. */
+const SUCCESSION = 900;
+/** How long a cluster counts as slow. It exceeds the time between two renewals. */
+const SLOW_MEMORY = 15_000;
 /** The mean pause after a failed round. */
 const ROUND_PAUSE = 100;
 /**
@@ -60,6 +64,7 @@ class Link {
   #searches = 0;
   /** The role of the latest node. */
   #role = '';
+  #slowUntil = 0;
 
   #timeoutMin;
   #requestTimeoutMax;
@@ -122,7 +127,11 @@ class Link {
     if (this.#failures.size > 0) {
       this.#failures.clear();
     }
-    if (this.#owner.awakeTime - written < this.#timeoutMin / 2) {
+    const took = this.#owner.awakeTime - written;
+    if (took >= SUCCESSION) {
+      this.#recordSlowness();
+    }
+    if (took < this.#timeoutMin / 2) {
       this.#cluster.timeout = this.#timeoutMin;
     }
   }
@@ -141,6 +150,7 @@ class Link {
     }
     this.#round?.advance();
     this.#seekBetterNode();
+    this.#seekSuccessor(since);
   }
 
   /**
@@ -247,6 +257,23 @@ class Link {
       this.#searches++;
       this.#startRound(current);
     }
+  }
+
+  /**
+   * Looks for another leader if this one is silent. That is no reason in a slow cluster, whose
+   * leader might have a second address to move to.
+   * @param {number} since
+   */
+  #seekSuccessor(since) {
+    const isDue = since >= this.#slowUntil && this.#owner.awakeTime - since >= SUCCESSION;
+    if (isDue && this.isServed && this.#current?.role === 'leader') {
+      this.#recordSlowness();
+      this.#startRound(this.#current);
+    }
+  }
+
+  #recordSlowness() {
+    this.#slowUntil = this.#owner.awakeTime + SLOW_MEMORY;
   }
 
   /** @param {Dial} current */

@@ -12,7 +12,7 @@ const { timers } = require('./runtime.js');
  * @typedef {object} RoundOptions
  * @property {number} timeout For each dial.
  * @property {number} linger How long to wait for a better node, or for a lookup.
- * @property {Dial} [current] A working connection. Only a node with a better role is picked.
+ * @property {Dial} [current] A working connection. Only a leader or a better role is picked.
  * @property {(address: Address, failure: Result) => void} failed Never in an optional round.
  * @property {(picked: Dial | undefined, hasTimedOut: boolean) => void} ended
  */
@@ -196,7 +196,7 @@ class Round {
     if (!current) {
       return true;
     }
-    return tier < current.tier || (role === 'leader' && current.role !== 'leader');
+    return tier < current.tier || role === 'leader';
   }
 
   /**

@@ -161,6 +161,37 @@ test('a client leaves a silent leader for another address of the same name', asy
   assert.deepEqual(world.open, ['b']);
 });
 
+for (const [role, want] of [
+  ['follower', 'a'],
+  ['leader', 'b'],
+]) {
+  test(`before the timeout, a client of a silent leader and a ${role} uses ${want}`, async t => {
+    const world = await World.start(t, { a: 'leader', b: 'follower' });
+    world.nodes = { a: undefined, b: role };
+    world.oldest = world.awakeTime;
+    await world.pass(990);
+    assert.deepEqual(world.open, [want]);
+  });
+}
+
+test('a slow leader with two addresses costs one move', async t => {
+  const world = await World.start(t, { a: 'leader', b: 'leader' });
+  const before = world.dials.length;
+  const slowRequest = async () => {
+    world.oldest = world.awakeTime;
+    await world.pass(950);
+    world.link.responded(world.oldest);
+    world.oldest = Infinity;
+  };
+  for (let i = 0; i < 40; i++) {
+    await slowRequest();
+  }
+  assert.equal(world.dials.length, before + 1);
+  await world.pass(20_000);
+  await slowRequest();
+  assert.equal(world.dials.length, before + 2);
+});
+
 test('if all nodes are suspects, each gets its turn', async t => {
   const world = await World.start(t, { a: 'leader', b: 'follower' });
   const visited = [];

@@ -151,6 +151,27 @@ class DialingTest(unittest.TestCase):
         self.assert_at("b")
         self.assertIn(request.line, self.engine._session.window.output)
 
+    def test_silent_leader_is_left_early_only_for_its_successor(self):
+        for role, want in (Role.FOLLOWER, "a"), (Role.LEADER, "b"):
+            self.start(a=Role.LEADER, b=Role.FOLLOWER)
+            self.network.nodes = {"a": HUNG, "b": role}
+            self.request()
+            self.wait(TIMEOUT - 0.5)
+            self.assert_at(want)
+            self.assertEqual(len(self.network.dialed), 1)
+
+    def test_slow_leader_with_two_addresses_costs_one_move(self):
+        self.start(a=Role.LEADER, b=Role.LEADER)
+        for _ in range(40):
+            request = self.request()
+            self.wait(1.2)
+            self.respond(request)
+        self.assertEqual(len(self.network.dialed), 1)
+        self.wait(20)
+        self.request()
+        self.wait(1.2)
+        self.assertEqual(len(self.network.dialed), 2)
+
     def test_only_descriptor_goes_from_a_hung_node_to_another_but_never_to_a_search(self):
         self.start(a=Role.LEADER, b=Role.FOLLOWER)
         self.network.dialed.append(self.connection)
@@ -241,7 +262,7 @@ class DialingTest(unittest.TestCase):
         self.start(a=Role.LEADER, b=HUNG)
         self.request()
         self.wait(TIMEOUT + 0.1)
-        connections = [self.connection, *self.network.dialed]
+        connections = [c for c in [self.connection, *self.network.dialed] if not c.close.called]
         self.engine._link.disown()
         self.assertEqual([each.socket.close.call_count for each in connections], [1, 1, 1])
 

@@ -310,7 +310,7 @@ class Engine:
         session = self._session
         if working := self._link.working:
             if working.role is Role.LEADER:
-                return inf
+                return self._link.successor_search_at(session.window) if session.id else inf
             is_open = session.id and session.closing is None
             can_search = is_open or working.role is Role.LEADERLESS  # which opens nothing
             return self.failover.search_at[working.role] if can_search else inf

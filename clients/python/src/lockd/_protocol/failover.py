@@ -20,6 +20,8 @@ _GRACE_MAX = 0.5
 _PAUSE_PER_SETBACK = 0.02
 _PAUSE_MAX = 0.4
 _SUSPICION = 10.0
+_SUCCESSION = 0.9  # by then, a silent leader usually has a successor
+_SLOW_MEMORY = 15.0  # longer than the time between two renewals
 _QUIET_OUTAGE = 1.0  # a failover is shorter, and is not worth a warning
 _RESTART_MAX = 2.5  # a try outlasts a quick restart, and fails within another pause
 # The first and the longest pause between optional rounds, for the roles that have any.
@@ -53,6 +55,7 @@ class Failover:
         self._request_limit = max(ttl / 3, _REQUEST_LIMIT_MIN)
         self._searches = 0  # since the node or its role has changed
         self._role = Role.FOLLOWER  # of the latest node
+        self._slow_until = 0.0
 
     @property
     def grace(self) -> float:
@@ -85,6 +88,16 @@ class Failover:
         end = self._suspects.get(address, 0)
         return end if now() < end else 0
 
+    def successor_search_at(self, sent: float) -> float:
+        """Returns when a leader's silence about a request is a reason to look for another.
+
+        It is none in a slow cluster, whose leader might have a second address to move to.
+        """
+        return inf if sent < self._slow_until else sent + _SUCCESSION
+
+    def record_slowness(self) -> None:
+        self._slow_until = now() + _SLOW_MEMORY
+
     def record_role(self, role: Role) -> None:
         """Notes a change of role. All of a node's clients learn of it together, so they spread."""
         self._searches = 0
@@ -108,7 +121,10 @@ class Failover:
             self.setbacks = 0
             self._errors = {}
             self._refused_since = inf
-        if self.timeout > self._first_timeout and now() - sent < self._first_timeout / 2:
+        took = now() - sent
+        if took >= _SUCCESSION:
+            self.record_slowness()
+        if took < self._first_timeout / 2:
             self.timeout = self._first_timeout
 
     def record_overdue(self, address: Address) -> None:

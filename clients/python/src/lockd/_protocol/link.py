@@ -60,8 +60,13 @@ class Link:
         """Returns when the oldest request becomes overdue. The window must have one."""
         if self.connection is None or self._overdue or not self._context.dialer.can_hang:
             return inf
-        oldest = next(iter(window.unanswered.values()))
-        return max(oldest.sent, self._connected_at) + self.failover.request_timeout
+        return self._waiting_since(window) + self.failover.request_timeout
+
+    def successor_search_at(self, window: Window) -> float:
+        """Returns when a leader's client looks for another leader."""
+        if not window.unanswered or not self._context.dialer.can_hang:
+            return inf
+        return self.failover.successor_search_at(self._waiting_since(window))
 
     def time_out(self, window: Window) -> None:
         """The connection stays in use until there is another, because the network might be slow."""
@@ -100,6 +105,8 @@ class Link:
     def start_round(self, wake: Callable[[], None]) -> Round:
         """Helper threads call `wake` once they have addresses or credentials for it."""
         self.failover.failing_since = min(self.failover.failing_since, now())
+        if self.working is not None and self.working.role is Role.LEADER:
+            self.failover.record_slowness()
         self.failover.directory.refresh(wake)
         self._context.credentials.refresh(wake)
         self.round = Round(self._context, self.cluster, self.working)
@@ -142,6 +149,10 @@ class Link:
             connection.socket.close()
         self.connection = None
         self.round = None
+
+    def _waiting_since(self, window: Window) -> float:
+        oldest = next(iter(window.unanswered.values()))
+        return max(oldest.sent, self._connected_at)
 
     def _close_connection(self) -> None:
         self._overdue = 0

@@ -46,7 +46,7 @@ class Round:
     """Runs on the engine's thread and never blocks, so it needs no thread of its own."""
 
     def __init__(self, context: RoundContext, cluster: str, current: Connection | None) -> None:
-        """With a `current` connection, the round is optional, and only finds a better role."""
+        """With a `current` connection, it is optional: it finds a leader or a better role."""
         self.cluster = cluster  # without one, the round waits for all nodes, and chooses it
         self.is_optional = current is not None
         self.dials: list[Dial] = []  # in progress
@@ -177,7 +177,7 @@ class Round:
     def _is_usable(self, connection: Connection) -> bool:
         if self._current is None:
             return True
-        is_better = connection.role < self._current.role
+        is_better = connection.role < self._current.role or connection.role is Role.LEADER
         return is_better and not self._is_foreign(connection)
 
     def _is_foreign(self, connection: Connection) -> bool:
