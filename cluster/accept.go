@@ -67,7 +67,7 @@ func (n *Node) respond(ctx context.Context, who member.Ref, q peers.Request) (r 
 	case peers.RequestRemoved:
 		n.members.CheckRemoved(ctx)
 	case peers.RequestLeaderDown:
-		r = n.members.ConfirmLeaderExit()
+		r = n.members.ConfirmLeaderDown(q)
 	case peers.RequestHealth:
 		r.Health = n.ownHealth()
 	case peers.RequestDigest:

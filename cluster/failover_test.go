@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"log/slog"
 	"slices"
 	"testing"
 	"time"
@@ -10,8 +11,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -25,19 +29,26 @@ func (w *testCluster) missAfter(d time.Duration) {
 	}
 }
 
+// followedLeader waits until all nodes follow one leader.
+func (w *testCluster) followedLeader() (leader *testNode) {
+	w.t.Helper()
+	w.until("all nodes to follow the leader", func() bool {
+		leader = w.leader()
+		return !slices.ContainsFunc(w.all(), func(c *testNode) bool {
+			return c.leadership.Current().ID != leader.id || c.raft.State() == raft.Candidate
+		})
+	})
+	return leader
+}
+
 // The leader's process exits. Another node campaigns before any heartbeat is missed.
 func TestDeadLeaderIsReplacedImmediately(t *testing.T) {
-	w := newTestCluster(t, 5, nil)
+	log := new(kit.LogBuffer)
+	w := newTestCluster(t, 5, func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(log, nil)) })
 	for range 2 {
 		// The second round needs all three followers. A candidate that has lost the first round
 		// cannot campaign again until its election times out.
-		var dead *testNode
-		w.until("all nodes to follow the leader", func() bool {
-			dead = w.leader()
-			return !slices.ContainsFunc(w.all(), func(c *testNode) bool {
-				return c.leadership.Current().ID != dead.id || c.raft.State() == raft.Candidate
-			})
-		})
+		dead := w.followedLeader()
 		w.missAfter(time.Hour)
 		term, normal := dead.raft.CurrentTerm(), dead.cfg.HeartbeatTimeout
 		dead.port.Close() // an exiting process closes all connections together
@@ -47,6 +58,24 @@ func TestDeadLeaderIsReplacedImmediately(t *testing.T) {
 		})
 		w.missAfter(normal) // on a busy host, the first candidate might not win
 		w.do(w.leader(), api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
+	}
+	assert.Contains(t, log.String(), "symptom=exited")
+}
+
+// The leader accepts connections, but nothing arrives from it. Another node campaigns although
+// Raft's own timeout never expires.
+func TestSilentLeaderIsReplaced(t *testing.T) {
+	for _, voters := range []int{3, 5} {
+		w := newTestCluster(t, voters, nil)
+		old := w.followedLeader()
+		w.missAfter(time.Hour)
+		term := old.raft.CurrentTerm()
+		w.partition(old)
+		w.until("a candidate", func() bool {
+			return slices.ContainsFunc(w.others(old), func(c *testNode) bool { return c.raft.CurrentTerm() > term })
+		})
+		w.missAfter(old.cfg.HeartbeatTimeout) // on a busy host, the first candidate might not win
+		w.successorOf(old)
 	}
 }
 
@@ -70,7 +99,7 @@ func TestCandidateConfirmsLeaderExit(t *testing.T) {
 		}
 		return false
 	})
-	reply := candidate.members.ConfirmLeaderExit()
+	reply := candidate.members.ConfirmLeaderDown(peers.Request{})
 	if reply.Refusal.Reason != "" || reply.Check.Index == 0 {
 		t.Errorf("the candidate responds %+v, want a confirmation with its last index", reply)
 	}
@@ -85,7 +114,7 @@ func TestPartitionedCandidateConfirmsNoExit(t *testing.T) {
 	w.until("it to time out", func() bool {
 		return follower.raft.State() == raft.Candidate && follower.leadership.Current().ID == ""
 	})
-	if reply := follower.members.ConfirmLeaderExit(); reply.Refusal.Reason == "" {
+	if reply := follower.members.ConfirmLeaderDown(peers.Request{}); reply.Refusal.Reason == "" {
 		t.Errorf("it responds %+v, want a refusal", reply)
 	}
 }
@@ -116,7 +145,7 @@ func TestBrokenConnectionsKeepTheLeader(t *testing.T) {
 func TestRefusedByAFirewall(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	l, follower := w.leaderAndFollower()
-	if follower.members.ShouldCampaign(t.Context(), follower.leadership.Current()) {
+	if follower.members.ShouldCampaign(t.Context(), follower.leadership.Current(), membership.Exited) {
 		t.Error("a follower campaigns although another voter reaches the leader")
 	}
 	assert.NoError(t, errors.Join(l.Err(), follower.Err()))

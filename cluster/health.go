@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -23,7 +22,8 @@ func (n internalNode) MembersHealth(ctx context.Context) []admin.NodeHealth {
 			continue
 		}
 		polls.Go(func() {
-			if r, err := n.peers.Query(ctx, m.ID, peers.RequestHealth, fsm.Check{}); err == nil && r.Health != nil {
+			r, err := n.peers.Query(ctx, m.ID, peers.Request{Kind: peers.RequestHealth})
+			if err == nil && r.Health != nil {
 				h := *r.Health
 				// The member responded after this node had applied status.AppliedIndex.
 				h.ID = m.ID

@@ -48,12 +48,12 @@ func (n *Node) voterIDs() (ids []string) {
 
 // askVoter sends this node's outcome hash to another voter and returns that voter's.
 func (n *Node) askVoter(ctx context.Context, id string, own fsm.Check) (machine.Statement, error) {
-	r, err := n.peers.Query(ctx, id, peers.RequestCompare, own)
+	r, err := n.peers.Query(ctx, id, peers.Request{Kind: peers.RequestCompare, Check: own})
 	return machine.Statement{Check: r.Check, Witness: r.Witness}, err
 }
 
 // askDigest returns another voter's state digest at an index.
 func (n *Node) askDigest(ctx context.Context, id string, at api.Index) (uint64, error) {
-	r, err := n.peers.Query(ctx, id, peers.RequestDigest, fsm.Check{Index: at})
+	r, err := n.peers.Query(ctx, id, peers.Request{Kind: peers.RequestDigest, Check: fsm.Check{Index: at}})
 	return r.Check.Hash, err
 }

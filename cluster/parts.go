@@ -123,7 +123,7 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 		Table: &n.table, Identity: n.identity, Peers: n.peers, Transport: n.raftTransport, Prober: n.prober,
 		Leadership: n.leadership, Server: n.server, Link: n.link, Hints: n.hints, Machine: n.machine,
 		Barrier: func(ctx context.Context) error { _, err := n.readThroughLog(ctx); return err },
-		Now:     n.now, Fail: n.fail, Logger: n.cfg.Logger,
+		Now:     n.now, Silence: n.raftTransport.Silence, Fail: n.fail, Logger: n.cfg.Logger,
 	})
 	if n.cfg.Voters > 0 {
 		n.pilot = n.newPilot()
@@ -256,7 +256,7 @@ func (n *Node) start() {
 	n.background.Go(func() { n.prober.Run(n.ctx) })
 	n.background.Go(func() { n.watchCertificate(n.ctx) })
 	n.background.Go(func() { n.outages.Run(n.ctx, n.internal().Diagnose) })
-	n.background.Go(func() { n.members.CampaignOnLeaderExit(n.ctx) })
+	n.background.Go(func() { n.members.WatchLeader(n.ctx) })
 	n.background.Go(func() { n.reportEarlierIncarnations(n.ctx) })
 	n.background.Go(func() { n.warnOfGuard(n.ctx) })
 	if n.cfg.AutoFinalize {

@@ -8,7 +8,7 @@
 //   - step.go executes one step on the leader.
 //   - addresses.go commits this node's new address, and detects other clusters.
 //   - poll.go asks the other nodes whether this one was removed, and detects quorum loss.
-//   - transfer.go transfers leadership; failover.go campaigns when the leader's process exits.
+//   - transfer.go transfers leadership; failover.go campaigns when the leader exits or is silent.
 //
 // The subpackages are:
 //

@@ -23,10 +23,29 @@ import (
 // checks whether new connections are refused. If a quorum of voters confirms that, one of them
 // campaigns immediately: the one with the longest log, with ties broken by the lowest ID.
 //
+// The same happens when the leader has been silent for a heartbeat timeout. Raft would take up to
+// three to notice. A leader that a quorum has not heard for that long steps down anyway, so the
+// voters need not agree on who it was.
+//
 // No follower decides this alone. Otherwise a firewall between it and the leader would let it
-// depose a leader that all other nodes can reach.
+// depose a leader that all other nodes can reach. The whole quorum must also see the same symptom,
+// because a follower whose connections are refused might still hear the leader, and sustain it.
+
+// A Symptom is a follower's reason to believe that the leader is down.
+type Symptom string
+
+// The symptoms.
+const (
+	Exited Symptom = "exited" // its address refuses connections
+	Silent Symptom = "silent" // it has not been heard for a heartbeat timeout
+)
 
 const (
+	// watchShare is the interval between checks for silence, as a share of the heartbeat timeout.
+	// Silence requires less than half. By default it is wait.Beat, to share other loops' wakeups.
+	watchShare = 5.0 / 14
+	// silencePauseMin allows for the time that Silence does not count, while this node is busy.
+	silencePauseMin = 2 * time.Millisecond
 	// redialPauseMin is the delay after the first probe of the leader's address. An exiting process
 	// can still accept connections for a moment.
 	redialPauseMin = time.Millisecond
@@ -41,30 +60,55 @@ const (
 // StreamLost is called when a Raft stream with another node ends. It does not block.
 func (m *Manager) StreamLost(with raft.ServerID) {
 	if current := m.Leadership.Current(); current.ID != "" && current.ID == member.ParseRef(string(with)).ID {
-		wait.Wake(m.leaderExited)
+		wait.Wake(m.streamLost)
 	}
 }
 
-// CampaignOnLeaderExit campaigns whenever the leader's process has exited, until ctx ends.
-func (m *Manager) CampaignOnLeaderExit(ctx context.Context) {
+// WatchLeader campaigns whenever the leader has exited or fallen silent, until ctx ends.
+func (m *Manager) WatchLeader(ctx context.Context) {
 	// Several streams end with the leader. A second campaign could depose this node if it has
 	// just won.
 	var contested *leader.Leader
-	for {
-		select {
-		case <-m.leaderExited:
-		case <-ctx.Done():
-			return
-		}
-		current := m.Leadership.Current()
-		if current != contested && m.hasExited(ctx, current) && m.ShouldCampaign(ctx, current) {
-			m.Logger.Info("leader's process has exited; starting an election", "leader", current.ID)
+	for ctx.Err() == nil {
+		current, symptom := m.awaitSymptom(ctx)
+		if symptom != "" && current != contested && m.ShouldCampaign(ctx, current, symptom) {
+			m.Logger.Info("leader is down; starting an election", "leader", current.ID, "symptom", symptom)
 			m.campaignEnd.Store(int64(m.Now() + m.HeartbeatTimeout))
 			if m.Transport.Campaign() {
 				contested = current
 			}
 		}
 	}
+}
+
+// awaitSymptom waits until the leader is due for a check, and returns it with its symptom, if any.
+func (m *Manager) awaitSymptom(ctx context.Context) (*leader.Leader, Symptom) {
+	pause := wait.Tick(time.Duration(float64(m.HeartbeatTimeout) * watchShare).Round(time.Millisecond))
+	if left := m.patience(); left > 0 {
+		pause = min(pause, max(left, silencePauseMin))
+	}
+	select {
+	case <-m.streamLost:
+		if current := m.Leadership.Current(); m.hasExited(ctx, current) {
+			return current, Exited
+		}
+	case <-time.After(pause):
+	case <-ctx.Done():
+		return nil, ""
+	}
+	if m.followsSilentLeader() {
+		return m.Leadership.Current(), Silent
+	}
+	return nil, ""
+}
+
+// patience returns how much longer the leader may stay silent.
+func (m *Manager) patience() time.Duration { return m.HeartbeatTimeout - m.Silence() }
+
+// followsSilentLeader reports whether the leader's time is up, and Raft has yet to notice. Once it
+// has, a request to campaign starts no election.
+func (m *Manager) followsSilentLeader() bool {
+	return m.patience() <= 0 && m.Raft().State() == raft.Follower
 }
 
 // hasExited reports whether the leader's address refuses connections. It probes for at most half a
@@ -88,9 +132,9 @@ func (m *Manager) hasExited(ctx context.Context, who *leader.Leader) bool {
 	return false
 }
 
-// ShouldCampaign returns true once a quorum has confirmed that the leader has exited and every
-// better candidate has had its slot. After false, Raft's own timeouts apply.
-func (m *Manager) ShouldCampaign(ctx context.Context, gone *leader.Leader) bool {
+// ShouldCampaign returns true once a quorum has confirmed the leader's symptom and every better
+// candidate has had its slot. After false, Raft's own timeouts apply.
+func (m *Manager) ShouldCampaign(ctx context.Context, gone *leader.Leader, symptom Symptom) bool {
 	if !m.IsVoter(m.Self()) {
 		return false
 	}
@@ -98,6 +142,7 @@ func (m *Manager) ShouldCampaign(ctx context.Context, gone *leader.Leader) bool 
 	defer cancel()
 	slot, own := m.HeartbeatTimeout/slotsPerTimeout, api.Index(m.Raft().LastIndex())
 	voters := m.Voters()
+	q := peers.Request{Kind: peers.RequestLeaderDown, Check: fsm.Check{Index: own}, Silent: symptom == Silent}
 	var mu sync.Mutex // guards the variables below
 	agree := 1
 	before := 0
@@ -108,7 +153,7 @@ func (m *Manager) ShouldCampaign(ctx context.Context, gone *leader.Leader) bool 
 			continue
 		}
 		polls.Go(func() {
-			r, err := m.Peers.Query(asking, node.ID, peers.RequestLeaderDown, fsm.Check{Index: own})
+			r, err := m.Peers.Query(asking, node.ID, q)
 			if err != nil {
 				return
 			}
@@ -132,7 +177,10 @@ func (m *Manager) ShouldCampaign(ctx context.Context, gone *leader.Leader) bool 
 	}
 	// While entries are still being written, two nodes can each consider the other's log longer.
 	// Their positions still differ.
-	return m.staysLeaderless(ctx, gone, time.Duration(before*len(voters)+position)*slot)
+	if !m.staysLeaderless(ctx, gone, time.Duration(before*len(voters)+position)*slot) {
+		return false
+	}
+	return symptom == Exited || m.followsSilentLeader() // a heartbeat or an election ends a silence
 }
 
 // staysLeaderless reports whether no new leader emerges within d. A node that campaigns in the
@@ -152,17 +200,46 @@ func (m *Manager) staysLeaderless(ctx context.Context, gone *leader.Leader, d ti
 	return false
 }
 
-// ConfirmLeaderExit responds to ShouldCampaign: with this node's last log index if it has also
-// found that its leader has exited, and with a refusal otherwise.
+// ConfirmLeaderDown responds to ShouldCampaign: with this node's last log index if its leader has
+// the same symptom, and with a refusal otherwise.
 //
-// A node that has just campaigned because of that exit has forgotten its leader, but confirms too.
+// A node that has just campaigned for that reason has forgotten its leader, but confirms too.
 // Suppose that b campaigns, and c polls before b's vote requests arrive. If b refused, c would find
 // itself first, and split the vote. A candidate that has merely timed out knows of no exit.
-func (m *Manager) ConfirmLeaderExit() peers.Reply {
+func (m *Manager) ConfirmLeaderDown(q peers.Request) peers.Reply {
+	if q.Silent {
+		return m.confirmSilence(q.Check.Index)
+	}
 	current := m.Leadership.Current()
-	campaigning := current.ID == "" && m.Now() < time.Duration(m.campaignEnd.Load())
+	campaigning := current.ID == "" && m.hasJustCampaigned()
 	if !campaigning && !m.hasExited(m.ctx, current) {
-		return peers.Reply{Refusal: peers.Refusal{Code: peers.RefusedUnavailable, Reason: "has not seen its leader exit"}}
+		return unconfirmed("has not seen its leader exit")
 	}
 	return peers.Reply{Check: fsm.Check{Index: api.Index(m.Raft().LastIndex())}}
+}
+
+// confirmSilence responds to a follower whose log ends at theirs. That node might have missed the
+// last heartbeat, so this one waits if the leader's time is nearly up.
+func (m *Manager) confirmSilence(theirs api.Index) peers.Reply {
+	if left := m.patience(); left > 0 && left < m.HeartbeatTimeout/probeDivisor {
+		wait.For(m.ctx, nil, left+silencePauseMin)
+	}
+	silent := m.patience() <= 0
+	own, candidate := api.Index(m.Raft().LastIndex()), m.Raft().State() == raft.Candidate
+	switch {
+	case silent && !candidate, candidate && m.hasJustCampaigned():
+		return peers.Reply{Check: fsm.Check{Index: own}}
+	case !silent:
+		return unconfirmed("has not found its leader silent")
+	case own > theirs:
+		return unconfirmed("has timed out, and would not vote for a shorter log")
+	default:
+		return peers.Reply{} // Raft has timed out, so this node cannot use a slot, and ranks last
+	}
+}
+
+func (m *Manager) hasJustCampaigned() bool { return m.Now() < time.Duration(m.campaignEnd.Load()) }
+
+func unconfirmed(reason string) peers.Reply {
+	return peers.Reply{Refusal: peers.Refusal{Code: peers.RefusedUnavailable, Reason: reason}}
 }

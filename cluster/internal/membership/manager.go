@@ -44,6 +44,7 @@ type Options struct {
 	// earlier configuration change is committed and in the Table.
 	Barrier func(context.Context) error
 	Now     func() time.Duration // monotonic
+	Silence func() time.Duration // see raftpatch.Transport.Silence
 	Fail    func(error)          // stops the node permanently; does not block
 	Logger  *slog.Logger
 }
@@ -53,14 +54,14 @@ type Manager struct {
 	Options
 	Lock ChangeLock // used while this node leads
 
-	ctx          context.Context            // the node's
-	leaderExited chan struct{}              // capacity 1; see StreamLost
-	campaignEnd  atomic.Int64               // a value of Now; see ConfirmLeaderExit
-	lastPoll     atomic.Pointer[memberPoll] // see quorumLoss
-	mismatch     atomic.Pointer[string]     // non-nil while this node's address differs from the cluster configuration
-	leaving      atomic.Bool                // see DeferExit
-	joined       atomic.Bool                // see wasMember
-	transfers    atomic.Int64               // requests to which Raft has yet to respond
+	ctx         context.Context            // the node's
+	streamLost  chan struct{}              // capacity 1; see StreamLost
+	campaignEnd atomic.Int64               // a value of Now; see ConfirmLeaderDown
+	lastPoll    atomic.Pointer[memberPoll] // see quorumLoss
+	mismatch    atomic.Pointer[string]     // non-nil while this node's address differs from the cluster configuration
+	leaving     atomic.Bool                // see DeferExit
+	joined      atomic.Bool                // see wasMember
+	transfers   atomic.Int64               // requests to which Raft has yet to respond
 
 	// raftBusy is a semaphore, held until Raft has responded to a transfer or a configuration
 	// change. Raft refuses a change during a transfer, but not the reverse. The Table shows a
@@ -70,7 +71,7 @@ type Manager struct {
 
 // New returns a Manager for a node that runs until ctx is canceled.
 func New(ctx context.Context, o Options) *Manager {
-	return &Manager{Options: o, ctx: ctx, leaderExited: make(chan struct{}, 1), raftBusy: make(chan struct{}, 1)}
+	return &Manager{Options: o, ctx: ctx, streamLost: make(chan struct{}, 1), raftBusy: make(chan struct{}, 1)}
 }
 
 // Self identifies this node and its data directory.

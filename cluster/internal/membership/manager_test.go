@@ -46,7 +46,7 @@ func TestCampaignSlot(t *testing.T) {
 		for after, want := range map[time.Duration]bool{due - 1: false, due: true, 100 * heartbeat: true} {
 			ctx, cancel := context.WithCancel(t.Context())
 			m.elapse(after, cancel)
-			if got := m.ShouldCampaign(ctx, gone); got != (want && test.slots != never) {
+			if got := m.ShouldCampaign(ctx, gone, Exited); got != (want && test.slots != never) {
 				t.Errorf("%v, after %v: %t", test.confirm, after, got)
 			}
 			cancel()
@@ -61,7 +61,7 @@ func TestCampaignSlot(t *testing.T) {
 	for _, members := range []string{"A -B C -E", "A B c D -E"} { // half of the voters; a non-voter
 		m := newTestManager(t, members)
 		m.elapse(100*heartbeat, func() {})
-		if m.ShouldCampaign(t.Context(), m.follow("e")) {
+		if m.ShouldCampaign(t.Context(), m.follow("e"), Exited) {
 			t.Errorf("%s: it campaigns", members)
 		}
 	}
@@ -76,10 +76,11 @@ func TestLeaderExit(t *testing.T) {
 	}{{"", "", false}, {"b", "a", true}, {"b", "b", true}} {
 		m.follow(test.leader)
 		m.StreamLost(member.Ref{ID: test.stream}.Server())
-		if probes := len(m.leaderExited) > 0; probes != (test.stream == "b") {
+		if probes := len(m.streamLost) > 0; probes != (test.stream == "b") {
 			t.Errorf("%+v: probes: %t", test, probes)
 		}
-		if r := m.ConfirmLeaderExit(); (r.Refusal == peers.Refusal{}) != test.exited || (r.Check.Index == 1) != test.exited {
+		r := m.ConfirmLeaderDown(peers.Request{})
+		if (r.Refusal == peers.Refusal{}) != test.exited || (r.Check.Index == 1) != test.exited {
 			t.Errorf("%+v: got %+v; want a confirmation only if the leader has exited", test, r)
 		}
 	}

@@ -15,7 +15,6 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/transport"
@@ -259,7 +258,7 @@ func TestQueryChecksWhoResponds(t *testing.T) {
 	known.set(member.ServerAddress{Ref: member.Ref{ID: "absent"}, Address: b.Address})
 	known.set(startPeer(t, t.TempDir(), "wiped", member.ClusterID{}, known).serverAddress())
 	for id, want := range map[string]bool{"b": true, "absent": false, "wiped": false} {
-		if _, err := a.Query(t.Context(), id, RequestIdentify, fsm.Check{}); (err == nil) != want {
+		if _, err := a.Query(t.Context(), id, Request{Kind: RequestIdentify}); (err == nil) != want {
 			t.Errorf("%s: got %v; want success: %t", id, err, want)
 		}
 	}

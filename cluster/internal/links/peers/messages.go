@@ -47,6 +47,8 @@ type Request struct {
 	Change    api.Nonce     `json:"change,omitzero"`
 	MoreSteps bool          `json:"more_steps,omitempty"`
 	Check     fsm.Check     `json:"check,omitzero"` // see Reply.Check
+	// Silent makes RequestLeaderDown ask about the leader's silence instead of its exit.
+	Silent bool `json:"silent,omitempty"`
 }
 
 // A Reply is the response to a Request.

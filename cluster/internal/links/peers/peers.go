@@ -16,7 +16,6 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -287,9 +286,9 @@ func (p *Peers) Ask(ctx context.Context, address string, q Request) (Reply, erro
 
 // Query asks the member with the given ID about its state. It returns an error if the member
 // refuses, or if another node responds at its address.
-func (p *Peers) Query(ctx context.Context, id string, kind RequestKind, check fsm.Check) (Reply, error) {
+func (p *Peers) Query(ctx context.Context, id string, q Request) (Reply, error) {
 	at, _ := p.Locate(id)
-	r, err := p.Ask(ctx, at.Address, Request{Kind: kind, Check: check})
+	r, err := p.Ask(ctx, at.Address, q)
 	switch {
 	case err != nil:
 		return Reply{}, err

@@ -93,11 +93,12 @@
 //   - A follower learns of a commit on the stream that forwards its commands (learn.go). Without
 //     this, its reads and events wait up to 100 ms for the next request. Assumes that the index and
 //     the term name a committed entry; see package forward. TestLearn.
-//   - A node campaigns immediately once it knows that no leader is up (campaign.go), and a
-//     successor that has the whole log without waiting for the leader's disk (transfer.go). Neither
-//     does if it is short of space. Without this, a failover takes over a second after a crash, and
-//     over three if a disk hangs. Assumes that an election is safe at any time, which the two
-//     corrections in campaign.go ensure. TestNoCampaignAgainstACandidate, TestAbdicate.
+//   - A node campaigns immediately once it knows that no leader is up (campaign.go): a quorum has
+//     seen it exit, or not heard it for a heartbeat timeout (silence.go). So does a successor that
+//     has the whole log, without waiting for the leader's disk (transfer.go). Neither does if it is
+//     short of space. Without this, a failover takes over a second after a crash, and over three if
+//     a disk hangs. Assumes that an election is safe at any time, which the two corrections in
+//     campaign.go ensure. TestNoCampaignAgainstACandidate, TestSilence, TestAbdicate.
 //   - Flow control by bytes and fsyncs: requests are filled with further entries, for which a
 //     term's no-op briefly waits (fill.go), and few writes are in flight (pipeline.go). Without
 //     this, a follower catches up at 215 entries per second. Assumes that the added entries are

@@ -34,15 +34,18 @@ func (t *Transport) dispatch() {
 		if len(waiting) > 0 {
 			rpc, waiting = waiting[0], waiting[1:]
 		} else {
+			t.silence.start()
 			select {
 			case rpc = <-t.incoming:
 			case <-t.learned.notify:
+				t.silence.stop(nil, t.layer.HeartbeatTimeout)
 				t.notifyRaft()
 				continue
 			case <-t.layer.ctx.Done():
 				return
 			}
 		}
+		t.silence.stop(rpc.Command, t.layer.HeartbeatTimeout)
 		if snapshot, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
 			waiting = append(waiting, t.install(snapshot, rpc)...)
 			continue

@@ -50,6 +50,7 @@ type Transport struct {
 	preVote  preVote
 	confirms confirms
 	learned  learned
+	silence  silence
 	writing  bool // Raft might still be writing forwarded entries; owned by dispatch
 	writer   writer
 	busy     *time.Timer
