@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"container/list"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -42,10 +43,17 @@ type acquire struct {
 	position position
 	refusal  api.Result
 	definite bool // the refusal is final: it does not wait
+	rejected bool // its last request was denied, or conflicted with the kind or limit of a name
 	lost     bool // its keys were lost, and the grant with them
 	// Its latest response and event. The acquire is kept until the client acknowledges both.
 	last  api.Seq
 	event api.EventID
+
+	// Set when it is queued: see line.go.
+	line    *list.List // of *acquire
+	inLine  *list.Element
+	arrival uint64        // orders the waiters of different lines
+	active  chan struct{} // closed when it may ask Redis
 }
 
 // stamp records the holds of a, which has entered all its names.

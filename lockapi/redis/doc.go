@@ -36,6 +36,8 @@
 //     longer MinHold expires.
 //   - Processes that wait for a single exclusive lock get it in FIFO order, even after its holder
 //     has died, except with Redlock.
+//   - A client's goroutines that wait with the same request are served in order, except an owner
+//     that already holds one of the locks.
 //   - Redlock tolerates the failure of a minority of its servers.
 //
 // # Safety

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -104,7 +105,9 @@ func (b *Backend) view(of string, parts []holder) api.LockView {
 		l.Kind, l.Limit = p.want.Kind, p.want.Limit
 		l.Holders = append(l.Holders, v)
 	}
-	for i, a := range n.waits {
+	waiters := slices.Concat(slices.Collect(maps.Values(n.waits))...)
+	slices.SortFunc(waiters, func(a, b *acquire) int { return cmp.Compare(a.arrival, b.arrival) })
+	for i, a := range waiters {
 		w := a.wants[slices.IndexFunc(a.wants, func(w api.LockSpec) bool { return w.Name == of })]
 		l.Kind, l.Limit = w.Kind, w.Limit
 		l.Waiters = append(l.Waiters, api.WaiterView{

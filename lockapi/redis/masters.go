@@ -50,10 +50,14 @@ func (m masters) acquire(
 		return t, m[0].labeled(err)
 	}
 	t, err = m.take(ctx, id, wants, life, 0)
+	if t.unanimous {
+		return t, nil
+	}
 	if err == nil && t.refusal.Status == 0 {
 		// Each server chose its own tokens. Write the highest to a quorum, so that the next holder,
 		// whose quorum overlaps this one, gets higher tokens.
 		t, err = m.take(ctx, id, wants, life, slices.Max(t.tokens))
+		t.split = true // a quorum granted the first round
 	}
 	if t.refusal.Status == 0 && !denied(err) {
 		return t, err
@@ -95,6 +99,8 @@ func (m masters) take(
 		}
 		granted++
 	}
+	result.split = granted > 0
+	result.unanimous = granted == 0 && len(responses) == len(m)
 	if granted >= m.quorum() {
 		result.refusal = api.Result{}
 	}

@@ -34,7 +34,8 @@ type name struct {
 	holds             []*hold
 	refused           refused
 	queued            *acquire // represents this process in the Redis queue
-	waits             []*acquire
+	waits             map[ownerID][]*acquire
+	active            []*acquire // the waiters that ask Redis: see line.go
 }
 
 // A refused is a spec that was busy at the last request to Redis.
@@ -127,6 +128,11 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []api.LockSpec
 	if b.sessions[a.session.id] == nil {
 		return nil, nil // the state machine will report why
 	}
+	ahead := b.aheadOf(a)
+	if ahead != nil && a.waits {
+		a.refuse(0, api.Result{Status: api.StatusBusy})
+		return nil, nil
+	}
 	entered := make([]*hold, len(a.wants))
 	for i := range a.wants {
 		w := &a.wants[i]
@@ -147,6 +153,10 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []api.LockSpec
 		if entered[i] == nil {
 			missing = append(missing, *w)
 		}
+	}
+	if ahead != nil && ahead.queues && ahead.position.id == "" { // Redis would let a try overtake it
+		a.refuse(0, api.Result{Status: api.StatusBusy})
+		return nil, nil
 	}
 	reserved := make(chan struct{})
 	for i, h := range entered {
@@ -190,7 +200,7 @@ func (b *Backend) request(
 			// another reader's claim to the same token might have expired.
 			return p.id, sent, acquireReply{}, context.DeadlineExceeded
 		}
-		if err != nil || taken.refusal.Status != api.StatusBusy || len(b.masters) == 1 || attempt == attemptsMax {
+		if err != nil || taken.refusal.Status != api.StatusBusy || !taken.split || attempt == attemptsMax {
 			return p.id, sent, taken, err
 		}
 		wait.For(b.ctx, nil, rand.N(attemptBackoff))
@@ -209,6 +219,7 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 	for i := range missing {
 		b.names[missing[i].Name].asking = nil
 	}
+	a.rejected = denied(err) || taken.refusal.Status != 0 && taken.refusal.Status != api.StatusBusy
 	if refusal := taken.refusal; refusal.Status != 0 {
 		want := missing[refusal.Position-1]
 		b.names[want.Name].refused = refused{want, sent}
@@ -241,7 +252,7 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 				h.token = taken.tokens[i]
 				h.session = a.session
 				a.session.add(h)
-				b.names[h.want.Name].add(h)
+				b.addHold(h)
 			}
 			a.fill(got)
 		}
@@ -251,16 +262,6 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 		b.tidy(missing[i].Name)
 	}
 	return err
-}
-
-// add adds a hold, and wakes the waiters that can now reenter it.
-func (n *name) add(h *hold) {
-	n.holds = append(n.holds, h)
-	for _, a := range n.waits {
-		if a.session == h.session && a.owner == h.owner {
-			a.wakeUp()
-		}
-	}
 }
 
 // fill inserts the missing holds, in order, into the gaps of a.entered.

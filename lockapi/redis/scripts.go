@@ -130,6 +130,10 @@ local function obstacle(i)
   end
   local there = redis.pcall('HGET', key, 'lockd:limit')
   if type(there) ~= 'string' then return 'busy' end
+  -- A new reader can always join readers. It scans only to drop dead ones: 8 fields on average.
+  if limit == 0 and there == '0' and clock[2] % redis.call('HLEN', key) >= 8 and not redis.call('HGET', key, id) then
+    return
+  end
   local taken, fields = 0, redis.call('HGETALL', key)
   for k = 1, #fields, 2 do
     local ends, of, token = string.match(fields[k + 1], '^(%d+) (%d+) (%d+)$')

@@ -90,6 +90,9 @@ type acquireReply struct {
 	tokens  []api.Token
 	refusal api.Result
 	last    api.Token // the last token issued before the refusal
+	// With Redlock, after a refusal:
+	split     bool // some server granted the request, so another attempt might succeed
+	unanimous bool // every server refused it, so there is nothing to undo
 }
 
 // refusals maps acquireScript's reasons to statuses.
