@@ -25,8 +25,8 @@ import (
 // space. The log file is replaced before it fills up (compact.go).
 //
 // backend.go implements the API, queue.go and commit.go append commands, replica.go applies them,
-// and watch.go waits for events and detects dead processes. directory.go keeps cleanup tools away
-// and detects deletion, and reset.go starts over after that or a reboot.
+// watch.go waits for events, and checker.go detects dead processes. directory.go keeps cleanup
+// tools away and detects deletion, and reset.go starts over after that or a reboot.
 
 // Backend is this process's handle on a lock directory. It implements backend.Backend.
 type Backend struct {
@@ -48,6 +48,7 @@ type Backend struct {
 	planned api.Instant // when watch polls next
 	polled  uint64      // log position at the last poll
 	waited  bool        // a local session was waiting at the last poll
+	checks  bool        // this process was the checker at the last poll
 	checked api.Instant // when the directory was last found intact
 	old     api.Instant // when the file times next need refreshing
 }
@@ -242,6 +243,9 @@ func (b *Backend) Close() error {
 		return nil
 	}
 	b.mu.Lock()
+	if b.err == nil { // otherwise the state may be corrupt
+		b.resign()
+	}
 	b.stop(nil)
 	b.mu.Unlock()
 	b.queue.users.Wait()

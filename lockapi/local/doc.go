@@ -9,10 +9,10 @@
 //
 // It runs the same state machine as a cluster, with FIFO queues, fencing tokens, shared locks,
 // semaphores and atomic multi-lock acquires. A lock lasts as long as the process that holds it,
-// regardless of the TTL. If the process dies, the lock is free within tens of milliseconds. If it
-// is paused (SIGSTOP), it keeps its locks, as with flock(2); set a MaxHold to bound that. Sessions
-// have a TTL of 24 hours and are renewed every 8, so a process may lose its locks if it is paused,
-// or the host is suspended, for more than 15 hours.
+// regardless of the TTL. If the process dies, the lock is free within tens of milliseconds, or at
+// worst about two seconds. If it is paused (SIGSTOP), it keeps its locks, as with flock(2); set a
+// MaxHold to bound that. Sessions have a TTL of 24 hours and are renewed every 8, so a process may
+// lose its locks if it is paused, or the host is suspended, for more than 15 hours.
 //
 // # Safety
 //

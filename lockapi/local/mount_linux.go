@@ -8,6 +8,9 @@ import (
 	"strings"
 )
 
+// initialPIDNamespace is the inode number of the host's PID namespace.
+const initialPIDNamespace = 0xEFFFFFFC
+
 // confined returns a warning if the directory is known to be private to a service or container.
 func confined(dir *os.File) string {
 	var mount int

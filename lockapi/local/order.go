@@ -13,8 +13,10 @@ const (
 	ticketSlots = 2 * slotsMax
 	// orderSpins is how often to spin before sleeping. The order lock is held for microseconds.
 	orderSpins = 100
-	// orderCheck is how often a sleeper checks whether the holder has died.
-	orderCheck = 5 * time.Millisecond
+	// A sleeper checks whether the holder has died after orderCheck, and backs off to orderCheckMax.
+	// Otherwise many sleepers would keep a preempted holder from running.
+	orderCheck    = 5 * time.Millisecond
+	orderCheckMax = 160 * time.Millisecond
 )
 
 // ticket is the value of the order lock while this writer holds it. The slot's next process has a
@@ -44,6 +46,7 @@ func (c *control) tryLock() bool {
 // and takes over from a dead one. It returns false if the backend has stopped.
 func (c *control) lock() bool {
 	w := &c.order
+	pause := orderCheck
 	for !c.closing.Load() {
 		held := w.Load()
 		switch {
@@ -56,7 +59,8 @@ func (c *control) lock() bool {
 			continue
 		}
 		held |= othersWait
-		futexWait(w, held, orderCheck)
+		futexWait(w, held, pause)
+		pause = min(2*pause, orderCheckMax)
 		if c.ownerDead(held&^othersWait) && w.CompareAndSwap(held, c.me.ticket()|othersWait) {
 			return true
 		}

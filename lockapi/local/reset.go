@@ -105,6 +105,7 @@ func (c *control) reset(boot bootID, why loss) error {
 	c.unreported.Store(uint32(why))
 	c.order.Store(0)
 	c.deaths.Store(0)
+	c.checker.Store(0)
 	c.published.Store(start)
 	c.flushed.Store(start)
 	c.current.Store(start)
