@@ -50,7 +50,6 @@ func TestWaitersStandByUntilTheCheckerFails(t *testing.T) {
 
 func TestCheckerAppointsALiveSuccessor(t *testing.T) {
 	holder, waiters := openWaiters(t, 4)
-	require.NoError(t, waiters[3].Close())
 	appoints := func(next *Backend, leave func()) {
 		t.Helper()
 		assert.EqualValues(t, 1, next.wakes(leave))
@@ -60,6 +59,7 @@ func TestCheckerAppointsALiveSuccessor(t *testing.T) {
 	require.NoError(t, holder.Close())
 	appoints(waiters[2], func() {
 		ask(t, waiters[0], api.Command{Op: api.OpRead}) // finds the holder dead, and is granted
+		require.NoError(t, waiters[3].Close())
 		waiters[0].poll()
 		waiters[0].poll()
 	})
