@@ -79,6 +79,6 @@ func TestHealthHasTheNodesProblem(t *testing.T) {
 	require.NoError(t, err)
 	w.until("the problem to be reported", func() bool { return n.ownHealth().Waiting == "bad file" })
 	n.port.Usage().Of("greedy").Add(usage.Followers, usage.FollowersMax)
-	wantAllSet(t, n.internal().MembersHealth(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates", "Join")
+	wantAllSet(t, n.internal().MembersHealth(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates", "Join", "Mirror")
 	require.Positive(t, n.Metrics().DiskFree, "the metrics lack the free space")
 }
