@@ -60,15 +60,7 @@ func before(ctx context.Context, e *bench.Env) error {
 		return fmt.Errorf("%s: %w", *file, err)
 	}
 	*commit = cmp.Or(*commit, base.commit)
-	binary, err := buildCommit(ctx, *commit)
-	if err != nil {
-		return err
-	}
-	earlier, err := copyBuild(e, "before", binary)
-	if err != nil {
-		return err
-	}
-	now, err := copyBuild(e, "now", e.Lockd)
+	earlier, now, err := bothBuilds(ctx, e, *commit)
 	if err != nil {
 		return err
 	}
@@ -99,6 +91,19 @@ func before(ctx context.Context, e *bench.Env) error {
 			"lockd bench --cpuprofile), or accept a deliberate slowdown in %s", attemptsMax, strings.Join(slower, "; "), *file)
 	}
 	return nil
+}
+
+// bothBuilds returns the builds of a commit and of this tree.
+func bothBuilds(ctx context.Context, e *bench.Env, commit string) (earlier, now *build, err error) {
+	binary, err := buildCommit(ctx, commit, e.Dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	if earlier, err = copyBuild(e, "before", binary); err != nil {
+		return nil, nil, err
+	}
+	now, err = copyBuild(e, "now", e.Lockd)
+	return earlier, now, err
 }
 
 // copyBuild returns a build that runs a new copy of a program. A file that the linker has written

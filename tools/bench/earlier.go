@@ -12,8 +12,8 @@ import (
 )
 
 // buildCommit returns the path of lockd as built from a commit, which a shallow clone fetches
-// first. The program is cached in bin.
-func buildCommit(ctx context.Context, commit string) (program string, err error) {
+// first. The program is cached in bin. The caller removes the directory temp.
+func buildCommit(ctx context.Context, commit, temp string) (program string, err error) {
 	root, err := os.Getwd()
 	if err != nil {
 		return "", err
@@ -32,19 +32,26 @@ func buildCommit(ctx context.Context, commit string) (program string, err error)
 		return program, nil
 	}
 	fmt.Fprintf(os.Stderr, "Building lockd at %s: about a minute.\n", commit)
-	source, err := os.MkdirTemp("", "lockd-source-")
+	source, err := extractCommit(ctx, hash, temp)
 	if err != nil {
 		return "", err
 	}
-	defer os.RemoveAll(source)
-	// Unlike a worktree, an archive leaves nothing in the repository if this process is killed. The
-	// final rename keeps a partial program out of the cache.
-	const script = `mkdir -p bin && git archive "$1" | tar -x -C "$2" &&
-		go build -C "$2" -o "$3.$$" ./cmd/lockd && mv "$3.$$" "$3"`
-	if _, err := outputOf(ctx, "bash", "-o", "pipefail", "-c", script, "bash", hash, source, program); err != nil {
+	// The final rename keeps a partial program out of the cache.
+	const script = `mkdir -p bin && go build -C "$1" -o "$2.$$" ./cmd/lockd && mv "$2.$$" "$2"`
+	if _, err := outputOf(ctx, "bash", "-c", script, "bash", source, program); err != nil {
 		return "", fmt.Errorf("build commit %s: %w", commit, err)
 	}
 	return program, nil
+}
+
+// extractCommit writes a commit's files below temp, and returns their root. Unlike a worktree, an
+// archive leaves nothing in the repository if this process is killed.
+func extractCommit(ctx context.Context, commit, temp string) (string, error) {
+	const script = `git archive --prefix=source/ "$1" | tar -x -C "$2"`
+	if _, err := outputOf(ctx, "bash", "-o", "pipefail", "-c", script, "bash", commit, temp); err != nil {
+		return "", err
+	}
+	return filepath.Abs(filepath.Join(temp, "source"))
 }
 
 // resolveCommit returns the full hash of a commit.

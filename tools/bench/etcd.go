@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -22,6 +23,8 @@ const (
 	idleTTL     = 3600 // seconds; no lease expires during a memory measurement
 
 	keysPerLease = 2500 // lockd allows 4,096
+
+	streamEach = math.MaxInt // a plan opens at most one stream per client
 )
 
 var cyclesColumn = []bench.Column{{Name: "cycles/s", Ratio: true}}
@@ -35,7 +38,7 @@ func etcdMutex(c bench.Cluster) loadgen.Dial {
 func etcd(ctx context.Context, e *bench.Env) error {
 	binary := e.Flags.String("etcd", installed.Etcd("etcd"), "`path` of the etcd binary; make deps builds one")
 	items := e.Flags.Int("items", 20_000, "number of held keys and of idle leases in the memory table")
-	if err := e.Parse(2*time.Second, "tables: speed, run, memory, library"); err != nil {
+	if err := e.Parse(2*time.Second, "tables: speed, connections, run, memory, library"); err != nil {
 		return err
 	}
 	lockd, etcd := bench.Lockd(e.Lockd, nil), bench.Etcd(*binary)
@@ -50,6 +53,17 @@ func etcd(ctx context.Context, e *bench.Env) error {
 			library{"lockd, background releases", goClient(nodes, lockapi.Options{BackgroundRelease: true}), 0},
 			library{"lockd, etcd's client", etcdMutex(nodes), etcdStreams},
 			library{"etcd", etcdMutex(members), etcdStreams}), err
+	}
+	connections := func(ctx context.Context) ([]bench.Case, error) {
+		nodes, err := e.Start(ctx, lockd)
+		if err != nil {
+			return nil, err
+		}
+		members, err := e.Start(ctx, etcd)
+		return speedCases(e, []int{16, 64},
+			library{"lockd", goClient(nodes, lockapi.Options{}), streamEach},
+			library{"etcd", etcdMutex(members), streamEach},
+			library{"lockd, shared connections", goClient(nodes, lockapi.Options{}), 0}), err
 	}
 	memory := func(context.Context) (all []bench.Case, _ error) {
 		for i, name := range []string{"held key", "idle lease"} {
@@ -70,6 +84,7 @@ func etcd(ctx context.Context, e *bench.Env) error {
 	bytesColumn := []bench.Column{{Name: "bytes", Ratio: true}}
 	return e.Print(ctx,
 		bench.Table{Name: "speed", Title: "three servers", Columns: speedColumns, Cases: speed},
+		bench.Table{Name: "connections", Title: "a connection each", Columns: speedColumns, Cases: connections},
 		runTable(e, etcd),
 		bench.Table{Name: "memory", Title: "memory per server", Columns: bytesColumn, Cases: memory},
 		bench.Table{Name: "library", Title: "etcd servers", Columns: speedColumns, Cases: onEtcd})

@@ -27,6 +27,7 @@ var benchmarks = []struct {
 	{"before", before, "this tree against an earlier commit; fails on a regression"},
 	{"cached", cached, "cached locks against ordinary ones"},
 	{"etcd", etcd, "lockd against etcd, and lockapi/etcd against etcd's client (needs .ci/deps etcd)"},
+	{"failover", failover, "a silent leader, against an earlier commit and etcd (needs .ci/deps clients)"},
 	{"idle", idle, "the cost of idle nodes"},
 	{"local", hostlocal.Compare, "host-local locks against flock, a robust mutex and SQLite (needs gcc)"},
 	{"network", network, "a leader whose network degrades (needs root)"},
@@ -36,6 +37,7 @@ var benchmarks = []struct {
 	{"sessions", sessions, "the cost of idle sessions"},
 	{"sites", sites, "clusters that span sites (needs root)"},
 	{"stores", stores, "the log store boltdb against the default, wal"},
+	{"waiting", waiting, "waiters on local:// and redis://, against an earlier commit and flock (needs redis-server)"},
 }
 
 // children are the subcommands that benchmarks start as separate processes.
@@ -43,6 +45,7 @@ var children = map[string]bench.Program{
 	"idle-replica":  idleReplica,
 	"local-worker":  hostlocal.Work,
 	"hold-sessions": holdSessions,
+	"queue-waiters": queueWaiters,
 }
 
 func main() {

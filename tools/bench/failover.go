@@ -1,0 +1,168 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
+	"github.com/lockd-io/lockd/test/kit/installed"
+	"github.com/lockd-io/lockd/tools/bench/internal/bench"
+)
+
+// cyclePause separates a client's cycles, so that all sides can run at once on a small host.
+const cyclePause = 20 * time.Millisecond
+
+// The first client knows only one follower, so it shows the election alone. The others know every
+// server.
+var failoverClients = []string{"through a follower", "Go", "Python", "JavaScript"}
+
+// A failoverSide is a service whose leader falls silent.
+type failoverSide struct {
+	name    string
+	service bench.Service
+	leader  func(ctx context.Context, c bench.Cluster) (*bench.Server, error)
+	clients func(all bench.Cluster, follower *bench.Server) []loadgen.Dial // a prefix of failoverClients
+	attempt time.Duration                                                  // a cycle is retried after this long; 0 means never
+
+	gaps bench.Samples // in seconds, by client
+}
+
+// failover measures how long clients go without a lock after SIGSTOP of the leader. The signal
+// comes between one and two times -time after they have connected.
+func failover(ctx context.Context, e *bench.Env) error {
+	commit := e.Flags.String("before", "HEAD", "the earlier `commit`")
+	etcd := e.Flags.String("etcd", installed.Etcd("etcd"), "`path` of the etcd binary; make deps builds one")
+	if err := e.Parse(time.Second, "nothing"); err != nil {
+		return err
+	}
+	earlier, now, err := bothBuilds(ctx, e, *commit)
+	if err != nil {
+		return err
+	}
+	source, err := extractCommit(ctx, *commit, e.Dir)
+	if err != nil {
+		return err
+	}
+	sides := []*failoverSide{2: etcdSide(*etcd)}
+	if sides[0], err = lockdSide(ctx, now, "."); err != nil {
+		return err
+	}
+	if sides[1], err = lockdSide(ctx, earlier, source); err != nil {
+		return err
+	}
+	fmt.Printf("Three servers each, with their defaults: lockd's heartbeat timeout is 0.7 s, and etcd's election\n"+
+		"timeout 1 s. lockd's clients use their defaults; etcd's retries a cycle after %v.\n\n", etcdAttempt)
+	for len(sides[0].gaps) < e.Rounds {
+		if err := failoverRound(ctx, e, sides); err != nil {
+			return err
+		}
+	}
+	return e.Print(ctx, bench.Table{
+		Name: "failover", Title: "time without a lock",
+		Columns: []bench.Column{{Name: "mean, s", Ratio: true}, {Name: "median"}, {Name: "longest"}},
+		Cases:   func(context.Context) ([]bench.Case, error) { return failoverCases(sides), nil },
+	})
+}
+
+// failoverCases reports the finished rounds. Unlike a median, the mean includes the rare elections
+// that need a second vote.
+func failoverCases(sides []*failoverSide) []bench.Case {
+	cases := make([]bench.Case, len(failoverClients))
+	for _, s := range sides {
+		for i := range s.gaps[0] {
+			gaps := s.gaps.Figure(i)
+			var sum float64
+			for _, gap := range gaps {
+				sum += gap
+			}
+			report := func(context.Context) ([]float64, error) {
+				return []float64{sum / float64(len(gaps)), bench.Median(gaps), slices.Max(gaps)}, nil
+			}
+			cases[i].Name = failoverClients[i]
+			cases[i].Contenders = append(cases[i].Contenders, bench.Contender{Name: s.name, Measure: report})
+		}
+	}
+	return cases
+}
+
+// failoverRound uses new servers and clients, which behave differently soon after a failover.
+// It records nothing if leadership moves while they start.
+func failoverRound(ctx context.Context, e *bench.Env, sides []*failoverSide) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute+2*e.Duration) // an acquire can wait forever
+	defer cancel()
+	clusters := make([]bench.Cluster, len(sides))
+	leaders := make([]*bench.Server, len(sides))
+	mutexes := make([][]loadgen.Mutex, len(sides))
+	for i, s := range sides {
+		servers, err := e.Start(ctx, s.service)
+		if err != nil {
+			return err
+		}
+		defer servers.Stop()
+		clusters[i] = servers
+		if leaders[i], err = s.leader(ctx, servers); err != nil {
+			return err
+		}
+		follower := servers[(slices.Index(servers, leaders[i])+1+rand.N(2))%len(servers)]
+		for k, dial := range s.clients(servers, follower) {
+			conn, err := dial(ctx)
+			if err != nil {
+				return err
+			}
+			defer func() { _ = conn.Close(ctx) }() // the servers are discarded next
+			mutexes[i] = append(mutexes[i], conn.Mutex(failoverClients[k]))
+			if err := mutexes[i][k].Cycle(ctx); err != nil { // opens the session
+				return err
+			}
+		}
+	}
+	for i, s := range sides {
+		if leader, err := s.leader(ctx, clusters[i]); err != nil || leader != leaders[i] {
+			return err
+		}
+	}
+	return loadgen.Parallel(len(sides), func(i int) error {
+		return sides[i].measure(ctx, leaders[i], mutexes[i], e.Duration+rand.N(e.Duration))
+	})
+}
+
+// measure pauses the leader after a delay, and records each client's longest time between cycles. A
+// client stops once it completes a cycle that began after the pause.
+func (s *failoverSide) measure(
+	ctx context.Context, leader *bench.Server, mutexes []loadgen.Mutex, delay time.Duration,
+) error {
+	defer leader.Kill() // or closing a client could wait for it
+	paused := make(chan error, 1)
+	time.AfterFunc(delay, func() { paused <- leader.Pause() })
+	gaps := make([]float64, len(mutexes))
+	s.gaps = append(s.gaps, gaps)
+	err := loadgen.Parallel(len(mutexes), func(i int) error {
+		for last := false; !last; {
+			began := time.Now()
+			wait.For(ctx, nil, cyclePause)
+			last = len(paused) > 0
+			if err := s.cycle(ctx, mutexes[i]); err != nil {
+				return fmt.Errorf("%s, %s: %w", s.name, failoverClients[i], err)
+			}
+			gaps[i] = max(gaps[i], time.Since(began).Seconds())
+		}
+		return nil
+	})
+	return errors.Join(err, <-paused)
+}
+
+func (s *failoverSide) cycle(ctx context.Context, mutex loadgen.Mutex) error {
+	if s.attempt == 0 {
+		return mutex.Cycle(ctx)
+	}
+	return bench.Retry(ctx, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, s.attempt)
+		defer cancel()
+		return mutex.Cycle(ctx)
+	})
+}
