@@ -44,6 +44,7 @@ type acquire struct {
 	refusal  api.Result
 	definite bool // the refusal is final: it does not wait
 	rejected bool // its last request was denied, or conflicted with the kind or limit of a name
+	failed   bool // its last request ended with an error
 	lost     bool // its keys were lost, and the grant with them
 	// Its latest response and event. The acquire is kept until the client acknowledges both.
 	last  api.Seq

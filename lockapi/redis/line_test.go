@@ -156,6 +156,25 @@ func TestNewcomerLearnsOfDenial(t *testing.T) {
 	}
 }
 
+// A full server cannot grant a free lock to its waiter. A try must not report that lock as held.
+func TestTryLearnsOfFailure(t *testing.T) {
+	s, ctx := startServer(t), storetest.Context(t)
+	b := storetest.Open(t, s.url())
+	u, err := lockapi.New(b, longTTL)
+	require.NoError(t, err)
+	defer u.Close(ctx)
+	held := storetest.Hold(t, u.Mutex("x"))
+	waiter := storetest.Queue(t, u.Mutex("x"))
+	try := acquireX(openSession(t, b))
+	require.NoError(t, s.client.ConfigSet(ctx, "maxmemory", "1").Err())
+	require.NoError(t, held.Release(ctx))
+	kit.WaitFor(t, "the waiter's request fails", func() bool { return b.(*redis.Backend).Stalled("x") != nil })
+	_, err = b.Do(ctx, try)
+	require.ErrorContains(t, err, "OOM")
+	require.NoError(t, s.client.ConfigSet(ctx, "maxmemory", "0").Err())
+	storetest.Granted(t, waiter)
+}
+
 // A waiter that has never asked Redis still says why it got no lock.
 func TestWholeLineLearnsOfFailure(t *testing.T) {
 	s, ctx := startServer(t), storetest.Context(t)

@@ -154,7 +154,9 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []api.LockSpec
 			missing = append(missing, *w)
 		}
 	}
-	if ahead != nil && ahead.queues && ahead.position.id == "" { // Redis would let a try overtake it
+	// Redis would let a try overtake a waiter without a position. But if that waiter's requests
+	// fail, the lock might stay free, and a refusal would hide the outage.
+	if ahead != nil && ahead.queues && ahead.position.id == "" && !ahead.failed {
 		a.refuse(0, api.Result{Status: api.StatusBusy})
 		return nil, nil
 	}
@@ -219,6 +221,7 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 	for i := range missing {
 		b.names[missing[i].Name].asking = nil
 	}
+	a.failed = err != nil
 	a.rejected = denied(err) || taken.refusal.Status != 0 && taken.refusal.Status != api.StatusBusy
 	if refusal := taken.refusal; refusal.Status != 0 {
 		want := missing[refusal.Position-1]
