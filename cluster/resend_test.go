@@ -33,7 +33,7 @@ func TestInstalledSnapshotCompletesAllCommands(t *testing.T) {
 
 	granted, parked := p.acquire("free", 0), p.acquire("held", api.Forever)
 	released := p.next(api.Command{Op: api.OpRelease, Grant: 1 << 40})
-	open := api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: p.secret, TTL: 10 * api.Second}
+	open := api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: p.secret, TTL: 60 * api.Second}
 	renew := api.Command{Op: api.OpRenew, Session: p.id, Seq: 7}
 	all := []api.Command{granted, parked, released, open, renew}
 	var waiting []*submission
