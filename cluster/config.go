@@ -87,8 +87,8 @@ type Config struct {
 
 	// Guard selects the names that the Redis mirror guards, for nodes that bootstrap a mirrored
 	// cluster. Without it, until the first mirror runs, clients could acquire guarded names that a
-	// Redis client holds. server.Open takes it from its mirror. A node logs a warning if its cluster
-	// does not guard these names.
+	// Redis client holds. server.Open takes it from its mirror. A node logs a warning if its
+	// cluster does not guard these names.
 	//
 	// Experimental: it can change or be removed in a minor release.
 	Guard []string

@@ -13,7 +13,7 @@ const (
 	ticketSlots = 2 * slotsMax
 	// orderSpins is how often to spin before sleeping. The order lock is held for microseconds.
 	orderSpins = 100
-	// A sleeper checks whether the holder has died after orderCheck, and backs off to orderCheckMax.
+	// A sleeper checks whether the holder has died after orderCheck, backing off to orderCheckMax.
 	// Otherwise many sleepers would keep a preempted holder from running.
 	orderCheck    = 5 * time.Millisecond
 	orderCheckMax = 160 * time.Millisecond

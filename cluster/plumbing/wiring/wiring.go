@@ -24,8 +24,8 @@ type Extras struct {
 	// configuration file, or nil. It must not block. The node only reports the error, likewise.
 	NextStart func() error
 
-	// Mirror returns why locks cannot be mirrored to Redis, or nil. It must not block. The node only
-	// reports the error, likewise.
+	// Mirror returns why locks cannot be mirrored to Redis, or nil. It must not block. The node
+	// only reports the error, likewise.
 	Mirror func() error
 
 	// WasReady is set once a node with Voters has been ready. It is shared by the nodes that

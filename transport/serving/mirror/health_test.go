@@ -136,7 +136,9 @@ func TestPollsWithoutEntries(t *testing.T) {
 // With appendfsync always, each probe would otherwise cost an fsync.
 func TestProbeIsNotPersisted(t *testing.T) {
 	r := redistest.Start(t, true)
-	size := func() string { return r.Client.InfoMap(t.Context(), "persistence").Item("Persistence", "aof_current_size") }
+	size := func() string {
+		return r.Client.InfoMap(t.Context(), "persistence").Item("Persistence", "aof_current_size")
+	}
 	before := size()
 	require.NotEmpty(t, before)
 	s := openServer(t, r.URL())
