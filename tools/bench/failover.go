@@ -27,7 +27,8 @@ type failoverSide struct {
 	service bench.Service
 	leader  func(ctx context.Context, c bench.Cluster) (*bench.Server, error)
 	clients func(all bench.Cluster, follower *bench.Server) []loadgen.Dial // a prefix of failoverClients
-	attempt time.Duration                                                  // a cycle is retried after this long; 0 means never
+	// attempt is how long a cycle runs before it is retried; 0 means forever.
+	attempt time.Duration
 
 	gaps bench.Samples // in seconds, by client
 }
