@@ -228,7 +228,7 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 	case api.OpAttach, api.OpRenew:
 		return s.renew(c)
 	case api.OpOpen:
-		return s.upgrade.amendOpen(s.level, s.open(c))
+		return s.open(c)
 	case api.OpClose:
 		if c.Job != nil {
 			s.reportOwnRun(ss, c)

@@ -184,7 +184,6 @@ func codeContent(x *codec.Coder[[]byte], c *content) {
 	codec.Texts(x, &c.guarded, api.SpecsMax, api.NameSizeMax)
 	c.recovery.code(x)
 	codeReservations(x, &c.reservations)
-	c.upgrade.code(x, c.level)
 }
 
 func (ids *identityTable) codeSession(x *codec.Coder[[]byte], ss *session) {

@@ -77,7 +77,6 @@ type content struct {
 	externalStore bool // see NewForExternalStore; not in snapshots
 
 	level   api.Level
-	upgrade nextLevel
 	applied api.Index
 	term    api.Term
 	now     api.Instant
@@ -204,8 +203,8 @@ func NewAt(level api.Level) *State {
 
 // NewAfter returns the initial state of a log that replaces a lost one. Its tokens are higher than
 // last.
-func NewAfter(last api.Token) *State {
-	s := New()
+func NewAfter(level api.Level, last api.Token) *State {
+	s := NewAt(level)
 	s.lastToken = last
 	return s
 }

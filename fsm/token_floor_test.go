@@ -165,7 +165,7 @@ func TestFloorAfterBackup(t *testing.T) {
 		"no plausible clock now":         {last, 0, last + 1 + tokensUnknown},
 		"no plausible clock then":        {0, last + 500, last + 500},
 	} {
-		old := NewAfter(last)
+		old := NewAfter(api.LevelLatest, last)
 		old.Apply(1, 1, &Entry{Floor: c.saved})
 		old.Apply(2, 1, &Entry{})
 		if got := backupOf(t, old).FloorAfter(c.now); got != c.want {

@@ -110,7 +110,7 @@ func TestViewFlags(t *testing.T) {
 	wantPrinted(t, "true true false false", kept.IsMinHold(), kept.Ends(), key.IsMinHold(), key.Ends())
 	wantPrinted(t, "true false false false", keys.Hides("key"), keys.Hides("sem"), keys.Recovering, v.Unrestored())
 
-	s = NewAfter(tokenStart + 7)
+	s = NewAfter(api.LevelLatest, tokenStart+7)
 	wantPrinted(t, "t7", token(s.LastToken()))
 	play(t, s, "recover r floor=t9")
 	wantPrinted(t, "true true 0", s.View().Keyspace().Recovering, s.View().Unrestored(), s.LongestLease())

@@ -2,14 +2,30 @@ package api
 
 import "errors"
 
-// LevelFirst is the feature level of a cluster before its first OpLevel.
+// LevelFirst is the feature level of a state before its first OpLevel.
 //
 // During a rolling upgrade, two builds apply the same log and must produce the same state and
 // outcomes. Any change in how a build handles the same bytes (a new command, a new result, a bug
 // fix) therefore takes effect only at a new level. OpLevel raises the level of a state once every
-// node supports it.
+// node supports it. fsm/level.go has the invariant, and docs/internals/feature-levels.md the steps.
 const LevelFirst Level = 1
+
+// levelNewest is the highest level that the state machine implements.
+const levelNewest = LevelFirst
+
+// LevelLatest is the highest level that this build supports.
+const LevelLatest = levelNewest + testLevels
 
 // ErrLevel is wrapped by the errors of decoders and Restore if the data was written at a feature
 // level that this build does not support. The data is not corrupt: a newer build can read it.
 var ErrLevel = errors.New("a newer build of lockd is required")
+
+// Needs returns the lowest feature level that supports the command. OpLevel is valid at every
+// level: its proposer must check that all nodes support the new one.
+func (c *Command) Needs() Level {
+	// The highest level comes first.
+	if c.needsTestLevel() {
+		return LevelLatest
+	}
+	return LevelFirst
+}

@@ -2,14 +2,12 @@
 
 package api
 
-// LevelLatest is a level that exists only for the upgrade tests: see fsm/level_next.go.
-const LevelLatest = LevelFirst + 1
+// The build tag nextlevel adds one level above the newest real one, so that the upgrade tests
+// always have a level to finalize. Never ship such a build.
+const testLevels = 1
 
-// Needs returns the lowest feature level that supports the command. An acquire of the name
-// "next-level" stands for a new command, so tests must not send it to a build without that level.
-func (c *Command) Needs() Level {
-	if c.Op == OpAcquire && len(c.Specs) == 1 && c.Specs[0].Name == "next-level" {
-		return LevelLatest
-	}
-	return LevelFirst
+// needsTestLevel reports whether c acquires the name "next-level", which stands for a new command.
+// Other builds take that for a plain acquire, so tests must not send it to them.
+func (c *Command) needsTestLevel() bool {
+	return c.Op == OpAcquire && len(c.Specs) == 1 && c.Specs[0].Name == "next-level"
 }

@@ -60,11 +60,18 @@ var _ backend.Backend = (*Backend)(nil)
 //
 // After a reset, Capabilities has a Caveat for every process until one has opened a session, so a
 // process that only inspects the directory does not use up the warning. lockapi.New logs it.
+//
+// A new directory gets the lowest feature level. To ask for more, open local:///DIRECTORY?level=N.
 func Open(ctx context.Context, dir string) (*Backend, error) {
+	return openAt(ctx, dir, api.LevelFirst)
+}
+
+// openAt is Open with the feature level for a directory that is new, or must be reset.
+func openAt(ctx context.Context, dir string, level api.Level) (*Backend, error) {
 	c, err := (*control)(nil), errDeleted
 	for errors.Is(err, errDeleted) && ctx.Err() == nil {
 		if err = prepare(dir); err == nil {
-			c, err = openControl(ctx, dir)
+			c, err = openControl(ctx, dir, level)
 		}
 	}
 	if err != nil {
@@ -80,7 +87,7 @@ func Open(ctx context.Context, dir string) (*Backend, error) {
 		return nil, fmt.Errorf("local: %w", err)
 	}
 	b.level = b.replica.state.Level()
-	b.caveat = c.caveat()
+	b.caveat = c.caveat(b.level, level)
 	b.checkDeleted()
 	b.work.Go(b.watch)
 	//fault:deletion-unnoticed skip
@@ -89,14 +96,23 @@ func Open(ctx context.Context, dir string) (*Backend, error) {
 }
 
 // caveat returns the warnings for a process that has just opened the directory.
-func (c *control) caveat() string {
+func (c *control) caveat(level, wanted api.Level) string {
 	var all []string
-	for _, warning := range []string{loss(c.unreported.Load()).warning(), confined(c.dir)} {
+	var lower string
+	if level < wanted {
+		lower = fmt.Sprintf("it has feature level %d, not %d: %s", level, wanted, adviceToRaise("it", wanted))
+	}
+	for _, warning := range []string{loss(c.unreported.Load()).warning(), confined(c.dir), lower} {
 		if warning != "" {
 			all = append(all, c.dir.Name()+": "+warning)
 		}
 	}
 	return strings.Join(all, "; ")
+}
+
+func adviceToRaise(dir string, to api.Level) string {
+	return fmt.Sprintf("upgrade all programs that use %s, add ?level=%d to their URLs, "+
+		"and delete the directory once none is running", dir, to)
 }
 
 // Do implements backend.Backend. If another process is paused in the middle of an append, Do waits
@@ -111,7 +127,7 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (r api.Result, _ error)
 	defer b.queue.leave()
 	if refusal := c.Validate(b.level); refusal.Status != 0 {
 		if refusal.Status == api.StatusLevel && refusal.Level() > 0 {
-			refusal.Body = "upgrade all programs that use " + b.replica.dir + ", and delete it once none is running"
+			refusal.Body = adviceToRaise(b.replica.dir, refusal.Level())
 		}
 		return refusal, nil // it could not be decoded from the log
 	}

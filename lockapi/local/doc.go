@@ -23,6 +23,9 @@
 //
 //   - All processes share one kernel's mappings and locks. Enforced by unsuitable for the
 //     filesystem. The mount is left to the user: "Choose a directory" in docs/guide/backends.md.
+//   - All builds apply an entry alike at the directory's level. A process acts on its own outcome
+//     before any hash is compared, so nothing here could prevent two holders. Enforced before a
+//     release, by TestPreviousRelease in package fsm.
 //   - An append takes effect in one store, under a lock that only a dead process loses. Enforced by
 //     tail.go, order.go and slots.go.
 //   - All processes read one clock, whatever their time namespaces. Enforced by machineTime.
@@ -44,8 +47,13 @@
 //   - Another program modifies or truncates a log: processes that need to read it fail, and the
 //     rest continue. The control file must never be truncated.
 //   - The host reboots: the next process resets the directory, with a warning. All locks are free.
-//   - The directory is from a newer version, or has another format version: Open fails. Upgrade, or
-//     delete the directory once no process uses it.
-//   - The directory is from an older version: it keeps its feature level until it is deleted or the
-//     host reboots, so that older programs can still use it. Newer features are rejected.
+//   - The directory has a feature level that this build lacks, or another format version: Open
+//     fails. Upgrade, or delete the directory once no process uses it.
+//
+// # Upgrades
+//
+// A new directory has the lowest feature level, whichever build creates it, so programs of all
+// releases can share it. Newer features are rejected, and fixes of the state machine are off. To
+// enable them, add ?level=N to the URL of every program. A directory keeps its level until it is
+// deleted or the host reboots, and a program that asks for more gets a warning.
 package local

@@ -4,6 +4,8 @@ package local
 
 import (
 	"errors"
+	"fmt"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -30,6 +32,18 @@ func TestDirectoryOfNewerBuild(t *testing.T) {
 	_, err := Open(t.Context(), startedAt(t, api.LevelLatest+1))
 	if !errors.Is(err, api.ErrLevel) || !errors.Is(err, backend.ErrInvalid) || errors.Is(err, errDamaged) {
 		t.Errorf("got %v; want ErrLevel and ErrInvalid, and no damage", err)
+	}
+}
+
+// A URL with a level that cannot be served leaves nothing behind.
+func TestInvalidLevel(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "locks")
+	tooHigh := fmt.Sprint("level=", api.LevelLatest+1)
+	for _, query := range []string{"level=0", "level=", "level=new", "level=1&level=1", "level=1&x=1", tooHigh} {
+		_, err := backend.Open(t.Context(), "local://"+dir+"?"+query)
+		require.ErrorIs(t, err, backend.ErrInvalid, query)
+		require.Equal(t, query == tooHigh, errors.Is(err, api.ErrLevel), query)
+		require.NoDirExists(t, dir, query)
 	}
 }
 

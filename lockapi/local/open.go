@@ -12,10 +12,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -23,11 +25,35 @@ func init() { backend.Register("local", openURL) }
 
 // openURL opens local:///DIRECTORY. It rejects other URL components, which would have no effect.
 func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
-	if u.Host != "" || u.Opaque != "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" || u.Path == "" {
-		return nil, fmt.Errorf("local: %w: the URL must be local:///DIRECTORY, with an absolute path and nothing after it",
-			backend.ErrInvalid)
+	query, err := url.ParseQuery(u.RawQuery)
+	levels, asks := query["level"]
+	query.Del("level")
+	if u.Host != "" || u.Opaque != "" || u.User != nil || u.Fragment != "" || u.Path == "" ||
+		err != nil || len(query) > 0 || len(levels) > 1 {
+		return nil, fmt.Errorf("local: %w: the URL must be local:///DIRECTORY, with an absolute path and "+
+			"at most ?level=N after it", backend.ErrInvalid)
 	}
-	return Open(ctx, u.Path)
+	level := api.LevelFirst
+	if asks {
+		if level, err = parseLevel(levels[0]); err != nil {
+			return nil, err
+		}
+	}
+	return openAt(ctx, u.Path, level)
+}
+
+func parseLevel(text string) (api.Level, error) {
+	number, err := strconv.ParseUint(text, 10, 32)
+	switch level := api.Level(number); {
+	case err != nil || level < api.LevelFirst:
+		return 0, fmt.Errorf("local: %w: level=%q: a feature level is a number from %d", backend.ErrInvalid,
+			text, api.LevelFirst)
+	case level > api.LevelLatest:
+		return 0, fmt.Errorf("local: %w: the URL asks for feature level %d, and this build supports %d: %w",
+			backend.ErrInvalid, level, api.LevelLatest, api.ErrLevel)
+	default:
+		return level, nil
+	}
 }
 
 // prepare creates the directory if necessary and checks that it is usable.

@@ -48,19 +48,19 @@ func (l loss) warning() string {
 
 // resetIfNeeded resets a directory that is new, is from an earlier boot, or has lost a file. The
 // opening lock is held.
-func (c *control) resetIfNeeded(boot bootID) error {
+func (c *control) resetIfNeeded(boot bootID, level api.Level) error {
 	switch {
 	case c.magic != controlMagic() && (!hasLogs(c.dir.Name()) || loss(c.unreported.Load()) == lossNone):
 		c.unreported.Store(uint32(lossNone))
-		return c.reset(boot, lossNone)
+		return c.reset(boot, level, lossNone)
 	case c.magic != controlMagic():
-		return c.reset(boot, lossDeletion)
+		return c.reset(boot, level, lossDeletion)
 	case c.boot.differs(boot):
-		return c.reset(boot, lossReboot)
+		return c.reset(boot, level, lossReboot)
 	case c.logged():
 		return nil
 	case !c.inUse():
-		return c.reset(boot, lossDeletion)
+		return c.reset(boot, level, lossDeletion)
 	}
 	return c.abandon()
 }
@@ -81,7 +81,7 @@ func hasLogs(dir string) bool {
 
 // reset gives the directory an empty state. On error the directory is unchanged. If this process
 // dies, the next one finds the same reason to reset it.
-func (c *control) reset(boot bootID, why loss) error {
+func (c *control) reset(boot bootID, level api.Level, why loss) error {
 	dir := c.dir.Name()
 	if c.inUse() {
 		return fmt.Errorf("%w: processes with another boot ID use %s: run a cluster to share locks between kernels",
@@ -91,7 +91,7 @@ func (c *control) reset(boot bootID, why loss) error {
 	// Positions, and therefore log names, are as unique as tokens, so processes that still use a
 	// deleted directory do not touch its successor's logs.
 	start := align(max(c.published.Load()+1, first))
-	next, err := createLog(logPath(dir, start), start, fsm.NewAfter(api.Token(first)).View(), nil)
+	next, err := createLog(logPath(dir, start), start, fsm.NewAfter(level, api.Token(first)).View(), nil)
 	if err != nil {
 		return fmt.Errorf("%w: %w", backend.ErrUnavailable, noRoom(dir, err))
 	}

@@ -21,7 +21,7 @@ var (
 // it, so it supports everything.
 func newState() *fsm.State {
 	if last := max(floor, api.Token(highest.Load())); last > 0 {
-		return fsm.NewAfter(last)
+		return fsm.NewAfter(api.LevelLatest, last)
 	}
 	return fsm.New() // the clock is not plausible
 }
