@@ -176,7 +176,7 @@ func (x *execution) checkPut(o *Op) (Code, string) {
 	switch {
 	case heldBack:
 	case refusal == Full:
-		return Full, "holders and waiters of " + strconv.Quote(name)
+		return Full, "holders and waiters of " + strconv.QuoteToASCII(name)
 	case refusal != OK:
 		return refusal, name
 	case !lockable:

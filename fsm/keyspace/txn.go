@@ -38,7 +38,7 @@ func (s *State) transact(asked *Request, locks Locks) Response {
 	}
 	if name := x.show(); name != "" {
 		return Response{
-			Code: Full, Name: "holders and waiters of " + strconv.Quote(name) + " that need a key each: " +
+			Code: Full, Name: "holders and waiters of " + strconv.QuoteToASCII(name) + " that need a key each: " +
 				strconv.Itoa(ShownMax),
 		}
 	}

@@ -54,28 +54,7 @@ func TestMachineIsPure(t *testing.T) {
 // TestMachineHasNoMapOrder finds every map iteration in fsm, including those through package maps.
 func TestMachineHasNoMapOrder(t *testing.T) {
 	t.Chdir(treeRoot)
-	// With the build tag nextlevel, these files replace others.
-	files := slices.DeleteFunc(machine(t), func(f *source) bool { return strings.HasSuffix(f.path, "/level_next.go") })
-	if len(files) == 0 {
-		t.Fatal("no files of fsm")
-	}
-	packages := map[string][]*ast.File{}
-	for _, f := range files {
-		packages[f.dir] = append(packages[f.dir], f.ast)
-	}
-	fset := files[0].fset
-	exports := map[string]string{} // the export data of each dependency, from the build cache
-	for line := range strings.Lines(run(t, ".", "list", "-deps", "-export", "-f={{.ImportPath}} {{.Export}}", "./fsm")) {
-		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		exports[path] = file
-	}
-	lookup := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
-	config := types.Config{Importer: importer.ForCompiler(fset, "gc", lookup)}
-	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
-	for dir, parsed := range packages {
-		_, err := config.Check(module+"/"+dir, fset, parsed, info)
-		require.NoError(t, err, dir+" does not type-check")
-	}
+	files, info := checkedMachine(t)
 	needed := map[string]bool{}
 	for _, f := range files {
 		for _, d := range f.ast.Decls {
@@ -119,6 +98,35 @@ func mapOrders(fn *ast.FuncDecl, info *types.Info) []ast.Node {
 		return true
 	})
 	return found
+}
+
+// checkedMachine is machine with the files' types.
+func checkedMachine(t *testing.T) ([]*source, *types.Info) {
+	// With the build tag nextlevel, this file replaces another.
+	files := slices.DeleteFunc(machine(t), func(f *source) bool { return strings.HasSuffix(f.path, "/level_next.go") })
+	if len(files) == 0 {
+		t.Fatal("no files of fsm")
+	}
+	packages := map[string][]*ast.File{}
+	for _, f := range files {
+		packages[f.dir] = append(packages[f.dir], f.ast)
+	}
+	fset := files[0].fset
+	exports := map[string]string{} // the export data of each dependency, from the build cache
+	for line := range strings.Lines(run(t, ".", "list", "-deps", "-export", "-f={{.ImportPath}} {{.Export}}", "./fsm")) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		exports[path] = file
+	}
+	lookup := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
+	config := types.Config{Importer: importer.ForCompiler(fset, "gc", lookup)}
+	info := &types.Info{
+		Types: map[ast.Expr]types.TypeAndValue{}, Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{},
+	}
+	for dir, parsed := range packages {
+		_, err := config.Check(module+"/"+dir, fset, parsed, info)
+		require.NoError(t, err, dir+" does not type-check")
+	}
+	return files, info
 }
 
 // machine returns the non-test files of fsm and the packages below it.
