@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A process closes the directory during its first poll of the log.
@@ -118,5 +119,29 @@ func TestSlotOfADeadOwner(t *testing.T) {
 	take(t, next, "x", 1)
 	if r := take(t, keeper, "x", 2); r.Status != api.StatusBusy {
 		t.Errorf("got %+v; want StatusBusy", r)
+	}
+}
+
+// A sleeper gets the order lock even if no process wakes it.
+func TestSleeperIsNotWoken(t *testing.T) {
+	for name, fail := range map[string]func(holder *Backend){
+		"the holder dies":           func(holder *Backend) { holder.control.unlockSlot() },
+		"the holder dies in unlock": func(holder *Backend) { holder.control.order.Store(0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			holder, sleeper := openUnwatched(t, dir), openUnwatched(t, dir)
+			order := &holder.control.order
+			holder.control.lock()
+			sleeper.work.Go(func() { sleeper.control.lock() })
+			// Each wake-up lengthens the next sleep. Without a limit, these would make it last for hours.
+			for range 25 {
+				order.And(^uint32(othersWait))
+				futexWake(order, 1)
+				kit.WaitFor(t, "a sleeper", func() bool { return order.Load()&othersWait != 0 })
+			}
+			fail(holder)
+			kit.WaitFor(t, "the order lock", func() bool { return order.Load()&^othersWait == sleeper.control.me.ticket() })
+		})
 	}
 }
