@@ -29,7 +29,7 @@ const (
 )
 
 // checkOrStandBy does a waiting process's share of the checks. It returns how long to sleep, and
-// calls that close dead processes' sessions. mu and the order lock are held.
+// calls that close dead processes' sessions. mu is held.
 func (b *Backend) checkOrStandBy() (time.Duration, []*call) {
 	c := b.control
 	now, checker := c.machineTime(), writer(c.checker.Load())
@@ -45,7 +45,9 @@ func (b *Backend) checkOrStandBy() (time.Duration, []*call) {
 		return deathCheck, nil
 	}
 	dead := b.deadSessions(b.allSessions())
-	c.deaths.Store(uint64(c.machineTime()))
+	if len(dead) == 0 { // otherwise the check stays due until their sessions are closed
+		c.deaths.Store(uint64(c.machineTime()))
+	}
 	return deathCheck, dead
 }
 

@@ -82,3 +82,33 @@ func TestStandbyKeepsDeadlines(t *testing.T) {
 	pause, _ := b.poll()
 	assert.LessOrEqual(t, pause, time.Millisecond)
 }
+
+// A process that is paused with the order lock blocks all others, so a check must not need it.
+func TestChecksWithoutTheOrderLock(t *testing.T) {
+	_, waiters := openWaiters(t, 1)
+	b := waiters[0]
+	b.control.closing.Store(true) // lock now fails
+	b.control.deaths.Store(0)
+	assert.Equal(t, deathCheck, b.peek())
+	assert.NotZero(t, b.control.deaths.Load())
+}
+
+// The holder of the order lock may be about to append: see wakeLosers.
+func TestPeekWaitsForAnAppend(t *testing.T) {
+	holder, waiters := openWaiters(t, 1)
+	b := waiters[0]
+	b.control.closing.Store(true) // lock now fails
+	holder.control.lock()
+	defer holder.control.unlock()
+	assert.Zero(t, b.peek())
+}
+
+func TestPollFindsTheDeathThatPeekFound(t *testing.T) {
+	holder, waiters := openWaiters(t, 1)
+	b := waiters[0]
+	require.NoError(t, holder.Close())
+	b.control.deaths.Store(0)
+	assert.Zero(t, b.peek())
+	_, dead := b.poll()
+	assert.Len(t, dead, 1)
+}
