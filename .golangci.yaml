@@ -1,7 +1,7 @@
 # The configuration of `make lint`.
 version: "2"
 run:
-  build-tags: [root, external, long, spin]
+  build-tags: [root, external, long, spin, previous]
 linters:
   default: none
   enable: [depguard, errcheck, exhaustive, forbidigo, funlen, gochecknoglobals, gochecknoinits, gocritic, govet, lll,

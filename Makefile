@@ -16,8 +16,8 @@ RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)
 # The suite's flags in ARGS, as lockd-jepsen run spells them.
 RUN_ARGS = $(subst --duration,--time,$(subst --report,--out,$(patsubst -%,--%,$(ARGS:--%=-%))))
 
-.PHONY: build run install test test-full test-race test-system jepsen spec faults fuzz bench nightly
-.PHONY: coverage compile-race lint lint-adapters apidiff fmt proto deps package release clean help
+.PHONY: build run install test test-full test-race test-upgrade test-system jepsen spec faults fuzz
+.PHONY: bench nightly coverage compile-race lint lint-adapters apidiff fmt proto deps package release clean help
 
 build: ## build bin/lockd and bin/lockd-jepsen
 	@.ci/build ./cmd/lockd ./cmd/lockd-jepsen
@@ -61,10 +61,13 @@ test-race: build ## the concurrent packages under the race detector; needs a C c
 compile-race:
 	CGO_ENABLED=1 go list -race -test -deps -export ./fsm $(RACED) >/dev/null
 
-test-system: build ## upgrades, and real processes under kills, pauses and partitions (root; make deps)
+test-upgrade: ## compare the state machine with the previous release's, and test levels; needs git history
+	go test -tags=previous -vet=off -count=1 -timeout=30m -run=TestPreviousRelease ./fsm $(ARGS)
 	go test -tags=nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
 		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap \
 		./cluster/internal/replication/forward ./lockapi/local
+
+test-system: build ## real processes under upgrades, kills, pauses and partitions (root; make deps)
 	go test -tags=root -vet=off -count=1 -parallel=8 -timeout=40m \
 		./test/system ./test/kit/netns ./test/kit/volume ./jepsen/internal/blackbox $(ARGS)
 	go test -tags=root -vet=off -count=1 -run=Container ./lockapi/local

@@ -172,5 +172,5 @@ func TestMain(m *testing.M) {
 		}
 	}
 	flag.Parse()
-	os.Exit(m.Run())
+	os.Exit(runWithTraces(m))
 }

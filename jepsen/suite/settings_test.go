@@ -20,7 +20,7 @@ type setting struct {
 var settings = []setting{
 	{"certificates", func(_ *testing.T, r *testbed.Rig, _ string) error { return r.Encrypt() }},
 	{"versions", func(t *testing.T, r *testbed.Rig, _ string) error {
-		r.SwitchTo(servers.NextLevel(t))
+		r.SwitchBetween(servers.PreviousRelease(t), servers.NextLevel(t))
 		return nil
 	}},
 	{together, prepareTogether},

@@ -16,8 +16,24 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/redistest"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
+
+// These tests upgrade from the previous release to this tree, with one more feature level.
+
+// builds returns the two programs.
+func builds(t *testing.T) (previous, next string) {
+	return servers.PreviousRelease(t), servers.NextLevel(t)
+}
+
+// startWith starts a cluster whose nodes run these programs, in turn.
+func (c *cluster) startWith(programs ...string) {
+	for i, n := range c.nodes {
+		n.Program = programs[i%len(programs)]
+	}
+	c.start()
+}
 
 // change restarts a node with another build.
 func (n *node) change(program string) {
@@ -78,19 +94,17 @@ func useNextLevel(t *testing.T, url string) error {
 		Specs: []api.LockSpec{backend.Exclusive("next-level")},
 	})
 	require.NoError(t, err)
-	require.Equal(t, r.Status != api.StatusLevel, opened.Value > 0,
-		"want the result of an open to change exactly when the new command is accepted")
 	return backend.ErrorOf(r)
 }
 
-// A cluster of this build is upgraded to the next level node by node, rolled back, upgraded again,
-// and finalized, while old and new clients work. No client fails, and one lock stays held
+// A cluster of the previous release is upgraded node by node, rolled back, upgraded again, and
+// finalized, while old and new clients work. No client fails, and one lock stays held
 // throughout. Afterwards the old build is rejected, and says why.
 func TestRollingUpgrade(t *testing.T) {
-	first, next := binary, servers.NextLevel(t)
+	first, next := builds(t)
 	t.Parallel()
 	c := prepareCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
-	c.start()
+	c.startWith(first)
 	holder, token, release := c.holdingRun("kept", "30s")
 	url := "lockd://" + c.endpoints()
 	runs, stop := workers(t, url, next, first)
@@ -108,7 +122,7 @@ func TestRollingUpgrade(t *testing.T) {
 	last := c.nodes[2]
 	last.change(first)
 	if out, err := lockd(t.Context(), "upgrade", "finalize", "--endpoints", c.nodes[0].Address); err == nil ||
-		!strings.Contains(err.Error(), fmt.Sprintf("n3 runs a build that only supports level %d", api.LevelLatest)) {
+		!strings.Contains(err.Error(), "n3 runs a build that only supports level") {
 		t.Errorf("finalize with an older node: %v\n%s", err, out)
 	}
 	if out, _ := lockd(t.Context(), "doctor", "--endpoints", c.endpoints()); !strings.Contains(out,
@@ -140,7 +154,7 @@ func TestRollingUpgrade(t *testing.T) {
 	empty.Program = first
 	empty.boot()
 	if code := empty.wait(t); code != 70 || !strings.Contains(empty.Stderr.String(),
-		fmt.Sprintf("this build of lockd only supports level %d: install", api.LevelLatest)) {
+		fmt.Sprintf("feature level %d, and this build of lockd only supports level", api.LevelLatest+1)) {
 		t.Errorf("a new node of the first build exits %d:\n%s", code, tail(empty.Stderr.String(), 30))
 	}
 	stop()
@@ -154,13 +168,12 @@ func TestRollingUpgrade(t *testing.T) {
 // Two builds form one cluster at the lower level, whichever of them leads, and serve each other's
 // clients.
 func TestClusterOfTwoBuilds(t *testing.T) {
-	next := servers.NextLevel(t)
+	first, next := builds(t)
 	t.Parallel()
 	c := prepareCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
-	c.nodes[0].Program = next
-	c.start()
+	c.startWith(next, first, first)
 	url := "lockd://" + c.endpoints()
-	runs, stop := workers(t, url, binary, next)
+	runs, stop := workers(t, url, first, next)
 	for _, n := range c.nodes[:2] {
 		mustLockd(t, "members", "transfer", "--to", n.ID, "--endpoints", c.endpoints())
 		c.nodes[2].change(n.Program) // on the other build's data directory
@@ -173,14 +186,15 @@ func TestClusterOfTwoBuilds(t *testing.T) {
 	}
 }
 
-// A cluster of the next level restores a backup that this build saved from its own cluster.
+// A cluster of the next level restores a backup of the previous release.
 func TestRestoreBackupOfOlderBuild(t *testing.T) {
-	next, c := servers.NextLevel(t), prepareCluster(t)
+	first, next := builds(t)
 	t.Parallel()
-	c.start()
+	c := prepareCluster(t)
+	c.startWith(first)
 	holder, before, _ := c.holdingRun("x", "30s")
 	backup := filepath.Join(t.TempDir(), "backup")
-	mustLockd(t, "snapshot", "save", backup, "--endpoints", c.endpoints())
+	kit.Run(t, first, "snapshot", "save", backup, "--endpoints", c.endpoints())
 	holder.Kill()
 	for _, n := range c.nodes {
 		n.Kill()
@@ -196,25 +210,34 @@ func TestRestoreBackupOfOlderBuild(t *testing.T) {
 	require.NoError(t, useNextLevel(t, "lockd://"+c.endpoints()))
 }
 
-// Both builds share a local:// directory that the older one has started. The older one stays
-// out of one that the newer has started, and does not damage it.
+// Both builds share a local:// directory, even if the newer one has started it. The older one stays
+// out of a directory that was started at a higher level, and does not damage it.
 func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
-	first, next, url := binary, servers.NextLevel(t), "local://"+t.TempDir()
+	first, next := builds(t)
 	t.Parallel()
-	kit.Run(t, first, "run", "--backend", url, "x", "--", "true")
+	url, level := "local://"+t.TempDir(), fmt.Sprint("?level=", api.LevelLatest+1)
+	kit.Run(t, next, "run", "--backend", url, "x", "--", "true")
 	runs, stop := workers(t, url, next, first)
 	kit.WaitFor(t, "both builds to work", func() bool { return runs() > 20 })
 	out, err := exec.Command(next, "run", "--backend", url, "next-level", "--", "true").CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "delete it") {
-		t.Errorf("a feature of the new level: %v, want advice to delete the directory\n%s", err, out)
+	if err == nil || !strings.Contains(string(out), level) {
+		t.Errorf("a feature of the new level: %v, want advice to add %s\n%s", err, level, out)
 	}
 	stop()
 
 	url = "local://" + t.TempDir()
-	kit.Run(t, next, "run", "--backend", url, "x", "--", "true")
+	kit.Run(t, next, "run", "--backend", url+level, "x", "--", "true")
 	out, err = exec.Command(first, "run", "--backend", url, "x", "--", "true").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), api.ErrLevel.Error()) {
 		t.Errorf("the older build: %v, want a refusal\n%s", err, out)
 	}
 	kit.Run(t, next, "run", "--backend", url, "next-level", "--", "true")
+}
+
+func TestRedisServerOfTwoBuilds(t *testing.T) {
+	first, next := builds(t)
+	t.Parallel()
+	runs, stop := workers(t, redistest.Start(t, false).URL(), next, first)
+	kit.WaitFor(t, "both builds to work", func() bool { return runs() > 20 })
+	stop()
 }

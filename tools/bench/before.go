@@ -95,7 +95,7 @@ func before(ctx context.Context, e *bench.Env) error {
 
 // bothBuilds returns the builds of a commit and of this tree.
 func bothBuilds(ctx context.Context, e *bench.Env, commit string) (earlier, now *build, err error) {
-	binary, err := buildCommit(ctx, commit, e.Dir)
+	binary, err := buildCommit(ctx, commit)
 	if err != nil {
 		return nil, nil, err
 	}

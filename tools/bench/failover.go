@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 	"github.com/lockd-io/lockd/test/kit/installed"
+	"github.com/lockd-io/lockd/test/kit/revision"
 	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
@@ -45,7 +46,7 @@ func failover(ctx context.Context, e *bench.Env) error {
 	if err != nil {
 		return err
 	}
-	source, err := extractCommit(ctx, *commit, e.Dir)
+	source, err := revision.Source(ctx, *commit)
 	if err != nil {
 		return err
 	}

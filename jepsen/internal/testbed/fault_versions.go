@@ -12,9 +12,14 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// SwitchTo names a build of lockd with a higher feature level. Nodes can switch between that build
-// and the one that forms the cluster, because the upgrade is never finalized. Call it before Start.
-func (r *Rig) SwitchTo(newer string) { r.newer = newer }
+// SwitchBetween names two builds of lockd. The older one forms the cluster. Nodes can then switch
+// between the two, because the upgrade is never finalized. Call it before Start.
+func (r *Rig) SwitchBetween(older, newer string) {
+	r.older, r.newer = older, newer
+	for _, n := range r.Nodes {
+		n.Program = older
+	}
+}
 
 func versionFaults() []Fault {
 	possible := func(r *Rig) error {
@@ -32,7 +37,7 @@ func versionFaults() []Fault {
 	}
 }
 
-// changeVersions switches nodes between the current and the newer build until it is undone, using
+// changeVersions switches nodes between the older and the newer build until it is undone, using
 // SIGKILL half of the time. Each node keeps its last version, so that later faults hit a
 // mixed-version cluster.
 func changeVersions(who selector) func(context.Context, *Rig, *rand.Rand) (func() error, string, error) {
@@ -62,7 +67,7 @@ func (r *Rig) changeVersion(ctx context.Context, n *Node, end syscall.Signal) er
 	n.stop(end, stopTimeout)
 	n.mu.Lock()
 	if n.Program == r.newer {
-		n.Program = r.binary
+		n.Program = r.older
 	} else {
 		n.Program = r.newer
 	}

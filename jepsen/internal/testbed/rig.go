@@ -30,8 +30,9 @@ type Rig struct {
 	dir     string
 	binary  string
 	net     *netns.Network // host 0 runs the clients
-	newer   string         // a build of lockd with a higher feature level: see SwitchTo
-	trust   *trust         // see Encrypt; nil without TLS
+	older   string         // see SwitchBetween
+	newer   string
+	trust   *trust // see Encrypt; nil without TLS
 
 	rootless bool        // see NewRootless
 	ports    []io.Closer // claims on loopback ports

@@ -1,6 +1,7 @@
 package servers
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/revision"
 )
 
 // Program returns the absolute path of the lockd under test: $TEST_LOCKD, which make sets, or else
@@ -45,11 +48,20 @@ func GoDriver(t testing.TB) string {
 }
 
 // NextLevel returns the absolute path of this tree's lockd with one more feature level, for upgrade
-// tests: see fsm/level_next.go. It recompiles nearly everything, so -short tests must not call it.
+// tests: see fsm/api/level_next.go. It recompiles nearly everything, so -short tests must not call it.
 func NextLevel(t testing.TB) string {
 	t.Helper()
 	program, err := buildNextLevel()
 	require.NoError(t, err, "build lockd with -tags=nextlevel")
+	return program
+}
+
+// PreviousRelease returns the absolute path of the previous release's lockd. That needs the git
+// history and a complete build, so only tests with a build tag may call it.
+func PreviousRelease(t testing.TB) string {
+	t.Helper()
+	program, err := buildPrevious()
+	require.NoError(t, err, "build the previous release")
 	return program
 }
 
@@ -77,10 +89,23 @@ var (
 	buildNextLevel = sync.OnceValues(func() (string, error) {
 		return build("lockd-next", "cmd/lockd", "-tags=nextlevel")
 	})
+	buildPrevious = sync.OnceValues(func() (string, error) {
+		source, err := revision.FindPreviousRelease()
+		if err != nil {
+			return "", err
+		}
+		return buildFrom(source, "lockd-previous", "cmd/lockd")
+	})
 )
 
-// build builds into bin, because no test could remove a temporary directory that all share.
+// build builds a program of this tree.
 func build(name, dir string, flags ...string) (string, error) {
+	return buildFrom("", name, dir, flags...)
+}
+
+// buildFrom builds a program from a source tree, or from this one if source is empty. It builds
+// into this tree's bin, because no test could remove a temporary directory that all share.
+func buildFrom(source, name, dir string, flags ...string) (string, error) {
 	out, err := exec.Command("go", "list", "-m", "-f={{.Dir}}", "github.com/lockd-io/lockd").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the module: %w", err)
@@ -88,7 +113,7 @@ func build(name, dir string, flags ...string) (string, error) {
 	root := strings.TrimSpace(string(out))
 	program := filepath.Join(root, "bin", "test", name)
 	partial := fmt.Sprint(program, ".", os.Getpid()) // another test process might be running program
-	args := slices.Concat([]string{"build", "-C", root}, flags, []string{"-o", partial, "./" + dir})
+	args := slices.Concat([]string{"build", "-C", cmp.Or(source, root)}, flags, []string{"-o", partial, "./" + dir})
 	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w\n%s", err, out)
 	}
