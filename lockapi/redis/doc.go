@@ -49,6 +49,7 @@
 //
 //   - Every response follows a recent renewal of the session's keys. Enforced by lockFresh.
 //   - A script that fails has announced nothing that it has not written. Enforced by scripts.go.
+//   - No release removes a hold that it cannot parse. Enforced by layout.go.
 //   - A delayed script or handoff affects no later hold. Enforced by identify, handedOff and
 //     renewScript.
 //   - The remaining keys of a lost grant outlast its local lease. Enforced by lose.

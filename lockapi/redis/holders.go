@@ -2,7 +2,6 @@ package redis
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"sync"
 	"time"
@@ -10,13 +9,14 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A holder is one hold of a name, as stored in Redis.
 type holder struct {
-	id    string // for a non-lockd key, its value
+	id    string // if it does not parse, the key's value or the hash field
 	want  api.LockSpec
-	token api.Token // 0 for a non-lockd key
+	token api.Token // 0 if it does not parse
 	life  time.Duration
 }
 
@@ -74,18 +74,16 @@ func (s *server) readHolders(ctx context.Context, names []string) (map[string][]
 	}
 	all := make(map[string][]holder)
 	for i, name := range names {
-		life := max(0, lives[i].Val())
+		whole := holder{id: values[i].Val(), want: backend.Exclusive(name), life: max(0, lives[i].Val())}
 		fields := hashes[i].Val()
-		switch limit, shared := fields[limitField]; {
-		case shared:
-			all[name] = parseHolders(name, limit, fields, clock.Val())
+		switch limit := parseNumbers(limitPattern, fields[limitField]); {
+		case limit != nil:
+			all[name] = parseHolders(whole, api.Permits(limit[0]), fields, clock.Val())
 		case values[i].Err() != redis.Nil: // a key of another type also counts as a lock, with no value
-			p := holder{id: values[i].Val(), life: life, want: api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive}}
-			if at := strings.LastIndexByte(p.id, ':') + 1; strings.HasPrefix(p.id, mark) {
-				_, _ = fmt.Sscan(p.id[at:], &p.token)
-				p.id = p.id[:at]
+			if id, token, ok := parseExclusive(whole.id); ok {
+				whole.id, whole.token = id, token
 			}
-			all[name] = []holder{p}
+			all[name] = []holder{whole}
 		}
 	}
 	return all, nil
@@ -101,28 +99,33 @@ func firstError(commands []redis.Cmder) error {
 	return nil
 }
 
-// parseHolders parses the hash of a shared lock or a semaphore.
-func parseHolders(name, limit string, fields map[string]string, now time.Time) []holder {
-	want := api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Shared}
-	if limit != "0" {
-		want.Kind, want.Mode = api.KindSemaphore, api.Counted
-		_, _ = fmt.Sscan(limit, &want.Limit)
+// parseHolders parses the hash of a shared lock or a semaphore. whole describes its key. A field
+// that does not parse holds all of the name, for as long as the key lives.
+func parseHolders(whole holder, limit api.Permits, fields map[string]string, now time.Time) (all []holder) {
+	if limit > 0 {
+		whole.want = api.LockSpec{
+			Name: whole.want.Name, Kind: api.KindSemaphore, Mode: api.Counted, Permits: limit, Limit: limit,
+		}
 	}
-	var all []holder
 	for id, value := range fields {
-		p := holder{id: id, want: want}
-		var ends int64
-		var permits api.Permits
-		if n, _ := fmt.Sscan(value, &ends, &permits, &p.token); n != 3 {
-			continue // the limit
+		if id == limitField {
+			continue
 		}
-		if want.Kind == api.KindSemaphore {
-			p.want.Permits = permits
+		p := whole
+		p.id = id
+		if parsed := parseNumbers(sharedPattern, value); parsed != nil {
+			p.life = time.UnixMilli(parsed[0]).Sub(now)
+			if p.life <= 0 {
+				continue
+			}
+			p.token = api.Token(parsed[2])
+			if limit > 0 {
+				p.want.Permits = api.Permits(parsed[1])
+			} else {
+				p.want.Mode = api.Shared
+			}
 		}
-		p.life = time.UnixMilli(ends).Sub(now)
-		if p.life > 0 {
-			all = append(all, p)
-		}
+		all = append(all, p)
 	}
 	return all
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // Inspect implements backend.Backend. Holders are read from Redis, even if q.Stale is set. For
-// other processes it shows the label (for non-lockd clients, the key's value as the owner) and no
-// waiters. Lists include only names that lockd holds.
+// other processes it shows the label (for a hold that it cannot parse, its text as the owner) and
+// no waiters. Lists include only names that lockd holds.
 func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if err := ctx.Err(); err != nil {
 		return backend.View{}, fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)
@@ -82,7 +82,7 @@ func (b *Backend) view(of string, parts []holder) api.LockView {
 		v := api.HolderView{
 			Mode: p.want.Mode, Permits: p.want.Permits, Count: 1, Token: p.token, Expires: api.Duration(p.life),
 		}
-		if fields := strings.SplitN(p.id, ":", 4); len(fields) == 4 && strings.HasPrefix(p.id, mark) {
+		if fields := strings.SplitN(p.id, ":", 4); len(fields) == 4 && p.token != 0 {
 			v.Label = strings.TrimSuffix(fields[3], ":")
 			if fields[1] == minHoldOwner {
 				v.Owner = "min hold"
@@ -90,7 +90,7 @@ func (b *Backend) view(of string, parts []holder) api.LockView {
 		} else {
 			v.Owner = p.id
 		}
-		if strings.HasPrefix(p.id, mark+b.process+":") {
+		if p.token != 0 && strings.HasPrefix(p.id, b.own()+":") {
 			at := slices.IndexFunc(n.holds, func(h *hold) bool { return h.id == p.id })
 			if at < 0 {
 				continue // released in the meantime

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -100,9 +99,7 @@ func (b *Backend) onMessage(name, message string) {
 	switch {
 	case name != b.own():
 		b.wake(name)
-	case message != "":
-		b.accept(message)
-	default: // earlier messages were missed
+	case !b.accept(message): // earlier messages were missed, or this one does not parse
 		for _, a := range b.positions {
 			a.wakeUp()
 		}
@@ -110,24 +107,24 @@ func (b *Backend) onMessage(name, message string) {
 }
 
 // accept wakes an acquire to take the name that was handed off to it, or to compete for it if the
-// token is 0. If the acquire was abandoned, the name is released immediately. b.mu is held.
-func (b *Backend) accept(message string) {
+// token is 0. If the acquire was abandoned, the name is released immediately. It reports whether
+// the message is a handoff to this process. b.mu is held.
+func (b *Backend) accept(message string) bool {
 	key, value, _ := strings.Cut(message, "\x00")
-	at := strings.LastIndexByte(value, ':') + 1
-	token, err := strconv.ParseUint(value[at:], 10, 64)
+	id, token, parsed := parseExclusive(value)
 	name, ours := strings.CutPrefix(key, b.masters[0].prefix)
-	if err != nil || !ours || name == "" {
-		return // not sent by lockd
+	if !parsed || !ours || name == "" || !strings.HasPrefix(id, b.own()+":") {
+		return false
 	}
-	id := value[:at]
 	a := b.positions[id]
 	if a == nil {
 		b.releaseLater([]*hold{{want: api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive}, id: id}})
 		b.flush()
-		return
+		return true
 	}
 	if a.position.id == id { // otherwise it already holds the name
-		a.position.handed = max(a.position.handed, api.Token(token))
+		a.position.handed = max(a.position.handed, token)
 		a.wakeUp()
 	}
+	return true
 }

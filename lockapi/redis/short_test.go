@@ -30,6 +30,7 @@ func TestShortPaths(t *testing.T) {
 	keys := [][]any{
 		{"ping"}, {"set", "x", "theirs"}, {"set", "x", ownID + "7"}, {"set", "x", "lockd:OWN:12::7"}, {"lpush", "x", "a"},
 		{"hset", "x", limitField, 0, ownID, future + " 1 7"}, {"hset", "x", limitField, 0, waiterID, "1 1 7"},
+		{"set", "x", ownID + "7" + appended}, {"set", "x", ownID + "7x"},
 	}
 	queues := [][]any{
 		{"ping"}, {"set", "lockd:queue:x", "not a queue"}, {"hset", "lockd:queue:x", waiterID, "1 1 60000"},
@@ -41,7 +42,7 @@ func TestShortPaths(t *testing.T) {
 			for short, calls := range shortPathCalls() {
 				whole := map[string]string{acquireFree: acquireScript, releaseUnwanted: releaseScript}[short]
 				for _, c := range calls {
-					want := effectOf(t, client, strings.TrimPrefix(whole, short), c, key, queue)
+					want := effectOf(t, client, strings.Replace(whole, short, "", 1), c, key, queue)
 					require.Equal(t, want, effectOf(t, client, whole, c, key, queue), "%v, %v, %v", key, queue, c)
 				}
 			}

@@ -1,0 +1,98 @@
+package redis
+
+import (
+	"regexp"
+	"strconv"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+// The keys and messages are a format, which docs/internals/stores.md specifies. This file has its
+// parsers: those of the scripts, and the same for Go.
+//
+// # Safety
+//
+// Invariant: a hold or a queue entry that does not parse keeps its name from being granted until
+// its key expires. No script deletes it, overwrites it or shortens its key's TTL, and a script that
+// updates a value keeps the fields that a later release has appended.
+//
+// Assumptions:
+//
+//   - A script changes only what it has parsed. Enforced by numbers and records.
+//   - A key's TTL only grows, and a key without one gets none. Enforced by times.
+//   - No request that such an entry blocks extends its key. Enforced by acquireScript.
+//   - A later release appends only what is safe to ignore, and changes lockd:limit to keep readers
+//     out, since a reader that joins many others does not read their fields. Left to that release:
+//     "Extend a layout" in docs/internals/stores.md.
+const (
+	// numbers defines number, which returns a text's leading digits and the fields appended to
+	// them, or nothing. Every value ends that way. Lua cannot count beyond 16 digits. It also
+	// defines counter, which parses the last of KEYS.
+	numbers = `
+local function number(text)
+  if type(text) ~= 'string' then return end
+  local digits, appended = string.match(text, '^(%d+)(.*)$')
+  if digits and #digits <= 16 and (appended == '' or string.sub(appended, 1, 1) == ' ') then
+    return digits, appended
+  end
+end
+local function counter()
+  local last, appended = number(redis.call('GET', KEYS[#KEYS]) or '0')
+  if not last then error('lockd cannot parse the token counter ' .. KEYS[#KEYS]) end
+  return last, appended
+end
+local function tokenOf(value, id) -- if the value is id's exclusive hold
+  if type(value) == 'string' and string.sub(value, 1, #id) == id then return number(string.sub(value, #id + 1)) end
+end
+`
+	// records defines the parsers of the hashes' values. Each returns three numbers and the appended
+	// fields, or nothing.
+	records = `
+local function record(text)
+  if type(text) ~= 'string' then return end
+  local first, second, rest = string.match(text, '^(%d+) (%d+) (.*)$')
+  local third, appended = number(rest)
+  if third then return first, second, third, appended end
+end
+local function waiter(field, text)
+  local since, ends, life, appended = record(text)
+  local named = field == 'others' or string.match(field, '^lockd:%w+:[^:]+:.*:$')
+  if since and named and string.sub(life, 1, 1) ~= '0' then return since, ends, life, appended end -- SET would fail
+end
+`
+)
+
+// numberPattern is number in the scripts.
+const numberPattern = `(\d{1,16})(?: .*)?$`
+
+var (
+	exclusivePattern = regexp.MustCompile(`(?s)^(lockd:[[:alnum:]]+:[^:]+:.*:)(\d{1,16})(?: [^:]*)?$`)
+	limitPattern     = regexp.MustCompile(`(?s)^` + numberPattern)
+	sharedPattern    = regexp.MustCompile(`(?s)^(\d+) (\d+) ` + numberPattern)
+)
+
+// parseExclusive parses an exclusive hold, in a key or in a handoff message.
+func parseExclusive(value string) (id string, token api.Token, ok bool) {
+	match := exclusivePattern.FindStringSubmatch(value)
+	if match == nil {
+		return "", 0, false
+	}
+	n, err := strconv.ParseUint(match[2], 10, 64)
+	return match[1], api.Token(n), err == nil
+}
+
+// parseNumbers returns the numbers that a pattern captures, or nil if the value does not parse.
+func parseNumbers(pattern *regexp.Regexp, value string) (all []int64) {
+	match := pattern.FindStringSubmatch(value)
+	if match == nil {
+		return nil
+	}
+	for _, digits := range match[1:] {
+		n, err := strconv.ParseInt(digits, 10, 64)
+		if err != nil {
+			return nil
+		}
+		all = append(all, n)
+	}
+	return all
+}
