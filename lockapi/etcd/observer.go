@@ -41,11 +41,7 @@ func (o *observer) add(name string, kv *mvccpb.KeyValue) {
 			Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.TTLMax, Label: c.Label,
 		})
 	}
-	token := c.Token
-	if token == 0 {
-		token = api.Token(kv.ModRevision)
-	}
-	o.state.UseTokens([]api.Token{token}, 0)
+	o.state.UseTokens([]api.Token{api.Token(kv.ModRevision)}, 0)
 	enterAs(c.want(name), func(w api.LockSpec) api.Result {
 		o.sessions[id]++
 		return o.apply(api.Command{

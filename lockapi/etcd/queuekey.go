@@ -27,7 +27,8 @@ type queueKey struct {
 	ended   api.Index // the entry after which it is deleted, or 0
 }
 
-// A content is the value of a queue key, which other processes read.
+// A content is the value of a queue key, which other processes and releases read. It is a format:
+// see docs/internals/stores.md.
 type content struct {
 	Process string      `json:"process"`         // the process that uses the session
 	Owner   string      `json:"owner,omitempty"` // within the session, whose ID is the key's lease
@@ -35,8 +36,6 @@ type content struct {
 	Mode    api.Mode    `json:"mode"`
 	Permits api.Permits `json:"permits,omitempty"`
 	Limit   api.Permits `json:"limit,omitempty"`
-
-	Token api.Token `json:"token,omitempty"` // if held, and different from the key's mod revision
 }
 
 // want returns the spec that the key requests.
@@ -46,6 +45,13 @@ func (c *content) want(name string) api.LockSpec {
 		w.Kind = api.KindSemaphore
 	}
 	return w
+}
+
+// valid reports whether this release could have written c.
+func (c *content) valid() bool {
+	w := c.want("any")
+	return w.Validate(nil).Status == 0 &&
+		api.ValidText(c.Owner, api.OwnerSizeMax) && api.ValidText(c.Label, api.LabelSizeMax)
 }
 
 // newQueueKeys returns a queue key for each of an acquire's names. b.mu is held.
@@ -85,10 +91,23 @@ func (b *Backend) isOurs(kv *mvccpb.KeyValue) bool {
 	return c.Process == b.process || b.keys[string(kv.Key)] != nil
 }
 
-// contentOf parses a key's value. Any other value comes from a plain etcd client, whose locks are
-// exclusive.
+// contentOf parses a key's value, and ignores unknown fields. Any other value, from a plain etcd
+// client or a later release, requests the whole name.
+//
+// # Safety
+//
+// Invariant: a key whose value does not parse excludes every key behind it until it is deleted.
+// This process never changes that key or its lease.
+//
+// Assumptions:
+//
+//   - The state machine accepts every content that parses. Enforced by valid.
+//   - A process writes only its own queue keys, and a handoff keeps their values. Enforced by
+//     newQueueKeys and handOver.
+//   - A later release adds only fields that are safe to ignore. Left to that release:
+//     "Extend a layout" in docs/internals/stores.md.
 func contentOf(kv *mvccpb.KeyValue) (c content, ours bool) {
-	if err := json.Unmarshal(kv.Value, &c); err != nil || c.Mode == 0 {
+	if err := json.Unmarshal(kv.Value, &c); err != nil || !c.valid() {
 		return content{Mode: api.Exclusive}, false
 	}
 	return c, true

@@ -11,6 +11,7 @@ import (
 )
 
 // tokenKey is the key that is written to draw a token, after the prefix. It is in no queue.
+// Only its revision matters: no release may store anything in it.
 const tokenKey = "lockd:token"
 
 // withTokens has the state machine assign these tokens to the holds that start in do. b.mu is held.
