@@ -53,6 +53,16 @@
 //   - The name stays taken until then, under any leader. Enforced by fsm.State.revoke.
 //   - A replica extends no deadline. Enforced by takeScript, which writes whenever it succeeds.
 //
+// Invariant: the mirror never changes a key that it cannot parse, or that key's TTL. It keeps the
+// fields that a later release has appended to a turn or added to a hash.
+//
+// Assumptions:
+//
+//   - A guarded key that does not parse counts as another client's lock. Enforced by turnOf.
+//   - A hash or a counter that does not parse is skipped. Enforced by publishScript.
+//   - A later release adds only fields that are safe to ignore. Left to that release:
+//     "Extend a layout" in docs/internals/stores.md.
+//
 // # How it works
 //
 // All state is in the state machine and in Redis. Each change marks a name. For a marked name, the

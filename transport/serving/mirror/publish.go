@@ -77,7 +77,7 @@ func (p *publisher) write(ctx context.Context, notices []notice) error {
 		return err
 	}
 	p.counters.published.Add(uint64(written))
-	if count <= p.count {
+	if count != 0 && count <= p.count { // without a counter, only the periodic sweep repairs a loss
 		p.published.missed.Store(true)
 	}
 	p.count, p.checkDue = count, false

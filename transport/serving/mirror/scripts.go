@@ -4,13 +4,14 @@ package mirror
 // roll back: no script publishes a message, and the caller retries all of its keys.
 
 // turnOf is the preamble of the key scripts. It returns a value's turn if this cluster wrote it.
-// ARGV[1] is the prefix of the cluster's values. Any other value or key type belongs to another
-// client.
+// ARGV[1] is the prefix of the cluster's values. A later release can append fields after a space.
+// Any other value or key type belongs to another client.
 const turnOf = `
 local own = ARGV[1]
 local function turnOf(value)
   if type(value) == 'string' and string.sub(value, 1, #own) == own then
-    return tonumber(string.sub(value, #own + 1))
+    local turn = string.match(string.sub(value, #own + 1) .. ' ', '^(%d+) ')
+    return turn and tonumber(turn)
   end
 end
 `
@@ -36,7 +37,7 @@ for i, key in ipairs(KEYS) do
     responses[i] = 1
   elseif before and before < tonumber(turn) then
     responses[i] = 2
-  elseif value == own .. turn then
+  elseif before == tonumber(turn) then
     responses[i] = 3
   else
     responses[i] = 4
@@ -65,28 +66,30 @@ return dropped`
 // log. KEYS: the counter, then the hashes. ARGV: the TTL in ms, the cluster, then eight fields for
 // each hash. A free name keeps its last holder's token. It returns the number of hashes written,
 // and the counter. A retry increments that again, which is harmless.
+//
+// It leaves a key that does not parse to expire, and returns 0 for such a counter.
 const publishScript = `
 local written = 0
 for i = 2, #KEYS do
   local key = KEYS[i]
   local index, token, holders, label, owner, mode, permits, limit = unpack(ARGV, 8 * i - 13, 8 * i - 6)
   local last = redis.pcall('HMGET', key, 'cluster', 'index')
-  if not last.err and (last[1] ~= ARGV[2] or (tonumber(last[2]) or 0) <= tonumber(index)) then
+  local known = not last.err and last[1] and last[2] and string.match(last[2], '^%d+$')
+  if known and (last[1] ~= ARGV[2] or tonumber(last[2]) <= tonumber(index))
+    or not known and redis.call('PTTL', key) == -2 then
     redis.call('HSET', key, 'cluster', ARGV[2], 'index', index, 'holders', holders, 'label', label,
-      'owner', owner, 'mode', mode, 'permits', permits, 'limit', limit)
-    if token ~= '0' then
-      redis.call('HSET', key, 'token', token)
-    end
+      'owner', owner, 'mode', mode, 'permits', permits, 'limit', limit, unpack(token ~= '0' and {'token', token} or {}))
     redis.call('PEXPIRE', key, ARGV[1])
     written = written + 1
   end
 end
-local count = redis.call('INCR', KEYS[1])
+local count = redis.pcall('INCR', KEYS[1])
+if type(count) ~= 'number' then return {written, 0} end
 redis.call('PEXPIRE', KEYS[1], ARGV[1])
 return {written, count}`
 
 // probeScript runs the other scripts on keys that are no lock's, and leaves none behind. KEYS:
-// ARGV[1] guarded keys, then pairs of a counter and a hash. It also makes the reads whose errors
+// ARGV[1] guarded keys, then pairs of a counter and a hash. It also makes the calls whose errors
 // those scripts take for another client's key.
 const probeScript = `
 local function take(KEYS, ARGV)` + takeScript + ` end
@@ -102,6 +105,7 @@ for i = 1, guarded do
 end
 for i = guarded + 1, #KEYS, 2 do
   redis.call('HMGET', KEYS[i + 1], 'index')
+  redis.call('INCR', KEYS[i])
   publish({KEYS[i], KEYS[i + 1]}, {'0', '', '0', '0', '0', '', '', '', '0', '0'})
 end
 return 1`

@@ -35,6 +35,9 @@ func TestKeys(t *testing.T) {
 		{"lockd:c1:7", keyKept, true},
 		{"lockd:c1:10", keyInUse, false}, // a later turn, from a more up-to-date mirror
 		{"lockd:c1:6:x", keyInUse, false},
+		{"lockd:c1:0x6", keyInUse, false},
+		{"lockd:c1:-6", keyInUse, false},
+		{"lockd:c1:6 appended", keyPassed, true},
 		{"lockd:c2:6", keyInUse, false},
 		{"6", keyInUse, false},
 		{"theirs", keyInUse, false},

@@ -126,7 +126,7 @@ func arguments(keys []key, first ...any) (names []string, all []any) {
 }
 
 // publish writes notices, skipping those that are outdated. It also increments the node's counter,
-// and returns its new value as count.
+// and returns its new value as count, or 0 if it does not parse.
 func (s *server) publish(ctx context.Context, cluster, node string, all []notice) (written, count int64, err error) {
 	keys, arguments := []string{counterMark + cluster + ":" + node}, []any{publishedLife.Milliseconds(), cluster}
 	for i := range all {
