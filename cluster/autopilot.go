@@ -162,7 +162,7 @@ func (n pilotedNode) Facts() autopilot.Facts {
 	f.LastTerm, f.LastIndex = n.lastTerm(), api.Index(n.lastIndex())
 	var ranks map[string]int
 	if f.Leads {
-		ranks, f.Predecessors = n.members.View().Ranks(), n.machine.Predecessors()
+		ranks, f.Predecessors = n.members.View().Tiers(), n.machine.Predecessors()
 	}
 	for _, m := range n.members.Nodes() {
 		f.Members = append(f.Members, autopilot.Replica{

@@ -14,6 +14,7 @@
 //   - calls.go decides whom to call, and leave.go when the replica can exit.
 //   - form.go decides when to form a cluster, which is the only dangerous step.
 //   - lead.go collects the leader's view of the replicas, and plan.go maps it to the next step.
+//   - silence.go says when the leader gives up a member.
 //   - sound.go says which replicas can vote, ready.go when a deployment may proceed, and
 //     problems.go what an operator should repair.
 //   - end.go ends a cluster and suspends the leader, and rival.go settles which of two yields.

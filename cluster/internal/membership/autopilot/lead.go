@@ -25,7 +25,7 @@ func (s *State) updateTerm() {
 	if s.term == nil {
 		s.term = &term{
 			began:   s.now,
-			aliveAt: make(map[member.Ref]time.Duration), failedAt: make(map[member.Ref]time.Duration),
+			aliveAt: s.inheritedSilences(), failedAt: make(map[member.Ref]time.Duration),
 			prevails: make(map[member.ClusterID]bool),
 		}
 	}
@@ -134,6 +134,7 @@ func (s *State) fleet() *fleet {
 		if c := reports[m.Ref]; c != nil {
 			s.describe(&m, c)
 		}
+		m.Silent = s.silence(m.Ref)
 		m.Dead = !m.Alive && s.isDead(m)
 		f.replicas = append(f.replicas, m)
 		delete(reports, m.Ref)
@@ -168,16 +169,6 @@ func (s *State) describe(r *Replica, c *contact) {
 func (s *State) isStable(c *contact) bool {
 	//fault:unstable-replica-promoted true
 	return c.Uptime >= stableAfter*s.Interval
-}
-
-// isDead reports whether a silent member should be given up. The leader does not wait if the member
-// has said that it is leaving, or if the leader itself is running out of time.
-func (s *State) isDead(m Replica) bool {
-	silentSince := max(s.term.aliveAt[m.Ref], s.awake)
-	if m.Leaving != staying || s.leaving == LeavingNow {
-		return !s.within(silentSince, 1)
-	}
-	return !s.within(silentSince, deadAfter)
 }
 
 // dissolving returns a fleet in which every member is leaving, so that the planner ends the

@@ -3,6 +3,7 @@ package autopilot
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
@@ -208,16 +209,22 @@ func (f *fleet) compareDispensable(a, b Replica) int {
 	)
 }
 
-// transfer moves leadership from a leaving replica to the best-placed voter that remains. Ties go
-// to the one that has run longest.
+// transfer moves leadership from a leaving replica to a well-placed voter that remains. Ties go to
+// the one whose age differs most from the leader's. A rollout stops replicas by age, in either
+// direction, so it has already replaced that voter, or reaches it last.
 func (f *fleet) transfer() (_ planner.Step, ok bool) {
 	if f.count(func(r Replica) bool { return r.Leader && remains(r) }) > 0 {
 		return planner.Step{}, false
 	}
+	var leader Replica
+	if i := slices.IndexFunc(f.replicas, func(r Replica) bool { return r.Leader }); i >= 0 {
+		leader = f.replicas[i]
+	}
+	ageGap := func(r Replica) time.Duration { return (r.Uptime - leader.Uptime).Abs() }
 	successors := f.sorted(
 		func(r Replica) bool { return keepsVote(r) && r.Alive && r.CaughtUp && r.Eligible },
 		func(a, b Replica) int {
-			return cmp.Or(compareBool(b.Stable, a.Stable), cmp.Compare(a.Rank, b.Rank), cmp.Compare(b.Uptime, a.Uptime))
+			return cmp.Or(compareBool(b.Stable, a.Stable), cmp.Compare(a.Rank, b.Rank), cmp.Compare(ageGap(b), ageGap(a)))
 		},
 	)
 	if len(successors) == 0 {

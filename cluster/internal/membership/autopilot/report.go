@@ -90,6 +90,8 @@ type Replica struct {
 	Alive   bool    `json:"alive,omitempty"` // in contact with the leader
 	Leaving Leaving `json:"leaving,omitempty"`
 	Unsound string  `json:"unsound,omitempty"` // why it should not vote, or ""
+	// Silent is how long a member has been out of contact. See silence.go.
+	Silent time.Duration `json:"silent_ns,omitempty"`
 
 	// These are only for the planner.
 	Spare      bool          `json:"-"` // not in the configuration
@@ -99,7 +101,7 @@ type Replica struct {
 	Full       bool          `json:"-"` // it stores nothing, so it is no part of a quorum
 	Overdue    bool          `json:"-"` // it is handing over its vote, and might be killed soon
 	Stable     bool          `json:"-"` // it has run for longer than a process in a crash loop
-	Rank       int           `json:"-"` // how many voters would make a better leader
+	Rank       int           `json:"-"` // how many voters would make a clearly better leader
 	Uptime     time.Duration `json:"-"`
 	LeavingFor time.Duration `json:"-"`
 }

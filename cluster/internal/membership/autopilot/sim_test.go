@@ -277,8 +277,8 @@ func TestSimulation(t *testing.T) {
 func TestSimulationNeedsEveryRule(t *testing.T) {
 	t.Parallel()
 	for _, seed := range []uint64{
-		1, 7, 13, 19, 24, 31, 37, 39, 79, 85, 87, 91, 97, 109,
-		115, 133, 271, 296, 301, 307, 319, 380, 444, 533, 547, 2179,
+		1, 7, 13, 19, 21, 24, 31, 37, 39, 79, 85, 87, 91, 97, 109,
+		115, 133, 192, 225, 271, 296, 301, 307, 319, 380, 444, 533, 547, 2179,
 	} {
 		assert.Empty(t, simulate(seed, func(string, ...any) {}), "-seed=%d -histories=1", seed)
 	}

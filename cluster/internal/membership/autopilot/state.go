@@ -104,7 +104,8 @@ type State struct {
 	cluster    member.ClusterID // see Report.Cluster
 	leader     string           // see Report.Leader
 	roster     *Roster          // the last one from that cluster's leader, or nil
-	rosterAt   time.Duration
+	rosterAt   time.Duration    // when it came, or never once its sender might no longer lead
+	rosterCame time.Duration
 	attachedAt time.Duration // since when it has had a fresh roster
 	leaderAt   time.Duration // when this replica last had a leader
 	unledAt    time.Duration // when it was last without one for longer than an election
@@ -266,7 +267,7 @@ func (s *State) learnCluster(r *Report) {
 			s.attachedAt = s.now
 		}
 		s.leader, s.roster = r.Address, r.Roster
-		s.rosterAt, s.leaderAt = s.now, s.now
+		s.rosterAt, s.rosterCame, s.leaderAt = s.now, s.now, s.now
 	} else if r.Address == s.leader {
 		s.rosterAt = never
 	}

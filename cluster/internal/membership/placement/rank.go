@@ -133,6 +133,14 @@ func (v *View) priority(id string) int {
 // time. Voters that report nothing follow those that do, then come resting ones, and
 // unfit ones last.
 func (v *View) Ranks() map[string]int {
+	return v.ranks(func(a, than time.Duration) bool { return a+tie < than })
+}
+
+// Tiers is Ranks without the differences in commit time that a Judge would not act on. So a
+// successor can be chosen on other grounds within the best tier, and keeps the leadership.
+func (v *View) Tiers() map[string]int { return v.ranks(clearlyBetter) }
+
+func (v *View) ranks(faster func(a, than time.Duration) bool) map[string]int {
 	priorities, times := make(map[string]int), make(map[string]time.Duration)
 	for _, voter := range v.Voters {
 		priorities[voter.ID], times[voter.ID] = v.priority(voter.ID), v.CommitTime(voter.ID)
@@ -146,7 +154,7 @@ func (v *View) Ranks() map[string]int {
 	ranks := make(map[string]int)
 	for id, own := range priorities {
 		for other, priority := range priorities {
-			if priority > own || priority == own && times[other]+tie < times[id] {
+			if priority > own || priority == own && faster(times[other], times[id]) {
 				ranks[id]++
 			}
 		}

@@ -109,3 +109,12 @@ func TestRanks(t *testing.T) {
 		}
 	}
 }
+
+func TestTiersIgnoreSmallDifferences(t *testing.T) {
+	v := equals("abcde")
+	reports("b", func(r *Report) { r.Write = gainMin })(v)
+	reports("c", func(r *Report) { r.Write = 5 * gainMin })(v)
+	if ranks, tiers := v.Ranks(), v.Tiers(); ranks["b"] == 0 || tiers["b"] != 0 || tiers["c"] == 0 {
+		t.Errorf("got the ranks %v and the tiers %v; want only c in a lower tier", ranks, tiers)
+	}
+}
