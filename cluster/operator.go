@@ -65,7 +65,7 @@ func (n internalNode) SaveSnapshot(ctx context.Context, to io.Writer) error {
 
 // RestoreSnapshot implements admin.Operator. It reads the whole backup before changing anything.
 func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Restore) (admin.Restored, error) {
-	origin, old := backup.Origin{}, fsm.New()
+	origin, old := backup.Origin{}, fsm.NewAt(api.LevelFirst)
 	if !o.NoBackup {
 		var err error
 		if origin, old, err = backup.Read(from); err != nil {
@@ -73,6 +73,10 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 		}
 	}
 	if err := backup.CheckOptions(o); err != nil {
+		return admin.Restored{}, err
+	}
+	// A cluster that has only just been bootstrapped might not have committed its level yet.
+	if err := n.raise(ctx, n.identity.Record().InitialLevel()); err != nil {
 		return admin.Restored{}, err
 	}
 	current, err := n.readThroughLog(ctx) // this node's own state might be stale
@@ -83,6 +87,12 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 	//fault:own-backup-restored false
 	if origin.ClusterID == n.identity.ClusterID().String() {
 		return admin.Restored{}, fmt.Errorf("%w: the backup is this cluster's own. %s", backend.ErrRefused, useNewCluster)
+	}
+	// The level never falls, so this still holds when the commands below are applied.
+	if old.Level() > current.Level() {
+		return admin.Restored{}, fmt.Errorf("%w: the backup is at feature level %d, and this cluster at level %d: run "+
+			"the version that saved it on all nodes, then lockd upgrade finalize, and retry",
+			backend.ErrRefused, old.Level(), current.Level())
 	}
 	// A restore implies a lost cluster whose clients may still be running, so a new cluster stops
 	// granting now, even if this restore is then rejected. One that has been used refuses to stop.

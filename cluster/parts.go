@@ -60,6 +60,9 @@ func (n *Node) openDisk(writeTimeout time.Duration) (err error) {
 	if err := n.openIdentity(); err != nil {
 		return err
 	}
+	if err := n.recordKeptLevel(); err != nil {
+		return err
+	}
 	n.storage, err = storage.Open(n.cfg.DataDir, storage.Options{
 		WriteTimeout: writeTimeout, Fail: n.fail, OnWrite: n.observeWrite, OnStored: n.hooks.onLogWrite, Logger: n.cfg.Logger,
 		OnAppend: func(last uint64) { n.raftTransport.Appending(last) },

@@ -31,10 +31,50 @@ func (n internalNode) DeclareLost() (cluster string, err error) {
 	return lost.String(), nil
 }
 
-// restoreRetired restores the state of a lost cluster from the log that this node has kept. If part
-// of that is damaged or triggers a bug, it restores everything before.
+// keptDir returns where this node keeps the log of its previous cluster.
+func (n *Node) keptDir() string {
+	return datadir.RetiredDir(n.cfg.DataDir, n.identity.Record().Previous.Cluster)
+}
+
+// recordKeptLevel makes the lost cluster's Ending cover the feature level of the log that this node
+// keeps. Only that log can say it: a node that restarts without a quorum applies no entry.
+func (n *Node) recordKeptLevel() error {
+	record := n.identity.Record()
+	if !record.Previous.Kept().Exists() {
+		return nil
+	}
+	level := backup.LevelOfDataDir(n.keptDir())
+	if level <= record.Previous.Level {
+		return nil
+	}
+	record.Previous.Level = level
+	return n.identity.Save(record)
+}
+
+// restoreRetired restores the state of a lost cluster from the log that this node has kept. If that
+// fails, the cluster grants nothing, and the node keeps the log.
 func (n *Node) restoreRetired(ctx context.Context) {
-	dir := datadir.RetiredDir(n.cfg.DataDir, n.identity.Record().Previous.Cluster)
+	dir := n.keptDir()
+	if err := n.restoreFrom(ctx, dir); err != nil && ctx.Err() == nil {
+		failure := fmt.Errorf("node %s cannot restore the lost cluster's state from %s: %w", n.cfg.ID, dir, err)
+		n.restoreFailure.Store(&failure)
+		n.alarm(failure.Error())
+	}
+}
+
+// restoreFrom restores a kept log. If part of that is damaged or triggers a bug, it restores
+// everything before.
+func (n *Node) restoreFrom(ctx context.Context, dir string) error {
+	// The founder might have restarted with an older build since it formed the cluster. That build
+	// cannot read the log, and might have begun the cluster at its own level.
+	if previous := n.identity.Record().Previous; previous.Kept().Exists() {
+		if previous.Level > n.peers.MaxLevel {
+			return fmt.Errorf("%w: start it on the same data directory", ErrLevel)
+		}
+		if err := n.raise(ctx, previous.Level); err != nil {
+			return err
+		}
+	}
 	var saved bytes.Buffer
 	salvaged, err := backup.SaveDataDir(dir, &saved)
 	if err != nil {
@@ -42,12 +82,8 @@ func (n *Node) restoreRetired(ctx context.Context) {
 	} else if damage := salvaged.Damage; damage != nil {
 		n.alarm("some of the lost cluster's stored values and jobs might be missing", "dir", dir, "error", damage)
 	}
-	restore := admin.Restore{NoBackup: err != nil}
-	if _, err := n.internal().RestoreSnapshot(ctx, &saved, restore); err != nil && ctx.Err() == nil {
-		failure := fmt.Errorf("node %s cannot restore the lost cluster's state from %s: %w", n.cfg.ID, dir, err)
-		n.restoreFailure.Store(&failure)
-		n.alarm(failure.Error())
-	}
+	_, err = n.internal().RestoreSnapshot(ctx, &saved, admin.Restore{NoBackup: err != nil})
+	return err
 }
 
 // awaitedBackup says what a cluster that has not been restored is waiting for.

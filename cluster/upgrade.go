@@ -33,6 +33,9 @@ func (n internalNode) Finalize(ctx context.Context, dryRun bool) (admin.Upgrade,
 	if dryRun {
 		return u, nil
 	}
+	if !n.identity.Record().Formed() { // the poll has missed the initial members that are yet to be added
+		return u, fmt.Errorf("%w: the cluster is still being bootstrapped: retry once it is healthy", backend.ErrRefused)
+	}
 	if missing := u.Missing(); len(missing) > 0 {
 		return u, fmt.Errorf("%w: the cluster stays at feature level %d: %s. Start the same version on all nodes, or "+
 			"remove permanently lost nodes, "+

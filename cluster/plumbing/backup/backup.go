@@ -16,6 +16,7 @@
 //
 //   - The target is a new cluster, or was forced and is empty. Enforced by fsm/restore.go, and for
 //     a cluster's own backup by cluster/operator.go.
+//   - Its feature level is at least the backup's. Enforced by cluster/operator.go.
 //   - Each command of a restore applies once and in order, and no client is served in between.
 //     Enforced by the nonces of [Recovery], which fsm/restore.go checks.
 //   - Each hold in the backup ends within the grace period or is carried. Enforced by [PlanOf].

@@ -1,12 +1,14 @@
 package backup
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // Salvaged describes a backup that was written from a data directory.
@@ -31,10 +33,31 @@ func SaveDataDir(dir string, to io.Writer) (Salvaged, error) {
 			dir, identity.ID)
 	}
 	state, damage := storage.Salvage(dir, identity)
+	if errors.Is(damage, api.ErrLevel) { // the state is intact, so the advice below would discard it
+		return Salvaged{}, fmt.Errorf("cluster: data directory %s: %w", dir, damage)
+	}
 	if state == nil {
 		return Salvaged{}, fmt.Errorf("cluster: data directory %s: no recoverable state: %w "+
 			"(to recover without a backup: lockd snapshot restore --no-backup)", dir, damage)
 	}
 	origin := Origin{ClusterID: identity.Cluster.String(), Node: identity.ID, SavedAt: time.Now().UTC()}
 	return Salvaged{Damage: damage}, Write(to, origin, state.View())
+}
+
+// LevelOfDataDir returns the feature level of the backup that SaveDataDir would write, or 0 if the
+// directory has no readable state. For a level that this build does not support, it returns the
+// lowest of those. No node may be running on the directory.
+func LevelOfDataDir(dir string) api.Level {
+	identity, err := datadir.ReadIdentity(dir)
+	if err != nil {
+		return 0
+	}
+	state, damage := storage.Salvage(dir, identity)
+	switch {
+	case errors.Is(damage, api.ErrLevel):
+		return api.LevelLatest + 1
+	case state == nil:
+		return 0
+	}
+	return state.Level()
 }

@@ -57,7 +57,7 @@ var ErrInUse = errors.New("in use by another process: stop that process, or give
 type InitialMember struct {
 	member.Ref
 	Address string    `json:"address"`
-	Level   api.Level `json:"level"`           // the highest feature level that it supports
+	Level   api.Level `json:"level"`           // the cluster starts at no higher feature level
 	Added   bool      `json:"added,omitempty"` // it has been a voter, and is never added again
 }
 
@@ -103,10 +103,14 @@ type Sighting struct {
 }
 
 // InitialLevel returns the cluster's initial feature level: the highest that all initial members
-// support. It returns the first level unless this node is bootstrapping a cluster.
+// allow. It returns the first level unless this node is bootstrapping a cluster, and has added no
+// member yet. After that the log has its level, which a restart with another build must not raise.
 func (s Record) InitialLevel() api.Level {
 	level := api.LevelFirst
 	for i, p := range s.InitialMembers {
+		if p.Added {
+			return api.LevelFirst
+		}
 		if i == 0 || p.Level < level {
 			level = p.Level
 		}

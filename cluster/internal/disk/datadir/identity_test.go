@@ -256,6 +256,10 @@ func TestRecordInitialLevel(t *testing.T) {
 			t.Errorf("%v: got %d; want %d", c.known, got, c.want)
 		}
 	}
+	begun := Record{InitialMembers: []InitialMember{{Level: api.LevelLatest, Added: true}, {Level: api.LevelLatest}}}
+	if got := begun.InitialLevel(); got != api.LevelFirst {
+		t.Errorf("after a member was added: got %d; want the first level", got)
+	}
 }
 
 // At first the bootstrap node is the only voter. Half of the initial members are not a majority.

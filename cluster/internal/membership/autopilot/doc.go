@@ -19,6 +19,7 @@
 //     problems.go what an operator should repair.
 //   - end.go ends a cluster and suspends the leader, and rival.go settles which of two yields.
 //   - recover.go replaces a cluster after quorum loss, on an operator's word.
+//   - level.go says which feature level a successor has.
 //   - moved.go checks that a default directory at a new address is not a copy.
 //
 // A [Pilot] runs a State on a node: see pilot.go.

@@ -55,8 +55,12 @@ func (s *State) End(e member.Ending) {
 
 func (s *State) learnEndings(all []member.Ending) {
 	for _, e := range all {
-		if s.hasEnded(e.Cluster) {
+		if i := slices.IndexFunc(s.endings, func(known ending) bool { return known.Cluster == e.Cluster }); i >= 0 {
+			s.endings[i].Level = max(s.endings[i].Level, e.Level) // its first witness might have been behind
 			continue
+		}
+		if e.Cluster == s.cluster {
+			e.Level = max(e.Level, s.clusterLevel())
 		}
 		s.endings = append(s.endings, ending{e, s.now + e.Quiet})
 		if e.Cluster == s.cluster {

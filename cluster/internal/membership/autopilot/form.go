@@ -76,8 +76,8 @@ func (s *State) updateProposal() {
 	}
 }
 
-// MayForm reports whether this replica should form a cluster now, and if so the highest feature
-// level that all the replicas support. The replica then makes no more promises.
+// MayForm reports whether this replica should form a cluster now, and if so at which feature
+// level. The replica then makes no more promises.
 func (s *State) MayForm() (level api.Level, ok bool) {
 	if !s.forming.proposing || s.obstacle() != "" {
 		return 0, false
@@ -102,13 +102,17 @@ func (s *State) MayForm() (level api.Level, ok bool) {
 	}
 	//fault:promise-while-forming skip
 	s.forming.decided = true
-	return level, true
+	return s.initialLevel(level), true
 }
 
-// obstacle returns the first of F1 to F5 that does not hold, as a phrase for an operator, or "".
+// obstacle returns why this replica must not form a cluster, as a phrase for an operator, or "".
+// That is tooOld, or the first of F1 to F5 that does not hold.
 func (s *State) obstacle() string {
 	if s.leaving != staying || s.facts.Cluster.Known() {
 		return "this replica is leaving"
+	}
+	if why := s.tooOld(); why != "" {
+		return why
 	}
 	if s.Alone {
 		return ""
@@ -177,6 +181,8 @@ func (s *State) Waiting() string {
 		return ""
 	case s.Unconfirmed:
 		return s.awaitingConfirmation()
+	case s.tooOld() != "":
+		return s.tooOld()
 	case s.cluster.Known():
 		return s.quorumLoss()
 	case !s.surveys() && s.viewObstacle() == "":

@@ -95,7 +95,8 @@ func (p *Pilot) finishLeaving(timeout error) error {
 // Endings returns the endings that a replica which has left should leave behind, as Config.Endings.
 // Nothing says how much time passes until they are read, so none has a wait. One that still needs a
 // wait is omitted, because the first word of an ending counts. The exception is the cluster that
-// has ended as this replica left it, for whose clients no successor waits.
+// has ended as this replica left it, for whose clients no successor waits. None has a level either,
+// because a fleet that starts later is a new one.
 func (p *Pilot) Endings() (all []member.Ending) {
 	p.with(func(s *State) {
 		all = slices.DeleteFunc(s.knownEndings(), func(e member.Ending) bool {
@@ -104,7 +105,7 @@ func (p *Pilot) Endings() (all []member.Ending) {
 		})
 	})
 	for i := range all {
-		all[i].Quiet = 0
+		all[i].Quiet, all[i].Level = 0, 0
 	}
 	return all
 }

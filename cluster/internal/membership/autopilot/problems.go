@@ -28,6 +28,9 @@ func (s *State) OwnProblems() (all []string) {
 	if why := s.rejection(); why != "" {
 		all = append(all, why)
 	}
+	if why := s.tooOld(); why != "" {
+		all = append(all, why)
+	}
 	return all
 }
 

@@ -34,6 +34,9 @@ func (s *State) Unready() string {
 	if why := s.rejection(); why != "" {
 		return why
 	}
+	if why := s.tooOld(); why != "" {
+		return why
+	}
 	looked := s.now - s.leaderAt // an election must not let an unsound replica through
 	if !s.cluster.Known() {      // a failed lookup is no evidence that there is none
 		looked = min(looked, s.now-s.discovery.answered)

@@ -19,6 +19,8 @@ type Ending struct {
 	Quiet time.Duration `json:"quiet_ns,omitempty"`
 	// Lost means that it ended by quorum loss, and that its successor inherits its stored values.
 	Lost bool `json:"lost,omitempty"`
+	// Level is the highest feature level that it is known to have reached, or 0 if none is known.
+	Level api.Level `json:"level,omitempty"`
 }
 
 // A Retirement says why a node has given up its data directory's contents.
