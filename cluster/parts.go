@@ -247,7 +247,8 @@ func (n *Node) raftOptions() storage.RaftOptions {
 // start starts the background goroutines. All of them end with n.ctx.
 func (n *Node) start() {
 	n.background.Go(func() {
-		n.leadership.Run(n.routeCommands, n.catchUp, n.members.CheckAddresses, n.steer, n.reportDeadNodes, n.placeLeader)
+		n.leadership.Run(n.routeCommands, n.catchUp, n.members.CheckAddresses, n.steer, n.reportDeadNodes, n.placeLeader,
+			n.watchUpgrade)
 	})
 	n.background.Go(func() { n.link.Maintain(n.ctx) })
 	n.background.Go(func() { n.watchArrivals(n.ctx) })
@@ -262,9 +263,6 @@ func (n *Node) start() {
 	n.background.Go(func() { n.members.WatchLeader(n.ctx) })
 	n.background.Go(func() { n.reportEarlierIncarnations(n.ctx) })
 	n.background.Go(func() { n.warnOfGuard(n.ctx) })
-	if n.cfg.AutoFinalize {
-		n.background.Go(func() { n.autoFinalize(n.ctx) })
-	}
 	if n.pilot != nil {
 		n.background.Go(func() { n.pilot.Run(n.ctx) })
 	}

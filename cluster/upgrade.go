@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -20,8 +21,12 @@ import (
 // feature level (package fsm). Once all nodes run the new build, an operator or Config.AutoFinalize
 // raises the level. From then on, package peers rejects older builds, which could not read the log.
 
-// autoFinalizeInterval is how often the leader checks whether an upgrade is complete.
-const autoFinalizeInterval = 5 * time.Second
+const (
+	// upgradeCheckInterval is how often the leader checks whether an upgrade is complete.
+	upgradeCheckInterval = 5 * time.Second
+	// sparesReportWithin is how many heartbeat timeouts a fleet's spares need to find a new leader.
+	sparesReportWithin = 4
+)
 
 // Finalize implements admin.Operator. It works on any node. It polls every member instead of
 // trusting earlier reports, because a member may have been rolled back since.
@@ -115,15 +120,30 @@ func (n *Node) guard(ctx context.Context) error {
 	return n.commit(ctx, c)
 }
 
-// autoFinalize finalizes an upgrade as soon as it is complete. It runs until ctx ends.
-func (n *Node) autoFinalize(ctx context.Context) {
-	for ctx.Err() == nil {
-		if n.leadership.Current().Proposer != nil && n.machine.Level() < n.peers.MaxLevel {
+// watchUpgrade is the leader.Dependent that waits until all nodes support a higher feature level.
+// It then finalizes the upgrade, or says once that an operator can. A program that embeds a node
+// would otherwise never learn that a fix of the state machine is not in effect.
+func (n *Node) watchUpgrade(ctx context.Context, current *leader.Leader) {
+	interval := upgradeCheckInterval
+	if n.pilot != nil {
+		interval = max(interval, sparesReportWithin*n.cfg.HeartbeatTimeout)
+	}
+	for current.Proposer != nil && n.machine.Level() < n.peers.MaxLevel && wait.For(ctx, nil, interval) {
+		if n.caughtUp.Load() != current { // the cluster might be forming, and lack its other nodes
+			continue
+		}
+		u := n.upgrade(ctx)
+		switch {
+		case len(u.Missing()) > 0 || u.Level == u.Latest:
+		case !n.cfg.AutoFinalize:
+			n.warn("all nodes run a newer lockd, whose features and state machine fixes are not in effect yet: "+
+				"once you no longer need to roll back, run lockd upgrade finalize", "feature_level", u.Level, "latest", u.Latest)
+			return
+		default:
 			if _, err := n.internal().Finalize(ctx, false); err != nil {
 				n.cfg.Logger.Debug("the upgrade is not complete", "why", err)
 			}
 		}
-		wait.For(ctx, nil, autoFinalizeInterval)
 	}
 }
 

@@ -146,3 +146,15 @@ func TestUpgradeOutlastsAnOldFounder(t *testing.T) {
 	s.restart(api.LevelLatest)
 	s.requireRestored(api.LevelLatest)
 }
+
+func TestUpgradeIsAnnouncedOnceComplete(t *testing.T) {
+	const advice = "run lockd upgrade finalize"
+	var log kit.LogBuffer
+	w := newTestClusterWith(t, 2, func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) },
+		func(w *testCluster) { w.knows = levelBefore })
+	w.upgradeNodes(w.nodes["a"])
+	require.NotContains(t, log.String(), advice, "next to an old node")
+	w.upgradeNodes(w.nodes["b"])
+	w.until("the advice", func() bool { return strings.Contains(log.String(), advice) })
+	assert.Equal(t, levelBefore, w.leader().machine.Level())
+}
