@@ -71,11 +71,12 @@ func buildRecording(t *testing.T) (program string) {
 // the level that it was written for.
 func (c *comparison) record(t *testing.T, test string, level api.Level) []byte {
 	file := filepath.Join(t.TempDir(), "trace")
-	out, _ := exec.Command(c.recording, "-test.run=^"+test+"$", "-test.parallel=1", "-test.timeout=3m",
-		"-rapid.seed=1", "-rapid.checks=30", "-histories=26",
+	out, _ := exec.Command(c.recording, "-test.run=^"+test+"$", "-test.parallel=1", "-test.timeout=5m",
+		fmt.Sprint("-test.short=", testing.Short()), "-rapid.seed=1", "-rapid.checks=50", "-histories=26",
 		"-record="+file, fmt.Sprint("-record-level=", level)).CombinedOutput()
 	trace, err := os.ReadFile(file)
 	require.NoError(t, err, "%s", out)
+	require.NotContains(t, string(out), "test timed out", "the trace is incomplete")
 	return trace
 }
 

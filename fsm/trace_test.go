@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bufio"
 	"bytes"
 	"crypto/sha256"
 	"encoding/gob"
@@ -33,17 +34,21 @@ var (
 
 // A traceStep is one call of Apply.
 type traceStep struct {
-	Snapshot []byte // the state before it; empty if the previous step has left that
-	Limits   []int  // see State.limits
-	Ballast  []int  // for each resource, what the test has added to the totals of the quotas
+	Snapshot []byte         // the state before it; empty if the previous step has left that
+	Limits   []int          // see State.limits
+	Ballast  map[string]int // by resource, what the test has added to the totals of the quotas
 	Index    api.Index
 	Term     api.Term
 	Entry    []byte
 }
 
-// snapshotSizeSmall is the size up to which a state is checked at every step. Tests change small
-// states by hand.
-const snapshotSizeSmall = 12 << 10
+const (
+	// snapshotSizeSmall is the size up to which a state is checked at every step. Tests change small
+	// states by hand.
+	snapshotSizeSmall = 12 << 10
+	// snapshotBytesPerStep bounds the average cost of comparing the snapshots of a larger state.
+	snapshotBytesPerStep = 256
+)
 
 // limits returns what only tests change, and snapshots omit.
 func (s *State) limits() []*int {
@@ -61,7 +66,7 @@ type recorder struct {
 	large   *State                     // the state of the last step, if it was too large to compare
 	after   []byte                     // otherwise its snapshot after that step
 	totals  quota.Use                  // and its totals, with the ballast
-	ballast []int
+	ballast map[string]int
 }
 
 func newRecorder(w io.Writer, level api.Level) *recorder {
@@ -130,9 +135,11 @@ func (r *recorder) findBallast(s *State, snapshot []byte) bool {
 	if err != nil {
 		return false
 	}
-	r.ballast = nil
-	for resource, total := range s.quotas.Totals() {
-		r.ballast = append(r.ballast, total-plain.quotas.Total(quota.Resource(resource)))
+	r.ballast = map[string]int{}
+	for i, total := range s.quotas.Totals() {
+		if resource := quota.Resource(i); total != plain.quotas.Total(resource) {
+			r.ballast[resource.Name()] = total - plain.quotas.Total(resource)
+		}
 	}
 	return true
 }
@@ -186,7 +193,7 @@ func replay(trace io.Reader, visit func(digest string, e *Entry, out []api.Outco
 		step = traceStep{}
 		err = in.Decode(&step)
 		// A large state is compared only now and then, and after its last step.
-		if debt -= snapshotSizeSmall; debt <= 0 || err != nil || len(step.Snapshot) > 0 {
+		if debt -= snapshotBytesPerStep; debt < snapshotSizeSmall || err != nil || len(step.Snapshot) > 0 {
 			snapshot := snapshotOf(s)
 			digest += fmt.Sprintf(", snapshot %08x", crc32.ChecksumIEEE(snapshot))
 			debt = len(snapshot)
@@ -205,9 +212,10 @@ func (step *traceStep) applyTo(s *State, e *Entry) []api.Outcome {
 	for i, limit := range s.limits() {
 		*limit = step.Limits[i]
 	}
-	for resource := range s.quotas.Totals() {
-		s.quotas.Add(nil, quota.Resource(resource), step.Ballast[resource])
-		defer s.quotas.Add(nil, quota.Resource(resource), -step.Ballast[resource])
+	for i := range s.quotas.Totals() {
+		resource := quota.Resource(i)
+		s.quotas.Add(nil, resource, step.Ballast[resource.Name()])
+		defer s.quotas.Add(nil, resource, -step.Ballast[resource.Name()])
 	}
 	return s.Apply(step.Index, step.Term, e)
 }
@@ -215,13 +223,15 @@ func (step *traceStep) applyTo(s *State, e *Entry) []api.Outcome {
 // runWithTraces runs the tests, or does what the flags above ask for.
 func runWithTraces(m *testing.M) (exitCode int) {
 	if *replayInput {
-		fmt.Println(api.LevelLatest)
+		out := bufio.NewWriter(os.Stdout)
+		defer out.Flush()
+		fmt.Fprintln(out, api.LevelLatest)
 		err := replay(os.Stdin, func(digest string, _ *Entry, _ []api.Outcome) bool {
-			fmt.Println(digest)
+			fmt.Fprintln(out, digest)
 			return true
 		})
 		if err != nil {
-			fmt.Println(err) // instead of the next digest
+			fmt.Fprintln(out, err) // instead of the next digest
 		}
 		return 0
 	}
