@@ -49,26 +49,29 @@ func (c *Command) CopyIfPlain(dst *Command) bool {
 }
 
 // DecodeClientCommand decodes src, which is one command from an untrusted client, into c. It reuses
-// the capacity of c.Specs, and c's strings are substrings of src. The error is ErrCorrupt, or
-// ErrLevel if clients of this build cannot send the command; c.Key() is still valid in that case.
+// the capacity of c.Specs, and c's strings are substrings of src.
+//
+// The error is ErrCorrupt only if src has no key. Otherwise it is ErrLevel, and only c.Key() is
+// valid: a later build can add ops, fields and values, and raise limits, and this one cannot tell
+// those from damage. An unknown op has the key of a session's numbered command.
 func DecodeClientCommand(src string, c *Command) error {
 	*c = Command{Specs: c.Specs[:0]}
 	x := codec.Coder[string]{In: src, Reads: true}
 	codec.Number(&x, &c.Op)
 	c.codeSender(&x)
-	has := c.codeFields(&x)
-	switch {
-	case x.Bad:
+	if x.Bad {
 		return ErrCorrupt
-	case !c.Op.ClientMaySend(), has&^c.Op.optional() != 0: // a later build might have added them
+	}
+	if !c.Op.ClientMaySend() {
 		return ErrLevel
 	}
+	has := c.codeFields(&x)
 	c.codeOperands(&x)
-	c.codeOptional(&x, has)
-	switch {
-	case x.Bad:
+	if x.Bad && c.Op == OpAttach { // its key is an operand
 		return ErrCorrupt
-	case x.In != "":
+	}
+	c.codeOptional(&x, has)
+	if x.Bad || x.In != "" {
 		return ErrLevel
 	}
 	return nil

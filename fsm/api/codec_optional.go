@@ -11,7 +11,7 @@ import "github.com/lockd-io/lockd/fsm/internal/codec"
 // Command.codeOptional.
 
 // fields is a set of optional fields. The seven most common ones fit in the first byte.
-type fields uint32
+type fields uint64
 
 const (
 	withSalt fields = 1 << iota

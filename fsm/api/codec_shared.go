@@ -71,6 +71,12 @@ func CodeManualHold[T string | []byte](x *codec.Coder[T], m *ManualHold) {
 // CodeResult codes a result. It is for package fsm. It accepts only the canonical form: a known
 // status, known groups, and no all-zero group.
 func CodeResult(x *codec.Coder[[]byte], r *Result) {
+	has := r.code(x)
+	x.Check(r.Status.Known() && r.has() == has)
+}
+
+// code codes the groups of fields that this build knows, and returns all that the result has.
+func (r *Result) code(x *codec.Coder[[]byte]) uint64 {
 	has := r.has()
 	codec.Number(x, &r.Status)
 	codec.Number(x, &has)
@@ -96,5 +102,6 @@ func CodeResult(x *codec.Coder[[]byte], r *Result) {
 		x.Text((*string)(&r.Rest), (WritesMax-1)*binary.MaxVarintLen64) // an OpWrite has the most tokens
 		x.Text(&r.Body, math.MaxInt32)
 	}
-	x.Check(r.Status > 0 && r.Status < statusEnd && r.has() == has && r.Rest.valid())
+	x.Check(r.Rest.valid())
+	return has
 }

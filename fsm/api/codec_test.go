@@ -25,7 +25,7 @@ func TestCommandIsStrict(t *testing.T) {
 	}
 	b[len(b)-1] = byte(api.BehalfEnd)
 	err := api.DecodeClientCommand(string(b)+strings.Repeat("\x00", 100), &c)
-	assert.ErrorIs(t, err, api.ErrCorrupt, "an unknown behalf")
+	assert.ErrorIs(t, err, api.ErrLevel, "an unknown behalf")
 	b[0] = byte(api.OpEnd)
 	x := codec.Coder[string]{In: string(b), Reads: true}
 	api.CodeCommand(&x, new(api.Command))
@@ -80,7 +80,7 @@ func TestOutcomeHasOneForm(t *testing.T) {
 	}
 }
 
-// A node tells a corrupt command from one that only a newer build, or only a node, can send.
+// A command is corrupt only if it has no key.
 func TestDecodeClientCommand(t *testing.T) {
 	encoded := func(line string) string {
 		c := story.Command(t, line)
@@ -91,7 +91,7 @@ func TestDecodeClientCommand(t *testing.T) {
 	for src, want := range map[string]error{
 		release: nil, release + "\x00": api.ErrLevel, encoded("s1#2 force x"): api.ErrLevel,
 		"\x7f" + release[1:]:     api.ErrLevel,
-		release[:len(release)-1]: api.ErrCorrupt, "\x7f": api.ErrCorrupt,
+		release[:len(release)-1]: api.ErrLevel, "\x7f": api.ErrCorrupt,
 		sender + "\x80\x80\x40" + operands + "new": api.ErrLevel, // an unknown field
 		sender + "\x02" + operands:                 api.ErrLevel, // a field of another op
 	} {
@@ -124,6 +124,6 @@ func TestCommandHasOneForm(t *testing.T) {
 		b := api.AppendCommand(nil, &c)
 		assert.NoError(t, api.DecodeClientCommand(string(b), new(api.Command)))
 		b[len(b)-1] = 0
-		assert.ErrorIs(t, api.DecodeClientCommand(string(b), new(api.Command)), api.ErrCorrupt, "a field that is zero")
+		assert.ErrorIs(t, api.DecodeClientCommand(string(b), new(api.Command)), api.ErrLevel, "a field that is zero")
 	}
 }

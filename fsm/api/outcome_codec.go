@@ -1,6 +1,11 @@
 package api
 
-import "github.com/lockd-io/lockd/fsm/internal/codec"
+import (
+	"math"
+	"math/bits"
+
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+)
 
 // AppendOutcome appends o's encoding to dst and returns the extended slice.
 func AppendOutcome(dst []byte, o *Outcome) []byte {
@@ -21,22 +26,49 @@ func DecodeOutcome(src []byte, o *Outcome) (n int, err error) {
 	return len(src) - len(x.In), nil
 }
 
+// DecodeClientOutcome is DecodeOutcome for a client, whose node can be newer. It accepts any kind,
+// class and status, and skips the groups of fields that this build does not know.
+func DecodeClientOutcome(src []byte, o *Outcome) (n int, err error) {
+	x := codec.Coder[[]byte]{In: src, Reads: true}
+	*o = Outcome{}
+	o.codeHead(&x)
+	has := o.Result.code(&x)
+	for range bits.OnesCount64(has &^ hasKnown) {
+		var group string
+		x.Text(&group, math.MaxInt32)
+	}
+	if x.Bad || o.Kind == 0 || o.Result.Status == 0 {
+		return 0, ErrCorrupt
+	}
+	return len(src) - len(x.In), nil
+}
+
 func (o *Outcome) code(x *codec.Coder[[]byte]) {
+	o.codeHead(x)
+	x.Check(o.Kind > 0 && o.Kind <= OutcomeRecall && o.Key.Class > 0 && o.Key.Class <= ClassNonce)
+	CodeResult(x, &o.Result)
+}
+
+// codeHead codes the fields before the result.
+func (o *Outcome) codeHead(x *codec.Coder[[]byte]) {
 	codec.Number(x, &o.Kind)
 	codec.Number(x, &o.Key.Class)
-	x.Check(o.Kind > 0 && o.Kind <= OutcomeRecall && o.Key.Class > 0 && o.Key.Class <= ClassNonce)
 	codec.Number(x, &o.Key.Session)
 	codec.Number(x, &o.Key.Seq)
 	codec.Signed(x, &o.Pos)
 	codec.Number(x, &o.Event)
-	CodeResult(x, &o.Result)
 }
 
 // Bits that say which groups of a result's fields are present. Absent fields are zero.
+//
+// These three groups are frozen. Encode any new one as a single text, after those with lower bits,
+// so that older clients can skip it.
 const (
 	hasGrant   = 1 << iota // grant, token, until, count
 	hasSession             // session, value, position
 	hasRare                // all others
+
+	hasKnown = hasGrant | hasSession | hasRare
 )
 
 func (r *Result) has() (has uint64) {

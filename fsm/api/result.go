@@ -42,7 +42,7 @@ const (
 	// StatusModeConflict: the owner holds the name in another mode.
 	StatusModeConflict
 	// StatusLevel: the backend does not support the command. A nonzero Result.Level is the feature
-	// level that does.
+	// level that does. Result.Body can say what to do.
 	StatusLevel
 	// StatusLimitConflict: the semaphore has a different limit, Result.SemaphoreLimit.
 	StatusLimitConflict
@@ -70,9 +70,12 @@ const (
 	statusEnd
 )
 
+// Known reports whether this build has the status. A newer node can send others to its clients.
+func (s Status) Known() bool { return s > 0 && s < statusEnd }
+
 // String returns the status as it appears in logs, metrics and test data.
 func (s Status) String() string {
-	if s > 0 && s < statusEnd {
+	if s.Known() {
 		return statusNames[s]
 	}
 	return "status " + strconv.Itoa(int(s))

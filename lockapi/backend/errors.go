@@ -153,10 +153,13 @@ func ErrorOf(r api.Result) error {
 			return fmt.Errorf("%w: this needs feature level %d: %s", ErrUnsupported, r.Level(),
 				cmp.Or(r.Body, "run `lockd upgrade finalize` once all nodes run this version"))
 		}
+		if r.Body != "" {
+			return fmt.Errorf("%w: %s", ErrUnsupported, r.Body)
+		}
 		return ErrUnsupported
 	case api.StatusAbandoned, api.StatusOldSeq:
 		return ErrUnknown
 	default:
-		return fmt.Errorf("%w: unknown status %d, probably from a newer version", ErrUnsupported, r.Status)
+		return fmt.Errorf("%w: unknown status %d; the node is probably newer than this client", ErrUnsupported, r.Status)
 	}
 }

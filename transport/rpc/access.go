@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
@@ -19,6 +20,10 @@ func (s *Server) allow(ctx context.Context, method string, request any) error {
 		if err := s.checkCluster(ctx); err != nil {
 			return err
 		}
+	}
+	// Protobuf would ignore a newer client's filter, and the response would look like its result.
+	if m, ok := request.(proto.Message); ok && len(m.ProtoReflect().GetUnknown()) > 0 {
+		return status.Error(codes.Unimplemented, notUnderstood)
 	}
 	who := s.service.Authorizer.CallerOf(ctx)
 	switch r, inspects := request.(*lockdv1.InspectRequest); {

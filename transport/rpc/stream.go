@@ -18,6 +18,9 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
+// notUnderstood is the reason for rejecting a request that does not decode.
+const notUnderstood = "the request has an unknown op or field, or exceeds a limit; " + service.AdviceOlderNode
+
 // A stream is one client stream. Its gRPC handler goroutine reads commands, and a second goroutine
 // writes outcomes.
 type stream struct {
@@ -95,7 +98,7 @@ func (s *stream) submit(commands *wire.CommandReader) error {
 		case err == nil:
 			s.conn.Submit(c)
 		case errors.Is(err, api.ErrLevel):
-			s.Respond(c.Key(), api.Result{Status: api.StatusLevel}, nil)
+			s.Respond(c.Key(), api.Result{Status: api.StatusLevel, Body: notUnderstood}, nil)
 		default:
 			return status.Error(codes.InvalidArgument, err.Error())
 		}

@@ -72,8 +72,8 @@ type Outcome struct {
 	Reason   string
 }
 
-// AppendOutcomes decodes the refusals and outcomes in a frame and appends them to dst. After an
-// error, the stream must be closed.
+// AppendOutcomes decodes the refusals and outcomes in a frame and appends them to dst. Their kinds,
+// statuses and refusals can be those of a later build. After an error, the stream must be closed.
 func AppendOutcomes(dst []Outcome, frame *lockdv1.ServerFrame) ([]Outcome, error) {
 	for _, m := range frame.GetRefused() {
 		if m.GetRefusal() == 0 {
@@ -92,7 +92,7 @@ func AppendOutcomes(dst []Outcome, frame *lockdv1.ServerFrame) ([]Outcome, error
 	}
 	for rest := frame.GetOutcomes(); len(rest) > 0; {
 		dst = append(dst, Outcome{})
-		n, err := api.DecodeOutcome(rest, &dst[len(dst)-1].Outcome)
+		n, err := api.DecodeClientOutcome(rest, &dst[len(dst)-1].Outcome)
 		if err != nil {
 			return dst, fmt.Errorf("%w: %w", errMalformed, err)
 		}

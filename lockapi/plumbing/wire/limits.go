@@ -3,8 +3,10 @@ package wire
 // Protocol limits, for both client and server.
 const (
 	// FrameSizeMax is the maximum size of a stream message, which bounds the memory needed to
-	// receive one.
+	// receive one. A larger one ends the stream, so no later release can raise it.
 	FrameSizeMax = 1 << 20
+	// CommandSizeMax is the size of the largest command that fits behind the others in a frame.
+	CommandSizeMax = FrameSizeMax - 2*packSize
 	// packSize is the size at which a frame is sealed, so that the receiver can read it while the
 	// next one is being written. One more command still keeps it below FrameSizeMax.
 	packSize = 64 << 10

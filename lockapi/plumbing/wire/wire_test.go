@@ -113,8 +113,10 @@ func TestCommandsFromLaterBuilds(t *testing.T) {
 	known := api.AppendCommand(nil, acquire(3, "x"))
 	newOp := append([]byte{100}, known[1:]...)
 	newField := append(slices.Clone(known), 1)
-	r := newReader(pack(newOp, newField, known))
-	for _, want := range []error{api.ErrLevel, api.ErrLevel, nil} {
+	longName := api.AppendCommand(nil, acquire(3, strings.Repeat("n", api.NameSizeMax+1)))
+	manyNames := api.AppendCommand(nil, acquire(3, make([]string, api.SpecsMax+1)...))
+	r := newReader(pack(newOp, newField, longName, manyNames, known))
+	for _, want := range []error{api.ErrLevel, api.ErrLevel, api.ErrLevel, api.ErrLevel, nil} {
 		if c, err := r.Next(); !errors.Is(err, want) || c.Key() != acquire(3).Key() {
 			t.Errorf("got %+v, %v; want %v", c, err, want)
 		}
@@ -123,14 +125,13 @@ func TestCommandsFromLaterBuilds(t *testing.T) {
 
 func TestMalformedFrames(t *testing.T) {
 	whole := api.AppendCommand(nil, acquire(1, "x"))
+	attach := api.AppendCommand(nil, &api.Command{Op: api.OpAttach})
 	for name, data := range map[string][]byte{
-		"empty command":     {0},
-		"endless length":    bytes.Repeat([]byte{0xff}, 12),
-		"truncated frame":   pack(whole)[:len(whole)],
-		"truncated command": pack(whole[:len(whole)-1]),
-		"no key":            pack([]byte{100, 0, 1}),
-		"long name":         pack(api.AppendCommand(nil, acquire(1, strings.Repeat("n", api.NameSizeMax+1)))),
-		"too many names":    pack(api.AppendCommand(nil, acquire(1, make([]string, api.SpecsMax+1)...))),
+		"empty command":   {0},
+		"endless length":  bytes.Repeat([]byte{0xff}, 12),
+		"truncated frame": pack(whole)[:len(whole)],
+		"half a nonce":    pack(attach[:len(attach)-1]),
+		"no key":          pack([]byte{100, 0, 1}),
 	} {
 		if c, err := newReader(data).Next(); err == nil || errors.Is(err, api.ErrLevel) {
 			t.Errorf("%s: got %+v, %v", name, c, err)
@@ -143,7 +144,7 @@ func TestMalformedFrames(t *testing.T) {
 	}
 }
 
-// The decoders must not panic, and must accept only the canonical encoding.
+// The decoders must not panic. A command has only one encoding, and an outcome survives another.
 func FuzzFrames(f *testing.F) {
 	open := &api.Command{Op: api.OpOpen, Label: "a", Secret: api.Secret{1}}
 	f.Add(pack(api.AppendCommand(nil, acquire(3, "x", "y")), api.AppendCommand(nil, open)))
@@ -167,9 +168,9 @@ func FuzzFrames(f *testing.F) {
 			for i := range outcomes {
 				encoded = api.AppendOutcome(encoded, &outcomes[i].Outcome)
 			}
-			if !bytes.Equal(encoded, data) {
-				t.Fatalf("decoded %+v", outcomes)
-			}
+			again, err := AppendOutcomes(nil, &lockdv1.ServerFrame{Outcomes: encoded})
+			require.NoError(t, err)
+			require.Equal(t, outcomes, again)
 		}
 	})
 }

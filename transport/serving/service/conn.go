@@ -16,6 +16,9 @@ import (
 // The command was not sent.
 var ErrNotAttached = errors.New("service: this connection has not presented the session's secret")
 
+// AdviceOlderNode ends the error for a request that the node does not understand, in any protocol.
+const AdviceOlderNode = "the node might be older than the client: upgrade the cluster, or do without the new feature"
+
 // A Receiver receives a connection's responses and events. Its methods are called from any
 // goroutine, one at a time. They must not block or call the Conn.
 type Receiver interface {
