@@ -81,10 +81,17 @@ func (e *TickError) Is(target error) bool {
 	return target == ErrInvalid
 }
 
-// tickErrorOr returns the error of a result that is a tick's, and otherwise plain.
+// tickErrorOr returns the error of a result that is a tick's, and otherwise plain. If the
+// verdict is a newer node's, the status decides.
 func tickErrorOr(plain error, r *api.Result) error {
-	if t, is := r.Tick(); is {
+	t, is := r.Tick()
+	switch {
+	case !is:
+		return plain
+	case api.VerdictNamed(t.Verdict.String()) != 0:
 		return NewTickError(t)
+	case r.Status == api.StatusBusy, r.Status == api.StatusTimeout:
+		plain = ErrNotRun
 	}
-	return plain
+	return fmt.Errorf("%w (unknown verdict %d; the node is probably newer than this client)", plain, t.Verdict)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/mailbox"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 )
 
 // A call is a command that is waiting for its response.
@@ -42,7 +43,7 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	}
 	c.Identity = "" // the node sets it
 	if r := c.Validate(api.LevelLatest); r.Status != 0 {
-		return r, nil // it might have no valid encoding, and the node would close the stream
+		return r, nil // it might have no valid encoding, and the node could not say what is wrong
 	}
 	if c.Op == api.OpOpen {
 		done, err := b.waitToOpen(ctx)
@@ -74,7 +75,11 @@ func (b *Backend) submit(c *api.Command, r *mailbox.Mailbox, respond pending.Fun
 	if conflict := b.book.clusterConflict(); conflict != nil && c.Op == api.OpOpen {
 		return pending.Ticket{}, conflict
 	}
-	a, ticket, err := b.pending.Add(c.Key(), c.Op, b.encode(c), respond)
+	raw := b.encode(c)
+	if len(raw) > wire.CommandSizeMax { // it would end every stream on which it is resent
+		return pending.Ticket{}, fmt.Errorf("%w: the command exceeds %d bytes", backend.ErrInvalid, wire.CommandSizeMax)
+	}
+	a, ticket, err := b.pending.Add(c.Key(), c.Op, raw, respond)
 	if err != nil {
 		return ticket, err
 	}

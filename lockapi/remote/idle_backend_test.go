@@ -45,7 +45,7 @@ func (b *Backend) deliver(l *link, outcomes ...wire.Outcome) {
 // If a node responds that a command's outcome is unknown, a caller that gives up gets ErrUnknown.
 func TestUnknownRefusal(t *testing.T) {
 	for refusal, unknown := range map[lockdv1.Refusal]bool{
-		lockdv1.Refusal_REFUSAL_UNKNOWN: true, lockdv1.Refusal_REFUSAL_UNAVAILABLE: false, lockdv1.Refusal(99): true,
+		lockdv1.Refusal_REFUSAL_UNKNOWN: true, lockdv1.Refusal_REFUSAL_UNAVAILABLE: false,
 	} {
 		b, l := idleBackend()
 		a := &call{State: callState{sentOn: l}}

@@ -135,9 +135,12 @@ func (b *Backend) handleRefusal(l *link, a *call, o *wire.Outcome, out *pending.
 		b.fail(a, o.Overload, out) // keep the link: every node forwards to the same leader
 	case lockdv1.Refusal_REFUSAL_UNAVAILABLE:
 		l.markSuspect()
-	default:
+	case lockdv1.Refusal_REFUSAL_UNKNOWN:
 		a.State.unknown = true
 		l.markSuspect()
+	default: // from a newer node, which is no reason to leave it
+		a.State.unknown = true
+		b.fail(a, fmt.Errorf("the node refused it with the unknown code %d: %s", o.Refusal, o.Reason), out)
 	}
 }
 

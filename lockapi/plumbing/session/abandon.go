@@ -111,6 +111,18 @@ func (s *Session) forget(a *pendingAcquire) {
 	s.spawn(func() { s.abandon(a) })
 }
 
+// undo withdraws an acquire that has ended with a newer node's status. Its caller gets an error,
+// but that status might mean a hold or a queue position. mu must be held.
+func (s *Session) undo(a *pendingAcquire) {
+	c := api.Command{Op: api.OpAbandon, Target: a.cmd.Seq, Identity: a.cmd.Identity}
+	undone := make(chan struct{})
+	a.undone = undone
+	s.spawn(func() {
+		defer close(undone)
+		_, _ = s.complete(&c, 0) // fails only if the session has ended
+	})
+}
+
 // withdrawUnanswered withdraws acquires with a MinHold or a job before the session closes. Their
 // grants might be in flight, and would block other clients or use up an attempt, although the
 // application never received them.

@@ -43,6 +43,7 @@ type pendingAcquire struct {
 
 	jobs      int           // withdrawal commands in flight
 	withdrawn chan struct{} // closed when neither a hold nor a queue position remains
+	undone    chan struct{} // the same after an unknown status: see undo
 }
 
 // jobDone records the response to one of the commands that withdraw a.
@@ -212,6 +213,8 @@ func (s *Session) settle(a *pendingAcquire, r *api.Result) {
 	a.settled = true
 	if r.Status == api.StatusOK {
 		s.granted(a, r)
+	} else if !r.Status.Known() {
+		s.undo(a)
 	}
 	if a.grant == nil {
 		final := *r

@@ -65,8 +65,10 @@ func (g *Grant) Upgrade(ctx context.Context, wait bool) (*Grant, error) {
 		}
 	case errors.Is(err, backend.ErrLost): // lost after it was granted
 		s.finish(g, err)
+	case a.undone != nil:
+		g.upgradeAbandoned(a.undone)
 	case a.withdrawn != nil:
-		g.upgradeAbandoned(a)
+		g.upgradeAbandoned(a.withdrawn)
 	}
 	return next, err
 }
@@ -94,9 +96,8 @@ func (g *Grant) provesLoss(c *api.Command, r api.Result) bool {
 // which case the service does not know g until it is withdrawn. A release in the meantime has no
 // effect and must be repeated. And if an operator has ended the upgrade, only the service knows
 // that g has ended too. mu must be held.
-func (g *Grant) upgradeAbandoned(upgrade *pendingAcquire) {
+func (g *Grant) upgradeAbandoned(withdrawn <-chan struct{}) {
 	s := g.session
-	withdrawn := upgrade.withdrawn
 	g.upgrades.undecided = withdrawn
 	g.upgrades.running++
 	s.spawn(func() {

@@ -113,7 +113,7 @@ func (s *Session) handleEvent(o *api.Outcome) {
 	}
 	if o.Kind == api.OutcomeEnded {
 		err := backend.ErrorOf(o.Result)
-		if err == nil { // the session closed itself
+		if err == nil || !o.Result.Status.Known() { // it closed itself, or the reason is new
 			err = backend.ErrSessionGone
 		}
 		s.end(err)
@@ -129,8 +129,7 @@ func (s *Session) handleEvent(o *api.Outcome) {
 			s.handleLoss(o)
 		case api.OutcomeRecall:
 			s.handleRecall(o)
-		case api.OutcomeEnded, api.OutcomeResponse:
-			// Not an event about a grant.
+		default: // from a newer node: it counts as seen, so that later events can be acknowledged
 		}
 		s.handledEvents()
 	}
@@ -177,7 +176,10 @@ func (s *Session) handleLoss(o *api.Outcome) {
 		}
 	case api.StatusRecallTimeout:
 		why = "it was cached, and this client did not respond to its recall in time"
-	default: // keep the general reason
+	default:
+		if !o.Result.Status.Known() {
+			why = fmt.Sprintf("a newer node ended it with %v", o.Result.Status)
+		}
 	}
 	cause := fmt.Errorf("%w: %s", backend.ErrLost, why)
 	if g != nil {

@@ -187,8 +187,8 @@ func (s *Session) renew(r *renewal, failure error) {
 // creditRenewal handles a response to r, of which there can be several. mu must be held.
 func (s *Session) creditRenewal(r *renewal, result *api.Result) {
 	s.credit(r.sent, s.now(), result)
-	s.renewals.lastEvent = max(s.renewals.lastEvent, result.LastEvent())
 	if result.Status == api.StatusOK {
+		s.renewals.lastEvent = max(s.renewals.lastEvent, result.LastEvent())
 		s.cache.lease.Renewed(result, s.seen)
 		s.publishCacheLease()
 	}
