@@ -83,7 +83,8 @@ func namedRequests(t *testing.T) (*Server, map[string]namedRequest) {
 	}
 	c, _ := openStreamAs(t, address, 1, "")
 	id := 1
-	_, ops, found := strings.Cut(c.call(id, `"op":"unknown"`, "invalid")["error"].(string), "op must be ")
+	_, ops, found := strings.Cut(c.call(id, `"op":"unknown"`, "unsupported")["error"].(string), "op must be ")
+	ops, _, _ = strings.Cut(ops, ";")
 	require.True(t, found, "the error does not list the ops")
 	for op := range strings.SplitSeq(strings.Replace(ops, " or ", ", ", 1), ", ") {
 		variants, listed := streamFields[op]

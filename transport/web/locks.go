@@ -157,7 +157,7 @@ func parse(r *http.Request, known ...string) (p parameters, err error) {
 		}
 	}
 	for name := range given {
-		return p, fmt.Errorf("unknown parameter %q", name)
+		return p, errors.New(orNewer(fmt.Sprintf("unknown parameter %q", name)))
 	}
 	return p, nil
 }

@@ -51,7 +51,10 @@ func decode(r *http.Request, to any) error {
 	}
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
-	if err := d.Decode(to); err != nil {
+	switch err := d.Decode(to); {
+	case isUnknownField(err):
+		return invalid(orNewer("invalid body: " + err.Error()))
+	case err != nil:
 		return invalid("invalid body: " + explainJSON(err, body, to, `IDs, tokens and "seen"`))
 	}
 	return nil

@@ -4,9 +4,24 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"reflect"
 	"strings"
+
+	"github.com/lockd-io/lockd/transport/serving/service"
 )
+
+// orNewer adds the other explanation to the message for what might be a typo.
+func orNewer(text string) string { return text + "; " + service.AdviceOlderNode }
+
+// notUnderstood returns the error for a stream's line that a newer node might accept. Libraries
+// write those lines, so a typo is unlikely.
+func notUnderstood(text string) error { return newHTTPError(http.StatusNotImplemented, orNewer(text)) }
+
+// isUnknownField reports whether a decoder's error is for an unknown field. It has no type.
+func isUnknownField(err error) bool {
+	return err != nil && strings.HasPrefix(err.Error(), "json: unknown field")
+}
 
 // explainJSON says why data could not be decoded into the struct to. decimals names its numbers
 // that are written as strings.

@@ -297,7 +297,7 @@ func noRoute(method, path string) error {
 		isLock = isLock && name != "" && slices.Contains(verbs, verb)
 	}
 	if !isLock {
-		return newHTTPError(http.StatusNotFound, "unknown path; GET / lists all paths")
+		return newHTTPError(http.StatusNotFound, orNewer("unknown path; GET / lists all paths"))
 	}
 	return newHTTPError(http.StatusNotFound, fmt.Sprintf("a / in a lock name must be written as %%2F: /v1/locks/%s%s",
 		strings.ReplaceAll(name, "/", "%2F"), verb))

@@ -85,17 +85,44 @@ type streamLock struct {
 	modeRequest
 }
 
+var errLongLine = notUnderstood(fmt.Sprintf("a line exceeds %d bytes", streamLineSizeMax))
+
 // decodeLine decodes a line into the struct to. After an unknown field, to still has the others.
 func decodeLine(line []byte, to any) error {
+	if len(line) > streamLineSizeMax {
+		return errLongLine
+	}
 	d := json.NewDecoder(bytes.NewReader(line))
 	d.DisallowUnknownFields()
 	switch err := d.Decode(to); {
+	case isUnknownField(err):
+		return notUnderstood(err.Error())
 	case err != nil:
 		return invalid("invalid line: " + explainJSON(err, line, to, "session and grant"))
 	case !utf8.Valid(line) || len(bytes.TrimSpace(line[d.InputOffset():])) > 0:
 		return invalid("a line must be one JSON object, in UTF-8")
 	}
 	return nil
+}
+
+// leadingID returns the id in the beginning of a request, or 0.
+func leadingID(start []byte) (id api.Seq) {
+	d := json.NewDecoder(bytes.NewReader(start))
+	if first, _ := d.Token(); first != json.Delim('{') {
+		return 0
+	}
+	for d.More() {
+		key, err := d.Token()
+		var value json.RawMessage
+		if err != nil || d.Decode(&value) != nil {
+			return 0
+		}
+		if key == "id" && d.More() { // otherwise the number might be cut off
+			_ = json.Unmarshal(value, &id) // it stays 0
+			return id
+		}
+	}
+	return 0
 }
 
 // command translates a request. Every node must derive the same command from the same line, because
@@ -136,7 +163,8 @@ func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Comman
 	case "close":
 		c.Op = api.OpClose
 	default:
-		err = invalid("op must be acquire, abandon, release, extend, watch, store, declare, report, inspect, renew or close")
+		err = notUnderstood(
+			"op must be acquire, abandon, release, extend, watch, store, declare, report, inspect, renew or close")
 	}
 	return c, err
 }

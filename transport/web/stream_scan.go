@@ -12,6 +12,10 @@ import (
 // node's CPU time, so a plain line takes a shortcut. That never rejects a line: it leaves anything
 // unusual to decodeLine. FuzzScanAgreesWithJSON checks that both give the same request.
 func decodeRequest(line []byte, q *streamRequest) error {
+	if len(line) > streamLineSizeMax { // its end is missing
+		*q = streamRequest{ID: leadingID(line)}
+		return errLongLine
+	}
 	if q.scan(line) {
 		return nil
 	}

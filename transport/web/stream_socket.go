@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -146,6 +145,7 @@ func (r *payloadReader) Read(p []byte) (int, error) {
 }
 
 // readLongLine completes a line that exceeds the buffer. It counts against the quota meanwhile.
+// Once the line exceeds streamLineSizeMax, the rest is discarded, so that only this request fails.
 func (s *lineSocket) readLongLine(start []byte, quota lineQuota) ([]byte, error) {
 	if err := quota.charge(streamLineSizeMax); err != nil {
 		return nil, &httpError{http.StatusTooManyRequests, statusRetry, err.Error()}
@@ -155,9 +155,8 @@ func (s *lineSocket) readLongLine(start []byte, quota lineQuota) ([]byte, error)
 	line := bytes.Clone(start)
 	for {
 		part, err := s.message.ReadSlice('\n')
-		line = append(line, part...)
-		if len(line) > streamLineSizeMax {
-			return nil, invalid(fmt.Sprintf("a line exceeds %d bytes", streamLineSizeMax))
+		if len(line) <= streamLineSizeMax {
+			line = append(line, part...)
 		}
 		if !errors.Is(err, bufio.ErrBufferFull) {
 			return line, err

@@ -220,7 +220,6 @@ func TestStreamRejectsRequests(t *testing.T) {
 	c, _ := openStreamAs(t, address, 1, "")
 	const acquire = `"op":"acquire","locks":[{"name":"a"}],`
 	for i, bad := range []struct{ fields, says string }{
-		{`"op":"lock"`, "op must be"},
 		{`"op":"acquire"`, "64"},
 		{`"op":"acquire","locks":"a"`, "locks must be a list"},
 		{`"op":"acquire","locks":[{"name":""}]`, "512"},
@@ -242,7 +241,6 @@ func TestStreamRejectsRequests(t *testing.T) {
 		{`"op":"store","grant":"1","name":"a","value_base64":"?"`, "base64"},
 		{`"op":"store","grant":"1","name":"a","value":"` + strings.Repeat("v", api.StoredSizeMax+1) + `"`, "value"},
 		{acquire + `"within":["x"]`, "within"},
-		{acquire + `"notify":true`, "unknown field"},
 		{`"op":"release","grant":7`, "session and grant must be decimal strings"},
 		{`"op":"inspect"`, "512"},
 		{`"op":"inspect","name":"` + strings.Repeat("a", 100_000) + `"`, "512"},
@@ -257,8 +255,7 @@ func TestStreamEndsOnBadLines(t *testing.T) {
 	s, address := serveStreams(t, newBackend(t))
 	for _, lines := range []string{
 		`{"op":"renew","id":1}`, `{"op":"open","secret":"12"}`, openLine(0, ""), openLine(1, `,"seen":1`),
-		openLine(1, `,"ttl_ms":1`), openLine(1, "") + "\n{}", openLine(1, "") + "\nhello",
-		openLine(1, "") + "\n" + strings.Repeat(" ", streamLineSizeMax+1), "",
+		openLine(1, `,"ttl_ms":1`), openLine(1, "") + "\n{}", openLine(1, "") + "\nhello", "",
 	} {
 		c := dialStream(t, address)
 		c.send(lines)
