@@ -157,7 +157,7 @@ func (c *conn) dispatch(args []string, now time.Time) {
 		x.fail("LOCKD this is a lockd node, not a Redis server: use a lockd:// URL")
 	case c.reader.excess != nil:
 		c.transaction.broken = c.transaction.begun
-		x.fail("TRYAGAIN " + c.reader.excess.Error())
+		x.fail(c.reader.excessReply())
 	case c.inTransaction(x, name, k):
 	case !known:
 		x.fail(fmt.Sprintf("ERR unknown command '%.64s': lockd supports only lock commands; see docs/guide/redis.md",

@@ -101,6 +101,7 @@ func (c *conn) identifyPeer() {
 // trust sets whether the client may send any command, including large ones.
 func (c *conn) trust(trusted bool) {
 	c.trusted = trusted
+	c.reader.skips = trusted
 	if trusted {
 		c.reader.args, c.reader.size = argsMax, commandSizeMax
 	} else {

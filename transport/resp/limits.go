@@ -16,6 +16,8 @@ const (
 	// commandSizeMax limits a command's size. The longest known lock scripts are a few kilobytes;
 	// job queue scripts, which are rejected by name, reach 40.
 	commandSizeMax = 256 << 10
+	// skippedSizeMax is the size of an argument above which Redis, too, closes the connection.
+	skippedSizeMax = 512 << 20
 	// Before authentication, only AUTH and HELLO are expected. Redis has used these limits since
 	// CVE-2021-32675.
 	beforeAuthArgsMax = 10

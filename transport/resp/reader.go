@@ -21,15 +21,20 @@ func (e protocolError) Error() string { return "Protocol error: " + string(e) }
 // send arbitrary text to a local port, and its lines would run as commands.
 var errForbidden = errors.New("resp: HTTP request on a Redis connection")
 
+var errCommandTooLarge = fmt.Errorf("the command exceeds %d bytes or %d arguments", commandSizeMax, argsMax)
+
 // A reader reads commands.
 type reader struct {
 	from *bufio.Reader
 	args int // limits per command
 	size int
+	// skips makes a command above those limits fail alone. If it closed the connection, a client
+	// that resends unanswered commands would never get the renewals behind it through.
+	skips bool
 
 	account *usage.Account // is charged for large commands, unless it is nil
 	meter   *usage.Meter   // of the last command, if that was large; the caller takes it over
-	excess  error          // if not nil, the last command exceeded the quota, and its arguments are truncated
+	excess  error          // if not nil, the last command exceeded a limit or the quota, and is truncated
 }
 
 // next returns the next command's arguments, starting with its name. An error is a protocolError or
@@ -59,7 +64,7 @@ func (r *reader) array() ([]string, error) {
 	if err != nil || n <= 0 {
 		return nil, err
 	}
-	if n > r.args {
+	if n > r.args && !r.skips {
 		return nil, protocolError("invalid multibulk length")
 	}
 	text, ends := make([]byte, 0, 512), make([]int, 0, 16)
@@ -69,11 +74,14 @@ func (r *reader) array() ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		if size < 0 || total+size > r.size {
+		if size < 0 || size > skippedSizeMax || total+size > r.size && !r.skips {
 			return nil, protocolError("invalid bulk length")
 		}
-		total += size
-		if total <= unreadStep || r.charge(total) {
+		total = min(total+size, r.size+1)
+		if n > r.args || total > r.size {
+			r.excess = errCommandTooLarge
+		}
+		if r.excess == nil && (total <= unreadStep || r.charge(total)) {
 			text, err = r.bulk(text, size)
 		} else {
 			_, err = r.from.Discard(size)
@@ -81,7 +89,9 @@ func (r *reader) array() ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		ends = append(ends, len(text))
+		if len(ends) < r.args {
+			ends = append(ends, len(text))
+		}
 		if end, err := r.line(); err != nil {
 			return nil, err
 		} else if len(end) > 0 {
@@ -89,7 +99,7 @@ func (r *reader) array() ([]string, error) {
 		}
 	}
 	all, start := string(text), 0
-	args := make([]string, n)
+	args := make([]string, len(ends))
 	for i, end := range ends {
 		args[i], start = all[start:end], end
 	}
@@ -106,6 +116,14 @@ func (r *reader) charge(size int) bool {
 		r.excess = r.meter.Reach(size)
 	}
 	return r.excess == nil
+}
+
+// excessReply returns the error reply for r.excess. Only a quota is worth a retry.
+func (r *reader) excessReply() string {
+	if errors.Is(r.excess, errCommandTooLarge) {
+		return "LOCKD " + r.excess.Error()
+	}
+	return "TRYAGAIN " + r.excess.Error()
 }
 
 // bulk appends the next n bytes to text. It allocates only for bytes that have arrived, regardless
