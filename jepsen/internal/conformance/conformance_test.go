@@ -65,7 +65,7 @@ func run(t *testing.T, s Suite, bug, only string) []Result {
 		"sends a watch once", "revokes nothing", "declares nothing", "dials one address", "waits for lookups",
 		"ignores roles", "ignores behind", "forgets a refused acquire",
 		"trusts the handshake's cluster", "does not hedge", "keeps lost grants", "waits for every release",
-		"forgets to close",
+		"forgets to close", "skips unknown events", "skips unknown losses",
 	}, bug) {
 		s.patience = 3 * time.Second
 	}
@@ -201,7 +201,9 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"names the address as Host", "^name-failover$", "the Host"},
 		{"masks nothing", "^exclusion$", "an unmasked frame"},
 		{"ignores behind", "^behind$", "timed out"},
-		{"forgets a refused acquire", "^refused-retry$", "0 holders"},
+		{"forgets a refused acquire", "^(refused-retry|unknown-status)$", "0 holders"},
+		{"skips unknown events", "^unknown-event$", "acknowledges the event"},
+		{"skips unknown losses", "^unknown-loss$", "is lost"},
 		{"overtakes its release", "^background-(try|read|kind|close)$", "its release was pending"},
 		{"leaves a job's result pending", "^background-job$", "its release was pending"},
 		{"hides an expired lease", "^background-lost$", "an expired grant"},

@@ -17,6 +17,7 @@ type message struct {
 	Op      string `json:"op"`
 	ID      int64  `json:"id"`
 	Mark    int64  `json:"mark"`
+	Seen    int64  `json:"seen"`
 	Secret  string `json:"secret"`
 	Cluster string `json:"cluster"`
 	Salt    uint32 `json:"salt"`

@@ -111,6 +111,10 @@ func (s *subject) renew() {
 }
 
 func (s *subject) receive(l line) {
+	if l.Event == "from_the_future" && s.bug == "skips unknown events" ||
+		l.Event == "lost" && l.Status == "from_the_future" && s.bug == "skips unknown losses" {
+		return
+	}
 	s.seen, s.stamp = max(s.seen, l.Seen), max(s.stamp, l.Stamp)
 	switch l.Event {
 	case "":

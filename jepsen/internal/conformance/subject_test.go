@@ -387,7 +387,7 @@ func (s *subject) fail(h *hold, code string) {
 		return
 	}
 	h.ended = true
-	if code == "forbidden" && s.bug == "forgets a refused acquire" {
+	if (code == "forbidden" || code == "from_the_future") && s.bug == "forgets a refused acquire" {
 		h.call = 0
 	}
 	if h.call != 0 && s.bug != "releases instead of abandoning" {
