@@ -46,8 +46,8 @@ func (s *State) upgradeCycle(r *request, specs []api.LockSpec) (links []api.Link
 			if o := e.waiter; o.isConversion() && o.converts != r.converts {
 				me, other := s.party(r.holder), s.party(o.holder)
 				links = []api.Link{
-					{Name: spec.Name, Mode: spec.Mode, Waiter: me, Blocker: other, Has: api.Shared, Since: o.since},
-					{Name: spec.Name, Mode: e.spec.Mode, Waiter: other, Blocker: me, Has: api.Shared, Since: s.now},
+					{Name: spec.Name, Mode: spec.Mode, Waiter: me, Blocker: other, Has: api.Shared},
+					{Name: spec.Name, Mode: e.spec.Mode, Waiter: other, Blocker: me, Has: api.Shared},
 				}
 			}
 			return false

@@ -151,14 +151,12 @@ func (o obstacle) link(c *content, w *waiter, mode api.Mode) api.Link {
 		l.Name = g.name
 		l.Blocker = c.party(g.holder())
 		l.Has = g.mode
-		l.Since = g.since
 		return l
 	}
 	spec, ahead := o.entry.spec, o.entry.waiter
 	l.Name = spec.Name
 	l.Blocker = c.party(ahead.holder)
 	l.Has = spec.Mode
-	l.Since = ahead.since
 	l.Waits = true
 	return l
 }

@@ -79,7 +79,6 @@ func (v *View) reason(w *waiter) (link api.Link, next *waiter) {
 			}
 			link = api.Link{
 				Name: spec.Name, Mode: spec.Mode, Waiter: v.party(w.holder), Blocker: v.party(g.holder()), Has: g.mode,
-				Since: g.since,
 			}
 			next = v.waitOf(g)
 			return next == nil // prefer a holder that is waiting
@@ -97,7 +96,7 @@ func (v *View) reason(w *waiter) (link api.Link, next *waiter) {
 			ahead := e.waiter
 			return api.Link{
 				Name: name, Mode: w.specs[i].Mode, Waiter: v.party(w.holder), Blocker: v.party(ahead.holder), Has: e.spec.Mode,
-				Waits: true, Since: ahead.since,
+				Waits: true,
 			}, ahead
 		}
 	}

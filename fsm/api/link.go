@@ -13,9 +13,8 @@ type Link struct {
 	Mode    Mode // requested by the waiter
 	Waiter  Party
 	Blocker Party
-	Has     Mode    // held or requested by the blocker
-	Waits   bool    // the blocker is not a holder, but is ahead in the queue
-	Since   Instant // when the blocker acquired the name or started waiting
+	Has     Mode // held or requested by the blocker
+	Waits   bool // the blocker is not a holder, but is ahead in the queue
 }
 
 // A Party is the public description of a holder.
@@ -74,7 +73,6 @@ func codeLinks(x *codec.Coder[[]byte], links *[]Link) {
 		l.Blocker.code(x)
 		codec.Number(x, &l.Has)
 		x.Flag(&l.Waits)
-		codec.Number(x, &l.Since)
 	}
 }
 

@@ -8,14 +8,14 @@ import (
 func linkMessage(l api.Link) *lockdv1.Link {
 	return &lockdv1.Link{
 		Name: l.Name, Mode: lockdv1.Mode(l.Mode), Waiter: partyMessage(l.Waiter), Blocker: partyMessage(l.Blocker),
-		Has: lockdv1.Mode(l.Has), Waits: l.Waits, SinceNanos: int64(l.Since),
+		Has: lockdv1.Mode(l.Has), Waits: l.Waits,
 	}
 }
 
 func linkOf(m *lockdv1.Link) api.Link {
 	return api.Link{
 		Name: m.GetName(), Mode: api.Mode(m.GetMode()), Waiter: partyOf(m.GetWaiter()), Blocker: partyOf(m.GetBlocker()),
-		Has: api.Mode(m.GetHas()), Waits: m.GetWaits(), Since: api.Instant(m.GetSinceNanos()),
+		Has: api.Mode(m.GetHas()), Waits: m.GetWaits(),
 	}
 }
 

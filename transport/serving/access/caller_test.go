@@ -107,7 +107,7 @@ func TestCheckCommandDoesNotAllocate(t *testing.T) {
 // Deadlock cycles and wait chains reveal only the locks that the client may read.
 func TestRedact(t *testing.T) {
 	app, _, _, _ := sampleCallers(t)
-	links := []api.Link{{Name: "app/x", Since: 1}, {Name: "secret", Blocker: api.Party{Owner: "o"}, Waits: true}}
+	links := []api.Link{{Name: "app/x", Has: api.Shared}, {Name: "secret", Blocker: api.Party{Owner: "o"}, Waits: true}}
 	want := []api.Link{links[0], {Waits: true}}
 	body := api.EncodeLinks(links)
 	if got := app.Redact(api.Result{Status: api.StatusDeadlock, Body: body}); got.Body != api.EncodeLinks(want) {

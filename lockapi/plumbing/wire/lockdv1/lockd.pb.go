@@ -879,9 +879,8 @@ type Link struct {
 	Mode          Mode                   `protobuf:"varint,2,opt,name=mode,proto3,enum=lockd.v1.Mode" json:"mode,omitempty"` // requested by the waiter
 	Waiter        *Party                 `protobuf:"bytes,3,opt,name=waiter,proto3" json:"waiter,omitempty"`
 	Blocker       *Party                 `protobuf:"bytes,4,opt,name=blocker,proto3" json:"blocker,omitempty"`
-	Has           Mode                   `protobuf:"varint,5,opt,name=has,proto3,enum=lockd.v1.Mode" json:"has,omitempty"`              // held or requested by the blocker
-	Waits         bool                   `protobuf:"varint,6,opt,name=waits,proto3" json:"waits,omitempty"`                             // the blocker is ahead in the queue rather than holding the name
-	SinceNanos    int64                  `protobuf:"varint,7,opt,name=since_nanos,json=sinceNanos,proto3" json:"since_nanos,omitempty"` // the machine time since which the blocker has held or waited
+	Has           Mode                   `protobuf:"varint,5,opt,name=has,proto3,enum=lockd.v1.Mode" json:"has,omitempty"` // held or requested by the blocker
+	Waits         bool                   `protobuf:"varint,6,opt,name=waits,proto3" json:"waits,omitempty"`                // the blocker is ahead in the queue rather than holding the name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -956,13 +955,6 @@ func (x *Link) GetWaits() bool {
 		return x.Waits
 	}
 	return false
-}
-
-func (x *Link) GetSinceNanos() int64 {
-	if x != nil {
-		return x.SinceNanos
-	}
-	return 0
 }
 
 // Party is a holder or a waiter.
@@ -2942,16 +2934,14 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12+\n" +
 	"\arefusal\x18\x04 \x01(\x0e2\x11.lockd.v1.RefusalR\arefusal\x12.\n" +
 	"\boverload\x18\x05 \x01(\v2\x12.lockd.v1.OverloadR\boverload\x12\x16\n" +
-	"\x06reason\x18\x06 \x01(\tR\x06reason\"\xeb\x01\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"\xca\x01\n" +
 	"\x04Link\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x0e.lockd.v1.ModeR\x04mode\x12'\n" +
 	"\x06waiter\x18\x03 \x01(\v2\x0f.lockd.v1.PartyR\x06waiter\x12)\n" +
 	"\ablocker\x18\x04 \x01(\v2\x0f.lockd.v1.PartyR\ablocker\x12 \n" +
 	"\x03has\x18\x05 \x01(\x0e2\x0e.lockd.v1.ModeR\x03has\x12\x14\n" +
-	"\x05waits\x18\x06 \x01(\bR\x05waits\x12\x1f\n" +
-	"\vsince_nanos\x18\a \x01(\x03R\n" +
-	"sinceNanos\"M\n" +
+	"\x05waits\x18\x06 \x01(\bR\x05waits\"M\n" +
 	"\x05Party\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x14\n" +
