@@ -160,6 +160,7 @@ func ErrorOf(r api.Result) error {
 	case api.StatusAbandoned, api.StatusOldSeq:
 		return ErrUnknown
 	default:
-		return fmt.Errorf("%w: unknown status %d; the node is probably newer than this client", ErrUnsupported, r.Status)
+		return fmt.Errorf("%w: unknown status %d; the node is probably newer than this client",
+			ErrUnsupported, r.Status)
 	}
 }

@@ -26,7 +26,8 @@ func TestRefusalOfALaterBuildFailsOnlyItsCall(t *testing.T) {
 	c := openCommand(1)
 	p, err := b.start(&c)
 	require.NoError(t, err)
-	b.deliver(l, wire.Outcome{Refusal: 99, Reason: "why", Outcome: api.Outcome{Kind: api.OutcomeResponse, Key: c.Key()}})
+	response := api.Outcome{Kind: api.OutcomeResponse, Key: c.Key()}
+	b.deliver(l, wire.Outcome{Refusal: 99, Reason: "why", Outcome: response})
 	assert.ErrorIs(t, p.err, backend.ErrUnknown)
 	assert.ErrorContains(t, p.err, "why")
 	assert.False(t, l.suspect.Load(), "the link is replaced")

@@ -28,8 +28,7 @@ const (
 	frameRefused
 	// framePing carries the sender's applied index as a uvarint. The response is framePong.
 	framePing
-	// framePong carries the leader's term, the machine time, and the length-prefixed IDs of the
-	// live nodes.
+	// framePong carries the leader's clock.Reading, and the length-prefixed IDs of the live nodes.
 	framePong
 	// frameRead requests a read index. It carries the read's ID as a uvarint. The response is
 	// frameCommitted.
