@@ -26,3 +26,12 @@ func TestLaterLevel(t *testing.T) {
 	_, err := Restore(bytes.NewReader(snapshot(t, s)))
 	check("snapshot", err)
 }
+
+// A flipped bit in a snapshot's level would otherwise make a fleet wait for a build that does not exist.
+func TestDamagedLevel(t *testing.T) {
+	damaged := snapshot(t, exampleState(t))
+	damaged[len(snapshotMagic)+api.FormatSize+4+1] |= 0x40 // after the header's length and kind
+	if _, err := Restore(bytes.NewReader(damaged)); !errors.Is(err, api.ErrCorrupt) || errors.Is(err, api.ErrLevel) {
+		t.Errorf("got %v; want ErrCorrupt, and not ErrLevel", err)
+	}
+}

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -83,7 +84,7 @@ func Restore(from io.Reader) (*State, error) {
 		}
 		if level := api.Level((&codec.Coder[[]byte]{In: body}).Uvarint()); sr.count == 1 && kind == recordHeader &&
 			level > api.LevelLatest {
-			return nil, errLevel(level)
+			return nil, cmp.Or(sr.skipToEnd(), errLevel(level)) // a flipped bit must not pass for a newer build
 		}
 		if (kind == recordHeader) != (sr.count == 1) || !s.load(kind, x, ids) || x.Bad || len(x.In) > 0 {
 			return nil, fmt.Errorf("%w: snapshot record %d of kind %d", api.ErrCorrupt, sr.count, kind)
@@ -93,6 +94,19 @@ func Restore(from io.Reader) (*State, error) {
 		return nil, fmt.Errorf("%w: %w", api.ErrCorrupt, err)
 	}
 	return s, nil
+}
+
+// skipToEnd verifies the rest of a snapshot without decoding its records.
+func (sr *snapshotReader) skipToEnd() error {
+	for {
+		kind, body, err := sr.record()
+		if err != nil {
+			return err
+		}
+		if kind == recordEnd {
+			return sr.finish(&codec.Coder[[]byte]{In: body, Reads: true})
+		}
+	}
 }
 
 func (sr *snapshotReader) finish(x *codec.Coder[[]byte]) error {

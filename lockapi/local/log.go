@@ -164,7 +164,7 @@ func (l *logFile) snapshot() (*fsm.State, sessionOwners, error) {
 	if errors.Is(err, fsmbug.Err) {
 		return nil, nil, err
 	}
-	if errors.Is(err, api.ErrLevel) && isIntact(l.data[logHeader:at]) {
+	if errors.Is(err, api.ErrLevel) {
 		return nil, nil, fmt.Errorf("%w: a newer program has started %s: upgrade this one: %w",
 			backend.ErrInvalid, filepath.Dir(l.file.Name()), api.ErrLevel)
 	}
@@ -183,13 +183,6 @@ func (l *logFile) snapshot() (*fsm.State, sessionOwners, error) {
 func (l *logFile) verify() (err error) {
 	defer readFault(debug.SetPanicOnFault(true), &err)
 	return fsmbug.Verify(bytes.NewReader(l.data[logHeader : logHeader+l.long(16)]))
-}
-
-// isIntact reports whether a snapshot ends with its checksum. fsm.Restore rejects a higher feature
-// level before it gets there, so a flipped bit could pass for a newer build.
-func isIntact(snapshot []byte) bool {
-	end := len(snapshot) - crc32.Size
-	return crc32.Checksum(snapshot[:end], castagnoli) == binary.LittleEndian.Uint32(snapshot[end:])
 }
 
 // from returns the bytes starting at a position.
