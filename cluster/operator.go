@@ -88,16 +88,16 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 	if origin.ClusterID == n.identity.ClusterID().String() {
 		return admin.Restored{}, fmt.Errorf("%w: the backup is this cluster's own. %s", backend.ErrRefused, useNewCluster)
 	}
+	// A restore implies a lost cluster whose clients may still be running, so a new cluster stops
+	// granting now, even if this restore is then rejected. One that has been used refuses to stop.
+	if err := n.awaitBackup(ctx); err != nil && !errors.Is(err, backend.ErrRefused) {
+		return admin.Restored{}, err
+	}
 	// The level never falls, so this still holds when the commands below are applied.
 	if old.Level() > current.Level() {
 		return admin.Restored{}, fmt.Errorf("%w: the backup is at feature level %d, and this cluster at level %d: run "+
 			"the version that saved it on all nodes, then lockd upgrade finalize, and retry",
 			backend.ErrRefused, old.Level(), current.Level())
-	}
-	// A restore implies a lost cluster whose clients may still be running, so a new cluster stops
-	// granting now, even if this restore is then rejected. One that has been used refuses to stop.
-	if err := n.awaitBackup(ctx); err != nil && !errors.Is(err, backend.ErrRefused) {
-		return admin.Restored{}, err
 	}
 	if current.Floor() == 0 && o.NoBackup && o.MinToken == 0 {
 		return admin.Restored{}, fmt.Errorf("%w: no node has a plausible clock, so tokens would repeat: "+

@@ -77,6 +77,9 @@ func (n *Node) restoreFrom(ctx context.Context, dir string) error {
 	}
 	var saved bytes.Buffer
 	salvaged, err := backup.SaveDataDir(dir, &saved)
+	if errors.Is(err, ErrLevel) { // the log is intact, so the cluster must not start without it
+		return err
+	}
 	if err != nil {
 		n.alarm("the lost cluster's stored values and jobs are unreadable", "dir", dir, "error", err)
 	} else if damage := salvaged.Damage; damage != nil {

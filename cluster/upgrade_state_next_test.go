@@ -47,7 +47,7 @@ func TestUpgradeMustPrecedeARestore(t *testing.T) {
 	require.ErrorIs(t, err, backend.ErrRefused)
 	assert.ErrorContains(t, err, "lockd upgrade finalize")
 	assert.Equal(t, levelBefore, w.leader().machine.Level())
-	assert.False(t, w.leader().machine.View().Unrestored(), "the cluster awaits a backup")
+	assert.True(t, w.leader().machine.View().Unrestored(), "the lost cluster's leases might still be valid")
 
 	_, err = w.finalize(w.leader(), false)
 	require.NoError(t, err)
