@@ -19,7 +19,7 @@ import (
 // Assumptions:
 //
 //   - A script changes only what it has parsed. Enforced by numbers and records.
-//   - A key's TTL only grows, and a key without one gets none. Enforced by times.
+//   - A key's TTL only grows, and one that might have such an entry gets no new TTL. Enforced by times.
 //   - No request that such an entry blocks extends its key. Enforced by acquireScript.
 //   - A later release appends only what is safe to ignore, and changes lockd:limit to keep readers
 //     out, since a reader that joins many others does not read their fields. Left to that release:

@@ -250,6 +250,14 @@ func TestLayoutAppendedToOwnHold(t *testing.T) {
 	}
 }
 
+// A key can lose its TTL when it is copied to another server. A crash must still free the lock.
+func TestLayoutOwnHoldRegainsItsTTL(t *testing.T) {
+	s := newSharedStore(t)
+	s.reset([]any{"set", "x", laterID + "7"})
+	s.do("eval", renewScript, 1, "x", 60_000, laterID, "7")
+	assert.Positive(t, s.do("pttl", "x"))
+}
+
 func TestLayoutAppendedToWaiter(t *testing.T) {
 	s := newSharedStore(t)
 	s.reset([]any{"set", "x", "theirs"}, []any{"hset", queueOfX, someOthers, "1 " + future + " 60000" + appended})

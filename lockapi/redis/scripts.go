@@ -226,7 +226,7 @@ for i, key in ipairs(KEYS) do
   local part = type(value) ~= 'string' and redis.pcall('HGET', key, id)
   local ends, _, held = record(part)
   if tokenOf(value, id) == token then
-    live(key, ARGV[1])
+    live(key, ARGV[1], math.max(redis.call('PTTL', key), 0)) -- without a TTL, it would outlast a crash
   elseif held == token then
     live(key, ARGV[1])
     local later = string.format('%.0f', math.max(tonumber(ends), now + ARGV[1]))
