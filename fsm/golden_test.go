@@ -62,6 +62,7 @@ func digest(t *testing.T, book string, budget stepLimits) string {
 		var e Entry
 		e, term, _ = parseEntry(t, d, s.Now(), term)
 		fillBodies(&e, bodies)
+		e.Commands = validAtFirstLevel(e.Commands)
 		sum.Write(encodeEntry(&e))
 		raw := reencode(t, &e)
 		for more := true; more; more = len(e.Commands) > 0 {
@@ -80,6 +81,17 @@ func digest(t *testing.T, book string, budget stepLimits) string {
 		return d.Expected
 	})
 	return fmt.Sprintf("%5d steps, %08x", steps, sum.Sum32())
+}
+
+// validAtFirstLevel omits the commands that never reach a log. Once a later level accepts one, as
+// after a limit is raised, the first level rejects it for another reason.
+func validAtFirstLevel(all []api.Command) (valid []api.Command) {
+	for _, c := range all {
+		if c.Validate(api.LevelFirst).Status == 0 {
+			valid = append(valid, c)
+		}
+	}
+	return valid
 }
 
 // A deadlock search can run out of budget at any visit. All nodes must then stop at the same one,

@@ -39,7 +39,11 @@ func TestPreviousRelease(t *testing.T) {
 			for test := range strings.FieldsSeq(string(tests)) {
 				t.Run(test, func(t *testing.T) {
 					t.Parallel()
-					entries.Add(c.compare(t, c.record(t, test, level)))
+					compared := c.compare(t, c.record(t, test, level))
+					entries.Add(compared)
+					if test == "TestGoldenStories" || test == "TestGoldenHistories" { // they run to the end at any level
+						require.Positive(t, compared, "nothing was recorded")
+					}
 				})
 			}
 		})
@@ -91,19 +95,25 @@ func (c *comparison) replayOnPrevious(t *testing.T, trace []byte) (latest api.Le
 	return api.Level(level), lines[1:]
 }
 
-// compare replays a trace on both builds, and returns the number of entries on which they agree.
+// compare replays a trace on both builds, and returns the number of entries that it has compared.
 func (c *comparison) compare(t *testing.T, trace []byte) (entries int64) {
 	_, previous := c.replayOnPrevious(t, trace)
-	require.NoError(t, replay(bytes.NewReader(trace), func(digest string, e *Entry, out []api.Outcome) bool {
-		if digest != previous[entries] {
-			t.Errorf("the builds differ at step %d of this test.\nprevious release: %s\nthis tree:        %s\n"+
-				"The commands:\n%sThis tree's outcomes:\n%s"+
-				"Keep the old behavior at this level: see docs/internals/feature-levels.md.",
-				entries+1, previous[entries], digest, firstFew(e.Commands), firstFew(out))
-			return false
+	require.NoError(t, replay(bytes.NewReader(trace), func(r *replayed) bool {
+		problem := ""
+		if r.digest != previous[entries] {
+			problem = fmt.Sprintf("the builds differ.\nprevious release: %s\nthis tree:        %s", previous[entries], r.digest)
+		} else if r.snapshot != nil {
+			if _, err := restoreBytes(r.snapshot); err != nil { // as after a new invariant
+				problem = fmt.Sprint("this tree cannot restore the snapshot that both builds write: ", err)
+			}
 		}
 		entries++
-		return true
+		if problem != "" {
+			t.Errorf("at step %d of this test, %s\nThe commands:\n%sThis tree's outcomes:\n%s"+
+				"Keep the old behavior at this level: see docs/internals/feature-levels.md.",
+				entries, problem, firstFew(r.entry.Commands), firstFew(r.out))
+		}
+		return problem == ""
 	}))
 	return entries
 }

@@ -40,6 +40,7 @@ type traceStep struct {
 	Index    api.Index
 	Term     api.Term
 	Entry    []byte
+	Rejected [][]byte // commands that the recording build cannot decode, and that are not in Entry
 }
 
 const (
@@ -86,8 +87,7 @@ func (r *recorder) record(s *State, at api.Index, term api.Term, e *Entry) (done
 	for _, limit := range s.limits() {
 		step.Limits = append(step.Limits, *limit)
 	}
-	var complete bool
-	step.Entry, complete = loggable(e, r.level)
+	complete := step.setEntry(e, r.level)
 	if s.externalStore || at <= s.applied || step.Entry == nil { // no log has such a step
 		r.large = nil
 		return func() {}
@@ -123,7 +123,7 @@ func (r *recorder) record(s *State, at api.Index, term api.Term, e *Entry) (done
 
 func (r *recorder) isRepeated(step *traceStep) bool {
 	numbers := fmt.Append(nil, step.Index, step.Term, step.Limits)
-	sum := sha256.Sum256(slices.Concat(numbers, step.Snapshot, step.Entry))
+	sum := sha256.Sum256(slices.Concat(numbers, step.Snapshot, step.Entry, bytes.Join(step.Rejected, nil)))
 	repeated := r.seen[sum]
 	r.seen[sum] = true
 	return repeated
@@ -144,19 +144,29 @@ func (r *recorder) findBallast(s *State, snapshot []byte) bool {
 	return true
 }
 
-// loggable encodes an entry without the commands that cannot be in a log of this level, and reports
-// whether it had none. It returns nil if no log can have the entry.
-func loggable(e *Entry, level api.Level) (encoded []byte, complete bool) {
+// setEntry encodes an entry without the commands that cannot be in a log of this level, and reports
+// whether it had none. It leaves step.Entry nil if no log can have the entry.
+func (step *traceStep) setEntry(e *Entry, level api.Level) (complete bool) {
 	kept := *e
-	kept.Commands = slices.DeleteFunc(slices.Clone(e.Commands), func(c api.Command) bool {
-		_, _, err := DecodeCommands(api.AppendCommand(nil, &c), nil, nil)
-		return err != nil || c.Needs() > level || c.Op == api.OpLevel && c.Level > level
-	})
-	encoded = encodeEntry(&kept)
-	if DecodeEntry(encoded, new(Entry)) != nil {
-		return nil, false
+	kept.Commands = nil
+	for _, c := range e.Commands {
+		switch encoded := api.AppendCommand(nil, &c); {
+		case c.Needs() > level, c.Op == api.OpLevel && c.Level > level:
+		case decodes(encoded):
+			kept.Commands = append(kept.Commands, c)
+		default:
+			step.Rejected = append(step.Rejected, encoded)
+		}
 	}
-	return encoded, len(kept.Commands) == len(e.Commands)
+	if encoded := encodeEntry(&kept); DecodeEntry(encoded, new(Entry)) == nil {
+		step.Entry = encoded
+	}
+	return len(kept.Commands) == len(e.Commands)
+}
+
+func decodes(command []byte) bool {
+	_, _, err := DecodeCommands(command, nil, nil)
+	return err == nil
 }
 
 func snapshotOf(s *State) []byte {
@@ -167,9 +177,16 @@ func snapshotOf(s *State) []byte {
 	return b.Bytes()
 }
 
-// replay applies a trace. For each step, it passes visit a digest of all that two replicas must
-// agree on, and the entry and outcomes to explain a difference. It stops if visit returns false.
-func replay(trace io.Reader, visit func(digest string, e *Entry, out []api.Outcome) bool) error {
+// A replayed is the result of one step.
+type replayed struct {
+	digest   string // of all that two replicas must agree on
+	entry    Entry
+	out      []api.Outcome
+	snapshot []byte // of the state afterwards, if the digest covers it
+}
+
+// replay applies a trace, and calls visit after each step until that returns false.
+func replay(trace io.Reader, visit func(*replayed) bool) error {
 	in := gob.NewDecoder(trace)
 	var s *State
 	var step traceStep
@@ -180,25 +197,28 @@ func replay(trace io.Reader, visit func(digest string, e *Entry, out []api.Outco
 				return fmt.Errorf("restore the state before entry %d: %w", step.Index, err)
 			}
 		}
-		var e Entry
-		if err := DecodeEntry(step.Entry, &e); err != nil {
+		var r replayed
+		if err := DecodeEntry(step.Entry, &r.entry); err != nil {
 			return fmt.Errorf("decode entry %d: %w", step.Index, err)
 		}
-		out := step.applyTo(s, &e)
+		r.out = step.applyTo(s, &r.entry)
 		outcomes := crc32.NewIEEE()
-		for i := range out {
-			outcomes.Write(api.AppendOutcome(nil, &out[i]))
+		for i := range r.out {
+			outcomes.Write(api.AppendOutcome(nil, &r.out[i]))
 		}
-		digest := fmt.Sprintf("%d outcomes %08x, chain %016x, %d steps", len(out), outcomes.Sum32(), s.chain, s.Steps())
+		r.digest = fmt.Sprintf("%d outcomes %08x, chain %016x, %d steps", len(r.out), outcomes.Sum32(), s.chain, s.Steps())
+		if slices.ContainsFunc(step.Rejected, decodes) {
+			r.digest += ", and it decodes a command that the other build does not"
+		}
 		step = traceStep{}
 		err = in.Decode(&step)
 		// A large state is compared only now and then, and after its last step.
 		if debt -= snapshotBytesPerStep; debt < snapshotSizeSmall || err != nil || len(step.Snapshot) > 0 {
-			snapshot := snapshotOf(s)
-			digest += fmt.Sprintf(", snapshot %08x", crc32.ChecksumIEEE(snapshot))
-			debt = len(snapshot)
+			r.snapshot = snapshotOf(s)
+			r.digest += fmt.Sprintf(", snapshot %08x", crc32.ChecksumIEEE(r.snapshot))
+			debt = len(r.snapshot)
 		}
-		if !visit(digest, &e, out) {
+		if !visit(&r) {
 			return nil
 		}
 	}
@@ -226,8 +246,8 @@ func runWithTraces(m *testing.M) (exitCode int) {
 		out := bufio.NewWriter(os.Stdout)
 		defer out.Flush()
 		fmt.Fprintln(out, api.LevelLatest)
-		err := replay(os.Stdin, func(digest string, _ *Entry, _ []api.Outcome) bool {
-			fmt.Fprintln(out, digest)
+		err := replay(os.Stdin, func(r *replayed) bool {
+			fmt.Fprintln(out, r.digest)
 			return true
 		})
 		if err != nil {
@@ -265,8 +285,8 @@ func TestTraceRepeatsAHistory(t *testing.T) {
 		h.receive(out)
 		want = append(want, out...)
 	}
-	require.NoError(t, replay(&trace, func(_ string, _ *Entry, out []api.Outcome) bool {
-		got = append(got, out...)
+	require.NoError(t, replay(&trace, func(r *replayed) bool {
+		got = append(got, r.out...)
 		return true
 	}))
 	assert.Equal(t, want, got)

@@ -7,8 +7,8 @@ import "github.com/lockd-io/lockd/fsm/internal/codec"
 //	op | sender | fields uvarint | operands | the optional fields, lowest bit first
 //
 // An optional field is present if and only if it is not zero, so a command has only one encoding.
-// To add one, add a bit to fields, and a line to Op.optional, Command.optional and
-// Command.codeOptional.
+// To add one, append a bit to fields, and add a line to Op.optional, Command.optional,
+// Command.codeRare (before the job) and Command.hashOptional.
 
 // fields is a set of optional fields. The seven most common ones fit in the first byte.
 type fields uint64
