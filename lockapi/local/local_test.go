@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
@@ -42,8 +43,13 @@ func open(t *testing.T, dir string) *local.Backend {
 }
 
 func TestContract(t *testing.T) {
-	dir := t.TempDir()
-	backendtest.Run(t, func(t *testing.T) backend.Backend { return open(t, dir) })
+	url := fmt.Sprintf("local://%s?level=%d", t.TempDir(), api.LevelLatest) // the contract is the newest level's
+	backendtest.Run(t, func(t *testing.T) backend.Backend {
+		b, err := backend.Open(t.Context(), url)
+		require.NoError(t, err)
+		t.Cleanup(func() { assert.NoError(t, b.Close()) })
+		return b
+	})
 }
 
 // A directory that cannot be shared is rejected with the reason, and left unchanged.
