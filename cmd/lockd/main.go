@@ -7,6 +7,7 @@
 //	lockd ask NAME                         ask a lock's holders to release it
 //	lockd value NAME                       read or store a lock's value
 //	lockd jobs [NAME]                      show whether scheduled jobs have run
+//	lockd alert NAME -- COMMAND            send a message when one fails or is late
 //	lockd ls, show, status, members        show locks and nodes
 //	lockd top                              show them live in a terminal
 //	lockd watch [PREFIX]                   stream lock events
@@ -27,6 +28,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/alert"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/bench"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/doctor"
@@ -67,7 +69,8 @@ func rootFor(args []string) *cobra.Command {
 // newRoot returns the root with all subcommands.
 func newRoot() *cobra.Command {
 	return rootWith(append(operate.Commands(), serve.Command(), serve.Dev(), run.Command(), top.Command(),
-		jobs.Command(), watch.Command(), doctor.Advise(), bench.Command(), doctor.Command(), cli.Version(), cli.Manual())...)
+		jobs.Command(), alert.Command(), watch.Command(), doctor.Advise(), bench.Command(), doctor.Command(),
+		cli.Version(), cli.Manual())...)
 }
 
 func rootWith(subcommands ...*cobra.Command) *cobra.Command {

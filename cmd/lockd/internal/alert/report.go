@@ -1,0 +1,114 @@
+package alert
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/job/jobview"
+)
+
+// linesMax keeps the text within what chat services accept. The JSON has every problem.
+const linesMax = 30
+
+// A report is the result of one check, and the document of --json.
+type report struct {
+	Text     string    `json:"text"`
+	OK       bool      `json:"ok"`
+	Jobs     int       `json:"jobs"` // how many were checked
+	Problems []problem `json:"problems"`
+}
+
+// A problem is a job that needs attention.
+type problem struct {
+	Name    string    `json:"name"`
+	State   job.State `json:"state"`
+	Summary string    `json:"summary"`
+}
+
+// newReport checks jobs, which are sorted by name. It leaves Text to describe.
+func newReport(jobs iter.Seq2[job.Info, error], failures int) (*report, error) {
+	r := &report{Problems: []problem{}}
+	for j, err := range jobs {
+		if err != nil {
+			return nil, err
+		}
+		if !j.Judged {
+			continue
+		}
+		r.Jobs++
+		if state, bad := problemOf(&j, failures); bad {
+			j.State = state // a summary omits the failures of a job that is running
+			r.Problems = append(r.Problems, problem{j.Name, state, jobview.Summary(&j, time.Local)})
+		}
+	}
+	r.OK = r.Jobs > 0 && len(r.Problems) == 0
+	return r, nil
+}
+
+// problemOf returns why a job needs attention, if it does. Unlike Info.State, that does not change
+// while a failed job is retried, and a tolerated failure does not hide that the job is late.
+func problemOf(j *job.Info, failures int) (_ job.State, bad bool) {
+	switch {
+	case j.State == job.StateHung, j.State == job.StateMisconfigured:
+		return j.State, true
+	case j.Failures >= failures:
+		return job.StateFailed, true
+	case j.Late():
+		return job.StateLate, true
+	}
+	return job.StateStopped, j.NeedsAttention && j.State != job.StateFailed
+}
+
+// digest identifies the problems. It omits the summaries, whose durations change at every check.
+func (r *report) digest() string {
+	hash := sha256.New()
+	fmt.Fprintln(hash, r.Jobs > 0)
+	for _, p := range r.Problems {
+		fmt.Fprintf(hash, "%s\x00%s\x00", p.Name, p.State)
+	}
+	return fmt.Sprintf("%x", hash.Sum(nil))
+}
+
+// describe sets Text. Other clients choose the names, so no line begins with one, or has a control
+// character: some versions of mail execute a line that begins with a tilde.
+func (r *report) describe(prefix string, why reason) {
+	lines := []string{r.headline(prefix)}
+	if why == reminder {
+		lines[0] = "Reminder: " + lines[0]
+	}
+	for _, p := range r.Problems[:min(len(r.Problems), linesMax)] {
+		lines = append(lines, "- "+cli.Printable(p.Name+": "+p.Summary))
+	}
+	if more := len(r.Problems) - linesMax; more > 0 {
+		lines = append(lines, fmt.Sprintf("- and %d more", more))
+	}
+	if len(r.Problems) > 0 {
+		lines = append(lines, "See a job's runs and their output with lockd jobs NAME.")
+	}
+	if why == firstCheck {
+		lines = append(lines, "lockd has no record of an earlier message. Unless this alert is new, "+
+			"the history was lost, and a job is not monitored until its next tick.")
+	}
+	r.Text = strings.Join(lines, "\n")
+}
+
+func (r *report) headline(prefix string) string {
+	var scope string
+	if prefix != "" {
+		scope = fmt.Sprintf(" below %q", prefix)
+	}
+	switch {
+	case r.Jobs == 0:
+		return "There is no job" + scope + " to check: none has run yet, or their history was lost."
+	case r.OK:
+		return fmt.Sprintf("No job%s needs attention (%d checked).", scope, r.Jobs)
+	case len(r.Problems) == 1:
+		return fmt.Sprintf("1 job%s needs attention (%d checked):", scope, r.Jobs)
+	}
+	return fmt.Sprintf("%d jobs%s need attention (%d checked):", len(r.Problems), scope, r.Jobs)
+}

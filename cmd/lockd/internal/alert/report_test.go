@@ -1,0 +1,72 @@
+package alert
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+func reportOf(t *testing.T, failures int, all ...job.Info) *report {
+	r, err := newReport(func(yield func(job.Info, error) bool) {
+		for _, j := range all {
+			j.Judged = true
+			yield(j, nil)
+		}
+	}, failures)
+	require.NoError(t, err)
+	return r
+}
+
+func TestProblems(t *testing.T) {
+	now := time.Now()
+	overdue := now.Add(-time.Hour)
+	for name, c := range map[string]struct {
+		job  job.Info
+		want job.State // "" if there is no problem
+	}{
+		"a tolerated failure":  {job.Info{State: job.StateFailed, Failures: 1, NeedsAttention: true}, ""},
+		"enough failures":      {job.Info{State: job.StateFailed, Failures: 2, NeedsAttention: true}, job.StateFailed},
+		"a retry":              {job.Info{State: job.StateRunning, Failures: 2}, job.StateFailed},
+		"a slot left undone":   {job.Info{State: job.StateStopped, NeedsAttention: true}, job.StateStopped},
+		"hung after a failure": {job.Info{State: job.StateHung, Failures: 1, NeedsAttention: true}, job.StateHung},
+		"paused":               {job.Info{State: job.StatePaused}, ""},
+		"late after a tolerated failure": {
+			job.Info{State: job.StateFailed, Failures: 1, NeedsAttention: true, Now: now, Deadline: overdue}, job.StateLate,
+		},
+	} {
+		state, bad := problemOf(&c.job, 2)
+		assert.Equal(t, c.want != "", bad, name)
+		if bad {
+			assert.Equal(t, c.want, state, name)
+		}
+	}
+}
+
+func TestDigestIgnoresFurtherFailures(t *testing.T) {
+	digest := func(name string, failures int) string {
+		return reportOf(t, 1, job.Info{Name: name, State: job.StateFailed, Failures: failures}).digest()
+	}
+	assert.Equal(t, digest("a", 1), digest("a", 5))
+	assert.NotEqual(t, digest("a", 1), digest("b", 1))
+	assert.NotEqual(t, digest("a", 0), reportOf(t, 1).digest(), "a healthy job, and no job")
+}
+
+func TestTextIsBoundedAndPrintable(t *testing.T) {
+	var all []job.Info
+	for i := range 1000 {
+		all = append(all, job.Info{Name: fmt.Sprint("two\nlines", i), State: job.StateFailed, Failures: 1})
+	}
+	r := reportOf(t, 1, all...)
+	r.describe("", changed)
+	lines := strings.Split(r.Text, "\n")
+	require.Len(t, lines, linesMax+3)
+	assert.Equal(t, "1000 jobs need attention (1000 checked):", lines[0])
+	assert.Equal(t, "- and 970 more", lines[linesMax+1])
+	assert.Len(t, r.Problems, 1000)
+}
