@@ -1,0 +1,161 @@
+//go:build root
+
+package system
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/markdown"
+)
+
+// A recipe runs the samples of one section of docs/guide/recipes.md against a node of its own.
+type recipe struct {
+	t       *testing.T
+	node    *node
+	dir     string
+	samples []string
+}
+
+// newRecipe creates the scripts that the samples call. Each appends "$ID" to the file log, and then
+// runs until the file go exists.
+func newRecipe(t *testing.T, title string, scripts ...string) *recipe {
+	t.Parallel()
+	r := &recipe{t: t, node: startNode(t), dir: t.TempDir()}
+	r.samples = markdown.Read(t, "../../docs/guide/recipes.md").Section(title).Samples("sh")
+	writeFile(t, filepath.Join(r.dir, "log"), "")
+	// Another process writes them: see sampleDirectory.
+	const write = `printf '#!/bin/sh\necho "$ID$1" >>log\nuntil [ -e go ]; do sleep 0.1; done\n' >"$0" && chmod +x "$0"`
+	for _, script := range scripts {
+		kit.Run(t, "sh", "-c", write, filepath.Join(r.dir, script))
+	}
+	return r
+}
+
+// start starts a sample, with an argument and variables.
+func (r *recipe) start(sample int, argument string, variables ...string) *process {
+	code := strings.ReplaceAll(r.samples[sample], "127.0.0.1:7600", r.node.Address)
+	cmd := exec.Command("sh", "-c", code, "sample", argument)
+	cmd.Dir = r.dir
+	cmd.Env = slices.Concat(os.Environ(), variables,
+		[]string{"LOCKD_ENDPOINTS=" + r.node.Address, "PATH=" + filepath.Dir(binary) + ":" + os.Getenv("PATH")})
+	return start(r.t, cmd)
+}
+
+// started returns the IDs of the scripts that have started, in order.
+func (r *recipe) started() []string { return strings.Fields(readFile(r.t, filepath.Join(r.dir, "log"))) }
+
+func (r *recipe) show(name string) (s lockState) {
+	mustQuery(r.t, &s, "show", name, "--endpoints", r.node.Address)
+	return s
+}
+
+func (r *recipe) awaitStarted(n int) {
+	kit.WaitFor(r.t, fmt.Sprint(n, " scripts to start"), func() bool { return len(r.started()) >= n })
+}
+
+func (r *recipe) awaitWaiters(name string, n int) {
+	poll(r.t, fmt.Sprint(n, " waiters of ", name), func() bool { return len(r.show(name).Waiters) == n })
+}
+
+// finish lets the scripts end, and checks that the samples succeed.
+func (r *recipe) finish(all ...*process) {
+	writeFile(r.t, filepath.Join(r.dir, "go"), "")
+	for _, p := range all {
+		p.assertExit(r.t, 0)
+	}
+}
+
+func TestRecipeNewestBuild(t *testing.T) {
+	r := newRecipe(t, "Only the newest build deploys", "deploy.sh")
+	builds := map[int]*process{}
+	for i, number := range []int{40, 42, 44, 41, 43} {
+		builds[number] = r.start(0, "", fmt.Sprint("CI_PIPELINE_IID=", number), fmt.Sprint("ID=", number))
+		r.awaitStarted(1)
+		r.awaitWaiters("deploy", i)
+	}
+	r.finish(builds[40], builds[44])
+	for _, outdated := range []int{41, 42, 43} {
+		builds[outdated].assertExit(t, 79)
+	}
+	assert.Equal(t, []string{"40", "44"}, r.started())
+}
+
+func TestRecipeUrgentRun(t *testing.T) {
+	r := newRecipe(t, "An urgent run goes first", "test.sh", "hotfix.sh")
+	var all []*process
+	for i := range 4 {
+		all = append(all, r.start(0, "", fmt.Sprint("ID=test", i)))
+		r.awaitStarted(1)
+		r.awaitWaiters("queue/staging", i)
+	}
+	all = append(all, r.start(1, "", "ID=hotfix"))
+	r.awaitWaiters("staging", 1)
+	r.finish(all...)
+	assert.Equal(t, []string{"test0", "hotfix", "test1", "test2", "test3"}, r.started())
+}
+
+func TestRecipeWorkerReleases(t *testing.T) {
+	r := newRecipe(t, "A request takes a lock, and a worker releases it", "enqueue.sh", "export.sh")
+	r.finish()
+	var requests []*process
+	for range 5 {
+		requests = append(requests, r.start(0, "", "ID="))
+	}
+	accepted := slices.DeleteFunc(requests, func(p *process) bool { return p.wait(t) != 0 })
+	require.Len(t, accepted, 1)
+	require.Len(t, r.started(), 1, "the messages")
+	grant := r.started()[0]
+	require.Len(t, r.show("export-17").Holders, 1, "after the request has exited")
+
+	r.finish(r.start(1, grant, "ID=export"))
+	assert.Empty(t, r.show("export-17").Holders)
+	assert.NotZero(t, r.start(1, grant, "ID=redelivered").wait(t))
+	assert.Equal(t, []string{grant, "export"}, r.started())
+}
+
+func TestRecipeTenants(t *testing.T) {
+	r := newRecipe(t, "Two tasks for each tenant, and ten in all", "task.sh")
+	var all []*process
+	submit := func(tenant string, tasks int) {
+		for range tasks {
+			all = append(all, r.start(0, "", "TENANT="+tenant, "ID="+tenant))
+		}
+	}
+	submit("a", 6)
+	r.awaitStarted(2)
+	r.awaitWaiters("tenants/a", 4)
+	for _, tenant := range []string{"b", "c", "d", "e"} {
+		submit(tenant, 2)
+	}
+	r.awaitStarted(10)
+	submit("f", 3)
+	r.awaitWaiters("tasks", 2)
+	r.awaitWaiters("tenants/f", 1)
+	assert.ElementsMatch(t, strings.Split("aabbccddee", ""), r.started())
+	r.finish(all...)
+}
+
+// A busy host can only make the calls take longer.
+func TestRecipeRate(t *testing.T) {
+	r := newRecipe(t, "Five calls a second", "call.sh")
+	r.finish()
+	began := time.Now()
+	var all []*process
+	for range 16 {
+		all = append(all, r.start(0, "", "ID=call"))
+	}
+	r.finish(all...)
+	assert.Len(t, r.started(), 16)
+	assert.GreaterOrEqual(t, time.Since(began), 3*time.Second, "the sixteenth call belongs to the fourth second")
+}
