@@ -29,7 +29,7 @@ func TestPython(t *testing.T) {
 	t.Parallel()
 	python := needPython(t)
 	dependOn(t, "python/src", "python/tests", "testdata", "../docs/guide/python.md",
-		"../docs/reference/libraries.md", "../docs/reference/python-runtimes.md")
+		"../docs/reference/libraries.md", "../docs/reference/tested-clients.md")
 	runFiles(t, "python/tests/test_*.py", python, "-m", "unittest", "--verbose", "--failfast")
 }
 

@@ -53,7 +53,9 @@ func (r *recipe) start(sample int, argument string, variables ...string) *proces
 }
 
 // started returns the IDs of the scripts that have started, in order.
-func (r *recipe) started() []string { return strings.Fields(readFile(r.t, filepath.Join(r.dir, "log"))) }
+func (r *recipe) started() []string {
+	return strings.Fields(readFile(r.t, filepath.Join(r.dir, "log")))
+}
 
 func (r *recipe) show(name string) (s lockState) {
 	mustQuery(r.t, &s, "show", name, "--endpoints", r.node.Address)

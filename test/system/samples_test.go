@@ -40,7 +40,9 @@ func completeTasks(t *testing.T, addresses *strings.Replacer) (tasks []task) {
 		}
 		code := make(map[string]string)
 		for _, language := range []string{"sh", "go", "python", "js"} {
-			code[language] = addresses.Replace(connect.Sample(language) + use.Sample(language))
+			if strings.Contains(use.Text(), "```"+language+"\n") { // some features are not in every language
+				code[language] = addresses.Replace(connect.Sample(language) + use.Sample(language))
+			}
 		}
 		tasks = append(tasks, task{title, code})
 	}
@@ -53,6 +55,8 @@ import (
 	"context"; "errors"; "fmt"; "log"; "net/http"; "os"; "strings"; "time"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/election"
+	_ "github.com/lockd-io/lockd/lockapi/local"
+	"github.com/lockd-io/lockd/lockapi/manager"
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 )
 func work(ctx context.Context) error { fmt.Println("working"); return ctx.Err() }
@@ -128,18 +132,25 @@ func TestSamples(t *testing.T) {
 		}
 	}
 	runScripts := func(what, want string, code map[string]string) {
-		run(what, want, "python3", "-B", "-c", "def work(): print('working')\n"+code["python"])
-		run(what, want, "node", "--input-type=module", "-e",
-			"const work = async () => console.log('working');\n"+code["js"])
+		if code["python"] != "" {
+			run(what, want, "python3", "-B", "-c", "def work(): print('working')\n"+code["python"])
+		}
+		if code["js"] != "" {
+			run(what, want, "node", "--input-type=module", "-e",
+				"const work = async () => console.log('working');\n"+code["js"])
+		}
 	}
-	tasks := completeTasks(t, strings.NewReplacer("10.0.0.1:7600", secure.Address, "http://storage", storage.URL))
+	tasks := completeTasks(t, strings.NewReplacer("10.0.0.1:7600", secure.Address, "http://storage", storage.URL,
+		"/dev/shm/locks", t.TempDir()))
 	program := buildGoSamples(t, tasks)
 	for _, task := range tasks {
 		want, special := map[string]string{"Fence a resource": "", "See who holds a lock": "held"}[task.title]
 		if !special {
 			want = "working"
 		}
-		run(task.title, want, "sh", "-ec", task.code["sh"])
+		if task.code["sh"] != "" {
+			run(task.title, want, "sh", "-ec", task.code["sh"])
+		}
 		run(task.title, want, program, task.title)
 		runScripts(task.title, want, task.code)
 	}

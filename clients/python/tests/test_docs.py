@@ -5,7 +5,7 @@ import re
 
 from world import ROOT, Case, large, lockd
 
-PAGES = ["guide/python.md", "reference/libraries.md", "reference/python-runtimes.md"]
+PAGES = ["guide/python.md", "reference/libraries.md", "reference/tested-clients.md"]
 TEXT = "".join(pathlib.Path(ROOT, "../../docs", page).read_text() for page in PAGES)
 
 

@@ -17,13 +17,11 @@ var update = flag.Bool("update", false, "rewrite the tables of hosts in docs/ref
 
 const tableHead = "| host | tested with | what it needs |\n|---|---|---|\n"
 
-// TestGuides compares each page's table with the rows and their pinned versions.
+// TestGuides compares each language's table with the rows and their pinned versions.
 func TestGuides(t *testing.T) {
-	for path, hosts := range map[string][]host{
-		"../../../docs/reference/python-runtimes.md":     pythonHosts(),
-		"../../../docs/reference/javascript-runtimes.md": javascriptHosts(),
-	} {
-		markdown.Read(t, path).Table("host", "tested with").Check(table(t, hosts), *update)
+	for language, hosts := range map[string][]host{"Python": pythonHosts(), "JavaScript": javascriptHosts()} {
+		page := markdown.Read(t, "../../../docs/reference/tested-clients.md")
+		page.Section(language).Table("host", "tested with").Check(table(t, hosts), *update)
 	}
 }
 
