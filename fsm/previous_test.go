@@ -118,4 +118,10 @@ func (c *comparison) compare(t *testing.T, trace []byte) (entries int64) {
 	return entries
 }
 
-func firstFew[T any](all []T) string { return listed(all[:min(len(all), 10)]) }
+// firstFew lists commands or outcomes, whose strings can have any bytes.
+func firstFew[T any](all []T) (text string) {
+	for i := range min(len(all), 10) {
+		text += strconv.QuoteToASCII(strings.TrimSuffix(listed(all[i:i+1]), "\n")) + "\n"
+	}
+	return text
+}
