@@ -75,7 +75,7 @@ func printUpgrade(out io.Writer, u admin.Upgrade) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	next := "nothing to do"
+	next := "all features of this version are enabled"
 	switch {
 	case u.Level < u.Latest && len(u.Missing()) > 0:
 		next = fmt.Sprintf("level %d is available once all nodes run the new version", u.Latest)
