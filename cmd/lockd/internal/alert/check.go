@@ -15,15 +15,11 @@ import (
 )
 
 const (
-	// program ends the label of this command's session, and begins its stored value.
-	program     = "lockd alert"
-	valuePrefix = program + " "
-	// serviceTimeout bounds the requests before COMMAND, and again those after it. It outlasts an
-	// election, and ends before cron starts the next check.
-	serviceTimeout = 30 * time.Second
-	// attemptsMax bounds the tries of a lock without a holder. Either that has just released it, as
-	// happens when all hosts check at once, or a prefix lock is in the way.
-	attemptsMax = 10
+	// valuePrefix tells this command's stored value from another program's.
+	valuePrefix = "lockd alert "
+	// serviceTimeout bounds the wait for the lock, and each later step. It outlasts two other hosts
+	// whose commands hang, and ends before cron starts the next check.
+	serviceTimeout = 2*(sendTimeout+exitGrace) + 6*time.Second
 )
 
 // A reason is why a message is sent.
@@ -36,26 +32,29 @@ const (
 	reminder
 )
 
-// run checks the jobs under the lock, unless another host is doing that.
+// run checks the jobs under the lock. It waits for another host's check instead of relying on it:
+// that host might be unable to send, and come first every time.
 func (f *alertFlags) run(ctx context.Context, b backend.Backend, stderr io.Writer) error {
-	client, err := lockapi.New(b, lockapi.Options{Label: session.LabelFor(program), Logger: cli.NoLog()})
+	client, err := lockapi.New(b, lockapi.Options{Label: session.LabelFor("lockd alert"), Logger: cli.NoLog()})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = inTime(ctx, client.Close) }() // otherwise the lock expires
 	var grant *lockapi.Grant
-	var r *report
-	var why reason
 	err = inTime(ctx, func(ctx context.Context) (err error) {
-		if grant, err = f.acquire(ctx, client); grant != nil {
-			r, why, err = f.check(ctx, client)
-		}
+		grant, err = client.Mutex(f.name).Acquire(ctx)
 		return err
 	})
+	if errors.Is(err, lockapi.ErrNotAcquired) {
+		return cli.Error(cli.ExitNotAcquired, fmt.Errorf("no job was checked: %w", err))
+	} else if err != nil {
+		return err
+	}
+	r, why, err := f.check(ctx, client)
 	if err != nil || why == noNews {
 		return err
 	}
-	r.describe(f.prefix, why)
+	r.describe(f.prefix, why, f.asJSON)
 	if err := f.send(grant, r, stderr); err != nil {
 		return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w; the next check sends the message again", f.args[0], err))
 	}
@@ -73,29 +72,10 @@ func inTime(ctx context.Context, do func(context.Context) error) error {
 	return do(ctx)
 }
 
-// acquire tries the lock. It returns neither a grant nor an error if another lockd alert has it.
-// Any other holder could silence all hosts, so that is an error.
-func (f *alertFlags) acquire(ctx context.Context, client *lockapi.Client) (*lockapi.Grant, error) {
-	mutex := client.Mutex(f.name)
-	for attempt := 1; ; attempt++ {
-		grant, refusal := mutex.TryAcquire(ctx)
-		if !errors.Is(refusal, lockapi.ErrNotAcquired) {
-			return grant, refusal
-		}
-		holders, err := mutex.Holders(ctx)
-		switch {
-		case err != nil:
-			return nil, err
-		case len(holders) > 0 && strings.HasSuffix(holders[0].Label, "/"+program):
-			return nil, nil
-		case len(holders) > 0 || attempt == attemptsMax:
-			return nil, cli.Error(cli.ExitNotAcquired, fmt.Errorf("no job was checked: %w", refusal))
-		}
-	}
-}
-
 // check compares the jobs with the last message. The lock is held.
 func (f *alertFlags) check(ctx context.Context, client *lockapi.Client) (*report, reason, error) {
+	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
+	defer cancel()
 	r, err := newReport(client.ListJobs(ctx, f.prefix), f.failures)
 	if err != nil {
 		return nil, noNews, err

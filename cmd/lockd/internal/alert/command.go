@@ -20,20 +20,21 @@ const alertHelp = `Check the jobs once, and run COMMAND with a message on its st
 there is news: other jobs need attention than last time, all have recovered, or
 a problem has lasted for --repeat. Start it from cron, on every host.
 
-The lock NAME keeps the hosts from sending the same message, and its value
-records the last one. If COMMAND fails, or takes more than a minute, the next
-check sends the message again. A crash can cause a duplicate.
+The hosts take turns under the lock NAME, whose value records the last message.
+Give every alert a NAME of its own. If COMMAND fails, or takes more than 20 s,
+the next check sends the message again. A crash can cause a duplicate.
 
 Finding no job is a problem too. The first check always sends a message, and so
-does the first after the cluster has lost its history. A problem that ends
+does the first after the cluster has lost all its data. A problem that ends
 between two checks is not reported. See docs/guide/cron.md.
 
 Exit codes:
-  0    there was no news, it was sent, or another lockd alert is checking
+  0    there was no news, or it was sent
   1    COMMAND failed, so the message will be sent again
   64   invalid command line, or NAME has another program's value
   69   the service is unavailable, so nothing was checked
-  75   NAME is held by something other than lockd alert`
+  75   NAME stayed taken for 50 s, so nothing was checked
+  77   the cluster's policy denies the request`
 
 type alertFlags struct {
 	cli.Service
@@ -53,8 +54,8 @@ func Command() *cobra.Command {
 		Short: "Send a message when a job fails, is late or recovers",
 		Long:  alertHelp,
 		Example: `  lockd alert alerts/ops -- mail -s 'lockd jobs' ops@example.com
-  lockd alert --json alerts/chat -- curl -fsS --json @- "$WEBHOOK"
-  lockd alert --prefix billing/ --failures 3 alerts/billing -- ./page.sh`,
+  lockd alert --json alerts/chat -- curl -fsS -o /dev/null --json @- "$WEBHOOK"
+  lockd alert --prefix billing/ --failures 3 billing/alert -- ./page.sh`,
 		Args: func(command *cobra.Command, args []string) error { return f.parse(args, command.ArgsLenAtDash()) },
 		RunE: func(command *cobra.Command, _ []string) error {
 			if err := f.validate(); err != nil {
@@ -71,6 +72,7 @@ func Command() *cobra.Command {
 	flags.IntVar(&f.failures, "failures", 1, "report a job after this many failures in a row, or once it is late")
 	flags.Var((*cli.Duration)(&f.repeat), "repeat", "send a reminder after this long; 0 sends none")
 	flags.BoolVar(&f.asJSON, "json", false, `give COMMAND a JSON object, which has the message in "text"`)
+	flags.Lookup("prefix").Annotations = map[string][]string{cli.TypedOnly: {}} // a variable must not hide jobs
 	return command
 }
 

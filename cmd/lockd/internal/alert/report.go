@@ -12,8 +12,12 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 )
 
-// linesMax keeps the text within what chat services accept. The JSON has every problem.
-const linesMax = 30
+const (
+	// chatLinesMax keeps the text of --json within what chat services accept.
+	chatLinesMax = 30
+	// lineLengthMax keeps a line below the 998 bytes that mail allows, at 4 bytes per character.
+	lineLengthMax = 240
+)
 
 // A report is the result of one check, and the document of --json.
 type report struct {
@@ -75,17 +79,24 @@ func (r *report) digest() string {
 }
 
 // describe sets Text. Other clients choose the names, so no line begins with one, or has a control
-// character: some versions of mail execute a line that begins with a tilde.
-func (r *report) describe(prefix string, why reason) {
+// character: some versions of mail execute a line that begins with a tilde. In a chat, they must not
+// become links or mentions either.
+func (r *report) describe(prefix string, why reason, forChat bool) {
 	lines := []string{r.headline(prefix)}
 	if why == reminder {
 		lines[0] = "Reminder: " + lines[0]
 	}
-	for _, p := range r.Problems[:min(len(r.Problems), linesMax)] {
-		lines = append(lines, "- "+cli.Printable(p.Name+": "+p.Summary))
-	}
-	if more := len(r.Problems) - linesMax; more > 0 {
-		lines = append(lines, fmt.Sprintf("- and %d more", more))
+	markup := strings.NewReplacer("<", "‹", ">", "›", "@", "＠", "[", "(", "]", ")")
+	for i, p := range r.Problems {
+		if forChat && i == chatLinesMax {
+			lines = append(lines, fmt.Sprintf("- and %d more, which lockd jobs lists", len(r.Problems)-i))
+			break
+		}
+		line := fmt.Sprintf("- %.*s", lineLengthMax, cli.Printable(p.Name+": "+p.Summary))
+		if forChat {
+			line = markup.Replace(line)
+		}
+		lines = append(lines, line)
 	}
 	if len(r.Problems) > 0 {
 		lines = append(lines, "See a job's runs and their output with lockd jobs NAME.")

@@ -57,16 +57,23 @@ func TestDigestIgnoresFurtherFailures(t *testing.T) {
 	assert.NotEqual(t, digest("a", 0), reportOf(t, 1).digest(), "a healthy job, and no job")
 }
 
-func TestTextIsBoundedAndPrintable(t *testing.T) {
+func TestTextOfManyUnusualNames(t *testing.T) {
 	var all []job.Info
 	for i := range 1000 {
-		all = append(all, job.Info{Name: fmt.Sprint("two\nlines", i), State: job.StateFailed, Failures: 1})
+		name := fmt.Sprint("two\nlines <b> @c ", i, strings.Repeat("界", 400))
+		all = append(all, job.Info{Name: name, State: job.StateFailed, Failures: 1})
 	}
 	r := reportOf(t, 1, all...)
-	r.describe("", changed)
+	r.describe("", changed, false)
 	lines := strings.Split(r.Text, "\n")
-	require.Len(t, lines, linesMax+3)
+	require.Len(t, lines, 1000+2, "a mail names every job")
 	assert.Equal(t, "1000 jobs need attention (1000 checked):", lines[0])
-	assert.Equal(t, "- and 970 more", lines[linesMax+1])
+	assert.Less(t, len(lines[1]), 998)
+
+	r.describe("", changed, true)
+	lines = strings.Split(r.Text, "\n")
+	require.Len(t, lines, chatLinesMax+3)
+	assert.Contains(t, lines[chatLinesMax+1], "- and 970 more")
+	assert.False(t, strings.ContainsAny(r.Text, "<>@"), r.Text)
 	assert.Len(t, r.Problems, 1000)
 }

@@ -16,7 +16,7 @@ import (
 
 const (
 	// sendTimeout ends a COMMAND that hangs, which would otherwise keep every host from checking.
-	sendTimeout = time.Minute
+	sendTimeout = 20 * time.Second
 	// exitGrace is the time between SIGTERM and SIGKILL.
 	exitGrace = 2 * time.Second
 )
