@@ -32,7 +32,7 @@ type task struct {
 func completeTasks(t *testing.T, addresses *strings.Replacer) (tasks []task) {
 	t.Helper()
 	page := markdown.Read(t, "../../docs/guide/tasks.md")
-	titles := page.Headings()[1:] // without the page's own
+	titles := page.Headings()[2:] // without the page's own, and the table of interfaces
 	for _, title := range titles[1:] {
 		connect, use := page.Section(titles[0]), page.Section(title)
 		if title == titles[len(titles)-1] {
