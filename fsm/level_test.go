@@ -27,7 +27,7 @@ func TestLaterLevel(t *testing.T) {
 	check("snapshot", err)
 }
 
-// A flipped bit in a snapshot's level would otherwise make a fleet wait for a build that does not exist.
+// Otherwise a flipped bit would make a fleet wait for a build that does not exist.
 func TestDamagedLevel(t *testing.T) {
 	damaged := snapshot(t, exampleState(t))
 	damaged[len(snapshotMagic)+api.FormatSize+4+1] |= 0x40 // after the header's length and kind

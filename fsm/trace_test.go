@@ -44,8 +44,8 @@ type traceStep struct {
 }
 
 const (
-	// snapshotSizeSmall is the size up to which a state is checked at every step. Tests change small
-	// states by hand.
+	// snapshotSizeSmall is the size up to which a state is checked at every step. Tests change
+	// small states by hand.
 	snapshotSizeSmall = 12 << 10
 	// snapshotBytesPerStep bounds the average cost of comparing the snapshots of a larger state.
 	snapshotBytesPerStep = 256
@@ -266,7 +266,7 @@ func runWithTraces(m *testing.M) (exitCode int) {
 	return m.Run()
 }
 
-// A replay does what the test did, although that has tiny budgets and quotas, and restores its state.
+// A replay does what the test did, even with tiny budgets and quotas, and across restores.
 func TestTraceRepeatsAHistory(t *testing.T) {
 	var trace bytes.Buffer
 	r := newRecorder(&trace, api.LevelLatest)

@@ -134,7 +134,7 @@ func TestSleeperIsNotWoken(t *testing.T) {
 			order := &holder.control.order
 			holder.control.lock()
 			sleeper.work.Go(func() { sleeper.control.lock() })
-			// Each wake-up lengthens the next sleep. Without a limit, these would make it last for hours.
+			// Each wake-up lengthens the next sleep. Without a limit, it would last for hours.
 			for range 25 {
 				order.And(^uint32(othersWait))
 				futexWake(order, 1)

@@ -19,7 +19,8 @@ import (
 // Assumptions:
 //
 //   - A script changes only what it has parsed. Enforced by numbers and records.
-//   - A key's TTL only grows, and one that might have such an entry gets no new TTL. Enforced by times.
+//   - A key's TTL only grows, and one that might have such an entry gets no new TTL. Enforced by
+//     times.
 //   - No request that such an entry blocks extends its key. Enforced by acquireScript.
 //   - A later release appends only what is safe to ignore, and changes lockd:limit to keep readers
 //     out, since a reader that joins many others does not read their fields. Left to that release:
@@ -45,8 +46,8 @@ local function tokenOf(value, id) -- if the value is id's exclusive hold
   if type(value) == 'string' and string.sub(value, 1, #id) == id then return number(string.sub(value, #id + 1)) end
 end
 `
-	// records defines the parsers of the hashes' values. Each returns three numbers and the appended
-	// fields, or nothing.
+	// records defines the parsers of the hashes' values. Each returns three numbers and the
+	// appended fields, or nothing.
 	records = `
 local function record(text)
   if type(text) ~= 'string' then return end

@@ -48,7 +48,8 @@ func GoDriver(t testing.TB) string {
 }
 
 // NextLevel returns the absolute path of this tree's lockd with one more feature level, for upgrade
-// tests: see fsm/api/level_next.go. It recompiles nearly everything, so -short tests must not call it.
+// tests: see fsm/api/level_next.go. It recompiles nearly everything, so -short tests must not
+// call it.
 func NextLevel(t testing.TB) string {
 	t.Helper()
 	program, err := buildNextLevel()

@@ -79,8 +79,8 @@ func (r *report) digest() string {
 }
 
 // describe sets Text. Other clients choose the names, so no line begins with one, or has a control
-// character: some versions of mail execute a line that begins with a tilde. In a chat, they must not
-// become links or mentions either.
+// character: some versions of mail execute a line that begins with a tilde. In a chat, they must
+// not become links or mentions either.
 func (r *report) describe(prefix string, why reason, forChat bool) {
 	lines := []string{r.headline(prefix)}
 	if why == reminder {
