@@ -99,7 +99,7 @@ def pose_as_inside(grants):
         running = (request for request in grant._engine.work.copy() if request.hold is grant._hold)
         request = next(running, Acquire(grant._spec, deadline=None))
         request.hold = grant._hold
-        owner.blocks[Claim(owner, grant._engine, request)] = None
+        owner.blocks[Claim(owner, grant._engine, request, 0.0)] = None
 
 
 class Resolver:

@@ -156,7 +156,8 @@ class Handle(Generic[G]):
             for claim in enclosing.copy()
             if claim.engine is engine and claim.request.hold is not None
         ]
-        deadline = now() + wait if wait else None
+        start = now()
+        deadline = start + wait if wait else None
         if len(within) > 1:
             within = list(dict.fromkeys(within))  # re-entries share a hold
         request = Acquire(self._spec, deadline, within[-_WITHIN_MAX:])
@@ -165,7 +166,7 @@ class Handle(Generic[G]):
                 hold.enclosed = (*(other for other in hold.enclosed if not other.done), request)
         if self._spec.job is None:  # a closed client starts no run
             request.parents = enclosing_work()
-        return Claim(owner, engine, request)
+        return Claim(owner, engine, request, start)
 
     def _take(self, claim: Claim[G], register: Callable[[Claim[G]], None]) -> Steps[G | None]:
         """Runs an acquire. After any exception, neither a grant nor a queue position remains."""

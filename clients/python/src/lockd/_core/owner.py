@@ -8,7 +8,7 @@ import weakref
 from contextvars import ContextVar
 from typing import Any, Generic, Optional, TypeVar
 
-from .._native import now, this_thread
+from .._native import this_thread
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
 from .._protocol.requests import Acquire
@@ -66,13 +66,13 @@ class Claim(Generic[G]):
         "start",
     )
 
-    def __init__(self, owner: Owner, engine: Engine, request: Acquire) -> None:
+    def __init__(self, owner: Owner, engine: Engine, request: Acquire, start: float) -> None:
         self.blocks = owner.blocks  # not the owner, which is the weak key of its claims
         self.loop_blocks = owner.loop_blocks
         self.reentrant = owner.reentrant
         self.engine = engine
         self.request = request
-        self.start = now()
+        self.start = start
         self.handle: object = None  # of its `with` block; the same for all copies of a handle
         self.grant: G | None = None
 
