@@ -23,6 +23,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
+          fetch-depth: 0 # the upgrade tests build the previous release
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
