@@ -38,18 +38,19 @@ func TestUpgradeIsNotUndoneByARestore(t *testing.T) {
 func TestUpgradeMustPrecedeARestore(t *testing.T) {
 	source, w := newClusterAt(t, api.LevelLatest), newClusterAt(t, levelBefore)
 	file := source.save(source.leader())
+	w.upgradeNodes(w.all()...)
+	leader := w.leader() // now, because it is not ready while it awaits a backup
 	restore := func() error {
-		_, err := w.leader().RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{ClientsStopped: true})
+		_, err := leader.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{ClientsStopped: true})
 		return err
 	}
-	w.upgradeNodes(w.all()...)
 	err := restore()
 	require.ErrorIs(t, err, backend.ErrRefused)
 	assert.ErrorContains(t, err, "lockd upgrade finalize")
-	assert.Equal(t, levelBefore, w.leader().machine.Level())
-	assert.True(t, w.leader().machine.View().Unrestored(), "the lost cluster's leases might still be valid")
+	assert.Equal(t, levelBefore, leader.machine.Level())
+	assert.True(t, leader.machine.View().Unrestored(), "the lost cluster's leases might still be valid")
 
-	_, err = w.finalize(w.leader(), false)
+	_, err = w.finalize(leader, false)
 	require.NoError(t, err)
 	require.NoError(t, restore())
 }
