@@ -22,11 +22,12 @@ import (
 //   - A command above the state's level stays out of the log. Enforced by [api.Command.Validate]
 //     before each append, if [api.Command.Needs] knows of it; otherwise TestPreviousRelease fails.
 //   - Every member supports a level before it is raised. Enforced by cluster/upgrade.go.
-//   - A build that is too old for a state refuses it, and changes nothing. Enforced by
+//   - A build that is too old for a state refuses it, and keeps its log and snapshots. Enforced by
 //     [DecodeEntry] and [Restore], whose callers never take [api.ErrLevel] for damage, and for
 //     peers by cluster/internal/links/peers/check.go.
 //   - A new state begins at a level that all its users support. Enforced by
 //     cluster/internal/disk/datadir/identity.go, and by lockapi/local/open.go.
+//   - A recovery inherits the level. Enforced by cluster/internal/membership/autopilot/level.go.
 
 func errLevel(l api.Level) error {
 	return fmt.Errorf("written at feature level %d, this build supports %d: "+
