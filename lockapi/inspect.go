@@ -45,7 +45,7 @@ type Holder struct {
 	Permits  int
 	Count    int // number of grants: more than 1 after reentrant acquires
 	Token    Token
-	Held     time.Duration // time since the first grant
+	Held     time.Duration // time since the first grant; 0 for other clients' holds in Redis or etcd
 	Expires  time.Duration // time left without a renewal; math.MaxInt64 if it never expires
 	// Cached means that its client reacquires the lock without the service, and might not be using
 	// it: see Mutex.WithCache. Token is then the first of its block.
@@ -59,7 +59,7 @@ type Holder struct {
 type Waiter struct {
 	Party
 	Permits int
-	Waiting time.Duration // time spent in the queue
+	Waiting time.Duration // time spent in the queue; 0 with Redis or etcd
 	// Disconnected means that its client's connection has ended. It is not granted until the client
 	// returns.
 	Disconnected bool

@@ -57,7 +57,7 @@ func publicHolder(v api.HolderView) Holder {
 	h := Holder{
 		Party: publicParty(v.Session, v.Label, v.Owner, v.Mode), Identity: v.Identity,
 		Permits: int(v.Permits), Count: int(v.Count), Token: Token(v.Token),
-		Held: time.Duration(v.Held), Expires: math.MaxInt64, Cached: v.Cached, Wanted: v.Recalled,
+		Held: time.Duration(max(v.Held, 0)), Expires: math.MaxInt64, Cached: v.Cached, Wanted: v.Recalled,
 	}
 	if v.Ends() {
 		h.Expires = time.Duration(v.Expires)
@@ -67,7 +67,7 @@ func publicHolder(v api.HolderView) Holder {
 
 func publicWaiter(v api.WaiterView) Waiter {
 	party := publicParty(v.Session, v.Label, v.Owner, v.Mode)
-	return Waiter{party, int(v.Permits), time.Duration(v.Waiting), v.Disconnected, v.Skipped}
+	return Waiter{party, int(v.Permits), time.Duration(max(v.Waiting, 0)), v.Disconnected, v.Skipped}
 }
 
 func publicEvent(c api.Change) Event {

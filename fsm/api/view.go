@@ -27,6 +27,10 @@ type LockView struct {
 	NextTurn WaiterID
 }
 
+// NotRecorded is a view's Held or Waiting if the backend does not know when that began. Redis and
+// etcd store no such time.
+const NotRecorded Duration = -1
+
 // HolderView is one hold of a name. Session is 0 if it belongs to no session.
 type HolderView struct {
 	Session SessionID
@@ -40,7 +44,7 @@ type HolderView struct {
 	Permits  Permits
 	Count    uint32 // grants in the hold
 	Token    Token
-	Held     Duration // since the hold's first grant
+	Held     Duration // since the hold's first grant, or NotRecorded
 	Expires  Duration // until the session, lease or MaxHold ends, whichever is first
 	// Cached means that its client reuses it without telling the service, and might not be using
 	// it. Token is then the first of its block.
@@ -69,8 +73,8 @@ type WaiterView struct {
 	Owner    string
 	Mode     Mode
 	Permits  Permits
-	Position uint32 // from 1
-	Waiting  Duration
+	Position uint32   // from 1
+	Waiting  Duration // or NotRecorded
 	// Disconnected means that its client's connection has ended. It is not granted until the client
 	// returns.
 	Disconnected bool

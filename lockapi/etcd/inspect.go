@@ -147,7 +147,7 @@ func (b *Backend) merge(ctx context.Context, q *queueAt, ours api.LockView) api.
 			*h = ours.Holders[known]
 			continue
 		}
-		h.Held = 0 // not stored in etcd
+		h.Held = api.NotRecorded
 		if h.Session == noLease {
 			h.Session, h.Expires = 0, 0
 			continue
@@ -155,7 +155,7 @@ func (b *Backend) merge(ctx context.Context, q *queueAt, ours api.LockView) api.
 		h.Expires = b.remainingTTL(ctx, h.Session)
 	}
 	for i := range l.Waiters {
-		l.Waiters[i].Waiting = 0
+		l.Waiters[i].Waiting = api.NotRecorded
 	}
 	return l
 }

@@ -72,7 +72,8 @@
 //   - While a slot moves key by key, its locks are renewed, but cannot be acquired or released.
 //   - If the network silently drops a client's connections, its acquires and releases can stall for
 //     5 s.
-//   - Inspect shows all holders, but only this process's waiters.
+//   - Inspect shows all holders, but only this process's waiters. It does not show how long other
+//     processes have been holding, or how long any has been waiting.
 //   - go-redis logs connection failures to stderr. Disable in its logging package turns that off
 //     for the whole program.
 package redis

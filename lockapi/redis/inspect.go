@@ -80,7 +80,8 @@ func (b *Backend) view(of string, parts []holder) api.LockView {
 	for i := range parts {
 		p := &parts[i]
 		v := api.HolderView{
-			Mode: p.want.Mode, Permits: p.want.Permits, Count: 1, Token: p.token, Expires: api.Duration(p.life),
+			Mode: p.want.Mode, Permits: p.want.Permits, Count: 1, Token: p.token,
+			Held: api.NotRecorded, Expires: api.Duration(p.life),
 		}
 		if fields := strings.SplitN(p.id, ":", 4); len(fields) == 4 && p.token != 0 {
 			v.Label = strings.TrimSuffix(fields[3], ":")
@@ -112,7 +113,7 @@ func (b *Backend) view(of string, parts []holder) api.LockView {
 		l.Kind, l.Limit = w.Kind, w.Limit
 		l.Waiters = append(l.Waiters, api.WaiterView{
 			Session: a.session.id, Label: a.session.label, Owner: a.owner, Mode: w.Mode, Permits: w.Permits,
-			Position: uint32(i + 1),
+			Position: uint32(i + 1), Waiting: api.NotRecorded,
 		})
 	}
 	l.Holds, l.Waits = uint32(len(l.Holders)), uint32(len(l.Waiters))

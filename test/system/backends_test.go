@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"
@@ -58,6 +59,27 @@ func TestBackends(t *testing.T) {
 		assert.NoError(t, backend.Close())
 	}
 	markdown.Read(t, "../../docs/reference/go-packages.md").Table("URL", "fair queues").Check(table, *rewrite)
+}
+
+// Redis and etcd do not store when a hold began, so a stuck holder must not look like a new one.
+func TestBackendsInventNoHoldingTime(t *testing.T) {
+	t.Parallel()
+	redis := redistest.Start(t, false).Address
+	etcd := servers.StartEtcd(t, installed.Etcd("etcd"), 1).Nodes.Endpoints()
+	for _, url := range []string{"redis://" + redis, "etcd://" + etcd} {
+		client, err := lockapi.Open(t.Context(), url, lockapi.Options{Label: "stuck"})
+		require.NoError(t, err)
+		_, err = client.Mutex("report").Acquire(t.Context())
+		require.NoError(t, err)
+
+		assert.NotRegexp(t, `\b0s\b`, mustLockd(t, "ls", "--backend", url))
+		out, err := lockd(t.Context(), "run", "--backend", url, "--wait", "0", "report", "--", "true")
+		require.Error(t, err)
+		message := out + err.Error()
+		assert.Contains(t, message, "held by stuck")
+		assert.NotContains(t, message, "since")
+		require.NoError(t, client.Close(t.Context()))
+	}
 }
 
 // row returns a backend's row of the table.

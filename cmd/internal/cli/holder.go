@@ -14,17 +14,27 @@ const whyInListMax = 60
 // Holder names a lock's holder, for a terminal.
 func Holder(h *api.HolderView) string { return Printable(display.Holder(h)) }
 
-// HeldFor returns how long a holder has held a lock.
+// HeldFor returns how long a holder has held a lock, or api.NotRecorded.
 func HeldFor(h *api.HolderView) api.Duration {
+	if h.Held == api.NotRecorded {
+		return h.Held
+	}
 	n, _ := admin.NoteOf(h)
 	return h.Held + api.Duration(n.Before)
 }
 
-// Holding describes who holds a lock, since when, until when (if known) and why: "anna since 14:02
+// Holding describes who holds a lock, since and until when (if known), and why: "anna since 14:02
 // until 16:02: release freeze". Times are computed from now.
 func Holding(h *api.HolderView, now time.Time) string {
-	since := clock(now.Add(-time.Duration(HeldFor(h))), now)
-	return Holder(h) + RecallMark(h.Cached, false) + " since " + since + untilAndWhy(h, now, -1)
+	return Holder(h) + RecallMark(h.Cached, false) + since(HeldFor(h), now) + untilAndWhy(h, now, -1)
+}
+
+// since returns " since 14:02" for something that has lasted for d, or "" if that is not recorded.
+func since(d api.Duration, now time.Time) string {
+	if d == api.NotRecorded {
+		return ""
+	}
+	return " since " + clock(now.Add(-time.Duration(d)), now)
 }
 
 // RecallMark returns what follows the name of a holder that is cached, or has been recalled.

@@ -36,6 +36,7 @@ func TestHolding(t *testing.T) {
 		{api.HolderView{Owner: note(admin.Note{Who: "anna"}), Expires: 400 * 24 * hour},
 			"anna since 14:02 until 4 February 2028 14:02"},
 		{api.HolderView{Owner: `{"no":"note"}`, Expires: hour}, "(no session) since 14:02"},
+		{api.HolderView{Session: 7, Label: "host/1/job", Held: api.NotRecorded}, "host/1/job"},
 		{api.HolderView{Identity: "10.0.0.7", Owner: "5f0c", Expires: hour}, "10.0.0.7 (no session) since 14:02"},
 		{api.HolderView{
 			Label: "an ended job", Owner: "min hold of grant 3", Held: hour, Expires: hour,

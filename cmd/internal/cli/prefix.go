@@ -22,7 +22,7 @@ func Taken(a api.Availability, now time.Time) string {
 // waiting describes the waiter that has taken a name.
 func waiting(a api.Availability, now time.Time) string {
 	who, _ := backend.BlockerOf(a)
-	return Printable(who) + ", waiting since " + clock(now.Add(-time.Duration(a.Waiter.Waiting)), now)
+	return Printable(who) + ", waiting" + since(a.Waiter.Waiting, now)
 }
 
 // withoutOwnHolds returns a lock without the manual holds that a request's hold key opens.

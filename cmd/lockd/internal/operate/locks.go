@@ -293,5 +293,8 @@ func unlisted(w io.Writer, what string, all uint32, listed int) {
 
 // formatDuration rounds a duration to the precision of machine time.
 func formatDuration(d api.Duration) string {
+	if d == api.NotRecorded {
+		return "-"
+	}
 	return time.Duration(d).Round(100 * time.Millisecond).String()
 }
