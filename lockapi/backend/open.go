@@ -67,11 +67,7 @@ func openConfigured(ctx context.Context) (Backend, error) {
 		return nil, fmt.Errorf("lockapi: open: %w: the URL is empty; to use the client configuration, import _ %q",
 			ErrInvalid, packageRoot+packages["lockd"])
 	}
-	b, err := open(ctx, new(url.URL))
-	if err != nil {
-		return nil, fmt.Errorf("lockapi: open: %w", err)
-	}
-	return b, nil
+	return open(ctx, new(url.URL))
 }
 
 func opener(scheme string) (Opener, error) {

@@ -14,21 +14,21 @@ import (
 func openConfigured(ctx context.Context) (backend.Backend, error) {
 	c, err := clientconfig.Resolve(clientconfig.FromEnvironment(), "")
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
+		return nil, fmt.Errorf("lockapi: open: %w: %w", backend.ErrInvalid, err)
 	}
 	if c.Backend != "" {
 		return backend.Open(ctx, c.URL())
 	}
 	fleet, err := c.Fleet.Client()
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
+		return nil, fmt.Errorf("lockapi: open: %w: %w", backend.ErrInvalid, err)
 	}
 	b, err := Open(c.Endpoints, Options{
 		TLS: certs.Files{CA: c.CA, Cert: c.Cert, Key: c.Key}, Credentials: fleet, AuthTokenFile: c.AuthTokenFile,
 		source: c.Source(),
 	})
 	if err != nil {
-		return nil, c.Blame(err)
+		return nil, fmt.Errorf("lockapi: open: %w", c.Blame(err))
 	}
 	return b, nil
 }
