@@ -36,6 +36,7 @@ func TestSnapshotWhileANodeIsDown(t *testing.T) {
 	leader, others := c.leader(), c.followers()
 	behind, down := others[0], others[1]
 	behind.Kill()
+	last := statusOf(t, leader.Address).AppliedIndex
 	start := time.Now()
 	holdMany(t, c, *largeState<<20)
 	t.Logf("%d MiB of names are held after %v", *largeState, time.Since(start).Round(time.Second))
@@ -44,6 +45,8 @@ func TestSnapshotWhileANodeIsDown(t *testing.T) {
 		require.NoError(t, err)
 		return len(found)
 	}
+	// A large snapshot takes many seconds, during which the node could still catch up from the log.
+	kit.WaitFor(t, "the leader has compacted its log", func() bool { return leader.hasSnapshot(last + 20) })
 	before := statusOf(t, leader.Address)
 
 	installed := snapshots(behind)
