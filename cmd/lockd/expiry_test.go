@@ -46,6 +46,10 @@ func TestCommandsWarnAboutTheirCertificate(t *testing.T) {
 	require.Equal(t, 1, strings.Count(output.String(), warning))
 
 	output.Take()
+	code = execute([]string{"alert", url, "alerts/ops", "--", "true"}, io.Discard, &output)
+	require.Zero(t, code)
+	require.Empty(t, output.String(), "cron would mail this every minute")
+
 	code = execute([]string{"doctor", "--endpoints", s.Addr().String(), "--ca", f.CA, "--cert", f.Cert, "--key", f.Key},
 		&output, &output)
 	require.Equal(t, cli.ExitProblemsFound, code)

@@ -31,7 +31,7 @@ func (s *Service) Expiring(now time.Time) (text string, step int) {
 // mail might be the only way to reach the operator.
 func WatchCertificate(command *cobra.Command) {
 	file := configFileOf(command.Flags())
-	if file == nil || file.service.ReportsExpiry {
+	if file == nil || file.service.NoExpiryWarning {
 		return
 	}
 	stderr := command.ErrOrStderr()

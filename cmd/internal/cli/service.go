@@ -46,8 +46,8 @@ var urlUserinfo = regexp.MustCompile("^([^/?#]*//)[^/?#]*@")
 
 // A Service is the lock service that a command's flags select.
 type Service struct {
-	// ReportsExpiry is set by a command that calls Expiring itself, and wants no other warning.
-	ReportsExpiry bool
+	// NoExpiryWarning turns WatchCertificate off, as for a command that calls Expiring itself.
+	NoExpiryWarning bool
 
 	endpoints     []string
 	tls           certs.Files // for the endpoints

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
+	"maps"
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
@@ -14,13 +14,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
-const (
-	// valuePrefix tells this command's stored value from another program's.
-	valuePrefix = "lockd alert "
-	// serviceTimeout bounds the wait for the lock, and each later step. It outlasts two other hosts
-	// whose commands hang, and ends before cron starts the next check.
-	serviceTimeout = 2*(sendTimeout+exitGrace) + 6*time.Second
-)
+// serviceTimeout bounds the wait for the lock, and each later step. It outlasts two other hosts
+// whose commands hang, and ends before cron starts the next check.
+const serviceTimeout = 2*(sendTimeout+exitGrace) + 6*time.Second
 
 // A reason is why a message is sent.
 type reason int
@@ -50,20 +46,7 @@ func (f *alertFlags) run(ctx context.Context, b backend.Backend, stderr io.Write
 	} else if err != nil {
 		return err
 	}
-	r, why, err := f.check(ctx, client)
-	if err != nil || why == noNews {
-		return err
-	}
-	r.describe(f.prefix, why, f.asJSON)
-	if err := f.send(grant, r, stderr); err != nil {
-		return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w; the next check sends the message again", f.args[0], err))
-	}
-	// Only now: a crash in between repeats the message instead of losing it.
-	err = inTime(ctx, func(ctx context.Context) error { return grant.Store(ctx, valuePrefix+r.digest()) })
-	if err != nil {
-		return fmt.Errorf("the message was sent, but might be sent again: %w", err)
-	}
-	return nil
+	return f.check(ctx, client, grant, time.Now(), func(r *report) error { return f.send(grant, r, stderr) })
 }
 
 func inTime(ctx context.Context, do func(context.Context) error) error {
@@ -72,27 +55,64 @@ func inTime(ctx context.Context, do func(context.Context) error) error {
 	return do(ctx)
 }
 
-// check compares the jobs with the last message. The lock is held.
-func (f *alertFlags) check(ctx context.Context, client *lockapi.Client) (*report, reason, error) {
+// check compares the jobs with the last message, and sends the news.
+func (f *alertFlags) check(
+	ctx context.Context, client *lockapi.Client, grant *lockapi.Grant, now time.Time, send func(*report) error,
+) error {
+	last, r, err := f.read(ctx, client, now)
+	if err != nil {
+		return err
+	}
+	store := func(next record) error {
+		return inTime(ctx, func(ctx context.Context) error { return grant.Store(ctx, next.value()) })
+	}
+	next := last.after(r)
+	why := f.reasonToSend(last, r, now)
+	if why == noNews {
+		if maps.Equal(next.Watched, last.Watched) {
+			return nil
+		}
+		return store(next)
+	}
+	next.Pending = true
+	if err := store(next); err != nil {
+		return fmt.Errorf("the message was not sent: %w", err)
+	}
+	r.describe(f.prefix, why, f.asJSON)
+	if err := send(r); err != nil {
+		return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w; the next check sends the message again", f.args[0], err))
+	}
+	next.Pending, next.Sent = false, now.Unix()
+	if err := store(next); err != nil {
+		return fmt.Errorf("the message was sent, but might be sent again: %w", err)
+	}
+	return nil
+}
+
+// read returns the record of the last message, and a report on the jobs.
+func (f *alertFlags) read(ctx context.Context, client *lockapi.Client, now time.Time) (record, *report, error) {
 	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
 	defer cancel()
-	r, err := newReport(client.ListJobs(ctx, f.prefix), f.failures)
+	stored, err := client.Load(ctx, f.name)
 	if err != nil {
-		return nil, noNews, err
+		return record{}, nil, err
 	}
-	last, err := client.Load(ctx, f.name)
-	if err != nil {
-		return nil, noNews, err
+	last, ours := parseRecord(stored.Value)
+	if !ours {
+		return record{}, nil, cli.Usagef("%q has another program's value: choose a NAME for this alert alone", f.name)
 	}
-	switch sent, ours := strings.CutPrefix(last.Value, valuePrefix); {
-	case last.Value == "":
-		return r, firstCheck, nil
-	case !ours:
-		return nil, noNews, cli.Usagef("%q has another program's value: choose a NAME for this alert alone", f.name)
-	case sent != r.digest():
-		return r, changed, nil
-	case !r.OK && f.repeat > 0 && last.Age >= f.repeat:
-		return r, reminder, nil
+	r, err := newReport(client.ListJobs(ctx, f.prefix), f.failures, last, now)
+	return last, r, err
+}
+
+func (f *alertFlags) reasonToSend(last record, r *report, now time.Time) reason {
+	switch {
+	case last.Sent == 0:
+		return firstCheck
+	case last.Pending, last.Digest != r.digest():
+		return changed
+	case !r.OK && f.repeat > 0 && now.Sub(time.Unix(last.Sent, 0)) >= f.repeat:
+		return reminder
 	}
-	return r, noNews, nil
+	return noNews
 }

@@ -2,7 +2,8 @@
 //
 // Cron starts it on every host, because no leader could report that there is none. A lock lets one
 // host check at a time, and the lock's value records which problems were last sent. report.go finds
-// the problems, check.go decides whether they are news, and send.go runs the user's command.
+// the problems, record.go remembers them, check.go decides whether they are news, and send.go runs
+// the user's command.
 package alert
 
 import (
@@ -18,7 +19,8 @@ import (
 
 const alertHelp = `Check the jobs once, and run COMMAND with a message on its standard input if
 there is news: other jobs need attention than last time, all have recovered, or
-a problem has lasted for --repeat. Start it from cron, on every host.
+a problem has lasted for --repeat. Start it from cron, on every host. A job has
+recovered once it has been well for five minutes.
 
 The hosts take turns under the lock NAME, whose value records the last message.
 Give every alert a NAME of its own. If COMMAND fails, or takes more than 20 s,
@@ -49,13 +51,14 @@ type alertFlags struct {
 // Command returns "lockd alert".
 func Command() *cobra.Command {
 	f := alertFlags{repeat: 24 * time.Hour}
+	f.NoExpiryWarning = true // cron would mail the warning every minute, and the jobs' runs print it too
 	command := &cobra.Command{
 		Use:   "alert [flags] NAME -- COMMAND [ARG...]",
 		Short: "Send a message when a job fails, is late or recovers",
 		Long:  alertHelp,
 		Example: `  lockd alert alerts/ops -- mail -s 'lockd jobs' ops@example.com
   lockd alert --json alerts/chat -- curl -fsS -o /dev/null --json @- "$WEBHOOK"
-  lockd alert --prefix billing/ --failures 3 billing/alert -- ./page.sh`,
+  lockd alert --prefix billing/ --failures 3 alerts/billing -- ./page.sh`,
 		Args: func(command *cobra.Command, args []string) error { return f.parse(args, command.ArgsLenAtDash()) },
 		RunE: func(command *cobra.Command, _ []string) error {
 			if err := f.validate(); err != nil {

@@ -27,15 +27,18 @@ type report struct {
 	Problems []problem `json:"problems"`
 }
 
-// A problem is a job that needs attention.
+// A problem is a job that needs attention, or did until just now.
 type problem struct {
 	Name    string    `json:"name"`
 	State   job.State `json:"state"`
 	Summary string    `json:"summary"`
+
+	wellSince int64 // see record.Watched
+	isNew     bool  // the last message did not name it
 }
 
 // newReport checks jobs, which are sorted by name. It leaves Text to describe.
-func newReport(jobs iter.Seq2[job.Info, error], failures int) (*report, error) {
+func newReport(jobs iter.Seq2[job.Info, error], failures int, last record, now time.Time) (*report, error) {
 	r := &report{Problems: []problem{}}
 	for j, err := range jobs {
 		if err != nil {
@@ -47,7 +50,14 @@ func newReport(jobs iter.Seq2[job.Info, error], failures int) (*report, error) {
 		r.Jobs++
 		if state, bad := problemOf(&j, failures); bad {
 			j.State = state // a summary omits the failures of a job that is running
-			r.Problems = append(r.Problems, problem{j.Name, state, jobview.Summary(&j, time.Local)})
+			_, known := last.Watched[hash(j.Name)]
+			r.Problems = append(r.Problems, problem{
+				Name: j.Name, State: state, Summary: jobview.Summary(&j, time.Local), isNew: !known,
+			})
+		} else if since, listed := last.recovering(j.Name, now); listed {
+			r.Problems = append(r.Problems, problem{
+				Name: j.Name, State: j.State, Summary: "recovering: " + jobview.Summary(&j, time.Local), wellSince: since,
+			})
 		}
 	}
 	r.OK = r.Jobs > 0 && len(r.Problems) == 0
@@ -68,14 +78,28 @@ func problemOf(j *job.Info, failures int) (_ job.State, bad bool) {
 	return job.StateStopped, j.NeedsAttention && j.State != job.StateFailed
 }
 
-// digest identifies the problems. It omits the summaries, whose durations change at every check.
+// digest identifies the set of jobs that need attention. It omits their states: one cause can make
+// a job hung, late and failed in turn.
 func (r *report) digest() string {
-	hash := sha256.New()
-	fmt.Fprintln(hash, r.Jobs > 0)
+	sum := sha256.New()
+	fmt.Fprintln(sum, r.Jobs > 0)
 	for _, p := range r.Problems {
-		fmt.Fprintf(hash, "%s\x00%s\x00", p.Name, p.State)
+		fmt.Fprintf(sum, "%s\x00", p.Name)
 	}
-	return fmt.Sprintf("%x", hash.Sum(nil))
+	return fmt.Sprintf("%x", sum.Sum(nil))
+}
+
+// newFirst returns the problems, beginning with those that the last message did not name.
+func (r *report) newFirst() []problem {
+	var first, rest []problem
+	for _, p := range r.Problems {
+		if p.isNew {
+			first = append(first, p)
+		} else {
+			rest = append(rest, p)
+		}
+	}
+	return append(first, rest...)
 }
 
 // describe sets Text. Other clients choose the names, so no line begins with one, or has a control
@@ -87,7 +111,7 @@ func (r *report) describe(prefix string, why reason, forChat bool) {
 		lines[0] = "Reminder: " + lines[0]
 	}
 	markup := strings.NewReplacer("<", "‹", ">", "›", "@", "＠", "[", "(", "]", ")")
-	for i, p := range r.Problems {
+	for i, p := range r.newFirst() {
 		if forChat && i == chatLinesMax {
 			lines = append(lines, fmt.Sprintf("- and %d more, which lockd jobs lists", len(r.Problems)-i))
 			break

@@ -18,7 +18,7 @@ func reportOf(t *testing.T, failures int, all ...job.Info) *report {
 			j.Judged = true
 			yield(j, nil)
 		}
-	}, failures)
+	}, failures, record{}, time.Now())
 	require.NoError(t, err)
 	return r
 }

@@ -72,7 +72,7 @@ func (r *report) addOwnCertificate(problem string) {
 
 // Command returns lockd doctor.
 func Command() *cobra.Command {
-	service := cli.Service{ReportsExpiry: true}
+	service := cli.Service{NoExpiryWarning: true}
 	var asJSON bool
 	command := &cobra.Command{
 		Use:   "doctor",

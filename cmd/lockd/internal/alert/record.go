@@ -1,0 +1,74 @@
+package alert
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"strings"
+	"time"
+)
+
+const (
+	// valuePrefix tells this command's stored value from another program's.
+	valuePrefix = "lockd alert "
+	// recoveryDelay is how long a job must be well before it counts as recovered. Otherwise a job
+	// that flaps, or two hosts with different --failures, would cause a message at every check.
+	// Prometheus calls it keep_firing_for.
+	recoveryDelay = 5 * time.Minute
+	// watchedMax keeps a record within a value's 4 KiB. Further jobs recover without the delay.
+	watchedMax = 128
+)
+
+// A record is what the hosts know of the last message. It is stored as the lock's value.
+type record struct {
+	// Digest identifies the set of jobs that need attention.
+	Digest string `json:"digest"`
+	// Watched has the hashed name of each such job, and the Unix time since which it has been well,
+	// or 0.
+	Watched map[string]int64 `json:"watched"`
+	// Pending is stored before a message is sent, and cleared afterwards. While it is set, nothing
+	// is known about the last message that arrived, so every check sends one.
+	Pending bool `json:"pending"`
+	// Sent is the Unix time of the last message that was sent successfully, or 0.
+	Sent int64 `json:"sent"`
+}
+
+// parseRecord returns the record in a value, and whether it has one. An empty value has the zero
+// record.
+func parseRecord(value string) (r record, ok bool) {
+	if value == "" {
+		return r, true
+	}
+	document, ok := strings.CutPrefix(value, valuePrefix)
+	return r, ok && json.Unmarshal([]byte(document), &r) == nil
+}
+
+func (r record) value() string {
+	document, _ := json.Marshal(r) // it has only strings, numbers and a bool
+	return valuePrefix + string(document)
+}
+
+// recovering reports whether a job that is well now must still be listed, and since when it has been
+// well. It stays listed until a message has named it.
+func (r record) recovering(name string, now time.Time) (since int64, listed bool) {
+	since, listed = r.Watched[hash(name)]
+	if since == 0 {
+		since = now.Unix()
+	}
+	return since, listed && (r.Pending || now.Sub(time.Unix(since, 0)) < recoveryDelay)
+}
+
+// after returns the record that follows r once a check has made this report.
+func (r record) after(checked *report) record {
+	next := record{Digest: checked.digest(), Watched: map[string]int64{}, Sent: r.Sent}
+	for _, p := range checked.Problems[:min(len(checked.Problems), watchedMax)] {
+		next.Watched[hash(p.Name)] = p.wellSince
+	}
+	return next
+}
+
+// hash returns eight characters. A collision would only delay the message about a recovery.
+func hash(name string) string {
+	sum := sha256.Sum256([]byte(name))
+	return base64.RawURLEncoding.EncodeToString(sum[:6])
+}

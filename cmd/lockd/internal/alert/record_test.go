@@ -1,0 +1,167 @@
+package alert
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/mem"
+)
+
+// A site has jobs, and an alert that checks them once a minute.
+type site struct {
+	t      *testing.T
+	client *lockapi.Client
+	flags  alertFlags
+	now    time.Time
+}
+
+// newSite has one job, "a", which is well. The first message has been sent.
+func newSite(t *testing.T) *site {
+	b := mem.New()
+	t.Cleanup(func() { _ = b.Close() })
+	client, err := lockapi.New(b, lockapi.Options{})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = client.Close(context.Background()) })
+	flags := alertFlags{name: "alerts/ops", args: []string{"mail"}, failures: 1, repeat: 24 * time.Hour}
+	s := &site{t: t, client: client, flags: flags, now: time.Now()}
+	s.succeed("a")
+	require.Contains(t, s.check(), "no record of an earlier message")
+	return s
+}
+
+func (s *site) succeed(name string) { s.runJob(name, nil) }
+
+func (s *site) fail(name string) { s.runJob(name, errors.New("disk full")) }
+
+func (s *site) runJob(name string, result error) {
+	ran, _ := s.client.Job(name, job.Spec{}).Tick(s.t.Context(), func(context.Context, lockapi.Token) error {
+		return result
+	})
+	require.True(s.t, ran)
+}
+
+// check returns the message of the next check, or "".
+func (s *site) check() string { return s.checkWith(nil) }
+
+// checkWith is check with a command that returns this result.
+func (s *site) checkWith(result error) (message string) {
+	s.now = s.now.Add(time.Minute)
+	grant, err := s.client.Mutex(s.flags.name).Acquire(s.t.Context())
+	require.NoError(s.t, err)
+	err = s.flags.check(s.t.Context(), s.client, grant, s.now, func(r *report) error {
+		message = r.Text
+		return result
+	})
+	require.ErrorIs(s.t, err, result)
+	require.NoError(s.t, grant.Release(s.t.Context()))
+	return message
+}
+
+// awaitRecovery requires silence until the jobs have been well for long enough.
+func (s *site) awaitRecovery() {
+	for range recoveryDelay / time.Minute {
+		require.Empty(s.t, s.check())
+	}
+}
+
+func TestFlappingJobIsReportedOnce(t *testing.T) {
+	s := newSite(t)
+	s.fail("a")
+	assert.Contains(t, s.check(), "- a: failed")
+	for range 10 {
+		s.succeed("a")
+		assert.Empty(t, s.check())
+		s.fail("a")
+		assert.Empty(t, s.check())
+	}
+	s.succeed("a")
+	s.awaitRecovery()
+	assert.Equal(t, "No job needs attention (1 checked).", s.check())
+	assert.Empty(t, s.check())
+}
+
+// While a new crontab is being rolled out.
+func TestHostsWithDifferentFlags(t *testing.T) {
+	s := newSite(t)
+	s.fail("a")
+	assert.Contains(t, s.check(), "- a: failed")
+	for range 10 {
+		for _, s.flags.failures = range []int{3, 1} {
+			assert.Empty(t, s.check())
+		}
+	}
+}
+
+// Otherwise its next failure would be no news, although the last message did not name it.
+func TestRecoveringJobStaysListed(t *testing.T) {
+	s := newSite(t)
+	s.fail("a")
+	s.check()
+	s.succeed("a")
+	s.fail("b")
+	assert.Regexp(t, `^2 jobs .*\n- b: failed.*\n- a: recovering: `, s.check())
+}
+
+// A command that fails might have delivered its message.
+func TestFailureAfterARecoveryInDoubt(t *testing.T) {
+	s := newSite(t)
+	s.fail("a")
+	s.check()
+	s.succeed("a")
+	s.awaitRecovery()
+	assert.Contains(t, s.checkWith(errors.New("terminated")), "No job needs attention")
+	s.fail("a")
+	assert.Contains(t, s.check(), "- a: failed")
+}
+
+// One outage can break both the job and the receiver.
+func TestUnsentProblemOutlastsItsRecovery(t *testing.T) {
+	s := newSite(t)
+	down := errors.New("connection refused")
+	s.fail("a")
+	s.checkWith(down)
+	s.succeed("a")
+	for range 60 {
+		s.checkWith(down)
+	}
+	assert.Contains(t, s.check(), "- a: recovering: ")
+	assert.Contains(t, s.check(), "No job needs attention")
+}
+
+func TestFirstMessageIsSentAgain(t *testing.T) {
+	s := newSite(t)
+	s.flags.name = "alerts/new"
+	s.checkWith(errors.New("connection refused"))
+	assert.Contains(t, s.check(), "no record of an earlier message")
+}
+
+// The reminder counts from the last message, although the record is stored in between.
+func TestReminder(t *testing.T) {
+	s := newSite(t)
+	s.flags.repeat = 3 * time.Minute
+	s.fail("a")
+	s.check()
+	s.succeed("a")
+	assert.Empty(t, s.check())
+	s.fail("a")
+	assert.Empty(t, s.check())
+	assert.Contains(t, s.check(), "Reminder: 1 job")
+}
+
+func TestRecordOfManyJobsFitsAValue(t *testing.T) {
+	now := time.Now().Unix()
+	var r report
+	for i := range 1000 {
+		r.Problems = append(r.Problems, problem{Name: fmt.Sprint("job/", i), wellSince: now})
+	}
+	assert.LessOrEqual(t, len(record{Sent: now}.after(&r).value()), api.StoredSizeMax)
+}
