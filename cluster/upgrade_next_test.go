@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -66,6 +67,22 @@ func TestUpgradeOfNewClusterIsNeedless(t *testing.T) {
 	if u, err := w.finalize(a, false); err != nil || u.Level != api.LevelLatest {
 		t.Errorf("got %+v, %v; want the latest level", u, err)
 	}
+}
+
+// The initial members that are yet to be added might run the old build.
+func TestUpgradeWaitsForTheBootstrap(t *testing.T) {
+	w := newOlderCluster(t, 1, nil)
+	w.upgradeNodes(w.all()...)
+	a := w.leader()
+	require.NoError(t, a.driver.Amend(func(r *datadir.Record) {
+		absent := datadir.InitialMember{Ref: r.Ref, Address: porttest.Address(t), Level: api.LevelFirst}
+		absent.ID = "absent"
+		founder := datadir.InitialMember{Ref: r.Ref, Address: a.address, Level: api.LevelFirst, Added: true}
+		r.InitialMembers = []datadir.InitialMember{founder, absent}
+	}))
+	_, err := a.Finalize(t.Context(), false)
+	require.ErrorContains(t, err, "still being bootstrapped")
+	assert.Equal(t, api.LevelFirst, a.machine.Level())
 }
 
 // The level is raised only when every member, voter or not, is running and supports it. Until then,
