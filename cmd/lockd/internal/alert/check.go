@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
+	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
@@ -46,7 +46,7 @@ func (f *alertFlags) run(ctx context.Context, b backend.Backend, stderr io.Write
 	} else if err != nil {
 		return err
 	}
-	return f.check(ctx, client, grant, time.Now(), func(r *report) error { return f.send(grant, r, stderr) })
+	return f.check(ctx, client, grant, func(r *report) error { return f.send(grant, r, stderr) })
 }
 
 func inTime(ctx context.Context, do func(context.Context) error) error {
@@ -57,19 +57,19 @@ func inTime(ctx context.Context, do func(context.Context) error) error {
 
 // check compares the jobs with the last message, and sends the news.
 func (f *alertFlags) check(
-	ctx context.Context, client *lockapi.Client, grant *lockapi.Grant, now time.Time, send func(*report) error,
+	ctx context.Context, client *lockapi.Client, grant *lockapi.Grant, send func(*report) error,
 ) error {
-	last, r, err := f.read(ctx, client, now)
+	last, r, err := f.read(ctx, client)
 	if err != nil {
 		return err
 	}
 	store := func(next record) error {
 		return inTime(ctx, func(ctx context.Context) error { return grant.Store(ctx, next.value()) })
 	}
-	next := last.after(r)
-	why := f.reasonToSend(last, r, now)
+	next := last.afterCheck(r)
+	why := f.reasonToSend(last, r)
 	if why == noNews {
-		if maps.Equal(next.Watched, last.Watched) {
+		if next.value() == last.value() {
 			return nil
 		}
 		return store(next)
@@ -78,19 +78,18 @@ func (f *alertFlags) check(
 	if err := store(next); err != nil {
 		return fmt.Errorf("the message was not sent: %w", err)
 	}
-	r.describe(f.prefix, why, f.asJSON)
+	r.describe(f.prefix, why, last, f.asJSON)
 	if err := send(r); err != nil {
 		return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w; the next check sends the message again", f.args[0], err))
 	}
-	next.Pending, next.Sent = false, now.Unix()
-	if err := store(next); err != nil {
+	if err := store(next.afterSending(r)); err != nil {
 		return fmt.Errorf("the message was sent, but might be sent again: %w", err)
 	}
 	return nil
 }
 
 // read returns the record of the last message, and a report on the jobs.
-func (f *alertFlags) read(ctx context.Context, client *lockapi.Client, now time.Time) (record, *report, error) {
+func (f *alertFlags) read(ctx context.Context, client *lockapi.Client) (record, *report, error) {
 	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
 	defer cancel()
 	stored, err := client.Load(ctx, f.name)
@@ -101,17 +100,17 @@ func (f *alertFlags) read(ctx context.Context, client *lockapi.Client, now time.
 	if !ours {
 		return record{}, nil, cli.Usagef("%q has another program's value: choose a NAME for this alert alone", f.name)
 	}
-	r, err := newReport(client.ListJobs(ctx, f.prefix), f.failures, last, now)
+	r, err := newReport(client.ListJobs(ctx, f.prefix), f.failures, last)
 	return last, r, err
 }
 
-func (f *alertFlags) reasonToSend(last record, r *report, now time.Time) reason {
+func (f *alertFlags) reasonToSend(last record, r *report) reason {
 	switch {
 	case last.Sent == 0:
 		return firstCheck
-	case last.Pending, last.Digest != r.digest():
+	case last.Pending, last.Digest != r.digest(), slices.ContainsFunc(watched(r), last.isNew):
 		return changed
-	case !r.OK && f.repeat > 0 && now.Sub(time.Unix(last.Sent, 0)) >= f.repeat:
+	case !r.OK && f.repeat > 0 && r.now.Sub(time.Unix(last.Sent, 0)) >= f.repeat:
 		return reminder
 	}
 	return noNews

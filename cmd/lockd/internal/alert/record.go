@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 )
@@ -16,16 +17,19 @@ const (
 	// Prometheus calls it keep_firing_for.
 	recoveryDelay = 5 * time.Minute
 	// watchedMax keeps a record within a value's 4 KiB. Further jobs recover without the delay.
-	watchedMax = 128
+	watchedMax = 100
 )
 
-// A record is what the hosts know of the last message. It is stored as the lock's value.
+// A record is what the hosts know of the last message. It is stored as the lock's value. Its times
+// are from the service's clock, because the hosts' clocks can differ.
 type record struct {
 	// Digest identifies the set of jobs that need attention.
 	Digest string `json:"digest"`
 	// Watched has the hashed name of each such job, and the Unix time since which it has been well,
 	// or 0.
 	Watched map[string]int64 `json:"watched"`
+	// Named has those that the last message called a problem, rather than recovering.
+	Named []string `json:"named"`
 	// Pending is stored before a message is sent, and cleared afterwards. While it is set, nothing
 	// is known about the last message that arrived, so every check sends one.
 	Pending bool `json:"pending"`
@@ -52,20 +56,43 @@ func (r record) value() string {
 // well. It stays listed until a message has named it.
 func (r record) recovering(name string, now time.Time) (since int64, listed bool) {
 	since, listed = r.Watched[hash(name)]
-	if since == 0 {
+	if since == 0 || since > now.Unix() {
 		since = now.Unix()
 	}
 	return since, listed && (r.Pending || now.Sub(time.Unix(since, 0)) < recoveryDelay)
 }
 
-// after returns the record that follows r once a check has made this report.
-func (r record) after(checked *report) record {
-	next := record{Digest: checked.digest(), Watched: map[string]int64{}, Sent: r.Sent}
-	for _, p := range checked.Problems[:min(len(checked.Problems), watchedMax)] {
-		next.Watched[hash(p.Name)] = p.wellSince
-	}
-	return next
+// isNew reports whether the last message did not say that a job has this problem.
+func (r record) isNew(p problem) bool {
+	return p.wellSince == 0 && !slices.Contains(r.Named, hash(p.Name))
 }
+
+// afterCheck returns the record that follows r once a check has made this report.
+func (r record) afterCheck(checked *report) record {
+	r.Digest = checked.digest()
+	r.Sent = min(r.Sent, checked.now.Unix())
+	r.Watched = map[string]int64{}
+	for _, p := range watched(checked) {
+		r.Watched[hash(p.Name)] = p.wellSince
+	}
+	return r
+}
+
+// afterSending returns the record that follows r once the report has been sent.
+func (r record) afterSending(sent *report) record {
+	r.Pending = false
+	r.Sent = sent.now.Unix()
+	r.Named = nil
+	for _, p := range watched(sent) {
+		if p.wellSince == 0 {
+			r.Named = append(r.Named, hash(p.Name))
+		}
+	}
+	return r
+}
+
+// watched returns the problems for which a record has room.
+func watched(r *report) []problem { return r.Problems[:min(len(r.Problems), watchedMax)] }
 
 // hash returns eight characters. A collision would only delay the message about a recovery.
 func hash(name string) string {

@@ -21,7 +21,6 @@ type site struct {
 	t      *testing.T
 	client *lockapi.Client
 	flags  alertFlags
-	now    time.Time
 }
 
 // newSite has one job, "a", which is well. The first message has been sent.
@@ -32,7 +31,7 @@ func newSite(t *testing.T) *site {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = client.Close(context.Background()) })
 	flags := alertFlags{name: "alerts/ops", args: []string{"mail"}, failures: 1, repeat: 24 * time.Hour}
-	s := &site{t: t, client: client, flags: flags, now: time.Now()}
+	s := &site{t: t, client: client, flags: flags}
 	s.succeed("a")
 	require.Contains(t, s.check(), "no record of an earlier message")
 	return s
@@ -54,16 +53,29 @@ func (s *site) check() string { return s.checkWith(nil) }
 
 // checkWith is check with a command that returns this result.
 func (s *site) checkWith(result error) (message string) {
-	s.now = s.now.Add(time.Minute)
 	grant, err := s.client.Mutex(s.flags.name).Acquire(s.t.Context())
 	require.NoError(s.t, err)
-	err = s.flags.check(s.t.Context(), s.client, grant, s.now, func(r *report) error {
+	s.age(grant, time.Minute)
+	err = s.flags.check(s.t.Context(), s.client, grant, func(r *report) error {
 		message = r.Text
 		return result
 	})
 	require.ErrorIs(s.t, err, result)
 	require.NoError(s.t, grant.Release(s.t.Context()))
 	return message
+}
+
+// age changes the record as if this much time had passed.
+func (s *site) age(grant *lockapi.Grant, d time.Duration) {
+	stored, err := s.client.Load(s.t.Context(), s.flags.name)
+	require.NoError(s.t, err)
+	r, _ := parseRecord(stored.Value)
+	earlier := func(unix int64) int64 { return max(0, unix-int64(d.Seconds())) }
+	r.Sent = earlier(r.Sent)
+	for name, since := range r.Watched {
+		r.Watched[name] = earlier(since)
+	}
+	require.NoError(s.t, grant.Store(s.t.Context(), r.value()))
 }
 
 // awaitRecovery requires silence until the jobs have been well for long enough.
@@ -101,14 +113,53 @@ func TestHostsWithDifferentFlags(t *testing.T) {
 	}
 }
 
-// Otherwise its next failure would be no news, although the last message did not name it.
-func TestRecoveringJobStaysListed(t *testing.T) {
+func TestRelapseAfterAMessageAboutRecovering(t *testing.T) {
 	s := newSite(t)
 	s.fail("a")
 	s.check()
 	s.succeed("a")
 	s.fail("b")
 	assert.Regexp(t, `^2 jobs .*\n- b: failed.*\n- a: recovering: `, s.check())
+	s.fail("a")
+	assert.Regexp(t, `^2 jobs .*\n- a: failed.*\n- b: failed`, s.check())
+	assert.Empty(t, s.check())
+}
+
+// A chat message is cut short, so the news comes first, even in a retry.
+func TestNewProblemComesFirst(t *testing.T) {
+	s := newSite(t)
+	s.fail("a")
+	s.check()
+	s.fail("b")
+	s.checkWith(errors.New("connection refused"))
+	assert.Regexp(t, `^2 jobs .*\n- b: failed`, s.check())
+}
+
+func TestMoreProblemsThanAreWatched(t *testing.T) {
+	s := newSite(t)
+	for i := range watchedMax + 1 {
+		s.fail(fmt.Sprint("job/", i))
+	}
+	assert.Contains(t, s.check(), "101 jobs need attention")
+	assert.Empty(t, s.check())
+	s.fail("z")
+	assert.Contains(t, s.check(), "- z: failed")
+}
+
+// The service's clock was a day ahead, and has been corrected.
+func TestRecordFromTheFuture(t *testing.T) {
+	now := time.Now()
+	tomorrow := now.Add(24 * time.Hour).Unix()
+	last := record{Watched: map[string]int64{hash("a"): tomorrow}, Sent: tomorrow}
+	next := last.afterCheck(reportAfter(t, last, job.Info{Name: "a", Judged: true, Now: now}))
+	assert.Equal(t, now.Unix(), next.Sent)
+	assert.Equal(t, now.Unix(), next.Watched[hash("a")])
+}
+
+func reportAfter(t *testing.T, last record, j job.Info) *report {
+	r, err := newReport(func(yield func(job.Info, error) bool) { yield(j, nil) }, 1, last)
+	require.NoError(t, err)
+	return r
 }
 
 // A command that fails might have delivered its message.
@@ -159,9 +210,13 @@ func TestReminder(t *testing.T) {
 
 func TestRecordOfManyJobsFitsAValue(t *testing.T) {
 	now := time.Now().Unix()
-	var r report
+	failed := &report{now: time.Now()}
+	recovering := &report{now: time.Now()}
 	for i := range 1000 {
-		r.Problems = append(r.Problems, problem{Name: fmt.Sprint("job/", i), wellSince: now})
+		name := fmt.Sprint("job/", i)
+		failed.Problems = append(failed.Problems, problem{Name: name})
+		recovering.Problems = append(recovering.Problems, problem{Name: name, wellSince: now})
 	}
-	assert.LessOrEqual(t, len(record{Sent: now}.after(&r).value()), api.StoredSizeMax)
+	largest := record{}.afterSending(failed).afterCheck(recovering)
+	assert.LessOrEqual(t, len(largest.value()), api.StoredSizeMax)
 }

@@ -25,6 +25,8 @@ type report struct {
 	OK       bool      `json:"ok"`
 	Jobs     int       `json:"jobs"` // how many were checked
 	Problems []problem `json:"problems"`
+
+	now time.Time // by the service's clock, unless it has no job
 }
 
 // A problem is a job that needs attention, or did until just now.
@@ -34,12 +36,11 @@ type problem struct {
 	Summary string    `json:"summary"`
 
 	wellSince int64 // see record.Watched
-	isNew     bool  // the last message did not name it
 }
 
 // newReport checks jobs, which are sorted by name. It leaves Text to describe.
-func newReport(jobs iter.Seq2[job.Info, error], failures int, last record, now time.Time) (*report, error) {
-	r := &report{Problems: []problem{}}
+func newReport(jobs iter.Seq2[job.Info, error], failures int, last record) (*report, error) {
+	r := &report{Problems: []problem{}, now: time.Now()}
 	for j, err := range jobs {
 		if err != nil {
 			return nil, err
@@ -48,13 +49,11 @@ func newReport(jobs iter.Seq2[job.Info, error], failures int, last record, now t
 			continue
 		}
 		r.Jobs++
+		r.now = j.Now
 		if state, bad := problemOf(&j, failures); bad {
 			j.State = state // a summary omits the failures of a job that is running
-			_, known := last.Watched[hash(j.Name)]
-			r.Problems = append(r.Problems, problem{
-				Name: j.Name, State: state, Summary: jobview.Summary(&j, time.Local), isNew: !known,
-			})
-		} else if since, listed := last.recovering(j.Name, now); listed {
+			r.Problems = append(r.Problems, problem{Name: j.Name, State: state, Summary: jobview.Summary(&j, time.Local)})
+		} else if since, listed := last.recovering(j.Name, j.Now); listed {
 			r.Problems = append(r.Problems, problem{
 				Name: j.Name, State: j.State, Summary: "recovering: " + jobview.Summary(&j, time.Local), wellSince: since,
 			})
@@ -90,10 +89,10 @@ func (r *report) digest() string {
 }
 
 // newFirst returns the problems, beginning with those that the last message did not name.
-func (r *report) newFirst() []problem {
+func (r *report) newFirst(last record) []problem {
 	var first, rest []problem
 	for _, p := range r.Problems {
-		if p.isNew {
+		if last.isNew(p) {
 			first = append(first, p)
 		} else {
 			rest = append(rest, p)
@@ -105,13 +104,13 @@ func (r *report) newFirst() []problem {
 // describe sets Text. Other clients choose the names, so no line begins with one, or has a control
 // character: some versions of mail execute a line that begins with a tilde. In a chat, they must
 // not become links or mentions either.
-func (r *report) describe(prefix string, why reason, forChat bool) {
+func (r *report) describe(prefix string, why reason, last record, forChat bool) {
 	lines := []string{r.headline(prefix)}
 	if why == reminder {
 		lines[0] = "Reminder: " + lines[0]
 	}
 	markup := strings.NewReplacer("<", "‹", ">", "›", "@", "＠", "[", "(", "]", ")")
-	for i, p := range r.newFirst() {
+	for i, p := range r.newFirst(last) {
 		if forChat && i == chatLinesMax {
 			lines = append(lines, fmt.Sprintf("- and %d more, which lockd jobs lists", len(r.Problems)-i))
 			break

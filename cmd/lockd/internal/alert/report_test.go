@@ -18,7 +18,7 @@ func reportOf(t *testing.T, failures int, all ...job.Info) *report {
 			j.Judged = true
 			yield(j, nil)
 		}
-	}, failures, record{}, time.Now())
+	}, failures, record{})
 	require.NoError(t, err)
 	return r
 }
@@ -64,13 +64,13 @@ func TestTextOfManyUnusualNames(t *testing.T) {
 		all = append(all, job.Info{Name: name, State: job.StateFailed, Failures: 1})
 	}
 	r := reportOf(t, 1, all...)
-	r.describe("", changed, false)
+	r.describe("", changed, record{}, false)
 	lines := strings.Split(r.Text, "\n")
 	require.Len(t, lines, 1000+2, "a mail names every job")
 	assert.Equal(t, "1000 jobs need attention (1000 checked):", lines[0])
 	assert.Less(t, len(lines[1]), 998)
 
-	r.describe("", changed, true)
+	r.describe("", changed, record{}, true)
 	lines = strings.Split(r.Text, "\n")
 	require.Len(t, lines, chatLinesMax+3)
 	assert.Contains(t, lines[chatLinesMax+1], "- and 970 more")
