@@ -29,10 +29,12 @@ ha_storage "etcd" {
 }
 storage "file" { path = %[1]q }
 listener "tcp" {
-  address     = %[2]q
-  tls_disable = true
+  address         = %[2]q
+  cluster_address = %[3]q
+  tls_disable     = true
 }
 api_addr      = "http://%[2]s"
+cluster_addr  = "https://%[3]s"
 disable_mlock = true
 `
 
@@ -71,7 +73,8 @@ func startVaults(t *testing.T, cluster *servers.Lockd) *vaults {
 	data, nodes := t.TempDir(), "http://"+strings.Join(cluster.Nodes.Addresses(), ",http://")
 	for i, address := range porttest.Addresses(t, 3) {
 		file := filepath.Join(t.TempDir(), "vault.hcl")
-		text := strings.Replace(fmt.Sprintf(vaultConfiguration, data, address), vaultNodes, nodes, 1)
+		forwarding := porttest.Address(t) // by default, Vault takes the next port, which is another server's
+		text := strings.Replace(fmt.Sprintf(vaultConfiguration, data, address, forwarding), vaultNodes, nodes, 1)
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 		server := servers.Launch(t, cached(t, "vault", "bin", "vault"), "server", "-config", file)
 		server.Await(t, "Vault listens", func() bool { return v.call(address, "GET", "sys/init", "", nil) == nil })
