@@ -52,8 +52,8 @@ func (r record) value() string {
 	return valuePrefix + string(document)
 }
 
-// recovering reports whether a job that is well now must still be listed, and since when it has been
-// well. It stays listed until a message has named it.
+// recovering reports whether a job that is well now must still be listed, and since when it has
+// been well. It stays listed until a message has named it.
 func (r record) recovering(name string, now time.Time) (since int64, listed bool) {
 	since, listed = r.Watched[hash(name)]
 	if since == 0 || since > now.Unix() {
