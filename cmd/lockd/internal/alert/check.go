@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
@@ -82,7 +81,7 @@ func (f *alertFlags) check(
 	if err := send(r); err != nil {
 		return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w; the next check sends the message again", f.args[0], err))
 	}
-	if err := store(next.afterSending(r)); err != nil {
+	if err := store(next.afterSending(r.now)); err != nil {
 		return fmt.Errorf("the message was sent, but might be sent again: %w", err)
 	}
 	return nil
@@ -108,7 +107,7 @@ func (f *alertFlags) reasonToSend(last record, r *report) reason {
 	switch {
 	case last.Sent == 0:
 		return firstCheck
-	case last.Pending, last.Digest != r.digest(), slices.ContainsFunc(watched(r), last.isNew):
+	case last.Pending, last.Digest != r.digest():
 		return changed
 	case !r.OK && f.repeat > 0 && r.now.Sub(time.Unix(last.Sent, 0)) >= f.repeat:
 		return reminder

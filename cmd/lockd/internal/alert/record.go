@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -28,7 +29,7 @@ type record struct {
 	// Watched has the hashed name of each such job, and the Unix time since which it has been well,
 	// or 0.
 	Watched map[string]int64 `json:"watched"`
-	// Named has those that the last message called a problem, rather than recovering.
+	// Named has those that the last message listed. The next one lists the others first.
 	Named []string `json:"named"`
 	// Pending is stored before a message is sent, and cleared afterwards. While it is set, nothing
 	// is known about the last message that arrived, so every check sends one.
@@ -62,37 +63,27 @@ func (r record) recovering(name string, now time.Time) (since int64, listed bool
 	return since, listed && (r.Pending || now.Sub(time.Unix(since, 0)) < recoveryDelay)
 }
 
-// isNew reports whether the last message did not say that a job has this problem.
-func (r record) isNew(p problem) bool {
-	return p.wellSince == 0 && !slices.Contains(r.Named, hash(p.Name))
-}
+// isNew reports whether the last message did not list a problem's job.
+func (r record) isNew(p problem) bool { return !slices.Contains(r.Named, hash(p.Name)) }
 
 // afterCheck returns the record that follows r once a check has made this report.
 func (r record) afterCheck(checked *report) record {
 	r.Digest = checked.digest()
 	r.Sent = min(r.Sent, checked.now.Unix())
 	r.Watched = map[string]int64{}
-	for _, p := range watched(checked) {
+	for _, p := range checked.Problems[:min(len(checked.Problems), watchedMax)] {
 		r.Watched[hash(p.Name)] = p.wellSince
 	}
 	return r
 }
 
-// afterSending returns the record that follows r once the report has been sent.
-func (r record) afterSending(sent *report) record {
+// afterSending returns the record that follows r once its check's message has been sent.
+func (r record) afterSending(now time.Time) record {
 	r.Pending = false
-	r.Sent = sent.now.Unix()
-	r.Named = nil
-	for _, p := range watched(sent) {
-		if p.wellSince == 0 {
-			r.Named = append(r.Named, hash(p.Name))
-		}
-	}
+	r.Sent = now.Unix()
+	r.Named = slices.Sorted(maps.Keys(r.Watched))
 	return r
 }
-
-// watched returns the problems for which a record has room.
-func watched(r *report) []problem { return r.Problems[:min(len(r.Problems), watchedMax)] }
 
 // hash returns eight characters. A collision would only delay the message about a recovery.
 func hash(name string) string {

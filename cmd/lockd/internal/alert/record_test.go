@@ -113,16 +113,26 @@ func TestHostsWithDifferentFlags(t *testing.T) {
 	}
 }
 
-func TestRelapseAfterAMessageAboutRecovering(t *testing.T) {
+// No message calls a job well before it has recovered, so its next failure is no news.
+func TestJobsThatFailInTurn(t *testing.T) {
 	s := newSite(t)
 	s.fail("a")
 	s.check()
 	s.succeed("a")
 	s.fail("b")
-	assert.Regexp(t, `^2 jobs .*\n- b: failed.*\n- a: recovering: `, s.check())
+	assert.Regexp(t, `^2 jobs need attention.*\n- b: failed.*\n- a: unstable: `, s.check())
+	for range 10 {
+		s.fail("a")
+		s.succeed("b")
+		require.Empty(t, s.check())
+		s.succeed("a")
+		s.fail("b")
+		require.Empty(t, s.check())
+	}
 	s.fail("a")
-	assert.Regexp(t, `^2 jobs .*\n- a: failed.*\n- b: failed`, s.check())
-	assert.Empty(t, s.check())
+	s.succeed("b")
+	s.awaitRecovery()
+	assert.Regexp(t, `^1 job needs attention.*\n- a: failed`, s.check())
 }
 
 // A chat message is cut short, so the news comes first, even in a retry.
@@ -156,6 +166,19 @@ func TestRecordFromTheFuture(t *testing.T) {
 	assert.Equal(t, now.Unix(), next.Watched[hash("a")])
 }
 
+// This host's clock is two days ahead of the service's.
+func TestFastHostSendsNothingEarly(t *testing.T) {
+	f := alertFlags{repeat: 24 * time.Hour}
+	j := job.Info{Name: "a", Judged: true, Failures: 1, Now: time.Now().Add(-48 * time.Hour)}
+	failed := reportAfter(t, record{}, j)
+	last := record{}.afterCheck(failed).afterSending(j.Now)
+	assert.Equal(t, noNews, f.reasonToSend(last, reportAfter(t, last, j)), "a reminder")
+
+	j.Failures = 0
+	last.Watched[hash("a")] = j.Now.Unix()
+	assert.Equal(t, noNews, f.reasonToSend(last, reportAfter(t, last, j)), "a recovery")
+}
+
 func reportAfter(t *testing.T, last record, j job.Info) *report {
 	r, err := newReport(func(yield func(job.Info, error) bool) { yield(j, nil) }, 1, last)
 	require.NoError(t, err)
@@ -184,7 +207,7 @@ func TestUnsentProblemOutlastsItsRecovery(t *testing.T) {
 	for range 60 {
 		s.checkWith(down)
 	}
-	assert.Contains(t, s.check(), "- a: recovering: ")
+	assert.Contains(t, s.check(), "- a: unstable: ")
 	assert.Contains(t, s.check(), "No job needs attention")
 }
 
@@ -210,13 +233,11 @@ func TestReminder(t *testing.T) {
 
 func TestRecordOfManyJobsFitsAValue(t *testing.T) {
 	now := time.Now().Unix()
-	failed := &report{now: time.Now()}
 	recovering := &report{now: time.Now()}
 	for i := range 1000 {
 		name := fmt.Sprint("job/", i)
-		failed.Problems = append(failed.Problems, problem{Name: name})
 		recovering.Problems = append(recovering.Problems, problem{Name: name, wellSince: now})
 	}
-	largest := record{}.afterSending(failed).afterCheck(recovering)
+	largest := record{}.afterCheck(recovering).afterSending(recovering.now)
 	assert.LessOrEqual(t, len(largest.value()), api.StoredSizeMax)
 }

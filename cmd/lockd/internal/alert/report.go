@@ -19,6 +19,14 @@ const (
 	lineLengthMax = 240
 )
 
+// A job is unstable from the end of its problem until it has recovered. A message must not call it
+// well, or its next failure would be news: two jobs that fail in turn would cause a message at
+// every check.
+const (
+	stateUnstable   job.State = "unstable"
+	unstableSummary           = "unstable: has had a problem, and does not count as recovered yet"
+)
+
 // A report is the result of one check, and the document of --json.
 type report struct {
 	Text     string    `json:"text"`
@@ -54,9 +62,7 @@ func newReport(jobs iter.Seq2[job.Info, error], failures int, last record) (*rep
 			j.State = state // a summary omits the failures of a job that is running
 			r.Problems = append(r.Problems, problem{Name: j.Name, State: state, Summary: jobview.Summary(&j, time.Local)})
 		} else if since, listed := last.recovering(j.Name, j.Now); listed {
-			r.Problems = append(r.Problems, problem{
-				Name: j.Name, State: j.State, Summary: "recovering: " + jobview.Summary(&j, time.Local), wellSince: since,
-			})
+			r.Problems = append(r.Problems, problem{Name: j.Name, State: stateUnstable, Summary: unstableSummary, wellSince: since})
 		}
 	}
 	r.OK = r.Jobs > 0 && len(r.Problems) == 0
