@@ -99,6 +99,23 @@ func TestSaveDataDirOfARunningNode(t *testing.T) {
 	}
 }
 
+// A newer build's log is intact, so a recovery must not continue without it.
+func TestNewerDataDirIsNotDamaged(t *testing.T) {
+	lost := newTestCluster(t, 1, nil)
+	a := lost.leader()
+	raise := api.AppendCommand(fsm.AppendEntryHeader(nil), &api.Command{Op: api.OpLevel, Level: api.LevelLatest + 1})
+	a.raft.Apply(fsm.SealEntry(raise, api.Term(a.raft.CurrentTerm()), 0, 0, fsm.Check{}, 1), 0)
+	<-a.Done()
+	require.ErrorIs(t, a.Err(), ErrLevel)
+	lost.kill(a)
+	dir := lost.image(a)
+
+	require.Equal(t, api.LevelLatest+1, backup.LevelOfDataDir(dir))
+	err := newTestCluster(t, 1, nil).leader().restoreFrom(t.Context(), dir)
+	require.ErrorIs(t, err, ErrLevel)
+	require.NotContains(t, err.Error(), "--no-backup")
+}
+
 // Everything that does not depend on a directory's damaged part is saved, and the damage is
 // reported.
 func TestSaveDamagedDataDir(t *testing.T) {

@@ -55,6 +55,21 @@ func TestUpgradeMustPrecedeARestore(t *testing.T) {
 	require.NoError(t, restore())
 }
 
+// A restore can reach the bootstrap node before that has committed the cluster's initial level.
+func TestUpgradeIsNeedlessDuringTheBootstrap(t *testing.T) {
+	source, w := newClusterAt(t, api.LevelLatest), newClusterAt(t, levelBefore)
+	file := source.save(source.leader())
+	w.upgradeNodes(w.all()...)
+	leader := w.leader()
+	record := leader.identity.Record()
+	record.InitialMembers = []datadir.InitialMember{{Ref: record.Ref, Address: leader.address, Level: api.LevelLatest}}
+	require.NoError(t, leader.identity.Save(record)) // not through the driver, which would commit the level
+
+	_, err := leader.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{ClientsStopped: true})
+	require.NoError(t, err)
+	assert.Equal(t, api.LevelLatest, leader.machine.Level())
+}
+
 func TestUpgradeIsNeedlessWithoutABackup(t *testing.T) {
 	w := newClusterAt(t, levelBefore)
 	_, err := w.leader().RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true, ClientsStopped: true})
