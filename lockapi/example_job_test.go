@@ -1,0 +1,67 @@
+package lockapi_test
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log"
+
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/job"
+)
+
+// alertOnChange sends a message if other jobs need attention than last time.
+// The lock's value records the last message, so only one replica sends it.
+func alertOnChange(ctx context.Context, client *lockapi.Client, send func(context.Context, string) error) error {
+	const name = "alerts/billing"
+	grant, err := client.Mutex(name).Acquire(ctx)
+	if err != nil {
+		return err
+	}
+	return grant.Do(ctx, func(ctx context.Context, _ lockapi.Token) error {
+		var failing []string
+		for j, err := range client.ListJobs(ctx, "billing/") {
+			if err != nil {
+				return err
+			}
+			if j.NeedsAttention || (j.Judged && j.Failures > 0) { // a retry is no recovery
+				failing = append(failing, j.Name)
+			}
+		}
+		message := fmt.Sprintf("jobs that need attention: %q", failing)
+		digest := fmt.Sprintf("%x", sha256.Sum256([]byte(message))) // a value has at most 4 KiB
+		if last, err := client.Load(ctx, name); err != nil || last.Value == digest {
+			return err
+		}
+		if err := send(ctx, message); err != nil {
+			return err // the next check sends it again
+		}
+		return grant.Store(ctx, digest)
+	})
+}
+
+// Alerts without cron: every replica checks the jobs once a minute, with a
+// timeout. Unlike "lockd alert", this sends no reminders, and reports every
+// change of a job that flaps.
+func ExampleClient_ListJobs() {
+	ctx := context.Background()
+	client := open()
+	defer client.Close(ctx)
+	send := func(_ context.Context, message string) error {
+		_, err := fmt.Println(message)
+		return err
+	}
+
+	invoices := client.Job("billing/invoices", job.Spec{})
+	diskFull := errors.New("disk full")
+	for _, result := range []error{diskFull, diskFull, nil} {
+		_, _ = invoices.Tick(ctx, func(context.Context, lockapi.Token) error { return result })
+		if err := alertOnChange(ctx, client, send); err != nil {
+			log.Fatal(err)
+		}
+	}
+	// Output:
+	// jobs that need attention: ["billing/invoices"]
+	// jobs that need attention: []
+}
