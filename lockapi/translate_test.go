@@ -49,10 +49,10 @@ func TestInspectTranslatesEveryField(t *testing.T) {
 		Holders: []api.HolderView{{
 			Session: 1, Label: "one", Owner: "anna", Mode: api.Shared, Identity: "ci",
 			Permits: 6, Count: 7, Token: 8, Held: 9, Expires: 10, Cached: true,
-		}, {Owner: "~1.1", Mode: api.Counted, Expires: api.KeyTTLMax, Recalled: true}},
+		}, {Owner: "~1.1", Mode: api.Counted, Held: api.NotRecorded, Expires: api.KeyTTLMax, Recalled: true}},
 		Waiters: []api.WaiterView{
 			{Session: 2, Label: "two", Owner: "ben", Mode: api.Exclusive, Permits: 11, Waiting: 12, Disconnected: true},
-			{Mode: api.Counted, Skipped: true},
+			{Mode: api.Counted, Waiting: api.NotRecorded, Skipped: true},
 		},
 		WaitChain: []api.Link{{
 			Name: "c", Waiter: api.Party{Session: 1, Label: "one", Owner: "anna"}, Mode: api.Shared,

@@ -28,7 +28,8 @@ type Leader struct {
 	// Value is what the leader has stored with Leadership.Store, or "".
 	Value string
 	// Since is when this state began, by the local clock. A leadership may have begun slightly
-	// earlier. If there is no leader, it is when that was first observed.
+	// earlier. If there is no leader, or with Redis or etcd, which do not record that time, it is
+	// when the state was first observed.
 	Since time.Time
 }
 

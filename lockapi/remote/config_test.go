@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 )
@@ -39,6 +40,15 @@ func TestConfiguredCredentialsAreUsed(t *testing.T) {
 	t.Setenv("LOCKD_ENDPOINTS", "")
 	t.Setenv("LOCKD_BACKEND", "lockd://127.0.0.1:1?spread=1")
 	assert.Equal(t, []any{certs.Files{}, token, true}, options())
+}
+
+// The empty URL opens the configured one, and only one of the two calls must add its prefix.
+func TestConfiguredBackendFailsWithOnePrefix(t *testing.T) {
+	t.Setenv("LOCKD_ENDPOINTS", "")
+	t.Setenv("LOCKD_BACKEND", "lockd://127.0.0.1:1?unknown=1")
+	_, err := backend.Open(t.Context(), "")
+	require.ErrorIs(t, err, backend.ErrInvalid)
+	assert.Equal(t, 1, strings.Count(err.Error(), "lockapi: open"), err)
 }
 
 func TestFilesAndCredentialsConflict(t *testing.T) {
