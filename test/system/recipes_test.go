@@ -34,10 +34,8 @@ func newRecipe(t *testing.T, title string, scripts ...string) *recipe {
 	r := &recipe{t: t, node: startNode(t), dir: t.TempDir()}
 	r.samples = markdown.Read(t, "../../docs/guide/recipes.md").Section(title).Samples("sh")
 	writeFile(t, filepath.Join(r.dir, "log"), "")
-	// Another process writes them: see sampleDirectory.
-	const write = `printf '#!/bin/sh\necho "$ID$1" >>log\nuntil [ -e go ]; do sleep 0.1; done\n' >"$0" && chmod +x "$0"`
 	for _, script := range scripts {
-		kit.Run(t, "sh", "-c", write, filepath.Join(r.dir, script))
+		writeScript(t, filepath.Join(r.dir, script), `echo "$ID$1" >>log; until [ -e go ]; do sleep 0.1; done`)
 	}
 	return r
 }
@@ -151,13 +149,14 @@ func TestRecipeTenants(t *testing.T) {
 // A busy host can only make the calls take longer.
 func TestRecipeRate(t *testing.T) {
 	r := newRecipe(t, "Five calls a second", "call.sh")
-	r.finish()
-	began := time.Now()
 	var all []*process
 	for range 16 {
 		all = append(all, r.start(0, "", "ID=call"))
 	}
+	r.awaitStarted(5)
+	r.awaitWaiters("api", 11)
+	began := time.Now()
 	r.finish(all...)
 	assert.Len(t, r.started(), 16)
-	assert.GreaterOrEqual(t, time.Since(began), 3*time.Second, "the sixteenth call belongs to the fourth second")
+	assert.GreaterOrEqual(t, time.Since(began), 2*time.Second, "the eleventh waiter belongs to the third second")
 }

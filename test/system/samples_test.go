@@ -86,11 +86,15 @@ func sampleDirectory(t *testing.T) string {
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "node_modules"), 0o700))
 	require.NoError(t, os.Symlink(filepath.Join(clients, "javascript"), filepath.Join(dir, "node_modules/lockd")))
 	require.NoError(t, os.Symlink(filepath.Join(clients, "python/src/lockd"), filepath.Join(dir, "lockd")))
-	// Another process writes the script: a parallel test's fork could keep our descriptor open, and
-	// executing the file would then fail with ETXTBSY.
-	const write = `printf '#!/bin/sh\necho working\n' >"$0" && chmod +x "$0"`
-	kit.Run(t, "sh", "-c", write, filepath.Join(dir, "work"))
+	writeScript(t, filepath.Join(dir, "work"), "echo working")
 	return dir
+}
+
+// writeScript has another process write a shell script. A parallel test's fork could keep our own
+// descriptor open, and executing the file would then fail with ETXTBSY.
+func writeScript(t *testing.T, path, code string) {
+	t.Helper()
+	kit.Run(t, "sh", "-c", `printf '#!/bin/sh\n%s\n' "$1" >"$0" && chmod +x "$0"`, path, code)
 }
 
 // startAuthTokenNode starts a node that needs TLS and an auth token, and writes ca.pem and
