@@ -2,12 +2,12 @@
 // customer while it applies that customer's event. The customer locks are cached, so they cost no
 // round trip.
 //
-//	go run ./examples/caching local:///run/locks 3        # this host (Linux)
+//	go run ./examples/caching local:///dev/shm/locks 3    # this host (Linux)
 //	go run ./examples/caching lockd://127.0.0.1:7600 3    # all clients of a cluster
 //
 // Other programs can still lock a customer at the same URL, and the worker waits for them:
 //
-//	lockd run --backend local:///run/locks customers/3/7 -- ./refund.sh
+//	lockd run --backend local:///dev/shm/locks customers/3/7 -- ./refund.sh
 //
 // Start a second worker for the same partition, as a deployment would. The first one finishes its
 // event and hands the partition over.

@@ -2,7 +2,7 @@
 // and the rest wait and then find it. The URL selects the scope of the lock:
 //
 //	go run ./examples/nightly mem://demo /tmp/report.1              # this process, for tests
-//	go run ./examples/nightly local:///run/locks /tmp/report.2      # this host (Linux)
+//	go run ./examples/nightly local:///dev/shm/locks /tmp/report.2  # this host (Linux)
 //	go run ./examples/nightly lockd://127.0.0.1:7600 /tmp/report.3  # a cluster ("make run")
 //
 // Run one of the last two in two terminals simultaneously.

@@ -2,7 +2,7 @@
 // paused, another clerk gets the lock after 5 s and decides. When the first resumes, the database
 // rejects its decision, because the row has seen the second clerk's higher fencing token:
 //
-//	cd examples/payment && go run . local:///run/locks /tmp/payments.db anna
+//	cd examples/payment && go run . local:///dev/shm/locks /tmp/payments.db anna
 //
 // At the prompt, press Ctrl-Z. Decide as berta in another terminal, then resume anna with "fg".
 package main

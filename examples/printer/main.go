@@ -1,7 +1,7 @@
 // Command printer prints on whichever of two printers becomes free first, and shows its position in
 // both queues while it waits. Run it in three terminals simultaneously:
 //
-//	go run ./examples/printer local:///run/locks 20           # 20 pages; this host (Linux)
+//	go run ./examples/printer local:///dev/shm/locks 20       # 20 pages; this host (Linux)
 //	go run ./examples/printer lockd://127.0.0.1:7600 20       # all clients of a cluster
 //
 // Ctrl-C leaves the queues or stops printing.

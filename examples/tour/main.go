@@ -1,7 +1,7 @@
 // Command tour shows how two clients' locks interact. Its output is the same with every backend:
 //
 //	go run ./examples/tour mem://demo
-//	go run ./examples/tour local:///run/locks
+//	go run ./examples/tour local:///dev/shm/locks
 //	go run ./examples/tour lockd://127.0.0.1:7600
 //	go run ./examples/tour redis://127.0.0.1:6379/0
 //	go run ./examples/tour etcd://127.0.0.1:2379

@@ -2,7 +2,7 @@
 // locks, or neither: one excludes local programs that would change the data, and one excludes other
 // hosts that would write the archive. They live in different lock services:
 //
-//	go run ./examples/twobackends local:///run/locks lockd://127.0.0.1:7600 /tmp/archive
+//	go run ./examples/twobackends local:///dev/shm/locks lockd://127.0.0.1:7600 /tmp/archive
 //
 // Run it in two terminals, using a different local directory to simulate another host ("make run"
 // starts a cluster).

@@ -69,7 +69,7 @@ On a violation it exits with 1. Ctrl-C prints the results so far and exits with
   lockd bench --cached --clients 1,64
   lockd bench --background-release --clients 1,64
   lockd bench --clients 1024 --processes 2     # when one process is too slow
-  lockd bench --backend local:///run/locks --clients 1  # host-local locks`,
+  lockd bench --backend local:///dev/shm/locks --clients 1  # host-local`,
 		RunE: func(command *cobra.Command, _ []string) error {
 			if f.worker {
 				return f.work(command)
