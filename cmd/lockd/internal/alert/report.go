@@ -19,14 +19,6 @@ const (
 	lineLengthMax = 240
 )
 
-// A job is unstable from the end of its problem until it has recovered. A message must not call it
-// well, or its next failure would be news: two jobs that fail in turn would cause a message at
-// every check.
-const (
-	stateUnstable   job.State = "unstable"
-	unstableSummary           = "unstable: has had a problem, and does not count as recovered yet"
-)
-
 // A report is the result of one check, and the document of --json.
 type report struct {
 	Text     string    `json:"text"`
@@ -46,6 +38,14 @@ type problem struct {
 	wellSince int64 // see record.Watched
 }
 
+// unstable describes a job from the end of its problem until it has recovered. A message must not
+// call it well, or its next failure would be news: two jobs that fail in turn would cause a message
+// at every check.
+func unstable(name string, wellSince int64) problem {
+	const summary = "unstable: has had a problem, and does not count as recovered yet"
+	return problem{Name: name, State: "unstable", Summary: summary, wellSince: wellSince}
+}
+
 // newReport checks jobs, which are sorted by name. It leaves Text to describe.
 func newReport(jobs iter.Seq2[job.Info, error], failures int, last record) (*report, error) {
 	r := &report{Problems: []problem{}, now: time.Now()}
@@ -62,7 +62,7 @@ func newReport(jobs iter.Seq2[job.Info, error], failures int, last record) (*rep
 			j.State = state // a summary omits the failures of a job that is running
 			r.Problems = append(r.Problems, problem{Name: j.Name, State: state, Summary: jobview.Summary(&j, time.Local)})
 		} else if since, listed := last.recovering(j.Name, j.Now); listed {
-			r.Problems = append(r.Problems, problem{Name: j.Name, State: stateUnstable, Summary: unstableSummary, wellSince: since})
+			r.Problems = append(r.Problems, unstable(j.Name, since))
 		}
 	}
 	r.OK = r.Jobs > 0 && len(r.Problems) == 0
