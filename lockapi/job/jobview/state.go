@@ -97,7 +97,7 @@ func FromView(v api.JobView, now api.Stamp, withOutput bool) job.Info {
 		}
 	}
 	j.State = stateOf(j)
-	j.NeedsAttention = j.State == job.StateHung || j.Problem != "" || j.Late() || isInterrupted(j) ||
+	j.NeedsAttention = j.State == job.StateHung || j.Problem != "" || j.Late() || IsInterrupted(j) ||
 		j.Judged && j.State == job.StateFailed
 	return *j
 }
@@ -193,9 +193,9 @@ func stateOf(j *job.Info) job.State {
 	return job.StateOK
 }
 
-// isInterrupted reports whether a scheduler's latest run was stopped, as by a deployment, and has
+// IsInterrupted reports whether a scheduler's latest run was stopped, as by a deployment, and has
 // left its slot undone. A scheduler that ticks once for each slot will not try again.
-func isInterrupted(j *job.Info) bool {
+func IsInterrupted(j *job.Info) bool {
 	r := latest(j)
 	if r == nil || r.Result != job.Stopped || r.Slot.IsZero() {
 		return false

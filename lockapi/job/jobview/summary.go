@@ -30,7 +30,7 @@ func Summary(j *job.Info, zone *time.Location) string {
 	if last := LastFailure(j); j.Failures > 0 && last != nil && j.State != job.StateRunning {
 		parts = append(parts, failure(last, j.Failures))
 	}
-	if isInterrupted(j) {
+	if IsInterrupted(j) {
 		parts = append(parts, fmt.Sprintf("stopped on %s before it had finished", latest(j).Host))
 	}
 	if (j.Late() || latest(j) == nil) && (j.Expect > 0 || !j.Next.IsZero()) {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/lockd-io/lockd/lockapi/job"
 )
 
 const (
@@ -53,14 +55,17 @@ func (r record) value() string {
 	return valuePrefix + string(document)
 }
 
-// recovering reports whether a job that is well now must still be listed, and since when it has
-// been well. It stays listed until a message has named it.
-func (r record) recovering(name string, now time.Time) (since int64, listed bool) {
-	since, listed = r.Watched[hash(name)]
-	if since == 0 || since > now.Unix() {
-		since = now.Unix()
+// recovering reports whether a job that has no problem now must still be listed, and since when it
+// has been well, or 0. It stays listed until a message has named it.
+func (r record) recovering(j *job.Info) (since int64, listed bool) {
+	since, listed = r.Watched[hash(j.Name)]
+	if !listed || since == 0 && awaitsSuccess(j) {
+		return 0, listed
 	}
-	return since, listed && (r.Pending || now.Sub(time.Unix(since, 0)) < recoveryDelay)
+	if since == 0 || since > j.Now.Unix() {
+		since = j.Now.Unix()
+	}
+	return since, r.Pending || j.Now.Sub(time.Unix(since, 0)) < recoveryDelay
 }
 
 // isNew reports whether the last message did not list a problem's job.

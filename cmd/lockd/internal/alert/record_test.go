@@ -101,6 +101,43 @@ func TestFlappingJobIsReportedOnce(t *testing.T) {
 	assert.Empty(t, s.check())
 }
 
+// A problem with another cause is followed by fewer failures than --failures.
+func TestToleratedFailureIsNoRecovery(t *testing.T) {
+	s := newSite(t)
+	s.fail("a")
+	s.check()
+	s.flags.failures = 3
+	s.awaitRecovery()
+	require.Empty(t, s.check())
+
+	s.succeed("a")
+	require.Empty(t, s.check())
+	s.fail("a") // after a success, it is tolerated again
+	for range recoveryDelay/time.Minute - 1 {
+		require.Empty(t, s.check())
+	}
+	assert.Contains(t, s.check(), "No job needs attention")
+}
+
+func TestRetryOfAStoppedRunIsNoRecovery(t *testing.T) {
+	slot := time.Now()
+	j := job.Info{Name: "a", Judged: true, Now: slot, State: job.StateRunning, Runs: []job.Run{
+		{End: job.End{Result: job.Running}, Slot: slot},
+		{End: job.End{Result: job.Stopped}, Slot: slot},
+	}}
+	assert.True(t, reportAfter(t, record{}, j).OK, "it was retried before any check")
+
+	last := record{Watched: map[string]int64{hash("a"): 0}}
+	last = last.afterCheck(reportAfter(t, last, j))
+	j.Now = j.Now.Add(time.Hour)
+	assert.False(t, reportAfter(t, last, j).OK)
+
+	j.Runs[0].Result = job.OK
+	last = last.afterCheck(reportAfter(t, last, j))
+	j.Now = j.Now.Add(recoveryDelay)
+	assert.True(t, reportAfter(t, last, j).OK)
+}
+
 // While a new crontab is being rolled out.
 func TestHostsWithDifferentFlags(t *testing.T) {
 	s := newSite(t)
@@ -207,7 +244,7 @@ func TestUnsentProblemOutlastsItsRecovery(t *testing.T) {
 	for range 60 {
 		s.checkWith(down)
 	}
-	assert.Contains(t, s.check(), "- a: unstable: ")
+	assert.Regexp(t, `- a: unstable: .*last failed .* ago on .*: exit 1`, s.check())
 	assert.Contains(t, s.check(), "No job needs attention")
 }
 

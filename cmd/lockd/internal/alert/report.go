@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,9 +42,13 @@ type problem struct {
 // unstable describes a job from the end of its problem until it has recovered. A message must not
 // call it well, or its next failure would be news: two jobs that fail in turn would cause a message
 // at every check.
-func unstable(name string, wellSince int64) problem {
-	const summary = "unstable: has had a problem, and does not count as recovered yet"
-	return problem{Name: name, State: "unstable", Summary: summary, wellSince: wellSince}
+func unstable(j *job.Info, wellSince int64) problem {
+	summary := "unstable: has not recovered yet, and further failures send no new message"
+	if run := jobview.LastFailure(j); run != nil {
+		ago := jobview.FormatDuration(j.Now.Sub(run.Ended))
+		summary += fmt.Sprintf("; last failed %s ago on %s: %s", ago, run.Host, jobview.Outcome(run))
+	}
+	return problem{Name: j.Name, State: "unstable", Summary: summary, wellSince: wellSince}
 }
 
 // newReport checks jobs, which are sorted by name. It leaves Text to describe.
@@ -61,8 +66,8 @@ func newReport(jobs iter.Seq2[job.Info, error], failures int, last record) (*rep
 		if state, bad := problemOf(&j, failures); bad {
 			j.State = state // a summary omits the failures of a job that is running
 			r.Problems = append(r.Problems, problem{Name: j.Name, State: state, Summary: jobview.Summary(&j, time.Local)})
-		} else if since, listed := last.recovering(j.Name, j.Now); listed {
-			r.Problems = append(r.Problems, unstable(j.Name, since))
+		} else if since, listed := last.recovering(&j); listed {
+			r.Problems = append(r.Problems, unstable(&j, since))
 		}
 	}
 	r.OK = r.Jobs > 0 && len(r.Problems) == 0
@@ -80,7 +85,15 @@ func problemOf(j *job.Info, failures int) (_ job.State, bad bool) {
 	case j.Late():
 		return job.StateLate, true
 	}
-	return job.StateStopped, j.NeedsAttention && j.State != job.StateFailed
+	return job.StateStopped, jobview.IsInterrupted(j)
+}
+
+// awaitsSuccess reports whether a run has failed or left its slot undone, and none has succeeded
+// since. A run that is still going proves nothing.
+func awaitsSuccess(j *job.Info) bool {
+	ended := *j
+	ended.Runs = slices.DeleteFunc(slices.Clone(j.Runs), func(r job.Run) bool { return r.Result == job.Running })
+	return j.Failures > 0 || jobview.IsInterrupted(&ended)
 }
 
 // digest identifies the set of jobs that need attention. It omits their states: one cause can make

@@ -26,6 +26,7 @@ func reportOf(t *testing.T, failures int, all ...job.Info) *report {
 func TestProblems(t *testing.T) {
 	now := time.Now()
 	overdue := now.Add(-time.Hour)
+	stopped := []job.Run{{End: job.End{Result: job.Stopped}, Slot: now}}
 	for name, c := range map[string]struct {
 		job  job.Info
 		want job.State // "" if there is no problem
@@ -33,7 +34,8 @@ func TestProblems(t *testing.T) {
 		"a tolerated failure":  {job.Info{State: job.StateFailed, Failures: 1, NeedsAttention: true}, ""},
 		"enough failures":      {job.Info{State: job.StateFailed, Failures: 2, NeedsAttention: true}, job.StateFailed},
 		"a retry":              {job.Info{State: job.StateRunning, Failures: 2}, job.StateFailed},
-		"a slot left undone":   {job.Info{State: job.StateStopped, NeedsAttention: true}, job.StateStopped},
+		"a slot left undone":   {job.Info{State: job.StateStopped, Runs: stopped}, job.StateStopped},
+		"a stopped retry":      {job.Info{State: job.StateFailed, Failures: 1, Runs: stopped}, job.StateStopped},
 		"hung after a failure": {job.Info{State: job.StateHung, Failures: 1, NeedsAttention: true}, job.StateHung},
 		"paused":               {job.Info{State: job.StatePaused}, ""},
 		"late after a tolerated failure": {
