@@ -5,7 +5,7 @@ set multiplot layout 3,2
 set border 3
 set tics nomirror
 set grid ytics
-set key bottom right
+set key bottom right horizontal maxrows 1 samplen 2
 set style data lines
 set linetype 1 linecolor "#1f6feb"
 set linetype 2 linecolor "#bf6a02"
@@ -25,7 +25,6 @@ plot ARG1 using 1:"descriptors" notitle
 set title "Data directory, MB"
 plot ARG1 using 1:"disk_mb" notitle
 set title "Median time to lock and unlock, ms"
-set key top right
 set logscale y
 set yrange [1:*]
 plot ARG1 using 1:"mutex_ms" title "Go", "" using 1:"redis_ms" title "Redis", "" using 1:"http_ms" title "HTTP"
