@@ -201,9 +201,9 @@ func (s *session) renew(ctx context.Context) (alive bool) {
 }
 
 func (s *session) close(ctx context.Context) {
-	s.closed = true
 	op := s.client.call(history.Op{Kind: history.Close, Session: s.recorded})
 	r, err := s.client.sendWithRetry(ctx, s, s.numbered(api.Command{Op: api.OpClose}))
+	s.closed = err == nil // the end of the run can cancel the command
 	s.client.record(op, r, err)
 }
 

@@ -27,7 +27,7 @@ type session struct {
 	renewal  api.Seq
 	seen     api.EventID
 	held     []held
-	closed   bool // a close was attempted
+	closed   bool // a close got a response
 	events   chan api.Outcome
 	ctx      context.Context
 	stop     context.CancelFunc
