@@ -11,6 +11,35 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
+// describeJobs says which jobs need attention. It returns "" if it is too early
+// for an all-clear, because a run that was stopped is still being retried.
+func describeJobs(ctx context.Context, client *lockapi.Client) (string, error) {
+	var failing []string
+	var found, retrying bool
+	for j, err := range client.ListJobs(ctx, "billing/") {
+		if err != nil {
+			return "", err
+		}
+		if !j.Judged {
+			continue
+		}
+		found = true
+		if j.NeedsAttention || j.Failures > 0 { // a retry is no recovery
+			failing = append(failing, j.Name)
+		}
+		if j.State == job.StateRunning && len(j.Runs) > 1 && j.Runs[1].Result == job.Stopped {
+			retrying = true
+		}
+	}
+	switch {
+	case !found:
+		return "no job found: none has run yet, or the history was lost", nil
+	case retrying && len(failing) == 0:
+		return "", nil
+	}
+	return fmt.Sprintf("jobs that need attention: %q", failing), nil
+}
+
 // alertOnChange sends a message if other jobs need attention than last time.
 // The lock's value records the last message, so only one replica sends it.
 func alertOnChange(ctx context.Context, client *lockapi.Client, send func(context.Context, string) error) error {
@@ -20,16 +49,10 @@ func alertOnChange(ctx context.Context, client *lockapi.Client, send func(contex
 		return err
 	}
 	return grant.Do(ctx, func(ctx context.Context, _ lockapi.Token) error {
-		var failing []string
-		for j, err := range client.ListJobs(ctx, "billing/") {
-			if err != nil {
-				return err
-			}
-			if j.NeedsAttention || (j.Judged && j.Failures > 0) { // a retry is no recovery
-				failing = append(failing, j.Name)
-			}
+		message, err := describeJobs(ctx, client)
+		if err != nil || message == "" {
+			return err
 		}
-		message := fmt.Sprintf("jobs that need attention: %q", failing)
 		digest := fmt.Sprintf("%x", sha256.Sum256([]byte(message))) // a value has at most 4 KiB
 		if last, err := client.Load(ctx, name); err != nil || last.Value == digest {
 			return err
@@ -42,8 +65,8 @@ func alertOnChange(ctx context.Context, client *lockapi.Client, send func(contex
 }
 
 // Alerts without cron: every replica checks the jobs once a minute, with a
-// timeout. Unlike "lockd alert", this sends no reminders, and reports every
-// change of a job that flaps.
+// timeout. Unlike "lockd alert", this sends no reminders, reports every change
+// of a job that flaps, and notices lost history only until the first job ticks.
 func ExampleClient_ListJobs() {
 	ctx := context.Background()
 	client := open()
