@@ -1,7 +1,7 @@
 // Package local provides host-local locks without a server: the processes share a directory. Import
 // it to open local:///DIRECTORY.
 //
-//	client, err := lockapi.Open(ctx, "local:///run/locks", lockapi.Options{})
+//	client, err := lockapi.Open(ctx, "local:///dev/shm/locks", lockapi.Options{})
 //
 // /run is visible to all processes and is not cleaned up. Only root can create the directory there;
 // docs/guide/backends.md explains how to share it with other users. The package targets Linux. It

@@ -20,7 +20,7 @@ import (
 const alertHelp = `Check the jobs once, and run COMMAND with a message on its standard input if
 there is news: other jobs need attention than last time, all have recovered, or
 a problem has lasted for --repeat. Start it from cron, on every host. A job has
-recovered once it has been well for five minutes.
+recovered once it has been well for five minutes, and is "unstable" until then.
 
 The hosts take turns under the lock NAME, whose value records the last message.
 Give every alert a NAME of its own. If COMMAND fails, or takes more than 20 s,
