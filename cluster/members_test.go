@@ -319,4 +319,21 @@ func TestInitialMemberAsNonVoter(t *testing.T) {
 	if !a.forming() {
 		t.Errorf("clients are served by %+v", a.members.Members())
 	}
+
+	// The bootstrap node might have looked just before the operator's change, and ask only now.
+	step := planner.Step{Action: planner.Bootstrap, ID: "b", Instance: joining.Instance, Address: b.address}
+	var refusal peers.Refusal
+	clustertest.Eventually(t, "the step's turn", func() bool {
+		refusal = a.members.AskLeader(t.Context(),
+			peers.Request{Kind: peers.RequestChange, Step: &step, Change: backend.NewNonce()})
+		return refusal.Code != peers.RefusedUnavailable
+	})
+	assert.Contains(t, refusal.Reason, "already a member", "the leader confirmed a non-voter")
+
+	// With a quorum of voters, the bootstrap ends, and leaves b to the operator.
+	c, err := openNode(c.cfg, testHooks{writeTimeout: testTimeout})
+	require.NoError(t, err)
+	defer func() { assert.NoError(t, c.Abort()) }()
+	clustertest.Eventually(t, "the bootstrap to end", func() bool { return len(a.identity.Record().InitialMembers) == 0 })
+	assert.Len(t, a.members.Voters(), 2)
 }

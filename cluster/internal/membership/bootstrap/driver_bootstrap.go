@@ -97,15 +97,15 @@ func (d *Driver) setAddStatus(why string) {
 }
 
 // AddInitialMember admits an initial member to the cluster and asks the leader to add it. On
-// success, either a committed entry has made it a member or another data directory has replaced it;
-// one of the two is a voter, unless the cluster had already formed. It can be retried.
+// success, either a committed entry has made it a voter, or an operator has added it or its
+// replacement, which is a voter unless the cluster had already formed. It can be retried.
 func (d *Driver) AddInitialMember(ctx context.Context, p datadir.InitialMember) error {
 	if at, known := d.Peers.Members.Member(p.ID); known {
 		// an operator added it, and it does not count toward a quorum yet
 		if !d.Identity.Record().Formed() && !at.Voter {
 			return errors.New("it is a member, but not a voter yet")
 		}
-		if at.Ref != p.Ref { // its disk was lost, and an operator has added the replacement
+		if !at.Voter || at.Ref != p.Ref { // an operator has chosen its role, or replaced its lost disk
 			return nil
 		}
 	}

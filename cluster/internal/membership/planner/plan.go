@@ -230,9 +230,7 @@ func (s Step) Done(now Nodes) bool {
 	switch s.Action {
 	case Join, Move:
 		return known && n.Address == s.Address
-	case Bootstrap:
-		return known // it might have moved since
-	case Promote:
+	case Bootstrap, Promote: // an initial member might have moved since
 		return n.Voter
 	case Demote:
 		return known && !n.Voter
