@@ -1,11 +1,12 @@
 // Package local provides host-local locks without a server: the processes share a directory. Import
 // it to open local:///DIRECTORY.
 //
-//	client, err := lockapi.Open(ctx, "local:///dev/shm/locks", lockapi.Options{})
+//	client, err := lockapi.Open(ctx, "local:///run/locks", lockapi.Options{})
 //
 // /run is visible to all processes and is not cleaned up. Only root can create the directory there;
-// docs/guide/backends.md explains how to share it with other users. The package targets Linux. It
-// compiles for macOS, but is untested there.
+// docs/guide/backends.md explains how to share it with other users. To try the package without
+// root, use /dev/shm/locks, but not in production: systemd deletes a user's files there at logout.
+// The package targets Linux. It compiles for macOS, but is untested there.
 //
 // It runs the same state machine as a cluster, with FIFO queues, fencing tokens, shared locks,
 // semaphores and atomic multi-lock acquires. A lock lasts as long as the process that holds it,
