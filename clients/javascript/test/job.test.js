@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClosedError, InvalidError, LockLostError, NotRunError } from '../src/index.mjs';
+import { Client, ClosedError, InvalidError, LockLostError, NotRunError } from '../src/index.mjs';
 import { outputOf } from '../src/output.js';
 import { workOf } from '../src/fingerprint.js';
 import test from './timed.js';
@@ -127,13 +127,14 @@ both('a built name does not hide plain arguments', ['ok'], async (cluster, name)
 });
 
 test('a run that outlasts close keeps its lock, so its slot succeeds once', async t => {
-  const [old, successor] = [1, 2].map(() => clientFor(t, address, { ttl: 120_000 }));
+  const [old, successor] = [1, 2].map(() => clientFor(t, address));
   let finish;
   const running = old.job('deaf', DAILY, () => new Promise(resolve => (finish = resolve)))();
   await until(() => finish);
   const standby = successor.job('deaf', DAILY, () => 'ran again').catchUp();
   await until(async () => (await show(address, 'deaf')).waiters.length === 1);
-  await old.close();
+  // close() would wait for the client's whole timeout, and a short one fails on a busy host.
+  await Client.coreOf(old).close(1);
   finish();
   await running;
   assert.equal(await standby, undefined);
