@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -26,8 +27,9 @@ type stage struct {
 	// guarded are the prefixes that the state machine guards.
 	guarded []string
 
-	answer int64
-	asked  string // which keys Redis had to set or delete
+	answer  int64
+	failure error  // replaces the reply
+	asked   string // which keys Redis had to set or delete
 
 	mu   sync.Mutex // guards the fields below
 	now  api.Instant
@@ -71,6 +73,9 @@ func (s *stage) ProcessHook(redis.ProcessHook) redis.ProcessHook {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.now += api.Instant(api.Second)
+		if s.failure != nil {
+			return s.failure
+		}
 		if a := c.Args(); len(a) == 7 {
 			s.asked = fmt.Sprint("set ", a[6])
 			c.(*redis.Cmd).SetVal([]any{s.answer})
@@ -80,6 +85,19 @@ func (s *stage) ProcessHook(redis.ProcessHook) redis.ProcessHook {
 		}
 		return nil
 	}
+}
+
+// guard returns a guard that works on the stage.
+func (s *stage) guard(t *testing.T, hold time.Duration) *guard {
+	t.Helper()
+	server, err := newServer("redis://127.0.0.1:1/0", slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = server.close() })
+	server.client.AddHook(s)
+	return newGuard(&Mirror{
+		node: s, server: server, options: Options{Hold: hold}, log: slog.New(slog.DiscardHandler),
+		guarded: newWorklist([]string{"lock:"}),
+	}, "c1")
 }
 
 // TestReconcile checks what the mirror sends to Redis for a name, and what it then commits.
@@ -122,14 +140,7 @@ func TestReconcile(t *testing.T) {
 			if name == later {
 				s.guarded = nil
 			}
-			server, err := newServer("redis://127.0.0.1:1/0", slog.New(slog.DiscardHandler))
-			require.NoError(t, err)
-			defer server.close()
-			server.client.AddHook(s)
-			g := newGuard(&Mirror{
-				node: s, server: server, options: Options{Hold: hold}, log: slog.New(slog.DiscardHandler),
-				guarded: newWorklist([]string{"lock:"}),
-			}, "c1")
+			g := s.guard(t, hold)
 			if name == others {
 				g.gaps.passing[c.lock.Name] = time.Now().Add(-time.Hour)
 			}
@@ -140,6 +151,32 @@ func TestReconcile(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Redis is a replica for a moment in each failover. Those times do not add up.
+func TestEachFailoverHasItsOwnGrace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		held := api.LockView{Name: "lock:a", Holders: []api.HolderView{{Turn: 7}}}
+		s := &stage{lock: held, answer: keyKept, guarded: []string{"lock:"}}
+		g := s.guard(t, time.Hour)
+		reconcile := func(failure error) {
+			s.failure = failure
+			require.ErrorIs(t, g.reconcile(t.Context(), map[string]mark{"lock:a": {check: true}}), failure)
+		}
+		failover := func(length time.Duration) {
+			readOnly := errors.New("READONLY You can't write against a read only replica.")
+			reconcile(readOnly)
+			time.Sleep(length)
+			reconcile(readOnly)
+			reconcile(nil)
+		}
+		for range 2 {
+			failover(replicaMax - 1)
+			require.Empty(t, s.told)
+		}
+		failover(replicaMax)
+		require.Equal(t, []told{{turn: 7}}, s.told, "the grant is revoked")
+	})
 }
 
 // A name is marked several times before it is reconciled, including while this node is a follower.

@@ -68,3 +68,20 @@ func TestRefusedPacketEndsItsStream(t *testing.T) {
 	go func() { _, _ = here.Write([]byte{carriesPackets, 1, 0, typeCompressed}) }()
 	require.ErrorIs(t, transport.serve(there), errRefused)
 }
+
+// Each packet renews the deadlines at both ends.
+func TestStreamInUseStaysOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sender, accepted := pipeTransport(t)
+		receiver, _ := pipeTransport(t)
+		go func() { _ = receiver.serve(<-accepted) }()
+		for range 5 {
+			_, err := sender.WriteToAddress(ping, memberlist.Address{Name: "a:1"})
+			require.NoError(t, err)
+			synctest.Wait()
+			require.Empty(t, accepted, "a second stream")
+			require.Equal(t, ping, (<-receiver.PacketCh()).Buf)
+			time.Sleep(idleTimeout / 2)
+		}
+	})
+}
