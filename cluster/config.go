@@ -47,7 +47,8 @@ type Config struct {
 	// Join lists the HOST:PORT of every member, and can include the node's own. The node
 	// uses them to find its cluster, or the empty nodes to bootstrap one with, and learns of other
 	// nodes by gossip. A shorter list works too, but then a node that has lost its disk can form a
-	// second cluster with new nodes.
+	// second cluster with new nodes. No cluster is bootstrapped until every address has responded,
+	// except with BootstrapAlone or AwaitBackup.
 	Join []string
 
 	// Moved confirms that this node has moved and that the process at its old address has stopped

@@ -28,7 +28,7 @@ func TestEmbeddedClientExplainsWait(t *testing.T) {
 	client, err := lockapi.New(n.Backend(), lockapi.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
 	require.NoError(t, err)
 	defer client.Close(t.Context())
-	const want = "found 1 of 3 empty nodes to form a cluster (no response from 127.0.0.1:2"
+	const want = "found 1 of 3 empty nodes to form a cluster, and waits for a response from 127.0.0.1:2"
 	kit.WaitFor(t, "a diagnosis", func() bool { return strings.Contains(n.internal().Diagnose().Error(), want) })
 	kit.WaitFor(t, "a warning", func() bool { return strings.Contains(log.String(), "found 1 of 3") })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)

@@ -50,12 +50,14 @@ func TestLateJoinerFindsTheCluster(t *testing.T) {
 	key := porttest.ClusterKey()
 	addresses := porttest.Addresses(t, 6)
 	dead := porttest.Address(t)
+	f := openJoining(t, key, "f", addresses[5], 0) // a bootstraps only if it responds
 	a := openJoining(t, key, "a", addresses[0], 3, addresses[5])
 	b := openJoining(t, key, "b", addresses[1], 3, addresses[0])
 	c := openJoining(t, key, "c", addresses[2], 3, addresses[0])
 	for _, n := range []*Node{a, b, c} {
 		clustertest.Eventually(t, n.cfg.ID+" to be ready", isReady(n))
 	}
+	require.NoError(t, f.Abort())
 	d := openJoining(t, key, "d", addresses[3], 3, addresses[1])
 	for _, late := range []*Node{
 		d,

@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -63,7 +64,7 @@ func (f *formation) candidates(now time.Duration) (heard []observation, silent [
 		if address == f.address || f.alone && s.asked {
 			continue
 		}
-		if s.unheard() > 0 || !slices.ContainsFunc(s.nodes, present) {
+		if s.hasSilentNode() || !slices.ContainsFunc(s.nodes, present) {
 			silent = append(silent, slices.Repeat([]string{address}, s.missing(f.self.Ref, heard))...)
 		}
 	}
@@ -152,7 +153,7 @@ func (f *formation) waitingFor(now time.Duration) string {
 	if id, at := f.duplicate(now); id != "" {
 		return fmt.Sprintf("two nodes have the id %s, at %s: give one of them another id", id, strings.Join(at, " and "))
 	}
-	if text := f.candidateConflict(now); text != "" {
+	if text := cmp.Or(f.awaitedSeeds(now), f.candidateConflict(now)); text != "" {
 		return text
 	}
 	for _, s := range f.recent(now) {
@@ -166,11 +167,7 @@ func (f *formation) waitingFor(now time.Duration) string {
 		return "no cluster found yet: to be added to one, give the address of a member in join; to form one, set " +
 			"bootstrap-expect to its number of nodes"
 	case len(peers)+1 < f.expect:
-		return fmt.Sprintf("found %d of %d empty nodes to form a cluster", len(peers)+1, f.expect)
-	case f.silentQuorum(now) != nil:
-		return fmt.Sprintf("will not bootstrap without a response from %s, which could be the quorum of a running "+
-			"cluster: start or reconnect these nodes. If they belong to no cluster, remove them from join",
-			strings.Join(f.silentQuorum(now), ", "))
+		return f.progress(now)
 	case p == f.self.Ref:
 		return fmt.Sprintf("has %d of %d promises to form a cluster", len(f.promisedPeers(now))+1, f.expect)
 	case p != member.Ref{}:
@@ -178,6 +175,11 @@ func (f *formation) waitingFor(now time.Duration) string {
 	default:
 		return "waits for a node with a lower id to propose the cluster"
 	}
+}
+
+// progress describes how many of the expected nodes are present.
+func (f *formation) progress(now time.Duration) string {
+	return fmt.Sprintf("found %d of %d empty nodes to form a cluster", min(len(f.peers(now))+1, f.expect), f.expect)
 }
 
 // duplicate returns an ID that several other nodes share, and their addresses.

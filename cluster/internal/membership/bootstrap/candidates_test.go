@@ -10,7 +10,7 @@ import (
 )
 
 // F0, case by case: a node expects one node, or two of four, and has some knowledge of its Join
-// addresses.
+// addresses. It awaits a backup, so that F7 does not hide F0.
 //
 //fault:split-bootstrap
 func TestFormationWithTooManyCandidates(t *testing.T) {
@@ -77,9 +77,6 @@ func TestFormationWithTooManyCandidates(t *testing.T) {
 			"4 nodes could bootstrap"},
 		{"two behind one name, with unused second addresses", 2, false, []string{"lockd:1"},
 			map[string]seedState{"lockd:1": behind(2, 2, "n2", "n3")}, []peers.Report{testReport("n2", "n3")}, true, ""},
-		{"two behind a second name, which might be another cluster's", 2, false, []string{seat2, "lockd:1"},
-			map[string]seedState{seat2: answered("n2"), "lockd:1": behind(2, 2)},
-			[]peers.Report{testReport("n2", "n3")}, false, "remove them from join"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			promised := ""
@@ -88,6 +85,7 @@ func TestFormationWithTooManyCandidates(t *testing.T) {
 			}
 			f := testFormation("n3", promised)
 			f.expect, f.alone, f.join = tc.expect, tc.alone, tc.join
+			f.awaitBackup = true
 			for address, s := range tc.seats {
 				f.recordSeed(address, s)
 			}

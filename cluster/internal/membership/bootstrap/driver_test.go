@@ -688,7 +688,7 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 	t.Run("no listener", func(t *testing.T) {
 		configs := testConfigs(t, 2)
 		untilStatus(t, startNode(t, configs[1], nodeTweaks{}),
-			"found 1 of 2 empty nodes to form a cluster (no response from "+configs[0].Listen+": connect: connection refused)")
+			"remove them from join (no response from "+configs[0].Listen+": connect: connection refused)")
 	})
 	t.Run("another expectation", func(t *testing.T) {
 		configs := testConfigs(t, 2)

@@ -18,7 +18,7 @@
 //     excludes bootstrapping. Enforced by [formation.step] (F3, F4).
 //   - A promise or an abdication is durable before it is revealed. Enforced by [Driver.save].
 //   - A member that loses its disk, with its promise, forms no second cluster with new nodes.
-//     Enforced by [formation.silentQuorum] (F7) if Join lists the other members, and otherwise by
+//     Enforced by [formation.silentSeeds] (F7) if Join lists the other members, and otherwise by
 //     [Driver.Sighted] (F6) once they have dialed it.
 //   - The nodes know of each other. Left to the user: "Neither knows of the other" in
 //     docs/reference/limits.md.
@@ -47,8 +47,8 @@ import (
 //
 //   - F0. A node neither proposes nor bootstraps while it knows of 2E or more nodes that could
 //     bootstrap. It counts itself, all empty nodes that it knows of, whatever number they expect,
-//     and one for each Join address that does not respond. (So a node with E = 1 and other nodes in
-//     Join asks them first; see candidates.go.)
+//     and one for each Join address that does not respond. (Those matter if AwaitBackup lifts F7;
+//     see candidates.go.)
 //   - F1. A node without a promise proposes (promises to join itself) once it knows of E empty
 //     nodes, including itself, and has the lowest ID among those that propose or are still free to.
 //   - F2. A node without a promise gives it to any proposer that asks.
@@ -60,8 +60,8 @@ import (
 //   - F6. A node that learns of an existing cluster only waits to be added, even if that cluster
 //     goes silent or the node restarts (see memory.go). Every authenticated handshake that names
 //     a cluster counts.
-//   - F7. A node neither bootstraps nor promises while its Join addresses that do not respond could
-//     be a quorum of E (see seeds.go).
+//   - F7. A node neither bootstraps nor promises until all its Join addresses respond, except with
+//     BootstrapAlone or AwaitBackup (see seeds.go).
 //
 // Liveness, if all nodes can reach each other: promises go to nodes that propose or have abdicated,
 // and abdications go to lower IDs. So the lowest proposer remains, and gets every promise that it
@@ -138,7 +138,7 @@ func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) 
 	if f.expect == 0 || f.conflictSource != "" || len(f.sameID(now, f.self.ID)) > 0 {
 		return next, nil
 	}
-	if _, found := f.cluster(now); found || f.remembered() != "" || f.silentQuorum(now) != nil { // F6, F7
+	if _, found := f.cluster(now); found || f.remembered() != "" || f.silentSeeds(now) != nil { // F6, F7
 		return next, nil
 	}
 	switch f.self.Promised {
@@ -219,7 +219,7 @@ func (f *formation) promise(now time.Duration, r peers.Report) (next datadir.Rec
 	if why := f.remembered(); why != "" {
 		return next, why
 	}
-	if f.silentQuorum(now) != nil { // F7
+	if f.silentSeeds(now) != nil { // F7
 		return next, "has join addresses that do not respond"
 	}
 	switch {

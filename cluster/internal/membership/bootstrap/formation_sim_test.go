@@ -27,6 +27,9 @@ type simWorld struct {
 	minted map[member.ClusterID]string
 	boots  uint64
 	fault  simFault
+
+	// awaitBackup lifts F7, which hides most mistakes in the promises.
+	awaitBackup bool
 }
 
 type simNode struct {
@@ -60,7 +63,7 @@ func simAddress(n int) string { return "10.0.0." + strconv.Itoa(n) + ":7600" }
 
 func newSimWorld(seed uint64, nodes, expect int, fault simFault) *simWorld {
 	w := &simWorld{
-		rng: rand.New(rand.NewPCG(seed, 7)), expect: expect, fault: fault,
+		rng: rand.New(rand.NewPCG(seed, 7)), expect: expect, fault: fault, awaitBackup: seed%3 != 1,
 		cut: map[[2]int]bool{}, minted: map[member.ClusterID]string{},
 	}
 	ids := w.rng.Perm(nodes)
@@ -93,6 +96,7 @@ func (w *simWorld) start(n *simNode) {
 	n.up = newFormation(n.disk, formationOptions{
 		boot: member.Instance{Hi: 2, Lo: w.boots}, address: simAddress(n.number), expect: w.expect,
 		newClusterID: member.ClusterID(fmt.Appendf(nil, "%08d%08d", n.number, w.boots)), join: n.join, started: w.now,
+		awaitBackup: w.awaitBackup,
 	})
 	for _, address := range n.join { // as after a timeout; a node that awaits its first call does nothing
 		n.up.recordSeed(address, seedState{size: 1, silent: 1})
@@ -340,8 +344,8 @@ func TestFormationSimulationFindsFaults(t *testing.T) {
 		fault simFault
 		from  uint64
 	}{
-		{forgetsPromise, 490}, {repromisesOnSilence, 0}, {silenceIsAbdication, 4500}, {proposesAgain, 40},
-		{tellsBeforeItIsSaved, 1640}, {mintsAfterAbdicating, 30},
+		{forgetsPromise, 490}, {repromisesOnSilence, 140}, {silenceIsAbdication, 4500}, {proposesAgain, 220},
+		{tellsBeforeItIsSaved, 2630}, {mintsAfterAbdicating, 30},
 	} {
 		fault := c.fault
 		t.Run(string(fault), func(t *testing.T) {

@@ -4,47 +4,58 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
-// A node that has lost its disk has only its Join addresses, the seeds, to remind it of its
-// cluster. n1, n2 and n3 are members; n1 restarts empty, and n4 and n5 start with its flags. These
-// three could form a cluster before n2 and n3 reach them, or during a partition. F0 allows that,
-// because five nodes are too few for two clusters of three, but n1 would then have counted twice.
+// An empty node has only its Join addresses, the seeds, to tell it that a cluster exists. Any one
+// of them can be the only evidence. n1 is a cluster of one, and is restarting while n2, n3 and n4
+// start with all four addresses. Or n1 is the only member of three that has kept its disk. F0 lets
+// the empty nodes bootstrap, because four nodes are too few for two clusters of three, and they
+// would grant the locks that n1 has granted.
 
-// silentQuorum implements F7. It returns the seeds that do not respond, if the nodes behind them
-// could be a quorum and no operator has confirmed that they are none.
-func (f *formation) silentQuorum(now time.Duration) (silent []string) {
+// silentSeeds implements F7. It returns the seeds that do not respond, unless an operator has
+// confirmed that no cluster runs there. A seed that fails the handshake has not responded.
+func (f *formation) silentSeeds(now time.Duration) (silent []string) {
+	//fault:silent-seed-ignored true
+	if f.alone || f.replacesLostCluster(now) {
+		return nil
+	}
 	heard := []string{f.address}
 	for _, o := range f.contacted(now) {
 		heard = append(heard, o.Address)
 	}
-	nodes := 0
 	for _, address := range f.join {
-		if unheard := f.seeds[address].unheard(); unheard > 0 && !slices.Contains(heard, address) {
+		if f.seeds[address].hasSilentNode() && !slices.Contains(heard, address) {
 			silent = append(silent, address)
-			nodes += unheard
 		}
-	}
-	//fault:silent-quorum-ignored true
-	if nodes <= f.expect/2 || f.alone || f.replacesLostCluster(now) {
-		return nil
 	}
 	return silent
 }
 
-// unheard returns how many of the nodes behind a name have responded at none of their addresses.
-func (s seedState) unheard() int {
-	if !s.asked {
-		return seenMax // a name can stand for any number
-	}
+// hasSilentNode reports whether a node behind a name has responded at none of its addresses.
+func (s seedState) hasSilentNode() bool {
 	heard := make(map[member.Ref]bool)
 	for _, r := range s.nodes {
 		heard[r] = true
 	}
-	return min(s.silent, s.size-len(heard))
+	return !s.asked || s.silent > 0 && len(heard) < s.size
+}
+
+// awaitedSeeds describes why F7 blocks progress, or returns "".
+func (f *formation) awaitedSeeds(now time.Duration) string {
+	silent := f.silentSeeds(now)
+	if f.expect == 0 || silent == nil {
+		return ""
+	}
+	text := fmt.Sprintf("waits for a response from %s: start or reconnect these nodes. "+
+		"If they belong to no cluster and will not start, remove them from join", strings.Join(silent, ", "))
+	if f.expect == 1 {
+		return text + ", or set bootstrap-alone"
+	}
+	return f.progress(now) + ", and " + text
 }
 
 // SeedProblem describes why F7 might not protect this member after the loss of its disk, or returns
@@ -57,8 +68,6 @@ func (d *Driver) SeedProblem(ctx context.Context, voters []member.Member) string
 		return ""
 	case d.Alone:
 		return "bootstrap-alone is still set" + danger
-	case min(len(others), len(voters)/2+1) <= d.Expect/2: // F7 would overlook that many
-		return fmt.Sprintf("bootstrap-expect is %d, and there are only %d voters%s", d.Expect, len(voters), danger)
 	}
 	for _, voter := range others {
 		if d.hasOwnSeed(ctx, voter.Address) {

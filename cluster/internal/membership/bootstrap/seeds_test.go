@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,8 +15,8 @@ import (
 
 // n1 has lost its disk, and has the promises of the new nodes n4 and n5.
 //
-//fault:silent-quorum-ignored
-func TestSilentQuorumPreventsBootstrap(t *testing.T) {
+//fault:silent-seed-ignored
+func TestSilentSeedPreventsBootstrap(t *testing.T) {
 	n1, n4 := testRef("n1"), testRef("n4")
 	silent := seedState{asked: true, size: 1, silent: 1}
 	name := func(silent int, responding ...member.Ref) map[string]seedState {
@@ -31,8 +32,11 @@ func TestSilentQuorumPreventsBootstrap(t *testing.T) {
 		"all behind a name":        {seeds: name(3)},
 		"two behind a name":        {seeds: name(2, n1)},
 		"two with IPv6 too":        {seeds: name(4, n1, n1)},
-		"one behind a name":        {seeds: name(1, n1, n4), forms: true},
-		"one is silent":            {seeds: map[string]seedState{"n2:1": silent, testAddress("n1"): {}}, forms: true},
+		"one behind a name":        {seeds: name(1, n1, n4)},
+		"only IPv6 is silent":      {seeds: name(3, n1, n4, testRef("n5")), forms: true},
+		"it has called this node":  {seeds: map[string]seedState{testAddress("n4"): silent}, forms: true},
+		"only its own is silent":   {seeds: map[string]seedState{testAddress("n1"): silent}, forms: true},
+		"one is silent":            {seeds: map[string]seedState{"n2:1": silent}},
 		"the cluster is lost":      {seeds: name(2, n1), awaitBackup: true, forms: true},
 	} {
 		f := testFormation("n1", "n1")
@@ -44,9 +48,15 @@ func TestSilentQuorumPreventsBootstrap(t *testing.T) {
 		_, refusal := f.promise(0, testReport("n0", "n0")) // whose own seeds might all respond
 		require.Equal(t, c.forms, refusal == "", what)
 		if !c.forms {
-			require.Contains(t, f.waitingFor(0), "quorum of a running cluster", what)
+			require.Contains(t, f.waitingFor(0), "a response from "+strings.Join(f.join, ", ")+": ", what)
 		}
 	}
+}
+
+func TestFirstNodeNamesAllSilentSeeds(t *testing.T) {
+	f := testFormation("n1", "")
+	f.join = []string{testAddress("n1"), "b:1", "c:1"}
+	require.Regexp(t, "^found 1 of 3 .* waits for a response from b:1, c:1: ", f.waitingFor(0))
 }
 
 func TestSeedProblem(t *testing.T) {
@@ -64,7 +74,7 @@ func TestSeedProblem(t *testing.T) {
 	require.Empty(t, problem(t.Context(), Options{Expect: 3, Seeds: all}))
 	require.Empty(t, problem(t.Context(), Options{Seeds: all[:1]}), "it cannot bootstrap")
 	require.Contains(t, problem(t.Context(), Options{Expect: 3, Seeds: all, Alone: true}), "bootstrap-alone")
-	require.Contains(t, problem(t.Context(), Options{Expect: 5, Seeds: all}), "only 3 voters")
+	require.Empty(t, problem(t.Context(), Options{Expect: 5, Seeds: all}), "it waits for both other voters")
 
 	expired, cancel := context.WithCancel(t.Context())
 	cancel()

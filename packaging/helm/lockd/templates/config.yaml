@@ -5,7 +5,8 @@ data:
   # How many nodes form a new cluster. It is not in the pod template, so that scaling restarts no pod.
   replicas: {{ quote .Values.replicas }}
   # The nodes after the first three, for --join.
-  moreNodes: {{ if gt (int .Values.replicas) 3 }}{{ include "lockd.name" . }}-3:7600,{{ include "lockd.name" . }}-4:7600{{ else }}""{{ end }}
+  {{- /* These must be the advertised addresses, or a new node would have to reach itself through its Service. */}}
+  moreNodes: {{ if gt (int .Values.replicas) 3 }}{{ include "lockd.name" . }}-3.{{ .Release.Namespace }}.svc:7600,{{ include "lockd.name" . }}-4.{{ .Release.Namespace }}.svc:7600{{ else }}""{{ end }}
   # The nodes reload the policy. A certificate's name includes the cluster, since a CA can be shared.
   policy.yaml: |
     identities:
