@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -64,6 +65,18 @@ func (n *Node) ownHealth() *admin.NodeHealth {
 		DiskFree: space.Free, DiskSize: space.Size, DiskLow: space.Low,
 		Waiting: status.Waiting, Condition: status.Condition, Links: links, Join: join,
 		Commits: n.machine.History.Commits(), ClientCertificates: n.port.ClientCertificates(),
-		Quotas: n.port.Usage().NearQuotas(), Mirror: n.mirrorProblem(),
+		Quotas: n.port.Usage().NearQuotas(), Mirror: n.mirrorProblem(), Rival: n.rivalProblem(),
 	}
+}
+
+func (n *Node) rivalProblem() string {
+	rival := n.peers.Rival()
+	if rival == nil && n.pilot != nil {
+		rival = n.pilot.Status().Rival
+	}
+	if rival == nil {
+		return ""
+	}
+	return fmt.Sprintf("a second cluster can grant the same locks: node %q at %s is in cluster %s, "+
+		"but this node is in cluster %s", rival.ID, rival.Address, rival.Cluster, n.identity.ClusterID())
 }

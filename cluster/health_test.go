@@ -79,6 +79,7 @@ func TestHealthHasTheNodesProblem(t *testing.T) {
 	require.NoError(t, err)
 	w.until("the problem to be reported", func() bool { return n.ownHealth().Waiting == "bad file" })
 	n.port.Usage().Of("greedy").Add(usage.Followers, usage.FollowersMax)
-	wantAllSet(t, n.internal().MembersHealth(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates", "Join", "Mirror")
+	wantAllSet(t, n.internal().MembersHealth(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates", "Join", "Mirror",
+		"Rival")
 	require.Positive(t, n.Metrics().DiskFree, "the metrics lack the free space")
 }

@@ -269,6 +269,7 @@ func (n *Node) start() {
 	n.background.Go(n.accept)
 	if n.gossip != nil {
 		n.background.Go(func() { n.gossip.Run(n.ctx) })
+		n.background.Go(func() { n.peers.WatchRivals(n.ctx) })
 	}
 	n.background.Go(func() {
 		n.resumeAlone()

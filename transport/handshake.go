@@ -71,7 +71,7 @@ func dialHandshake(nc net.Conn, kind Kind, me Identity, key Key) (peer Identity,
 	if err := checkCertificate(nc, v.identity); err != nil {
 		return peer, fmt.Errorf("the peer claims to be %s, but %w", v.identity.ID, err)
 	}
-	return v.identity, sameCluster(me, v.identity)
+	return v.identity, sameCluster(me, kind, v.identity)
 }
 
 // acceptHandshake performs the acceptor's side of the handshake. A rejected peer is notified, but
@@ -166,7 +166,7 @@ func checkPeer(me Identity, kind Kind, peer Identity, admit func(Kind, Identity)
 	if peer.sameNode(me) {
 		return ErrSelf
 	}
-	if err := sameCluster(me, peer); err != nil {
+	if err := sameCluster(me, kind, peer); err != nil {
 		return err
 	}
 	if admit == nil {
@@ -175,13 +175,13 @@ func checkPeer(me Identity, kind Kind, peer Identity, admit func(Kind, Identity)
 	return admit(kind, peer)
 }
 
-// sameCluster returns an error if a and b belong to different clusters. A node without a cluster
+// sameCluster returns an error if the peer belongs to another cluster. A node without a cluster
 // may connect to any node; the caller decides what it may then do.
-func sameCluster(a, b Identity) error {
+func sameCluster(me Identity, kind Kind, peer Identity) error {
 	none := [16]byte{}
 	//fault:clusters-merge false
-	if a.Cluster != b.Cluster && a.Cluster != none && b.Cluster != none {
-		return fmt.Errorf("%w: %x and %x", ErrCluster, a.Cluster, b.Cluster)
+	if me.Cluster != peer.Cluster && me.Cluster != none && peer.Cluster != none {
+		return &ClusterError{Kind: kind, Peer: peer, own: me.Cluster}
 	}
 	return nil
 }
@@ -218,6 +218,20 @@ var (
 	// ErrCopy is the ErrSelf that a dialer gets from another process.
 	ErrCopy = fmt.Errorf("%w: it is another process", ErrSelf)
 )
+
+// A ClusterError is an ErrCluster with its details. The peer has proved that it knows the key.
+type ClusterError struct {
+	Kind Kind
+	Peer Identity
+	own  [16]byte
+}
+
+func (e *ClusterError) Error() string {
+	return fmt.Sprintf("%v: %x and %x", ErrCluster, e.own, e.Peer.Cluster)
+}
+
+// Unwrap returns ErrCluster.
+func (*ClusterError) Unwrap() error { return ErrCluster }
 
 // A RefusedError is returned to a dialer when an authenticated peer refuses the stream. The peer's
 // HMAC covers the refusal, so it cannot be forged.

@@ -117,6 +117,8 @@ type NodeHealth struct {
 	Condition Condition `json:"condition"`
 	// Join describes why the node could form a second cluster if it lost its disk, or is empty.
 	Join string `json:"join,omitempty"`
+	// Rival describes a second cluster that the node is in contact with, or is empty.
+	Rival string `json:"rival,omitempty"`
 	// Mirror describes why the node cannot mirror locks to its Redis server, or is empty.
 	Mirror string `json:"mirror,omitempty"`
 	// WallClock is the member's wall clock at the end of the poll, or 0 if that is unknown.

@@ -6,7 +6,7 @@
 //
 //   - change.go runs an operator's change as a series of steps, on the node that received it.
 //   - step.go executes one step on the leader.
-//   - addresses.go commits this node's new address, and detects other clusters.
+//   - addresses.go commits this node's new address.
 //   - poll.go asks the other nodes whether this one was removed, and detects quorum loss.
 //   - transfer.go transfers leadership; failover.go campaigns when the leader exits or is silent.
 //

@@ -25,6 +25,7 @@ type Check struct {
 func Checks() []Check {
 	return []Check{
 		{"quorum", Critical, "the cluster has no quorum, or no leader", ofCluster(noQuorum), nil},
+		{"rival", Critical, "a second cluster can grant the same locks", ofNodes(rival), nil},
 		{"readiness", Critical, "a node is not ready, or its state may have diverged", ofNodes(notReady), nil},
 		{"disk", Critical, "a disk is full or nearly full", ofNodes(diskFull), nil},
 		{"snapshot", Warning, "a bug makes a node's snapshots unrestorable", ofNodes(unrestorable), nil},
@@ -96,6 +97,15 @@ func noQuorum(s *Survey) (problem, remedy string) {
 			"if this lasts more than a few seconds, check the logs and the network between the nodes"
 	}
 	return "", ""
+}
+
+func rival(s *Survey, m *Member) (problem, remedy string) {
+	if s.isFleet() {
+		return m.Health.Rival, "the fleet ends one of them by itself; find out why discovery did not list all replicas " +
+			"(docs/reference/fleet.md)"
+	}
+	return m.Health.Rival, "stop one cluster and its clients, and empty its data directories; if both are intended, " +
+		"separate them (docs/operate/runbook.md)"
 }
 
 func notReady(s *Survey, m *Member) (problem, remedy string) {

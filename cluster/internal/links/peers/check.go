@@ -166,23 +166,6 @@ func (p *Peers) Check(ctx context.Context, announced Report) Refusal {
 	return Refusal{}
 }
 
-// logOtherCluster logs a node if it belongs to another cluster, once. Nodes that were meant to form
-// one cluster might have formed two, which can grant the same lock twice.
-func (p *Peers) logOtherCluster(address string, who transport.Identity) {
-	theirs, own := member.ClusterID(who.Cluster), p.Identity.ClusterID()
-	if !theirs.Known() || !own.Known() || theirs == own {
-		return
-	}
-	why := fmt.Errorf("node %s at that address is in cluster %s, but this node is in cluster %s: if they "+
-		"should be one cluster, "+
-		"empty the unused cluster's data directories and give all nodes the same bootstrap-expect; otherwise remove "+
-		"the address from join",
-		who.ID, theirs, own)
-	if p.Changed(address, why) {
-		p.Logger.Error("found another cluster at a join or gossip address", "address", address, "why", why)
-	}
-}
-
 // Feature levels: a cluster can mix builds as long as all of them support its level. Each node
 // advertises the highest level that it supports in its reports.
 

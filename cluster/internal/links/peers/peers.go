@@ -50,6 +50,7 @@ type Peers struct {
 	lastRefusals map[string]string              // by ID: the last refusal logged
 	clocks       map[string]clockReading        // by ID
 	dials        map[*context.CancelFunc]string // the addresses of dials in progress; see cancelOnMove
+	rivals       map[string]rivalContact        // by address
 	stopped      bool                           // Fail was called
 }
 
@@ -102,6 +103,7 @@ func New(o Options) *Peers {
 		Options: o, Boot: member.Instance(backend.NewNonce()), key: transport.NewKey(o.Key), names: newDNSCache(),
 		verified: make(map[string]process), moves: make(map[string]move), lastRefusals: make(map[string]string),
 		clocks: make(map[string]clockReading), dials: make(map[*context.CancelFunc]string),
+		rivals: make(map[string]rivalContact),
 	}
 }
 
@@ -178,8 +180,8 @@ func (p *Peers) dialOne(
 			}
 			return p.checkAcceptor(kind, peer, at.Address)
 		})
-	if refused, is := errors.AsType[*transport.RefusedError](err); is && kind == transport.KindGossip {
-		p.logOtherCluster(address, refused.Peer)
+	if kind == transport.KindGossip {
+		p.noteGossipDial(address, err)
 	}
 	if err != nil || isOpen(kind) {
 		return c, err
@@ -205,7 +207,10 @@ func (p *Peers) Accept(ctx context.Context, nc net.Conn) (*transport.Conn, error
 	case errors.Is(err, transport.ErrHandshake):
 		p.LogRefusal(host, transport.ErrHandshake)
 	}
-	if errors.Is(err, transport.ErrCluster) {
+	if other, is := errors.AsType[*transport.ClusterError](err); is {
+		if other.Kind == transport.KindGossip {
+			p.noteRival(other.Peer, host, false)
+		}
 		if why := errors.Unwrap(err); p.Changed(host+why.Error(), why) { // a host can have several nodes
 			p.Logger.Error("refused a node from another cluster", "peer", host, "why", why)
 		}

@@ -171,7 +171,7 @@ type decisions struct {
 	retirement  member.Retirement
 	released    bool
 	removed     bool // this node takes itself for a member, but the leader does not
-	rival       *Report
+	rival       *member.Rival
 	own         []string // problems of this replica
 	fleet       []string // those that it sees as the leader
 	waiting     string
@@ -200,9 +200,7 @@ func decide(s *State, random func(n int) int) (d decisions) {
 	if s.term != nil && s.term.roster != nil {
 		d.fleet = s.term.roster.Problems
 	}
-	if rival := s.Rival(); rival != nil && !s.Unconfirmed { // a copy has granted nothing
-		d.rival = new(*rival)
-	}
+	d.rival = s.reportedRival()
 	return d
 }
 

@@ -23,6 +23,8 @@ type Status struct {
 	Unready   string // why it should hold up a deployment, or ""
 	// Problems are this replica's, and those that its leader sees.
 	Problems []string
+	// Rival is another cluster whose leader is in contact with this replica, or nil.
+	Rival *member.Rival
 	// Changed is closed when Leader changes.
 	Changed <-chan struct{}
 }
@@ -36,6 +38,7 @@ func (p *Pilot) Status() (status Status) {
 		Cluster: s.cluster, Predecessors: s.Predecessors(), Roster: s.roster, Leader: p.leader, Waiting: s.Waiting(),
 		Connected: s.roster != nil && s.within(s.leaderAt, settleFor), Suspended: p.suspension.Load().Reason,
 		Changed: p.changed, Listed: s.discovery.view, Unready: s.Unready(), Problems: s.OwnProblems(),
+		Rival: s.reportedRival(),
 	}
 	if roster := s.Attached(); roster != nil {
 		status.Problems = append(status.Problems, roster.Problems...)

@@ -41,6 +41,15 @@ func (s *State) Rival() *Report {
 	return nil
 }
 
+// reportedRival returns the rival that an operator should know of, or nil.
+func (s *State) reportedRival() *member.Rival {
+	rival := s.Rival()
+	if rival == nil || s.Unconfirmed { // a copy has granted nothing
+		return nil
+	}
+	return &member.Rival{Cluster: rival.Cluster, ID: rival.ID, Address: rival.Address}
+}
+
 // live returns how many replicas are in contact with the leader.
 func (r *Roster) live() int {
 	n := r.Spares

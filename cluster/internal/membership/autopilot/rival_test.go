@@ -33,6 +33,16 @@ func TestOlderClusterDecides(t *testing.T) {
 	require.NotEqual(t, End, s.meet(youngest, 9).Action, "the leader changes its verdict")
 }
 
+func TestStatusNamesTheRival(t *testing.T) {
+	w, r := soleVoter(t)
+	for range 2 {
+		r.pilot.state.meet(oldest, 1)
+		require.Equal(t, &member.Rival{Cluster: oldest, ID: "rival", Address: "rival"}, r.pilot.Status().Rival)
+		w.run(2 * freshFor * second)
+		require.Nil(t, r.pilot.Status().Rival)
+	}
+}
+
 func TestYoungerClusterAwaitsTheVerdict(t *testing.T) {
 	s := newLeader(Config{}, "a")
 	require.NotEqual(t, End, s.meet(oldest, 9).Action, "the younger cluster decides")

@@ -32,6 +32,7 @@ type fakeCluster struct {
 	clients []admin.ClientCertificate      // of n2
 	quotas  []admin.QuotaUse               // of n2
 	mirror  string                         // of n2
+	rival   string                         // of n2
 	join    string                         // of n2
 	delay   time.Duration                  // of each response
 	silent  map[string]bool                // unreachable for the doctor
@@ -126,6 +127,7 @@ func (a fakeBackend) Health(context.Context) (all []admin.NodeHealth) {
 		}
 		if n.ID == "n2" {
 			h.ClientCertificates, h.Quotas, h.Join = a.clients, a.quotas, a.join
+			h.Rival = a.rival
 			h.Mirror = a.mirror
 		}
 		all = append(all, h)
@@ -235,6 +237,7 @@ func TestChecks(t *testing.T) {
 			w.says["n2"] = func(s *admin.Status) { s.Condition.Snapshot = "it cannot be restored" }
 		}, "snapshot n2: it cannot be restored"},
 		{"Redis is a replica", func(w *fakeCluster) { w.mirror = "READONLY" }, "mirror n2: READONLY"},
+		{"a second cluster", func(w *fakeCluster) { w.rival = "x is in another" }, "rival n2: x is in another"},
 		{"a short join list", func(w *fakeCluster) { w.join = "join omits b:1" }, "join n2: join omits b:1"},
 		{"an emptied data directory", func(w *fakeCluster) { w.empty("n3") }, "data-dir n3: empty data directory"},
 		{"one node is down", func(w *fakeCluster) { w.die("n3") }, "down : no response from n3; if one more"},
