@@ -28,7 +28,8 @@ type Config struct {
 
 	// DataDir holds the node's log, snapshots and identity. Open creates it, readable only by its
 	// owner, and rejects a directory that contains other files. The directory is locked, so two
-	// processes cannot share it. Required, but see SetDefaults.
+	// processes cannot share it. A relative path is resolved once, in Open. Required, but see
+	// SetDefaults.
 	DataDir string
 
 	// LogStore selects how DataDir stores the Raft log. The default is LogStoreWAL. Open rejects a

@@ -17,6 +17,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/internal/abspath"
 )
 
 const (
@@ -59,8 +60,7 @@ func (c *Config) SetDefaults(ctx context.Context, fleetName string) error {
 		c.Listen = net.JoinHostPort("", port)
 	}
 	if c.DataDir == "" {
-		c.chooseDir(fleetName)
-		if err := datadir.CheckOwner(c.DataDir); err != nil {
+		if err := c.chooseDir(fleetName); err != nil {
 			return &ConfigError{[]FieldError{{Field: "DataDir", Problem: "required: " + err.Error()}}}
 		}
 	}
@@ -86,7 +86,7 @@ func (c *Config) hasDefaultDir() bool { return c.Voters > 0 && c.DataDir == c.de
 
 // chooseDir names the directory after what tells the nodes of one host apart, and outlasts a
 // restart. The advertised address does not, and neither does the key, which rotates.
-func (c *Config) chooseDir(fleetName string) {
+func (c *Config) chooseDir(fleetName string) error {
 	host, port, _ := net.SplitHostPort(c.bound()) // Validate reports the error
 	if member.Unspecified(c.bound()) {
 		host = ""
@@ -97,8 +97,12 @@ func (c *Config) chooseDir(fleetName string) {
 		parts = append(parts, strings.ToLower(rand.Text()))
 	}
 	parts = slices.DeleteFunc(parts, func(part string) bool { return part == "" })
-	c.DataDir = filepath.Join(os.TempDir(), strings.Join(parts, "-"))
-	c.defaults.dir = c.DataDir
+	dir := filepath.Join(os.TempDir(), strings.Join(parts, "-"))
+	if err := abspath.Resolve(&dir); err != nil { // Open must not change it: see hasDefaultDir
+		return err
+	}
+	c.DataDir, c.defaults.dir = dir, dir
+	return datadir.CheckOwner(dir)
 }
 
 // namePart returns text if it suits a file name, and otherwise a hash of it.

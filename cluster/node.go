@@ -27,6 +27,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/abspath"
 	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/internal/logging/outage"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -156,6 +157,9 @@ type testHooks struct {
 func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
+	}
+	if err := abspath.Resolve(&cfg.DataDir); err != nil {
+		return nil, &ConfigError{[]FieldError{{Field: "DataDir", Problem: err.Error()}}}
 	}
 	cfg = cfg.withDefaults()
 	n := &Node{

@@ -71,7 +71,8 @@ type Config struct {
 	Advertise string
 
 	// DataDir holds the log. A replica that finds its directory again after a crash or after Close
-	// resumes its role, even at a new address. So never copy the directory.
+	// resumes its role, even at a new address. So never copy the directory. A relative path is
+	// resolved once, in Open.
 	//
 	// The default is a temporary directory, which Close deletes. Only that one is set aside if it
 	// is damaged or turns out to be a copy: see [cluster.Config.SetDefaults].

@@ -15,7 +15,7 @@ import (
 )
 
 // Config configures a server. Only Node is required. Printing or logging a Config does not reveal
-// its keys.
+// its keys. Relative paths are resolved once, in Open.
 type Config struct {
 	// Node configures the node. Its address, Credentials and Logger also apply to every protocol.
 	Node cluster.Config

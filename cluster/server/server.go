@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/abspath"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -117,6 +118,9 @@ func (s *Server) Addr() net.Addr { return s.port.Addr() }
 func (s *Server) Handler() http.Handler { return s.handler }
 
 func (s *Server) openAuthorizer(c *Config) (err error) {
+	if err := abspath.Resolve(&c.PolicyFile, &c.AuditFile); err != nil {
+		return err
+	}
 	if c.AuditFile != "" || c.AuditWriter != nil {
 		s.audit, err = access.OpenAudit(cmp.Or(c.AuditFile, auditToWriter), c.AuditWriter, s.log)
 		if err != nil {

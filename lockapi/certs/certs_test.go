@@ -124,9 +124,12 @@ func TestReload(t *testing.T) {
 	p, err := a.Node("n1", []string{"localhost"}, pki.Days(1))
 	f := saved(t, a, p, err)
 	log := new(kit.LogBuffer)
-	c, err := certs.OpenNode(slog.New(slog.NewTextHandler(log, nil)), f, "n1", "localhost")
+	t.Chdir(filepath.Dir(f.Cert))
+	relative := certs.Files{CA: filepath.Base(f.CA), Cert: filepath.Base(f.Cert), Key: filepath.Base(f.Key)}
+	c, err := certs.OpenNode(slog.New(slog.NewTextHandler(log, nil)), relative, "n1", "localhost")
 	require.NoError(t, err)
 	defer c.Close()
+	t.Chdir(t.TempDir()) // the paths keep their meaning
 	inForce := func() string { return c.Accept(new(tls.ClientHelloInfo)).Certificates[0].Leaf.SerialNumber.String() }
 	first := inForce()
 	for _, step := range []struct{ id, says string }{{"n2", "for node n2, not for node n1"},

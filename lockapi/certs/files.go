@@ -10,12 +10,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/abspath"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/reload"
 )
 
 // Files names PEM files. CA can contain several CA certificates, which are all trusted. Cert
-// contains a certificate followed by any intermediates.
+// contains a certificate followed by any intermediates. Relative paths are resolved once, when the
+// files are opened.
 type Files struct{ CA, Cert, Key string }
 
 // Given reports whether any file is set.
@@ -65,6 +67,9 @@ func OpenClient(logger *slog.Logger, f Files) (*Credentials, error) {
 }
 
 func open(logger *slog.Logger, f Files, check func(*material) error) (*Credentials, error) {
+	if err := abspath.Resolve(&f.CA, &f.Cert, &f.Key); err != nil {
+		return nil, err
+	}
 	var names []string
 	for _, name := range []string{f.CA, f.Cert, f.Key} {
 		if name != "" {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/internal/abspath"
 )
 
 // A Supervisor runs a server, and opens it again whenever its node stops with
@@ -31,6 +32,13 @@ type Supervisor struct {
 func Open(c server.Config) (*Supervisor, error) {
 	if c.Node.Wiring.Port != nil {
 		return nil, errors.New("supervisor: Wiring.Port cannot be opened again: set Listen instead")
+	}
+	if err := c.Validate(); err != nil { // with the paths as they were given
+		return nil, err
+	}
+	// A later server must use the same files, even in another working directory.
+	if err := abspath.Resolve(&c.Node.DataDir, &c.PolicyFile, &c.AuditFile); err != nil {
+		return nil, err
 	}
 	c.Node.Wiring.WasReady = new(atomic.Bool)
 	first, err := server.Open(c)
