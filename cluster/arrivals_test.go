@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A request's age is never underestimated, whatever the node learns before it has drained its
@@ -63,6 +64,10 @@ func TestArrivalsWhenTimeGoesBack(t *testing.T) {
 // The leader fails while the cluster is idle. The next leader resumes from the last reported time,
 // not from the last entry's.
 func TestTimeAdvancesInAnIdleCluster(t *testing.T) {
+	bubble.Test(t, testTimeAdvancesInAnIdleCluster)
+}
+
+func testTimeAdvancesInAnIdleCluster(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader := w.leader()
 	heard := api.Instant(0)

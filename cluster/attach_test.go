@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 func (p *testSession) attach(at *testNode, ctx context.Context, renewal api.Seq) <-chan api.Outcome {
@@ -48,7 +49,9 @@ func (w *testCluster) closed(events <-chan api.Outcome) {
 }
 
 // A released lock is granted to a session that waits at another node.
-func TestGrantReachesItsNode(t *testing.T) {
+func TestGrantReachesItsNode(t *testing.T) { bubble.Test(t, testGrantReachesItsNode) }
+
+func testGrantReachesItsNode(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	ctx := w.ctx()
 	holder, waiter := w.open(w.leader(), time.Minute), w.open(w.follower(), time.Minute)
@@ -66,7 +69,9 @@ func TestGrantReachesItsNode(t *testing.T) {
 }
 
 // The event returned by the leader suffices: the waiter's node applies nothing in this test.
-func TestGrantComesFromTheLeader(t *testing.T) {
+func TestGrantComesFromTheLeader(t *testing.T) { bubble.Test(t, testGrantComesFromTheLeader) }
+
+func testGrantComesFromTheLeader(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	ctx := w.ctx()
 	leader, follower := w.leaderAndFollower()
@@ -84,6 +89,10 @@ func TestGrantComesFromTheLeader(t *testing.T) {
 }
 
 func TestAttachRedeliversMissedEvents(t *testing.T) {
+	bubble.Test(t, testAttachRedeliversMissedEvents)
+}
+
+func testAttachRedeliversMissedEvents(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	ctx, cancel := w.context()
 	defer cancel()
@@ -121,7 +130,9 @@ func TestAttachRedeliversMissedEvents(t *testing.T) {
 }
 
 // An attach without the secret gets no events and does not affect other listeners.
-func TestAttachNeedsTheSecret(t *testing.T) {
+func TestAttachNeedsTheSecret(t *testing.T) { bubble.Test(t, testAttachNeedsTheSecret) }
+
+func testAttachNeedsTheSecret(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	ctx := w.ctx()
 	at := w.leader()
@@ -137,7 +148,9 @@ func TestAttachNeedsTheSecret(t *testing.T) {
 	}
 }
 
-func TestAttachEndsWithItsContext(t *testing.T) {
+func TestAttachEndsWithItsContext(t *testing.T) { bubble.Test(t, testAttachEndsWithItsContext) }
+
+func testAttachEndsWithItsContext(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	at := w.leader()
 	p := w.open(at, time.Minute)
@@ -154,7 +167,9 @@ func TestAttachEndsWithItsContext(t *testing.T) {
 
 // A client reattaches after its node has stopped. Like any other command, the attach fails
 // permanently: ErrUnavailable would invite a retry.
-func TestAttachToAStoppedNode(t *testing.T) {
+func TestAttachToAStoppedNode(t *testing.T) { bubble.Test(t, testAttachToAStoppedNode) }
+
+func testAttachToAStoppedNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	node := w.leader()
 	p := w.open(node, time.Minute)

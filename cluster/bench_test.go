@@ -16,7 +16,7 @@ func BenchmarkCycle(b *testing.B) {
 	for _, at := range []string{"leader", "follower"} {
 		for _, callers := range []int{1, 64, 256, 1024} {
 			b.Run(fmt.Sprintf("%s/%d", at, callers), func(b *testing.B) {
-				w := newTestCluster(b, 3, func(c *Config) { c.HeartbeatTimeout = 0 })
+				w := newRealCluster(b, 3)
 				node := w.leader()
 				if at == "follower" {
 					node = w.follower()

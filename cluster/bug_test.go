@@ -22,6 +22,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // rejectPoison is a Restore with a bug: it rejects every state in which "poison" is held.
@@ -36,6 +37,10 @@ func rejectPoison(snapshot io.Reader) error {
 // A node gives up nothing for a snapshot that cannot be restored. So a follower that has fallen
 // behind catches up, and the node restarts. It then reports the problem again.
 func TestUnrestorableSnapshotCostsNothing(t *testing.T) {
+	bubble.Test(t, testUnrestorableSnapshotCostsNothing)
+}
+
+func testUnrestorableSnapshotCostsNothing(t *testing.T) {
 	w := newTestClusterWith(t, 3, func(c *Config) { c.TrailingLogs, c.SnapshotBytes = 1, 1 },
 		func(w *testCluster) { w.verifySnapshot = rejectPoison })
 	leader, follower := w.leaderAndFollower()
@@ -77,7 +82,9 @@ func makeUnrestorable(t *testing.T, snapshot, lock string) {
 
 // A build that rejects an earlier build's snapshot does not call it damaged. A fleet's recovery
 // keeps what precedes it.
-func TestIntactSnapshotIsNotDamaged(t *testing.T) {
+func TestIntactSnapshotIsNotDamaged(t *testing.T) { bubble.Test(t, testIntactSnapshotIsNotDamaged) }
+
+func testIntactSnapshotIsNotDamaged(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
 	p := w.open(a, time.Hour)
@@ -104,7 +111,7 @@ func TestIntactSnapshotIsNotDamaged(t *testing.T) {
 	_, held, _ := state.Sizes()
 	assert.Equal(t, 1, held, "locks in the backup")
 
-	_, err = Open(Config{ID: cfg.ID, DataDir: cfg.DataDir, Listen: a.address, ClusterKey: w.key})
+	_, err = Open(Config{ID: cfg.ID, DataDir: cfg.DataDir, Listen: a.address, ClusterKey: w.key, Wiring: w.wiring})
 	assert.ErrorIs(t, err, ErrBug)
 	require.NotErrorIs(t, err, ErrCorrupt, "it is reported as corrupt")
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
@@ -29,6 +30,10 @@ func sessionless(name string, wait time.Duration) agent.Request {
 
 // An acquire with an idempotency key continues without its client only if it reached a leader.
 func TestKeyedAcquireEndsWithItsCaller(t *testing.T) {
+	bubble.Test(t, testKeyedAcquireEndsWithItsCaller)
+}
+
+func testKeyedAcquireEndsWithItsCaller(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	a := w.agentAt(follower)
@@ -57,7 +62,9 @@ func TestLastTokenAt(t *testing.T) {
 	}
 }
 
-func TestNodeSamplesTokens(t *testing.T) {
+func TestNodeSamplesTokens(t *testing.T) { bubble.Test(t, testNodeSamplesTokens) }
+
+func testNodeSamplesTokens(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	n, before := w.leader().internal(), time.Now()
 	token := w.grant("x").Token

@@ -8,12 +8,18 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // longestHeartbeat keeps Raft from starting an election by itself for at least a minute.
 func longestHeartbeat(c *Config) { c.HeartbeatTimeout = heartbeatTimeoutMax }
 
 func TestLoneVoterCampaignsImmediately(t *testing.T) {
+	bubble.Test(t, testLoneVoterCampaignsImmediately)
+}
+
+func testLoneVoterCampaignsImmediately(t *testing.T) {
 	start := time.Now()
 	w := newTestCluster(t, 1, func(c *Config) {
 		longestHeartbeat(c)
@@ -35,6 +41,7 @@ func TestLoneVoterCampaignsImmediately(t *testing.T) {
 //
 //fault:old-copy-campaigns
 func TestRestartedVoterWithPeersWaitsForALeader(t *testing.T) {
+	t.Parallel()
 	for name, addPeers := range map[string]func(*Config){
 		"Join": func(c *Config) { c.Join = append(c.Join, "127.0.0.1:2") },
 		"Discover": func(c *Config) {
@@ -42,7 +49,7 @@ func TestRestartedVoterWithPeersWaitsForALeader(t *testing.T) {
 			c.Discover = func(context.Context) ([]string, error) { return []string{"127.0.0.1:2"}, nil }
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			w := newTestCluster(t, 1, nil)
 			c := w.all()[0]
 			w.kill(c)
@@ -59,6 +66,10 @@ func TestRestartedVoterWithPeersWaitsForALeader(t *testing.T) {
 }
 
 func TestRestartedMemberWaitsForALeader(t *testing.T) {
+	bubble.Test(t, testRestartedMemberWaitsForALeader)
+}
+
+func testRestartedMemberWaitsForALeader(t *testing.T) {
 	w := newTestCluster(t, 2, nil)
 	c := w.leader()
 	w.until("two voters", func() bool { return !c.members.OnlyVoter() })

@@ -17,18 +17,22 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport"
 )
 
 // A change that waits for a node that has not been started does not block other membership changes.
 func TestWaitingChangeDoesNotBlockOthers(t *testing.T) {
+	bubble.Test(t, testWaitingChangeDoesNotBlockOthers)
+}
+
+func testWaitingChangeDoesNotBlockOthers(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	waits, done := make(chan string, 9), make(chan error, 1)
 	go func() {
 		done <- w.leader().ChangeMembers(ctx, admin.MemberChange{Action: admin.AddMember, ID: "d",
-			Address: porttest.Address(t)}, func(text string) { waits <- text })
+			Address: w.host.Address()}, func(text string) { waits <- text })
 	}()
 	for !strings.Contains(<-waits, "to respond at") {
 	}
@@ -42,14 +46,16 @@ func TestWaitingChangeDoesNotBlockOthers(t *testing.T) {
 }
 
 // A member that has moved is removed while its new address is about to be committed.
-func TestMoveOfARemovedMember(t *testing.T) {
+func TestMoveOfARemovedMember(t *testing.T) { bubble.Test(t, testMoveOfARemovedMember) }
+
+func testMoveOfARemovedMember(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	moved := w.follower()
 	at, _ := w.leader().members.Member(moved.id)
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.RemoveMember, ID: moved.id})
 	q := peers.Request{
 		Change: api.Nonce{Hi: 1}, Step: &planner.Step{
-			Action: planner.Move, ID: at.ID, Instance: at.Instance, Address: porttest.Address(t),
+			Action: planner.Move, ID: at.ID, Instance: at.Instance, Address: w.host.Address(),
 		},
 	}
 	w.until("the leader to answer", func() bool {
@@ -62,12 +68,14 @@ func TestMoveOfARemovedMember(t *testing.T) {
 }
 
 // A non-voter moves. It remains a non-voter, with a new server address.
-func TestNonVoterMoves(t *testing.T) {
+func TestNonVoterMoves(t *testing.T) { bubble.Test(t, testNonVoterMoves) }
+
+func testNonVoterMoves(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	moved := w.follower()
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.DemoteMember, ID: moved.id})
 	before, _ := w.leader().members.Member(moved.id)
-	to := porttest.Address(t)
+	to := w.host.Address()
 	w.executeStep(peers.Request{
 		Change: api.Nonce{Hi: 1}, Step: &planner.Step{
 			Action: planner.Move, ID: moved.id, Instance: before.Instance, Address: to,
@@ -80,7 +88,9 @@ func TestNonVoterMoves(t *testing.T) {
 
 // The leader's responses to the first step of a change are lost. The outcome is unknown, so the
 // error must not claim that nothing was changed.
-func TestStepWithUnknownOutcome(t *testing.T) {
+func TestStepWithUnknownOutcome(t *testing.T) { bubble.Test(t, testStepWithUnknownOutcome) }
+
+func testStepWithUnknownOutcome(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	asked := w.follower()
 	w.blockStreams(transport.KindControl, true)
@@ -100,6 +110,10 @@ func TestStepWithUnknownOutcome(t *testing.T) {
 // A leader that was deposed without knowing it has a stale configuration. It must not report a new
 // member as removed, which would stop that member permanently.
 func TestDeposedLeaderReportsNoRemoval(t *testing.T) {
+	bubble.Test(t, testDeposedLeaderReportsNoRemoval)
+}
+
+func testDeposedLeaderReportsNoRemoval(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	stranger := member.Ref{ID: "new"}
 	w.until("a leader with a majority says so", func() bool {
@@ -116,7 +130,9 @@ func TestDeposedLeaderReportsNoRemoval(t *testing.T) {
 
 // A node removes itself and the leader's response is lost. From then on the leader talks only to
 // members.
-func TestRemovedWithoutAResponse(t *testing.T) {
+func TestRemovedWithoutAResponse(t *testing.T) { bubble.Test(t, testRemovedWithoutAResponse) }
+
+func testRemovedWithoutAResponse(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	gone := w.follower()
 	defer gone.members.DeferExit()()
@@ -142,6 +158,10 @@ func (w *testCluster) executeStep(q peers.Request) {
 
 // A node is reelected between the steps of its removal.
 func TestReelectedLeaderTransfersAgain(t *testing.T) {
+	bubble.Test(t, testReelectedLeaderTransfersAgain)
+}
+
+func testReelectedLeaderTransfersAgain(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader := w.leader()
 	q := peers.Request{Change: api.Nonce{Hi: 1}, Step: &planner.Step{Action: planner.Remove, ID: leader.id}}
@@ -151,7 +171,9 @@ func TestReelectedLeaderTransfersAgain(t *testing.T) {
 
 // A step that would lose quorum is rejected if it is the first. A later step waits for the other
 // nodes to return.
-func TestHalfDoneChangeWaits(t *testing.T) {
+func TestHalfDoneChangeWaits(t *testing.T) { bubble.Test(t, testHalfDoneChangeWaits) }
+
+func testHalfDoneChangeWaits(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, c := w.leaderAndFollower()
 	w.kill(c)

@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A chaosClient retries each command until it gets a definite response. Then it resends it to
@@ -132,8 +132,9 @@ func (s *chaosClient) run(operations int, log *grantLog) {
 
 // Whatever happens to nodes and connections, every Submit gets one response, every command takes
 // effect once, and all nodes have the same state.
-func TestChaos(t *testing.T) {
-	kit.Large(t)
+func TestChaos(t *testing.T) { bubble.Test(t, testChaos) }
+
+func testChaos(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) { c.TrailingLogs = 8; c.SnapshotBytes = 16 << 10 })
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)

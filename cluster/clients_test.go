@@ -14,12 +14,15 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
 
 // An operator can see each client's usage, and end everything that one client holds, however it was
 // created.
-func TestClients(t *testing.T) {
+func TestClients(t *testing.T) { bubble.Test(t, testClients) }
+
+func testClients(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	ctx := w.ctx()
@@ -120,7 +123,9 @@ func TestClients(t *testing.T) {
 }
 
 // Clients are listed in pages, and ending one identity spares the others' sessions.
-func TestSeveralIdentities(t *testing.T) {
+func TestSeveralIdentities(t *testing.T) { bubble.Test(t, testSeveralIdentities) }
+
+func testSeveralIdentities(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	names := []string{"alice", "bob", "carol"}

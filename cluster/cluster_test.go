@@ -5,11 +5,14 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A session is opened at the leader, and a lock is acquired and released through a follower; then
 // again after the leader has stopped.
-func TestThreeNodes(t *testing.T) {
+func TestThreeNodes(t *testing.T) { bubble.Test(t, testThreeNodes) }
+
+func testThreeNodes(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	p := w.open(leader, time.Minute)

@@ -4,12 +4,13 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // Operators are warned about a limit before clients are rejected.
@@ -24,13 +25,16 @@ func TestSizeProblem(t *testing.T) {
 }
 
 // An invalid policy file is reported before a problem that only the next start would have.
-func TestPolicyIsReported(t *testing.T) {
+func TestPolicyIsReported(t *testing.T) { bubble.Test(t, testPolicyIsReported) }
+
+func testPolicyIsReported(t *testing.T) {
 	n := openEmpty(t, Config{
 		Wiring: wiring.Extras{
 			Policy:    func() (string, error) { return "hash", errors.New("one\ntwo\xff") },
 			NextStart: func() error { return errors.New("later") },
 		},
 	})
+	time.Sleep(time.Second)
 	h := n.ownHealth()
 	assert.Equal(t, "hash", h.Condition.Policy, "policy")
 	assert.Equal(t, "invalid policy file; the previous version remains in use: one; two?", h.Condition.Files, "files")
@@ -38,5 +42,5 @@ func TestPolicyIsReported(t *testing.T) {
 	limit, wanted := n.port.Descriptors()
 	assert.Equal(t, [2]int{limit, wanted}, [2]int{h.Condition.Descriptors, h.Condition.DescriptorsWanted},
 		"descriptors")
-	require.Positive(t, h.Condition.Clock, "no clock reading")
+	assert.Equal(t, time.Second, h.Condition.Clock, "clock")
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -37,7 +38,9 @@ func TestOverriddenFieldsAreRejected(t *testing.T) {
 	}
 }
 
-func TestIneffectiveFieldsAreLogged(t *testing.T) {
+func TestIneffectiveFieldsAreLogged(t *testing.T) { bubble.Test(t, testIneffectiveFieldsAreLogged) }
+
+func testIneffectiveFieldsAreLogged(t *testing.T) {
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = log.Close() })

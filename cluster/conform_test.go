@@ -9,17 +9,21 @@ import (
 )
 
 // The backend contract, on a cluster of one node.
+//
+// Its clauses are parallel subtests of one backend, which a bubble does not allow.
 func TestBackend(t *testing.T) {
 	kit.Large(t)
+	t.Parallel()
 	backendtest.Run(t, func(t *testing.T) backend.Backend {
-		return newTestCluster(t, 1, nil).leader().internal()
+		return newRealCluster(t, 1).leader().internal()
 	})
 }
 
 // The backend contract, on a follower.
 func TestBackendAtAFollower(t *testing.T) {
 	kit.Large(t)
+	t.Parallel()
 	backendtest.Run(t, func(t *testing.T) backend.Backend {
-		return newTestCluster(t, 3, nil).follower().internal()
+		return newRealCluster(t, 3).follower().internal()
 	})
 }

@@ -11,10 +11,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A stolen disk must not let the thief use a session or a manual hold.
 func TestDiskHasOnlyHashesOfCredentials(t *testing.T) {
+	bubble.Test(t, testDiskHasOnlyHashesOfCredentials)
+}
+
+func testDiskHasOnlyHashesOfCredentials(t *testing.T) {
 	const holdKey = "the key of the release freeze"
 	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()

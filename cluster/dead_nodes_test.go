@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -32,7 +33,9 @@ func (w *testCluster) awaitWaiters(at *testNode, connected, disconnected int) {
 }
 
 // A supervisor restarts a job that has died with its node. The tick must not find its slot claimed.
-func TestDeadNodesRunClaimsNothing(t *testing.T) {
+func TestDeadNodesRunClaimsNothing(t *testing.T) { bubble.Test(t, testDeadNodesRunClaimsNothing) }
+
+func testDeadNodesRunClaimsNothing(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	lives, dies := w.leaderAndFollower()
 	tick := func(p *testSession) api.Command {
@@ -54,8 +57,9 @@ func TestDeadNodesRunClaimsNothing(t *testing.T) {
 
 // A node dies with an embedded waiter and a sessionless one.
 func TestDeadNodesWaitersAreSkipped(t *testing.T) {
+	t.Parallel()
 	for _, role := range []string{"leader", "follower"} {
-		t.Run(role, func(t *testing.T) {
+		bubble.Run(t, role, func(t *testing.T) {
 			w := newTestCluster(t, 3, nil)
 			dies, lives := w.leaderAndFollower()
 			if role == "follower" {
@@ -81,6 +85,10 @@ func TestDeadNodesWaitersAreSkipped(t *testing.T) {
 
 // No leader sees this node without a stream.
 func TestRestartedNodeReportsItsOldWaiters(t *testing.T) {
+	bubble.Test(t, testRestartedNodeReportsItsOldWaiters)
+}
+
+func testRestartedNodeReportsItsOldWaiters(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	only := w.leader()
 	w.do(only, w.open(only, time.Hour).acquire("n", 0))
@@ -93,6 +101,10 @@ func TestRestartedNodeReportsItsOldWaiters(t *testing.T) {
 
 // The waiter sends nothing: its node undoes each report.
 func TestUnreachableNodesWaitersReturn(t *testing.T) {
+	bubble.Test(t, testUnreachableNodesWaitersReturn)
+}
+
+func testUnreachableNodesWaitersReturn(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	w.do(leader, w.open(leader, time.Hour).acquire("n", 0))
@@ -106,7 +118,9 @@ func TestUnreachableNodesWaitersReturn(t *testing.T) {
 }
 
 // A leader has no stream to itself, but must not report its own waiters.
-func TestLeaderCountsItselfAsLive(t *testing.T) {
+func TestLeaderCountsItselfAsLive(t *testing.T) { bubble.Test(t, testLeaderCountsItselfAsLive) }
+
+func testLeaderCountsItselfAsLive(t *testing.T) {
 	only := newTestCluster(t, 1, nil).leader()
 	own := incarnationOf(only.incarnation.attachNonce().Lo)
 	require.Contains(t, only.liveNodes().nodes, own.node, "the leader's own sessions count as dead")

@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // The replicas of one host have distinct directories, which do not depend on the host's address.
@@ -49,7 +50,7 @@ func usedDefaultDir(t *testing.T) (c Config, reset func()) {
 	require.NoError(t, a.raft.Snapshot().Error())
 	used := a.cfg.DataDir
 	c = Config{ID: a.cfg.ID, DataDir: filepath.Join(t.TempDir(), "default"), Listen: a.address, ClusterKey: w.key,
-		Voters: 3, Join: []string{a.address}, Logger: slog.New(slog.DiscardHandler)}
+		Voters: 3, Join: []string{a.address}, Logger: slog.New(slog.DiscardHandler), Wiring: w.wiring}
 	c.defaults.dir = c.DataDir
 	w.kill(a)
 	return c, func() {
@@ -78,7 +79,9 @@ func essentialFiles() []string {
 	return []string{"identity.json", "vote", "raft.db", "log/0*", "snapshots/*/meta.json", "snapshots/*/state.bin"}
 }
 
-func TestDamageIsSetAside(t *testing.T) {
+func TestDamageIsSetAside(t *testing.T) { bubble.Test(t, testDamageIsSetAside) }
+
+func testDamageIsSetAside(t *testing.T) {
 	c, reset := usedDefaultDir(t)
 	check := func(what string, want bool) {
 		if aside, err := openOnce(c); aside != want || errors.Is(err, ErrRetired) != want {
@@ -117,7 +120,9 @@ func TestDamageIsSetAside(t *testing.T) {
 // the host.
 //
 //fault:any-error-sets-directory-aside
-func TestOnlyDamageIsSetAside(t *testing.T) {
+func TestOnlyDamageIsSetAside(t *testing.T) { bubble.Test(t, testOnlyDamageIsSetAside) }
+
+func testOnlyDamageIsSetAside(t *testing.T) {
 	c, reset := usedDefaultDir(t)
 	check := func(what string, c Config, advice string) {
 		if aside, err := openOnce(c); aside || !strings.Contains(fmt.Sprint(err), advice) {
@@ -141,7 +146,9 @@ func TestOnlyDamageIsSetAside(t *testing.T) {
 }
 
 // What a clean exit leaves behind does not stop a build with another format.
-func TestRecordOfAnotherFormat(t *testing.T) {
+func TestRecordOfAnotherFormat(t *testing.T) { bubble.Test(t, testRecordOfAnotherFormat) }
+
+func testRecordOfAnotherFormat(t *testing.T) {
 	c, reset := usedDefaultDir(t)
 	reset()
 	dir, err := datadir.OpenDefault(c.DataDir)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // stopWriting returns a leader that is blocked on its disk until wake is called. Its proposer has
@@ -34,7 +35,9 @@ func (w *testCluster) stopWriting() (c *testNode, wake func()) {
 
 // Raft no longer accepts entries, as when a disk failure has ended its main loop. A proposal must
 // not block forever, or the node could not be closed.
-func TestRaftAcceptsNoEntry(t *testing.T) {
+func TestRaftAcceptsNoEntry(t *testing.T) { bubble.Test(t, testRaftAcceptsNoEntry) }
+
+func testRaftAcceptsNoEntry(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	c, wake := w.stopWriting()
 	defer wake()
@@ -49,6 +52,10 @@ func TestRaftAcceptsNoEntry(t *testing.T) {
 //
 //fault:stale-read
 func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
+	bubble.Test(t, testDeposedLeaderServesNoStaleRead)
+}
+
+func testDeposedLeaderServesNoStaleRead(t *testing.T) {
 	readAtDeposedLeader(t, func(old *testNode) bool { return old.stateReads.inFlight() })
 }
 
@@ -58,6 +65,10 @@ func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 //
 //fault:read-without-quorum
 func TestUnconfirmedLeaderServesNoStaleRead(t *testing.T) {
+	bubble.Test(t, testUnconfirmedLeaderServesNoStaleRead)
+}
+
+func testUnconfirmedLeaderServesNoStaleRead(t *testing.T) {
 	readAtDeposedLeader(t, func(old *testNode) bool { return old.logReads.inFlight() })
 }
 
@@ -99,7 +110,9 @@ func readAtDeposedLeader(t *testing.T, resumes func(old *testNode) bool) {
 
 // A follower is partitioned together with a leader that does not know it has been deposed, and asks
 // that leader for a read index.
-func TestReadWithADeposedLeader(t *testing.T) {
+func TestReadWithADeposedLeader(t *testing.T) { bubble.Test(t, testReadWithADeposedLeader) }
+
+func testReadWithADeposedLeader(t *testing.T) {
 	w := newTestCluster(t, 5, nil)
 	old, wake := w.stopWriting()
 	defer wake()

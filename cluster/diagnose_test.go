@@ -14,16 +14,14 @@ import (
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A client of an embedded node that cannot find its peers logs why it waits, and its errors say so.
-func TestEmbeddedClientExplainsWait(t *testing.T) {
-	t.Parallel()
-	n, err := Open(Config{
-		ID: "a", DataDir: t.TempDir(), Listen: "127.0.0.1:0", Join: []string{"127.0.0.1:2"}, BootstrapExpect: 3,
-	})
-	require.NoError(t, err)
-	defer n.Abort()
+func TestEmbeddedClientExplainsWait(t *testing.T) { bubble.Test(t, testEmbeddedClientExplainsWait) }
+
+func testEmbeddedClientExplainsWait(t *testing.T) {
+	n := openEmpty(t, Config{Join: []string{"127.0.0.1:2"}, BootstrapExpect: 3})
 	log := new(kit.LogBuffer)
 	client, err := lockapi.New(n.Backend(), lockapi.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
 	require.NoError(t, err)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // connect attaches the session as a client's connection does, and returns what ends it.
@@ -22,6 +23,10 @@ func (p *testSession) connect(at *testNode) (disconnect func()) {
 // ends. Across a leader change, the lock goes to the one that moved, and then to the one that
 // returned, ahead of a later one.
 func TestDisconnectedWaiterIsSkipped(t *testing.T) {
+	bubble.Test(t, testDisconnectedWaiterIsSkipped)
+}
+
+func testDisconnectedWaiterIsSkipped(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	open := func() *testSession { return w.open(leader, time.Hour) }
@@ -53,6 +58,10 @@ func TestDisconnectedWaiterIsSkipped(t *testing.T) {
 // During an election, a client's attach at the node that it leaves can be applied after its attach
 // at the next one. The report about the old connection then counts, and must be undone.
 func TestDelayedAttachDoesNotDisconnect(t *testing.T) {
+	bubble.Test(t, testDelayedAttachDoesNotDisconnect)
+}
+
+func testDelayedAttachDoesNotDisconnect(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	holder, waiter := w.open(leader, time.Hour), w.open(leader, time.Hour)

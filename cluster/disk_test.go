@@ -9,10 +9,13 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A node keeps fewer log entries only while its disk is nearly full, and logs each change.
-func TestDiskSpaceChanges(t *testing.T) {
+func TestDiskSpaceChanges(t *testing.T) { bubble.Test(t, testDiskSpaceChanges) }
+
+func testDiskSpaceChanges(t *testing.T) {
 	log := new(kit.LogBuffer)
 	n := openEmpty(t, Config{TrailingLogs: 500, Logger: slog.New(slog.NewTextHandler(log, nil))})
 	var before storage.Space

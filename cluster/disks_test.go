@@ -14,10 +14,10 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
-// lead makes a node the leader. It retries, because on a busy host another node may be elected.
+// lead makes a node the leader. It retries, because another node can be elected.
 func (w *testCluster) lead(c *testNode) {
 	w.t.Helper()
 	var last error
@@ -55,9 +55,10 @@ func (w *testCluster) replacedTwice(a, b, c *testNode) (taken string) {
 // A removed disk comes back, along with a node that starts from a snapshot in which that disk was a
 // member. They must not form a quorum: a lock that the other nodes have granted since would be
 // granted again, with the same token.
-func TestRemovedDiskHasNoVote(t *testing.T) {
-	kit.Large(t)
-	w := newTestCluster(t, 3, shortHeartbeat)
+func TestRemovedDiskHasNoVote(t *testing.T) { bubble.Test(t, testRemovedDiskHasNoVote) }
+
+func testRemovedDiskHasNoVote(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
 	taken := w.replacedTwice(a, b, c)
 	w.until("a to know its members", func() bool { return a.members.IsMember(c.members.Self()) })
@@ -89,7 +90,9 @@ func TestRemovedDiskHasNoVote(t *testing.T) {
 
 // The same nodes lose power, and b is permanently lost. The rest run on the disks that the cluster
 // knows, and elect a leader.
-func TestQuorumAfterReplacements(t *testing.T) {
+func TestQuorumAfterReplacements(t *testing.T) { bubble.Test(t, testQuorumAfterReplacements) }
+
+func testQuorumAfterReplacements(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
 	w.replacedTwice(a, b, c)
@@ -104,7 +107,9 @@ func TestQuorumAfterReplacements(t *testing.T) {
 
 // d became a voter and b was removed while c was down. Then a is lost. c does not know d, but must
 // vote for it, since its own log is older.
-func TestUnknownCandidateIsElected(t *testing.T) {
+func TestUnknownCandidateIsElected(t *testing.T) { bubble.Test(t, testUnknownCandidateIsElected) }
+
+func testUnknownCandidateIsElected(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
 	w.lead(a)

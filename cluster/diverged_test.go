@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // alter modifies every entry before a node applies it, except takeovers, which have no timestamp.
@@ -60,7 +61,9 @@ func (w *testCluster) others(than *testNode) (others []*testNode) {
 // A diverged leader stops. The other two nodes have seen its responses, and continue without it,
 // keeping all sessions and locks. When it restarts, it applies its log correctly, finds its own
 // wrong hashes there, and resumes once the other nodes have confirmed its state.
-func TestDivergedLeaderStops(t *testing.T) {
+func TestDivergedLeaderStops(t *testing.T) { bubble.Test(t, testDivergedLeaderStops) }
+
+func testDivergedLeaderStops(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	wrong := w.leader()
 	others := w.others(wrong)
@@ -90,7 +93,9 @@ func TestDivergedLeaderStops(t *testing.T) {
 
 // Two nodes disagree and the third is down, so neither serves and neither stops. The third decides
 // when it returns.
-func TestMismatchWithoutQuorum(t *testing.T) {
+func TestMismatchWithoutQuorum(t *testing.T) { bubble.Test(t, testMismatchWithoutQuorum) }
+
+func testMismatchWithoutQuorum(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	wrong := w.leader()
 	others := w.others(wrong)
@@ -143,7 +148,9 @@ func TestMismatchWithoutQuorum(t *testing.T) {
 // All nodes restart with a version that applies the log differently. They agree with each other but
 // not with the responses that clients received, so none serves until they run the right version
 // again.
-func TestAllNodesReplayDifferently(t *testing.T) {
+func TestAllNodesReplayDifferently(t *testing.T) { bubble.Test(t, testAllNodesReplayDifferently) }
+
+func testAllNodesReplayDifferently(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	p := w.open(w.leader(), time.Minute)
 	w.do(w.leader(), p.acquire("n", 0))
@@ -194,7 +201,9 @@ func TestAllNodesReplayDifferently(t *testing.T) {
 }
 
 // The only voter cannot confirm its own state, so a diverged non-voter must not put it in doubt.
-func TestDivergedNonVoterStopsAlone(t *testing.T) {
+func TestDivergedNonVoterStopsAlone(t *testing.T) { bubble.Test(t, testDivergedNonVoterStopsAlone) }
+
+func testDivergedNonVoterStopsAlone(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	voter := w.leader()
 	wrong := w.add("d")
@@ -213,7 +222,9 @@ func TestDivergedNonVoterStopsAlone(t *testing.T) {
 }
 
 // A node has a different label for a session. No outcome reveals that, but the state digest does.
-func TestSilentDifference(t *testing.T) {
+func TestSilentDifference(t *testing.T) { bubble.Test(t, testSilentDifference) }
+
+func testSilentDifference(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	wrong := w.leader()
 	right := w.others(wrong)[0]

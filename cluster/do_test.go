@@ -9,9 +9,14 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 func TestClientsCannotSendInternalCommands(t *testing.T) {
+	bubble.Test(t, testClientsCannotSendInternalCommands)
+}
+
+func testClientsCannotSendInternalCommands(t *testing.T) {
 	n := openEmpty(t, Config{})
 	require.NoError(t, n.Abort()) // so that no command waits for a leader
 	for _, op := range []api.Op{api.OpTakeover, api.OpRecover, api.OpSupersede, api.OpLevel, api.OpDisconnect} {
@@ -21,6 +26,10 @@ func TestClientsCannotSendInternalCommands(t *testing.T) {
 }
 
 func TestSubmitToAStoppedNodeResponds(t *testing.T) {
+	bubble.Test(t, testSubmitToAStoppedNodeResponds)
+}
+
+func testSubmitToAStoppedNodeResponds(t *testing.T) {
 	n := openEmpty(t, Config{})
 	require.NoError(t, n.Abort())
 	var got error

@@ -5,11 +5,15 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A follower that has installed a snapshot knows that it has its entries, so it does not install a
 // delayed duplicate. Before the install, it knows that it needs the snapshot.
-func TestHasEntry(t *testing.T) {
+func TestHasEntry(t *testing.T) { bubble.Test(t, testHasEntry) }
+
+func testHasEntry(t *testing.T) {
 	w, leader, behind, p := newLaggingCluster(t)
 	snapshot := leader.raft.Snapshot()
 	require.NoError(t, snapshot.Error())
@@ -37,6 +41,10 @@ func TestHasEntry(t *testing.T) {
 // A follower has installed a snapshot and stored entries after it, but its response was lost. The
 // leader resends the entries, and the follower still recognizes that they follow its log.
 func TestEntriesResentAfterASnapshot(t *testing.T) {
+	bubble.Test(t, testEntriesResentAfterASnapshot)
+}
+
+func testEntriesResentAfterASnapshot(t *testing.T) {
 	w, leader, behind, p := newLaggingCluster(t)
 	require.NoError(t, leader.raft.Snapshot().Error())
 	installed := uint64(behind.machine.AppliedIndex()) + 10

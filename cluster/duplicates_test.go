@@ -6,12 +6,17 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // When its leader dies, a client sends its command to several nodes, and each forwards it to the
 // next leader. One entry then contains several duplicates, whose results depend on their order.
 // That must not count as divergence.
 func TestDuplicatesThroughSeveralNodes(t *testing.T) {
+	bubble.Test(t, testDuplicatesThroughSeveralNodes)
+}
+
+func testDuplicatesThroughSeveralNodes(t *testing.T) {
 	w := newTestCluster(t, 5, nil)
 	leader := w.leader()
 	others := w.others(leader)

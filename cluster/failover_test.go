@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -43,6 +44,10 @@ func (w *testCluster) followedLeader() (leader *testNode) {
 
 // The leader's process exits. Another node campaigns before any heartbeat is missed.
 func TestDeadLeaderIsReplacedImmediately(t *testing.T) {
+	bubble.Test(t, testDeadLeaderIsReplacedImmediately)
+}
+
+func testDeadLeaderIsReplacedImmediately(t *testing.T) {
 	log := new(kit.LogBuffer)
 	w := newTestCluster(t, 5, func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(log, nil)) })
 	for range 2 {
@@ -56,7 +61,7 @@ func TestDeadLeaderIsReplacedImmediately(t *testing.T) {
 		w.until("a candidate", func() bool {
 			return slices.ContainsFunc(w.all(), func(c *testNode) bool { return c.raft.CurrentTerm() > term })
 		})
-		w.missAfter(normal) // on a busy host, the first candidate might not win
+		w.missAfter(normal) // the first candidate might not win
 		w.do(w.leader(), api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
 	}
 	assert.Contains(t, log.String(), "symptom=exited")
@@ -64,7 +69,9 @@ func TestDeadLeaderIsReplacedImmediately(t *testing.T) {
 
 // The leader accepts connections, but nothing arrives from it. Another node campaigns although
 // Raft's own timeout never expires.
-func TestSilentLeaderIsReplaced(t *testing.T) {
+func TestSilentLeaderIsReplaced(t *testing.T) { bubble.Test(t, testSilentLeaderIsReplaced) }
+
+func testSilentLeaderIsReplaced(t *testing.T) {
 	for _, voters := range []int{3, 5} {
 		w := newTestCluster(t, voters, nil)
 		old := w.followedLeader()
@@ -74,7 +81,7 @@ func TestSilentLeaderIsReplaced(t *testing.T) {
 		w.until("a candidate", func() bool {
 			return slices.ContainsFunc(w.others(old), func(c *testNode) bool { return c.raft.CurrentTerm() > term })
 		})
-		w.missAfter(old.cfg.HeartbeatTimeout) // on a busy host, the first candidate might not win
+		w.missAfter(old.cfg.HeartbeatTimeout) // the first candidate might not win
 		w.successorOf(old)
 	}
 }
@@ -83,6 +90,10 @@ func TestSilentLeaderIsReplaced(t *testing.T) {
 // its slot. In hashicorp/raft 1.7.3, a node that loses such a race remains a candidate until its
 // election times out, and cannot campaign if the new leader exits too.
 func TestCandidateConfirmsLeaderExit(t *testing.T) {
+	bubble.Test(t, testCandidateConfirmsLeaderExit)
+}
+
+func testCandidateConfirmsLeaderExit(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	dead := w.leader()
 	others, server := w.others(dead), dead.members.Self().Server()
@@ -108,7 +119,11 @@ func TestCandidateConfirmsLeaderExit(t *testing.T) {
 // A partitioned node times out and becomes a candidate. If it confirmed an exit, one follower
 // behind a firewall could depose a leader that still has a quorum.
 func TestPartitionedCandidateConfirmsNoExit(t *testing.T) {
-	w := newTestCluster(t, 3, shortHeartbeat)
+	bubble.Test(t, testPartitionedCandidateConfirmsNoExit)
+}
+
+func testPartitionedCandidateConfirmsNoExit(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	w.partition(follower)
 	w.until("it to time out", func() bool {
@@ -120,29 +135,29 @@ func TestPartitionedCandidateConfirmsNoExit(t *testing.T) {
 }
 
 // A live leader keeps its leadership while connections break repeatedly: no follower takes that for
-// an exit. A stall of the host must not end its lease, so that is long. Package raftpatch tests in
-// virtual time that a leader reconnects within a short one.
+// an exit.
 func TestBrokenConnectionsKeepTheLeader(t *testing.T) {
-	w := newTestCluster(t, 3, longestHeartbeat)
+	bubble.Test(t, testBrokenConnectionsKeepTheLeader)
+}
+
+func testBrokenConnectionsKeepTheLeader(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	term := leader.raft.CurrentTerm()
 	for range 20 {
 		for _, c := range w.all() {
 			c.gate.breakAll()
 		}
-		read := w.submit(follower, api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
-		w.until("a response", func() bool {
-			leader.raft.VerifyLeader() // sends a heartbeat now; replication resumes only after one
-			return len(read.responses()) > 0
-		})
-		require.NoError(t, read.response().err)
+		w.do(follower, api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
 	}
 	assert.Equal(t, term, leader.raft.CurrentTerm())
 }
 
 // A firewall refuses one follower's connections to the leader. The other follower still reaches the
 // leader, so this one does not campaign.
-func TestRefusedByAFirewall(t *testing.T) {
+func TestRefusedByAFirewall(t *testing.T) { bubble.Test(t, testRefusedByAFirewall) }
+
+func testRefusedByAFirewall(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	l, follower := w.leaderAndFollower()
 	if follower.members.ShouldCampaign(t.Context(), follower.leadership.Current(), membership.Exited) {

@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // wantStopped waits until a node has failed, and checks that it no longer responds.
@@ -50,7 +51,9 @@ func (w *testCluster) wantStopped(c *testNode, why error) {
 }
 
 // A follower whose state differs from the leader's stops; the other nodes continue.
-func TestDivergedNodeStops(t *testing.T) {
+func TestDivergedNodeStops(t *testing.T) { bubble.Test(t, testDivergedNodeStops) }
+
+func testDivergedNodeStops(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	p := w.open(w.leader(), time.Minute)
@@ -73,7 +76,9 @@ func TestDivergedNodeStops(t *testing.T) {
 
 // An undecodable entry stops every node that learns that it is committed, because no node may apply
 // the entries after it. (The last node never learns that, since there is no quorum left.)
-func TestCorruptEntryStopsTheNode(t *testing.T) {
+func TestCorruptEntryStopsTheNode(t *testing.T) { bubble.Test(t, testCorruptEntryStopsTheNode) }
+
+func testCorruptEntryStopsTheNode(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	p := w.open(w.leader(), time.Minute)
 	var leader *testNode
@@ -119,6 +124,10 @@ func TestCorruptEntryStopsTheNode(t *testing.T) {
 }
 
 func TestPanicInTheMachineStopsTheNode(t *testing.T) {
+	bubble.Test(t, testPanicInTheMachineStopsTheNode)
+}
+
+func testPanicInTheMachineStopsTheNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	leader := w.leader()
 	p := w.open(leader, time.Minute)
@@ -133,6 +142,10 @@ func TestPanicInTheMachineStopsTheNode(t *testing.T) {
 
 // An embedded node fails. Its client returns an error instead of waiting for a response.
 func TestEmbeddedClientOfAFailedNode(t *testing.T) {
+	bubble.Test(t, testEmbeddedClientOfAFailedNode)
+}
+
+func testEmbeddedClientOfAFailedNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	node := w.leader()
 	client, err := lockapi.New(node.Backend(), lockapi.Options{TTL: time.Minute})
@@ -158,7 +171,9 @@ func TestEmbeddedClientOfAFailedNode(t *testing.T) {
 // Raft shuts itself down if its leader finds that it has no vote.
 //
 //fault:raft-shuts-down-unnoticed
-func TestNodeFailsWithItsRaft(t *testing.T) {
+func TestNodeFailsWithItsRaft(t *testing.T) { bubble.Test(t, testNodeFailsWithItsRaft) }
+
+func testNodeFailsWithItsRaft(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	old := w.leader()
 	_ = old.raft.DemoteVoter(old.members.Self().Server(), 0, testTimeout).Error() // no step would do that

@@ -13,14 +13,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/plumbing/backup"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit"
-	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -85,7 +84,9 @@ func (w *testCluster) whileStopped(change func() error) {
 }
 
 //fault:floor-ignored
-func TestAllDisksLost(t *testing.T) {
+func TestAllDisksLost(t *testing.T) { bubble.Test(t, testAllDisksLost) }
+
+func testAllDisksLost(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	before := w.grant("x")
 	w.whileStopped(func() error { return os.RemoveAll(w.dir) })
@@ -93,7 +94,9 @@ func TestAllDisksLost(t *testing.T) {
 }
 
 //fault:floor-ignored
-func TestAllDisksRolledBack(t *testing.T) {
+func TestAllDisksRolledBack(t *testing.T) { bubble.Test(t, testAllDisksRolledBack) }
+
+func testAllDisksRolledBack(t *testing.T) {
 	w, old := newTestCluster(t, 3, nil), t.TempDir()
 	w.whileStopped(func() error { return os.CopyFS(old, os.DirFS(w.dir)) })
 	before := w.grant("x")
@@ -103,20 +106,23 @@ func TestAllDisksRolledBack(t *testing.T) {
 
 // Node a bootstraps the cluster, and is its only voter at first.
 func TestFloorFollowsMedianClock(t *testing.T) {
+	t.Parallel()
 	for name, years := range map[string][]int{
 		"one clock is ahead":        {2031, 2050, 2031},
 		"one clock is behind":       {2027, 2031, 2033},
 		"two clocks are absurd":     {2060, 2060, 2031},
 		"two clocks were never set": {1971, 2031, 1971},
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			wantOf2031(t, newClusterIn(t, years...).grant("x").Token)
 		})
 	}
 }
 
 // A cluster that keeps its disks never depends on the clock, and says when the floor would fail.
-func TestWrongClockIsReported(t *testing.T) {
+func TestWrongClockIsReported(t *testing.T) { bubble.Test(t, testWrongClockIsReported) }
+
+func testWrongClockIsReported(t *testing.T) {
 	w := newClusterIn(t, 2033)
 	last := w.grant("first")
 	if problem := w.leader().condition().Floor; problem != "" {
@@ -133,7 +139,9 @@ func TestWrongClockIsReported(t *testing.T) {
 	}
 }
 
-func TestRestoreWithClockBehind(t *testing.T) {
+func TestRestoreWithClockBehind(t *testing.T) { bubble.Test(t, testRestoreWithClockBehind) }
+
+func testRestoreWithClockBehind(t *testing.T) {
 	old := newClusterIn(t, 2033)
 	file := old.save(old.leader())
 	before := old.grant("x")
@@ -145,7 +153,9 @@ func TestRestoreWithClockBehind(t *testing.T) {
 
 // Neither the host that saves a backup nor the one that restores it has a say of its own. Here both
 // are years behind their clusters.
-func TestRestoreIgnoresSingleClocks(t *testing.T) {
+func TestRestoreIgnoresSingleClocks(t *testing.T) { bubble.Test(t, testRestoreIgnoresSingleClocks) }
+
+func testRestoreIgnoresSingleClocks(t *testing.T) {
 	old := newClusterIn(t, 2030)
 	old.grant("x")
 	var file bytes.Buffer
@@ -163,6 +173,10 @@ func TestRestoreIgnoresSingleClocks(t *testing.T) {
 //
 //fault:clock-reading-not-renewed
 func TestFloorFollowsCorrectedClocks(t *testing.T) {
+	bubble.Test(t, testFloorFollowsCorrectedClocks)
+}
+
+func testFloorFollowsCorrectedClocks(t *testing.T) {
 	w := newClusterIn(t, 2030, 2030, 2030)
 	p := w.open(w.leader(), time.Hour)
 	w.until("the probes", func() bool {
@@ -182,7 +196,9 @@ func TestFloorFollowsCorrectedClocks(t *testing.T) {
 	}
 }
 
-func TestRestoreNeedsClockOrToken(t *testing.T) {
+func TestRestoreNeedsClockOrToken(t *testing.T) { bubble.Test(t, testRestoreNeedsClockOrToken) }
+
+func testRestoreNeedsClockOrToken(t *testing.T) {
 	_, err := newClusterIn(t, 2060).leader().RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true})
 	if !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), "--min-token") {
 		t.Errorf("got %v; want ErrRefused that mentions --min-token", err)
@@ -222,7 +238,9 @@ func TestLoneClockCannotStepFloor(t *testing.T) {
 // Without an election, a cluster's tokens pass a younger cluster's.
 //
 //fault:floor-not-renewed
-func TestTokensPassStrayCluster(t *testing.T) {
+func TestTokensPassStrayCluster(t *testing.T) { bubble.Test(t, testTokensPassStrayCluster) }
+
+func testTokensPassStrayCluster(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	w.grant("x")
 	seen, attempt := newTestCluster(t, 1, nil).grant("x"), 0
@@ -236,8 +254,9 @@ func TestTokensPassStrayCluster(t *testing.T) {
 //
 //fault:founder-sets-floor
 func TestFleetFormsWithWrongClock(t *testing.T) {
+	t.Parallel()
 	for name, year := range map[string]int{"ahead": 2036, "behind": 2027, "never set": 1971} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			founder := startFleetIn(t, year, 2031, 2031)[0]
 			wantOf2031(t, founder.machine.View().Gaps()[0].To)
 			wantOf2031(t, founder.machine.View().LastToken())
@@ -248,9 +267,9 @@ func TestFleetFormsWithWrongClock(t *testing.T) {
 // The survivor of a quorum loss saves the old state, forms the new cluster and restores it, all
 // with a wrong clock. Tokens that jumped ahead would fall once all replicas are replaced.
 func TestFleetRecoversWithWrongClock(t *testing.T) {
-	kit.Large(t)
+	t.Parallel()
 	for name, year := range map[string]int{"ahead": 2036, "behind": 2027} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			all := startFleetIn(t, year, 2031, 2031)
 			kit.WaitFor(t, "three voters", func() bool { return len(all[0].voterIDs()) == 3 })
 			require.NoError(t, errors.Join(all[1].Abort(), all[2].Abort()))
@@ -284,6 +303,10 @@ func TestFleetRecoversWithWrongClock(t *testing.T) {
 //
 //fault:restarted-voter-sets-floor
 func TestRestartedVoterWaitsForClocks(t *testing.T) {
+	bubble.Test(t, testRestartedVoterWaitsForClocks)
+}
+
+func testRestartedVoterWaitsForClocks(t *testing.T) {
 	all := startFleetIn(t, 2036, 2031)
 	kit.WaitFor(t, "a standby", func() bool { return len(all[0].members.Members()) == 2 })
 	require.NoError(t, errors.Join(all[0].Abort(), all[1].Abort()))
@@ -301,16 +324,12 @@ func TestRestartedVoterWaitsForClocks(t *testing.T) {
 // are ready. The first has the lowest address, so it forms the cluster.
 func startFleetIn(t *testing.T, years ...int) (all []*Node) {
 	t.Helper()
-	clustertest.Parallel(t)
-	var listed []string
-	for range years {
-		listed = append(listed, porttest.Address(t))
-	}
-	slices.Sort(listed)
+	h := newTestHost()
+	listed := h.addresses(len(years))
 	for i, year := range years {
 		n, err := openNode(Config{
 			ID: strconv.Itoa(i), DataDir: t.TempDir(), Listen: listed[i], ClusterKey: make([]byte, 32), Voters: 3,
-			Discover: func(context.Context) ([]string, error) { return listed, nil },
+			Discover: func(context.Context) ([]string, error) { return listed, nil }, Wiring: h.wiring(),
 		}, testHooks{wallClock: func() api.WallTime { return startOf(year) }})
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = n.Abort() })
@@ -325,7 +344,9 @@ func startFleetIn(t *testing.T, years ...int) (all []*Node) {
 // A cluster has opened sessions, but issued no token. Its successor must not repeat their IDs.
 //
 //fault:successor-repeats-ids
-func TestEndingCoversIDs(t *testing.T) {
+func TestEndingCoversIDs(t *testing.T) { bubble.Test(t, testEndingCoversIDs) }
+
+func testEndingCoversIDs(t *testing.T) {
 	old := startFleetIn(t, 2031)[0]
 	open := api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.Hour}
 	before, err := old.do(t.Context(), open)
@@ -340,7 +361,9 @@ func TestEndingCoversIDs(t *testing.T) {
 }
 
 // Every member's report has its clock, so that the doctor can name the wrong one.
-func TestHealthHasWallClocks(t *testing.T) {
+func TestHealthHasWallClocks(t *testing.T) { bubble.Test(t, testHealthHasWallClocks) }
+
+func testHealthHasWallClocks(t *testing.T) {
 	w := newClusterIn(t, 2031, 2050, 2033)
 	var years []int
 	for _, h := range w.leader().MembersHealth(w.ctx()) {

@@ -13,11 +13,14 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A client that follows the changes and inspects the state once always knows every lock's holders.
 // The result is the same on each node.
-func TestFollow(t *testing.T) {
+func TestFollow(t *testing.T) { bubble.Test(t, testFollow) }
+
+func testFollow(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	p := w.open(w.leader(), time.Minute)
 	before := w.do(w.leader(), p.acquire("before", 0))
@@ -58,7 +61,9 @@ func TestFollow(t *testing.T) {
 
 // A node retains changes even without watchers, and after a restart still has those since its last
 // snapshot. All nodes report the same changes.
-func TestWatchReplaysHistory(t *testing.T) {
+func TestWatchReplaysHistory(t *testing.T) { bubble.Test(t, testWatchReplaysHistory) }
+
+func testWatchReplaysHistory(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	p := w.open(w.leader(), time.Minute)
 	first := w.do(w.leader(), p.acquire("x", 0))
@@ -89,7 +94,9 @@ func TestWatchReplaysHistory(t *testing.T) {
 
 // A watch does not wait for an index from a longer log. A node that cannot reach the leader does
 // not mistake a recent index for one.
-func TestWatchOfAnotherLog(t *testing.T) {
+func TestWatchOfAnotherLog(t *testing.T) { bubble.Test(t, testWatchOfAnotherLog) }
+
+func testWatchOfAnotherLog(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	first := func(n *testNode, after api.Index) (backend.Events, error) {
 		for events, err := range n.Watch(w.ctx(), "", after) {
@@ -119,7 +126,9 @@ func TestWatchOfAnotherLog(t *testing.T) {
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 }
 
-func TestWatchHasOnlyItsPrefix(t *testing.T) {
+func TestWatchHasOnlyItsPrefix(t *testing.T) { bubble.Test(t, testWatchHasOnlyItsPrefix) }
+
+func testWatchHasOnlyItsPrefix(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	first := w.grant("other/x")
 	w.grant("mine/x")

@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -25,6 +26,10 @@ func (c *testNode) noPending() bool { return c.Metrics().Pending == 0 }
 // A follower responds with the outcome that the leader returns. In this test it cannot apply
 // anything until it has responded.
 func TestFollowerRespondsBeforeLocalApply(t *testing.T) {
+	bubble.Test(t, testFollowerRespondsBeforeLocalApply)
+}
+
+func testFollowerRespondsBeforeLocalApply(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
@@ -47,6 +52,10 @@ func TestFollowerRespondsBeforeLocalApply(t *testing.T) {
 // responses without a message from the leader. Acquires are the exception: only a response from the
 // log proves that the session was renewed at that time.
 func TestInstalledSnapshotCompletesCommands(t *testing.T) {
+	bubble.Test(t, testInstalledSnapshotCompletesCommands)
+}
+
+func testInstalledSnapshotCompletesCommands(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) { c.TrailingLogs = 1 })
 	leader, follower := w.leaderAndFollower()
 	holder, p, gone := w.open(leader, time.Minute), w.open(leader, time.Minute), w.open(leader, time.Minute)
@@ -113,7 +122,9 @@ func (l *lossySender) Put(op api.Op, id api.SessionID, raw []byte) bool {
 }
 
 // A frame is lost, while the stream and the leader stay the same.
-func TestLostFrameIsResent(t *testing.T) {
+func TestLostFrameIsResent(t *testing.T) { bubble.Test(t, testLostFrameIsResent) }
+
+func testLostFrameIsResent(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
@@ -123,6 +134,10 @@ func TestLostFrameIsResent(t *testing.T) {
 
 // A partitioned leader cannot acknowledge anything, although it still receives commands.
 func TestDeposedLeaderAcknowledgesNothing(t *testing.T) {
+	bubble.Test(t, testDeposedLeaderAcknowledgesNothing)
+}
+
+func testDeposedLeaderAcknowledgesNothing(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	old := w.leader()
 	p, q := w.open(old, time.Minute), w.open(old, time.Minute)
@@ -155,6 +170,10 @@ func TestDeposedLeaderAcknowledgesNothing(t *testing.T) {
 // T3, with real Raft: an entry stamped in an older term commits in this one. Its commands are
 // applied, but it does not advance machine time.
 func TestEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
+	bubble.Test(t, testEntryOfAnOlderTermDoesNotAdvanceTime)
+}
+
+func testEntryOfAnOlderTermDoesNotAdvanceTime(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader := w.leader()
 	p := w.open(leader, time.Minute)

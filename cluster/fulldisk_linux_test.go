@@ -19,11 +19,14 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A full disk stops the node, which says what to do. Everything acknowledged before is there once
 // there is space again.
-func TestFullDisk(t *testing.T) {
+func TestFullDisk(t *testing.T) { bubble.Test(t, testFullDisk) }
+
+func testFullDisk(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	c := w.leader()
 	p := w.open(c, 60*1e9)
@@ -101,7 +104,9 @@ func fillDisk(t *testing.T, dataDir string) {
 }
 
 // A leader that cannot write its log stops, and another node takes over.
-func TestFailedDiskStopsTheNode(t *testing.T) {
+func TestFailedDiskStopsTheNode(t *testing.T) { bubble.Test(t, testFailedDiskStopsTheNode) }
+
+func testFailedDiskStopsTheNode(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	p := w.open(w.leader(), time.Minute)
 	leader := w.leader()

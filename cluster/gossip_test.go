@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -16,22 +15,21 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
 	"github.com/lockd-io/lockd/test/kit"
-	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport"
 )
 
-// openJoining opens a node outside a world, with its own Join list.
-func openJoining(t *testing.T, key []byte, id, listen string, expect int, join ...string) *Node {
+// openJoining opens a node outside a testCluster, with its own Join list.
+func (h testHost) openJoining(t *testing.T, key []byte, id, listen string, expect int, join ...string) *Node {
 	t.Helper()
-	clustertest.Parallel(t)
 	cfg := Config{
 		ID: id, DataDir: filepath.Join(t.TempDir(), id), Listen: listen, Join: join, BootstrapExpect: expect,
-		ClusterKey: key, HeartbeatTimeout: 300 * time.Millisecond,
+		ClusterKey: key, Wiring: h.wiring(),
 	}
 	if os.Getenv("LOCKD_TEST_LOG") != "" {
 		cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: hashilog.LevelTrace})).With("at", id)
 	}
-	n, err := openNode(cfg, testHooks{writeTimeout: testTimeout})
+	n, err := Open(cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		if err := n.Abort(); err != nil {
@@ -46,23 +44,25 @@ func isReady(n *Node) func() bool { return func() bool { return n.Health() == ni
 // A node that joins late needs only one address of one member. It needs
 // none if a member has the new node's address. It becomes a member when it is added, never by
 // gossip alone.
-func TestLateJoinerFindsTheCluster(t *testing.T) {
-	key := porttest.ClusterKey()
-	addresses := porttest.Addresses(t, 6)
-	dead := porttest.Address(t)
-	f := openJoining(t, key, "f", addresses[5], 0) // a bootstraps only if it responds
-	a := openJoining(t, key, "a", addresses[0], 3, addresses[5])
-	b := openJoining(t, key, "b", addresses[1], 3, addresses[0])
-	c := openJoining(t, key, "c", addresses[2], 3, addresses[0])
+func TestLateJoinerFindsTheCluster(t *testing.T) { bubble.Test(t, testLateJoinerFindsTheCluster) }
+
+func testLateJoinerFindsTheCluster(t *testing.T) {
+	h := newTestHost()
+	addresses := h.addresses(6)
+	dead := h.Address()
+	f := h.openJoining(t, nil, "f", addresses[5], 0) // a bootstraps only if it responds
+	a := h.openJoining(t, nil, "a", addresses[0], 3, addresses[5])
+	b := h.openJoining(t, nil, "b", addresses[1], 3, addresses[0])
+	c := h.openJoining(t, nil, "c", addresses[2], 3, addresses[0])
 	for _, n := range []*Node{a, b, c} {
 		clustertest.Eventually(t, n.cfg.ID+" to be ready", isReady(n))
 	}
 	require.NoError(t, f.Abort())
-	d := openJoining(t, key, "d", addresses[3], 3, addresses[1])
+	d := h.openJoining(t, nil, "d", addresses[3], 3, addresses[1])
 	for _, late := range []*Node{
 		d,
-		openJoining(t, key, "e", addresses[4], 3, addresses[2]),
-		openJoining(t, key, "f", addresses[5], 3, dead), // a has its address
+		h.openJoining(t, nil, "e", addresses[4], 3, addresses[2]),
+		h.openJoining(t, nil, "f", addresses[5], 3, dead), // a has its address
 	} {
 		clustertest.Eventually(t, late.cfg.ID+" to find the cluster", func() bool {
 			return strings.Contains(late.driver.Status(), "waits to be added to it")
@@ -91,12 +91,14 @@ func TestLateJoinerFindsTheCluster(t *testing.T) {
 }
 
 // Gossip does not list nodes with another key.
-func TestGossipMembers(t *testing.T) {
-	key := porttest.ClusterKey()
-	first, second, third := porttest.Address(t), porttest.Address(t), porttest.Address(t)
-	a := openJoining(t, key, "a", first, 1)
-	openJoining(t, key, "b", second, 0, first)
-	stranger := openJoining(t, []byte("another key of theirs"), "s", third, 0, first)
+func TestGossipMembers(t *testing.T) { bubble.Test(t, testGossipMembers) }
+
+func testGossipMembers(t *testing.T) {
+	h := newTestHost()
+	first, second, third := h.Address(), h.Address(), h.Address()
+	a := h.openJoining(t, nil, "a", first, 1)
+	h.openJoining(t, nil, "b", second, 0, first)
+	stranger := h.openJoining(t, []byte("another key of theirs"), "s", third, 0, first)
 	clustertest.Eventually(t, "b to be heard", func() bool { return slices.Equal(a.gossip.Addresses(), []string{second}) })
 	clustertest.Eventually(t, "the stranger to have tried", func() bool {
 		return strings.Contains(stranger.driver.Status(), "no response from")
@@ -111,18 +113,23 @@ func TestGossipMembers(t *testing.T) {
 //
 //fault:handshake-is-no-sighting
 func TestWipedSeedRemembersItsCluster(t *testing.T) {
-	key, at := porttest.ClusterKey(), porttest.Addresses(t, 3)
+	bubble.Test(t, testWipedSeedRemembersItsCluster)
+}
+
+func testWipedSeedRemembersItsCluster(t *testing.T) {
+	h := newTestHost()
+	at := h.addresses(3)
 	var nodes []*Node
 	for i, id := range []string{"a", "b", "c"} {
-		nodes = append(nodes, openJoining(t, key, id, at[i], 3, at[0]))
+		nodes = append(nodes, h.openJoining(t, nil, id, at[i], 3, at[0]))
 	}
 	for _, n := range nodes {
 		clustertest.Eventually(t, "three voters", func() bool { return len(n.members.Voters()) == 3 })
 	}
 	require.NoError(t, nodes[0].Abort())
-	wiped, err := openNode(
-		Config{ID: "a", DataDir: t.TempDir(), Listen: at[0], Join: at[:1], BootstrapExpect: 3, ClusterKey: key},
-		testHooks{refuseStream: func(transport.Kind, string) bool { return true }})
+	empty := nodes[0].cfg
+	empty.DataDir = t.TempDir()
+	wiped, err := openNode(empty, testHooks{refuseStream: func(transport.Kind, string) bool { return true }})
 	require.NoError(t, err)
 	defer wiped.Abort()
 	clustertest.Eventually(t, "the sighting to be saved", func() bool {
@@ -131,12 +138,15 @@ func TestWipedSeedRemembersItsCluster(t *testing.T) {
 	clustertest.Eventually(t, "its status", func() bool { return strings.Contains(wiped.driver.Status(), "contacted by") })
 }
 
-func TestShortJoinListIsReported(t *testing.T) {
-	key, at := porttest.ClusterKey(), porttest.Addresses(t, 3)
+func TestShortJoinListIsReported(t *testing.T) { bubble.Test(t, testShortJoinListIsReported) }
+
+func testShortJoinListIsReported(t *testing.T) {
+	h := newTestHost()
+	at := h.addresses(3)
 	for n, want := range map[*Node]string{
-		openJoining(t, key, "a", at[0], 3, at...):        "^$",
-		openJoining(t, key, "b", at[1], 3, at[0], at[2]): "^$",
-		openJoining(t, key, "c", at[2], 3, at[0], at[2]): "no entry of its own for " + at[1] + ":",
+		h.openJoining(t, nil, "a", at[0], 3, at...):        "^$",
+		h.openJoining(t, nil, "b", at[1], 3, at[0], at[2]): "^$",
+		h.openJoining(t, nil, "c", at[2], 3, at[0], at[2]): "no entry of its own for " + at[1] + ":",
 	} {
 		clustertest.Eventually(t, "three voters", func() bool { return len(n.members.Voters()) == 3 })
 		require.Regexp(t, want, n.driver.SeedProblem(t.Context(), n.members.Voters()), n.cfg.ID)
@@ -144,10 +154,13 @@ func TestShortJoinListIsReported(t *testing.T) {
 }
 
 // Two nodes have each formed a cluster, and only then is one given the other's address.
-func TestOtherClusterIsReported(t *testing.T) {
-	key, at := porttest.ClusterKey(), porttest.Addresses(t, 2)
-	cfg := Config{ID: "a", DataDir: t.TempDir(), Listen: at[0], BootstrapExpect: 1, ClusterKey: key}
-	b := openJoining(t, key, "b", at[1], 1)
+func TestOtherClusterIsReported(t *testing.T) { bubble.Test(t, testOtherClusterIsReported) }
+
+func testOtherClusterIsReported(t *testing.T) {
+	h := newTestHost()
+	at := h.addresses(2)
+	cfg := Config{ID: "a", DataDir: t.TempDir(), Listen: at[0], BootstrapExpect: 1, Wiring: h.wiring()}
+	b := h.openJoining(t, nil, "b", at[1], 1)
 	a, err := Open(cfg)
 	require.NoError(t, err)
 	clustertest.Eventually(t, "two clusters", func() bool { return a.Health() == nil && b.Health() == nil })

@@ -20,11 +20,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // After a restore, a newly started leader accepts commands before it has applied its log and
 // learned of the grace period. They must not execute before the grace period ends.
-func TestGracePeriodAfterRestart(t *testing.T) {
+func TestGracePeriodAfterRestart(t *testing.T) { bubble.Test(t, testGracePeriodAfterRestart) }
+
+func testGracePeriodAfterRestart(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	old.open(old.leader(), lockapi.DefaultTTL)
 	var file bytes.Buffer
@@ -47,7 +50,9 @@ func TestGracePeriodAfterRestart(t *testing.T) {
 
 // A running cluster is restored. Its nodes become unready, and then ready again without any client
 // request.
-func TestReadyAfterGracePeriod(t *testing.T) {
+func TestReadyAfterGracePeriod(t *testing.T) { bubble.Test(t, testReadyAfterGracePeriod) }
+
+func testReadyAfterGracePeriod(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	old.open(old.leader(), time.Second)
 	w := newTestCluster(t, 1, nil)
@@ -83,7 +88,9 @@ func (w *testCluster) keyspaceRequest(p *testSession, r keyspace.Request) {
 
 // The node that restores a backup fails partway through. Nothing is granted until the rest is
 // restored.
-func TestInterruptedRestore(t *testing.T) {
+func TestInterruptedRestore(t *testing.T) { bubble.Test(t, testInterruptedRestore) }
+
+func testInterruptedRestore(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	p := old.open(old.leader(), lockapi.DefaultTTL)
 	old.keyspaceRequest(p, keyspace.Request{
@@ -112,7 +119,9 @@ func TestInterruptedRestore(t *testing.T) {
 }
 
 // A lease can last for centuries, which no restore waits for.
-func TestRestoreWithALongLease(t *testing.T) {
+func TestRestoreWithALongLease(t *testing.T) { bubble.Test(t, testRestoreWithALongLease) }
+
+func testRestoreWithALongLease(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	p := w.open(w.leader(), lockapi.DefaultTTL)
 	w.keyspaceRequest(p, keyspace.Request{Kind: keyspace.Grant, Lease: 1, TTL: keyspace.TTLMax})
@@ -123,7 +132,9 @@ func TestRestoreWithALongLease(t *testing.T) {
 }
 
 // A new cluster has its guarded names before its first client, which then waits for the Redis key.
-func TestBootstrapWithGuardedNames(t *testing.T) {
+func TestBootstrapWithGuardedNames(t *testing.T) { bubble.Test(t, testBootstrapWithGuardedNames) }
+
+func testBootstrapWithGuardedNames(t *testing.T) {
 	w := newTestCluster(t, 1, func(c *Config) { c.Guard = []string{"g/"} })
 	a := w.leader()
 	p := w.open(a, lockapi.DefaultTTL)
@@ -142,7 +153,9 @@ func TestBootstrapWithGuardedNames(t *testing.T) {
 
 // A client with a long TTL may have connected after the backup was saved. The operator passes that
 // TTL to the restore, and nothing is granted for that long.
-func TestLongestTTL(t *testing.T) {
+func TestLongestTTL(t *testing.T) { bubble.Test(t, testLongestTTL) }
+
+func testLongestTTL(t *testing.T) {
 	for _, longest := range []time.Duration{0, time.Second, 5 * time.Minute} {
 		want := max(longest, lockapi.DefaultTTL)
 		commands, done := backup.Recovery("", fsm.New(), admin.Restore{LongestTTL: longest})
@@ -159,6 +172,10 @@ func TestLongestTTL(t *testing.T) {
 
 // A leader that accepts no client's command still commits a verdict, which every node then has.
 func TestSupersedeWhileNothingIsGranted(t *testing.T) {
+	bubble.Test(t, testSupersedeWhileNothingIsGranted)
+}
+
+func testSupersedeWhileNothingIsGranted(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, other := w.leader(), member.NewClusterID(time.Now())
 	require.NoError(t, leader.awaitBackup(w.ctx()))

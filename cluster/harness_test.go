@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -25,20 +26,19 @@ import (
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport"
 )
 
 // testTimeout bounds every wait in a test. It is normally much longer than needed.
 const testTimeout = clustertest.Timeout
 
-// testHeartbeatTimeout is so long that the leader changes only if a test causes that, even on a
-// busy host. Killing the leader does not wait for it.
-const testHeartbeatTimeout = 4 * time.Second
-
-// A testCluster is a few nodes in this process, over real sockets on loopback.
+// A testCluster is a few nodes in this process, in virtual time.
 type testCluster struct {
 	t      testing.TB
 	dir    string
+	host   testHost
+	wiring wiring.Extras // of every node, apart from its port
 	key    []byte
 	expect int
 	tune   func(*Config)
@@ -68,7 +68,7 @@ type testNode struct {
 	gate         *gate
 	port         *transport.Port
 	stateMachine *testFSM
-	disk         sync.Mutex   // while locked, the node's log writes block
+	disk         bubble.Mutex // while locked, the node's log writes block
 	writing      atomic.Bool  // a write is blocked on disk
 	writeTime    atomic.Int64 // the node's measured latency in nanoseconds; 0 if unknown
 }
@@ -86,8 +86,8 @@ func (c *testNode) alterReport(r *placement.Report) {
 // A testFSM wraps the state machine of a node.
 type testFSM struct {
 	raft.FSM
-	mu    sync.Mutex  // while locked, the next entry blocks
-	waits atomic.Bool // an entry is blocked on mu
+	mu    bubble.Mutex // while locked, the next entry blocks
+	waits atomic.Bool  // an entry is blocked on mu
 	// alter may change an entry before it is applied.
 	alter atomic.Pointer[func(*raft.Log)]
 	// onRestore is called before a snapshot is restored, and delays it.
@@ -163,22 +163,30 @@ func (g *gate) breakAll() {
 	}
 }
 
-// newTestCluster starts a cluster of n nodes named a, b, c and so on. It marks the test as
-// parallel.
+// newTestCluster starts a cluster of n nodes named a, b, c and so on. Call it in a bubble.
 func newTestCluster(t testing.TB, n int, tune func(*Config)) *testCluster {
 	t.Helper()
 	return newTestClusterWith(t, n, tune, func(*testCluster) {})
 }
 
+// newRealCluster is newTestCluster with real sockets and in real time. Its heartbeat timeout is so
+// long that a busy host causes no election.
+func newRealCluster(t testing.TB, n int) *testCluster {
+	t.Helper()
+	return newTestClusterWith(t, n,
+		func(c *Config) { c.HeartbeatTimeout = 4 * time.Second },
+		func(w *testCluster) { w.wiring = wiring.Extras{Network: transport.TCP{}} })
+}
+
 // newTestClusterWith calls change before the nodes start.
 func newTestClusterWith(t testing.TB, n int, tune func(*Config), change func(*testCluster)) *testCluster {
 	t.Helper()
-	clustertest.Parallel(t)
 	w := &testCluster{
-		t: t, dir: t.TempDir(), key: make([]byte, 32), expect: n, tune: tune,
+		t: t, dir: t.TempDir(), host: newTestHost(), key: make([]byte, 32), expect: n, tune: tune,
 		nodes: make(map[string]*testNode), partitionOf: make(map[string]int),
 		blocked: make(map[transport.Kind]bool),
 	}
+	w.wiring = w.host.wiring()
 	rand.Read(w.key)
 	change(w)
 	t.Cleanup(w.close)
@@ -201,9 +209,13 @@ func newTestClusterWith(t testing.TB, n int, tune func(*Config), change func(*te
 	return w
 }
 
-// shortHeartbeat is for tests that wait for many heartbeat timeouts. They must tolerate an election
-// at any time.
-func shortHeartbeat(c *Config) { c.HeartbeatTimeout = 500 * time.Millisecond }
+// newNeighbor starts another cluster, of one node, with the same network and key.
+func (w *testCluster) newNeighbor(tune func(*Config)) *testCluster {
+	return newTestClusterWith(w.t, 1, tune, func(other *testCluster) {
+		other.host, other.wiring = w.host, w.wiring
+		other.key = w.key
+	})
+}
 
 func (w *testCluster) all() []*testNode {
 	w.mu.Lock()
@@ -221,18 +233,10 @@ func (w *testCluster) all() []*testNode {
 func (w *testCluster) listen(id string) {
 	w.t.Helper()
 	c := w.nodes[id]
-	address := c.address
-	if address == "" {
-		address = "127.0.0.1:0"
-	}
-	var l net.Listener
-	var err error
-	w.until("the port to be free", func() bool { // an outgoing connection may use it
-		l, err = net.Listen("tcp", address)
-		return err == nil
-	})
+	l, err := w.wiring.Network.Listen(cmp.Or(c.address, "127.0.0.1:0"))
+	require.NoError(w.t, err)
 	c.gate = &gate{Listener: l, open: make(map[net.Conn]struct{})}
-	c.port = transport.NewPort(c.gate, transport.Options{})
+	c.port = transport.NewPort(c.gate, transport.Options{Network: w.wiring.Network})
 	c.address = l.Addr().String()
 }
 
@@ -241,9 +245,9 @@ func (w *testCluster) start(id string) {
 	w.t.Helper()
 	c := w.nodes[id]
 	cfg := Config{
-		ID: id, DataDir: filepath.Join(w.dir, id), Wiring: wiring.Extras{Port: c.port}, ClusterKey: w.key,
-		BootstrapExpect: w.expect, HeartbeatTimeout: testHeartbeatTimeout,
+		ID: id, DataDir: filepath.Join(w.dir, id), Wiring: w.wiring, ClusterKey: w.key, BootstrapExpect: w.expect,
 	}
+	cfg.Wiring.Port = c.port
 	if os.Getenv("LOCKD_TEST_LOG") != "" {
 		cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("at", id)
 	}
@@ -258,8 +262,7 @@ func (w *testCluster) start(id string) {
 		w.prepare(c)
 	}
 	n, err := openNode(cfg, testHooks{
-		alterReport:  c.alterReport,
-		writeTimeout: testTimeout, oldAddressTimeout: testTimeout, inboxBytes: w.inboxBytes, knows: w.knows,
+		alterReport: c.alterReport, inboxBytes: w.inboxBytes, knows: w.knows,
 		digestEvery: 100 * time.Millisecond, wallClock: w.clockOf(id), verifySnapshot: w.verifySnapshot,
 		refuseStream: func(kind transport.Kind, peer string) bool {
 			w.mu.Lock()

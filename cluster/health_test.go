@@ -12,12 +12,15 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 // Any node can report the health of all. A node that is down is reported as such, and the rest
 // still respond.
-func TestHealth(t *testing.T) {
+func TestHealth(t *testing.T) { bubble.Test(t, testHealth) }
+
+func testHealth(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	down := 0
@@ -50,7 +53,9 @@ func TestHealth(t *testing.T) {
 }
 
 // Look uses the current time, even when no entries arrive.
-func TestLook(t *testing.T) {
+func TestLook(t *testing.T) { bubble.Test(t, testLook) }
+
+func testLook(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	p := w.open(w.leader(), time.Hour)
 	w.do(w.leader(), p.acquire("a", 0))
@@ -70,7 +75,9 @@ func TestLook(t *testing.T) {
 }
 
 // A node that serves clients still reports a problem as its reason to wait.
-func TestHealthHasTheNodesProblem(t *testing.T) {
+func TestHealthHasTheNodesProblem(t *testing.T) { bubble.Test(t, testHealthHasTheNodesProblem) }
+
+func testHealthHasTheNodesProblem(t *testing.T) {
 	w := newTestCluster(t, 1, func(c *Config) {
 		c.Wiring.NextStart = func() error { return errors.New("bad file") }
 	})

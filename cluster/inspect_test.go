@@ -14,10 +14,13 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // No kind of local read returns a state that is disputed, or that belongs to a failed node.
-func TestUntrustedStateIsNotRead(t *testing.T) {
+func TestUntrustedStateIsNotRead(t *testing.T) { bubble.Test(t, testUntrustedStateIsNotRead) }
+
+func testUntrustedStateIsNotRead(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	require.NoError(t, n.Abort()) // so that the mismatch is not resolved
@@ -51,7 +54,9 @@ func TestUntrustedStateIsNotRead(t *testing.T) {
 }
 
 // Reads that must be current fail without a leader, instead of using the local state.
-func TestCurrentReadsNeedALeader(t *testing.T) {
+func TestCurrentReadsNeedALeader(t *testing.T) { bubble.Test(t, testCurrentReadsNeedALeader) }
+
+func testCurrentReadsNeedALeader(t *testing.T) {
 	n := openEmpty(t, Config{})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -70,7 +75,9 @@ func TestCurrentReadsNeedALeader(t *testing.T) {
 }
 
 // A digest of zero would look like a diverged state.
-func TestUnknownDigestIsRefused(t *testing.T) {
+func TestUnknownDigestIsRefused(t *testing.T) { bubble.Test(t, testUnknownDigestIsRefused) }
+
+func testUnknownDigestIsRefused(t *testing.T) {
 	q := peers.Request{Kind: peers.RequestDigest, Check: fsm.Check{Index: 9}}
 	r := openEmpty(t, Config{}).respond(t.Context(), member.Ref{ID: "b"}, q)
 	assert.Equal(t, peers.RefusedUnavailable, r.Refusal.Code, "refusal")

@@ -8,13 +8,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // One voter is down, and another takes longer than a lease to install a snapshot. The leader must
 // stay the leader.
 func TestLeaderStaysWhileAFollowerInstallsASnapshot(t *testing.T) {
-	kit.Large(t)
+	bubble.Test(t, testLeaderStaysWhileAFollowerInstallsASnapshot)
+}
+
+func testLeaderStaysWhileAFollowerInstallsASnapshot(t *testing.T) {
 	w, leader, behind, p := newLaggingCluster(t)
 	require.NoError(t, leader.raft.Snapshot().Error())
 	installs, over := make(chan struct{}, 10), make(chan struct{})

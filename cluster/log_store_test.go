@@ -8,14 +8,16 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A directory keeps its locks for an offline backup and for a restart, but only with its own store.
 //
 //fault:other-log-store-accepted
 func TestDirectoryKeepsItsLogStore(t *testing.T) {
+	t.Parallel()
 	for own, other := range map[LogStore]LogStore{LogStoreWAL: LogStoreBoltDB, LogStoreBoltDB: ""} {
-		t.Run(string(own), func(t *testing.T) {
+		bubble.Run(t, string(own), func(t *testing.T) {
 			w := newTestCluster(t, 1, func(c *Config) { c.LogStore = own })
 			a := w.leader()
 			p := w.open(a, 1000*testTimeout)
@@ -25,7 +27,7 @@ func TestDirectoryKeepsItsLogStore(t *testing.T) {
 
 			dir := filepath.Join(w.dir, a.id)
 			before := filesIn(t, dir)
-			_, err := Open(Config{ID: a.id, DataDir: dir, Listen: "127.0.0.1:0", LogStore: other})
+			_, err := Open(Config{ID: a.id, DataDir: dir, Listen: "127.0.0.1:0", LogStore: other, Wiring: w.wiring})
 			require.ErrorContains(t, err, "set log-store to "+string(own))
 			require.NotErrorIs(t, err, failure.ErrDamaged)
 			if filesIn(t, dir) != before {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// The tests mostly wait. With one for each of two CPUs, they come close to go test's timeout.
+	// The clauses of the backend's contract run in real time, and mostly wait.
 	_ = flag.Set("test.parallel", "8") // never fails; the command line overrides it
 	leaktest.Main(m)
 }

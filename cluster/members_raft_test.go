@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // These tests cover mistakes that Raft itself would make, or would allow, during membership
@@ -22,8 +23,10 @@ import (
 
 // An entry is on two of three nodes. One of them loses its disk, the other stops, and the third,
 // which lacks the entry, returns. Raft would elect it with the wiped node's vote.
-func TestWipedNodeHasNoVote(t *testing.T) {
-	w := newTestCluster(t, 3, shortHeartbeat)
+func TestWipedNodeHasNoVote(t *testing.T) { bubble.Test(t, testWipedNodeHasNoVote) }
+
+func testWipedNodeHasNoVote(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
 	a := w.leader()
 	others := slices.DeleteFunc(w.all(), func(n *testNode) bool { return n == a })
 	b, late := others[0], others[1]
@@ -52,7 +55,9 @@ func TestWipedNodeHasNoVote(t *testing.T) {
 }
 
 // A node that was removed while it was down would campaign forever.
-func TestRemovedWhileDown(t *testing.T) {
+func TestRemovedWhileDown(t *testing.T) { bubble.Test(t, testRemovedWhileDown) }
+
+func testRemovedWhileDown(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	c := w.follower()
 	w.kill(c)
@@ -63,7 +68,9 @@ func TestRemovedWhileDown(t *testing.T) {
 }
 
 // A single node would commit a second voter that does not exist, and lose quorum permanently.
-func TestGrowFromOneNode(t *testing.T) {
+func TestGrowFromOneNode(t *testing.T) { bubble.Test(t, testGrowFromOneNode) }
+
+func testGrowFromOneNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
 	ctx, cancel := context.WithCancel(t.Context())

@@ -9,11 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A node with a new ID gets a dead member's address. Both are members until the dead one is
 // removed, and the new one's responses never count for the dead one.
-func TestJoinAtADeadMembersAddress(t *testing.T) {
+func TestJoinAtADeadMembersAddress(t *testing.T) { bubble.Test(t, testJoinAtADeadMembersAddress) }
+
+func testJoinAtADeadMembersAddress(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, dead := w.leaderAndFollower()
 	w.kill(dead)
@@ -43,7 +46,9 @@ func TestJoinAtADeadMembersAddress(t *testing.T) {
 }
 
 // Several callers promote one node while the log grows. All succeed, even one that comes last.
-func TestConcurrentPromotions(t *testing.T) {
+func TestConcurrentPromotions(t *testing.T) { bubble.Test(t, testConcurrentPromotions) }
+
+func testConcurrentPromotions(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	added := w.add("d")
 	leader, follower := w.leaderAndFollower()

@@ -25,7 +25,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit"
-	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // add starts a node that finds the cluster and waits to be added.
@@ -68,8 +68,9 @@ func (w *testCluster) mustChange(at *testNode, c admin.MemberChange) {
 
 // All three nodes are replaced in turn, each through a different node, while locks are being
 // acquired.
-func TestReplaceAllMembers(t *testing.T) {
-	kit.Large(t)
+func TestReplaceAllMembers(t *testing.T) { bubble.Test(t, testReplaceAllMembers) }
+
+func testReplaceAllMembers(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	for _, c := range []struct{ old, id string }{{"a", "d"}, {"b", "e"}, {"c", "f"}} {
 		added := w.add(c.id)
@@ -108,7 +109,9 @@ func (w *testCluster) replaceWiped(c *testNode) {
 
 // One command readmits a wiped node under its old ID. The node can start before the command or
 // while the command is waiting for it.
-func TestReplaceWipedMember(t *testing.T) {
+func TestReplaceWipedMember(t *testing.T) { bubble.Test(t, testReplaceWipedMember) }
+
+func testReplaceWipedMember(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	for _, before := range []bool{true, false} {
 		c := w.follower()
@@ -143,7 +146,9 @@ func TestReplaceWipedMember(t *testing.T) {
 }
 
 // A leader that is asked to remove itself responds before it stops.
-func TestLeaderRemovesItself(t *testing.T) {
+func TestLeaderRemovesItself(t *testing.T) { bubble.Test(t, testLeaderRemovesItself) }
+
+func testLeaderRemovesItself(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader := w.leader()
 	w.mustChange(leader, admin.MemberChange{Action: admin.RemoveMember, ID: leader.id})
@@ -156,6 +161,10 @@ func TestLeaderRemovesItself(t *testing.T) {
 // A node was down while another was wiped, readmitted and elected. It must accept that leader, not
 // stop it.
 func TestLeaderIsNewToANodeThatWasDown(t *testing.T) {
+	bubble.Test(t, testLeaderIsNewToANodeThatWasDown)
+}
+
+func testLeaderIsNewToANodeThatWasDown(t *testing.T) {
 	w := newTestCluster(t, 5, nil)
 	followers := w.others(w.leader())
 	down, wiped := followers[0], followers[1]
@@ -172,7 +181,9 @@ func TestLeaderIsNewToANodeThatWasDown(t *testing.T) {
 }
 
 // A non-voter serves clients, and can be promoted and demoted.
-func TestNonVoter(t *testing.T) {
+func TestNonVoter(t *testing.T) { bubble.Test(t, testNonVoter) }
+
+func testNonVoter(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	d := w.add("d")
 	w.mustChange(w.leader(), admin.MemberChange{Action: admin.AddMember, ID: "d", Address: d.address, NonVoter: true})
@@ -191,9 +202,11 @@ func TestNonVoter(t *testing.T) {
 }
 
 // A change that is invalid or would lose quorum is rejected without effect.
-func TestRefusedChanges(t *testing.T) {
+func TestRefusedChanges(t *testing.T) { bubble.Test(t, testRefusedChanges) }
+
+func testRefusedChanges(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
-	other := newTestClusterWith(t, 1, nil, func(o *testCluster) { o.key = w.key })
+	other := w.newNeighbor(nil)
 	b := w.follower()
 	w.kill(b)
 	leader := w.leader()
@@ -229,7 +242,9 @@ func TestRefusedChanges(t *testing.T) {
 
 // A member responds, but its disk is hung. Without the third node nothing could be committed, not
 // even that node's return.
-func TestMemberThatIsNeededStays(t *testing.T) {
+func TestMemberThatIsNeededStays(t *testing.T) { bubble.Test(t, testMemberThatIsNeededStays) }
+
+func testMemberThatIsNeededStays(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, slow := w.withStuckDisk()
 	for _, m := range leader.members.Nodes() {
@@ -254,7 +269,9 @@ func TestMemberThatIsNeededStays(t *testing.T) {
 
 // A backup carries a lost cluster's counters over to a new one, which grants nothing while clients
 // may still consider their old leases valid. A cluster in use cannot be restored.
-func TestBackup(t *testing.T) {
+func TestBackup(t *testing.T) { bubble.Test(t, testBackup) }
+
+func testBackup(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	p := old.open(old.leader(), lockapi.DefaultTTL)
 	before := old.do(old.leader(), p.acquire("x", 0))
@@ -297,15 +314,17 @@ func TestBackup(t *testing.T) {
 
 // An operator adds an initial member as a non-voter before the bootstrap node has added it. No
 // client is served while there is only one voter.
-func TestInitialMemberAsNonVoter(t *testing.T) {
-	at := []string{porttest.Address(t), porttest.Address(t), porttest.Address(t)}
-	key := porttest.ClusterKey()
-	a := openJoining(t, key, "a", at[0], 3)
+func TestInitialMemberAsNonVoter(t *testing.T) { bubble.Test(t, testInitialMemberAsNonVoter) }
+
+func testInitialMemberAsNonVoter(t *testing.T) {
+	h := newTestHost()
+	at := h.addresses(3)
+	a := h.openJoining(t, nil, "a", at[0], 3)
 	if _, taken := a.members.Lock.Acquire(api.Nonce{Hi: 1}, "the operator's change", a.now()); !taken {
 		t.Fatal("no turn")
 	}
-	b := openJoining(t, key, "b", at[1], 3, at[0])
-	c := openJoining(t, key, "c", at[2], 3, at[0])
+	b := h.openJoining(t, nil, "b", at[1], 3, at[0])
+	c := h.openJoining(t, nil, "c", at[2], 3, at[0])
 	clustertest.Eventually(t, "a to wait for the operator", func() bool {
 		return strings.Contains(a.driver.Status(), "the operator's change")
 	})
@@ -331,7 +350,7 @@ func TestInitialMemberAsNonVoter(t *testing.T) {
 	assert.Contains(t, refusal.Reason, "already a member", "the leader confirmed a non-voter")
 
 	// With a quorum of voters, the bootstrap ends, and leaves b to the operator.
-	c, err := openNode(c.cfg, testHooks{writeTimeout: testTimeout})
+	c, err := Open(c.cfg)
 	require.NoError(t, err)
 	defer func() { assert.NoError(t, c.Abort()) }()
 	clustertest.Eventually(t, "the bootstrap to end", func() bool { return len(a.identity.Record().InitialMembers) == 0 })

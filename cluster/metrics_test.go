@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 func TestHistogram(t *testing.T) {
@@ -42,7 +43,9 @@ func resent(m admin.Metrics) uint64 {
 	return m.ResentRoute + m.ResentRefused + m.ResentSilence + m.ResentSnapshot
 }
 
-func TestMetrics(t *testing.T) {
+func TestMetrics(t *testing.T) { bubble.Test(t, testMetrics) }
+
+func testMetrics(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	holder, waiter := w.open(leader, time.Minute), w.open(follower, time.Minute)
@@ -88,6 +91,12 @@ func TestMetrics(t *testing.T) {
 		f.Commands[api.OpAcquire] < m.Commands[api.OpAcquire] || f.Sessions != 2 || f.CommitIndex < f.AppliedIndex {
 		t.Errorf("the follower's: %+v", f)
 	}
+}
+
+// In virtual time, a snapshot would pause nothing.
+func TestSnapshotMetrics(t *testing.T) {
+	t.Parallel()
+	leader := newRealCluster(t, 1).leader()
 	require.NoError(t, leader.raft.Snapshot().Error())
 	if m := leader.Metrics(); m.SnapshotsTaken != 1 || m.ApplyPauseMax == 0 {
 		t.Errorf("%d snapshots, a pause of %v", m.SnapshotsTaken, m.ApplyPauseMax)
@@ -95,7 +104,9 @@ func TestMetrics(t *testing.T) {
 }
 
 // A recall counts once, however often a renewal resends it.
-func TestRecallMetrics(t *testing.T) {
+func TestRecallMetrics(t *testing.T) { bubble.Test(t, testRecallMetrics) }
+
+func testRecallMetrics(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	holder, waiter := w.open(n, time.Minute), w.open(n, time.Minute)
@@ -114,6 +125,10 @@ func TestRecallMetrics(t *testing.T) {
 
 // Each count of the state machine appears in the metric of the same name.
 func TestMetricsHaveTheMachinesCounts(t *testing.T) {
+	bubble.Test(t, testMetricsHaveTheMachinesCounts)
+}
+
+func testMetricsHaveTheMachinesCounts(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	a := w.agentAt(n)
@@ -137,14 +152,18 @@ func TestMetricsHaveTheMachinesCounts(t *testing.T) {
 	require.Positive(t, metrics.EntryStepsMax, "no entry has a cost")
 }
 
-func TestAttachedSessionsAreCounted(t *testing.T) {
+func TestAttachedSessionsAreCounted(t *testing.T) { bubble.Test(t, testAttachedSessionsAreCounted) }
+
+func testAttachedSessionsAreCounted(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	w.open(n, time.Hour).attach(n, w.ctx(), 1)
 	assert.Equal(t, 1, n.Metrics().Attached, "attached")
 }
 
-func TestPendingCommandsAreCounted(t *testing.T) {
+func TestPendingCommandsAreCounted(t *testing.T) { bubble.Test(t, testPendingCommandsAreCounted) }
+
+func testPendingCommandsAreCounted(t *testing.T) {
 	n := openEmpty(t, Config{})
 	n.internal().Submit(*clustertest.Release(1, 1), func(api.Key, api.Result, error) {})
 	if m := n.internal().Metrics(); m.Pending != 1 || m.Ready || m.Leader {

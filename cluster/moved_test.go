@@ -13,7 +13,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // move restarts a node at another address after it was killed.
@@ -52,7 +52,9 @@ func (w *testCluster) grants(c *testNode) {
 	w.do(c, p.release(r.Grant))
 }
 
-func TestMemberMoves(t *testing.T) {
+func TestMemberMoves(t *testing.T) { bubble.Test(t, testMemberMoves) }
+
+func testMemberMoves(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	for _, c := range []*testNode{follower, leader} {
@@ -78,7 +80,9 @@ func TestMemberMoves(t *testing.T) {
 
 // Each node moves to the former address of another. In between, two members have the same address,
 // and there is no leader.
-func TestAllMembersMove(t *testing.T) {
+func TestAllMembersMove(t *testing.T) { bubble.Test(t, testAllMembersMove) }
+
+func testAllMembersMove(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	w.leader()
 	at := map[string]string{}
@@ -114,7 +118,9 @@ func TestAllMembersMove(t *testing.T) {
 
 // A node at another address may run on a copy. Without confirmation it is refused by a leader, and
 // also by nodes that have moved without confirmation themselves.
-func TestMoveWithoutConfirmation(t *testing.T) {
+func TestMoveWithoutConfirmation(t *testing.T) { bubble.Test(t, testMoveWithoutConfirmation) }
+
+func testMoveWithoutConfirmation(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	c := w.follower()
 	w.kill(c)
@@ -162,15 +168,17 @@ func (w *testCluster) copyOf(c *testNode) string {
 
 // A copy of a cluster's only node does not start while that node runs, since no other node would
 // refuse it.
-func TestCopyOfAClusterOfOne(t *testing.T) {
+func TestCopyOfAClusterOfOne(t *testing.T) { bubble.Test(t, testCopyOfAClusterOfOne) }
+
+func testCopyOfAClusterOfOne(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
 	w.grants(a)
 	for _, confirmed := range []bool{false, true} {
-		n, err := openNode(Config{
-			ID: "a", DataDir: w.copyOf(a), Listen: porttest.Address(t), ClusterKey: w.key, BootstrapExpect: 1,
-			Moved: confirmed,
-		}, testHooks{oldAddressTimeout: testTimeout})
+		n, err := Open(Config{
+			ID: "a", DataDir: w.copyOf(a), Listen: w.host.Address(), ClusterKey: w.key, BootstrapExpect: 1,
+			Moved: confirmed, Wiring: w.wiring,
+		})
 		if err == nil {
 			_ = n.Abort()
 		}
@@ -199,7 +207,9 @@ func (w *testCluster) startCopy(c *testNode, confirmed bool) *testNode {
 }
 
 // The confirmation is false: the original process still runs, and is found at its address.
-func TestMoveWithFalseConfirmation(t *testing.T) {
+func TestMoveWithFalseConfirmation(t *testing.T) { bubble.Test(t, testMoveWithFalseConfirmation) }
+
+func testMoveWithFalseConfirmation(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	c := w.follower()
 	w.wantStoppedBecause(w.startCopy(c, false), "--moved")
@@ -211,6 +221,10 @@ func TestMoveWithFalseConfirmation(t *testing.T) {
 // The original process cannot be reached when the move is confirmed. It stops as soon as it talks
 // to any other node.
 func TestProcessAtTheOldAddressStops(t *testing.T) {
+	bubble.Test(t, testProcessAtTheOldAddressStops)
+}
+
+func testProcessAtTheOldAddressStops(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	c := w.follower()
 	c.port.Close()
@@ -224,7 +238,9 @@ func TestProcessAtTheOldAddressStops(t *testing.T) {
 // A member that was down while another moved knows only the old address. It must not stop the
 // member at the new address. A process that still runs at the old address, or on an older copy,
 // must not benefit from that.
-func TestMoveIsKnownLater(t *testing.T) {
+func TestMoveIsKnownLater(t *testing.T) { bubble.Test(t, testMoveIsKnownLater) }
+
+func testMoveIsKnownLater(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	w.leader()
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]

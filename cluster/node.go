@@ -28,11 +28,11 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/abspath"
-	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/internal/logging/outage"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving"
@@ -111,7 +111,7 @@ type Node struct {
 func Open(cfg Config) (*Node, error) { return openNode(cfg, testHooks{}) }
 
 // Backend returns the node as a backend, for lockapi.New. Closing it is [Node.Abort].
-func (n *Node) Backend() backend.Backend { return n.internal() }
+func (n *Node) Backend() backend.Backend { return session.WithClock(n.internal(), n.cfg.Wiring.Clock) }
 
 // Admin returns the node's status, metrics and operator actions. Package admin is not stable.
 func (n *Node) Admin() admin.Node { return n.internal() }
@@ -130,12 +130,6 @@ func (n *Node) internal() internalNode { return internalNode{n} }
 type testHooks struct {
 	// refuseStream selects incoming streams to close.
 	refuseStream func(kind transport.Kind, peer string) bool
-	// writeTimeout overrides the disk write timeout, which a short heartbeat timeout would make too
-	// short for a busy disk.
-	writeTimeout time.Duration
-	// oldAddressTimeout is how long to wait for a response from a moved member's old address. 0 is
-	// the default.
-	oldAddressTimeout time.Duration
 	// wrapFSM wraps the state machine that is passed to Raft.
 	wrapFSM func(raft.FSM) raft.FSM
 	// onLogWrite is called synchronously after each log write.
@@ -163,7 +157,7 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	}
 	cfg = cfg.withDefaults()
 	n := &Node{
-		cfg: cfg, hooks: hooks, startedAt: time.Now(), unslewed: bootclock.Unslewed(), port: cfg.Wiring.Port,
+		cfg: cfg, hooks: hooks, startedAt: time.Now(), unslewed: cfg.Wiring.LeaderClock(), port: cfg.Wiring.Port,
 		leadershipChanges: make(chan bool), opened: make(chan struct{}), raftStopped: make(chan struct{}),
 		done: make(chan struct{}), firstCaughtUp: make(chan struct{}), incarnation: newIncarnation(cfg.ID),
 	}

@@ -23,11 +23,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 )
 
 // A read at any node shows everything that was acknowledged before the read began.
-func TestInspectIsLinearizable(t *testing.T) {
+func TestInspectIsLinearizable(t *testing.T) { bubble.Test(t, testInspectIsLinearizable) }
+
+func testInspectIsLinearizable(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	ctx := w.ctx()
 	p := w.open(w.leader(), time.Minute)
@@ -93,7 +96,9 @@ func TestReadsShareRounds(t *testing.T) {
 	})
 }
 
-func TestStatus(t *testing.T) {
+func TestStatus(t *testing.T) { bubble.Test(t, testStatus) }
+
+func testStatus(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	for _, c := range w.all() {
 		w.until("all nodes to be alive at "+c.id, func() bool {
@@ -127,7 +132,9 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-func TestTransferMovesTheLeadership(t *testing.T) {
+func TestTransferMovesTheLeadership(t *testing.T) { bubble.Test(t, testTransferMovesTheLeadership) }
+
+func testTransferMovesTheLeadership(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	p := w.open(w.leader(), time.Minute)
 	var old *testNode
@@ -152,17 +159,21 @@ func TestTransferMovesTheLeadership(t *testing.T) {
 	w.until("a transfer from who does not lead", func() bool { return old.Transfer(ctx) == nil })
 }
 
-func TestTransferToANamedNode(t *testing.T) {
+func TestTransferToANamedNode(t *testing.T) { bubble.Test(t, testTransferToANamedNode) }
+
+func testTransferToANamedNode(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	for _, to := range w.all() {
-		w.until("node "+to.id+" to lead", func() bool { // on a busy host, another node can win
+		w.until("node "+to.id+" to lead", func() bool { // another node can win
 			_, _ = w.change(to, admin.MemberChange{Action: admin.TransferLeadership, ID: to.id})
 			return w.leader() == to
 		})
 	}
 }
 
-func TestReadyNeedsALeader(t *testing.T) {
+func TestReadyNeedsALeader(t *testing.T) { bubble.Test(t, testReadyNeedsALeader) }
+
+func testReadyNeedsALeader(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	alone := w.follower()
 	for _, c := range w.all() {
@@ -185,7 +196,9 @@ func (c *testNode) hasNoRoute() bool {
 	return id == "" && c.pending.Route() == nil
 }
 
-func TestCloseFailsWaitingCallers(t *testing.T) {
+func TestCloseFailsWaitingCallers(t *testing.T) { bubble.Test(t, testCloseFailsWaitingCallers) }
+
+func testCloseFailsWaitingCallers(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	alone := w.follower()
 	p := w.open(w.leader(), time.Minute)
@@ -208,7 +221,9 @@ func TestCloseFailsWaitingCallers(t *testing.T) {
 }
 
 // A restarted node restores its state from its snapshot and its log.
-func TestRestartFromSnapshot(t *testing.T) {
+func TestRestartFromSnapshot(t *testing.T) { bubble.Test(t, testRestartFromSnapshot) }
+
+func testRestartFromSnapshot(t *testing.T) {
 	w := newTestCluster(t, 1, func(c *Config) { c.SnapshotBytes = 4 << 10; c.TrailingLogs = 1 })
 	c := w.leader()
 	p := w.open(c, time.Minute)
@@ -231,7 +246,9 @@ func TestRestartFromSnapshot(t *testing.T) {
 }
 
 // A malformed command is not sent.
-func TestMalformedCommandIsNotSent(t *testing.T) {
+func TestMalformedCommandIsNotSent(t *testing.T) { bubble.Test(t, testMalformedCommandIsNotSent) }
+
+func testMalformedCommandIsNotSent(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	c := w.leader()
 	before := c.machine.Facts().Applied

@@ -15,10 +15,13 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A forced release that names a session or a token spares any other holder.
-func TestForceReleaseIsConditional(t *testing.T) {
+func TestForceReleaseIsConditional(t *testing.T) { bubble.Test(t, testForceReleaseIsConditional) }
+
+func testForceReleaseIsConditional(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	other, held := w.grant("other"), w.grant("x")
 	force := func(of api.SessionID, token api.Token) (forced admin.Forced) {
@@ -34,7 +37,9 @@ func TestForceReleaseIsConditional(t *testing.T) {
 	assert.Equal(t, admin.Forced{Grants: 1, Token: held.Token}, force(held.Session, held.Token), "the holder")
 }
 
-func TestBackupsNameTheirOrigin(t *testing.T) {
+func TestBackupsNameTheirOrigin(t *testing.T) { bubble.Test(t, testBackupsNameTheirOrigin) }
+
+func testBackupsNameTheirOrigin(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	online, offline := bytes.NewBuffer(w.save(n)), new(bytes.Buffer)
@@ -50,7 +55,9 @@ func TestBackupsNameTheirOrigin(t *testing.T) {
 	}
 }
 
-func TestInvalidRestoresAreNotSent(t *testing.T) {
+func TestInvalidRestoresAreNotSent(t *testing.T) { bubble.Test(t, testInvalidRestoresAreNotSent) }
+
+func testInvalidRestoresAreNotSent(t *testing.T) {
 	n := openEmpty(t, Config{})
 	require.NoError(t, n.Abort())
 	for what, o := range map[string]admin.Restore{

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
 
@@ -34,6 +35,10 @@ func (a *submission) wantStatus(what string, status api.Status) api.Result {
 // stays withdrawn, and what was refused stays refused, though it would succeed now. Commands from
 // an ended or a fenced session have no effect.
 func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
+	bubble.Test(t, testDelayedCommandsOfAPartitionedNode)
+}
+
+func testDelayedCommandsOfAPartitionedNode(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, cutOff := w.leaderAndFollower()
 	p, q, taken := w.open(leader, time.Minute), w.open(leader, time.Minute), w.open(leader, time.Minute)
@@ -84,7 +89,9 @@ func TestDelayedCommandsOfAPartitionedNode(t *testing.T) {
 // the session's node has died and it later attaches elsewhere; in the other its node installs a
 // snapshot and so skips the entry with the event. In both cases the session must be notified of the
 // loss, so that two sessions never consider themselves the holder.
-func TestLossIsReportedAfterAttach(t *testing.T) {
+func TestLossIsReportedAfterAttach(t *testing.T) { bubble.Test(t, testLossIsReportedAfterAttach) }
+
+func testLossIsReportedAfterAttach(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) { c.TrailingLogs = 1 })
 	leader, cutOff := w.leaderAndFollower()
 	var dies *testNode

@@ -32,7 +32,7 @@ func (n *Node) open() error {
 	if err := n.openPort(); err != nil {
 		return err
 	}
-	writeTimeout := cmp.Or(n.hooks.writeTimeout, storage.WriteTimeout(n.cfg.HeartbeatTimeout))
+	writeTimeout := storage.WriteTimeout(n.cfg.HeartbeatTimeout)
 	if err := n.openDisk(writeTimeout); err != nil {
 		return err
 	}
@@ -42,8 +42,8 @@ func (n *Node) open() error {
 
 func (n *Node) openPort() (err error) {
 	if n.port == nil {
-		if n.port, err = transport.Listen(n.cfg.Listen,
-			transport.Options{Logger: n.cfg.Logger, Credentials: n.cfg.Credentials}); err != nil {
+		options := transport.Options{Logger: n.cfg.Logger, Credentials: n.cfg.Credentials, Network: n.cfg.Wiring.Network}
+		if n.port, err = transport.Listen(n.cfg.Listen, options); err != nil {
 			return fmt.Errorf("cluster: %w", err)
 		}
 		n.closers = append(n.closers, n.port.Close)
@@ -89,8 +89,8 @@ func (n *Node) createParts(writeTimeout time.Duration) {
 	})
 	n.peers = peers.New(peers.Options{
 		Identity: n.identity, Address: n.address, Key: n.cfg.ClusterKey, Credentials: n.port.Credentials(),
-		MaxLevel: n.hooks.knows, Level: n.machine.Level, OldAddressTimeout: n.hooks.oldAddressTimeout,
-		Members: &n.table, Moved: n.cfg.Moved, Unconfirmed: n.dir.unconfirmed, WallClock: n.hooks.wallClock,
+		Network: n.port.Network(), Members: &n.table, MaxLevel: n.hooks.knows, Level: n.machine.Level,
+		Moved: n.cfg.Moved, Unconfirmed: n.dir.unconfirmed, WallClock: n.hooks.wallClock,
 		CloseStreams: func(of member.Ref, except api.Nonce) { n.raftTransport.CloseStreams(of, except) }, Fail: n.refused,
 		Sighted: func(c member.ClusterID) { n.driver.Sighted(c) }, Logger: n.cfg.Logger,
 	})

@@ -12,16 +12,16 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
-// openEmpty starts a node that belongs to no cluster. It marks the test as parallel.
+// openEmpty starts a node that belongs to no cluster.
 func openEmpty(t *testing.T, c Config) *Node {
 	t.Helper()
-	clustertest.Parallel(t)
 	c.ID, c.DataDir = "empty", t.TempDir()
 	c.Listen = "127.0.0.1:0"
+	c.Wiring.Network, c.Wiring.Clock = newTestHost(), bubble.Clock
 	n, err := Open(c)
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, n.Abort()) })
@@ -40,6 +40,10 @@ func wantAllSet(t *testing.T, value any, optional ...string) {
 
 // Most options of a node's components can be omitted, which silently disables a feature.
 func TestConfigReachesEveryComponent(t *testing.T) {
+	bubble.Test(t, testConfigReachesEveryComponent)
+}
+
+func testConfigReachesEveryComponent(t *testing.T) {
 	n := openEmpty(t, Config{
 		Join: []string{"127.0.0.1:2"}, Moved: true, ClusterKey: make([]byte, 16),
 		BootstrapExpect: 1, BootstrapAlone: true, AwaitBackup: true, HeartbeatTimeout: time.Minute,
@@ -84,6 +88,10 @@ func (f failedProposal) Error() error { return f.err }
 
 // The proposer retries only the entries that are marked as refused.
 func TestRefusedProposalsAreMarkedAndCounted(t *testing.T) {
+	bubble.Test(t, testRefusedProposalsAreMarkedAndCounted)
+}
+
+func testRefusedProposalsAreMarkedAndCounted(t *testing.T) {
 	n := openEmpty(t, Config{})
 	for cause, refused := range map[error]bool{raft.ErrEnqueueTimeout: true, raft.ErrLeadershipLost: false} {
 		_, err := n.committed(time.Now(), failedProposal{err: cause})
@@ -93,7 +101,9 @@ func TestRefusedProposalsAreMarkedAndCounted(t *testing.T) {
 	assert.EqualValues(t, 1, n.internal().Metrics().ProposalsRefused, "refused proposals")
 }
 
-func TestWriteTimeIsReported(t *testing.T) {
+func TestWriteTimeIsReported(t *testing.T) { bubble.Test(t, testWriteTimeIsReported) }
+
+func testWriteTimeIsReported(t *testing.T) {
 	n := openEmpty(t, Config{})
 	for range writesMeasured {
 		n.observeWrite(time.Millisecond)

@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // awaitReports waits until a node knows every voter's links and write time, and could transfer
@@ -29,7 +30,9 @@ func (w *testCluster) awaitReports(at *testNode) {
 
 // A leader's disk becomes slow. Leadership moves, but not during a membership change. The next
 // leader's disk does the same, so the move is undone, and every voter learns of the backoff.
-func TestSlowDiskDoesNotLead(t *testing.T) {
+func TestSlowDiskDoesNotLead(t *testing.T) { bubble.Test(t, testSlowDiskDoesNotLead) }
+
+func testSlowDiskDoesNotLead(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	first := w.leader()
 	w.awaitReports(first)
@@ -51,7 +54,9 @@ func TestSlowDiskDoesNotLead(t *testing.T) {
 }
 
 // The successor is the best-placed voter, although its ID sorts last.
-func TestTransferPicksTheBestPlaced(t *testing.T) {
+func TestTransferPicksTheBestPlaced(t *testing.T) { bubble.Test(t, testTransferPicksTheBestPlaced) }
+
+func testTransferPicksTheBestPlaced(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader := w.leader()
 	w.awaitReports(leader)
@@ -67,7 +72,9 @@ func TestTransferPicksTheBestPlaced(t *testing.T) {
 	assert.Equal(t, successors[1].ID, w.leader().id, "the leader")
 }
 
-func TestPreferredVoterLeads(t *testing.T) {
+func TestPreferredVoterLeads(t *testing.T) { bubble.Test(t, testPreferredVoterLeads) }
+
+func testPreferredVoterLeads(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) {
 		if c.ID == "c" {
 			c.LeaderPriority = 1
@@ -78,7 +85,9 @@ func TestPreferredVoterLeads(t *testing.T) {
 
 // A leader's disk blocks Raft's main loop for good. It still transfers its leadership, and then
 // sends its clients' commands to the successor.
-func TestBlockedLeaderStepsAside(t *testing.T) {
+func TestBlockedLeaderStepsAside(t *testing.T) { bubble.Test(t, testBlockedLeaderStepsAside) }
+
+func testBlockedLeaderStepsAside(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	blocked := w.leader()
 	session := w.open(blocked, time.Hour)
@@ -95,6 +104,10 @@ func TestBlockedLeaderStepsAside(t *testing.T) {
 // A leader whose disk blocks Raft's main loop is asked to transfer, twice, as when it stops. Raft
 // never reports the result, and still considers this node the leader.
 func TestBlockedLeaderTransfersOnRequest(t *testing.T) {
+	bubble.Test(t, testBlockedLeaderTransfersOnRequest)
+}
+
+func testBlockedLeaderTransfersOnRequest(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	blocked := w.leader()
 	session := w.open(blocked, time.Hour)
@@ -115,6 +128,10 @@ func TestBlockedLeaderTransfersOnRequest(t *testing.T) {
 
 // An operator drains the preferred voter, and then restarts the next leader.
 func TestRespiteOutlastsTheNextTransfer(t *testing.T) {
+	bubble.Test(t, testRespiteOutlastsTheNextTransfer)
+}
+
+func testRespiteOutlastsTheNextTransfer(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) {
 		if c.ID == "c" {
 			c.LeaderPriority = 1

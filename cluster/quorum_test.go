@@ -7,11 +7,14 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // Two of three nodes are down. The third names them, and rejects operations that need a quorum so
 // that the operator does not wait in vain. It recovers when one of them returns.
-func TestQuorumLoss(t *testing.T) {
+func TestQuorumLoss(t *testing.T) { bubble.Test(t, testQuorumLoss) }
+
+func testQuorumLoss(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	nodes := w.all()
 	w.kill(nodes[1])

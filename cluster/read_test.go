@@ -8,11 +8,16 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A follower has applied an entry and responded to its client before the leader has applied it. A
 // read on the leader still reflects it.
 func TestReadShowsWhatOthersHaveApplied(t *testing.T) {
+	bubble.Test(t, testReadShowsWhatOthersHaveApplied)
+}
+
+func testReadShowsWhatOthersHaveApplied(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	p := w.open(follower, time.Minute)
@@ -37,6 +42,10 @@ func TestReadShowsWhatOthersHaveApplied(t *testing.T) {
 // serve reads from its state, which would suggest that the entry had no effect. It waits for that
 // entry, and adds none.
 func TestReadWhileNothingIsCommitted(t *testing.T) {
+	bubble.Test(t, testReadWhileNothingIsCommitted)
+}
+
+func testReadWhileNothingIsCommitted(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, wake := w.stopWriting()
 	defer wake()
@@ -57,7 +66,9 @@ func TestReadWhileNothingIsCommitted(t *testing.T) {
 // A follower asks the leader for a read index and writes nothing to the log. The read reflects
 // everything acknowledged before it, although Raft would take seconds here to notify the follower
 // of the commit.
-func TestReadAtAFollower(t *testing.T) {
+func TestReadAtAFollower(t *testing.T) { bubble.Test(t, testReadAtAFollower) }
+
+func testReadAtAFollower(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	p := w.open(follower, time.Minute)
@@ -82,6 +93,10 @@ func TestReadAtAFollower(t *testing.T) {
 // A stale read reflects at least its node's earlier responses, even those that the leader returned
 // and the node has not applied yet.
 func TestStaleReadsAreNotOlderThanReplies(t *testing.T) {
+	bubble.Test(t, testStaleReadsAreNotOlderThanReplies)
+}
+
+func testStaleReadsAreNotOlderThanReplies(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)

@@ -11,11 +11,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // One entry recalls hundreds of an embedded client's grants. Redelivering them with renewals would
 // delay the writer by seconds.
-func TestBurstOfRecallsIsNotDropped(t *testing.T) {
+func TestBurstOfRecallsIsNotDropped(t *testing.T) { bubble.Test(t, testBurstOfRecallsIsNotDropped) }
+
+func testBurstOfRecallsIsNotDropped(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	ctx, node := w.ctx(), w.leader()
 	client, err := lockapi.New(node.Backend(), lockapi.Options{})

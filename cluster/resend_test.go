@@ -18,12 +18,16 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // X7, with real Raft and all kinds of commands: every duplicate gets the same or an equivalent
 // response.
 func TestInstalledSnapshotCompletesAllCommands(t *testing.T) {
-	kit.Large(t)
+	bubble.Test(t, testInstalledSnapshotCompletesAllCommands)
+}
+
+func testInstalledSnapshotCompletesAllCommands(t *testing.T) {
 	w := newTestCluster(t, 3, func(c *Config) { c.TrailingLogs = 1 })
 	leader, follower := w.leaderAndFollower()
 	holder, p := w.open(leader, time.Minute), w.open(leader, time.Minute)
@@ -102,8 +106,10 @@ func (a *submission) wantOK() {
 	}
 }
 
-// X8: each reason for resending occurs in isolation, except that a busy host can add a timeout.
-func TestResendOnANewStream(t *testing.T) {
+// X8: each reason for resending occurs in isolation.
+func TestResendOnANewStream(t *testing.T) { bubble.Test(t, testResendOnANewStream) }
+
+func testResendOnANewStream(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
@@ -119,7 +125,9 @@ func TestResendOnANewStream(t *testing.T) {
 	}
 }
 
-func TestResendAfterTimeout(t *testing.T) {
+func TestResendAfterTimeout(t *testing.T) { bubble.Test(t, testResendAfterTimeout) }
+
+func testResendAfterTimeout(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	follower := w.follower()
 	p := w.open(follower, time.Minute)
@@ -171,7 +179,9 @@ func (n *testNode) delayReads() (resume func()) {
 }
 
 // The leader's inbox is full.
-func TestResendWhenTheInboxIsFull(t *testing.T) {
+func TestResendWhenTheInboxIsFull(t *testing.T) { bubble.Test(t, testResendWhenTheInboxIsFull) }
+
+func testResendWhenTheInboxIsFull(t *testing.T) {
 	const room = 1 << 20
 	w := newTestClusterWith(t, 3, nil, func(w *testCluster) { w.inboxBytes = room })
 	leader, follower := w.leaderAndFollower()
@@ -225,6 +235,10 @@ func TestResendWhenTheInboxIsFull(t *testing.T) {
 // The same node becomes the leader again in a new term, with no other leader in between. Raft
 // reports the gain without the loss. Commands in the old inbox are discarded.
 func TestResendInANewTermOfTheSameLeader(t *testing.T) {
+	bubble.Test(t, testResendInANewTermOfTheSameLeader)
+}
+
+func testResendInANewTermOfTheSameLeader(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	p, q := w.open(follower, time.Minute), w.open(leader, time.Minute)
@@ -255,7 +269,9 @@ func TestResendInANewTermOfTheSameLeader(t *testing.T) {
 }
 
 // A node that is notified once that its commands are lost resends them once.
-func TestResendAfterARefusal(t *testing.T) {
+func TestResendAfterARefusal(t *testing.T) { bubble.Test(t, testResendAfterARefusal) }
+
+func testResendAfterARefusal(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	leader, follower := w.leaderAndFollower()
 	p := w.open(follower, time.Minute)

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // awaits waits until a node reports that its cluster awaits a backup.
@@ -37,7 +38,9 @@ func (w *testCluster) save(from *testNode) []byte {
 
 // A cluster bootstrapped to replace a lost one grants nothing until it is restored, even after all
 // nodes restart without AwaitBackup.
-func TestAwaitBackup(t *testing.T) {
+func TestAwaitBackup(t *testing.T) { bubble.Test(t, testAwaitBackup) }
+
+func testAwaitBackup(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	storeValue(t, old.leader(), "checkpoint")
 	file := old.save(old.leader())
@@ -91,7 +94,9 @@ func storeValue(t *testing.T, b backend.Backend, value string) {
 }
 
 // An operator has no backup, but knows that the lost cluster's tokens were ahead of the clock.
-func TestRestoreWithoutABackup(t *testing.T) {
+func TestRestoreWithoutABackup(t *testing.T) { bubble.Test(t, testRestoreWithoutABackup) }
+
+func testRestoreWithoutABackup(t *testing.T) {
 	w := newAwaitingCluster(t, 1)
 	a := w.all()[0]
 	const last = api.TokenExact
@@ -111,7 +116,9 @@ func TestRestoreWithoutABackup(t *testing.T) {
 
 // A Redis client cannot be notified that its cluster was lost, so its lock stays held, and blocks
 // no other.
-func TestRestoreCarriesHolds(t *testing.T) {
+func TestRestoreCarriesHolds(t *testing.T) { bubble.Test(t, testRestoreCarriesHolds) }
+
+func testRestoreCarriesHolds(t *testing.T) {
 	old := newTestCluster(t, 1, nil)
 	p := old.open(old.leader(), lockapi.DefaultTTL)
 	token := old.do(old.leader(), p.next(api.Command{Op: api.OpWrite, Writes: []api.Write{
@@ -140,7 +147,9 @@ func TestRestoreCarriesHolds(t *testing.T) {
 //
 //fault:use-not-recorded
 //fault:own-backup-restored
-func TestRestoreIntoIdleCluster(t *testing.T) {
+func TestRestoreIntoIdleCluster(t *testing.T) { bubble.Test(t, testRestoreIntoIdleCluster) }
+
+func testRestoreIntoIdleCluster(t *testing.T) {
 	old, w := newTestCluster(t, 1, nil), newTestCluster(t, 1, nil)
 	file, a := old.save(old.leader()), w.leader()
 	p := w.open(a, lockapi.DefaultTTL)

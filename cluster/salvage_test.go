@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/plumbing/backup"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // image copies a node's data directory as a power failure would leave it.
@@ -67,7 +68,9 @@ func bytesOf(t *testing.T, state *fsm.View) []byte {
 // A node dies while writing an entry, with or without an earlier snapshot. The backup has
 // everything that the node had, plus that entry's lock, which may have been granted because the
 // other nodes may have stored it too.
-func TestSaveDataDir(t *testing.T) {
+func TestSaveDataDir(t *testing.T) { bubble.Test(t, testSaveDataDir) }
+
+func testSaveDataDir(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
 	p := w.open(a, 1000*testTimeout)
@@ -91,7 +94,9 @@ func TestSaveDataDir(t *testing.T) {
 
 // While a node runs, its directory changes: a backup from it could lack what the node is about to
 // grant.
-func TestSaveDataDirOfARunningNode(t *testing.T) {
+func TestSaveDataDirOfARunningNode(t *testing.T) { bubble.Test(t, testSaveDataDirOfARunningNode) }
+
+func testSaveDataDirOfARunningNode(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	if _, err := backup.SaveDataDir(filepath.Join(w.dir, "a"), new(bytes.Buffer)); err == nil ||
 		!strings.Contains(err.Error(), "its node is running") {
@@ -100,7 +105,9 @@ func TestSaveDataDirOfARunningNode(t *testing.T) {
 }
 
 // A newer build's log is intact, so a recovery must not continue without it.
-func TestNewerDataDirIsNotDamaged(t *testing.T) {
+func TestNewerDataDirIsNotDamaged(t *testing.T) { bubble.Test(t, testNewerDataDirIsNotDamaged) }
+
+func testNewerDataDirIsNotDamaged(t *testing.T) {
 	lost := newTestCluster(t, 1, nil)
 	a := lost.leader()
 	raise := api.AppendCommand(fsm.AppendEntryHeader(nil), &api.Command{Op: api.OpLevel, Level: api.LevelLatest + 1})
@@ -118,7 +125,9 @@ func TestNewerDataDirIsNotDamaged(t *testing.T) {
 
 // Everything that does not depend on a directory's damaged part is saved, and the damage is
 // reported.
-func TestSaveDamagedDataDir(t *testing.T) {
+func TestSaveDamagedDataDir(t *testing.T) { bubble.Test(t, testSaveDamagedDataDir) }
+
+func testSaveDamagedDataDir(t *testing.T) {
 	w := newClusterIn(t, 1971) // without a floor, only grants move the counter
 	a := w.leader()
 	p := w.open(a, 1000*testTimeout)

@@ -9,10 +9,15 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A snapshot after many small entries leaves them in the log, for followers that lag.
 func TestSnapshotByCountKeepsItsEntries(t *testing.T) {
+	bubble.Test(t, testSnapshotByCountKeepsItsEntries)
+}
+
+func testSnapshotByCountKeepsItsEntries(t *testing.T) {
 	kit.Large(t)
 	w := newTestCluster(t, 1, nil)
 	c := w.leader()
@@ -39,6 +44,10 @@ func TestSnapshotByCountKeepsItsEntries(t *testing.T) {
 }
 
 func TestLowDiskOverridesASnapshotsTrailingEntries(t *testing.T) {
+	bubble.Test(t, testLowDiskOverridesASnapshotsTrailingEntries)
+}
+
+func testLowDiskOverridesASnapshotsTrailingEntries(t *testing.T) {
 	n := openEmpty(t, Config{})
 	n.changeRetention(func(r *retention) { r.diskLow, r.wanted = true, machine.SnapshotEntries })
 	assert.EqualValues(t, lowTrailingLogs, n.raft.ReloadableConfig().TrailingLogs, "trailing entries")

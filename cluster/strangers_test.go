@@ -6,10 +6,13 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // If nodes that were meant to form one cluster have formed two, both of them log that.
-func TestOtherClustersAreReported(t *testing.T) {
+func TestOtherClustersAreReported(t *testing.T) { bubble.Test(t, testOtherClustersAreReported) }
+
+func testOtherClustersAreReported(t *testing.T) {
 	var logs [2]kit.LogBuffer
 	heard := func(i int) func(*Config) {
 		return func(cfg *Config) {
@@ -17,7 +20,7 @@ func TestOtherClustersAreReported(t *testing.T) {
 		}
 	}
 	here := newTestCluster(t, 1, heard(0))
-	there := newTestClusterWith(t, 1, heard(1), func(w *testCluster) { w.key = here.key })
+	there := here.newNeighbor(heard(1))
 	own, other := here.nodes["a"], there.nodes["a"]
 	there.kill(other)
 	there.tune = func(cfg *Config) {

@@ -9,12 +9,15 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // While c was down, b moved with a valid confirmation. Then a copy of b's data directory is started
 // at b's old address without one. c still has b at that address, and must not elect it: the copy
 // would repeat the grants made since it was taken, with the same tokens.
-func TestCopyAtTheOldAddress(t *testing.T) {
+func TestCopyAtTheOldAddress(t *testing.T) { bubble.Test(t, testCopyAtTheOldAddress) }
+
+func testCopyAtTheOldAddress(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	w.leader()
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
@@ -49,6 +52,10 @@ func TestCopyAtTheOldAddress(t *testing.T) {
 // The bootstrap node has yet to add its last voter when another member moves. When the bootstrap
 // node returns, it must not restore that member's old address.
 func TestBootstrapNodeKeepsNewAddresses(t *testing.T) {
+	bubble.Test(t, testBootstrapNodeKeepsNewAddresses)
+}
+
+func testBootstrapNodeKeepsNewAddresses(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	w.leader()
 	founder, b := w.nodes["a"], w.nodes["b"]

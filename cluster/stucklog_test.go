@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A stuckLog is a log handler that blocks between stuck and free.
@@ -25,7 +26,9 @@ func (s *stuckLog) Handle(context.Context, slog.Record) error {
 }
 
 // Nodes whose log output is blocked still elect leaders and serve, and count the dropped lines.
-func TestStuckLog(t *testing.T) {
+func TestStuckLog(t *testing.T) { bubble.Test(t, testStuckLog) }
+
+func testStuckLog(t *testing.T) {
 	log := &stuckLog{Handler: slog.NewTextHandler(nil, nil), free: make(chan struct{})}
 	w := newTestCluster(t, 3, func(cfg *Config) { cfg.Logger = slog.New(log) })
 	t.Cleanup(func() { close(log.free) }) // before the nodes are closed

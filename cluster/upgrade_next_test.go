@@ -20,7 +20,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit"
-	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // acquireAtLatest returns a command that requires LevelLatest: see fsm/api/level_next.go.
@@ -61,6 +61,10 @@ func (w *testCluster) finalize(at *testNode, dryRun bool) (u admin.Upgrade, err 
 
 // A new cluster starts at the latest level and has nothing to finalize.
 func TestUpgradeOfNewClusterIsNeedless(t *testing.T) {
+	bubble.Test(t, testUpgradeOfNewClusterIsNeedless)
+}
+
+func testUpgradeOfNewClusterIsNeedless(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
 	w.want(a, w.open(a, time.Minute).acquireAtLatest(), api.StatusOK)
@@ -71,11 +75,15 @@ func TestUpgradeOfNewClusterIsNeedless(t *testing.T) {
 
 // The initial members that are yet to be added might run the old build.
 func TestUpgradeWaitsForTheBootstrap(t *testing.T) {
+	bubble.Test(t, testUpgradeWaitsForTheBootstrap)
+}
+
+func testUpgradeWaitsForTheBootstrap(t *testing.T) {
 	w := newOlderCluster(t, 1, nil)
 	w.upgradeNodes(w.all()...)
 	a := w.leader()
 	require.NoError(t, a.driver.Amend(func(r *datadir.Record) {
-		absent := datadir.InitialMember{Ref: r.Ref, Address: porttest.Address(t), Level: api.LevelFirst}
+		absent := datadir.InitialMember{Ref: r.Ref, Address: w.host.Address(), Level: api.LevelFirst}
 		absent.ID = "absent"
 		founder := datadir.InitialMember{Ref: r.Ref, Address: a.address, Level: api.LevelFirst, Added: true}
 		r.InitialMembers = []datadir.InitialMember{founder, absent}
@@ -88,7 +96,9 @@ func TestUpgradeWaitsForTheBootstrap(t *testing.T) {
 // The level is raised only when every member, voter or not, is running and supports it. Until then,
 // commands that need it are rejected with advice. Afterwards a node with the older build is
 // rejected and stops.
-func TestUpgradeIsFinalized(t *testing.T) {
+func TestUpgradeIsFinalized(t *testing.T) { bubble.Test(t, testUpgradeIsFinalized) }
+
+func testUpgradeIsFinalized(t *testing.T) {
 	w := newOlderCluster(t, 3, nil)
 	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
 	refused := func(at *testNode, why string) {
@@ -128,6 +138,10 @@ func TestUpgradeIsFinalized(t *testing.T) {
 
 // AutoFinalize needs no operator.
 func TestUpgradeIsFinalizedAutomatically(t *testing.T) {
+	bubble.Test(t, testUpgradeIsFinalizedAutomatically)
+}
+
+func testUpgradeIsFinalizedAutomatically(t *testing.T) {
 	w := newOlderCluster(t, 2, func(c *Config) { c.AutoFinalize = true })
 	w.upgradeNodes(w.all()...)
 	w.until("the level to be raised", func() bool { return w.nodes["a"].machine.Level() == api.LevelLatest })
@@ -135,8 +149,9 @@ func TestUpgradeIsFinalizedAutomatically(t *testing.T) {
 
 // A follower that has not yet applied the new level does not reject a command that needs it,
 // because its client would treat that as final.
-func TestUpgradeAndLaggingFollower(t *testing.T) {
-	kit.Large(t)
+func TestUpgradeAndLaggingFollower(t *testing.T) { bubble.Test(t, testUpgradeAndLaggingFollower) }
+
+func testUpgradeAndLaggingFollower(t *testing.T) {
 	w := newOlderCluster(t, 3, nil)
 	w.upgradeNodes(w.all()...)
 	leader, behind := w.leaderAndFollower()
@@ -164,6 +179,10 @@ func TestUpgradeAndLaggingFollower(t *testing.T) {
 
 // A node that has not caught up with a leader cannot know that the cluster lacks a feature.
 func TestUpgradeIsLearnedBeforeARejection(t *testing.T) {
+	bubble.Test(t, testUpgradeIsLearnedBeforeARejection)
+}
+
+func testUpgradeIsLearnedBeforeARejection(t *testing.T) {
 	n := openEmpty(t, Config{})
 	require.NoError(t, n.Abort())
 	c := (&testSession{id: 1}).acquireAtLatest()
@@ -180,19 +199,21 @@ func TestUpgradeIsLearnedBeforeARejection(t *testing.T) {
 }
 
 // Finalizing would make the old build's spares useless, although they are no members.
-func TestUpgradeWaitsForSpares(t *testing.T) {
-	t.Parallel()
-	old := startReplica(t, "old", testHooks{knows: api.LevelFirst})
+func TestUpgradeWaitsForSpares(t *testing.T) { bubble.Test(t, testUpgradeWaitsForSpares) }
+
+func testUpgradeWaitsForSpares(t *testing.T) {
+	h := newTestHost()
+	old := h.startReplica(t, "old", testHooks{knows: api.LevelFirst})
 	require.NoError(t, old.WaitHealthy(t.Context()))
-	next := startReplica(t, "next", testHooks{}, old)
+	next := h.startReplica(t, "next", testHooks{}, old)
 	kit.WaitFor(t, "a standby", func() bool { return len(next.members.Nodes()) == 2 })
 	require.NoError(t, old.Close(t.Context()))
-	standby := startReplica(t, "standby", testHooks{}, next)
+	standby := h.startReplica(t, "standby", testHooks{}, next)
 	kit.WaitFor(t, "only new members", func() bool {
 		_, stays := next.members.Member("old")
 		return !stays && !standby.isSpare()
 	})
-	spare := startReplica(t, "spare", testHooks{knows: api.LevelFirst}, next)
+	spare := h.startReplica(t, "spare", testHooks{knows: api.LevelFirst}, next)
 	kit.WaitFor(t, "the spare to be in the way", func() bool {
 		u, _ := next.internal().Finalize(t.Context(), true)
 		return strings.Contains(strings.Join(u.Missing(), " "), "spare")
@@ -207,11 +228,15 @@ func TestUpgradeWaitsForSpares(t *testing.T) {
 // A replica that could never vote is not ready, so that a rolling deployment stops. Both sides say
 // why, and it knows of the cluster, which keeps it from forming another.
 func TestUpgradeLeavesOldReplicaUnready(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testUpgradeLeavesOldReplicaUnready)
+}
+
+func testUpgradeLeavesOldReplicaUnready(t *testing.T) {
+	h := newTestHost()
 	const why = "supports feature level 1"
-	current := startReplica(t, "current", testHooks{})
+	current := h.startReplica(t, "current", testHooks{})
 	require.NoError(t, current.WaitHealthy(t.Context()))
-	old := startReplica(t, "old", testHooks{knows: api.LevelFirst}, current)
+	old := h.startReplica(t, "old", testHooks{knows: api.LevelFirst}, current)
 	kit.WaitFor(t, "the explanations", func() bool {
 		err := old.internal().Ready()
 		require.Error(t, err, "the replica is ready")
@@ -230,9 +255,9 @@ type testReplica struct {
 }
 
 // startReplica starts a replica whose discovery lists itself and the others.
-func startReplica(t *testing.T, id string, build testHooks, others ...*testReplica) *testReplica {
+func (h testHost) startReplica(t *testing.T, id string, build testHooks, others ...*testReplica) *testReplica {
 	t.Helper()
-	listed := []string{porttest.Address(t)}
+	listed := []string{h.Address()}
 	for _, other := range others {
 		listed = append(listed, other.address)
 	}
@@ -240,9 +265,9 @@ func startReplica(t *testing.T, id string, build testHooks, others ...*testRepli
 	var err error
 	r.Node, err = openNode(Config{
 		ID: id, DataDir: t.TempDir(), Listen: listed[0], ClusterKey: make([]byte, 32), Voters: 1, StandbysMax: 1,
-		LeaveOnClose:     true,
-		Discover:         func(context.Context) ([]string, error) { return listed, nil },
-		HeartbeatTimeout: 300 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&r.log, nil)),
+		LeaveOnClose: true,
+		Discover:     func(context.Context) ([]string, error) { return listed, nil },
+		Wiring:       h.wiring(), Logger: slog.New(slog.NewTextHandler(&r.log, nil)),
 	}, build)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = r.Abort() })

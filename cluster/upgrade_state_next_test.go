@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -18,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit"
-	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 const levelBefore = api.LevelLatest - 1
@@ -28,6 +27,10 @@ func newClusterAt(t *testing.T, level api.Level) *testCluster {
 }
 
 func TestUpgradeIsNotUndoneByARestore(t *testing.T) {
+	bubble.Test(t, testUpgradeIsNotUndoneByARestore)
+}
+
+func testUpgradeIsNotUndoneByARestore(t *testing.T) {
 	old, w := newClusterAt(t, levelBefore), newClusterAt(t, api.LevelLatest)
 	file := old.save(old.leader())
 	_, err := w.leader().RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{ClientsStopped: true})
@@ -35,7 +38,9 @@ func TestUpgradeIsNotUndoneByARestore(t *testing.T) {
 	assert.Equal(t, api.LevelLatest, w.leader().machine.Level())
 }
 
-func TestUpgradeMustPrecedeARestore(t *testing.T) {
+func TestUpgradeMustPrecedeARestore(t *testing.T) { bubble.Test(t, testUpgradeMustPrecedeARestore) }
+
+func testUpgradeMustPrecedeARestore(t *testing.T) {
 	source, w := newClusterAt(t, api.LevelLatest), newClusterAt(t, levelBefore)
 	file := source.save(source.leader())
 	w.upgradeNodes(w.all()...)
@@ -57,6 +62,10 @@ func TestUpgradeMustPrecedeARestore(t *testing.T) {
 
 // A restore can reach the bootstrap node before that has committed the cluster's initial level.
 func TestUpgradeIsNeedlessDuringTheBootstrap(t *testing.T) {
+	bubble.Test(t, testUpgradeIsNeedlessDuringTheBootstrap)
+}
+
+func testUpgradeIsNeedlessDuringTheBootstrap(t *testing.T) {
 	source, w := newClusterAt(t, api.LevelLatest), newClusterAt(t, levelBefore)
 	file := source.save(source.leader())
 	w.upgradeNodes(w.all()...)
@@ -71,6 +80,10 @@ func TestUpgradeIsNeedlessDuringTheBootstrap(t *testing.T) {
 }
 
 func TestUpgradeIsNeedlessWithoutABackup(t *testing.T) {
+	bubble.Test(t, testUpgradeIsNeedlessWithoutABackup)
+}
+
+func testUpgradeIsNeedlessWithoutABackup(t *testing.T) {
 	w := newClusterAt(t, levelBefore)
 	_, err := w.leader().RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true, ClientsStopped: true})
 	require.NoError(t, err)
@@ -87,16 +100,16 @@ type survivor struct {
 
 // newSurvivor loses the only voter of a cluster that has stored a value at a level.
 func newSurvivor(t *testing.T, level api.Level) *survivor {
-	t.Parallel()
-	voter := startReplica(t, "voter", testHooks{knows: level})
+	h := newTestHost()
+	voter := h.startReplica(t, "voter", testHooks{knows: level})
 	require.NoError(t, voter.WaitHealthy(t.Context()))
 	storeValue(t, voter.internal(), "checkpoint")
 	stored := voter.machine.AppliedIndex()
-	listed := []string{porttest.Address(t), voter.address}
+	listed := []string{h.Address(), voter.address}
 	s := &survivor{t: t}
 	s.config = Config{
 		ID: "survivor", DataDir: t.TempDir(), Listen: listed[0], ClusterKey: make([]byte, 32), Voters: 1,
-		Join: listed, HeartbeatTimeout: 300 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(&s.log, nil)),
+		Join: listed, Wiring: h.wiring(), Logger: slog.New(slog.NewTextHandler(&s.log, nil)),
 	}
 	s.restart(level)
 	kit.WaitFor(t, "the value", func() bool { return s.machine.AppliedIndex() >= stored })
@@ -133,6 +146,10 @@ func (s *survivor) requireRestored(level api.Level) {
 }
 
 func TestUpgradeIsNotFinalizedByARecovery(t *testing.T) {
+	bubble.Test(t, testUpgradeIsNotFinalizedByARecovery)
+}
+
+func testUpgradeIsNotFinalizedByARecovery(t *testing.T) {
 	s := newSurvivor(t, levelBefore)
 	s.declareLost(api.LevelLatest)
 	s.restart(api.LevelLatest)
@@ -140,6 +157,10 @@ func TestUpgradeIsNotFinalizedByARecovery(t *testing.T) {
 }
 
 func TestUpgradeIsNotUndoneByARecovery(t *testing.T) {
+	bubble.Test(t, testUpgradeIsNotUndoneByARecovery)
+}
+
+func testUpgradeIsNotUndoneByARecovery(t *testing.T) {
 	s := newSurvivor(t, api.LevelLatest)
 	s.declareLost(levelBefore)
 	s.restart(levelBefore)
@@ -151,6 +172,10 @@ func TestUpgradeIsNotUndoneByARecovery(t *testing.T) {
 
 // The founder is rolled back after it has recorded the successor, and before its first entry.
 func TestUpgradeOutlastsAnOldFounder(t *testing.T) {
+	bubble.Test(t, testUpgradeOutlastsAnOldFounder)
+}
+
+func testUpgradeOutlastsAnOldFounder(t *testing.T) {
 	s := newSurvivor(t, api.LevelLatest)
 	s.declareLost(api.LevelLatest)
 	s.restart(levelBefore)
@@ -164,6 +189,10 @@ func TestUpgradeOutlastsAnOldFounder(t *testing.T) {
 }
 
 func TestUpgradeIsAnnouncedOnceComplete(t *testing.T) {
+	bubble.Test(t, testUpgradeIsAnnouncedOnceComplete)
+}
+
+func testUpgradeIsAnnouncedOnceComplete(t *testing.T) {
 	const advice = "run lockd upgrade finalize"
 	var log kit.LogBuffer
 	w := newTestClusterWith(t, 2, func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) },

@@ -10,10 +10,15 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A node that responds at an absent member's address says nothing about that member's build.
 func TestAnotherNodeDoesNotRespondForAMember(t *testing.T) {
+	bubble.Test(t, testAnotherNodeDoesNotRespondForAMember)
+}
+
+func testAnotherNodeDoesNotRespondForAMember(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a, other := w.leader(), openEmpty(t, Config{ClusterKey: w.key})
 	absent := member.ServerAddress{

@@ -26,7 +26,7 @@ func TestAnotherFleetIsExplained(t *testing.T) {
 			require.NoError(t, err)
 			var log kit.LogBuffer
 			p := openPort(t, Options{Credentials: own, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-			_, err = Dial(t.Context(), p.Addr().String(), KindControl, Identity{ID: "n2"}, Key{}, other, nil)
+			_, err = Dial(t.Context(), TCP{}, p.Addr().String(), KindControl, Identity{ID: "n2"}, Key{}, other, nil)
 			require.ErrorIs(t, err, certs.ErrFleetKey)
 			kit.WaitFor(t, "the acceptor logs the reason", func() bool {
 				return strings.Contains(log.String(), "the fleet's key or name differs")

@@ -77,13 +77,12 @@ type Conn struct {
 // The error wraps ErrKey, ErrCluster, ErrSelf, ErrHandshake, a *RefusedError, or an error from
 // verify, ctx or the network. On error the connection is closed.
 func Dial(
-	ctx context.Context, address string, kind Kind, me Identity, key Key, credentials *certs.Credentials,
-	verify func(peer Identity) error,
+	ctx context.Context, network Network, address string, kind Kind, me Identity, key Key,
+	credentials *certs.Credentials, verify func(peer Identity) error,
 ) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
 	defer cancel()
-	dialer := net.Dialer{KeepAliveConfig: keepAlive()}
-	nc, err := dialer.DialContext(ctx, "tcp", address)
+	nc, err := network.Dial(ctx, address)
 	if err != nil {
 		return nil, fmt.Errorf("transport: %w", err)
 	}

@@ -27,11 +27,15 @@ type Options struct {
 	// Credentials make the port require TLS. The caller retains ownership. If they are nil, nothing
 	// is encrypted.
 	Credentials *certs.Credentials
+	// Network is where the port listens, and where its node dials. The default is TCP.
+	Network Network
 
 	// Test overrides for the constants of the same names.
 	sniffTimeout           time.Duration
 	pendingMax, clientsMax int
 }
+
+func (o *Options) network() Network { return cmp.Or[Network](o.Network, TCP{}) }
 
 // A Port is one listening socket for several protocols. It reads the first bytes of each connection
 // and passes it to the listener of that protocol. All methods are safe for concurrent use.
@@ -64,8 +68,7 @@ type Port struct {
 // Listen opens a Port on a TCP address, HOST:PORT. If PORT is 0, it chooses a free port. A
 // protocol's connections are refused until Listener is called for it.
 func Listen(address string, o Options) (*Port, error) {
-	config := net.ListenConfig{KeepAliveConfig: keepAlive()}
-	listener, err := config.Listen(context.Background(), "tcp", address)
+	listener, err := o.network().Listen(address)
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, fmt.Errorf("transport: %w: stop the process that uses it, or listen on another port", err)
 	}
@@ -131,6 +134,9 @@ func (p *Port) known() []*protocolListener {
 // Credentials returns Options.Credentials.
 func (p *Port) Credentials() *certs.Credentials { return p.options.Credentials }
 
+// Network returns Options.Network, or its default.
+func (p *Port) Network() Network { return p.options.network() }
+
 // Panics returns the panic handler for code that serves the port's connections.
 func (p *Port) Panics() *contain.Panics { return p.panics }
 
@@ -177,10 +183,6 @@ func (p *Port) Close() error {
 	p.work.Wait()
 	logqueue.Flush(p.options.Logger)
 	return err
-}
-
-func keepAlive() net.KeepAliveConfig {
-	return net.KeepAliveConfig{Enable: true, Idle: keepAliveIdle, Interval: keepAliveInterval, Count: keepAliveCount}
 }
 
 // protocolListener is the net.Listener for the connections of one protocol on a port.

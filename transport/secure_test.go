@@ -158,7 +158,7 @@ func TestPlaintextRefusals(t *testing.T) {
 	if status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), want) {
 		t.Errorf("gRPC: %v", err)
 	}
-	if _, err := Dial(t.Context(), p.Addr().String(), KindRaft, nodeA, someKey, nil, nil); !errors.Is(err, ErrHandshake) ||
+	if _, err := Dial(t.Context(), TCP{}, p.Addr().String(), KindRaft, nodeA, someKey, nil, nil); !errors.Is(err, ErrHandshake) ||
 		!strings.Contains(err.Error(), "TLS") {
 		t.Errorf("a node: %v", err)
 	}
@@ -211,7 +211,7 @@ func TestNodeCertificates(t *testing.T) {
 			}
 			accepted <- err
 		}()
-		stream, err := Dial(t.Context(), p.Addr().String(), KindRaft, nodeA, c.key, clientCredentials(t, c.files), nil)
+		stream, err := Dial(t.Context(), TCP{}, p.Addr().String(), KindRaft, nodeA, c.key, clientCredentials(t, c.files), nil)
 		var theirs error
 		if err == nil {
 			theirs = <-accepted

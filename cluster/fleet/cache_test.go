@@ -8,17 +8,20 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // The voter is replaced. It returns its cached lock when it leaves, and the next leader recalls the
 // locks that another replica has cached: an unused one immediately, and one in use at its release.
-func TestCachedLocksInDeployment(t *testing.T) {
-	f := newTestFleet(t, longHeartbeat)
+func TestCachedLocksInDeployment(t *testing.T) { bubble.Test(t, testCachedLocksInDeployment) }
+
+func testCachedLocksInDeployment(t *testing.T) {
+	f := newTestFleet(t, nil)
 	cache := func(r *testReplica, name string) *lockapi.Grant {
 		mutex := r.Client().Mutex(name).WithCache(time.Hour)
 		first, err := mutex.Acquire(f.context())
 		require.NoError(t, err)
-		_ = first.Release(f.context()) // on a busy host, a cached hold can lapse
+		require.NoError(t, first.Release(f.context()))
 		grant, err := mutex.Acquire(f.context())
 		require.NoError(t, err)
 		return grant

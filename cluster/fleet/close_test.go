@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
-	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // startDefault starts three voters with default directories, and returns those too.
@@ -26,6 +26,10 @@ func (f *testFleet) startDefault() (all []*testReplica, dirs []string) {
 }
 
 func TestCloseDeletesTheDefaultDirectory(t *testing.T) {
+	bubble.Test(t, testCloseDeletesTheDefaultDirectory)
+}
+
+func testCloseDeletesTheDefaultDirectory(t *testing.T) {
 	f := newTestFleet(t, withoutLeaveOnClose)
 	all, dirs := f.startDefault()
 	f.store(all[0])
@@ -38,8 +42,9 @@ func TestCloseDeletesTheDefaultDirectory(t *testing.T) {
 	require.NoError(t, all[2].Close(t.Context()))
 }
 
-func TestAllCloseTogether(t *testing.T) {
-	kit.Large(t)
+func TestAllCloseTogether(t *testing.T) { bubble.Test(t, testAllCloseTogether) }
+
+func testAllCloseTogether(t *testing.T) {
 	f := newTestFleet(t, withoutLeaveOnClose)
 	all, dirs := f.startDefault()
 	for _, r := range all {
@@ -55,7 +60,10 @@ func TestAllCloseTogether(t *testing.T) {
 // All hosts are shut down, and the cluster resumes when they are back. The last one has no quorum
 // with which to close its session.
 func TestCloseWithDataDirKeepsMembership(t *testing.T) {
-	kit.Large(t)
+	bubble.Test(t, testCloseWithDataDirKeepsMembership)
+}
+
+func testCloseWithDataDirKeepsMembership(t *testing.T) {
 	f := newTestFleet(t, withoutLeaveOnClose)
 	all := f.start(3)
 	f.awaitShape(all, 3, 0)
@@ -71,8 +79,10 @@ func TestCloseWithDataDirKeepsMembership(t *testing.T) {
 	require.Equal(t, id, all[0].status().ClusterID, "the cluster was replaced")
 }
 
-func TestLeaveOnCloseScalesIn(t *testing.T) {
-	f := newTestFleet(t, longHeartbeat)
+func TestLeaveOnCloseScalesIn(t *testing.T) { bubble.Test(t, testLeaveOnCloseScalesIn) }
+
+func testLeaveOnCloseScalesIn(t *testing.T) {
+	f := newTestFleet(t, nil)
 	all := f.start(3)
 	f.awaitShape(all, 3, 0)
 	f.store(all[0])
@@ -83,7 +93,10 @@ func TestLeaveOnCloseScalesIn(t *testing.T) {
 
 // A voter cannot leave without a quorum, and its directory can restore one.
 func TestFailedLeavingKeepsTheDirectory(t *testing.T) {
-	kit.Large(t)
+	bubble.Test(t, testFailedLeavingKeepsTheDirectory)
+}
+
+func testFailedLeavingKeepsTheDirectory(t *testing.T) {
 	f := newTestFleet(t, withoutLeaveOnClose)
 	all, _ := f.startDefault()
 	f.store(all[2])

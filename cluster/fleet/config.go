@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
@@ -100,6 +101,8 @@ type Config struct {
 	// Logger receives changes of membership and leadership. If it is nil, slog.Default gets only
 	// long waits, and grave events such as a second cluster.
 	Logger *slog.Logger
+
+	wiring wiring.Extras // a network and a clock, for tests in virtual time
 }
 
 // Format implements fmt.Formatter. It prints the fields as usual, except that the keys are empty.
@@ -156,7 +159,7 @@ func (c *Config) node() cluster.Config {
 		Join: c.join(), Discover: c.Discover, Zone: c.Zone, LeaderPriority: c.LeaderPriority,
 		Voters: cmp.Or(c.Voters, votersDefault), StandbysMax: standbys, BootstrapAlone: c.Alone,
 		LeaveOnClose: c.LeaveOnClose, BootstrapExpect: c.MinReplicas,
-		HeartbeatTimeout: c.HeartbeatTimeout, Logger: c.Logger,
+		HeartbeatTimeout: c.HeartbeatTimeout, Logger: c.Logger, Wiring: c.wiring,
 	}
 }
 

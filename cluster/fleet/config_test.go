@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/capability"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 func TestExactlyOneOfJoinDiscoverAndAlone(t *testing.T) {
@@ -47,7 +48,9 @@ func TestRequireRefusesAlone(t *testing.T) {
 	require.Empty(t, left, "the replica has left its directory behind")
 }
 
-func TestRequireAcceptsJoin(t *testing.T) {
+func TestRequireAcceptsJoin(t *testing.T) { bubble.Test(t, testRequireAcceptsJoin) }
+
+func testRequireAcceptsJoin(t *testing.T) {
 	f := newTestFleet(t, func(c *Config) { c.Client.Require.Survives = capability.SurvivesMinority })
 	f.launch(f.list())
 }

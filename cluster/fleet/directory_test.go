@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // listDefault is list for a replica with the default directory and ID. It also returns the
@@ -57,7 +58,9 @@ func (f *testFleet) awaitWaiting(r *testReplica, text string) {
 // silent, and the newcomer there then forms no cluster next to it.
 //
 //fault:copied-directory-resumes
-func TestDefaultDirectoryMoves(t *testing.T) {
+func TestDefaultDirectoryMoves(t *testing.T) { bubble.Test(t, testDefaultDirectoryMoves) }
+
+func testDefaultDirectoryMoves(t *testing.T) {
 	f := newTestFleet(t, nil)
 	c, dir := f.listDefault()
 	first := f.open(c)[0]
@@ -79,8 +82,9 @@ func TestDefaultDirectoryMoves(t *testing.T) {
 }
 
 // Replicas that have all moved do not wait for each other.
-func TestEveryDefaultDirectoryMoves(t *testing.T) {
-	kit.Large(t)
+func TestEveryDefaultDirectoryMoves(t *testing.T) { bubble.Test(t, testEveryDefaultDirectoryMoves) }
+
+func testEveryDefaultDirectoryMoves(t *testing.T) {
 	f := newTestFleet(t, nil)
 	configs, dirs := make([]Config, 3), make([]string, 3)
 	for i := range configs {
@@ -102,8 +106,9 @@ func TestEveryDefaultDirectoryMoves(t *testing.T) {
 // A copy of the only voter's directory would grant the same locks. It joins as a new replica
 // instead, even if discovery does not list the original.
 func TestCopiedDefaultDirectory(t *testing.T) {
+	t.Parallel()
 	for _, listed := range []bool{true, false} {
-		t.Run(fmt.Sprint("listed=", listed), func(t *testing.T) {
+		bubble.Run(t, fmt.Sprint("listed=", listed), func(t *testing.T) {
 			f := newTestFleet(t, nil)
 			c, dir := f.listDefault()
 			original := f.open(c)[0]
@@ -134,6 +139,10 @@ func TestCopiedDefaultDirectory(t *testing.T) {
 //
 //fault:copy-names-its-cluster
 func TestDefaultDirectoryOfAnotherCluster(t *testing.T) {
+	bubble.Test(t, testDefaultDirectoryOfAnotherCluster)
+}
+
+func testDefaultDirectoryOfAnotherCluster(t *testing.T) {
 	f := newTestFleet(t, nil)
 	c, dir := f.listDefault()
 	old := f.open(c)[0]
@@ -150,7 +159,9 @@ func TestDefaultDirectoryOfAnotherCluster(t *testing.T) {
 }
 
 // If its default directory is damaged, the replica starts. A DataDir is refused instead.
-func TestDamagedDefaultDirectory(t *testing.T) {
+func TestDamagedDefaultDirectory(t *testing.T) { bubble.Test(t, testDamagedDefaultDirectory) }
+
+func testDamagedDefaultDirectory(t *testing.T) {
 	f := newTestFleet(t, nil)
 	c, dir := f.listDefault()
 	r := f.open(c)[0]
@@ -187,7 +198,9 @@ func TestDamagedDefaultDirectory(t *testing.T) {
 }
 
 // A member that was down when its cluster ended does not make the next fleet wait for that cluster.
-func TestEndLeavesARecord(t *testing.T) {
+func TestEndLeavesARecord(t *testing.T) { bubble.Test(t, testEndLeavesARecord) }
+
+func testEndLeavesARecord(t *testing.T) {
 	f := newTestFleet(t, nil)
 	c, dir := f.listDefault()
 	last := f.open(c)[0]
@@ -211,6 +224,10 @@ func TestEndLeavesARecord(t *testing.T) {
 // A founder crashes as soon as its record names the cluster, and restarts at a new address. It must
 // still set the cluster up.
 func TestFounderMovesBeforeItHasALog(t *testing.T) {
+	bubble.Test(t, testFounderMovesBeforeItHasALog)
+}
+
+func testFounderMovesBeforeItHasALog(t *testing.T) {
 	f := newTestFleet(t, nil)
 	c, dir := f.listDefault()
 	c.MinReplicas = 2 // so that it forms nothing itself

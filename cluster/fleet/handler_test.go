@@ -22,6 +22,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
@@ -41,12 +42,15 @@ func send(t *testing.T, r *testReplica, method, path string) *httptest.ResponseR
 // awaitPage reads the dashboard's stream until a page is accepted.
 func (f *testFleet) awaitPage(r *testReplica, accept func(*overview.Page) bool) {
 	f.t.Helper()
-	server := httptest.NewServer(mounted(r))
+	listener, err := f.host.Listen(f.host.Address())
+	require.NoError(f.t, err)
+	server := httptest.Server{Listener: listener, Config: &http.Server{Handler: mounted(r)}}
+	server.Start()
 	defer server.Close()
 	request, err := http.NewRequestWithContext(f.context(), http.MethodGet, server.URL+"/debug/lockd/v1/overview", nil)
 	require.NoError(f.t, err)
 	request.Header.Set("Accept", "text/event-stream")
-	response, err := server.Client().Do(request)
+	response, err := (&http.Transport{DialContext: f.dialHTTP}).RoundTrip(request)
 	require.NoError(f.t, err)
 	defer response.Body.Close()
 	lines := bufio.NewScanner(response.Body)
@@ -64,8 +68,9 @@ func (f *testFleet) awaitPage(r *testReplica, accept func(*overview.Page) bool) 
 }
 
 // Every replica shows the fleet and its locks, even one without a log.
-func TestHandlerInEveryRole(t *testing.T) {
-	kit.Large(t)
+func TestHandlerInEveryRole(t *testing.T) { bubble.Test(t, testHandlerInEveryRole) }
+
+func testHandlerInEveryRole(t *testing.T) {
 	f := newTestFleet(t, func(c *Config) { c.Zone = "east" })
 	all := f.start(6)
 	voter := f.awaitShape(all, 3, 2)[0]
@@ -100,7 +105,9 @@ func TestHandlerInEveryRole(t *testing.T) {
 		"a replica without a log lists no locks instead of failing")
 }
 
-func TestHandlerUnderAHostName(t *testing.T) {
+func TestHandlerUnderAHostName(t *testing.T) { bubble.Test(t, testHandlerUnderAHostName) }
+
+func testHandlerUnderAHostName(t *testing.T) {
 	f := newTestFleet(t, func(c *Config) { c.ExternalURLs = []string{"https://billing.example.com"} })
 	handler := mounted(f.start(1)[0])
 	for host, want := range map[string]int{"billing": http.StatusOK, "other": http.StatusMisdirectedRequest} {
@@ -118,7 +125,7 @@ func TestHandlerUnderAHostName(t *testing.T) {
 func (f *testFleet) requireNeedsKey(spare *testReplica) {
 	own, err := certs.Fleet{Key: []byte(testKey)}.Client("operator")
 	require.NoError(f.t, err)
-	web, err := operator.Open([]string{spare.config.Listen}, remote.Options{Credentials: own})
+	web, err := operator.Open([]string{spare.config.Listen}, remote.Options{Credentials: own, Dial: f.host.Dial})
 	require.NoError(f.t, err)
 	defer web.Close()
 	response, err := web.Get(f.context(), spare.config.Listen, "/v1/locks", http.Header{})
@@ -129,7 +136,7 @@ func (f *testFleet) requireNeedsKey(spare *testReplica) {
 	anonymous := own.Call("localhost")
 	anonymous.GetClientCertificate = nil
 	anonymous.NextProtos = []string{pki.ProtocolHTTP}
-	transport := &http.Transport{TLSClientConfig: anonymous, DisableKeepAlives: true}
+	transport := &http.Transport{DialContext: f.dialHTTP, TLSClientConfig: anonymous, DisableKeepAlives: true}
 	url := "https://" + spare.config.Listen + "/v1/locks"
 	request, err := http.NewRequestWithContext(f.context(), http.MethodGet, url, nil)
 	require.NoError(f.t, err)
@@ -150,14 +157,16 @@ func (f *testFleet) requireManaged(spare *testReplica) {
 		f.t.Cleanup(nodes.Close)
 		return nodes
 	}
-	nodes := open(nil)
+	nodes := open(f.host.Dial)
 	held, _, err := nodes.Hold(f.context(), admin.Hold{Name: "deploy", By: admin.Person{Key: "key"}})
 	require.True(f.t, held, fmt.Sprint("want the hold: ", err))
 	ended, err := nodes.ForceRelease(f.context(), "deploy", 0, 0)
 	require.Equal(f.t, 1, ended.Grants, fmt.Sprint("want the hold to be revoked: ", err))
 	require.NoError(f.t, nodes.SaveSnapshot(f.context(), io.Discard))
 
-	onlySpare := open(func(ctx context.Context, _ string) (net.Conn, error) { return dial.TCP(ctx, spare.config.Listen) })
+	onlySpare := open(func(ctx context.Context, _ string) (net.Conn, error) {
+		return f.host.Dial(ctx, spare.config.Listen)
+	})
 	err = onlySpare.SaveSnapshot(f.context(), io.Discard)
 	require.ErrorContains(f.t, err, "use a member", "want a member's address")
 }

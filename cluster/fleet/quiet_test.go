@@ -3,17 +3,16 @@ package fleet
 import (
 	"regexp"
 	"testing"
-	"time"
 
-	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // Warnings and errors alert an operator, so a fleet in which nothing fails must log none: not when
 // it starts, nor when replicas join and leave it as voters, standbys and spares.
-func TestHealthyFleetLogsNoWarning(t *testing.T) {
-	kit.Large(t)
-	// With a short timeout, a busy host would cause an election, which is worth a warning.
-	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout = 2 * time.Second })
+func TestHealthyFleetLogsNoWarning(t *testing.T) { bubble.Test(t, testHealthyFleetLogsNoWarning) }
+
+func testHealthyFleetLogsNoWarning(t *testing.T) {
+	f := newTestFleet(t, nil)
 	all := f.start(3)
 	f.awaitShape(all, 3, 0)
 	f.token(all[0])

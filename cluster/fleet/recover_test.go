@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // declareLost is lockd fleet recover. It returns the lost cluster's ID.
@@ -25,6 +26,10 @@ func (f *testFleet) declareLost(r *testReplica) (cluster string) {
 //
 //fault:old-log-outlasts-restore
 func TestSecondLossKeepsTheRestoredLog(t *testing.T) {
+	bubble.Test(t, testSecondLossKeepsTheRestoredLog)
+}
+
+func testSecondLossKeepsTheRestoredLog(t *testing.T) {
 	f := newTestFleet(t, func(c *Config) { c.Voters, c.Client.TTL = 1, time.Hour })
 	all := f.start(3)
 	voter := f.awaitShape(all, 1, 2)[0]
@@ -73,8 +78,9 @@ func (f *testFleet) loseTheVoter() (voter, survivor *testReplica) {
 // The only survivor is stopped while the recovery waits for discovery.
 //
 //fault:survivor-deletes-its-log
-func TestSurvivorKeepsItsDirectory(t *testing.T) {
-	kit.Large(t)
+func TestSurvivorKeepsItsDirectory(t *testing.T) { bubble.Test(t, testSurvivorKeepsItsDirectory) }
+
+func testSurvivorKeepsItsDirectory(t *testing.T) {
 	f := newTestFleet(t, func(c *Config) { c.Client.TTL = 3 * time.Second })
 	voter, survivor := f.loseTheVoter()
 	f.declareLost(survivor)
@@ -85,8 +91,9 @@ func TestSurvivorKeepsItsDirectory(t *testing.T) {
 }
 
 // The first replacement remembers the lost cluster, but cannot pass that on.
-func TestReplacingEveryReplicaTwice(t *testing.T) {
-	kit.Large(t)
+func TestReplacingEveryReplicaTwice(t *testing.T) { bubble.Test(t, testReplacingEveryReplicaTwice) }
+
+func testReplacingEveryReplicaTwice(t *testing.T) {
 	f := newTestFleet(t, nil)
 	voter, survivor := f.loseTheVoter()
 	f.unlist(voter)
@@ -103,7 +110,10 @@ func TestReplacingEveryReplicaTwice(t *testing.T) {
 
 // The longest lease shrinks with every entry of a grace period, which must not hold up the end.
 func TestLastReplicaClosesInTheGracePeriod(t *testing.T) {
-	kit.Large(t)
+	bubble.Test(t, testLastReplicaClosesInTheGracePeriod)
+}
+
+func testLastReplicaClosesInTheGracePeriod(t *testing.T) {
 	f := newTestFleet(t, func(c *Config) { c.Client.TTL = time.Hour })
 	voter, survivor := f.loseTheVoter()
 	f.unlist(voter)

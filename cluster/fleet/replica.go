@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -90,13 +91,17 @@ func (r *Replica) connect(c *Config, node *cluster.Config, keys certs.Fleet) err
 		_, port, _ := net.SplitHostPort(own)
 		own = net.JoinHostPort("127.0.0.1", port)
 	}
-	if r.backend, err = remote.Open([]string{own}, remote.Options{Credentials: credentials}); err != nil {
+	options := remote.Options{Credentials: credentials}
+	if network := node.Wiring.Network; network != nil {
+		options.Dial = network.Dial
+	}
+	if r.backend, err = remote.Open([]string{own}, options); err != nil {
 		return err
 	}
 	c.Client.Logger = cmp.Or(c.Client.Logger, c.Logger)
 	explained := &connection{Backend: r.backend, node: r.node}
 	go explained.watchOutages()
-	r.client, err = lockapi.New(explained, c.Client)
+	r.client, err = lockapi.New(session.WithClock(explained, node.Wiring.Clock), c.Client)
 	return err
 }
 

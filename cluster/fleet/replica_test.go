@@ -22,11 +22,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 )
 
 // Replicas that start together form one cluster, and exclude each other whatever their roles.
-func TestColdStart(t *testing.T) {
+func TestColdStart(t *testing.T) { bubble.Test(t, testColdStart) }
+
+func testColdStart(t *testing.T) {
 	f := newTestFleet(t, nil)
 	all := f.start(6)
 	f.awaitShape(all, 3, 2)
@@ -38,8 +41,10 @@ func TestColdStart(t *testing.T) {
 }
 
 // Every replica but one is replaced. That one keeps its lock through every role, until it is alone.
-func TestRollingDeployment(t *testing.T) {
-	f := newTestFleet(t, longHeartbeat)
+func TestRollingDeployment(t *testing.T) { bubble.Test(t, testRollingDeployment) }
+
+func testRollingDeployment(t *testing.T) {
+	f := newTestFleet(t, nil)
 	all := f.start(3)
 	stays := f.start(1)[0]
 	held, id, last := f.hold(stays, "x"), stays.status().ClusterID, f.token(stays)
@@ -59,8 +64,11 @@ func TestRollingDeployment(t *testing.T) {
 
 // A leader that tried to add a replica that has exited would take no other step for seconds.
 func TestLeaderKnowsThatSpareHasLeft(t *testing.T) {
-	kit.Large(t)
-	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout = 2 * heartbeat })
+	bubble.Test(t, testLeaderKnowsThatSpareHasLeft)
+}
+
+func testLeaderKnowsThatSpareHasLeft(t *testing.T) {
+	f := newTestFleet(t, nil)
 	members := f.start(5)
 	voters := f.awaitShape(members, 3, 2)
 	standby := slices.IndexFunc(members, func(r *testReplica) bool { return !slices.Contains(voters, r) })
@@ -73,9 +81,10 @@ func TestLeaderKnowsThatSpareHasLeft(t *testing.T) {
 }
 
 // All voters leave together, right after their only successor has started.
-func TestVotersLeaveTogether(t *testing.T) {
-	kit.Large(t)
-	f := newTestFleet(t, longHeartbeat)
+func TestVotersLeaveTogether(t *testing.T) { bubble.Test(t, testVotersLeaveTogether) }
+
+func testVotersLeaveTogether(t *testing.T) {
+	f := newTestFleet(t, nil)
 	old := f.start(3)
 	f.awaitShape(old, 3, 0)
 	next := f.start(1)[0]
@@ -84,8 +93,10 @@ func TestVotersLeaveTogether(t *testing.T) {
 	require.NoError(t, held.Store(t.Context(), "still held"))
 }
 
-func TestScaleToZeroAndBack(t *testing.T) {
-	f := newTestFleet(t, longHeartbeat)
+func TestScaleToZeroAndBack(t *testing.T) { bubble.Test(t, testScaleToZeroAndBack) }
+
+func testScaleToZeroAndBack(t *testing.T) {
+	f := newTestFleet(t, nil)
 	old := f.start(3)
 	before := f.token(old[0])
 	f.leave(old...)
@@ -97,8 +108,9 @@ func TestScaleToZeroAndBack(t *testing.T) {
 }
 
 // A dead voter is replaced, even by a replica at its address.
-func TestCrashedVotersAreReplaced(t *testing.T) {
-	kit.Large(t)
+func TestCrashedVotersAreReplaced(t *testing.T) { bubble.Test(t, testCrashedVotersAreReplaced) }
+
+func testCrashedVotersAreReplaced(t *testing.T) {
 	f := newTestFleet(t, nil)
 	all := f.start(3)
 	for range 2 {
@@ -113,8 +125,9 @@ func TestCrashedVotersAreReplaced(t *testing.T) {
 }
 
 // A replica that keeps its disk resumes its role, or starts over if it has been replaced.
-func TestRestartOnItsDirectory(t *testing.T) {
-	kit.Large(t)
+func TestRestartOnItsDirectory(t *testing.T) { bubble.Test(t, testRestartOnItsDirectory) }
+
+func testRestartOnItsDirectory(t *testing.T) {
 	f := newTestFleet(t, withoutLeaveOnClose)
 	first := f.start(1)[0]
 	require.NoError(t, f.hold(first, "x").Store(t.Context(), "kept"))
@@ -134,8 +147,9 @@ func TestRestartOnItsDirectory(t *testing.T) {
 	f.token(all[3])
 }
 
-func TestVotersSpreadOverZones(t *testing.T) {
-	kit.Large(t)
+func TestVotersSpreadOverZones(t *testing.T) { bubble.Test(t, testVotersSpreadOverZones) }
+
+func testVotersSpreadOverZones(t *testing.T) {
 	zone := "a"
 	f := newTestFleet(t, func(c *Config) { c.Zone = zone })
 	all := f.start(5)
@@ -156,6 +170,10 @@ func TestVotersSpreadOverZones(t *testing.T) {
 //
 //fault:newcomer-not-greeted
 func TestUnlistedClusterReachesNewcomer(t *testing.T) {
+	bubble.Test(t, testUnlistedClusterReachesNewcomer)
+}
+
+func testUnlistedClusterReachesNewcomer(t *testing.T) {
 	f := newTestFleet(t, nil)
 	old := f.start(1)[0]
 	f.hold(old, "x")
@@ -167,9 +185,11 @@ func TestUnlistedClusterReachesNewcomer(t *testing.T) {
 // has expired, and then only higher tokens.
 //
 //fault:loser-leases-ignored
-func TestTwoClustersMeet(t *testing.T) {
+func TestTwoClustersMeet(t *testing.T) { bubble.Test(t, testTwoClustersMeet) }
+
+func testTwoClustersMeet(t *testing.T) {
 	f := newTestFleet(t, func(c *Config) { c.Client.TTL = 5 * time.Second })
-	other := &testFleet{t: t, config: f.config, started: 10}
+	other := &testFleet{t: t, host: f.host, config: f.config, started: 10}
 	older, younger := f.start(1)[0], other.start(1)[0]
 	if older.status().ClusterID > younger.status().ClusterID { // formed within the same second
 		older, younger = younger, older
@@ -193,8 +213,9 @@ func TestTwoClustersMeet(t *testing.T) {
 }
 
 // After quorum loss nothing is granted, until an operator replaces the cluster.
-func TestQuorumLoss(t *testing.T) {
-	kit.Large(t) // it waits for the lost cluster's leases
+func TestQuorumLoss(t *testing.T) { bubble.Test(t, testQuorumLoss) }
+
+func testQuorumLoss(t *testing.T) {
 	f := newTestFleet(t, func(c *Config) { c.Client.TTL = 3 * time.Second })
 	all := f.start(3)
 	f.awaitShape(all, 3, 0)
@@ -238,7 +259,10 @@ func holdWithoutSession(ctx context.Context, r *testReplica) error {
 //
 //fault:leave-ends-renewals
 func TestCloseWaitsForTheLeaderFunction(t *testing.T) {
-	kit.Large(t)
+	bubble.Test(t, testCloseWaitsForTheLeaderFunction)
+}
+
+func testCloseWaitsForTheLeaderFunction(t *testing.T) {
 	f := newTestFleet(t, nil)
 	all := f.start(2)
 	elected, canceled, finish := make(chan struct{}), make(chan struct{}), make(chan struct{})
@@ -267,8 +291,9 @@ func TestCloseWaitsForTheLeaderFunction(t *testing.T) {
 	require.NoError(t, err, "the replica that has left did not release its lock")
 }
 
-func TestCloseHonorsALongerDeadline(t *testing.T) {
-	kit.Large(t)
+func TestCloseHonorsALongerDeadline(t *testing.T) { bubble.Test(t, testCloseHonorsALongerDeadline) }
+
+func testCloseHonorsALongerDeadline(t *testing.T) {
 	f := newTestFleet(t, nil)
 	replica, began := f.start(1)[0], make(chan struct{})
 	go func() {
@@ -287,6 +312,10 @@ func TestCloseHonorsALongerDeadline(t *testing.T) {
 
 // An Open that fails must not end the cluster whose only copy is in its directory.
 func TestFailedOpenKeepsTheDirectory(t *testing.T) {
+	bubble.Test(t, testFailedOpenKeepsTheDirectory)
+}
+
+func testFailedOpenKeepsTheDirectory(t *testing.T) {
 	f := newTestFleet(t, withoutLeaveOnClose)
 	first := f.start(1)[0]
 	require.NoError(t, f.hold(first, "x").Store(t.Context(), "kept"))
@@ -302,16 +331,17 @@ func TestFailedOpenKeepsTheDirectory(t *testing.T) {
 
 // Open returns without a cluster. Calls, Health and the log say what the fleet is waiting for.
 func TestWaitIsExplained(t *testing.T) {
+	t.Parallel()
 	for want, change := range map[string]func(*testFleet, *Config){
 		"does not list this replica": func(f *testFleet, _ *Config) { f.listed = nil },
 		"found 1 of the 3":           func(_ *testFleet, c *Config) { c.MinReplicas = 3 },
 		"has no lockd":               func(f *testFleet, _ *Config) { f.list() },
 		"key or name": func(f *testFleet, c *Config) {
-			other := &testFleet{t: f.t, config: func(c *Config) { c.Name = "staging" }}
+			other := &testFleet{t: f.t, host: f.host, config: func(c *Config) { c.Name = "staging" }}
 			f.listed = append(f.listed, other.launch(other.list()).config.Listen)
 		},
 	} {
-		t.Run(want, func(t *testing.T) {
+		bubble.Run(t, want, func(t *testing.T) {
 			f := newTestFleet(t, nil)
 			c := f.list()
 			change(f, &c)
@@ -330,8 +360,11 @@ func TestWaitIsExplained(t *testing.T) {
 
 // A replica stays ready without a quorum, and while its node starts over.
 func TestReadinessOutlastsTheCluster(t *testing.T) {
-	kit.Large(t)
-	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout = heartbeat / 2 })
+	bubble.Test(t, testReadinessOutlastsTheCluster)
+}
+
+func testReadinessOutlastsTheCluster(t *testing.T) {
+	f := newTestFleet(t, nil)
 	all := f.start(2)
 	voter := f.awaitShape(all, 1, 1)[0]
 	survivor := without(all, voter)[0]
@@ -347,9 +380,10 @@ func TestReadinessOutlastsTheCluster(t *testing.T) {
 }
 
 // The only voter hands its vote to a standby even if it means to come back.
-func TestCloseHandsOverTheVote(t *testing.T) {
-	kit.Large(t)
-	f := newTestFleet(t, func(c *Config) { c.HeartbeatTimeout, c.LeaveOnClose = 3*heartbeat, false })
+func TestCloseHandsOverTheVote(t *testing.T) { bubble.Test(t, testCloseHandsOverTheVote) }
+
+func testCloseHandsOverTheVote(t *testing.T) {
+	f := newTestFleet(t, withoutLeaveOnClose)
 	all := f.start(2)
 	voter := f.awaitShape(all, 1, 1)[0]
 	standby := without(all, voter)[0]

@@ -5,12 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // Pods with persistent volumes all get new addresses when they restart together.
-func TestEveryReplicaMoves(t *testing.T) {
-	kit.Large(t)
+func TestEveryReplicaMoves(t *testing.T) { bubble.Test(t, testEveryReplicaMoves) }
+
+func testEveryReplicaMoves(t *testing.T) {
 	f := newTestFleet(t, nil)
 	all := f.start(3)
 	f.awaitShape(all, 3, 0)

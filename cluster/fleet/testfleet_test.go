@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
+	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -12,24 +14,24 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit"
-	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/bubble"
+	"github.com/lockd-io/lockd/test/kit/memnet"
 )
 
 const (
 	testKey   = "0123456789abcdef0123456789abcdef"
-	heartbeat = 400 * time.Millisecond
+	heartbeat = 700 * time.Millisecond // the default
+	delay     = 250 * time.Microsecond // between replicas
 )
 
-// running bounds the fleets that run at once. Their replicas share this process's CPU time, and on
-// a busy host fifty of them would spend it all on TLS handshakes that time out.
-var running = make(chan struct{}, fleetsMax)
-
-// A testFleet runs replicas in this process, with a discovery that the test controls.
+// A testFleet runs replicas in virtual time, with a discovery that the test controls.
 type testFleet struct {
 	t      *testing.T
+	host   memnet.Host
 	config func(*Config)
 	log    kit.LogBuffer
 
@@ -44,10 +46,9 @@ type testReplica struct {
 }
 
 func newTestFleet(t *testing.T, config func(*Config)) *testFleet {
-	t.Parallel()
-	running <- struct{}{}
-	t.Cleanup(func() { <-running })
-	f := &testFleet{t: t, config: config}
+	// Default directories are named after the address, and all tests have one temporary directory.
+	ip := fmt.Sprintf("127.%d.%d.%d", rand.N(256), rand.N(256), rand.N(256))
+	f := &testFleet{t: t, host: memnet.New(delay).Host(ip), config: config}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(f.log.String())
@@ -64,7 +65,7 @@ func (f *testFleet) discover(context.Context) ([]string, error) {
 
 // list returns the configuration of a new replica, which discovery lists from now on.
 func (f *testFleet) list() Config {
-	address := porttest.Address(f.t)
+	address := f.host.Address()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.started++
@@ -72,8 +73,8 @@ func (f *testFleet) list() Config {
 	id := fmt.Sprint("r", f.started)
 	c := Config{
 		Discover: f.discover, Key: []byte(testKey), ID: id, Listen: address, DataDir: f.t.TempDir(),
-		HeartbeatTimeout: heartbeat, Logger: slog.New(slog.NewTextHandler(&f.log, nil)).With("replica", id),
-		Client: lockapi.Options{TTL: time.Minute}, LeaveOnClose: true,
+		LeaveOnClose: true, Logger: slog.New(slog.NewTextHandler(&f.log, nil)).With("replica", id),
+		wiring: wiring.Extras{Network: f.host, Clock: bubble.Clock},
 	}
 	if f.config != nil {
 		f.config(&c)
@@ -85,6 +86,11 @@ func (f *testFleet) unlist(r *testReplica) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.listed = slices.DeleteFunc(f.listed, func(address string) bool { return address == r.config.Listen })
+}
+
+// dialHTTP is an http.Transport's DialContext.
+func (f *testFleet) dialHTTP(ctx context.Context, _, address string) (net.Conn, error) {
+	return f.host.Dial(ctx, address)
 }
 
 func (f *testFleet) context() context.Context {
@@ -142,10 +148,6 @@ func (f *testFleet) crash(all ...*testReplica) {
 }
 
 func withoutLeaveOnClose(c *Config) { c.LeaveOnClose = false }
-
-// longHeartbeat is for tests in which a voter hands over to another replica. Close has only 20 s
-// for that, and starts over whenever a stall of the host deposes the leader.
-func longHeartbeat(c *Config) { c.HeartbeatTimeout = 3 * heartbeat }
 
 // leave closes replicas together, and unlists them.
 func (f *testFleet) leave(all ...*testReplica) {

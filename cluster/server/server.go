@@ -137,7 +137,8 @@ func (s *Server) openAuthorizer(c *Config) (err error) {
 func (s *Server) openNode(c *Config) (err error) {
 	s.port = c.Node.Wiring.Port
 	if s.port == nil {
-		s.port, err = transport.Listen(c.Node.Listen, transport.Options{Logger: s.log, Credentials: c.Node.Credentials})
+		options := transport.Options{Logger: s.log, Credentials: c.Node.Credentials, Network: c.Node.Wiring.Network}
+		s.port, err = transport.Listen(c.Node.Listen, options)
 		if err != nil {
 			return err
 		}
@@ -177,7 +178,7 @@ func (s *Server) checkClient(c *Config) (err error) {
 func (s *Server) openHost(c *Config) error {
 	node := s.node.Serving()
 	svc, err := service.New(node, service.Options{
-		Logger: s.log, Authorizer: s.authorizer, Panics: s.port.Panics(), Usage: s.port.Usage(),
+		Logger: s.log, Authorizer: s.authorizer, Panics: s.port.Panics(), Usage: s.port.Usage(), Clock: c.Node.Wiring.Clock,
 	})
 	if err != nil {
 		return err
@@ -197,7 +198,7 @@ func (s *Server) openHost(c *Config) error {
 		},
 	}
 	if c.Node.Voters > 0 {
-		s.host.Relay = &host.Relay{Members: s.membersOfSpare, Credentials: s.port.Credentials()}
+		s.host.Relay = &host.Relay{Members: s.membersOfSpare, Dial: s.port.Network().Dial, Credentials: s.port.Credentials()}
 	}
 	return nil
 }

@@ -104,7 +104,7 @@ func (s *Server) relayTo(w http.ResponseWriter, r *http.Request, address string)
 // getFrom repeats a client's request at a member, without the client's credentials.
 func (s *Server) getFrom(ctx context.Context, r *http.Request, address string) (*http.Response, error) {
 	transport := &http.Transport{
-		DialContext: (&net.Dialer{Timeout: relayDialTimeout}).DialContext, TLSHandshakeTimeout: relayDialTimeout,
+		DialContext: s.dialMember, TLSHandshakeTimeout: relayDialTimeout,
 		ResponseHeaderTimeout: readTimeout, DisableKeepAlives: true, DisableCompression: true,
 	}
 	scheme := "http://"
@@ -122,6 +122,12 @@ func (s *Server) getFrom(ctx context.Context, r *http.Request, address string) (
 	}
 	request.Header.Set(headerRelayed, "1")
 	return transport.RoundTrip(request)
+}
+
+func (s *Server) dialMember(ctx context.Context, _, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, relayDialTimeout)
+	defer cancel()
+	return s.toMembers.Dial(ctx, address)
 }
 
 // A flushingWriter sends each write immediately.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
 	"github.com/lockd-io/lockd/transport/serving/host"
 )
@@ -26,7 +27,7 @@ func TestRelay(t *testing.T) {
 	}
 	members := []string{member(http.StatusServiceUnavailable), member(http.StatusOK)}
 	s := serverFor(t, &fakeNode{}, fixture{})
-	s.toMembers = &host.Relay{Members: func(context.Context) []string { return members }}
+	s.toMembers = &host.Relay{Members: func(context.Context) []string { return members }, Dial: dial.TCP}
 	assert.Equal(t, "/v1/locks/a%2Fb?stale=true 1", getMounted(s, "/v1/locks/a%2Fb?stale=true").Body.String())
 
 	s.relays.Add(relaysMax)

@@ -3,7 +3,6 @@ package membership
 import (
 	"context"
 	"errors"
-	"net"
 	"sync"
 	"syscall"
 	"time"
@@ -120,7 +119,7 @@ func (m *Manager) hasExited(ctx context.Context, who *leader.Leader) bool {
 	ctx, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout/probeDivisor)
 	defer cancel()
 	for pause := redialPauseMin; ctx.Err() == nil; pause *= 2 {
-		c, err := new(net.Dialer).DialContext(ctx, "tcp", who.Address)
+		c, err := m.Peers.Network.Dial(ctx, who.Address)
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			return true
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -77,7 +78,8 @@ func TestHasExited(t *testing.T) {
 	require.NoError(t, err)
 	current := &leader.Leader{ID: "a", Address: l.Addr().String()}
 	hasExited := func(timeout time.Duration) bool {
-		return New(t.Context(), Options{HeartbeatTimeout: timeout}).hasExited(t.Context(), current)
+		m := New(t.Context(), Options{HeartbeatTimeout: timeout, Peers: peers.New(peers.Options{})})
+		return m.hasExited(t.Context(), current)
 	}
 	require.False(t, hasExited(20*time.Millisecond), "a leader that accepts connections counts as exited")
 	l.Close()

@@ -3,8 +3,10 @@ package wiring
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -15,6 +17,13 @@ type Extras struct {
 	// it in Close. Otherwise the caller owns the port and must keep it open while the node runs.
 	// Listen must then be empty or name the same address, and Credentials be nil or the Port's.
 	Port *transport.Port
+
+	// Network replaces TCP, unless there is a Port, which has its own.
+	Network transport.Network
+
+	// Clock replaces the kernel's clocks, on which the node and its clients measure leases. It
+	// must be monotonic. Virtual time needs it, because it advances only package time's clock.
+	Clock func() time.Duration
 
 	// Policy returns the hash of the active access policy and the error of its last reload. The
 	// node only reports them, in its status and to lockd doctor.
@@ -37,4 +46,12 @@ type Extras struct {
 	// restarts unless they have diverged. Journal delays the next entry, so it must not call the
 	// node or block: a blocked leader would keep its leadership but serve no requests.
 	Journal func(fsm.Check)
+}
+
+// LeaderClock returns the clock from which the node counts machine time.
+func (e Extras) LeaderClock() func() time.Duration {
+	if e.Clock == nil {
+		return bootclock.Unslewed()
+	}
+	return e.Clock
 }

@@ -49,6 +49,14 @@ type Clocked struct {
 	Now func() time.Duration
 }
 
+// WithClock returns b as a Clocked, or unchanged if now is nil.
+func WithClock(b backend.Backend, now func() time.Duration) backend.Backend {
+	if now == nil {
+		return b
+	}
+	return Clocked{b, now}
+}
+
 // Validate returns an error that lists every invalid field.
 func (o *Config) Validate() error {
 	var all []error

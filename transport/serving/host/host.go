@@ -44,6 +44,8 @@ type Host struct {
 type Relay struct {
 	// Members returns their addresses, the leader's first, or nil if the node has a log.
 	Members func(context.Context) []string
+	// Dial connects to one of them.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Credentials are the node's, or nil without TLS.
 	Credentials *certs.Credentials
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/agent"
@@ -44,6 +45,8 @@ type Options struct {
 	Usage *usage.Table
 	// Logger receives the agent's log messages. If nil, nothing is logged.
 	Logger *slog.Logger
+	// Clock measures the agent's local lease. If nil, the system's does.
+	Clock func() time.Duration
 }
 
 // A Service connects any number of protocols to one backend. All methods are safe for concurrent
@@ -132,7 +135,7 @@ func New(b backend.Backend, o Options) (*Service, error) {
 			label = label[:min(len(label), api.LabelSizeMax)]
 		}
 	}
-	delegate, err := agent.New(b, agent.Options{Label: label, Logger: o.Logger})
+	delegate, err := agent.New(session.WithClock(b, o.Clock), agent.Options{Label: label, Logger: o.Logger})
 	if err != nil {
 		return nil, fmt.Errorf("service: %w", err)
 	}

@@ -58,6 +58,8 @@ type Options struct {
 	Identity *datadir.Identity
 	Address  string // this node's advertised address
 	Key      []byte // the cluster key
+	// Network leads to the other nodes. Nil means TCP.
+	Network transport.Network
 	// Credentials encrypt the streams to other nodes. Nil disables TLS.
 	Credentials *certs.Credentials
 	// Members has each member's configured address and data directory.
@@ -91,6 +93,9 @@ type Options struct {
 func New(o Options) *Peers {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Network == nil {
+		o.Network = transport.TCP{}
 	}
 	if o.Unconfirmed == nil {
 		o.Unconfirmed = func() bool { return false }
@@ -173,7 +178,7 @@ func (p *Peers) DialAt(ctx context.Context, kind transport.Kind, at member.Serve
 func (p *Peers) dialOne(
 	ctx context.Context, kind transport.Kind, at member.ServerAddress, address string,
 ) (*transport.Conn, error) {
-	c, err := transport.Dial(ctx, address, kind, p.handshakeIdentity(), p.key, p.Credentials,
+	c, err := transport.Dial(ctx, p.Network, address, kind, p.handshakeIdentity(), p.key, p.Credentials,
 		func(peer transport.Identity) error {
 			if at.Ref != (member.Ref{}) && !at.Matches(member.RefOf(peer)) {
 				return fmt.Errorf("node %s responded at %s, where node %s was expected", member.RefOf(peer), at.Address, at.Ref)
@@ -230,7 +235,7 @@ func (p *Peers) Accept(ctx context.Context, nc net.Conn) (*transport.Conn, error
 func (p *Peers) DialFleet(ctx context.Context, address string) (*transport.Conn, error) {
 	me := p.handshakeIdentity()
 	me.Cluster = member.ClusterID{}
-	return transport.Dial(ctx, address, transport.KindFleet, me, p.key, p.Credentials, nil)
+	return transport.Dial(ctx, p.Network, address, transport.KindFleet, me, p.key, p.Credentials, nil)
 }
 
 // isOpen reports whether nodes outside the cluster may open a kind of stream.

@@ -301,7 +301,7 @@ func TestPeersThatDoNotAnnounce(t *testing.T) {
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	for _, nonsense := range []string{"", "\x02\x00[]", "\xff\xff"} {
-		c, err := transport.Dial(t.Context(), a.Address, transport.KindForward, b.Identity.Transport(), b.key, nil, nil)
+		c, err := transport.Dial(t.Context(), a.Network, a.Address, transport.KindForward, b.Identity.Transport(), b.key, nil, nil)
 		require.NoError(t, err)
 		if _, err := io.WriteString(c, nonsense); err != nil {
 			t.Fatal(err)
@@ -345,7 +345,7 @@ func TestAnnouncementIsBoundToHandshake(t *testing.T) {
 	} {
 		me := b.Identity.Transport()
 		me.Instance = c.instance
-		conn, err := transport.Dial(t.Context(), a.Address, transport.KindRaft, me, a.key, nil, nil)
+		conn, err := transport.Dial(t.Context(), a.Network, a.Address, transport.KindRaft, me, a.key, nil, nil)
 		require.NoError(t, err)
 		said := announcement{b.stamp(), b.SelfReport()}
 		var verdict Refusal

@@ -1,6 +1,0 @@
-//go:build race
-
-package fleet
-
-// fleetsMax is lower because the race detector slows down TLS handshakes.
-const fleetsMax = 1

@@ -1,0 +1,175 @@
+package memnet
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"syscall"
+	"time"
+)
+
+// A conn is one end of a connection. Network.mu guards its fields.
+type conn struct {
+	network *Network
+	at      netip.AddrPort
+	peer    *conn
+
+	incoming                    []segment // in flight or unread
+	readDeadline, writeDeadline time.Time
+	closed                      bool
+	reset                       bool          // the closed peer has rejected a write
+	changed                     chan struct{} // closed and replaced to wake the readers
+}
+
+// A segment is one write, or without data, the end of the stream.
+type segment struct {
+	data    []byte
+	arrival time.Time
+}
+
+func (n *Network) connect(from, to netip.AddrPort) (dialed, accepted *conn) {
+	dialed = &conn{network: n, at: from, changed: make(chan struct{})}
+	accepted = &conn{network: n, at: to, changed: make(chan struct{}), peer: dialed}
+	dialed.peer = accepted
+	return dialed, accepted
+}
+
+func (c *conn) Read(b []byte) (int, error) {
+	c.network.mu.Lock()
+	defer c.network.mu.Unlock()
+	for {
+		if err := c.check(c.readDeadline); err != nil {
+			return 0, opError("read", c.peer.at, err)
+		}
+		if c.hasArrived(0) {
+			return c.take(b)
+		}
+		c.wait()
+	}
+}
+
+// check returns why an operation with this deadline fails, or nil.
+func (c *conn) check(deadline time.Time) error {
+	switch {
+	case c.closed:
+		return net.ErrClosed
+	case !deadline.IsZero() && time.Until(deadline) <= 0:
+		return os.ErrDeadlineExceeded
+	}
+	return nil
+}
+
+func (c *conn) isCut() bool { return c.network.cut[link{c.peer.at.Addr(), c.at.Addr()}] }
+
+func (c *conn) hasArrived(i int) bool {
+	return i < len(c.incoming) && !c.isCut() && time.Until(c.incoming[i].arrival) <= 0
+}
+
+// take reads the segments that have arrived.
+func (c *conn) take(b []byte) (n int, err error) {
+	if c.incoming[0].data == nil {
+		return 0, io.EOF
+	}
+	for n < len(b) && c.hasArrived(0) && c.incoming[0].data != nil {
+		first := &c.incoming[0]
+		copied := copy(b[n:], first.data)
+		n += copied
+		first.data = first.data[copied:]
+		if len(first.data) == 0 {
+			c.incoming = c.incoming[1:]
+		}
+	}
+	return n, nil
+}
+
+// wait unlocks the network until a read might have another result.
+func (c *conn) wait() {
+	var deadline, arrival <-chan time.Time
+	var healed <-chan struct{}
+	if !c.readDeadline.IsZero() {
+		deadline = time.After(time.Until(c.readDeadline))
+	}
+	if c.isCut() {
+		healed = c.network.healed
+	} else if len(c.incoming) > 0 {
+		arrival = time.After(time.Until(c.incoming[0].arrival))
+	}
+	changed := c.changed
+	c.network.mu.Unlock()
+	defer c.network.mu.Lock()
+	select {
+	case <-changed:
+	case <-healed:
+	case <-arrival:
+	case <-deadline:
+	}
+}
+
+func (c *conn) wake() {
+	close(c.changed)
+	c.changed = make(chan struct{})
+}
+
+// Write succeeds once more after the peer's close has arrived, as in TCP.
+func (c *conn) Write(b []byte) (int, error) {
+	c.network.mu.Lock()
+	defer c.network.mu.Unlock()
+	if err := c.check(c.writeDeadline); err != nil {
+		return 0, opError("write", c.peer.at, err)
+	}
+	switch {
+	case c.reset:
+		return 0, opError("write", c.peer.at, syscall.EPIPE)
+	case c.peer.closed:
+		c.reset = c.hasArrived(len(c.incoming) - 1)
+	case len(b) > 0:
+		c.send(bytes.Clone(b))
+	}
+	return len(b), nil
+}
+
+func (c *conn) send(data []byte) {
+	c.peer.incoming = append(c.peer.incoming, segment{data, time.Now().Add(c.network.delay)})
+	c.peer.wake()
+}
+
+func (c *conn) Close() error {
+	c.network.mu.Lock()
+	defer c.network.mu.Unlock()
+	if c.closed {
+		return opError("close", c.peer.at, net.ErrClosed)
+	}
+	c.close()
+	return nil
+}
+
+func (c *conn) close() {
+	c.closed = true
+	c.wake()
+	c.send(nil)
+}
+
+func (c *conn) LocalAddr() net.Addr  { return net.TCPAddrFromAddrPort(c.at) }
+func (c *conn) RemoteAddr() net.Addr { return c.peer.LocalAddr() }
+
+func (c *conn) SetDeadline(t time.Time) error {
+	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
+}
+
+func (c *conn) SetReadDeadline(t time.Time) error {
+	c.network.mu.Lock()
+	defer c.network.mu.Unlock()
+	c.readDeadline = t
+	c.wake()
+	return nil
+}
+
+func (c *conn) SetWriteDeadline(t time.Time) error {
+	c.network.mu.Lock()
+	defer c.network.mu.Unlock()
+	c.writeDeadline = t
+	return nil
+}

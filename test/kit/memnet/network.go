@@ -1,0 +1,66 @@
+// Package memnet is a TCP network in memory, for tests in virtual time.
+//
+// A goroutine that waits for a real socket keeps the clock of a [testing/synctest] bubble from
+// advancing. One that waits for this network does not.
+//
+// As in TCP, a connection delivers its bytes in order and after a delay, and a closed port refuses
+// connections. A cut link reports no error: what is sent arrives once it has healed. Unlike in TCP,
+// a write never blocks, and there are no keepalives and no backoff between retransmissions.
+package memnet
+
+import (
+	"net/netip"
+	"sync"
+	"time"
+)
+
+// A Network connects hosts. All methods are safe for concurrent use, within one bubble.
+type Network struct {
+	delay time.Duration
+
+	mu        sync.Mutex // guards the fields below, and those of all connections
+	listeners map[netip.AddrPort]*listener
+	cut       map[link]bool
+	healed    chan struct{} // closed and replaced by Heal
+	lastPort  uint16
+}
+
+// A link is one direction between two hosts.
+type link struct{ from, to netip.Addr }
+
+func (l link) reverse() link { return link{l.to, l.from} }
+
+// New returns a network with a one-way delay. That must be positive: otherwise a client that sends
+// requests in a loop would keep virtual time from advancing.
+func New(delay time.Duration) *Network {
+	return &Network{
+		delay: delay, listeners: make(map[netip.AddrPort]*listener), cut: make(map[link]bool),
+		healed: make(chan struct{}),
+	}
+}
+
+// Host returns the host with an IP address. It panics if that is malformed.
+func (n *Network) Host(ip string) Host { return Host{n, netip.MustParseAddr(ip)} }
+
+// Cut stops all traffic in one direction, including what is in flight, until Heal.
+func (n *Network) Cut(from, to Host) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.cut[link{from.ip, to.ip}] = true
+}
+
+// Heal undoes every Cut.
+func (n *Network) Heal() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	clear(n.cut)
+	close(n.healed)
+	n.healed = make(chan struct{})
+}
+
+// nextPort returns an ephemeral port, which recurs only after all others. The caller holds mu.
+func (n *Network) nextPort() uint16 {
+	const first = 32768
+	n.lastPort = max(n.lastPort+1, first)
+	return n.lastPort
+}
