@@ -160,7 +160,7 @@ func TestRefusedByAFirewall(t *testing.T) { bubble.Test(t, testRefusedByAFirewal
 func testRefusedByAFirewall(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	l, follower := w.leaderAndFollower()
-	if follower.members.ShouldCampaign(t.Context(), follower.leadership.Current(), membership.Exited) {
+	if follower.members.AwaitSlot(t.Context(), follower.leadership.Current(), membership.Exited) != nil {
 		t.Error("a follower campaigns although another voter reaches the leader")
 	}
 	assert.NoError(t, errors.Join(l.Err(), follower.Err()))

@@ -70,10 +70,13 @@ func (m *Manager) WatchLeader(ctx context.Context) {
 	var contested *leader.Leader
 	for ctx.Err() == nil {
 		current, symptom := m.awaitSymptom(ctx)
-		if symptom != "" && current != contested && m.ShouldCampaign(ctx, current, symptom) {
+		if symptom == "" || current == contested {
+			continue
+		}
+		if supporters := m.AwaitSlot(ctx, current, symptom); supporters != nil {
 			m.Logger.Info("leader is down; starting an election", "leader", current.ID, "symptom", symptom)
 			m.campaignEnd.Store(int64(m.Now() + m.HeartbeatTimeout))
-			if m.Transport.Campaign() {
+			if m.Transport.Campaign(supporters...) {
 				contested = current
 			}
 		}
@@ -131,11 +134,11 @@ func (m *Manager) hasExited(ctx context.Context, who *leader.Leader) bool {
 	return false
 }
 
-// ShouldCampaign returns true once a quorum has confirmed the leader's symptom and every better
-// candidate has had its slot. After false, Raft's own timeouts apply.
-func (m *Manager) ShouldCampaign(ctx context.Context, gone *leader.Leader, symptom Symptom) bool {
+// AwaitSlot returns the quorum that has confirmed the leader's symptom, once every better candidate
+// has had its slot. It returns nil if this node should not campaign: Raft's timeouts then apply.
+func (m *Manager) AwaitSlot(ctx context.Context, gone *leader.Leader, symptom Symptom) []raft.ServerID {
 	if !m.IsVoter(m.Self()) {
-		return false
+		return nil
 	}
 	asking, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout)
 	defer cancel()
@@ -143,7 +146,7 @@ func (m *Manager) ShouldCampaign(ctx context.Context, gone *leader.Leader, sympt
 	voters := m.Voters()
 	q := peers.Request{Kind: peers.RequestLeaderDown, Check: fsm.Check{Index: own}, Silent: symptom == Silent}
 	var mu sync.Mutex // guards the variables below
-	agree := 1
+	agree := []raft.ServerID{m.Self().Server()}
 	before := 0
 	position := 0
 	var polls sync.WaitGroup
@@ -158,28 +161,31 @@ func (m *Manager) ShouldCampaign(ctx context.Context, gone *leader.Leader, sympt
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			agree++
+			agree = append(agree, node.Server())
 			if node.ID < m.ID {
 				position++
 			}
 			if r.Check.Index > own || r.Check.Index == own && node.ID < m.ID {
 				before++
 			}
-			if 2*agree > len(voters) {
+			if 2*len(agree) > len(voters) {
 				time.AfterFunc(slot, cancel) // wait one slot for the remaining voters
 			}
 		})
 	}
 	polls.Wait()
-	if 2*agree <= len(voters) {
-		return false
+	if 2*len(agree) <= len(voters) {
+		return nil
 	}
 	// While entries are still being written, two nodes can each consider the other's log longer.
 	// Their positions still differ.
 	if !m.staysLeaderless(ctx, gone, time.Duration(before*len(voters)+position)*slot) {
-		return false
+		return nil
 	}
-	return symptom == Exited || m.followsSilentLeader() // a heartbeat or an election ends a silence
+	if symptom == Silent && !m.followsSilentLeader() { // a heartbeat or an election ends a silence
+		return nil
+	}
+	return agree
 }
 
 // staysLeaderless reports whether no new leader emerges within d. A node that campaigns in the
@@ -199,7 +205,7 @@ func (m *Manager) staysLeaderless(ctx context.Context, gone *leader.Leader, d ti
 	return false
 }
 
-// ConfirmLeaderDown responds to ShouldCampaign: with this node's last log index if its leader has
+// ConfirmLeaderDown responds to AwaitSlot: with this node's last log index if its leader has
 // the same symptom, and with a refusal otherwise.
 //
 // A node that has just campaigned for that reason has forgotten its leader, but confirms too.

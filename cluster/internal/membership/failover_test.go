@@ -39,9 +39,9 @@ func TestLeaderIsHeardAgainDuringThePoll(t *testing.T) {
 		return peers.Reply{}
 	})
 	m.silentFor(heartbeat)
-	assert.True(t, m.ShouldCampaign(t.Context(), gone, Silent))
+	assert.Len(t, m.AwaitSlot(t.Context(), gone, Silent), 2, "the silent leader is no supporter")
 	m.elapse(0, func() { m.silentFor(0) })
-	assert.False(t, m.ShouldCampaign(t.Context(), gone, Silent))
+	assert.Nil(t, m.AwaitSlot(t.Context(), gone, Silent))
 }
 
 // A follower notices silence after exactly one timeout. If it is polled shortly before, it waits.

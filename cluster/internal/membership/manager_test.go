@@ -46,7 +46,7 @@ func TestCampaignSlot(t *testing.T) {
 		for after, want := range map[time.Duration]bool{due - 1: false, due: true, 100 * heartbeat: true} {
 			ctx, cancel := context.WithCancel(t.Context())
 			m.elapse(after, cancel)
-			if got := m.ShouldCampaign(ctx, gone, Exited); got != (want && test.slots != never) {
+			if got := m.AwaitSlot(ctx, gone, Exited) != nil; got != (want && test.slots != never) {
 				t.Errorf("%v, after %v: %t", test.confirm, after, got)
 			}
 			cancel()
@@ -61,7 +61,7 @@ func TestCampaignSlot(t *testing.T) {
 	for _, members := range []string{"A -B C -E", "A B c D -E"} { // half of the voters; a non-voter
 		m := newTestManager(t, members)
 		m.elapse(100*heartbeat, func() {})
-		if m.ShouldCampaign(t.Context(), m.follow("e"), Exited) {
+		if m.AwaitSlot(t.Context(), m.follow("e"), Exited) != nil {
 			t.Errorf("%s: it campaigns", members)
 		}
 	}

@@ -99,8 +99,8 @@ func (t *Transport) RequestPreVote(
 		return err
 	}
 	t.preVote.set(round{q.Term, q.LastLogIndex, q.LastLogTerm, quorum(t.layer.Members.Configuration())})
-	t.layer.elections.prepare()
-	err := t.NetworkTransport.RequestPreVote(id, at, q, a)
+	t.layer.elections.prepare(id)
+	err := t.overLiveStream(func() error { return t.NetworkTransport.RequestPreVote(id, at, q, a) })
 	if err == nil && a.Granted {
 		t.layer.elections.preVoteGranted(id, q.Term)
 	}
@@ -121,7 +121,7 @@ func (t *Transport) RequestVote(
 	}
 	e := t.layer.elections
 	e.ask(id, q, now.quorum-1)
-	err := t.NetworkTransport.RequestVote(id, at, q, a)
+	err := t.overLiveStream(func() error { return t.NetworkTransport.RequestVote(id, at, q, a) })
 	e.voteReturned(id, q, err == nil && a.Granted)
 	return err
 }
@@ -134,25 +134,37 @@ const (
 )
 
 // Campaign makes Raft campaign immediately, as in a leadership transfer. The other nodes then vote
-// even if they are in contact with a leader, so call it only when no leader is up.
+// even if they are in contact with a leader, so call it only when no leader is up. supporters are
+// the voters that have just confirmed that.
 //
 // It does nothing if another node has requested this node's vote, or might have while Raft is
 // blocked on a slow disk. This node would vote for itself first, and both candidates would lose, at
 // the cost of one fsync each. It reports whether Raft has received the request.
-func (t *Transport) Campaign() bool {
+func (t *Transport) Campaign(supporters ...raft.ServerID) bool {
 	if t.asked.Load() {
 		return false
 	}
-	err := t.takeOver(t.layer.HeartbeatTimeout/campaignDivisor, raft.RPC{
+	err := t.takeOver(t.layer.HeartbeatTimeout/campaignDivisor, supporters, raft.RPC{
 		Command:  &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}},
 		RespChan: make(chan raft.RPCResponse, 1),
 	})
 	return err == nil
 }
 
+// acceptTransfer handles a leader's TimeoutNow request.
+func (t *Transport) acceptTransfer(rpc raft.RPC) {
+	var voters []raft.ServerID
+	for _, voter := range t.layer.Members.Voters() {
+		voters = append(voters, voter.Server())
+	}
+	if err := t.takeOver(t.layer.HeartbeatTimeout/takeoverDivisor, voters, rpc); err != nil {
+		rpc.Respond(&raft.TimeoutNowResponse{}, err)
+	}
+}
+
 // takeOver forwards a TimeoutNow request, unless this node should not lead or Raft's main loop does
 // not accept the request in time.
-func (t *Transport) takeOver(within time.Duration, rpc raft.RPC) error {
+func (t *Transport) takeOver(within time.Duration, supporters []raft.ServerID, rpc raft.RPC) error {
 	if err := t.checkEligible(); err != nil {
 		return err
 	}
@@ -160,6 +172,8 @@ func (t *Transport) takeOver(within time.Duration, rpc raft.RPC) error {
 		return errDiskLow
 	}
 	t.preVote.forgetEnded(t.layer.Members.Raft())
+	term, _, _ := t.layer.Leader()
+	t.layer.elections.skipPreVote(term+1, supporters...)
 	late := time.NewTimer(within)
 	defer late.Stop()
 	select {

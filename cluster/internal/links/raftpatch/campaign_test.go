@@ -29,7 +29,7 @@ func TestIneligibleNodeDoesNotCampaign(t *testing.T) {
 		id, at := testAddress("b").Server(), b.LocalAddr()
 		assert.ErrorIs(t, a.RequestPreVote(id, at, &raft.RequestPreVoteRequest{}, new(raft.RequestPreVoteResponse)), want)
 		assert.ErrorIs(t, a.RequestVote(id, at, &raft.RequestVoteRequest{}, new(raft.RequestVoteResponse)), want)
-		assert.ErrorIs(t, a.takeOver(0, raft.RPC{}), want)
+		assert.ErrorIs(t, a.takeOver(0, nil, raft.RPC{}), want)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestVotesNeedThePreVotesRound(t *testing.T) {
 	setMembers(t, a, voters("a", "b", "c", "d")...)
 	require.True(t, refuses(5, 9), "sent with another quorum")
 	require.False(t, refuses(6, 10), "refused in a term without a pre-vote")
-	require.ErrorIs(t, a.takeOver(0, raft.RPC{}), errBusy)
+	require.ErrorIs(t, a.takeOver(0, nil, raft.RPC{}), errBusy)
 	require.False(t, refuses(5, 10), "refused after the round has ended")
 }
 

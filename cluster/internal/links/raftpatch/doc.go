@@ -71,18 +71,20 @@
 //   - A snapshot's transfer must make progress, but has no overall deadline (transport.go,
 //     install.go). Without this, a slow node can be sent a snapshot forever. Assumes the responses
 //     above. TestSnapshotThatTakesLongerThanTheTimeout, TestSnapshotOfALeaderThatVanishes.
-//   - The election timeout grows while a voter persists its vote (election.go). Without this, a
-//     quorum that needs a slow disk elects no leader. Assumes that a voter whose disk hangs exits
-//     within [Options.VoteTimeout], which package storage enforces. TestElectionTimeout.
+//   - The election timeout grows while a voter that has just responded persists its vote
+//     (election.go). Without this, a quorum that needs a slow disk elects no leader. Assumes that a
+//     voter whose disk hangs exits within [Options.VoteTimeout], which package storage enforces.
+//     TestElectionTimeout.
 //   - A leader whose disk stalls falls silent (leading.go). Without this, a stall that also blocks
 //     a transfer stops the cluster for six seconds, until the node exits. Assumes that the
 //     followers form a quorum; if not, it resumes. TestLeaderIsSilentWhileItsDiskStalls.
 //   - A request to campaign is sent once, in the transfer's term (transfer.go). Without this,
 //     [Transport.Abdicate] would make a successor that has won campaign again. Assumes one transfer
 //     at a time, which package membership enforces. TestAbdicate.
-//   - All streams close with the transport (transport.go). Without this, a program that closes a
-//     node leaks connections. Assumes that every stream passes [streamLayer.add].
-//     TestRaftTransportCloses.
+//   - The transport looks after Raft's idle streams (transport.go): they close with it, and a
+//     request for a vote skips dead ones. Without this, a closed node leaks connections, and a
+//     peer's restart costs its next vote. Assumes that every stream passes [streamLayer.add].
+//     TestRaftTransportCloses, TestDeadStreamsCostNoVote.
 //
 // # Extensions
 //

@@ -20,13 +20,18 @@ import (
 // c would request b's vote, time out before the response, and retry forever. So the election
 // timeout is extended:
 //
-//   - while a needed voter has granted its pre-vote, which requires no disk write, but has not yet
-//     responded to the vote request;
+//   - while a needed voter has supported this election, which requires no disk write, but has not
+//     yet responded to the vote request;
 //   - in proportion to this node's own disk latency;
 //   - after each election that this node loses, so that two candidates do not keep colliding.
 //
-// It shrinks again as soon as the outstanding votes cannot form a quorum. Rounds that fail at the
-// pre-vote stage do not count: once a quorum can communicate again, it should elect a leader
+// A voter supports an election by granting its pre-vote, or by confirming that the leader is down.
+// Any other voter might be silent, like that leader. If two candidates that have split the vote
+// waited for it, neither would campaign again for many seconds. Only a transfer, which has no rival
+// candidate, presumes every voter's support.
+//
+// The timeout shrinks again as soon as the outstanding votes cannot form a quorum. Rounds that fail
+// at the pre-vote stage do not count: once a quorum can communicate again, it should elect a leader
 // immediately.
 //
 // While there is a leader the timeout is normal, however slow the disk, because Raft also uses it
@@ -40,11 +45,11 @@ type elections struct {
 
 	mu       sync.Mutex                  // guards the fields below
 	timeout  time.Duration               // the current election timeout
-	preVotes map[raft.ServerID]uint64    // the term for which a member granted its pre-vote
+	supports map[raft.ServerID]uint64    // the term of the last election that a member has supported
 	asked    map[raft.ServerID]time.Time // when a member's vote was last requested
 	term     uint64                      // the term of this node's latest campaign
 	needed   int                         // votes needed from other members
-	possible int                         // votes received or still possible
+	possible map[raft.ServerID]bool      // its supporters that have voted, or still can
 	tried    int                         // campaigns since there last was a leader
 }
 
@@ -54,7 +59,8 @@ const lostMax = 2
 func newElections(normal, most time.Duration, set func(time.Duration)) *elections {
 	return &elections{
 		normal: normal, limit: max(most, normal), set: set, timeout: normal,
-		preVotes: make(map[raft.ServerID]uint64), asked: make(map[raft.ServerID]time.Time),
+		supports: make(map[raft.ServerID]uint64), asked: make(map[raft.ServerID]time.Time),
+		possible: make(map[raft.ServerID]bool),
 	}
 }
 
@@ -63,7 +69,7 @@ func (e *elections) adjust() {
 	d := e.normal
 	switch {
 	case e.settled.Load():
-	case e.possible >= e.needed && e.needed > 0:
+	case len(e.possible) >= e.needed && e.needed > 0:
 		d = e.limit
 	default:
 		lost := max(0, e.tried-1)
@@ -87,10 +93,11 @@ func (e *elections) settle() {
 	e.adjust()
 }
 
-// prepare is called before this node requests pre-votes.
-func (e *elections) prepare() {
+// prepare is called before this node requests a member's pre-vote.
+func (e *elections) prepare(id raft.ServerID) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	delete(e.supports, id) // it might have fallen silent since an earlier round for this term
 	e.needed = 0
 	e.campaign()
 	e.adjust()
@@ -107,7 +114,17 @@ func (e *elections) campaign() {
 func (e *elections) preVoteGranted(id raft.ServerID, term uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.preVotes[id] = term
+	e.supports[id] = term
+}
+
+// skipPreVote is called before an election without pre-votes.
+func (e *elections) skipPreVote(term uint64, supporters ...raft.ServerID) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	clear(e.supports)
+	for _, id := range supporters {
+		e.supports[id] = term
+	}
 }
 
 // ask is called before this node requests a member's vote. needed is the number of votes that it
@@ -121,18 +138,13 @@ func (e *elections) ask(id raft.ServerID, q *raft.RequestVoteRequest, needed int
 		e.tried++
 		e.term = q.Term
 		e.needed = needed
-		e.possible = 0
+		clear(e.possible)
 	}
-	if q.Term == e.term && e.mayVote(id, q) {
-		e.possible++
+	//fault:candidate-awaits-silent-leader e.supports[id] == q.Term -> (q.LeadershipTransfer || e.supports[id] == q.Term)
+	if q.Term == e.term && e.supports[id] == q.Term {
+		e.possible[id] = true
 		e.adjust()
 	}
-}
-
-// mayVote reports whether a member is likely to grant the requested vote. In an election without
-// pre-votes, any member is.
-func (e *elections) mayVote(id raft.ServerID, q *raft.RequestVoteRequest) bool {
-	return q.LeadershipTransfer || e.preVotes[id] == q.Term
 }
 
 // voteReturned is called when a vote request completes or fails.
@@ -140,8 +152,8 @@ func (e *elections) voteReturned(id raft.ServerID, q *raft.RequestVoteRequest, g
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.asked, id)
-	if !granted && q.Term == e.term && e.mayVote(id, q) {
-		e.possible--
+	if !granted && q.Term == e.term {
+		delete(e.possible, id)
 		e.adjust()
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 // Elections among three or five voters, one step per call. Raft's election timeout is checked after
 // each step.
+//
+//fault:candidate-awaits-silent-leader
 func TestElectionTimeout(t *testing.T) {
 	const normal, most = time.Second, 20 * time.Second
 	var timeout time.Duration
@@ -25,8 +27,9 @@ func TestElectionTimeout(t *testing.T) {
 		}
 	}
 	e.settled.Store(true)
+	e.preVoteGranted("a", 9) // long ago
 	for range 9 { // no node is reachable
-		e.prepare()
+		e.prepare("a")
 		is("no pre-vote", normal)
 	}
 	e.preVoteGranted("b", 9)
@@ -44,7 +47,7 @@ func TestElectionTimeout(t *testing.T) {
 	}
 	for i, want := range []time.Duration{2, 4, 4} {
 		term := uint64(10 + i)
-		e.prepare()
+		e.prepare("a")
 		e.preVoteGranted("b", term)
 		e.ask("b", vote(term), 1)
 		e.voteReturned("b", vote(term), false)
@@ -52,7 +55,7 @@ func TestElectionTimeout(t *testing.T) {
 	}
 	e.settle()
 	is("there is a leader", normal)
-	e.prepare()
+	e.prepare("a")
 	is("after there was a leader", normal)
 
 	for _, id := range []raft.ServerID{"b", "c", "d"} {
@@ -66,11 +69,18 @@ func TestElectionTimeout(t *testing.T) {
 	e.voteReturned("d", vote(20), false)
 	is("too few are left", normal)
 
-	e.ask("b", &raft.RequestVoteRequest{Term: 21, LeadershipTransfer: true}, 1)
-	is("without pre-votes", most)
+	e.settle()
+	immediate := &raft.RequestVoteRequest{Term: 21, LeadershipTransfer: true}
+	e.skipPreVote(21, "a", "b") // a transfer that Raft was too busy to accept
+	e.skipPreVote(21, "b")
+	e.ask("a", immediate, 1)
+	e.ask("b", immediate, 1)
+	is("b has confirmed that leader a is silent", most)
+	e.voteReturned("b", immediate, false)
+	is("only the silent leader's vote is missing", normal)
 	e.settled.Store(true)
 	e.written.Store(int64(3 * time.Second))
-	e.prepare()
+	e.prepare("a")
 	is("this node's disk is slow", 6*time.Second)
 	e.preVoteGranted("b", 22)
 	e.preVoteGranted("c", 22)
@@ -81,7 +91,7 @@ func TestElectionTimeout(t *testing.T) {
 	is("this node leads, and may transfer the leadership", normal)
 	e.voteReturned("c", vote(22), false)
 	is("the last vote arrives when the election is over", normal)
-	e.prepare()
+	e.prepare("a")
 	is("it campaigns again", 6*time.Second)
 	e.settle()
 	is("another node leads", normal)

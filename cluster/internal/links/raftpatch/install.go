@@ -53,9 +53,7 @@ func (t *Transport) dispatch() {
 		t.presentAsVoter(rpc)
 		switch q := rpc.Command.(type) {
 		case *raft.TimeoutNowRequest:
-			if err := t.takeOver(t.layer.HeartbeatTimeout/takeoverDivisor, rpc); err != nil {
-				rpc.Respond(&raft.TimeoutNowResponse{}, err)
-			}
+			t.acceptTransfer(rpc)
 			continue
 		case *raft.AppendEntriesRequest:
 			t.layer.elections.settle()

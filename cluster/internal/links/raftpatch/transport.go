@@ -160,6 +160,28 @@ func (t *Transport) Close() error {
 	return err
 }
 
+// overLiveStream sends a request that is safe to repeat, and skips dead streams in Raft's pool.
+//
+// Nothing reads a pooled stream, so one to a peer that has since restarted fails only when it is
+// used. A leader sends its next request soon, but a candidate would lose that peer's vote. A peer
+// that is unreachable or slow is not asked again.
+func (t *Transport) overLiveStream(send func() error) error {
+	began := time.Now()
+	for pooled := raftPool; ; pooled-- {
+		err := send()
+		_, unreachable := errors.AsType[dialError](err)
+		//fault:dead-stream-costs-a-vote true
+		if err == nil || unreachable || pooled == 0 || time.Since(began) >= t.layer.HeartbeatTimeout {
+			return err
+		}
+	}
+}
+
+// A dialError means that no new stream could be opened.
+type dialError struct{ error }
+
+func (e dialError) Unwrap() error { return e.error }
+
 // streamLayer is Raft's StreamLayer. It tracks all streams in order to close them: on shutdown Raft
 // leaks idle streams, and serves incoming ones until they end.
 type streamLayer struct {
@@ -215,7 +237,7 @@ func (l *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Co
 	defer cancel()
 	c, err := l.Options.Dial(ctx, member.ParseServerAddress(to))
 	if err != nil {
-		return nil, err
+		return nil, dialError{err}
 	}
 	s := l.add(c)
 	if s == nil {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -214,5 +215,61 @@ func TestRaftStreamGivesUp(t *testing.T) {
 	require.NoError(t, s.Close())
 	if _, err := s.Write(nil); err == nil {
 		t.Fatal("wrote after Close")
+	}
+}
+
+// A former leader's pool is full of streams to a node that has since restarted.
+//
+//fault:dead-stream-costs-a-vote
+func TestDeadStreamsCostNoVote(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		two := newTransports(t, "a", "b")
+		a, b := two[0], two[1]
+		restart := func() {
+			var beats []raft.RPC
+			for range raftPool {
+				heartbeat(a, b, heartbeatOf("a", 7))
+				beats = append(beats, <-b.Consumer())
+			}
+			for _, rpc := range beats {
+				rpc.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
+			}
+			synctest.Wait()
+			b.CloseStreams(testAddress("a").Ref, api.Nonce{})
+		}
+		respond := func(response any) {
+			select {
+			case rpc := <-b.Consumer():
+				rpc.Respond(response, nil)
+			case <-t.Context().Done():
+			}
+		}
+		id, at := testAddress("b").Server(), b.LocalAddr()
+		restart()
+		go respond(&raft.RequestPreVoteResponse{})
+		require.NoError(t, a.RequestPreVote(id, at, &raft.RequestPreVoteRequest{Term: 8}, new(raft.RequestPreVoteResponse)))
+		restart()
+		go respond(&raft.RequestVoteResponse{})
+		require.NoError(t, a.RequestVote(id, at, &raft.RequestVoteRequest{Term: 8}, new(raft.RequestVoteResponse)))
+	})
+}
+
+func TestUnreachableOrSlowVoterIsDialedOnce(t *testing.T) {
+	for _, unreachable := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			a := newTransports(t, "a", "b")[0]
+			dial, dials := a.layer.Options.Dial, 0
+			a.layer.Options.Dial = func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error) {
+				dials++
+				if unreachable {
+					return nil, errors.New("refused")
+				}
+				return dial(ctx, to)
+			}
+			b := testAddress("b")
+			request := &raft.RequestVoteRequest{Term: 8}
+			require.Error(t, a.RequestVote(b.Server(), b.Raft(), request, new(raft.RequestVoteResponse)))
+			require.Equal(t, 1, dials, "unreachable: %t", unreachable)
+		})
 	}
 }
