@@ -63,41 +63,18 @@ func (n internalNode) SaveSnapshot(ctx context.Context, to io.Writer) error {
 	}, state)
 }
 
-// RestoreSnapshot implements admin.Operator. It reads the whole backup before changing anything.
+// RestoreSnapshot implements admin.Operator. It reads the whole backup before it restores any part.
 func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o admin.Restore) (admin.Restored, error) {
-	origin, old := backup.Origin{}, fsm.NewAt(api.LevelFirst)
-	if !o.NoBackup {
-		var err error
-		if origin, old, err = backup.Read(from); err != nil {
-			return admin.Restored{}, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
-		}
-	}
 	if err := backup.CheckOptions(o); err != nil {
 		return admin.Restored{}, err
 	}
-	// A cluster that has only just been bootstrapped might not have committed its level yet.
-	if err := n.raise(ctx, n.identity.Record().InitialLevel()); err != nil {
-		return admin.Restored{}, err
-	}
-	current, err := n.readThroughLog(ctx) // this node's own state might be stale
+	origin, old, err := n.receiveBackup(ctx, from, o)
 	if err != nil {
 		return admin.Restored{}, err
 	}
-	// A cluster that still runs knows more than its backup, and cannot be its own successor.
-	//fault:own-backup-restored false
-	if origin.ClusterID == n.identity.ClusterID().String() {
-		return admin.Restored{}, fmt.Errorf("%w: the backup is this cluster's own. %s", backend.ErrRefused, useNewCluster)
-	}
-	// A restore implies a lost cluster whose clients may still be running, so a new cluster stops
-	// granting now, even if this restore is then rejected. One that has been used refuses to stop.
-	if err := n.awaitBackup(ctx); err != nil && !errors.Is(err, backend.ErrRefused) {
+	current, err := n.readThroughLog(ctx)
+	if err != nil {
 		return admin.Restored{}, err
-	}
-	// The level never falls, so this still holds when the commands below are applied.
-	if old.Level() > current.Level() {
-		return admin.Restored{}, fmt.Errorf("%w: the backup is at feature level %d, and this cluster at level %d: run "+
-			"the version that saved it on all nodes, then lockd upgrade finalize, and retry",
-			backend.ErrRefused, old.Level(), current.Level())
 	}
 	if current.Floor() == 0 && o.NoBackup && o.MinToken == 0 {
 		return admin.Restored{}, fmt.Errorf("%w: no node has a plausible clock, so tokens would repeat: "+
@@ -123,6 +100,55 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 			"locks", done.WithoutExpiry)
 	}
 	return done, nil
+}
+
+// receiveBackup stops an unused cluster from granting, and then reads the backup. On success, the
+// cluster's feature level is at least the backup's, and stays so because it never falls.
+func (n *Node) receiveBackup(
+	ctx context.Context, from io.Reader, o admin.Restore,
+) (origin backup.Origin, old *fsm.State, err error) {
+	// A cluster that has only just been bootstrapped might not have committed these settings yet.
+	record := n.identity.Record()
+	if err := n.raise(ctx, record.InitialLevel()); err != nil {
+		return origin, nil, err
+	}
+	before, err := n.readThroughLog(ctx) // this node's own state might be stale
+	if err != nil {
+		return origin, nil, err
+	}
+	// A restore implies a lost cluster whose clients may still be running, even if its backup is
+	// slow to arrive or unreadable. A cluster that has been used refuses to stop.
+	//fault:grants-while-reading-backup skip
+	err = n.awaitBackup(ctx)
+	stopped := err == nil
+	if !stopped && !errors.Is(err, backend.ErrRefused) {
+		return origin, nil, err
+	}
+	if o.NoBackup {
+		return origin, fsm.NewAt(api.LevelFirst), nil
+	}
+	origin, old, err = n.readBackup(from)
+	if err == nil && old.Level() > before.Level() {
+		err = n.takeLevel(ctx, old.Level(), stopped && (record.AwaitBackup || before.Unrestored()))
+	}
+	if err != nil && stopped {
+		err = fmt.Errorf("%w. Now %w", err, errAwaitsBackup)
+	}
+	return origin, old, err
+}
+
+// readBackup reads the backup of another cluster.
+func (n *Node) readBackup(from io.Reader) (backup.Origin, *fsm.State, error) {
+	origin, old, err := backup.Read(from)
+	if err != nil {
+		return origin, nil, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
+	}
+	// A cluster that still runs knows more than its backup, and cannot be its own successor.
+	//fault:own-backup-restored false
+	if origin.ClusterID == n.identity.ClusterID().String() {
+		return origin, nil, fmt.Errorf("%w: the backup is this cluster's own. %s", backend.ErrRefused, useNewCluster)
+	}
+	return origin, old, nil
 }
 
 // awaitBackup stops the cluster from granting locks until a backup is restored. It returns

@@ -61,7 +61,6 @@ func testInvalidRestoresAreNotSent(t *testing.T) {
 	n := openEmpty(t, Config{})
 	require.NoError(t, n.Abort())
 	for what, o := range map[string]admin.Restore{
-		"not a backup": {},
 		"high token":   {NoBackup: true, MinToken: api.FloorLimit + 1},
 		"negative TTL": {NoBackup: true, LongestTTL: -1},
 		"long TTL":     {NoBackup: true, LongestTTL: time.Duration(api.TTLMax) + 1},

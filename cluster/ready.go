@@ -141,7 +141,7 @@ func (n *Node) Ready() error {
 // lacksBackup returns the reason why a replacement cluster grants nothing yet, or nil.
 func (n *Node) lacksBackup() error {
 	switch facts := n.machine.Facts(); {
-	case facts.AwaitsBackup, facts.GracePeriodEnd == api.InstantMax && n.pilot != nil:
+	case facts.AwaitsBackup, facts.GracePeriodEnd == api.InstantMax && n.identity.Record().Previous.Lost:
 		return n.awaitedBackup()
 	case facts.GracePeriodEnd == api.InstantMax:
 		return errPartlyRestored

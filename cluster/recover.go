@@ -91,7 +91,7 @@ func (n *Node) restoreFrom(ctx context.Context, dir string) error {
 
 // awaitedBackup says what a cluster that has not been restored is waiting for.
 func (n *Node) awaitedBackup() error {
-	if n.pilot == nil {
+	if !n.identity.Record().Previous.Lost {
 		return errAwaitsBackup
 	}
 	if failure := n.restoreFailure.Load(); failure != nil {

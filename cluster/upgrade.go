@@ -81,6 +81,28 @@ func (n *Node) upgrade(ctx context.Context) admin.Upgrade {
 	return u
 }
 
+// takeLevel raises the cluster's feature level to a backup's, if the cluster has awaited one and
+// all its members support that level. Otherwise the error is ErrRefused.
+func (n *Node) takeLevel(ctx context.Context, level api.Level, awaited bool) error {
+	if !awaited {
+		return fmt.Errorf("%w: the backup is at feature level %d, and this cluster at level %d: run "+
+			"the version that saved it on all nodes, then lockd upgrade finalize, and retry",
+			backend.ErrRefused, level, n.machine.Level())
+	}
+	initial := n.identity.Record().InitialMembers // first, because one might be added during the poll
+	u := admin.Upgrade{Latest: level, Nodes: n.upgrade(ctx).Nodes}
+	for _, m := range initial {
+		if !m.Added {
+			u.Nodes = append(u.Nodes, admin.NodeLevel{ID: m.ID, Latest: m.Level})
+		}
+	}
+	if missing := u.Missing(); len(missing) > 0 {
+		return fmt.Errorf("%w: the backup is at feature level %d, but %s: run the version that saved it on all nodes, "+
+			"and retry", backend.ErrRefused, level, strings.Join(missing, "; "))
+	}
+	return n.raise(ctx, level)
+}
+
 // raise raises the cluster's feature level. The caller must have checked that all members support
 // it.
 func (n *Node) raise(ctx context.Context, to api.Level) error {

@@ -27,7 +27,8 @@ import (
 //     peers by cluster/internal/links/peers/check.go.
 //   - A new state begins at a level that all its users support. Enforced by
 //     cluster/internal/disk/datadir/identity.go, and by lockapi/local/open.go.
-//   - A recovery inherits the level. Enforced by cluster/internal/membership/autopilot/level.go.
+//   - A recovery inherits the level. Enforced by cluster/internal/membership/autopilot/level.go,
+//     and for a cluster that awaits a backup by cluster/upgrade.go.
 
 func errLevel(l api.Level) error {
 	return fmt.Errorf("written at feature level %d, this build supports %d: "+

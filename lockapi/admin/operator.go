@@ -46,9 +46,11 @@ type Operator interface {
 	// Sessions and their locks end. Holds without a session stay, with their tokens and
 	// credentials. No lock is granted for a while, because the old cluster's clients may still
 	// consider their leases valid. The error is ErrRefused if the cluster has ever been used (see
-	// Restore.Force), or if the backup is its own or has a higher feature level. An unused cluster
-	// that was offered another's backup grants nothing until one is restored. The cluster's feature
-	// level never changes.
+	// Restore.Force), or if the backup is its own. An unused cluster stops granting before it reads
+	// the backup, and even after an error grants nothing until a restore succeeds.
+	//
+	// A cluster that already awaits a backup takes a higher feature level from it, if all members
+	// support that. Any other cluster keeps its level, and refuses a backup of a higher one.
 	RestoreSnapshot(ctx context.Context, from io.Reader, o Restore) (Restored, error)
 }
 

@@ -186,7 +186,7 @@ func TestClusterOfTwoBuilds(t *testing.T) {
 	}
 }
 
-// A cluster of the next level restores a backup of the previous release.
+// The next build restores a backup of the previous release, at that release's level.
 func TestRestoreBackupOfOlderBuild(t *testing.T) {
 	first, next := builds(t)
 	t.Parallel()
@@ -207,6 +207,8 @@ func TestRestoreBackupOfOlderBuild(t *testing.T) {
 	if _, token, _ := c.holdingRun("x", "30s"); token <= before {
 		t.Errorf("token %d after %d", token, before)
 	}
+	require.Error(t, useNextLevel(t, "lockd://"+c.endpoints()), "the restore has finalized the upgrade")
+	mustLockd(t, "upgrade", "finalize", "--endpoints", c.endpoints())
 	require.NoError(t, useNextLevel(t, "lockd://"+c.endpoints()))
 }
 

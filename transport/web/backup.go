@@ -90,7 +90,11 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request, _ string) error
 	}
 	ctx, cancel := s.untilShutdown(r.Context())
 	defer cancel()
-	done, err := operator.RestoreSnapshot(ctx, &backupReader{r.Body, http.NewResponseController(w), ctx}, o)
+	upload := &backupReader{from: r.Body, conn: http.NewResponseController(w), ctx: ctx}
+	done, err := operator.RestoreSnapshot(ctx, upload, o)
+	if upload.inProgress { // a response in mid-upload would reset the connection, and be lost
+		_, _ = io.Copy(io.Discard, upload)
+	}
 	if err != nil {
 		return stepsError(err)
 	}
@@ -134,9 +138,10 @@ func parseRestore(rawQuery string) (o admin.Restore, err error) {
 
 // A backupReader lets an upload last as long as it makes progress.
 type backupReader struct {
-	from io.Reader
-	conn *http.ResponseController
-	ctx  context.Context
+	from       io.Reader
+	conn       *http.ResponseController
+	ctx        context.Context
+	inProgress bool // it has begun, and has neither ended nor failed
 }
 
 func (r *backupReader) Read(b []byte) (int, error) {
@@ -147,5 +152,7 @@ func (r *backupReader) Read(b []byte) (int, error) {
 	// After the body, the server reads only to notice a disconnect, and a timeout would count as
 	// one.
 	defer func() { _ = r.conn.SetReadDeadline(time.Time{}) }()
-	return r.from.Read(b)
+	n, err := r.from.Read(b)
+	r.inProgress = err == nil
+	return n, err
 }

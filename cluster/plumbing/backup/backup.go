@@ -16,6 +16,8 @@
 //
 //   - The target is a new cluster, or was forced and is empty. Enforced by fsm/restore.go, and for
 //     a cluster's own backup by cluster/operator.go.
+//   - A new cluster grants nothing once it has been offered a backup, even an unreadable one.
+//     Enforced by cluster/operator.go.
 //   - Its feature level is at least the backup's. Enforced by cluster/operator.go.
 //   - Each command of a restore applies once and in order, and no client is served in between.
 //     Enforced by the nonces of [Recovery], which fsm/restore.go checks.
@@ -100,7 +102,12 @@ func Read(from io.Reader) (o Origin, state *fsm.State, err error) {
 	if !exact || crc32.Checksum([]byte(content), castagnoli) != sum || json.Unmarshal([]byte(content), &o) != nil {
 		return o, nil, fmt.Errorf("the first line of the backup is damaged (%w)", api.ErrCorrupt)
 	}
-	if state, err = fsmbug.Restore(r); err != nil {
+	state, err = fsmbug.Restore(r)
+	if errors.Is(err, api.ErrLevel) { // its own advice is for a node among upgraded ones
+		return o, nil, fmt.Errorf("the backup of cluster %s is above feature level %d, so %w: "+
+			"install the version that saved it", o.ClusterID, api.LevelLatest, api.ErrLevel)
+	}
+	if err != nil {
 		return o, nil, fmt.Errorf("backup of cluster %s: %w", o.ClusterID, err)
 	}
 	return o, state, nil

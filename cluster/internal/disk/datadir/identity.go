@@ -105,7 +105,13 @@ type Sighting struct {
 // InitialLevel returns the cluster's initial feature level: the highest that all initial members
 // allow. It returns the first level unless this node is bootstrapping a cluster, and has added no
 // member yet. After that the log has its level, which a restart with another build must not raise.
+//
+// A cluster that awaits an operator's backup starts at the first level too, so that it can take the
+// backup's. A fleet's founder has the lost cluster's log, and has already chosen that log's level.
 func (s Record) InitialLevel() api.Level {
+	if s.AwaitBackup && !s.Previous.Lost {
+		return api.LevelFirst
+	}
 	level := api.LevelFirst
 	for i, p := range s.InitialMembers {
 		if p.Added {

@@ -40,9 +40,10 @@ func (r *recorder) Finalize(_ context.Context, dryRun bool) (admin.Upgrade, erro
 	return admin.Upgrade{}, nil
 }
 
-func (r *recorder) RestoreSnapshot(_ context.Context, _ io.Reader, o admin.Restore) (admin.Restored, error) {
+func (r *recorder) RestoreSnapshot(_ context.Context, from io.Reader, o admin.Restore) (admin.Restored, error) {
 	r.calls <- o
-	return admin.Restored{}, nil
+	_, err := io.Copy(io.Discard, from)
+	return admin.Restored{}, err
 }
 
 // Every argument and flag crosses the wire, and so does --dry-run on every command that has it.

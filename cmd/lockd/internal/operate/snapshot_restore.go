@@ -3,6 +3,7 @@ package operate
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 )
@@ -41,6 +43,10 @@ clients still hold theirs. A cluster that has ever been used needs --force, and
 must have no locks, values, etcd keys or jobs left (see "lockd jobs --all").
 No cluster accepts its own backup.
 
+An unused cluster stops granting even if FILE is unreadable, until a restore
+succeeds. With --await-backup it takes the backup's feature level, so you can
+still roll back an upgrade that was not finalized.
+
 New tokens exceed the backup's. They exceed those issued after it only if the
 new cluster's clocks are not behind the lost one's, which lockd cannot check.
 Unless you know that both were right, set --min-token to the highest token that
@@ -61,6 +67,9 @@ func newSnapshotRestore() *cobra.Command {
   lockd snapshot restore --no-backup --longest-ttl 5m`,
 		RunE: func(command *cobra.Command, args []string) error {
 			origin, state, err := chosenBackup(o, args)
+			if isUnreadable(err) && !dryRun {
+				return sendUnreadable(command, &f, args, o, err)
+			}
 			if err != nil {
 				return err
 			}
@@ -105,6 +114,25 @@ func chosenBackup(o admin.Restore, args []string) (origin backup.Origin, state *
 		return origin, nil, cli.Usagef("missing FILE: specify a backup from lockd snapshot save")
 	}
 	return readBackup(args[0])
+}
+
+// isUnreadable reports whether err is about the contents of a backup.
+func isUnreadable(err error) bool {
+	return slices.ContainsFunc([]error{api.ErrCorrupt, api.ErrFormat, api.ErrLevel, fsmbug.Err},
+		func(kind error) bool { return errors.Is(err, kind) })
+}
+
+// sendUnreadable sends a backup that this build cannot read. Otherwise a new cluster would not
+// learn that it replaces another, and would grant the locks that the old clients still hold.
+func sendUnreadable(command *cobra.Command, f *operatorFlags, args []string, o admin.Restore, why error) error {
+	fmt.Fprintf(command.ErrOrStderr(), "lockd: %s; sending it anyway, so that an unused cluster stops granting\n",
+		cli.PrintableLines(why.Error()))
+	if _, err := sendBackup(command.Context(), f, args, o); err != nil {
+		return cli.Error(cli.ExitFailure, err)
+	}
+	fmt.Fprintln(command.ErrOrStderr(), "lockd: the cluster has restored the backup: to see what it has kept, run "+
+		"lockd snapshot inspect with the cluster's version")
+	return nil
 }
 
 // sendBackup restores the file that args names, if any, and returns the new cluster's token floor.

@@ -1,0 +1,65 @@
+package cluster
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A brokenUpload is a backup that calls a function instead of delivering its first byte.
+type brokenUpload func()
+
+func (f brokenUpload) Read([]byte) (int, error) {
+	f()
+	return 0, io.ErrUnexpectedEOF
+}
+
+//fault:grants-while-reading-backup
+func TestUnreadableBackupStopsAnUnusedCluster(t *testing.T) {
+	old, w := newTestCluster(t, 1, nil), newTestCluster(t, 1, nil)
+	file, a := old.save(old.leader()), w.leader()
+	broken := brokenUpload(func() { assert.True(t, a.machine.View().Unrestored(), "it grants while it reads") })
+	for _, from := range []io.Reader{broken, bytes.NewReader(file[:len(file)-1])} {
+		_, err := a.RestoreSnapshot(t.Context(), from, admin.Restore{})
+		require.ErrorIs(t, err, backend.ErrInvalid)
+		require.ErrorIs(t, err, errAwaitsBackup, "it does not say how to continue")
+		require.ErrorIs(t, a.Health(), errAwaitsBackup)
+	}
+	_, err := a.RestoreSnapshot(t.Context(), bytes.NewReader(file), admin.Restore{ClientsStopped: true})
+	require.NoError(t, err)
+	w.want(a, w.open(a, lockapi.DefaultTTL).acquire("x", 0), api.StatusOK)
+}
+
+func TestUnreadableBackupLeavesAUsedClusterAlone(t *testing.T) {
+	w := newTestCluster(t, 1, nil)
+	a := w.leader()
+	p := w.open(a, lockapi.DefaultTTL)
+	for _, force := range []bool{false, true} {
+		w.want(a, p.release(w.do(a, p.acquire("x", 0)).Grant), api.StatusOK)
+		_, err := a.RestoreSnapshot(t.Context(), strings.NewReader("text"), admin.Restore{Force: force})
+		require.ErrorIs(t, err, backend.ErrInvalid)
+		require.NotErrorIs(t, err, errAwaitsBackup)
+		require.NoError(t, a.Health())
+	}
+}
+
+// No replica has a log to restore, so the fleet waits for the operator, and must say that.
+func TestUnreadableBackupStopsAnUnusedFleet(t *testing.T) {
+	n := openEmpty(t, Config{Voters: 1, BootstrapAlone: true})
+	require.NoError(t, n.WaitHealthy(t.Context()))
+	_, err := n.internal().RestoreSnapshot(t.Context(), strings.NewReader("text"), admin.Restore{})
+	require.ErrorIs(t, err, backend.ErrInvalid)
+	require.ErrorIs(t, n.Health(), errAwaitsBackup)
+	_, err = n.internal().RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true, ClientsStopped: true})
+	require.NoError(t, err)
+	require.NoError(t, n.WaitHealthy(t.Context()))
+}
