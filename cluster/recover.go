@@ -17,6 +17,9 @@ import (
 // over, and form a new cluster that keeps the stored values, jobs and sessionless holds from the
 // best of their logs. It returns the lost cluster's ID once this node has begun that.
 //
+// A node that knows of no cluster forms one without the listed addresses that are silent, and
+// returns "".
+//
 // The caller asserts that most voters are permanently gone. If they are only partitioned, they keep
 // granting locks next to the new cluster. The error is ErrRefused if this node has recently had a
 // leader.
@@ -27,6 +30,9 @@ func (n internalNode) DeclareLost() (cluster string, err error) {
 	lost := n.pilot.Status().Cluster // a node that has never joined has no ID of its own for it
 	if err := n.pilot.DeclareLost(max(n.machine.LongestLease(), backend.DefaultTTL)); err != nil {
 		return "", fmt.Errorf("cluster: %w: %w", backend.ErrRefused, err)
+	}
+	if !lost.Known() {
+		n.warn("an operator has declared the silent addresses dead: forming a cluster without them")
 	}
 	return lost.String(), nil
 }

@@ -15,7 +15,7 @@ import (
 // declareLost is lockd fleet recover. It returns the lost cluster's ID.
 func (f *testFleet) declareLost(r *testReplica) (cluster string) {
 	f.t.Helper()
-	f.awaitWaiting(r, "lockd fleet recover")
+	f.awaitWaiting(r, "lost quorum")
 	cluster, err := r.node.Server().Admin().DeclareLost()
 	require.NoError(f.t, err)
 	return cluster

@@ -15,5 +15,8 @@ type Node interface {
 	// The caller asserts that most voters are permanently gone: if they are only partitioned, they
 	// keep granting the same locks. It returns the lost cluster's ID. The error is ErrRefused if
 	// this node has recently had a leader.
+	//
+	// If this node knows of no cluster, the caller asserts that the listed addresses which do not
+	// respond are dead. The node then forms a cluster without them, and the ID is "".
 	DeclareLost() (cluster string, err error)
 }

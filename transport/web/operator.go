@@ -99,7 +99,11 @@ func (s *Server) recoverFleet(w http.ResponseWriter, r *http.Request, _ string) 
 	if err != nil {
 		return operatorError(err)
 	}
-	access.SetEffect(r.Context(), "declared cluster "+lost+" lost")
+	effect := "declared cluster " + lost + " lost"
+	if lost == "" {
+		effect = "declared the silent addresses dead"
+	}
+	access.SetEffect(r.Context(), effect)
 	return respond(w, jsondoc.Lost{Cluster: lost})
 }
 

@@ -166,7 +166,8 @@ func (c *Client) EndIdentity(ctx context.Context, identity string) (int, error) 
 }
 
 // DeclareLost tells the fleet replica that has sent a reply that the cluster in it has lost its
-// quorum for good. The result is the ID of the cluster that was declared lost.
+// quorum for good. The result is the ID of the cluster that was declared lost. It is "" if the
+// replica knows of none, and now forms one without the silent addresses.
 func (c *Client) DeclareLost(ctx context.Context, at Reply) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, recoverTimeout)
 	defer cancel()

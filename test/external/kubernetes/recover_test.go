@@ -108,7 +108,7 @@ func (t *trial) hasLostQuorum() (lost bool) {
 	await(t.T, func(pods []pod) error {
 		for _, p := range slices.DeleteFunc(pods, func(p pod) bool { return !p.isRunning() }) {
 			status, _ := p.status() // empty if the pod has just crashed
-			if lost = strings.Contains(status.Waiting, "lockd fleet recover"); lost {
+			if lost = strings.Contains(status.Waiting, "lost quorum"); lost {
 				t.Logf("%s: %s", p.Metadata.Name, status.Waiting)
 				return nil
 			}

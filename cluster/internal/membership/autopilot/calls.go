@@ -164,13 +164,13 @@ func (s *State) toSearch(random func(n int) int) (addresses []string) {
 }
 
 // surveys reports whether this replica is one of the few that call every listed address while there
-// is no leader: a member, one that keeps a log, or the replica at the lowest address.
+// is no leader: a member, one that keeps a log or has a dismissal, or the lowest address.
 func (s *State) surveys() bool {
 	listed := s.discovery.view
 	if s.cluster.Known() && s.within(s.leaderAt, 1) {
 		return false // an election is in progress
 	}
-	return s.isMember() || s.kept().Exists() || len(listed) == 0 || s.owns(listed[0])
+	return s.isMember() || s.kept().Exists() || s.dismisses() || len(listed) == 0 || s.owns(listed[0])
 }
 
 // Audience returns every address at which a replica might know of this replica's cluster.

@@ -19,6 +19,7 @@
 //     problems.go what an operator should repair.
 //   - end.go ends a cluster and suspends the leader, and rival.go settles which of two yields.
 //   - recover.go replaces a cluster after quorum loss, on an operator's word.
+//   - dismiss.go forms one without the listed addresses that an operator knows to be dead.
 //   - level.go says which feature level a successor has.
 //   - moved.go checks that a default directory at a new address is not a copy.
 //

@@ -13,7 +13,7 @@ import (
 //
 //   - F1. The view includes the replica itself, and no address that leads to several replicas. An
 //     answer that omits a running replica can omit a whole cluster.
-//   - F2. Every address in the view responds.
+//   - F2. Every address in the view responds, unless an operator has dismissed it: see dismiss.go.
 //   - F3. No replica that has responded or called knows of a cluster.
 //   - F4. The view has not grown, and each replica has been running, for long enough that a
 //     cluster would have reached them.
@@ -85,7 +85,7 @@ func (s *State) MayForm() (level api.Level, ok bool) {
 	level = s.Level
 	for _, address := range s.others() {
 		c := s.contacts[address]
-		if c == nil {
+		if c == nil || s.isDismissed(address) {
 			continue // only without F2
 		}
 		// The promise lasts for settleFor after the call arrived, if that call asked for it.
@@ -105,9 +105,8 @@ func (s *State) MayForm() (level api.Level, ok bool) {
 	return s.initialLevel(level), true
 }
 
-// obstacle returns why this replica must not form a cluster, as a phrase for an operator, or "".
-// That is tooOld, or the first of F1 to F5 that does not hold.
-func (s *State) obstacle() string {
+// veto is the part of obstacle that does not need a call to every listed address.
+func (s *State) veto() string {
 	if s.leaving != staying || s.facts.Cluster.Known() {
 		return "this replica is leaving"
 	}
@@ -131,25 +130,50 @@ func (s *State) obstacle() string {
 			return fmt.Sprintf("waiting for replica %s at %s to form the cluster", c.ID, c.Address)
 		}
 	}
+	return ""
+}
+
+// obstacle returns why this replica must not form a cluster, as a phrase for an operator, or "".
+// That is tooOld, or the first of F1 to F5 that does not hold.
+func (s *State) obstacle() string {
+	if why := s.veto(); why != "" || s.Alone {
+		return why
+	}
 	replicas, settled := map[member.Ref]bool{s.Self: true}, s.viewAge()
 	for _, address := range s.others() {
-		if c := s.contacts[address]; c != nil && s.within(c.at, freshFor) {
+		switch c := s.contacts[address]; {
+		case s.isDismissed(address):
+			settled = min(settled, s.now-s.dismissal.at)
+		case c != nil && s.within(c.at, freshFor):
 			replicas[c.Ref] = true
 			settled = min(settled, c.Uptime)
-		} else {
+		default:
 			//fault:silent-address-ignored skip
-			return s.discovery.silence(address)
+			return s.awaitingAddress(address)
 		}
 	}
 	//fault:forms-with-too-few false
 	if len(replicas) < s.MinReplicas {
-		return fmt.Sprintf("found %d of the %d replicas that are needed to form a cluster", len(replicas), s.MinReplicas)
+		return s.tooFew(len(replicas))
 	}
 	//fault:forms-before-settling false
 	if settled < settleFor*s.Interval {
 		return "waiting a few seconds for an existing cluster to announce itself"
 	}
 	return ""
+}
+
+func (s *State) tooFew(replicas int) string {
+	return fmt.Sprintf("found %d of the %d replicas that are needed to form a cluster", replicas, s.MinReplicas)
+}
+
+// awaitingAddress is obstacle for F2. At first it advises nothing, because replicas start in turn.
+func (s *State) awaitingAddress(address string) string {
+	why := s.discovery.silence(address)
+	if s.within(s.leaderAt, deadAfter) || isRejection(s.discovery.listings[address].failure) {
+		return why
+	}
+	return why + "; if that replica is known to be dead, run lockd fleet recover"
 }
 
 // viewObstacle is obstacle for F1. It advises a change only once a cache is no explanation.
@@ -188,7 +212,7 @@ func (s *State) Waiting() string {
 	case !s.surveys() && s.viewObstacle() == "":
 		for _, address := range s.others() {
 			if s.discovery.listings[address].failure != nil {
-				return "no cluster yet: " + s.discovery.silence(address)
+				return "no cluster yet: " + s.awaitingAddress(address)
 			}
 		}
 		first := s.discovery.view[0]

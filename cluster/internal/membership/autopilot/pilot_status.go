@@ -66,9 +66,15 @@ func (p *Pilot) QuietFor() time.Duration {
 	return p.state.Awaiting().Quiet
 }
 
-// DeclareLost is State.DeclareLost.
+// DeclareLost is State.DeclareLost, or State.DismissSilent if this replica knows of no cluster.
 func (p *Pilot) DeclareLost(quiet time.Duration) (err error) {
-	p.with(func(s *State) { err = s.DeclareLost(quiet) })
+	p.with(func(s *State) {
+		if s.cluster.Known() {
+			err = s.DeclareLost(quiet)
+		} else {
+			err = s.DismissSilent(p.options.newClusterID(p.options.clock()), quiet)
+		}
+	})
 	p.Wake()
 	return err
 }

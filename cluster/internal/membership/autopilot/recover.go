@@ -25,10 +25,7 @@ const steadyFor = 60
 // DeclareLost ends this replica's cluster on an operator's word that a quorum of its voters is
 // permanently gone. quiet is how long its leases can last. The error says why that is implausible.
 func (s *State) DeclareLost(quiet time.Duration) error {
-	switch {
-	case !s.cluster.Known():
-		return fmt.Errorf("this replica knows of no cluster: %s", s.Waiting())
-	case !s.isLeaderless():
+	if !s.isLeaderless() {
 		return fmt.Errorf("the cluster has had a leader within the last %v", deadAfter*s.Interval)
 	}
 	if s.roster != nil {

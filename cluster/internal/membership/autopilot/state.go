@@ -111,10 +111,11 @@ type State struct {
 	unledAt    time.Duration // when it was last without one for longer than an election
 	earlier    []member.ClusterID
 
-	forming forming
-	term    *term // nil unless this replica leads
-	endings []ending
-	twin    twin
+	forming   forming
+	dismissal dismissal
+	term      *term // nil unless this replica leads
+	endings   []ending
+	twin      twin
 }
 
 // A contact is the last report from an address.
@@ -220,6 +221,8 @@ func (s *State) observe(address string, r Report) *contact {
 	if l := s.discovery.listings[address]; l != nil {
 		l.failure = nil
 	}
+	//fault:dismissal-outlasts-a-response skip
+	delete(s.dismissal.addresses, address)
 	s.learnEndings(r.Endings)
 	if s.hasEnded(r.Cluster) {
 		r.Cluster = member.ClusterID{}
@@ -281,6 +284,9 @@ func (s *State) CallFailed(address string, err error) {
 	if l := s.discovery.listings[address]; l != nil {
 		l.failure = err
 	}
+	if isRejection(err) {
+		delete(s.dismissal.addresses, address)
+	}
 }
 
 // adopt makes a cluster this replica's. The zero ID means none.
@@ -294,6 +300,8 @@ func (s *State) adopt(cluster member.ClusterID) {
 	s.roster = nil
 	s.rosterAt, s.leaderAt = never, s.now
 	s.forming = forming{}
+	//fault:dismissal-outlasts-its-cluster skip
+	s.dismissal = dismissal{}
 	clear(s.called)
 }
 

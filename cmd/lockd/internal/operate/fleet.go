@@ -19,7 +19,8 @@ func newFleet() *cobra.Command {
 		Short: "Recover a fleet from quorum loss",
 		Long: `A fleet is a cluster whose replicas manage their own membership: nodes that run
 "lockd serve --voters", or programs that call fleet.Open. It needs an operator
-only after quorum loss. To inspect one, use lockd status, top or doctor.`,
+only after quorum loss, or to start without a dead host that discovery lists.
+To inspect one, use lockd status, top or doctor.`,
 		Example: `  lockd fleet recover --help`,
 		RunE:    func(command *cobra.Command, _ []string) error { return command.Help() },
 	}
@@ -52,6 +53,11 @@ again.
 Sessions lose their locks. Nothing is granted until the leases known to the
 survivors have expired, and then only higher tokens. They can have missed one,
 so first let your clients' longest TTL pass.
+
+If the replicas know of no cluster, and wait for listed addresses that do not
+respond, the command tells them that those are dead. Make sure of that first.
+They form a cluster without them, which grants nothing for 10 seconds. So after
+quorum loss, run it a second time if discovery keeps listing a dead host.
 
 Replacing every replica twice, on empty directories, also gives a new cluster.
 But that keeps nothing, and waits for no lease.`
@@ -98,6 +104,10 @@ func recoverFleet(ctx context.Context, nodes *operator.Client, out io.Writer, dr
 		return err
 	case err != nil:
 		return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w (check lockd status before retrying)", at.Address, err))
+	case lost == "":
+		_, err = fmt.Fprintln(out, "declared the silent addresses dead; the replicas now form a cluster without them: "+
+			"see lockd status")
+		return err
 	}
 	_, err = fmt.Fprintf(out, "declared cluster %s lost; the survivors now form a new one: see lockd status\n",
 		cli.Printable(lost))

@@ -90,7 +90,11 @@ func (s *survey) judge(out io.Writer) (best operator.Reply, err error) {
 	if err := s.checkReach(); err != nil {
 		return best, err
 	}
-	s.printSilent(out) // before any refusal, because voters that have moved wait for these too
+	silent := s.silent()
+	for _, f := range silent { // before any refusal, because voters that have moved wait for these too
+		fmt.Fprintf(out, "discovery lists %s, which does not respond (%s)\n",
+			cli.Printable(f.Endpoint), cli.PrintableLines(f.Err.Error()))
+	}
 	for _, r := range s.replies {
 		if votes, voters := s.votesFor(r); 2*votes > voters {
 			return best, fmt.Errorf("%d of %d voters are running, which is a quorum: "+
@@ -100,11 +104,15 @@ func (s *survey) judge(out io.Writer) (best operator.Reply, err error) {
 	best = slices.MaxFunc(s.replies, func(a, b operator.Reply) int {
 		return cmp.Or(cmp.Compare(s.rank(a), s.rank(b)), compareLogs(a, b))
 	})
-	if best.ClusterID == "" {
+	if best.ClusterID == "" && len(silent) == 0 {
 		return best, fmt.Errorf("no replica that responds knows of a cluster to recover; %s says: %s",
 			best.Node, best.Waiting)
 	}
 	s.printLoss(out, best)
+	if best.ClusterID != "" && len(silent) > 0 {
+		fmt.Fprintln(out, "the new cluster will wait for the silent addresses, which might have a better log: "+
+			"start them, unlist them, or run this command again 10 s later")
+	}
 	return best, nil
 }
 
@@ -174,14 +182,15 @@ func hasVoter(members []admin.NodeStatus, id string) bool {
 	return slices.ContainsFunc(members, func(n admin.NodeStatus) bool { return n.ID == id && n.Voter })
 }
 
-func (s *survey) printSilent(out io.Writer) {
+// silent returns the addresses that discovery lists, and that do not respond.
+func (s *survey) silent() (all []remote.EndpointError) {
 	for _, f := range s.failed {
 		responded := func(r operator.Reply) bool { return r.Endpoint == f.Endpoint || r.Address == f.Endpoint }
 		if s.listed[f.Endpoint] && !slices.ContainsFunc(s.replies, responded) {
-			fmt.Fprintf(out, "discovery lists %s, which does not respond (%s): no cluster forms until it does, "+
-				"or is unlisted\n", cli.Printable(f.Endpoint), cli.PrintableLines(f.Err.Error()))
+			all = append(all, f)
 		}
 	}
+	return all
 }
 
 // printLoss says what a recovery of the best replica's cluster gives up.
@@ -200,7 +209,7 @@ func (s *survey) printLoss(out io.Writer, best operator.Reply) {
 	case keeps < 0:
 		fmt.Fprintln(out, "no replica that responds has a log: stored values and manual holds vanish, and a job's "+
 			"slot can run again")
-	case best.Fleet.Spare:
+	case best.Fleet.Spare && best.ClusterID != "":
 		fmt.Fprintf(out, "no replica that responds has this cluster's log, but %s has an earlier one's\n",
 			cli.Printable(s.replies[keeps].Node))
 	default:

@@ -102,6 +102,10 @@ func TestFleetRecover(t *testing.T) {
 		{"an earlier log survives", "d", fakeFleet{'d': {cluster: "x", listed: "de"}, 'e': {term: 9, index: 9, kept: true}},
 			"d", "e has an earlier one's"},
 		{"two lost clusters", "a", fakeFleet{'a': voter, 'b': {cluster: "y", term: 1, index: 1}}, "a", "cluster, y"},
+		{"a dead host stays listed", "a", fakeFleet{'a': voter}, "a", "run this command again"},
+		{"a new fleet waits", "a", fakeFleet{'a': {listed: "ab"}}, "a", "lists @b.*vanish"},
+		{"the survivors wait", "a", fakeFleet{'a': {listed: "abc"}, 'c': {term: 1, index: 5, kept: true}}, "c",
+			"lists @b.*replica c .*best log"},
 
 		{"an election is due", "a", fakeFleet{'a': voter, 'b': logged("abc", 1, 9)}, "", "2 of 3 voters are running"},
 		{"a voter has moved", "a", fakeFleet{'a': voter, 'd': as("b")}, "", "lists @b.*2 of 3 voters are running"},
@@ -110,7 +114,9 @@ func TestFleetRecover(t *testing.T) {
 			"has a quorum"},
 		{"a port-forward", "p", fakeFleet{'p': as("a")}, "", "^refused: could check nothing.*port-forward"},
 		{"no roster and no discovery", "a", fakeFleet{'a': {cluster: "x"}}, "", "could check nothing.*repair discovery"},
-		{"no cluster", "a", fakeFleet{'a': {listed: "ab"}}, "", "lists @b.*knows of a cluster"},
+		{"no cluster, and no silence", "a", fakeFleet{'a': {listed: "ab"}, 'b': {}}, "", "knows of a cluster"},
+		{"no cluster, through a port-forward", "p", fakeFleet{'p': {listed: "ab"}}, "", "could check nothing"},
+		{"no cluster, next to a leader", "a", fakeFleet{'a': {listed: "abc"}, 'c': led}, "", "has a quorum"},
 		{"a voter denies its status", "a", fakeFleet{'a': voter, 'b': {denies: true}}, "", "cannot check @b"},
 		{"manual membership", "a", fakeFleet{'a': {manual: true}}, "", "manual"},
 		{"nothing runs", "a", fakeFleet{}, "", "@a"},
@@ -136,7 +142,8 @@ func TestFleetRecover(t *testing.T) {
 					got += string(<-declared)
 				}
 				if !dryRun && c.declared != "" {
-					want, pattern = c.declared, pattern+".*declared cluster x lost"
+					outcome := map[string]string{"x": "cluster x lost", "": "the silent addresses dead"}
+					want, pattern = c.declared, pattern+".*declared "+outcome[c.fleet[rune(c.declared[0])].cluster]
 				}
 				if got != want || (err != nil) != (c.declared == "") || !regexp.MustCompile(pattern).MatchString(text) {
 					t.Errorf("%s: declared at %q, want at %q and %s:\n%s", args[0], got, want, pattern, text)

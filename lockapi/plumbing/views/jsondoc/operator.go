@@ -70,5 +70,5 @@ type Restored struct {
 
 // Lost is the response of POST /v1/fleet/recover.
 type Lost struct {
-	Cluster string `json:"lost"`
+	Cluster string `json:"lost"` // "" if the replica knew of none
 }
