@@ -2,10 +2,14 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"sync"
+
+	"github.com/hashicorp/raft"
 )
 
-// lowTrailingLogs is how many entries are kept behind a snapshot while disk space is low.
+// lowTrailingLogs is how many entries are kept behind a snapshot while disk space is low, or the
+// log is crowded.
 const lowTrailingLogs = 16
 
 // A retention decides how many log entries are kept behind a snapshot.
@@ -22,7 +26,7 @@ func (n *Node) changeRetention(change func(*retention)) {
 	defer r.mu.Unlock()
 	change(r)
 	trailing := max(n.cfg.TrailingLogs, r.wanted)
-	if r.diskLow {
+	if r.diskLow || n.storage.Crowded() {
 		trailing = min(trailing, lowTrailingLogs)
 	}
 	if trailing == n.raft.ReloadableConfig().TrailingLogs {
@@ -33,17 +37,19 @@ func (n *Node) changeRetention(change func(*retention)) {
 	}
 }
 
-// takeSnapshots takes a snapshot whenever the state machine requests one. Raft itself takes the
-// periodic snapshots.
+// takeSnapshots takes a snapshot whenever the state machine or the log requests one. Raft itself
+// takes the periodic snapshots.
 func (n *Node) takeSnapshots(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-n.machine.SnapshotDue:
+		case <-n.storage.Crowding():
 		}
 		n.changeRetention(func(r *retention) { r.wanted = n.machine.TrailingEntries() })
-		if err := n.raft.Snapshot().Error(); err != nil && ctx.Err() == nil {
+		err := n.raft.Snapshot().Error()
+		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && ctx.Err() == nil {
 			n.cfg.Logger.Warn("snapshot failed", "error", err)
 		}
 		n.changeRetention(func(r *retention) { r.wanted = 0 }) // later entries might be large

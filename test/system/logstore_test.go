@@ -3,14 +3,17 @@
 package system
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/volume"
@@ -38,7 +41,7 @@ func TestChangeLogStore(t *testing.T) {
 	mustLockd(t, "snapshot", "save", "--data-dir", c.nodes[0].DataDir(), filepath.Join(t.TempDir(), "backup"))
 }
 
-// The node stops and says why. It has lost nothing when it restarts.
+// The log stays within the file that it has, and the node restarts on a disk without a free byte.
 func TestBoltDBOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := volume.Tmpfs(t, 32<<20)
@@ -49,16 +52,33 @@ func TestBoltDBOnAFullDisk(t *testing.T) {
 	n := start(t, exec.Command(binary, args...))
 	n.AwaitReady(t)
 	mustLockd(t, "hold", "kept", "--for", "1h", "--why", "before it was full", "--endpoints", endpoint)
-	// The node would delete its reserve to make room. With a second link, that frees nothing.
-	kit.WaitFor(t, "the reserve", func() bool {
-		return os.Link(filepath.Join(data, "reserve"), filepath.Join(disk, "reserve")) == nil
-	})
-	fillDisk(t, disk, 0)
-	start(t, exec.Command(binary, "bench", "--clients", "4", "--duration", "1h", "--endpoints", endpoint))
-	n.requireExit(t, 70)
-	require.Contains(t, n.Stderr.String(), "the disk is full: free some space and restart the node")
+	for range 2 {
+		writeLog(t, endpoint, 40<<20)
+		kit.WaitFor(t, "the reserve", func() bool {
+			_, err := os.Stat(filepath.Join(data, "reserve"))
+			return err == nil
+		})
+		n.Kill()
+		fillDisk(t, disk, 0)
+		n = start(t, exec.Command(binary, args...))
+		n.AwaitReady(t)
+		writeLog(t, endpoint, 20<<20)
+		require.Contains(t, mustLockd(t, "show", "kept", "--endpoints", endpoint), "before it was full")
+		require.NoError(t, os.Remove(filepath.Join(disk, "filler")))
+	}
+}
 
-	require.NoError(t, os.Remove(filepath.Join(disk, "filler")))
-	start(t, exec.Command(binary, args...)).AwaitReady(t)
-	require.Contains(t, mustLockd(t, "show", "kept", "--endpoints", endpoint), "before it was full")
+// writeLog adds about that many bytes to a cluster's log, and nothing to its state.
+func writeLog(t *testing.T, endpoint string, bytes int) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	client, err := lockapi.Open(ctx, "lockd://"+endpoint, lockapi.Options{TTL: time.Minute})
+	require.NoError(t, err)
+	for range bytes / (32 << 10) {
+		grant, err := client.All(longNames("")...).Acquire(ctx)
+		require.NoError(t, err)
+		require.NoError(t, grant.Release(ctx))
+	}
+	require.NoError(t, client.Close(ctx))
 }

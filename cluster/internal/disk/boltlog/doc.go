@@ -2,8 +2,8 @@
 // raftlog, whose contract and errors it shares.
 //
 // BoltStore accepts gaps and returns corrupt entries as they are, so this package adds contiguous
-// indexes, checksums, and a verification of the whole file. It reserves no space: a write to a full
-// disk fails like any other.
+// indexes, checksums, and a verification of the whole file. It allocates the file ahead of the
+// writes, so that a full disk only refuses an append, and erases deleted entries in bounded steps.
 //
 // # Safety
 //
@@ -21,6 +21,8 @@
 //   - A missing entry is noticed, and so is a replaced one that an old page brings back: each entry
 //     has its predecessor's term, which identifies all earlier entries, and each append records the
 //     log's bounds. Enforced by [Log.verify].
+//   - Deleted entries that are still in the file stay outside the stored bounds. Enforced by
+//     [Log.Reclaim] and [Log.Append].
 //   - An fsync is durable. Left to the user: "disks that honor fsync" in
 //     docs/reference/guarantees.md.
 //   - The whole tree does not revert to an older version, as it does when bbolt takes a corrupt

@@ -3,6 +3,7 @@ package boltlog
 import (
 	"errors"
 	"fmt"
+	"os"
 	"sync"
 	"sync/atomic"
 
@@ -20,27 +21,30 @@ type Log struct {
 	progress func()                // see Watch
 	panicked atomic.Pointer[error] // see guard
 
-	writeMu  sync.Mutex // serializes writes, and guards the next two fields; acquired before mu
-	lastTerm uint64     // the last entry's term, or 0
-	failed   error      // a transaction failed, so the state of the disk is unknown
+	writeMu     sync.Mutex // serializes writes, and guards the next fields; acquired before mu
+	file        *os.File   // store's own, which it closes
+	room        room
+	storedFirst uint64 // the first index in the stored bounds
+	lastTerm    uint64 // the last entry's term, or 0
+	failed      error  // a transaction failed, so the state of the disk is unknown
 
-	// Changing the fields below takes both mutexes. mu is never held during a write.
-	mu          sync.RWMutex
-	store       *raftboltdb.BoltStore // nil if closed
-	first, last uint64                // 0 if the log is empty
-	pending     []*raft.Log           // the last records, which are not in store yet
+	mu    sync.RWMutex // guards the fields below; never held during a write
+	first uint64       // 0 if the log is empty
+	dead  []span       // deleted entries that are still in store, in order, and all before the log
+
+	// Changing the fields below takes both mutexes.
+	store   *raftboltdb.BoltStore // nil if closed
+	last    uint64                // 0 if the log is empty
+	pending []*raft.Log           // the last records, which are not in store yet
 }
 
-// Watch registers f to be called when an append has waited for its turn, and begins to write. Call
-// it before the first write.
+// Watch registers f to be called before each transaction, including those that an append waits for.
+// Call it before the first write.
 func (l *Log) Watch(f func()) { l.progress = f }
 
 // IsMonotonic implements raft.MonotonicLogStore. Raft then empties the log when it installs a
 // snapshot, so a gap is always damage.
 func (l *Log) IsMonotonic() bool { return true }
-
-// MakeRoom does nothing. No append is retried: one that finds the disk full fails permanently.
-func (l *Log) MakeRoom() error { return nil }
 
 // FirstIndex returns the index of the first entry, or 0 if the log is empty.
 func (l *Log) FirstIndex() (uint64, error) {
@@ -74,16 +78,17 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 // read reads an entry that must exist.
 func (l *Log) read(index uint64, entry *raft.Log) (previousTerm uint64, err error) {
 	var record raft.Log // decoding into entry would overwrite the Data that it shares
-	if len(l.pending) > 0 && index >= l.pending[0].Index {
-		record = *l.pending[index-l.pending[0].Index]
-	} else if err := l.guard(func() error { return l.store.GetLog(index, &record) }); err != nil {
+	if len(l.pending) > 0 && key(index) >= l.pending[0].Index {
+		record = *l.pending[key(index)-l.pending[0].Index]
+	} else if err := l.guard(func() error { return l.store.GetLog(key(index), &record) }); err != nil {
 		return 0, damagedf("entry %d: %v", index, err)
 	}
 	previousTerm, valid := unseal(&record, l.owner)
-	if !valid || record.Index != index {
+	if !valid || record.Index != key(index) {
 		return 0, damagedf("entry %d failed verification", index)
 	}
 	*entry = record
+	entry.Index = index
 	return previousTerm, nil
 }
 
@@ -92,7 +97,7 @@ func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{e
 
 // StoreLogs appends entries, which must continue the log; an empty log can start at any index. On
 // success they are durable. If the write fails, they might be present when the log is reopened, and
-// all writes fail until then.
+// all writes fail until then. The exception is raftlog.ErrFull: the log is unchanged.
 func (l *Log) StoreLogs(entries []*raft.Log) error {
 	if err := l.Append(entries); err != nil {
 		return err
@@ -119,6 +124,15 @@ func (l *Log) Append(entries []*raft.Log) error {
 		last = entry.Index
 		term = entry.Term
 	}
+	//fault:bolt-revives-deleted-entries false
+	if entries[0].Index < l.storedFirst { // the log was emptied, and restarts before its former end
+		if err := l.eraseFrom(entries[0].Index); err != nil {
+			return err
+		}
+	}
+	if err := l.admit(records); err != nil {
+		return err
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.first == 0 {
@@ -134,7 +148,6 @@ func (l *Log) Append(entries []*raft.Log) error {
 func (l *Log) Sync() error {
 	l.writeMu.Lock()
 	defer l.writeMu.Unlock()
-	l.progress()
 	//fault:bolt-ack-before-commit return
 	return l.flush()
 }
@@ -147,8 +160,8 @@ func (l *Log) flush() error {
 	if l.failed != nil || len(l.pending) == 0 {
 		return l.failed
 	}
-	records := append([]*raft.Log{boundsRecord(l.owner, l.first, l.last, l.lastTerm)}, l.pending...)
-	if err := l.commit(func() error { return l.store.StoreLogs(records) }); err != nil {
+	first, _ := l.FirstIndex()
+	if err := l.write(first, l.pending); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -157,65 +170,21 @@ func (l *Log) flush() error {
 	return nil
 }
 
+// write commits the log's bounds, along with any records.
+func (l *Log) write(first uint64, records []*raft.Log) error {
+	l.storedFirst = first
+	records = append([]*raft.Log{boundsRecord(l.owner, first, l.last, l.lastTerm)}, records...)
+	return l.commit(func() error { return l.store.StoreLogs(records) })
+}
+
 // commit runs a transaction and remembers its error, because a successful fsync proves nothing
 // after a failed one.
 func (l *Log) commit(transaction func() error) error {
-	l.failed = l.guard(transaction)
+	l.progress()
+	if l.failed = l.guard(transaction); l.failed == nil {
+		l.failed = l.measure()
+	}
 	return l.failed
-}
-
-// DeleteRange durably deletes the entries from low to high inclusive, which must be a prefix, a
-// suffix or the whole log. Their pages are reused, but the file never shrinks.
-func (l *Log) DeleteRange(low, high uint64) error {
-	l.writeMu.Lock()
-	defer l.writeMu.Unlock()
-	if err := l.flush(); err != nil {
-		return err
-	}
-	if l.last == 0 || max(low, l.first) > min(high, l.last) {
-		return nil
-	}
-	if low <= l.first {
-		low = boundsIndex + 1 // with any entries that an interrupted deletion has left
-	}
-	if err := l.narrow(low, high); err != nil {
-		return err
-	}
-	return l.commit(func() error { return l.store.DeleteRange(low, high) })
-}
-
-// narrow stores the bounds that hold both before and after a deletion, because BoltStore cannot
-// write and delete in one transaction.
-func (l *Log) narrow(low, high uint64) error {
-	first := l.first
-	if err := l.exclude(low, high); err != nil {
-		return err
-	}
-	bounds := boundsRecord(l.owner, max(first, l.first), l.last, l.lastTerm)
-	return l.commit(func() error { return l.store.StoreLog(bounds) })
-}
-
-// exclude narrows the bounds in memory before a deletion, so that no reader takes it for damage.
-func (l *Log) exclude(low, high uint64) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	switch {
-	case low <= l.first && high >= l.last:
-		l.first, l.last, l.lastTerm = 0, 0, 0
-	case low <= l.first:
-		l.first = high + 1
-	case high >= l.last:
-		previousTerm, err := l.read(low, new(raft.Log))
-		if err != nil {
-			return err
-		}
-		l.last = low - 1
-		l.lastTerm = previousTerm
-	default:
-		return fmt.Errorf("entries %d to %d are neither a prefix nor a suffix of the log (%d to %d)",
-			low, high, l.first, l.last)
-	}
-	return nil
 }
 
 // Close closes the file. Entries that were not synced are lost.

@@ -67,6 +67,7 @@ func TestGoldenFormat(t *testing.T) {
 	golden.Check(t, "boltlog", func(w io.Writer) {
 		fmt.Fprintln(w, fileName, pageSize)
 		fmt.Fprintf(w, "bounds: %x\n", boundsRecord(testOwner(), 1, 2, 3).Data)
+		fmt.Fprintln(w, "first key:", key(1))
 		entry := raft.Log{Index: 1, Term: 2, Type: raft.LogBarrier, Data: []byte("data"), Extensions: []byte("ext"),
 			AppendedAt: time.Unix(3, 4)}
 		fmt.Fprintf(w, "extensions: %x\n", seal(entry, testOwner(), 5).Extensions)
@@ -104,10 +105,10 @@ func TestRandomDamage(t *testing.T) {
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
-	for _, last := range []uint64{1, 20, 100} { // inline, one page, and a tree
+	for _, last := range []uint64{1, 20, 100} { // in the spacers' leaf, and in leaves of their own
 		l, dir := newLog(t, last)
 		require.NoError(t, l.Close())
-		intact := readFile(t, dir)
+		intact := readFile(t, dir)[:l.room.end]
 		rejected := 0
 		for range kit.Size(1000, 100) {
 			writeFile(t, dir, damage(rng, intact))
@@ -152,29 +153,21 @@ func damage(rng *rand.Rand, intact []byte) []byte {
 //fault:bolt-ignores-bounds
 func TestPartOfTheTreeIsRejected(t *testing.T) {
 	l, dir := newLog(t, 500)
-	require.NoError(t, l.Close())
-	data := readFile(t, dir)
+	data := readFile(t, dir)[:l.room.end]
 	m := newestMeta(data)
+	walk := pageWalk{file: l.file, seen: make([]bool, m.Pages)}
+	require.NoError(t, errors.Join(walk.checkPage(m.Root, nil, &tree{flags: bucketElement}), l.Close()))
 	_, root, _ := bytes.Cut(data[m.Root*pageSize:], []byte("logs"))
 	intact := decode[uint64](root)
 	for page := uint64(metaPages); page < m.Pages; page++ {
+		if !walk.seen[page] {
+			continue // a free page can be the root of an older version; see the package's comment
+		}
 		binary.NativeEndian.PutUint64(root, page)
 		writeFile(t, dir, data)
 		l, err := Read(dir, testOwner())
 		require.NoError(t, l.Close())
 		require.Equal(t, page != intact, errors.Is(err, raftlog.ErrDamaged), "page %d", page)
-	}
-}
-
-// The process dies between the two transactions of a deletion.
-func TestInterruptedDeletion(t *testing.T) {
-	for _, c := range []struct{ low, high, first uint64 }{{1, 4, 5}, {6, 9, 1}, {1, 9, 1}} {
-		l, dir := newLog(t, 9)
-		require.NoError(t, errors.Join(l.narrow(c.low, c.high), l.Close()))
-		l = mustOpen(t, dir)
-		require.Equal(t, []uint64{c.first, 9}, []uint64{l.first, l.last})
-		require.NoError(t, errors.Join(l.DeleteRange(l.first, l.last), l.Close()))
-		require.Zero(t, mustOpen(t, dir).last)
 	}
 }
 
@@ -207,10 +200,31 @@ func TestLargeLogsStayValid(t *testing.T) {
 		} else {
 			require.NoError(t, l.DeleteRange(l.first+kept, l.last))
 		}
+		reclaimAll(t, l)
 		want := []uint64{l.first, l.last}
 		require.NoError(t, l.Close())
 		l = mustOpen(t, dir)
 		require.Equal(t, want, []uint64{l.first, l.last})
+	}
+}
+
+// Every append rewrites the bounds, but not the oldest entries.
+func TestAppendCostsNoMoreAfterLargeEntries(t *testing.T) {
+	l, _ := newLog(t, 0)
+	written := func() int64 {
+		stats := l.store.Stats()
+		return stats.TxStats.GetPageAlloc()
+	}
+	for range 20 {
+		require.NoError(t, appendSized(l, 30_000))
+	}
+	require.NoError(t, l.StoreLogs(testEntries(21, 100)))
+	for index := range uint64(10) {
+		require.NoError(t, l.DeleteRange(0, index))
+		reclaimAll(t, l)
+		before := written()
+		require.NoError(t, appendSized(l, 1))
+		require.LessOrEqual(t, written()-before, int64(5*pageSize), "two parents, the bounds, and a leaf that splits")
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -42,11 +43,11 @@ func Create(dir string, owner raftlog.Owner) error {
 	if err := errors.Join(os.RemoveAll(building), os.Mkdir(building, 0o700)); err != nil {
 		return err
 	}
-	store, err := openStore(building, false)
+	store, _, err := openStore(building, false)
 	if err != nil {
 		return err
 	}
-	err = store.StoreLog(boundsRecord(owner, 1, 0, 0))
+	err = store.StoreLogs(initialRecords(owner))
 	if err := errors.Join(err, store.Close(), raftlog.SyncDir(building)); err != nil {
 		return err
 	}
@@ -66,12 +67,21 @@ func Open(dir string, owner raftlog.Owner) (*Log, error) {
 	// BoltStore commits a transaction when it opens a file for writing. That also makes the last
 	// one durable, if its process died before the fsync.
 	err = l.guard(func() (err error) {
-		l.store, err = openStore(dir, false)
+		l.store, l.file, err = openStore(dir, false)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
+	err = l.measure()
+	if err == nil && l.storedFirst > 1 {
+		err = l.eraseBefore(l.storedFirst) // what Reclaim has left; Read has just loaded its pages
+	}
+	if err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	l.room.startSize = l.room.size.Load()
+	l.room.capacity.Store(math.MaxInt64)
 	return l, nil
 }
 
@@ -84,26 +94,32 @@ func Read(dir string, owner raftlog.Owner) (*Log, error) {
 		if err := checkPages(filepath.Join(dir, fileName)); err != nil {
 			return err
 		}
-		if l.store, err = openStore(dir, true); err != nil {
+		if l.store, l.file, err = openStore(dir, true); err != nil {
 			return err
 		}
 		return l.verify()
 	})
 }
 
-func openStore(dir string, readOnly bool) (*raftboltdb.BoltStore, error) {
-	store, err := raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, fileName), BoltOptions: &bbolt.Options{
+func openStore(dir string, readOnly bool) (store *raftboltdb.BoltStore, file *os.File, err error) {
+	store, err = raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, fileName), BoltOptions: &bbolt.Options{
 		Timeout:  lockWait,
 		ReadOnly: readOnly,
 		PageSize: pageSize,
 		// After a compaction, the freelist would add hundreds of kilobytes to every append.
 		NoFreelistSync: true,
 		FreelistType:   bbolt.FreelistMapType,
+		// bbolt would extend the file with a hole, which passes for allocated space; see Log.grow.
+		NoGrowSync: true,
+		OpenFile: func(path string, flag int, mode os.FileMode) (_ *os.File, err error) {
+			file, err = os.OpenFile(path, flag, mode)
+			return file, err
+		},
 	}})
 	if errors.Is(err, berrors.ErrTimeout) {
-		return nil, fmt.Errorf("%s is locked: stop the program that has opened it", fileName)
+		return nil, nil, fmt.Errorf("%s is locked: stop the program that has opened it", fileName)
 	}
-	return store, err
+	return store, file, err
 }
 
 // verify reads all entries, and extends the log's bounds over the valid ones.
@@ -115,10 +131,12 @@ func (l *Log) verify() error {
 	}
 	first := binary.LittleEndian.Uint64(entry.Data)
 	end := binary.LittleEndian.Uint64(entry.Data[8:])
-	last, err := l.store.LastIndex()
+	l.storedFirst = first
+	lastKey, err := l.store.LastIndex()
 	if err != nil {
 		return err
 	}
+	last := max(lastKey, spacers) - spacers
 	//fault:bolt-ignores-bounds skip
 	last = max(last, end)
 	for index := first; index <= last; index++ {

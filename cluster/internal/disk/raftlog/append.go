@@ -184,18 +184,18 @@ func (l *Log) MakeRoom() error {
 	}
 	file, err := createFile(filepath.Join(l.dir, spareName), l.segmentSize, l.step)
 	if err != nil {
-		return orFull(err)
+		return OrFull(err)
 	}
 	l.spare = file
 	return nil
 }
 
-// ErrFull means that there is no space for the next segment. The log is unchanged, and appends can
+// ErrFull means that there is no space for more entries. The log is unchanged, and appends can
 // resume once space is available.
-var ErrFull = errors.New("no space for the next log segment")
+var ErrFull = errors.New("no disk space for the log")
 
-// orFull wraps err in ErrFull if it indicates a full disk.
-func orFull(err error) error {
+// OrFull wraps err in ErrFull if it indicates a full disk.
+func OrFull(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: %w", ErrFull, err)
 	}
@@ -212,7 +212,7 @@ func (l *Log) rotate(need int64) error {
 	if file == nil || size > l.segmentSize {
 		var err error
 		if file, err = createFile(filepath.Join(l.dir, segmentName(number)+temporary), size, l.step); err != nil {
-			return orFull(err)
+			return OrFull(err)
 		}
 	} else {
 		l.spare = nil

@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // A failStop wraps Raft's log store and stable store so that the first write that fails or hangs
@@ -35,6 +36,7 @@ type failStop struct {
 	onWrite      func(time.Duration)       // receives each log write's duration, fsync included; may be nil
 	onAppend     func(last uint64)         // may be nil
 	onStored     func(error)               // receives the result of each append; may be nil
+	deleted      chan struct{}             // woken after each deletion; may be nil
 
 	latest   latestEntries
 	unsynced asyncSync
@@ -260,8 +262,10 @@ func (f *failStop) measure(began time.Time) {
 
 func (f *failStop) DeleteRange(low, high uint64) error {
 	f.latest.clear()
+	defer wait.Wake(f.deleted)
 	write := f.writeLog
-	if first, err := f.log.FirstIndex(); err == nil && low <= first {
+	last, _ := f.log.LastIndex() // in memory, so it cannot fail
+	if first, err := f.log.FirstIndex(); err == nil && low <= first && high < last {
 		write = f.write // Raft's snapshot goroutine compacts the log, possibly during an append
 	}
 	return write("delete from the log", func() error { return f.log.DeleteRange(low, high) })

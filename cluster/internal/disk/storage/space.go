@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -22,7 +23,7 @@ type Space struct {
 	Size int64 // total bytes, or 0 if unknown
 	// Low means that there might not be enough space for the next log segment and a snapshot.
 	Low bool
-	// Full means that there was no space for the next log segment, so appends fail.
+	// Full means that there was no space for the log, so appends fail.
 	Full bool
 }
 
@@ -30,7 +31,10 @@ type Space struct {
 // segment. When space is low, the reserve is released for the next snapshot, after which compacting
 // the log frees more.
 type space struct {
-	dir string
+	dir      string
+	paged    pagedLog      // nil with another kind of log
+	crowded  atomic.Bool   // crowding has been signaled
+	crowding chan struct{} // see Storage.Crowding
 
 	mu  sync.Mutex // guards the fields below, and the reserve
 	now Space
@@ -44,6 +48,7 @@ func (s *space) read() Space {
 
 // stored records the result of an append.
 func (s *space) stored(err error) {
+	defer s.noteCrowding()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil || errors.Is(err, raftlog.ErrFull) {
@@ -53,15 +58,26 @@ func (s *space) stored(err error) {
 
 // check measures the disk and updates the reserve.
 func (s *space) check(snaps raft.SnapshotStore) (Space, error) {
+	s.crowded.Store(false) // the snapshot might have failed, or freed too little
+	disk, snapshot, err := s.measure(snaps)
+	if err != nil || disk.Size == 0 {
+		return s.read(), err
+	}
+	return s.update(disk.Free, disk.Size, snapshot)
+}
+
+// measure returns the disk's free and total bytes, and the latest snapshot's size, and limits the
+// log accordingly. All are 0 on unsupported platforms.
+func (s *space) measure(snaps raft.SnapshotStore) (disk Space, snapshot int64, err error) {
 	free, total, err := datadir.DiskSpace(s.dir)
 	if err != nil || total == 0 {
-		return s.read(), err // total is 0 on unsupported platforms
+		return Space{}, 0, err
 	}
-	var snapshot int64
 	if list, err := snaps.List(); err == nil && len(list) > 0 {
 		snapshot = list[0].Size
 	}
-	return s.update(free, total, snapshot)
+	s.limitLog(free, snapshot)
+	return Space{Free: free, Size: total}, snapshot, nil
 }
 
 // update records the disk's free and total bytes. It creates the reserve if there is room for twice
@@ -70,15 +86,13 @@ func (s *space) update(free, total, snapshot int64) (Space, error) {
 	need := min(raftlog.SegmentSize+snapshot, total/reserveDivisor)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	reserved := int64(0)
-	if info, err := os.Stat(s.reserve()); err == nil {
-		reserved = info.Size()
-	}
+	reserved := s.reserved()
 	enough := 2 * need
 	if s.now.Low {
 		enough += need / 4 // hysteresis
 	}
-	if free >= raftlog.SegmentSize {
+	// A paged log keeps its file, so a small disk might never have a segment's size free again.
+	if free >= raftlog.SegmentSize || s.paged != nil && free > s.now.Free {
 		s.now.Full = false // the next append will confirm it
 	}
 	s.now.Free = free
@@ -91,6 +105,14 @@ func (s *space) update(free, total, snapshot int64) (Space, error) {
 }
 
 func (s *space) reserve() string { return filepath.Join(s.dir, datadir.ReserveFile) }
+
+// reserved returns the reserve's size.
+func (s *space) reserved() int64 {
+	if info, err := os.Stat(s.reserve()); err == nil {
+		return info.Size()
+	}
+	return 0
+}
 
 func (s *space) makeReserve(size int64) error {
 	file, err := os.OpenFile(s.reserve(), os.O_CREATE|os.O_WRONLY, 0o600)

@@ -49,6 +49,8 @@ type Storage struct {
 	log      logStore
 	started  atomic.Pointer[raft.Raft]
 
+	stopReclaiming func()
+
 	reloads sync.Mutex // serializes changes to Raft's settings
 
 	snapshotted atomic.Uint64 // see SnapshotIndex
@@ -91,7 +93,7 @@ func Open(dir string, o Options) (*Storage, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Storage{space: &space{dir: dir}}
+	s := &Storage{space: &space{dir: dir, crowding: make(chan struct{}, 1)}, stopReclaiming: func() {}}
 	s.failStop = &failStop{role: s.role, writeTimeout: o.WriteTimeout, onFail: o.Fail, onWrite: o.OnWrite,
 		onAppend: o.OnAppend,
 		onStored: func(err error) {
@@ -141,6 +143,11 @@ func Open(dir string, o Options) (*Storage, error) {
 	if err != nil {
 		s.Close()
 		return nil, fmt.Errorf("cluster: data directory %s: %w", dir, err)
+	}
+	if paged, ok := s.log.(pagedLog); ok {
+		s.space.paged = paged
+		_, _, _ = s.space.measure(s.snaps) // CheckSpace will report an error
+		s.stopReclaiming = startReclaiming(paged, s.failStop, s.space)
 	}
 	return s, nil
 }
@@ -243,8 +250,10 @@ type orderedTransport interface {
 func (s *Storage) Close() error {
 	s.failStop.unsynced.await(math.MaxUint64)
 	if s.failStop.writeHangs() {
+		go s.stopReclaiming() // it might wait for that write
 		return fmt.Errorf("%w: files left open because a write is hung", failure.ErrStorage)
 	}
+	s.stopReclaiming()
 	return s.failStop.withRecover("close", func() (err error) {
 		if s.log != nil {
 			err = s.log.Close()
