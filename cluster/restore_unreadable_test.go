@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A brokenUpload is a backup that calls a function instead of delivering its first byte.
@@ -25,6 +26,10 @@ func (f brokenUpload) Read([]byte) (int, error) {
 
 //fault:grants-while-reading-backup
 func TestUnreadableBackupStopsAnUnusedCluster(t *testing.T) {
+	bubble.Test(t, testUnreadableBackupStopsAnUnusedCluster)
+}
+
+func testUnreadableBackupStopsAnUnusedCluster(t *testing.T) {
 	old, w := newTestCluster(t, 1, nil), newTestCluster(t, 1, nil)
 	file, a := old.save(old.leader()), w.leader()
 	broken := brokenUpload(func() { assert.True(t, a.machine.View().Unrestored(), "it grants while it reads") })
@@ -40,6 +45,10 @@ func TestUnreadableBackupStopsAnUnusedCluster(t *testing.T) {
 }
 
 func TestUnreadableBackupLeavesAUsedClusterAlone(t *testing.T) {
+	bubble.Test(t, testUnreadableBackupLeavesAUsedClusterAlone)
+}
+
+func testUnreadableBackupLeavesAUsedClusterAlone(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	a := w.leader()
 	p := w.open(a, lockapi.DefaultTTL)
@@ -54,6 +63,10 @@ func TestUnreadableBackupLeavesAUsedClusterAlone(t *testing.T) {
 
 // No replica has a log to restore, so the fleet waits for the operator, and must say that.
 func TestUnreadableBackupStopsAnUnusedFleet(t *testing.T) {
+	bubble.Test(t, testUnreadableBackupStopsAnUnusedFleet)
+}
+
+func testUnreadableBackupStopsAnUnusedFleet(t *testing.T) {
 	n := openEmpty(t, Config{Voters: 1, BootstrapAlone: true})
 	require.NoError(t, n.WaitHealthy(t.Context()))
 	_, err := n.internal().RestoreSnapshot(t.Context(), strings.NewReader("text"), admin.Restore{})

@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 func (w *testCluster) restoreAt(c *testNode, file []byte) error {
@@ -21,6 +22,10 @@ func (w *testCluster) restoreAt(c *testNode, file []byte) error {
 
 // A cluster is lost twice, and the latest build replaces it each time.
 func TestUpgradeIsInheritedFromTheBackup(t *testing.T) {
+	bubble.Test(t, testUpgradeIsInheritedFromTheBackup)
+}
+
+func testUpgradeIsInheritedFromTheBackup(t *testing.T) {
 	for _, level := range []api.Level{levelBefore, api.LevelLatest} {
 		w := newClusterAt(t, level)
 		for range 2 {
@@ -33,6 +38,10 @@ func TestUpgradeIsInheritedFromTheBackup(t *testing.T) {
 }
 
 func TestUpgradeByABackupNeedsEveryMember(t *testing.T) {
+	bubble.Test(t, testUpgradeByABackupNeedsEveryMember)
+}
+
+func testUpgradeByABackupNeedsEveryMember(t *testing.T) {
 	source, w := newClusterAt(t, api.LevelLatest), newOlderCluster(t, 3, nil)
 	file, a, c := source.save(source.leader()), w.nodes["a"], w.nodes["c"]
 	w.upgradeNodes(a, w.nodes["b"])
@@ -48,6 +57,10 @@ func TestUpgradeByABackupNeedsEveryMember(t *testing.T) {
 }
 
 func TestUpgradeByABackupNeedsEveryInitialMember(t *testing.T) {
+	bubble.Test(t, testUpgradeByABackupNeedsEveryInitialMember)
+}
+
+func testUpgradeByABackupNeedsEveryInitialMember(t *testing.T) {
 	source, w := newClusterAt(t, api.LevelLatest), newClusterAt(t, levelBefore)
 	w.upgradeNodes(w.all()...)
 	a := w.leader()
@@ -60,6 +73,10 @@ func TestUpgradeByABackupNeedsEveryInitialMember(t *testing.T) {
 }
 
 func TestUpgradeOfAUsedClusterIgnoresBackups(t *testing.T) {
+	bubble.Test(t, testUpgradeOfAUsedClusterIgnoresBackups)
+}
+
+func testUpgradeOfAUsedClusterIgnoresBackups(t *testing.T) {
 	source, w := newClusterAt(t, api.LevelLatest), newClusterAt(t, levelBefore)
 	w.upgradeNodes(w.all()...)
 	w.grant("x")
