@@ -1,7 +1,10 @@
 package main
 
 import (
+	"bufio"
 	"context"
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -24,16 +27,18 @@ sys.path.insert(0, sys.argv[1] + "/clients/python/src")
 import lockd
 lock = lockd.Client(sys.argv[2].split(",")).lock("python")
 for _ in sys.stdin:
-    with lock:
-        pass
-    print(flush=True)`
+    try:
+        with lock:
+            pass
+        print(flush=True)
+    except Exception as error:
+        print(repr(error), flush=True)`
 
 	javascriptCycle = `
 const { Client } = require(process.argv[1] + '/clients/javascript/src');
 const lock = new Client(process.argv[2].split(',')).lock('javascript');
 process.stdin.on('data', async () => {
-  await lock.run(async () => {});
-  console.log();
+  console.log(await lock.run(async () => '').catch(error => JSON.stringify(String(error))));
 });`
 )
 
@@ -56,7 +61,7 @@ func lockdSide(ctx context.Context, b *build, source string) (*failoverSide, err
 	}
 	clients := func(all bench.Cluster, follower *bench.Server) []loadgen.Dial {
 		return []loadgen.Dial{
-			bench.RedisSetNX(follower.Address),
+			redisCycle(follower.Address),
 			cycleProcess(goCycle, all.Endpoints()),
 			cycleProcess("python3", "-B", "-c", pythonCycle, source, all.Endpoints()),
 			cycleProcess("node", "-e", javascriptCycle, source, all.Endpoints()),
@@ -64,6 +69,35 @@ func lockdSide(ctx context.Context, b *build, source string) (*failoverSide, err
 	}
 	leader := func(ctx context.Context, c bench.Cluster) (*bench.Server, error) { return c.Leader(ctx) }
 	return &failoverSide{name: b.name, service: bench.Lockd(b.binary, nil), leader: leader, clients: clients}, nil
+}
+
+// redisCycle is the adapter for a Redis client. Its acquire is a whole cycle. After a failure, it
+// uses a new connection and a new key: the node might have closed the one, and kept the other.
+func redisCycle(address string) loadgen.Dial {
+	return func(dialCtx context.Context) (loadgen.Conn, error) {
+		var conn loadgen.Conn
+		var mutex loadgen.Mutex // nil while disconnected
+		disconnect := func(ctx context.Context) error {
+			if mutex == nil {
+				return nil
+			}
+			mutex = nil
+			return conn.Close(ctx)
+		}
+		cycle := func(ctx context.Context) (_ loadgen.Grant, err error) {
+			if mutex == nil {
+				if conn, err = bench.RedisSetNX(address)(dialCtx); err != nil {
+					return loadgen.Grant{}, err
+				}
+				mutex = conn.Mutex(rand.Text())
+			}
+			if err := mutex.Cycle(ctx); err != nil {
+				return loadgen.Grant{}, errors.Join(err, disconnect(ctx))
+			}
+			return releasedGrant(), nil
+		}
+		return loadgen.Conn{Mutex: func(string) loadgen.Mutex { return cycle }, Close: disconnect}, nil
+	}
 }
 
 // cycleProcess is the adapter for a program like ./cycle. Its acquire is a whole cycle.
@@ -83,13 +117,18 @@ func cycleProcess(program string, args ...string) loadgen.Dial {
 		if err != nil {
 			return loadgen.Conn{}, err
 		}
+		lines := bufio.NewReader(out)
 		cycle := func(context.Context) (loadgen.Grant, error) {
 			fmt.Fprintln(in) // if this fails, so does the read
-			if _, err := out.Read(make([]byte, 1)); err != nil {
+			line, err := lines.ReadString('\n')
+			if err != nil {
 				process.Kill()
 				return loadgen.Grant{}, fmt.Errorf("%s: %w: %s", program, err, process.Output())
 			}
-			return loadgen.Grant{Lease: loadgen.ReleaseFunc(func(context.Context) error { return nil })}, nil
+			if line != "\n" {
+				return loadgen.Grant{}, fmt.Errorf("%s: %s", program, line)
+			}
+			return releasedGrant(), nil
 		}
 		kill := func(context.Context) error {
 			process.Kill()
@@ -97,6 +136,11 @@ func cycleProcess(program string, args ...string) loadgen.Dial {
 		}
 		return loadgen.Conn{Mutex: func(string) loadgen.Mutex { return cycle }, Close: kill}, nil
 	}
+}
+
+// releasedGrant is the result of an acquire that was a whole cycle.
+func releasedGrant() loadgen.Grant {
+	return loadgen.Grant{Lease: loadgen.ReleaseFunc(func(context.Context) error { return nil })}
 }
 
 func etcdSide(binary string) *failoverSide {

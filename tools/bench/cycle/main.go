@@ -1,5 +1,6 @@
 // Command cycle is the Go client of the benchmark failover, which builds it against each source
-// tree. For each line of input, it acquires and releases a lock, and prints an empty line.
+// tree. For each line of input, it acquires and releases a lock, and prints a line: an empty one,
+// or the error.
 package main
 
 import (
@@ -31,11 +32,11 @@ func run(ctx context.Context, endpoints []string) error {
 	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		grant, err := client.Mutex("go").Acquire(ctx)
-		if err != nil {
-			return err
+		if err == nil {
+			err = grant.Release(ctx)
 		}
-		if err := grant.Release(ctx); err != nil {
-			return err
+		if err != nil {
+			fmt.Printf("%q", err)
 		}
 		fmt.Println()
 	}

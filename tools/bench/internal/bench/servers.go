@@ -109,12 +109,23 @@ func (e *Env) Launch(service Service) (Cluster, error) {
 // Start is like Launch, but waits until every server is ready.
 func (e *Env) Start(ctx context.Context, service Service) (Cluster, error) {
 	c, err := e.Launch(service)
+	if err != nil {
+		return nil, err
+	}
+	if err := service.AwaitReady(ctx, c); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// AwaitReady waits until every server is ready.
+func (service Service) AwaitReady(ctx context.Context, c Cluster) error {
 	for _, s := range c {
 		if err := Retry(ctx, func(ctx context.Context) error { return service.Ready(ctx, s.Address) }); err != nil {
-			return nil, fmt.Errorf("%s at %s is not ready: %w", s.Program, s.Address, err)
+			return fmt.Errorf("%s at %s is not ready: %w", s.Program, s.Address, err)
 		}
 	}
-	return c, err
+	return nil
 }
 
 // freeAddresses keeps all listeners open until it returns, so the addresses are distinct.
