@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -164,4 +165,17 @@ func testRefusedByAFirewall(t *testing.T) {
 		t.Error("a follower campaigns although another voter reaches the leader")
 	}
 	assert.NoError(t, errors.Join(l.Err(), follower.Err()))
+}
+
+// Other nodes see an exit while Abort still waits for the node's goroutines.
+func TestAbortClosesThePortFirst(t *testing.T) { bubble.Test(t, testAbortClosesThePortFirst) }
+
+func testAbortClosesThePortFirst(t *testing.T) {
+	n := openEmpty(t, Config{})
+	n.background.Go(func() {
+		<-n.Done()
+		_, err := n.port.Network().Dial(t.Context(), n.address)
+		assert.ErrorIs(t, err, syscall.ECONNREFUSED)
+	})
+	require.NoError(t, n.Abort())
 }

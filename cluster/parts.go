@@ -46,7 +46,6 @@ func (n *Node) openPort() (err error) {
 		if n.port, err = transport.Listen(n.cfg.Listen, options); err != nil {
 			return fmt.Errorf("cluster: %w", err)
 		}
-		n.closers = append(n.closers, n.port.Close)
 	}
 	n.address = n.cfg.advertised(n.port.Addr())
 	return nil

@@ -128,9 +128,13 @@ func (n *Node) Abort() error {
 // Close implements backend.Backend, which has no graceful end.
 func (n internalNode) Close() error { return n.Abort() }
 
-// release closes what open opened, in reverse order. n.ctx must already be canceled.
-func (n *Node) release() error {
+// release closes what open opened. n.ctx must already be canceled.
+func (n *Node) release() (err error) {
 	defer logqueue.Flush(n.cfg.Logger)
+	// A leader can take over a second to stop. Its followers campaign once the port is closed.
+	if n.port != n.cfg.Wiring.Port {
+		err = n.port.Close()
+	}
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
@@ -151,7 +155,6 @@ func (n *Node) release() error {
 	case <-timer.C:
 		return fmt.Errorf("%w: not closed within %v", failure.ErrStorage, closeTimeout)
 	}
-	var err error
 	for _, closeIt := range slices.Backward(n.closers) {
 		err = errors.Join(err, closeIt())
 	}

@@ -137,12 +137,17 @@ func (s *Server) drain(ctx context.Context) {
 
 // release closes as much as Open has opened.
 func (s *Server) release() (err error) {
+	var aborting sync.WaitGroup
+	var nodeErr error
 	if s.node != nil {
-		err = s.node.Abort()
+		aborting.Go(func() { nodeErr = s.node.Abort() })
+		<-s.node.Done()
 	}
+	// A leader's Abort can take over a second. Its followers campaign once the port is closed.
 	if s.ownsPort {
-		err = errors.Join(err, s.port.Close())
+		err = s.port.Close()
 	}
+	aborting.Wait()
 	if s.authorizer != nil {
 		s.authorizer.Close()
 	}
@@ -150,5 +155,5 @@ func (s *Server) release() (err error) {
 		s.audit.Close()
 	}
 	logqueue.Flush(s.log)
-	return err
+	return errors.Join(nodeErr, err)
 }
