@@ -1,0 +1,19 @@
+// Package wholecluster tests clusters that have a past.
+//
+// A history applies dozens of random faults to one cluster, fixed or a fleet, in virtual time. Its
+// servers and remote clients are the real ones, with Raft, TLS, gRPC, files and the default
+// timeouts. Only the network is simulated. Disks and CPUs take no time, and no process is paused:
+// package jepsen/suite has those faults.
+//
+// Every step checks safety: no lock has two holders, tokens rise, and no node fails, as one whose
+// state has diverged would. Once the faults have ended, the cluster must settle by itself, and in
+// the end, every waiter must get its lock.
+//
+// A step with a single fault also checks its cost. Grants must resume within that fault's limit,
+// and no client that can reach the quorum may lose a lock or get an error.
+//
+// A failure prints the steps so far, and the log of the last one. Its seed repeats the steps, but
+// not the interleaving of goroutines or Raft's random timers, so repeat it many times:
+//
+//	go test ./test/wholecluster -seed 4711 -histories 1 -count 20
+package wholecluster

@@ -1,0 +1,124 @@
+package wholecluster
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/test/kit/memnet"
+)
+
+// A fault lasts until world.repair.
+type fault struct {
+	name  string
+	begin func(*world, *node)
+	limit time.Duration // how long it may interrupt grants, if it is the only one
+}
+
+const (
+	announcedLimit = 2 * time.Second
+	silentLimit    = 4 * time.Second
+)
+
+// announcedFaults close connections, so nodes and clients need no timeout to notice them.
+var announcedFaults = []fault{
+	{"transfer", (*world).transfer, announcedLimit},
+	{"stop", (*world).stop, announcedLimit},
+	{"crash", (*world).crash, announcedLimit},
+}
+
+var silentFaults = []fault{
+	{"silence", (*world).silence, silentLimit},
+	{"host failure", (*world).failHost, silentLimit},
+	{"partition", (*world).partition, silentLimit},
+	{"partition with a holder", (*world).partitionWithHolder, silentLimit},
+	{"cut link", (*world).cutLink, silentLimit},
+	{"inbound loss", (*world).loseInbound, silentLimit},
+}
+
+// transfer asks a node to give up its leadership, if it has that.
+func (w *world) transfer(n *node) {
+	if n.Supervisor != nil {
+		w.report(n.id, n.Server().Node().Transfer(w.context()))
+	}
+}
+
+// stop is a graceful shutdown.
+func (w *world) stop(n *node) {
+	if n.Supervisor != nil {
+		w.report(n.id, n.Close(w.context()))
+		w.crash(n)
+	}
+}
+
+// crash ends a node's process, so that its host refuses connections.
+func (w *world) crash(n *node) {
+	if n.Supervisor != nil {
+		w.checkNode(n)
+		w.report(n.id, n.Abort())
+		n.Supervisor = nil
+	}
+}
+
+// silence disconnects a node from all other nodes, and from the clients.
+func (w *world) silence(n *node) {
+	w.partition(n)
+	for _, c := range w.clients {
+		w.disconnect(n.host, c.host)
+	}
+}
+
+// failHost is a crash of which no peer is notified.
+func (w *world) failHost(n *node) {
+	w.silence(n)
+	w.crash(n)
+}
+
+// partition disconnects a node from all other nodes, but not from the clients.
+func (w *world) partition(n *node) {
+	for _, other := range w.others(n) {
+		w.disconnect(n.host, other.host)
+	}
+}
+
+// partitionWithHolder also leaves the quiet lock's holder with only that node, so that its lease
+// can expire while other clients wait.
+func (w *world) partitionWithHolder(n *node) {
+	w.partition(n)
+	holder := w.quiet.lastHolder()
+	w.excuse(holder.id)
+	for _, other := range w.others(n) {
+		w.disconnect(holder.host, other.host)
+	}
+}
+
+// cutLink disconnects a node from only the next one.
+func (w *world) cutLink(n *node) {
+	next := (slices.Index(w.nodes, n) + 1) % len(w.nodes)
+	w.disconnect(n.host, w.nodes[next].host)
+}
+
+// loseInbound stops what other nodes send to a node, but not what it sends.
+func (w *world) loseInbound(n *node) {
+	for _, other := range w.others(n) {
+		w.network.Cut(other.host, n.host)
+	}
+}
+
+// repair ends all faults.
+func (w *world) repair() {
+	w.network.Heal()
+	for _, n := range w.nodes {
+		if n.Supervisor == nil {
+			w.start(n)
+		}
+	}
+}
+
+func (w *world) disconnect(a, b memnet.Host) {
+	w.network.Cut(a, b)
+	w.network.Cut(b, a)
+}
+
+func (w *world) others(n *node) []*node {
+	return slices.DeleteFunc(slices.Clone(w.nodes), func(other *node) bool { return other == n })
+}

@@ -1,0 +1,83 @@
+package wholecluster
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 0, "the first history's seed; 0 picks one")
+	histories = flag.Int("histories", 0, "how many histories to run; 0 is a few")
+)
+
+//fault:second-holder
+//fault:repeated-token
+//fault:lost-wakeup
+func TestWholeCluster(t *testing.T) {
+	first := cmp.Or(*firstSeed, rand.Uint64N(1e9))
+	for i := range cmp.Or(*histories, kit.Size(len(shapes), 2)) {
+		seed := first + uint64(i)
+		bubble.Run(t, fmt.Sprint("seed=", seed), func(t *testing.T) { run(t, newPlan(seed)) })
+	}
+}
+
+func run(t *testing.T, p plan) {
+	t.Log(p)
+	w := newWorld(t, p)
+	for _, s := range p.steps {
+		w.take(s)
+		if t.Failed() {
+			return
+		}
+	}
+	close(w.lastTurn)
+	w.await("a waiter was dropped", w.clientsUnfinished)
+}
+
+// take runs a step, and returns once the cluster has settled again.
+func (w *world) take(s step) {
+	w.log.Take()
+	time.Sleep(s.calm)
+	for _, e := range s.events {
+		w.begin(e)
+		time.Sleep(e.pause)
+	}
+	w.repair()
+	w.settle()
+	single := len(s.events) == 1
+	if !single {
+		time.Sleep(lockapi.DefaultTTL) // a session that these faults have cost must end in this step
+		w.settle()
+	}
+	gap := w.busy.takeGap()
+	errs := w.takeErrors()
+	w.logf("settled; grants stopped for %v", gap.Round(time.Millisecond))
+	if single {
+		assert.LessOrEqual(w.t, gap, s.events[0].limit, "grants stopped for too long")
+		assert.NoError(w.t, errs, "a single fault has cost a lock, or failed a call")
+	}
+}
+
+func (w *world) begin(e event) {
+	n, leader := w.nodes[e.node], w.leader()
+	if e.atLeader && leader != nil {
+		n = leader
+	}
+	w.logf("%s at %s (leader: %t), then %v", e.name, n.id, n == leader, e.pause)
+	e.begin(w, n)
+}
+
+// logf adds a line to the history, with the time that the nodes' logs show.
+func (w *world) logf(format string, args ...any) {
+	w.t.Log(time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
+}

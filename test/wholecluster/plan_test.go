@@ -1,0 +1,102 @@
+package wholecluster
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/lockapi"
+)
+
+// stepsPerHistory gives most pairs of nodes a past in which one has led and the other restarted.
+const stepsPerHistory = 48
+
+// A plan is everything that a seed determines.
+type plan struct {
+	shape
+	delay time.Duration // one-way, between any two hosts
+	steps []step
+}
+
+// A shape is a kind of cluster.
+type shape struct {
+	fleet         bool
+	leaves        bool // a replica that is stopped leaves the fleet, and returns empty
+	nodes, voters int
+	store         cluster.LogStore
+}
+
+// shapes take turns, so that any two consecutive seeds include a fixed cluster and a fleet.
+var shapes = []shape{
+	{nodes: 3, voters: 3, store: cluster.LogStoreWAL},
+	{nodes: 3, voters: 3, fleet: true},
+	{nodes: 5, voters: 5, store: cluster.LogStoreWAL},
+	{nodes: 4, voters: 3, fleet: true}, // with a standby
+	{nodes: 3, voters: 3, store: cluster.LogStoreBoltDB},
+	{nodes: 6, voters: 3, fleet: true, leaves: true}, // with two, and a spare
+}
+
+// A step begins on a settled cluster. Its events happen in turn, and their faults end together.
+type step struct {
+	calm   time.Duration // before the first event
+	events []event
+}
+
+// An event is a fault at a node.
+type event struct {
+	fault
+	node     int
+	atLeader bool          // instead, if there is a leader
+	pause    time.Duration // until the next event, or the end of the step
+}
+
+func newPlan(seed uint64) plan {
+	r := rand.New(rand.NewPCG(seed, 0))
+	p := plan{
+		shape: shapes[seed%uint64(len(shapes))],
+		delay: pick(r, 100*time.Microsecond, time.Millisecond, 5*time.Millisecond),
+	}
+	for range stepsPerHistory {
+		p.steps = append(p.steps, newStep(r, p.nodes))
+	}
+	return p
+}
+
+func newStep(r *rand.Rand, nodes int) step {
+	s := step{calm: upTo(r, time.Second)}
+	add := func(from []fault, pause time.Duration) {
+		e := event{fault: pick(r, from...), node: r.IntN(nodes), atLeader: r.IntN(2) == 0, pause: pause}
+		s.events = append(s.events, e)
+	}
+	all := slices.Concat(announcedFaults, silentFaults)
+	switch percent := r.IntN(100); {
+	case percent < 45: // the routine that makes a past
+		add(announcedFaults, upTo(r, time.Second))
+	case percent < 55: // it ends while the cluster reacts
+		add(silentFaults, upTo(r, 2*time.Second))
+	case percent < 80: // it outlasts its limit
+		add(silentFaults, silentLimit+time.Second)
+	case percent < 90: // a lease can expire, and a fleet replaces the node
+		add(all, lockapi.DefaultTTL+upTo(r, lockapi.DefaultTTL))
+	default:
+		for range 2 + r.IntN(3) {
+			add(all, upTo(r, pick(r, time.Second, lockapi.DefaultTTL)))
+		}
+	}
+	return s
+}
+
+func (p plan) String() string {
+	if p.fleet {
+		return fmt.Sprintf("a fleet of %d replicas, %v apart", p.nodes, p.delay)
+	}
+	return fmt.Sprintf("%d fixed nodes, %v apart, with the log store %s", p.nodes, p.delay, p.store)
+}
+
+func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+func upTo(r *rand.Rand, limit time.Duration) time.Duration {
+	return time.Duration(r.Int64N(int64(limit))).Round(time.Millisecond)
+}

@@ -1,0 +1,126 @@
+package wholecluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/memnet"
+)
+
+const (
+	// settleTimeout bounds every wait. It covers an expiring session, and a fleet's replacements.
+	settleTimeout = time.Minute
+	pollInterval  = 100 * time.Millisecond
+)
+
+// A world is a cluster, its clients, and the network between them.
+type world struct {
+	t       *testing.T
+	shape   shape
+	network *memnet.Network
+	nodes   []*node
+	clients []*client
+	log     kit.LogBuffer // of all nodes and clients, during this step
+
+	busy     *lock         // changes hands all the time, and so shows when grants stop
+	quiet    *lock         // is held through several steps, by clients that only renew
+	lastTurn chan struct{} // closed after the last step
+
+	mu      sync.Mutex       // guards the fields below
+	errs    map[string]error // during this step, by node or client
+	excused []string         // the clients that this step has kept from the quorum
+}
+
+// newWorld returns a settled cluster with its clients.
+func newWorld(t *testing.T, p plan) *world {
+	w := &world{
+		t: t, shape: p.shape, network: memnet.New(p.delay), lastTurn: make(chan struct{}), errs: make(map[string]error),
+		busy:  &lock{name: "busy", holdFor: 250 * time.Millisecond},
+		quiet: &lock{name: "quiet", holdFor: 40 * time.Second},
+	}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("the log of the last step:\n%s", w.log.String())
+		}
+	})
+	for range p.nodes {
+		w.addNode()
+	}
+	w.repair()
+	for _, l := range []*lock{w.busy, w.quiet} {
+		w.addClient(l, false)
+		w.addClient(l, false)
+		w.addClient(l, true)
+	}
+	w.settle()
+	return w
+}
+
+func (w *world) settle() {
+	w.await("the cluster has not settled", func() error {
+		if err := w.nodesUnsettled(); err != nil {
+			return err
+		}
+		return w.clientsUnsettled()
+	})
+}
+
+// await polls until obstacle returns nil.
+func (w *world) await(failure string, obstacle func() error) {
+	deadline := time.Now().Add(settleTimeout)
+	for err := obstacle(); err != nil; err = obstacle() {
+		if time.Now().After(deadline) {
+			require.NoError(w.t, err, failure)
+		}
+		time.Sleep(pollInterval)
+	}
+}
+
+// report records the result of a node's or a client's call.
+func (w *world) report(id string, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err != nil {
+		w.errs[id] = errors.Join(w.errs[id], fmt.Errorf("%s: %w", id, err))
+	}
+}
+
+// excuse makes the next takeErrors omit a client's errors.
+func (w *world) excuse(id string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.excused = append(w.excused, id)
+}
+
+// takeErrors returns what was reported since the last call.
+func (w *world) takeErrors() (all error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for id, err := range w.errs {
+		if !slices.Contains(w.excused, id) {
+			all = errors.Join(all, err)
+		}
+	}
+	clear(w.errs)
+	w.excused = nil
+	return all
+}
+
+func (w *world) context() context.Context {
+	ctx, cancel := context.WithTimeout(w.t.Context(), settleTimeout)
+	w.t.Cleanup(cancel)
+	return ctx
+}
+
+func (w *world) logger(id string) *slog.Logger {
+	return slog.New(slog.NewTextHandler(&w.log, nil)).With("at", id)
+}
