@@ -57,6 +57,7 @@ func startMasters(t *testing.T) (all []*server) {
 
 // One master responds to no script, and has a backlog. The locks on another master still work.
 func TestSlowShard(t *testing.T) {
+	t.Parallel()
 	all, ctx := startMasters(t), storetest.Context(t)
 	u := storetest.User(t, clusterURL(all), longTTL)
 	const fast, slow = "{b}", "{a}" // in the first and the last third of the slots
@@ -79,6 +80,7 @@ func TestSlowShard(t *testing.T) {
 // A slot moves to another master after the client has loaded the slots. The old one redirects the
 // client or, as in a failover, does not respond.
 func TestMovedSlot(t *testing.T) {
+	t.Parallel()
 	t.Run("redirect", func(t *testing.T) { testMovedSlot(t, false) })
 	t.Run("silence", func(t *testing.T) { testMovedSlot(t, true) })
 }
@@ -106,6 +108,7 @@ func testMovedSlot(t *testing.T, silent bool) {
 // In a cluster, names are on different servers. Only those with the same tag can be acquired
 // together.
 func TestCluster(t *testing.T) {
+	t.Parallel()
 	url, ctx := startCluster(t), storetest.Context(t)
 	u, other := storetest.User(t, url, lockapi.Options{TTL: 10 * time.Second}), storetest.User(t, url, lockapi.Options{})
 	var held []*lockapi.Grant
@@ -133,6 +136,7 @@ func TestCluster(t *testing.T) {
 
 // If the master dies, locking continues on the replica that the sentinels promote.
 func TestSentinel(t *testing.T) {
+	t.Parallel()
 	master, ctx := startServer(t), storetest.Context(t)
 	host, port, _ := net.SplitHostPort(master.address)
 	replica := startServer(t, "--replicaof", host, port)

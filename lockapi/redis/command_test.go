@@ -12,6 +12,7 @@ import (
 
 // lockd run holds its locks in Redis if --backend selects it.
 func TestCommand(t *testing.T) {
+	t.Parallel()
 	program := servers.Program(t)
 	s, ctx := startServer(t), storetest.Context(t)
 	s.client.Set(ctx, "theirs", "native", 0)

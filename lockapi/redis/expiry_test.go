@@ -66,6 +66,7 @@ func TestFreeLockGoesToFirstWaiter(t *testing.T) {
 
 // A later waiter's poll hands the lock off too, and that waiter is next.
 func TestPollKeepsOrder(t *testing.T) {
+	t.Parallel()
 	s, ctx := startServer(t), storetest.Context(t)
 	s.client.Set(ctx, "x", "theirs", 0)
 	second, _ := enqueue(t, s, storetest.User(t, s.url(), lockapi.Options{}))

@@ -41,6 +41,7 @@ func TestAfterDeniedAcquire(t *testing.T) {
 
 // The keys of Redlock's first round expire before its second, and another holder comes and goes.
 func TestRedlockRoundsFarApart(t *testing.T) {
+	t.Parallel()
 	all, ctx := startServers(t, 3), storetest.Context(t)
 	var lag storetest.Lag
 	var addresses []string
@@ -68,6 +69,7 @@ func TestRedlockRoundsFarApart(t *testing.T) {
 
 // A hold is on two of three servers, one of which is a little slower than the others.
 func TestRedlockWaitsForDecidingServer(t *testing.T) {
+	t.Parallel()
 	all, ctx := startServers(t, 3), storetest.Context(t)
 	const ttl = 10 * time.Second
 	var lag storetest.Lag
@@ -121,6 +123,7 @@ func TestRedlockAfterDeniedAcquire(t *testing.T) {
 }
 
 func TestRandomAcquires(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	storetest.RandomAcquires(t, func(l *storetest.Lag) string { return "redis://" + l.Proxy(t, s.address) })
 }
@@ -142,6 +145,7 @@ func TestKeyIsRecreated(t *testing.T) {
 // Two readers reach different quorums, whose highest counters are equal. The faster one might be
 // gone by the time that the slower one confirms its token.
 func TestRedlockReadersGetDistinctTokens(t *testing.T) {
+	t.Parallel()
 	for _, releases := range []bool{false, true} {
 		all, ctx := startServers(t, 3), storetest.Context(t)
 		var lag storetest.Lag
@@ -172,8 +176,9 @@ func TestRedlockReadersGetDistinctTokens(t *testing.T) {
 func TestRedlockRestoresDuringMinHold(t *testing.T) {
 	all, ctx := startServers(t, 3), storetest.Context(t)
 	m := storetest.User(t, urlOf(all), lockapi.Options{TTL: time.Hour}).Mutex("x").WithReentrantOwner("worker")
+	all[0].stop() // so that the other two get the key, however slow they are
 	storetest.Hold(t, m)
-	all[0].client.Del(ctx, "x")
+	all[0].start()
 	kit.WaitFor(t, "the key is restored", func() bool {
 		storetest.Hold(t, m.WithMinHold(time.Minute))
 		return all[0].client.Exists(ctx, "x").Val() == 1

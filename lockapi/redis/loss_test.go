@@ -80,6 +80,7 @@ func renewed(t *testing.T, ttl time.Duration, grants ...*lockapi.Grant) {
 // A server that restarts empty has lost the locks. The holder finds out, and later tokens are
 // higher.
 func TestRestart(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	u, ctx := storetest.User(t, s.url(), lockapi.Options{TTL: 10 * time.Second}), storetest.Context(t)
 	g, err := u.Mutex("x").Acquire(ctx)
@@ -96,6 +97,7 @@ func TestRestart(t *testing.T) {
 // If one key is lost, the client is notified that the dependent grant is lost. Its other grants
 // remain.
 func TestLossOfOneKey(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	u, ctx := storetest.User(t, s.url(), lockapi.Options{TTL: 10 * time.Second}), storetest.Context(t)
 	kept, err := u.Mutex("kept").Acquire(ctx)
@@ -116,6 +118,7 @@ func TestLossOfOneKey(t *testing.T) {
 }
 
 func TestKeyExpiry(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	storetest.Expiry(t, s.url(), func() bool { return s.client.Exists(t.Context(), "x").Val() > 0 })
 }

@@ -134,6 +134,7 @@ func TestLostMessage(t *testing.T) {
 
 // A handoff message is ignored if its key has expired and another client holds the lock.
 func TestLateMessage(t *testing.T) {
+	t.Parallel()
 	s, ctx := startServer(t), storetest.Context(t)
 	_, err := storetest.User(t, s.url(), lockapi.Options{}).Mutex("x").Acquire(ctx)
 	require.NoError(t, err)

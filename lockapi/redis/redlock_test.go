@@ -38,13 +38,24 @@ func urlOf(all []*server) string {
 	return "redis://" + strings.Join(addresses, ",") + "?mode=redlock"
 }
 
+// awaitKey waits until all servers have a held lock's key. An acquire leaves out a server that is
+// slower than the quorum, which then gets the key with a renewal.
+func awaitKey(t *testing.T, all []*server, key string) {
+	t.Helper()
+	for _, s := range all {
+		kit.WaitFor(t, "the key is on "+s.address, func() bool { return s.client.Exists(t.Context(), key).Val() == 1 })
+	}
+}
+
 // Locking continues while a minority of the servers is dead or hung. Without a quorum it fails, and
 // the error lists the missing servers.
 func TestRedlockFailures(t *testing.T) {
+	t.Parallel()
 	all := startServers(t, 5)
 	u, ctx := storetest.User(t, urlOf(all), lockapi.Options{TTL: 10 * time.Second}), storetest.Context(t)
 	kept, err := u.Mutex("kept").Acquire(ctx)
 	require.NoError(t, err)
+	awaitKey(t, all, "kept")
 	all[0].stop()
 	require.NoError(t, pause.Processes(all[1].process.Process)) // it hangs
 	other := storetest.User(t, urlOf(all), lockapi.Options{})
@@ -64,7 +75,7 @@ func TestRedlockFailures(t *testing.T) {
 	}
 	storetest.AwaitLost(t, kept) // by the client's clock
 	require.NoError(t, all[1].process.Process.Signal(syscall.SIGCONT))
-	_, err = other.Mutex("kept").Acquire(ctx)
+	_, err = other.Mutex("kept").Acquire(storetest.Context(t)) // the leases have used up much of ctx
 	assert.NoError(t, err, "with a majority again")
 }
 
@@ -85,14 +96,16 @@ func TestRedlockTokens(t *testing.T) {
 // The next renewal restores a lock on a server that has lost it. If a majority has lost it, the
 // grant is lost even if the lock is free, because another client may have held it in between.
 func TestRedlockRestores(t *testing.T) {
+	t.Parallel()
 	all := startServers(t, 3)
 	u, ctx := storetest.User(t, urlOf(all), lockapi.Options{TTL: 10 * time.Second}), storetest.Context(t)
 	g, err := u.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
+	awaitKey(t, all, "x")
 	for _, s := range all {
 		s.stop()
 		s.start()
-		kit.WaitFor(t, "the lock is back on "+s.address, func() bool { return s.client.Exists(ctx, "x").Val() == 1 })
+		awaitKey(t, all, "x")
 	}
 	if !g.Valid() {
 		t.Fatalf("the lock is lost: %v", g.Err())
@@ -106,6 +119,7 @@ func TestRedlockRestores(t *testing.T) {
 // A lock is on two of three servers, and one of them goes down. The renewal cannot confirm the
 // lock, but the remaining key must exclude others for as long as the holder was promised.
 func TestRedlockKeepsUnconfirmedKeys(t *testing.T) {
+	t.Parallel()
 	all := startServers(t, 3)
 	all[0].stop()
 	g := storetest.Hold(t, storetest.User(t, urlOf(all), lockapi.Options{TTL: 10 * time.Second}).Mutex("x"))

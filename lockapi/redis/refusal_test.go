@@ -63,6 +63,7 @@ func TestFailedHandoff(t *testing.T) {
 
 // Wherever the release of a lock with a MinHold fails, the name stays locked.
 func TestFailedReleaseKeepsMinHold(t *testing.T) {
+	t.Parallel()
 	for _, spec := range []api.LockSpec{backend.Exclusive("x"), backend.Shared("x")} {
 		eachRefusal(t, func(t *testing.T, s *server, url string, refuse func()) {
 			ctx, b := storetest.Context(t), storetest.Open(t, url)
@@ -87,6 +88,7 @@ func TestFailedReleaseKeepsMinHold(t *testing.T) {
 
 // A full server renews and releases locks, even if a MinHold needs another key.
 func TestFullServer(t *testing.T) {
+	t.Parallel()
 	s, ctx := startServer(t), storetest.Context(t)
 	u := storetest.User(t, s.url(), lockapi.Options{TTL: 5 * time.Second})
 	kept := storetest.Hold(t, u.All(lockapi.Shared("y")))

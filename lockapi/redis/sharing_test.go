@@ -69,6 +69,7 @@ func TestSharingProcesses(t *testing.T) {
 
 // If a process dies, its shared holds expire by the server's clock. Live processes keep theirs.
 func TestDeadSharer(t *testing.T) {
+	t.Parallel()
 	s, ctx := startServer(t), storetest.Context(t)
 	wants := []lockapi.LockSpec{lockapi.Shared("rw"), lockapi.Permits("pool", 2, 3)}
 	b := storetest.Open(t, s.url())

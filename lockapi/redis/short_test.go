@@ -26,6 +26,7 @@ const (
 // In every state of a lock and its queue, a script has the same reply, keys and messages with its
 // short path as without.
 func TestShortPaths(t *testing.T) {
+	t.Parallel()
 	client := redistest.Start(t, false).Client
 	keys := [][]any{
 		{"ping"}, {"set", "x", "theirs"}, {"set", "x", ownID + "7"}, {"set", "x", "lockd:OWN:12::7"}, {"lpush", "x", "a"},

@@ -32,6 +32,7 @@ func (s *server) stat(name string) int {
 // A server begins to refuse a client's requests. The client backs off, and the errors that end its
 // wait and its lease quote the server.
 func TestRefusalsAreReported(t *testing.T) {
+	t.Parallel()
 	for answer, commands := range map[string][][]any{
 		"OOM":        {{"CONFIG", "SET", "maxmemory", "1"}},
 		"NOPERM":     {{"ACL", "SETUSER", "app", "-@scripting"}},
@@ -85,6 +86,7 @@ func TestSubscriptionBacksOff(t *testing.T) {
 
 // One of a slot's locks has moved to another master.
 func TestMigratingSlot(t *testing.T) {
+	t.Parallel()
 	for _, prefix := range []string{"", "{b}"} {
 		t.Run("prefix="+prefix, func(t *testing.T) {
 			t.Parallel()
@@ -121,6 +123,7 @@ func TestMigratingSlot(t *testing.T) {
 
 // A client's files are replaced with those that the server, which has only TLS 1.2, accepts.
 func TestRenewedCertificate(t *testing.T) {
+	t.Parallel()
 	cert, key := storetest.Certificate(t)
 	ownCert, ownKey := storetest.Certificate(t)
 	port, ctx := freePort(t), storetest.Context(t)
@@ -162,6 +165,7 @@ func (l lines) Write(line []byte) (int, error) {
 }
 
 func TestEvictingShardIsLoggedOnce(t *testing.T) {
+	t.Parallel()
 	all, ctx := startMasters(t), storetest.Context(t)
 	for _, s := range all[1:] {
 		require.NoError(t, s.client.Do(ctx, "CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lfu").Err())

@@ -6,13 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -69,6 +69,7 @@ func TestPrefixThatIsGuardedLater(t *testing.T) {
 
 // A lock can be held far longer than its key's TTL, even while other names keep the mirror busy.
 func TestHeldForLong(t *testing.T) {
+	t.Parallel()
 	const hold = 10 * time.Second
 	w := newWorldHolding(t, hold)
 	grant := w.acquire("lock:a")
@@ -161,6 +162,7 @@ func TestNotifications(t *testing.T) {
 // Redis stalls writes. A client gives up its guarded lock before the key can expire, other names
 // are unaffected, and acquires succeed again once Redis recovers.
 func TestRedisStops(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.client = w.newClientWith(lockapi.Options{TTL: time.Minute}) // no renewals during the test
 	guarded, other := w.acquire("lock:a"), w.acquire("other")
@@ -179,6 +181,8 @@ func TestRedisStops(t *testing.T) {
 	w.release(other)
 	w.release(w.acquire("other"))
 	w.writeAgain()
+	// Without this release, the client would retain the lost lock.
+	require.ErrorIs(t, guarded.Release(w.ctx), lockapi.ErrLost)
 	w.release(w.acquire("lock:a"))
 }
 
@@ -214,33 +218,39 @@ func TestWaitEnds(t *testing.T) {
 // however late Redis writes.
 func TestSinceIsBeforeTheWrite(t *testing.T) {
 	w := newWorld(t)
-	for done := false; !done; {
-		errors := w.mirror.Metrics().Errors
-		since, written := w.confirmedLate()
-		done = w.mirror.Metrics().Errors == errors
-		if done && since > written { // otherwise it was a retry
-			t.Errorf("the key was confirmed since %v, and was written after %v", time.Duration(since), time.Duration(written))
+	var unwritten api.Instant // before the first confirmed write was sent; w.node.mu guards it
+	w.mirror.server.client.AddHook(beforeSend(func(c redis.Cmder) {
+		if !slices.Contains(c.Args(), "lock:a") { // such as a probe
+			return
 		}
-	}
-}
-
-// confirmedLate acquires a lock while Redis delays writes. It returns the time reported to the
-// state machine, and a time at which the key had not been written yet.
-func (w *world) confirmedLate() (since, unwritten api.Instant) {
-	w.t.Helper()
-	w.delayWrites()
-	pending := w.acquireLater("lock:a")
-	waits := regexp.MustCompile(`flags=b .*cmd=evalsha`)
-	kit.WaitFor(w.t, "a script waits in Redis", func() bool {
-		return waits.MatchString(w.redis.Client.ClientList(w.ctx).Val())
-	})
-	view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
-	require.NoError(w.t, err)
-	w.writeAgain()
-	w.release(pending())
+		w.node.mu.Lock()
+		defer w.node.mu.Unlock()
+		if len(w.node.confirmed) == 0 {
+			view, err := w.node.Inspect(w.ctx, backend.Query{Name: "lock:a"})
+			assert.NoError(t, err)
+			unwritten = view.At
+		}
+	}))
+	w.release(w.acquire("lock:a"))
 	w.node.mu.Lock()
 	defer w.node.mu.Unlock()
-	return w.node.confirmed[len(w.node.confirmed)-1].Since, view.At
+	require.LessOrEqual(t, w.node.confirmed[0].Since, unwritten)
+}
+
+// A beforeSend sees each command before Redis does.
+type beforeSend func(redis.Cmder)
+
+func (beforeSend) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (beforeSend) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+func (see beforeSend) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, c redis.Cmder) error {
+		see(c)
+		return next(ctx, c)
+	}
 }
 
 // A Redis client gets a name even though the cluster's queue for it is never empty.

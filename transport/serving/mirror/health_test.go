@@ -95,6 +95,7 @@ func TestRedialsAfterReadOnly(t *testing.T) {
 // On a replica, a guarded grant is revoked. Its holder might still be working, so the name does not
 // pass to another client when Redis becomes a master again.
 func TestReplicaEndsGrants(t *testing.T) {
+	t.Parallel()
 	w := newWorldHolding(t, holdMax)
 	guarded, other := w.acquire("lock:a"), w.acquire("other")
 	do(t, w.redis, "REPLICAOF 127.0.0.1 1")
