@@ -1,6 +1,7 @@
 # docs/internals/testing.md describes the tiers of tests. .ci/nightly has the slow suites.
 
 GOLANGCI_LINT ?= go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
+GO_TEST ?= go test
 FUZZTIME ?= 1m
 
 # Most tests wait, so more of them run at a time than there are CPUs. make lint runs go vet.
@@ -16,7 +17,7 @@ RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)
 # The suite's flags in ARGS, as lockd-jepsen run spells them.
 RUN_ARGS = $(subst --duration,--time,$(subst --report,--out,$(patsubst -%,--%,$(ARGS:--%=-%))))
 
-.PHONY: build run install test test-full test-race test-upgrade test-system jepsen spec faults fuzz
+.PHONY: build run install test test-full test-race test-upgrade test-redis test-system jepsen spec faults fuzz
 .PHONY: bench nightly coverage compile-race lint lint-adapters apidiff fmt proto deps package release clean help
 
 build: ## build bin/lockd and bin/lockd-jepsen
@@ -28,13 +29,13 @@ run: build ## run a three-node cluster in this terminal until Ctrl-C
 install: ## install both programs in Go's bin directory
 	go install ./cmd/lockd ./cmd/lockd-jepsen
 
-test test-full test-race test-system coverage jepsen: export TEST_LOCKD = $(CURDIR)/bin/lockd
+test test-full test-race test-redis test-system coverage jepsen: export TEST_LOCKD = $(CURDIR)/bin/lockd
 # The linter's cache has absolute paths, so another checkout's results would escape the exclusions.
 lint lint-adapters: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
 
 test: ## unit and in-process tests; needs no root and no other servers
 	@.ci/build ./cmd/lockd
-	go test -short $(TESTFLAGS) ./... $(ARGS)
+	$(GO_TEST) -short $(TESTFLAGS) ./... $(ARGS)
 	@test "$$(uname)" = Linux || echo 'WARNING: THE PYTHON AND JAVASCRIPT CLIENTS ARE TESTED ONLY ON LINUX'
 	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null || \
 		echo 'WARNING: THE PYTHON CLIENT WAS NOT TESTED: install Python 3.9 or later'
@@ -42,9 +43,9 @@ test: ## unit and in-process tests; needs no root and no other servers
 		echo 'WARNING: THE JAVASCRIPT CLIENT WAS NOT TESTED: install Node.js 20 or later'
 
 test-full: build ## what make test skips or scales down, and the coverage gate for the core packages
-	go test $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api $(FSM) $(ARGS)
-	go test $(TESTFLAGS) -coverprofile=bin/core.out $(CORE) $(ARGS)
-	@sized=$$(go run ./tools/fullsize $(UNGATED)) && go test $(TESTFLAGS) $$sized $(ARGS)
+	$(GO_TEST) $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api $(FSM) $(ARGS)
+	$(GO_TEST) $(TESTFLAGS) -coverprofile=bin/core.out $(CORE) $(ARGS)
+	@sized=$$(go run ./tools/fullsize $(UNGATED)) && $(GO_TEST) $(TESTFLAGS) $$sized $(ARGS)
 	for adapter in $(ADAPTERS); do go test -C $$adapter || exit; done
 	.ci/coverage-gate bin/fsm.out bin/core.out
 
@@ -54,27 +55,31 @@ coverage: build ## print the statement coverage of the product's Go code; ARGS=-
 # By default, the race detector sleeps for a second whenever a process exits.
 test-race: export GORACE = atexit_sleep_ms=10 suppressions=$(CURDIR)/.ci/races
 test-race: build ## the concurrent packages under the race detector; needs a C compiler
-	CGO_ENABLED=1 go test -race -vet=off -run=Beside ./fsm $(ARGS)
-	CGO_ENABLED=1 go test -race -vet=off -p=3 -parallel=6 -timeout=30m $(RACED) $(ARGS)
+	CGO_ENABLED=1 $(GO_TEST) -race -vet=off -run=Beside ./fsm $(ARGS)
+	CGO_ENABLED=1 $(GO_TEST) -race -vet=off -p=3 -parallel=6 -timeout=30m $(RACED) $(ARGS)
 
 # Only compiles, so that CI can do that while other tests wait.
 compile-race:
 	CGO_ENABLED=1 go list -race -test -deps -export ./fsm $(RACED) >/dev/null
 
 test-upgrade: ## compare the state machine with the previous release's, and test levels; needs git history
-	go test -tags=previous -vet=off -count=1 -timeout=30m -run=TestPreviousRelease ./fsm $(ARGS)
-	go test -tags=nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
+	$(GO_TEST) -tags=previous -vet=off -count=1 -timeout=30m -run=TestPreviousRelease ./fsm $(ARGS)
+	$(GO_TEST) -tags=nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
 		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap \
 		./cluster/internal/replication/forward ./lockapi/local
 
+# Their parallel tests wait for leases to end.
+test-redis: build ## the Redis backend and the mirror, on a real redis-server (make deps)
+	$(GO_TEST) -tags=external -vet=off -count=1 -parallel=32 ./lockapi/redis ./transport/serving/mirror $(ARGS)
+
 test-system: build ## real processes under upgrades, kills, pauses and partitions (root; make deps)
-	go test -tags=root -vet=off -count=1 -parallel=8 -timeout=40m \
+	$(GO_TEST) -tags=root -vet=off -count=1 -parallel=8 -timeout=40m \
 		./test/system ./test/kit/netns ./test/kit/volume ./jepsen/internal/blackbox $(ARGS)
-	go test -tags=root -vet=off -count=1 -run=Container ./lockapi/local
+	$(GO_TEST) -tags=root -vet=off -count=1 -run=Container ./lockapi/local
 
 jepsen: build ## check histories under real faults (more as root; make deps): WORKLOAD=mixed ARGS=-duration=1m
 ifeq ($(shell id -u),0)
-	go test -tags=root -vet=off -count=1 -timeout=0 -v ./jepsen/suite \
+	$(GO_TEST) -tags=root -vet=off -count=1 -timeout=0 -v ./jepsen/suite \
 		-run='Test(Suite|Pauses|Local|Fleet)/$(WORKLOAD)' \
 		$(if $(WORKLOAD)$(filter -only% -duration%,$(ARGS)),,-enough) $(ARGS)
 else
@@ -82,7 +87,7 @@ else
 endif
 
 spec: ## model-check the lease argument with Spin (make deps); ARGS=-large takes minutes
-	go test -tags=spin -vet=off -count=1 -timeout=30m -v -run='TestModels|TestTraces' \
+	$(GO_TEST) -tags=spin -vet=off -count=1 -timeout=30m -v -run='TestModels|TestTraces' \
 		./cluster/internal/spec $(ARGS)
 
 faults: ## check that the tests detect each fault that is marked in the source
@@ -115,7 +120,7 @@ fmt: ## format the Go, Python and JavaScript source
 proto: ## regenerate the protobuf code
 	go generate ./...
 
-deps: ## install what test-system, jepsen, spec and release need (Debian)
+deps: ## install what test-redis, test-system, jepsen, spec and release need (Debian)
 	.ci/deps system
 	.ci/deps spin
 	.ci/deps etcd
