@@ -15,8 +15,11 @@ type fault struct {
 }
 
 const (
-	announcedLimit = 2 * time.Second
-	silentLimit    = 4 * time.Second
+	// announcedLimit allows for one heartbeat timeout, and for the clients to reconnect.
+	announcedLimit = 1500 * time.Millisecond
+	// silentLimit allows for a client to give up on a silent node, which takes up to 3 s, or for
+	// an election with a second round.
+	silentLimit = 4 * time.Second
 )
 
 // announcedFaults close connections, so nodes and clients need no timeout to notice them.

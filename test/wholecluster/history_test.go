@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -29,6 +30,13 @@ func TestWholeCluster(t *testing.T) {
 		seed := first + uint64(i)
 		bubble.Run(t, fmt.Sprint("seed=", seed), func(t *testing.T) { run(t, newPlan(seed)) })
 	}
+}
+
+// The followers of an aborted leader do not wait for the heartbeat timeout of 700 ms.
+func TestAbortNeedsNoTimeout(t *testing.T) {
+	crash := event{fault: fault{"crash", (*world).crash, 500 * time.Millisecond}, atLeader: true, pause: time.Second}
+	steps := slices.Repeat([]step{{calm: time.Second, events: []event{crash}}}, 6)
+	bubble.Test(t, func(t *testing.T) { run(t, plan{shapes[0], time.Millisecond, steps}) })
 }
 
 func run(t *testing.T, p plan) {
