@@ -37,6 +37,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"io/fs"
 	"iter"
 	"strings"
 	"time"
@@ -85,6 +86,9 @@ func Write(to io.Writer, o Origin, state *fsm.View) error {
 func Read(from io.Reader) (o Origin, state *fsm.State, err error) {
 	r := bufio.NewReaderSize(from, originSizeMax)
 	line, err := r.ReadSlice('\n')
+	if _, isFileError := errors.AsType[*fs.PathError](err); isFileError { // as for a directory
+		return o, nil, err
+	}
 	if err != nil {
 		return o, nil, fmt.Errorf("not a lockd backup (%w)", api.ErrCorrupt)
 	}

@@ -154,7 +154,7 @@ func brokenMirror(_ *Survey, m *Member) (problem, remedy string) {
 }
 
 func fewSeeds(_ *Survey, m *Member) (problem, remedy string) {
-	return m.Health.Join, "remove bootstrap-expect and bootstrap-alone, or expect the voters and list each one's " +
+	return m.Health.Join, "remove bootstrap-expect and bootstrap-alone, or list each voter's " +
 		"advertised address in join; then restart the node"
 }
 
@@ -233,7 +233,7 @@ func unfinishedUpgrade(s *Survey) (problem, remedy string) {
 	switch level, latest := s.status.Level, s.status.Condition.Latest; {
 	case builds != "":
 		return "the nodes run different versions: " + builds, "install the newest version on each node in turn"
-	case s.status.ClusterID != "" && level < latest && s.down() == "":
+	case s.status.ClusterID != "" && level < latest && s.down() == "" && !s.status.AwaitsBackup:
 		return fmt.Sprintf("all nodes are upgraded, but the cluster is still at feature level %d of %d", level, latest),
 			"once you no longer need to roll back, run lockd upgrade finalize"
 	}

@@ -22,6 +22,8 @@ import (
 //   - The operator's word is not used for a later outage. Enforced by [State.isDismissed], which
 //     lets it expire, and by [State.adopt]. It is never stored.
 //   - A replica that runs has time to respond. Enforced by [State.obstacle].
+//   - An old cluster that returns at the silent addresses does not end the new one: it has been
+//     declared lost, or is the smaller one (see rival.go). Enforced by [State.dismissible].
 //   - No cluster runs at the silent addresses. Left to the user: "After a restore" in
 //     docs/reference/guarantees.md.
 
@@ -31,13 +33,30 @@ type dismissal struct {
 	addresses map[string]bool // one is deleted when it responds, or rejects a call
 }
 
+func (d *dismissal) covers(addresses map[string]bool) bool {
+	for address := range addresses {
+		if !d.addresses[address] {
+			return false
+		}
+	}
+	return true
+}
+
 // DismissSilent lets this replica, which knows of no cluster, form one without the listed addresses
 // that do not respond. A cluster might have run there, so nothing is granted for the time quiet.
-// standIn is a new ID, which stands for that cluster. After an error nothing has changed.
+// standIn is a new ID, which stands for that cluster. After an error nothing has changed. Repeating
+// it neither delays the cluster nor adds an Ending, which would displace a real one.
 func (s *State) DismissSilent(standIn member.ClusterID, quiet time.Duration) error {
 	silent, err := s.dismissible()
 	if err != nil {
 		return fmt.Errorf("this replica knows of no cluster, and cannot form one: %w", err)
+	}
+	//fault:repeated-dismissal-starts-over false
+	if s.dismissal.covers(silent) {
+		if !s.dismisses() {
+			s.dismissal.at = s.now
+		}
+		return nil
 	}
 	s.dismissal = dismissal{at: s.now, addresses: silent}
 	var e member.Ending
@@ -72,11 +91,17 @@ func (s *State) dismissible() (map[string]bool, error) {
 			silent[address] = true
 		}
 	}
+	listed := len(s.others()) + 1
+	declaredLost := len(s.endings) > 0 && s.endings[0].Lost
 	switch {
 	case len(silent) == 0:
 		return nil, fmt.Errorf("every listed address responds (%s)", s.Waiting())
 	case replicas < s.MinReplicas:
 		return nil, errors.New(s.tooFew(replicas))
+	//fault:minority-dismisses false
+	case 2*replicas <= listed && !declaredLost:
+		return nil, fmt.Errorf("only %d of %d listed replicas respond, and if the others returned with a cluster, it "+
+			"would replace the new one: start more of them, or unlist them and delete their directories", replicas, listed)
 	}
 	return silent, nil
 }

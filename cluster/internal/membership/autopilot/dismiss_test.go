@@ -63,18 +63,22 @@ func TestDismissalKeepsTheBestLog(t *testing.T) {
 	}
 }
 
-// newWaiter returns a replica that has waited for the address b for a minute.
+// newWaiter returns a replica that has waited for the address b for a minute, after its cluster
+// was declared lost.
 func newWaiter() *State {
 	s := newNewcomer()
 	s.pass(time.Minute, "a", "b")
 	s.CallFailed("b", errTimeout)
+	s.End(member.Ending{Cluster: member.ClusterID{15: 1}, Lost: true})
 	return s
 }
 
+//fault:minority-dismisses
 func TestDismissalIsRefused(t *testing.T) {
 	for want, before := range map[string]func(*State){
 		"less than 7s":            (*State).Paused,
 		"found 1 of the 2":        func(s *State) { s.MinReplicas = 2 },
+		"only 1 of 2":             func(s *State) { s.endings = nil },
 		"rejects it":              func(s *State) { s.CallFailed("b", transport.ErrKey) },
 		"every listed address":    func(s *State) { s.Receive(s.reportOf("b")) },
 		"does not list":           func(s *State) { s.pass(time.Minute, "b") },
@@ -84,7 +88,7 @@ func TestDismissalIsRefused(t *testing.T) {
 		before(s)
 		require.ErrorContains(t, s.DismissSilent(successor, time.Second), want)
 		require.False(t, s.dismisses(), want)
-		require.Empty(t, s.endings, want)
+		require.False(t, s.hasEnded(successor), want)
 	}
 }
 
@@ -113,9 +117,27 @@ func TestDismissalEnds(t *testing.T) {
 	}
 }
 
+// A script retries the command until the fleet grants locks.
+//
+//fault:repeated-dismissal-starts-over
+func TestDismissalCanBeRepeated(t *testing.T) {
+	s := newWaiter()
+	declared := s.endings[0].Cluster
+	for range 2 {
+		for range 2 * endingsMax {
+			require.NoError(t, s.DismissSilent(successor, time.Second))
+			s.pass(time.Second, "a", "b")
+		}
+		_, forms := s.MayForm()
+		require.True(t, forms, s.Waiting())
+		require.True(t, s.hasEnded(declared), "the lost cluster could return")
+		s.pass(forgetAfter*time.Second, "a", "b")
+	}
+}
+
 func TestDismissalKeepsTheLevel(t *testing.T) {
 	s := newWaiter()
-	s.End(member.Ending{Cluster: lost, Level: 1})
+	s.End(member.Ending{Cluster: lost, Level: 1, Lost: true})
 	require.NoError(t, s.DismissSilent(successor, time.Second))
 	require.Equal(t, api.Level(1), s.initialLevel(2))
 }

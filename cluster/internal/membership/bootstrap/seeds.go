@@ -51,6 +51,7 @@ func (f *formation) awaitedSeeds(now time.Duration) string {
 		return ""
 	}
 	text := fmt.Sprintf("waits for a response from %s: start or reconnect these nodes. "+
+		"If one is this node, list its advertised address instead. "+
 		"If they belong to no cluster and will not start, remove them from join", strings.Join(silent, ", "))
 	if f.expect == 1 {
 		return text + ", or set bootstrap-alone"

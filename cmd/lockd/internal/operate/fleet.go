@@ -44,7 +44,7 @@ as through a port-forward. A replica also refuses for a few seconds after it has
 started or has had a leader, which --dry-run does not show.
 
 The command returns once the recovery has begun; lockd status shows the rest.
-A new cluster forms once discovery lists only replicas that respond. It keeps
+The new cluster waits for every listed address to respond (see below). It keeps
 the stored values, the jobs and the holds without a session from the best
 surviving log, by term and then by index, which can lack the latest writes. If
 no log survives, stored values and manual holds vanish, and a job's slot can run
@@ -56,8 +56,9 @@ so first let your clients' longest TTL pass.
 
 If the replicas know of no cluster, and wait for listed addresses that do not
 respond, the command tells them that those are dead. Make sure of that first.
-They form a cluster without them, which grants nothing for 10 seconds. So after
-quorum loss, run it a second time if discovery keeps listing a dead host.
+If most listed replicas respond, they form a cluster without the others, which
+grants nothing for at least 10 seconds. After quorum loss, run the command a
+second time if discovery keeps listing a dead host. That needs no majority.
 
 Replacing every replica twice, on empty directories, also gives a new cluster.
 But that keeps nothing, and waits for no lease.`

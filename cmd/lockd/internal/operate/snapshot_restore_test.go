@@ -26,6 +26,7 @@ func TestUnreadableBackupReachesTheCluster(t *testing.T) {
 	newer := &recorder{Backend: mem.New(), calls: make(chan any, 1)}
 	term = serveBackend(t, newer)
 	term.run("snapshot restore --dry-run "+file, cli.ExitFailure, "not a lockd backup")
-	require.Empty(t, newer.calls, "a dry run has sent the file")
+	term.run("snapshot restore "+t.TempDir(), cli.ExitFailure, "is a directory")
+	require.Empty(t, newer.calls, "a dry run or a directory has reached the cluster")
 	term.run("snapshot restore "+file, 0, "has restored the backup")
 }
