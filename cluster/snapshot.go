@@ -9,8 +9,8 @@ import (
 )
 
 // lowTrailingLogs is how many entries are kept behind a snapshot while disk space is low, or the
-// log is crowded.
-const lowTrailingLogs = 16
+// log is crowded. Even a few large ones could leave no room for a leader's next batch.
+const lowTrailingLogs = 1
 
 // A retention decides how many log entries are kept behind a snapshot.
 type retention struct {

@@ -101,13 +101,13 @@ func (l *Log) exclude(low, high uint64) (first uint64, err error) {
 // committed, so they are few and recent.
 func (l *Log) eraseFrom(index uint64) error {
 	l.trimDead(span{1, index - 1})
-	return l.commit(func() error { return l.store.DeleteRange(key(index), math.MaxUint64) })
+	return l.commit(func() error { return l.store.DeleteRange(index, math.MaxUint64) })
 }
 
 // eraseBefore erases the deleted entries before index, which must not exceed storedFirst.
 func (l *Log) eraseBefore(index uint64) error {
 	defer l.trimDead(span{index, math.MaxUint64})
-	return l.commit(func() error { return l.store.DeleteRange(key(1), key(index)-1) })
+	return l.commit(func() error { return l.store.DeleteRange(boundsIndex+1, index-1) })
 }
 
 // trimDead forgets the deleted entries outside kept.
@@ -161,7 +161,7 @@ func (l *Log) preload(entries span, limit time.Duration) uint64 {
 	began := time.Now()
 	for index := entries.low; index <= entries.high; index++ {
 		// The entry is not needed, and the transaction reports a page that cannot be read.
-		_ = l.guard(func() error { return l.store.GetLog(key(index), new(raft.Log)) })
+		_ = l.guard(func() error { return l.store.GetLog(index, new(raft.Log)) })
 		if time.Since(began) >= limit {
 			return index
 		}

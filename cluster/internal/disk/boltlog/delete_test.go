@@ -17,7 +17,7 @@ func reclaimAll(t *testing.T, l *Log) {
 // inFile counts the entries up to last that the file has, whether or not they are deleted.
 func inFile(l *Log, last uint64) (count int) {
 	for index := range last {
-		if l.store.GetLog(key(index+1), new(raft.Log)) == nil {
+		if l.store.GetLog(index+1, new(raft.Log)) == nil {
 			count++
 		}
 	}

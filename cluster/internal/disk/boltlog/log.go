@@ -78,17 +78,16 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 // read reads an entry that must exist.
 func (l *Log) read(index uint64, entry *raft.Log) (previousTerm uint64, err error) {
 	var record raft.Log // decoding into entry would overwrite the Data that it shares
-	if len(l.pending) > 0 && key(index) >= l.pending[0].Index {
-		record = *l.pending[key(index)-l.pending[0].Index]
-	} else if err := l.guard(func() error { return l.store.GetLog(key(index), &record) }); err != nil {
+	if len(l.pending) > 0 && index >= l.pending[0].Index {
+		record = *l.pending[index-l.pending[0].Index]
+	} else if err := l.guard(func() error { return l.store.GetLog(index, &record) }); err != nil {
 		return 0, damagedf("entry %d: %v", index, err)
 	}
 	previousTerm, valid := unseal(&record, l.owner)
-	if !valid || record.Index != key(index) {
+	if !valid || record.Index != index {
 		return 0, damagedf("entry %d failed verification", index)
 	}
 	*entry = record
-	entry.Index = index
 	return previousTerm, nil
 }
 

@@ -67,7 +67,6 @@ func TestGoldenFormat(t *testing.T) {
 	golden.Check(t, "boltlog", func(w io.Writer) {
 		fmt.Fprintln(w, fileName, pageSize)
 		fmt.Fprintf(w, "bounds: %x\n", boundsRecord(testOwner(), 1, 2, 3).Data)
-		fmt.Fprintln(w, "first key:", key(1))
 		entry := raft.Log{Index: 1, Term: 2, Type: raft.LogBarrier, Data: []byte("data"), Extensions: []byte("ext"),
 			AppendedAt: time.Unix(3, 4)}
 		fmt.Fprintf(w, "extensions: %x\n", seal(entry, testOwner(), 5).Extensions)
@@ -105,7 +104,7 @@ func TestRandomDamage(t *testing.T) {
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
-	for _, last := range []uint64{1, 20, 100} { // in the spacers' leaf, and in leaves of their own
+	for _, last := range []uint64{1, 20, 100} { // inline, one page, and a tree
 		l, dir := newLog(t, last)
 		require.NoError(t, l.Close())
 		intact := readFile(t, dir)[:l.room.end]
@@ -205,26 +204,6 @@ func TestLargeLogsStayValid(t *testing.T) {
 		require.NoError(t, l.Close())
 		l = mustOpen(t, dir)
 		require.Equal(t, want, []uint64{l.first, l.last})
-	}
-}
-
-// Every append rewrites the bounds, but not the oldest entries.
-func TestAppendCostsNoMoreAfterLargeEntries(t *testing.T) {
-	l, _ := newLog(t, 0)
-	written := func() int64 {
-		stats := l.store.Stats()
-		return stats.TxStats.GetPageAlloc()
-	}
-	for range 20 {
-		require.NoError(t, appendSized(l, 30_000))
-	}
-	require.NoError(t, l.StoreLogs(testEntries(21, 100)))
-	for index := range uint64(10) {
-		require.NoError(t, l.DeleteRange(0, index))
-		reclaimAll(t, l)
-		before := written()
-		require.NoError(t, appendSized(l, 1))
-		require.LessOrEqual(t, written()-before, int64(5*pageSize), "two parents, the bounds, and a leaf that splits")
 	}
 }
 

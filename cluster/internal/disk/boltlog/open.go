@@ -47,7 +47,7 @@ func Create(dir string, owner raftlog.Owner) error {
 	if err != nil {
 		return err
 	}
-	err = store.StoreLogs(initialRecords(owner))
+	err = store.StoreLog(boundsRecord(owner, 1, 0, 0))
 	if err := errors.Join(err, store.Close(), raftlog.SyncDir(building)); err != nil {
 		return err
 	}
@@ -132,11 +132,10 @@ func (l *Log) verify() error {
 	first := binary.LittleEndian.Uint64(entry.Data)
 	end := binary.LittleEndian.Uint64(entry.Data[8:])
 	l.storedFirst = first
-	lastKey, err := l.store.LastIndex()
+	last, err := l.store.LastIndex()
 	if err != nil {
 		return err
 	}
-	last := max(lastKey, spacers) - spacers
 	//fault:bolt-ignores-bounds skip
 	last = max(last, end)
 	for index := first; index <= last; index++ {

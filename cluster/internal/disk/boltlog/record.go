@@ -11,8 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 )
 
-// A record is an entry whose Index is its key, and whose Extensions end with a trailer,
-// little-endian:
+// A record is an entry whose Extensions end with a trailer, little-endian:
 //
 //	u64 the previous entry's term, or 0 if the log was empty
 //	u32 CRC-32C of the owner and the rest of the record
@@ -25,14 +24,13 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // seal returns an entry's record, which shares its Data.
 func seal(entry raft.Log, owner raftlog.Owner, previousTerm uint64) *raft.Log {
-	entry.Index = key(entry.Index)
 	entry.AppendedAt = entry.AppendedAt.UTC() // not every time zone can be encoded
 	entry.Extensions = binary.LittleEndian.AppendUint64(slices.Clip(entry.Extensions), previousTerm)
 	entry.Extensions = binary.LittleEndian.AppendUint32(entry.Extensions, checksum(&entry, owner))
 	return &entry
 }
 
-// unseal turns a record into its entry, except for the index, and reports whether it is valid.
+// unseal turns a record into its entry, and reports whether it is valid.
 func unseal(record *raft.Log, owner raftlog.Owner) (previousTerm uint64, valid bool) {
 	stored := record.Extensions
 	if len(stored) < trailerSize {
@@ -71,34 +69,6 @@ const (
 	boundsIndex = 0
 	boundsSize  = 16
 )
-
-// Spacers are records between the bounds and the entries. Every append rewrites the leaf with the
-// bounds, which would otherwise also have the oldest entries, however large they are. bbolt splits
-// only a leaf that exceeds both four records and a page.
-//
-// At the log's end, the bounds would cost no page at all. But one stale page could then take back
-// the last entries together with the evidence for them.
-const (
-	spacers    = 4
-	spacerSize = pageSize / spacers
-)
-
-// key returns the index under which BoltStore has an entry, or the bounds.
-func key(index uint64) uint64 {
-	if index == boundsIndex {
-		return boundsIndex
-	}
-	return index + spacers
-}
-
-// initialRecords returns the records of a new log.
-func initialRecords(owner raftlog.Owner) []*raft.Log {
-	records := []*raft.Log{boundsRecord(owner, 1, 0, 0)}
-	for i := range uint64(spacers) {
-		records = append(records, &raft.Log{Index: boundsIndex + 1 + i, Data: make([]byte, spacerSize)})
-	}
-	return records
-}
 
 func boundsRecord(owner raftlog.Owner, first, last, lastTerm uint64) *raft.Log {
 	data := binary.LittleEndian.AppendUint64(nil, first)

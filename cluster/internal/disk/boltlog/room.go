@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// slack is the space that new entries leave for copies of old ones: an append or an erasure
-	// rewrites a leaf, which can have four entries of any size.
+	// slack is the space that new entries leave for copies of old ones: an append rewrites the
+	// first and the last leaf, each of which can have four entries of any size.
 	slack = 2 * 4 * api.EntrySizeMax
 	// batchSizeMax is the space for a leader's largest batch.
 	batchSizeMax = 16 * (api.EntrySizeMax + pageSize)

@@ -48,6 +48,9 @@ func (l logView) GetLog(index uint64, entry *raft.Log) error {
 func (l logView) DeleteRange(low, high uint64) error {
 	if low > l.snapshotted() {
 		if err := l.writeLog("reserve space in the log", l.makeRoom); err != nil {
+			if l.onStored != nil {
+				l.onStored(err) // no append follows that could report the full disk
+			}
 			return err
 		}
 	}

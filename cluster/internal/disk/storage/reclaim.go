@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"sync"
 
 	"github.com/lockd-io/lockd/internal/wait"
 )
@@ -21,12 +20,13 @@ type pagedLog interface {
 }
 
 // startReclaiming frees the pages of deleted entries in the background, so that neither a snapshot
-// nor its installation waits for that. stop waits only for the current step.
+// nor its installation waits for that. stop waits only for the current step, unless that hangs.
 func startReclaiming(log pagedLog, f *failStop, room *space) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	f.deleted = make(chan struct{}, 1)
-	var running sync.WaitGroup
-	running.Go(func() {
+	running, ended := context.WithCancel(context.Background())
+	go func() {
+		defer ended()
 		for ctx.Err() == nil {
 			if !log.Reclaimable() {
 				select {
@@ -40,10 +40,12 @@ func startReclaiming(log pagedLog, f *failStop, room *space) (stop func()) {
 			}
 			room.stored(nil) // a full node does not campaign, so no append might come to find the room
 		}
-	})
+	}()
 	return func() {
 		cancel()
-		running.Wait()
+		for running.Err() == nil && !f.writeHangs() {
+			wait.For(running, nil, wait.Beat)
+		}
 	}
 }
 

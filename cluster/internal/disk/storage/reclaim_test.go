@@ -57,6 +57,29 @@ func TestEachStepOfACompactionHasItsOwnLimit(t *testing.T) {
 	})
 }
 
+func TestCloseGivesUpOnAHungCompaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		logs, _ := newFailStop(newFakeStore(), time.Second)
+		pages := &slowPages{step: time.Hour}
+		pages.left.Store(1)
+		s := &Storage{failStop: logs, stopReclaiming: startReclaiming(pages, logs, &space{paged: pages})}
+		defer time.Sleep(pages.step)
+		synctest.Wait()
+		require.ErrorContains(t, s.Close(), "a write is hung")
+	})
+}
+
+// A deposed leader has no room for the entries that would replace its last ones.
+func TestRefusedReplacementRequestsASnapshot(t *testing.T) {
+	logs, _ := newFailStop(newFakeStore(), time.Hour)
+	room := &space{paged: &slowPages{crowded: true}, crowding: make(chan struct{}, 1)}
+	logs.onStored = room.stored
+	view := logView{logs, func() error { return raftlog.ErrFull }, func() uint64 { return 0 }}
+	require.ErrorIs(t, view.DeleteRange(5, 6), raftlog.ErrFull)
+	require.Len(t, room.crowding, 1)
+	require.True(t, room.read().Full)
+}
+
 func TestCrowdedLogRequestsASnapshotOncePerCheck(t *testing.T) {
 	pages := &slowPages{}
 	room := &space{dir: t.TempDir(), paged: pages, crowding: make(chan struct{}, 9)}

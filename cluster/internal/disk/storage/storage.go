@@ -249,11 +249,10 @@ type orderedTransport interface {
 // and the process is about to exit anyway.
 func (s *Storage) Close() error {
 	s.failStop.unsynced.await(math.MaxUint64)
+	s.stopReclaiming()
 	if s.failStop.writeHangs() {
-		go s.stopReclaiming() // it might wait for that write
 		return fmt.Errorf("%w: files left open because a write is hung", failure.ErrStorage)
 	}
-	s.stopReclaiming()
 	return s.failStop.withRecover("close", func() (err error) {
 		if s.log != nil {
 			err = s.log.Close()
