@@ -146,7 +146,7 @@ func TestDial(t *testing.T) {
 				assert.NoError(t, err)
 				done <- c
 			}()
-			c, err := Dial(context.Background(), p.Addr().String(), kind, nodeA, key, nil, nil)
+			c, err := Dial(context.Background(), TCP{}, p.Addr().String(), kind, nodeA, key, nil, nil)
 			require.NoError(t, err)
 			accepted := <-done
 			if accepted.Kind != kind || c.Peer != nodeB {
@@ -160,7 +160,7 @@ func TestDial(t *testing.T) {
 	}
 	address := p.Addr().String()
 	_ = p.Close()
-	if _, err := Dial(context.Background(), address, KindRaft, nodeA, someKey, nil, nil); err == nil {
+	if _, err := Dial(context.Background(), TCP{}, address, KindRaft, nodeA, someKey, nil, nil); err == nil {
 		t.Error("dialed a closed port")
 	}
 }
@@ -430,7 +430,7 @@ func TestEvictedDuringHandshake(t *testing.T) {
 	nodes := p.NodeListener()
 	dialed := make(chan error)
 	go func() {
-		c, err := Dial(context.Background(), p.Addr().String(), KindRaft, nodeA, someKey, nil, nil)
+		c, err := Dial(context.Background(), TCP{}, p.Addr().String(), KindRaft, nodeA, someKey, nil, nil)
 		if c != nil {
 			_ = c.Close()
 		}

@@ -1,0 +1,18 @@
+package diagnose
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+// Finalizing first would keep the cluster from taking its backup's level.
+func TestNoUpgradeIsAdvisedBeforeARestore(t *testing.T) {
+	for _, awaits := range []bool{false, true} {
+		status := admin.Status{ClusterID: "c", Level: 1, AwaitsBackup: awaits, Condition: admin.Condition{Latest: 2}}
+		problem, _ := unfinishedUpgrade(&Survey{status: status})
+		assert.Equal(t, awaits, problem == "", problem)
+	}
+}
