@@ -29,18 +29,20 @@ var announcedFaults = []fault{
 	{"crash", (*world).crash, announcedLimit},
 }
 
+var strandedHolder = fault{"partition with a holder", (*world).partitionWithHolder, silentLimit}
+
 var silentFaults = []fault{
 	{"silence", (*world).silence, silentLimit},
 	{"host failure", (*world).failHost, silentLimit},
 	{"partition", (*world).partition, silentLimit},
-	{"partition with a holder", (*world).partitionWithHolder, silentLimit},
+	strandedHolder,
 	{"cut link", (*world).cutLink, silentLimit},
 	{"inbound loss", (*world).loseInbound, silentLimit},
 }
 
-// transfer asks a node to give up its leadership, if it has that.
-func (w *world) transfer(n *node) {
-	if n.Supervisor != nil {
+// transfer asks the leader, whichever node the event names, to give up its leadership.
+func (w *world) transfer(*node) {
+	if n := w.leader(); n != nil {
 		w.report(n.id, n.Server().Node().Transfer(w.context()))
 	}
 }
@@ -73,6 +75,7 @@ func (w *world) silence(n *node) {
 // failHost is a crash of which no peer is notified.
 func (w *world) failHost(n *node) {
 	w.silence(n)
+	w.network.PowerOff(n.host)
 	w.crash(n)
 }
 

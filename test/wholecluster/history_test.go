@@ -24,6 +24,7 @@ var (
 //fault:second-holder
 //fault:repeated-token
 //fault:lost-wakeup
+//fault:fast-clock
 func TestWholeCluster(t *testing.T) {
 	first := cmp.Or(*firstSeed, rand.Uint64N(1e9))
 	for i := range cmp.Or(*histories, kit.Size(len(shapes), 2)) {
@@ -48,8 +49,22 @@ func run(t *testing.T, p plan) {
 			return
 		}
 	}
+	w.expireLease()
 	close(w.lastTurn)
 	w.await("a waiter was dropped", w.clientsUnfinished)
+	assert.NoError(t, w.takeErrors())
+}
+
+// expireLease ensures that every history has what mutual exclusion depends on most: a lock passes
+// on while its holder is running, but cannot be notified.
+func (w *world) expireLease() {
+	w.log.Take()
+	stranded := w.quiet.lastHolder()
+	w.apply(event{fault: strandedHolder, atLeader: true, pause: 2 * lockapi.DefaultTTL})
+	assert.NotEqual(w.t, stranded.id, w.quiet.lastHolder().id, "its lease has not expired")
+	w.repair()
+	w.settle()
+	assert.NoError(w.t, w.takeErrors())
 }
 
 // take runs a step, and returns once the cluster has settled again.
@@ -57,8 +72,7 @@ func (w *world) take(s step) {
 	w.log.Take()
 	time.Sleep(s.calm)
 	for _, e := range s.events {
-		w.begin(e)
-		time.Sleep(e.pause)
+		w.apply(e)
 	}
 	w.repair()
 	w.settle()
@@ -76,13 +90,14 @@ func (w *world) take(s step) {
 	}
 }
 
-func (w *world) begin(e event) {
+func (w *world) apply(e event) {
 	n, leader := w.nodes[e.node], w.leader()
 	if e.atLeader && leader != nil {
 		n = leader
 	}
 	w.logf("%s at %s (leader: %t), then %v", e.name, n.id, n == leader, e.pause)
 	e.begin(w, n)
+	time.Sleep(e.pause)
 }
 
 // logf adds a line to the history, with the time that the nodes' logs show.

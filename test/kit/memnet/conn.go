@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// keepAlive is how long an idle connection outlasts its peer's power, as by default in package net.
+const keepAlive = 15 * time.Second
+
 // A conn is one end of a connection. Network.mu guards its fields.
 type conn struct {
 	network *Network
@@ -124,15 +127,25 @@ func (c *conn) Write(b []byte) (int, error) {
 	case c.reset:
 		return 0, opError("write", c.peer.at, syscall.EPIPE)
 	case c.peer.closed:
-		c.reset = c.hasArrived(len(c.incoming) - 1)
+		c.reject()
 	case len(b) > 0:
-		c.send(bytes.Clone(b))
+		c.send(bytes.Clone(b), c.network.delay)
 	}
 	return len(b), nil
 }
 
-func (c *conn) send(data []byte) {
-	c.peer.incoming = append(c.peer.incoming, segment{data, time.Now().Add(c.network.delay)})
+// reject is the closed peer's reaction to a write: the end arrives within a round trip.
+func (c *conn) reject() {
+	end := len(c.incoming) - 1
+	c.reset = c.hasArrived(end)
+	if latest := time.Now().Add(2 * c.network.delay); c.incoming[end].arrival.After(latest) {
+		c.incoming[end].arrival = latest
+		c.wake()
+	}
+}
+
+func (c *conn) send(data []byte, delay time.Duration) {
+	c.peer.incoming = append(c.peer.incoming, segment{data, time.Now().Add(delay)})
 	c.peer.wake()
 }
 
@@ -149,7 +162,11 @@ func (c *conn) Close() error {
 func (c *conn) close() {
 	c.closed = true
 	c.wake()
-	c.send(nil)
+	if c.network.off[c.at.Addr()] {
+		c.send(nil, keepAlive)
+	} else {
+		c.send(nil, c.network.delay)
+	}
 }
 
 func (c *conn) LocalAddr() net.Addr  { return net.TCPAddrFromAddrPort(c.at) }

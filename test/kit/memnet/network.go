@@ -5,7 +5,7 @@
 //
 // As in TCP, a connection delivers its bytes in order and after a delay, and a closed port refuses
 // connections. A cut link reports no error: what is sent arrives once it has healed. Unlike in TCP,
-// a write never blocks, and there are no keepalives and no backoff between retransmissions.
+// a write never blocks, and no connection times out or backs off while its link is cut.
 package memnet
 
 import (
@@ -21,6 +21,7 @@ type Network struct {
 	mu        sync.Mutex // guards the fields below, and those of all connections
 	listeners map[netip.AddrPort]*listener
 	cut       map[link]bool
+	off       map[netip.Addr]bool
 	healed    chan struct{} // closed and replaced by Heal
 	lastPort  uint16
 }
@@ -35,7 +36,7 @@ func (l link) reverse() link { return link{l.to, l.from} }
 func New(delay time.Duration) *Network {
 	return &Network{
 		delay: delay, listeners: make(map[netip.AddrPort]*listener), cut: make(map[link]bool),
-		healed: make(chan struct{}),
+		off: make(map[netip.Addr]bool), healed: make(chan struct{}),
 	}
 }
 
@@ -49,11 +50,20 @@ func (n *Network) Cut(from, to Host) {
 	n.cut[link{from.ip, to.ip}] = true
 }
 
-// Heal undoes every Cut.
+// PowerOff hides the closing of a host's connections, until Heal. A peer learns of it only when it
+// writes, or sends a keepalive.
+func (n *Network) PowerOff(h Host) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.off[h.ip] = true
+}
+
+// Heal undoes every Cut and PowerOff.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.cut)
+	clear(n.off)
 	close(n.healed)
 	n.healed = make(chan struct{})
 }

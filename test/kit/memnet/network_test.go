@@ -83,6 +83,19 @@ func TestCutDelaysOneDirection(t *testing.T) {
 	})
 }
 
+func TestPowerFailureIsNoticedByAWrite(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		p.PowerOff(p.b)
+		require.NoError(t, p.atB.Close())
+		p.Heal()
+		began := time.Now()
+		time.AfterFunc(time.Second, func() { _, _ = io.WriteString(p.atA, "hello") })
+		_, err := p.atA.Read(make([]byte, 1))
+		assert.Equal(t, io.EOF, err)
+		assert.Equal(t, time.Second+2*delay, time.Since(began))
+	})
+}
+
 func TestNewDeadlineEndsARead(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		time.AfterFunc(time.Second, func() { _ = p.atA.SetDeadline(time.Now().Add(time.Second)) })
