@@ -158,7 +158,8 @@ func TestPlaintextRefusals(t *testing.T) {
 	if status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), want) {
 		t.Errorf("gRPC: %v", err)
 	}
-	if _, err := Dial(t.Context(), TCP{}, p.Addr().String(), KindRaft, nodeA, someKey, nil, nil); !errors.Is(err, ErrHandshake) ||
+	address := p.Addr().String()
+	if _, err := Dial(t.Context(), TCP{}, address, KindRaft, nodeA, someKey, nil, nil); !errors.Is(err, ErrHandshake) ||
 		!strings.Contains(err.Error(), "TLS") {
 		t.Errorf("a node: %v", err)
 	}

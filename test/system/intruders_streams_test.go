@@ -88,7 +88,8 @@ func (i *intruder) dial(at string, kind transport.Kind) (*transport.Conn, error)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
-	c, err := transport.Dial(ctx, transport.TCP{}, at, kind, i.identity, transport.NewKey([]byte(strings.TrimSpace(i.key))),
+	c, err := transport.Dial(ctx, transport.TCP{}, at, kind, i.identity,
+		transport.NewKey([]byte(strings.TrimSpace(i.key))),
 		credentials, nil)
 	if err != nil {
 		return nil, err

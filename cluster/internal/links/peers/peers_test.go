@@ -301,7 +301,8 @@ func TestPeersThatDoNotAnnounce(t *testing.T) {
 	a := startPeer(t, t.TempDir(), "a", member.ClusterID{1}, known)
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	for _, nonsense := range []string{"", "\x02\x00[]", "\xff\xff"} {
-		c, err := transport.Dial(t.Context(), a.Network, a.Address, transport.KindForward, b.Identity.Transport(), b.key, nil, nil)
+		me := b.Identity.Transport()
+		c, err := transport.Dial(t.Context(), a.Network, a.Address, transport.KindForward, me, b.key, nil, nil)
 		require.NoError(t, err)
 		if _, err := io.WriteString(c, nonsense); err != nil {
 			t.Fatal(err)

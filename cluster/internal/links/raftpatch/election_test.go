@@ -28,7 +28,7 @@ func TestElectionTimeout(t *testing.T) {
 	}
 	e.settled.Store(true)
 	e.preVoteGranted("a", 9) // long ago
-	for range 9 { // no node is reachable
+	for range 9 {            // no node is reachable
 		e.prepare("a")
 		is("no pre-vote", normal)
 	}
