@@ -121,3 +121,33 @@ func testLastReplicaClosesInTheGracePeriod(t *testing.T) {
 	kit.WaitFor(t, "the restore", func() bool { return strings.Contains(f.log.String(), "restored a backup") })
 	require.NoError(t, survivor.Close(t.Context()))
 }
+
+// Three hosts that an operator has declared dead return with their cluster, which is both the older
+// and the larger one.
+//
+//fault:dismissed-cluster-prevails
+func TestDismissedClusterYields(t *testing.T) { bubble.Test(t, testDismissedClusterYields) }
+
+func testDismissedClusterYields(t *testing.T) {
+	f := newTestFleet(t, nil)
+	all := f.start(3)
+	for round := range 2 {
+		f.awaitShape(all, 3, round)
+		var dead []Config
+		for _, r := range all {
+			r.kill()
+			dead = append(dead, r.config)
+		}
+		founder := f.launch(f.list())
+		f.awaitWaiting(founder, "run lockd fleet recover")
+		_, err := founder.Admin().DeclareLost()
+		require.NoError(t, err)
+		f.store(founder)
+		formed := founder.status().ClusterID
+
+		all = append(f.open(dead...), founder)
+		f.awaitShape(all, 3, round+1)
+		require.Equal(t, formed, founder.status().ClusterID)
+		f.requireStored(all[0])
+	}
+}

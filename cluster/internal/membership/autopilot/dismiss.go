@@ -22,8 +22,8 @@ import (
 //   - The operator's word is not used for a later outage. Enforced by [State.isDismissed], which
 //     lets it expire, and by [State.adopt]. It is never stored.
 //   - A replica that runs has time to respond. Enforced by [State.obstacle].
-//   - An old cluster that returns at the silent addresses does not end the new one: it has been
-//     declared lost, or is the smaller one (see rival.go). Enforced by [State.dismissible].
+//   - An old cluster that returns at the silent addresses yields to the new one, whatever their
+//     sizes. Enforced by [Pilot.form] and [State.judge].
 //   - No cluster runs at the silent addresses. Left to the user: "After a restore" in
 //     docs/reference/guarantees.md.
 
@@ -91,17 +91,11 @@ func (s *State) dismissible() (map[string]bool, error) {
 			silent[address] = true
 		}
 	}
-	listed := len(s.others()) + 1
-	declaredLost := len(s.endings) > 0 && s.endings[0].Lost
 	switch {
 	case len(silent) == 0:
 		return nil, fmt.Errorf("every listed address responds (%s)", s.Waiting())
 	case replicas < s.MinReplicas:
 		return nil, errors.New(s.tooFew(replicas))
-	//fault:minority-dismisses false
-	case 2*replicas <= listed && !declaredLost:
-		return nil, fmt.Errorf("only %d of %d listed replicas respond, and if the others returned with a cluster, it "+
-			"would replace the new one: start more of them, or unlist them and delete their directories", replicas, listed)
 	}
 	return silent, nil
 }

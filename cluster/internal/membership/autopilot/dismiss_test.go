@@ -63,22 +63,18 @@ func TestDismissalKeepsTheBestLog(t *testing.T) {
 	}
 }
 
-// newWaiter returns a replica that has waited for the address b for a minute, after its cluster
-// was declared lost.
+// newWaiter returns a replica that has waited for the address b for a minute.
 func newWaiter() *State {
 	s := newNewcomer()
 	s.pass(time.Minute, "a", "b")
 	s.CallFailed("b", errTimeout)
-	s.End(member.Ending{Cluster: member.ClusterID{15: 1}, Lost: true})
 	return s
 }
 
-//fault:minority-dismisses
 func TestDismissalIsRefused(t *testing.T) {
 	for want, before := range map[string]func(*State){
 		"less than 7s":            (*State).Paused,
 		"found 1 of the 2":        func(s *State) { s.MinReplicas = 2 },
-		"only 1 of 2":             func(s *State) { s.endings = nil },
 		"rejects it":              func(s *State) { s.CallFailed("b", transport.ErrKey) },
 		"every listed address":    func(s *State) { s.Receive(s.reportOf("b")) },
 		"does not list":           func(s *State) { s.pass(time.Minute, "b") },
@@ -88,7 +84,7 @@ func TestDismissalIsRefused(t *testing.T) {
 		before(s)
 		require.ErrorContains(t, s.DismissSilent(successor, time.Second), want)
 		require.False(t, s.dismisses(), want)
-		require.False(t, s.hasEnded(successor), want)
+		require.Empty(t, s.endings, want)
 	}
 }
 
@@ -122,7 +118,7 @@ func TestDismissalEnds(t *testing.T) {
 //fault:repeated-dismissal-starts-over
 func TestDismissalCanBeRepeated(t *testing.T) {
 	s := newWaiter()
-	declared := s.endings[0].Cluster
+	s.End(member.Ending{Cluster: lost, Lost: true})
 	for range 2 {
 		for range 2 * endingsMax {
 			require.NoError(t, s.DismissSilent(successor, time.Second))
@@ -130,14 +126,14 @@ func TestDismissalCanBeRepeated(t *testing.T) {
 		}
 		_, forms := s.MayForm()
 		require.True(t, forms, s.Waiting())
-		require.True(t, s.hasEnded(declared), "the lost cluster could return")
+		require.True(t, s.hasEnded(lost), "the lost cluster could return")
 		s.pass(forgetAfter*time.Second, "a", "b")
 	}
 }
 
 func TestDismissalKeepsTheLevel(t *testing.T) {
 	s := newWaiter()
-	s.End(member.Ending{Cluster: lost, Level: 1, Lost: true})
+	s.End(member.Ending{Cluster: lost, Level: 1})
 	require.NoError(t, s.DismissSilent(successor, time.Second))
 	require.Equal(t, api.Level(1), s.initialLevel(2))
 }

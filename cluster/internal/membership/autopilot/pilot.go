@@ -165,6 +165,7 @@ type decisions struct {
 	established bool
 	calls       []string
 	form        bool
+	dismisses   bool
 	level       api.Level
 	ended       member.Ending // of the youngest cluster that has ended
 	retire      bool
@@ -183,6 +184,7 @@ func decide(s *State, random func(n int) int) (d decisions) {
 	d.calls = s.Calls(random)
 	d.pause = s.Pause()
 	d.level, d.form = s.MayForm()
+	d.dismisses = s.dismisses()
 	d.awaiting = s.Awaiting()
 	d.previous, d.established = s.Retired, s.Established
 	if len(s.endings) > 0 {

@@ -79,6 +79,10 @@ func (p *Pilot) form(d *decisions) error {
 		//fault:admitted-node-forms true
 		if !r.Cluster.Known() {
 			r.Cluster = p.options.newClusterID(p.options.clock()).After(d.ended.Cluster)
+			//fault:dismissed-cluster-prevails false
+			if d.dismisses {
+				r.Cluster = r.Cluster.Overruling()
+			}
 			r.AwaitBackup = restores
 			r.InitialMembers = []datadir.InitialMember{{Ref: r.Ref, Address: p.options.Address, Level: d.level}}
 		}

@@ -9,7 +9,8 @@ import (
 
 // When two clusters meet, their leaders call each other, and both stop granting (A4). One of them
 // ends: the one with fewer live replicas, or else the younger one. Those numbers change, and each
-// leader sees them at other times, so only the older cluster's leader decides.
+// leader sees them at other times, so only the older cluster's leader decides. It always loses to
+// a cluster that an operator has formed in its place: see dismiss.go.
 //
 //   - If the older cluster loses, it ends. Until it has, a successor can decide again.
 //   - If it wins, its leader commits the younger one as a predecessor, and only then reports that.
@@ -67,7 +68,7 @@ func (s *State) judge() {
 	for _, rival := range s.rivals() {
 		_, decided := s.term.prevails[rival.Cluster]
 		if !decided && compareAge(s.cluster, rival.Cluster) < 0 && !s.within(s.term.began, freshFor) {
-			s.term.prevails[rival.Cluster] = s.isNoSmallerThan(rival.Roster)
+			s.term.prevails[rival.Cluster] = !rival.Cluster.Overrules() && s.isNoSmallerThan(rival.Roster)
 		}
 	}
 }

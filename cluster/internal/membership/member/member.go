@@ -128,6 +128,19 @@ func (c ClusterID) After(predecessor ClusterID) ClusterID {
 	return c
 }
 
+// overrulingMark ends the ID of a cluster that overrules older ones. In the ID, it is durable and
+// known to every replica from the cluster's first moment. Eight random bytes remain.
+const overrulingMark = "\xff\xff\xff\xff"
+
+// Overruling returns c for a cluster that forms on an operator's word that no older one is alive.
+func (c ClusterID) Overruling() ClusterID {
+	copy(c[len(c)-len(overrulingMark):], overrulingMark)
+	return c
+}
+
+// Overrules reports whether c is a result of Overruling.
+func (c ClusterID) Overrules() bool { return c == c.Overruling() }
+
 func (c ClusterID) Known() bool { return c != ClusterID{} }
 
 // String returns 32 hexadecimal digits, or "" for zero.

@@ -56,9 +56,10 @@ so first let your clients' longest TTL pass.
 
 If the replicas know of no cluster, and wait for listed addresses that do not
 respond, the command tells them that those are dead. Make sure of that first.
-If most listed replicas respond, they form a cluster without the others, which
-grants nothing for at least 10 seconds. After quorum loss, run the command a
-second time if discovery keeps listing a dead host. That needs no majority.
+They form a cluster without them, which grants nothing for at least 10 seconds,
+and replaces any older one that it meets. So after quorum loss, run the command
+a second time if discovery keeps listing a dead host. Delete a dead host's data
+directory before it starts again.
 
 Replacing every replica twice, on empty directories, also gives a new cluster.
 But that keeps nothing, and waits for no lease.`
@@ -107,7 +108,7 @@ func recoverFleet(ctx context.Context, nodes *operator.Client, out io.Writer, dr
 		return cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w (check lockd status before retrying)", at.Address, err))
 	case lost == "":
 		_, err = fmt.Fprintln(out, "declared the silent addresses dead; the replicas now form a cluster without them: "+
-			"see lockd status")
+			"see lockd status. Delete a dead host's data directory before it starts again")
 		return err
 	}
 	_, err = fmt.Fprintf(out, "declared cluster %s lost; the survivors now form a new one: see lockd status\n",
