@@ -23,7 +23,9 @@ import (
 //     lets it expire, and by [State.adopt]. It is never stored.
 //   - A replica that runs has time to respond. Enforced by [State.obstacle].
 //   - An old cluster that returns at the silent addresses yields to the new one, whatever their
-//     sizes. Enforced by [Pilot.form] and [State.judge].
+//     sizes. Enforced by [Pilot.form], [State.judge] and [State.defectsTo], if the founder's clock
+//     is past the old cluster's creation. Until they meet, left to the user: "Delete a dead host's
+//     directory" in docs/reference/fleet.md.
 //   - No cluster runs at the silent addresses. Left to the user: "After a restore" in
 //     docs/reference/guarantees.md.
 

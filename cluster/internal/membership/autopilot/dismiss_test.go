@@ -137,3 +137,33 @@ func TestDismissalKeepsTheLevel(t *testing.T) {
 	require.NoError(t, s.DismissSilent(successor, time.Second))
 	require.Equal(t, api.Level(1), s.initialLevel(2))
 }
+
+// The new cluster's voters reboot just as the dead host does.
+//
+//fault:replica-defects-to-dismissed-cluster
+func TestLeaderlessReplicaIgnoresADismissedCluster(t *testing.T) {
+	own := successor.Overruling()
+	for other, defects := range map[member.ClusterID]bool{oldest: false, youngest: true} {
+		for _, isMember := range []bool{false, true} {
+			s := newNewcomer()
+			s.adopt(own)
+			s.pass(time.Minute, "a")
+			if isMember {
+				s.facts.Cluster = own
+			}
+			s.Receive(Report{Ref: ref("rival"), Address: "rival", Cluster: other, Roster: new(Roster)})
+			_, retires := s.Retirement()
+			require.Equal(t, defects, retires || s.cluster != own, "to %v, as a member: %t", other, isMember)
+		}
+	}
+}
+
+// Only a successor with the lost cluster's state takes its place.
+func TestRecoveredClusterStillOverrules(t *testing.T) {
+	for _, wasLost := range []bool{false, true} {
+		w := newWorld(1, func(string, ...any) {})
+		founder := w.start().pilot
+		require.NoError(t, founder.form(&decisions{ended: member.Ending{Cluster: lost.Overruling(), Lost: wasLost}}))
+		require.Equal(t, wasLost, founder.node.Record().Cluster.Overrules())
+	}
+}

@@ -135,7 +135,8 @@ func (s *State) Retirement() (_ member.Retirement, ok bool) {
 	if e, ended := s.endingOf(own); ended {
 		return s.retirementAfter(e), true
 	}
-	return member.Retirement{Ending: member.Ending{Cluster: own}, Orphaned: true}, s.isLeaderless() && s.Rival() != nil
+	defects := slices.ContainsFunc(s.rivals(), s.defectsTo)
+	return member.Retirement{Ending: member.Ending{Cluster: own}, Orphaned: true}, defects
 }
 
 // retirementAfter returns how this replica retires when its cluster has ended.

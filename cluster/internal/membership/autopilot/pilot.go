@@ -270,7 +270,7 @@ func (p *Pilot) log(d *decisions) {
 	p.problems = slices.Concat(d.own, d.fleet)
 	if d.rival != nil && d.rival.Cluster != p.alarmed {
 		p.alarmed = d.rival.Cluster
-		p.options.Alarm("this fleet has two clusters, which might have granted the same locks: the smaller one ends, "+
+		p.options.Alarm("this fleet has two clusters, which might have granted the same locks: one of them ends, "+
 			"and its holders lose their locks. Check that discovery lists every running replica",
 			"cluster", d.cluster.String(), "other_cluster", d.rival.Cluster.String(), "other_leader", d.rival.Address)
 	}

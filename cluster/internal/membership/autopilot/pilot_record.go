@@ -80,7 +80,7 @@ func (p *Pilot) form(d *decisions) error {
 		if !r.Cluster.Known() {
 			r.Cluster = p.options.newClusterID(p.options.clock()).After(d.ended.Cluster)
 			//fault:dismissed-cluster-prevails false
-			if d.dismisses {
+			if d.dismisses || d.ended.Lost && d.ended.Cluster.Overrules() {
 				r.Cluster = r.Cluster.Overruling()
 			}
 			r.AwaitBackup = restores

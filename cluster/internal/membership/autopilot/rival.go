@@ -18,10 +18,22 @@ import (
 //
 // A cluster ends only while the winner's leader proves a live quorum. The winner resumes once the
 // Ending has told it which tokens to exceed and how long to wait. A cluster without a quorum cannot
-// end, so its replicas join the other one individually.
+// end, so its replicas join the other one individually, unless theirs overrules it.
 
 // compareAge orders clusters from the oldest to the youngest: see member.NewClusterID.
 func compareAge(a, b member.ClusterID) int { return bytes.Compare(a[:], b[:]) }
+
+// overrules reports whether an operator has formed cluster a in the place of b.
+func overrules(a, b member.ClusterID) bool { return a.Overrules() && compareAge(b, a) < 0 }
+
+// defectsTo reports whether this replica gives up its cluster for that of another leader.
+func (s *State) defectsTo(leader *Report) bool {
+	//fault:replica-defects-to-dismissed-cluster false
+	if overrules(s.cluster, leader.Cluster) {
+		return false
+	}
+	return s.isLeaderless()
+}
 
 // rivals returns the fresh reports of other clusters' leaders, oldest cluster first.
 func (s *State) rivals() (all []*Report) {
@@ -68,7 +80,7 @@ func (s *State) judge() {
 	for _, rival := range s.rivals() {
 		_, decided := s.term.prevails[rival.Cluster]
 		if !decided && compareAge(s.cluster, rival.Cluster) < 0 && !s.within(s.term.began, freshFor) {
-			s.term.prevails[rival.Cluster] = !rival.Cluster.Overrules() && s.isNoSmallerThan(rival.Roster)
+			s.term.prevails[rival.Cluster] = !overrules(rival.Cluster, s.cluster) && s.isNoSmallerThan(rival.Roster)
 		}
 	}
 }

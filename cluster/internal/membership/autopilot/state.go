@@ -262,7 +262,7 @@ func (s *State) learnCluster(r *Report) {
 	case !s.cluster.Known() && (leads || vouches):
 		s.adopt(r.Cluster)
 		s.leader = r.Leader
-	case leads && s.isLeaderless():
+	case leads && s.defectsTo(r):
 		s.adopt(r.Cluster)
 	}
 	if leads && r.Cluster == s.cluster {

@@ -111,7 +111,8 @@ func (s *survey) judge(out io.Writer) (best operator.Reply, err error) {
 	s.printLoss(out, best)
 	if best.ClusterID != "" && len(silent) > 0 {
 		fmt.Fprintln(out, "the new cluster will wait for the silent addresses, which might have a better log: "+
-			"start them, unlist them, or run this command again 10 s later")
+			"start them, unlist them, or run this command again 10 s later. "+
+			"Before you start a host that an earlier recovery has declared dead, delete its data directory")
 	}
 	return best, nil
 }
