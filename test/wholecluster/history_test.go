@@ -21,16 +21,23 @@ var (
 	histories = flag.Int("histories", 0, "how many histories to run; 0 is a few")
 )
 
-//fault:second-holder
-//fault:repeated-token
-//fault:lost-wakeup
-//fault:fast-clock
 func TestWholeCluster(t *testing.T) {
 	first := cmp.Or(*firstSeed, rand.Uint64N(1e9))
 	for i := range cmp.Or(*histories, kit.Size(len(shapes), 2)) {
 		seed := first + uint64(i)
 		bubble.Run(t, fmt.Sprint("seed=", seed), func(t *testing.T) { run(t, newPlan(seed)) })
 	}
+}
+
+// The planted faults show that the checks can fail, even in a history without steps.
+//
+//fault:second-holder
+//fault:repeated-token
+//fault:lost-wakeup
+//fault:fast-clock
+//fault:local-lease-never-expires
+func TestShortestHistory(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) { run(t, plan{shape: shapes[0], delay: time.Millisecond}) })
 }
 
 // The followers of an aborted leader do not wait for the heartbeat timeout of 700 ms.

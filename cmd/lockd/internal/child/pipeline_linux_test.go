@@ -33,14 +33,16 @@ func TestStoppedPipelineDoesNotLookComplete(t *testing.T) {
 //
 //fault:stop-truncates-commands-pipe
 func TestStoppedWriterDoesNotLookComplete(t *testing.T) {
-	c := shell(`exec bash -c 'exec 3> >( (trap "echo stopped; exit" TERM; echo ready; read line; echo complete); :)
+	for range 10 { // with the fault, the signal can still arrive before the end of the input
+		c := shell(`exec bash -c 'exec 3> >( (trap "echo stopped; exit" TERM; echo ready; read line; echo complete); :)
 		exec sleep 600'`)
-	signals := make(chan os.Signal)
-	c.Signals = signals
-	out := outputOf(t, &c)
-	done := startRun(t, newGrant(time.Hour), c)
-	readLine(t, out)
-	signals <- unix.SIGTERM
-	awaitEnd(t, done)
-	assert.Equal(t, "stopped", readLine(t, out))
+		signals := make(chan os.Signal)
+		c.Signals = signals
+		out := outputOf(t, &c)
+		done := startRun(t, newGrant(time.Hour), c)
+		readLine(t, out)
+		signals <- unix.SIGTERM
+		awaitEnd(t, done)
+		assert.Equal(t, "stopped", readLine(t, out))
+	}
 }
