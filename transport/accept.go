@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport/internal/clientcerts"
+	"github.com/lockd-io/lockd/transport/internal/gate"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -19,12 +20,15 @@ func (p *Port) acceptLoop() {
 		switch {
 		case err == nil:
 			failures = 0
-			p.accepted.Add(1)
+			accepted := p.accepted.Add(1)
 			if c := p.newConn(nc); p.addPending(c) {
 				p.work.Go(func() {
 					defer p.panics.Contain("any", func() { _ = c.Close() })
 					p.route(c)
 				})
+			}
+			if accepted%acceptBurst == 0 {
+				gate.Pause()
 			}
 		case p.open.Err() != nil || errors.Is(err, net.ErrClosed):
 			return

@@ -67,7 +67,7 @@ func TestPanicClosesOnlyItsConnection(t *testing.T) {
 func TestStalledTLSHandshakes(t *testing.T) {
 	var log kit.LogBuffer
 	own := nodeCredentials(t, newCA(t), "a")
-	o := Options{Credentials: own, pendingMax: 2, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	o := Options{Credentials: own, pendingMax: 2, slots: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	withPipePort(t, o, func(t *testing.T, p *Port, l *pipeListener) {
 		for _, config := range []*tls.Config{own.CallNode(), own.CallNode(), own.Call("127.0.0.1")} {
 			stalled, silent := l.dial(), l.dial()
@@ -81,7 +81,6 @@ func TestStalledTLSHandshakes(t *testing.T) {
 			require.Zero(t, timeUntilClosed(stalled), "the handshake has no timeout")
 		}
 		require.EqualValues(t, 3, p.Stats().Refused, "failed handshakes are not counted")
-		require.Empty(t, p.handshakes, "a failed handshake keeps its slot")
 	})
 	require.Equal(t, 1, strings.Count(log.String(), "refused a node"), log.String())
 }

@@ -66,6 +66,14 @@ const (
 	lingerTimeout = time.Second
 	lingerSizeMax = 64 << 10
 
+	// earlySizeMax limits what a peer sends after its TLS hello while that is queued. It fits a
+	// ChangeCipherSpec record, but not an alert, with which some clients announce that they leave.
+	earlySizeMax = 6
+
+	// acceptBurst is how many connections the port accepts before it pauses for the rest of the
+	// process. Even without TLS, setting them up takes a few milliseconds.
+	acceptBurst = 32
+
 	// After a failed accept (for example, without free file descriptors) the port waits for
 	// acceptPauseMin, and twice as long after each further failure, up to acceptPauseMax.
 	acceptPauseMin = 5 * time.Millisecond

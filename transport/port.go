@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -15,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport/internal/clientcerts"
+	"github.com/lockd-io/lockd/transport/internal/gate"
 	"github.com/lockd-io/lockd/transport/serving/contain"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
@@ -33,6 +35,7 @@ type Options struct {
 	// Test overrides for the constants of the same names.
 	sniffTimeout           time.Duration
 	pendingMax, clientsMax int
+	slots                  int // of the gate, instead of one per CPU
 }
 
 func (o *Options) network() Network { return cmp.Or[Network](o.Network, TCP{}) }
@@ -52,8 +55,8 @@ type Port struct {
 	panics *contain.Panics // shared by all protocols
 
 	certificates    clientcerts.Table
-	handshakes      chan struct{} // semaphore for client TLS handshakes; see gatedConn
-	lastNodeWarning atomic.Int64  // Unix time in nanoseconds
+	gate            *gate.Gate   // schedules TLS handshakes; see gatedConn
+	lastNodeWarning atomic.Int64 // Unix time in nanoseconds
 
 	// Used only by the accept loop:
 	descriptors descriptors
@@ -86,7 +89,7 @@ func NewPort(listener net.Listener, o Options) *Port {
 	o.clientsMax = cmp.Or(o.clientsMax, ClientsMax)
 	p := &Port{
 		socket: listener, options: o, usage: usage.New().WithLimit(usage.Connections, o.clientsMax),
-		handshakes: make(chan struct{}, handshakesMax()), panics: contain.New(o.Logger),
+		gate: gate.New(cmp.Or(o.slots, runtime.GOMAXPROCS(0))), panics: contain.New(o.Logger),
 	}
 	p.open, p.stop = context.WithCancel(context.Background())
 	p.options.warnIfLimitLow()

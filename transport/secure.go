@@ -1,13 +1,13 @@
 package transport
 
 import (
-	"context"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"io"
 	"net"
-	"runtime"
+	"os"
 	"syscall"
 	"time"
 
@@ -17,30 +17,38 @@ import (
 // secure performs the TLS handshake on c, whose first bytes are in c.unread, and switches c to the
 // TLS connection. It returns the ALPN result, or "".
 func (p *Port) secure(c *conn) (alpn string, err error) {
-	gate := &gatedConn{replay: replay{Conn: c.socket, unread: c.unread}, port: p}
-	defer gate.leave()
+	if hasHungUp(c.socket) {
+		return "", errAbandoned
+	}
+	gated := &gatedConn{
+		replay: replay{Conn: c.socket, unread: c.unread}, conn: c, deadline: time.Now().Add(p.options.sniffTimeout),
+	}
+	defer gated.leave()                   // after a panic
+	_ = gated.SetDeadline(gated.deadline) // fails only if the handshake does too
 	var node bool
-	inner := tls.Server(gate, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	inner := tls.Server(gated, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		node = pki.IsNode(hello)
-		if !node {
-			gate.enter()
+		if err := gated.begin(hello); err != nil {
+			return nil, err
 		}
-		p.pending.renew(c)
 		return p.options.Credentials.Accept(hello), nil
 	}})
-	ctx, cancel := context.WithTimeout(context.Background(), p.options.sniffTimeout)
-	defer cancel()
-	if err := inner.HandshakeContext(ctx); err != nil {
-		if !node {
-			p.recordExpired(c, err)
-		}
+	err = inner.Handshake()
+	if errors.Is(err, errAbandoned) {
+		return "", err
+	}
+	if err != nil && !node {
+		p.recordExpired(c, err) // verifies a chain, so it needs the slot too
+	}
+	if err = cmp.Or(err, gated.flush()); err != nil {
 		p.logFailedHandshake(c, node, err)
 		c.unread = nil
-		if ctx.Err() == nil && c.SetDeadline(time.Now().Add(lingerTimeout)) == nil {
+		if !errors.Is(err, os.ErrDeadlineExceeded) && c.SetDeadline(time.Now().Add(lingerTimeout)) == nil {
 			linger(c) // let the peer read the alert
 		}
 		return "", err
 	}
+	_ = gated.SetDeadline(time.Time{})
 	c.Conn, c.unread = inner, nil
 	state := inner.ConnectionState()
 	p.recordAccepted(c, state.VerifiedChains)
@@ -65,38 +73,6 @@ func (p *Port) logFailedHandshake(c *conn, node bool, err error) {
 		p.options.Logger.Warn("refused a node: TLS handshake failed", "peer", c.RemoteAddr(), "error", err)
 	}
 }
-
-// A gatedConn is the socket beneath TLS.
-//
-// A client handshake holds a slot in Port.handshakes while it computes the key exchange and
-// signature. When a node fails, all its clients reconnect simultaneously, and their handshakes
-// would otherwise starve Raft of CPU. The slot is released while waiting for the client, so slow
-// clients cannot block other ones.
-type gatedConn struct {
-	replay
-	port   *Port
-	inside bool
-}
-
-func (g *gatedConn) Read(b []byte) (int, error) {
-	g.leave()
-	return g.replay.Read(b)
-}
-
-func (g *gatedConn) enter() {
-	g.port.handshakes <- struct{}{}
-	g.inside = true
-}
-
-func (g *gatedConn) leave() {
-	if g.inside {
-		g.inside = false
-		<-g.port.handshakes
-	}
-}
-
-// handshakesMax returns the limit on concurrently computing client handshakes.
-func handshakesMax() int { return 2 * runtime.GOMAXPROCS(0) }
 
 // Secure reports whether the connection is encrypted.
 func (c *conn) Secure() bool {

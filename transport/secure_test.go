@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -233,46 +232,6 @@ func otherCA(t *testing.T, a *pki.CA) string {
 	files, err := certdir.SaveCA(filepath.Join(t.TempDir(), "ca"), a)
 	require.NoError(t, err)
 	return files.CA
-}
-
-// While all client handshake slots are taken, clients wait but nodes connect. A client that stalls
-// holds no slot.
-func TestClientHandshakeLimit(t *testing.T) {
-	a := newCA(t)
-	credentials := nodeCredentials(t, a, "a")
-	p := openPort(t, Options{Credentials: credentials, sniffTimeout: time.Minute, Logger: slog.New(slog.DiscardHandler)})
-	for range cap(p.handshakes) {
-		p.handshakes <- struct{}{}
-	}
-	done := make(chan error, 1)
-	go func() {
-		nc, err := tls.Dial("tcp", p.Addr().String(), credentials.Call("127.0.0.1"))
-		if err == nil {
-			_ = nc.Close()
-		}
-		done <- err
-	}()
-	nc, err := tls.Dial("tcp", p.Addr().String(), credentials.CallNode())
-	require.NoError(t, err)
-	_ = nc.Close()
-	select {
-	case err := <-done:
-		t.Fatalf("a client got in: %v", err)
-	default:
-	}
-	for range cap(p.handshakes) {
-		<-p.handshakes
-	}
-	require.NoError(t, <-done)
-	for range 2 * cap(p.handshakes) { // more than there are slots
-		silent, err := net.Dial("tcp", p.Addr().String())
-		require.NoError(t, err)
-		defer silent.Close()
-		require.ErrorIs(t, tls.Client(&onlyWrites{Conn: silent}, credentials.Call("127.0.0.1")).Handshake(), io.EOF)
-	}
-	nc, err = tls.Dial("tcp", p.Addr().String(), credentials.Call("127.0.0.1"))
-	require.NoError(t, err)
-	_ = nc.Close()
 }
 
 // onlyWrites is a connection whose reads fail.

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package transport
+
+import "net"
+
+// hasHungUp cannot see past unread data here. A queued peer's departure is still noticed.
+func hasHungUp(net.Conn) bool { return false }

@@ -1,0 +1,168 @@
+// Package gate schedules the computation of TLS handshakes, so that it yields to the rest of the
+// process.
+//
+// When a node fails, all its clients dial the other nodes at once. Go has no priorities, and polls
+// the network only when it has nothing to run, or every 10 ms. So each step of a Raft message would
+// wait behind hundreds of handshakes, and elections would time out. A semaphore does not help,
+// because each handshake would start the next. The gate's slots therefore also pause.
+package gate
+
+import (
+	"container/list"
+	"runtime/metrics"
+	"sync"
+	"time"
+)
+
+const (
+	// burst is how long a slot computes before it pauses. It fits several handshakes, so a lone
+	// client never waits, and is well below the 10 ms that a tenth of a CPU gets at a time.
+	burst = 2 * time.Millisecond
+	// pauseMin is the shortest sleep of an idle Go process on Linux.
+	pauseMin = time.Millisecond
+	// pauseMax leaves handshakes a fifth of the time in a process that is never idle.
+	pauseMax = 4 * burst
+)
+
+// A Class is a kind of computation with a queue of its own.
+type Class byte
+
+const (
+	// Client is the start of a client's handshake.
+	Client Class = 'c'
+	// Node is the start of a handshake whose peer claims to be a node.
+	Node Class = 'n'
+	// Begun is any later step, such as verifying the peer's certificate.
+	Begun Class = 'b'
+)
+
+// rotation is the order in which classes get slots. Handshakes are finished much faster than they
+// are begun. No class has strict priority, because a stranger can fill any of them.
+const rotation = "bbbbnbbbbc"
+
+// A Gate hands out slots for computing. It is safe for concurrent use.
+type Gate struct {
+	mu     sync.Mutex // guards the fields below and the turns; never held across I/O
+	free   []*slot    // empty if any turn waits
+	queues map[Class]*queue
+	next   int // index in rotation
+}
+
+// A slot is the right to use one CPU.
+type slot struct {
+	worked time.Duration // since its last pause
+	left   time.Time     // when its last turn ended
+}
+
+// A Turn is a position in a queue, and then the use of a slot. It belongs to one goroutine.
+type Turn struct {
+	gate  *Gate
+	wake  func()
+	ready chan struct{} // closed once slot is set
+	slot  *slot
+	began time.Time // when Wait returned
+
+	queue           *queue
+	lane            *lane
+	inQueue, inLane *list.Element
+}
+
+// New returns a gate at which at most the given number of turns compute at a time.
+func New(slots int) *Gate {
+	g := &Gate{queues: map[Class]*queue{Client: newQueue(), Node: newQueue(), Begun: newQueue()}}
+	for range slots {
+		g.free = append(g.free, new(slot))
+	}
+	return g
+}
+
+// Join requests a slot for a peer at address, and reports whether the turn was queued. If so, the
+// gate calls wake, which must not block, when the turn gets a slot. The caller must call Leave.
+func (g *Gate) Join(class Class, address string, wake func()) (t *Turn, queued bool) {
+	t = &Turn{gate: g, wake: wake, ready: make(chan struct{})}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(g.free) == 0 {
+		g.queues[class].push(t, address)
+		return t, true
+	}
+	last := len(g.free) - 1
+	t.slot, g.free = g.free[last], g.free[:last]
+	close(t.ready)
+	return t, false
+}
+
+// Wait returns once the turn has a slot. The caller must not block until it has called Leave.
+func (t *Turn) Wait() {
+	<-t.ready
+	t.began = time.Now()
+	if t.began.Sub(t.slot.left) >= pauseMin {
+		t.slot.worked = 0
+	}
+}
+
+// Leave gives up the turn's position or its slot.
+func (t *Turn) Leave() {
+	g := t.gate
+	g.mu.Lock()
+	s := t.slot
+	if s == nil {
+		t.queue.remove(t)
+	}
+	g.mu.Unlock()
+	if s == nil {
+		return
+	}
+	if !t.began.IsZero() {
+		s.left = time.Now()
+		s.worked += s.left.Sub(t.began)
+	}
+	if s.worked < burst {
+		g.release(s)
+		return
+	}
+	go func() {
+		Pause()
+		s.worked = 0
+		g.release(s)
+	}()
+}
+
+// release passes s to the next turn, if one waits.
+func (g *Gate) release(s *slot) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for range rotation {
+		t := g.queues[Class(rotation[g.next])].pop()
+		g.next = (g.next + 1) % len(rotation)
+		if t != nil {
+			t.slot = s
+			t.wake()
+			close(t.ready)
+			return
+		}
+	}
+	g.free = append(g.free, s)
+}
+
+// Waiting returns the number of queued turns.
+func (g *Gate) Waiting() (n int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, q := range g.queues {
+		n += q.turns.Len()
+	}
+	return n
+}
+
+// Pause sleeps until no other goroutine waits for a CPU, for pauseMin to pauseMax.
+func Pause() {
+	runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
+	for began := time.Now(); time.Since(began) < pauseMax; {
+		time.Sleep(pauseMin)
+		metrics.Read(runnable)
+		if v := runnable[0].Value; v.Kind() != metrics.KindUint64 || v.Uint64() == 0 {
+			return
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package gate
+
+import "container/list"
+
+// A queue holds the waiting turns of one class, and alternates between two orders.
+//
+// One serves the addresses in rotation, and the oldest turn of each, so that every patient peer is
+// served and a flood from one address delays others little. The other serves the newest turn. If
+// peers give up after a second and the queue is longer than that, its oldest peer is always about
+// to leave, and serving only that one would complete no handshake.
+type queue struct {
+	turns     list.List // of *Turn, oldest first
+	lanes     list.List // of *lane, the next one first
+	byAddress map[string]*lane
+	newest    bool // the order of the next pop
+}
+
+// A lane holds the turns of one address. It is never empty.
+type lane struct {
+	address string
+	turns   list.List // of *Turn, oldest first
+	inQueue *list.Element
+}
+
+func newQueue() *queue { return &queue{byAddress: make(map[string]*lane)} }
+
+func (q *queue) push(t *Turn, address string) {
+	l := q.byAddress[address]
+	if l == nil {
+		l = &lane{address: address}
+		l.inQueue = q.lanes.PushBack(l)
+		q.byAddress[address] = l
+	}
+	t.queue, t.inQueue = q, q.turns.PushBack(t)
+	t.lane, t.inLane = l, l.turns.PushBack(t)
+}
+
+// pop removes and returns the next turn, or returns nil.
+func (q *queue) pop() *Turn {
+	if q.turns.Len() == 0 {
+		return nil
+	}
+	next := q.turns.Back()
+	if !q.newest {
+		l := q.lanes.Front().Value.(*lane)
+		q.lanes.MoveToBack(l.inQueue)
+		next = l.turns.Front()
+	}
+	q.newest = !q.newest
+	t := next.Value.(*Turn)
+	q.remove(t)
+	return t
+}
+
+func (q *queue) remove(t *Turn) {
+	q.turns.Remove(t.inQueue)
+	t.lane.turns.Remove(t.inLane)
+	if t.lane.turns.Len() == 0 {
+		q.lanes.Remove(t.lane.inQueue)
+		delete(q.byAddress, t.lane.address)
+	}
+}
