@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/wait"
@@ -69,6 +70,9 @@ func (p *Port) addPending(c *conn) bool {
 		return false
 	case evicted != nil:
 		p.evicted.Add(1)
+		if c.level == levelNormal {
+			p.overload.recordEviction()
+		}
 	case c.level == levelCritical:
 		p.refused.Add(1)
 		_ = c.Close()
@@ -111,7 +115,11 @@ func (p *Port) route(c *conn) {
 		}
 		alpn, err := p.secure(c)
 		if err != nil {
-			p.refused.Add(1)
+			if !errors.Is(err, errAbandoned) {
+				p.refused.Add(1)
+			} else if p.pending.remove(c) { // otherwise the port has closed it
+				p.abandoned.Add(1)
+			}
 			_ = c.Close()
 			return
 		}
@@ -162,6 +170,7 @@ func (p *Port) dispatch(c *conn, l *protocolListener) bool {
 		return false
 	}
 	if l.protocol.Name == Node.Name {
+		c.claimsNode.Store(true)
 		return l.enqueue(c, func() bool { return true })
 	}
 	if c.level != levelNormal && !p.evictFor(c) {
@@ -190,6 +199,7 @@ type conn struct {
 	level   descriptorLevel    // the process's level when it was accepted
 	sniffed [SniffSizeMax]byte // backing array for unread
 
+	claimsNode  atomic.Bool // by ALPN or by its first bytes; unverified
 	certificate clientcerts.Conn
 	closeOnce   sync.Once
 }
@@ -250,9 +260,8 @@ type pendingConns struct {
 	perAddress map[string]int
 }
 
-// add adds c and returns a connection that the caller must close, or nil. At the limit, that is the
-// oldest connection from an address with at least the average count, so that a flood from one
-// address evicts its own connections. After closeAll, it is c itself.
+// add adds c and returns a connection that the caller must close, or nil. There is one at the
+// limit. After closeAll, it is c itself.
 func (p *pendingConns) add(c *conn, limit int) (evicted *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -260,12 +269,26 @@ func (p *pendingConns) add(c *conn, limit int) (evicted *conn) {
 		return c
 	}
 	if len(p.order) >= limit {
-		evicted = p.takeLocked(slices.IndexFunc(p.order, func(c *conn) bool {
-			return p.perAddress[c.address]*len(p.perAddress) >= len(p.order)
-		}))
+		evicted = p.takeLocked(p.victimLocked())
 	}
 	p.appendLocked(c)
 	return evicted
+}
+
+// victimLocked returns the index of the oldest connection from an address with at least the average
+// count, so that a flood from one address evicts its own connections. The average is rounded down,
+// or a member's few streams would stand out among clients with an address each.
+//
+// Nodes are spared if a connection in the older half can go instead. If they always were, strangers
+// that claim to be nodes would make each new connection evict the previous one.
+func (p *pendingConns) victimLocked() int {
+	average := len(p.order) / len(p.perAddress)
+	isBusy := func(c *conn) bool { return p.perAddress[c.address] >= average }
+	isBusyClient := func(c *conn) bool { return !c.claimsNode.Load() && isBusy(c) }
+	if i := slices.IndexFunc(p.order[:len(p.order)/2], isBusyClient); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(p.order, isBusy)
 }
 
 // renew moves c to the back of the eviction order, because its peer has done its part of a

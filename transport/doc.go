@@ -46,8 +46,11 @@ package transport
 
 // The design, for contributors.
 //
-// When a node fails, all its clients reconnect to the other nodes simultaneously, so at most
-// 2*GOMAXPROCS client handshakes compute at a time. Node handshakes bypass this limit.
+// When a node fails, all its clients reconnect to the other nodes simultaneously. So TLS handshakes
+// compute only in turns, which package gate schedules, and both the gate and the accept loop pause
+// for the rest of the process. Nodes have a queue of their own, but no exemption, because any peer
+// can claim to be one. A peer stays queued for as long as it waits, unless it is evicted, and loses
+// its position when it closes the connection. See gatedConn.
 //
 // # Streams between nodes
 //

@@ -32,6 +32,7 @@ type gatedConn struct {
 func (g *gatedConn) begin(hello *tls.ClientHelloInfo) error {
 	g.grpc = slices.Equal(hello.SupportedProtos, []string{pki.ProtocolGRPC})
 	if pki.IsNode(hello) {
+		g.conn.claimsNode.Store(true)
 		return g.enter(gate.Node)
 	}
 	return g.enter(gate.Client)
@@ -79,6 +80,10 @@ func (g *gatedConn) enter(class gate.Class) error {
 		left = (first || g.grpc) && hasHungUp(g.Conn)
 	}
 	waited := time.Since(joined)
+	if first && queued && waited >= delayMin {
+		port.delayed.Add(1)
+		port.overload.recordDelay(waited)
+	}
 	if left {
 		g.leave()
 		_ = g.Close() // or TLS would send an alert

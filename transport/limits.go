@@ -74,6 +74,13 @@ const (
 	// process. Even without TLS, setting them up takes a few milliseconds.
 	acceptBurst = 32
 
+	// delayMin is how long a TLS handshake must be queued to show an overload. Probes and some
+	// clients give up after that long.
+	delayMin = time.Second
+	// overloadMemory is how long an overload is reported after its end. That leaves an operator
+	// time to look, but one overload does not raise the alert for lasting warnings.
+	overloadMemory = 15 * time.Minute
+
 	// After a failed accept (for example, without free file descriptors) the port waits for
 	// acceptPauseMin, and twice as long after each further failure, up to acceptPauseMax.
 	acceptPauseMin = 5 * time.Millisecond

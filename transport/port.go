@@ -50,7 +50,9 @@ type Port struct {
 	pending   pendingConns
 	usage     *usage.Table // clients' resource usage
 
-	accepted, evicted, unknown, refused atomic.Uint64
+	accepted, evicted, unknown, refused, abandoned, delayed atomic.Uint64
+
+	overload overload
 
 	panics *contain.Panics // shared by all protocols
 
@@ -158,6 +160,11 @@ type Stats struct {
 	Unknown uint64 `counter:"lockd_connections_closed_total,reason=unknown"`
 	// Refused counts connections that hit a limit or whose protocol has no listener.
 	Refused uint64 `counter:"lockd_connections_closed_total,reason=refused"`
+	// Abandoned counts connections whose peer left before the node got to their TLS handshake.
+	Abandoned uint64 `counter:"lockd_connections_closed_total,reason=abandoned"`
+
+	Queued  int    `gauge:"lockd_handshakes_queued" help:"TLS handshakes that wait for CPU time."`
+	Delayed uint64 `counter:"lockd_handshakes_delayed_total" help:"TLS handshakes that were queued for a second or more."`
 	Panics  uint64 `counter:"lockd_panics_total" help:"Panics while serving a connection. Each one closed its connection and is a bug."`
 	Clients int    `gauge:"lockd_client_connections" help:"Open client connections."`
 }
@@ -167,6 +174,7 @@ func (p *Port) Stats() Stats {
 	return Stats{
 		Accepted: p.accepted.Load(), Evicted: p.evicted.Load(), Unknown: p.unknown.Load(),
 		Refused: p.refused.Load(), Clients: p.usage.Total(usage.Connections), Panics: p.panics.Total(),
+		Abandoned: p.abandoned.Load(), Queued: p.gate.Waiting(), Delayed: p.delayed.Load(),
 	}
 }
 

@@ -25,9 +25,7 @@ func (p *Port) secure(c *conn) (alpn string, err error) {
 	}
 	defer gated.leave()                   // after a panic
 	_ = gated.SetDeadline(gated.deadline) // fails only if the handshake does too
-	var node bool
 	inner := tls.Server(gated, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		node = pki.IsNode(hello)
 		if err := gated.begin(hello); err != nil {
 			return nil, err
 		}
@@ -37,6 +35,7 @@ func (p *Port) secure(c *conn) (alpn string, err error) {
 	if errors.Is(err, errAbandoned) {
 		return "", err
 	}
+	node := c.claimsNode.Load()
 	if err != nil && !node {
 		p.recordExpired(c, err) // verifies a chain, so it needs the slot too
 	}

@@ -121,6 +121,8 @@ type NodeHealth struct {
 	Rival string `json:"rival,omitempty"`
 	// Mirror describes why the node cannot mirror locks to its Redis server, or is empty.
 	Mirror string `json:"mirror,omitempty"`
+	// Overload describes a flood of connections within the last minutes, or is empty.
+	Overload string `json:"overload,omitempty"`
 	// WallClock is the member's wall clock at the end of the poll, or 0 if that is unknown.
 	WallClock api.WallTime `json:"-"`
 	// Links has a voter's links to the other voters that respond to it, by ID.

@@ -31,6 +31,7 @@ func Checks() []Check {
 		{"snapshot", Warning, "a bug makes a node's snapshots unrestorable", ofNodes(unrestorable), nil},
 		{"slow-disk", Warning, "a disk is much slower than the other nodes' disks", ofNodes(slowDisk), nil},
 		{"slow-network", Warning, "packets are lost, or the leader is far from the other voters", slowNetwork, nil},
+		{"overload", Warning, "a node has recently been flooded with connections", ofNodes(overloaded), nil},
 		{"certificate", Warning, "a node's certificate expires soon, or has expired", ofNodes(expiringCertificate), nil},
 		{ClientCertificate, Warning, "a client's certificate expires soon, or has expired", expiringClients, nil},
 		{"invalid-file", Warning, "a file that a node reads at its next start is invalid", ofNodes(invalidFile), nil},
@@ -138,6 +139,11 @@ func slowDisk(s *Survey, m *Member) (problem, remedy string) {
 	return fmt.Sprintf("slow disk: a log write takes %v, compared with %v on the fastest node",
 			own.Round(time.Millisecond), fastest.Round(time.Millisecond/10)),
 		"check what else uses that disk, or move the data directory to a faster one"
+}
+
+func overloaded(_ *Survey, m *Member) (problem, remedy string) {
+	return m.Health.Overload, "if another node had just stopped, give the nodes more CPU; otherwise find the clients " +
+		"that keep connecting (docs/operate/runbook.md)"
 }
 
 func expiringCertificate(_ *Survey, m *Member) (problem, remedy string) {

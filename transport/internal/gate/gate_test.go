@@ -1,0 +1,93 @@
+package gate
+
+import (
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// served queues turns behind a busy slot, and returns the order in which they get it. A turn's name
+// is its class, its address and a number.
+func served(t *testing.T, names string) string {
+	g := New(1)
+	current, _ := g.Join(Client, "", nil)
+	turns := make(map[string]*Turn)
+	var order []string
+	for name := range strings.FieldsSeq(names) {
+		turns[name], _ = g.Join(Class(name[0]), name[1:2], func() { order = append(order, name) })
+	}
+	for i := range len(turns) {
+		require.Equal(t, len(turns)-i, g.Waiting())
+		current.Leave()
+		current = turns[order[i]]
+	}
+	for _, q := range g.queues {
+		require.Empty(t, q.byAddress)
+	}
+	return strings.Join(order, " ")
+}
+
+func TestOrder(t *testing.T) {
+	for rule, c := range map[string]struct{ arrived, want string }{
+		"the oldest and the newest alternate": {"cA1 cA2 cA3 cA4 cA5", "cA1 cA5 cA2 cA4 cA3"},
+		"addresses take turns":                {"cA1 cA2 cA3 cB1 cA4 cA5", "cA1 cA5 cB1 cA4 cA2 cA3"},
+		"a node passes clients":               {"cA1 cA2 nA1 cA3", "nA1 cA1 cA3 cA2"},
+		"nodes do not shut clients out":       {"nA1 nA2 cA1 nA3", "nA1 cA1 nA3 nA2"},
+		"begun handshakes come first":         {"cA1 nA1 bA1 bA2", "bA1 bA2 nA1 cA1"},
+		"but do not shut nodes out":           {"bA1 bA2 bA3 bA4 bA5 nA1", "bA1 bA5 bA2 bA4 nA1 bA3"},
+	} {
+		require.Equal(t, c.want, served(t, c.arrived), rule)
+	}
+}
+
+// compute uses a slot for d, and returns how long it waited for it.
+func compute(g *Gate, d time.Duration) time.Duration {
+	joined := time.Now()
+	turn, _ := g.Join(Client, "", func() {})
+	defer turn.Leave()
+	turn.Wait()
+	waited := time.Since(joined)
+	time.Sleep(d)
+	return waited
+}
+
+// With one CPU, each handshake ends before the next joins, so a pause must not depend on a queue.
+func TestSlotPausesAfterEachBurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := New(1)
+		require.Zero(t, compute(g, burst/2))
+		for range 2 {
+			require.Zero(t, compute(g, burst/2))
+			require.GreaterOrEqual(t, compute(g, burst/2), pauseMin)
+		}
+	})
+}
+
+func TestLoneClientNeverWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := New(1)
+		for range 10 {
+			require.Zero(t, compute(g, burst/3)+compute(g, burst/4))
+			time.Sleep(pauseMin)
+		}
+	})
+}
+
+// This test also fails if Go no longer reports its runnable goroutines.
+func TestPauseIsLongerButEndsInABusyProcess(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	go func() {
+		for t.Context().Err() == nil {
+			runtime.Gosched()
+		}
+	}()
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		Pause()
+		require.Equal(t, pauseMax, time.Since(began))
+	})
+}
