@@ -29,6 +29,9 @@ func (p *Port) acceptLoop() {
 				})
 			}
 			if accepted%acceptBurst == 0 {
+				if isBacklogFull(p.socket) {
+					p.overload.record()
+				}
 				gate.Pause()
 			}
 		case p.open.Err() != nil || errors.Is(err, net.ErrClosed):

@@ -138,6 +138,7 @@ func TestNodeGetsThroughAFloodOfClients(t *testing.T) {
 			sendHello(t, p, l.dial())
 		}
 		busy.Leave()
+		require.NoError(t, node.SetReadDeadline(time.Now().Add(time.Millisecond)))
 		_, err := node.Read(make([]byte, 1))
 		require.NoError(t, err)
 	})

@@ -15,6 +15,13 @@ type overload struct {
 	longest          time.Duration // of the delays
 }
 
+// record notes an overload whose victims only the kernel knows.
+func (o *overload) record() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.extendLocked()
+}
+
 // recordDelay notes a handshake that was queued for at least delayMin.
 func (o *overload) recordDelay(waited time.Duration) {
 	o.mu.Lock()

@@ -22,6 +22,9 @@ const (
 	pauseMin = time.Millisecond
 	// pauseMax leaves handshakes a fifth of the time in a process that is never idle.
 	pauseMax = 4 * burst
+	// catchUpInterval is Go's time slice, and catchUpTurns take about one burst. See catchUp.
+	catchUpInterval = 10 * time.Millisecond
+	catchUpTurns    = 6
 )
 
 // A Class is a kind of computation with a queue of its own.
@@ -42,16 +45,23 @@ const rotation = "bbbbnbbbbc"
 
 // A Gate hands out slots for computing. It is safe for concurrent use.
 type Gate struct {
+	slots int
+
 	mu     sync.Mutex // guards the fields below and the turns; never held across I/O
 	free   []*slot    // empty if any turn waits
 	queues map[Class]*queue
 	next   int // index in rotation
+
+	computing int  // turns between Wait and Leave
+	watching  bool // catchUp is scheduled
+	advanced  bool // a regular slot has begun a turn since catchUp last ran
 }
 
 // A slot is the right to use one CPU.
 type slot struct {
 	worked time.Duration // since its last pause
 	left   time.Time     // when its last turn ended
+	extra  bool          // it lasts for one turn
 }
 
 // A Turn is a position in a queue, and then the use of a slot. It belongs to one goroutine.
@@ -67,9 +77,9 @@ type Turn struct {
 	inQueue, inLane *list.Element
 }
 
-// New returns a gate at which at most the given number of turns compute at a time.
+// New returns a gate that uses the given number of CPUs.
 func New(slots int) *Gate {
-	g := &Gate{queues: map[Class]*queue{Client: newQueue(), Node: newQueue(), Begun: newQueue()}}
+	g := &Gate{slots: slots, queues: map[Class]*queue{Client: newQueue(), Node: newQueue(), Begun: newQueue()}}
 	for range slots {
 		g.free = append(g.free, new(slot))
 	}
@@ -84,6 +94,10 @@ func (g *Gate) Join(class Class, address string, wake func()) (t *Turn, queued b
 	defer g.mu.Unlock()
 	if len(g.free) == 0 {
 		g.queues[class].push(t, address)
+		if !g.watching {
+			g.watching, g.advanced = true, true
+			time.AfterFunc(catchUpInterval, g.catchUp)
+		}
 		return t, true
 	}
 	last := len(g.free) - 1
@@ -95,6 +109,11 @@ func (g *Gate) Join(class Class, address string, wake func()) (t *Turn, queued b
 // Wait returns once the turn has a slot. The caller must not block until it has called Leave.
 func (t *Turn) Wait() {
 	<-t.ready
+	g := t.gate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.computing++
+	g.advanced = g.advanced || !t.slot.extra
 	t.began = time.Now()
 	if t.began.Sub(t.slot.left) >= pauseMin {
 		t.slot.worked = 0
@@ -105,33 +124,34 @@ func (t *Turn) Wait() {
 func (t *Turn) Leave() {
 	g := t.gate
 	g.mu.Lock()
+	defer g.mu.Unlock()
 	s := t.slot
-	if s == nil {
-		t.queue.remove(t)
-	}
-	g.mu.Unlock()
-	if s == nil {
-		return
-	}
 	if !t.began.IsZero() {
+		g.computing--
 		s.left = time.Now()
 		s.worked += s.left.Sub(t.began)
 	}
-	if s.worked < burst {
-		g.release(s)
-		return
+	switch {
+	case s == nil:
+		t.queue.remove(t)
+	case s.extra:
+	case s.worked < burst:
+		g.passLocked(s)
+	default:
+		go g.rest(s)
 	}
-	go func() {
-		Pause()
-		s.worked = 0
-		g.release(s)
-	}()
 }
 
-// release passes s to the next turn, if one waits.
-func (g *Gate) release(s *slot) {
+func (g *Gate) rest(s *slot) {
+	Pause()
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	s.worked = 0
+	g.passLocked(s)
+}
+
+// passLocked gives s to the next turn, if one waits.
+func (g *Gate) passLocked(s *slot) {
 	for range rotation {
 		t := g.queues[Class(rotation[g.next])].pop()
 		g.next = (g.next + 1) % len(rotation)
@@ -145,10 +165,31 @@ func (g *Gate) release(s *slot) {
 	g.free = append(g.free, s)
 }
 
-// Waiting returns the number of queued turns.
-func (g *Gate) Waiting() (n int) {
+// catchUp starts extra turns while the slots' own turns cannot get a CPU. If an application keeps
+// 20 goroutines busy, a woken goroutine runs 200 ms later, and a slot would serve only five turns
+// per second. A timer's function does not wait behind those goroutines.
+func (g *Gate) catchUp() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if !g.advanced {
+		for range min(g.waitingLocked(), catchUpTurns*(g.slots-g.computing)) {
+			g.passLocked(&slot{extra: true})
+		}
+	}
+	g.advanced, g.watching = false, g.waitingLocked() > 0
+	if g.watching {
+		time.AfterFunc(catchUpInterval, g.catchUp)
+	}
+}
+
+// Waiting returns the number of queued turns.
+func (g *Gate) Waiting() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.waitingLocked()
+}
+
+func (g *Gate) waitingLocked() (n int) {
 	for _, q := range g.queues {
 		n += q.turns.Len()
 	}

@@ -40,7 +40,7 @@ func TestOrder(t *testing.T) {
 		"begun handshakes come first":         {"cA1 nA1 bA1 bA2", "bA1 bA2 nA1 cA1"},
 		"but do not shut nodes out":           {"bA1 bA2 bA3 bA4 bA5 nA1", "bA1 bA5 bA2 bA4 nA1 bA3"},
 	} {
-		require.Equal(t, c.want, served(t, c.arrived), rule)
+		synctest.Test(t, func(t *testing.T) { require.Equal(t, c.want, served(t, c.arrived), rule) })
 	}
 }
 
@@ -73,6 +73,27 @@ func TestLoneClientNeverWaits(t *testing.T) {
 		for range 10 {
 			require.Zero(t, compute(g, burst/3)+compute(g, burst/4))
 			time.Sleep(pauseMin)
+		}
+	})
+}
+
+func TestExtraTurnsStartOnlyWhileASlotGetsNoCPU(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := New(1)
+		for range 2 {
+			slow, _ := g.Join(Client, "", nil)
+			for range 3 * catchUpTurns {
+				go compute(g, 0)
+			}
+			time.Sleep(3*catchUpInterval + pauseMin)
+			require.Equal(t, catchUpTurns, g.Waiting())
+			slow.Wait()
+			time.Sleep(time.Second)
+			require.Equal(t, catchUpTurns, g.Waiting())
+			slow.Leave()
+			time.Sleep(time.Second)
+			require.Zero(t, g.Waiting())
+			require.Len(t, g.free, 1)
 		}
 	})
 }

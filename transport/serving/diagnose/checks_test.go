@@ -16,3 +16,12 @@ func TestNoUpgradeIsAdvisedBeforeARestore(t *testing.T) {
 		assert.Equal(t, awaits, problem == "", problem)
 	}
 }
+
+func TestOverloadCanExplainAnUnreachableNode(t *testing.T) {
+	probe := Probe{NodeStatus: admin.NodeStatus{ID: "n1", Alive: true}, Err: assert.AnError}
+	remedy := func(overloaded string) string {
+		return AddProbes([]Finding{{Check: overloadCheck, Node: overloaded}}, []Probe{probe})[1].Remedy
+	}
+	assert.Contains(t, remedy("n1"), "overload")
+	assert.NotContains(t, remedy("n2"), "overload")
+}

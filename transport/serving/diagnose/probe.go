@@ -3,6 +3,7 @@ package diagnose
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
@@ -12,6 +13,11 @@ import (
 // driftMax is the highest acceptable clock drift. It is a tenth of what clients allow for, and
 // more than any working clock has.
 const driftMax = 0.01
+
+const (
+	addressCheck  = "address"
+	overloadCheck = "overload"
+)
 
 // A Probe records two status requests from a client to a member's advertised address.
 type Probe struct {
@@ -39,6 +45,9 @@ func AddProbes(fromNode []Finding, probes []Probe) (all []Finding) {
 		}
 		for i := 0; c.onClient != nil && i < len(probes); i++ {
 			if problem, remedy := c.onClient(&probes[i]); problem != "" {
+				if c.Name == addressCheck && isOverloaded(fromNode, probes[i].ID) {
+					remedy = "the node's overload can cause this; otherwise " + remedy
+				}
 				all = append(all, Finding{c.Name, c.Severity, probes[i].ID, nil, problem, remedy})
 			}
 		}
@@ -49,6 +58,10 @@ func AddProbes(fromNode []Finding, probes []Probe) (all []Finding) {
 		}
 	}
 	return all
+}
+
+func isOverloaded(findings []Finding, node string) bool {
+	return slices.ContainsFunc(findings, func(f Finding) bool { return f.Check == overloadCheck && f.Node == node })
 }
 
 func unreachable(p *Probe) (problem, remedy string) {

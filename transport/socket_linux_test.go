@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -55,4 +56,21 @@ func TestClientThatClosesAfterItsCertificate(t *testing.T) {
 			return got == want
 		})
 	}
+}
+
+// A flood without TLS, or of clients that leave immediately, waits only in the kernel.
+func TestFullBacklogIsAnOverload(t *testing.T) {
+	const backlog = 6 * acceptBurst
+	socket, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	withDescriptor(socket, func(fd uintptr) { require.NoError(t, syscall.Listen(int(fd), backlog)) })
+	require.False(t, isBacklogFull(socket))
+	for range backlog {
+		nc, err := net.Dial("tcp", socket.Addr().String())
+		require.NoError(t, err)
+		require.NoError(t, nc.Close())
+	}
+	p := NewPort(socket, Options{})
+	defer p.Close()
+	kit.WaitFor(t, "the report", func() bool { return p.Overload() != "" })
 }
