@@ -2,7 +2,6 @@ package remote
 
 import (
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,7 +24,6 @@ type addressBook struct {
 
 	clusterKnown map[string]bool        // endpoints that have reported their cluster
 	foreign      map[string]foreignNode // other clusters' nodes, by address
-	connected    bool                   // a link has been established at least once
 	conflict     atomic.Pointer[error]  // the *ClustersError for new sessions and reads; see checkClusters
 }
 
@@ -41,26 +39,11 @@ func newAddressBook(endpoints []string) *addressBook {
 		failed:  make(map[string]error), clusterKnown: make(map[string]bool), foreign: make(map[string]foreignNode)}
 }
 
-// candidates returns all addresses in dialing order: given addresses before learned ones, and
-// recently failed ones last. Ties are broken randomly.
-func (b *addressBook) candidates(now time.Time) []string {
+// endpoints returns the given and the learned addresses.
+func (b *addressBook) endpoints() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	given, learned := slices.Clone(b.given), slices.Clone(b.learned)
-	for _, s := range [][]string{given, learned} {
-		rand.Shuffle(len(s), func(i, j int) { s[i], s[j] = s[j], s[i] })
-	}
-	all := append(given, learned...)
-	slices.SortStableFunc(all, func(x, y string) int { return b.rank(x, now) - b.rank(y, now) })
-	return slices.Compact(all)
-}
-
-// rank returns 1 if the address is being avoided, and 0 otherwise. mu is held.
-func (b *addressBook) rank(address string, now time.Time) int {
-	if now.Before(b.avoided[address].until) {
-		return 1
-	}
-	return 0
+	return slices.Concat(b.given, b.learned)
 }
 
 // avoid records a failure, so that the address is tried last for a while. It also forgets which
@@ -105,7 +88,7 @@ func (b *addressBook) forgetNode(address string) {
 func (b *addressBook) avoids(address string, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.rank(address, now) > 0
+	return now.Before(b.avoided[address].until)
 }
 
 // stopAvoiding forgets an address's failures.

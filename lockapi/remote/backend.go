@@ -45,9 +45,9 @@ type Backend struct {
 	waiters pending.Waiters
 	outages outage.Reporter
 
-	openSlots  chan struct{} // limits concurrent opens
-	handshakes handshakes
-	names      sync.Map // host -> *name
+	openSlots chan struct{}    // limits concurrent opens
+	names     map[string]*name // by endpoint; the map never changes
+	resolved  chan struct{}    // capacity 1: a lookup has ended
 
 	// mu guards the fields below, all calls and sessions, and each link's send buffer. It is never
 	// held during I/O. A link's goroutines lock it once per frame.
@@ -65,7 +65,7 @@ type Backend struct {
 var _ backend.Backend = (*Backend)(nil)
 
 // Open returns a backend for the cluster that the endpoints belong to. Each endpoint is HOST:PORT,
-// and one reachable endpoint is enough. A host name is resolved before each attempt, and all its
+// and one reachable endpoint is enough. A host name is resolved again in each failover, and all its
 // addresses are tried.
 //
 // Open does not wait for a connection; the first call does. The error is ErrInvalid. If the
@@ -89,7 +89,6 @@ func Open(endpoints []string, o Options) (*Backend, error) {
 		})
 	}
 	b.work.Go(func() { b.outages.Run(b.ctx, b.Diagnose) })
-	b.work.Go(b.pollEndpoints)
 	return b, nil
 }
 
@@ -98,6 +97,7 @@ func newBackend(known *addressBook, o Options) *Backend {
 		options: o, log: o.Logger, book: known,
 		sessions:    make(map[api.SessionID]*session),
 		openSlots:   make(chan struct{}, opensMax),
+		resolved:    make(chan struct{}, 1),
 		linkChanged: make(chan struct{}), pruneAt: sessionsKept,
 	}
 	if b.options.Dial == nil {
@@ -105,6 +105,9 @@ func newBackend(known *addressBook, o Options) *Backend {
 			b.options.lookup = net.DefaultResolver.LookupHost
 		}
 		b.options.Dial = dial.TCP
+	}
+	if b.options.lookup != nil {
+		b.names = namesOf(known.given)
 	}
 	b.async = async.Backend{Owner: b, Start: b.startAsync, Attach: b.attachAsync}
 	b.attachNonce.Hi = rand.Uint64()

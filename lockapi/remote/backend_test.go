@@ -57,10 +57,10 @@ func TestRepliesExceedDefaultSizeOfGRPC(t *testing.T) {
 func TestLaterHellosUpdateDiagnosis(t *testing.T) {
 	scripted(t, func(t *testing.T, s *script, b *Backend) {
 		require.NoError(t, b.Diagnose())
+		s.leaderless.Store(true)
 		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1"}
 		pass(time.Minute)
 		require.Contains(t, s.log.String(), "run lockd status --endpoints a:1")
-		require.EqualValues(t, 1, s.links.Load(), "a link without sessions needs no leader")
 		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1", AwaitsBackup: true}
 		synctest.Wait()
 		assert.ErrorIs(t, b.Diagnose(), errAwaitsBackup)

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
@@ -129,21 +128,6 @@ func (b *addressBook) clustersError() error {
 	return e
 }
 
-// noteConnected records that a link has been established.
-func (b *addressBook) noteConnected() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.connected = true
-}
-
-// hasConnected reports whether a link has ever been established. Before the first one, every
-// endpoint is given time to report its cluster.
-func (b *addressBook) hasConnected() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.connected
-}
-
 // hasCluster reports whether the client's cluster is known.
 func (b *addressBook) hasCluster() bool {
 	b.mu.Lock()
@@ -197,38 +181,4 @@ func (b *addressBook) clusterConflict() error {
 		return *err
 	}
 	return nil
-}
-
-// pollEndpoints polls, with backoff, the endpoints whose cluster is unknown or differs from the
-// client's.
-func (b *Backend) pollEndpoints() {
-	for pause := pollMin; wait.For(b.ctx, nil, pause); pause = min(2*pause, pollMax) {
-		endpoints := b.book.endpointsToPoll()
-		if len(endpoints) == 0 {
-			continue // an endpoint may join another cluster later
-		}
-		ctx, cancel := context.WithCancel(b.ctx)
-		results := make(chan dialResult)
-		for _, endpoint := range endpoints {
-			b.dialEndpoint(ctx, endpoint, results)
-		}
-		for running := len(endpoints); running > 0; {
-			select {
-			case <-ctx.Done():
-				running = 0
-			case got := <-results:
-				running += got.moreAddresses
-				if got.moreAddresses > 0 {
-					continue
-				}
-				running--
-				if got.link != nil {
-					b.book.learnCluster(got.endpoint, got.link.address, got.link.hello.Load())
-					got.link.close()
-				}
-			}
-		}
-		cancel()
-		_ = b.checkClusters()
-	}
 }

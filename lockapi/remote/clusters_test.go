@@ -32,7 +32,7 @@ func (w *world) otherCluster(t *testing.T) *world {
 }
 
 // patient is for tests in which every node must report its cluster, however slow it is.
-var patient = Options{raceWait: time.Minute, helloTimeout: time.Minute}
+var patient = Options{surveyWait: time.Minute}
 
 // openCommand opens session n of a test.
 func openCommand(n uint64) api.Command {
@@ -235,9 +235,10 @@ func TestConfiguredCluster(t *testing.T) {
 func TestConflictEndsWithItsCause(t *testing.T) {
 	resolveTo := func(hosts ...string) func(*Backend) {
 		return func(b *Backend) {
-			b.options.raceWait = patient.raceWait
+			b.names = namesOf(b.book.given)
 			b.options.lookup = func(context.Context, string) ([]string, error) { return hosts, nil }
-			b.resolve(t.Context(), "b:1")
+			b.lookUp("b:1")
+			b.work.Wait()
 		}
 	}
 	ours := &lockdv1.Hello{Node: "n", ClusterId: "c1"}
@@ -280,7 +281,7 @@ func TestStaleAddressesAreForgotten(t *testing.T) {
 	b := newAddressBook([]string{"a:1"})
 	b.learn("a:1", &lockdv1.Hello{Node: "n1", Addresses: []string{"old:1"}})
 	b.learn("a:1", &lockdv1.Hello{Node: "n2", Addresses: []string{"new:1"}})
-	assert.Equal(t, []string{"a:1", "new:1"}, b.candidates(time.Now()))
+	assert.Equal(t, []string{"a:1", "new:1"}, b.endpoints())
 	assert.Equal(t, "new:1", b.leader(&lockdv1.Hello{Leader: "n1", LeaderAddress: "new:1"}))
 	b.follow("c2")
 	assert.Equal(t, "new:1", b.leader(&lockdv1.Hello{Leader: "n2", LeaderAddress: "new:1"}))

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -24,9 +23,21 @@ func TestFirstDialsAreSimultaneous(t *testing.T) {
 		b, err := Open(endpoints, o)
 		require.NoError(t, err)
 		defer b.Close()
-		time.Sleep(stagger / 2)
+		synctest.Wait()
 		if n := dials.Load(); n != 3 {
 			t.Errorf("%d dials, want one per endpoint, and none for Check", n)
 		}
 	})
+}
+
+// Whichever responds first, a new client takes the best node.
+func TestFirstLinkIsTheBest(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 3)
+	w.setLeader(1)
+	for range 20 {
+		b := w.open(patient, 0, 1, 2)
+		require.NoError(t, b.Reach(t.Context()))
+		require.Equal(t, "n1", b.connectedTo())
+	}
 }

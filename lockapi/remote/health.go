@@ -1,6 +1,10 @@
 package remote
 
-import "github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
+import (
+	"time"
+
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
+)
 
 // linkHealth is the state of a link's periodic checks.
 //
@@ -12,23 +16,24 @@ import "github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 // It does the same while a command is pending, which can take seconds on slow disks. Abandoning the
 // link and resending everything through another node would only add writes.
 type linkHealth struct {
-	received   uint64 // link.received at the last check
-	pongs      uint64 // link.pongs at the last check
-	silent     int    // consecutive checks with nothing received while a response was due
-	idle       int    // consecutive checks with nothing received and no response due
-	waited     int    // consecutive checks with only pongs received while a response was due
-	took       int    // the value of waited before the last response
-	leaderless int    // consecutive checks at which the node had no leader
+	received uint64 // link.received at the last check
+	pongs    uint64 // link.pongs at the last check
+	silent   int    // consecutive checks with nothing received while a response was due
+	idle     int    // consecutive checks with nothing received and no response due
+	waited   int    // consecutive checks with only pongs received while a response was due
+	took     int    // the value of waited before the last response
+	sessions int    // at the last check
 }
 
-// check updates h and returns the number of sessions. It runs every checkInterval.
-func (b *Backend) check(l *link, h *linkHealth) (sessions int) {
+// check updates h. It runs every checkInterval.
+func (b *Backend) check(l *link, h *linkHealth) {
 	waiting, sessions := b.waiting(l)
+	h.sessions = sessions
 	pongs, received := l.pongs.Load(), l.received.Load()
 	responded := received-pongs != h.received-h.pongs
 	if responded {
 		h.took, h.waited = h.waited, 0
-	} else if waiting {
+	} else if waiting && !isLeaderless(l.hello.Load()) {
 		h.waited++
 	}
 	switch {
@@ -52,11 +57,40 @@ func (b *Backend) check(l *link, h *linkHealth) (sessions int) {
 		h.silent, h.idle = 0, 0
 	}
 	l.silent.Store(h.silent > silentChecks/2) // a node that only withholds a response has answered the ping by then
-	h.leaderless++
-	if !isLeaderless(l.hello.Load()) || sessions == 0 {
-		h.leaderless = 0
+}
+
+// overdueReason returns why a link with an open stream should be replaced, or "". Its timeouts
+// double with each of the connector's giveUps.
+func (l *link) overdueReason(h *linkHealth, giveUps int) string {
+	doublings := min(giveUps, silenceDoublings)
+	silentMax := silentChecks<<doublings + int(extraSilence(h.sessions)/checkInterval)
+	switch {
+	case l.outdated.Load() || l.kept.Load():
+		return "the client has a new auth token or certificate"
+	case h.silent >= silentMax && l.received.Load() == h.received:
+		return "the node is silent"
+	case isLeaderless(l.hello.Load()) && !l.failed.Load():
+		return "" // another node without a leader would only get every command again
+	case l.suspect.Load() && time.Since(l.established) >= suspectAfter:
+		return "a command is stuck"
+	case h.waited >= responseChecks<<doublings:
+		return "the node does not respond to commands"
+	default:
+		return ""
 	}
-	return sessions
+}
+
+// extraSilence returns how much longer a link with this many sessions may stay silent. Replacing it
+// is expensive, because every session must be reattached.
+func extraSilence(sessions int) time.Duration {
+	return time.Duration(min(sessions/sessionsPerCheck, extraChecksMax)) * checkInterval
+}
+
+// waiting reports whether a command or an attach is pending, and returns the number of sessions.
+func (b *Backend) waiting(l *link) (waiting bool, sessions int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.pending.Len() > 0 || len(l.attaches) > 0, len(b.sessions)
 }
 
 // giveUps returns the backoff level to keep after a response, so that the next response may take

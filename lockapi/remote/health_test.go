@@ -114,7 +114,7 @@ func TestOnlyLinksWithSessionsArePinged(t *testing.T) {
 
 func TestResponseResetsHealth(t *testing.T) {
 	b, l := idleBackend()
-	h := linkHealth{silent: 3, idle: 4, waited: 5, leaderless: 6}
+	h := linkHealth{silent: 3, idle: 4, waited: 5}
 	l.silent.Store(true)
 	l.received.Store(2)
 	l.pongs.Store(1)
@@ -125,9 +125,9 @@ func TestResponseResetsHealth(t *testing.T) {
 
 func TestManySessionsAllowLongerSilence(t *testing.T) {
 	for sessions, extra := range map[int]int{1: 0, sessionsPerCheck: 1, 1 << 20: extraChecksMax} {
-		assert.Empty(t, new(link).giveUpReason(&linkHealth{silent: silentChecks + extra - 1}, 0, sessions))
+		assert.Empty(t, new(link).overdueReason(&linkHealth{silent: silentChecks + extra - 1, sessions: sessions}, 0))
 		assert.Equal(t, "the node is silent",
-			new(link).giveUpReason(&linkHealth{silent: silentChecks + extra}, 0, sessions))
+			new(link).overdueReason(&linkHealth{silent: silentChecks + extra, sessions: sessions}, 0))
 	}
 }
 
@@ -148,12 +148,12 @@ func TestLeaderlessNodeIsKeptUntilOneHasALeader(t *testing.T) {
 		require.NoError(t, first.ctx.Err(), "the client has moved to a node that is no better")
 		require.Less(t, s.links.Load(), int32(45), "the client dials a cluster without a quorum every second")
 		s.leaderless.Store(false)
-		pass(2 * leaderlessBackoffMax)
+		pass(2 * searchPauseMax)
 		require.Error(t, first.ctx.Err(), "the client stays with a node without a leader")
 	})
 }
 
-// A fleet's spare learns of the first leader while its client is between two rounds.
+// A fleet's spare learns of the first leader while its client is between two dials.
 func TestNewLeaderEndsThePause(t *testing.T) {
 	scripted(t, func(t *testing.T, s *script, b *Backend) {
 		first, err := b.currentLink(t.Context())
@@ -164,7 +164,7 @@ func TestNewLeaderEndsThePause(t *testing.T) {
 		b.mu.Unlock()
 		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1"}
 		pass(time.Minute)
-		for links := s.links.Load(); s.links.Load() == links; { // until the next round
+		for links := s.links.Load(); s.links.Load() == links; { // until the next dial
 			pass(backoffMin)
 		}
 		pass(backoffMin)

@@ -28,7 +28,7 @@ func (o *Options) identity() (identity, error) {
 
 // checkRotation marks l as outdated if a refusal on it is due to a rotated auth token or
 // certificate: the client has new credentials, and the node no longer accepts the ones presented on
-// l. maintain then creates a new link, on which the request is retried.
+// l. The connector then creates a new link, on which the request is retried.
 //
 // The check only runs after a refusal, because a client that switched auth tokens immediately could
 // get ahead of the nodes' policies. It reads a file and calls the node, so mu must not be held.

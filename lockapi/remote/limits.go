@@ -13,17 +13,36 @@ const (
 	// opensMax limits concurrent opens; see waitToOpen.
 	opensMax = 256
 
-	// helloTimeout limits the time from dialing a node to its first frame, which nodes send
-	// immediately.
+	// helloTimeout is how long a node may take to greet the client before errors call it silent.
 	helloTimeout = 1500 * time.Millisecond
-	// helloTimeoutMax is the longest handshake that the client adapts to; see measureHandshake.
-	helloTimeoutMax = 15 * time.Second
-	// stagger is the delay between dialing consecutive endpoints. If the first is healthy, most of
-	// the others are never dialed.
-	stagger = 20 * time.Millisecond
-	// raceWait is how long the client waits for a better node after the first one responds. Before
-	// the first link, it also waits this long for the other endpoints to report their cluster.
-	raceWait = 500 * time.Millisecond
+	// connectTimeout is how long a TCP connection may take before the client tries another.
+	connectTimeout = 2 * time.Second
+	// dialTimeout limits connecting, and then the handshake, which can wait in a busy node's queue.
+	dialTimeout = 16 * time.Second
+	// A handshake gets less at first if its address is the client's only one, or if a link there has
+	// gone silent; see timeoutAt.
+	onlyAddressTimeout   = 2 * time.Second
+	silentAddressTimeout = 500 * time.Millisecond
+	// A search dials another address this long after the last, depending on the dials in progress.
+	// One unfinished handshake suggests a hung node, and several suggest busy ones.
+	hedgeAfterConnect    = 50 * time.Millisecond
+	hedgeAfterHandshake  = 250 * time.Millisecond
+	hedgeAfterHandshakes = 1500 * time.Millisecond
+	// searchPauseMin and searchPauseMax bound the pause after a handshake with a node that cannot
+	// serve.
+	searchPauseMin = 250 * time.Millisecond
+	searchPauseMax = 4 * time.Second
+	// electionWait is how long the client's node may go without a leader before the client looks for
+	// one that has. If it is partitioned, a lease has only a few seconds left.
+	electionWait = time.Second
+	// surveyWait is how long a new client waits for the other endpoints to report their cluster,
+	// after the first has.
+	surveyWait = 500 * time.Millisecond
+	// A follower's client moves to the leader after a random time, or after enough responses to make
+	// up for the handshake.
+	moveAfterMin       = 10 * time.Second
+	moveAfterMax       = time.Minute
+	moveAfterResponses = 100
 	// lookupWait is how long a dial waits for a lookup if an earlier one has succeeded.
 	lookupWait = 100 * time.Millisecond
 	// checkInterval is the period of the link checks.
@@ -43,9 +62,6 @@ const (
 	// idleChecks is how many checks (two seconds) a link with sessions may stay quiet, with no
 	// response due, before the client sends a heartbeat.
 	idleChecks = 8
-	// leaderlessChecks is how many checks (one second) the node may go without a leader before the
-	// client looks for one that has. If it is partitioned, a lease has only a few seconds left.
-	leaderlessChecks = 4
 	// suspectAfter is the minimum age at which a link is abandoned because of a stuck command.
 	suspectAfter = 250 * time.Millisecond
 	// avoidMin and avoidMax bound how long a failed address is tried last. The period doubles with
@@ -54,11 +70,9 @@ const (
 	avoidMax = 30 * time.Second
 	// stableAfter is how long a link must work before its address is no longer avoided.
 	stableAfter = 5 * time.Second
-	// backoffMin and backoffMax bound the delay between rounds over all endpoints.
+	// backoffMin and backoffMax bound the delay after a failed dial or read.
 	backoffMin = 50 * time.Millisecond
 	backoffMax = time.Second
-	// leaderlessBackoffMax replaces backoffMax while the client is connected to a leaderless node.
-	leaderlessBackoffMax = 4 * time.Second
 	// inspectTimeout is how long one node may take to respond to Inspect or Status. It doubles with
 	// each attempt, at most inspectDoublings times, because on slow disks every node may need
 	// longer.

@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
@@ -32,11 +33,15 @@ type link struct {
 	ctx      context.Context // ends with the stream
 	cancel   context.CancelFunc
 
+	handshakeTook time.Duration
+	atSuspect     bool // its address had failed recently
+
 	established time.Time                     // when useLink was called
 	hello       atomic.Pointer[lockdv1.Hello] // the latest from the node
-	changed     chan struct{}                 // capacity 1: hello, suspect or outdated has changed
+	changed     chan struct{}                 // capacity 1: see signalChange
 	received    atomic.Uint64                 // frames, including pongs
 	responded   atomic.Bool                   // the state machine has responded to a command
+	responses   atomic.Uint64                 // frames with responses or events
 	suspect     atomic.Bool                   // see markSuspect and markStuck
 	failed      atomic.Bool                   // it is suspect, and not just because of markStuck
 	outdated    atomic.Bool                   // see checkRotation
@@ -44,7 +49,6 @@ type link struct {
 	silent      atomic.Bool                   // a heartbeat is overdue; see check
 	pinging     atomic.Bool                   // nothing has arrived since the last heartbeat
 	pongs       atomic.Uint64                 // the node's heartbeats
-	broken      chan struct{}                 // closed when the stream has ended
 
 	// Backend.mu guards the fields below.
 	out      *wire.Packer
@@ -52,21 +56,22 @@ type link struct {
 	progress progress
 }
 
-// openLink is dial without a timeout.
-func (b *Backend) openLink(ctx context.Context, endpoint, address string) (*link, error) {
+// openLink connects to one of the endpoint's addresses and waits for the node's Hello.
+func (b *Backend) openLink(ctx context.Context, endpoint, address string, connect dial.Func) (*link, error) {
+	began := time.Now()
 	identity, err := b.options.identity()
 	if err != nil {
 		return nil, err
 	}
-	conn, failed, err := b.newConn(endpoint, address, identity.authToken,
+	conn, failed, err := b.newConn(endpoint, address, identity.authToken, connect,
 		grpc.WithPerRPCCredentials(clusterHeader{b.book}))
 	if err != nil {
 		return nil, err
 	}
 	l := &link{
 		endpoint: endpoint, address: address, identity: identity, conn: conn, node: lockdv1.NewLockdClient(conn),
-		changed: make(chan struct{}, 1), broken: make(chan struct{}),
-		out: wire.NewPacker(), attaches: make(map[api.Key]pendingAttach),
+		changed: make(chan struct{}, 1),
+		out:     wire.NewPacker(), attaches: make(map[api.Key]pendingAttach),
 	}
 	l.ctx, l.cancel = context.WithCancel(b.ctx)
 	stop := context.AfterFunc(ctx, l.cancel)
@@ -80,13 +85,14 @@ func (b *Backend) openLink(ctx context.Context, endpoint, address string) (*link
 		}
 		return nil, b.refusalOf(err)
 	}
+	l.handshakeTook = time.Since(began)
 	return l, nil
 }
 
 // newConn returns a connection to one of the endpoint's addresses, which is dialed on first use.
 // failed receives the last dial or TLS error, which gRPC would flatten to a string.
 func (b *Backend) newConn(
-	endpoint, address string, authToken bearer, known ...grpc.DialOption,
+	endpoint, address string, authToken bearer, connect dial.Func, known ...grpc.DialOption,
 ) (conn *grpc.ClientConn, failed *atomic.Pointer[error], err error) {
 	failed = new(atomic.Pointer[error])
 	if authToken != "" {
@@ -95,7 +101,7 @@ func (b *Backend) newConn(
 	conn, err = grpc.NewClient("passthrough:///"+address, append(known,
 		grpc.WithTransportCredentials(b.security(endpoint, failed)),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-			c, err := b.options.dialClear(ctx, address)
+			c, err := connect(ctx, address)
 			if err != nil {
 				failed.Store(&err)
 			}
@@ -192,6 +198,7 @@ func (b *Backend) receiveLoop(l *link) {
 		l.received.Add(1)
 		l.pinging.Store(false)
 		if len(outcomes) > 0 {
+			l.responses.Add(1)
 			b.checkIdentity(l, outcomes)
 			b.receive(l, outcomes, &out)
 			out.Deliver()
@@ -215,26 +222,31 @@ func (b *Backend) linkLost(l *link, err error) {
 	if current && b.ctx.Err() == nil {
 		b.log.Info("remote: connection lost", "address", l.address, "node", l.hello.Load().GetNode(), "error", err)
 	}
-	close(l.broken)
+	l.signalChange()
 }
 
-// works reports whether l can stay in use: its stream is open and its credentials are current.
-func (l *link) works() bool { return l.ctx.Err() == nil && !l.outdated.Load() }
-
-// markSuspect records that the node failed a call or did not respond in time. maintain then
-// replaces the link, unless it is very new.
+// markSuspect records that the node failed a call or did not respond in time. The connector
+// then replaces the link, unless it is very new.
 func (l *link) markSuspect() {
 	l.failed.Store(true)
 	l.markStuck()
 }
 
-// markStuck is markSuspect for a command whose response might still arrive; see reinstate.
+// markStuck is markSuspect for a command whose response might still arrive; see acquit.
 func (l *link) markStuck() {
 	l.suspect.Store(true)
 	l.signalChange()
 }
 
-// signalChange wakes maintain.
+// markResponded records that the state machine has responded on l.
+func (l *link) markResponded() {
+	if !l.responded.Load() { // a load is much cheaper than a store
+		l.responded.Store(true)
+		l.signalChange()
+	}
+}
+
+// signalChange tells the connector that l's rank might have changed.
 func (l *link) signalChange() {
 	select {
 	case l.changed <- struct{}{}:

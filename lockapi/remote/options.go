@@ -50,10 +50,8 @@ type Options struct {
 	source string
 	// lookup resolves a host name. If nil, Dial resolves it.
 	lookup func(ctx context.Context, host string) ([]string, error)
-	// raceWait overrides the constant of the same name and the wait for a lookup, unless it is 0.
-	raceWait time.Duration
-	// helloTimeout overrides the constant of the same name, unless it is 0.
-	helloTimeout time.Duration
+	// surveyWait overrides the constant of the same name, unless it is 0.
+	surveyWait time.Duration
 }
 
 func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {

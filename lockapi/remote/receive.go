@@ -93,12 +93,12 @@ func (b *Backend) handleReattach(l *link, sent pendingAttach, o *wire.Outcome, o
 	case o.Refusal != 0:
 		l.markSuspect()
 	case status == api.StatusOK:
-		l.responded.Store(true)
+		l.markResponded()
 		b.markAttached(s, l)
 	case sent.secret != s.secret: // attached with the right secret since
 		b.markAttached(s, s.attachedOn)
 	case status == api.StatusSessionGone, status == api.StatusBadSecret:
-		l.responded.Store(true)
+		l.markResponded()
 		b.endSession(s, &o.Result, out)
 	default: // perhaps a limit on this node
 		b.log.Warn("remote: the node cannot attach a session",

@@ -146,6 +146,7 @@ func TestFollowsTheLeader(t *testing.T) {
 	b := w.open(Options{}, 0) // the other nodes are discovered
 	u := w.user(b, 1)
 	u.attach()
+	w.keepBusy(b)
 	until(t, "connected to n2", func() bool { return b.connectedTo() == "n2" })
 	w.setLeader(1)
 	until(t, "connected to n1", func() bool { return b.connectedTo() == "n1" })

@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"net"
 	"slices"
@@ -14,58 +13,96 @@ import (
 // A name is what the resolver has said about one of the endpoints passed to Open. The name server
 // often fails together with a node, and a client that needed it to fail over would lose its locks.
 type name struct {
-	mu      sync.Mutex    // guards the fields below
-	hosts   []string      // the last answer
-	pending chan struct{} // closed when the lookup in flight ends; nil without one
-	failed  bool          // the last lookup did
+	host, port string
+
+	mu        sync.Mutex    // guards the fields below
+	hosts     []string      // the last answer
+	addresses []string      // see addressesOf
+	pending   chan struct{} // closed when the lookup in flight ends; nil without one
 }
 
-// resolve returns an endpoint's addresses. The name is resolved every time, because nodes move. If
-// that fails or is slow, the last answer is used.
-func (b *Backend) resolve(ctx context.Context, endpoint string) []string {
-	host, port, _ := net.SplitHostPort(endpoint)
-	if b.options.lookup == nil || net.ParseIP(host) != nil || !slices.Contains(b.book.given, endpoint) {
-		ctx, cancel := context.WithTimeout(ctx, helloTimeout)
-		defer cancel()
-		return dial.Resolve(ctx, b.options.lookup, endpoint)
+// namesOf returns a name for each endpoint that is not an IP address.
+func namesOf(endpoints []string) map[string]*name {
+	names := make(map[string]*name)
+	for _, endpoint := range endpoints {
+		if host, port, _ := net.SplitHostPort(endpoint); net.ParseIP(host) == nil {
+			names[endpoint] = &name{host: host, port: port}
+		}
 	}
-	hosts, fresh := b.lookUp(ctx, host)
-	all := dial.Resolve(ctx, func(context.Context, string) ([]string, error) { return hosts, nil }, endpoint)
-	if len(hosts) == 1 && !fresh { // dialing the endpoint itself would need the resolver
-		all = []string{net.JoinHostPort(hosts[0], port)}
-	}
-	b.book.setAddresses(endpoint, all)
-	return all
+	return names
 }
 
-// lookUp starts a lookup unless one is in flight, and waits briefly for it. A late answer serves
-// the next call.
-func (b *Backend) lookUp(ctx context.Context, host string) (hosts []string, fresh bool) {
-	entry, _ := b.names.LoadOrStore(host, new(name))
-	n := entry.(*name)
+// addressesOf returns an endpoint's addresses, or none until its first lookup has ended. Unless it
+// has several, its address is the endpoint itself, which users recognize in errors.
+func (b *Backend) addressesOf(endpoint string) []string {
+	n := b.names[endpoint]
+	if n == nil {
+		return []string{endpoint}
+	}
 	n.mu.Lock()
-	if n.pending == nil {
-		n.pending = make(chan struct{})
-		b.work.Go(func() { n.record(b.options.lookup(b.ctx, host)) })
+	defer n.mu.Unlock()
+	return n.addresses
+}
+
+// isResolving reports whether an endpoint's first lookup has not ended.
+func (b *Backend) isResolving() bool {
+	return slices.ContainsFunc(b.book.given, func(endpoint string) bool { return len(b.addressesOf(endpoint)) == 0 })
+}
+
+// lookUp resolves the endpoints again in the background, because nodes move.
+func (b *Backend) lookUp(endpoints ...string) {
+	for _, endpoint := range endpoints {
+		if n := b.names[endpoint]; n != nil && n.begin() {
+			b.work.Go(func() {
+				hosts, _ := b.options.lookup(b.ctx, n.host) // without any answer, the dial reports the error
+				b.book.setAddresses(endpoint, n.record(endpoint, hosts))
+				wait.Wake(b.resolved)
+			})
+		}
 	}
-	pending, patience := n.pending, lookupWait
-	if len(n.hosts) == 0 {
-		patience = helloTimeout
+}
+
+// route returns where to connect for an address. If that is a name with one known IP address, it
+// waits only briefly for a lookup in flight.
+func (b *Backend) route(ctx context.Context, address string) string {
+	n := b.names[address]
+	if n == nil {
+		return address
 	}
+	n.mu.Lock()
+	pending := n.pending
 	n.mu.Unlock()
-	wait.For(ctx, pending, cmp.Or(b.options.raceWait, patience))
+	if pending != nil {
+		wait.For(ctx, pending, lookupWait)
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return slices.Clone(n.hosts), n.pending != pending && !n.failed
+	if len(n.hosts) != 1 {
+		return address
+	}
+	return net.JoinHostPort(n.hosts[0], n.port)
 }
 
-func (n *name) record(hosts []string, err error) {
+// begin notes the start of a lookup. It reports false if one is in flight.
+func (n *name) begin() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.failed = err != nil || len(hosts) == 0
-	if !n.failed {
+	if n.pending != nil {
+		return false
+	}
+	n.pending = make(chan struct{})
+	return true
+}
+
+// record ends a lookup, and returns the addresses. Without hosts, the last answer remains.
+func (n *name) record(endpoint string, hosts []string) []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(hosts) > 0 {
 		n.hosts = hosts
 	}
+	n.addresses = dial.Addresses(endpoint, n.hosts)
 	close(n.pending)
 	n.pending = nil
+	return n.addresses
 }

@@ -13,6 +13,7 @@ import (
 func TestLastAnswerIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &Backend{ctx: t.Context(), book: newAddressBook([]string{"a:1"})}
+		b.names = namesOf(b.book.given)
 		for _, step := range []struct {
 			takes       time.Duration
 			hosts, want []string // without hosts, the lookup fails
@@ -22,7 +23,8 @@ func TestLastAnswerIsKept(t *testing.T) {
 			{0, nil, []string{"10.0.0.1:1", "10.0.0.2:1"}},
 			{time.Second, []string{"10.0.0.3"}, []string{"10.0.0.1:1", "10.0.0.2:1"}},
 			{0, nil, []string{"10.0.0.3:1"}},
-			{0, []string{"10.0.0.4"}, []string{"a:1"}},
+			{lookupWait / 2, []string{"10.0.0.4"}, []string{"10.0.0.4:1"}},
+			{time.Minute, nil, []string{"10.0.0.4:1"}},
 		} {
 			b.options.lookup = func(context.Context, string) ([]string, error) {
 				time.Sleep(step.takes)
@@ -31,7 +33,13 @@ func TestLastAnswerIsKept(t *testing.T) {
 				}
 				return step.hosts, nil
 			}
-			assert.Equal(t, step.want, b.resolve(t.Context(), "a:1"))
+			b.lookUp("a:1")
+			synctest.Wait()
+			var got []string
+			for _, address := range b.addressesOf("a:1") {
+				got = append(got, b.route(t.Context(), address))
+			}
+			assert.Equal(t, step.want, got)
 			b.work.Wait()
 		}
 	})

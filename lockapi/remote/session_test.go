@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"slices"
 	"testing"
 	"time"
 
@@ -174,11 +173,7 @@ func TestAddressBook(t *testing.T) {
 		t.Error("a node of another cluster is accepted, or one of this cluster refused")
 	}
 	b.avoid("a:1", now)
-	b.avoid("x:1", now)
-	order := b.candidates(now)
-	if !slices.Equal(order[:2], []string{"b:1", "y:1"}) || len(order) != 4 {
-		t.Errorf("order %v", order)
-	}
+	require.Equal(t, []string{"a:1", "b:1", "x:1", "y:1"}, b.endpoints())
 	if !b.avoids("a:1", now) || b.avoids("a:1", now.Add(avoidMin)) {
 		t.Error("avoided for the wrong time")
 	}

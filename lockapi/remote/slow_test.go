@@ -5,27 +5,12 @@ import (
 	"net"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
-	"github.com/lockd-io/lockd/test/kit"
 )
-
-func TestEveryHandshakeExceedsTheTimeout(t *testing.T) {
-	t.Parallel()
-	const timeout = 50 * time.Millisecond
-	slowDial := func(ctx context.Context, address string) (net.Conn, error) {
-		wait.For(ctx, nil, 3*timeout)
-		return dial.TCP(ctx, address)
-	}
-	b := newWorld(t, 1).open(Options{helloTimeout: timeout, Dial: slowDial}, 0)
-	ctx, cancel := context.WithTimeout(t.Context(), kit.WaitTimeout)
-	defer cancel()
-	require.NoError(t, b.Reach(ctx))
-}
 
 // A link responds while its replacement is being dialed. It stays, unless it has failed a call.
 func TestLinkThatCatchesUpIsKept(t *testing.T) {
@@ -55,7 +40,7 @@ func TestLinkThatCatchesUpIsKept(t *testing.T) {
 		<-dialing
 		w.user(b, 1)
 		gate.Unlock()
-		until(t, "kept or replaced", func() bool { return !l.suspect.Load() || !l.works() })
-		require.NotEqual(t, failed, l.works(), "a slow link was replaced, or a failed one kept")
+		until(t, "kept or replaced", func() bool { return !l.suspect.Load() || l.ctx.Err() != nil })
+		require.NotEqual(t, failed, l.ctx.Err() == nil, "a slow link was replaced, or a failed one kept")
 	}
 }

@@ -36,7 +36,7 @@ func (b *Backend) statusAt(ctx context.Context, endpoint, address string) (s adm
 	if err != nil {
 		return s, err
 	}
-	conn, failed, err := b.newConn(endpoint, address, authToken)
+	conn, failed, err := b.newConn(endpoint, address, authToken, b.options.dialClear)
 	if err != nil {
 		return s, err
 	}

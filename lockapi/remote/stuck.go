@@ -46,9 +46,7 @@ func (l *link) now() linkTime { return linkTime{clock(), l.received.Load()} }
 
 // noteResponse records that a got a response on l.
 func (l *link) noteResponse(a *call) {
-	if !l.responded.Load() { // a load is much cheaper than a store
-		l.responded.Store(true)
-	}
+	l.markResponded()
 	if a.State.sentOn == l {
 		l.progress.respondedUpTo = max(l.progress.respondedUpTo, a.State.sentAt.at)
 	}
@@ -109,4 +107,45 @@ func (b *Backend) checkOverdue(l *link) {
 	if len(still) > 0 && !l.suspect.Load() && l == b.link {
 		b.checkOverdueLater(l)
 	}
+}
+
+// A doubt is the state of a link when it became overdue.
+type doubt struct {
+	since         time.Duration // by clock
+	respondedUpTo time.Duration
+}
+
+func (b *Backend) doubt(l *link) doubt {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return doubt{clock(), l.progress.respondedUpTo}
+}
+
+// hasCaughtUp reports whether l has responded to the commands that were pending at d, and so was
+// only slow. A new link would be no faster, and would hold back every renewal until its session was
+// attached.
+func (b *Backend) hasCaughtUp(l *link, d doubt) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if l.progress.respondedUpTo == d.respondedUpTo {
+		return false
+	}
+	for a := range b.pending.All() {
+		if a.State.started <= d.since {
+			return false
+		}
+	}
+	return true
+}
+
+// acquit undoes markStuck, unless l has also failed a call.
+func (b *Backend) acquit(l *link) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	l.suspect.Store(false)
+	if l.failed.Load() { // read last, because markSuspect needs no mutex
+		l.suspect.Store(true)
+		return
+	}
+	b.checkOverdueLater(l) // it stops while the link is suspect
 }

@@ -76,7 +76,7 @@ func TestIsStuck(t *testing.T) {
 
 // The leader responds to everything but one acquire, so its link is never silent. The caller's
 // retry goes to the other node. Otherwise one stuck command could cost the session.
-// That holds even if the leader wins the race for the next link, and the command gets stuck again.
+// That holds even if the leader gets the next link, and the command gets stuck again.
 func TestStuckCommandOnBusyLink(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 2)

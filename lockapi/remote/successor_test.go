@@ -95,26 +95,19 @@ func (b *Backend) cluster() string {
 	return b.link.hello.Load().GetClusterId()
 }
 
-// A node that awaits its backup responds before a node of a working cluster. The client chooses the
-// working cluster.
+// A node that awaits its backup can respond before a node of a working cluster. The client chooses
+// the working cluster.
 func TestClusterBeforeOneThatAwaits(t *testing.T) {
 	w := newWorld(t, 1)
 	next := w.otherCluster(t)
 	next.become("c2", true)
-	b, err := Open([]string{blackHole(t)}, patient)
-	require.NoError(t, err)
-	defer b.Close()
-	r := b.race()
-	r.ctx, r.deadline = t.Context(), time.NewTimer(time.Hour)
-	for _, n := range []*node{next.nodes[0], w.nodes[0]} {
-		l, err := b.dial(t.Context(), n.proxy.Address(), n.proxy.Address())
+	for range 20 {
+		b, err := Open([]string{next.nodes[0].proxy.Address(), w.nodes[0].proxy.Address()}, patient)
 		require.NoError(t, err)
-		r.compare(l.endpoint, l)
+		require.NoError(t, b.Reach(t.Context()))
+		require.Equal(t, "c1", b.cluster())
+		b.Close()
 	}
-	if got := r.best.hello.Load().GetClusterId(); got != "c1" {
-		t.Errorf("the client uses %s", got)
-	}
-	r.discard()
 }
 
 // Only a node that awaits its backup responds, so the client uses it until a working cluster is

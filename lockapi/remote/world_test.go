@@ -307,6 +307,20 @@ func (w *world) user(b backend.Backend, n byte) *user {
 	return u
 }
 
+// keepBusy sends commands until the test ends, so that b moves to the leader soon.
+func (w *world) keepBusy(b *Backend) {
+	u := w.user(b, 99)
+	var running sync.WaitGroup
+	w.t.Cleanup(running.Wait)
+	running.Go(func() {
+		for ctx := w.t.Context(); ctx.Err() == nil; time.Sleep(time.Millisecond) {
+			c := u.release(1 << 40)
+			c.Mark = c.Seq
+			_, _ = b.Do(ctx, c)
+		}
+	})
+}
+
 // number sets a command's session and next sequence number.
 func (u *user) number(c api.Command) api.Command {
 	u.mu.Lock()

@@ -77,16 +77,24 @@ func ReadAuthToken(file string) (string, error) {
 // in case another is down. If the name has only one address or does not resolve, or lookup is nil,
 // Resolve returns the endpoint itself and leaves any error to the dial.
 func Resolve(ctx context.Context, lookup func(context.Context, string) ([]string, error), endpoint string) []string {
-	host, port, err := net.SplitHostPort(endpoint)
+	host, _, err := net.SplitHostPort(endpoint)
 	if err != nil || net.ParseIP(host) != nil || lookup == nil {
 		return []string{endpoint}
 	}
 	hosts, err := lookup(ctx, host)
-	if err != nil || len(hosts) < 2 {
+	if err != nil {
 		return []string{endpoint}
 	}
-	slices.Sort(hosts)
-	hosts = slices.Compact(hosts)
+	return Addresses(endpoint, hosts)
+}
+
+// Addresses is Resolve for an endpoint whose name has resolved to hosts.
+func Addresses(endpoint string, hosts []string) []string {
+	if len(hosts) < 2 {
+		return []string{endpoint}
+	}
+	_, port, _ := net.SplitHostPort(endpoint)
+	hosts = slices.Compact(slices.Sorted(slices.Values(hosts)))
 	var all []string
 	for _, host := range hosts[:min(len(hosts), resolvedMax)] {
 		all = append(all, net.JoinHostPort(host, port))

@@ -1,0 +1,91 @@
+package remote
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// A search lasts from when the client has no link that can serve it until a node has responded.
+type search struct {
+	lookedUp    time.Time
+	pauses      int
+	pausedUntil time.Time // it applies while isAtUnfitNode
+}
+
+// pause delays the next dial after a handshake with a node that cannot serve. The others are
+// probably no better, and need their CPU for an election.
+func (s *search) pause(handshakeTook time.Duration) {
+	s.pausedUntil = time.Now().Add(max(wait.Backoff(s.pauses, searchPauseMin, searchPauseMax), 2*handshakeTook))
+	s.pauses++
+}
+
+// isAtUnfitNode reports whether the client's node is alive, but leaderless or draining. That can
+// last for long, and the node reports when it ends, so the client dials less often.
+func (c *connector) isAtUnfitNode() bool {
+	return c.link != nil && !c.link.silent.Load() && !c.rankOf(c.link).canServe()
+}
+
+// continueSearch starts a dial if one is due. The channel signals when to call it again.
+func (c *connector) continueSearch() <-chan time.Time {
+	now := time.Now()
+	if now.Sub(c.search.lookedUp) >= connectTimeout { // all known addresses might be obsolete
+		c.search.lookedUp = now
+		c.b.lookUp(c.b.book.given...)
+	}
+	targets := c.dialer.targetsOf(c.b.book.endpoints())
+	if c.link != nil && !slices.ContainsFunc(targets, (*target).mayRespond) {
+		c.b.keep(c.link)
+		// A node that is shutting down accepts no new links, and waits for this one to close.
+		if c.link.hello.Load().GetDraining() && !slices.ContainsFunc(targets, isOverloaded) {
+			c.link.close()
+		}
+	}
+	idle := slices.DeleteFunc(targets, func(t *target) bool { return t.attempt != nil })
+	if len(idle) == 0 {
+		return nil
+	}
+	next := slices.MinFunc(idle, func(x, y *target) int {
+		return cmp.Or(
+			cmp.Compare(x.pauseLeft(now), y.pauseLeft(now)),
+			cmp.Compare(x.dials, y.dials),
+			cmp.Compare(c.handicap(x, now), c.handicap(y, now)),
+			cmp.Compare(x.lot, y.lot),
+		)
+	})
+	delay := max(next.pauseLeft(now), c.dialer.hedgeDelay(now))
+	if c.isAtUnfitNode() {
+		delay = max(delay, c.search.pausedUntil.Sub(now))
+	}
+	if delay == 0 {
+		c.dialer.start(next, untilServed)
+	}
+	return time.After(delay)
+}
+
+func isOverloaded(t *target) bool { return errors.Is(t.err, backend.ErrOverloaded) }
+
+// handicap orders the addresses: those of endpoints, then learned ones, and then suspects.
+func (c *connector) handicap(t *target, now time.Time) int {
+	switch {
+	case t.suspect, c.b.book.avoids(t.address, now), c.link != nil && t.address == c.link.address:
+		return 2
+	case !slices.Contains(c.b.book.given, t.endpoint):
+		return 1
+	}
+	return 0
+}
+
+// endSearch cancels the search's dials. The pauses start over only once the link has proved itself,
+// or a server that closes every connection would be dialed in a loop.
+func (c *connector) endSearch() {
+	c.dialer.cancelSearch()
+	if c.link.responded.Load() || time.Since(c.link.established) > stableAfter {
+		c.search = search{}
+		c.dialer.forgetIdle()
+	}
+}

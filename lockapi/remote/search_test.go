@@ -1,0 +1,276 @@
+package remote
+
+import (
+	"context"
+	"net"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
+)
+
+// A route is what happens to one connection.
+type route struct {
+	refused            bool
+	connect, handshake time.Duration // how long each takes
+}
+
+const never = 1000 * time.Hour
+
+// A switchboard connects several addresses to one real server, in virtual time. It fails the test
+// if an address has two handshakes.
+type switchboard struct {
+	t        *testing.T
+	listener *bufconn.Listener
+
+	mu    sync.Mutex
+	route func(address string, nth int) route // nth counts from 0, since reroute
+	dials []string
+	conns map[*routedConn]bool // the open ones
+}
+
+type routedConn struct {
+	net.Conn
+	board       *switchboard
+	address     string
+	closed      chan struct{}
+	silentUntil time.Time // guarded by board.mu, like greeted
+	greeted     bool
+}
+
+func newSwitchboard(t *testing.T) *switchboard {
+	s := &switchboard{t: t, listener: bufconn.Listen(1 << 16), conns: make(map[*routedConn]bool)}
+	serveAlone(t, s.listener)
+	s.reroute(func(string, int) route { return route{} })
+	return s
+}
+
+// open returns a connected client with an attached session.
+func (s *switchboard) open(endpoints ...string) *Backend {
+	b, err := Open(endpoints, Options{Dial: s.dial})
+	require.NoError(s.t, err)
+	s.t.Cleanup(func() { _ = b.Close() })
+	(&world{t: s.t}).user(b, 1).attach()
+	return b
+}
+
+func (s *switchboard) reroute(to func(address string, nth int) route) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.route, s.dials = to, nil
+}
+
+// silence delays everything on the open connections.
+func (s *switchboard) silence(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		c.silentUntil = time.Now().Add(d)
+	}
+}
+
+// counts returns each address's dials since reroute, and the number of open connections.
+func (s *switchboard) counts() (dials map[string]int, open int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	dials = make(map[string]int)
+	for _, address := range s.dials {
+		dials[address]++
+	}
+	return dials, len(s.conns)
+}
+
+func (s *switchboard) dial(ctx context.Context, address string) (net.Conn, error) {
+	s.mu.Lock()
+	r := s.route(address, len(s.dials))
+	s.dials = append(s.dials, address)
+	s.mu.Unlock()
+	if !wait.For(ctx, nil, r.connect) || r.refused {
+		return nil, syscall.ECONNREFUSED
+	}
+	conn, err := s.listener.DialContext(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := &routedConn{Conn: conn, board: s, address: address, closed: make(chan struct{})}
+	c.silentUntil = time.Now().Add(r.handshake)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for other := range s.conns {
+		assert.False(s.t, other.address == address && !other.greeted, "two handshakes at %s", address)
+	}
+	s.conns[c] = true
+	return c, nil
+}
+
+func (c *routedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.board.mu.Lock()
+	delay := time.Until(c.silentUntil)
+	c.board.mu.Unlock()
+	wait.For(context.Background(), c.closed, delay)
+	c.board.mu.Lock()
+	defer c.board.mu.Unlock()
+	c.greeted = true
+	return n, err
+}
+
+func (c *routedConn) Close() error {
+	c.board.mu.Lock()
+	defer c.board.mu.Unlock()
+	if c.board.conns[c] {
+		delete(c.board.conns, c)
+		close(c.closed)
+	}
+	return c.Conn.Close()
+}
+
+func TestSlowHandshakesAreNotRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwitchboard(t)
+		slow := func(_ string, nth int) route { return route{handshake: time.Duration(7+2*nth) * time.Second} }
+		once := map[string]int{"a:1": 1, "b:1": 1, "c:1": 1}
+		s.reroute(slow)
+		b := s.open("a:1", "b:1", "c:1")
+		for range 3 { // the first link, and two failovers
+			pass(time.Minute)
+			dials, open := s.counts()
+			require.Equal(t, once, dials)
+			require.Equal(t, 1, open, "the client keeps a spare")
+			s.reroute(slow)
+			b.responsiveLink().close()
+		}
+	})
+}
+
+func TestHealthyNodeGetsTheOnlyDial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwitchboard(t)
+		b := s.open("a:1", "b:1", "c:1")
+		for range 10 {
+			s.reroute(func(string, int) route { return route{handshake: hedgeAfterHandshake / 2} })
+			before := b.responsiveLink()
+			before.close()
+			pass(time.Minute)
+			dials, _ := s.counts()
+			require.Equal(t, map[string]int{b.responsiveLink().address: 1}, dials)
+			require.Zero(t, dials[before.address])
+		}
+	})
+}
+
+func TestSearchPassesADeadAddress(t *testing.T) {
+	for delay, dead := range map[time.Duration]route{
+		0: {refused: true}, hedgeAfterConnect: {connect: never}, hedgeAfterHandshake: {handshake: never},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSwitchboard(t)
+			b := s.open("a:1", "b:1", "c:1")
+			s.reroute(func(_ string, nth int) route { return map[int]route{0: dead}[nth] })
+			b.responsiveLink().close()
+			pass(delay)
+			require.NotNil(t, b.responsiveLink())
+			_, open := s.counts()
+			require.Equal(t, 1, open, "a node still has the client in its queue")
+		})
+	}
+}
+
+// The only address is a load balancer, which sends two more connections to its hung node.
+func TestSearchPassesAHungNodeAtItsAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwitchboard(t)
+		twoHang := func(_ string, nth int) route { return map[bool]route{true: {handshake: never}}[nth < 2] }
+		s.reroute(twoHang)
+		began := time.Now()
+		b := s.open("a:1")
+		require.Less(t, time.Since(began), dialTimeout)
+		for range 2 {
+			pass(time.Minute)
+			before := b.responsiveLink()
+			s.reroute(twoHang)
+			s.silence(never)
+			go func() { _, _ = b.Do(t.Context(), openCommand(2)) }()
+			pass(3 * time.Second)
+			require.Error(t, before.ctx.Err(), "the client still waits for the hung node")
+		}
+	})
+}
+
+func TestOnlyAddressIsSlow(t *testing.T) {
+	for _, slow := range []route{{connect: 3 * connectTimeout}, {handshake: 3 * onlyAddressTimeout}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSwitchboard(t)
+			s.reroute(func(string, int) route { return slow })
+			b, err := Open([]string{"a:1"}, Options{Dial: s.dial})
+			require.NoError(t, err)
+			defer b.Close()
+			pass(30 * time.Second)
+			require.NotNil(t, b.responsiveLink())
+		})
+	}
+}
+
+func TestEndOfAPartitionIsNoticed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwitchboard(t)
+		b := s.open("a:1", "b:1")
+		for _, lasts := range []time.Duration{3 * time.Second, 40 * time.Second} {
+			s.reroute(func(string, int) route { return route{connect: never} })
+			b.responsiveLink().close()
+			pass(lasts)
+			s.reroute(func(string, int) route { return route{} })
+			pass(connectTimeout)
+			require.NotNil(t, b.responsiveLink())
+		}
+	})
+}
+
+func TestSearchEndsIfTheLinkRecovers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwitchboard(t)
+		b := s.open("a:1", "b:1")
+		before := b.responsiveLink()
+		s.reroute(func(string, int) route { return route{handshake: 10 * time.Second} })
+		s.silence(5 * time.Second)
+		pass(6 * time.Second)
+		dials, open := s.counts()
+		require.NotEmpty(t, dials)
+		require.Equal(t, 1, open)
+		require.Same(t, before, b.responsiveLink())
+	})
+}
+
+// A node restarts with a long queue. A try must not fail as if nothing listened there.
+func TestSlowDialReplacesAnEarlierError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwitchboard(t)
+		b := s.open("a:1", "b:1")
+		s.reroute(func(string, int) route { return route{refused: true} })
+		b.responsiveLink().close()
+		pass(time.Minute)
+		require.ErrorContains(t, b.Diagnose(), "refused")
+		s.reroute(func(string, int) route { return route{handshake: never} })
+		pass(2 * helloTimeout)
+		require.NotContains(t, b.Diagnose().Error(), "refused")
+	})
+}
+
+func TestIdleClientMovesToTheLeaderLater(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1", Leader: "n2", LeaderAddress: "b:1"}
+		pass(moveAfterMin - checkInterval)
+		require.EqualValues(t, 1, s.links.Load())
+		pass(moveAfterMax)
+		require.EqualValues(t, 2, s.links.Load())
+		require.Equal(t, "b:1", b.responsiveLink().address)
+	})
+}
