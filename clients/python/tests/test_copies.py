@@ -67,7 +67,7 @@ class ClustersTest(Case):
         second = self.client([high, low])
         with (
             self.assertLogs("lockd", "ERROR"),
-            mock.patch("lockd._protocol.failover.Failover.grace", PATIENCE),
+            mock.patch("lockd._protocol.search._CLUSTER_WAIT", PATIENCE),
         ):
             self.assertTrue(first.lock(self.name).acquire(timeout=0))
             self.assertFalse(second.lock(self.name).acquire(timeout=0))

@@ -9,6 +9,7 @@ from unittest import mock
 
 from world import lockd
 
+from lockd._native import now
 from lockd._protocol.addresses import Address
 from lockd._protocol.connection import Role
 from lockd._protocol.credentials import Credentials
@@ -19,12 +20,14 @@ from lockd._protocol.requests import Acquire, Inspect
 from lockd._protocol.spec import Part, Spec, Terms
 
 HUNG = "hung"
+UNREACHABLE = "unreachable"
 REFUSED = ConnectionRefusedError("refused")
 TIMEOUT = 10 / 6
+SILENCE = 0.9
 
 
 class Network:
-    """One name has all addresses. A node is a role, an exception or HUNG."""
+    """One name has all addresses. A node is a role, an exception, HUNG or UNREACHABLE."""
 
     endpoints = ("lockd.test:1",)
     can_hang = True
@@ -35,6 +38,7 @@ class Network:
         self.clusters = {}
         self.dialed = []
         self.descriptors = inf
+        self.handshake = 0  # seconds
 
     def look_up(self, endpoint):
         return [Address(endpoint, ip, 0, ()) for ip in self.nodes]
@@ -42,8 +46,10 @@ class Network:
     def connect(self, address, credentials):
         if sum(not other.close.called for other in self.dialed) >= self.descriptors:
             raise OSError(errno.EMFILE, "too many open files")
-        connection = mock.Mock(address=address, credentials=credentials)
-        connection.socket.fileno.return_value = 7
+        connection = mock.Mock(address=address, credentials=credentials, started=now())
+        connection.receive.return_value = []
+        connection.decoder.is_closed = False
+        connection.socket.fileno.return_value = 8 if self.nodes[address.ip] is UNREACHABLE else 7
         self.dialed.append(connection)
         return connection
 
@@ -54,6 +60,8 @@ class Network:
             yield from itertools.repeat(None)
         if isinstance(node, Exception):
             raise node
+        while now() < connection.started + self.handshake:
+            yield
         connection.role = node
         connection.cluster = self.clusters.get(connection.address.ip, "c1")
 
@@ -65,15 +73,17 @@ class DialingTest(unittest.TestCase):
         self.threads = self.patch("lockd._protocol.refreshed.start_thread")
         self.threads.side_effect = lambda run: run()
         self.network = Network()
+        self.patch("lockd._protocol.failover.random.shuffle", list.sort)
+        self.patch("lockd._protocol.failover.random.uniform", lambda low, high: (low + high) / 2)
 
     def patch(self, *args):
         patch = mock.patch(*args)
         self.addCleanup(patch.stop)
         return patch.start()
 
-    def create(self, **nodes):
+    def create(self, timeout=60, **nodes):
         self.network.nodes = nodes
-        self.engine = Engine(EngineOptions(self.network, SessionOptions(10, str), 60), "")
+        self.engine = Engine(EngineOptions(self.network, SessionOptions(10, str), timeout), "")
         self.engine._post = lambda _: None
         return self.request()
 
@@ -94,8 +104,41 @@ class DialingTest(unittest.TestCase):
 
     def wait(self, seconds):
         for _ in range(round(seconds * 100)):
-            self.engine._maintain_connection([7])
+            self.step()
             self.time += 0.01
+
+    def step(self):
+        """Runs the engine until it would sleep. A node that is not hung responds to pings."""
+        ready = [7]
+        for _ in range(100):
+            due = self.engine._maintain_connection(ready)
+            ready = []
+            connection = self.connection
+            if connection and connection.ping.called:
+                connection.ping.reset_mock()
+                if self.network.nodes[connection.address.ip] is not HUNG:
+                    self.engine._receive(connection)
+            if due > self.time:
+                return
+        self.fail("the engine spins")
+
+    def serve(self):
+        self.engine._handle({"event": "opened", "session": "7"})
+        for request in [*self.engine._session.window.unanswered.values(), self.request()]:
+            self.respond(request)
+
+    def dialed(self):
+        return "".join(connection.address.ip for connection in self.network.dialed)
+
+    def still_open(self):
+        return "".join(c.address.ip for c in self.network.dialed if not c.close.called)
+
+    def assert_intervals(self, *expected):
+        times = [connection.started for connection in self.network.dialed]
+        intervals = [later - earlier for earlier, later in zip(times, times[1:])]
+        self.assertEqual(len(intervals), len(expected), intervals)
+        for got, want in zip(intervals, expected):
+            self.assertAlmostEqual(got, want, delta=0.035, msg=intervals)
 
     def break_connection(self):
         self.engine._disconnect(lockd.Unavailable("reset"))
@@ -110,7 +153,7 @@ class DialingTest(unittest.TestCase):
     def assert_at(self, ip):
         self.assertEqual(self.connection and self.connection.address.ip, ip)
         still_open = [other for other in self.network.dialed if not other.close.called]
-        self.assertIn(still_open, [[], [self.connection]], "the round must close the others")
+        self.assertIn(still_open, [[], [self.connection]], "the search must close the others")
 
     def acquire(self, deadline):
         request = Acquire(Spec([Part("a")], Terms()), deadline)
@@ -137,7 +180,13 @@ class DialingTest(unittest.TestCase):
         self.wait(9)
         self.assertFalse(attempt.done)
 
-    def test_best_role_wins(self):
+    def test_missing_quorum_is_reported(self):
+        request = self.create(timeout=3, a=REFUSED, b=Role.LEADERLESS)
+        self.wait(4)
+        self.assertRegex(str(request.error), r"\(a\): refused.*\(b\): the node has no leader")
+        self.assertEqual([n.level for n in self.engine.notices], [logging.WARNING])
+
+    def test_first_search_takes_the_best_role(self):
         nodes = {"a": HUNG, "b": REFUSED, "c": Role.LEADERLESS}
         for best, role in zip("cdef", reversed(Role)):
             nodes[best] = role
@@ -151,28 +200,79 @@ class DialingTest(unittest.TestCase):
         self.assert_at("b")
         self.assertIn(request.line, self.engine._session.window.output)
 
-    def test_silent_leader_is_left_early_only_for_its_successor(self):
-        for role, want in (Role.FOLLOWER, "a"), (Role.LEADER, "b"):
+    def test_node_is_left_early_only_if_it_ignores_a_ping(self):
+        for node, dialed in (Role.LEADER, ""), (HUNG, "b"):
             self.start(a=Role.LEADER, b=Role.FOLLOWER)
-            self.network.nodes = {"a": HUNG, "b": role}
+            self.network.nodes["a"] = node
             self.request()
-            self.wait(TIMEOUT - 0.5)
-            self.assert_at(want)
-            self.assertEqual(len(self.network.dialed), 1)
+            self.wait(SILENCE + 0.1)
+            self.assertEqual(self.dialed(), dialed)
 
-    def test_slow_leader_with_two_addresses_costs_one_move(self):
-        self.start(a=Role.LEADER, b=Role.LEADER)
-        for _ in range(40):
-            request = self.request()
-            self.wait(1.2)
-            self.respond(request)
-        self.assertEqual(len(self.network.dialed), 1)
-        self.wait(20)
+    def test_slow_open_is_not_silence(self):
+        self.create(a=Role.LEADER)
+        self.wait(0.1)
+        self.network.nodes["a"] = HUNG
+        self.wait(TIMEOUT + 2.1)
+        self.assert_intervals(TIMEOUT, 2 + 0.05)
+
+    def test_stalled_client_reads_before_it_blames_the_node(self):
+        self.start(a=Role.LEADER, b=Role.FOLLOWER)
         self.request()
-        self.wait(1.2)
-        self.assertEqual(len(self.network.dialed), 2)
+        self.wait(TIMEOUT - 0.1)
+        self.time += 5
+        self.engine._maintain_connection([])
+        self.assertFalse(self.engine.failover.suspicion(self.connection.address))
 
-    def test_only_descriptor_goes_from_a_hung_node_to_another_but_never_to_a_search(self):
+    def test_slow_handshakes_are_awaited_until_a_node_has_served(self):
+        self.start(a=Role.LEADER, b=Role.FOLLOWER, c=Role.FOLLOWER)
+        self.network.nodes["a"] = Role.FOLLOWER
+        self.network.handshake = 12
+        for order in "bca", "acb":
+            self.break_connection()
+            self.wait(12.1)
+            self.assert_intervals(0.25, 1.5)
+            self.assertEqual(self.still_open(), order)
+            self.serve()
+            self.assert_at(order[0])
+            self.network.dialed.clear()
+
+    def test_unreachable_addresses_cost_little_time(self):
+        self.start(a=Role.LEADER, b=UNREACHABLE, c=UNREACHABLE)
+        self.network.nodes["a"] = UNREACHABLE
+        self.break_connection()
+        self.wait(2.09)
+        self.assert_intervals(0.05, 0.05, 1.95)
+
+    def test_slow_handshake_is_reported_and_outlasts_the_clients_timeout(self):
+        self.network.handshake = 8
+        request = self.create(timeout=3, a=Role.LEADER, b=Role.FOLLOWER)
+        self.wait(4)
+        self.assertRegex(str(request.error), r"\(a\): timed out; .*\(b\): timed out")
+        self.assertEqual([n.level for n in self.engine.notices], [logging.WARNING])
+        self.wait(4.1)
+        self.assert_at("a")
+        self.assertEqual(self.dialed(), "ab")
+
+    def test_slow_suspects_do_not_replace_each_other(self):
+        self.start(a=Role.LEADER, b=Role.FOLLOWER)
+        self.network.nodes = {"a": REFUSED, "b": REFUSED}
+        self.break_connection()
+        self.wait(0.04)
+        self.network.nodes = {"a": Role.LEADER, "b": Role.FOLLOWER}
+        self.network.handshake = 0.5
+        self.wait(5)
+        self.assertEqual(self.dialed(), "baba")
+        self.assert_at("b")
+
+    def test_node_that_closes_each_connection_is_paused(self):
+        self.create(a=Role.LEADER)
+        for _ in range(300):
+            self.wait(0.01)
+            if self.connection:
+                self.break_connection()
+        self.assert_intervals(0.05, 0.1, 0.2, 0.4, 0.8, 1)
+
+    def test_only_descriptor_goes_from_a_hung_node_to_another_but_never_to_a_move(self):
         self.start(a=Role.LEADER, b=Role.FOLLOWER)
         self.network.dialed.append(self.connection)
         self.network.descriptors = 1
@@ -184,8 +284,15 @@ class DialingTest(unittest.TestCase):
         self.engine._handle({"event": "opened", "session": "7"})
         self.respond(request)
         self.engine._session.window.unanswered.clear()
-        self.wait(30)
+        self.wait(60)
         self.assertIs(self.connection, moved)
+
+    def test_hung_handshake_gives_up_the_only_descriptor(self):
+        self.start(a=Role.LEADER, b=HUNG, c=Role.FOLLOWER)
+        self.network.descriptors = 1
+        self.break_connection()
+        self.wait(2.5)
+        self.assert_at("c")
 
     def test_suspects_take_turns(self):
         self.start(a=Role.LEADER, b=Role.FOLLOWER, c=Role.FOLLOWER)
@@ -212,43 +319,21 @@ class DialingTest(unittest.TestCase):
         self.wait(0.6)
         slow.close.assert_called_once()
 
-    def test_timeout_doubles_while_all_time_out_and_resets(self):
+    def test_timeout_doubles_from_the_second_time_and_only_a_prompt_response_resets_it(self):
         self.start(a=Role.LEADER, b=Role.FOLLOWER)
         request = self.request()
-        timeouts = [TIMEOUT]
-        for _ in range(70):
+        for _ in range(15):
             self.wait(1)
-            if self.engine.failover.timeout != timeouts[-1]:
-                timeouts.append(self.engine.failover.timeout)
-        self.assertEqual(timeouts, [TIMEOUT, 2 * TIMEOUT, 4 * TIMEOUT, 8 * TIMEOUT, 16])
+            self.respond(self.request())
+        self.assert_intervals(TIMEOUT, 2 * TIMEOUT, 4, 4)
         self.respond(request)
-        self.respond(self.request())
-        self.assertEqual(self.engine.failover.timeout, TIMEOUT)
-
-    def test_timeout_doubles_at_once_if_no_other_address_works(self):
-        self.start(a=Role.LEADER, b=REFUSED, c=REFUSED)
-        self.network.nodes["a"] = HUNG
-        self.break_connection()
-        self.wait(TIMEOUT + 0.1)
-        self.assertEqual(self.engine.failover.timeout, 2 * TIMEOUT)
-
-    def test_only_a_prompt_response_resets_the_timeout(self):
-        self.start(a=Role.LEADER)
-        request = self.request()
-        self.wait(TIMEOUT + 0.1)
-        self.respond(request)
-        for share, expected in (0.6, 2 * TIMEOUT), (0.4, TIMEOUT):
-            request = self.request()
-            self.wait(share * TIMEOUT)
-            self.respond(request)
-            self.assertEqual(self.engine.failover.timeout, expected)
-
-    def test_grown_timeout_does_not_keep_a_request_at_a_hung_node(self):
-        self.start(a=Role.LEADER, b=Role.FOLLOWER)
-        self.engine.failover.timeout = 16
-        self.request()
-        self.wait(4.1)
-        self.assert_at("b")
+        for seconds, moves in (0.5, 0), (0.4, 1):
+            self.network.dialed.clear()
+            for delay in seconds, TIMEOUT + 0.1:
+                request = self.request()
+                self.wait(delay)
+                self.respond(request)
+            self.assertEqual(len(self.dialed()), moves)
 
     def test_overdue_response_acquits_its_node(self):
         self.start(a=Role.LEADER, b=HUNG)
@@ -260,25 +345,38 @@ class DialingTest(unittest.TestCase):
 
     def test_forked_child_closes_each_socket_once(self):
         self.start(a=Role.LEADER, b=HUNG)
+        self.network.nodes["a"] = HUNG
         self.request()
-        self.wait(TIMEOUT + 0.1)
+        self.wait(SILENCE + 0.4)
         connections = [c for c in [self.connection, *self.network.dialed] if not c.close.called]
         self.engine._link.disown()
         self.assertEqual([each.socket.close.call_count for each in connections], [1, 1, 1])
 
-    def test_pending_dial_does_not_hide_a_node_that_has_returned(self):
+    def test_address_of_a_silent_node_gets_short_dials_that_grow(self):
         self.start(a=Role.LEADER)
-        self.network.nodes["a"] = HUNG
-        self.break_connection()
-        self.wait(0.3)
-        self.network.nodes["a"] = Role.LEADER
-        self.wait(0.3)
+        for _ in range(2):
+            self.network.nodes["a"] = HUNG
+            self.request()
+            self.wait(SILENCE + 2)
+            self.network.nodes["a"] = Role.LEADER
+            self.wait(1)
+            self.assert_intervals(0.5 + 0.05, 0.75 + 0.1, 1.125 + 0.2)
+            self.assert_at("a")
+            self.serve()
+            self.network.dialed.clear()
+
+    def test_only_address_of_a_slow_node_gets_longer_dials(self):
+        self.start(a=Role.LEADER)
+        self.network.handshake = 4
+        self.request()
+        self.wait(TIMEOUT + 9.5)
+        self.assert_intervals(2 + 0.05, 3 + 0.1)
         self.assert_at("a")
 
-    def test_failed_rounds_pause(self):
+    def test_failed_dials_pause(self):
         self.create(a=REFUSED)
-        self.wait(10)
-        self.assertIn(len(self.network.dialed), range(20, 40))
+        self.wait(4)
+        self.assert_intervals(0.05, 0.1, 0.2, 0.4, 0.8, 1, 1)
         self.assertRegex(self.engine.failover.describe(), r"^lockd.test:1 \(a\): refused")
 
     def test_other_cluster_is_a_last_resort_and_logged_once(self):
@@ -334,35 +432,57 @@ class DialingTest(unittest.TestCase):
         self.network.nodes["a"] = Role.FOLLOWER
         self.wait(0.8)
         self.assertIs(self.connection.role, Role.FOLLOWER)
-        self.assertEqual(self.engine.failover.timeout, TIMEOUT)
 
-    def test_searches_without_a_quorum_start_soon_and_back_off(self):
+    def test_search_without_a_quorum_backs_off_and_keeps_its_connection(self):
+        self.start(a=Role.LEADER, b=Role.FOLLOWER, c=Role.FOLLOWER)
+        self.network.nodes = dict.fromkeys("abc", Role.LEADERLESS)
+        for _ in range(2):
+            self.change_role("leaderless")
+            self.request()
+            self.wait(0.2)
+            self.assertEqual(self.dialed(), "")
+            self.wait(12)
+            self.change_role("follower")
+            self.wait(TIMEOUT - 0.1)
+            self.assert_intervals(0.5, 1, 2, 4, 4)
+            self.assertEqual((self.dialed(), self.still_open()), ("bcabca", ""))
+            self.serve()
+            self.network.dialed.clear()
+
+    def test_slow_handshake_lengthens_the_pause(self):
         self.start(a=Role.LEADER)
         self.network.nodes["a"] = Role.LEADERLESS
+        self.network.handshake = 1
         self.change_role("leaderless")
-        self.wait(0.2)
-        self.assertEqual(len(self.network.dialed), 0)
-        self.wait(0.2)
-        self.assertEqual(len(self.network.dialed), 1)
-        self.request()
-        self.wait(60)
-        self.assertLess(len(self.network.dialed), 30)
+        self.wait(4)
+        self.assert_intervals(3)
 
-    def test_fruitless_searches_back_off_and_cost_nothing(self):
+    def test_busy_client_looks_for_the_leader_early_only_once(self):
+        self.start(a=Role.FOLLOWER, b=Role.FOLLOWER)
+        for responses, dialed in (90, ""), (10, "b"), (300, "b"):
+            for _ in range(responses):
+                self.serve()
+            self.wait(1)
+            self.assertEqual(self.dialed(), dialed)
+        self.network.nodes["b"] = Role.LEADER
+        self.wait(60)
+        self.assert_at("b")
+
+    def test_fruitless_moves_are_rare_and_cost_nothing(self):
         self.start(a=Role.FOLLOWER, b=REFUSED)
         working = self.connection
         self.wait(110)
-        self.assertEqual([other.address.ip for other in self.network.dialed], ["b"] * 4)
+        self.assertEqual(self.dialed(), "bbb")
         self.assertIs(self.connection, working)
         self.assertEqual([n.level for n in self.engine.notices], [logging.DEBUG])
 
-    def test_round_needs_no_thread(self):
+    def test_search_needs_no_thread(self):
         self.threads.side_effect = RuntimeError("can't start new thread")
         self.start(a=Role.LEADER, b=Role.FOLLOWER)
         self.network.look_up = self.fail
         self.network.nodes = {"a": Role.FOLLOWER, "b": Role.LEADER, "c": Role.LEADER}
         self.change_role("follower")
-        self.wait(1.1)
+        self.wait(60)
         self.assert_at("b")
         self.assertEqual(len(self.engine.failover.directory.addresses), 2)
 

@@ -361,7 +361,7 @@ class ProtocolTest(unittest.TestCase):
         self.receive(event="ended", status="expired")
         self.assertGreater(self.engine._stop_at, self.time)
         self.assertEqual(self.sent(), [])
-        self.assertLessEqual(self.engine._next_round_at(), self.time)
+        self.assertTrue(self.engine._needs_node())
         self.connect()
         self.receive(event="opened", session="8")
         self.answer("report")

@@ -12,7 +12,7 @@ from .._native import Socket, native_call
 from ..errors import Forbidden
 from .addresses import Address
 from .messages import Message
-from .websocket import CLOSE, PONG, TEXT, Decoder, Encoder
+from .websocket import CLOSE, PING, PONG, TEXT, Decoder, Encoder
 
 if TYPE_CHECKING:
     import ssl
@@ -49,6 +49,8 @@ class Connection:
         self.cluster = ""  # the ID of the node's cluster, if it has one yet
         self.role = Role.FOLLOWER
         self.is_upgraded = False  # from HTTP
+        self.is_suspect = False  # until it responds to a request
+        self.dial_seconds = 0.0
         self.unsent = bytearray()  # what the kernel has not accepted yet
         self.decoder = Decoder()
         self._encoder = Encoder()
@@ -56,6 +58,10 @@ class Connection:
     def send(self, lines: bytes | bytearray) -> None:
         """Writes complete lines, as one message."""
         self.write(self._encoder.frame(TEXT, lines))
+
+    def ping(self) -> None:
+        self.write(self._encoder.frame(PING, b""))
+        self.flush()
 
     def receive(self) -> list[Message]:
         """Returns the responses and events that have arrived, and answers a ping."""

@@ -1,4 +1,4 @@
-"""Reads the client's auth token and certificates for each round, so that they can be rotated."""
+"""Reads the client's auth token and certificates for each search, so that they can be rotated."""
 
 from __future__ import annotations
 

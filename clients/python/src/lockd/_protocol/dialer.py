@@ -9,6 +9,7 @@ import json
 import re
 from collections.abc import Generator, Iterator, Mapping, Sequence
 from contextlib import suppress
+from math import inf
 from typing import NamedTuple, Protocol
 
 from .._config_file import Settings
@@ -67,10 +68,11 @@ class Dialer(Protocol):
 class Dial:
     """One attempt. Of the errors that it raises, only Unavailable is temporary."""
 
-    def __init__(
-        self, dialer: Dialer, address: Address, credentials: Credentials, timeout: float
-    ) -> None:
-        self.deadline = now() + timeout
+    def __init__(self, dialer: Dialer, address: Address, credentials: Credentials) -> None:
+        self._started_at = now()
+        self.waiting_since = self._started_at  # for TCP, and then for the handshake
+        self.late_at = inf  # when its search next reports that it has no response
+        self.is_handshake = False  # its TCP connection is established
         self.is_done = False
         try:
             self.connection = dialer.connect(address, credentials)
@@ -79,7 +81,7 @@ class Dial:
         self._steps = dialer.upgrade(self.connection, credentials)
         self._has_begun = False
 
-    def advance(self, ready: Sequence[int]) -> None:
+    def advance(self, ready: Sequence[int], deadline: float) -> None:
         """Continues if its descriptor is `ready`. After an error, the connection is closed."""
         try:
             if not self._has_begun:
@@ -88,19 +90,24 @@ class Dial:
             elif self.connection.socket.fileno() in ready:
                 self.connection.flush()
                 self._step()
-            if not self.is_done and now() >= self.deadline:
+                if not self.is_handshake:
+                    self.is_handshake = True
+                    self.waiting_since = now()
+                    return  # a handshake has another deadline
+            if not self.is_done and now() >= deadline:
                 raise TimedOut("timed out")
         except Exception as error:  # the peer can be any program
             self.connection.close()
             raise _translate(error) from None
 
-    def finish(self) -> Connection:
+    def finish(self, timeout: float) -> Connection:
         """Blocks until the connection is upgraded."""
-        self.advance([])
+        deadline = self._started_at + timeout
+        self.advance([], deadline)
         while not self.is_done:
             reading = [self.connection.socket.fileno()]
             writing = reading if self.connection.unsent else []
-            self.advance(wait_for_io(reading, writing, max(self.deadline - now(), 0)))
+            self.advance(wait_for_io(reading, writing, max(deadline - now(), 0)), deadline)
         return self.connection
 
     def _step(self) -> None:
@@ -108,6 +115,7 @@ class Dial:
             next(self._steps)
         except StopIteration:
             self.is_done = True
+            self.connection.dial_seconds = now() - self._started_at
 
 
 class _Response(NamedTuple):

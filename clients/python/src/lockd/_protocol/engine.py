@@ -33,6 +33,7 @@ from .relay import Relay
 from .releases import PENDING_MAX, PendingReleases, is_forked_worker
 from .requests import Acquire, Release, Request
 from .running import RunningWork
+from .search import Standing
 from .session import Session
 from .spec import Spec
 
@@ -80,7 +81,7 @@ class Engine:
 
     @property
     def cluster(self) -> str:
-        return self._link.cluster
+        return self._link.search.cluster
 
     @property
     def is_running(self) -> bool:
@@ -133,7 +134,7 @@ class Engine:
         """Lets a postponed `close` continue, after the release. A second call is harmless."""
         self.work.pop(acquire, None)
         if self.closed:
-            self._post(lambda: None)
+            self._wake()
 
     def refuses(self, acquire: Acquire) -> bool:
         """Returns whether the client is closed, and the acquire is not nested in running work."""
@@ -161,6 +162,9 @@ class Engine:
                 self._waker = waker  # only now, because the thread locks it for good
                 self._wakeup[1].send(b"!")
 
+    def _wake(self) -> None:
+        self._post(lambda: None)
+
     def _run(self, wakeup: tuple[Socket, Socket]) -> None:
         # The caller does not take this mutex, because a signal could interrupt it afterward.
         if not self._started.acquire(blocking=False):
@@ -183,7 +187,8 @@ class Engine:
         self._stop()
 
     def _stop(self) -> None:
-        self._link.close()
+        self._link.close_connection()
+        self._link.search.stop()
         self._close_wakeup()
         self.stopped.settle()
         self._drain_inbox()
@@ -245,6 +250,7 @@ class Engine:
         return ready
 
     def _receive(self, connection: Connection) -> None:
+        self._link.received_at = now()
         for message in connection.receive():
             if not self._handle(message):
                 return
@@ -269,8 +275,7 @@ class Engine:
             return False
         if event == "opened":
             self.has_connected = True
-            self._link.cluster = message.get("cluster", self.cluster)
-            self._link.restart_timeout()  # opening has used one commit
+            self._link.record_opened(message.get("cluster", self.cluster))
         elif event == "role":
             self._link.change_role(Role.parse(message["role"]))
         elif request is not None and status != "retry":
@@ -282,41 +287,24 @@ class Engine:
         """Replaces a missing, silent or inferior connection, and returns when to call it again."""
         link = self._link
         window = self._session.window
-        due = link.response_deadline(window) if window.unanswered else inf
-        if due < inf and now() >= due:
-            link.time_out(window)
-            self._record_setback()
-            return 0
-
-        current = link.round
-        if current is None:
-            dial_at = self._next_round_at()
-            if dial_at == inf or now() < dial_at:
-                return min(due, dial_at)
-            current = link.start_round(partial(self._post, lambda: None))
-        advance_at = current.advance(ready)
-        if current.lacks_descriptor and link.connection is not None:
-            link.close()  # the next round gets the overdue connection's descriptor
-            return 0
-        if advance_at is not None:
-            return min(due, advance_at)
-        if link.finish_round(current):
+        due = link.check_silence(window) if window.unanswered else inf
+        search_at = link.search_at
+        if search_at == inf or now() < search_at:
+            return min(due, search_at)
+        if link.improve(ready, self._wake):
             self._session.connected(self.cluster)
-        elif not current.is_optional:
-            self._record_setback()
-        return 0
+            due = 0
+        elif not self.failover.has_new_setback:
+            due = min(due, link.dial_next(self._wake) if self._needs_node() else link.search.due)
+        if self.failover.has_new_setback:
+            self._handle_setback()
+            return 0
+        return due
 
-    def _next_round_at(self) -> float:
-        session = self._session
-        if working := self._link.working:
-            if working.role is Role.LEADER:
-                return self._link.successor_search_at(session.window) if session.id else inf
-            is_open = session.id and session.closing is None
-            can_search = is_open or working.role is Role.LEADERLESS  # which opens nothing
-            return self.failover.search_at[working.role] if can_search else inf
-        if self._must_close() or (session.window.unanswered and not self.is_ending):
-            return self.failover.dial_at
-        return inf
+    def _needs_node(self) -> bool:
+        if self._link.standing is not Standing.FAILED or self._must_close():
+            return True
+        return bool(self._session.window.unanswered) and not self.is_ending
 
     def _must_close(self) -> bool:
         """Returns whether the cluster must be told something before the engine stops."""
@@ -324,17 +312,18 @@ class Engine:
 
     def _disconnect(self, error: Error) -> None:
         self._link.disconnect(error)
-        self._record_setback()
+        self._handle_setback()
 
-    def _record_setback(self) -> None:
+    def _handle_setback(self) -> None:
         failover = self.failover
-        failover.record_setback()
+        failover.has_new_setback = False
         is_overdue = now() - failover.failing_since >= self.options.timeout
         if failover.should_warn():
             text = f"lockd is unavailable; waiting and retrying: {failover.describe()}"
             self.notices.append(Notice(logging.WARNING, text))
         rejection = failover.rejection(has_connected=self.has_connected)
         if rejection and now() >= self._session.lease.deadline():
+            self._link.search.stop()  # the next call reads the credentials again
             self._give_up(rejection)
         elif is_overdue and not self.has_connected:
             self._give_up(Unavailable(failover.describe()), spares_waits=True)
@@ -367,7 +356,7 @@ class Engine:
     def _end_session(self, loss: Error) -> list[Request]:
         unfinished = self._session.end(loss)
         self._session = Session(self.options.session)
-        self._link.close()
+        self._link.close_connection()
         self.failover.start_over()
         return unfinished
 

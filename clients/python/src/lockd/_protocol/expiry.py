@@ -65,7 +65,7 @@ class CertificateWatch:
             # The node would otherwise keep reporting the certificate that opened the connection.
             with suppress(Error):  # the next check retries
                 credentials = read_credentials(self._files, self._latest)
-                Dial(self._dialer, address, credentials, _DIAL_TIMEOUT).finish().close()
+                Dial(self._dialer, address, credentials).finish(_DIAL_TIMEOUT).close()
                 self._presented = own
 
     def _check(self, warn: Callable[[str], None]) -> list[_Validity]:

@@ -8,64 +8,49 @@ from random import SystemRandom
 from .._native import now
 from ..errors import Error, Unavailable, Unsupported
 from .addresses import Address, Directory
-from .connection import Role
-from .dialer import NoDescriptor, NotLockd, Refused, TimedOut
+from .connection import Connection
+from .dialer import Dial, NotLockd, Refused, TimedOut
 
 # All in seconds.
 _TIMEOUT_MIN = 0.25
 _FIRST_TIMEOUT_MAX = 2.0
-_TIMEOUT_MAX = 16.0
-_REQUEST_LIMIT_MIN = 4.0  # opening takes two commits, which slow disks stretch
-_GRACE_MAX = 0.5
-_PAUSE_PER_SETBACK = 0.02
-_PAUSE_MAX = 0.4
+_CONNECT_TIMEOUT = 2.0
+_HUNG_ADDRESS_TIMEOUT = 0.5
+_ONLY_ADDRESS_TIMEOUT = 2.0
+_DIAL_TIMEOUT_MAX = 16.0
+_ADDRESS_PAUSE = 0.05
+_SEARCH_PAUSE = 0.25
+_URGENT_PAUSE_MAX = 1.0
+_PAUSE_MAX = 4.0  # at a leaderless or draining node
 _SUSPICION = 10.0
-_SUCCESSION = 0.9  # by then, a silent leader usually has a successor
-_SLOW_MEMORY = 15.0  # longer than the time between two renewals
 _QUIET_OUTAGE = 1.0  # a failover is shorter, and is not worth a warning
 _RESTART_MAX = 2.5  # a try outlasts a quick restart, and fails within another pause
-# The first and the longest pause between optional rounds, for the roles that have any.
-_SEARCH_PAUSES = {
-    Role.FOLLOWER: (10.0, 60.0),
-    Role.DRAINING: (1.0, 30.0),
-    Role.LEADERLESS: (0.25, 4.0),
-}
+
+_GROWTH_STEPS_MAX = 10  # enough for every pause and timeout to reach its limit
 
 random = SystemRandom()
 """The shared generator belongs to the application, which might seed all its processes alike."""
 
 
 class Failover:
-    """A setback is a round without a connection, or a connection that has failed or timed out."""
+    """A setback is a failed connection, a late response or dial, or a failure at each address."""
 
     def __init__(self, directory: Directory, ttl: float) -> None:
         self.directory = directory
-        self.dial_at = 0.0  # the earliest time for a required round
-        self.search_at = dict.fromkeys(Role, inf) | dict.fromkeys(_SEARCH_PAUSES, 0.0)
-        """The earliest time for an optional round, by the current node's role."""
+        self.first_timeout = min(max(ttl / 6, _TIMEOUT_MIN), _FIRST_TIMEOUT_MAX)
         self.failing_since = inf
+        self.search_paused_until = 0.0
+        self.has_new_setback = False  # until the engine has handled it
+        self._has_setback = False  # since the last response
         self._refused_since = inf  # by every address
         self._warn_at = inf
-        self.setbacks = 0  # since the last response
-        self._first_timeout = min(max(ttl / 6, _TIMEOUT_MIN), _FIRST_TIMEOUT_MAX)
-        self.timeout = self._first_timeout
-        """How long a node has to respond. If all time out, the cluster might just be slow."""
         self._errors: dict[Address, Error] = {}  # since the last response
         self._suspects: dict[Address, float] = {}  # each until a time
-        self._request_limit = max(ttl / 3, _REQUEST_LIMIT_MIN)
-        self._searches = 0  # since the node or its role has changed
-        self._role = Role.FOLLOWER  # of the latest node
-        self._slow_until = 0.0
-
-    @property
-    def grace(self) -> float:
-        """How long a round that has a connection waits for a better one."""
-        return min(self._first_timeout / 2, _GRACE_MAX)
-
-    @property
-    def request_timeout(self) -> float:
-        """It grows less than a dial's, because a hung node would otherwise outlast the lease."""
-        return min(self.timeout, self._request_limit)
+        self._paused: dict[Address, float] = {}  # likewise
+        self._pause_counts: dict[Address, int] = {}
+        self._search_pause_count = 0
+        self._hung: dict[Address, float] = {}  # each with its dial's first timeout
+        self._timeout_counts: dict[Address, int] = {}  # of consecutive handshakes
 
     @property
     def is_down(self) -> bool:
@@ -74,79 +59,82 @@ class Failover:
 
     def start_over(self) -> None:
         """Lets a new session dial immediately, and gives it the whole timeout."""
-        self.dial_at = 0
+        self._paused.clear()
         self.failing_since = inf
-
-    def double_timeout(self) -> None:
-        self.timeout = min(2 * self.timeout, _TIMEOUT_MAX)
 
     def acquit(self, address: Address) -> None:
         self._suspects.pop(address, None)
+        self._hung.pop(address, None)
 
     def suspicion(self, address: Address) -> float:
         """Returns 0 unless the address has failed recently, and more for a later failure."""
         end = self._suspects.get(address, 0)
         return end if now() < end else 0
 
-    def successor_search_at(self, sent: float) -> float:
-        """Returns when a leader's silence about a request is a reason to look for another.
+    def paused_until(self, address: Address) -> float:
+        return self._paused.get(address, 0)
 
-        It is none in a slow cluster, whose leader might have a second address to move to.
-        """
-        return inf if sent < self._slow_until else sent + _SUCCESSION
+    def pause(self, address: Address, current: Connection | None) -> None:
+        longest = _URGENT_PAUSE_MAX if current is None or current.role.can_serve else _PAUSE_MAX
+        count = self._pause_counts.get(address, 0)
+        self._pause_counts[address] = count + 1
+        self._paused[address] = now() + _backoff(_ADDRESS_PAUSE, count, longest)
 
-    def record_slowness(self) -> None:
-        self._slow_until = now() + _SLOW_MEMORY
+    def pause_search(self, handshake: float = 0) -> None:
+        """Leaves the nodes time to elect. The longer a `handshake` took, the busier they are."""
+        pause = _backoff(_SEARCH_PAUSE, self._search_pause_count, _PAUSE_MAX)
+        self._search_pause_count += 1
+        self.search_paused_until = now() + max(pause, 2 * handshake)
 
-    def record_role(self, role: Role) -> None:
-        """Notes a change of role. All of a node's clients learn of it together, so they spread."""
-        self._searches = 0
-        self._role = role
-        if role is Role.LEADERLESS:
-            self._postpone_search(role, 0)  # an election might end first
-        elif role in _SEARCH_PAUSES:
-            soon = now() + random.uniform(0, _SEARCH_PAUSES[role][0] / 10)
-            earliest = 0 if role is Role.DRAINING else self.search_at[role]
-            self.search_at[role] = max(earliest, soon)
+    def reset_pauses(self) -> None:
+        self._paused.clear()
+        self._pause_counts.clear()
+        self.search_paused_until = 0
+        self._search_pause_count = 0
 
-    def record_search(self, role: Role, *, is_fruitless: bool) -> None:
-        """Notes that a round has left the client at a node with the given role."""
-        is_fruitless |= role is self._role is Role.LEADERLESS
-        self._role = role
-        self._searches = min(self._searches + 1, 6) if is_fruitless else 0
-        self._postpone_search(role, max(self._searches - 1, 0))
+    def dial_timeout(self, dial: Dial, *, is_only: bool) -> float:
+        """It is short only where another dial might get past a hung node."""
+        if not dial.is_handshake:
+            return _CONNECT_TIMEOUT
+        address = dial.connection.address
+        first = self._hung.get(address, _ONLY_ADDRESS_TIMEOUT if is_only else _DIAL_TIMEOUT_MAX)
+        return min(first * 1.5 ** self._timeout_counts.get(address, 0), _DIAL_TIMEOUT_MAX)
 
-    def record_response(self, sent: float) -> None:
-        if self.setbacks or self._errors:
-            self.setbacks = 0
+    def record_dial(self, dial: Dial, *, has_timed_out: bool) -> None:
+        address = dial.connection.address
+        if not has_timed_out:
+            self._hung.pop(address, None)
+            self._timeout_counts.pop(address, None)
+        elif dial.is_handshake:
+            count = self._timeout_counts.get(address, 0)
+            self._timeout_counts[address] = min(count + 1, _GROWTH_STEPS_MAX)
+
+    def record_response(self) -> None:
+        if self._has_setback or self._errors:
+            self._has_setback = False
             self._errors = {}
             self._refused_since = inf
-        took = now() - sent
-        if took >= _SUCCESSION:
-            self.record_slowness()
-        if took < self._first_timeout / 2:
-            self.timeout = self._first_timeout
 
-    def record_overdue(self, address: Address) -> None:
-        """Notes that a request has timed out, and waits longer if moving on cannot help."""
-        is_repeat = isinstance(self._errors.get(address), TimedOut)
-        self.record_failure(address, TimedOut("timed out"))
-        if is_repeat or all(other in self._errors for other in self.directory.addresses):
-            self.double_timeout()
+    def record_overdue(self, connection: Connection, *, is_silent: bool) -> None:
+        if is_silent:
+            self._hung[connection.address] = max(_HUNG_ADDRESS_TIMEOUT, 2 * connection.dial_seconds)
+        self.record_failure(connection.address, TimedOut("timed out"))
+        self.record_setback()
 
     def record_failure(self, address: Address, error: Error) -> None:
         self._suspects = {other: end for other, end in self._suspects.items() if now() < end}
-        if not isinstance(error, NoDescriptor):  # otherwise a hung node would be dialed first
-            self._suspects[address] = now() + _SUSPICION
+        self._suspects[address] = now() + _SUSPICION
+        self.record_error(address, error)
+
+    def record_error(self, address: Address, error: Error) -> None:
+        """Keeps an error for callers, without making its address a suspect."""
         self._errors[address] = error
-        if isinstance(error, TimedOut):
-            self._postpone_search(Role.FOLLOWER, 0)  # that node might be the leader
 
     def record_setback(self) -> None:
-        self.dial_at = now() + _jitter(min(_PAUSE_PER_SETBACK * self.setbacks, _PAUSE_MAX))
-        if not self.setbacks:
+        if not self._has_setback:
             self._warn_at = now() + _QUIET_OUTAGE
-        self.setbacks += 1
+        self._has_setback = True
+        self.has_new_setback = True
         kinds = {type(self._errors.get(address)) for address in self.directory.addresses}
         self._refused_since = min(self._refused_since, now()) if kinds == {Refused} else inf
 
@@ -176,11 +164,6 @@ class Failover:
         errors += [f"{name}: {error}" for name, error in self.directory.unresolved.items()]
         return "; ".join(sorted(errors)) or "no node responded in time"
 
-    def _postpone_search(self, role: Role, doublings: int) -> None:
-        if role in _SEARCH_PAUSES:
-            first, longest = _SEARCH_PAUSES[role]
-            self.search_at[role] = now() + _jitter(min(first * 2**doublings, longest))
 
-
-def _jitter(pause: float) -> float:
-    return pause * random.uniform(1, 1.25)
+def _backoff(first: float, count: int, longest: float) -> float:
+    return min(first * 2.0 ** min(count, _GROWTH_STEPS_MAX), longest) * random.uniform(0.8, 1.2)

@@ -1,23 +1,33 @@
-"""Keeps a connection to the best node, and replaces it when it fails or stays silent."""
+"""Keeps a connection to a node that can serve, and replaces it when it fails or stays silent."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from logging import WARNING
 from math import inf
 
 from .._native import now
-from ..errors import Error
+from ..errors import Error, Unavailable
 from .addresses import Directory
 from .connection import Connection, Role
 from .credentials import CredentialCache
 from .dialer import Dialer
 from .expiry import CertificateWatch
-from .failover import Failover
+from .failover import Failover, random
 from .requests import Request
-from .round import Round, RoundContext
+from .search import Search, Standing
 from .window import Window
+
+# All in seconds.
+_SILENCE = 0.45  # before a ping, and after it; by then, a hung leader usually has a successor
+_REQUEST_LIMIT_MIN = 4.0  # opening takes two commits, which slow disks stretch
+_MOVE_DELAYS = (10.0, 60.0)  # at a follower; they spread the handshakes that a new leader gets
+
+_BUSY_RESPONSES = 100  # forwarding this many costs more than a handshake
+# The factor of the timeouts, by the number of overdue connections since the last prompt response.
+# One can be a hung node, but more suggest that the whole cluster is slow.
+_SLOWDOWNS = (1, 1, 2, 4, 8, 16)
 
 
 class Link:
@@ -26,24 +36,39 @@ class Link:
     def __init__(
         self, dialer: Dialer, ttl: float, cluster: str, log: Callable[[int, str], None]
     ) -> None:
-        self.cluster = cluster  # its ID, once known; it outlives sessions
         self.connection: Connection | None = None
-        self.round: Round | None = None
         self.failover = Failover(Directory(dialer.endpoints, dialer.look_up), ttl)
         self._certificate = CertificateWatch(dialer, partial(log, WARNING))
         read = self._certificate.read_credentials if dialer.files else None
         credentials = CredentialCache(read, partial(log, WARNING))
-        self._context = RoundContext(dialer, self.failover, credentials, log)
-        self._connected_at = 0.0
+        self.search = Search(dialer, self.failover, credentials, log)
+        self.search.cluster = cluster
+        self.search_at = 0.0  # from when it looks for a better connection
+        self.received_at = 0.0  # any bytes
+        self._can_hang = dialer.can_hang
+        self._request_limit = max(ttl / 3, _REQUEST_LIMIT_MIN)
+        self._overdue_count = 0
+        self._passed_deadline = 0.0
+        self._timed_from = 0.0  # no request's timeout starts earlier
+        self._is_open = False  # a node reads no ping while it executes `open`
+        self._pinged_at = 0.0
+        self._reported_at = 0.0  # that the node has no leader
         self._overdue = 0  # the id of the request for which the connection is being replaced
+        self._responses_until_move = 0
 
     @property
     def watched(self) -> list[Connection]:
         """The connections whose sockets the engine must wait for."""
         watched = [] if self.connection is None else [self.connection]
-        if self.round is not None:
-            watched += [dial.connection for dial in self.round.dials]
+        if self.search.dials:
+            watched += [dial.connection for dial in self.search.dials.values()]
         return watched
+
+    @property
+    def standing(self) -> Standing:
+        if self.connection is None or self._overdue:
+            return Standing.FAILED
+        return Standing.of(self.connection)
 
     def send(self, output: bytearray) -> None:
         """Moves a window's output to the connection, if there is one."""
@@ -56,111 +81,154 @@ class Link:
         connection.flush()
         self._certificate.poll(connection.address)
 
-    def response_deadline(self, window: Window) -> float:
-        """Returns when the oldest request becomes overdue. The window must have one."""
-        if self.connection is None or self._overdue or not self._context.dialer.can_hang:
+    def check_silence(self, window: Window) -> float:
+        """Pings, or finds the window's oldest request overdue. Returns when to call it again."""
+        connection = self.connection
+        if connection is None or self._overdue or not self._can_hang:
             return inf
-        return self._waiting_since(window) + self.failover.request_timeout
+        slowdown = _SLOWDOWNS[self._overdue_count]
+        waiting_since = max(next(iter(window.unanswered.values())).sent, self._timed_from)
+        quiet_since = max(waiting_since, self.received_at)
+        silence = min(_SILENCE * slowdown, self._request_limit / 2)
+        silence_end = max(quiet_since, self._pinged_at) + silence if self._is_open else inf
+        timeout = min(self.failover.first_timeout * slowdown, self._request_limit)
+        due = min(silence_end, max(waiting_since, self._reported_at) + timeout)
+        if now() < due:
+            return due
+        if due != self._passed_deadline:
+            self._passed_deadline = due  # read the socket first: this process might have stalled
+        elif due == silence_end and self._pinged_at <= quiet_since:
+            connection.ping()
+            self._pinged_at = now()
+        elif due < silence_end and connection.role is Role.LEADERLESS:
+            # An outage, but no reason to move to a node that has no leader either.
+            self._reported_at = now()
+            self.failover.record_error(connection.address, Unavailable("the node has no leader"))
+            self.failover.record_setback()
+        else:  # it stays in use until there is another, because the network might be slow
+            self._overdue = window.mark
+            self._overdue_count = min(self._overdue_count + 1, len(_SLOWDOWNS) - 1)
+            is_silent = due == silence_end or self.received_at <= waiting_since
+            self.failover.record_overdue(connection, is_silent=is_silent and self._is_open)
+            self._unsettle()
+        return 0
 
-    def successor_search_at(self, window: Window) -> float:
-        """Returns when a leader's client looks for another leader."""
-        if not window.unanswered or not self._context.dialer.can_hang:
-            return inf
-        return self.failover.successor_search_at(self._waiting_since(window))
+    def improve(self, ready: Sequence[int], wake: Callable[[], None]) -> bool:
+        """Continues the dials, and returns whether one has replaced the connection.
 
-    def time_out(self, window: Window) -> None:
-        """The connection stays in use until there is another, because the network might be slow."""
-        if self.connection is not None:
-            self.failover.record_overdue(self.connection.address)
-        self._overdue = window.mark
-        self._cancel_round()
+        Helper threads call `wake` once they have addresses or credentials.
+        """
+        if self._overdue and self.search.lacks_descriptor:
+            self.close_connection()
+        better = self.search.advance(self.connection, self.standing, ready, wake)
+        if better is not None:
+            self.connect(better)
+        return better is not None
 
-    def restart_timeout(self) -> None:
-        self._connected_at = now()
+    def dial_next(self, wake: Callable[[], None]) -> float:
+        """Follows `improve`, and returns when to call both again."""
+        search = self.search
+        if self.standing.can_serve and not search.is_optional:
+            return search.due  # the dials continue until the node has responded
+        self.failover.failing_since = min(self.failover.failing_since, now())
+        due = min(search.dial_next(wake), search.due)
+        if due == inf and search.is_optional:  # no address led to a leader
+            self._settle()
+            self._responses_until_move = 0
+        return due
+
+    def record_opened(self, cluster: str) -> None:
+        self.search.cluster = cluster
+        self._is_open = True
+        self._timed_from = now()  # opening has used one commit
 
     def record_response(self, request: Request, window: Window) -> None:
-        """Keeps a connection that was only slow."""
-        self.failover.record_response(request.sent)
-        if self._overdue and (
-            request.id == self._overdue or self._overdue not in window.unanswered
-        ):
-            self._overdue = 0
-            if self.connection is not None:
-                self.failover.acquit(self.connection.address)
-            self._cancel_round()
-            self.restart_timeout()  # later requests are as slow
+        self.failover.record_response()
+        if self._overdue_count and request.id == window.mark:  # or an older one is still slow
+            prompt = min(_SILENCE, self.failover.first_timeout / 2)
+            if now() - request.sent < prompt:
+                self._overdue_count = 0
+        if not self.search.is_optional:
+            if request.id == self._overdue or self._overdue not in window.unanswered:
+                self._acquit()
+        elif self._responses_until_move:
+            self._responses_until_move -= 1
+            if not self._responses_until_move:
+                self.search_at = 0
 
     def change_role(self, role: Role) -> None:
-        if self.connection is not None:
-            self.connection.role = role
-        self.failover.record_role(role)
-        if not role.can_serve and not self._overdue:
-            self._cancel_round()  # it has rejected nodes that are better now
-
-    @property
-    def working(self) -> Connection | None:
-        """The connection, unless it must be replaced."""
-        return None if self._overdue else self.connection
-
-    def start_round(self, wake: Callable[[], None]) -> Round:
-        """Helper threads call `wake` once they have addresses or credentials for it."""
-        self.failover.failing_since = min(self.failover.failing_since, now())
-        if self.working is not None and self.working.role is Role.LEADER:
-            self.failover.record_slowness()
-        self.failover.directory.refresh(wake)
-        self._context.credentials.refresh(wake)
-        self.round = Round(self._context, self.cluster, self.working)
-        return self.round
-
-    def finish_round(self, finished: Round) -> bool:
-        """Returns whether the round has replaced the connection."""
-        best = finished.finish()
-        self.round = None
-        self.cluster = finished.cluster
-        if best is not None:
-            self.connect(best)
-        elif finished.has_timed_out:
-            self.failover.double_timeout()
-        if self.working is not None:
-            self.failover.record_search(self.working.role, is_fruitless=best is None)
-        return best is not None
+        if self.connection is None:
+            return
+        if Role.LEADERLESS in (role, self.connection.role):  # which explains a missing response
+            self._overdue = 0
+            self._timed_from = now()
+        self.connection.role = role
+        if role is Role.LEADERLESS:
+            self.failover.pause_search()
+        if role.can_serve and self.search.is_optional:
+            self._settle()
+        else:
+            self._unsettle()
 
     def connect(self, connection: Connection) -> None:
-        self.close()
-        self.connection = connection
-        self.restart_timeout()
+        self._replace(connection)
+        self._timed_from = now()
 
     def disconnect(self, error: Error) -> None:
-        if self.working is not None:
-            self.failover.record_failure(self.working.address, error)
-        if not self._overdue:  # otherwise the round is already replacing this connection
-            self._cancel_round()
-        self._close_connection()
+        if self.connection is None:  # the search itself has failed, and must not spin
+            self.search.stop()
+            self.failover.pause_search()
+        else:
+            if not self._overdue:
+                self.failover.record_failure(self.connection.address, error)
+            if not self.search.is_optional:
+                self.failover.pause(self.connection.address, None)
+            self.close_connection()
+        self.failover.record_setback()
 
-    def close(self) -> None:
-        self._cancel_round()
-        self._close_connection()
+    def close_connection(self) -> None:
+        """The dials continue."""
+        self._replace(None)
 
     def disown(self) -> None:
         """In a forked child, closes the sockets without a close frame, which is the parent's."""
         if self.connection is not None:
             self.connection.socket.close()
-        for connection in self.round.connections if self.round else ():
+        for connection in self.search.connections:
             connection.socket.close()
         self.connection = None
-        self.round = None
+        self.search.forget()
 
-    def _waiting_since(self, window: Window) -> float:
-        oldest = next(iter(window.unanswered.values()))
-        return max(oldest.sent, self._connected_at)
-
-    def _close_connection(self) -> None:
-        self._overdue = 0
+    def _replace(self, connection: Connection | None) -> None:
         if self.connection is not None:
             self.connection.close()
-            self.connection = None
+        self.connection = connection
+        self._is_open = False
+        self._overdue = 0
+        self._unsettle()
 
-    def _cancel_round(self) -> None:
-        if self.round is not None:
-            self.round.cancel()
-            self.round = None
+    def _acquit(self) -> None:
+        """Keeps a connection that was only slow, or whose node was suspected wrongly."""
+        if self._overdue:
+            self._overdue = 0
+            self._timed_from = now()  # later requests are as slow
+        if self.connection is not None:
+            self.connection.is_suspect = False
+            self.failover.acquit(self.connection.address)
+        if self.standing.can_serve:
+            self._settle()
+
+    def _settle(self) -> None:
+        """Ends the search, because a node serves the client."""
+        self.search.stop()
+        self.search.is_optional = True
+        self.failover.reset_pauses()
+        is_follower = self.standing is Standing.FOLLOWER
+        self.search_at = now() + random.uniform(*_MOVE_DELAYS) if is_follower else inf
+        self._responses_until_move = _BUSY_RESPONSES if is_follower else 0
+
+    def _unsettle(self) -> None:
+        self.search.is_optional = False
+        self.search_at = 0
+        if self.standing is Standing.FAILED:
+            self.failover.search_paused_until = 0

@@ -1,0 +1,295 @@
+"""Dials for a better connection, by the rules of "Dial" in docs/reference/client-protocol.md."""
+
+from __future__ import annotations
+
+import logging
+from collections import Counter
+from collections.abc import Callable, Sequence
+from enum import IntEnum
+from math import inf
+
+from .._native import now
+from ..errors import Error
+from .addresses import Address
+from .connection import Connection, Role
+from .credentials import CredentialCache
+from .dialer import Dial, Dialer, NoDescriptor, TimedOut
+from .failover import Failover, random
+
+# All in seconds.
+_STAGGERS = (0.05, 0.25, 1.5)  # between dials, by the number of handshakes in progress
+_CLUSTER_WAIT = 0.5
+_LOOKUP_PAUSE = 0.5
+_DESCRIPTOR_PAUSE = 0.25
+
+
+class Standing(IntEnum):
+    """How good a connection is. Lower is better."""
+
+    LEADER = 0
+    FOLLOWER = 1
+    SUSPECT = 2  # it claims that it can serve, as a deposed leader would
+    DRAINING = 3
+    LEADERLESS = 4
+    FAILED = 5  # missing or overdue
+
+    @property
+    def can_serve(self) -> bool:
+        return self <= Standing.SUSPECT
+
+    @classmethod
+    def of(cls, connection: Connection) -> Standing:
+        if connection.is_suspect and connection.role.can_serve:
+            return cls.SUSPECT
+        return cls[connection.role.name]
+
+
+class Search:
+    """Has at most one dial per address, and waits for it. It never blocks the engine's thread."""
+
+    def __init__(
+        self,
+        dialer: Dialer,
+        failover: Failover,
+        credentials: CredentialCache,
+        log: Callable[[int, str], None],
+    ) -> None:
+        self.cluster = ""  # its ID, once known; it outlives sessions
+        self.dials: dict[Address, Dial] = {}
+        self.is_optional = False  # a node serves the client, which only prefers the leader
+        self.lacks_descriptor = False
+        self._dialer = dialer
+        self._failover = failover
+        self._credentials = credentials
+        self._log = log
+        self._has_begun = False
+        self._current: Connection | None = None
+        self._standing = Standing.FAILED  # of `_current`
+        self._upgraded: dict[Address, Connection] = {}  # until the cluster can be chosen
+        self._attempts: Counter[Address] = Counter()
+        self._outcomes: set[Address] = set()  # it starts over once every address has had one
+        self._dialed_since_refresh: set[Address] = set()
+        self._refreshed_at = 0.0
+        self._choose_at = inf
+        self._clusters: dict[Address, str] = {}
+        self._logged_clusters: set[str] = set()
+
+    @property
+    def connections(self) -> list[Connection]:
+        return [*(dial.connection for dial in self.dials.values()), *self._upgraded.values()]
+
+    @property
+    def due(self) -> float:
+        """When to call `advance`, unless a socket is ready earlier."""
+        times = [min(self._deadline(dial), dial.late_at) for dial in self.dials.values()]
+        return min([self._choose_at, *times])
+
+    def advance(
+        self,
+        current: Connection | None,
+        standing: Standing,
+        ready: Sequence[int],
+        wake: Callable[[], None],
+    ) -> Connection | None:
+        """Continues the dials, and returns a connection that is better than `current`, if any."""
+        self._current = current
+        self._standing = standing
+        for dial in list(self.dials.values()):
+            self._continue(dial, ready, wake)
+        return self._choose()
+
+    def dial_next(self, wake: Callable[[], None]) -> float:
+        """Starts a dial if one is due, and returns when to call it again. It follows `advance`."""
+        if now() < self._failover.search_paused_until:
+            return self._failover.search_paused_until
+        if not self._has_begun:
+            self._has_begun = True
+            self._refresh(wake)
+        if not self._failover.directory.addresses:
+            return self._await_addresses(wake)
+        times = {address: self._dial_at(address) for address in self._candidates()}
+        due = [address for address, time in times.items() if time <= now()]
+        if not due:
+            return min(times.values(), default=inf)
+        random.shuffle(due)
+        address = min(due, key=lambda a: (self._attempts[a], self._suspicion(a)))
+        if address in self._dialed_since_refresh:
+            self._refresh(wake)
+        ready_at = self._credentials.ready_at(self._refreshed_at + self._failover.first_timeout)
+        if now() < ready_at:
+            return ready_at
+        self._start(address, wake)
+        return 0
+
+    def stop(self) -> None:
+        for connection in self.connections:
+            connection.close()
+        self.forget()
+
+    def forget(self) -> None:
+        """Ends the search without closing its connections."""
+        self._has_begun = False
+        self.lacks_descriptor = False
+        self.dials.clear()
+        self._upgraded.clear()
+        self._attempts.clear()
+        self._outcomes.clear()
+        self._clusters.clear()
+        self._choose_at = inf
+
+    def _refresh(self, wake: Callable[[], None]) -> None:
+        self._refreshed_at = now()
+        self._dialed_since_refresh.clear()
+        self._failover.directory.refresh(wake)
+        self._credentials.refresh(wake)
+
+    def _await_addresses(self, wake: Callable[[], None]) -> float:
+        failover = self._failover
+        pause = failover.first_timeout if failover.directory.is_incomplete else _LOOKUP_PAUSE
+        if now() >= self._refreshed_at + pause:
+            self._record_setback()
+            self._refresh(wake)
+        return self._refreshed_at + pause
+
+    def _candidates(self) -> list[Address]:
+        addresses = self._failover.directory.addresses
+        idle = [a for a in addresses if a not in self.dials and a not in self._upgraded]
+        if self.is_optional:
+            return [a for a in idle if not self._attempts[a] and not self._suspicion(a)]
+        return idle
+
+    def _dial_at(self, address: Address) -> float:
+        paused_until = self._failover.paused_until(address)
+        if not self.cluster:  # once a node has named one, the choice needs all other addresses
+            return 0 if self._clusters and address not in self._outcomes else paused_until
+        if not self.dials:
+            return paused_until
+        handshakes = sum(dial.is_handshake for dial in self.dials.values())
+        latest = max(dial.waiting_since for dial in self.dials.values())
+        return max(paused_until, latest + _STAGGERS[min(handshakes, 2)])
+
+    def _suspicion(self, address: Address) -> float:
+        is_own = self._current is not None and self._current.address == address
+        return inf if is_own else self._failover.suspicion(address)
+
+    def _deadline(self, dial: Dial) -> float:
+        is_only = self.lacks_descriptor or len(self._failover.directory.addresses) == 1
+        return dial.waiting_since + self._failover.dial_timeout(dial, is_only=is_only)
+
+    def _start(self, address: Address, wake: Callable[[], None]) -> None:
+        try:
+            dial = Dial(self._dialer, address, self._credentials.get())
+        except Error as error:
+            if isinstance(error, NoDescriptor) and not self.is_optional:
+                # The address keeps its turn, or a hung node would get the next free descriptor.
+                self.lacks_descriptor = True
+                self._failover.record_error(address, error)
+                self._record_setback()
+                self._failover.search_paused_until = now() + _DESCRIPTOR_PAUSE
+                return
+            self._fail(address, error, wake)
+        else:
+            dial.late_at = now() + self._failover.first_timeout
+            self.dials[address] = dial
+            self._continue(dial, (), wake)
+        self._attempts[address] += 1
+        self._dialed_since_refresh.add(address)
+
+    def _continue(self, dial: Dial, ready: Sequence[int], wake: Callable[[], None]) -> None:
+        address = dial.connection.address
+        try:
+            dial.advance(ready, self._deadline(dial))
+        except Error as error:
+            del self.dials[address]
+            self._failover.record_dial(dial, has_timed_out=isinstance(error, TimedOut))
+            self._fail(address, error, wake)
+            return
+        if dial.is_done:
+            self._admit(dial.connection)
+            del self.dials[address]
+            self._failover.record_dial(dial, has_timed_out=False)
+        elif now() >= dial.late_at:  # the dial continues, but callers must learn of an outage
+            dial.late_at = now() + self._failover.first_timeout
+            if self._standing is Standing.FAILED:
+                self._outcomes.add(address)
+                self._failover.record_error(address, TimedOut("timed out"))
+                self._failover.directory.refresh(wake)
+                self._record_setback()
+
+    def _fail(self, address: Address, error: Error, wake: Callable[[], None]) -> None:
+        if self.is_optional:
+            self._log(logging.DEBUG, f"no better node at {address}: {error}")
+            return
+        self._outcomes.add(address)
+        self._failover.record_failure(address, error)
+        self._failover.pause(address, self._current)
+        self._failover.directory.refresh(wake)
+
+    def _admit(self, connection: Connection) -> None:
+        address = connection.address
+        has_failed = bool(self._failover.suspicion(address))
+        connection.is_suspect = has_failed or self._is_foreign(connection)
+        self._upgraded[address] = connection
+        self._outcomes.add(address)
+        if connection.cluster:
+            self._clusters[address] = connection.cluster
+        if not self.cluster:
+            self._failover.search_paused_until = 0  # the choice needs the other addresses
+            self._choose_at = min(self._choose_at, now() + _CLUSTER_WAIT)
+
+    def _choose(self) -> Connection | None:
+        directory = self._failover.directory
+        # This precedes the list of addresses, because a lookup can finish at any time.
+        is_incomplete = directory.is_incomplete
+        has_all = bool(self._outcomes) and self._outcomes.issuperset(directory.addresses)
+        if not self._upgraded:
+            if has_all:
+                self._outcomes.clear()
+                self._record_setback()
+            return None
+        if not self.cluster and (is_incomplete or not has_all) and now() < self._choose_at:
+            return None
+        self._choose_at = inf
+        self._compare_clusters()
+        best = min(self._upgraded.values(), key=self._rank)
+        if self._is_foreign(best) and self._standing is Standing.FAILED and not has_all:
+            return None  # a last resort: only the node knows whether it was restored from ours
+
+        is_usable = self._standing is Standing.FAILED or not self._is_foreign(best)
+        chosen = best if is_usable and Standing.of(best) < self._standing else None
+        for address, connection in self._upgraded.items():
+            if self._is_foreign(connection):
+                self._failover.pause(address, self._current)
+            if connection is not chosen:
+                connection.close()
+        self._upgraded.clear()
+        self._outcomes.clear()
+        if not best.role.can_serve and not self.is_optional:
+            self._failover.pause_search(best.dial_seconds)
+        return chosen
+
+    def _is_foreign(self, connection: Connection) -> bool:
+        return bool(self.cluster) and connection.cluster != self.cluster
+
+    def _rank(self, connection: Connection) -> tuple[bool, Standing, float, Role]:
+        suspicion = self._suspicion(connection.address)
+        return self._is_foreign(connection), Standing.of(connection), suspicion, connection.role
+
+    def _record_setback(self) -> None:
+        if self._standing is Standing.FAILED and self._choose_at == inf:
+            self._failover.record_setback()
+
+    def _compare_clusters(self) -> None:
+        """A new client takes the lowest address's cluster, as all with these endpoints do."""
+        clusters = self._clusters
+        if clusters and not self.cluster:
+            self.cluster = clusters[min(clusters)]
+        ids = set(clusters.values())
+        if len(ids) > 1 and not ids <= self._logged_clusters:
+            self._logged_clusters.update(ids)
+            listed = ", ".join(f"{address} to {clusters[address]}" for address in sorted(clusters))
+            text = (
+                "the endpoints belong to different clusters, which would grant the same locks: "
+                f"{listed}. Using only {self.cluster}; remove the others"
+            )
+            self._log(logging.ERROR, text)
