@@ -24,6 +24,9 @@ const (
 	// windowSize is how many bytes either side may send on a stream before the other has read them.
 	// With a fixed window, gRPC sends no pings to estimate one.
 	windowSize = 1 << 20
+	// readBufferSize replaces gRPC's 32 KiB, which would be much of an idle connection's memory.
+	// TLS has a buffer of its own, and large messages bypass this one.
+	readBufferSize = 4 << 10
 
 	// handshakeTimeout limits the time from the first byte of a connection to the end of the HTTP/2
 	// handshake.
