@@ -10,7 +10,7 @@ const (
 	// hostName is the only endpoint in the cases that need the feature "hosts". Unless they change
 	// that, it resolves to all proxies in order.
 	hostName = "lockd.test"
-	// slowStep exceeds twice the longest first timeout, so a client must adapt more than once.
+	// slowStep exceeds twice a request's longest first timeout, but is far below a handshake's.
 	slowStep = 4200 * time.Millisecond
 	// failoverTTL leaves time to notice a failure and to use another node.
 	failoverTTL = 3 * time.Second
@@ -26,11 +26,11 @@ func nameCases() []testCase {
 		{name: "name-failover", run: nameFailover, needs: hosts, ttl: failoverTTL,
 			rule: "Dial: a client fails over among the addresses of a name in time to keep its locks"},
 		{name: "name-changes", run: nameChanges, needs: hosts, ttl: failoverTTL,
-			rule: "Dial: each round starts a new lookup, even after a failed one"},
+			rule: "Dial: each search starts a new lookup, and a failed one is repeated"},
 		{name: "lookup-fails", run: func(t *trial) { lastAnswerIsKept(t, resolving(0)) }, needs: hosts, ttl: failoverTTL,
 			rule: "Dial: a failed lookup keeps the last answer"},
 		{name: "lookup-hangs", run: func(t *trial) { lastAnswerIsKept(t, resolving(time.Hour)) }, needs: hosts,
-			ttl: failoverTTL, rule: "Dial: a round dials the last known addresses without waiting for its lookup"},
+			ttl: failoverTTL, rule: "Dial: a search dials the last known addresses without waiting for its lookup"},
 		{name: "lookup-other-endpoint", run: lookupOtherEndpoint, needs: hosts,
 			rule: "Dial: a slow name does not delay the other endpoints"},
 	}
@@ -53,8 +53,7 @@ func withResolver(hosts clientdriver.Request) func(*network) {
 	return func(n *network) { n.resolver = hosts }
 }
 
-// holdThroughFirst returns a client that holds a lock through its first endpoint. It does not read
-// the connection, so it works for gRPC too.
+// holdThroughFirst returns a client that holds a lock through its first endpoint.
 func (t *trial) holdThroughFirst() (*client, *clientdriver.Grant) {
 	c := t.client(states(up, dead, dead))
 	g := c.acquire("a")

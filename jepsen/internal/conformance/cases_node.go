@@ -3,10 +3,7 @@ package conformance
 import (
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
-
-	"github.com/lockd-io/lockd/internal/wait"
 )
 
 // nodeCases check which node a client uses, and when it leaves one.
@@ -14,8 +11,6 @@ func nodeCases() []testCase {
 	return []testCase{
 		{name: "idle-hung-node", run: idleHungNode,
 			rule: "The local lease: a client renews at least every 10 s, so a waiter notices a hung node with any TTL"},
-		{name: "slow-handshake", run: slowHandshake,
-			rule: "Dial: a dial's timeout doubles while every dial times out"},
 		{name: "slow-responses", run: slowResponses,
 			rule: "Reconnect: a request's timeout doubles while every node is slow"},
 		{name: "catches-up", run: catchesUp, ttl: failoverTTL,
@@ -27,19 +22,17 @@ func nodeCases() []testCase {
 		{name: "deposed-leader", run: func(t *trial) { leavesFalseLeader(t, respondWithRetry) }, ttl: failoverTTL,
 			rule: "Dial: a node that only responds with retry is a suspect, even if it calls itself the leader"},
 		{name: "best-role", run: bestRole,
-			rule: "Dial: a round picks the node with the best role, not the first to respond"},
+			rule: "Dial: a new client takes the node with the best role, not the first to respond"},
 		{name: "draining-node", run: drainingNode,
 			rule: "Dial: a client leaves a draining node before the connection fails"},
 		{name: "all-draining", run: allDraining, ttl: failoverTTL,
-			rule: "Dial: an optional round switches only to a strictly better role"},
+			rule: "Dial: a search switches only to a strictly better connection"},
 		{name: "search-fails", run: searchFails, ttl: failoverTTL,
-			rule: "Dial: an optional round never costs the working connection"},
+			rule: "Dial: a search never costs the current connection"},
 		{name: "load-balancer", run: loadBalancer, ttl: 2 * failoverTTL,
 			rule: "Dial: a suspect is dialed again, because one address can lead to several nodes"},
 		{name: "leaderless-node", run: leaderlessNode, ttl: 2 * failoverTTL,
 			rule: "Dial: a client on a leaderless node keeps dialing, even its own address"},
-		{name: "hedged-dial", run: hedgedDial,
-			rule: "Dial: while no node has upgraded, a round dials an address again without waiting for a timeout"},
 		{name: "proxy-errors", run: func(t *trial) { waitOutlasts(t, badGateway, badGateway, badGateway) },
 			rule: "Connect: a proxy's 502, 503 and 504 are temporary, whatever their bodies"},
 		{name: "proxy-no-route", run: func(t *trial) { waitOutlasts(t, noRoute, noRoute, noRoute) },
@@ -74,16 +67,14 @@ func idleHungNode(t *trial) {
 	c.granted(call)
 }
 
-func slowHandshake(t *trial) {
-	slow := disguise{delay: slowStep}
-	t.client(disguised(slow, slow, slow)).acquire("a")
-}
-
 // slowResponses delays grants by more than the first timeout, on every connection.
 func slowResponses(t *trial) {
 	c := t.client()
 	c.net.intercept(func(m *message) bool {
-		return !m.isGrant() || wait.For(m.conn.Context(), nil, slowStep*2/3)
+		if m.isGrant() {
+			time.AfterFunc(slowStep*2/3, m.forward) // pongs overtake it
+		}
+		return !m.isGrant()
 	})
 	c.acquire("a")
 }
@@ -153,7 +144,7 @@ func bestRole(t *trial) {
 	c := t.client(disguised(
 		disguise{role: "draining"}, disguise{role: "follower"}, disguise{role: "leader", delay: 50 * time.Millisecond}))
 	c.acquire("a")
-	t.poll("the client to use the leader", func() bool { return c.awaitInUse() == 2 })
+	t.expect(c.awaitInUse() == 2, "the client did not start at the leader")
 }
 
 func drainingNode(t *trial) {
@@ -173,16 +164,11 @@ func drainingNode(t *trial) {
 // staysDespite checks that a change causes no reconnect.
 func (c *client) staysDespite(change func(inUse int), although string) {
 	g := c.acquire("a")
-	var reopened atomic.Bool
-	c.net.intercept(func(m *message) bool {
-		if m.Op == "open" {
-			reopened.Store(true)
-		}
-		return true
-	})
-	change(c.awaitInUse())
+	inUse := c.net.serving()
+	c.t.assume(inUse != nil, "the client reconnected before the case began")
+	change(inUse.endpoint)
 	c.keeps(g, "its connection worked")
-	c.t.expect(!reopened.Load(), "the client replaced a working connection, although %s", although)
+	c.t.expect(c.net.serving() == inUse, "the client replaced a working connection, although %s", although)
 }
 
 func allDraining(t *trial) {
@@ -200,11 +186,6 @@ func searchFails(t *trial) {
 
 func oneAddress(n *network) { n.addresses = n.addresses[:1] }
 
-// hedgedDial never serves a client that makes one dial at a time.
-func hedgedDial(t *trial) {
-	t.client(oneAddress, states(firstHangs)).acquire("a")
-}
-
 // loadBalancer has one address. The node behind it hangs, and also gets the next connection.
 func loadBalancer(t *trial) {
 	c := t.client(oneAddress)
@@ -217,7 +198,6 @@ func loadBalancer(t *trial) {
 // leaderlessNode has one address, which leads to a partitioned node so often that the lease cannot
 // outlast a request's timeout on each connection.
 func leaderlessNode(t *trial) {
-	t.needMessages()
 	c := t.client(oneAddress)
 	g := c.acquire("a")
 	turns := 2 + int(t.ttl/(2*failoverTTL)) // a later attempt has a longer TTL

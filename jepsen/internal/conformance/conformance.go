@@ -106,9 +106,9 @@ func Cases(only *regexp.Regexp) (names []string) {
 }
 
 func selectCases(only *regexp.Regexp) []testCase {
-	all := slices.Concat(outageCases(), workCases(), nodeCases(), nameCases(), leaseCases(), clockCases(),
-		reconnectCases(), identityCases(), holdCases(), jobCases(), messageCases(), lockCases(), lifecycleCases(),
-		backgroundCases(), loadCases())
+	all := slices.Concat(outageCases(), dialCases(), workCases(), nodeCases(), nameCases(), leaseCases(),
+		clockCases(), reconnectCases(), identityCases(), holdCases(), jobCases(), messageCases(), lockCases(),
+		lifecycleCases(), backgroundCases(), loadCases())
 	return slices.DeleteFunc(all, func(c testCase) bool { return only != nil && !only.MatchString(c.name) })
 }
 

@@ -64,10 +64,13 @@ func run(t *testing.T, s Suite, bug, only string) []Result {
 	if slices.Contains([]string{ // only a timeout shows
 		"sends a watch once", "revokes nothing", "declares nothing", "dials one address", "waits for lookups",
 		"ignores roles", "ignores behind", "forgets a refused acquire",
-		"trusts the handshake's cluster", "does not hedge", "keeps lost grants", "waits for every release",
+		"trusts the handshake's cluster", "keeps spares", "keeps lost grants", "waits for every release",
 		"forgets to close", "skips unknown events", "skips unknown losses",
 	}, bug) {
 		s.patience = 3 * time.Second
+	}
+	if bug == "never ends a dial" {
+		s.patience = 8 * time.Second // enough for a correct client
 	}
 	s.Prefix, s.Only = s.Prefix+bug+"/", regexp.MustCompile(only)
 	results, err := s.Run(t.Context())
@@ -188,14 +191,23 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"dials one address", "^name-hung-address$", "timed out"},
 		{"waits for lookups", "^lookup-other-endpoint$", "timed out"},
 		{"forgets addresses", "^lookup-fails$", "an earlier lookup"},
-		{"ignores roles", "^(best-role|draining-node)$", "timed out"},
+		{"ignores roles", "^draining-node$", "timed out"},
+		{"ignores roles", "^best-role$", "did not start at the leader"},
 		{"suspects no node", "^mute-leader$", "two followers work"},
 		{"leaves at a timeout", "^catches-up$", "before it had another"},
 		{"switches to any node", "^all-draining$", "replaced a working connection"},
 		{"leaves for a search", "^search-fails$", "replaced a working connection"},
 		{"believes one refusal", "^one-refusal$", "unsupported"},
 		{"believes a proxy", "^proxy-no-route$", "unsupported"},
-		{"does not hedge", "^hedged-dial$", "timed out"},
+		{"hedges its dials", "^(dead-address|slow-handshake)$", "two handshakes"},
+		{"never ends a dial", "^dead-address$", "its only address"},
+		{"replaces slow handshakes", "^slow-(handshake|failover)$", "only slow"},
+		{"ends its dials at any node", "^slow-and-leaderless$", "only slow"},
+		{"hurries to the leader", "^first-node$", "passed over a follower"},
+		{"hurries to the leader", "^busy-follower$", "an idle client dialed"},
+		{"keeps spares", "^first-node$", "spare connections"},
+		{"stays on a follower", "^busy-follower$", "still uses a follower"},
+		{"ignores pongs", "^slow-node$", "only slow"},
 		{"takes the fastest cluster", "^first-cluster$", "responded first"},
 		{"trusts the handshake's cluster", "^restored-cluster$", "timed out"},
 		{"names the address as Host", "^name-failover$", "the Host"},

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
@@ -29,9 +29,11 @@ const (
 // A conn is a client's connection to a proxy, and the proxy's connection to a node.
 type conn struct {
 	*tcpproxy.Conn
-	net      *network
-	endpoint int
+	net        *network
+	endpoint   int
+	leaderless bool // it was accepted in that state
 
+	held    atomic.Bool // the proxy holds back its handshake, and the client still waits
 	silent  atomic.Bool // nothing is forwarded, not even a close
 	lingers atomic.Bool // the node's side outlives the client's
 	writing sync.Mutex  // keeps a frame that is sent to the client in pieces together
@@ -39,19 +41,17 @@ type conn struct {
 	// Guarded by net.mu.
 	secret string // from its open
 	opened bool
-	role   string // the last that the proxy has claimed, if any
+	role   string         // the last that the proxy has claimed, if any
+	hello  *lockdv1.Hello // the node's latest, if the client speaks gRPC
 }
 
 func (c *conn) serve(s state) {
 	if s == hung {
-		c.net.hungDials.Add(1)
-		_, _ = io.Copy(io.Discard, c.FromClient)
-		c.net.hungDials.Add(-1)
-		<-c.Context().Done()
+		c.hang()
 		return
 	}
 	head, err := readHead(c.FromClient)
-	if err != nil || !wait.For(c.Context(), nil, c.net.disguiseOf(c.endpoint).delay) {
+	if err != nil || !c.delayHandshake(c.net.disguiseOf(c.endpoint).delay) {
 		return
 	}
 	if s != up && s != leaderless {
@@ -64,14 +64,9 @@ func (c *conn) serve(s state) {
 		c.net.t.note(c.net.name, "%v", err)
 		return
 	}
-	if strings.HasPrefix(head, "PRI * HTTP/2") { // gRPC, for which only states and delays apply
+	if strings.HasPrefix(head, "PRI * HTTP/2") { // gRPC, which bypasses the filter
 		_, _ = io.WriteString(c.Server, head) // the read reports a failure
-		c.Relay(func(chunk tcpproxy.Chunk) bool {
-			if !chunk.FromClient {
-				hideAddresses(chunk.Data, nodes)
-			}
-			return !c.silent.Load()
-		})
+		c.relayGRPC()
 		return
 	}
 	if host := headerOf(head, "Host"); !c.net.hasEndpoint(host) {
@@ -87,11 +82,7 @@ func (c *conn) serve(s state) {
 		c.Relay(func(chunk tcpproxy.Chunk) bool { return !chunk.FromClient })
 		return
 	}
-	head = c.disguise(head)
-	if s == leaderless {
-		head = withHeader(head, roleHeader, "leaderless")
-	}
-	_, _ = io.WriteString(c.Client, head)
+	_, _ = io.WriteString(c.Client, c.disguise(head))
 	requests, responses := stream{conn: c, fromClient: true}, stream{conn: c}
 	c.Relay(func(chunk tcpproxy.Chunk) bool {
 		switch {
@@ -104,16 +95,6 @@ func (c *conn) serve(s state) {
 		}
 		return false // each line is forwarded separately
 	})
-}
-
-// hideAddresses changes the ports of the nodes' addresses to 1, without changing any length. A gRPC
-// client learns these addresses, and would use them to get around the proxies.
-func hideAddresses(data []byte, nodes []string) {
-	for _, node := range nodes {
-		port := strings.LastIndex(node, ":") + 1
-		unused := fmt.Appendf(nil, "%s%0*d", node[:port], len(node)-port, 1)
-		copy(data, bytes.ReplaceAll(data, []byte(node), unused))
-	}
 }
 
 func (c *conn) forwardsEnd(fromClient bool) bool {
@@ -223,9 +204,12 @@ func (c *conn) filterLines(text []byte, fromClient bool) {
 		if m.Event == "role" && c.net.disguiseOf(c.endpoint).role != "" {
 			continue
 		}
-		if c.silent.Load() || f != nil && !f(m) {
+		switch {
+		case c.silent.Load() || c.leaderless || f != nil && !f(m):
 			m.note("(withheld) ")
-		} else {
+		case m.isResponse():
+			c.afterLag(m.forward)
+		default:
 			m.forward()
 		}
 		if m.Op == "open" {

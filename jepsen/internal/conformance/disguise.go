@@ -3,6 +3,8 @@ package conformance
 import (
 	"slices"
 	"time"
+
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 )
 
 // A disguise makes an endpoint look like another node. The zero value changes nothing.
@@ -10,6 +12,7 @@ type disguise struct {
 	role    string
 	cluster string
 	delay   time.Duration // of each handshake
+	lag     time.Duration // of each response, but not of a pong
 }
 
 // disguised gives each endpoint a disguise.
@@ -51,22 +54,44 @@ func (n *network) disguiseOf(endpoint int) disguise {
 func (c *conn) disguise(head string) string {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
-	d := c.net.disguises[c.endpoint]
-	c.role = d.role
-	return withHeader(withHeader(head, roleHeader, d.role), clusterHeader, d.cluster)
+	c.role = c.claimedRole()
+	return withHeader(withHeader(head, roleHeader, c.role), clusterHeader, c.net.disguises[c.endpoint].cluster)
 }
 
-// announceRole sends the event role if the disguise has changed. Like a node, it waits for the
-// client's first line.
+// claimedRole returns the role to claim instead of the node's, or "". The caller holds net.mu.
+func (c *conn) claimedRole() string {
+	if c.leaderless {
+		return "leaderless"
+	}
+	return c.net.disguises[c.endpoint].role
+}
+
+// announceRole notifies the client if the disguise has changed. It waits for the client's first line
+// or the node's first Hello, which show that the handshake is over.
 func (c *conn) announceRole() {
 	c.net.mu.Lock()
-	role := c.net.disguises[c.endpoint].role
-	due := c.secret != "" && role != c.role && !c.silent.Load() && c.Context().Err() == nil
+	role := c.claimedRole()
+	due := (c.secret != "" || c.hello != nil) && role != c.role && !c.silent.Load() && c.Context().Err() == nil
+	var hello []byte
 	if due {
 		c.role = role
+		if c.hello != nil {
+			hello = c.withHello(new(lockdv1.ServerFrame))
+		}
 	}
 	c.net.mu.Unlock()
-	if due {
+	if hello != nil {
+		c.sendGRPC(hello)
+	} else if due {
 		c.reply(`{"event":"role","role":%q}`, role)
+	}
+}
+
+// afterLag sends a response once the endpoint's lag has passed, without delaying what follows it.
+func (c *conn) afterLag(send func()) {
+	if lag := c.net.disguiseOf(c.endpoint).lag; lag > 0 {
+		time.AfterFunc(lag, send)
+	} else {
+		send()
 	}
 }

@@ -24,12 +24,11 @@ const (
 	up         state = "up"
 	dead       state = "dead"        // closes every connection
 	hung       state = "hung"        // accepts connections, and never forwards or sends anything
-	leaderless state = "leaderless"  // upgrades with that role, and then forwards nothing
+	leaderless state = "leaderless"  // upgrades with that role, and then responds only to pings
 	notFound   state = "not found"   // responds with 404
 	forbidden  state = "forbidden"   // responds with 403
 	badGateway state = "bad gateway" // responds with a page: 502, 503, or a 504 that never ends
 	noRoute    state = "no route"    // responds with a page: 404
-	firstHangs state = "first hangs" // up while the client waits for a hung connection, and otherwise hung
 )
 
 // A filter reports whether to forward a message. It can also change it, delay it by blocking, or
@@ -44,8 +43,7 @@ type network struct {
 	resolver  clientdriver.Request // the client's first hosts and lookup_ms
 	ttl       time.Duration        // of the client's session
 	proxies   []*tcpproxy.Proxy
-	ponged    atomic.Bool  // the client has answered pingPayload
-	hungDials atomic.Int64 // hung since they were accepted, and not closed by the client
+	ponged    atomic.Bool // the client has answered pingPayload
 
 	mu        sync.Mutex // guards the fields below; never held across a filter or a write
 	states    [endpointCount]state
@@ -144,15 +142,11 @@ func (n *network) admit(c *conn) state {
 	if len(n.turns) > 0 {
 		s, n.turns = n.turns[0], n.turns[1:]
 	}
-	if s == firstHangs {
-		s = hung
-		if n.hungDials.Load() > 0 {
-			s = up
-		}
-	}
+	n.checkOverlap(endpoint)
 	n.t.note(n.name, "connects to endpoint %d, which is %s", endpoint+1, s)
 	if s != dead {
-		c.silent.Store(s == hung || s == leaderless)
+		c.silent.Store(s == hung)
+		c.leaderless = s == leaderless
 		n.conns = append(n.conns, c)
 	}
 	return s
@@ -231,7 +225,7 @@ func (n *network) set(endpoint int, s state) {
 		case c.endpoint != endpoint:
 		case s == hung:
 			c.silent.Store(true)
-		case s != up || c.silent.Load():
+		case s != up || c.silent.Load() || c.leaderless:
 			c.Close()
 		}
 	}
@@ -258,11 +252,10 @@ func (n *network) isPartitioned() bool {
 
 // serving returns the newest working connection that serves the session, or nil.
 func (n *network) serving() *conn {
-	n.t.needMessages()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, c := range slices.Backward(n.conns) {
-		if c.opened && c.Context().Err() == nil && !c.silent.Load() {
+		if c.opened && c.Context().Err() == nil && !c.silent.Load() && !c.leaderless {
 			return c
 		}
 	}

@@ -18,6 +18,9 @@ import (
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
+// pingAfter is how long the subject waits before a ping, and then for its pong.
+const pingAfter = 450 * time.Millisecond
+
 // A link is the subject's connection, and what it knows for the next one.
 type link struct {
 	conn     *socket
@@ -26,23 +29,33 @@ type link struct {
 
 	known     map[string][]string // each endpoint's addresses
 	resolving map[string]bool
-	suspects  map[string]time.Time // when an address last failed
+	targets   map[string]*target // by address
+	last      *target            // of the latest connection
 
-	dialing  bool
-	dialed   time.Time // when the last round ended
-	searched time.Time // likewise, unless the role has changed since
-	timeouts int       // connections and rounds that timed out since the last response
-	accepted time.Time // when an address last did not refuse a connection
+	dials       []*socket // in progress, oldest first
+	first101s   []*socket // the results so far, while it knows no cluster
+	spare       *socket
+	searchPause backoff
+	overdues    int       // since the last fast response
+	accepted    time.Time // when an address last did not refuse a connection
 }
 
-// A socket is the result of dialing one address.
+// A socket is a dial, and then its connection.
 type socket struct {
-	endpoint, address string
-	ws                *websocket.Conn // nil if the dial has failed
-	tcp               net.Conn
-	role, cluster     string
-	refused, timedOut bool
-	opening           time.Time // when it sent open; zero after opened
+	*target
+	began         time.Time
+	cancel        func() // ends the dial
+	forMove       bool
+	ws            *websocket.Conn // nil if the dial has failed
+	tcp           net.Conn
+	role, cluster string
+
+	opening          time.Time // when it sent open; zero after opened
+	received, pinged time.Time
+	leaderless       time.Time // when it last had that role
+	sought           time.Time // when the subject began to look for the leader
+	responses        int
+	overdue          bool
 }
 
 func (c *socket) close() {
@@ -51,39 +64,53 @@ func (c *socket) close() {
 	}
 }
 
-func (s *subject) timeout() time.Duration {
-	return min(max(s.ttl/6, 250*time.Millisecond), 2*time.Second) << min(s.timeouts, 3)
+// waitingSince returns when the oldest request without a response was sent, or else now.
+func (s *subject) waitingSince() time.Time {
+	oldest := cmp.Or(s.conn.opening, time.Now())
+	for _, p := range s.pending {
+		if !p.since.IsZero() && p.since.Before(oldest) {
+			oldest = p.since
+		}
+	}
+	return oldest
 }
 
-func (s *subject) isOverdue() bool {
-	late := func(since time.Time) bool { return !since.IsZero() && time.Since(since) > s.timeout() }
-	return late(s.conn.opening) || slices.ContainsFunc(slices.Collect(maps.Values(s.pending)),
-		func(p *pending) bool { return late(p.since) })
-}
-
-// maintain starts a round if one is due.
-func (s *subject) maintain() {
-	switch {
-	case s.dialing || time.Since(s.dialed) < 50*time.Millisecond:
-	case s.conn == nil:
-		s.startRound()
-	case s.isOverdue():
-		s.suspects[s.conn.address] = time.Now()
+// checkConn pings a quiet connection, and decides whether it is overdue.
+func (s *subject) checkConn() {
+	c := s.conn
+	if c == nil {
+		return
+	}
+	if c.role == "leaderless" {
+		c.leaderless = time.Now()
+	}
+	since, doublings := s.waitingSince(), min(max(s.overdues-1, 0), 4)
+	if c.opening.IsZero() && c.pinged.IsZero() && min(time.Since(since), time.Since(c.received)) > pingAfter<<doublings {
+		c.pinged = time.Now()
+		go func() {
+			if c.ws.Ping(context.Background()) == nil && s.bug != "ignores pongs" {
+				s.locked(c.noteArrival)
+			}
+		}()
+	}
+	if c.overdue {
+		c.overdue = since.Before(c.failed) // until the overdue requests have their responses
+		return
+	}
+	timeout := min(min(max(s.ttl/6, time.Second/4), 2*time.Second)<<doublings, max(s.ttl/3, 4*time.Second))
+	unanswered := !c.pinged.IsZero() && time.Since(c.pinged) > pingAfter<<doublings
+	if unanswered || min(time.Since(since), time.Since(c.leaderless)) > timeout {
+		c.overdue, c.failed, c.silent = true, time.Now(), unanswered || c.received.Before(since)
+		s.overdues++
 		if s.bug == "leaves at a timeout" {
 			s.disconnect()
 		}
-		s.startRound()
-	case s.conn.role == "draining" && time.Since(s.searched) > time.Second,
-		s.conn.role == "leaderless" && time.Since(s.searched) > time.Second/4,
-		s.conn.role != "leader" && time.Since(s.searched) > 10*time.Second:
-		if s.bug == "leaves for a search" {
-			s.disconnect()
-		}
-		s.startRound()
 	}
 }
 
-// resolve starts a lookup, unless one is in flight. A later round uses its answer.
+func (c *socket) noteArrival() { c.received, c.pinged = time.Now(), time.Time{} }
+
+// resolve starts a lookup, unless one is in flight. A later dial uses its answer.
 func (s *subject) resolve(endpoint string) {
 	host, port, _ := net.SplitHostPort(endpoint)
 	hosts, isName := s.resolver.Hosts[host]
@@ -110,77 +137,11 @@ func (s *subject) resolve(endpoint string) {
 	})
 }
 
-func (s *subject) startRound() {
-	var all []*socket
-	for _, endpoint := range s.endpoints {
-		s.resolve(endpoint)
-		for i, address := range s.known[endpoint] {
-			if i == 0 || s.bug != "dials one address" {
-				all = append(all, &socket{endpoint: endpoint, address: address})
-			}
-		}
-	}
-	if len(all) == 0 || len(s.resolving) > 0 && s.bug == "waits for lookups" {
-		return
-	}
-	s.dialing = true
-	timeout := s.timeout()
-	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), timeout)
-		defer cancel()
-		results := make(chan *socket)
-		for _, c := range all {
-			go func() {
-				results <- c.hedge(ctx, s.bug)
-			}()
-		}
-		var finished []*socket
-		for range all {
-			c := <-results
-			finished = append(finished, c)
-			if c.ws != nil {
-				time.AfterFunc(min(timeout/2, 500*time.Millisecond), cancel)
-			}
-		}
-		s.locked(func() { s.finishRound(finished) })
-	}()
-}
-
-// hedge dials every half second, and returns the first result.
-func (c *socket) hedge(ctx context.Context, bug string) *socket {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	first := make(chan *socket, 1)
-	for again := time.Tick(500 * time.Millisecond); ; {
-		go func(c socket) {
-			c.dial(ctx, bug)
-			if ctx.Err() == context.Canceled {
-				c.close()
-				c.ws = nil
-			}
-			select {
-			case first <- &c:
-			default:
-				c.close()
-			}
-		}(*c)
-		if bug == "does not hedge" {
-			return <-first
-		}
-		select {
-		case result := <-first:
-			return result
-		case <-again:
-		}
-	}
-}
-
-func (c *socket) dial(ctx context.Context, bug string) {
-	deadline, _ := ctx.Deadline()
-	defer func() { c.timedOut = c.ws == nil && !time.Now().Before(deadline) }()
+// dial reports whether a node has refused the subject for good.
+func (c *socket) dial(ctx context.Context, bug string) (refused bool) {
 	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", c.address)
 	if err != nil {
-		return
+		return false
 	}
 	c.tcp = tcp
 	host := c.endpoint
@@ -191,94 +152,24 @@ func (c *socket) dial(ctx context.Context, bug string) {
 	ws, response, err := websocket.Dial(ctx, "ws://"+host+"/v1/stream", //nolint:bodyclose // Dial does
 		&websocket.DialOptions{HTTPClient: &http.Client{Transport: transport}})
 	if err != nil {
-		c.refused = response != nil &&
-			(response.Header.Get("Content-Type") == "application/json" || bug == "believes a proxy")
 		_ = tcp.Close()
-		return
+		return response != nil && (response.Header.Get("Content-Type") == "application/json" || bug == "believes a proxy")
 	}
 	ws.SetReadLimit(messageSizeMax)
 	c.ws = ws
 	c.role, c.cluster = response.Header.Get(roleHeader), response.Header.Get(clusterHeader)
+	return false
 }
 
-func (s *subject) roleRank(c *socket) int {
-	if s.bug == "ignores roles" {
-		return 0
+// failAcquires ends the acquires that must not wait for a connection any longer.
+func (s *subject) failAcquires(all []*target) {
+	final := !slices.ContainsFunc(all, func(a *target) bool { return !a.refused })
+	if s.bug == "believes one refusal" {
+		final = slices.ContainsFunc(all, func(a *target) bool { return a.refused })
 	}
-	return slices.Index([]string{"leader", "follower", "leaderless", "draining"}, c.role)
-}
-
-// rank is lowest for the best node. Another cluster is the last resort, because it might have been
-// restored from the subject's.
-func (s *subject) rank(c *socket) int {
-	rank := s.roleRank(c)
-	if time.Since(s.suspects[c.address]) < 10*time.Second && s.bug != "suspects no node" {
-		rank += 10
+	if s.conn != nil || s.accepted.IsZero() || len(s.dials) > 0 && time.Since(s.dials[0].began) > time.Second {
+		s.accepted = time.Now()
 	}
-	if c.cluster != s.cluster {
-		rank += 100
-	}
-	return rank
-}
-
-// finishRound gets the dials in the order in which they finished.
-func (s *subject) finishRound(all []*socket) {
-	s.dialing, s.dialed, s.searched = false, time.Now(), time.Now()
-	var upgraded []*socket
-	refusals := 0
-	for _, c := range all {
-		if c.tcp != nil || c.timedOut { // a hedge that starts at the deadline has no connection
-			s.accepted = time.Now()
-		}
-		switch {
-		case c.ws != nil && (c.cluster == s.cluster || s.cluster == "" || s.bug != "trusts the handshake's cluster"):
-			upgraded = append(upgraded, c)
-		case c.refused:
-			refusals++
-		default:
-			c.close()
-			s.suspects[c.address] = time.Now()
-		}
-	}
-	needed := s.secret != "" && (s.conn == nil || s.isOverdue())
-	if len(upgraded) == 0 {
-		if needed && slices.ContainsFunc(all, func(c *socket) bool { return c.timedOut }) {
-			s.timeouts++
-		}
-		if needed {
-			s.failRound(refusals == len(all) || refusals > 0 && s.bug == "believes one refusal")
-		}
-		return
-	}
-	best := s.pick(upgraded)
-	isBetter := s.conn != nil && best.cluster == s.cluster &&
-		(s.roleRank(best) < s.roleRank(s.conn) && s.rank(best) < s.rank(s.conn) || s.bug == "switches to any node")
-	if needed && s.conn != nil {
-		s.timeouts++
-	}
-	if needed || isBetter {
-		s.use(best)
-	}
-	for _, c := range upgraded {
-		if c != s.conn {
-			c.close()
-		}
-	}
-}
-
-func (s *subject) pick(upgraded []*socket) *socket {
-	if s.cluster == "" && s.bug == "takes the fastest cluster" {
-		s.cluster = upgraded[0].cluster
-	}
-	if s.cluster == "" {
-		s.cluster = slices.MinFunc(upgraded, func(a, b *socket) int {
-			return cmp.Or(strings.Compare(a.endpoint, b.endpoint), strings.Compare(a.address, b.address))
-		}).cluster
-	}
-	return slices.MinFunc(upgraded, func(a, b *socket) int { return s.rank(a) - s.rank(b) })
-}
-
-func (s *subject) failRound(final bool) {
 	for _, h := range s.holds {
 		switch {
 		case final:
@@ -305,7 +196,7 @@ func (s *subject) givesUp(h *hold) bool {
 // use replaces the connection.
 func (s *subject) use(c *socket) {
 	s.closeConn()
-	s.conn, c.opening = c, time.Now()
+	s.conn, s.last, c.opening = c, c.target, time.Now()
 	open := fields{"op": "open", "secret": s.secret, "ttl_ms": s.ttl.Milliseconds()}
 	if s.bug != "forgets its cluster" {
 		open["cluster"] = s.cluster
@@ -357,7 +248,7 @@ func (s *subject) read(c *socket) {
 // disconnect closes a connection that has failed.
 func (s *subject) disconnect() {
 	if s.conn != nil {
-		s.suspects[s.conn.address] = time.Now()
+		s.conn.fail()
 	}
 	s.closeConn()
 }
@@ -367,7 +258,7 @@ func (s *subject) closeConn() {
 		return
 	}
 	s.conn.close()
-	s.conn = nil
+	s.conn, s.accepted = nil, time.Now()
 	for id, p := range maps.Clone(s.pending) {
 		p.last, p.since = time.Time{}, time.Time{}
 		if s.bug == "sends a watch once" && p.request["op"] == "watch" {

@@ -111,6 +111,7 @@ func (s *subject) renew() {
 }
 
 func (s *subject) receive(l line) {
+	s.conn.noteArrival()
 	if l.Event == "from_the_future" && s.bug == "skips unknown events" ||
 		l.Event == "lost" && l.Status == "from_the_future" && s.bug == "skips unknown losses" {
 		return
@@ -146,7 +147,6 @@ func (s *subject) receive(l line) {
 		}
 	case "role":
 		s.conn.role = l.Role
-		s.searched = time.Time{}
 	case "error":
 		s.disconnect()
 	case "ended":
@@ -163,7 +163,7 @@ func (s *subject) receiveResponse(l line) {
 		p.last = time.Time{}
 		return
 	}
-	s.timeouts = 0
+	s.noteResponse(time.Since(p.since))
 	if l.Status == "old_seq" {
 		s.endSession()
 		return

@@ -74,7 +74,7 @@ func newSubject(bug string) *subject {
 	s := &subject{
 		bug: bug, out: json.NewEncoder(os.Stdout), holds: map[clientdriver.ID]*hold{},
 		stores: map[string][]clientdriver.Request{}, releasing: map[*hold]bool{},
-		link: link{known: map[string][]string{}, resolving: map[string]bool{}, suspects: map[string]time.Time{}},
+		link: link{known: map[string][]string{}, resolving: map[string]bool{}, targets: map[string]*target{}},
 	}
 	go func() {
 		for range time.Tick(10 * time.Millisecond) {
