@@ -34,6 +34,8 @@ const { warn } = require('./runtime.js');
 
 /** A shorter failure can be a restart or an election, which a caller need not notice. */
 const OUTAGE_MIN = 3000;
+/** This long before a try fails, the client dials again: a node might have returned in a pause. */
+const LAST_DIAL = 200;
 /** A node that responds to acquires at least this often is busy, but not unavailable. */
 const SILENCE_MAX = 1000;
 
@@ -103,6 +105,8 @@ class Calls {
         yield request;
       } else if (deadline === Infinity && !call.options.isTick) {
         this.#warnOfOutage(request);
+      } else if (call.options.isTry && this.#refusalOf(call) >= OUTAGE_MIN - LAST_DIAL) {
+        this.#link.endPauses();
       }
     }
   }
@@ -124,14 +128,20 @@ class Calls {
   }
 
   /** @param {Call} call */
-  #givesUp({ options, age, overdue }) {
+  #refusalOf({ age }) {
+    return Math.min(age, this.#refusal);
+  }
+
+  /** @param {Call} call */
+  #givesUp(call) {
+    const { options, age, overdue } = call;
     const { grace = this.#timeout, signal, isTry, isTick } = options;
     // In a large batch, a result waits behind the others.
     const limit = this.#isBusy ? Math.max(grace, this.#timeout) : grace;
     return (
       overdue > limit ||
       signal?.aborted ||
-      (isTry && Math.min(age, this.#refusal) >= OUTAGE_MIN) ||
+      (isTry && this.#refusalOf(call) >= OUTAGE_MIN) ||
       (isTick && age > this.#timeout && !this.#cluster.wasReached)
     );
   }

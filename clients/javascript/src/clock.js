@@ -3,6 +3,12 @@
 
 const { os, performance } = require('./runtime.js');
 
+/**
+ * The interval, in milliseconds, of the one timer that serves all of a session's deadlines. It is
+ * well within the safety margin.
+ */
+const TICK = 50;
+
 // The uptime costs a file read. It is sampled at this interval, and as soon as the wall clock has
 // stepped, which hints at sleep. Both are in milliseconds.
 const SAMPLE_INTERVAL = 100;
@@ -96,4 +102,4 @@ function now() {
   return hasBootTime ? bootClock.now() : performance.now();
 }
 
-module.exports = { BootClock, now };
+module.exports = { BootClock, TICK, now };

@@ -29,15 +29,20 @@ const { warn } = require('./runtime.js');
  * @property {() => Address[]} addresses The last known ones.
  * @property {boolean} [isFake]
  * @property {boolean} isResolving Whether a lookup might soon change them.
- * @property {(onAnswer: () => void) => Connect} startRound Starts new lookups.
+ * @property {(onAnswer: () => void) => void} lookUp Starts new lookups.
+ * @property {(address: Address, handler: ConnectionHandler) => Connection} connect
  * @property {() => Promise<void>} ownTurn Resolves in a new turn of the event loop.
  */
 
-/** @typedef {(address: Address, handler: ConnectionHandler) => Connection} Connect */
+/**
+ * A dial is `connecting` once it has its credentials, and a `handshake` once TCP is established.
+ * @typedef {'connecting' | 'handshake'} Stage
+ */
 
 /**
  * @typedef {object} Connection
  * @property {(line: string) => void} write Call it only after `upgraded`.
+ * @property {() => void} ping Makes the node send something.
  * @property {() => void} destroy
  */
 
@@ -49,14 +54,19 @@ const { warn } = require('./runtime.js');
  */
 
 /**
- * A connection never calls its handler from within `Connect`, `write` or `destroy`.
+ * A connection never calls its handler from within `connect` or its own methods.
  * @typedef {object} ConnectionHandler
+ * @property {(stage: Stage) => void} [reached]
+ * @property {() => void} [input] Bytes have arrived after the upgrade.
  * @property {(greeting: Greeting) => void} upgraded The node is ready for `open`.
  * @property {(message: Message) => void} receive A broken connection is an `error` event too.
  */
 
 /** How long an address is a suspect after a failure, in milliseconds. */
 const SUSPICION = 10_000;
+/** In milliseconds. An address can be a load balancer, so another dial might get past a hung node. */
+const HANDSHAKE_TIMEOUT = { afterOverdue: 500, onlyDial: 2000, max: 16_000 };
+const HANDSHAKE_GROWTH = 1.5;
 
 /** It outlives the client's sessions. */
 class Cluster {
@@ -67,16 +77,22 @@ class Cluster {
   /** Whether a node has ever served this client. Until then, the endpoints might be wrong. */
   wasReached = false;
   /**
-   * How long a node may take to respond, in milliseconds. Links raise it while every node is slow.
-   * On a slow network, a session can end before that is enough, so the next one continues from it.
+   * How many connections have become overdue since the last fast response. On a slow network, a
+   * session can end before its timeouts are long enough, so the next one continues from them.
    */
-  timeout = 0;
+  overdues = 0;
 
   /**
    * The local time of each suspect's last failure, by label.
    * @type {Map<string, number>}
    */
   #suspects = new Map();
+  /**
+   * The addresses that might be hung, by label: the first timeout for a handshake, if it is not the
+   * usual one, and how many have timed out since.
+   * @type {Map<string, { first?: number, timeouts: number }>}
+   */
+  #hung = new Map();
   #hasWarned = false;
 
   /**
@@ -97,20 +113,53 @@ class Cluster {
       }
     }
     this.#suspects.set(label, time);
+    const known = this.network.addresses().map(address => address.label);
+    this.#hung = new Map([...this.#hung].filter(([other]) => known.includes(other)));
   }
 
   /** @param {Address} address */
   acquit({ label }) {
     this.#suspects.delete(label);
+    this.#hung.delete(label);
+  }
+
+  /**
+   * Records that a connection has gone silent.
+   * @param {Address} address
+   * @param {number} took How long its dial took.
+   */
+  recordSilence({ label }, took) {
+    const first = Math.max(HANDSHAKE_TIMEOUT.afterOverdue, 2 * took);
+    this.#hung.set(label, { first, timeouts: 0 });
+  }
+
+  /**
+   * @param {Address} address
+   * @param {boolean} isOnlyDial Whether the client has no other address, or no other descriptor.
+   */
+  handshakeTimeout({ label }, isOnlyDial) {
+    const { onlyDial, max } = HANDSHAKE_TIMEOUT;
+    const { first = isOnlyDial ? onlyDial : max, timeouts = 0 } = this.#hung.get(label) ?? {};
+    return Math.min(first * HANDSHAKE_GROWTH ** timeouts, max);
+  }
+
+  /** @param {Address} address */
+  raiseHandshakeTimeout({ label }) {
+    const { first, timeouts = 0 } = this.#hung.get(label) ?? {};
+    this.#hung.set(label, { first, timeouts: timeouts + 1 });
+  }
+
+  /** @param {Address} address */
+  resetHandshakeTimeout({ label }) {
+    this.#hung.delete(label);
   }
 
   /**
    * Returns 0 unless the address is a suspect, and more the later it has failed.
    * @param {Address} address
-   * @param {number} time The local time.
    */
-  suspicion({ label }, time = now()) {
-    return Math.max(0, (this.#suspects.get(label) ?? -Infinity) + SUSPICION - time);
+  suspicion({ label }) {
+    return Math.max(0, (this.#suspects.get(label) ?? -Infinity) + SUSPICION - now());
   }
 
   /**

@@ -70,6 +70,10 @@ class SocketConnection {
     this.#output += line;
   }
 
+  ping() {
+    this.#send(OPCODE.ping, new Uint8Array());
+  }
+
   destroy() {
     this.#send(OPCODE.close, NORMAL_CLOSURE); // otherwise proxies log an error
     this.#isDestroyed = true;
@@ -107,6 +111,8 @@ class SocketConnection {
     this.#socket = socket;
     this.#hasStaleSecrets = Boolean(secrets.isStale);
     socket.unref(); // only a pending call keeps the process alive
+    this.#handler.reached?.('connecting');
+    socket.once('connect', () => this.#handler.reached?.('handshake'));
     // The request has the auth token, so it waits until the node's certificate is verified.
     socket.once(secrets.tls ? 'secureConnect' : 'connect', () => {
       socket.setNoDelay(true);
@@ -123,6 +129,7 @@ class SocketConnection {
       this.#readUpgrade(chunk);
       return;
     }
+    this.#handler.input?.();
     for (const { opcode, payload } of this.#decoder.decode(chunk)) {
       if (opcode === OPCODE.text) {
         this.#readLines(payload.toString());

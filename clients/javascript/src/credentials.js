@@ -1,4 +1,4 @@
-// The auth token and the PEM files. Each round of dials rereads them, so they can be rotated.
+// The auth token and the PEM files. Each dial rereads them, so they can be rotated.
 'use strict';
 
 const { describeReadError, fs, messageOf, timers, tls, warn } = require('./runtime.js');

@@ -10,7 +10,8 @@
 //   session, calls                 send requests until they have a result, or time out
 //   holds, lease, clock            decide locally whether a grant is still valid
 //   requests                       numbers requests, so that a retry executes only once
-//   link, round, cluster           decide when to dial, and pick the best node of one cluster
+//   link, cluster                  notice an overdue connection, and stay with one cluster
+//   search, dial, attempts         find a better node, with at most one dial per address
 //   network, resolver, credentials look up addresses and read files, off the event loop
 //   connection, upgrade, frames    JSON lines in a WebSocket, over TCP or TLS
 //

@@ -6,7 +6,7 @@ const { CertificateWatch } = require('./expiry.js');
 const { Resolver } = require('./resolver.js');
 const { timers } = require('./runtime.js');
 
-/** @import { Connect } from './cluster.js' */
+/** @import { Address, Connection, ConnectionHandler } from './cluster.js' */
 /** @import { Config } from './config.js' */
 
 const CERTIFICATE_INTERVAL = 60_000;
@@ -38,56 +38,58 @@ class SocketNetwork {
   }
 
   /** @param {() => void} onAnswer */
-  startRound(onAnswer) {
+  lookUp(onAnswer) {
     this.#resolver.refresh(onAnswer);
-    /** @type {ReturnType<CredentialReader['read']> | undefined} */
-    let credentials;
-    /** @type {Connect} */
-    const connect = (address, handler) =>
-      new SocketConnection(address, (credentials ??= this.#credentials.read()), handler);
-    return this.#usesTls ? this.#watched(connect) : connect;
   }
 
   /**
-   * Makes connections check the certificate for as long as they last. Each shows a renewed one to
-   * its node on a brief second connection, or the node would keep reporting the old one.
-   * @param {Connect} connect
-   * @returns {Connect}
+   * @param {Address} address
+   * @param {ConnectionHandler} handler
    */
-  #watched(connect) {
-    return (address, handler) => {
-      let presented = this.#watch.check();
-      const connection = connect(address, handler);
-      /** @type {SocketConnection | undefined} */
-      let second;
-      let isDestroyed = false;
+  connect(address, handler) {
+    const connection = new SocketConnection(address, this.#credentials.read(), handler);
+    return this.#usesTls ? this.#watched(address, connection) : connection;
+  }
 
-      const recheck = async () => {
-        const current = this.#watch.check();
-        const isRenewed = (await current) !== (await presented);
-        second?.destroy();
-        if (!isRenewed || isDestroyed) {
-          return;
-        }
-        second = new SocketConnection(address, this.#credentials.readCurrent(), {
-          upgraded() {
-            presented = current;
-            second?.destroy();
-          },
-          receive() {}, // the next check retries
-        });
-      };
-      const timer = timers.setInterval(recheck, CERTIFICATE_INTERVAL).unref();
+  /**
+   * Makes a connection check the certificate for as long as it lasts. It shows a renewed one to
+   * its node on a brief second connection, or the node would keep reporting the old one.
+   * @param {Address} address
+   * @param {Connection} connection
+   * @returns {Connection}
+   */
+  #watched(address, connection) {
+    let presented = this.#watch.check();
+    /** @type {SocketConnection | undefined} */
+    let second;
+    let isDestroyed = false;
 
-      return {
-        write: line => connection.write(line),
-        destroy() {
-          isDestroyed = true;
-          timers.clearInterval(timer);
+    const recheck = async () => {
+      const current = this.#watch.check();
+      const isRenewed = (await current) !== (await presented);
+      second?.destroy();
+      if (!isRenewed || isDestroyed) {
+        return;
+      }
+      second = new SocketConnection(address, this.#credentials.readCurrent(), {
+        upgraded() {
+          presented = current;
           second?.destroy();
-          connection.destroy();
         },
-      };
+        receive() {}, // the next check retries
+      });
+    };
+    const timer = timers.setInterval(recheck, CERTIFICATE_INTERVAL).unref();
+
+    return {
+      write: line => connection.write(line),
+      ping: () => connection.ping(),
+      destroy() {
+        isDestroyed = true;
+        timers.clearInterval(timer);
+        second?.destroy();
+        connection.destroy();
+      },
     };
   }
 }

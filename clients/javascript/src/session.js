@@ -18,7 +18,7 @@
 'use strict';
 
 const { Calls } = require('./calls.js');
-const { now } = require('./clock.js');
+const { TICK, now } = require('./clock.js');
 const { cancelCloseAtExit, closeAtExit } = require('./exit.js');
 const { Holds } = require('./holds.js');
 const { Link } = require('./link.js');
@@ -35,11 +35,6 @@ const { newSecret } = require('./unique.js');
 /** @import { Command, Granted, Message, OpenCommand, Result } from './protocol.js' */
 /** @import { Settings } from './settings.js' */
 
-/**
- * One timer serves all deadlines, and fires well within the safety margin. It polls abort signals
- * too, because a listener for each call would make a widely shared signal warn of a leak.
- */
-const TICK = 50;
 const RENEWAL_INTERVAL_MAX = 10_000;
 
 /** Sends requests until they have a result, and renews itself. */
@@ -231,7 +226,6 @@ class Session {
     this.#id = session;
     this.#cluster.id = cluster ?? this.#cluster.id;
     this.#cluster.wasReached = true;
-    this.#link.isReady = true;
     this.#window.resendAll();
   }
 
@@ -342,6 +336,7 @@ class Session {
     request.resolve?.(result);
   }
 
+  /** It polls abort signals too: a listener for each call would make a shared one warn of a leak. */
   #tick() {
     const time = now();
     const step = Math.min(time - this.#ticked, 2 * TICK);
@@ -357,7 +352,9 @@ class Session {
     for (const request of this.#calls.tick(time, step)) {
       this.#finish(request, this.unavailable());
     }
-    if (this.#id || this.#calls.waiting.size > 0) {
+    // A handshake outlives its caller, or calls with a short timeout would each start another.
+    this.#link.needsNode = Boolean(this.#id) || this.#calls.waiting.size > 0;
+    if (this.#link.needsNode || this.#link.hasProgress) {
       this.#renewIfDue();
     } else {
       this.#end(lost('no node was reachable'));

@@ -7,8 +7,9 @@ import { dns } from '../src/runtime.js';
 import { VirtualTime } from './script.js';
 import test from './timed.js';
 
-const REFUSED = { status: 'retry', error: 'refused' };
+const REFUSED = { status: 'retry', error: 'refused', cause: { code: 'ECONNREFUSED' } };
 const EXHAUSTED = { status: 'retry', error: 'too many open files', cause: { code: 'EMFILE' } };
+const UNREACHABLE = { isUnreachable: true };
 const FORBIDDEN = { status: 'forbidden', error: 'denied' };
 
 /** A link with a timeout of 1 s. Its endpoint is one name, which has an address for each node. */
@@ -24,6 +25,7 @@ class World {
   awakeTime = 0;
   rejections = [];
   descriptors = Infinity;
+  credentialsDelay = 0;
 
   constructor(t, nodes) {
     this.nodes = nodes;
@@ -40,6 +42,7 @@ class World {
     const world = new World(t, nodes);
     world.connect();
     await world.pass(700);
+    world.respond();
     return world;
   }
 
@@ -51,10 +54,8 @@ class World {
         return resolver.isPending;
       },
       addresses: () => resolver.addresses(),
-      startRound: onAnswer => {
-        resolver.refresh(onAnswer);
-        return (address, handler) => this.#dial(address, handler);
-      },
+      lookUp: onAnswer => resolver.refresh(onAnswer),
+      connect: (address, handler) => this.#dial(address, handler),
     };
     this.cluster = new Cluster(network, cluster);
     this.link = new Link(this.cluster, 6000, this);
@@ -87,13 +88,35 @@ class World {
     return written;
   }
 
+  /** Delivers a fast response, if a node has opened the session. */
+  respond() {
+    if (this.link.isReady) {
+      this.link.responded(this.awakeTime);
+    }
+  }
+
+  /** Breaks the connection. */
+  cut() {
+    this.current.receive({ event: 'error', ...REFUSED });
+  }
+
+  /** Resolves to the addresses that are dialed from an action on, for some time. */
+  async dialed(ms, action) {
+    const before = this.dials.length;
+    await action?.();
+    await this.pass(ms);
+    return this.dials
+      .slice(before)
+      .map(({ ip }) => ip)
+      .join('');
+  }
+
   openLine() {
     return 'open';
   }
 
   receive() {
     this.cluster.wasReached = true;
-    this.link.isReady = true;
   }
 
   rejected({ status }) {
@@ -113,7 +136,14 @@ class World {
         this.time.after(0, () => (node.open ? fail(node.open) : dial.receive({ event: 'opened' })));
       }
     };
-    if (node) {
+    dial.ping = () => this.nodes[ip] && !node.isMute && this.time.after(0, handler.input);
+    this.time.after(this.credentialsDelay, () => {
+      handler.reached('connecting');
+      if (!node?.cause && node !== UNREACHABLE) {
+        handler.reached('handshake');
+      }
+    });
+    if (node && node !== UNREACHABLE) {
       const upgrade = () => handler.upgraded({ cluster: 'c1', ...node });
       this.time.after(node.delay ?? 0, node.status ? () => fail(node) : upgrade);
     }
@@ -128,13 +158,13 @@ for (const [want, nodes] of [
   ['b', { a: 'leaderless', b: 'draining', c: REFUSED }],
   ['a', { b: { role: 'leader', cluster: 'c2' }, a: { role: 'follower', delay: 300 } }],
 ]) {
-  test(`the first round picks ${want} from ${JSON.stringify(nodes)}`, async t => {
+  test(`the first search picks ${want} from ${JSON.stringify(nodes)}`, async t => {
     t.mock.method(process, 'emitWarning', () => {});
     assert.deepEqual((await World.start(t, nodes)).open, [want]);
   });
 }
 
-test('a role that changes during a round counts', async t => {
+test('a role that changes during the first search counts', async t => {
   const world = new World(t, { a: 'leader', b: { role: 'follower', delay: 300 } });
   world.connect();
   await world.pass(100);
@@ -147,7 +177,7 @@ for (const [cluster, want] of [
   [undefined, ['a', 'b']],
   ['c1', ['a']],
 ]) {
-  test(`the first round for the cluster ${cluster} starts with dials to ${want}`, async t => {
+  test(`the first search for the cluster ${cluster} starts with dials to ${want}`, async t => {
     const world = new World(t, { a: undefined, b: undefined });
     world.connect(['lockd'], cluster);
     await world.pass(10);
@@ -161,42 +191,91 @@ test('a client leaves a silent leader for another address of the same name', asy
   assert.deepEqual(world.open, ['b']);
 });
 
-for (const [role, want] of [
-  ['follower', 'a'],
-  ['leader', 'b'],
+for (const [a, want] of [
+  ['leader', 'a'],
+  [undefined, 'b'],
 ]) {
-  test(`before the timeout, a client of a silent leader and a ${role} uses ${want}`, async t => {
+  test(`before the timeout, a client whose ping gets ${a ? 'a' : 'no'} pong uses ${want}`, async t => {
     const world = await World.start(t, { a: 'leader', b: 'follower' });
-    world.nodes = { a: undefined, b: role };
+    world.nodes.a = a;
     world.oldest = world.awakeTime;
     await world.pass(990);
     assert.deepEqual(world.open, [want]);
   });
 }
 
-test('a slow leader with two addresses costs one move', async t => {
+test('the timeout grows until a slow cluster causes no dial', async t => {
   const world = await World.start(t, { a: 'leader', b: 'leader' });
-  const before = world.dials.length;
-  const slowRequest = async () => {
-    world.oldest = world.awakeTime;
-    await world.pass(950);
-    world.link.responded(world.oldest);
-    world.oldest = Infinity;
+  const slowRequests = async () => {
+    for (let i = 0; i < 20; i++) {
+      world.link.responded(await world.hang());
+    }
   };
-  for (let i = 0; i < 40; i++) {
-    await slowRequest();
+  for (let i = 0; i < 2; i++) {
+    assert.equal(await world.dialed(0, slowRequests), 'ba');
+    world.respond();
   }
-  assert.equal(world.dials.length, before + 1);
-  await world.pass(20_000);
-  await slowRequest();
-  assert.equal(world.dials.length, before + 2);
+});
+
+test('slow handshakes start one by one, and last until a node has responded', async t => {
+  const world = await World.start(t, { a: 'leader', b: 'follower', c: 'follower' });
+  for (const [first, last] of ['ba', 'ab']) {
+    world.nodes = { a: undefined, b: undefined, c: undefined };
+    world.nodes[first] = { role: 'follower', delay: 12_000 };
+    assert.equal(await world.dialed(250, () => world.cut()), first);
+    assert.equal(await world.dialed(1500), 'c');
+    assert.equal(await world.dialed(11_000), last);
+    assert.deepEqual([world.current.ip, world.open.length], [first, 3]);
+    world.respond();
+    assert.deepEqual(world.open, [first]);
+  }
+});
+
+test('an unreachable address delays the next dial only briefly', async t => {
+  const world = await World.start(t, { a: 'leader', b: UNREACHABLE, c: 'follower' });
+  assert.equal(await world.dialed(150, () => world.cut()), 'bc');
+});
+
+test('a slow read of the credentials starts no second dial', async t => {
+  const world = await World.start(t, { a: 'leader', b: undefined, c: undefined });
+  world.credentialsDelay = 200;
+  assert.equal(await world.dialed(400, () => world.cut()), 'b');
+});
+
+test('connects that overlap leave a moment in which the process can exit', async t => {
+  const world = await World.start(t, { a: 'leader', b: UNREACHABLE, c: UNREACHABLE });
+  world.nodes.a = UNREACHABLE;
+  world.cut();
+  let idle = 0;
+  world.time.every(10, () => (idle += world.open.length === 0));
+  await world.pass(3000);
+  assert.ok(idle > 0, 'want a moment without a pending connect');
+  assert.equal(world.open.length, 3);
+});
+
+test('a pending handshake is named in errors, and is no refusal', async t => {
+  const world = await World.start(t, { a: REFUSED, b: REFUSED });
+  assert.equal(world.link.isRefused, true);
+  world.nodes.b = undefined;
+  await world.pass(1500);
+  assert.equal(world.link.isRefused, false);
+  assert.equal(
+    world.link.describeFailures().error,
+    'lockd:1 (a): refused; lockd:1 (b): no response',
+  );
+});
+
+test('a node that rejects each open is dialed less and less often', async t => {
+  const world = await World.start(t, { a: { role: 'leader', open: REFUSED } });
+  await world.pass(2000);
+  assert.equal(await world.dialed(5000), 'aaaaa');
 });
 
 test('if all nodes are suspects, each gets its turn', async t => {
   const world = await World.start(t, { a: 'leader', b: 'follower' });
   const visited = [];
   for (let i = 0; i < 4; i++) {
-    world.current.receive({ event: 'error', ...REFUSED });
+    world.cut();
     await world.pass(300);
     visited.push(...world.open);
   }
@@ -213,27 +292,35 @@ test('a slow connection stays if it responds before the next is established', as
   assert.deepEqual([world.open, world.current.lines], [['a'], ['open', 'during']]);
 });
 
-test('an address in front of a hung node is dialed again before the deadline', async t => {
+test('an address in front of a silent node is soon dialed again', async t => {
   const world = await World.start(t, { a: 'leader' });
-  world.nodes.a = undefined;
-  world.current.receive({ event: 'error', ...REFUSED });
-  world.nodes.a = 'leader';
-  await world.pass(1000);
-  assert.deepEqual([world.open, world.link.isReady], [['a'], true]);
+  for (let i = 0; i < 2; i++) {
+    const hung = world.current;
+    world.nodes.a = undefined;
+    await world.hang();
+    world.nodes.a = 'leader';
+    await world.pass(500);
+    assert.deepEqual([hung.isOpen, world.open, world.link.isServed], [false, ['a'], true]);
+    world.respond();
+  }
 });
 
-test('deadlines grow until a slow node connects, with few dials pending', async t => {
-  const world = await World.start(t, { a: { role: 'leader', delay: 12_000 }, b: REFUSED });
-  await world.pass(25_000);
-  assert.deepEqual(world.open, ['a', 'a', 'a', 'a']);
-  await world.pass(5000);
+test('a node that is only slow keeps its time for a handshake', async t => {
+  const world = await World.start(t, { a: 'leader' });
+  world.nodes.a = { role: 'leader', delay: 1500 };
+  assert.equal(await world.dialed(2000, () => world.hang()), 'a');
+});
+
+test('the timeout for the only address grows until a slow node connects', async t => {
+  const world = await World.start(t, { a: { role: 'leader', delay: 4000 } });
+  assert.equal(await world.dialed(9000), 'aa');
   assert.deepEqual([world.open, world.link.isReady], [['a'], true]);
 });
 
 test('a new session keeps the deadline that its predecessor has reached', async t => {
   const world = await World.start(t, { a: 'leader' });
   world.nodes.a = { role: 'leader', delay: 3000 };
-  world.current.receive({ event: 'error', ...REFUSED });
+  world.cut();
   await world.pass(3700);
   world.link.close();
   world.link = new Link(world.cluster, 6000, world);
@@ -241,17 +328,16 @@ test('a new session keeps the deadline that its predecessor has reached', async 
   assert.equal(world.link.isReady, true);
 });
 
-test('a follower works while it looks for the leader, less and less often', async t => {
-  const world = await World.start(t, { a: 'leader', b: REFUSED, c: undefined });
-  const [first, lookups] = [world.current, world.lookups];
+test('a follower works while it looks for the leader', async t => {
+  const world = await World.start(t, { a: 'leader', b: REFUSED, c: 'follower' });
+  const first = world.current;
   first.receive({ event: 'role', role: 'follower' });
-  world.link.write('during');
-  await world.pass(69_000);
-  assert.deepEqual([world.current, first.lines], [first, ['open', 'during']]);
-  assert.deepEqual([world.lookups - lookups, world.rejections], [3, []]);
+  assert.equal(await world.dialed(34_000), '');
+  assert.equal(await world.dialed(35_000), 'bc');
+  assert.deepEqual([world.current, world.open, world.rejections], [first, ['a'], []]);
   Object.assign(world.nodes, { b: { role: 'leader', cluster: 'c2' }, c: 'leader' });
   t.mock.method(process, 'emitWarning', () => {});
-  await world.pass(25_000);
+  await world.pass(2000);
   assert.deepEqual(world.open, ['c']);
 });
 
@@ -263,58 +349,54 @@ test('a client leaves a draining node, but only for one that knows a leader', as
   await world.pass(500);
   assert.equal(world.current, first);
   world.nodes.a = 'follower'; // as behind a load balancer
-  await world.pass(1000);
+  await world.pass(1500);
   assert.deepEqual([first.isOpen, world.open], [false, ['a']]);
 });
 
 test('a client leaves a leaderless node for a suspect at the same address', async t => {
   const world = await World.start(t, { a: 'leader' });
   world.nodes.a = { role: 'leaderless', isMute: true };
-  world.current.receive({ event: 'error', ...REFUSED });
+  world.cut();
   await world.pass(100);
   const leaderless = world.current;
   await world.pass(400);
   assert.equal(world.current, leaderless);
   world.nodes.a = 'follower';
   await world.pass(400);
-  assert.deepEqual([world.open, world.link.isReady, world.cluster.timeout], [['a'], true, 1000]);
+  assert.deepEqual([world.open, world.link.isReady], [['a'], true]);
 });
 
-test('searches without a quorum start soon and back off', async t => {
-  const world = await World.start(t, { a: 'leader' });
-  world.nodes.a = { role: 'leaderless', isMute: true };
-  world.current.receive({ event: 'role', role: 'leaderless' });
-  await world.pass(200);
-  assert.equal(world.dials.length, 1);
-  await world.pass(200);
-  assert.equal(world.dials.length, 2);
-  await world.hang();
-  await world.pass(60_000);
-  assert.ok(world.dials.length < 30, `${world.dials.length} dials; want fewer than 30`);
+test('without a quorum, a client stays on its node, and the whole search backs off', async t => {
+  const world = await World.start(t, { a: 'leader', b: 'follower', c: 'follower' });
+  const { current } = world;
+  world.nodes = { a: 'leaderless', b: 'leaderless', c: 'leaderless' };
+  for (let i = 0; i < 2; i++) {
+    world.oldest = world.awakeTime;
+    const announce = role => () => current.receive({ event: 'role', role });
+    assert.equal(await world.dialed(200, announce('leaderless')), '');
+    assert.equal(await world.dialed(2000), 'bca');
+    assert.equal((await world.dialed(20_000)).length, 5);
+    assert.equal(world.link.isServed, false);
+    assert.match(world.link.describeFailures().error, /\(a\): the node has no leader/);
+    assert.equal(await world.dialed(900, announce('follower')), '');
+    assert.equal(world.current, current);
+    world.respond();
+  }
 });
 
-test('a client waits for a random moment before it leaves a draining node', async t => {
-  const world = await World.start(t, { a: 'leader', b: 'follower' });
-  const { lookups } = world;
-  world.current.receive({ event: 'role', role: 'draining' });
-  assert.equal(world.lookups, lookups);
-  await world.pass(100);
-  assert.equal(world.lookups, lookups + 1);
+test('a leaderless node is not silent while it opens the session', async t => {
+  const world = await World.start(t, { a: { role: 'leaderless', isMute: true } });
+  await world.pass(5000);
+  assert.equal(world.current, world.dials[0]);
 });
 
-test('an optional round dials no suspect, and adds none', async t => {
-  const world = await World.start(t, { a: 'leader', b: REFUSED, c: 'follower' });
-  const dials = world.dials.length;
-  Object.assign(world.nodes, { a: 'draining', c: REFUSED });
-  world.current.receive({ event: 'role', role: 'draining' });
-  await world.pass(500);
-  assert.deepEqual(
-    world.dials.slice(dials).map(({ ip }) => ip),
-    ['a', 'c'],
-  );
-  world.nodes.c = 'leader';
-  await world.pass(1000);
-  assert.deepEqual(world.open, ['c']);
+test('a busy client looks for the leader once, dials no suspect, and adds none', async t => {
+  const world = await World.start(t, { a: 'follower', b: REFUSED, c: 'follower' });
+  const work = () => Array.from({ length: 100 }, () => world.respond());
+  world.nodes.c = REFUSED;
+  assert.equal(await world.dialed(500, work), 'c');
+  assert.equal(await world.dialed(500, work), '');
+  assert.equal(world.cluster.suspicion({ label: 'lockd:1 (c)' }), 0);
 });
 
 test('a slow lookup has no deadline, and a later one delays no dial', async t => {
@@ -324,7 +406,7 @@ test('a slow lookup has no deadline, and a later one delays no dial', async t =>
   await world.pass(19_000);
   assert.match(world.link.describeFailures().error, /^lockd:1: no response from the DNS/);
   await world.pass(2000);
-  world.current.receive({ event: 'error', ...REFUSED });
+  world.cut();
   await world.pass(100);
   assert.deepEqual([world.link.isReady, world.lookups], [true, 2]);
 });
@@ -333,14 +415,14 @@ test('a failed lookup keeps the last answer, and a new answer replaces it', asyn
   const world = await World.start(t, { a: 'leader' });
   world.lookupError = new Error('no resolver');
   for (let i = 0; i < 2; i++) {
-    world.current.receive({ event: 'error', ...REFUSED });
+    world.cut();
     await world.pass(300);
     assert.deepEqual(world.open, ['a']);
   }
   Object.assign(world, { lookupError: undefined, nodes: { b: 'leader' } });
-  world.current.receive({ event: 'error', ...REFUSED });
-  await world.pass(300);
-  assert.deepEqual(world.open, ['b']);
+  world.cut();
+  await world.pass(400);
+  assert.equal(world.current.ip, 'b');
 });
 
 test('slow lookups that overlap leave a moment in which the process can exit', async t => {
@@ -365,14 +447,14 @@ test('a refusal is final only if every address refuses', async t => {
     'lockd:1 (a): denied; lockd:1 (b): denied; lockd:1 (c): refused',
   );
   nodes.c = FORBIDDEN;
-  await world.pass(300);
+  await world.pass(1000);
   assert.equal(world.rejections[0], 'forbidden');
 });
 
 test("a proxy's refusal is temporary once the client has connected", async t => {
   const world = await World.start(t, { a: 'leader' });
   world.nodes.a = { ...FORBIDDEN, isFromProxy: true };
-  world.current.receive({ event: 'error', ...REFUSED });
+  world.cut();
   await world.pass(1000);
   assert.deepEqual(world.rejections, []);
 });
@@ -380,14 +462,25 @@ test("a proxy's refusal is temporary once the client has connected", async t => 
 test('a node that names another cluster is the last resort, as after a restore', async t => {
   t.mock.method(process, 'emitWarning', () => {});
   const world = await World.start(t, { a: 'leader', b: REFUSED });
-  world.nodes = { a: { role: 'leaderless', delay: 700 }, b: { role: 'leader', cluster: 'c2' } };
-  world.current.receive({ event: 'error', ...REFUSED });
-  await world.pass(1000);
+  const other = { role: 'leader', cluster: 'c2' };
+  world.nodes = { a: { role: 'leaderless', delay: 700 }, b: { ...other, isMute: true } };
+  world.cut();
+  await world.pass(900);
   assert.deepEqual(world.open, ['a']);
-  world.nodes.a = REFUSED;
-  world.current.receive({ event: 'error', ...REFUSED });
-  await world.pass(300);
-  assert.deepEqual(world.open, ['b']);
+  world.nodes = { a: undefined, b: other };
+  await world.hang();
+  await world.pass(1500);
+  assert.equal(world.current.ip, 'a');
+  await world.pass(5000);
+  assert.equal(world.current.ip, 'b');
+});
+
+test('a hung handshake does not keep the only descriptor', async t => {
+  const world = await World.start(t, { a: 'leader', b: undefined, c: 'follower' });
+  world.descriptors = 1;
+  world.cut();
+  await world.pass(2500);
+  assert.deepEqual(world.open, ['c']);
 });
 
 test('the only descriptor goes from a hung node to another, but never to a search', async t => {
@@ -397,6 +490,6 @@ test('the only descriptor goes from a hung node to another, but never to a searc
   await world.pass(200);
   const { current } = world;
   assert.equal(current?.ip, 'b');
-  await world.pass(30_000);
+  await world.pass(60_000);
   assert.equal(world.current, current);
 });

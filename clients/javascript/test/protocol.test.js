@@ -259,17 +259,36 @@ scripted('a rejection by every node spares a valid lease', async node => {
   assert.ok(waiting.error instanceof ForbiddenError);
 });
 
-scripted('a silent node is replaced, and a fast response resets the timeout', async node => {
-  for (let round = 1; round <= 3; round++) {
-    await node.acquire();
-    await node.pass(1600);
-    assert.equal(node.connections, round);
-    await node.pass(300);
-    await node.accept();
-    await node.pass(50);
-    for (const line of await node.sent()) {
-      await node.grant(line);
+scripted(
+  'a node that only answers pings is replaced, and a fast response resets the timeout',
+  async node => {
+    for (let round = 1; round <= 3; round++) {
+      await node.acquire();
+      await node.pass(1600);
+      assert.equal(node.connections, round);
+      await node.pass(300);
+      await node.accept();
+      await node.pass(50);
+      for (const line of await node.sent()) {
+        await node.grant(line);
+      }
     }
+  },
+);
+
+scripted('a handshake outlives the call that started it, but no other follows', async node => {
+  await node.send({ event: 'ended', error: 'expired' });
+  node.hangs = true;
+  const lock = node.client.lock('a');
+  for (const connections of [2, 3]) {
+    for (let i = 0; i < 3; i++) {
+      const abort = new AbortController();
+      track(lock.acquire({ signal: abort.signal }));
+      abort.abort();
+      await node.pass(200);
+    }
+    await node.pass(10_000);
+    assert.equal(node.connections, connections);
   }
 });
 

@@ -36,6 +36,9 @@ class Socket extends EventEmitter {
     }
     const { opcode, payload } = clientFrame(data);
     this.frames.push({ opcode, payload });
+    if (opcode === OPCODE.ping) {
+      queueMicrotask(() => this.emit('data', serverFrame(OPCODE.pong, '')));
+    }
     for (const line of opcode === OPCODE.text ? String(payload).trim().split('\n') : []) {
       this.lines.push(JSON.parse(line));
     }
@@ -121,6 +124,8 @@ class Script extends VirtualTime {
   hello;
   /** Whether new connections are refused. */
   refuses = false;
+  /** Whether new connections get no response. */
+  hangs = false;
 
   #socket;
 
@@ -232,6 +237,9 @@ class Script extends VirtualTime {
     const socket = new Socket();
     this.#socket = socket;
     this.connections++;
+    if (this.hangs) {
+      socket.write = () => {};
+    }
     const refusal = { code: 'ECONNREFUSED' };
     queueMicrotask(() => (this.refuses ? socket.emit('error', refusal) : socket.emit('connect')));
     return socket;

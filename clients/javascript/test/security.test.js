@@ -52,7 +52,7 @@ test('the configuration from lockd cert works, within the policy', async t => {
   await grant.release();
 });
 
-test('the auth token is read for each round of dials, and never shown', async t => {
+test('the auth token is read for each dial, and never shown', async t => {
   const authTokenFile = file('rotated');
   const client = clientFor(t, address, { ca, authTokenFile });
   const lock = client.lock('app/b');

@@ -20,7 +20,7 @@ scripted('a wait outlasts an outage at startup and warns once, but a try fails',
   assert.equal(warnings.length, 1);
   assert.match(warnings[0], /still waiting for "a".*ECONNREFUSED/);
   node.refuses = false;
-  await node.pass(200);
+  await node.pass(1300);
   await node.accept();
   await node.grant(await node.next('acquire'));
   waiting.value.check();
@@ -30,9 +30,9 @@ scripted('a try outlasts a restart and the following election', async node => {
   const [, trying] = await node.acquire({ timeout: 0 });
   node.refuses = true;
   node.socket.emit('close');
-  await node.pass(2000);
+  await node.pass(2800);
   node.refuses = false;
-  await node.pass(7900);
+  await node.pass(7100);
   assert.deepEqual(trying, {});
   await node.pass(200);
   assert.ok(trying.error instanceof UnavailableError);

@@ -5,7 +5,7 @@ const { now } = require('../clock.js');
 const { Claim } = require('./claim.js');
 const { Values } = require('./values.js');
 
-/** @import { Address, Connect, Connection } from '../cluster.js' */
+/** @import { Address, Connection, ConnectionHandler } from '../cluster.js' */
 /** @import { AcquireCommand, Command, LockState, Message } from '../protocol.js' */
 /** @import { OpenCommand, Result, StoreCommand } from '../protocol.js' */
 /** @import { Claimant } from './claim.js' */
@@ -38,14 +38,18 @@ class FakeNode {
     return [{ label: endpoint.address, endpoint, ip: '' }];
   }
 
-  /** @returns {Connect} */
-  startRound() {
-    return (_address, handler) => {
-      this.#post(() => handler.upgraded({ role: 'leader' }));
-      return new FakeSession(this.#table, this.#values, message => {
-        this.#post(() => handler.receive(message));
-      });
-    };
+  lookUp() {}
+
+  /**
+   * @param {Address} _address
+   * @param {ConnectionHandler} handler
+   * @returns {Connection}
+   */
+  connect(_address, handler) {
+    this.#post(() => handler.upgraded({ role: 'leader' }));
+    return new FakeSession(this.#table, this.#values, message => {
+      this.#post(() => handler.receive(message));
+    });
   }
 
   /** Gives the clients all messages that are on their way, in order. */
@@ -105,6 +109,8 @@ class FakeSession {
     const result = this.#execute(request.id, request);
     this.notify({ ...result, id: request.id, at_ms: now() });
   }
+
+  ping() {} // no request waits for its response
 
   destroy() {
     // The latest first, so that no waiter of this session is granted one of its earlier locks.

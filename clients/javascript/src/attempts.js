@@ -1,0 +1,167 @@
+// How the dials to each address have ended since a node last served the session. That decides when
+// to dial it again, and what to report. Times are in milliseconds, on the search's clock.
+'use strict';
+
+const { NO_RESPONSE, RANK } = require('./dial.js');
+
+/** @import { Address, Network } from './cluster.js' */
+/** @import { Dial } from './dial.js' */
+/** @import { Result } from './protocol.js' */
+
+const ADDRESS_PAUSE = { min: 50, max: 1000 };
+/** A cluster without a quorum completes every handshake, so it gets fewer dials. */
+const SEARCH_PAUSE = { min: 250, max: 4000 };
+
+/** All maps are by the address's label. */
+class Attempts {
+  /**
+   * @readonly
+   * @type {Map<string, Result>}
+   */
+  failures = new Map();
+
+  #network;
+  /** @type {Map<string, { since: number, factor: number, jitter: number }>} */
+  #pauses = new Map();
+  #searchPause = 0;
+  #resumeAt = 0;
+
+  /** @param {Network} network */
+  constructor(network) {
+    this.#network = network;
+  }
+
+  /** Whether every address refuses connections, which nodes in an election do not. */
+  get isRefused() {
+    const latest = this.#latest();
+    return latest.length > 0 && latest.every(({ failure }) => isRefused(failure));
+  }
+
+  /**
+   * Starts a pause that is twice as long as the address's last one.
+   * @param {Address} address
+   * @param {number} since
+   */
+  pause({ label }, since) {
+    const last = this.#pauses.get(label);
+    const factor = last && !lacksDescriptor(this.failures.get(label)) ? 2 * last.factor : 1;
+    this.#pauses.set(label, { since, factor, jitter: newJitter() });
+  }
+
+  /**
+   * Pauses all addresses, for twice as long as the last time.
+   * @param {number} since
+   * @param {number} took How long the handshake took that found no node that can serve.
+   */
+  pauseAll(since, took) {
+    this.#searchPause = Math.min(2 * this.#searchPause || SEARCH_PAUSE.min, SEARCH_PAUSE.max);
+    this.#resumeAt = since + Math.max(this.#searchPause * newJitter(), 2 * took);
+  }
+
+  /** Ends the addresses' own pauses. */
+  endPauses() {
+    this.#pauses.clear();
+  }
+
+  /** Ends the pause of `pauseAll`. */
+  resumeAll() {
+    this.#resumeAt = 0;
+  }
+
+  /**
+   * The length follows the current connection, so a long pause shrinks if that breaks.
+   * @param {Address} address
+   * @param {number} time
+   * @param {string} [role] The current connection's.
+   */
+  isPaused({ label }, time, role) {
+    const { since = 0, factor = 0, jitter = 1 } = this.#pauses.get(label) ?? {};
+    const { max } = role === 'leaderless' || role === 'draining' ? SEARCH_PAUSE : ADDRESS_PAUSE;
+    const end = since + Math.min(ADDRESS_PAUSE.min * factor, max) * jitter;
+    return time < Math.max(end, this.#resumeAt);
+  }
+
+  /**
+   * Records a TCP connection, so that no try fails early during a long handshake.
+   * @param {Address} address
+   */
+  connected({ label }) {
+    if (isRefused(this.failures.get(label))) {
+      this.failures.delete(label);
+    }
+  }
+
+  /** Every response calls this, and clearing even an empty map allocates. */
+  reset() {
+    this.#searchPause = 0;
+    this.#resumeAt = 0;
+    if (this.#pauses.size > 0 || this.failures.size > 0) {
+      this.#pauses.clear();
+      this.failures.clear();
+    }
+  }
+
+  /**
+   * Describes each address's latest failure.
+   * @param {Dial[]} pending A dial can outlast a call, and then has no failure yet.
+   * @param {Dial} [current]
+   * @returns {{ error: string, cause: unknown }}
+   */
+  describe(pending = [], current) {
+    const latest = this.#latest();
+    const errors = latest.flatMap(({ label, failure }) => {
+      if (label === current?.address.label && current.rank === RANK.leaderless) {
+        return `${label}: the node has no leader`;
+      }
+      const isPending = pending.some(({ address }) => address.label === label);
+      return failure || isPending ? `${label}: ${(failure ?? NO_RESPONSE).error?.trim()}` : [];
+    });
+    return {
+      error: errors.join('; ') || 'no response',
+      cause: latest.map(({ failure }) => failure?.cause).find(Boolean),
+    };
+  }
+
+  /**
+   * Returns why every address refuses the session for good, unless one might still serve it.
+   * @returns {Result | undefined}
+   */
+  rejection() {
+    const statuses = this.#latest().map(({ failure }) => failure?.status ?? 'retry');
+    // A node's reason is more useful than another server's 404.
+    const status = statuses.find(each => each !== 'unsupported') ?? statuses[0];
+    return statuses.includes('retry') ? undefined : { status, ...this.describe() };
+  }
+
+  #latest() {
+    return this.#network.addresses().map(({ label, unresolved }) => ({
+      label,
+      failure: unresolved ?? this.failures.get(label),
+    }));
+  }
+}
+
+function newJitter() {
+  return 0.75 + Math.random() / 2;
+}
+
+/**
+ * Reports whether a dial has failed at the limit of open files, which says nothing about the node.
+ * @param {Result} [failure]
+ */
+function lacksDescriptor(failure) {
+  const code = codeOf(failure);
+  return code === 'EMFILE' || code === 'ENFILE';
+}
+
+/** @param {Result} [failure] */
+function isRefused(failure) {
+  return codeOf(failure) === 'ECONNREFUSED';
+}
+
+/** @param {Result} [failure] */
+function codeOf(failure) {
+  return /** @type {NodeJS.ErrnoException | undefined} */ (failure?.cause)?.code;
+}
+
+module.exports = { Attempts, lacksDescriptor };

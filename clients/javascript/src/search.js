@@ -1,0 +1,386 @@
+// Finds a better connection than the current one: see "Dial" in docs/reference/client-protocol.md.
+// It has at most one dial per address, and waits for it, because a client that replaced a slow
+// handshake would make every other one slower. Times are in milliseconds.
+'use strict';
+
+const { Attempts, lacksDescriptor } = require('./attempts.js');
+const { TICK } = require('./clock.js');
+const { Dial, NO_RESPONSE, RANK } = require('./dial.js');
+
+/** @import { Address, Cluster } from './cluster.js' */
+/** @import { Result } from './protocol.js' */
+
+/**
+ * What a search needs from its link.
+ * @typedef {object} SearchOwner
+ * @property {Dial | undefined} current
+ * @property {boolean} needsNode Without that, no dial starts.
+ * @property {(dial: Dial | undefined) => void} use Replaces the current connection.
+ * @property {(failure: Result) => void} rejected Every node has refused the session for good.
+ */
+
+/** The time from one dial to the next, with no, one and several handshakes in progress. */
+const STAGGERS = [50, 250, 1500];
+const CONNECT_TIMEOUT = 2000;
+/** How long a connection is overdue before a node of another cluster ID can replace it. */
+const LAST_RESORT = 2000;
+
+/** @type {Result} */
+const NO_CONNECTION = { ...NO_RESPONSE };
+
+class Search {
+  /** @readonly */
+  attempts;
+
+  #cluster;
+  #link;
+  #linger;
+  /** @type {'nothing' | 'node' | 'leader'} */
+  #goal = 'nothing';
+  /** It counts ticks. Sockets are polled between two, so a busy process causes no extra dial. */
+  #time = 0;
+  #began = 0;
+  #dialedAt = 0;
+  #failedAt = 0;
+  /**
+   * The dials in progress, by label.
+   * @type {Map<string, Dial>}
+   */
+  #dials = new Map();
+  /**
+   * Each address's latest dial for this goal.
+   * @type {Map<string, Dial>}
+   */
+  #latest = new Map();
+  /**
+   * A TCP connect keeps the process alive, even without a ref. So unreachable addresses wait until
+   * none is pending: overlapping ones would keep it alive forever.
+   */
+  #awaitsGap = false;
+
+  /**
+   * @param {Cluster} cluster
+   * @param {SearchOwner} link
+   * @param {number} linger How long to wait for the other addresses, or for a lookup.
+   */
+  constructor(cluster, link, linger) {
+    this.#cluster = cluster;
+    this.#link = link;
+    this.#linger = linger;
+    this.attempts = new Attempts(cluster.network);
+  }
+
+  get isActive() {
+    return this.#goal !== 'nothing';
+  }
+
+  get hasHandshake() {
+    return this.#inState('handshake').length + this.#inState('upgraded').length > 0;
+  }
+
+  describeFailures() {
+    const dials = this.#goal === 'node' ? [...this.#dials.values()] : [];
+    return this.attempts.describe(dials, this.#link.current);
+  }
+
+  /** Starts or continues the search. Call it after each change of the connection's rank. */
+  update() {
+    this.#consider();
+    if (!this.#canServe) {
+      this.#aimAt('node');
+    }
+    const isWanted = this.#goal === 'leader' ? this.#rank < RANK.leader : !this.#canServe;
+    if (isWanted && this.#link.needsNode) {
+      this.#dialNext();
+    }
+  }
+
+  /** Records a response. A role alone ends no search: a follower's leader might be dead. */
+  responded() {
+    if (this.isActive && this.#rank >= (this.#goal === 'leader' ? RANK.leader : RANK.suspect)) {
+      this.stop();
+    }
+    if (this.#goal !== 'node') {
+      this.attempts.reset();
+    }
+  }
+
+  /** Dials each address that is no suspect once, and moves only to a leader. */
+  seekLeader() {
+    this.#aimAt('leader');
+    this.update();
+  }
+
+  /** Delays the next dial, because a leaderless node's election might end first. */
+  awaitElection() {
+    this.attempts.pauseAll(this.#time, 0);
+  }
+
+  /**
+   * Records that the current connection has broken, or is overdue.
+   * @param {Address} address
+   * @param {Result} failure
+   */
+  failed(address, failure) {
+    this.attempts.failures.set(address.label, failure);
+    this.#cluster.suspect(address);
+    this.#failedAt = this.#time;
+    this.attempts.resumeAll();
+    this.#lookUp();
+    this.update();
+    this.#checkRejection();
+  }
+
+  tick() {
+    this.#time += TICK;
+    if (!this.isActive) {
+      return;
+    }
+    this.#awaitsGap &&= this.#inState('connecting').length > 0;
+    this.#dials.forEach(dial => this.#checkTimeout(dial));
+    for (const address of this.#canServe ? [] : this.#cluster.network.addresses()) {
+      if (address.unresolved && !this.#isPaused(address)) {
+        this.attempts.pause(address, this.#time);
+        this.#lookUp();
+      }
+    }
+    this.update();
+  }
+
+  /** Closes the dials, because a node spends nothing on a client that has left its queue. */
+  stop() {
+    this.#goal = 'nothing';
+    this.#dials.forEach(dial => dial.end());
+    this.#dials.clear();
+    this.#latest.clear();
+  }
+
+  get #rank() {
+    return this.#link.current?.rank ?? RANK.none;
+  }
+
+  get #canServe() {
+    return this.#rank >= RANK.suspect;
+  }
+
+  /** @param {'node' | 'leader'} goal */
+  #aimAt(goal) {
+    if (this.#goal !== goal) {
+      this.#goal = goal;
+      this.#began = this.#time;
+      this.#latest = new Map(this.#dials);
+      this.#lookUp();
+    }
+  }
+
+  #lookUp() {
+    this.#cluster.network.lookUp(() => {
+      if (this.isActive) {
+        this.update();
+        this.#checkRejection();
+      }
+    });
+  }
+
+  #dialNext() {
+    const candidates = this.#candidates();
+    for (const address of candidates) {
+      if (this.#mayDial() && !this.#dials.has(address.label) && !this.#isPaused(address)) {
+        this.#dial(address);
+      }
+    }
+    const isExhausted = candidates.length + this.#dials.size === 0;
+    if (this.#goal === 'leader' && isExhausted && !this.#cluster.network.isResolving) {
+      this.stop();
+    }
+  }
+
+  /** Returns the addresses to dial: each in its turn, and at first the suspects last. */
+  #candidates() {
+    const own = this.#link.current?.address.label;
+    return this.#cluster.network
+      .addresses()
+      .filter(({ unresolved }) => !unresolved)
+      .map(address => ({
+        address,
+        dialed: this.#latest.get(address.label)?.since ?? -1,
+        suspicion: address.label === own ? Number.MAX_VALUE : this.#cluster.suspicion(address),
+        lot: Math.random(),
+      }))
+      .filter(({ dialed, suspicion }) => this.#goal === 'node' || (dialed < 0 && suspicion === 0))
+      .sort((a, b) => a.dialed - b.dialed || a.suspicion - b.suspicion || a.lot - b.lot)
+      .map(({ address }) => address);
+  }
+
+  #mayDial() {
+    if (this.#dials.size === 0 || !this.#cluster.id) {
+      return true;
+    }
+    const stagger = STAGGERS[Math.min(this.#inState('handshake').length, STAGGERS.length - 1)];
+    return this.#inState('preparing').length === 0 && this.#time - this.#dialedAt > stagger;
+  }
+
+  /** @param {Address} address */
+  #isPaused(address) {
+    return (
+      (this.#awaitsGap && this.attempts.failures.get(address.label) === NO_CONNECTION) ||
+      this.attempts.isPaused(address, this.#time, this.#link.current?.role)
+    );
+  }
+
+  /** @param {Address} address */
+  #dial(address) {
+    const clock = () => this.#time;
+    const dial = new Dial(address, this.#cluster.network, clock, () => this.#onProgress(dial));
+    dial.receive = message => {
+      if (message.event === 'role') {
+        dial.greeting.role = message.role; // the node will not repeat it
+      } else if (message.event === 'error') {
+        this.#onError(dial, message);
+      }
+    };
+    this.#dials.set(address.label, dial);
+    this.#latest.set(address.label, dial);
+  }
+
+  /** @param {Dial} dial */
+  #onProgress({ state, address }) {
+    if (state === 'connecting') {
+      this.#dialedAt = this.#time;
+    } else if (state === 'handshake') {
+      this.attempts.connected(address);
+    } else {
+      this.#cluster.resetHandshakeTimeout(address);
+      this.update();
+    }
+  }
+
+  /**
+   * @param {Dial} dial
+   * @param {Result} failure
+   */
+  #onError(dial, failure) {
+    if (!lacksDescriptor(failure)) {
+      this.#cluster.resetHandshakeTimeout(dial.address);
+    } else if (this.#rank === RANK.overdue) {
+      dial.end();
+      this.#link.use(undefined); // which frees a descriptor
+      this.#dial(dial.address);
+      return;
+    }
+    // Once the endpoints have worked, a proxy's refusal is more likely a reload than a mistake.
+    const isTemporary = failure.isFromProxy && this.#cluster.wasReached;
+    this.#fail(dial, isTemporary ? { ...failure, status: 'retry' } : failure);
+    this.update();
+    this.#checkRejection();
+  }
+
+  /** @param {Dial} dial */
+  #checkTimeout(dial) {
+    const { address, state } = dial;
+    const age = this.#time - dial.since;
+    if (state === 'connecting' && (age > CONNECT_TIMEOUT || !this.#link.needsNode)) {
+      this.#awaitsGap = true;
+      this.#fail(dial, NO_CONNECTION);
+    } else if (state === 'handshake' && age > this.#handshakeTimeout(address)) {
+      this.#cluster.raiseHandshakeTimeout(address);
+      this.#fail(dial, NO_RESPONSE);
+    }
+  }
+
+  /** @param {Address} address */
+  #handshakeTimeout(address) {
+    const isOnlyDial =
+      [...this.attempts.failures.values()].some(lacksDescriptor) ||
+      this.#cluster.network.addresses().every(one => one.unresolved || one.label === address.label);
+    return this.#cluster.handshakeTimeout(address, isOnlyDial);
+  }
+
+  /**
+   * @param {Dial} dial
+   * @param {Result} failure
+   */
+  #fail(dial, failure) {
+    if (this.#goal === 'node') {
+      this.attempts.failures.set(dial.address.label, failure);
+      if (lacksDescriptor(failure)) {
+        this.#latest.delete(dial.address.label); // it keeps its turn, ahead of a hung node
+      } else {
+        this.#cluster.suspect(dial.address);
+      }
+    }
+    dial.end();
+    this.#dials.delete(dial.address.label);
+    this.attempts.pause(dial.address, this.#time);
+    this.#lookUp();
+  }
+
+  /** Uses or closes the upgraded connections. */
+  #consider() {
+    const upgraded = this.#inState('upgraded');
+    if (upgraded.length === 0 || this.#awaitsOthers(upgraded)) {
+      return;
+    }
+    this.#cluster.choose([...this.#latest.values()]);
+    for (const dial of upgraded) {
+      dial.isForeign = !this.#cluster.includes(dial.greeting);
+      dial.isSuspect = this.#cluster.suspicion(dial.address) > 0;
+    }
+    for (const dial of upgraded.sort((a, b) => b.rank - a.rank)) {
+      this.#useOrClose(dial);
+    }
+    if (!this.#canServe && !upgraded[0].isForeign) {
+      this.attempts.pauseAll(this.#time, upgraded[0].took);
+    }
+  }
+
+  /**
+   * A client without a cluster needs every address and every response to choose one.
+   * @param {Dial[]} upgraded
+   */
+  #awaitsOthers(upgraded) {
+    const { id, network } = this.#cluster;
+    if (id || upgraded.some(({ since }) => this.#time - since >= this.#linger)) {
+      return false;
+    }
+    const hasUndialed = this.#candidates().some(({ label }) => !this.#latest.has(label));
+    return network.isResolving || hasUndialed || upgraded.length < this.#dials.size;
+  }
+
+  /** @param {Dial} dial */
+  #useOrClose(dial) {
+    // A cluster that was restored from a backup of this one has another ID, but accepts the `open`.
+    // Only the node can tell.
+    const isEarly =
+      dial.isForeign && this.#link.current && this.#time - this.#failedAt < LAST_RESORT;
+    const isUsed = dial.rank > this.#rank && !isEarly;
+    this.#dials.delete(dial.address.label);
+    if (isUsed || dial.isForeign) {
+      this.attempts.pause(dial.address, this.#time); // in case it ends without a response
+    }
+    if (isUsed) {
+      this.#link.use(dial);
+      return;
+    }
+    dial.end();
+    if (!this.#canServe) {
+      this.#lookUp();
+    }
+  }
+
+  #checkRejection() {
+    const awaitsLookup =
+      this.#cluster.network.isResolving && this.#time - this.#began < this.#linger;
+    const rejection = !this.#link.current && !awaitsLookup && this.attempts.rejection();
+    if (rejection) {
+      this.#link.rejected(rejection);
+    }
+  }
+
+  /** @param {Dial['state']} state */
+  #inState(state) {
+    return [...this.#dials.values()].filter(dial => dial.state === state);
+  }
+}
+
+module.exports = { Search };
