@@ -143,6 +143,7 @@ func (m *Manager) AwaitSlot(ctx context.Context, gone *leader.Leader, symptom Sy
 	asking, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout)
 	defer cancel()
 	slot, own := m.HeartbeatTimeout/slotsPerTimeout, api.Index(m.Raft().LastIndex())
+	term, contact := m.Raft().CurrentTerm(), m.Raft().LastContact()
 	voters := m.Voters()
 	q := peers.Request{Kind: peers.RequestLeaderDown, Check: fsm.Check{Index: own}, Silent: symptom == Silent}
 	var mu sync.Mutex // guards the variables below
@@ -183,6 +184,11 @@ func (m *Manager) AwaitSlot(ctx context.Context, gone *leader.Leader, symptom Sy
 		return nil
 	}
 	if symptom == Silent && !m.followsSilentLeader() { // a heartbeat or an election ends a silence
+		return nil
+	}
+	// A winner that is short of CPU can need several slots to be heard, and this node would depose
+	// it. Raft counts a granted vote as contact, but not a refused one.
+	if m.Raft().CurrentTerm() > term && m.Raft().LastContact().After(contact) {
 		return nil
 	}
 	return agree

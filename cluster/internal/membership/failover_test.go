@@ -76,3 +76,22 @@ func TestCandidateConfirmsSilence(t *testing.T) {
 	m.campaignEnd.Store(int64(heartbeat))
 	assert.EqualValues(t, 1, m.ConfirmLeaderDown(silencePoll(1)).Check.Index, "in its own slot")
 }
+
+// A candidate that this node has voted for might have won. One that it has refused might need it.
+func TestVoterGivesUpItsSlot(t *testing.T) {
+	for _, granted := range []bool{true, false} {
+		m := newTestManager(t, "C D E")
+		m.network.Connect("c", m.network)
+		vote := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: 5}
+		if granted {
+			vote.LastLogTerm, vote.LastLogIndex = 1, 1
+		}
+		m.script(func(string, peers.Request) peers.Reply {
+			var response raft.RequestVoteResponse
+			assert.NoError(t, m.network.RequestVote("", "c", vote, &response))
+			assert.Equal(t, granted, response.Granted)
+			return peers.Reply{}
+		})
+		assert.Equal(t, granted, m.AwaitSlot(t.Context(), m.follow("e"), Exited) == nil)
+	}
+}
