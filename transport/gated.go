@@ -31,10 +31,7 @@ type gatedConn struct {
 // begin waits for the handshake's first turn.
 func (g *gatedConn) begin(hello *tls.ClientHelloInfo) error {
 	g.grpc = slices.Equal(hello.SupportedProtos, []string{pki.ProtocolGRPC})
-	if pki.IsNode(hello) {
-		g.conn.claimsNode.Store(true)
-		return g.enter(gate.Node)
-	}
+	g.conn.claimsNode.Store(pki.IsNode(hello))
 	return g.enter(gate.Client)
 }
 
@@ -69,6 +66,9 @@ func (g *gatedConn) Write(b []byte) (int, error) {
 // enter waits for a slot. If the peer has left, it closes the socket and returns errAbandoned.
 func (g *gatedConn) enter(class gate.Class) error {
 	port, joined, first := g.conn.port, time.Now(), class != gate.Begun
+	if g.conn.claimsNode.Load() {
+		class = gate.Node
+	}
 	_ = g.SetDeadline(time.Time{}) // fails only if the next read does too
 	turn, queued := port.gate.Join(class, g.conn.address, g.interrupt)
 	g.turn = turn

@@ -33,15 +33,15 @@ type Class byte
 const (
 	// Client is the start of a client's handshake.
 	Client Class = 'c'
-	// Node is the start of a handshake whose peer claims to be a node.
+	// Node is any step of a handshake whose peer claims to be a node.
 	Node Class = 'n'
-	// Begun is any later step, such as verifying the peer's certificate.
+	// Begun is a client's later step, such as verifying its certificate.
 	Begun Class = 'b'
 )
 
-// rotation is the order in which classes get slots. Handshakes are finished much faster than they
-// are begun. No class has strict priority, because a stranger can fill any of them.
-const rotation = "bbbbnbbbbc"
+// rotation is the order in which classes get slots. Nodes come first, and handshakes are finished
+// faster than they are begun. No class has strict priority, because a stranger can fill any.
+const rotation = "nbnbnbnbnc"
 
 // A Gate hands out slots for computing. It is safe for concurrent use.
 type Gate struct {

@@ -36,9 +36,9 @@ func TestOrder(t *testing.T) {
 		"the oldest and the newest alternate": {"cA1 cA2 cA3 cA4 cA5", "cA1 cA5 cA2 cA4 cA3"},
 		"addresses take turns":                {"cA1 cA2 cA3 cB1 cA4 cA5", "cA1 cA5 cB1 cA4 cA2 cA3"},
 		"a node passes clients":               {"cA1 cA2 nA1 cA3", "nA1 cA1 cA3 cA2"},
-		"nodes do not shut clients out":       {"nA1 nA2 cA1 nA3", "nA1 cA1 nA3 nA2"},
-		"begun handshakes come first":         {"cA1 nA1 bA1 bA2", "bA1 bA2 nA1 cA1"},
-		"but do not shut nodes out":           {"bA1 bA2 bA3 bA4 bA5 nA1", "bA1 bA5 bA2 bA4 nA1 bA3"},
+		"begun handshakes pass new ones":      {"cA1 bA1 bA2 nA1", "nA1 bA1 bA2 cA1"},
+		"nodes shut no client out":            {"nA1 nA2 nA3 nA4 nA5 nA6 cA1", "nA1 nA6 nA2 nA5 nA3 cA1 nA4"},
+		"nor do begun handshakes":             {"bA1 bA2 bA3 bA4 bA5 cA1", "bA1 bA5 bA2 bA4 cA1 bA3"},
 	} {
 		synctest.Test(t, func(t *testing.T) { require.Equal(t, c.want, served(t, c.arrived), rule) })
 	}
