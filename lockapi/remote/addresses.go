@@ -14,7 +14,7 @@ import (
 type addressBook struct {
 	mu              sync.Mutex        // guards the fields below
 	given           []string          // passed to Open
-	learned         []string          // advertised by nodes
+	members         []string          // advertised by nodes
 	nodes           map[string]string // node ID -> the address at which it responded
 	avoided         map[string]avoidance
 	failed          map[string]error // given address -> last dial error
@@ -43,7 +43,20 @@ func newAddressBook(endpoints []string) *addressBook {
 func (b *addressBook) endpoints() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return slices.Concat(b.given, b.learned)
+	all := slices.Clone(b.given)
+	for _, address := range b.members {
+		if len(all) < endpointsMax && !slices.Contains(all, address) {
+			all = append(all, address)
+		}
+	}
+	return all
+}
+
+// isMember reports whether a member of the cluster advertises the address.
+func (b *addressBook) isMember(address string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Contains(b.members, address)
 }
 
 // avoid records a failure, so that the address is tried last for a while. It also forgets which
@@ -116,12 +129,7 @@ func (b *addressBook) learn(address string, h *lockdv1.Hello) bool {
 	if h.GetNode() != "" {
 		b.nodes[h.GetNode()] = address
 	}
-	b.learned = b.learned[:0]
-	for _, a := range h.GetAddresses() {
-		if len(b.given)+len(b.learned) < endpointsMax && !slices.Contains(b.given, a) && !slices.Contains(b.learned, a) {
-			b.learned = append(b.learned, a)
-		}
-	}
+	b.members = h.GetAddresses()
 	return true
 }
 

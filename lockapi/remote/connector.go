@@ -136,10 +136,10 @@ func (c *connector) rankChanged(before rank, reason string) {
 		}
 	case rankLeaderless:
 		reason = "the node has no leader"
-		c.search.pausedUntil = time.Now().Add(electionWait)
+		c.search.electionUntil = time.Now().Add(electionWait)
 	case rankStopping, rankDraining:
 		reason = "the node is shutting down, or its disk has stalled"
-		c.search.pausedUntil = time.Time{}
+		c.search.electionUntil, c.search.pausedUntil = time.Time{}, time.Time{}
 	case rankNone, rankSuspect, rankFollower, rankLeader:
 		if before == rankOverdue {
 			c.b.book.stopAvoiding(l.address)
@@ -178,7 +178,7 @@ func (c *connector) handle(result dialResult) {
 	_ = c.b.checkClusters() // existing sessions continue in their cluster
 	c.assess()
 	if l != nil {
-		c.offer(l)
+		c.offer(t, l)
 	}
 	c.noteMove(t)
 	noDescriptor := errors.Is(result.err, syscall.EMFILE) || errors.Is(result.err, syscall.ENFILE)
@@ -219,16 +219,19 @@ func (c *connector) admit(result dialResult) *link {
 	return nil
 }
 
-// offer uses l if it ranks above the current link, and closes it otherwise.
-func (c *connector) offer(l *link) {
+// offer uses the link from t if it ranks above the current link, and closes it otherwise.
+func (c *connector) offer(t *target, l *link) {
 	offered := c.rankOf(l)
 	if offered > c.rank {
 		c.use(l)
+		if offered == rankLeaderless {
+			c.search.electionUntil = time.Now().Add(searchPauseMin)
+		}
 	} else {
 		l.close()
 	}
 	if !offered.canServe() {
-		c.search.pause(l.handshakeTook)
+		c.search.pause(t, l.handshakeTook)
 	}
 }
 

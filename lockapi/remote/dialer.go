@@ -22,7 +22,6 @@ import (
 type dialer struct {
 	b       *Backend
 	targets map[string]*target // by address
-	latest  time.Time          // when the last dial started
 	results chan dialResult    // each must be passed to finish
 }
 
@@ -33,6 +32,7 @@ type target struct {
 
 	attempt     *attempt // the dial in progress, or nil
 	dials       int
+	dialedAt    time.Time
 	err         error         // of the last dial
 	suspect     bool          // a link has failed here
 	timeout     time.Duration // for the next handshake; 0 is the default
@@ -43,7 +43,6 @@ type target struct {
 // An attempt is a dial in progress. Once it is connected, it is a handshake.
 type attempt struct {
 	lifetime  lifetime
-	began     time.Time
 	timeout   time.Duration // for the handshake
 	cancel    context.CancelFunc
 	canceled  bool // by cancelSearch
@@ -109,9 +108,8 @@ func (d *dialer) start(t *target, lifetime lifetime) {
 		return
 	}
 	ctx, cancel := context.WithCancel(d.b.ctx)
-	d.latest = time.Now()
-	a := &attempt{lifetime: lifetime, began: d.latest, timeout: d.timeoutAt(t), cancel: cancel}
-	t.attempt = a
+	a := &attempt{lifetime: lifetime, timeout: d.timeoutAt(t), cancel: cancel}
+	t.attempt, t.dialedAt = a, time.Now()
 	t.dials++
 	d.b.work.Go(func() {
 		defer cancel()
@@ -194,14 +192,15 @@ func (d *dialer) hedgeDelay(now time.Time) time.Duration {
 	case dials > 0:
 		interval = hedgeAfterConnect
 	}
-	waited := now.Sub(d.latest)
+	waited := interval
 	for _, t := range d.targets {
+		since := t.dialedAt
 		if t.attempt != nil {
-			since := cmp.Or(t.attempt.waitingSince.Load(), &now)
-			waited = min(waited, now.Sub(*since))
+			since = *cmp.Or(t.attempt.waitingSince.Load(), &now)
 		}
+		waited = min(waited, now.Sub(since))
 	}
-	return max(interval-waited, 0)
+	return interval - waited
 }
 
 // cancelSearch cancels the dials that are needed only until a node has served the client.
@@ -233,5 +232,5 @@ func (t *target) pauseLeft(now time.Time) time.Duration { return max(t.pausedUnt
 // mayRespond reports whether there is hope of a link from t.
 func (t *target) mayRespond() bool {
 	a := t.attempt
-	return t.err == nil && (a == nil || a.connected.Load() || time.Since(a.began) < connectTimeout)
+	return t.err == nil && (a == nil || a.connected.Load() || time.Since(t.dialedAt) < connectTimeout)
 }

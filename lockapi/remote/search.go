@@ -12,16 +12,19 @@ import (
 
 // A search lasts from when the client has no link that can serve it until a node has responded.
 type search struct {
-	lookedUp    time.Time
-	pauses      int
-	pausedUntil time.Time // it applies while isAtUnfitNode
+	lookedUp time.Time
+	pauses   int
+	// While isAtUnfitNode, these delay all dials, and those to an address that has been dialed.
+	electionUntil, pausedUntil time.Time
 }
 
-// pause delays the next dial after a handshake with a node that cannot serve. The others are
-// probably no better, and need their CPU for an election.
-func (s *search) pause(handshakeTook time.Duration) {
+// pause delays repeated dials after a handshake at t, whose node cannot serve. The nodes might need
+// their CPU for an election. First dials do not wait, because a name can list many spares.
+func (s *search) pause(t *target, handshakeTook time.Duration) {
 	s.pausedUntil = time.Now().Add(max(wait.Backoff(s.pauses, searchPauseMin, searchPauseMax), 2*handshakeTook))
-	s.pauses++
+	if t.dials > 1 {
+		s.pauses++
+	}
 }
 
 // isAtUnfitNode reports whether the client's node is alive, but leaderless or draining. That can
@@ -52,14 +55,17 @@ func (c *connector) continueSearch() <-chan time.Time {
 	next := slices.MinFunc(idle, func(x, y *target) int {
 		return cmp.Or(
 			cmp.Compare(x.pauseLeft(now), y.pauseLeft(now)),
-			cmp.Compare(x.dials, y.dials),
+			x.dialedAt.Compare(y.dialedAt),
 			cmp.Compare(c.handicap(x, now), c.handicap(y, now)),
 			cmp.Compare(x.lot, y.lot),
 		)
 	})
 	delay := max(next.pauseLeft(now), c.dialer.hedgeDelay(now))
 	if c.isAtUnfitNode() {
-		delay = max(delay, c.search.pausedUntil.Sub(now))
+		delay = max(delay, c.search.electionUntil.Sub(now))
+		if next.dials > 0 {
+			delay = max(delay, c.search.pausedUntil.Sub(now))
+		}
 	}
 	if delay == 0 {
 		c.dialer.start(next, untilServed)
@@ -69,12 +75,15 @@ func (c *connector) continueSearch() <-chan time.Time {
 
 func isOverloaded(t *target) bool { return errors.Is(t.err, backend.ErrOverloaded) }
 
-// handicap orders the addresses: those of endpoints, then learned ones, and then suspects.
+// handicap orders the addresses: members among the endpoints, other endpoints, learned addresses,
+// and suspects.
 func (c *connector) handicap(t *target, now time.Time) int {
 	switch {
 	case t.suspect, c.b.book.avoids(t.address, now), c.link != nil && t.address == c.link.address:
-		return 2
+		return 3
 	case !slices.Contains(c.b.book.given, t.endpoint):
+		return 2
+	case !c.b.book.isMember(t.address):
 		return 1
 	}
 	return 0

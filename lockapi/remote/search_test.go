@@ -19,17 +19,17 @@ import (
 
 // A route is what happens to one connection.
 type route struct {
-	refused            bool
+	refused, draining  bool
 	connect, handshake time.Duration // how long each takes
 }
 
 const never = 1000 * time.Hour
 
-// A switchboard connects several addresses to one real server, in virtual time. It fails the test
+// A switchboard connects several addresses to real servers, in virtual time. It fails the test
 // if an address has two handshakes.
 type switchboard struct {
-	t        *testing.T
-	listener *bufconn.Listener
+	t                 *testing.T
+	healthy, draining *bufconn.Listener
 
 	mu    sync.Mutex
 	route func(address string, nth int) route // nth counts from 0, since reroute
@@ -47,8 +47,11 @@ type routedConn struct {
 }
 
 func newSwitchboard(t *testing.T) *switchboard {
-	s := &switchboard{t: t, listener: bufconn.Listen(1 << 16), conns: make(map[*routedConn]bool)}
-	serveAlone(t, s.listener)
+	s := &switchboard{t: t, conns: make(map[*routedConn]bool)}
+	s.healthy, s.draining = bufconn.Listen(1<<16), bufconn.Listen(1<<16)
+	serveAlone(t, s.healthy)
+	serveAlone(t, s.draining).stall(true)
+	pass(time.Second)
 	s.reroute(func(string, int) route { return route{} })
 	return s
 }
@@ -96,7 +99,11 @@ func (s *switchboard) dial(ctx context.Context, address string) (net.Conn, error
 	if !wait.For(ctx, nil, r.connect) || r.refused {
 		return nil, syscall.ECONNREFUSED
 	}
-	conn, err := s.listener.DialContext(ctx)
+	listener := s.healthy
+	if r.draining {
+		listener = s.draining
+	}
+	conn, err := listener.DialContext(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -182,6 +189,20 @@ func TestSearchPassesADeadAddress(t *testing.T) {
 			require.Equal(t, 1, open, "a node still has the client in its queue")
 		})
 	}
+}
+
+// A fleet's name lists its spares too.
+func TestSearchPassesManyNodesThatCannotServe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwitchboard(t)
+		b := s.open("a:1", "b:1", "c:1", "d:1", "e:1", "f:1", "g:1", "h:1")
+		s.reroute(func(_ string, nth int) route { return route{draining: nth < 6} })
+		b.responsiveLink().close()
+		synctest.Wait()
+		dials, _ := s.counts()
+		require.Len(t, dials, 7)
+		require.False(t, b.responsiveLink().hello.Load().GetDraining())
+	})
 }
 
 // The only address is a load balancer, which sends two more connections to its hung node.
