@@ -10,7 +10,9 @@ const { NO_RESPONSE, RANK } = require('./dial.js');
 
 const ADDRESS_PAUSE = { min: 50, max: 1000 };
 /** A cluster without a quorum completes every handshake, so it gets fewer dials. */
-const SEARCH_PAUSE = { min: 250, max: 4000 };
+const REPEAT_PAUSE = { min: 250, max: 4000 };
+/** How long a leaderless node gets before any other is dialed. */
+const ELECTION = 250;
 
 /** All maps are by the address's label. */
 class Attempts {
@@ -23,8 +25,9 @@ class Attempts {
   #network;
   /** @type {Map<string, { since: number, factor: number, jitter: number }>} */
   #pauses = new Map();
-  #searchPause = 0;
-  #resumeAt = 0;
+  #repeatPause = REPEAT_PAUSE.min;
+  #repeatAt = 0;
+  #electionEnd = 0;
 
   /** @param {Network} network */
   constructor(network) {
@@ -49,13 +52,17 @@ class Attempts {
   }
 
   /**
-   * Pauses all addresses, for twice as long as the last time.
-   * @param {number} since
-   * @param {number} took How long the handshake took that found no node that can serve.
+   * Pauses all repeated dials. First ones continue, because many nodes might be unable to serve.
+   * @param {Dial} dial It has just found such a node.
    */
-  pauseAll(since, took) {
-    this.#searchPause = Math.min(2 * this.#searchPause || SEARCH_PAUSE.min, SEARCH_PAUSE.max);
-    this.#resumeAt = since + Math.max(this.#searchPause * newJitter(), 2 * took);
+  pauseRepeats({ since, took, isRepeat }) {
+    this.#repeatPause = Math.min((isRepeat ? 2 : 1) * this.#repeatPause, REPEAT_PAUSE.max);
+    this.#repeatAt = since + Math.max(this.#repeatPause * newJitter(), 2 * took);
+  }
+
+  /** @param {number} since */
+  awaitElection(since) {
+    this.#electionEnd = since + ELECTION * newJitter();
   }
 
   /** Ends the addresses' own pauses. */
@@ -63,22 +70,24 @@ class Attempts {
     this.#pauses.clear();
   }
 
-  /** Ends the pause of `pauseAll`. */
+  /** Ends the pauses that all addresses share. */
   resumeAll() {
-    this.#resumeAt = 0;
+    this.#repeatAt = 0;
+    this.#electionEnd = 0;
   }
 
   /**
    * The length follows the current connection, so a long pause shrinks if that breaks.
    * @param {Address} address
    * @param {number} time
+   * @param {boolean} isRepeat
    * @param {string} [role] The current connection's.
    */
-  isPaused({ label }, time, role) {
+  isPaused({ label }, time, isRepeat, role) {
     const { since = 0, factor = 0, jitter = 1 } = this.#pauses.get(label) ?? {};
-    const { max } = role === 'leaderless' || role === 'draining' ? SEARCH_PAUSE : ADDRESS_PAUSE;
+    const { max } = role === 'leaderless' || role === 'draining' ? REPEAT_PAUSE : ADDRESS_PAUSE;
     const end = since + Math.min(ADDRESS_PAUSE.min * factor, max) * jitter;
-    return time < Math.max(end, this.#resumeAt);
+    return time < Math.max(end, this.#electionEnd, isRepeat ? this.#repeatAt : 0);
   }
 
   /**
@@ -93,8 +102,8 @@ class Attempts {
 
   /** Every response calls this, and clearing even an empty map allocates. */
   reset() {
-    this.#searchPause = 0;
-    this.#resumeAt = 0;
+    this.#repeatPause = REPEAT_PAUSE.min;
+    this.resumeAll();
     if (this.#pauses.size > 0 || this.failures.size > 0) {
       this.#pauses.clear();
       this.failures.clear();

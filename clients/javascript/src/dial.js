@@ -31,6 +31,8 @@ class Dial {
   took = 0;
   /** Whether any bytes have arrived since the link last cleared this. */
   hasInput = false;
+  /** Whether the search had already dialed the address, or was connected to it. */
+  isRepeat = false;
   isOverdue = false;
   /** Whether the node names another cluster, or none, and has not accepted the session. */
   isForeign = false;

@@ -99,14 +99,15 @@ class Link {
   /**
    * Records a response. Only a fast one resets the timeout, because the cluster might be slow.
    * @param {number} written When its request was written to this connection.
+   * @param {boolean} isOldest Otherwise, an earlier request might need the longer timeout.
    */
-  responded(written) {
+  responded(written, isOldest) {
     const { current } = this;
     if (current && (current.isOverdue ? written <= this.#overdue : current.isSuspect)) {
       this.#acquit(current);
     }
     this.#search.responded();
-    if (this.#owner.awakeTime - written < Math.min(SILENCE, this.#timeoutMin / 2)) {
+    if (isOldest && this.#owner.awakeTime - written < Math.min(SILENCE, this.#timeoutMin / 2)) {
       this.#cluster.overdues = 0;
     }
     this.#responsesUntilMove--;
@@ -154,6 +155,9 @@ class Link {
       this.#since = this.#owner.awakeTime;
       this.#pingedAt = Infinity;
       this.#planMove(BUSY_RESPONSES);
+      if (dial.rank === RANK.leaderless) {
+        this.#search.awaitElection();
+      }
       dial.receive = message => this.#receive(dial, message);
       dial.connection.write(this.#owner.openLine());
     }

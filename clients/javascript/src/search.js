@@ -113,7 +113,7 @@ class Search {
 
   /** Delays the next dial, because a leaderless node's election might end first. */
   awaitElection() {
-    this.attempts.pauseAll(this.#time, 0);
+    this.attempts.awaitElection(this.#time);
   }
 
   /**
@@ -221,10 +221,15 @@ class Search {
   }
 
   /** @param {Address} address */
+  #isRepeat({ label }) {
+    return this.#latest.has(label) || label === this.#link.current?.address.label;
+  }
+
+  /** @param {Address} address */
   #isPaused(address) {
     return (
       (this.#awaitsGap && this.attempts.failures.get(address.label) === NO_CONNECTION) ||
-      this.attempts.isPaused(address, this.#time, this.#link.current?.role)
+      this.attempts.isPaused(address, this.#time, this.#isRepeat(address), this.#link.current?.role)
     );
   }
 
@@ -232,6 +237,7 @@ class Search {
   #dial(address) {
     const clock = () => this.#time;
     const dial = new Dial(address, this.#cluster.network, clock, () => this.#onProgress(dial));
+    dial.isRepeat = this.#isRepeat(address);
     dial.receive = message => {
       if (message.event === 'role') {
         dial.greeting.role = message.role; // the node will not repeat it
@@ -330,7 +336,7 @@ class Search {
       this.#useOrClose(dial);
     }
     if (!this.#canServe && !upgraded[0].isForeign) {
-      this.attempts.pauseAll(this.#time, upgraded[0].took);
+      this.attempts.pauseRepeats(upgraded[0]);
     }
   }
 

@@ -247,7 +247,7 @@ class Session {
       this.#end(lost('a copy of this process uses the same session'));
       return;
     }
-    this.#link.responded(request.written);
+    this.#link.responded(request.written, id === this.#window.mark);
     this.#calls.responded(request);
     if (response.at_ms !== undefined) {
       this.holds.credit(request.sent, response.at_ms);

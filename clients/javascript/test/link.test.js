@@ -91,7 +91,7 @@ class World {
   /** Delivers a fast response, if a node has opened the session. */
   respond() {
     if (this.link.isReady) {
-      this.link.responded(this.awakeTime);
+      this.link.responded(this.awakeTime, true);
     }
   }
 
@@ -374,12 +374,23 @@ test('without a quorum, a client stays on its node, and the whole search backs o
     world.oldest = world.awakeTime;
     const announce = role => () => current.receive({ event: 'role', role });
     assert.equal(await world.dialed(200, announce('leaderless')), '');
-    assert.equal(await world.dialed(2000), 'bca');
-    assert.equal((await world.dialed(20_000)).length, 5);
+    assert.equal(await world.dialed(1500), 'bcab');
+    assert.equal((await world.dialed(20_000)).length, 6);
     assert.equal(world.link.isServed, false);
     assert.match(world.link.describeFailures().error, /\(a\): the node has no leader/);
     assert.equal(await world.dialed(900, announce('follower')), '');
     assert.equal(world.current, current);
+    world.respond();
+  }
+});
+
+test('many nodes that cannot serve do not delay the dial to one that can', async t => {
+  const nodes = Object.fromEntries([...'abcdefg'].map(ip => [ip, 'leaderless']));
+  const world = await World.start(t, { ...nodes, y: 'leader', z: 'follower' });
+  for (const want of 'zy') {
+    world.cut();
+    await world.pass(500);
+    assert.deepEqual(world.open, [want]);
     world.respond();
   }
 });

@@ -276,6 +276,20 @@ scripted(
   },
 );
 
+scripted('fast responses do not reset the timeout while an older request waits', async node => {
+  await node.acquire();
+  for (let i = 0; i < 2; i++) {
+    await node.pass(1900);
+    await node.accept();
+    track(node.client.lock('b').isLocked());
+    for (const line of (await node.sent()).slice(1)) {
+      await node.respond(line, { lock: { holders: [] } });
+    }
+  }
+  await node.pass(3000);
+  assert.equal(node.connections, 3);
+});
+
 scripted('a handshake outlives the call that started it, but no other follows', async node => {
   await node.send({ event: 'ended', error: 'expired' });
   node.hangs = true;
