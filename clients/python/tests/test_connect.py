@@ -175,7 +175,8 @@ class SecurityTest(Case):
         shutil.copy(self.ca, file)
         watch = expiry.CertificateWatch(mock.Mock(files={"ca": str(file)}), print)
         first = watch.read_credentials().tls
-        self.assertIs(watch.read_credentials().tls, first)
+        with mock.patch.object(expiry, "_validity", self.fail):
+            self.assertIs(watch.read_credentials().tls, first)
         file.write_text(file.read_text() * 2)
         self.assertIsNot(watch.read_credentials().tls, first)
 

@@ -441,13 +441,38 @@ class DialingTest(unittest.TestCase):
             self.request()
             self.wait(0.2)
             self.assertEqual(self.dialed(), "")
-            self.wait(12)
+            self.wait(10)
             self.change_role("follower")
             self.wait(TIMEOUT - 0.1)
-            self.assert_intervals(0.5, 1, 2, 4, 4)
-            self.assertEqual((self.dialed(), self.still_open()), ("bcabca", ""))
+            self.assert_intervals(0, 0.25, 0.5, 1, 2, 4)
+            self.assertEqual((self.dialed(), self.still_open()), ("bcabcab", ""))
             self.serve()
             self.network.dialed.clear()
+
+    def test_many_leaderless_nodes_do_not_hide_one_that_can_serve(self):
+        self.start(a=Role.LEADER, **dict.fromkeys("bcdefg", Role.LEADERLESS), h=Role.FOLLOWER)
+        self.break_connection()
+        self.wait(0.4)
+        self.assert_at("h")
+
+    def test_stalled_client_reads_before_it_ends_a_dial(self):
+        self.create(a=Role.LEADER)
+        self.wait(0.01)
+        self.time += 5
+        self.engine._maintain_connection([])
+        self.wait(0.01)
+        self.assert_at("a")
+
+    def test_address_that_has_refused_many_dials_keeps_its_turn(self):
+        self.start(a=Role.LEADER, b=REFUSED)
+        self.network.nodes["a"] = HUNG
+        self.break_connection()
+        self.wait(15)
+        self.network.nodes["a"] = Role.LEADERLESS
+        self.wait(5)
+        self.network.nodes["b"] = Role.LEADER
+        self.wait(9)
+        self.assert_at("b")
 
     def test_slow_handshake_lengthens_the_pause(self):
         self.start(a=Role.LEADER)

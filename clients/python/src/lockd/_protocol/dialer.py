@@ -80,6 +80,7 @@ class Dial:
             raise _translate(error) from None
         self._steps = dialer.upgrade(self.connection, credentials)
         self._has_begun = False
+        self._passed_deadline = 0.0
 
     def advance(self, ready: Sequence[int], deadline: float) -> None:
         """Continues if its descriptor is `ready`. After an error, the connection is closed."""
@@ -95,7 +96,9 @@ class Dial:
                     self.waiting_since = now()
                     return  # a handshake has another deadline
             if not self.is_done and now() >= deadline:
-                raise TimedOut("timed out")
+                if deadline == self._passed_deadline:
+                    raise TimedOut("timed out")
+                self._passed_deadline = deadline  # poll first: this process might have stalled
         except Exception as error:  # the peer can be any program
             self.connection.close()
             raise _translate(error) from None

@@ -45,10 +45,12 @@ class CertificateWatch:
         self._latest = Credentials()
 
     def read_credentials(self) -> Credentials:
-        """Blocks. It checks the files too, so that even the shortest program warns."""
-        own = self._check(self._notify)
-        self._presented = self._presented or own
-        self._latest = read_credentials(self._files, self._latest)
+        """Blocks. It checks new files too, so that even the shortest program warns."""
+        previous = self._latest
+        self._latest = read_credentials(self._files, previous)
+        if self._latest.tls is not previous.tls or now() - self._checked >= CHECK_INTERVAL:
+            own = self._check(self._notify)
+            self._presented = self._presented or own
         return self._latest
 
     def poll(self, address: Address) -> None:

@@ -40,6 +40,7 @@ class Failover:
         self.first_timeout = min(max(ttl / 6, _TIMEOUT_MIN), _FIRST_TIMEOUT_MAX)
         self.failing_since = inf
         self.search_paused_until = 0.0
+        self.repeats_paused_until = 0.0  # for the addresses that a search has already dialed
         self.has_new_setback = False  # until the engine has handled it
         self._has_setback = False  # since the last response
         self._refused_since = inf  # by every address
@@ -48,7 +49,7 @@ class Failover:
         self._suspects: dict[Address, float] = {}  # each until a time
         self._paused: dict[Address, float] = {}  # likewise
         self._pause_counts: dict[Address, int] = {}
-        self._search_pause_count = 0
+        self._repeat_count = 0
         self._hung: dict[Address, float] = {}  # each with its dial's first timeout
         self._timeout_counts: dict[Address, int] = {}  # of consecutive handshakes
 
@@ -80,17 +81,24 @@ class Failover:
         self._pause_counts[address] = count + 1
         self._paused[address] = now() + _backoff(_ADDRESS_PAUSE, count, longest)
 
-    def pause_search(self, handshake: float = 0) -> None:
+    def pause_search(self) -> None:
+        self.search_paused_until = now() + _backoff(_SEARCH_PAUSE, 0, _PAUSE_MAX)
+
+    def pause_repeats(self, handshake: float, *, is_repeat: bool) -> None:
         """Leaves the nodes time to elect. The longer a `handshake` took, the busier they are."""
-        pause = _backoff(_SEARCH_PAUSE, self._search_pause_count, _PAUSE_MAX)
-        self._search_pause_count += 1
-        self.search_paused_until = now() + max(pause, 2 * handshake)
+        self._repeat_count += is_repeat
+        pause = _backoff(_SEARCH_PAUSE, self._repeat_count, _PAUSE_MAX)
+        self.repeats_paused_until = now() + max(pause, 2 * handshake)
+
+    def resume_search(self) -> None:
+        self.search_paused_until = 0
+        self.repeats_paused_until = 0
 
     def reset_pauses(self) -> None:
+        self.resume_search()
         self._paused.clear()
         self._pause_counts.clear()
-        self.search_paused_until = 0
-        self._search_pause_count = 0
+        self._repeat_count = 0
 
     def dial_timeout(self, dial: Dial, *, is_only: bool) -> float:
         """It is short only where another dial might get past a hung node."""

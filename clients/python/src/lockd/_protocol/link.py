@@ -172,6 +172,8 @@ class Link:
 
     def connect(self, connection: Connection) -> None:
         self._replace(connection)
+        if connection.role is Role.LEADERLESS:
+            self.failover.pause_search()  # an election might end first
         self._timed_from = now()
 
     def disconnect(self, error: Error) -> None:
@@ -231,4 +233,4 @@ class Link:
         self.search.is_optional = False
         self.search_at = 0
         if self.standing is Standing.FAILED:
-            self.failover.search_paused_until = 0
+            self.failover.resume_search()

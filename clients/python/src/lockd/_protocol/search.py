@@ -20,7 +20,6 @@ from .failover import Failover, random
 _STAGGERS = (0.05, 0.25, 1.5)  # between dials, by the number of handshakes in progress
 _CLUSTER_WAIT = 0.5
 _LOOKUP_PAUSE = 0.5
-_DESCRIPTOR_PAUSE = 0.25
 
 
 class Standing(IntEnum):
@@ -67,6 +66,7 @@ class Search:
         self._standing = Standing.FAILED  # of `_current`
         self._upgraded: dict[Address, Connection] = {}  # until the cluster can be chosen
         self._attempts: Counter[Address] = Counter()
+        self._dialed_at: dict[Address, float] = {}
         self._outcomes: set[Address] = set()  # it starts over once every address has had one
         self._dialed_since_refresh: set[Address] = set()
         self._refreshed_at = 0.0
@@ -112,7 +112,7 @@ class Search:
         if not due:
             return min(times.values(), default=inf)
         random.shuffle(due)
-        address = min(due, key=lambda a: (self._attempts[a], self._suspicion(a)))
+        address = min(due, key=lambda a: (self._dialed_at.get(a, 0), self._suspicion(a)))
         if address in self._dialed_since_refresh:
             self._refresh(wake)
         ready_at = self._credentials.ready_at(self._refreshed_at + self._failover.first_timeout)
@@ -133,6 +133,7 @@ class Search:
         self.dials.clear()
         self._upgraded.clear()
         self._attempts.clear()
+        self._dialed_at.clear()
         self._outcomes.clear()
         self._clusters.clear()
         self._choose_at = inf
@@ -160,6 +161,8 @@ class Search:
 
     def _dial_at(self, address: Address) -> float:
         paused_until = self._failover.paused_until(address)
+        if self._attempts[address] or self._is_own(address):
+            paused_until = max(paused_until, self._failover.repeats_paused_until)
         if not self.cluster:  # once a node has named one, the choice needs all other addresses
             return 0 if self._clusters and address not in self._outcomes else paused_until
         if not self.dials:
@@ -168,9 +171,11 @@ class Search:
         latest = max(dial.waiting_since for dial in self.dials.values())
         return max(paused_until, latest + _STAGGERS[min(handshakes, 2)])
 
+    def _is_own(self, address: Address) -> bool:
+        return self._current is not None and self._current.address == address
+
     def _suspicion(self, address: Address) -> float:
-        is_own = self._current is not None and self._current.address == address
-        return inf if is_own else self._failover.suspicion(address)
+        return inf if self._is_own(address) else self._failover.suspicion(address)
 
     def _deadline(self, dial: Dial) -> float:
         is_only = self.lacks_descriptor or len(self._failover.directory.addresses) == 1
@@ -185,7 +190,7 @@ class Search:
                 self.lacks_descriptor = True
                 self._failover.record_error(address, error)
                 self._record_setback()
-                self._failover.search_paused_until = now() + _DESCRIPTOR_PAUSE
+                self._failover.pause_search()
                 return
             self._fail(address, error, wake)
         else:
@@ -193,6 +198,7 @@ class Search:
             self.dials[address] = dial
             self._continue(dial, (), wake)
         self._attempts[address] += 1
+        self._dialed_at[address] = now()
         self._dialed_since_refresh.add(address)
 
     def _continue(self, dial: Dial, ready: Sequence[int], wake: Callable[[], None]) -> None:
@@ -234,7 +240,7 @@ class Search:
         if connection.cluster:
             self._clusters[address] = connection.cluster
         if not self.cluster:
-            self._failover.search_paused_until = 0  # the choice needs the other addresses
+            self._failover.resume_search()  # the choice needs the other addresses
             self._choose_at = min(self._choose_at, now() + _CLUSTER_WAIT)
 
     def _choose(self) -> Connection | None:
@@ -265,7 +271,8 @@ class Search:
         self._upgraded.clear()
         self._outcomes.clear()
         if not best.role.can_serve and not self.is_optional:
-            self._failover.pause_search(best.dial_seconds)
+            is_repeat = self._attempts[best.address] > 1 or self._is_own(best.address)
+            self._failover.pause_repeats(best.dial_seconds, is_repeat=is_repeat)
         return chosen
 
     def _is_foreign(self, connection: Connection) -> bool:
