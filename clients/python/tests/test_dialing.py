@@ -525,6 +525,18 @@ class DialingTest(unittest.TestCase):
         self.wait(0.6)
         self.assert_at("a")
 
+    def test_names_new_address_does_not_wait_for_its_old_one(self):
+        self.start(a=Role.LEADER)
+        lookups = []
+        self.threads.side_effect = lookups.append
+        self.network.nodes["a"] = HUNG
+        self.break_connection()
+        self.wait(0.05)
+        self.network.nodes = {"b": Role.LEADER}
+        lookups.pop()()
+        self.wait(0.05)
+        self.assertEqual(self.dialed(), "ab")
+
     def test_earlier_credentials_serve_if_reading_fails_or_stalls(self):
         self.network.files = {"auth-token-file": "token"}
         read = self.patch("lockd._protocol.expiry.read_credentials")

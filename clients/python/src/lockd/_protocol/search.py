@@ -19,7 +19,7 @@ from .failover import Failover, random
 # All in seconds.
 _STAGGERS = (0.05, 0.25, 1.5)  # between dials, by the number of handshakes in progress
 _CLUSTER_WAIT = 0.5
-_LOOKUP_PAUSE = 0.5
+_LOOKUP_PAUSE = 0.4
 
 
 class Standing(IntEnum):
@@ -165,10 +165,12 @@ class Search:
             paused_until = max(paused_until, self._failover.repeats_paused_until)
         if not self.cluster:  # once a node has named one, the choice needs all other addresses
             return 0 if self._clusters and address not in self._outcomes else paused_until
-        if not self.dials:
+        # An address that its name no longer lists is probably dead, and delays no other.
+        dials = [self.dials[a] for a in self._failover.directory.addresses if a in self.dials]
+        if not dials:
             return paused_until
-        handshakes = sum(dial.is_handshake for dial in self.dials.values())
-        latest = max(dial.waiting_since for dial in self.dials.values())
+        handshakes = sum(dial.is_handshake for dial in dials)
+        latest = max(dial.waiting_since for dial in dials)
         return max(paused_until, latest + _STAGGERS[min(handshakes, 2)])
 
     def _is_own(self, address: Address) -> bool:
