@@ -110,7 +110,7 @@ func slowAndLeaderless(t *trial) {
 	c.awaitOneConnection()
 }
 
-// firstNode assigns the roles during the handshakes, so that the leader responds just after a follower.
+// firstNode assigns the roles during the handshakes, so that the leader responds second.
 func firstNode(t *trial) {
 	c, inUse := t.settledClient()
 	c.net.disguise(func(_ int, d *disguise) { d.delay = time.Second })

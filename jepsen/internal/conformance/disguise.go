@@ -66,7 +66,7 @@ func (c *conn) claimedRole() string {
 	return c.net.disguises[c.endpoint].role
 }
 
-// announceRole notifies the client if the disguise has changed. It waits for the client's first line
+// announceRole notifies the client if the disguise has changed. It waits for the first line
 // or the node's first Hello, which show that the handshake is over.
 func (c *conn) announceRole() {
 	c.net.mu.Lock()

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// closeGrace is how much later than a client's next dial a proxy might see it close the previous one.
+// closeGrace is how long after the next dial a proxy might see a client close the previous one.
 const closeGrace = 400 * time.Millisecond
 
 // hang never responds to a handshake.

@@ -115,7 +115,7 @@ func (s *subject) seekLeader() {
 	}
 }
 
-// candidates returns the addresses, starting with the one that was dialed or has failed longest ago.
+// candidates returns the addresses, ordered by their latest dial or failure.
 func (s *subject) candidates() (all []*target) {
 	for _, endpoint := range s.endpoints {
 		for i, address := range s.known[endpoint] {
