@@ -36,6 +36,7 @@ var benchmarks = []struct {
 	{"secure", secure, "the cost of TLS and of a policy"},
 	{"sessions", sessions, "the cost of idle sessions"},
 	{"sites", sites, "clusters that span sites (needs root)"},
+	{"sizing", sizing, "a node's memory and CPU per client, idle and in a failover (needs node)"},
 	{"stores", stores, "the log store boltdb against the default, wal"},
 	{"waiting", waiting, "waiters on local:// and redis://, against an earlier commit and flock (needs redis-server)"},
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
@@ -20,13 +21,9 @@ func secure(ctx context.Context, e *bench.Env) error {
 	if err := e.Parse(5*time.Second, "tables: secure"); err != nil {
 		return err
 	}
-	path := func(names ...string) string { return filepath.Join(e.Dir, filepath.Join(names...)) }
-	tlsFlags := func(prefix, owner string) []string {
-		return []string{prefix + "ca", path(owner, "ca.pem"), prefix + "cert", path(owner, "cert.pem"),
-			prefix + "key", path(owner, "key.pem")}
-	}
-	withTLS := func(s *bench.Server) []string { return tlsFlags("--tls-", s.ID) }
-	withPolicy := func(s *bench.Server) []string { return append(withTLS(s), "--policy", path("policy.yaml")) }
+	policy := filepath.Join(e.Dir, "policy.yaml")
+	withTLS := func(s *bench.Server) []string { return tlsFlags("--tls-", e.Dir, s.ID) }
+	withPolicy := func(s *bench.Server) []string { return append(withTLS(s), "--policy", policy) }
 	cases := func(context.Context) ([]bench.Case, error) {
 		if err := writeCredentials(e.Lockd, e.Dir); err != nil {
 			return nil, err
@@ -39,7 +36,7 @@ func secure(ctx context.Context, e *bench.Env) error {
 			}
 			flags := []string{"--warmup", "1s", "--clients", *clients, "--endpoints", nodes.Endpoints()}
 			if serveFlags != nil {
-				flags = append(flags, tlsFlags("--", "bench")...)
+				flags = append(flags, tlsFlags("--", e.Dir, "bench")...)
 			}
 			name := []string{"plaintext", "TLS", "TLS and a policy"}[i]
 			c.Contenders = append(c.Contenders, bench.Contender{Name: name,
@@ -51,6 +48,17 @@ func secure(ctx context.Context, e *bench.Env) error {
 		return []bench.Case{c}, nil
 	}
 	return e.Print(ctx, bench.Table{Name: "secure", Columns: cyclesColumn, Cases: cases})
+}
+
+// credentialsOf returns the files that writeCredentials has written for a node or for the client.
+func credentialsOf(dir, owner string) certs.Files {
+	path := func(name string) string { return filepath.Join(dir, owner, name) }
+	return certs.Files{CA: path("ca.pem"), Cert: path("cert.pem"), Key: path("key.pem")}
+}
+
+func tlsFlags(prefix, dir, owner string) []string {
+	files := credentialsOf(dir, owner)
+	return []string{prefix + "ca", files.CA, prefix + "cert", files.Cert, prefix + "key", files.Key}
 }
 
 // writeCredentials issues certificates for three nodes and a client, and writes a policy of 21

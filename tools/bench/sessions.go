@@ -150,14 +150,22 @@ func startHolder(
 	}
 	command := exec.CommandContext(ctx, self, "hold-sessions", "-endpoints", nodes.Endpoints(),
 		"-sessions", strconv.Itoa(sessions), "-connections", strconv.Itoa(idleConnections/idleProcesses))
+	if stop, err = runHolder(command, lost); err != nil {
+		return nil, nil, fmt.Errorf("opening %d sessions: %w", sessions, err)
+	}
+	return bench.Processes{command.Process.Pid}, stop, nil
+}
+
+// runHolder is startHolder for any program that behaves like holdSessions.
+func runHolder(command *exec.Cmd, lost *atomic.Int64) (stop func() error, err error) {
 	command.Stderr = os.Stderr
 	in, inErr := command.StdinPipe()
 	out, outErr := command.StdoutPipe()
 	if err := cmp.Or(inErr, outErr); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if err := command.Start(); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	stop = func() error {
 		_ = in.Close() // if the process has failed, Wait says so
@@ -167,7 +175,7 @@ func startHolder(
 		return cmp.Or(command.Wait(), err)
 	}
 	if _, err := fmt.Fscanln(out, new(string)); err != nil {
-		return nil, nil, fmt.Errorf("opening %d sessions: %w", sessions, cmp.Or(stop(), err))
+		return nil, cmp.Or(stop(), err)
 	}
-	return bench.Processes{command.Process.Pid}, stop, nil
+	return stop, nil
 }

@@ -16,35 +16,36 @@ import (
 	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 
-// sessionOpeners is how many sessions are opened at a time.
-const sessionOpeners = 500
-
 // holdSessions opens clients with the default TTL that hold a lock each, and then prints a line.
 // When its input ends, it prints how many were lost. It leaves the sessions to expire.
 func holdSessions(ctx context.Context, e *bench.Env) error {
 	endpoints := e.Flags.String("endpoints", "", "the nodes' `addresses`, separated by commas")
 	sessions := e.Flags.Int("sessions", 1, "number of sessions")
 	connections := e.Flags.Int("connections", 1, "number of connections that they share")
+	parallel := e.Flags.Int("openers", 500, "number of sessions that are opened at a time")
+	credentials := e.Flags.String("credentials", "", "`directory` with the certificates, if the nodes use TLS")
 	if err := e.ParseFlags(); err != nil {
 		return err
 	}
-	var backends []*remote.Backend
-	for range *connections {
-		b, err := remote.Open(strings.Split(*endpoints, ","), remote.Options{})
-		if err != nil {
-			return err
-		}
-		backends = append(backends, b)
+	var options remote.Options
+	if *credentials != "" {
+		options.TLS = credentialsOf(*credentials, "bench")
+	}
+	backends := make([]func() (*remote.Backend, error), *connections)
+	for i := range backends { // on first use, or all would dial at once
+		backends[i] = sync.OnceValues(func() (*remote.Backend, error) {
+			return remote.Open(strings.Split(*endpoints, ","), options)
+		})
 	}
 	grants := make([]*lockapi.Grant, *sessions)
 	prefix := fmt.Sprintf("idle/%d/", os.Getpid())
-	errs := make([]error, sessionOpeners)
+	errs := make([]error, *parallel)
 	var openers sync.WaitGroup
-	for k := range sessionOpeners {
+	for k := range *parallel {
 		openers.Go(func() {
-			for i := k; i < len(grants) && errs[k] == nil; i += sessionOpeners {
-				b := backends[i*len(backends)/len(grants)]
-				grants[i], errs[k] = holdInNewSession(ctx, b, prefix+strconv.Itoa(i))
+			for i := k; i < len(grants) && errs[k] == nil; i += *parallel {
+				connect := backends[i*len(backends)/len(grants)]
+				grants[i], errs[k] = holdInNewSession(ctx, connect, prefix+strconv.Itoa(i))
 			}
 		})
 	}
@@ -64,7 +65,13 @@ func holdSessions(ctx context.Context, e *bench.Env) error {
 	return err
 }
 
-func holdInNewSession(ctx context.Context, b *remote.Backend, name string) (*lockapi.Grant, error) {
+func holdInNewSession(
+	ctx context.Context, connect func() (*remote.Backend, error), name string,
+) (*lockapi.Grant, error) {
+	b, err := connect()
+	if err != nil {
+		return nil, err
+	}
 	client, err := lockapi.New(b, lockapi.Options{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, err

@@ -71,7 +71,7 @@ backup:
   podAnnotations: {}
   podLabels: {}
 
-# For the nodes.
+# For the nodes. The requests cover about 200 clients: see "Sizing" in docs/operate/install.md.
 resources:
   requests: {cpu: 250m, memory: 256Mi}
   limits: {memory: 2Gi} # no CPU limit: a throttled leader loses leadership

@@ -2,7 +2,8 @@ package usage
 
 // Per-node limits, shared by all of the node's clients.
 const (
-	// ConnectionsMax limits connections. An idle one uses about 15 KB and a file descriptor.
+	// ConnectionsMax limits connections. An idle client's uses a file descriptor and, with TLS and
+	// its stream, up to 100 kB of resident memory.
 	ConnectionsMax = 1 << 14
 	// RequestsMax limits HTTP requests, gRPC calls and streams in progress. An idle stream uses
 	// about 15 KB, and some etcd clients open one per lease.
