@@ -26,7 +26,8 @@ type connector struct {
 	dialer *dialer
 	search search
 	// giveUps counts the consecutive links that were replaced because their node did not respond.
-	giveUps int
+	giveUps  int
+	slowness slowness
 
 	link    *link // nil while there is none; the fields below describe it
 	rank    rank
@@ -84,7 +85,12 @@ func (c *connector) check() {
 	if l == nil {
 		return
 	}
+	wasSilent := c.health.silent >= silentChecks
+	c.health.doublings = c.slowness.doublings()
 	c.b.check(l, &c.health)
+	if wasSilent && c.health.silent == 0 {
+		c.slowness.record()
+	}
 	if !c.rank.canServe() {
 		return
 	}
@@ -136,7 +142,7 @@ func (c *connector) rankChanged(before rank, reason string) {
 		}
 	case rankLeaderless:
 		reason = "the node has no leader"
-		c.search.electionUntil = time.Now().Add(electionWait)
+		c.search.electionUntil = time.Now().Add(electionWait << c.slowness.doublings())
 	case rankStopping, rankDraining:
 		reason = "the node is shutting down, or its disk has stalled"
 		c.search.electionUntil, c.search.pausedUntil = time.Time{}, time.Time{}
@@ -225,7 +231,7 @@ func (c *connector) offer(t *target, l *link) {
 	if offered > c.rank {
 		c.use(l)
 		if offered == rankLeaderless {
-			c.search.electionUntil = time.Now().Add(searchPauseMin)
+			c.search.electionUntil = time.Now().Add(max(searchPauseMin, l.handshakeTook))
 		}
 	} else {
 		l.close()
@@ -240,6 +246,9 @@ func (c *connector) use(l *link) {
 	if c.rank == rankOverdue && (c.health.silent > 0 || c.health.waited > 0) {
 		c.giveUps++
 	}
+	if l.handshakeTook >= slowHandshake {
+		c.slowness.record()
+	}
 	h := l.hello.Load()
 	c.b.log.Info("remote: connected", "address", l.address, "node", h.GetNode(), "leader", h.GetLeader())
 	c.b.useLink(l)
@@ -252,7 +261,7 @@ func (c *connector) closeLink() {
 	if c.link != nil {
 		c.link.close()
 	}
-	*c = connector{b: c.b, dialer: c.dialer, search: c.search, giveUps: c.giveUps}
+	*c = connector{b: c.b, dialer: c.dialer, search: c.search, giveUps: c.giveUps, slowness: c.slowness}
 }
 
 // poll dials all addresses of these endpoints, to learn their cluster.

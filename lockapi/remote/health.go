@@ -16,13 +16,14 @@ import (
 // It does the same while a command is pending, which can take seconds on slow disks. Abandoning the
 // link and resending everything through another node would only add writes.
 type linkHealth struct {
-	received uint64 // link.received at the last check
-	pongs    uint64 // link.pongs at the last check
-	silent   int    // consecutive checks with nothing received while a response was due
-	idle     int    // consecutive checks with nothing received and no response due
-	waited   int    // consecutive checks with only pongs received while a response was due
-	took     int    // the value of waited before the last response
-	sessions int    // at the last check
+	received  uint64 // link.received at the last check
+	pongs     uint64 // link.pongs at the last check
+	silent    int    // consecutive checks with nothing received while a response was due
+	idle      int    // consecutive checks with nothing received and no response due
+	waited    int    // consecutive checks with only pongs received while a response was due
+	took      int    // the value of waited before the last response
+	doublings int    // see slowness
+	sessions  int    // at the last check
 }
 
 // check updates h. It runs every checkInterval.
@@ -36,6 +37,7 @@ func (b *Backend) check(l *link, h *linkHealth) {
 	} else if waiting && !isLeaderless(l.hello.Load()) {
 		h.waited++
 	}
+	pingAfter := silentChecks << h.doublings / 2
 	switch {
 	case received != h.received:
 		h.received = received
@@ -44,25 +46,25 @@ func (b *Backend) check(l *link, h *linkHealth) {
 		h.idle = 0
 	case waiting || l.pinging.Load():
 		h.silent++
-		if h.silent == silentChecks/2 {
+		if h.silent >= pingAfter {
 			b.ping(l)
 		}
 	case sessions > 0:
 		h.silent, h.idle = 0, h.idle+1
-		if h.idle >= idleChecks {
+		if h.idle >= idleChecks<<h.doublings {
 			h.idle = 0
 			b.ping(l)
 		}
 	default:
 		h.silent, h.idle = 0, 0
 	}
-	l.silent.Store(h.silent > silentChecks/2) // a node that only withholds a response has answered the ping by then
+	l.silent.Store(h.silent > pingAfter) // a node that only withholds a response has answered the ping by then
 }
 
 // overdueReason returns why a link with an open stream should be replaced, or "". Its timeouts
 // double with each of the connector's giveUps.
 func (l *link) overdueReason(h *linkHealth, giveUps int) string {
-	doublings := min(giveUps, silenceDoublings)
+	doublings := max(min(giveUps, silenceDoublings), h.doublings)
 	silentMax := silentChecks<<doublings + int(extraSilence(h.sessions)/checkInterval)
 	switch {
 	case l.outdated.Load() || l.kept.Load():

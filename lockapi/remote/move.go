@@ -23,7 +23,7 @@ func (c *connector) moveToLeader() {
 		return
 	}
 	now := time.Now()
-	if m.leader != h.GetLeader() {
+	if m.leader != h.GetLeader() || c.slowness.doublings() == slowSignsMax { // an overloaded leader needs no more clients
 		m.leader = h.GetLeader()
 		m.at = now.Add(moveAfterMin + rand.N(moveAfterMax-moveAfterMin))
 		m.responses = l.responses.Load() + moveAfterResponses

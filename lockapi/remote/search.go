@@ -93,7 +93,8 @@ func (c *connector) handicap(t *target, now time.Time) int {
 // or a server that closes every connection would be dialed in a loop.
 func (c *connector) endSearch() {
 	c.dialer.cancelSearch()
-	if c.link.responded.Load() || time.Since(c.link.established) > stableAfter {
+	proved := c.link.responded.Load() || time.Since(c.link.established) > stableAfter
+	if proved && c.slowness.doublings() < slowSignsMax {
 		c.search = search{}
 		c.dialer.forgetIdle()
 	}
