@@ -222,6 +222,26 @@ func (c *replay) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
+// Read passes the turnstile afterwards, because handling the bytes is most of the work.
+func (c *conn) Read(b []byte) (int, error) {
+	n, err := c.replay.Read(b)
+	c.yield()
+	return n, err
+}
+
+// Write passes the turnstile first.
+func (c *conn) Write(b []byte) (int, error) {
+	c.yield()
+	return c.Conn.Write(b)
+}
+
+// yield makes a client wait for its turn, so that many of them cannot keep Raft from running.
+func (c *conn) yield() {
+	if !c.claimsNode.Load() {
+		c.port.turnstile.Pass()
+	}
+}
+
 // Close closes the connection and removes it from the port's counts. Further calls return
 // net.ErrClosed.
 func (c *conn) Close() error {

@@ -57,8 +57,9 @@ type Port struct {
 	panics *contain.Panics // shared by all protocols
 
 	certificates    clientcerts.Table
-	gate            *gate.Gate   // schedules TLS handshakes; see gatedConn
-	lastNodeWarning atomic.Int64 // Unix time in nanoseconds
+	gate            *gate.Gate      // schedules TLS handshakes; see gatedConn
+	turnstile       *gate.Turnstile // for clients' reads and writes
+	lastNodeWarning atomic.Int64    // Unix time in nanoseconds
 
 	// Used only by the accept loop:
 	descriptors descriptors
@@ -91,7 +92,8 @@ func NewPort(listener net.Listener, o Options) *Port {
 	o.clientsMax = cmp.Or(o.clientsMax, ClientsMax)
 	p := &Port{
 		socket: listener, options: o, usage: usage.New().WithLimit(usage.Connections, o.clientsMax),
-		gate: gate.New(cmp.Or(o.slots, runtime.GOMAXPROCS(0))), panics: contain.New(o.Logger),
+		gate: gate.New(cmp.Or(o.slots, runtime.GOMAXPROCS(0))), turnstile: gate.NewTurnstile(runtime.GOMAXPROCS(0)),
+		panics: contain.New(o.Logger),
 	}
 	p.open, p.stop = context.WithCancel(context.Background())
 	p.options.warnIfLimitLow()

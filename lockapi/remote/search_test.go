@@ -295,3 +295,31 @@ func TestIdleClientMovesToTheLeaderLater(t *testing.T) {
 		require.Equal(t, "b:1", b.responsiveLink().address)
 	})
 }
+
+// Every node takes 3 s to respond, for minutes. The client stops taking that for a hang, but is as
+// quick as before to notice one afterwards.
+func TestSlowClusterGetsNoMoreDials(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwitchboard(t)
+		b := s.open("a:1", "b:1")
+		dialsDuringDelays := func(delays int) map[string]int {
+			s.reroute(func(string, int) route { return route{handshake: 10 * time.Second} })
+			for range delays {
+				s.silence(3 * time.Second)
+				_, err := b.Do(t.Context(), openCommand(2))
+				require.NoError(t, err)
+				pass(time.Second)
+				_, err = b.Do(t.Context(), openCommand(2)) // a prompt response proves nothing
+				require.NoError(t, err)
+				pass(time.Second)
+			}
+			dials, _ := s.counts()
+			return dials
+		}
+		for range 2 {
+			require.NotEmpty(t, dialsDuringDelays(slowSignsMax))
+			require.Empty(t, dialsDuringDelays(30))
+			pass(slowMemory)
+		}
+	})
+}
