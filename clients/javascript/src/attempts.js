@@ -11,8 +11,6 @@ const { NO_RESPONSE, RANK } = require('./dial.js');
 const ADDRESS_PAUSE = { min: 50, max: 1000 };
 /** A cluster without a quorum completes every handshake, so it gets fewer dials. */
 const REPEAT_PAUSE = { min: 250, max: 4000 };
-/** How long a leaderless node gets before any other is dialed. */
-const ELECTION = 250;
 
 /** All maps are by the address's label. */
 class Attempts {
@@ -23,7 +21,7 @@ class Attempts {
   failures = new Map();
 
   #network;
-  /** @type {Map<string, { since: number, factor: number, jitter: number }>} */
+  /** @type {Map<string, { since: number, factor: number, jitter: number, isRefusal: boolean }>} */
   #pauses = new Map();
   #repeatPause = REPEAT_PAUSE.min;
   #repeatAt = 0;
@@ -44,11 +42,12 @@ class Attempts {
    * Starts a pause that is twice as long as the address's last one.
    * @param {Address} address
    * @param {number} since
+   * @param {boolean} isRefusal Whether a dial has failed other than by a timeout.
    */
-  pause({ label }, since) {
+  pause({ label }, since, isRefusal = false) {
     const last = this.#pauses.get(label);
     const factor = last && !lacksDescriptor(this.failures.get(label)) ? 2 * last.factor : 1;
-    this.#pauses.set(label, { since, factor, jitter: newJitter() });
+    this.#pauses.set(label, { since, factor, jitter: newJitter(), isRefusal });
   }
 
   /**
@@ -60,9 +59,12 @@ class Attempts {
     this.#repeatAt = since + Math.max(this.#repeatPause * newJitter(), 2 * took);
   }
 
-  /** @param {number} since */
-  awaitElection(since) {
-    this.#electionEnd = since + ELECTION * newJitter();
+  /**
+   * @param {number} since
+   * @param {number} wait
+   */
+  awaitElection(since, wait) {
+    this.#electionEnd = since + wait * newJitter();
   }
 
   /** Ends the addresses' own pauses. */
@@ -81,13 +83,17 @@ class Attempts {
    * @param {Address} address
    * @param {number} time
    * @param {boolean} isRepeat
+   * @param {boolean} isQueued Whether several handshakes are in progress.
    * @param {string} [role] The current connection's.
    */
-  isPaused({ label }, time, isRepeat, role) {
-    const { since = 0, factor = 0, jitter = 1 } = this.#pauses.get(label) ?? {};
+  isPaused({ label }, time, isRepeat, isQueued, role) {
+    const { since = 0, factor = 0, jitter = 1, isRefusal } = this.#pauses.get(label) ?? {};
     const { max } = role === 'leaderless' || role === 'draining' ? REPEAT_PAUSE : ADDRESS_PAUSE;
-    const end = since + Math.min(ADDRESS_PAUSE.min * factor, max) * jitter;
-    return time < Math.max(end, this.#electionEnd, isRepeat ? this.#repeatAt : 0);
+    const pause =
+      isQueued && isRefusal ? REPEAT_PAUSE.max : Math.min(ADDRESS_PAUSE.min * factor, max);
+    return (
+      time < Math.max(since + pause * jitter, this.#electionEnd, isRepeat ? this.#repeatAt : 0)
+    );
   }
 
   /**

@@ -77,10 +77,14 @@ class Cluster {
   /** Whether a node has ever served this client. Until then, the endpoints might be wrong. */
   wasReached = false;
   /**
-   * How many connections have become overdue since the last fast response. On a slow network, a
+   * How many connections have become overdue since the cluster was last fast. On a slow network, a
    * session can end before its timeouts are long enough, so the next one continues from them.
    */
   overdues = 0;
+  /** The local time of the last overdue connection or slow response. */
+  slowAt = 0;
+  /** Whether responses arrive in time again, so that `overdues` is only a memory. */
+  hasRecovered = true;
 
   /**
    * The local time of each suspect's last failure, by label.

@@ -2,6 +2,7 @@
 // docs/reference/client-protocol.md. Times are in milliseconds, on the session's awake clock.
 'use strict';
 
+const { now } = require('./clock.js');
 const { NO_RESPONSE, RANK } = require('./dial.js');
 const { Search } = require('./search.js');
 
@@ -23,6 +24,10 @@ const LONGEST_TIMEOUT = { min: 4000, max: 16_000 };
 const LINGER_MAX = 500;
 /** The silence before a ping, and after it. By then, a hung leader usually has a successor. */
 const SILENCE = 450;
+/** How long a leaderless node gets before any other is dialed. */
+const ELECTION = 250;
+/** How long the times stay doubled. Even an overloaded node responds promptly now and then. */
+const SLOW_MEMORY = 20_000;
 /** When a client of a follower looks for the leader: at a random time, or once it is busy. */
 const MOVE_DELAY = { min: 10_000, max: 60_000 };
 const BUSY_RESPONSES = 100;
@@ -44,6 +49,8 @@ class Link {
   #search;
   #timeoutMin;
   #timeoutMax;
+  /** The longest wait after which the lease still outlasts a hung node. */
+  #leaseLimit;
   /** When the current node's timeout last started. */
   #since = 0;
   /** When the request that the current node has left overdue was written. */
@@ -67,6 +74,7 @@ class Link {
     this.#timeoutMin = clamp(ttl / 6, FIRST_TIMEOUT);
     // Opening takes two commits, which slow disks stretch. A hung node delays recovery this long.
     this.#timeoutMax = clamp(ttl / 3, LONGEST_TIMEOUT);
+    this.#leaseLimit = Math.min((ttl * 2) / 5, this.#timeoutMax);
     this.#search = new Search(cluster, this, Math.min(LINGER_MAX, this.#timeoutMin / 2));
     this.#search.update();
   }
@@ -97,7 +105,7 @@ class Link {
   }
 
   /**
-   * Records a response. Only a fast one resets the timeout, because the cluster might be slow.
+   * Records a response. The timeouts start over once all have been fast for a while.
    * @param {number} written When its request was written to this connection.
    * @param {boolean} isOldest Otherwise, an earlier request might need the longer timeout.
    */
@@ -107,8 +115,15 @@ class Link {
       this.#acquit(current);
     }
     this.#search.responded();
-    if (isOldest && this.#owner.awakeTime - written < Math.min(SILENCE, this.#timeoutMin / 2)) {
-      this.#cluster.overdues = 0;
+    const cluster = this.#cluster;
+    if (isOldest && cluster.overdues > 0) {
+      const took = this.#owner.awakeTime - written;
+      cluster.hasRecovered ||= took < this.#leaseLimit; // or every request would become overdue
+      if (took >= Math.min(SILENCE, this.#timeoutMin / 2)) {
+        cluster.slowAt = now();
+      } else if (now() - cluster.slowAt >= SLOW_MEMORY) {
+        cluster.overdues = 0;
+      }
     }
     this.#responsesUntilMove--;
   }
@@ -126,7 +141,9 @@ class Link {
     const isDue = this.#owner.awakeTime >= this.#moveAt || this.#responsesUntilMove <= 0;
     if (isDue && this.current?.role === 'follower' && !this.#search.isActive) {
       this.#planMove(Infinity); // no endpoint might lead to the leader
-      this.#search.seekLeader();
+      if (this.#slowness === 1) {
+        this.#search.seekLeader();
+      }
     }
   }
 
@@ -156,7 +173,7 @@ class Link {
       this.#pingedAt = Infinity;
       this.#planMove(BUSY_RESPONSES);
       if (dial.rank === RANK.leaderless) {
-        this.#search.awaitElection();
+        this.#awaitElection(dial);
       }
       dial.receive = message => this.#receive(dial, message);
       dial.connection.write(this.#owner.openLine());
@@ -168,25 +185,44 @@ class Link {
     this.#owner.rejected(failure);
   }
 
+  /** One overdue connection can be a hung node, but more suggest that the cluster is slow. */
+  get #slowness() {
+    return 2 ** Math.max(this.#cluster.overdues - 1, 0);
+  }
+
+  /**
+   * Lengthens a time for a slow cluster. The limit never shortens it.
+   * @param {number} first
+   * @param {number} limit
+   */
+  #stretch(first, limit, atLeast = 0) {
+    return Math.max(first, clamp(first * this.#slowness, { min: atLeast, max: limit }));
+  }
+
+  /** @param {Dial} dial */
+  #awaitElection({ took }) {
+    this.#search.awaitElection(this.#stretch(ELECTION, this.#leaseLimit / 2, took));
+  }
+
   /**
    * @param {Dial} current
    * @param {number} oldest
    */
   #checkDeadlines(current, oldest) {
     const { awakeTime } = this.#owner;
-    const slowness = 2 ** Math.max(this.#cluster.overdues - 1, 0);
+    const limit = this.#cluster.hasRecovered ? this.#leaseLimit : this.#timeoutMax;
     if (current.hasInput) {
       current.hasInput = false;
       this.#inputAt = this.#tickedAt;
       this.#pingedAt = Infinity;
     }
     const since = this.isReady ? Math.max(oldest, this.#since) : this.#since;
-    const timeout = Math.min(slowness * this.#timeoutMin, this.#timeoutMax);
+    const timeout = this.#stretch(this.#timeoutMin, limit);
     // Without a leader, no other node would respond either.
     const isLate = awakeTime - since > timeout && current.role !== 'leaderless';
     // A node answers no ping while it opens the session.
     const isSilentSince = (/** @type {number} */ time) =>
-      this.isReady && awakeTime - Math.max(since, time) >= slowness * SILENCE;
+      this.isReady && awakeTime - Math.max(since, time) >= this.#stretch(SILENCE, limit / 2);
     if (isLate || isSilentSince(this.#pingedAt)) {
       if (!isLate || (this.isReady && this.#inputAt <= since)) {
         this.#cluster.recordSilence(current.address, current.took);
@@ -195,6 +231,8 @@ class Link {
       current.isSuspect = true;
       this.#overdue = oldest;
       this.#cluster.overdues++;
+      this.#cluster.slowAt = now();
+      this.#cluster.hasRecovered = false;
       this.#search.failed(current.address, NO_RESPONSE);
     } else if (this.#pingedAt === Infinity && isSilentSince(this.#inputAt)) {
       this.#pingedAt = awakeTime;
@@ -240,7 +278,7 @@ class Link {
     this.#planMove(BUSY_RESPONSES);
     if (role === 'leaderless') {
       current.isOverdue = false;
-      this.#search.awaitElection();
+      this.#awaitElection(current);
     }
     this.#search.update();
   }

@@ -40,7 +40,6 @@ class Search {
   /** It counts ticks. Sockets are polled between two, so a busy process causes no extra dial. */
   #time = 0;
   #began = 0;
-  #dialedAt = 0;
   #failedAt = 0;
   /**
    * The dials in progress, by label.
@@ -111,9 +110,9 @@ class Search {
     this.update();
   }
 
-  /** Delays the next dial, because a leaderless node's election might end first. */
-  awaitElection() {
-    this.attempts.awaitElection(this.#time);
+  /** @param {number} wait How long no dial starts, because an election might end first. */
+  awaitElection(wait) {
+    this.attempts.awaitElection(this.#time, wait);
   }
 
   /**
@@ -185,7 +184,7 @@ class Search {
   #dialNext() {
     const candidates = this.#candidates();
     for (const address of candidates) {
-      if (this.#mayDial() && !this.#dials.has(address.label) && !this.#isPaused(address)) {
+      if (this.#mayDial(address) && !this.#dials.has(address.label) && !this.#isPaused(address)) {
         this.#dial(address);
       }
     }
@@ -212,12 +211,14 @@ class Search {
       .map(({ address }) => address);
   }
 
-  #mayDial() {
+  /** @param {Address} address */
+  #mayDial({ label }) {
     if (this.#dials.size === 0 || !this.#cluster.id) {
       return true;
     }
     const stagger = STAGGERS[Math.min(this.#inState('handshake').length, STAGGERS.length - 1)];
-    return this.#inState('preparing').length === 0 && this.#time - this.#dialedAt > stagger;
+    const dials = [...this.#dials.values(), this.#latest.get(label) ?? []].flat();
+    return dials.every(({ state, since }) => state !== 'preparing' && this.#time - since > stagger);
   }
 
   /** @param {Address} address */
@@ -227,9 +228,11 @@ class Search {
 
   /** @param {Address} address */
   #isPaused(address) {
+    const isQueued = this.#inState('handshake').length > 1;
+    const role = this.#link.current?.role;
     return (
       (this.#awaitsGap && this.attempts.failures.get(address.label) === NO_CONNECTION) ||
-      this.attempts.isPaused(address, this.#time, this.#isRepeat(address), this.#link.current?.role)
+      this.attempts.isPaused(address, this.#time, this.#isRepeat(address), isQueued, role)
     );
   }
 
@@ -251,11 +254,9 @@ class Search {
 
   /** @param {Dial} dial */
   #onProgress({ state, address }) {
-    if (state === 'connecting') {
-      this.#dialedAt = this.#time;
-    } else if (state === 'handshake') {
+    if (state === 'handshake') {
       this.attempts.connected(address);
-    } else {
+    } else if (state === 'upgraded') {
       this.#cluster.resetHandshakeTimeout(address);
       this.update();
     }
@@ -317,7 +318,8 @@ class Search {
     }
     dial.end();
     this.#dials.delete(dial.address.label);
-    this.attempts.pause(dial.address, this.#time);
+    const isTimeout = failure === NO_CONNECTION || failure === NO_RESPONSE;
+    this.attempts.pause(dial.address, this.#time, !isTimeout && !lacksDescriptor(failure));
     this.#lookUp();
   }
 

@@ -80,10 +80,10 @@ class World {
   }
 
   /** Leaves a request without a response until the link has noticed. */
-  async hang() {
+  async hang(ms = 1100) {
     const written = this.awakeTime;
     this.oldest = written;
-    await this.pass(1100);
+    await this.pass(ms);
     this.oldest = Infinity;
     return written;
   }
@@ -208,13 +208,75 @@ test('the timeout grows until a slow cluster causes no dial', async t => {
   const world = await World.start(t, { a: 'leader', b: 'leader' });
   const slowRequests = async () => {
     for (let i = 0; i < 20; i++) {
-      world.link.responded(await world.hang());
+      world.link.responded(await world.hang(), true);
     }
   };
   for (let i = 0; i < 2; i++) {
     assert.equal(await world.dialed(0, slowRequests), 'ba');
+    await world.pass(19_000);
+    world.respond();
+    assert.equal(await world.dialed(0, slowRequests), '');
+    await world.pass(20_000);
     world.respond();
   }
+});
+
+for (const role of ['leader', 'leaderless']) {
+  test(`remembered slowness leaves time to renew if a ${role} node hangs`, async t => {
+    const world = await World.start(t, { a: 'leader', b: 'leader' });
+    await world.hang(9000);
+    world.respond();
+    const { current } = world.link;
+    world.nodes = { a: undefined, b: undefined };
+    world.current.receive({ event: 'role', role });
+    world.oldest = world.awakeTime;
+    await world.pass(2300);
+    assert.equal(current.isOverdue, false);
+    await world.pass(200);
+    assert.equal(current.isOverdue, true);
+  });
+}
+
+test('slowness postpones the move', async t => {
+  const world = await World.start(t, { a: 'follower', b: 'follower' });
+  await world.hang(2500);
+  for (const want of ['', 'b']) {
+    assert.equal(await world.dialed(36_000, () => world.respond()), want);
+  }
+});
+
+for (const [hang, took, wait] of [
+  [2500, 0, 500],
+  [0, 800, 800],
+  [0, 12_000, 1200],
+]) {
+  test(`an election gets ${wait} ms after a hang of ${hang} and a dial of ${took}`, async t => {
+    const world = await World.start(t, { a: 'leader', b: 'leader' });
+    await world.hang(hang);
+    world.respond();
+    world.link.current.took = took;
+    world.current.receive({ event: 'role', role: 'leaderless' });
+    assert.deepEqual([await world.dialed(wait - 50), await world.dialed(100)], ['', 'b']);
+  });
+}
+
+test('a dead address is rarely dialed during several handshakes', async t => {
+  const world = await World.start(t, { a: 'leader', b: undefined, c: undefined });
+  world.nodes.a = REFUSED;
+  assert.equal(await world.dialed(10_500, () => world.cut()), 'bcaaa');
+});
+
+test('a finished dial delays only its own address', async t => {
+  const world = await World.start(t, { a: 'leader', b: undefined, c: REFUSED });
+  world.nodes.a = REFUSED;
+  assert.equal(await world.dialed(800, () => world.cut()), 'bcaca');
+});
+
+test('the time until the next dial starts over when a dial connects', async t => {
+  const world = await World.start(t, { a: 'leader', b: UNREACHABLE });
+  await world.dialed(50, () => world.cut());
+  world.dials.at(-1).reached('handshake');
+  assert.deepEqual([await world.dialed(250), await world.dialed(50)], ['', 'a']);
 });
 
 test('slow handshakes start one by one, and last until a node has responded', async t => {

@@ -81,9 +81,9 @@ class DialingTest(unittest.TestCase):
         self.addCleanup(patch.stop)
         return patch.start()
 
-    def create(self, timeout=60, **nodes):
+    def create(self, timeout=60, ttl=10, **nodes):
         self.network.nodes = nodes
-        self.engine = Engine(EngineOptions(self.network, SessionOptions(10, str), timeout), "")
+        self.engine = Engine(EngineOptions(self.network, SessionOptions(ttl, str), timeout), "")
         self.engine._post = lambda _: None
         return self.request()
 
@@ -319,7 +319,7 @@ class DialingTest(unittest.TestCase):
         self.wait(0.6)
         slow.close.assert_called_once()
 
-    def test_timeout_doubles_from_the_second_time_and_only_a_prompt_response_resets_it(self):
+    def test_timeout_doubles_from_the_second_time_until_responses_stay_prompt(self):
         self.start(a=Role.LEADER, b=Role.FOLLOWER)
         request = self.request()
         for _ in range(15):
@@ -327,13 +327,69 @@ class DialingTest(unittest.TestCase):
             self.respond(self.request())
         self.assert_intervals(TIMEOUT, 2 * TIMEOUT, 4, 4)
         self.respond(request)
-        for seconds, moves in (0.5, 0), (0.4, 1):
+        for delays, moves in ([0.4] * 45 + [0.5] + [0.4] * 45, 0), ([0.4] * 51, 1):
             self.network.dialed.clear()
-            for delay in seconds, TIMEOUT + 0.1:
+            for delay in *delays, TIMEOUT + 0.1:
                 request = self.request()
                 self.wait(delay)
                 self.respond(request)
             self.assertEqual(len(self.dialed()), moves)
+
+    def slow_down(self, seconds):
+        self.request()
+        self.wait(seconds)
+        self.serve()
+        self.network.dialed.clear()
+
+    def test_remembered_slowness_leaves_time_to_renew(self):
+        self.start(ttl=3, a=Role.LEADER, b=Role.LEADER)
+        for _ in range(2):
+            self.slow_down(5)
+            self.request()
+            self.wait(1.1)
+            self.assertEqual(self.dialed(), "")
+            self.wait(0.2)
+            self.assertEqual(len(self.dialed()), 1)
+
+    def test_slowness_postpones_the_move(self):
+        self.start(a=Role.FOLLOWER, b=Role.FOLLOWER)
+        self.slow_down(4)
+        for dialed in "", "b":
+            self.wait(36)
+            self.assertEqual(self.dialed(), dialed)
+            self.serve()
+
+    def test_election_gets_longer_after_slowness_or_a_slow_handshake(self):
+        for delay, handshake, wait in (4, 0, 0.5), (0, 1, 1), (0, 12, 2):
+            self.start(a=Role.LEADER, b=Role.LEADER)
+            self.slow_down(delay)
+            self.connection.dial_seconds = handshake
+            self.change_role("leaderless")
+            self.wait(wait - 0.05)
+            self.assertEqual(self.dialed(), "")
+            self.wait(0.1)
+            self.assertEqual(self.dialed(), "b")
+
+    def test_move_continues_until_the_clients_node_leads(self):
+        self.start(a=Role.FOLLOWER, b=HUNG)
+        self.wait(36)
+        for role, still_open in ("follower", "b"), ("leader", ""):
+            self.change_role(role)
+            self.assertEqual(self.still_open(), still_open)
+
+    def test_dead_address_is_rarely_dialed_during_several_handshakes(self):
+        self.start(a=Role.LEADER, b=HUNG, c=HUNG)
+        self.network.nodes["a"] = REFUSED
+        self.break_connection()
+        self.wait(10)
+        self.assert_intervals(0.25, 1.5, 4, 4)
+
+    def test_finished_dial_delays_only_its_own_address(self):
+        self.start(a=Role.LEADER, b=HUNG, c=REFUSED)
+        self.network.nodes["a"] = REFUSED
+        self.break_connection()
+        self.wait(0.7)
+        self.assert_intervals(0.25, 0, 0.25, 0)
 
     def test_overdue_response_acquits_its_node(self):
         self.start(a=Role.LEADER, b=HUNG)

@@ -19,9 +19,9 @@ _HUNG_ADDRESS_TIMEOUT = 0.5
 _ONLY_ADDRESS_TIMEOUT = 2.0
 _DIAL_TIMEOUT_MAX = 16.0
 _ADDRESS_PAUSE = 0.05
-_SEARCH_PAUSE = 0.25
+SEARCH_PAUSE = 0.25
 _URGENT_PAUSE_MAX = 1.0
-_PAUSE_MAX = 4.0  # at a leaderless or draining node
+_PAUSE_MAX = 4.0  # at a leaderless or draining node, or during several handshakes
 _SUSPICION = 10.0
 _QUIET_OUTAGE = 1.0  # a failover is shorter, and is not worth a warning
 _RESTART_MAX = 2.5  # a try outlasts a quick restart, and fails within another pause
@@ -48,6 +48,7 @@ class Failover:
         self._errors: dict[Address, Error] = {}  # since the last response
         self._suspects: dict[Address, float] = {}  # each until a time
         self._paused: dict[Address, float] = {}  # likewise
+        self._refusals: dict[Address, float] = {}  # likewise, but only during several handshakes
         self._pause_counts: dict[Address, int] = {}
         self._repeat_count = 0
         self._hung: dict[Address, float] = {}  # each with its dial's first timeout
@@ -72,8 +73,10 @@ class Failover:
         end = self._suspects.get(address, 0)
         return end if now() < end else 0
 
-    def paused_until(self, address: Address) -> float:
-        return self._paused.get(address, 0)
+    def paused_until(self, address: Address, handshakes: int) -> float:
+        """A client that is queued at several nodes gains little by redialing a dead one."""
+        refusal = self._refusals.get(address, 0) if handshakes > 1 else 0
+        return max(self._paused.get(address, 0), refusal)
 
     def pause(self, address: Address, current: Connection | None) -> None:
         longest = _URGENT_PAUSE_MAX if current is None or current.role.can_serve else _PAUSE_MAX
@@ -81,13 +84,17 @@ class Failover:
         self._pause_counts[address] = count + 1
         self._paused[address] = now() + _backoff(_ADDRESS_PAUSE, count, longest)
 
-    def pause_search(self) -> None:
-        self.search_paused_until = now() + _backoff(_SEARCH_PAUSE, 0, _PAUSE_MAX)
+    def pause_search(self, seconds: float = SEARCH_PAUSE) -> None:
+        self.search_paused_until = now() + _jitter(seconds)
+
+    def record_refusal(self, address: Address) -> None:
+        """Records a dial that has failed other than by a timeout."""
+        self._refusals[address] = now() + _jitter(_PAUSE_MAX)
 
     def pause_repeats(self, handshake: float, *, is_repeat: bool) -> None:
         """Leaves the nodes time to elect. The longer a `handshake` took, the busier they are."""
         self._repeat_count += is_repeat
-        pause = _backoff(_SEARCH_PAUSE, self._repeat_count, _PAUSE_MAX)
+        pause = _backoff(SEARCH_PAUSE, self._repeat_count, _PAUSE_MAX)
         self.repeats_paused_until = now() + max(pause, 2 * handshake)
 
     def resume_search(self) -> None:
@@ -97,6 +104,7 @@ class Failover:
     def reset_pauses(self) -> None:
         self.resume_search()
         self._paused.clear()
+        self._refusals.clear()
         self._pause_counts.clear()
         self._repeat_count = 0
 
@@ -174,4 +182,8 @@ class Failover:
 
 
 def _backoff(first: float, count: int, longest: float) -> float:
-    return min(first * 2.0 ** min(count, _GROWTH_STEPS_MAX), longest) * random.uniform(0.8, 1.2)
+    return _jitter(min(first * 2.0 ** min(count, _GROWTH_STEPS_MAX), longest))
+
+
+def _jitter(seconds: float) -> float:
+    return seconds * random.uniform(0.8, 1.2)

@@ -14,7 +14,7 @@ from .connection import Connection, Role
 from .credentials import CredentialCache
 from .dialer import Dialer
 from .expiry import CertificateWatch
-from .failover import Failover, random
+from .failover import SEARCH_PAUSE, Failover, random
 from .requests import Request
 from .search import Search, Standing
 from .window import Window
@@ -22,10 +22,11 @@ from .window import Window
 # All in seconds.
 _SILENCE = 0.45  # before a ping, and after it; by then, a hung leader usually has a successor
 _REQUEST_LIMIT_MIN = 4.0  # opening takes two commits, which slow disks stretch
+_SLOW_MEMORY = 20.0  # even an overloaded node responds promptly now and then
 _MOVE_DELAYS = (10.0, 60.0)  # at a follower; they spread the handshakes that a new leader gets
 
 _BUSY_RESPONSES = 100  # forwarding this many costs more than a handshake
-# The factor of the timeouts, by the number of overdue connections since the last prompt response.
+# The factor of the timeouts, by the number of overdue connections since the cluster was last fast.
 # One can be a hung node, but more suggest that the whole cluster is slow.
 _SLOWDOWNS = (1, 1, 2, 4, 8, 16)
 
@@ -47,7 +48,10 @@ class Link:
         self.received_at = 0.0  # any bytes
         self._can_hang = dialer.can_hang
         self._request_limit = max(ttl / 3, _REQUEST_LIMIT_MIN)
+        self._lease_limit = min(ttl * 2 / 5, self._request_limit)  # the lease outlasts a hung node
+        self._limit = self._lease_limit  # of the doubled times
         self._overdue_count = 0
+        self._slow_at = 0.0
         self._passed_deadline = 0.0
         self._timed_from = 0.0  # no request's timeout starts earlier
         self._is_open = False  # a node reads no ping while it executes `open`
@@ -86,12 +90,11 @@ class Link:
         connection = self.connection
         if connection is None or self._overdue or not self._can_hang:
             return inf
-        slowdown = _SLOWDOWNS[self._overdue_count]
         waiting_since = max(next(iter(window.unanswered.values())).sent, self._timed_from)
         quiet_since = max(waiting_since, self.received_at)
-        silence = min(_SILENCE * slowdown, self._request_limit / 2)
+        silence = self._stretch(_SILENCE, self._limit / 2)
         silence_end = max(quiet_since, self._pinged_at) + silence if self._is_open else inf
-        timeout = min(self.failover.first_timeout * slowdown, self._request_limit)
+        timeout = self._stretch(self.failover.first_timeout, self._limit)
         due = min(silence_end, max(waiting_since, self._reported_at) + timeout)
         if now() < due:
             return due
@@ -108,6 +111,8 @@ class Link:
         else:  # it stays in use until there is another, because the network might be slow
             self._overdue = window.mark
             self._overdue_count = min(self._overdue_count + 1, len(_SLOWDOWNS) - 1)
+            self._slow_at = now()
+            self._limit = self._request_limit
             is_silent = due == silence_end or self.received_at <= waiting_since
             self.failover.record_overdue(connection, is_silent=is_silent and self._is_open)
             self._unsettle()
@@ -131,8 +136,9 @@ class Link:
         if self.standing.can_serve and not search.is_optional:
             return search.due  # the dials continue until the node has responded
         self.failover.failing_since = min(self.failover.failing_since, now())
-        due = min(search.dial_next(wake), search.due)
-        if due == inf and search.is_optional:  # no address led to a leader
+        is_postponed = search.is_optional and _SLOWDOWNS[self._overdue_count] > 1
+        due = inf if is_postponed else min(search.dial_next(wake), search.due)
+        if due == inf and search.is_optional:  # the move must wait, or has found no leader
             self._settle()
             self._responses_until_move = 0
         return due
@@ -145,8 +151,12 @@ class Link:
     def record_response(self, request: Request, window: Window) -> None:
         self.failover.record_response()
         if self._overdue_count and request.id == window.mark:  # or an older one is still slow
-            prompt = min(_SILENCE, self.failover.first_timeout / 2)
-            if now() - request.sent < prompt:
+            took = now() - request.sent
+            if took < self._lease_limit:  # otherwise every request would become overdue
+                self._limit = self._lease_limit
+            if took >= min(_SILENCE, self.failover.first_timeout / 2):
+                self._slow_at = now()
+            elif now() - self._slow_at >= _SLOW_MEMORY:
                 self._overdue_count = 0
         if not self.search.is_optional:
             if request.id == self._overdue or self._overdue not in window.unanswered:
@@ -163,17 +173,15 @@ class Link:
             self._overdue = 0
             self._timed_from = now()
         self.connection.role = role
-        if role is Role.LEADERLESS:
-            self.failover.pause_search()
-        if role.can_serve and self.search.is_optional:
-            self._settle()
-        else:
+        self._await_election(self.connection)
+        if not role.can_serve or not self.search.is_optional:
             self._unsettle()
+        elif role is Role.LEADER or not self.search.dials:  # otherwise a move continues
+            self._settle()
 
     def connect(self, connection: Connection) -> None:
         self._replace(connection)
-        if connection.role is Role.LEADERLESS:
-            self.failover.pause_search()  # an election might end first
+        self._await_election(connection)
         self._timed_from = now()
 
     def disconnect(self, error: Error) -> None:
@@ -200,6 +208,15 @@ class Link:
             connection.socket.close()
         self.connection = None
         self.search.forget()
+
+    def _stretch(self, first: float, limit: float, at_least: float = 0) -> float:
+        """Lengthens a time for a slow cluster. The limit never shortens it."""
+        return max(first, min(max(first * _SLOWDOWNS[self._overdue_count], at_least), limit))
+
+    def _await_election(self, connection: Connection) -> None:
+        if connection.role is Role.LEADERLESS:  # an election might end before another dial would
+            wait = self._stretch(SEARCH_PAUSE, self._lease_limit / 2, connection.dial_seconds)
+            self.failover.pause_search(wait)
 
     def _replace(self, connection: Connection | None) -> None:
         if self.connection is not None:

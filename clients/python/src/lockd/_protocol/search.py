@@ -160,17 +160,17 @@ class Search:
         return idle
 
     def _dial_at(self, address: Address) -> float:
-        paused_until = self._failover.paused_until(address)
+        # An address that its name no longer lists is probably dead, and delays no other.
+        dials = [self.dials[a] for a in self._failover.directory.addresses if a in self.dials]
+        handshakes = sum(dial.is_handshake for dial in dials)
+        paused_until = self._failover.paused_until(address, handshakes)
         if self._attempts[address] or self._is_own(address):
             paused_until = max(paused_until, self._failover.repeats_paused_until)
         if not self.cluster:  # once a node has named one, the choice needs all other addresses
             return 0 if self._clusters and address not in self._outcomes else paused_until
-        # An address that its name no longer lists is probably dead, and delays no other.
-        dials = [self.dials[a] for a in self._failover.directory.addresses if a in self.dials]
         if not dials:
             return paused_until
-        handshakes = sum(dial.is_handshake for dial in dials)
-        latest = max(dial.waiting_since for dial in dials)
+        latest = max(self._dialed_at.get(address, 0), *(dial.waiting_since for dial in dials))
         return max(paused_until, latest + _STAGGERS[min(handshakes, 2)])
 
     def _is_own(self, address: Address) -> bool:
@@ -230,6 +230,8 @@ class Search:
             return
         self._outcomes.add(address)
         self._failover.record_failure(address, error)
+        if not isinstance(error, TimedOut):
+            self._failover.record_refusal(address)
         self._failover.pause(address, self._current)
         self._failover.directory.refresh(wake)
 
