@@ -97,6 +97,13 @@ func (b *addressBook) forgetNode(address string) {
 	maps.DeleteFunc(b.nodes, func(_, at string) bool { return at == address })
 }
 
+// knowsNodeAt reports whether a node has responded at the address since its last failure.
+func (b *addressBook) knowsNodeAt(address string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Contains(slices.Collect(maps.Values(b.nodes)), address)
+}
+
 // avoids reports whether the address has failed recently.
 func (b *addressBook) avoids(address string, now time.Time) bool {
 	b.mu.Lock()

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -56,6 +57,7 @@ type Backend struct {
 	pending     pending.Table[callState]
 	encoded     []byte // see encode
 	sessions    map[api.SessionID]*session
+	shortestTTL time.Duration // of the sessions that it has opened
 	pruneAt     int           // session count at which unused sessions are removed
 	link        *link         // where commands are sent; nil while there is none
 	linkChanged chan struct{} // closed and replaced when link is set or clusters conflict

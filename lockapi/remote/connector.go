@@ -86,7 +86,7 @@ func (c *connector) check() {
 		return
 	}
 	wasSilent := c.health.silent >= silentChecks
-	c.health.doublings = c.slowness.doublings()
+	c.health.doublings = c.slowDoublings()
 	c.b.check(l, &c.health)
 	if wasSilent && c.health.silent == 0 {
 		c.slowness.record()
@@ -142,7 +142,7 @@ func (c *connector) rankChanged(before rank, reason string) {
 		}
 	case rankLeaderless:
 		reason = "the node has no leader"
-		c.search.electionUntil = time.Now().Add(electionWait << c.slowness.doublings())
+		c.search.electionUntil = time.Now().Add(electionWait << c.slowDoublings())
 	case rankStopping, rankDraining:
 		reason = "the node is shutting down, or its disk has stalled"
 		c.search.electionUntil, c.search.pausedUntil = time.Time{}, time.Time{}
@@ -152,6 +152,7 @@ func (c *connector) rankChanged(before rank, reason string) {
 		}
 		return
 	}
+	l.responded.Store(false)
 	c.b.log.Info("remote: looking for another node", "address", l.address, "node", c.learned.GetNode(), "reason", reason)
 }
 
@@ -187,10 +188,21 @@ func (c *connector) handle(result dialResult) {
 		c.offer(t, l)
 	}
 	c.noteMove(t)
-	noDescriptor := errors.Is(result.err, syscall.EMFILE) || errors.Is(result.err, syscall.ENFILE)
-	if noDescriptor && c.link != nil && (c.link.silent.Load() || c.link.suspect.Load()) {
+	if errors.Is(result.err, syscall.EMFILE) || errors.Is(result.err, syscall.ENFILE) {
+		c.freeDescriptors(t)
+	}
+}
+
+// freeDescriptors closes the connections that seem hung, because a dial of t has run out of file
+// descriptors.
+func (c *connector) freeDescriptors(t *target) {
+	freed := c.dialer.expire(onlyAddressTimeout)
+	if c.link != nil && (c.link.silent.Load() || c.link.suspect.Load()) {
 		c.link.close()
-		c.dialer.forget(t) // so that the hung node is still dialed last
+		freed = true
+	}
+	if freed {
+		c.dialer.forget(t) // so that it is dialed next
 	}
 }
 
@@ -216,9 +228,12 @@ func (c *connector) admit(result dialResult) *link {
 		t.err = errOtherCluster
 	}
 	c.b.log.Debug("remote: cannot connect", "endpoint", t.endpoint, "address", t.address, "error", t.err)
-	if c.isAtUnfitNode() {
+	switch _, handshakes := c.dialer.inProgress(); {
+	case handshakes > 1 && !result.timedOut:
+		t.pause(searchPauseMax, searchPauseMax, t.err)
+	case c.isAtUnfitNode():
 		t.pause(searchPauseMin, searchPauseMax, t.err)
-	} else {
+	default:
 		t.pause(backoffMin, backoffMax, t.err)
 	}
 	c.b.lookUp(t.endpoint)

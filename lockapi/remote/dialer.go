@@ -47,9 +47,7 @@ type attempt struct {
 	cancel    context.CancelFunc
 	canceled  bool // by cancelSearch
 	connected atomic.Bool
-	// waitingSince is when it began to connect, and then when it had. It is nil at first: in a busy
-	// process, a dial can take long to begin, which says nothing about the node.
-	waitingSince atomic.Pointer[time.Time]
+	expected  atomic.Pointer[time.Time] // when a prompt node would respond; nil at first
 }
 
 // A lifetime says for how long a dial is needed.
@@ -136,20 +134,27 @@ func (d *dialer) timeoutAt(t *target) time.Duration {
 
 // dial is openLink with the timeouts of an attempt.
 func (b *Backend) dial(ctx context.Context, endpoint, address string, a *attempt) (*link, error) {
+	began := time.Now()
 	deadline := time.AfterFunc(dialTimeout, a.cancel)
 	defer deadline.Stop()
 	// An earlier dial's error no longer explains why calls fail.
 	slow := time.AfterFunc(helloTimeout, func() { b.book.noteDial(endpoint, dial.ErrSilent) })
 	defer slow.Stop()
 	return b.openLink(ctx, endpoint, address, func(ctx context.Context, address string) (net.Conn, error) {
-		a.waitingSince.Store(new(time.Now()))
+		a.advance(began)
 		conn, err := b.connect(ctx, address)
 		if err == nil && !a.connected.Swap(true) {
-			a.waitingSince.Store(new(time.Now()))
+			a.advance(began)
 			deadline.Reset(a.timeout)
 		}
 		return conn, err
 	})
+}
+
+// advance notes that a dial is about to connect, or has. The rest takes three more round trips, each
+// as slow as the network and this process have been so far. That says nothing about the node.
+func (a *attempt) advance(began time.Time) {
+	a.expected.Store(new(time.Now().Add(min(3*time.Since(began), hedgeAfterHandshakes))))
 }
 
 // finish ends a dial. It reports false if the dial failed only because it was canceled.
@@ -181,8 +186,8 @@ func (d *dialer) inProgress() (dials, handshakes int) {
 	return dials, handshakes
 }
 
-// hedgeDelay returns how much longer a search waits for its dials before it starts another.
-func (d *dialer) hedgeDelay(now time.Time) time.Duration {
+// hedgeDelay returns how much longer a search waits for its dials before it dials next.
+func (d *dialer) hedgeDelay(next *target, now time.Time) time.Duration {
 	var interval time.Duration
 	switch dials, handshakes := d.inProgress(); {
 	case handshakes > 1:
@@ -192,13 +197,11 @@ func (d *dialer) hedgeDelay(now time.Time) time.Duration {
 	case dials > 0:
 		interval = hedgeAfterConnect
 	}
-	waited := interval
+	waited := min(interval, now.Sub(next.dialedAt))
 	for _, t := range d.targets {
-		since := t.dialedAt
 		if t.attempt != nil {
-			since = *cmp.Or(t.attempt.waitingSince.Load(), &now)
+			waited = min(waited, now.Sub(*cmp.Or(t.attempt.expected.Load(), &now)))
 		}
-		waited = min(waited, now.Sub(since))
 	}
 	return interval - waited
 }
@@ -211,6 +214,17 @@ func (d *dialer) cancelSearch() {
 			a.cancel()
 		}
 	}
+}
+
+// expire times out the dials that began at least this long ago, and reports whether there were any.
+func (d *dialer) expire(age time.Duration) (expired bool) {
+	for _, t := range d.targets {
+		if t.attempt != nil && time.Since(t.dialedAt) >= age {
+			t.attempt.cancel()
+			expired = true
+		}
+	}
+	return expired
 }
 
 // forget forgets what has happened at t, which must not have a dial.

@@ -22,7 +22,7 @@ type linkHealth struct {
 	idle      int    // consecutive checks with nothing received and no response due
 	waited    int    // consecutive checks with only pongs received while a response was due
 	took      int    // the value of waited before the last response
-	doublings int    // see slowness
+	doublings int    // see slowDoublings
 	sessions  int    // at the last check
 }
 
@@ -64,8 +64,8 @@ func (b *Backend) check(l *link, h *linkHealth) {
 // overdueReason returns why a link with an open stream should be replaced, or "". Its timeouts
 // double with each of the connector's giveUps.
 func (l *link) overdueReason(h *linkHealth, giveUps int) string {
-	doublings := max(min(giveUps, silenceDoublings), h.doublings)
-	silentMax := silentChecks<<doublings + int(extraSilence(h.sessions)/checkInterval)
+	doublings := min(giveUps, silenceDoublings)
+	silentMax := silentChecks<<max(doublings, h.doublings) + int(extraSilence(h.sessions)/checkInterval)
 	switch {
 	case l.outdated.Load() || l.kept.Load():
 		return "the client has a new auth token or certificate"

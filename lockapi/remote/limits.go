@@ -35,8 +35,8 @@ const (
 	// electionWait is how long the client's node may go without a leader before the client looks for
 	// one that has. If it is partitioned, a lease has only a few seconds left.
 	electionWait = time.Second
-	// A handshake that takes slowHandshake is a sign of slowness. Each sign doubles the timeouts, until
-	// there has been none for slowMemory. After slowSignsMax, a default lease still outlasts a hung node.
+	// A handshake that takes slowHandshake is a sign of slowness. Up to slowSignsMax signs count,
+	// until there has been none for slowMemory.
 	slowHandshake = time.Second
 	slowMemory    = 20 * time.Second
 	slowSignsMax  = 2

@@ -40,7 +40,7 @@ type link struct {
 	hello       atomic.Pointer[lockdv1.Hello] // the latest from the node
 	changed     chan struct{}                 // capacity 1: see signalChange
 	received    atomic.Uint64                 // frames, including pongs
-	responded   atomic.Bool                   // the state machine has responded to a command
+	responded   atomic.Bool                   // by the state machine, since the last search began
 	responses   atomic.Uint64                 // frames with responses or events
 	suspect     atomic.Bool                   // see markSuspect and markStuck
 	failed      atomic.Bool                   // it is suspect, and not just because of markStuck

@@ -23,7 +23,7 @@ func (c *connector) moveToLeader() {
 		return
 	}
 	now := time.Now()
-	if m.leader != h.GetLeader() || c.slowness.doublings() == slowSignsMax { // an overloaded leader needs no more clients
+	if m.leader != h.GetLeader() || c.slowness.lasts() { // an overloaded leader needs no more clients
 		m.leader = h.GetLeader()
 		m.at = now.Add(moveAfterMin + rand.N(moveAfterMax-moveAfterMin))
 		m.responses = l.responses.Load() + moveAfterResponses
@@ -44,5 +44,11 @@ func (c *connector) noteMove(t *target) {
 		c.b.log.Info("remote: cannot move to the leader", "address", t.address, "error", t.err)
 		c.b.book.avoid(t.address, time.Now())
 		c.move = move{}
+		// Behind NAT, only an endpoint leads to the leader.
+		for _, other := range c.dialer.targetsOf(c.b.book.given) {
+			if other != t && !c.b.book.knowsNodeAt(other.address) {
+				c.dialer.start(other, untilDone)
+			}
+		}
 	}
 }

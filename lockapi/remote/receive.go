@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -64,6 +65,8 @@ func (b *Backend) handleResponse(l *link, a *call, r *api.Result, out *pending.R
 		var c api.Command
 		_ = api.DecodeClientCommand(string(a.Raw), &c) // this package encoded it
 		if a.Op == api.OpOpen {
+			ttl := time.Duration(c.TTL)
+			b.shortestTTL = min(cmp.Or(b.shortestTTL, ttl), ttl)
 			b.confirmSession(l, r.Session, &c, nil)
 		} else {
 			b.confirmSession(l, c.Session, &c, a.State.reader)

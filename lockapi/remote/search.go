@@ -30,7 +30,10 @@ func (s *search) pause(t *target, handshakeTook time.Duration) {
 // isAtUnfitNode reports whether the client's node is alive, but leaderless or draining. That can
 // last for long, and the node reports when it ends, so the client dials less often.
 func (c *connector) isAtUnfitNode() bool {
-	return c.link != nil && !c.link.silent.Load() && !c.rankOf(c.link).canServe()
+	if c.link == nil || c.rank == rankOverdue && c.link.silent.Load() {
+		return false
+	}
+	return !c.rankOf(c.link).canServe()
 }
 
 // continueSearch starts a dial if one is due. The channel signals when to call it again.
@@ -60,9 +63,11 @@ func (c *connector) continueSearch() <-chan time.Time {
 			cmp.Compare(x.lot, y.lot),
 		)
 	})
-	delay := max(next.pauseLeft(now), c.dialer.hedgeDelay(now))
+	delay := max(next.pauseLeft(now), c.dialer.hedgeDelay(next, now))
 	if c.isAtUnfitNode() {
-		delay = max(delay, c.search.electionUntil.Sub(now))
+		if !c.link.suspect.Load() { // a short lease cannot wait
+			delay = max(delay, c.search.electionUntil.Sub(now))
+		}
 		if next.dials > 0 {
 			delay = max(delay, c.search.pausedUntil.Sub(now))
 		}
@@ -94,7 +99,7 @@ func (c *connector) handicap(t *target, now time.Time) int {
 func (c *connector) endSearch() {
 	c.dialer.cancelSearch()
 	proved := c.link.responded.Load() || time.Since(c.link.established) > stableAfter
-	if proved && c.slowness.doublings() < slowSignsMax {
+	if proved && !c.slowness.lasts() {
 		c.search = search{}
 		c.dialer.forgetIdle()
 	}

@@ -13,14 +13,28 @@ type slowness struct {
 
 // record notes a sign of slowness.
 func (s *slowness) record() {
-	s.signs = min(s.doublings()+1, slowSignsMax)
+	s.signs = min(s.recentSigns()+1, slowSignsMax)
 	s.last = time.Now()
 }
 
-// doublings returns how often to double a timeout.
-func (s *slowness) doublings() int {
+func (s *slowness) recentSigns() int {
 	if time.Since(s.last) >= slowMemory {
 		return 0
 	}
 	return s.signs
+}
+
+// lasts reports whether the cluster has been slow repeatedly.
+func (s *slowness) lasts() bool { return s.recentSigns() == slowSignsMax }
+
+// slowDoublings returns how often to double the waits for a silent or leaderless node. They take at
+// most two fifths of a TTL, so that the lease still outlasts a node that has really failed.
+func (c *connector) slowDoublings() int {
+	c.b.mu.Lock()
+	defer c.b.mu.Unlock()
+	n := c.slowness.recentSigns()
+	for n > 0 && silentChecks*checkInterval<<n > c.b.shortestTTL*2/5 {
+		n--
+	}
+	return n
 }
