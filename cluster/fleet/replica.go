@@ -130,8 +130,8 @@ func (r *Replica) abandon(c *Config, dir string) error {
 	return err
 }
 
-// Client returns the replica's client, which is the same on every call. It talks to the leader,
-// whatever this replica's role. Close the replica, which closes the client too.
+// Client returns the replica's client, which is the same on every call. It works whatever this
+// replica's role. Close the replica, which closes the client too.
 func (r *Replica) Client() *lockapi.Client { return r.client }
 
 // Close releases this replica's locks, hands over its vote, and stops it.

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"sync"
@@ -14,12 +15,12 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 )
 
 // A route is what happens to one connection.
 type route struct {
-	refused, draining  bool
+	err                error
+	draining           bool
 	connect, handshake time.Duration // how long each takes
 }
 
@@ -96,8 +97,8 @@ func (s *switchboard) dial(ctx context.Context, address string) (net.Conn, error
 	r := s.route(address, len(s.dials))
 	s.dials = append(s.dials, address)
 	s.mu.Unlock()
-	if !wait.For(ctx, nil, r.connect) || r.refused {
-		return nil, syscall.ECONNREFUSED
+	if !wait.For(ctx, nil, r.connect) || r.err != nil {
+		return nil, cmp.Or(r.err, ctx.Err())
 	}
 	listener := s.healthy
 	if r.draining {
@@ -176,7 +177,7 @@ func TestHealthyNodeGetsTheOnlyDial(t *testing.T) {
 
 func TestSearchPassesADeadAddress(t *testing.T) {
 	for delay, dead := range map[time.Duration]route{
-		0: {refused: true}, hedgeAfterConnect: {connect: never}, hedgeAfterHandshake: {handshake: never},
+		0: {err: syscall.ECONNREFUSED}, hedgeAfterConnect: {connect: never}, hedgeAfterHandshake: {handshake: never},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSwitchboard(t)
@@ -275,7 +276,7 @@ func TestSlowDialReplacesAnEarlierError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwitchboard(t)
 		b := s.open("a:1", "b:1")
-		s.reroute(func(string, int) route { return route{refused: true} })
+		s.reroute(func(string, int) route { return route{err: syscall.ECONNREFUSED} })
 		b.responsiveLink().close()
 		pass(time.Minute)
 		require.ErrorContains(t, b.Diagnose(), "refused")
@@ -285,41 +286,19 @@ func TestSlowDialReplacesAnEarlierError(t *testing.T) {
 	})
 }
 
-func TestIdleClientMovesToTheLeaderLater(t *testing.T) {
-	scripted(t, func(t *testing.T, s *script, b *Backend) {
-		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1", Leader: "n2", LeaderAddress: "b:1"}
-		pass(moveAfterMin - checkInterval)
-		require.EqualValues(t, 1, s.links.Load())
-		pass(moveAfterMax)
-		require.EqualValues(t, 2, s.links.Load())
-		require.Equal(t, "b:1", b.responsiveLink().address)
-	})
-}
-
-// Every node takes 3 s to respond, for minutes. The client stops taking that for a hang, but is as
-// quick as before to notice one afterwards.
-func TestSlowClusterGetsNoMoreDials(t *testing.T) {
+// The process has one descriptor, and its dial reaches a hung node.
+func TestHungDialGivesUpItsDescriptor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwitchboard(t)
-		b := s.open("a:1", "b:1")
-		dialsDuringDelays := func(delays int) map[string]int {
-			s.reroute(func(string, int) route { return route{handshake: 10 * time.Second} })
-			for range delays {
-				s.silence(3 * time.Second)
-				_, err := b.Do(t.Context(), openCommand(2))
-				require.NoError(t, err)
-				pass(time.Second)
-				_, err = b.Do(t.Context(), openCommand(2)) // a prompt response proves nothing
-				require.NoError(t, err)
-				pass(time.Second)
+		b := s.open("a:1", "b:1", "c:1")
+		s.reroute(func(_ string, nth int) route {
+			if nth == 0 {
+				return route{handshake: never}
 			}
-			dials, _ := s.counts()
-			return dials
-		}
-		for range 2 {
-			require.NotEmpty(t, dialsDuringDelays(slowSignsMax))
-			require.Empty(t, dialsDuringDelays(30))
-			pass(slowMemory)
-		}
+			return map[int]route{1: {err: syscall.EMFILE}}[len(s.conns)]
+		})
+		b.responsiveLink().close()
+		pass(2 * onlyAddressTimeout)
+		require.NotNil(t, b.responsiveLink())
 	})
 }

@@ -89,7 +89,7 @@ func (c *cluster) raw(command api.Command) func(*testing.T) (string, string) {
 		command.Session, command.Seq = opened.Session, 1
 		outcome, message := answered(t, b, command)
 		closing := api.Command{Op: api.OpClose, Session: opened.Session, Seq: 2}
-		// A new client resends its commands when it moves to the leader, and a duplicate close
+		// A client resends its commands when it moves to the leader, and a duplicate close
 		// finds no session.
 		r, err := b.Do(t.Context(), closing)
 		if err != nil || r.Status != api.StatusOK && r.Status != api.StatusSessionGone {

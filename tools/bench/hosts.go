@@ -133,3 +133,19 @@ func measurePace(ctx context.Context, mutex loadgen.Mutex, duration time.Duratio
 	}
 	return pace{bench.Median(acquires), float64(len(acquires)) / time.Since(began).Seconds()}, nil
 }
+
+// moveToLeader keeps a client busy until it has left its follower, which takes 100 responses and
+// then a dial.
+func moveToLeader(ctx context.Context, mutex loadgen.Mutex) error {
+	for range 60 {
+		grant, err := mutex(ctx)
+		if err != nil {
+			return err
+		}
+		if err := grant.Release(ctx); err != nil {
+			return err
+		}
+	}
+	_, err := measurePace(ctx, mutex, time.Second)
+	return err
+}

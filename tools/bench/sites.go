@@ -124,14 +124,15 @@ func (t siteTrial) latencies(ctx context.Context, c *hostedCluster, duration tim
 			continue
 		}
 		millis := make([]float64, len(c.clients))
-		for range 2 { // in the first pass, the clients open their sessions and move to the leader
-			for i, client := range c.clients {
-				p, err := measurePace(ctx, client.Mutex("lock"), duration)
-				if err != nil {
-					return nil, err
-				}
-				millis[i] = p.acquireMillis
+		for i, client := range c.clients {
+			if err := moveToLeader(ctx, client.Mutex("lock")); err != nil {
+				return nil, err
 			}
+			p, err := measurePace(ctx, client.Mutex("lock"), duration)
+			if err != nil {
+				return nil, err
+			}
+			millis[i] = p.acquireMillis
 		}
 		if c.nodes.Leader(ctx) == leader {
 			return millis, nil

@@ -1,0 +1,80 @@
+package remote
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
+)
+
+// However slow the cluster has been, a hung node is left in time for the shortest lease.
+func TestSlownessDoesNotOutlastALease(t *testing.T) {
+	for _, ttl := range []time.Duration{3 * time.Second, 6 * time.Second, 10 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSwitchboard(t)
+			b := s.open("a:1", "b:1")
+			open := openCommand(2)
+			open.TTL = api.Duration(ttl)
+			s.reroute(func(string, int) route { return route{handshake: 2 * slowHandshake} })
+			for range 2 * slowSignsMax {
+				b.responsiveLink().close()
+				_, err := b.Do(t.Context(), open)
+				require.NoError(t, err)
+			}
+			pass(time.Second)
+			s.reroute(func(string, int) route { return route{} })
+			s.silence(never)
+			began := time.Now()
+			_, err := b.Do(t.Context(), openCommand(3))
+			require.NoError(t, err)
+			require.Less(t, time.Since(began), ttl/2) // in virtual time
+		})
+	}
+}
+
+// A starved node without a leader is late with its pongs. That lifts no pause.
+func TestLatePongsCauseNoHandshakes(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		s.leaderless.Store(true)
+		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1"}
+		go func() { _, _ = b.Do(t.Context(), openCommand(1)) }()
+		pass(time.Minute)
+		c := &connector{b: b, link: b.responsiveLink(), rank: rankLeaderless}
+		c.link.silent.Store(true)
+		require.True(t, c.isAtUnfitNode())
+		c.rank = rankOverdue
+		require.False(t, c.isAtUnfitNode(), "a hung node will report no leader")
+	})
+}
+
+// Every node takes 3 s to respond, for minutes. The client stops taking that for a hang, but is as
+// quick as before to notice one afterwards.
+func TestSlowClusterGetsNoMoreDials(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwitchboard(t)
+		b := s.open("a:1", "b:1")
+		dialsDuringDelays := func(delays int) map[string]int {
+			s.reroute(func(string, int) route { return route{handshake: 10 * time.Second} })
+			for range delays {
+				s.silence(3 * time.Second)
+				_, err := b.Do(t.Context(), openCommand(2))
+				require.NoError(t, err)
+				pass(time.Second)
+				_, err = b.Do(t.Context(), openCommand(2)) // a prompt response proves nothing
+				require.NoError(t, err)
+				pass(time.Second)
+			}
+			dials, _ := s.counts()
+			return dials
+		}
+		for range 2 {
+			require.NotEmpty(t, dialsDuringDelays(slowSignsMax))
+			require.Empty(t, dialsDuringDelays(30))
+			pass(slowMemory)
+		}
+	})
+}
