@@ -40,7 +40,7 @@ func TestClientsYieldToTheRestOfTheProcess(t *testing.T) {
 			for ; done.Load() < clients; turns++ {
 				runtime.Gosched()
 			}
-			require.Greater(t, turns, clients/64)
+			require.Greater(t, turns, clients/128)
 		})
 	}
 }

@@ -8,8 +8,9 @@ import (
 )
 
 // connect opens a TCP connection. The kernel repeats a lost SYN ever more rarely, and would be slow
-// to notice the end of a partition, so connect makes another attempt every connectTimeout. The first
-// attempt continues, because a lookup or Options.Dial might just be slow. Only one gets a handshake.
+// to notice the end of a partition, so connect makes another attempt every connectTimeout. The
+// first attempt continues, because a lookup or Options.Dial might just be slow. Only one gets a
+// handshake.
 func (b *Backend) connect(ctx context.Context, address string) (net.Conn, error) {
 	type result struct {
 		conn net.Conn
@@ -44,7 +45,8 @@ func (b *Backend) connect(ctx context.Context, address string) (net.Conn, error)
 			attempts.Go(func() {
 				ctx, cancel := context.WithCancel(ctx)
 				defer cancel()
-				// With a deadline, the attempt could fail just before ctx ends, and so end the first.
+				// With a deadline, the attempt could fail just before ctx ends, and so end the
+				// first.
 				defer time.AfterFunc(connectTimeout, cancel).Stop()
 				try(ctx)
 			})

@@ -151,8 +151,8 @@ func (b *Backend) dial(ctx context.Context, endpoint, address string, a *attempt
 	})
 }
 
-// advance notes that a dial is about to connect, or has. The rest takes three more round trips, each
-// as slow as the network and this process have been so far. That says nothing about the node.
+// advance notes that a dial is about to connect, or has. The rest takes three more round trips,
+// each as slow as the network and this process have been so far. That says nothing about the node.
 func (a *attempt) advance(began time.Time) {
 	a.expected.Store(new(time.Now().Add(min(3*time.Since(began), hedgeAfterHandshakes))))
 }

@@ -19,8 +19,8 @@ const (
 	connectTimeout = 2 * time.Second
 	// dialTimeout limits connecting, and then the handshake, which can wait in a busy node's queue.
 	dialTimeout = 16 * time.Second
-	// A handshake gets less at first if its address is the client's only one, or if a link there has
-	// gone silent; see timeoutAt.
+	// A handshake gets less at first if its address is the client's only one, or if a link there
+	// has gone silent; see timeoutAt.
 	onlyAddressTimeout   = 2 * time.Second
 	silentAddressTimeout = 500 * time.Millisecond
 	// A search dials another address this long after the last, depending on the dials in progress.
@@ -32,8 +32,8 @@ const (
 	// serve.
 	searchPauseMin = 250 * time.Millisecond
 	searchPauseMax = 4 * time.Second
-	// electionWait is how long the client's node may go without a leader before the client looks for
-	// one that has. If it is partitioned, a lease has only a few seconds left.
+	// electionWait is how long the client's node may go without a leader before the client looks
+	// for one that has. If it is partitioned, a lease has only a few seconds left.
 	electionWait = time.Second
 	// A handshake that takes slowHandshake is a sign of slowness. Up to slowSignsMax signs count,
 	// until there has been none for slowMemory.
@@ -43,8 +43,8 @@ const (
 	// surveyWait is how long a new client waits for the other endpoints to report their cluster,
 	// after the first has.
 	surveyWait = 500 * time.Millisecond
-	// A follower's client moves to the leader after a random time, or after enough responses to make
-	// up for the handshake.
+	// A follower's client moves to the leader after a random time, or after enough responses to
+	// make up for the handshake.
 	moveAfterMin       = 10 * time.Second
 	moveAfterMax       = time.Minute
 	moveAfterResponses = 100

@@ -1,5 +1,5 @@
-// Package gate makes clients yield to the rest of the process: their TLS handshakes at a [Gate], and
-// their reads and writes at a [Turnstile].
+// Package gate makes clients yield to the rest of the process: their TLS handshakes at a [Gate],
+// and their reads and writes at a [Turnstile].
 //
 // When a node fails, all its clients dial the other nodes at once. Go has no priorities, and polls
 // the network only when it has nothing to run, or every 10 ms. So each step of a Raft message would
