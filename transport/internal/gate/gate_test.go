@@ -33,12 +33,12 @@ func served(t *testing.T, names string) string {
 
 func TestOrder(t *testing.T) {
 	for rule, c := range map[string]struct{ arrived, want string }{
-		"the oldest and the newest alternate": {"cA1 cA2 cA3 cA4 cA5", "cA1 cA5 cA2 cA4 cA3"},
-		"addresses take turns":                {"cA1 cA2 cA3 cB1 cA4 cA5", "cA1 cA5 cB1 cA4 cA2 cA3"},
-		"a node passes clients":               {"cA1 cA2 nA1 cA3", "nA1 cA1 cA3 cA2"},
-		"begun handshakes pass new ones":      {"cA1 bA1 bA2 nA1", "nA1 bA1 bA2 cA1"},
-		"nodes shut no client out":            {"nA1 nA2 nA3 nA4 nA5 nA6 cA1", "nA1 nA6 nA2 nA5 nA3 cA1 nA4"},
-		"nor do begun handshakes":             {"bA1 bA2 bA3 bA4 bA5 cA1", "bA1 bA5 bA2 bA4 cA1 bA3"},
+		"the newest gets a share":        {"cA1 cA2 cA3 cA4 cA5 cA6 cA7 cA8 cA9", "cA1 cA2 cA3 cA4 cA5 cA6 cA7 cA9 cA8"},
+		"addresses take turns":           {"cA1 cA2 cA3 cB1 cA4 cA5", "cA1 cB1 cA2 cA3 cA4 cA5"},
+		"a node passes clients":          {"cA1 cA2 nA1 cA3", "nA1 cA1 cA2 cA3"},
+		"begun handshakes pass new ones": {"cA1 bA1 bA2 nA1", "nA1 bA1 bA2 cA1"},
+		"nodes shut no client out":       {"nA1 nA2 nA3 nA4 nA5 nA6 cA1", "nA1 nA2 nA3 nA4 nA5 cA1 nA6"},
+		"nor do begun handshakes":        {"bA1 bA2 bA3 bA4 bA5 cA1", "bA1 bA2 bA3 bA4 cA1 bA5"},
 	} {
 		synctest.Test(t, func(t *testing.T) { require.Equal(t, c.want, served(t, c.arrived), rule) })
 	}

@@ -2,7 +2,11 @@ package gate
 
 import "container/list"
 
-// A queue holds the waiting turns of one class, and alternates between two orders.
+// newestEvery is how often a queue serves its newest turn. It is rare, because the oldest clients
+// have the least of their leases left.
+const newestEvery = 8
+
+// A queue holds the waiting turns of one class, and mixes two orders.
 //
 // One serves the addresses in rotation, and the oldest turn of each, so that every patient peer is
 // served and a flood from one address delays others little. The other serves the newest turn. If
@@ -12,7 +16,7 @@ type queue struct {
 	turns     list.List // of *Turn, oldest first
 	lanes     list.List // of *lane, the next one first
 	byAddress map[string]*lane
-	newest    bool // the order of the next pop
+	pops      int
 }
 
 // A lane holds the turns of one address. It is never empty.
@@ -41,12 +45,12 @@ func (q *queue) pop() *Turn {
 		return nil
 	}
 	next := q.turns.Back()
-	if !q.newest {
+	q.pops++
+	if q.pops%newestEvery != 0 {
 		l := q.lanes.Front().Value.(*lane)
 		q.lanes.MoveToBack(l.inQueue)
 		next = l.turns.Front()
 	}
-	q.newest = !q.newest
 	t := next.Value.(*Turn)
 	q.remove(t)
 	return t
