@@ -142,7 +142,7 @@ func (c *connector) rankChanged(before rank, reason string) {
 		}
 	case rankLeaderless:
 		reason = "the node has no leader"
-		c.search.electionUntil = time.Now().Add(electionWait << c.slowDoublings())
+		c.awaitElection(electionWait << c.slowDoublings())
 	case rankStopping, rankDraining:
 		reason = "the node is shutting down, or its disk has stalled"
 		c.search.electionUntil, c.search.pausedUntil = time.Time{}, time.Time{}
@@ -228,12 +228,9 @@ func (c *connector) admit(result dialResult) *link {
 		t.err = errOtherCluster
 	}
 	c.b.log.Debug("remote: cannot connect", "endpoint", t.endpoint, "address", t.address, "error", t.err)
-	switch _, handshakes := c.dialer.inProgress(); {
-	case handshakes > 1 && !result.timedOut:
-		t.pause(searchPauseMax, searchPauseMax, t.err)
-	case c.isAtUnfitNode():
+	if c.isAtUnfitNode() {
 		t.pause(searchPauseMin, searchPauseMax, t.err)
-	default:
+	} else {
 		t.pause(backoffMin, backoffMax, t.err)
 	}
 	c.b.lookUp(t.endpoint)
@@ -246,7 +243,7 @@ func (c *connector) offer(t *target, l *link) {
 	if offered > c.rank {
 		c.use(l)
 		if offered == rankLeaderless {
-			c.search.electionUntil = time.Now().Add(max(searchPauseMin, l.handshakeTook))
+			c.awaitElection(max(searchPauseMin, l.handshakeTook))
 		}
 	} else {
 		l.close()

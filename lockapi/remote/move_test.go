@@ -29,8 +29,9 @@ func TestLeaderIsFoundBehindNAT(t *testing.T) {
 	require.NoError(t, err)
 	defer b.Close()
 	require.NoError(t, b.Reach(t.Context()))
-	w.nodes[0].proxy.Reset()
+	w.nodes[0].proxy.SetDown(true)
 	until(t, "connected to the follower", func() bool { return b.connectedTo() == "n1" })
+	w.nodes[0].proxy.SetDown(false)
 	w.keepBusy(b)
 	until(t, "connected to the leader", func() bool { return b.connectedTo() == "n0" })
 }

@@ -27,6 +27,12 @@ func (s *search) pause(t *target, handshakeTook time.Duration) {
 	}
 }
 
+// awaitElection delays all dials for up to d. A partitioned node has already used part of the lease
+// to notice that it has no leader.
+func (c *connector) awaitElection(d time.Duration) {
+	c.search.electionUntil = time.Now().Add(min(d, max(electionWait, c.b.leaseLimit()/2)))
+}
+
 // isAtUnfitNode reports whether the client's node is alive, but leaderless or draining. That can
 // last for long, and the node reports when it ends, so the client dials less often.
 func (c *connector) isAtUnfitNode() bool {
@@ -55,15 +61,22 @@ func (c *connector) continueSearch() <-chan time.Time {
 	if len(idle) == 0 {
 		return nil
 	}
+	_, handshakes := c.dialer.inProgress()
+	pauseLeft := func(t *target) time.Duration {
+		if handshakes > 1 && t.err != nil && t.timeout == 0 { // the client is queued at live nodes
+			return max(t.pauseLeft(now), searchPauseMax-now.Sub(t.dialedAt))
+		}
+		return t.pauseLeft(now)
+	}
 	next := slices.MinFunc(idle, func(x, y *target) int {
 		return cmp.Or(
-			cmp.Compare(x.pauseLeft(now), y.pauseLeft(now)),
+			cmp.Compare(pauseLeft(x), pauseLeft(y)),
 			x.dialedAt.Compare(y.dialedAt),
 			cmp.Compare(c.handicap(x, now), c.handicap(y, now)),
 			cmp.Compare(x.lot, y.lot),
 		)
 	})
-	delay := max(next.pauseLeft(now), c.dialer.hedgeDelay(next, now))
+	delay := max(pauseLeft(next), c.dialer.hedgeDelay(next, now))
 	if c.isAtUnfitNode() {
 		if !c.link.suspect.Load() { // a short lease cannot wait
 			delay = max(delay, c.search.electionUntil.Sub(now))
@@ -98,8 +111,7 @@ func (c *connector) handicap(t *target, now time.Time) int {
 // or a server that closes every connection would be dialed in a loop.
 func (c *connector) endSearch() {
 	c.dialer.cancelSearch()
-	proved := c.link.responded.Load() || time.Since(c.link.established) > stableAfter
-	if proved && !c.slowness.lasts() {
+	if c.link.responded.Load() || time.Since(c.link.established) > stableAfter {
 		c.search = search{}
 		c.dialer.forgetIdle()
 	}

@@ -27,14 +27,18 @@ func (s *slowness) recentSigns() int {
 // lasts reports whether the cluster has been slow repeatedly.
 func (s *slowness) lasts() bool { return s.recentSigns() == slowSignsMax }
 
-// slowDoublings returns how often to double the waits for a silent or leaderless node. They take at
-// most two fifths of a TTL, so that the lease still outlasts a node that has really failed.
+// slowDoublings returns how often to double the waits for a silent or leaderless node.
 func (c *connector) slowDoublings() int {
-	c.b.mu.Lock()
-	defer c.b.mu.Unlock()
 	n := c.slowness.recentSigns()
-	for n > 0 && silentChecks*checkInterval<<n > c.b.shortestTTL*2/5 {
+	for n > 0 && silentChecks*checkInterval<<n > c.b.leaseLimit() {
 		n--
 	}
 	return n
+}
+
+// leaseLimit returns how long the client can wait for a failed node, and still renew in time.
+func (b *Backend) leaseLimit() time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.shortestTTL * 2 / 5
 }

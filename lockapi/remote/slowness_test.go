@@ -78,3 +78,13 @@ func TestSlowClusterGetsNoMoreDials(t *testing.T) {
 		}
 	})
 }
+
+func TestElectionWaitLeavesMostOfTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for ttl, want := range map[time.Duration]time.Duration{0: 1, 5: 1, 10: 2, 60: 4} {
+			c := &connector{b: &Backend{shortestTTL: ttl * time.Second}}
+			c.awaitElection(4 * time.Second)
+			require.Equal(t, want*time.Second, time.Until(c.search.electionUntil))
+		}
+	})
+}
