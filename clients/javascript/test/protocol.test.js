@@ -259,22 +259,19 @@ scripted('a rejection by every node spares a valid lease', async node => {
   assert.ok(waiting.error instanceof ForbiddenError);
 });
 
-scripted(
-  'a node that only answers pings is replaced, and a fast response resets the timeout',
-  async node => {
-    for (let round = 1; round <= 3; round++) {
-      await node.acquire();
-      await node.pass(1600);
-      assert.equal(node.connections, round);
-      await node.pass(300);
-      await node.accept();
-      await node.pass(50);
-      for (const line of await node.sent()) {
-        await node.grant(line);
-      }
+scripted('a node that only answers pings is replaced, and later from the third on', async node => {
+  for (const [replaced, timeout] of [1600, 1600, 3200].entries()) {
+    await node.acquire();
+    await node.pass(timeout);
+    assert.equal(node.connections, replaced + 1);
+    await node.pass(300);
+    await node.accept();
+    await node.pass(50);
+    for (const line of await node.sent()) {
+      await node.grant(line);
     }
-  },
-);
+  }
+});
 
 scripted('fast responses do not reset the timeout while an older request waits', async node => {
   await node.acquire();

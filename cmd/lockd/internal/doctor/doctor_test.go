@@ -27,21 +27,22 @@ import (
 type fakeCluster struct {
 	jobs jobs.Problems
 	admin.Status
-	began   time.Time
-	links   map[string]admin.Link          // of n1
-	clients []admin.ClientCertificate      // of n2
-	quotas  []admin.QuotaUse               // of n2
-	mirror  string                         // of n2
-	rival   string                         // of n2
-	join    string                         // of n2
-	delay   time.Duration                  // of each response
-	silent  map[string]bool                // unreachable for the doctor
-	refuses string                         // denies the doctor access
-	rate    map[string]float64             // clock rates; 0 means 1
-	applied map[string]int                 // entries per second; 0 means 1000
-	says    map[string]func(*admin.Status) // modifies a node's status
-	at      map[string]string              // the node that responds at another's address
-	state   *fsm.State
+	began    time.Time
+	links    map[string]admin.Link          // of n1
+	clients  []admin.ClientCertificate      // of n2
+	quotas   []admin.QuotaUse               // of n2
+	mirror   string                         // of n2
+	rival    string                         // of n2
+	overload string                         // of n2
+	join     string                         // of n2
+	delay    time.Duration                  // of each response
+	silent   map[string]bool                // unreachable for the doctor
+	refuses  string                         // denies the doctor access
+	rate     map[string]float64             // clock rates; 0 means 1
+	applied  map[string]int                 // entries per second; 0 means 1000
+	says     map[string]func(*admin.Status) // modifies a node's status
+	at       map[string]string              // the node that responds at another's address
+	state    *fsm.State
 }
 
 func newFakeCluster() *fakeCluster {
@@ -128,6 +129,7 @@ func (a fakeBackend) Health(context.Context) (all []admin.NodeHealth) {
 		if n.ID == "n2" {
 			h.ClientCertificates, h.Quotas, h.Join = a.clients, a.quotas, a.join
 			h.Rival = a.rival
+			h.Overload = a.overload
 			h.Mirror = a.mirror
 		}
 		all = append(all, h)
@@ -238,6 +240,7 @@ func TestChecks(t *testing.T) {
 		}, "snapshot n2: it cannot be restored"},
 		{"Redis is a replica", func(w *fakeCluster) { w.mirror = "READONLY" }, "mirror n2: READONLY"},
 		{"a second cluster", func(w *fakeCluster) { w.rival = "x is in another" }, "rival n2: x is in another"},
+		{"a flood", func(w *fakeCluster) { w.overload = "handshakes delayed" }, "overload n2: handshakes delayed"},
 		{"a short join list", func(w *fakeCluster) { w.join = "join omits b:1" }, "join n2: join omits b:1"},
 		{"an emptied data directory", func(w *fakeCluster) { w.empty("n3") }, "data-dir n3: empty data directory"},
 		{"one node is down", func(w *fakeCluster) { w.die("n3") }, "down : no response from n3; if one more"},
