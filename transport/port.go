@@ -194,6 +194,7 @@ func (p *Port) Close() error {
 		p.pending.closeAll()
 	})
 	p.work.Wait()
+	p.gate.Close()
 	logqueue.Flush(p.options.Logger)
 	return err
 }

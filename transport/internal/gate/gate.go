@@ -45,7 +45,8 @@ const rotation = "nbnbnbnbnc"
 
 // A Gate hands out slots for computing. It is safe for concurrent use.
 type Gate struct {
-	slots int
+	slots   int
+	resting sync.WaitGroup
 
 	mu     sync.Mutex // guards the fields below and the turns; never held across I/O
 	free   []*slot    // empty if any turn waits
@@ -138,11 +139,13 @@ func (t *Turn) Leave() {
 	case s.worked < burst:
 		g.passLocked(s)
 	default:
+		g.resting.Add(1)
 		go g.rest(s)
 	}
 }
 
 func (g *Gate) rest(s *slot) {
+	defer g.resting.Done()
 	Pause()
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -181,6 +184,9 @@ func (g *Gate) catchUp() {
 		time.AfterFunc(catchUpInterval, g.catchUp)
 	}
 }
+
+// Close waits for the slots' pauses to end. Every turn must have left.
+func (g *Gate) Close() { g.resting.Wait() }
 
 // Waiting returns the number of queued turns.
 func (g *Gate) Waiting() int {
