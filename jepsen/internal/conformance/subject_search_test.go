@@ -185,7 +185,8 @@ func (s *subject) finishDial(c *socket, refused, timedOut bool) {
 	if c.tcp != nil {
 		s.accepted = time.Now()
 	}
-	if c.timeouts++; !timedOut {
+	c.timeouts++
+	if !timedOut {
 		c.timeouts, c.silent = 0, false
 	}
 	switch {
