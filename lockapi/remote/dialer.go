@@ -45,8 +45,8 @@ type attempt struct {
 	lifetime  lifetime
 	timeout   time.Duration // for the handshake
 	cancel    context.CancelFunc
-	canceled  bool // by cancelSearch
-	connected atomic.Bool
+	canceled  bool                      // by cancelSearch
+	connected atomic.Pointer[time.Time] // nil until then
 	expected  atomic.Pointer[time.Time] // when a prompt node would respond; nil at first
 }
 
@@ -140,15 +140,19 @@ func (b *Backend) dial(ctx context.Context, endpoint, address string, a *attempt
 	// An earlier dial's error no longer explains why calls fail.
 	slow := time.AfterFunc(helloTimeout, func() { b.book.noteDial(endpoint, dial.ErrSilent) })
 	defer slow.Stop()
-	return b.openLink(ctx, endpoint, address, func(ctx context.Context, address string) (net.Conn, error) {
+	l, err := b.openLink(ctx, endpoint, address, func(ctx context.Context, address string) (net.Conn, error) {
 		a.advance(began)
 		conn, err := b.connect(ctx, address)
-		if err == nil && !a.connected.Swap(true) {
+		if err == nil && a.connected.CompareAndSwap(nil, new(time.Now())) {
 			a.advance(began)
 			deadline.Reset(a.timeout)
 		}
 		return conn, err
 	})
+	if err == nil {
+		l.handshakeTook = time.Since(*a.connected.Load())
+	}
+	return l, err
 }
 
 // advance notes that a dial is about to connect, or has. The rest takes three more round trips,
@@ -178,7 +182,7 @@ func (d *dialer) inProgress() (dials, handshakes int) {
 	for _, t := range d.targets {
 		if t.attempt != nil {
 			dials++
-			if t.attempt.connected.Load() {
+			if t.hasHandshake() {
 				handshakes++
 			}
 		}
@@ -243,8 +247,9 @@ func (t *target) pause(least, most time.Duration, failure error) {
 
 func (t *target) pauseLeft(now time.Time) time.Duration { return max(t.pausedUntil.Sub(now), 0) }
 
+func (t *target) hasHandshake() bool { return t.attempt != nil && t.attempt.connected.Load() != nil }
+
 // mayRespond reports whether there is hope of a link from t.
 func (t *target) mayRespond() bool {
-	a := t.attempt
-	return t.err == nil && (a == nil || a.connected.Load() || time.Since(t.dialedAt) < connectTimeout)
+	return t.hasHandshake() || t.err == nil && (t.attempt == nil || time.Since(t.dialedAt) < connectTimeout)
 }

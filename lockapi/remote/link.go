@@ -33,8 +33,8 @@ type link struct {
 	ctx      context.Context // ends with the stream
 	cancel   context.CancelFunc
 
-	handshakeTook time.Duration
-	atSuspect     bool // its address had failed recently
+	handshakeTook time.Duration // without connecting, which can span a partition
+	atSuspect     bool          // its address had failed recently
 
 	established time.Time                     // when useLink was called
 	hello       atomic.Pointer[lockdv1.Hello] // the latest from the node
@@ -58,7 +58,6 @@ type link struct {
 
 // openLink connects to one of the endpoint's addresses and waits for the node's Hello.
 func (b *Backend) openLink(ctx context.Context, endpoint, address string, connect dial.Func) (*link, error) {
-	began := time.Now()
 	identity, err := b.options.identity()
 	if err != nil {
 		return nil, err
@@ -85,7 +84,6 @@ func (b *Backend) openLink(ctx context.Context, endpoint, address string, connec
 		}
 		return nil, b.refusalOf(err)
 	}
-	l.handshakeTook = time.Since(began)
 	return l, nil
 }
 

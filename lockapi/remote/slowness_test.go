@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -86,5 +87,59 @@ func TestElectionWaitLeavesMostOfTheLease(t *testing.T) {
 			c.awaitElection(4 * time.Second)
 			require.Equal(t, want*time.Second, time.Until(c.search.electionUntil))
 		}
+	})
+}
+
+// A partition ends while a dial is connecting. That wait says nothing about the node.
+func TestSlowConnectCausesNoLongPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwitchboard(t)
+		b := s.open("a:1")
+		s.reroute(func(string, int) route { return route{connect: 12 * time.Second, draining: true} })
+		b.responsiveLink().close()
+		pass(13 * time.Second)
+		require.True(t, b.responsiveLink().hello.Load().GetDraining())
+		s.reroute(func(string, int) route { return route{} })
+		pass(searchPauseMax)
+		require.False(t, b.responsiveLink().hello.Load().GetDraining())
+	})
+}
+
+// One node is dead, and the client is queued at the other two.
+func TestQueuedClientRarelyDialsADeadNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwitchboard(t)
+		b := s.open("a:1", "b:1", "c:1")
+		dead := b.responsiveLink()
+		s.reroute(func(address string, _ int) route {
+			if address == dead.address {
+				return route{err: syscall.ECONNREFUSED}
+			}
+			return route{handshake: never}
+		})
+		dead.close()
+		pass(3 * searchPauseMax)
+		dials, _ := s.counts()
+		require.Equal(t, 3, dials[dead.address])
+	})
+}
+
+// The client's node is stopping. Another has just restarted, and has a long queue.
+func TestDrainingLinkIsKeptDuringAHandshake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwitchboard(t)
+		b := s.open("a:1", "b:1")
+		s.reroute(func(_ string, nth int) route {
+			switch nth {
+			case 1:
+				return route{draining: true}
+			case 2:
+				return route{handshake: 10 * time.Second}
+			}
+			return route{err: syscall.ECONNREFUSED}
+		})
+		b.responsiveLink().close()
+		pass(5 * time.Second)
+		require.NotNil(t, b.responsiveLink())
 	})
 }
