@@ -52,7 +52,8 @@ func (r *request) before(o *request) bool {
 //
 // A request for several names joins all their queues atomically, with one turn, and holds nothing
 // until all are available. Such requests cannot deadlock each other: the queues share one global
-// order, so the oldest request is at the head of each of its queues.
+// order, so the oldest request is at the head of each of its queues. For holders that take the same
+// names one at a time, see deadlock_pass.go.
 //
 // A request that needs only some of its names also joins every queue, and gets the first available
 // ones in its order of preference. It cannot be overtaken either, so it blocks free names until
@@ -133,10 +134,10 @@ func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) 
 	case blocked > 0 && c.Wait == 0:
 		return s.tryBlocked(ss, r, c, hash, blocked) // veto
 	}
+	r.detect = c.Detect
 	if refusal := s.checkWait(ss, r, c, blocked); refusal.Status != 0 { // veto
 		return refusal
 	}
-	r.detect = c.Detect
 	r.prepareFreeze(c.Specs) // hook
 	return s.park(*r, c.Specs, c.Wait, hash)
 }

@@ -24,7 +24,8 @@ import (
 // does not count as a way out, since a request that gives up has failed.
 //
 // For prefix locks, see deadlock_prefix.go. A cycle that this search misses, or that closes later,
-// is broken by the audit: see deadlock_audit.go.
+// is broken by the audit: see deadlock_audit.go. One that runs through the queue of a multi-name
+// request usually fails no request: see deadlock_pass.go.
 //
 // A holder is an owner in a session. A client can also acquire as another owner or in another
 // session while it works under a grant. Command.Within lists such enclosing grants, which count as
@@ -96,7 +97,7 @@ func (s *State) encloses(within []api.GrantRef, specs []api.LockSpec) bool {
 }
 
 // closesCycle reports whether queuing a request would close a cycle, and returns the cycle. It
-// reports false if the search exceeds its budget.
+// reports false if the search exceeds its budget, or if passing might break the cycle.
 func (s *State) closesCycle(r request, specs []api.LockSpec) (cycle []api.Link, closes bool) {
 	defer func() {
 		if s.visitsLeft <= 0 && !closes {
@@ -109,6 +110,9 @@ func (s *State) closesCycle(r request, specs []api.LockSpec) (cycle []api.Link, 
 	w := &waiter{request: r, specs: specs, since: s.now}
 	stuck := newDeadlockSearch(s, w, false)
 	if granted, known := stuck.run(); granted || !known {
+		return nil, false
+	}
+	if r.detect && stuck.wakePasser() { // if none passes, the audit rejects a request
 		return nil, false
 	}
 	// The request would wait forever. If that remains so when its holder releases everything, the

@@ -79,7 +79,7 @@ func (s *State) auditFrom(graph *waitGraph, turn api.WaiterID) (next api.WaiterI
 	if w == nil {
 		return 0, true
 	}
-	n, known := graph.search(w)
+	n, known := graph.search(w, auditSearchSteps)
 	if !known || n.cleared || !s.breakCycle(graph, n) {
 		return w.turn - 1, known
 	}
@@ -92,7 +92,7 @@ func (s *State) auditFrom(graph *waitGraph, turn api.WaiterID) (next api.WaiterI
 }
 
 // breakCycle breaks the cycle that a stuck waiter is in or behind, and reports whether it did.
-// Restoring the order at a gate comes first, because it fails no request.
+// Restoring the order at a gate and passing come first, because they fail no request.
 func (s *State) breakCycle(graph *waitGraph, stuck *waitNode) bool {
 	if s.breakFreezeCycle(graph) {
 		return true
@@ -103,7 +103,14 @@ func (s *State) breakCycle(graph *waitGraph, stuck *waitNode) bool {
 		}
 	}
 	graph.overtakers = nil
-	victim := s.victimOf(stuck)
+	cycle := s.cycleOf(stuck)
+	if passer, passable := s.passerIn(cycle); passable {
+		if passer != nil && !s.holdBack(passer) {
+			s.grantWaiter(passer, "", nil)
+		}
+		return passer != nil
+	}
+	victim := victimOf(cycle)
 	if victim == nil || !victim.detect {
 		return false
 	}
@@ -125,17 +132,26 @@ func (s *State) breakCycle(graph *waitGraph, stuck *waitNode) bool {
 	return true
 }
 
-// victimOf follows the edges from a stuck waiter into a cycle, and returns the latest request there
-// that keeps a hold. That one would have been rejected on arrival, had the cycle existed then.
-// Rejecting a request that is only ahead in a queue would free nothing.
-func (s *State) victimOf(n *waitNode) (victim *waitNode) {
+// cycleOf follows the edges from a stuck waiter into a cycle, and returns that.
+func (s *State) cycleOf(n *waitNode) (cycle []*waitNode) {
 	for visits := make(map[*waitNode]int); visits[n] < 2; n = n.blocker {
 		s.steps++
 		visits[n]++
-		inCycle := visits[n] == 2
+		if visits[n] == 2 {
+			cycle = append(cycle, n)
+		}
+	}
+	return cycle
+}
+
+// victimOf returns the latest request in a cycle that keeps a hold. That one would have been
+// rejected on arrival, had the cycle existed then. Rejecting a request that is only ahead in a
+// queue would free nothing.
+func victimOf(cycle []*waitNode) (victim *waitNode) {
+	for _, n := range cycle {
 		// A later request is in the way only if it keeps a hold that has let it pass a gate.
 		keeps := n.obstacle.hold != nil || n.before(&n.blocker.request) && !n.blocker.isFreeze()
-		if inCycle && keeps && (victim == nil || n.blocker.turn > victim.turn) {
+		if keeps && (victim == nil || n.blocker.turn > victim.turn) {
 			victim = n.blocker
 		}
 	}

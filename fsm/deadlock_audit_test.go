@@ -27,6 +27,7 @@ func TestDeclaredDeadlocksEnd(t *testing.T) {
 		p.nesting, p.choosy = seed%4 > 0, seed%3 == 0
 		for range 30 {
 			late += p.audit(seed, p.disturb()...)
+			require.NoError(t, p.s.Check(), "program %d", seed)
 		}
 		for id := range api.SessionID(lockerSessions) {
 			late += p.audit(seed, p.numbered(id+1, api.Command{Op: api.OpRelease}))

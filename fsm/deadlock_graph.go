@@ -47,8 +47,8 @@ func newWaitGraph(s *State) *waitGraph {
 }
 
 // search returns a waiter's node. If known is false, the budget ran out and the graph is useless.
-func (g *waitGraph) search(w *waiter) (n *waitNode, known bool) {
-	g.limit = g.s.steps + auditSearchSteps
+func (g *waitGraph) search(w *waiter, budget int) (n *waitNode, known bool) {
+	g.limit = g.s.steps + budget
 	n = g.node(w)
 	for len(g.todo) > 0 && !g.isSpent() {
 		last := len(g.todo) - 1
@@ -155,7 +155,7 @@ func (g *waitGraph) isBlocked(w *waiter, spec *api.LockSpec) bool {
 			g.blame(first, obstacle{entry: first.entry(l.name)})
 	case g.s.firstFreeze(l.name) == w:
 		return g.isHeld(l, spec, 0) || g.isUsedBelow(spec)
-	case l.kind == api.KindSemaphore: // only the first waiter needs to count the permits
+	case l.kind == api.KindSemaphore && !g.s.isHeadedBySet(l): // only the first waiter needs to count the permits
 		return g.isAwaited(l, w.turn) || g.isGated(w, l.name) || g.isHeld(l, spec, 0)
 	}
 	return g.isHeld(l, spec, 0) || g.isGated(w, l.name) || g.isAwaited(l, w.turn) ||

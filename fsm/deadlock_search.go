@@ -37,11 +37,19 @@ type deadlockSearch struct {
 	assumeReleased bool    // its holder and enclosing grants do not wait for it: see isBlocked
 
 	waiters map[*waiter]*waiterState
-	queues  map[string]*waiter // for each relevant name, its last relevant waiter
-	todo    []string           // names to scan
-	due     map[string]bool    // todo as a set
-	order   int                // how many waiters have been granted
-	known   bool               // run has completed: unvisited waiters block nothing relevant
+	met     []*waiter           // the keys of waiters
+	ends    map[string]queueEnd // by name
+	queues  map[string]*waiter  // for each relevant name, its last relevant waiter
+	todo    []string            // names to scan
+	due     map[string]bool     // todo as a set
+	order   int                 // how many waiters have been granted
+	known   bool                // run has completed: unvisited waiters block nothing relevant
+}
+
+// A queueEnd is where the last scan of a name has met a blocked waiter.
+type queueEnd struct {
+	isAtSet bool // that waiter wants several names
+	kept    keptHolds
 }
 
 // A waiterState is what the search knows about a waiter.
@@ -56,6 +64,7 @@ func newDeadlockSearch(s *State, asked *waiter, assumeReleased bool) *deadlockSe
 	return &deadlockSearch{
 		s: s, asked: asked, assumeReleased: assumeReleased,
 		waiters: make(map[*waiter]*waiterState), queues: make(map[string]*waiter), due: make(map[string]bool),
+		ends: make(map[string]queueEnd),
 	}
 }
 
@@ -88,6 +97,7 @@ func (d *deadlockSearch) stateOf(w *waiter) *waiterState {
 	}
 	state = new(waiterState)
 	d.waiters[w] = state
+	d.met = append(d.met, w)
 	if d.s.isTransient(w) { // it blocks no other waiter
 		d.order++
 		state.granted = d.order
@@ -234,6 +244,7 @@ func (d *deadlockSearch) serve(scan *queueScan, w *waiter, spec *api.LockSpec) (
 	}
 	switch {
 	case state.granted == 0:
+		d.ends[scan.name] = queueEnd{len(w.specs) > 1, scan.kept}
 		if admitted || w.need > 0 { // its other names can still get it out of this queue
 			state.block(scan.name)
 		}

@@ -207,8 +207,22 @@ func keeps(s *State, g *grant, c api.Command, free bool) (kept bool) {
 	return kept
 }
 
+// sharesQueueWithSet reports whether c, once queued, leaves a declared request for one name in a
+// queue with a request for several.
+func (p *lockers) sharesQueueWithSet(c *api.Command) bool {
+	all := []*waiter{{request: request{detect: c.Detect}, specs: c.Specs}}
+	for w := range p.s.parked.Ascend {
+		all = append(all, w)
+	}
+	return slices.ContainsFunc(all, func(single *waiter) bool {
+		return single.detect && len(single.specs) == 1 && slices.ContainsFunc(all, func(set *waiter) bool {
+			return len(set.specs) > 1 && set.indexOf(single.specs[0].Name) >= 0
+		})
+	})
+}
+
 // In random programs, exactly those requests are rejected that would wait forever because of what
-// their own owner holds.
+// their own owner holds, unless passing might help.
 func TestDeadlocksAreFound(t *testing.T) {
 	t.Parallel()
 	programs := *programsOfLocks
@@ -232,7 +246,11 @@ func TestDeadlocksAreFound(t *testing.T) {
 			deadlock := c.Detect && !p.ends(c, false)
 			deadlock = deadlock &&
 				(p.ends(c, true) || p.dependsOnOrder(&c) && apply(restored(t, p.s), c).Status == api.StatusDeadlock)
+			mightPass := p.sharesQueueWithSet(&c)
 			r := apply(p.s, c)
+			if deadlock && mightPass && r.Status == api.StatusQueued {
+				continue // TestDeclaredDeadlocksEnd checks that such a wait ends
+			}
 			if (r.Status == api.StatusDeadlock) != deadlock {
 				t.Fatalf("program %d: %v, and it is %v that it is a deadlock:\n%s",
 					seed, r.Status, deadlock, strings.Join(p.log, "\n"))

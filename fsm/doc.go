@@ -67,8 +67,8 @@
 // Timings and the methods named note* only report. A quota can refuse a request or end a session.
 //
 // Other features also grant, and each has its own check for I1: convert, confirm, writeKey,
-// etcdLocks.Enter, keepHold and carry. Their holds are counted like any other, so they exclude a
-// plain request.
+// etcdLocks.Enter, keepHold, carry and passerIn. Their holds are counted like any other, so they
+// exclude a plain request.
 //
 // # Terms
 //
@@ -137,7 +137,7 @@
 //	queue      waiters, handing a lock over, and the waiters that are skipped
 //	hooks      where acquires and releases notify the other features
 //	expiry     the deadlines of sessions, grants and waits
-//	deadlock   detection on arrival, and an audit among waiters
+//	deadlock   detection on arrival, an audit among waiters, and passing a multi-name waiter
 //	prefix     prefix locks, the gates at which requests below them wait, and freezes
 //	manual     manual holds, and acquires under one's own
 //	recall     notifying holders that a request waits
@@ -173,7 +173,8 @@
 //	I6  Queues are ordered and served by arrival, except that conversions and freezes come first,
 //	    and that a waiter that is stopped at a gate is overtaken by requests that may pass it. An
 //	    absent or yielding waiter keeps its position, but blocks no other. For the one
-//	    case in which a gate costs a waiter its position, see State.returnToGate.
+//	    case in which a gate costs a waiter its position, see State.returnToGate. A request
+//	    passes a multi-name waiter that waits for it: see deadlock_pass.go.
 //	I7  Every deadline has a timer that is not late, and nothing else has a timer.
 //	I8  A session's responses are within its window, and only waiters have StatusQueued.
 //	I9  A session's unacknowledged events have no gaps.

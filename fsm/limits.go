@@ -36,6 +36,8 @@ const (
 	auditSteps, auditPeriod = 10_000, api.Second
 	// auditSearchSteps bounds one such search. A request in a simple cycle takes three steps.
 	auditSearchSteps = StepsMax / 5
+	// passSearchSteps bounds the same search during a handover.
+	passSearchSteps = 256
 	// auditScanMax bounds the holds that the audit passes over at one lock, or below one prefix,
 	// because they are going to end.
 	auditScanMax = 64

@@ -58,16 +58,17 @@ func (s *State) grantQueue(name string) {
 	s.afterHandOver(name) // hook
 }
 
-// next returns the waiter that can be granted without overtaking another, or nil. Waiters that
-// re-enter the lock are found by updateReentries instead.
+// next returns the waiter to grant next, or nil. Waiters that re-enter the lock are found by
+// updateReentries instead.
 func (s *State) next(l *lock) *waiter {
 	if w := s.nextOutOfTurn(l); w != nil { // not plain
 		return w
 	}
-	if first := s.firstInLine(l); first != nil && s.grantable(first) {
+	first := s.firstInLine(l)
+	if first == nil || s.grantable(first) {
 		return first
 	}
-	return nil
+	return s.passerFor(l, first) // not plain
 }
 
 // grantable reports whether a waiter can be granted now.

@@ -1,0 +1,105 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+// Suppose s1 holds a, s2 waits for a and b at once, and s1 then requests b. Both follow a rule that
+// prevents deadlocks, and b is free, yet s1 is behind s2, which waits for s1. Such a cycle is
+// broken without failing a request: s1 passes s2, and is granted b as soon as it fits.
+//
+// Only a request in a cycle passes. The waiters ahead of it could not have been granted before it
+// ended, and they keep their positions. It need not be the request that closed the cycle, and its
+// hold can block them through other waiters.
+//
+// So programs that take their locks either at once, or one at a time in a common order, never
+// deadlock. Turns fall along a queue, so each of their cycles has a hold. Names rise from a hold to
+// its holder's request, so somewhere the cycle leads from such a request to an earlier waiter that
+// lacks another name. That request passes.
+//
+// The audit would find every such cycle, but can take a second. So a handover searches briefly too.
+
+// isHeadedBySet reports whether the first waiter in a lock's line wants several names.
+func (s *State) isHeadedBySet(l *lock) bool {
+	first := s.firstInLine(l)
+	return first != nil && len(first.specs) > 1
+}
+
+// mayPass reports whether a waiter may be granted out of turn, if it is in a cycle. The queues that
+// etcd clients see (I11), and those of guarded names, are also ordered outside the state machine.
+func (s *State) mayPass(w *waiter) bool {
+	isPlain := len(w.specs) == 1 && w.need == 0 && !w.isConversion() && w.manual == nil && w.keyHash == ""
+	if !w.detect || !isPlain {
+		return false
+	}
+	l := s.lock(w.specs[0].Name)
+	//fault:etcd-queue-is-passed l == nil
+	if l == nil || l.shown || s.guards(l.name) {
+		return false
+	}
+	return l.kind != api.KindPrefix && s.gateOf(&w.request, l.name) == "" && !s.isInside(w, l)
+}
+
+// isInside reports whether a waiter's owner or one of its enclosing grants holds the lock. If such
+// a reader passed, overlapping reads could keep a writer out forever.
+func (s *State) isInside(w *waiter, l *lock) bool {
+	s.steps += len(w.within)
+	return s.ownHold(l, &w.holder) != nil || slices.ContainsFunc(w.within, func(ref api.GrantRef) bool {
+		return s.grants.Has(&grant{session: ref.Session, id: ref.Grant, name: l.name})
+	})
+}
+
+// passerFor returns a waiter that can pass now, and for which the first one in a lock's line is
+// waiting, or nil.
+func (s *State) passerFor(l *lock, first *waiter) *waiter {
+	if len(first.specs) == 1 || l.waiting == 1 || s.audited.Len() == 0 {
+		return nil
+	}
+	n, known := newWaitGraph(s).search(first, passSearchSteps)
+	if !known || n.cleared {
+		return nil
+	}
+	passer, _ := s.passerIn(s.cycleOf(n))
+	return passer
+}
+
+// passerIn returns a waiter of a cycle that can pass now, or nil. passable is also true if one has
+// to wait for holders, which are not stuck.
+func (s *State) passerIn(cycle []*waitNode) (passer *waiter, passable bool) {
+	enough := s.steps + auditSearchSteps
+	for _, n := range cycle {
+		if s.steps >= enough {
+			break
+		}
+		spec := &n.specs[n.position]
+		if n.obstacle.hold != nil || len(n.blocker.specs) == 1 || !s.mayPass(n.waiter) {
+			continue
+		}
+		//fault:passer-ignores-holders true
+		if s.lock(spec.Name).fits(spec.Mode, spec.Permits, spec.Limit) { // I1
+			return n.waiter, true
+		}
+		passable = true
+	}
+	return nil, passable
+}
+
+// wakePasser wakes a queue in which a waiter that the search has left blocked might pass, and
+// reports whether there is one. The search does not simulate that, so it then has no verdict.
+func (d *deadlockSearch) wakePasser() bool {
+	for _, w := range d.met {
+		spec := &w.specs[0]
+		end := d.ends[spec.Name]
+		if d.waiters[w].granted > 0 || !end.isAtSet || !end.kept.admits(spec) {
+			continue
+		}
+		d.s.visitsLeft -= len(w.within)
+		if d.s.visitsLeft <= 0 || d.s.mayPass(w) {
+			d.s.wakeQueue(spec.Name)
+			return true
+		}
+	}
+	return false
+}
