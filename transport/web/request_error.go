@@ -66,6 +66,10 @@ func describeType(t reflect.Type) string {
 		return "a list"
 	case reflect.Struct:
 		return "an object"
+	case reflect.Uint32, reflect.Uint64:
+		return fmt.Sprintf("a whole number from 0 to %d", uint64(1)<<t.Bits()-1)
+	case reflect.Int, reflect.Int32, reflect.Int64:
+		return fmt.Sprintf("a whole number up to %d", uint64(1)<<(t.Bits()-1)-1)
 	default:
 		return "a whole number"
 	}

@@ -24,6 +24,11 @@ func TestBadFieldDoesNotHideALaterID(t *testing.T) {
 	}
 }
 
+func TestErrorForALargeNumberNamesTheLimit(t *testing.T) {
+	line := []byte(`{"locks":[{"name":"memory","permits":25769803776}]}`)
+	assert.ErrorContains(t, decodeLine(line, new(streamRequest)), "permits must be a whole number from 0 to 4294967295")
+}
+
 func TestSyntaxErrorIsNotABadDecimal(t *testing.T) {
 	assert.ErrorContains(t, decodeLine([]byte(`{"grant":"7",}`), new(streamRequest)), "invalid character")
 }

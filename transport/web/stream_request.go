@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -232,13 +233,16 @@ func (q *streamRequest) addWait(c *api.Command, proof uint64) error {
 		return invalid(api.LimitWithin.String())
 	}
 	for _, text := range q.Within {
-		id, valid := parseID(text)
-		if !valid {
-			return invalid("within must list grants")
+		if id, isOwn := parseID(text); isOwn {
+			c.Within = append(c.Within, api.GrantRef{Session: c.Session, Grant: api.GrantID(id), Proof: proof})
+			continue
 		}
-		c.Within = append(c.Within, api.GrantRef{Session: c.Session, Grant: api.GrantID(id), Proof: proof})
+		if strings.Count(text, ":") != 2 || strings.ContainsFunc(text, unicode.IsSpace) {
+			return invalid("within must list grants, or the words of a chain")
+		}
+		c.Within = append(c.Within, backend.ParseChain(text)...) // a malformed one proves nothing
 	}
 	// An owner that holds nothing yet can still get another lock while this acquire waits.
-	c.Detect = (len(c.Within) > 0 || q.Owner != "") && c.Wait != 0
+	c.Detect = len(c.Within) > 0 || q.Owner != "" && c.Wait != 0
 	return nil
 }

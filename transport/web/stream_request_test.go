@@ -37,6 +37,10 @@ func TestStreamLinesBecomeCommands(t *testing.T) {
 			Op: api.OpAcquire, Specs: []api.LockSpec{backend.Shared("a")}, Owner: "o", Wait: api.Second,
 			Within: []api.GrantRef{{Session: 7, Grant: 6, Proof: 8}}, Detect: true,
 		},
+		`"op":"acquire","locks":[{"name":"a"}],"owner":"o","within":["2:3:0f","6"]`: {
+			Op: api.OpAcquire, Specs: []api.LockSpec{backend.Exclusive("a")}, Owner: "o", Detect: true,
+			Within: []api.GrantRef{{Session: 2, Grant: 3, Proof: 15}, {Session: 7, Grant: 6, Proof: 8}},
+		},
 	} {
 		var q streamRequest
 		require.NoError(t, decodeLine([]byte(`{"id":5,"mark":4,"seen":3,`+fields+`}`), &q))
