@@ -18,7 +18,7 @@ import (
 
 func TestPlantedPython(t *testing.T) {
 	checkFaults(t, "python/tests", needPython(t), "-m", "unittest", "--failfast",
-		"test_lease", "test_protocol", "test_work")
+		"test_lease", "test_protocol", "test_work", "test_nesting", "test_manager")
 }
 
 func TestPlantedJavaScript(t *testing.T) {

@@ -205,8 +205,8 @@ class ThreadTest(Case):
         manager = lockd.LockManager(client)
         manager.acquire_all(["a", "b"])
         manager.release_all()
-        self.assertEqual((manager.stats["held"], manager.stats["releases"]), (0, 1))
-        until(lambda: len(node.held_back) == 4)
+        self.assertEqual((manager.stats["held"], manager.stats["releases"]), (0, 2))
+        until(lambda: len(node.held_back) == 5)
 
     def test_client_never_sees_its_own_release(self):
         with self.client(background_release=True) as client:

@@ -28,7 +28,7 @@ class ContractTests:
         for lock in client.lock(self.name), client.semaphore(self.name, 1):
             self.assertIsInstance(lock, api.BaseLock)
             self.assertIs(await result(lock.acquire(timeout=PATIENCE)), True)
-            self.assertIs(await result(lock.acquire(timeout=0.01)), False)
+            self.assertIs(await result(lock.acquire(timeout=0)), False)
             self.assertIs(await result(lock.is_locked()), True)
             self.assertEqual(len(await result(lock.holders())), 1)
             self.assertIsNone(await result(lock.release()))
@@ -69,16 +69,16 @@ class ContractTests:
         self.assertIs(await result(manager.acquire_all(names=["a", "b"])), True)
         self.assertIs(await result(manager.acquire_all(names=["c"])), True)
         await result(manager.release_all(names=["a", "c"]))
-        self.assertEqual(await locked(), ["a", "b"])
+        self.assertEqual(await locked(), ["b"])
         self.assertRaises(lockd.NotHeld, manager.release_all, ["a", "b"])
         with self.assertRaises(lockd.Deadlock):
-            await result(manager.acquire_all(["a"]))
+            await result(manager.acquire_all(["b"]))
         await result(manager.release_all(names=["b"]))
         self.assertEqual(await locked(), [])
         self.assertEqual(
             manager.stats,
             lockd.LockStats(
-                held=0, waiting=0, acquisitions=2, timeouts=0, failures=1, releases=2, lost=0
+                held=0, waiting=0, acquisitions=3, timeouts=0, failures=1, releases=3, lost=0
             ),
         )
 

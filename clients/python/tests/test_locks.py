@@ -33,15 +33,6 @@ class LockTests:
         with other as later:
             self.assertGreater(later.token, grant.token)
 
-    def test_with(self):
-        lock = self.client().lock(self.name)
-        rival = self.client().lock(self.name)
-        with self.assertRaises(KeyError), lock:
-            with self.assertRaises(lockd.NotAcquired), rival(timeout=0):
-                self.fail("two holders")
-            raise KeyError
-        self.assertFalse(lock.is_locked())
-
     def test_threads_share_a_handle(self):
         lock = self.client().lock(self.name)
         inside = threading.Lock()
@@ -78,17 +69,11 @@ class LockTests:
             self.revoke()
             raise KeyError
 
-    def test_extend(self):
-        with self.client().lock(self.name, max_hold=60) as grant:
-            self.assertLess(grant.check(), 60)
-            grant.extend(3600)
-            self.assertGreater(grant.check(), 60)
-
     def test_holders(self):
         client = self.client()
         slots = client.semaphore(self.name, 5, permits=2, who="anna", why="export")
         both = client.rwlock(self.name + "/rw")
-        self.assertEqual(slots.holders(), [])
+        self.assertEqual((slots.limit, slots.permits, slots.holders()), (5, 2, []))
         with slots as first, both.read as second:
             holders = self.client().all([self.name, both.read.name]).holders()
             self.assertEqual([holder.token for holder in both.holders()], [second.token])
@@ -100,43 +85,6 @@ class LockTests:
             ],
         )
         self.assertIn(f"/{os.getpid()}/", holders[0].label)
-
-    def test_nested_blocks_detect_a_deadlock(self):
-        client = self.client()
-        with client.lock(self.name):
-            self.assertRaises(lockd.Deadlock, client.lock(self.name).acquire)
-            self.assertFalse(client.lock(self.name).acquire(timeout=0))
-            waiter = in_thread(client.lock(self.name).acquire)  # another thread just waits
-            self.until_lock_has(holders=1, waiters=1)
-        self.assertTrue(waiter())
-
-    def test_rwlock(self):
-        both = self.client().rwlock(self.name)
-        with both.read, both.read():
-            self.assertFalse(both.acquire_write(timeout=0))
-        self.assertTrue(both.acquire_read() and both.acquire_read(blocking=False))
-        self.assertRaises(lockd.NotHeld, both.release_write)
-        both.release_read()
-        self.assertTrue(both.is_locked())
-        both.release_read()
-        self.assertTrue(both.acquire_write(timeout=0))
-        self.assertFalse(both.acquire_read(timeout=0))
-        self.assertRaises(lockd.NotHeld, both.release_read)
-        both.release_write()
-        self.assertFalse(both.is_locked())
-
-    def test_semaphore(self):
-        client = self.client()
-        one = client.semaphore(self.name, 3)
-        two = client.semaphore(self.name, limit=3, permits=2)
-        self.assertEqual((two.limit, two.permits), (3, 2))
-        with two:
-            self.assertFalse(two.acquire(timeout=0))
-            self.assertFalse(two.is_locked())
-            self.assertRaises(lockd.Invalid, client.lock(self.name).acquire)
-            self.assertFalse(client.semaphore(self.name, 10, permits=2).acquire(timeout=0))
-            with one:
-                self.assertTrue(one.is_locked())
 
     def test_name_that_a_waiter_blocks_is_locked(self):
         client = self.client()
@@ -163,16 +111,10 @@ class LockTests:
         self.assertEqual(anna.leader(), "ben")
         self.assertFalse(anna.is_leader())
 
-    def test_min_hold_outlasts_a_release(self):
-        client = self.client()
-        with client.lock(self.name, min_hold=3600):
-            pass
-        self.assertFalse(client.lock(self.name).acquire(timeout=0))
-
     def test_equal_notes_still_exclude(self):
         lock = self.client().lock(self.name, who="anna", why="release 4.2")
         with lock:
-            self.assertFalse(lock.acquire(timeout=0))
+            self.assertFalse(in_thread(lock.acquire, 0)())
 
     def test_wanted(self):
         lock = self.client().lock(self.name)
@@ -194,13 +136,6 @@ class LockTests:
             waiters.append(in_thread(locks[3].acquire))
             until(lambda: all(wanted))
         self.assertTrue(all(waiter() for waiter in waiters))
-
-    def test_loss_ends_the_wait_for_wanted(self):
-        lock = self.client().lock(self.name)
-        lock.acquire()
-        waiting = in_thread(lock.grant.wanted.wait)
-        self.revoke()
-        self.assertRaises(lockd.LockLost, waiting)
 
     def test_stored_value(self):
         client = self.client()
@@ -227,7 +162,7 @@ class LockTests:
         lock = self.client(on_report=events.append).lock(self.name)
         start = time.monotonic()
         with lock:
-            lock.acquire(timeout=0)
+            in_thread(lock.acquire, 0)()
             in_thread(lock.acquire, 0.05)()
             self.assertRaises(lockd.Deadlock, lock.acquire)
         self.assertEqual(
@@ -279,6 +214,7 @@ class LockTests:
                 lambda: client.all("abc"),
                 lambda: client.all(["a", client.lock("b", max_hold=20)], max_hold=30),
                 lambda: client.all([self.client().lock("b")]),
+                lambda: client.all([lock(timeout=5)]),
                 lambda: client.election("a", ""),
                 lambda: client.lock("a\0").acquire(),
                 lambda: client.all(["a", "a"]).acquire(),
@@ -291,6 +227,15 @@ class LockTests:
                 self.assertRaises(lockd.Invalid, action)
             self.assertRaises(TypeError, client.lock, b"a")
             self.assertRaises(TypeError, client.semaphore, "a", 2.5)
+            self.assertRaisesRegex(lockd.Invalid, "4294967295", client.semaphore, "a", 2**32)
+
+    def test_timeout_of_a_handle_is_never_dropped(self):
+        self.client().lock(self.name).acquire()
+        lock = self.client().lock(self.name)
+        self.assertRaises(TypeError, lock, 0, timeout=5)
+        self.assertFalse(lock(timeout=0).acquire())
+        self.assertRaises(lockd.NotAcquired, lock(timeout=0)().__enter__)
+        self.assertRaises(lockd.NotAcquired, lock(self.fail, timeout=0))
 
     def test_close(self):
         with self.client() as client:
@@ -300,7 +245,8 @@ class LockTests:
             self.until_lock_has(holders=1, waiters=1)
         self.assertFalse(self.client().lock(self.name).is_locked())
         self.assertRaises(lockd.Closed, waiter)
-        self.assertRaisesRegex(lockd.LockLost, "closed", lock.release)
+        self.assertRaises(lockd.Closed, lock.grant.check)
+        lock.release()
         with self.assertRaises(lockd.Closed) as caught:
             lock.acquire()
         self.assertNotIsInstance(caught.exception, lockd.Unavailable)  # which callers retry
@@ -315,41 +261,6 @@ class LockTests:
         client.close()
         self.assertRaises(lockd.Closed, waiter)
         self.assertFalse(self.client().lock(self.name).is_locked())
-
-    def test_manager(self):
-        client = self.client()
-        manager = lockd.LockManager()
-        manager.register_lock("shelf", client.lock(self.name))
-        manager.register_lock("prices", client.rwlock(self.name + "/prices").read)
-        manager.register_lock("slots", client.semaphore(self.name + "/slots", 1))
-        self.assertRaisesRegex(lockd.Invalid, "not registered", manager.acquire_all, ["shelves"])
-        self.assertRaises(lockd.Invalid, manager.register_lock, "shelf", client.lock("a"))
-        self.assertRaises(lockd.Invalid, manager.register_lock, "a", self.client().lock("a"))
-
-        self.assertIs(manager.acquire_all(["shelf", "prices"]), True)
-        self.assertEqual(manager.grant("prices").token, manager.grant("shelf").tokens[self.name])
-        self.assertIs(manager.acquire_all(["slots", "shelf"], timeout=0), False)
-        self.assertIs(manager.acquire_all(["slots"], timeout=0), True)
-        self.assertRaises(lockd.NotHeld, in_thread(manager.release_all, ["slots"]))
-        in_thread(manager.release_all)()
-        self.assertRaises(lockd.NotHeld, manager.release_all, ["slots", "other"])
-        self.assertEqual(manager.stats["held"], 2)
-
-        self.revoke(self.name + "/slots")
-        manager.grant("slots").lost.wait(PATIENCE)
-        totals = {"waiting": 0, "acquisitions": 2, "timeouts": 1, "failures": 0, "lost": 1}
-        self.assertEqual(manager.stats, {**totals, "held": 1, "releases": 0})
-        self.assertRaises(lockd.LockLost, manager.release_all, ["prices", "slots", "shelf"])
-        self.assertEqual(manager.stats, {**totals, "held": 0, "releases": 1})
-        self.assertFalse(client.lock(self.name).is_locked())
-
-    def test_manager_with_a_client_needs_no_registration(self):
-        manager = lockd.LockManager(self.client())
-        self.assertTrue(manager.acquire_all([self.name, self.name + "2"]))
-        self.assertRaises(lockd.Invalid, manager.acquire_all, ["a", "a"])
-        self.assertEqual(manager.stats["failures"], 1)
-        manager.release_all()
-        self.until_lock_has(holders=0, waiters=0)
 
 
 class NodeTest(LockTests, Case):

@@ -34,6 +34,8 @@ class ProtocolTest(unittest.TestCase):
         self.addCleanup(clock.stop)
         dialer = mock.Mock(endpoints=ENDPOINTS, files={}, can_hang=True)
         self.engine = Engine(EngineOptions(dialer, SessionOptions(10, lambda: "test"), 10), "")
+        self.logged = []
+        self.session._retention._log = self.logged.extend
         [self.hello] = self.connect()
         self.receive(event="opened", session="7", cluster="c1")
 
@@ -210,13 +212,30 @@ class ProtocolTest(unittest.TestCase):
         self.submit(Release(hold))
         self.assertEqual(self.sent(), [])
 
-    def test_expired_plain_grant_is_released_after_a_ttl(self):
-        hold = self.expired(has_work=False)
-        self.renew_after(4)
-        self.renew_after(4)
-        self.assertEqual(self.session.advance(), self.time + 2)
-        self.time += 2
-        self.assertEqual([line["grant"] for line in self.sent()], [hold.id])
+    def test_retention_ends_only_a_grace_period_after_the_loss_is_seen(self):
+        for has_work in False, True:
+            self.logged.clear()
+            hold = self.expired(has_work=has_work)
+            self.renew_after(8)
+            self.assertEqual(self.logged, [])
+            for _ in range(20):
+                self.renew_after(4)
+            for _ in range(7):
+                hold.see_loss()
+                self.renew_after(4)
+            self.assertEqual(self.session.advance(), self.time + 2)
+            self.time += 2
+            self.assertEqual(self.answer("release")["grant"], hold.id)
+            warning, error = self.logged
+            self.assertRegex(warning.text, "still holding a lost lock.*'a'")
+            self.assertRegex(error.text, "grace period of 30 s: 'a'")
+
+    def test_job_has_no_grace_period(self):
+        hold = self.expired(has_work=True)
+        hold.spec.job = JobTerms("job")
+        hold.see_loss()
+        for _ in range(10):
+            self.renew_after(4)
 
     def test_campaign_behind_a_retained_term_continues_in_a_new_session(self):
         self.expired(has_work=True, candidate="anna")

@@ -6,7 +6,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
 
-from world import Case, FakeCase, expire, in_thread, lockd
+from world import Case, FakeCase, expire, in_thread, is_seen, lockd, until
 
 
 class ReentrantTests:
@@ -43,26 +43,28 @@ class ReentrantTests:
         lock.release()
         self.assertFalse(lock.is_locked())
 
-    def test_loss_reaches_every_level_and_frees_nothing_early(self):
+    def test_reentry_fails_while_the_lost_hold_is_retained_and_then_once(self):
         lock = self.client().rlock(self.name)
-        with self.assertRaises(lockd.LockLost), lock as lost:
-            with self.assertRaises(lockd.LockLost), lock:
-                expire(lost)
-            self.assertRaises(lockd.LockLost, lock.acquire)
-            self.assertTrue(lock.is_locked())
-        with lock(timeout=0) as grant:
-            self.assertGreater(grant.token, lost.token)
+        for _ in range(2):
+            self.assertTrue(lock.acquire())
+            expire(lock.grant)
+            self.assertRaises(lockd.LockLost, lock.acquire, 0)
+            self.assertRaises(lockd.LockLost, lock.acquire, 0)
+            self.assertTrue(is_seen(lock.grant))
+            self.revoke()
+            until(lambda: not lock.grants)
+            self.assertRaises(lockd.LockLost, lock.acquire, 0)
 
-    def test_lost_hold_without_a_release_fails_only_one_acquire(self):
-        lock = self.client().rlock(self.name)
-        lock.acquire()
-        lost = lock.grant
-        expire(lost)
-        self.assertRaises(lockd.LockLost, lock.acquire)
-        self.assertFalse(lock.acquire(blocking=False))  # it is retained for a TTL
-        self.assertRaises(lockd.LockLost, lost.release)
-        self.assertTrue(lock.acquire())
-        lock.release()
+    def test_reentry_has_the_holds_options_or_is_refused(self):
+        client = self.client()
+        with client.rlock(self.name, max_hold=60, who="anna"):
+            for option, value in {"max_hold": 90, "min_hold": 1, "who": "ben", "why": "x"}.items():
+                lock = client.rlock(self.name, **{option: value})
+                self.assertRaisesRegex(lockd.Invalid, option, lock.acquire)
+            with client.rlock(self.name, max_hold=60) as entry:
+                pass
+            self.assertRaises(lockd.NotHeld, entry.check)
+        self.assertFalse(lock.is_locked())
 
     def test_holder_reenters_in_a_copy_of_its_context(self):
         lock = self.client().rlock(self.name)
@@ -116,7 +118,6 @@ class ReentrantTests:
         lock = client.rlock(self.name)
         self.assertRaises(lockd.Invalid, client.all, [lock])
         self.assertRaises(lockd.Invalid, client.job, "a", lock=lock)
-        self.assertRaises(lockd.Invalid, lockd.LockManager().register_lock, "a", lock)
 
 
 class NodeTest(ReentrantTests, Case):

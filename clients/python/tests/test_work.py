@@ -1,27 +1,18 @@
 """A client frees no lock under its own running work: R1 to R4 of docs/internals/leases.md."""
 
 import asyncio
+import itertools
 import threading
+from contextlib import ExitStack, suppress
 from contextvars import Context
 from unittest import mock
 
-from world import PATIENCE, Case, FakeCase, expire, in_thread, lockd, until
+from world import PATIENCE, Case, FakeCase, expire, in_thread, is_seen, lockd, until
 
 
 class WorkTests:
     def assert_taken(self, name=None):
-        self.assertFalse(self.client().lock(name or self.name).acquire(timeout=0.1))
-
-    def test_expired_block_keeps_its_lock(self):
-        lock = self.client().lock(self.name)
-        with self.assertRaises(lockd.LockLost), lock as grant:
-            expire(grant)
-            self.assert_taken()
-            self.assertRaises(lockd.Deadlock, lock.acquire)
-        with self.assertRaises(lockd.LockLost), lock(timeout=0) as grant:
-            expire(grant)
-            self.assertRaises(lockd.LockLost, grant.release)
-            self.assertFalse(lock.is_locked())
+        self.assertFalse(in_thread(self.client().lock(name or self.name).acquire, 0.1)())
 
     def test_campaign_waits_for_its_retained_term(self):
         election = self.client().election(self.name, "anna")
@@ -29,9 +20,58 @@ class WorkTests:
         with self.assertRaises(lockd.LockLost), election as grant:
             expire(grant)
             next_term = in_thread(lead)
-            self.assertRaises(lockd.Invalid, election.campaign)
+            self.assertRaises(lockd.LockLost, election.campaign)
             self.assertFalse(in_thread(election.campaign, 0.05)())
         self.assertGreater(next_term(), grant.token)
+
+    def test_each_report_of_a_loss_starts_the_grace_period(self):
+        election = self.client().election(self.name, "anna")
+        for look in (
+            lambda grant: grant.check(),
+            lambda grant: bool(grant.lost),
+            lambda grant: in_thread(grant.lost.wait)(),
+            lambda grant: grant.wanted.wait(0),
+            lambda grant: grant.store("value"),
+            lambda _: election.extend(5),
+            lambda _: election.owned(),
+            lambda _: in_thread(election.is_leader)(),
+            lambda _: in_thread(election.campaign, 0)(),
+        ):
+            election.campaign()
+            grant = election.grant
+            grant.check()
+            expire(grant)
+            repr([grant, grant.token, election.grants, election.leader()])
+            self.assertFalse(is_seen(grant))
+            with suppress(lockd.LockLost):
+                look(grant)
+            self.assertTrue(is_seen(grant))
+            self.assertRaises(lockd.LockLost, election.grants[0].release)
+
+    def test_end_of_the_grace_period_is_logged_without_a_further_call(self):
+        lock = self.client().lock(self.name)
+        short = mock.patch.multiple("lockd._protocol.retention", _GRACE_MIN=0, _GRACE_TTLS=0)
+        with short, self.assertRaises(lockd.LockLost), lock as grant:
+            expire(grant)
+            with self.assertLogs("lockd", "ERROR") as logs:
+                self.assertTrue(grant.lost)
+                until(lambda: logs.output)
+            self.until_lock_has(holders=0, waiters=0)
+
+    def test_any_block_among_reentries_is_work(self):
+        for forms in itertools.permutations(["block", "plain"]):
+            client = self.client()
+            lock = client.rlock(self.name)
+            with ExitStack() as blocks:
+                for form in forms:
+                    self.assertTrue(
+                        blocks.enter_context(lock) if form == "block" else lock.acquire()
+                    )
+                client.close()
+                self.assertRaises(lockd.Closed, lock.grant.check)
+                expire(lock.grant)
+                self.assert_taken()
+                self.assertRaises(lockd.LockLost, blocks.close)
 
     def test_close_stops_a_block_and_waits_for_it(self):
         client = self.client()

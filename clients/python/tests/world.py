@@ -221,3 +221,8 @@ def expire(grant):
 
     grant._engine._post(pass_deadline)
     until(lambda: hold.done)
+
+
+def is_seen(grant):
+    """Returns whether a lost grant's grace period has begun."""
+    return grant._hold.seen_at < float("inf")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Union
@@ -17,6 +18,7 @@ _CLUSTER_SCHEMES = ("lockd", "http", "https", "ws", "wss")  # wrong too, but mea
 _FILE_NAME = "client.json"
 _SYSTEM_DIRECTORY = "/etc/lockd"
 _IDENTITY_KEYS = {"cert", "key", "auth-token-file"}
+_CHAIN_WORD = re.compile(r"[0-9]{1,20}:[0-9]{1,20}:[0-9a-fA-F]{1,16}")
 
 
 def resolve(
@@ -53,6 +55,11 @@ def resolve(
             raise Invalid(f"{key} must be the name of an existing file")  # it might be a secret
         settings.files[key] = os.path.abspath(name)
     return settings
+
+
+def inherited_chain() -> tuple[str, ...]:
+    """Returns the grants of the enclosing `lockd run` commands, without any malformed ones."""
+    return tuple(filter(_CHAIN_WORD.fullmatch, os.getenv("LOCKD_WITHIN", "").split()))
 
 
 def _is_backend_url(endpoint: str) -> bool:

@@ -78,10 +78,10 @@ class Stored:
 
 
 class LockStats(TypedDict):
-    """A manager's statistics. Each `acquire_all` counts once, however many locks it takes."""
+    """A manager's statistics. An `acquire_all` counts once for each of its names."""
 
     held: int
-    """Grants that are valid now."""
+    """Locks that are held now."""
 
     waiting: int
     """Acquires in progress now."""
@@ -93,10 +93,10 @@ class LockStats(TypedDict):
     """Acquires that returned False."""
 
     failures: int
-    """Acquires that raised an exception."""
+    """Acquires that raised an exception, except for an invalid argument."""
 
     releases: int
-    """Grants that were released."""
+    """Locks that were released."""
 
     lost: int
-    """Grants that ended before they were released."""
+    """Locks that were lost before they were released."""

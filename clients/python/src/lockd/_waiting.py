@@ -7,9 +7,9 @@ synchronous classes pass it to `run`, and the asynchronous ones to `run_async`.
 from __future__ import annotations
 
 import sys
-from collections.abc import Generator
+from collections.abc import Coroutine, Generator
 from contextlib import suppress
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._native import green_library, new_mutex, socket_pair
 from ._protocol.promise import Promise
@@ -55,6 +55,16 @@ async def run_async(steps: Steps[T]) -> T:
     except BaseException:
         steps.close()
         raise
+
+
+def run_inline(coroutine: Coroutine[Any, Any, T]) -> T:
+    """Runs a coroutine that blocks instead of suspending, and so needs no event loop."""
+    try:
+        coroutine.send(None)
+    except StopIteration as finished:
+        result: T = finished.value
+        return result
+    raise AssertionError("lockd: a synchronous operation was suspended")
 
 
 class BlockingWaiter:

@@ -17,7 +17,7 @@ class NotRun(Error):
 
 
 class LockLost(Error):
-    """The grant ended before it was released.
+    """The grant, or that of an enclosing block, ended before it was released.
 
     Another client might hold the lock, and recent work might have overlapped with its work.
     """
@@ -50,6 +50,7 @@ class Closed(Error, RuntimeError):
     """The client was closed before or during the call, so a retry cannot succeed.
 
     From `Grant.check`, it tells a block or a job to stop. The lock is held until that has ended.
+    A grant from `acquire` raises it once the close has released its lock.
     """
 
 
@@ -59,6 +60,10 @@ class Forbidden(Error, PermissionError):
 
 class Invalid(Error, ValueError):
     """An argument or the configuration is wrong. Nothing was changed."""
+
+
+class Conflict(Invalid):
+    """The name is in use as another kind of lock, or the grant's mode does not allow the call."""
 
 
 class BadTick(Invalid):

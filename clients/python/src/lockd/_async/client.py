@@ -137,7 +137,8 @@ class Client(BaseClient):
                 "report/{tenant}", each tenant has its own job, which its first call registers.
             schedule: A cron expression. Without one, every call waits for the lock, runs, and is
                 recorded.
-            tz: The schedule's IANA time zone. The default is this process's.
+            tz: The schedule's IANA time zone, unless it begins with `CRON_TZ=`. The default is
+                this process's.
             days: Whether "either" or "both" of the day of the month and the weekday must match.
                 It is required if the schedule restricts both.
             window: The seconds after a scheduled time in which its run can start. The default is

@@ -8,7 +8,8 @@ from .._waiting import run_async
 class Lost(BaseLost):
     """An event that is set once a grant is lost. The object is also true from then on.
 
-    It is also set while the client's `close` waits for the grant's block, once no job runs.
+    For a block or a job, it is also set once an enclosing block's lock is lost. And it is set while
+    the client's `close` waits for the grant's block, once no job runs.
     """
 
     async def wait(self, timeout: float | None = None) -> bool:
@@ -48,8 +49,9 @@ class Grant(BaseGrant):
     A grant ends when it is released, or it is lost: its lease or its max hold expires, an operator
     releases it, or the client is closed. A grant that has ended never becomes valid again.
 
-    The client does not free an expired grant's lock until its block or job has ended. After
-    `acquire`, it waits for the release, but for at most one TTL.
+    The client keeps an expired grant's lock until the release. But once a call such as `check` or
+    `lost.wait` has reported the loss, it waits only for a grace period of three TTLs, and at least
+    30 seconds. A job always keeps its lock until it returns.
     """
 
     @property
@@ -74,6 +76,7 @@ class Grant(BaseGrant):
         Raises:
             LockLost: The grant was lost.
             NotHeld: The grant was released.
+            Invalid: `ttl` is not more than 0.2, the least safety margin.
             Unavailable: No node responded. It is unknown whether the cluster has extended it.
         """
         await run_async(self._extend(ttl))
@@ -91,7 +94,8 @@ class Grant(BaseGrant):
         Raises:
             LockLost: The grant was lost. If that happened during the call, either value remains.
             NotHeld: The grant was released.
-            Invalid: The value is too large, or the lock is not held exclusively.
+            Invalid: The value is too large.
+            Conflict: The lock is not held exclusively.
             Unavailable: No node responded. The lock has either the old value or the new one.
         """
         await run_async(self._store(value, name))

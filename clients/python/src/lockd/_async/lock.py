@@ -66,11 +66,13 @@ class DistributedLock(Handle[Grant], BaseLock):
 
         Raises:
             Unavailable: No node responded in time, so it is unknown whether the lock is free.
-            Deadlock: The wait would never end, because of the `with` blocks that enclose it.
-            LockLost: The grant ended before it arrived.
+            Deadlock: The wait would never end, because of the locks that the caller holds.
+                A try raises it only inside a block that holds the same lock.
+            LockLost: An enclosing block's lock is lost, or the grant ended before it arrived.
             Closed: The client was closed.
             Forbidden: The cluster's policy denies the acquire.
-            Invalid: The timeout is wrong, or the name is in use as another kind of lock.
+            Invalid: The timeout is wrong.
+            Conflict: The name is in use as another kind of lock.
         """
         return MustAwait(run_async(self._acquire(timeout, blocking)))
 
@@ -96,7 +98,7 @@ class DistributedLock(Handle[Grant], BaseLock):
             Ambiguous: As for `grant`.
             Unavailable: No node responded. It is unknown whether the cluster has extended it.
         """
-        return run_async(self._extend(self.grant, ttl))
+        return run_async(self._extend(self._callers_grant(), ttl))
 
     async def is_locked(self) -> bool:
         """Asks the cluster whether any client, including this one, holds or blocks the lock.
@@ -142,7 +144,8 @@ class DistributedLock(Handle[Grant], BaseLock):
         """Decorates an `async` function, or limits the wait of a block.
 
         With `@lock`, each call of the function holds the lock. `async with lock(timeout=5):` and
-        `@lock(timeout=5)` raise NotAcquired instead of waiting for more than 5 seconds.
+        `@lock(timeout=5)` raise NotAcquired instead of waiting for more than 5 seconds. No other
+        acquire through the returned handle waits longer either.
 
         A decorator fills in the lock's name from each call's arguments, as in "order/{order.id}".
         For a literal brace, write two.
@@ -152,10 +155,10 @@ class DistributedLock(Handle[Grant], BaseLock):
             TypeError: The lock could not cover the function's work, as with a generator.
         """
         if callable(function_or_timeout):
-            return decorate(self, function_or_timeout)
-        return self._copy(
-            self._spec, timeout if function_or_timeout is None else function_or_timeout
-        )
+            return decorate(self._copy(self._spec, timeout), function_or_timeout)
+        if function_or_timeout is not None and timeout is not None:
+            raise TypeError("give the timeout only once")
+        return self._copy(self._spec, function_or_timeout if timeout is None else timeout)
 
     async def __aenter__(self) -> Grant:
         return await self._enter_async()
@@ -174,7 +177,8 @@ class ReentrantLock(DistributedLock, ReentrantHandle[Grant]):
 
     As with `threading.RLock`, it is freed once each acquire has been released. A re-entry can use
     any of the client's reentrant handles with that name, and needs no network. It has the first
-    acquire's token, lease and options. Re-entering a lost lock raises LockLost.
+    acquire's token, lease and options, and raises Invalid if it asks for others. Re-entering a lost
+    lock raises LockLost.
     """
 
 

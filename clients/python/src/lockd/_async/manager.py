@@ -3,18 +3,17 @@ from __future__ import annotations
 from collections.abc import Coroutine, Iterable
 from typing import Any
 
-from .._core.client import BaseClient
 from .._core.manager import BaseLockManager
-from .._protocol.spec import Spec
-from .._waiting import run_async
 from .client import Client
 from .grant import Grant
-from .lock import DistributedLock
+from .lock import BaseLock
 from .must_await import MustAwait
 
 
 class LockManager(BaseLockManager[Grant]):
     """Acquires sets of locks by name, and counts the outcomes. Threads and tasks can share it."""
+
+    _is_synchronous = False
 
     def __init__(self, client: Client | None = None) -> None:
         """With a client, each unregistered name is that client's exclusive lock."""
@@ -22,38 +21,41 @@ class LockManager(BaseLockManager[Grant]):
             raise TypeError("this client needs lockd.LockManager")
         super().__init__(client)
 
-    def register_lock(self, name: str, lock: DistributedLock) -> None:
-        """Gives a lock, a semaphore or one side of a read-write lock a name in this manager.
+    def register_lock(self, name: str, lock: BaseLock) -> None:
+        """Gives a lock a name in this manager. It can be any client's, or of your own class.
 
         Raises:
-            Invalid: The name is taken, or the lock belongs to a different client from the others.
+            Invalid: The name is taken.
         """
+        if not isinstance(lock, BaseLock):
+            raise TypeError("expected a lockd.asyncio.BaseLock, such as a ReadWriteLock's `read`")
         self._register(name, lock)
 
     def acquire_all(
         self, names: Iterable[str], timeout: float | None = None
     ) -> Coroutine[Any, Any, bool]:
-        """Acquires up to 64 locks in one step, and holds none while it waits.
+        """Acquires up to 64 locks, each with its own options. After a failure, it leaves none held.
 
-        The order of the names therefore cannot cause a deadlock. If a lock has options such as
-        `max_hold`, they apply to all. The timeout, result and errors are as for a lock's `acquire`.
+        It takes them one at a time, in the order of their names in the cluster, and locks of your
+        own classes last. So the order of `names` cannot cause a deadlock. It holds the earlier
+        locks while it waits, and their max holds run: `Client.all` acquires in one step instead.
+
+        The timeout covers the whole call. The result and errors are as for a lock's `acquire`.
 
         Raises:
-            Invalid: A name is not registered, or two of the locks have different options.
+            Invalid: A name is not registered, or two names refer to the same lock.
+            LockLost: One of the locks was lost before the last was acquired.
         """
-        return MustAwait(run_async(self._acquire_all(names, timeout)))
+        return MustAwait(self._acquire_all(names, timeout))
 
     def release_all(self, names: Iterable[str] | None = None) -> Coroutine[Any, Any, None]:
         """Releases these locks of the caller, or all that the caller has acquired here.
 
-        Locks from one `acquire_all` are freed together, once the last of them is released.
+        If one release fails, it still releases the other locks before it raises.
 
         Raises:
             NotHeld: This thread or task has not acquired one of the names. Nothing is released.
-            LockLost: A grant had already been lost. The others are released too.
+            LockLost: A grant had already been lost.
             Unavailable: No node has confirmed a release, which continues in the background.
         """
-        return run_async(self._release_all(names))
-
-    def _new_lock(self, client: BaseClient, spec: Spec) -> DistributedLock:
-        return DistributedLock(client, spec)
+        return self._release_all(names)

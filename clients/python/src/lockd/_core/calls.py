@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import copy
 import logging
+from collections.abc import Sequence
 from typing import NoReturn
 
 from .._native import now, on_own_thread
 from .._protocol.engine import SLEEP_MAX, Engine
+from .._protocol.lease import Hold
 from .._protocol.notices import log_notices
 from .._protocol.promise import Promise
 from .._protocol.requests import Request
 from .._waiting import Steps
-from ..errors import Closed, Unavailable
+from ..errors import Closed, LockLost, Unavailable
 
 logger = logging.getLogger("lockd")
 
@@ -33,12 +35,60 @@ def wait_for(engine: Engine, promise: Promise, timeout: float) -> Steps[None]:
         log_notices(engine.notices)
 
 
-def call(engine: Engine, request: Request, timeout: float) -> Steps[None]:
-    """Submits a request, and returns once it has succeeded."""
+class _First(Promise):
+    """Is settled by the first of the promises that have it as a waiter."""
+
+    __slots__ = ()
+
+    def wake(self) -> bool:
+        return self.settle()
+
+
+def wait_inside(
+    engine: Engine, promise: Promise, timeout: float, enclosing: Sequence[Hold]
+) -> Steps[None]:
+    """Is `wait_for`, but also returns once one of the enclosing grants is lost."""
+    if on_own_thread():
+        return
+    deadline = now() + timeout
+    while not promise.done:
+        # Only this engine's thread can wake its callers, so another client's grants are polled.
+        sources = [promise, *(hold for hold in enclosing if not hold.done and engine.has(hold))]
+        first = _First()
+        for source in sources:
+            source.waiters.append(first)
+        try:
+            left = deadline - now()
+            if promise.done or not left > 0 or any(hold.is_lost() for hold in enclosing):
+                break
+            yield from wait_for(engine, first, min(left, SLEEP_MAX))
+        finally:
+            for source in sources:
+                source.waiters.remove(first)
+    log_notices(engine.notices)
+
+
+def check_enclosing(enclosing: Sequence[Hold]) -> None:
+    """Raises LockLost if any of the grants is lost. The program has then seen all those losses."""
+    lost = [hold for hold in enclosing if hold.is_lost()]
+    for hold in lost:
+        hold.see_loss()
+    if lost:
+        raise LockLost(f"the outer lock {lost[0].spec.name!r} is no longer held: {lost[0].error}")
+
+
+def call(
+    engine: Engine, request: Request, timeout: float, enclosing: Sequence[Hold] = ()
+) -> Steps[None]:
+    """Submits a request, and returns once it has succeeded, unless an enclosing grant is lost."""
     engine.submit(request)
     if engine.is_ending:  # checked second, because the engine can stop at any time
         raise Closed("the client was closed")
-    yield from wait_for(engine, request, timeout)
+    if enclosing:
+        yield from wait_inside(engine, request, timeout, enclosing)
+        check_enclosing(enclosing)
+    else:
+        yield from wait_for(engine, request, timeout)
     if not request.done:
         raise Unavailable(engine.failover.describe())
     if request.error:

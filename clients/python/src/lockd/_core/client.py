@@ -6,10 +6,11 @@ import os
 import socket
 import sys
 from collections.abc import Callable, Iterable, Sequence
+from math import inf
 from operator import index
 from typing import Any, NoReturn, TypeVar
 
-from .._config import FileName, resolve
+from .._config import FileName, inherited_chain, resolve
 from .._protocol.dialer import Dialer, NetworkDialer
 from .._protocol.engine import Engine
 from .._protocol.lease import MARGIN_MIN
@@ -28,6 +29,7 @@ Hook = Callable[[Report], object]
 _TTL_MIN = 0.5
 _TTL_MAX = 86400
 _LABEL_SIZE_MAX = 128
+_PERMITS_MAX = 2**32 - 1  # a node counts them in 32 bits
 _NOTE_SIZE_MAX = 1024  # the node truncates it further
 
 open_fakes: list[Callable[[BaseClient], BaseClient]] = []
@@ -54,6 +56,7 @@ class BaseClient:
         """Creates a client, which connects on first use.
 
         Arguments override the `LOCKD_*` variables, which override the configuration file.
+        Under `lockd run`, all acquires are nested in the locks that `LOCKD_WITHIN` lists now.
 
         Args:
             endpoints: The nodes, each as HOST:PORT. The default is 127.0.0.1:7600.
@@ -120,7 +123,8 @@ class BaseClient:
         if label:
             check_text("label", label, _LABEL_SIZE_MAX)
         session = SessionOptions(float(ttl), lambda: label or _default_label())
-        options = EngineOptions(dialer, session, float(timeout), bool(background_release))
+        chain = inherited_chain() if isinstance(dialer, NetworkDialer) else ()
+        options = EngineOptions(dialer, session, float(timeout), bool(background_release), chain)
         self._own_engine = ProcessEngine(options, str(cluster or ""))
         self._own_functions = Functions()
         self._options = options
@@ -161,8 +165,10 @@ class BaseClient:
         )
 
     def _semaphore_spec(self, name: str, limit: int, permits: int, terms: Terms) -> Spec:
+        if not 0 < index(limit) <= _PERMITS_MAX:
+            raise Invalid(f"limit must be 1 to {_PERMITS_MAX}: for more, count in larger units")
         if not 0 < index(permits) <= index(limit):
-            raise Invalid("permits must be at least 1, and at most the limit")
+            raise Invalid(f"permits must be at least 1, and at most the limit of {limit}")
         return Spec([Part(name, "permits", index(permits), index(limit))], terms)
 
     def _election_spec(self, name: str, candidate: str) -> Spec:
@@ -184,6 +190,11 @@ class BaseClient:
                 raise Invalid(
                     f"{lock.name!r} is an election or has its own options, but locks that are "
                     "acquired together share one max_hold, min_hold, who and why"
+                )
+            elif lock._timeout < inf:
+                raise Invalid(
+                    f"{lock.name!r} has its own timeout, but locks that are acquired together "
+                    "share one: write client.all(locks)(timeout=...)"
                 )
             else:
                 lock._require_combinable()

@@ -6,7 +6,7 @@ from .._native import green_library, in_green_hub
 from .._protocol.engine import SLEEP_MAX, Engine
 from .._waiting import Steps
 from .calls import logger, wait_for
-from .owner import enclosing_work
+from .owner import current_owner, enclosing_blocks
 
 _WORK_TIMEOUT = 10  # seconds
 
@@ -17,7 +17,8 @@ def close(engine: Engine, *, blocks_thread: bool) -> Steps[None]:
         return
     blocks_thread = blocks_thread and not green_library()
     work = engine.work
-    if work.includes_any(enclosing_work()) or (blocks_thread and work.needs_this_thread()):
+    enclosing = [block.request for block in enclosing_blocks(current_owner())]
+    if work.includes_any(enclosing) or (blocks_thread and work.needs_this_thread()):
         return  # that work cannot end before this call does
     if work:
         yield from wait_for(engine, engine.stopped, _WORK_TIMEOUT)

@@ -31,7 +31,7 @@ class LockTemplate:
             pairs = zip(spec.parts, self._names)
             parts = [part._replace(name=name.fill(args, kwargs)) for part, name in pairs]
             spec = Spec(parts, spec.terms)
-        return self._lock._copy(spec, self._lock._block_timeout)
+        return self._lock._copy(spec)
 
 
 class _AsyncBlock(Generic[G]):

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from datetime import datetime, timezone
 from math import inf
 from typing import NoReturn
 
+from .._native import now, on_own_thread
 from .._protocol.engine import Engine
-from .._protocol.lease import Hold, Wanted
+from .._protocol.lease import MARGIN_MIN, Hold, Wanted
+from .._protocol.notices import log_notices
+from .._protocol.promise import Promise
 from .._protocol.requests import Acquire, Extend, Release, Store, Watch
 from .._protocol.spec import to_milliseconds
 from .._waiting import Steps
 from ..errors import Ambiguous, Closed, Error, Invalid, LockLost, NotHeld, Unavailable
-from .calls import call, refuse_pickling, wait_for
+from .calls import call, check_enclosing, refuse_pickling, wait_for, wait_inside
 
 _VALUE_SIZE_MAX = 4096
 
@@ -27,8 +31,11 @@ class BaseGrant:
         self._spec = hold.spec
         self._hold = hold
         self._acquire: Acquire | None = None  # unless it is recovered through `lock.grants`
+        self._outer = hold.outer  # its block must also stop if one of these is lost
+        self._related: Sequence[Hold] = ()  # the same work relies on these
         self._sentinel: object = None
         self._release_began = False  # even if the grant was lost by then
+        self._has_left = False  # it was released while valid, and other entries kept the hold
 
     def __repr__(self) -> str:
         return f"<Grant {self.tokens}, {self._hold.remaining():.1f} s left>"
@@ -65,11 +72,15 @@ class BaseGrant:
         It reads the clock and does not use the network, so call it before each step.
 
         Raises:
-            LockLost: The grant has ended, and another client might hold the lock.
+            LockLost: Another client might hold the lock, or that of a block around its block.
             NotHeld: The grant was released.
             Closed: The client's `close` waits for the grant's block or job, which should end now.
+                Or the close has released a grant from `acquire`.
         """
         left = self._check_held()
+        if self._outer:
+            left = min(left, *(hold.remaining() or inf for hold in self._outer))
+            check_enclosing(self._outer)
         if self._must_stop():
             raise Closed(f"the client was closed, so the work under {self._spec.name!r} must stop")
         return left
@@ -81,19 +92,38 @@ class BaseGrant:
         """Is `_must_stop` for a loop's condition: see `RunningWork.has_job`."""
         return self._must_stop() and not self._engine.work.has_job()
 
+    def _may_continue(self) -> bool:
+        """Is `check` for a loop's condition."""
+        try:
+            self._check_held()
+            check_enclosing(self._outer)
+        except (Closed, LockLost, NotHeld):
+            return False
+        return not self._reports_close()
+
     def _check_held(self) -> float:
-        left = self._hold.remaining()
-        if left:
+        """Checks only its own lock. The caller must tell the program of a loss."""
+        hold = self._hold
+        left = hold.remaining()
+        if left and not self._release_began:
             return left
-        if self._hold.error:
-            raise self._loss(self._hold.error)
+        if hold.error and not self._has_left:
+            for other in hold, *self._outer, *self._related:
+                other.see_loss()
+            if not on_own_thread():
+                log_notices(self._engine.notices)  # the program might make no other call
+            raise self._loss(hold.error)
         raise NotHeld(f"{self._spec.name!r} is no longer held: it was released")
 
-    def _loss(self, reason: Error) -> LockLost:
-        return LockLost(f"{self._spec.name!r} is no longer held: {reason}")
+    def _loss(self, reason: Error) -> Error:
+        kind = Closed if isinstance(reason, Closed) else LockLost
+        return kind(f"{self._spec.name!r} is no longer held: {reason}")
+
+    def _wait_for(self, promise: Promise, timeout: float | None) -> Steps[None]:
+        return wait_inside(self._engine, promise, inf if timeout is None else timeout, self._outer)
 
     def _extend(self, ttl: float) -> Steps[None]:
-        request = Extend(self._hold, to_milliseconds("ttl", ttl))
+        request = Extend(self._hold, to_milliseconds("ttl", ttl, above=MARGIN_MIN))
         yield from self._call(request)
         self._check_held()
 
@@ -113,18 +143,22 @@ class BaseGrant:
         self._check_held()
         try:
             yield from call(self._engine, request, self._engine.options.timeout)
-        except LockLost:
+        except (Closed, LockLost):
             self._check_held()  # its error names the lock
             raise
 
-    def _release(self) -> Steps[None]:
-        """Starts the release now, so that it proceeds even if the steps are never run."""
+    def _release(self, deadline: float | None = None) -> Steps[None]:
+        """Starts the release now, so that it proceeds even if the steps are never run.
+
+        They wait for its confirmation until the deadline, or by default for the client's timeout.
+        """
         if self._spec.job is not None:  # its slot would be due again while the function runs
             raise Ambiguous(
                 f"the job releases {self._spec.name!r} itself: return from its function"
             )
         hold = self._hold
-        if hold.outlives(self._acquire):
+        if self._has_left or hold.outlives(self._acquire):
+            self._has_left = self._has_left or hold.remaining() > 0
             self._release_began = True
             return self._report_loss()
         was_valid = hold.remaining() > 0
@@ -140,18 +174,19 @@ class BaseGrant:
         if not was_valid:
             return self._report_loss()
         hold.released = True
-        return self._confirm_release(request)
+        return self._confirm_release(request, deadline)
 
     def _report_loss(self) -> Steps[None]:
         yield from ()
-        if not self._hold.remaining() and self._hold.error:
+        if not self._has_left and self._hold.is_lost() and self._hold.error:
             raise self._loss(self._hold.error)
 
-    def _confirm_release(self, request: Release) -> Steps[None]:
+    def _confirm_release(self, request: Release, deadline: float | None) -> Steps[None]:
         engine = self._engine
         if request.is_background or engine.stopped.done:
             return
-        yield from wait_for(engine, request, engine.options.timeout)
+        timeout = engine.options.timeout if deadline is None else deadline - now()
+        yield from wait_for(engine, request, timeout)
         if not request.done:
             raise Unavailable(
                 f"the release of {self._spec.name!r} is not confirmed, and continues in the "
@@ -160,7 +195,7 @@ class BaseGrant:
         if isinstance(request.error, LockLost):
             self._hold.error = request.error
             raise self._loss(request.error)
-        if request.error:
+        if request.error and not isinstance(self._hold.error, Closed):
             raise request.error
 
     def _watch(self) -> Wanted:
@@ -180,15 +215,19 @@ class BaseLost:
 
     def is_set(self) -> bool:
         """Reads the clock, and returns whether the holder must stop. A release is not a loss."""
-        hold = self._grant._hold
-        if not hold.remaining():
-            return hold.error is not None
-        return self._grant._reports_close()
+        grant = self._grant
+        try:
+            grant._check_held()
+            check_enclosing(grant._outer)
+        except NotHeld:
+            return False
+        except (Closed, LockLost):
+            return True
+        return grant._reports_close()
 
     def _wait(self, timeout: float | None) -> Steps[bool]:
-        hold = self._grant._hold
-        if hold.remaining() and not self.is_set():  # nothing would wake a forked child
-            yield from wait_for(self._grant._engine, hold, inf if timeout is None else timeout)
+        if self._grant._may_continue():  # nothing would wake a forked child
+            yield from self._grant._wait_for(self._grant._hold, timeout)
         return self.is_set()
 
 
@@ -213,6 +252,6 @@ class BaseWanted:
 
     def _wait(self, timeout: float | None) -> Steps[bool]:
         self._grant.check()
-        yield from wait_for(self._grant._engine, self._wanted, inf if timeout is None else timeout)
+        yield from self._grant._wait_for(self._wanted, timeout)
         self._grant.check()
         return self.is_set()

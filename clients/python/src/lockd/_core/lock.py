@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import weakref
 from base64 import b64decode
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Sequence
 from math import inf
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, NoReturn, TypeVar
 
-from .._native import green_library, now
+from .._native import now
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
 from .._protocol.messages import HolderView, LockView
@@ -19,9 +19,10 @@ from .._waiting import Steps, run, run_async
 from ..errors import Ambiguous, Closed, Invalid, LockLost, NotAcquired, NotHeld, Unavailable
 from . import leaks
 from .block import Blocks
-from .calls import call, logger, refuse_pickling
+from .calls import call, check_enclosing, logger, refuse_pickling
 from .grant import BaseGrant
-from .owner import Claim, Owner, current_owner, enclosing_work
+from .nesting import nest
+from .owner import Claim, Owner, current_owner
 
 if TYPE_CHECKING:
     from .client import BaseClient
@@ -29,7 +30,6 @@ if TYPE_CHECKING:
 G = TypeVar("G", bound=BaseGrant)
 Self = TypeVar("Self", bound="Handle[Any]")
 
-_WITHIN_MAX = 64
 # The cluster ends a wait. The client allows it this many seconds more to say so.
 _RESPONSE_ALLOWANCE = 1
 
@@ -42,7 +42,7 @@ class Handle(Generic[G]):
     def __init__(self, client: BaseClient, spec: Spec) -> None:
         self._client = client
         self._spec = spec
-        self._block_timeout = inf
+        self._timeout = inf
         self._identity = object()  # shared with the handles from `_copy`
         # Each owner's claims from `acquire`. Only an owner changes its list, so no mutex is needed.
         self._acquired: weakref.WeakKeyDictionary[Owner, list[Claim[G]]]
@@ -65,24 +65,28 @@ class Handle(Generic[G]):
         """The caller's grant: from its `acquire`, or from its open `with` block.
 
         The caller is the thread, greenlet or task. If it has acquired several times, this is its
-        latest grant. To act for it elsewhere, pass the grant there.
+        latest grant. To act for it elsewhere, pass the grant there. Since any thread could then
+        release it, a grant from `acquire` no longer counts for deadlock detection.
 
         Raises:
             NotHeld: The caller has none, even if another thread or task has.
             Ambiguous: It has several, and the latest is a block's, which might be in a suspended
                 generator.
         """
-        return self._grant_of(self._current_claim(current_owner()))
+        grant = self._callers_grant()
+        grant._hold.is_exposed = True
+        return grant
 
     @property
     def grants(self) -> list[G]:
-        """The valid grants that this client has for this lock, whichever callers acquired them.
+        """The grants that this client has for this lock, whichever callers acquired them.
 
         Use it to recover a grant whose caller has ended, such as an earlier notebook cell.
+        It includes lost grants whose locks the client still retains.
         """
-        engine = self._client._engine
-        grants = [self._new_grant(engine, hold) for hold in engine.holds(self._spec)]
+        grants = self._all_grants()
         for grant in grants:
+            grant._hold.is_exposed = True
             grant._sentinel = leaks.share(grant._hold)
         return grants
 
@@ -93,10 +97,16 @@ class Handle(Generic[G]):
             Ambiguous: As for `grant`.
         """
         try:
-            grant = self.grant
-            return grant._check_held() > 0 and not grant._reports_close()
-        except (NotHeld, LockLost):
+            return self._callers_grant()._may_continue()
+        except NotHeld:
             return False
+
+    def _callers_grant(self) -> G:
+        return self._grant_of(self._current_claim(current_owner()))
+
+    def _all_grants(self) -> list[G]:
+        engine = self._client._engine
+        return [self._new_grant(engine, hold) for hold in engine.holds(self._spec)]
 
     def _new_grant(self, engine: Engine, hold: Hold) -> G:
         raise NotImplementedError
@@ -104,12 +114,12 @@ class Handle(Generic[G]):
     def _require_combinable(self) -> None:
         """Raises Invalid if the lock would behave differently as a part of another acquire."""
 
-    def _copy(self: Self, spec: Spec, timeout: float | None) -> Self:
-        """Returns a handle with the same grants, whose blocks wait for `timeout` seconds."""
+    def _copy(self: Self, spec: Spec, timeout: float | None = None) -> Self:
+        """Returns a handle with the same grants, and the same timeout unless one is given."""
         handle = type(self)(self._client, spec)
         handle._identity = self._identity
         handle._acquired = self._acquired
-        handle._block_timeout = wait_seconds(timeout, blocking=True)
+        handle._timeout = self._timeout if timeout is None else wait_seconds(timeout, blocking=True)
         return handle
 
     def _grant_of(self, claim: Claim[G] | None) -> G:
@@ -142,31 +152,16 @@ class Handle(Generic[G]):
         blocks = owner.blocks.copy()  # another thread can end one
         return [claim for claim in blocks if claim.handle is self._identity and claim.is_open]
 
-    def _claim(self, owner: Owner, wait: float, blocks_thread: bool) -> Claim[G]:
-        engine = self._client._engine
-        # A node finds deadlocks by assuming that these blocks stay open during the wait. That
-        # includes suspended generators, because `contextlib.contextmanager` is built on them.
-        enclosing = owner.blocks
-        if blocks_thread and owner.loop_blocks and not green_library():
-            enclosing = owner.loop_blocks  # no other task can run either
-        elif enclosing and current_owner() is not owner:
-            enclosing = {}  # another task waits, while the owner continues
-        within = [
-            claim.request.hold
-            for claim in enclosing.copy()
-            if claim.engine is engine and claim.request.hold is not None
-        ]
+    def _claim(
+        self, owner: Owner, wait: float, blocks_thread: bool, earlier: Sequence[Hold] = ()
+    ) -> Claim[G]:
+        if wait > self._timeout:
+            wait = self._timeout
         start = now()
-        deadline = start + wait if wait else None
-        if len(within) > 1:
-            within = list(dict.fromkeys(within))  # re-entries share a hold
-        request = Acquire(self._spec, deadline, within[-_WITHIN_MAX:])
-        if within and engine.options.background_release:
-            for hold in within:
-                hold.enclosed = (*(other for other in hold.enclosed if not other.done), request)
-        if self._spec.job is None:  # a closed client starts no run
-            request.parents = enclosing_work()
-        return Claim(owner, engine, request, start)
+        request = Acquire(self._spec, start + wait if wait else None)
+        claim: Claim[G] = Claim(owner, self._client._engine, request, start)
+        nest(claim, owner, blocks_thread, earlier)
+        return claim
 
     def _take(self, claim: Claim[G], register: Callable[[Claim[G]], None]) -> Steps[G | None]:
         """Runs an acquire. After any exception, neither a grant nor a queue position remains."""
@@ -178,6 +173,8 @@ class Handle(Generic[G]):
         outcome: Outcome = "failed"
         try:
             try:
+                if claim.enclosing:
+                    check_enclosing(claim.enclosing)
                 yield from self._request(claim, timeout)
                 if request.hold is not None:
                     claim.grant = self._new_grant(claim.engine, request.hold)
@@ -195,7 +192,7 @@ class Handle(Generic[G]):
             raise
 
     def _request(self, claim: Claim[G], timeout: float) -> Steps[None]:
-        return call(claim.engine, claim.request, timeout)
+        return call(claim.engine, claim.request, timeout, claim.enclosing)
 
     def _report(self, claim: Claim[G], outcome: Outcome) -> None:
         hook = self._client._on_report
@@ -212,11 +209,14 @@ class Handle(Generic[G]):
         return self._acquire_for(current_owner(), wait_seconds(timeout, blocking))
 
     def _acquire_for(self, owner: Owner, wait: float) -> Steps[bool]:
+        grant = yield from self._take_plain(self._claim(owner, wait, self._is_synchronous), owner)
+        return grant is not None
+
+    def _take_plain(self, claim: Claim[G], owner: Owner) -> Steps[G | None]:
         def register(claim: Claim[G]) -> None:
             self._acquired[owner] = [*self._open_claims(owner), claim]
 
-        grant = yield from self._take(self._claim(owner, wait, self._is_synchronous), register)
-        return grant is not None
+        return self._take(claim, register)
 
     def _release(self) -> Steps[None]:
         claim = self._current_claim(current_owner())
@@ -230,7 +230,7 @@ class Handle(Generic[G]):
 
     def _enter(self) -> G:
         owner = current_owner()
-        claim = self._claim(owner, self._block_timeout, blocks_thread=True)
+        claim = self._claim(owner, self._timeout, blocks_thread=True)
         try:
             return run(self._begin_block(claim, owner))
         except BaseException:  # even KeyboardInterrupt after the last step
@@ -239,7 +239,7 @@ class Handle(Generic[G]):
 
     async def _enter_async(self) -> G:
         owner = current_owner()
-        claim = self._claim(owner, self._block_timeout, blocks_thread=False)
+        claim = self._claim(owner, self._timeout, blocks_thread=False)
         try:
             return await run_async(self._begin_block(claim, owner))
         except BaseException:
@@ -251,7 +251,7 @@ class Handle(Generic[G]):
         owner.failed_entry = None
         grant = yield from self._take(claim, self._blocks.begin)
         if grant is None:
-            raise NotAcquired(f"{self.name!r} was still held after {self._block_timeout:g} s")
+            raise NotAcquired(f"{self.name!r} was still held after {self._timeout:g} s")
         return grant
 
     def _exit_async(self, error_type: type[BaseException] | None) -> Coroutine[Any, Any, None]:
@@ -291,13 +291,14 @@ class Handle(Generic[G]):
         for part in self._spec.parts:
             lock = yield from self._inspect(part.name)
             permits = sum(holder["permits"] for holder in lock["holders"])
-            if "blocker" in lock or (lock["holders"] and permits >= lock["limit"]):
+            has_room = part.mode == "permits" and permits < lock.get("limit", 0)
+            if "blocker" in lock or (lock["holders"] and not has_room):
                 return True
         return False
 
     def _leads(self) -> bool:
-        # A candidate has at most one valid grant, so every caller means the same one.
-        return any(not grant._reports_close() for grant in self.grants)
+        # A candidate has at most one grant, so every caller means the same one.
+        return any(grant._may_continue() for grant in self._all_grants())
 
     def _leader(self) -> Steps[str | None]:
         lock = yield from self._inspect(self.name)

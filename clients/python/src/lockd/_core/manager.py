@@ -1,187 +1,348 @@
-"""Named locks that are acquired in sets."""
+"""Named locks that are acquired one at a time, in an order that all managers share.
+
+A user's own asynchronous lock must be awaited, which `Steps` cannot do. So the operations here are
+coroutines, and those of the synchronous manager never suspend.
+"""
 
 from __future__ import annotations
 
 import threading
 import weakref
 from collections import Counter
-from collections.abc import Iterable
-from typing import Any, Generic, NamedTuple, TypeVar
+from collections.abc import Coroutine, Iterable
+from dataclasses import dataclass
+from math import inf
+from typing import Any, ClassVar, Generic, Protocol, TypeVar
 
+from .._native import now
 from .._protocol.lease import Hold
-from .._protocol.spec import Spec, Terms
+from .._protocol.requests import WITHIN_MAX, Acquire
 from .._records import LockStats
-from .._waiting import Steps
-from ..errors import Deadlock, Error, Invalid, LockLost, NotHeld
-from .client import BaseClient
+from .._waiting import Steps, run, run_async
+from ..errors import Conflict, Deadlock, Invalid, LockLost, NotHeld
+from .calls import check_enclosing, logger
 from .grant import BaseGrant
 from .lock import Handle, wait_seconds
-from .owner import Claim, Owner, current_owner
+from .nesting import holds_of
+from .owner import Claim, Owner, current_owner, enclosing_blocks
 
 G = TypeVar("G", bound=BaseGrant)
+T = TypeVar("T")
+
+_WAIT_MIN = 0.001  # after the deadline. A try could take the client's whole timeout
+_ROLLBACK_TIMEOUT = 1  # seconds, after which its releases continue in the background
 
 
-class _Set(NamedTuple):
-    """The result of one `acquire_all`."""
+class _Lock(Protocol):
+    """The `BaseLock` of either API."""
 
-    names: frozenset[str]
-    unreleased: set[str]  # the grant is released with the last of them
-    claim: Claim[Any]
+    def acquire(self, timeout: float | None, /) -> Any: ...
+
+    def release(self) -> Any: ...
+
+
+class _Client(Protocol):
+    def lock(self, name: str) -> _Lock: ...
+
+
+@dataclass
+class _Entry:
+    """One lock of one `acquire_all`."""
+
+    name: str
+    lock: _Lock
+    claim: Claim[Any] | None = None  # None for a user's own lock
+    is_released: bool = False  # for a user's own lock
+
+    @property
+    def is_open(self) -> bool:
+        return self.claim.is_open if self.claim else not self.is_released
+
+    @property
+    def grant(self) -> BaseGrant | None:
+        return self.claim.grant if self.claim else None
 
 
 class BaseLockManager(Generic[G]):
-    def __init__(self, client: BaseClient | None) -> None:
+    _is_synchronous: ClassVar[bool]
+
+    def __init__(self, client: _Client | None) -> None:
         self._client = client
-        self._registers_on_use = client is not None
-        self._locks: dict[str, Handle[G]] = {}
+        self._locks: dict[str, _Lock] = {}
         # Only an owner changes its list.
-        self._sets: weakref.WeakKeyDictionary[Owner, list[_Set]] = weakref.WeakKeyDictionary()
+        self._entries: weakref.WeakKeyDictionary[Owner, list[_Entry]] = weakref.WeakKeyDictionary()
         self._mutex = threading.RLock()  # guards the fields below; a signal handler can re-enter
         self._counts: Counter[str] = Counter()
-        self._holds: set[Hold] = set()  # not yet counted as released or lost
+        self._holds: dict[Acquire, Hold] = {}  # not yet counted as released or lost
         self._holds_at_last_count = 0
 
     @property
     def stats(self) -> LockStats:
-        """All callers' grants and acquires now, and the totals since the manager's creation."""
+        """All callers' locks and acquires now, and the totals since the manager's creation."""
         with self._mutex:
             self._count_ended_holds()
+            counts = self._counts
             return LockStats(
-                held=len(self._holds),
-                waiting=self._counts["waiting"],
-                acquisitions=self._counts["acquisitions"],
-                timeouts=self._counts["timeouts"],
-                failures=self._counts["failures"],
-                releases=self._counts["releases"],
-                lost=self._counts["lost"],
+                held=counts["acquisitions"] - counts["releases"] - counts["lost"],
+                waiting=counts["waiting"],
+                acquisitions=counts["acquisitions"],
+                timeouts=counts["timeouts"],
+                failures=counts["failures"],
+                releases=counts["releases"],
+                lost=counts["lost"],
             )
 
     def grant(self, name: str) -> G:
-        """Returns the caller's latest grant that includes the lock with this registered name.
+        """Returns the caller's latest grant of the lock with this registered name.
 
         Raises:
             NotHeld: This thread or task has not acquired it through this manager.
+            Invalid: The lock is not one of lockd's, so it has no grant.
         """
-        for acquired in reversed(self._open_sets(current_owner())):
-            grant: G | None = acquired.claim.grant
-            if name in acquired.unreleased and grant is not None:
-                return grant
-        raise NotHeld(f"this thread or task has not acquired {name!r}")
+        [entry] = self._latest([name])
+        grant: G | None = entry.claim.grant if entry.claim else None
+        if grant is None:
+            raise Invalid(f"{name!r} is not one of lockd's locks, so it has no grant")
+        grant._hold.is_exposed = True
+        return grant
 
-    def _new_lock(self, client: BaseClient, spec: Spec) -> Handle[G]:
-        raise NotImplementedError
+    def _register(self, name: str, lock: _Lock) -> None:
+        if self._locks.setdefault(name, lock) is not lock:
+            raise Invalid(f"{name!r} is already registered")
 
-    def _register(self, name: str, lock: Handle[G]) -> None:
-        if not isinstance(lock, Handle):
-            raise TypeError(
-                "expected a lock or a semaphore, or a ReadWriteLock's `read` or `write`"
-            )
-        if lock._spec.terms.candidate:
-            raise Invalid("an election cannot be registered")
-        lock._require_combinable()
-        with self._mutex:
-            self._client = self._client or lock._client
-            if lock._client is not self._client:
-                raise Invalid("a manager's locks must have one client, to be acquired in one step")
-            if self._locks.setdefault(name, lock) is not lock:
-                raise Invalid(f"{name!r} is already registered")
+    def _open_entries(self, owner: Owner) -> list[_Entry]:
+        return [entry for entry in self._entries.get(owner, ()) if entry.is_open]
 
-    def _open_sets(self, owner: Owner) -> list[_Set]:
-        return [acquired for acquired in self._sets.get(owner, []) if acquired.claim.is_open]
+    def _latest(self, names: list[str]) -> list[_Entry]:
+        latest = {entry.name: entry for entry in self._open_entries(current_owner())}
+        if missing := [name for name in names if name not in latest]:
+            raise NotHeld(f"this thread or task has not acquired {missing}")
+        return [entry for name, entry in latest.items() if name in names]
 
-    def _combine(self, names: list[str]) -> Handle[G]:
-        unknown = [name for name in names if name not in self._locks]
-        if self._client is None or (unknown and not self._registers_on_use):
-            raise Invalid(f"not registered: {unknown}; call register_lock first")
-        locks = [self._locks.get(name, name) for name in names]
-        options = (lock._spec.terms for lock in locks if isinstance(lock, Handle))
-        terms = next((terms for terms in options if terms != Terms()), Terms())
-        return self._new_lock(self._client, self._client._combined_spec(locks, terms))
+    def _look_up(self, name: str) -> _Lock:
+        if name in self._locks:
+            return self._locks[name]
+        if self._client is None:
+            raise Invalid(f"{name!r} is not registered: call register_lock first")
+        return self._client.lock(name)
 
-    def _acquire_all(self, names: Iterable[str], timeout: float | None) -> Steps[bool]:
-        # The caller is identified now, because another task might run the steps.
-        listed = _to_list(names)
-        lock = self._combine(listed)
-        wait = wait_seconds(timeout, blocking=True)
-        return self._take(lock, frozenset(listed), current_owner(), wait)
+    async def _run(self, steps: Steps[T]) -> T:
+        return run(steps) if self._is_synchronous else await run_async(steps)
 
-    def _take(
-        self, lock: Handle[G], names: frozenset[str], owner: Owner, wait: float
-    ) -> Steps[bool]:
-        def register(claim: Claim[G]) -> None:
-            self._sets[owner] = [*self._open_sets(owner), _Set(names, set(names), claim)]
+    async def _result(self, returned: Any) -> object:
+        """Completes a call of a user's own lock."""
+        if not self._is_synchronous:
+            return await returned
+        if isinstance(returned, Coroutine):  # it would pass for True
+            returned.close()
+            raise TypeError("a lock with `async def` methods needs lockd.asyncio.LockManager")
+        return returned
 
-        with self._mutex:
-            self._counts["waiting"] += 1
-        outcome = "failures"
-        grant = None
+    def _acquire_all(
+        self, names: Iterable[str], timeout: float | None
+    ) -> Coroutine[Any, Any, bool]:
+        locks = _in_order({name: self._look_up(name) for name in _to_list(names)})
+        # The caller is identified now, because another task might run the coroutine.
+        return self._acquire(locks, current_owner(), wait_seconds(timeout, blocking=True))
+
+    async def _acquire(self, locks: dict[str, _Lock], owner: Owner, wait: float) -> bool:
+        deadline = now() + wait if wait else None
+        self._count("waiting", len(locks))
         try:
-            if wait:
-                self._refuse_kept(names, owner)
-            grant = yield from lock._take(lock._claim(owner, wait, lock._is_synchronous), register)
-            outcome = "timeouts" if grant is None else "acquisitions"
-            return grant is not None
+            is_acquired = None
+            while is_acquired is None:
+                is_acquired = await self._attempt(locks, owner, deadline)
+        except BaseException as error:
+            if isinstance(error, Conflict) or not isinstance(error, Invalid):
+                self._count("failures", len(locks))
+            raise
+        finally:
+            self._count("waiting", -len(locks))
+        if not is_acquired:
+            self._count("timeouts", len(locks))
+        return is_acquired
+
+    async def _attempt(
+        self, locks: dict[str, _Lock], owner: Owner, deadline: float | None
+    ) -> bool | None:
+        """Acquires all locks or none. Returns None if it has made way for another request."""
+        taken: list[_Entry] = []
+        try:
+            if await self._take(locks, owner, deadline, taken):
+                self._keep(owner, taken)
+                return True
+        except BaseException as error:
+            makes_way = isinstance(error, Deadlock) and _rollback_ends_deadlock(taken)
+            for other in await self._roll_back(taken, waits=isinstance(error, Exception)):
+                logger.error("a release failed after acquire_all had failed", exc_info=other)
+            if not makes_way:
+                raise
+            return None if deadline is not None and now() < deadline else False
+        if errors := await self._roll_back(taken, waits=True):
+            raise errors[0]
+        return False
+
+    async def _take(
+        self, locks: dict[str, _Lock], owner: Owner, deadline: float | None, taken: list[_Entry]
+    ) -> bool:
+        """Adds each lock to `taken`, and returns whether the caller now holds them all."""
+        enclosing = holds_of(enclosing_blocks(owner))
+        for name, lock in locks.items():
+            wait = 0 if deadline is None else max(deadline - now(), _WAIT_MIN)
+            earlier = [grant._hold for grant in _grants(taken)]
+            if isinstance(lock, Handle):
+                claim = lock._claim(owner, wait, self._is_synchronous, earlier)
+                taken.append(_Entry(name, lock, claim))
+                if not await self._run(lock._take_plain(claim, owner)):
+                    return False
+            else:
+                check_enclosing([*enclosing, *earlier])
+                if not await self._result(lock.acquire(None if wait == inf else wait)):
+                    return False
+                taken.append(_Entry(name, lock))
+        check_enclosing(enclosing)
+        # fault:python-manager-returns-lost-lock _grants(taken) -> []
+        for grant in _grants(taken):
+            grant._check_held()
+        return True
+
+    def _keep(self, owner: Owner, taken: list[_Entry]) -> None:
+        grants = _grants(taken)
+        holds = {grant._acquire: grant._hold for grant in grants if grant._acquire}
+        for grant in grants:
+            grant._related = [*grant._related, *holds.values()]
+        self._entries[owner] = [*self._open_entries(owner), *taken]
+        with self._mutex:
+            self._counts["acquisitions"] += len(taken)
+            self._holds.update(holds)
+            if len(self._holds) > 2 * self._holds_at_last_count:  # in amortized constant time
+                self._count_ended_holds()
+
+    async def _roll_back(self, taken: list[_Entry], *, waits: bool) -> list[Exception]:
+        """Returns the errors of users' own locks. lockd's do not matter, as no work has run."""
+        for hold in _new_holds(taken):
+            hold.is_delivered = False  # so it leaves no min hold behind
+        deadline = now() + _ROLLBACK_TIMEOUT if waits else -inf
+        releases = [grant._release(deadline) for grant in reversed(_grants(taken))]
+        errors = await _try_all(self._release_own(e) for e in reversed(taken) if not e.claim)
+        await _try_all(map(self._run, releases))
+        return errors
+
+    def _release_all(self, names: Iterable[str] | None) -> Coroutine[Any, Any, None]:
+        """Starts to release lockd's locks now, and returns the rest of the operation."""
+        if names is None:
+            entries = self._open_entries(current_owner())
+        else:
+            entries = self._latest(_to_list(names))
+        start = now()
+        releases = []
+        for entry in reversed(entries):
+            grant = entry.grant
+            steps = grant._release(start + grant._engine.options.timeout) if grant else None
+            releases.append((entry, steps))
+        return self._await_releases(releases)
+
+    async def _await_releases(self, releases: list[tuple[_Entry, Steps[None] | None]]) -> None:
+        errors = await _try_all(self._finish_release(e) for e, steps in releases if not steps)
+        for entry, steps in releases:  # unlike those, these continue after an interrupt
+            if steps:
+                errors += await _try_all([self._finish_release(entry, steps)])
+        losses = [error for error in errors if isinstance(error, LockLost)]
+        if errors:
+            raise (losses or errors)[0]
+
+    async def _finish_release(self, entry: _Entry, steps: Steps[None] | None = None) -> None:
+        if entry.is_released:  # by an earlier call, which had not been awaited yet
+            return
+        outcome = "releases"
+        try:
+            await (self._run(steps) if steps else self._release_own(entry))
+        except LockLost:
+            outcome = "lost"
+            raise
         finally:
             with self._mutex:
-                self._counts.update({"waiting": -1, outcome: 1})
-                if grant is not None:
-                    self._holds.add(grant._hold)
-                if len(self._holds) > 2 * self._holds_at_last_count:  # in amortized constant time
-                    self._count_ended_holds()
+                if entry.claim is None or self._holds.pop(entry.claim.request, None) is not None:
+                    self._counts[outcome] += 1
 
-    def _refuse_kept(self, names: frozenset[str], owner: Owner) -> None:
-        """Keeps an owner from waiting for a lock that it has released, but that is not yet free."""
-        for earlier in self._open_sets(owner):
-            kept = (earlier.names - earlier.unreleased) & names
-            if any(self._is_exclusive(name) for name in kept):
-                raise Deadlock(
-                    f"{sorted(kept)} stay held until the caller releases "
-                    f"{sorted(earlier.unreleased)}, because they were acquired together"
-                )
+    async def _release_own(self, entry: _Entry) -> None:
+        entry.is_released = True
+        await self._result(entry.lock.release())
 
-    def _is_exclusive(self, name: str) -> bool:
-        lock = self._locks.get(name)
-        return lock is None or any(part.mode == "exclusive" for part in lock._spec.parts)
+    def _count(self, what: str, locks: int) -> None:
+        with self._mutex:
+            self._counts[what] += locks
 
     def _count_ended_holds(self) -> None:
-        for hold in [hold for hold in self._holds if not hold.remaining()]:
-            self._holds.discard(hold)
-            self._counts["lost" if hold.error else "releases"] += 1
+        """Counts losses, and the releases that have bypassed the manager."""
+        for acquire, hold in self._holds.copy().items():
+            has_left = hold.entries is not None and acquire not in hold.entries
+            if (has_left or not hold.remaining()) and self._holds.pop(acquire, None) is not None:
+                self._counts["lost" if hold.is_lost() else "releases"] += 1
         self._holds_at_last_count = len(self._holds)
-
-    def _release_all(self, names: Iterable[str] | None) -> Steps[None]:
-        """Starts all releases now, and returns the steps that await them."""
-        sets = self._open_sets(current_owner())
-        if names is not None:
-            sets = _strike_off(sets, set(_to_list(names)))
-        grants: list[G | None] = [acquired.claim.grant for acquired in sets]
-        return _await_all([grant._release() for grant in grants if grant is not None])
 
 
 def _to_list(names: Iterable[str]) -> list[str]:
     listed = list(names)
     if isinstance(names, str) or not all(isinstance(name, str) for name in listed):
         raise Invalid("pass a list of names; register_lock gives a lock its name")
+    if len(set(listed)) < len(listed):
+        raise Invalid(f"list each name once: {listed}")
     return listed
 
 
-def _strike_off(sets: list[_Set], names: set[str]) -> list[_Set]:
-    """Removes each name from the latest set that has it, and returns the sets with none left."""
-    latest = {name: acquired for acquired in sets for name in acquired.unreleased}
-    if missing := names - latest.keys():
-        raise NotHeld(f"this thread or task has not acquired {sorted(missing)}")
-    for name in names:
-        latest[name].unreleased.remove(name)
-    return [acquired for acquired in sets if not acquired.unreleased]
+def _in_order(locks: dict[str, _Lock]) -> dict[str, _Lock]:
+    """Sorts by the names in the cluster, because managers can register a lock under any name."""
+    if not 0 < len(locks) <= WITHIN_MAX:
+        raise Invalid(f"acquire_all takes 1 to {WITHIN_MAX} names")
+    listed_as: dict[object, str] = {}
+    ranks = {}
+    for name, lock in locks.items():
+        keys = []
+        if isinstance(lock, Handle):
+            cluster = sorted(lock._client._options.dialer.endpoints)
+            keys = sorted((part.name, *cluster) for part in lock._spec.parts)
+        for key in id(lock), *keys:
+            if listed_as.setdefault(key, name) != name:
+                raise Invalid(f"{listed_as[key]!r} and {name!r} are the same lock: list only one")
+        ranks[name] = (not keys, keys, name)
+    return {name: locks[name] for name in sorted(locks, key=ranks.__getitem__)}
 
 
-def _await_all(releases: list[Steps[None]]) -> Steps[None]:
+def _grants(entries: list[_Entry]) -> list[BaseGrant]:
+    return [grant for entry in entries if (grant := entry.grant)]
+
+
+def _new_holds(entries: list[_Entry]) -> set[Hold]:
+    """Omits the holds that the entries have only re-entered."""
+    return {grant._hold for grant in _grants(entries) if len(grant._hold.entries or ()) <= 1}
+
+
+def _rollback_ends_deadlock(taken: list[_Entry]) -> bool:
+    """Returns whether the last acquire has failed, and declared only this attempt's holds.
+
+    The order cannot prevent that: a waiter for several names can reserve the next lock, and the
+    node does not let every request pass such a waiter.
+    """
+    claim = taken[-1].claim if taken else None
+    if claim is None or claim.grant or claim.request.chain or not claim.request.within:
+        return False
+    return _new_holds(taken).issuperset(claim.request.within)
+
+
+async def _try_all(calls: Iterable[Coroutine[Any, Any, None]]) -> list[Exception]:
+    """Returns the calls' errors. Even an interrupt or a cancellation is raised only at the end."""
     errors = []
-    for release in releases:
+    interrupt = None
+    for call in calls:
         try:
-            yield from release
-        except Error as error:
+            await call
+        except Exception as error:
             errors.append(error)
-    losses = [error for error in errors if isinstance(error, LockLost)]
-    if errors:
-        raise (losses or errors)[0]
+        except GeneratorExit:  # a coroutine that is being closed must not suspend
+            raise
+        except BaseException as error:
+            interrupt = error
+    if interrupt:
+        raise interrupt
+    return errors

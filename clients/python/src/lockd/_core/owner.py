@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import threading
 import weakref
+from collections.abc import Sequence
 from contextvars import ContextVar
 from typing import Any, Generic, Optional, TypeVar
 
@@ -14,6 +15,7 @@ from .._protocol.lease import Hold
 from .._protocol.requests import Acquire
 from ..errors import Closed
 from . import leaks
+from .calls import check_enclosing
 from .grant import BaseGrant
 
 G = TypeVar("G", bound=BaseGrant)
@@ -22,6 +24,8 @@ _Blocks = dict["Claim[Any]", None]
 """Open `with` blocks, in order. Unlike a list's, a dict's removal is fast and atomic."""
 
 _probe: ContextVar[None] = ContextVar("lockd.probe")
+# Some of these blocks might have ended. A task inherits only those from before its creation.
+_entered: ContextVar[tuple[Claim[Any], ...]] = ContextVar("lockd.entered", default=())
 
 
 class Owner:
@@ -30,14 +34,29 @@ class Owner:
     The context matters for a thread pool that gives each job its own, as web frameworks do.
     """
 
-    __slots__ = ("__weakref__", "_token", "blocks", "failed_entry", "loop_blocks", "reentrant")
+    __slots__ = (
+        "__weakref__",
+        "_token",
+        "blocks",
+        "failed_entry",
+        "host",
+        "loop_blocks",
+        "plain",
+        "reentrant",
+    )
 
-    def __init__(self, loop_blocks: _Blocks | None) -> None:
+    def __init__(self, loop_blocks: _Blocks | None = None, host: Owner | None = None) -> None:
         self.blocks: _Blocks = {}
+        self.plain: dict[Hold, Engine] = {}  # its latest holds from `acquire`, from any handle
+        self.host = host  # for a task, the caller that runs its event loop
         self.loop_blocks = loop_blocks  # for a task, the blocks of all tasks on its thread
         self.reentrant: dict[tuple[Engine, str], Hold] = {}  # by name, from any handle
         self.failed_entry: object = None  # the handle's blocks, if its last `__enter__` raised
         self._token = _probe.set(None)
+
+    def own_blocks(self) -> list[Claim[Any]]:
+        """Returns the open blocks whose work the caller certainly is."""
+        return [*self.host.blocks.copy(), *self.blocks.copy()] if self.host else list(self.blocks)
 
     def is_in_its_context(self) -> bool:
         """Returns False in a copy of its context, which sibling jobs on one thread can inherit."""
@@ -57,10 +76,13 @@ class Claim(Generic[G]):
 
     __slots__ = (
         "blocks",
+        "enclosing",
         "engine",
         "grant",
         "handle",
         "loop_blocks",
+        "outer",
+        "plain",
         "reentrant",
         "request",
         "start",
@@ -69,7 +91,10 @@ class Claim(Generic[G]):
     def __init__(self, owner: Owner, engine: Engine, request: Acquire, start: float) -> None:
         self.blocks = owner.blocks  # not the owner, which is the weak key of its claims
         self.loop_blocks = owner.loop_blocks
+        self.plain = owner.plain
         self.reentrant = owner.reentrant
+        self.enclosing: Sequence[Hold] = ()  # the acquire fails if one of these is lost
+        self.outer: Sequence[Hold] = ()  # those of them that also enclose its work
         self.engine = engine
         self.request = request
         self.start = start
@@ -90,10 +115,16 @@ class Claim(Generic[G]):
         grant._acquire = self.request
         hold.thread = this_thread()
         if self in self.blocks:
+            # fault:python-inner-work-not-told self.outer -> ()
+            grant._outer = self.outer
+            if hold.entries is None:  # each entry of a reentrant lock has its own
+                hold.outer = grant._outer
             hold.has_work = True
             self.engine.work[self.request] = hold
         else:
             grant._sentinel = leaks.watch(self.engine, hold)
+            grant._related = self.outer
+            self.plain[hold] = self.engine
         was_delivered = hold.is_delivered
         try:
             hold.is_delivered = True
@@ -105,6 +136,9 @@ class Claim(Generic[G]):
     def check(self, grant: G) -> None:
         if self.engine.closed and self.engine.refuses(self.request):
             raise Closed("the client was closed")
+        # fault:python-starts-inside-lost-lock self.enclosing -> False
+        if self.enclosing:
+            check_enclosing(self.enclosing)
         grant._check_held()
 
     def withdraw(self) -> None:
@@ -120,6 +154,7 @@ class Claim(Generic[G]):
         self.end_block()
 
     def begin_block(self) -> None:
+        _entered.set((*[block for block in _entered.get() if block in block.blocks], self))
         self.blocks[self] = None
         if self.loop_blocks is not None:
             self.loop_blocks[self] = None
@@ -157,7 +192,7 @@ def current_owner() -> Owner:
     owners = _owners.get({})
     owner = owners.get(caller)
     if owner is None or not owner.is_in_its_context():
-        owner = Owner(None if task is None else _thread.loop_blocks)
+        owner = Owner(_thread.loop_blocks, owners.get((*caller[:2], None))) if task else Owner()
         if caller in owners:  # it is still the holder in a copy of its context
             owner.reentrant.update(owners[caller].reentrant)
         living = {other: owners[other] for other in owners if _is_alive(other)}
@@ -165,9 +200,13 @@ def current_owner() -> Owner:
     return owner
 
 
-def enclosing_work() -> list[Acquire]:
-    """Returns the acquires of the caller's blocks and jobs, and of those whose context it has."""
-    return [claim.request for owner in _owners.get({}).values() for claim in owner.blocks.copy()]
+def enclosing_blocks(owner: Owner) -> list[Claim[Any]]:
+    """Returns the caller's open blocks and jobs, and those in which its context was copied."""
+    blocks = owner.own_blocks()
+    for block in _entered.get():
+        if block in block.blocks and block not in blocks:
+            blocks.append(block)
+    return blocks
 
 
 def _is_alive(caller: _Caller) -> bool:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from .._protocol.lease import Hold
 from .._protocol.requests import Release
+from .._protocol.spec import Terms
 from .._waiting import Steps
 from ..errors import Invalid
 from .lock import Handle
@@ -27,7 +28,9 @@ class ReentrantHandle(Handle[G]):
             held.pop(ended, None)
         key = claim.engine, self.name
         entered = held.get(key)
-        if entered and not entered.remaining() and not entered.runs_work():
+        if entered and entered.remaining():
+            _require_same_options(self._spec.terms, entered)
+        elif entered and not entered.runs_work() and not claim.engine.has(entered):
             del held[key]  # this acquire reports the loss, and no release might ever follow
         if entered and _reenter(claim, entered):
             return
@@ -35,6 +38,15 @@ class ReentrantHandle(Handle[G]):
         if hold := claim.request.hold:
             hold.entries = {claim.request: claim.handle is not None}
             held[key] = hold
+
+
+def _require_same_options(terms: Terms, hold: Hold) -> None:
+    for field, given, held in zip(Terms._fields, terms, hold.spec.terms):
+        if given and given != held:
+            raise Invalid(
+                f"a re-entry of {hold.spec.name!r} cannot change its {field.removesuffix('_ms')}: "
+                "omit that option, or give the first acquire the same value"
+            )
 
 
 def _reenter(claim: Claim[G], hold: Hold) -> bool:

@@ -54,7 +54,7 @@ class Attempt:
     def __init__(self, lock: Handle[Any], job: JobTerms, function: object) -> None:
         self._lock = lock
         self._function = function
-        self._wait = lock._block_timeout
+        self._wait = lock._timeout
         self._job = job
         self._claim: Claim[BaseGrant] | None = None
         self._end = End(result="stopped")  # if KeyboardInterrupt strikes outside the function
@@ -245,7 +245,7 @@ def _stop_all() -> None:
     """
     for grant in _running.copy():
         job = grant._spec.job
-        if job is not None and any(part.mode == "exclusive" for part in grant._spec.parts):
+        if job is not None and grant._spec.is_exclusive:
             grant._engine.submit(RunReport(job.name, grant._hold, End(result="stopped")))
 
 
@@ -254,7 +254,7 @@ def _end_of(error: BaseException, grant: BaseGrant) -> End:
     # and Reject the work is not done, so they are failures, which leave the slot due.
     if is_a(error, "celery.exceptions.Ignore"):
         return End(result="ok")
-    is_lost = isinstance(error, LockLost) and grant._hold.error is not None
+    is_lost = isinstance(error, LockLost) and any(h.error for h in (grant._hold, *grant._outer))
     # Even sys.exit(0) is no success: a SIGTERM handler can call it halfway through the work.
     if isinstance(error, SystemExit):
         is_stopped = error.code in _SHUTDOWN_CODES

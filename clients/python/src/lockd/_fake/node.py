@@ -23,6 +23,7 @@ Session = Callable[[Message], None]
 CLUSTER_ID = "fake"
 
 _NOT_HELD = Message(status="not_held", error="the grant has ended")
+_DEADLOCK = Message(status="deadlock", error="deadlock: the acquire would wait forever")
 
 
 def _time() -> int:
@@ -160,9 +161,10 @@ class Node:
             self.table.grant(entry, _time())
             return self._start(entry)
         if wait_ms == 0:
-            return Message(status="busy")
-        if entry.within and self.table.would_deadlock(entry):
-            return Message(status="deadlock", error="deadlock: the acquire would wait forever")
+            is_stuck = self.table.is_in_own_lock(entry) and self.table.would_deadlock(entry)
+            return _DEADLOCK.copy() if is_stuck else Message(status="busy")
+        if entry.within and self.table.would_deadlock(entry) and not self.table.let_pass(entry):
+            return _DEADLOCK.copy()
         self.table.queue.append(entry)
         return Message(status="queued")
 

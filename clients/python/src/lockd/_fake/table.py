@@ -22,6 +22,7 @@ class Entry:
     who: str = ""
     why: str = ""
     within: list[str] = field(default_factory=list)
+    passes: bool = False  # it ignores the waiters ahead of it
     timeout_at: float = inf
     max_hold: int = 0
     min_hold: int = 0
@@ -105,13 +106,29 @@ class Table:
         blocked: set[str] = set()
         for entry in self.queue.copy():
             names = {part.name for part in entry.parts}
-            if names & blocked or not all(_fits(p, self.holders(p.name)) for p in entry.parts):
+            is_behind = names & blocked and not entry.passes
+            if is_behind or not all(_fits(p, self.holders(p.name)) for p in entry.parts):
                 blocked |= names
             else:
                 self.queue.remove(entry)
                 self.grant(entry, time)
                 granted.append(entry)
         return granted
+
+    def is_in_own_lock(self, entry: Entry) -> bool:
+        """Returns whether an acquire is nested in a grant of one of its names."""
+        return any(h.grant in entry.within for part in entry.parts for h in self.holders(part.name))
+
+    def let_pass(self, entry: Entry) -> bool:
+        """Prevents an acquire's deadlock, if a request for one name only has to pass a set."""
+        for waiter in entry, *self.queue:
+            if waiter.within and len(waiter.parts) == 1 and not waiter.passes:
+                line = self.waiters(waiter.parts[0].name)
+                waiter.passes = any(len(other.parts) > 1 for other in line)
+                if not self.would_deadlock(entry):
+                    return True
+                waiter.passes = False
+        return False
 
     def would_deadlock(self, entry: Entry) -> bool:
         """Returns whether an acquire would still wait after all that can finish have finished."""
@@ -121,8 +138,9 @@ class Table:
             kept = [self.grants[grant] for grant in pinned if grant in self.grants]
             stuck: list[Entry] = []
             for waiter in waiting:
+                ahead = [] if waiter.passes else stuck
                 if any(
-                    _with_name(stuck, part.name) or not _fits(part, _with_name(kept, part.name))
+                    _with_name(ahead, part.name) or not _fits(part, _with_name(kept, part.name))
                     for part in waiter.parts
                 ):
                     stuck.append(waiter)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from math import inf
 
 from .._native import now
-from ..errors import Invalid
 from .lease import Hold
 from .requests import Acquire
 
@@ -24,9 +23,8 @@ class Campaigns:
         term = next((hold for hold in terms if not hold.remaining() and hold.error), None)
         if term is None:
             return False
-        if term in campaign.within:
-            campaign.fail(Invalid("this candidate has lost its term: leave that block first"))
-        elif campaign.deadline is None or now() >= campaign.deadline:
+        term.see_loss()  # a candidate that campaigns knows that it does not lead
+        if campaign.deadline is None or now() >= campaign.deadline:
             campaign.settle()
         else:
             campaign.queued = True

@@ -26,7 +26,7 @@ from .connection import Connection, Role
 from .lease import Hold
 from .link import Link
 from .messages import Message, error_for
-from .notices import Notice, add_notice
+from .notices import Notice, add_notice, log_soon
 from .options import EngineOptions
 from .promise import Promise
 from .relay import Relay
@@ -74,7 +74,7 @@ class Engine:
         # Only the engine's thread changes the fields below.
         self._link = Link(options.dialer, options.session.ttl, cluster, log)
         self.failover = self._link.failover
-        self._session = Session(options.session)
+        self._session = Session(options.session, partial(log_soon, self.notices))
         self._releases = PendingReleases(partial(log, logging.WARNING))
         self._close_timeout: float | None = None  # set while `close` waits for work
         self._stop_at = inf
@@ -88,12 +88,16 @@ class Engine:
         return self._started.locked() and not self.stopped.done
 
     def holds(self, spec: Spec) -> list[Hold]:
-        """Returns the valid grants that callers have acquired with an equal spec."""
+        """Returns the valid or retained grants that callers have acquired with an equal spec."""
         return [
             hold
             for hold in self._session.holds.copy().values()
-            if hold.spec.fields == spec.fields and hold.is_delivered and hold.remaining()
+            if hold.spec.fields == spec.fields and hold.is_delivered and not hold.released
         ]
+
+    def has(self, hold: Hold) -> bool:
+        """Returns whether a grant is valid or retained in this engine's session."""
+        return self._session.holds.get(hold.id) is hold
 
     def admits_background_release(self, hold: Hold) -> bool:
         """Returns whether the caller of a valid grant's release need not wait for it.
@@ -355,7 +359,7 @@ class Engine:
 
     def _end_session(self, loss: Error) -> list[Request]:
         unfinished = self._session.end(loss)
-        self._session = Session(self.options.session)
+        self._session = Session(self.options.session, partial(log_soon, self.notices))
         self._link.close_connection()
         self.failover.start_over()
         return unfinished

@@ -7,7 +7,7 @@ time, the cluster's own clock. All other times are seconds on the clock `now`.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from math import inf
 from typing import NamedTuple
 
@@ -101,10 +101,12 @@ class Hold(Promise):
         "has_work",
         "id",
         "is_delivered",
+        "is_exposed",
         "lease",
+        "outer",
         "promised",
-        "release_at",
         "released",
+        "seen_at",
         "sentinel",
         "spec",
         "thread",
@@ -112,6 +114,7 @@ class Hold(Promise):
         "tokens",
         "until_ms",
         "wanted",
+        "warn_at",
     )
 
     def __init__(self, lease: Lease, spec: Spec, result: Message) -> None:
@@ -126,28 +129,31 @@ class Hold(Promise):
         self.is_delivered = False  # its caller has received it
         self.thread: ThreadRef | None = None  # that caller's
         self.has_work = False  # it was delivered to a block or a job
-        self.release_at = inf  # once it has expired, unless it has work
+        self.outer: Sequence[Hold] = ()  # that work must also stop if one of these is lost
+        self.is_exposed = False  # the program has its grant, which any thread could release
+        self.seen_at = inf  # when the program first saw that it was lost
+        self.warn_at: float | None = None  # once it is retained
         self.sentinel: Callable[[], object] | None = None  # a weak reference that warns of a leak
         # A reentrant lock's unreleased acquires, and whether each is a block's.
         self.entries: dict[Promise, bool] | None = None
         self.enclosed: tuple[Promise, ...] = ()  # acquires within it, with background releases
         self.released = False
-        self.error: Error | None = None  # why it was lost
+        self.error: Error | None = None  # why it was lost, or Closed if a close released it
         self.wanted = Wanted()
 
     def runs_work(self) -> bool:
         """Returns whether a block or a job will release it."""
         return self.has_work if self.entries is None else any(self.entries.copy().values())
 
-    def retain(self, time: float) -> float:
-        """Tells the holder of an expired grant to stop, and returns when to release it unasked."""
-        self.end(self.error)
-        if not self.is_delivered:
-            return time
-        # fault:python-lost-grant-kept-forever time -> inf
-        self.release_at = min(self.release_at, time + self.lease.ttl_ms / 1000)  # R2
-        # fault:python-release-under-work inf -> time
-        return inf if self.runs_work() else self.release_at  # R1
+    def is_lost(self) -> bool:
+        """Reads the clock. Neither a release nor a close is a loss."""
+        return not self.remaining() and isinstance(self.error, LockLost)
+
+    def see_loss(self) -> None:
+        """Starts the grace period, if it is lost. The library's own checks must not call it."""
+        if self.seen_at == inf and self.is_lost():
+            self.seen_at = now()
+            self.lease.next_expiry = -inf
 
     def outlives(self, entry: Promise | None) -> bool:
         """Ends one acquire, or all for None. Returns whether others keep a reentrant lock held."""
@@ -155,8 +161,8 @@ class Hold(Promise):
             return False
         if entry is None:
             self.entries.clear()
-        elif self.entries.pop(entry, False) and self.error:
-            self.lease.next_expiry = -inf  # it might now be retained only as a plain grant
+        else:
+            self.entries.pop(entry, None)
         return bool(self.entries)
 
     def deadline(self) -> float:
@@ -188,6 +194,8 @@ class Hold(Promise):
         if not self.released and not self.error:
             self.error = error
             self.released = error is None
+        if error is None:
+            self.outer = ()  # or overlapping blocks would keep all their predecessors alive
         self.sentinel = None
         self.settle()
         self.wanted.settle()

@@ -7,6 +7,7 @@ from typing import TypedDict
 from .._records import Mode
 from ..errors import (
     BadTick,
+    Conflict,
     Deadlock,
     Error,
     Forbidden,
@@ -90,9 +91,9 @@ _ERRORS: dict[str, type[Error]] = {
     "forbidden": Forbidden,
     "guarded": Unsupported,
     "invalid": Invalid,
-    "kind_conflict": Invalid,
+    "kind_conflict": Conflict,
     "level": Unsupported,
-    "mode_conflict": Invalid,
+    "mode_conflict": Conflict,
     "not_held": LockLost,
     "retry": Unavailable,
     "unauthenticated": Forbidden,

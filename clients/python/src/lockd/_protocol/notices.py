@@ -4,7 +4,11 @@ from __future__ import annotations
 
 import logging
 from collections import deque
+from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
+
+from .._native import green_library, start_thread
 
 
 class Notice(NamedTuple):
@@ -18,6 +22,15 @@ class Notice(NamedTuple):
 def add_notice(notices: deque[Notice], level: int, text: str) -> None:
     if level > logging.DEBUG or not notices:  # it must not displace a warning
         notices.append(Notice(level, text))
+
+
+def log_soon(notices: deque[Notice], urgent: list[Notice]) -> None:
+    """Logs on a helper thread if it can, because the program might never make another call."""
+    if not green_library():
+        with suppress(RuntimeError):  # no thread is available, or the program is exiting
+            start_thread(partial(log_notices, deque(urgent)))
+            return
+    notices.extend(urgent)
 
 
 def log_notices(notices: deque[Notice]) -> None:

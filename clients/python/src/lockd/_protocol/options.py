@@ -20,3 +20,4 @@ class EngineOptions:
     session: SessionOptions
     timeout: float  # for a response
     background_release: bool = False
+    chain: tuple[str, ...] = ()  # from LOCKD_WITHIN

@@ -10,9 +10,12 @@ from typing import ClassVar
 
 from ..errors import Error
 from .lease import Hold
-from .messages import End, Message
+from .messages import End, Message, error_for
 from .promise import Promise
 from .spec import JobTerms, Spec
+
+WITHIN_MAX = 64
+"""A node accepts this many grants in which an acquire is nested."""
 
 
 class Request(Promise):
@@ -43,6 +46,7 @@ class Acquire(Request):
     """If it succeeds without a `hold`, another holder has the lock, or its job is not due."""
 
     __slots__ = (
+        "chain",
         "deadline",
         "early_result",
         "hold",
@@ -60,6 +64,7 @@ class Acquire(Request):
         self.spec = spec
         self.deadline = deadline
         self.within = within
+        self.chain: Sequence[str] = ()  # the grants of enclosing `lockd run` commands
         self.parents: Sequence[Acquire] = ()  # of the work that makes it, which `close` lets finish
         self.salt = 0
         self.queued = False  # at any time
@@ -71,6 +76,16 @@ class Acquire(Request):
         """Whether it waits for a first connection. A tick must not outlast its slot."""
         return self.deadline is not None and not (self.spec.job and self.spec.job.schedule)
 
+    def refusal(self, result: Message) -> Error:
+        """Returns the exception for a result that is an error."""
+        text = f"{self.spec.name!r}: {result['error']}"
+        if self.chain and result["status"] == "deadlock":
+            text += (
+                "; LOCKD_WITHIN nests this program in the locks of a `lockd run`: clear that "
+                "variable if the command does not wait for this program"
+            )
+        return error_for(result["status"], text)
+
     def fields(self) -> str:
         if self.deadline is None:
             wait_ms = 0
@@ -79,8 +94,8 @@ class Acquire(Request):
         else:
             wait_ms = max(1, ceil((self.deadline - self.sent) * 1000))
         fields = f'{self.spec.fields},"wait_ms":{wait_ms},"salt":{self.salt}'
-        if self.within:
-            within = [hold.id for hold in self.within]
+        if self.within or self.chain:
+            within = [*self.chain, *(hold.id for hold in self.within)][-WITHIN_MAX:]
             fields += f',"within":{json.dumps(within)}'
         if self.spec.job is not None:
             fields += f',"job":{self.spec.job.encode()}'

@@ -9,7 +9,7 @@ Safety:
       transport/web/stream_message.go (L5), and `Lease.renew` and `Hold.remaining` (L6).
     - A grant is checked last before its delivery. Enforced by `_deliver` and `Claim.deliver`.
     - A grant ends here before its release is sent. Enforced by `_submit_for_hold` and `close`.
-    - No lock is freed under running work. Enforced by `Hold.retain` (R1) and `RunningWork` (R4).
+    - No lock is freed under running work. Enforced by `Retention` (R1) and `RunningWork` (R4).
     - A request has one id and one line, in one session. Enforced by `Window` and `end`.
     - A rolled-back cluster renews nothing. Enforced by the stamp in `connected`.
     - A forked child uses neither the session nor its grants. Enforced by comparing PIDs.
@@ -21,6 +21,7 @@ from __future__ import annotations
 import json
 import os
 from collections import deque
+from collections.abc import Callable
 from math import inf
 from typing import NamedTuple
 
@@ -29,6 +30,7 @@ from ..errors import Closed, Error, Invalid, LockLost
 from .campaigns import Campaigns
 from .lease import Hold, Lease
 from .messages import Message, error_for
+from .notices import Notice
 from .options import SessionOptions
 from .requests import (
     Abandon,
@@ -43,6 +45,7 @@ from .requests import (
     Store,
     Watch,
 )
+from .retention import Retention
 from .stores import Stores
 from .window import Window
 
@@ -66,7 +69,7 @@ class _EarlyLoss(NamedTuple):
 class Session:
     """Only the engine's thread calls its methods."""
 
-    def __init__(self, options: SessionOptions) -> None:
+    def __init__(self, options: SessionOptions, log: Callable[[list[Notice]], None]) -> None:
         self.id = ""  # until it is opened
         self.lease = Lease(options.ttl)
         self.window = Window()
@@ -79,6 +82,7 @@ class Session:
         self._early_losses: dict[str, _EarlyLoss] = {}  # by grant
         self._stores = Stores(self.window)
         self._campaigns = Campaigns(self.holds)
+        self._retention = Retention(self.lease, log)
         self._renewal: Renew | None = None  # in flight
         self._renewal_interval = min(options.ttl / 3, _RENEWAL_INTERVAL_MAX)
         self._renew_at = inf
@@ -202,6 +206,8 @@ class Session:
             if not hold.is_delivered and (keeps_locks or hold.spec.leaves_trace):
                 hold.end(loss)
                 self.submit(Release(hold))
+            elif not keeps_locks and hold.remaining():
+                hold.end(Closed("the client was closed"))
         sent = [r for r in window.unanswered.values() if closing.follows(r)]
         unsent = [r for r in window.backlog if closing.follows(r)]
         for request in sent:
@@ -249,20 +255,9 @@ class Session:
 
     def _expire(self, time: float) -> None:
         """Notifies the holders of expired grants, and releases those that are not retained."""
-        if not self.holds or time < self.lease.next_expiry:
-            return
-        # This comes first, because Hold.remaining can lower it again on another thread.
-        self.lease.next_expiry = inf
-        self.lease.next_max_hold_ms = inf
-        for hold in list(self.holds.values()):
-            if hold.remaining():
-                self.lease.track(hold)
-            elif not hold.released:  # otherwise its holder's release is on its way
-                release_at = hold.retain(time)
-                if release_at <= time:
-                    self.submit(Release(hold))
-                elif release_at < self.lease.next_expiry:
-                    self.lease.next_expiry = release_at
+        if self.holds and time >= self.lease.next_expiry:
+            for hold in self._retention.expire(list(self.holds.values()), time):
+                self.submit(Release(hold))
 
     def _handle_event(self, message: Message) -> None:
         self.window.seen = message.get("seen", self.window.seen)
@@ -356,7 +351,7 @@ class Session:
             self._forget(acquire)
             acquire.settle()
         elif status != "ok":
-            self._fail(acquire, error_for(status, f"{acquire.spec.name!r}: {result['error']}"))
+            self._fail(acquire, acquire.refusal(result))
         elif result["count"] == 1:
             hold = Hold(self.lease, acquire.spec, result)
             self._deliver(acquire, hold, is_confirmed=False)

@@ -84,6 +84,11 @@ class Spec:
         members.update((key, value) for key, value in terms._asdict().items() if value)
         self.fields = "," + json.dumps(members, separators=(",", ":"))[1:-1]
 
+    @property
+    def is_exclusive(self) -> bool:
+        """Whether two grants of it cannot exist together."""
+        return any(part.mode == "exclusive" for part in self.parts)
+
 
 def _encode(part: Part) -> dict[str, object]:
     if part.mode == "exclusive":

@@ -1,0 +1,91 @@
+"""Finds the grants in which an acquire is nested. There are two kinds.
+
+An *enclosing* grant protects the caller's work, so the acquire fails once that grant is lost.
+
+A *declared* grant cannot be released while the acquire waits. The node uses these to find
+deadlocks, so a grant that another thread or task could release is never declared.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Sequence
+from math import inf
+from typing import Any
+
+from .._native import green_library
+from .._protocol.lease import Hold
+from .._protocol.requests import WITHIN_MAX
+from .owner import Claim, Owner, current_owner, enclosing_blocks
+
+
+def nest(claim: Claim[Any], owner: Owner, blocks_thread: bool, earlier: Sequence[Hold]) -> None:
+    """Completes a new claim. `earlier` is what a manager has acquired so far in the same call."""
+    request = claim.request
+    request.chain = claim.engine.options.chain
+    blocks = enclosing_blocks(owner)
+    if blocks or earlier:
+        claim.enclosing = [*holds_of(blocks), *earlier]
+        claim.outer = holds_of(owner.own_blocks())
+        if request.spec.job is None:  # a closed client starts no run
+            request.parents = [block.request for block in blocks]
+    if owner.plain:
+        _review_plain(claim)
+    if blocks or earlier or owner.plain or owner.loop_blocks or (owner.host and owner.host.plain):
+        request.within = _declared(claim, owner, blocks_thread, earlier)
+        if claim.engine.options.background_release:
+            for hold in request.within:
+                hold.enclosed = (*(other for other in hold.enclosed if not other.done), request)
+
+
+def holds_of(blocks: Iterable[Claim[Any]]) -> list[Hold]:
+    """Returns the blocks' unreleased holds.
+
+    It omits a parent process's, or a pool that was forked in a block could acquire nothing.
+    """
+    pid = os.getpid()
+    current = [block for block in blocks if block.is_open and block.engine.pid == pid]
+    return [block.request.hold for block in current if block.request.hold]
+
+
+def _review_plain(claim: Claim[Any]) -> None:
+    """Forgets the plain holds that no acquire will declare, and notices a caller's new start."""
+    parts = claim.request.spec.parts
+    for hold, engine in claim.plain.copy().items():
+        if not (_awaits_owner(hold) and engine.has(hold)):
+            claim.plain.pop(hold, None)
+        elif engine is claim.engine and hold.spec.parts == parts and hold.spec.is_exclusive:
+            hold.see_loss()  # the caller could not ask for a lock that it still relied on
+    if len(claim.plain) > WITHIN_MAX:
+        claim.plain.pop(next(iter(claim.plain)), None)
+
+
+def _awaits_owner(hold: Hold) -> bool:
+    """Returns whether a plain hold lasts until the thread or task that acquired it releases it."""
+    if hold.released or hold.seen_at < inf:
+        return False
+    return hold.entries is not None or not hold.is_exposed
+
+
+def _declared(
+    claim: Claim[Any], owner: Owner, blocks_thread: bool, earlier: Sequence[Hold]
+) -> list[Hold]:
+    request = claim.request
+    stalled = [owner.host] if owner.host else []
+    if blocks_thread or current_owner() is owner:  # otherwise another task waits in its place
+        stalled.append(owner)
+    # These include suspended generators, because `contextlib.contextmanager` is built on them.
+    blocks = [block for caller in stalled for block in caller.blocks.copy()]
+    plain = [hold for caller in stalled for hold in caller.plain.copy() if _awaits_owner(hold)]
+    if request.deadline is None:  # as with threading.Lock, a try finds its caller's lock busy
+        names = {part.name for part in request.spec.parts}
+        plain = [hold for hold in plain if not any(p.name in names for p in hold.spec.parts)]
+    elif blocks_thread and owner.loop_blocks and not green_library():
+        blocks = [*owner.loop_blocks.copy(), *blocks]  # no other task can run either
+
+    # Re-entries share a hold. Plain holds get only the room that the others leave.
+    holds = [*(block.request.hold for block in blocks), *earlier]
+    nested = dict.fromkeys(hold for hold in holds if hold and claim.engine.has(hold))
+    plain = [hold for hold in plain if hold not in nested and claim.engine.has(hold)]
+    excess = len(request.chain) + len(plain) + len(nested) - WITHIN_MAX
+    return [*plain[max(excess, 0) :], *nested]

@@ -1,0 +1,75 @@
+"""Decides how long a session keeps the locks of its lost grants (R1 and R2).
+
+After an outage, the cluster often still has a grant whose local lease has ended. A program that has
+not seen the loss is still working, so it keeps the lock until it releases. One that has seen it
+might only have caught the error, so it has a grace period in which to stop.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from math import inf
+
+from .lease import Hold, Lease
+from .notices import Notice
+
+_GRACE_TTLS = 3
+_GRACE_MIN = 30.0  # seconds; a short TTL does not make work stop sooner
+
+
+class Retention:
+    """Only the engine's thread calls its methods."""
+
+    def __init__(self, lease: Lease, log: Callable[[list[Notice]], None]) -> None:
+        self._lease = lease
+        self._log = log
+        self._ttl = lease.ttl_ms / 1000
+
+    def expire(self, holds: list[Hold], time: float) -> list[Hold]:
+        """Notifies the holders of expired grants, and returns the grants to release now."""
+        # This comes first, because a hold can lower it again on another thread.
+        self._lease.next_expiry = inf
+        self._lease.next_max_hold_ms = inf
+        ended = []
+        notices: list[Notice] = []
+        for hold in holds:
+            if hold.remaining():
+                self._lease.track(hold)
+            elif not hold.released:  # otherwise its holder's release is on its way
+                hold.end(hold.error)
+                if not (hold.is_delivered and self._retains(hold, time, notices)):
+                    ended.append(hold)
+        if notices:
+            self._log(notices)
+        return ended
+
+    def _retains(self, hold: Hold, time: float, notices: list[Notice]) -> bool:
+        grace = max(_GRACE_TTLS * self._ttl, _GRACE_MIN)
+        # fault:python-release-under-work hold.seen_at + grace -> time
+        release_at = hold.seen_at + grace
+        # fault:python-job-has-grace-period hold.spec.job -> False
+        if hold.spec.job:  # R3: a release without the result would let the slot run again
+            release_at = inf
+        # fault:python-lost-grant-kept-forever release_at -> inf
+        if time >= release_at:
+            text = "released a lost lock whose work did not stop within the grace period"
+            notices.append(Notice(logging.ERROR, f"{text} of {grace:g} s: {hold.spec.name!r}"))
+            return False
+        if hold.warn_at is None:
+            hold.warn_at = time + self._ttl
+        elif time >= hold.warn_at:
+            hold.warn_at = inf
+            notices.append(_warning(hold))
+        due = min(release_at, hold.warn_at)
+        if due < self._lease.next_expiry:
+            self._lease.next_expiry = due
+        return True
+
+
+def _warning(hold: Hold) -> Notice:
+    reason = "the program has not released it"
+    if hold.runs_work():
+        reason = "its block or function has not returned"
+    text = f"still holding a lost lock, because {reason}: {hold.spec.name!r}"
+    return Notice(logging.WARNING, text)
