@@ -5,12 +5,14 @@ package system
 import (
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 	"github.com/lockd-io/lockd/test/kit/redistest"
@@ -23,9 +25,12 @@ const debianPython = "/usr/bin/python3 -B "
 // Every client library passes the conformance suite. It starts many processes, so they run one at a
 // time, and not next to the tests that need the CPU for elections.
 func TestLanguages(t *testing.T) {
-	const conformance = `"$JEPSEN" client `
+	const conformance = `"$JEPSEN" client --only "$CASES" `
 	const python = "'/usr/bin/python3 driver.py"
 	bytecode := t.TempDir() // or each of a hundred processes would compile the package
+	cases := slices.DeleteFunc(jepsen.Cases(nil), func(name string) bool {
+		return testing.Short() && strings.HasPrefix(name, "grace-") // they wait for 30 s
+	})
 	for _, run := range []struct{ name, dir, command string }{
 		{"Go conforms", "", conformance + `'exec "$GO_DRIVER"'`},
 		{"Python conforms", "python/tests", conformance + python + "'"},
@@ -43,7 +48,7 @@ func TestLanguages(t *testing.T) {
 			cmd := exec.Command("timeout", "--kill-after=30s", "10m", "sh", "-c", run.command)
 			cmd.Dir = "../../clients/" + run.dir
 			cmd.Env = append(os.Environ(), "JEPSEN="+servers.Jepsen(t), "PYTHONPYCACHEPREFIX="+bytecode,
-				"PYTHONDONTWRITEBYTECODE=", "GO_DRIVER="+servers.GoDriver(t))
+				"PYTHONDONTWRITEBYTECODE=", "GO_DRIVER="+servers.GoDriver(t), "CASES=^("+strings.Join(cases, "|")+")$")
 			out, err := cmd.CombinedOutput()
 			if err != nil {
 				t.Fatalf("%s: got %v\n%s\nwant no error", run.command, err, out)

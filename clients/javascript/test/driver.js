@@ -15,20 +15,25 @@ import {
   UnsupportedError,
 } from '../src/index.mjs';
 import { FakeCluster } from '../src/testing.mjs';
+import { perform } from './callers.js';
 
 const FEATURES = [
   'all',
   'background_release',
+  'block',
+  'callers',
   'cancel',
   'election',
   'hosts',
   'inspect',
+  'javascript',
   'job_arguments',
   'jobs',
   'lost',
   'max_hold',
   'min_hold',
   'note',
+  'passed',
   'permits',
   'shared',
   'values',
@@ -231,6 +236,10 @@ function cancel(controller) {
 const operations = {
   acquire(request, client) {
     return request.job ? tick(request, client) : acquire(request, client);
+  },
+
+  step({ step }, client) {
+    return perform(client, step);
   },
 
   hosts(request) {

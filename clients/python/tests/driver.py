@@ -6,7 +6,6 @@ without ever suspending it.
 
 import _socket
 import asyncio
-import inspect
 import json
 import os
 import queue
@@ -18,6 +17,8 @@ from contextvars import ContextVar
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "src"))
 
+from callers import Program, result
+
 import lockd
 import lockd.asyncio
 import lockd.testing
@@ -27,16 +28,22 @@ from lockd._protocol.requests import Acquire
 FEATURES = [
     "all",
     "background_release",
+    "block",
+    "callers",
     "election",
     "hosts",
     "inspect",
     "job_arguments",
     "jobs",
     "lost",
+    "manager",
+    "manager_handles",
     "max_hold",
     "min_hold",
     "note",
     "permits",
+    "python",
+    "reentrant",
     "shared",
     "values",
     "wanted",
@@ -63,10 +70,6 @@ def emit(**message):
     with output_mutex:  # not through sys.stdout, which a daemon thread must not hold at exit
         while data:
             data = data[os.write(1, data) :]
-
-
-async def result(value):
-    return await value if inspect.isawaitable(value) else value
 
 
 def seconds(milliseconds):
@@ -238,6 +241,7 @@ class Driver:
     def __init__(self, uses_asyncio):
         self.uses_asyncio = uses_asyncio
         self.clients = {}
+        self.programs = {}
         self.grants = {}
         self.tasks = {}
         self.work = {}
@@ -248,6 +252,9 @@ class Driver:
         request_id = request["id"]
         operation = getattr(self, "op_" + request["op"], None)
         try:
+            if "step" in request:  # its caller responds
+                self.programs[request["client"]].submit(request)
+                return
             if operation is None:
                 emit(id=request_id, error="unsupported")
                 return
@@ -336,6 +343,7 @@ class Driver:
             package = lockd.asyncio if self.uses_asyncio else lockd
             client = package.Client(request["endpoints"], **options)
         self.clients[request.get("client", 0)] = client
+        self.programs[request.get("client", 0)] = Program(client, emit)
         return {"ok": True, "features": [*FEATURES, "cancel"] if self.uses_asyncio else FEATURES}
 
     async def start_job(self, request):
@@ -484,7 +492,7 @@ def serve_with_threads():
 
     threading.stack_size(512 << 10)
     for request in map(json.loads, sys.stdin.buffer):
-        if request["op"] == "check":  # it never blocks
+        if request["op"] in ("check", "step"):  # they never block
             serve(request)
             continue
         if not idle.acquire(blocking=False):

@@ -21,7 +21,7 @@ func leaseCases() []testCase {
 		{name: "pause", run: pause, ttl: time.Second,
 			rule: lease + "every check reads the clock, because timers fire late after a pause"},
 		{name: "no-revival", run: noRevival, ttl: time.Second, ownNode: true,
-			rule: lease + "an expired grant never becomes valid again, and the client releases it in the end"},
+			rule: lease + "an expired grant never becomes valid again, but its release frees the lock"},
 		{name: "stale-grant", run: staleGrant, ttl: time.Second,
 			rule: lease + "only valid grants are delivered"},
 		{name: "max-hold", run: maxHoldEnds, ttl: time.Second, needs: maxHold, fake: true,
@@ -119,6 +119,7 @@ func noRevival(t *trial) {
 	c.acquire("b")
 	t.require(!c.valid(g), "grant %d became valid again when the cluster responded", g.ID)
 	c.awaitLoss(g)
+	c.releaseLost(g)
 	t.awaitLock("a", 0, 0)
 }
 

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -26,9 +27,20 @@ func workCases() []testCase {
 			rule: "Work: no term begins until the work of an expired one returns, not even the same candidate's"},
 		{name: "job-result-first", run: jobResultFirst, needs: []string{"jobs"}, ttl: ttl, ownNode: true,
 			rule: "Work: the release of an expired grant has the run's result, so the slot is never due in between"},
-		{name: "lost-grant", run: lostGrant, ttl: failoverTTL, ownNode: true,
-			rule: "Work: an expired grant without work is released by its program, or else one TTL after its loss"},
+		{name: "lost-grant", run: lostGrant, ttl: time.Second, ownNode: true,
+			rule: "Work: the client keeps the lock of an expired plain grant too, until its program releases it"},
 	}
+}
+
+// gracePeriod is how long a program has to stop once it has seen a loss, with a TTL of up to 10 s.
+const gracePeriod = 30 * time.Second
+
+// graceCases take the longest, so they start first.
+func graceCases() []testCase {
+	return append(contractCases("grace-"), testCase{
+		name: "grace-period", run: gracePeriodEnds, ttl: time.Second, ownNode: true,
+		rule: "Work: once the program has seen a loss, the client keeps the lock for the grace period, and no longer",
+	})
 }
 
 // beginWork sends an acquire whose function runs until the grant is released.
@@ -69,7 +81,7 @@ func workLease(t *trial) {
 	c.requireUnusable(g, "a")
 
 	t.setRate(1)
-	t.sleep(t.ttl * 3 / 2) // longer than the session lasts without renewals, or a grant without work
+	t.sleep(t.ttl * 3 / 2) // longer than the session lasts without renewals
 	t.expect(t.inspect("a").HolderCount == 1, "the client did not keep its lock for as long as its work ran")
 
 	c.beginOutage()
@@ -86,7 +98,7 @@ func (c *client) requireUnusable(g *clientdriver.Grant, name string) {
 		t.require(!c.stored(c.store(g, "late")), "the expired grant %d stored a value", g.ID)
 	}
 	if t.declares("within") {
-		_, code := c.result(c.begin(nested(g, name)), "deadlock")
+		_, code := c.result(c.begin(nested(g, name)), "lost")
 		t.require(code != "", "work that acquires its own lost lock got no error")
 	}
 }
@@ -170,21 +182,40 @@ func (c *client) requireResultFirst(j clientdriver.Job) {
 
 func lostGrant(t *trial) {
 	c := t.client()
-	released, forgotten := c.acquire("released"), c.acquire("forgotten")
-	c.expire(forgotten, "forgotten")
-	noticed := time.Now()
-	requireRetained := func(name string) {
-		if t.inspect(name).HolderCount == 0 {
-			t.assume(time.Since(noticed) < t.ttl*9/10, "the client was too slow to tell")
-			t.expect(false, "the client released %q before its program had had a TTL to stop", name)
-		}
+	g := c.acquire("a")
+	c.expire(g, "a")
+	c.endOutage()
+	t.sleep(t.ttl * 3 / 2)
+	t.expect(t.inspect("a").HolderCount == 1, "the client released its lock before its program did")
+	c.releaseLost(g)
+	t.awaitLock("a", 0, 0)
+}
+
+// gracePeriodEnds has a program that sees its losses, but never releases.
+func gracePeriodEnds(t *trial) {
+	c := t.client()
+	earliest := time.Now().Add(gracePeriod)
+	grants := map[string]*clientdriver.Grant{"plain": c.acquire("plain")}
+	if t.declares("work") {
+		grants["work"] = c.work("work")
+	}
+	for name, g := range grants {
+		c.expire(g, name)
 	}
 	c.endOutage()
-	requireRetained("released")
-	c.releaseLost(released)
-	t.awaitLock("released", 0, 0)
-	requireRetained("forgotten")
-	t.awaitLock("forgotten", 0, 0)
+	held := func() (n int) {
+		for name := range grants {
+			n += t.inspect(name).HolderCount
+		}
+		return n
+	}
+	latest := time.Now().Add(gracePeriod + cmp.Or(t.suite.patience, patience))
+	for n := len(grants); n > 0; {
+		t.require(time.Now().Before(latest), "STUCK: the client keeps a lost lock after the grace period")
+		t.sleep(overtakeTime)
+		n = held()
+		t.require(n == len(grants) || time.Now().After(earliest), "the client released a lock within the grace period")
+	}
 }
 
 func workClose(t *trial) {

@@ -95,6 +95,9 @@ type testCase struct {
 	fake  bool          // it applies to a fake too
 
 	ownNode bool // it runs against an ownNode instead of the cluster
+
+	contract *contract
+	topic    *topic // if set, the case runs these scenarios of the contract instead of run
 }
 
 // Cases returns the names of the cases that only selects, or all names if it is nil.
@@ -106,9 +109,9 @@ func Cases(only *regexp.Regexp) (names []string) {
 }
 
 func selectCases(only *regexp.Regexp) []testCase {
-	all := slices.Concat(outageCases(), dialCases(), workCases(), nodeCases(), nameCases(), leaseCases(),
-		clockCases(), reconnectCases(), identityCases(), holdCases(), jobCases(), messageCases(), lockCases(),
-		lifecycleCases(), backgroundCases(), loadCases())
+	all := slices.Concat(graceCases(), outageCases(), dialCases(), workCases(), nodeCases(), nameCases(), leaseCases(),
+		clockCases(), reconnectCases(), identityCases(), holdCases(), jobCases(), messageCases(),
+		contractCases("contract-"), lockCases(), lifecycleCases(), backgroundCases(), loadCases())
 	return slices.DeleteFunc(all, func(c testCase) bool { return only != nil && !only.MatchString(c.name) })
 }
 
@@ -129,7 +132,7 @@ func (s *Suite) Run(ctx context.Context) ([]Result, error) {
 			timed.Wait()
 		}
 		slots <- struct{}{}
-		sensitive := c.ttl != 0 && !c.heavy
+		sensitive := (c.ttl != 0 || c.topic != nil) && !c.heavy
 		if sensitive {
 			timed.Add(1)
 		}
@@ -185,6 +188,9 @@ func (s *Suite) runCase(ctx context.Context, c testCase, features []string) Resu
 			r.Outcome, r.Detail = Unsupported, fmt.Sprintf("needs the feature %q", feature)
 			return r
 		}
+	}
+	if c.topic != nil {
+		return s.runTopic(ctx, c, features)
 	}
 	began := time.Now()
 	for ttl := cmp.Or(c.ttl, longTTL); ctx.Err() == nil; ttl = min(2*ttl, longTTL) {

@@ -87,8 +87,11 @@ func describe(r Result) string {
 func TestCorrectClientPasses(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()
-	for _, r := range run(t, startNode(t), "none", "") {
-		if r.Outcome != Pass {
+	cases := selectCases(nil)
+	for i, r := range run(t, startNode(t), "none", "") {
+		if cases[i].topic != nil { // the subject has a protocol, but no API
+			assert.Equal(t, Unsupported, r.Outcome, r.Case)
+		} else if r.Outcome != Pass {
 			t.Errorf("got %v; want a pass", describe(r))
 		} else if r.Attempts > 1 {
 			t.Logf("%s needed %d attempts", r.Case, r.Attempts)
@@ -130,6 +133,7 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()
 	wantCaught(t, startNode(t), []plantedBug{
+		{"waits for every release", "^grace-period$", "STUCK"},
 		{"counts from the response", "^delayed-response$", "a full TTL after its last renewal"},
 		{"counts from the retry", "^delayed-response$", "a full TTL after its last renewal"},
 		{"never expires", "^(partition|pause)$", "TWO HOLDERS"},
@@ -176,10 +180,10 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"takes ended for a release", "^job-release-fails$", "instead of [ok]"},
 		{"takes ended for a release", "^forced-end$", "reports success"},
 		{"releases at a deadline", "^(work-lease|work-max-hold|work-election)$", "FREED UNDER WORK"},
-		{"releases at a deadline", "^lost-grant$", "a TTL to stop"},
+		{"releases at a deadline", "^lost-grant$", "before its program did"},
+		{"gives work one TTL", "^grace-period$", "within the grace period"},
 		{"gives work one TTL", "^work-lease$", "as long as its work ran"},
 		{"keeps lost grants", "^work-max-hold$", "0 holders"},
-		{"waits for every release", "^no-revival$", "0 holders"},
 		{"re-enters its last term", "^work-election$", "did not wait"},
 		{"releases before its result", "^job-result-first$", "RUNS TWICE"},
 		{"closes under work", "^work-close", "FREED UNDER WORK"},

@@ -48,6 +48,7 @@ type hold struct {
 	running   bool      // its work
 	stopped   bool      // its work was told to stop
 	retained  time.Time // when it expired, until it is released
+	seen      time.Time // when its program saw that
 	ended     bool
 	promised  time.Time // its deadline by earlier samples
 }
@@ -119,7 +120,7 @@ func (s *subject) execute(r clientdriver.Request) {
 		s.holds[r.ID] = &hold{Request: r, began: time.Now()}
 		s.acquire(s.holds[r.ID])
 	case "check":
-		answer(s.check(h))
+		answer(s.look(h))
 	case "release", "extend":
 		s.change(r, h, answer)
 	case "cancel":
@@ -250,7 +251,7 @@ func (s *subject) storeNext(name string) {
 	switch {
 	case r.Value == "" && s.bug == "deletes no value":
 		finish(line{Status: "ok"})
-	case s.check(h) || s.bug == "stores after a loss":
+	case s.look(h) || s.bug == "stores after a loss":
 		s.send(fields{"op": "store", "grant": h.result.Grant, "name": h.Locks[0].Name, "value": r.Value}, finish)
 	default:
 		finish(line{})
@@ -271,7 +272,7 @@ func (s *subject) change(r clientdriver.Request, h *hold, answer func(bool)) {
 		s.finishRun(h, r, answer)
 		return
 	}
-	valid := s.check(h)
+	valid := s.look(h)
 	if r.Op == "release" {
 		h.running = false
 		if s.bug != "keeps lost grants" {
@@ -306,6 +307,10 @@ func (s *subject) acquire(h *hold) {
 	}
 	var within []string
 	for _, id := range h.Within {
+		if outer := s.holds[id]; !outer.retained.IsZero() && !s.look(outer) {
+			s.fail(h, "lost")
+			return
+		}
 		within = append(within, s.holds[id].result.Grant)
 	}
 	if s.bug == "locks are shared" {

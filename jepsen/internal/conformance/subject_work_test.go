@@ -22,6 +22,15 @@ func (s *subject) isNested(h *hold) bool {
 	return slices.ContainsFunc(h.Within, func(id clientdriver.ID) bool { return s.holds[id].running })
 }
 
+// look is a check by the program, which starts the grace period if it reports a loss.
+func (s *subject) look(h *hold) bool {
+	valid := s.check(h)
+	if !valid && h.seen.IsZero() {
+		h.seen = time.Now()
+	}
+	return valid
+}
+
 // retains reports whether a grant has expired, but the service might still have it.
 func (s *subject) retains(h *hold) bool {
 	return !h.retained.IsZero() && h.secret == s.secret && !slices.Contains(s.revoked, h.result.Grant)
@@ -44,10 +53,13 @@ func (s *subject) releaseRetained(h *hold) {
 	h.retained = time.Time{}
 }
 
-// releaseIfDue releases an expired grant that its program seems to have forgotten.
+// releaseIfDue releases an expired grant whose grace period has ended.
 func (s *subject) releaseIfDue(h *hold) {
-	isPlain := !h.Work && h.Job == nil || s.bug == "gives work one TTL"
-	isDue := isPlain && time.Since(h.retained) > s.ttl && s.bug != "waits for every release"
+	grace := max(3*s.ttl, gracePeriod)
+	if s.bug == "gives work one TTL" {
+		grace = s.ttl
+	}
+	isDue := h.Job == nil && !h.seen.IsZero() && time.Since(h.seen) > grace && s.bug != "waits for every release"
 	if isDue || s.bug == "releases at a deadline" {
 		s.releaseRetained(h)
 	}

@@ -51,7 +51,24 @@ type Request struct {
 	BackgroundRelease bool `json:"background_release,omitempty"` // makes connect turn that option on
 
 	Fake   bool `json:"fake,omitempty"`   // makes connect create a client of the program's in-memory fake
-	Client int  `json:"client,omitempty"` // which client of the fake
+	Client int  `json:"client,omitempty"` // which client of the fake, or of the contract table
+
+	Step *Step `json:"step,omitempty"`
+}
+
+// A Step is what one caller does in a scenario of the contract table. A nil duration is not passed
+// to the library.
+type Step struct {
+	Caller        string `json:"caller"`
+	Verb          string `json:"verb"`
+	Form          string `json:"form,omitempty"`  // of an acquire
+	Hold          string `json:"hold,omitempty"`  // names an acquire's result, for later steps
+	Locks         []Lock `json:"locks,omitempty"` // with the table's modes
+	TimeoutMillis *int64 `json:"timeout_ms,omitempty"`
+	MaxHoldMillis *int64 `json:"max_hold_ms,omitempty"`
+	MinHoldMillis *int64 `json:"min_hold_ms,omitempty"`
+	Who           string `json:"who,omitempty"`
+	Uncanceled    bool   `json:"uncanceled,omitempty"` // ignore that the enclosing work is canceled
 }
 
 // A Lock is one of the locks of an acquire.

@@ -17,7 +17,8 @@ func (d *driver) acquire(r request) response {
 		ctx = d.hold(r.Within[len(r.Within)-1]).nest(ctx)
 	}
 	if r.Candidate != "" {
-		return h.start(r, func(f function) error { return d.lead(ctx, r, f) })
+		candidate := election.New(d.client, r.Locks[0].Name, r.Candidate)
+		return h.start(r, func(f function) error { return lead(ctx, candidate, f) })
 	}
 	var err error
 	h.grant, err = d.take(ctx, r)
@@ -46,9 +47,9 @@ func (d *driver) take(ctx context.Context, r request) (*lockapi.Grant, error) {
 			Schedule: j.Schedule, TZ: j.TZ, Window: millis(j.WindowMillis), Attempts: int(j.Attempts),
 			Days: map[string]job.Days{"either": job.EitherDay, "both": job.BothDays}[j.Days],
 		}
-		return d.client.Job(j.Name, spec).WithLocks(specsOf(r)...).Start(ctx, lockapi.StartOptions{Force: j.Force})
+		return d.client.Job(j.Name, spec).WithLocks(specsOf(r.Locks)...).Start(ctx, lockapi.StartOptions{Force: j.Force})
 	}
-	locks := d.client.All(specsOf(r)...).WithMaxHold(millis(r.MaxHoldMillis)).WithMinHold(millis(r.MinHoldMillis))
+	locks := d.client.All(specsOf(r.Locks)...).WithMaxHold(millis(r.MaxHoldMillis)).WithMinHold(millis(r.MinHoldMillis))
 	if r.Who != "" || r.Why != "" {
 		locks = locks.WithNote(r.Who, r.Why)
 	}
@@ -59,10 +60,9 @@ func (d *driver) take(ctx context.Context, r request) (*lockapi.Grant, error) {
 }
 
 // lead calls f for one term. After a loss, Run would campaign again.
-func (d *driver) lead(ctx context.Context, r request, f function) error {
+func lead(ctx context.Context, candidate *election.Election, f function) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	candidate := election.New(d.client, r.Locks[0].Name, r.Candidate)
 	err := candidate.Run(ctx, func(term context.Context, token lockapi.Token) error {
 		result := f(term, token)
 		if isLost(term) {
@@ -73,10 +73,10 @@ func (d *driver) lead(ctx context.Context, r request, f function) error {
 	return errors.Join(err, context.Cause(ctx))
 }
 
-func specsOf(r request) (specs []lockapi.LockSpec) {
-	for _, l := range r.Locks {
+func specsOf(locks []clientdriver.Lock) (specs []lockapi.LockSpec) {
+	for _, l := range locks {
 		switch l.Mode {
-		case "shared":
+		case "shared", "read":
 			specs = append(specs, lockapi.Shared(l.Name))
 		case "permits":
 			specs = append(specs, lockapi.Permits(l.Name, l.Permits, l.Limit))

@@ -13,8 +13,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
-	_ "github.com/lockd-io/lockd/lockapi/etcd"   // etcd://
-	_ "github.com/lockd-io/lockd/lockapi/local"  // local://
+	_ "github.com/lockd-io/lockd/lockapi/etcd"  // etcd://
+	_ "github.com/lockd-io/lockd/lockapi/local" // local://
+	"github.com/lockd-io/lockd/lockapi/manager"
 	_ "github.com/lockd-io/lockd/lockapi/redis"  // redis://
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
@@ -34,6 +35,8 @@ type driver struct {
 	client *lockapi.Client
 	names  nameServer
 
+	programs sync.Map // *program, by Request.Client
+
 	mu    sync.Mutex // guards holds
 	holds map[clientdriver.ID]*hold
 }
@@ -42,6 +45,9 @@ func (d *driver) serve(r request) response {
 	switch {
 	case r.Op == "connect":
 		return d.connect(r)
+	case r.Op == "step":
+		p, _ := d.programs.Load(r.Client)
+		return p.(*program).perform(*r.Step)
 	case d.client == nil:
 		return response{Error: "unsupported"}
 	case r.Grant != 0:
@@ -75,14 +81,20 @@ func (d *driver) connect(r request) response {
 	if !strings.Contains(url, "://") {
 		url = "lockd://" + url
 	}
+	options := lockapi.Options{TTL: millis(r.TTLMillis), BackgroundRelease: r.BackgroundRelease}
+	if r.Client != 0 {
+		client, err := lockapi.Open(context.Background(), url, options)
+		d.programs.Store(r.Client, &program{client: client, manager: manager.New()})
+		return respond(response{OK: true}, err)
+	}
 	err := d.names.install(r)
 	if err == nil {
-		options := lockapi.Options{TTL: millis(r.TTLMillis), BackgroundRelease: r.BackgroundRelease}
 		d.client, err = lockapi.Open(context.Background(), url, options)
 	}
 	return respond(response{OK: true, Features: []string{
 		"all", "background_release", "cancel", "election", "grpc", "hosts", "inspect", "jobs", "lost", "max_hold",
 		"min_hold", "note", "permits", "shared", "values", "wanted", "within", "work",
+		"callers", "go", "manager", "passed", "reentrant", "reentrant_sets",
 	}}, err)
 }
 
