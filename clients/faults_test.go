@@ -22,7 +22,8 @@ func TestPlantedPython(t *testing.T) {
 }
 
 func TestPlantedJavaScript(t *testing.T) {
-	checkFaults(t, "javascript/test", needNode(t), "--test", "holds.test.js", "protocol.test.js", "work.test.js")
+	checkFaults(t, "javascript/test", needNode(t), "--test",
+		"holds.test.js", "nesting.test.js", "protocol.test.js", "work.test.js")
 }
 
 // checkFaults runs a package's tests in a copy of their directory. They must pass without a fault,

@@ -4,6 +4,7 @@
 const { now } = require('./clock.js');
 const { InvalidError } = require('./errors.js');
 const { Grant } = require('./grant.js');
+const { Nesting, withEnclosing } = require('./nesting.js');
 const { LIMITS } = require('./protocol.js');
 const { RELEASED, errorOf, isRefusal, lost } = require('./results.js');
 const { messageOf, timers, warn } = require('./runtime.js');
@@ -22,8 +23,10 @@ const { validateDuration, validateOptions, validateSignal } = require('./validat
  * @property {number} [timeout] How long to wait for the lock, in milliseconds. 0 does not wait.
  * @property {AbortSignal} [signal] Makes the call reject with its reason, within about 50 ms.
  * @property {Grant | readonly Grant[]} [within] The grants that you keep until this acquire ends.
- *   With them, a deadlock rejects with DeadlockError instead of waiting forever. If one of them
- *   belongs to running work, the acquire also continues after `client.close()`.
+ *   Each brings its own `within`, at any depth. If one is lost, the acquire rejects with
+ *   LockLostError, and the work under its grant is told to stop. A deadlock through this client's
+ *   grants rejects with DeadlockError instead of waiting forever. If one of them belongs to running
+ *   work, the acquire also continues after `client.close()`.
  */
 
 /**
@@ -61,6 +64,10 @@ const ALREADY_LEADING = {
   error: 'this candidate already leads through this client',
 };
 
+const CHAIN_ADVICE =
+  'LOCKD_WITHIN nests this program in the locks of a `lockd run`: clear that variable if the ' +
+  'command does not wait for this program';
+
 /** One call of `acquire`, `tryAcquire` or `run`. It can take several requests and sessions. */
 class Acquisition {
   #core;
@@ -69,6 +76,8 @@ class Acquisition {
   #signal;
   /** @type {readonly Hold[]} */
   #within;
+  /** @type {Nesting | undefined} */
+  #nesting;
   /** @type {CallOptions} */
   #callOptions;
   #began = now();
@@ -86,11 +95,8 @@ class Acquisition {
     this.#target = target;
     this.#timeout = validateDuration('timeout', timeout, 0);
     this.#signal = validateSignal(signal);
-    const outer = within === undefined ? [] : [within].flat();
-    if (!outer.every(grant => grant instanceof Grant)) {
-      throw new InvalidError('within must be a grant or an array of grants');
-    }
-    this.#within = outer.map(grant => Grant.stateOf(grant).hold);
+    this.#within = within === undefined ? [] : withEnclosing([within].flat().map(holdOf));
+    this.#nesting = this.#within.length > 0 ? new Nesting(this.#within) : undefined;
     // A try has no deadline of its own: it waits for a response as long as any other call.
     const waits = this.#timeout > 0;
     this.#callOptions = {
@@ -100,6 +106,7 @@ class Acquisition {
       isTry: !waits,
       isTick: target.isTick,
       within: this.#within,
+      nesting: this.#nesting,
       onQueued: () => {
         this.#wasQueued = true;
       },
@@ -116,7 +123,7 @@ class Acquisition {
     let outcome = 'failed';
     this.#countAsEnclosed(1);
     try {
-      while (!this.#signal?.aborted) {
+      while (!this.#isCanceled()) {
         const session = this.#core.session(this.#within);
         const sent = now();
         const term = session.holds.retainedTerm(this.#target);
@@ -129,20 +136,33 @@ class Acquisition {
           return result;
         }
         const hasSessionExpired = result === session.ended && result?.status === 'lost';
-        if (!result || hasSessionExpired || isOutdatedTick(result, sent) || this.#signal?.aborted) {
+        if (!result || hasSessionExpired || isOutdatedTick(result, sent) || this.#isCanceled()) {
           continue;
         }
         if (!isRefusal(result)) {
-          throw errorOf(result);
+          throw errorOf(this.#withAdvice(result));
         }
         outcome = result.status === 'bad_tick' ? 'failed' : 'not_acquired';
         return result;
       }
-      throw this.#signal.reason;
+      const outerLoss = this.#nesting?.report();
+      throw outerLoss ? errorOf(outerLoss) : this.#signal?.reason;
     } finally {
+      this.#nesting?.end();
       this.#countAsEnclosed(-1);
       this.#report(outcome);
     }
+  }
+
+  #isCanceled() {
+    // fault:javascript-starts-inside-lost-lock this.#nesting?.check() -> false
+    return Boolean(this.#signal?.aborted || this.#nesting?.check());
+  }
+
+  /** @param {Result} failure */
+  #withAdvice(failure) {
+    const mightBeChain = failure.status === 'deadlock' && this.#core.chain.length > 0;
+    return mightBeChain ? { ...failure, error: `${failure.error}; ${CHAIN_ADVICE}` } : failure;
   }
 
   /** @param {number} change */
@@ -159,6 +179,7 @@ class Acquisition {
   #command(session) {
     const { locks, maxHold, minHold, who, why, candidate, job } = this.#target;
     const within = this.#within.filter(hold => session.holds.has(hold)).map(({ id }) => id);
+    within.unshift(...this.#core.chain);
     return {
       op: 'acquire',
       locks,
@@ -169,7 +190,7 @@ class Acquisition {
       candidate,
       who,
       why,
-      within: within.length > 0 ? within.slice(0, LIMITS.within) : undefined,
+      within: within.length > 0 ? within.slice(-LIMITS.within) : undefined,
       job: job?.(),
     };
   }
@@ -190,9 +211,7 @@ class Acquisition {
    * @returns {Promise<Result | undefined>} Undefined to check again.
    */
   async #pauseBehind(term) {
-    if (this.#within.includes(term)) {
-      return ALREADY_LEADING;
-    }
+    term.seeLoss(); // a candidate that campaigns knows that it does not lead
     if (now() - this.#began >= this.#timeout) {
       const status = this.#timeout === 0 ? 'busy' : 'timeout';
       return { status, error: "the candidate's lost term is not released yet" };
@@ -220,7 +239,7 @@ class Acquisition {
     while (!failure) {
       // The callers of other responses can block. None must come between this check and its caller.
       await this.#core.ownTurn();
-      failure = hold.ended ?? (this.#signal?.aborted ? RELEASED : undefined);
+      failure = hold.ended ?? (this.#isCanceled() ? RELEASED : undefined);
       failure ??= this.#core.closedFor(this.#within);
       if (!failure && session.holds.lease.covers(hold.until)) {
         return this.#deliver(session, hold, use);
@@ -239,8 +258,9 @@ class Acquisition {
   #deliver(session, hold, use) {
     const grant = new Grant(session, hold, this.#core.work);
     hold.isDelivered = true;
+    hold.within = this.#within;
     if (use === 'work') {
-      this.#core.work.begin(hold, session.holds); // a close can come before the caller resumes
+      this.#core.work.begin(hold); // a close can come before the caller resumes
     } else {
       session.holds.leaks.add(hold, grant);
     }
@@ -297,6 +317,14 @@ class Acquisition {
       }
     });
   }
+}
+
+/** @param {unknown} grant An item of `within`. */
+function holdOf(grant) {
+  if (!(grant instanceof Grant)) {
+    throw new InvalidError('within must be a grant or an array of grants');
+  }
+  return Grant.stateOf(grant).hold;
 }
 
 /**

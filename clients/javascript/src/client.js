@@ -9,9 +9,9 @@ const { SocketNetwork } = require('./network.js');
 const { LIMITS } = require('./protocol.js');
 const { settingsOf } = require('./settings.js');
 const {
+  validateCount,
   validateDuration,
   validateMaxHold,
-  validateNumber,
   validateOptions,
   validateText,
 } = require('./validate.js');
@@ -54,6 +54,8 @@ class Client {
    * Arguments override the `LOCKD_*` variables, which override the client configuration file.
    * It reads that file synchronously, like `require`, to report a mistake at the program's start.
    * No later call blocks the event loop.
+   *
+   * Under `lockd run`, all acquires are nested in the locks that `LOCKD_WITHIN` lists now.
    * @param {string | readonly string[]} [endpoints] The nodes, as HOST:PORT.
    * @param {ClientOptions} [options]
    * @throws {InvalidError} An argument or the configuration is wrong.
@@ -102,8 +104,8 @@ class Client {
     const spec = {
       name,
       mode: 'permits',
-      limit: validateNumber('limit', limit, 1, LIMITS.permits),
-      permits: validateNumber('permits', permits, 1, limit),
+      limit: validateCount('limit', limit, LIMITS.permits),
+      permits: validateCount('permits', permits, limit),
     };
     return new Lock(this.#core, this.#target(spec, options));
   }

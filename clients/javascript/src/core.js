@@ -3,6 +3,7 @@
 const { isAwaitedByWork } = require('./caller.js');
 const { Cluster } = require('./cluster.js');
 const { Declarations } = require('./declarations.js');
+const { inheritedChain } = require('./nesting.js');
 const { fakes } = require('./open-fakes.js');
 const { Reports } = require('./reports.js');
 const { errorOf } = require('./results.js');
@@ -24,6 +25,11 @@ const kNetwork = Symbol('network');
 class Core {
   /** @readonly */
   settings;
+  /**
+   * The grants of `lockd run` that enclose every acquire.
+   * @readonly
+   */
+  chain;
   /** @readonly */
   reports = new Reports(() => new Session(this.settings, this.#cluster));
   /** @readonly */
@@ -49,6 +55,7 @@ class Core {
    */
   constructor(settings, network) {
     this.settings = settings;
+    this.chain = network.isFake ? [] : inheritedChain();
     this.#cluster = new Cluster(network, settings.cluster);
   }
 

@@ -85,8 +85,25 @@ class InvalidError extends LockdError {
 }
 
 /**
+ * The name is in use as another kind of lock (`kind_conflict`), or the grant's mode does not allow
+ * the call (`mode_conflict`).
+ */
+class ConflictError extends InvalidError {
+  name = 'ConflictError';
+
+  /**
+   * @param {string} message
+   * @param {string} [code]
+   * @param {{ cause?: unknown }} [options]
+   */
+  constructor(message, code = 'kind_conflict', options) {
+    super(message, code, options);
+  }
+}
+
+/**
  * The lease or the max hold has expired, or an operator has released the lock. Recent work might
- * have overlapped with the next holder's.
+ * have overlapped with the next holder's. The lock can also be an enclosing one: see `within`.
  */
 class LockLostError extends LockdError {
   name = 'LockLostError';
@@ -180,6 +197,7 @@ class UnsupportedError extends LockdError {
 module.exports = {
   LockdError,
   ClosedError,
+  ConflictError,
   DeadlockError,
   ForbiddenError,
   InvalidError,

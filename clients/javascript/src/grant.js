@@ -1,5 +1,6 @@
 'use strict';
 
+const { now } = require('./clock.js');
 const { InvalidError } = require('./errors.js');
 const { RELEASED, errorOf, isFromNode, lost } = require('./results.js');
 const { warn } = require('./runtime.js');
@@ -16,6 +17,10 @@ const GONE = lost('the cluster no longer has the grant');
 /**
  * The result of one successful acquire. It ends when you release it, or it is lost. A grant that
  * has ended never becomes valid again.
+ *
+ * After an outage, the client keeps the lock of a lost grant until you release it. But once a call
+ * has reported the loss, it does so only for the grace period: three TTLs, and at least 30 s. A job
+ * has no such limit.
  */
 class Grant {
   /**
@@ -31,7 +36,11 @@ class Grant {
   #work;
   /** @type {StoreQueue | undefined} */
   #stores;
-  #isReleased = false;
+  /**
+   * How the cluster has failed the release, if it has.
+   * @type {Result | undefined}
+   */
+  #releaseFailure;
 
   /**
    * Not public: acquire a lock to get a grant.
@@ -68,12 +77,18 @@ class Grant {
   /**
    * Aborts when the grant ends, with the error that `check` then throws. Reading it consults the
    * clock, but a signal that you stored earlier cannot abort while the event loop is blocked.
-   * Under `run`, a job or `await using`, it also aborts when the client is closed, although the
-   * grant stays valid.
+   * Under `run`, a job or `await using`, it also aborts when the client is closed or an enclosing
+   * grant is lost, although its own lock stays held.
+   *
+   * If you have read it, a loss starts the grace period of an election or a plain acquire.
    * @returns {AbortSignal}
    */
   get signal() {
     const ended = this.#ended();
+    this.#hold.nesting?.check();
+    if (this.#hold.signalReadAt === Infinity) {
+      this.#hold.signalReadAt = now();
+    }
     const controller = (this.#hold.endController ??= new AbortController());
     if (ended && !controller.signal.aborted) {
       controller.abort(errorOf(ended));
@@ -103,13 +118,15 @@ class Grant {
    * Reads the clock, and throws unless the lock is certainly still held. It needs no network, so
    * call it before each step of your work.
    * @returns {void}
-   * @throws {LockLostError} Another client might hold the lock.
+   * @throws {LockLostError} Another client might hold the lock or, under `run` or `await using`,
+   *   an enclosing one.
    * @throws {NotHeldError | ClosedError} You have released the grant, or a close has.
    */
   check() {
-    const ended = this.#ended();
-    if (ended) {
-      throw errorOf(ended);
+    this.#throwIfEnded();
+    const outerLoss = this.#hold.nesting?.report();
+    if (outerLoss) {
+      throw errorOf(outerLoss);
     }
   }
 
@@ -123,14 +140,14 @@ class Grant {
    */
   async extend(maxHold) {
     const duration = validateMaxHold(maxHold);
-    this.check();
+    this.#throwIfEnded();
     const result = await this.#session.call({
       op: 'extend',
       grant: this.#hold.id,
       max_hold_ms: duration,
     });
     this.#throwIfFailed(result);
-    this.check();
+    this.#throwIfEnded();
     this.#hold.until = Math.max(this.#hold.until, result.until_ms ?? 0);
   }
 
@@ -144,8 +161,8 @@ class Grant {
    * @throws {LockLostError | NotHeldError | ClosedError} The grant has ended. If it ended during
    *   the call, the value might have been stored before that.
    * @throws {UnavailableError} The outcome is unknown. The client keeps trying in the background.
-   * @throws {LockdError} With the code `mode_conflict` or `kind_conflict` if the grant is not
-   *   exclusive, and `limit` if the cluster has no room for the value.
+   * @throws {ConflictError} The grant is not exclusive.
+   * @throws {LockdError} With the code `limit` if the cluster has no room for the value.
    */
   async store(value, name) {
     if (name === undefined && this.#hold.locks.length === 1) {
@@ -163,16 +180,16 @@ class Grant {
 
   /**
    * Ends the grant, and resolves once the cluster has confirmed it, or immediately with the option
-   * `backgroundRelease`. Whatever the outcome, the grant is no longer valid. A second call does
-   * nothing, and neither does one after `client.close()` has released the grant.
+   * `backgroundRelease`. Whatever the outcome, the grant is no longer valid. A second call only
+   * reports a loss again. One after `client.close()` has released the grant does nothing.
    *
-   * Release a lost grant too, or its lock can stay taken for another TTL. That does not wait.
+   * Release a lost grant too, or its lock can stay taken while the client lives. That does not wait.
    * @returns {Promise<void>}
    * @throws {LockLostError} The grant had been lost, so another holder might have run concurrently.
    * @throws {UnavailableError} The outcome is unknown. The client keeps trying in the background.
    */
   async release() {
-    const failure = await this.#release();
+    const failure = this.#hold.isReleased ? this.#loss() : await this.#release();
     if (failure) {
       throw errorOf(failure);
     }
@@ -185,9 +202,9 @@ class Grant {
    * @returns {() => Promise<void>}
    */
   get [Symbol.asyncDispose]() {
-    if (!this.#hold.hasWork && !this.#isReleased) {
+    if (!this.#hold.hasWork && !this.#hold.isReleased) {
       this.#hold.isInBlock = true;
-      this.#work.begin(this.#hold, this.#session.holds);
+      this.#work.begin(this.#hold);
     }
     return () => Grant.releaseAfterWork(this);
   }
@@ -208,7 +225,7 @@ class Grant {
    * @param {{ cause: unknown }} [errorOptions] Carries the work's exception, if any.
    */
   static async releaseAfterWork(grant, errorOptions) {
-    const ended = grant.#isReleased ? undefined : grant.#ended();
+    const ended = grant.#hold.isReleased ? undefined : grant.#ended();
     const failure = (await grant.#release()) ?? ended; // the exit ends the lock too
     if (failure && failure.status !== 'unavailable') {
       throw errorOf(failure, errorOptions);
@@ -235,6 +252,20 @@ class Grant {
     return this.#session.holds.check(this.#hold);
   }
 
+  #loss() {
+    return [this.#hold.ended, this.#releaseFailure].find(result => result?.status === 'lost');
+  }
+
+  /** Only for the program's own calls, because it starts the grace period. */
+  #throwIfEnded() {
+    const ended = this.#ended();
+    if (ended) {
+      this.#hold.seeLoss();
+      this.#hold.nesting?.report();
+      throw errorOf(ended);
+    }
+  }
+
   /** @param {Result} result Of a command that needs the grant. */
   #throwIfFailed(result) {
     if (result.status === 'ok') {
@@ -243,15 +274,16 @@ class Grant {
     if (result.status === 'not_held') {
       this.#session.holds.end(this.#hold, GONE);
     }
-    throw errorOf(this.#ended() ?? result);
+    this.#throwIfEnded();
+    throw errorOf(result);
   }
 
   /** @returns {Promise<Result | undefined> | undefined} Why the release has failed, if it has. */
   #release() {
-    if (this.#isReleased) {
+    if (this.#hold.isReleased) {
       return undefined;
     }
-    this.#isReleased = true;
+    this.#hold.markReleased();
     const release = this.#sendRelease();
     return this.#hold.isInBlock ? this.#work.finish(this.#hold, release) : release;
   }
@@ -273,7 +305,8 @@ class Grant {
     }
     const result = await this.#session.call(hold.releaseCommand());
     hold.isReported = hasResult && result.status === 'ok';
-    return ended ?? this.#failureOf(result);
+    this.#releaseFailure = ended ?? this.#failureOf(result);
+    return this.#releaseFailure;
   }
 
   /** @param {Result} result Of a valid grant's release. */

@@ -1,9 +1,18 @@
 'use strict';
 
+const { now } = require('./clock.js');
+
+/** @import { Holds } from './holds.js' */
+/** @import { Nesting } from './nesting.js' */
 /** @import { AcquireCommand, Command, Granted, Result, RunEnd } from './protocol.js' */
 
 /** The state behind a Grant. It exists from the node's response on, before the Grant does. */
 class Hold {
+  /**
+   * Its session's holds.
+   * @readonly
+   */
+  holds;
   /** @readonly */
   id;
   /** @readonly */
@@ -22,8 +31,31 @@ class Hold {
   isInBlock = false;
   /** The local time at which the client noticed that the hold has expired. */
   expiredAt = Infinity;
-  /** How many unfinished acquires have the grant in `within`. */
+  /** The local time at which a call first reported the loss to the program. */
+  lossSeenAt = Infinity;
+  /** The local time at which the program first read `grant.signal`. */
+  signalReadAt = Infinity;
+  /** Whether the client has warned that it retains the hold. */
+  hasWarned = false;
+  /** Whether the program has released the grant, even after a loss. */
+  isReleased = false;
+  /** How many unfinished acquires the grant encloses. */
   enclosed = 0;
+  /**
+   * The holds that enclosed its acquire, outermost first.
+   * @type {readonly Hold[]}
+   */
+  within = [];
+  /**
+   * Watches those for the hold's work. A plain grant has none, because it can outlive them.
+   * @type {Nesting | undefined}
+   */
+  nesting;
+  /**
+   * The acquires and the work that must learn of its loss.
+   * @type {Set<Nesting> | undefined}
+   */
+  nested;
   /**
    * Whether the same owner already held the lock.
    * @readonly
@@ -43,7 +75,7 @@ class Hold {
    * @type {RunEnd | undefined}
    */
   runEnd;
-  /** Whether closing the client has asked the work to stop. */
+  /** Whether a close or an enclosing grant's loss has asked the work to stop. */
   isStopped = false;
   /** Whether the release has delivered `runEnd`. */
   isReported = false;
@@ -69,10 +101,12 @@ class Hold {
   wantedController;
 
   /**
+   * @param {Holds} holds
    * @param {AcquireCommand} command
    * @param {Granted} granted
    */
-  constructor(command, granted) {
+  constructor(holds, command, granted) {
+    this.holds = holds;
     this.id = granted.grant;
     this.tokens = granted.tokens;
     this.locks = command.locks;
@@ -87,6 +121,24 @@ class Hold {
   /** Whether the release must cancel a min hold or a run, because no work has begun. */
   get isVoid() {
     return this.leavesTrace && !this.isDelivered;
+  }
+
+  /** Records that the program sees the loss, if there is one: see retention.js. */
+  seeLoss() {
+    if (this.ended?.status === 'lost') {
+      this.lossSeenAt = Math.min(this.lossSeenAt, now());
+    }
+  }
+
+  /** Records the program's release. */
+  markReleased() {
+    this.isReleased = true;
+    if (this.within.length > 0) {
+      this.nesting?.end();
+      this.nesting = undefined;
+      // Hand-over-hand locking would otherwise keep every earlier hold in memory.
+      this.within = this.within.filter(hold => !hold.isReleased);
+    }
   }
 
   /** @returns {Command} */

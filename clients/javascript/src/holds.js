@@ -6,6 +6,7 @@ const { Hold, candidacyOf } = require('./hold.js');
 const { LeakWatch } = require('./leaks.js');
 const { Lease } = require('./lease.js');
 const { RELEASED, errorOf, lost } = require('./results.js');
+const { reviewRetention } = require('./retention.js');
 
 /** @import { AcquireCommand, Granted, Result } from './protocol.js' */
 
@@ -59,7 +60,7 @@ class Holds {
    * @param {Granted} granted
    */
   add(command, granted) {
-    const hold = new Hold(command, granted);
+    const hold = new Hold(this, command, granted);
     hold.ended = this.#earlyLosses.get(hold.id)?.reason;
     if (!hold.ended) {
       this.#active.set(hold.id, hold);
@@ -106,13 +107,12 @@ class Holds {
   }
 
   /**
-   * Releases the retained holds without work after a TTL, because a program might never do it (R2).
+   * Releases the retained holds whose grace period has ended (R2).
    * @param {number} time The local time.
    */
   releaseOverdue(time) {
     for (const hold of this.#retained.values()) {
-      // fault:javascript-lost-grant-kept-forever this.#ttl -> Infinity
-      if (!hold.hasWork && time >= hold.expiredAt + this.#ttl) {
+      if (!reviewRetention(hold, time, this.#ttl)) {
         this.drop(hold, RELEASED);
       }
     }
@@ -194,6 +194,7 @@ class Holds {
     hold.ended = reason;
     this.#active.delete(hold.id);
     this.leaks.forget(hold);
+    hold.nested?.forEach(nesting => nesting.notice(hold));
     hold.endController?.abort(errorOf(reason));
   }
 

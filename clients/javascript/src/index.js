@@ -9,6 +9,7 @@
 //   core, running, exit            close the session, once no work runs under its locks
 //   session, calls                 send requests until they have a result, or time out
 //   holds, lease, clock            decide locally whether a grant is still valid
+//   nesting, retention             stop what a lost grant encloses, and keep its lock meanwhile
 //   requests                       numbers requests, so that a retry executes only once
 //   link, cluster                  notice an overdue connection, and stay with one cluster
 //   search, dial, attempts         find a better node, with at most one dial per address
@@ -24,6 +25,7 @@ const { Client } = require('./client.js');
 const {
   LockdError,
   ClosedError,
+  ConflictError,
   DeadlockError,
   ForbiddenError,
   InvalidError,
@@ -67,6 +69,7 @@ module.exports = {
   Client,
   LockdError,
   ClosedError,
+  ConflictError,
   DeadlockError,
   ForbiddenError,
   InvalidError,

@@ -13,8 +13,8 @@ const { errorOf } = require('./results.js');
 const { Run, describe } = require('./run.js');
 const { os, warn } = require('./runtime.js');
 const {
+  validateCount,
   validateDuration,
-  validateNumber,
   validateOptions,
   validateSignal,
   validateText,
@@ -291,7 +291,7 @@ function scheduleOf(options) {
     days,
     window_ms: optionalInterval('window', window),
     attempts:
-      attempts === undefined ? undefined : validateNumber('attempts', attempts, 1, LIMITS.attempts),
+      attempts === undefined ? undefined : validateCount('attempts', attempts, LIMITS.attempts),
   };
 }
 

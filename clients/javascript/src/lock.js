@@ -59,7 +59,8 @@ class Lock {
    * @throws {NotAcquiredError} Another holder has the lock, and the timeout has passed.
    * @throws {UnavailableError} No node responded in time, so the lock might be free.
    * @throws {DeadlockError} The wait would never end: see the option `within`.
-   * @throws {LockLostError} The grant ended before it could be used.
+   * @throws {LockLostError} The grant ended before it could be used, or an enclosing one is lost.
+   * @throws {ConflictError} The name is in use as another kind of lock.
    */
   acquire(options) {
     return this.#acquire('plain', options);
@@ -99,7 +100,7 @@ class Lock {
    * errors of `acquire`. If no node confirms the release in time, that continues in the background.
    *
    * A loss or `client.close()` aborts `grant.signal`, but the client releases the lock only when
-   * `work` has returned.
+   * `work` has returned, or has outlasted its grace period: see Grant.
    * @template Value
    * @param {(grant: Grant) => Value} work
    * @param {AcquireOptions} [options]
@@ -131,9 +132,10 @@ class Lock {
    */
   async isLocked() {
     const views = await this.#inspect();
-    return views.some(({ blocker, holders, limit }) => {
+    return views.some(({ blocker, holders, limit }, i) => {
+      const capacity = this.#target.locks[i].mode === 'permits' && limit ? limit : 1;
       const used = holders.reduce((sum, { permits }) => sum + (permits || 1), 0);
-      return Boolean(blocker) || used >= (limit || 1);
+      return Boolean(blocker) || used >= capacity;
     });
   }
 

@@ -2,17 +2,17 @@
 // block. It can rely on any lock of its client, so a close releases none while it runs (R4).
 'use strict';
 
+const { Nesting } = require('./nesting.js');
 const { namesOf } = require('./results.js');
 const { TIMER_MAX, timers, warn } = require('./runtime.js');
 
 /** @import { Hold } from './hold.js' */
-/** @import { Holds } from './holds.js' */
 /** @import { Result } from './protocol.js' */
 
 /** A client's work, which can outlive its grant and its session. */
 class RunningWork {
-  /** @type {Map<Hold, Holds>} */
-  #running = new Map();
+  /** @type {Set<Hold>} */
+  #running = new Set();
   /** Also counts the work that has returned, until it has released and reported. */
   #unfinished = 0;
   /** The part of `#unfinished` that is not an `await using` block. */
@@ -43,15 +43,19 @@ class RunningWork {
   /**
    * Records that work starts under a hold. `finish` must follow, once.
    * @param {Hold} hold
-   * @param {Holds} holds Its session's.
    */
-  begin(hold, holds) {
+  begin(hold) {
     hold.hasWork = true;
-    this.#running.set(hold, holds);
+    this.#running.add(hold);
     this.#unfinished++;
     this.#functions += hold.isInBlock ? 0 : 1;
+    // fault:javascript-inner-work-not-told hold.within.length > 0 -> false
+    if (hold.within.length > 0) {
+      hold.nesting = new Nesting(hold.within, loss => hold.holds.stop(hold, loss));
+      hold.nesting.check();
+    }
     if (this.#stop) {
-      holds.stop(hold, this.#stop.reason);
+      hold.holds.stop(hold, this.#stop.reason);
     }
   }
 
@@ -72,6 +76,7 @@ class RunningWork {
       if (this.#stop && this.#functions === 0) {
         this.#waiters.splice(0).forEach(wake => wake());
       }
+      // fault:javascript-close-ignores-blocks this.isIdle -> this.#functions === 0
       if (this.#stop && this.isIdle) {
         await this.#stop.onIdle();
       }
@@ -94,7 +99,7 @@ class RunningWork {
         return close().then(resolve);
       };
       this.#stop = { reason, onIdle };
-      this.#running.forEach((holds, hold) => holds.stop(hold, reason));
+      this.#running.forEach(hold => hold.holds.stop(hold, reason));
     });
   }
 
@@ -115,7 +120,7 @@ class RunningWork {
 
   /** @param {number} timeout */
   #warn(timeout) {
-    const [hold] = this.#running.keys();
+    const [hold] = this.#running;
     if (hold) {
       warn(
         `the work under ${namesOf(hold.locks)} still runs ${timeout} ms after the ` +

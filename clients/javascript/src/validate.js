@@ -10,17 +10,16 @@ const LONE_SURROGATE = /\p{Surrogate}/u;
 const GENERATOR = /^\[object (Async)?Generator\]$/;
 
 /**
- * Returns the number, rounded up.
+ * Rejects a fraction, because a limit that is rounded up would admit a holder too many.
  * @param {string} what
  * @param {unknown} value
- * @param {number} min
- * @param {number} [max]
+ * @param {number} max
  */
-function validateNumber(what, value, min, max = Infinity) {
-  if (typeof value !== 'number' || !(value >= min && value <= max)) {
-    throw new InvalidError(`${what} must be a number from ${min} to ${max}`);
+function validateCount(what, value, max) {
+  if (typeof value !== 'number' || !Number.isInteger(value) || value < 1 || value > max) {
+    throw new InvalidError(`${what} must be a whole number from 1 to ${max}`);
   }
-  return Math.ceil(value);
+  return value;
 }
 
 /**
@@ -30,8 +29,11 @@ function validateNumber(what, value, min, max = Infinity) {
  * @param {number} min
  * @param {number} [max]
  */
-function validateDuration(what, value, min, max) {
-  return validateNumber(`${what}, in milliseconds,`, value, min, max);
+function validateDuration(what, value, min, max = Infinity) {
+  if (typeof value !== 'number' || !(value >= min && value <= max)) {
+    throw new InvalidError(`${what}, in milliseconds, must be a number from ${min} to ${max}`);
+  }
+  return Math.ceil(value);
 }
 
 /**
@@ -47,13 +49,14 @@ function validateText(what, value, sizeMax) {
 }
 
 /**
- * Rejects unknown options, because a misspelled one would silently have no effect.
+ * Rejects unknown options, because a misspelled one would silently have no effect. So would an
+ * AbortSignal, a Map or a promise in their place, which has no keys.
  * @template {object} Options
  * @param {Options} options
  * @param {readonly string[]} known
  */
 function validateOptions(options, known) {
-  const isObject = typeof options === 'object' && options !== null;
+  const isObject = Object.prototype.toString.call(options) === '[object Object]';
   if (!isObject || !Object.keys(options).every(key => known.includes(key))) {
     throw new InvalidError(`the options are { ${known.join(', ')} }`);
   }
@@ -115,9 +118,9 @@ function isUnicode(value) {
 }
 
 module.exports = {
+  validateCount,
   validateDuration,
   validateMaxHold,
-  validateNumber,
   validateOptions,
   validateSignal,
   validateText,

@@ -1,7 +1,7 @@
 // What must be the same with a real cluster and with the fake.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { DeadlockError, InvalidError, LockLostError, NotHeldError } from '../src/index.mjs';
+import { ConflictError, DeadlockError, InvalidError, NotHeldError } from '../src/index.mjs';
 import test from './timed.js';
 import { clientFor, fakeFor, freeAddress, post, show, startNodes, until } from './world.js';
 
@@ -56,7 +56,13 @@ both('a new reader queues behind a waiting writer', async cluster => {
 both('a name has one kind at a time, and the lowest limit of its holders', async cluster => {
   const client = cluster.client();
   await client.semaphore('kind', 2).acquire();
-  await assert.rejects(client.lock('kind').tryAcquire(), { code: 'kind_conflict' });
+  await assert.rejects(client.lock('kind').tryAcquire(), error => {
+    return (
+      error instanceof ConflictError &&
+      error instanceof InvalidError &&
+      error.code === 'kind_conflict'
+    );
+  });
   assert.ok(await client.semaphore('kind', 3).tryAcquire());
   assert.equal(await client.semaphore('kind', 3).tryAcquire(), null);
 });
@@ -86,6 +92,22 @@ both('a nested acquire is a deadlock only if no other holder can free the lock',
   await assert.rejects(pool.acquire({ within: second }), DeadlockError);
   await second.release();
   await waiting;
+});
+
+both('a nested wait for one lock passes a set that waits for its outer lock', async cluster => {
+  const client = cluster.client();
+  const [a, b] = [client.lock('pass/a'), client.lock('pass/b')];
+  const [within, blocker] = [await a.acquire(), await b.acquire()];
+  const together = client.all([a, b]).acquire();
+  await untilWaiters(cluster, 'pass/b', 1);
+  await assert.rejects(a.tryAcquire({ within }), DeadlockError);
+  await assert.rejects(a.acquire({ within }), DeadlockError);
+  await Promise.all([b.run(() => {}, { within }), blocker.release()]);
+  assert.equal(await b.tryAcquire({ within }), null);
+  await assert.rejects(client.all([b, 'pass/c']).acquire({ within }), DeadlockError);
+  await b.run(() => {}, { within });
+  await within.release();
+  await together;
 });
 
 both('a min hold outlasts the release and the client, but not an operator', async cluster => {

@@ -268,8 +268,8 @@ both('after close, only acquires within a run continue', ['ok'], async (cluster,
     const outside = assert.rejects(busy.acquire(), ClosedError);
     closing = client.close();
     await Promise.all([waiting, outside, blocker.release()]);
-    await assert.rejects(free.acquire({ within: await waiting }), ClosedError);
-    await free.acquire({ within: grant });
+    await assert.rejects(free.acquire(), ClosedError);
+    await free.acquire({ within: await waiting });
   })();
   await closing;
 });

@@ -1,25 +1,8 @@
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
-import {
-  ClosedError,
-  DeadlockError,
-  InvalidError,
-  LockLostError,
-  NotAcquiredError,
-  NotHeldError,
-  UnavailableError,
-} from '../src/index.mjs';
+import { InvalidError, NotAcquiredError, NotHeldError, UnavailableError } from '../src/index.mjs';
 import test from './timed.js';
-import {
-  clientFor,
-  freeAddress,
-  large,
-  post,
-  show,
-  startNodes,
-  until,
-  untilWaiters,
-} from './world.js';
+import { clientFor, freeAddress, large, show, startNodes, until, untilWaiters } from './world.js';
 
 const [{ address }] = await startNodes([freeAddress()]);
 
@@ -40,30 +23,6 @@ test('a lock excludes other tasks and clients, and tokens increase', async t => 
   assert.ok(second.token > first.token && typeof second.token === 'bigint');
   await second[Symbol.asyncDispose]();
   assert.equal(await lock.isLocked(), false);
-});
-
-test('run releases the lock, even if the work fails', async t => {
-  const lock = clientFor(t, address).lock('run');
-  assert.equal(await lock.run(async () => 7), 7);
-  await assert.rejects(
-    lock.run(() => {
-      throw new RangeError();
-    }),
-    RangeError,
-  );
-  assert.equal(await lock.isLocked(), false);
-});
-
-test('readers share, and a semaphore counts permits', async t => {
-  const client = clientFor(t, address);
-  const { read, write } = client.rwlock('rw');
-  await Promise.all([read.acquire(), read.acquire()]);
-  assert.equal(await write.tryAcquire(), null);
-  await client.semaphore('pool', 3, { permits: 2 }).acquire();
-  assert.equal(await client.semaphore('pool', 3, { permits: 2 }).tryAcquire(), null);
-  assert.equal(await client.semaphore('pool', 3).isLocked(), false);
-  assert.ok(await client.semaphore('pool', 3).tryAcquire());
-  assert.equal(await client.semaphore('pool', 3).isLocked(), true);
 });
 
 test('a timeout or an abort leaves the queue', async t => {
@@ -117,15 +76,17 @@ test('names are sent unchanged, and invalid arguments are rejected', async t => 
   for (const name of ['', 'a\0', 'a\ud800', 'ü'.repeat(257), 7, undefined]) {
     assert.throws(() => client.lock(name), InvalidError);
   }
-  assert.throws(() => client.semaphore('s', 2, { permits: 3 }), InvalidError);
-  assert.throws(() => client.lock('s', { maxHold: 100 }), InvalidError);
-  assert.throws(() => client.lock('s', { maxHold: 60_000, minHold: 60_001 }), InvalidError);
+  assert.throws(() => client.semaphore('s', 2.5), /limit must be a whole number/);
+  assert.throws(() => client.semaphore('s', 2, { permits: 0.5 }), /permits must be a whole number/);
+  assert.throws(() => client.semaphore('s', 2 ** 35), /4294967295/);
+  assert.throws(() => client.lock('s', { maxHold: 2 ** 64 }), /31536000000/);
   assert.throws(() => client.election('s', 'ann', { why: 'x' }), InvalidError);
   assert.throws(() => client.lock('s', { ttl: 5 }), /maxHold/);
   for (const options of [
     { timeout: NaN },
     500,
     null,
+    AbortSignal.abort(),
     { wait: 500 },
     { within: 'a' },
     { signal: 1 },
@@ -134,18 +95,6 @@ test('names are sent unchanged, and invalid arguments are rejected', async t => 
     await assert.rejects(client.lock('s').tryAcquire(options), InvalidError);
   }
   await assert.rejects(client.election('s', '~reserved').acquire(), InvalidError);
-});
-
-test('within reveals a deadlock', async t => {
-  const one = clientFor(t, address);
-  const two = clientFor(t, address);
-  const a = await one.lock('cycle/a').acquire();
-  const b = await two.lock('cycle/b').acquire();
-  const waiting = one.lock('cycle/b').acquire({ within: a });
-  await untilWaiters(address, 'cycle/b', 1);
-  await assert.rejects(two.lock('cycle/a').acquire({ within: [b] }), DeadlockError);
-  await b.release();
-  await waiting;
 });
 
 test('an election has one leader, which cannot campaign again', async t => {
@@ -178,30 +127,6 @@ test('listings show a note, and equal notes do not re-enter the lock', async t =
   assert.equal(await lock.tryAcquire(), null);
   const [{ who, why }] = (await show(address, 'note')).holders;
   assert.deepEqual({ who, why }, { who: 'anna', why: 'release 4.2' });
-});
-
-test('a forced release is a loss', async t => {
-  const grant = await clientFor(t, address).lock('forced').acquire();
-  const { signal } = grant;
-  await post(address, 'locks/forced/revoke');
-  await until(() => signal.aborted);
-  assert.ok(signal.reason instanceof LockLostError);
-  await assert.rejects(grant.extend(60_000), LockLostError);
-  await assert.rejects(grant.release(), LockLostError);
-  await grant.release();
-});
-
-test('close ends grants and waits', async t => {
-  const client = clientFor(t, address);
-  const lock = client.lock('closed');
-  const grant = await lock.acquire();
-  const waiting = assert.rejects(lock.acquire(), ClosedError);
-  await client.close();
-  await waiting;
-  assert.throws(() => grant.check(), ClosedError);
-  await grant.release();
-  await assert.rejects(lock.acquire(), ClosedError);
-  assert.equal(await clientFor(t, address).lock('closed').isLocked(), false);
 });
 
 test('one client holds 10,000 locks', large, async t => {

@@ -213,7 +213,7 @@ for (const end of [{ event: 'ended', error: 'expired' }, { status: 'old_seq' }])
     async node => {
       const grant = await node.hold();
       const { signal } = grant;
-      const [line] = await node.acquire({ within: grant, timeout: 5000 });
+      const [line] = await node.acquire({ timeout: 5000 });
       await node.pass(1000);
       await node.send({ id: line.id, ...end });
       assert.ok(signal.reason instanceof LockLostError);
@@ -221,7 +221,7 @@ for (const end of [{ event: 'ended', error: 'expired' }, { status: 'old_seq' }])
       assert.deepEqual([hello.session, hello.cluster], [undefined, 'c1']);
       assert.notEqual(hello.secret, node.hello.secret);
       const again = await node.next('acquire');
-      assert.deepEqual([again.within, again.wait_ms], [undefined, 4000]);
+      assert.equal(again.wait_ms, 4000);
     },
   );
 }

@@ -117,7 +117,7 @@ export class VirtualTime {
 }
 
 /** The client's TTL is 10 s, so its safety margin is 1 s. Machine time equals the local time. */
-class Script extends VirtualTime {
+export class Script extends VirtualTime {
   client;
   connections = 0;
   /** The client's first `open`. */

@@ -39,6 +39,7 @@ async function expire(node) {
 
 for (const [name, form] of Object.entries(FORMS)) {
   scripted(`${name}: an expired grant is released only when its work returns`, async node => {
+    node.warnings();
     const work = await start(node, form);
     await expire(node);
     assert.ok(work.signal.reason instanceof LockLostError);
@@ -97,18 +98,82 @@ scripted(
   },
 );
 
-scripted('a lost plain grant is released after a TTL, once, even during other work', async node => {
-  const grant = await node.hold({ grant: 'plain' });
-  await start(node, FORMS.run);
+/** What a program can do with a lost grant. */
+const LOOKS = {
+  nothing: () => {},
+  signal: grant => grant.signal,
+  check: grant => assert.throws(() => grant.check(), LockLostError),
+  extend: grant => track(grant.extend(5000)),
+  store: grant => track(grant.store('late')),
+  nested: (grant, client) => track(client.lock('b').acquire({ within: grant })),
+};
+
+const plainForm = (client, work) => client.lock('a').acquire().then(work);
+
+for (const [name, form] of Object.entries({ ...FORMS, plain: plainForm })) {
+  for (const [how, look] of Object.entries(LOOKS)) {
+    const counts = how === 'signal' ? ['plain', 'election'].includes(name) : how !== 'nothing';
+    const ends = counts && name !== 'job';
+    scripted(
+      `${name}, ${how}: the grace period ${ends ? 'starts' : 'does not start'}`,
+      async node => {
+        const warnings = node.warnings();
+        const held = new Promise(resolve => form(node.client, g => new Promise(() => resolve(g))));
+        await node.grant(await node.next('acquire'));
+        const grant = await held;
+        grant.check();
+        await expire(node);
+        assert.deepEqual([await node.serve(5000), warnings], [[], []]);
+        for (const ms of [20_000, 9500]) {
+          look(grant, node.client); // only the first counts
+          assert.deepEqual(await node.serve(ms), []);
+        }
+        assert.match(String(warnings.shift()), /^still holding a lost lock, because .*: "a"$/);
+        const ops = (await node.serve(1000)).map(line => line.op);
+        assert.deepEqual(ops, ends ? ['release'] : []);
+        assert.match(warnings.join(), ends ? /^released a lost lock .* 30000 ms: "a"$/ : /^$/);
+      },
+    );
+  }
+}
+
+for (const [ttl, grace] of [
+  [5000, 30_000],
+  [20_000, 60_000],
+]) {
+  const run = async node => {
+    node.warnings();
+    for (let outage = 0; outage < 2; outage++) {
+      const work = await start(node, FORMS.election);
+      node.time += 0.95 * ttl;
+      assert.deepEqual(await node.serve(grace - 500), []);
+      const [release] = await node.serve(1000);
+      assert.equal(release?.grant, work.id);
+      await node.respond(release);
+      work.finish();
+      assert.deepEqual([await node.sent(), work.outcome.error?.code], [[], 'lost']);
+    }
+  };
+  scripted(`with a TTL of ${ttl} ms, a leader makes way ${grace} ms after its loss`, run, { ttl });
+}
+
+scripted('a new campaign starts the grace period of a forgotten term', async node => {
+  node.warnings();
+  const election = node.client.election('a', 'ann');
+  track(election.acquire());
+  await node.grant(await node.next('acquire'));
   await expire(node);
-  assert.deepEqual(await node.serve(9500), []);
-  const lines = await node.serve(1000);
-  assert.deepEqual(
-    lines.map(line => [line.op, line.grant]),
-    [['release', 'plain']],
-  );
+  track(election.acquire());
+  assert.deepEqual(await node.serve(29_500), []);
+  assert.equal((await node.serve(1000))[0]?.op, 'release');
+});
+
+scripted('a second release repeats a loss that only the first has revealed', async node => {
+  const grant = await node.hold();
+  track(grant.release());
+  await node.respond(await node.next('release'), { status: 'not_held' });
   await assert.rejects(grant.release(), LockLostError);
-  assert.deepEqual(await node.sent(), []);
+  await grant[Symbol.asyncDispose]();
 });
 
 scripted('an abort listener can release a lost grant, and a try follows that', async node => {
@@ -122,13 +187,6 @@ scripted('an abort listener can release a lost grant, and a try follows that', a
   assert.deepEqual(warnings, []);
 });
 
-scripted('a retained grant still encloses an acquire', async node => {
-  const work = await start(node, FORMS.run);
-  await expire(node);
-  const [line] = await node.acquire({ within: work.grant });
-  assert.deepEqual(line.within, [work.id]);
-});
-
 scripted('a campaign waits for the release of its lost term', async node => {
   const work = await start(node, FORMS.election);
   await expire(node);
@@ -139,7 +197,7 @@ scripted('a campaign waits for the release of its lost term', async node => {
   assert.deepEqual(await node.serve(500), []);
   assert.deepEqual(
     failing.map(({ error }) => error?.code),
-    ['busy', 'timeout', 'leading'],
+    ['busy', 'timeout', 'lost'],
   );
   work.finish();
   await node.pass(100);
@@ -151,6 +209,7 @@ scripted('a campaign waits for the release of its lost term', async node => {
 scripted('work from an ended session postpones the close of the next one', async node => {
   const work = await start(node, FORMS.run);
   await node.send(ENDED);
+  await assert.rejects(work.grant.release(), LockLostError);
   const nested = track(node.client.lock('b').acquire({ within: work.grant }));
   await node.accept();
   const granted = node.grant(await node.next('acquire'));
@@ -181,14 +240,18 @@ scripted('work that has released its grant still postpones the close', async nod
   await node.next('close');
 });
 
-scripted('close waits for a function although a block is open', async node => {
-  await start(node, FORMS.block);
+scripted('close waits only for functions, but the session outlasts a block too', async node => {
+  const block = await start(node, FORMS.block);
   const work = await start(node, FORMS.run);
   const closed = track(node.client.close());
   assert.deepEqual([await node.serve(500), closed], [[], {}]);
   work.finish();
   await node.respond(await node.next('release'));
-  assert.deepEqual(closed, { value: undefined });
+  assert.deepEqual([await node.serve(500), closed], [[], { value: undefined }]);
+  block.grant.check();
+  block.finish();
+  await node.respond(await node.next('release'));
+  await node.next('close');
 });
 
 scripted('close does not take a caller for work because of its name', async node => {

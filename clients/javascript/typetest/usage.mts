@@ -1,5 +1,5 @@
 // Compiled, not run: an ES module uses the declarations, without the types of Node.js.
-import { Client, LockLostError } from 'lockd';
+import { Client, ConflictError, InvalidError, LockLostError } from 'lockd';
 import type { Report, Grant, Holder, JobFunction, Lock, Stored } from 'lockd';
 import { FakeCluster } from 'lockd/testing';
 
@@ -13,6 +13,7 @@ export const token: bigint = await lock.run(async (grant: Grant) => grant.token)
 export const stored: Stored | null = await lock.load();
 export const holders: Holder[] = await lock.holders();
 export const several: Lock = client.all(['a', client.rwlock('b').read], { why: 'a transfer' });
+export const conflict: InvalidError = new ConflictError('in use as a semaphore');
 
 const report = client.job(
   'report',

@@ -28,6 +28,8 @@ class Claim {
   grantedAt = 0;
   /** @type {'unwatched' | 'watched' | 'notified'} */
   watch = 'unwatched';
+  /** Whether it ignores the waiters ahead of it. */
+  passes = false;
   timeout = new TimerGroup();
   /** One timer for the acquire and one for each extension. The last one ends the grant. */
   maxHold = new TimerGroup();
@@ -138,7 +140,7 @@ class FakeLock {
           held.map(([, heldSpec]) => heldSpec),
         );
       }
-      if (counts(waiter)) {
+      if (counts(waiter) && !claim.passes) {
         return true; // no overtaking
       }
     }

@@ -67,6 +67,7 @@ class LockTable {
       lock.waiters.set(claim, spec);
       this.#locks.set(spec.name, lock);
     }
+    claim.passes = this.#mustPass(claim);
     if (!this.#isBlocked(claim)) {
       return this.#grant(claim);
     }
@@ -156,12 +157,26 @@ class LockTable {
   }
 
   /**
+   * Reports whether a claim for one name would wait forever behind a waiter for several.
+   * @param {Claim} claim
+   */
+  #mustPass(claim) {
+    const { names, command } = claim;
+    if (names.length > 1 || command.wait_ms === 0 || !this.#waitsForever(claim)) {
+      return false;
+    }
+    return [...this.lock(names[0]).waiters.keys()].some(waiter => waiter.names.length > 1);
+  }
+
+  /**
    * @param {Claim} claim It is blocked.
    * @returns {Result | undefined}
    */
   #refusalToQueue(claim) {
     if (claim.command.wait_ms === 0) {
-      return { status: 'busy', error: BUSY };
+      const held = claim.within.flatMap(outer => outer.names);
+      const isOwn = claim.names.some(name => held.includes(name));
+      return isOwn && this.#waitsForever(claim) ? DEADLOCK : { status: 'busy', error: BUSY };
     }
     return this.#waitsForever(claim) ? DEADLOCK : undefined;
   }

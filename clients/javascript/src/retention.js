@@ -1,0 +1,58 @@
+// How long a client keeps the lock of a lost grant (R2). A program that has not seen the loss is
+// still working, so it keeps the lock until it releases. One that has seen it might only have caught
+// the error, so it has a grace period in which to stop. Times are in milliseconds.
+'use strict';
+
+const { namesOf } = require('./results.js');
+const { warn } = require('./runtime.js');
+
+/** @import { Hold } from './hold.js' */
+
+const GRACE_TTLS = 3;
+/** A short TTL does not make work stop sooner. */
+const GRACE_MIN = 30_000;
+
+/**
+ * Reports whether to keep a retained hold. It warns if not, and once if the retention lasts.
+ * @param {Hold} hold
+ * @param {number} time The local time.
+ * @param {number} ttl
+ */
+function reviewRetention(hold, time, ttl) {
+  const grace = Math.max(GRACE_TTLS * ttl, GRACE_MIN);
+  // fault:javascript-lost-grant-kept-forever + grace -> + Infinity
+  if (time >= graceStartOf(hold) + grace) {
+    warn(
+      `released a lost lock whose work did not stop within the grace period of ${grace} ms: ` +
+        namesOf(hold.locks),
+    );
+    return false;
+  }
+  if (!hold.hasWarned && time >= hold.expiredAt + ttl) {
+    hold.hasWarned = true;
+    const reason = hold.hasWork
+      ? 'its block or function has not returned'
+      : 'the program has not released it';
+    warn(`still holding a lost lock, because ${reason}: ${namesOf(hold.locks)}`);
+  }
+  return true;
+}
+
+/**
+ * Returns the local time at which the grace period began, or Infinity.
+ * @param {Hold} hold
+ */
+function graceStartOf(hold) {
+  // fault:javascript-job-has-grace-period hold.isRun -> false
+  if (hold.isRun) {
+    return Infinity; // R3: a release without the result would let the slot run again
+  }
+  // Work often passes its signal to only one of its steps, and ends by itself. But a leader or a
+  // plain holder might do nothing else about a loss.
+  // fault:javascript-signal-frees-work !hold.hasWork -> true
+  const notified = hold.candidacy || !hold.hasWork ? hold.signalReadAt : Infinity;
+  // fault:javascript-unseen-loss-is-released hold.lossSeenAt -> 0
+  return Math.max(hold.expiredAt, Math.min(hold.lossSeenAt, notified));
+}
+
+module.exports = { reviewRetention };
