@@ -38,7 +38,6 @@ func newPlay(t *trial, r *topicRun, idle func()) *play {
 func (p *play) run(s scenario) {
 	t := p.t
 	defer p.stop()
-	defer time.AfterFunc(time.Second, p.idle).Stop() // a scenario that hangs delays no other
 	if t.node != nil {
 		t.setRate(0) // so only the client can free a lock
 		p.net = newNetwork(t, 1)
