@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobclient"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // errNoReturn is the result of a job's run whose function did not return.
@@ -17,8 +18,12 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 //
 // f's context derives from ctx, and is canceled when the lock is lost or the client is closed. Its
 // cause is then ErrLost or ErrClosed, and f must return promptly. Until it has, the client does not
-// release the lock, so only the service can take it away. The context reads the clock as that of
-// Grant.Context does, and an acquire under it is nested in the grant: see Within.
+// release the lock, unless a call has returned the loss to f: see the grace period at Grant. The
+// context reads the clock as that of Grant.Context does, and an acquire under it is nested in the
+// grant: see Within.
+//
+// The context is also canceled, with ErrLost, when an enclosing lock is lost. This lock then stays
+// held until f returns. If f returns the cancellation, Do returns ErrLost instead.
 //
 // Do returns f's result unchanged if the release confirms that the lock was held throughout.
 // Otherwise the error is never nil, and matches both f's error and one of these:
@@ -75,7 +80,8 @@ func (q *request) do(ctx context.Context, f func(context.Context, Token) error) 
 }
 
 // Do calls f under the grant and then releases it: see Mutex.Do. If the grant has already ended, f
-// is not called, and the error is ErrLost, ErrClosed, or ErrNotHeld if it was released.
+// is not called, and the error is ErrLost, ErrClosed, or ErrNotHeld if it was released. Nor is f
+// called inside a lost lock.
 //
 // f must not release, upgrade or downgrade g. Do does not count that as a loss, and does not
 // release the grant that replaces g.
@@ -89,19 +95,33 @@ func (g *Grant) Do(ctx context.Context, f func(ctx context.Context, token Token)
 		work = context.WithValue(work, slotKey{}, slot)
 	}
 	result := errNoReturn
-	defer func() { err = g.conclude(ctx, result, endUnder(work, result)) }()
+	defer func() { err = g.explainStop(work, g.conclude(ctx, result, endUnder(work, result))) }()
 	result = f(work, g.Token)
 	return result
 }
 
+// explainStop replaces a cancellation that the loss of an enclosing lock has caused.
+func (g *Grant) explainStop(work context.Context, err error) error {
+	if !errors.Is(err, context.Canceled) || errors.Is(err, ErrLost) || errors.Is(err, ErrUnknown) {
+		return err
+	}
+	if cause := session.LossOf(work); cause != nil {
+		cause = fmt.Errorf("%w: %w; the function returned: %s", session.ErrEnclosingLost, cause, err.Error())
+		return g.wrapError("use", cause)
+	}
+	return err
+}
+
 // abandon releases a grant whose function cannot be called, and returns the result of Do.
 func (g *Grant) abandon(ctx context.Context, cause error) error {
-	switch ended := g.Err(); {
+	switch ended := g.state.Cause(); {
 	case errors.Is(ended, ErrLost):
 		g.state.FinishLost(jobclient.EndOf(job.End{Result: job.NotStarted, Output: "the lock was lost first"}))
 		return cause
 	case ended != nil:
 		return cause
+	case errors.Is(cause, ErrLost):
+		return g.conclude(ctx, cause, job.End{Result: job.NotStarted, Output: "an enclosing lock was lost first"})
 	case g.Slot().IsZero():
 		return g.conclude(ctx, cause, job.End{Result: job.Stopped})
 	}

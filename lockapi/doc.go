@@ -45,12 +45,14 @@
 // stop a process that has lost a lock. Work under [Grant.Context], and check [Grant.Valid] before
 // an irreversible step. If two writers would do harm, send the token with every write and have the
 // resource reject lower tokens (see package fence). Only fencing protects against a process or a
-// virtual machine that is paused between the check and the write.
+// virtual machine that is paused between the check and the write. Release a lost grant too: see
+// [Grant].
 //
 // # Errors
 //
 // Test errors with [errors.Is]. [ErrNotAcquired] means that another owner holds the lock, or is
 // ahead in the queue. [ErrUnavailable] means that the command had no effect, [ErrUnknown] that it
 // might have had one. [ErrLost] means that a grant ended before it was released. If a call's
-// context has ended, its error also matches the context's error.
+// context has ended, its error also matches the context's error, unless an acquire has failed
+// because an enclosing lock was lost.
 package lockapi

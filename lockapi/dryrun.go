@@ -8,7 +8,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // A DryRunResult describes what an acquire would have encountered.
@@ -162,7 +161,7 @@ func (q *request) passOwnPrefixes(ctx context.Context, l *api.LockView) bool {
 		prefix := publicLock(other)
 		encloses := func(ref api.GrantRef) bool { return ref.Session == other.Holders[0].Session }
 		if q.reenters(&prefix, Prefix(other.Name)) || q.isOnlyGuest(&other) ||
-			slices.ContainsFunc(session.ChainOf(ctx), encloses) {
+			slices.ContainsFunc(q.engine.ChainOf(ctx), encloses) {
 			l.Overlaps = l.Overlaps[i+1:]
 			return true
 		}

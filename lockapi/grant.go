@@ -24,8 +24,17 @@ type Token = token.Token
 // expired. A grant that has ended never becomes valid again, even if the service responds later.
 //
 // Release a lost grant too, once its work has stopped. The service might still have it, as after an
-// outage, and the client keeps the lock from others until then: for one TTL, or under Do for as
-// long as the function runs.
+// outage, and the client keeps the lock from others until then. It logs a warning after one TTL.
+//
+// Once the program has seen the loss, its work has a grace period to stop: three TTLs, and at least
+// 30 s. Then the client releases the lock, and logs an error. The grace period starts when
+//
+//   - Err, Valid, ValidUntil, Extend, Store, Upgrade, Client.StoreWithin, a re-entry or a nested
+//     acquire reports the loss, or
+//   - the loss closes a channel from Done or ends a context from Context, unless a function runs
+//     under Do.
+//
+// A job's run has no grace period: it keeps its locks until it ends.
 type Grant struct {
 	// Name is the name of the lock, or the first of several.
 	Name string
@@ -70,10 +79,11 @@ func publicGrants(all []*session.Grant) []*Grant { return convertAll(all, public
 // the client retries in the background until the service responds or the session ends. It is safe
 // to call Release late, twice, or with an ended context.
 //
-// The error is nil if this call or an earlier one released the grant. ErrLost means that the grant
-// had already ended, so the next holder might have worked concurrently. If there is no response
-// within 100 ms after ctx ends, the error matches ErrUnknown and ctx's error; another call waits
-// for the same response. With Options.BackgroundRelease, Release does not wait for the response.
+// The error is nil if this call, an earlier one or Client.Close released the grant; for a job's
+// run, the last gives ErrClosed. ErrLost means that the grant had already ended, so the next holder
+// might have worked concurrently. If there is no response within 100 ms after ctx ends, the error
+// matches ErrUnknown and ctx's error; another call waits for the same response. With
+// Options.BackgroundRelease, Release does not wait for the response.
 func (g *Grant) Release(ctx context.Context) error {
 	return g.wrapError("release", g.state.Release(ctx))
 }
@@ -97,11 +107,14 @@ func (g *Grant) Done() <-chan struct{} { return g.state.Done() }
 
 // Err checks the clock, and returns nil if the lock is certainly still held. Otherwise Done is
 // closed, and the error is ErrNotHeld after Release, ErrClosed after Client.Close, or ErrLost.
+//
+// Under Do, Err, Valid and ValidUntil also report the loss of an enclosing lock. That does not end
+// this grant, or close Done.
 func (g *Grant) Err() error { return g.state.Err() }
 
 // Valid checks the clock and reports whether the lock is certainly still held. Once false, it stays
 // false.
-func (g *Grant) Valid() bool { return g.state.Valid() }
+func (g *Grant) Valid() bool { return g.state.Err() == nil }
 
 // ValidUntil returns when the grant ends without a further renewal, or when its max hold expires,
 // whichever is earlier. It returns the zero time once the grant has ended.
@@ -185,10 +198,15 @@ func (g *Grant) Chain() string { return backend.FormatChain(g.state.Chain()) }
 // held until that work is done. An acquire under the context fails with ErrDeadlock if it would
 // wait forever because of them. Within ignores malformed parts of the chain.
 //
-// Use Within for grants of another process. Grant.Context is already nested in its grant.
+// Use Within for grants of another process. Grant.Context is already nested in its grant. An
+// acquire under that context also fails with ErrLost while the grant is lost and not yet released,
+// even after context.WithoutCancel.
 //
-// The chain replaces ctx's own nesting, so the empty chain removes it. A goroutine needs that if it
-// takes locks, and the holder that started it does not wait for it:
+// A context without any nesting has the chain that was in LOCKD_WITHIN when the client was created.
+// So a program under `lockd run` is inside that command's locks.
+//
+// The chain replaces both kinds of nesting, so the empty chain removes them. A goroutine needs that
+// if it takes locks, and the holder that started it does not wait for it:
 //
 //	go followUp(lockapi.Within(context.WithoutCancel(ctx), ""))
 func Within(ctx context.Context, chain string) context.Context {

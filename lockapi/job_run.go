@@ -8,6 +8,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/job/jobclient"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // wallClockInterval is how often a sleeping Run reads the wall clock. A timer notices neither a
@@ -30,8 +31,9 @@ const wallClockInterval = 5 * time.Second
 //
 // Run logs f's errors and the service's (see Options.Logger), and continues. A panic is recorded,
 // and propagates. Run returns only after f has, and never returns nil. The error is ctx's,
-// ErrClosed if the client is closed, or ErrInvalid or ErrUnsupported if the job can never run, as
-// without a schedule. It logs the last two as well, so a go statement loses nothing.
+// ErrClosed if the client is closed, ErrLost inside a lost lock, or ErrInvalid or ErrUnsupported if
+// the job can never run, as without a schedule. It logs the last three as well, so a go statement
+// loses nothing.
 func (j *Job) Run(ctx context.Context, f func(ctx context.Context, token Token) error) error {
 	engine := j.locks.engine
 	log := engine.AlertLog().With("job", j.name)
@@ -44,7 +46,7 @@ func (j *Job) Run(ctx context.Context, f func(ctx context.Context, token Token) 
 		switch {
 		case !t.Ran && errors.Is(t.Err, ErrClosed): // its backend
 			return t.Err
-		case t.IsPermanent():
+		case t.IsPermanent(), !t.Ran && errors.Is(t.Err, session.ErrEnclosingLost):
 			log.Error("lockd: a job cannot run", "error", t.Err)
 			return t.Err
 		case t.Verdict == api.TickPredates: // the service might have lost its history

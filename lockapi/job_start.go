@@ -36,6 +36,9 @@ func (j *Job) Start(ctx context.Context, o StartOptions) (*Grant, error) {
 	if o.Locks != nil {
 		q = o.Locks.q
 	}
+	if q.engine != j.locks.engine {
+		return nil, wrapError("start job", j.name, fmt.Errorf("%w: Locks must belong to the job's client", ErrInvalid))
+	}
 	q.Job = report
 	return q.acquire(ctx, !o.Try)
 }

@@ -23,7 +23,7 @@ const unlockTimeout = time.Second
 // the work or have it redone, for example by canceling a context or exiting the process. It is
 // called once per lost Lock, on any goroutine, before Unlock returns, and must not call Unlock or
 // Client.Close. As under Do, the client releases nothing before Unlock, and Close waits for that.
-// Locker panics if lost is nil.
+// With a reentrant owner, a further Lock succeeds even after a loss. Locker panics if lost is nil.
 //
 // Unlock releases the lock. If the service does not respond within a second, Unlock returns and the
 // client continues in the background. It panics with ErrNotHeld if the Locker is not locked. Any
@@ -39,7 +39,7 @@ func (m *RWMutex) RLocker(lost func(error)) sync.Locker { return newLocker(m.sha
 
 // A locker keeps the grants of Lock for Unlock.
 type locker struct {
-	request *request
+	request request
 	lost    func(error)
 
 	mu   sync.Mutex    // guards held
@@ -59,7 +59,9 @@ func newLocker(q *request, lost func(error)) *locker {
 	if lost == nil {
 		panic("lockapi: a Locker needs a function that is called if the lock is lost")
 	}
-	return &locker{request: q, lost: lost}
+	l := &locker{request: *q, lost: lost}
+	l.request.ReentersLost = true // Lock would otherwise wait for its own caller's Unlock
+	return l
 }
 
 // Lock implements sync.Locker.
@@ -104,7 +106,7 @@ func (l *locker) Unlock() {
 	ctx, cancel := context.WithTimeout(context.Background(), unlockTimeout)
 	defer cancel()
 	err := h.grant.Release(ctx)
-	switch cause := h.grant.Err(); {
+	switch cause := h.grant.state.Cause(); {
 	case !errors.Is(cause, ErrNotHeld): // ended before Release
 		l.notify(h, cause)
 	case errors.Is(err, ErrLost) && !errors.Is(err, ErrClosed): // only the service knew

@@ -286,14 +286,14 @@ func TestBadRequests(t *testing.T) {
 			`an owner must not begin with "~"`:       c.All(lockapi.Exclusive("a")).WithReentrantOwner("~1").Acquire,
 			"a max hold must be longer than 200ms": sessiontest.PermitsOf(c.Semaphore("s", 1).WithMaxHold(time.Millisecond),
 				1),
-			"invalid request (owner: at most 128":      c.RWMutex("a").WithReentrantOwner(strings.Repeat("o", 129)).RAcquire,
-			"invalid request (max hold: 0..8760h":      c.RWMutex("a").WithMaxHold(-1).Acquire,
-			`lockapi: acquire "0", "1", "2", and 62 m`: c.All(many...).TryAcquire,
-			`"0", "1", "2": invalid request: -1 of 3`:  c.All(many[:3]...).WithNeed(0).Acquire,
-			"4 of 3 names": c.All(many[:3]...).WithNeed(4).Acquire,
-			`lock "a" has no valid mode: name 2 of 2`: c.All(many[0], lockapi.LockSpec{Name: "a"}).Acquire,
-			"at most -1 waiters":                      c.Mutex("a").WithMaxWaiters(-1).Acquire,
-			"at most 4294967296 waiters":              c.All(many[0]).WithMaxWaiters(math.MaxUint32 + 1).Acquire,
+			"invalid request (owner: at most 128":        c.RWMutex("a").WithReentrantOwner(strings.Repeat("o", 129)).RAcquire,
+			"invalid request (max hold: 0..8760h":        c.RWMutex("a").WithMaxHold(-1).Acquire,
+			`lockapi: acquire "0", "1", "2", and 62 m`:   c.All(many...).TryAcquire,
+			`"0", "1", "2": invalid request: the number`: c.All(many[:3]...).WithNeed(0).Acquire,
+			"needed must be 1 to 3":                      c.All(many[:3]...).WithNeed(4).Acquire,
+			`lock "a" has no valid mode: name 2 of 2`:    c.All(many[0], lockapi.LockSpec{Name: "a"}).Acquire,
+			"4294967295, not -1":                         c.Mutex("a").WithMaxWaiters(-1).Acquire,
+			"4294967295, not 4294967296":                 c.All(many[0]).WithMaxWaiters(math.MaxUint32 + 1).Acquire,
 		} {
 			_, err := acquire(t.Context())
 			if !errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), want) {

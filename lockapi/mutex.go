@@ -45,7 +45,8 @@ func (c *Client) Prefix(prefix string) *Mutex { return &Mutex{c.request(Prefix(p
 // backend, in which case the acquire ends when the session expires.
 //
 // Other errors are ErrDeadlock, ErrInvalid, ErrLimit, ErrConflict, ErrUnsupported, ErrForbidden,
-// ErrClosed, and ErrLost if the max hold expired before the grant could be used.
+// ErrClosed, and ErrLost if the max hold expired before the grant could be used, or if an enclosing
+// lock is lost before or during the wait (see Within). That error never matches ctx's.
 func (m *Mutex) Acquire(ctx context.Context) (*Grant, error) { return m.q.acquire(ctx, true) }
 
 // TryAcquire is like Acquire but does not queue: if another owner holds the lock or waits for it,
@@ -69,6 +70,9 @@ func (m *Mutex) AcquireAsync(ctx context.Context) *Pending { return m.q.acquireA
 // at most 128 bytes of UTF-8, not starting with "~". If the owner already holds the lock through
 // this Client, an acquire succeeds immediately, with a new grant and the token of the existing
 // hold. The empty string restores the default. To describe a holder, use WithNote instead.
+//
+// While the client keeps the lock of the owner's lost grant (see Grant), the owner's acquires of
+// that lock fail with ErrLost: release the grant first.
 //
 // Deadlock detection assumes that an owner keeps its locks while it waits for another.
 func (m *Mutex) WithReentrantOwner(owner string) *Mutex { return &Mutex{m.q.withOwner(owner)} }

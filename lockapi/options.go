@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"os"
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -89,7 +90,8 @@ type Options struct {
 	// two seconds, a warning says that no node responds, at which address, and the likely cause.
 	// Others warn before the client's certificate expires, and of a backend's Caveat. If Logger is
 	// nil, these three go to slog.Default, as do the errors of jobs, of background releases and of
-	// an unfinished Close. To log nothing, use slog.New(slog.DiscardHandler).
+	// an unfinished Close, and the lost locks that the program does not release (see Grant). To log
+	// nothing, use slog.New(slog.DiscardHandler).
 	//
 	// Except for Enabled, its handler is called on another goroutine and may block: up to 1,024
 	// records wait for it, and further ones are dropped and counted. Close waits at most a second
@@ -103,6 +105,7 @@ func (o *Options) config() session.Config {
 		WaitInDeadlocks: o.WaitInDeadlocks, WarnBefore: o.WarnBefore, Logger: o.Logger,
 		OutageLogger: cmp.Or(o.Logger, slog.Default()), NewGrant: newGrant, NewHold: newHold,
 		OnReport: engineHook(o.OnReport), BackgroundRelease: o.BackgroundRelease,
+		Within: backend.ParseChain(os.Getenv(session.WithinVariable)),
 	}
 	if notify := o.OnWarning; notify != nil {
 		c.OnWarning = func(w session.Warning) {

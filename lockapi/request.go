@@ -1,6 +1,7 @@
 package lockapi
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -30,10 +31,11 @@ func (q request) withNote(who, why string) request {
 }
 
 func (q request) withSpecs(specs []LockSpec) request {
-	q.Spec = api.LockSpec{}
+	q.Spec, q.Invalid = api.LockSpec{}, nil
 	q.Specs = make([]api.LockSpec, len(specs)) // never nil, which would mean a single lock
 	for i, s := range specs {
 		q.Specs[i] = s.internal()
+		q.Invalid = cmp.Or(q.Invalid, s.checkPermits())
 	}
 	return q
 }

@@ -1,8 +1,11 @@
 package lockapi
 
 import (
+	"fmt"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // A Mode is the way in which a lock is held.
@@ -35,6 +38,19 @@ func Permits(name string, n, limit int) LockSpec { return LockSpec{name, ModePer
 
 // Prefix specifies a prefix lock as Client.Prefix describes it.
 func Prefix(prefix string) LockSpec { return LockSpec{Name: prefix, Mode: ModePrefix} }
+
+// checkPermits rejects the numbers that internal would clamp or drop.
+func (s LockSpec) checkPermits() error {
+	switch {
+	case s.Mode == ModePermits:
+		if err := session.CheckPermits(int64(s.Permits), int64(s.Limit)); err != nil {
+			return fmt.Errorf("%w: semaphore %q", err, s.Name)
+		}
+	case s.Permits != 0 || s.Limit != 0:
+		return fmt.Errorf("%w: lock %q has Permits or a Limit, which need ModePermits", ErrInvalid, s.Name)
+	}
+	return nil
+}
 
 func (s LockSpec) internal() api.LockSpec {
 	switch s.Mode {

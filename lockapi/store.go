@@ -15,7 +15,7 @@ type Stored struct {
 // Store replaces the lock's value, such as a job's last checkpoint or a leader's address. The value
 // outlives the grant, so the next holder can read it with Client.Load. It is at most 4 KiB of
 // arbitrary bytes, and the empty string deletes it. Any client that can read the lock can read the
-// value: do not store secrets. For the grant's other locks, use Client.StoreWithin.
+// value: do not store secrets. A grant of several locks returns ErrInvalid: use Client.StoreWithin.
 //
 // Only the exclusive holder can store, so a delayed Store never overwrites a later holder's value.
 //
@@ -28,8 +28,8 @@ func (g *Grant) Store(ctx context.Context, value string) error {
 }
 
 // StoreWithin is Grant.Store for code that has no Grant, such as a function under Do. A grant in
-// which ctx is nested must hold the lock: see Within. The error is ErrNotHeld if there is no such
-// grant, or it has ended.
+// which ctx is nested must hold the lock: see Within. The error is ErrLost if this process knows
+// that grant to be lost, and otherwise ErrNotHeld if there is no such grant, or it has ended.
 func (c *Client) StoreWithin(ctx context.Context, name, value string) error {
 	return c.wrapError("store the value of", name, c.engine.Store(ctx, name, value))
 }

@@ -34,7 +34,7 @@ func New(client *lockapi.Client, name, candidate string) *Election {
 // waits. It returns the errors of lockapi.Mutex.Acquire, or ErrLeading.
 //
 // Resign a lost leadership too. Otherwise its work might still run, so the next campaign waits for
-// up to a TTL.
+// the end of its grace period: see lockapi.Grant.
 func (e *Election) Campaign(ctx context.Context) (*Leadership, error) {
 	if e.candidate == "" {
 		return nil, e.wrapError(fmt.Errorf("%w: the candidate has no name", lockapi.ErrInvalid))

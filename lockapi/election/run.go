@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // Run campaigns and calls lead once this candidate is elected. lead's context is canceled when ctx
@@ -14,7 +15,10 @@ import (
 //
 // If the leadership was lost before lead returned, another candidate may have led in the meantime,
 // so Run discards the result and campaigns again. Calls to lead never overlap. If a campaign fails,
-// for example because ctx is done, Run returns its error.
+// for example because ctx is done or is nested in a lock that was lost, Run returns its error.
+//
+// If lead does not return after a loss, the next candidate takes over after the grace period: three
+// TTLs, and at least 30 s.
 func (e *Election) Run(ctx context.Context, lead func(ctx context.Context, token lockapi.Token) error) error {
 	for {
 		leadership, err := e.Campaign(ctx)
@@ -24,9 +28,10 @@ func (e *Election) Run(ctx context.Context, lead func(ctx context.Context, token
 		var result error // kept apart, because it can match ErrLost for another lock
 		err = leadership.grant.Do(ctx, func(ctx context.Context, token lockapi.Token) error {
 			result = lead(ctx, token)
-			return nil
+			return session.LossOf(ctx) // if it is an enclosing lock's, the next campaign fails
 		})
-		if err == nil || errors.Is(err, lockapi.ErrUnknown) { // an unconfirmed resignation is no loss
+		// An unconfirmed resignation is no loss.
+		if err == nil || errors.Is(err, lockapi.ErrUnknown) && !errors.Is(err, lockapi.ErrLost) {
 			return result
 		}
 	}

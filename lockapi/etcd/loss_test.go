@@ -71,6 +71,7 @@ func TestServersPaused(t *testing.T) {
 	for _, m := range s.members {
 		_ = m.process.Process.Signal(syscall.SIGCONT)
 	}
+	require.ErrorIs(t, g.Release(ctx), lockapi.ErrLost) // its lease might have survived
 	if next, err := waiting.Result(); err != nil || next.Token <= g.Token {
 		t.Errorf("got %+v, %v; want a higher token", next, err)
 	}

@@ -30,7 +30,8 @@ var _ gocron.Elector = (*Elector)(nil)
 // not repeat its predecessor's last tick. Ticks without a leader are skipped. NewElector panics
 // unless skew is positive.
 //
-// A leader whose lease ends during an outage keeps the mutex for one more TTL, for its jobs.
+// A leader whose lease ends during an outage keeps the mutex for a grace period, for its jobs:
+// three TTLs, and at least 30 s.
 func NewElector(client *lockapi.Client, name string, skew time.Duration) *Elector {
 	if skew <= 0 {
 		panic("gocronlockd: NewElector needs a positive skew")
@@ -64,7 +65,7 @@ func (e *Elector) campaign(mutex *lockapi.Mutex, skew time.Duration) {
 }
 
 // lead returns when the grant has ended. gocron does not say when its jobs end, so lead leaves the
-// release of a lost grant to the client, which gives them a TTL.
+// release of a lost grant to the client, whose grace period starts when Done is closed.
 func (e *Elector) lead(grant *lockapi.Grant, skew time.Duration) {
 	ended := grant.Done()
 	select {

@@ -68,7 +68,7 @@ func (s *Service) ClientWith(o lockapi.Options) *lockapi.Client {
 	l := &link{machine: s.machine, service: s}
 	// A client's own clock keeps running while the host sleeps, but stops in a bubble.
 	now := func() time.Duration { return time.Since(s.began) }
-	c, err := lockapi.New(session.Clocked{Backend: l, Now: now}, o)
+	c, err := lockapi.New(session.Clocked{Backend: l, Now: now, IsFake: true}, o)
 	if err != nil {
 		s.t.Fatalf("locktest: %v", err)
 	}

@@ -84,9 +84,7 @@ func (m *Manager) acquire(ctx context.Context, names []string, wait bool) (*Hold
 			return nil, h.rollBack(ctx, namesOf(s.locks), err)
 		}
 		// If this grant is lost, stop waiting for the next service.
-		held, cancel := h.grants[len(h.grants)-1].Context(context.Background())
-		defer cancel()
-		defer context.AfterFunc(held, giveUp)()
+		defer context.AfterFunc(h.grants[len(h.grants)-1].held, giveUp)()
 	}
 	return h, nil
 }

@@ -20,6 +20,9 @@
 //	defer cancel()
 //	work(held, hold.Token("shelf"))
 //
+// Hold.Release frees the locks of one acquire, and no other caller's. Call it after a loss too: see
+// lockapi.Grant.
+//
 // For the guarantees of lockapi.Mutex.Do, call hold.Grant("shelf").Do, which covers all the hold's
 // locks of that service.
 //
@@ -36,9 +39,17 @@
 //   - use the same Name for the same service, and
 //   - hold no other locks while they wait in AcquireAll.
 //
-// Ordering clients or individual locks would not be enough, because locks are granted in FIFO
-// order: a caller that holds x and requests y queues behind an earlier request for both x and y,
-// which waits for x. That is why a manager has one Client per service.
+// Python's LockManager takes one lock at a time, in the order of their names. It can hold x and
+// request y behind an AcquireAll of both, which waits for x. A cluster resolves that by letting the
+// nested request pass, and so do local:// and mem://. These cases differ:
+//
+//   - On a guarded name, or one whose queue etcd clients see, the nested request fails with
+//     lockapi.ErrDeadlock instead. Python's manager then releases its locks, and starts over.
+//   - redis:// and etcd:// neither detect that cycle nor let a request pass. Managers of this
+//     package still cannot deadlock there, but a caller that takes x and then y needs a deadline.
+//   - On Redis Cluster, locks in different hash slots fail with lockapi.ErrUnsupported.
+//
+// A request for several locks never passes. That is why a manager has one Client per service.
 //
 // While AcquireAll waits for one service, it holds the locks of the preceding ones. Use ctx to
 // bound the wait.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // A Hold is the set of locks from one acquire. It is safe for concurrent use.
@@ -58,14 +59,15 @@ func (h *Hold) find(name string) (*grant, *lock) {
 // stays false.
 func (h *Hold) Valid() bool { return h.lost() == nil }
 
-// lost returns a grant that has ended, if there is one.
-func (h *Hold) lost() *grant {
+// lost returns the first grant that has ended, or nil. It checks them all, so that the grace period
+// starts for each that is lost.
+func (h *Hold) lost() (first *grant) {
 	for _, g := range h.grants {
-		if !g.Valid() {
-			return g
+		if !g.Valid() && first == nil {
+			first = g
 		}
 	}
-	return nil
+	return first
 }
 
 // Context returns a context that derives from parent, and is also canceled when any of the locks is
@@ -96,7 +98,7 @@ func (h *Hold) Err() error {
 	return nil
 }
 
-// Release releases all locks. None is valid afterwards, regardless of the result. It joins the
+// Release releases h's locks. None is valid afterwards, regardless of the result. It joins the
 // errors from lockapi.Grant.Release: lockapi.ErrLost if a lock had been lost, lockapi.ErrUnknown if
 // ctx was done before the service confirmed the release. Further calls return the same result.
 func (h *Hold) Release(ctx context.Context) error {
@@ -121,18 +123,17 @@ type grant struct {
 	manager *Manager
 	locks   []*lock
 	since   time.Time
-	unwatch func() bool // stops waiting for the end
+	held    context.Context // ends with the grant
+	counted bool            // its end is in the statistics; guarded by manager.mu
+	unwatch func() bool     // stops waiting for the end
 }
 
 // watch records when the grant ends, even if it is never released or checked. It needs no
 // goroutine.
 func (m *Manager) watch(of *lockapi.Grant, locks []*lock) *grant {
 	g := &grant{Grant: of, manager: m, locks: locks, since: time.Now()}
-	ctx, _ := of.Context(context.Background()) // it ends with the grant
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.grants[g] = struct{}{}
-	g.unwatch = context.AfterFunc(ctx, func() { g.ended(time.Now(), context.Cause(ctx)) })
+	g.held, _ = of.Context(session.Unnoticed())
+	g.unwatch = context.AfterFunc(g.held, func() { g.ended(time.Now(), context.Cause(g.held)) })
 	return g
 }
 
@@ -142,16 +143,13 @@ func (g *grant) ended(at time.Time, cause error) {
 	m := g.manager
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if _, held := m.grants[g]; !held {
+	if g.counted {
 		return
 	}
-	delete(m.grants, g)
+	g.counted = true
 	lost := errors.Is(cause, lockapi.ErrLost)
 	for _, l := range g.locks {
 		l.counts.ended(at.Sub(g.since), lost)
-		if lost {
-			l.lost = g
-		}
 	}
 }
 

@@ -1,11 +1,8 @@
 package manager
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -29,7 +26,6 @@ type Manager struct {
 	mu       sync.Mutex
 	services map[string]*service // by name
 	locks    map[string]*lock    // by name
-	grants   map[*grant]struct{} // active grants
 }
 
 // A service is a Service and the manager's state for it.
@@ -44,7 +40,6 @@ type lock struct {
 	service *service
 	wants   []lockapi.LockSpec
 	counts  LockStats
-	lost    *grant // the last that was lost, whose lock the client keeps until its release
 }
 
 // New returns a Manager without locks.
@@ -52,7 +47,6 @@ func New() *Manager {
 	return &Manager{
 		services: make(map[string]*service),
 		locks:    make(map[string]*lock),
-		grants:   make(map[*grant]struct{}),
 	}
 }
 
@@ -119,22 +113,4 @@ func (m *Manager) checkService(s Service) error {
 		}
 	}
 	return nil
-}
-
-// ReleaseAll releases all locks that are held through the manager, and joins the errors, which are
-// as for Hold.Release. An acquire in progress may still succeed afterwards: cancel its ctx first.
-// It also frees the last lost hold of each lock, which is not an error.
-func (m *Manager) ReleaseAll(ctx context.Context) error {
-	m.mu.Lock()
-	all := slices.Collect(maps.Keys(m.grants))
-	var lost []*grant
-	for _, l := range m.locks {
-		if l.lost != nil {
-			lost = append(lost, l.lost)
-			l.lost = nil
-		}
-	}
-	m.mu.Unlock()
-	releaseEach(ctx, lost) // their holders have been told
-	return errors.Join(releaseEach(ctx, all)...)
 }

@@ -80,24 +80,23 @@ func TestOtherReleasesAreCounted(t *testing.T) {
 	}
 }
 
-// ReleaseAll releases what is held at all services, and reports each error.
-func TestReleaseAll(t *testing.T) {
+// A release frees its own locks at all services, and reports each error.
+func TestReleaseAtAllServices(t *testing.T) {
 	p := newPair(t)
 	both, one := acquire(t, p.Manager, "a", "b"), acquire(t, p.Manager, "c")
 	p.deaf.silent.Store(true)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := p.ReleaseAll(ctx); !errors.Is(err, lockapi.ErrUnknown) || !strings.Contains(err.Error(), `"a"`) {
+	if err := both.Release(ctx); !errors.Is(err, lockapi.ErrUnknown) || !strings.Contains(err.Error(), `"a"`) {
 		t.Errorf("got %v; want ErrUnknown for a", err)
 	}
-	if both.Valid() || one.Valid() {
-		t.Error("something is still valid")
-	}
-	p.two.wantIdle()
+	assert.False(t, both.Grant("b").Valid())
+	assert.True(t, one.Valid())
 	p.deaf.silent.Store(false)
+	release(t, one)
+	p.two.wantIdle()
 	release(t, both) // waits for the same response
 	p.one.wantIdle()
-	assert.NoError(t, p.ReleaseAll(timed(t)))
 	if s := p.Stats().Total; s.Held != 0 || s.Releases != 3 {
 		t.Errorf("got %+v; want three releases, and nothing held", s)
 	}

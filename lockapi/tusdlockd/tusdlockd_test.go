@@ -73,3 +73,20 @@ func TestUndisturbedRequest(t *testing.T) {
 		synctest.Wait()
 	})
 }
+
+// The partition outlasts the local lease, but not the session.
+func TestLockOutlastsASlowStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locks := locktest.New(t)
+		holder, asked := locks.Client(), make(chan struct{})
+		lock := newLock(t, holder)
+		require.NoError(t, lock.Lock(t.Context(), func() { close(asked) }))
+		defer lock.Unlock()
+		locks.Partition(holder)
+		<-asked
+		locks.Heal(holder)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		require.ErrorIs(t, newLock(t, locks.Client()).Lock(ctx, func() {}), handler.ErrLockTimeout)
+	})
+}

@@ -171,9 +171,8 @@ func (s *scenario) delayedRenewalResponse() bool {
 }
 
 // The cluster has no leader for longer than a client's local lease. The session survives, because
-// machine time stops. But the client has reported the lock as lost, so its user will not release
-// it. The client must release it first thing, so that the next waiter does not have to wait for the
-// session to end.
+// machine time stops. The program releases its lost grant during the outage. The client must send
+// that release afterwards, so that the next waiter does not have to wait for the session to end.
 func TestOutageLongerThanLocalLease(t *testing.T) {
 	kit.Large(t)
 	s := newScenario(t)
@@ -193,6 +192,7 @@ func TestOutageLongerThanLocalLease(t *testing.T) {
 	if kit.GrantContext(g).Err() == nil {
 		t.Error("the context is not canceled")
 	}
+	require.ErrorIs(t, g.Release(s.ctx), lockapi.ErrLost)
 	time.Sleep(ttl) // make the outage outlast the TTL
 	session := a.Session()
 	s.open(s.nodes[1])

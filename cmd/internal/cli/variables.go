@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -9,21 +8,11 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-
-	"github.com/lockd-io/lockd/lockapi"
 )
 
 // TypedOnly annotates flags that ignore their environment variable, because it is meant for another
 // command.
 const TypedOnly = "typed only"
-
-// WithinVariable passes the enclosing grants to the COMMAND of lockd run: see lockapi.Within.
-const WithinVariable = "LOCKD_WITHIN"
-
-// Within returns a context that carries the grants in WithinVariable.
-func Within(ctx context.Context) context.Context {
-	return lockapi.Within(ctx, os.Getenv(WithinVariable))
-}
 
 // serviceFlags each select the lock service, so they are mutually exclusive.
 var serviceFlags = []string{"endpoints", "backend"}

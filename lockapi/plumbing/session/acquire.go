@@ -26,6 +26,8 @@ type pendingAcquire struct {
 	// who and why are the request's note.
 	who, why string
 
+	isCampaign bool
+
 	keyed   bool // carries its client's idempotency key: see AcquireFor
 	queued  bool // has joined the queue
 	settled bool // has its final result
@@ -68,7 +70,8 @@ func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *p
 	a.observer = q.Observer
 	a.cmd.HoldKey = q.HoldKey
 	a.cmd.Job = c.jobClock.Stamp(q.Job)
-	a.nest(ctx, c, q.Owner != "" && ctx.Value(campaignKey{}) == nil)
+	a.isCampaign = q.Owner != "" && isCampaign(ctx)
+	a.nest(ctx, c, q.Owner != "" && !a.isCampaign)
 	a.cmd.MaxWaiters, a.cmd.Need = uint32(q.MaxWaiters), uint32(q.Need)
 	if q.Specs == nil {
 		a.cmd.Specs = []api.LockSpec{q.Spec} // not part of a, because a backend may retain it
@@ -240,7 +243,7 @@ func (s *Session) granted(a *pendingAcquire, r *api.Result) {
 		return // the grant belongs to another session
 	}
 	g := newGrant(s, &a.cmd, r)
-	g.within = a.within
+	g.within, g.isTerm = a.within, a.isCampaign
 	if a.cmd.Job != nil {
 		tick, _ := r.Tick()
 		g.run = &jobRun{name: a.cmd.Job.Name, token: r.Token, slot: tick.Slot, began: s.now()}

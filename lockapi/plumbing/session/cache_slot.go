@@ -39,16 +39,16 @@ type cacheSlot struct {
 }
 
 // acquireLocally starts a hold on an idle cached grant, or returns nil.
-func (c *Client) acquireLocally(ctx context.Context, q *Request) *Grant {
+func (c *Client) acquireLocally(ctx context.Context, q *Request, within chain) *Grant {
 	s := c.caching.Load()
-	if s == nil || q.Cache < cacheTimeMin || q.MaxWaiters < 0 || q.cacheConflict() != "" || ctx.Err() != nil {
+	if s == nil || !q.hasValidCacheTime() || !q.hasValidMaxWaiters() || q.cacheConflict() != "" || ctx.Err() != nil {
 		return nil
 	}
 	slot := s.cache.slot(q.Spec.Name)
 	if slot == nil {
 		return nil
 	}
-	within, now := chainOf(ctx), s.now()
+	now := s.now()
 	slot.mu.Lock()
 	defer slot.mu.Unlock()
 	last := len(slot.idle) - 1
@@ -108,7 +108,7 @@ func (g *Grant) cancelContexts() {
 	g.session.mu.Lock()
 	contexts := g.contexts
 	if g.cause == nil {
-		contexts.cause = context.Canceled
+		contexts.end(context.Canceled)
 		g.contexts = nil
 	}
 	g.session.unlock()

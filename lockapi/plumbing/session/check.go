@@ -16,6 +16,9 @@ import (
 
 // Validate checks a request before it is sent. The state machine checks it again.
 func (c *Client) Validate(q *Request) error {
+	if q.Invalid != nil {
+		return q.Invalid
+	}
 	if q.Specs == nil {
 		if err := checkSpec(q.Spec); err != nil {
 			return err
@@ -33,9 +36,9 @@ func (c *Client) Validate(q *Request) error {
 	case len(q.HoldKey) > api.HoldKeySizeMax:
 		return fmt.Errorf("%w: a hold key has at most %d bytes", backend.ErrInvalid, api.HoldKeySizeMax)
 	case q.Need < 0 || q.Need > len(q.Specs):
-		return fmt.Errorf("%w: %d of %d names", backend.ErrInvalid, q.Need, len(q.Specs))
-	case q.MaxWaiters < 0 || int64(q.MaxWaiters) > math.MaxUint32:
-		return fmt.Errorf("%w: at most %d waiters", backend.ErrInvalid, q.MaxWaiters)
+		return fmt.Errorf("%w: the number of locks needed must be 1 to %d", backend.ErrInvalid, len(q.Specs))
+	case !q.hasValidMaxWaiters():
+		return fmt.Errorf("%w: max waiters must be 0 to %d, not %d", backend.ErrInvalid, waitersMax, q.MaxWaiters)
 	case q.MaxHold != 0:
 		if err := checkMaxHold(q.MaxHold); err != nil {
 			return err
@@ -56,6 +59,17 @@ func (c *Client) Validate(q *Request) error {
 		return c.checkCache(q)
 	}
 	return c.checkMinHold(q)
+}
+
+// waitersMax is the highest limit on waiters that a command can carry.
+const waitersMax int64 = math.MaxUint32
+
+func (q *Request) hasValidMaxWaiters() bool {
+	return q.MaxWaiters >= 0 && int64(q.MaxWaiters) <= waitersMax
+}
+
+func (q *Request) hasValidCacheTime() bool {
+	return q.Cache >= cacheTimeMin && api.Duration(q.Cache) <= api.MaxHoldMax
 }
 
 // cacheConflict names what keeps a request's holds from beginning and ending without the service,
@@ -80,7 +94,7 @@ func (q *Request) cacheConflict() string {
 
 func (c *Client) checkCache(q *Request) error {
 	switch {
-	case q.Cache < cacheTimeMin || api.Duration(q.Cache) > api.MaxHoldMax:
+	case !q.hasValidCacheTime():
 		return fmt.Errorf("%w: a cache time must be 0, or %v to a year; it is %v", backend.ErrInvalid, cacheTimeMin, q.Cache)
 	case q.cacheConflict() != "":
 		return fmt.Errorf("%w: a lock with %s cannot be cached, because the service must see each of its holds",

@@ -27,6 +27,7 @@ type Client struct {
 	config       Config               // with defaults
 	now          func() time.Duration // monotonic; should keep running while the host sleeps
 	capabilities capability.Set       // read once
+	inherited    chain                // Config.Within
 	warnings     warningQueue
 	diagnoser    backend.Diagnoser // nil if the backend is none, or without Config.OutageLogger
 	dialer       dialer            // nil if the backend is none
@@ -66,7 +67,11 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 	if err := backend.CheckCapabilities(c.capabilities, o.Require); err != nil {
 		return nil, err
 	}
-	if clocked, ok := b.(Clocked); ok {
+	clocked, isClocked := b.(Clocked)
+	if !clocked.IsFake {
+		c.inherited = newChain(o.Within)
+	}
+	if isClocked {
 		c.backend, c.now = clocked.Backend, clocked.Now
 	} else {
 		c.now = bootclock.System()
@@ -148,7 +153,7 @@ func (c *Client) closeDrained(ctx context.Context) error {
 	c.closing = true
 	s := c.current
 	c.mu.Unlock()
-	ctx, cancel := withGracePeriod(ctx) // a deferred Close often gets an ended context, which would send nothing
+	ctx, cancel := withWithdrawTimeout(ctx) // a deferred Close often gets an ended context, which would send nothing
 	defer cancel()
 	if !first {
 		select {
@@ -244,9 +249,9 @@ func (c *Client) currentSession(byConnect bool) (*Session, error) {
 	return s, nil
 }
 
-// withGracePeriod returns a context that ends withdrawTimeout after ctx, with ctx's error as its
-// cause. The caller must call cancel.
-func withGracePeriod(ctx context.Context) (longer context.Context, cancel func()) {
+// withWithdrawTimeout returns a context that ends withdrawTimeout after ctx, with ctx's error as
+// its cause. The caller must call cancel.
+func withWithdrawTimeout(ctx context.Context) (longer context.Context, cancel func()) {
 	longer, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
 		time.AfterFunc(withdrawTimeout, func() { end(ctx.Err()) })

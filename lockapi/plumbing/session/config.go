@@ -30,6 +30,8 @@ type Config struct {
 
 	BackgroundRelease bool
 
+	// Within are the grants in which an acquire is nested if its context says nothing about that.
+	Within []api.GrantRef
 	// OutageLogger, if set, gets the diagnoses of a backend.Diagnoser, and enables Client.Explain.
 	OutageLogger *slog.Logger
 	// CloseBackend makes Client.Close close the backend.
@@ -47,6 +49,8 @@ type Config struct {
 type Clocked struct {
 	backend.Backend
 	Now func() time.Duration
+	// IsFake makes the client ignore Config.Within, so that a test does not depend on what runs it.
+	IsFake bool
 }
 
 // WithClock returns b as a Clocked, or unchanged if now is nil.
@@ -54,7 +58,7 @@ func WithClock(b backend.Backend, now func() time.Duration) backend.Backend {
 	if now == nil {
 		return b
 	}
-	return Clocked{b, now}
+	return Clocked{Backend: b, Now: now}
 }
 
 // Validate returns an error that lists every invalid field.

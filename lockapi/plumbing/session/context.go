@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -16,9 +17,54 @@ type holdContexts struct {
 	done      chan struct{} // closed after the contexts are canceled
 	closeDone sync.Once
 
-	// Session.mu guards the fields below until cause is set. They are immutable afterwards.
-	cause   error // why the hold ended; context.Canceled after a release
-	cancels map[*context.CancelCauseFunc]struct{}
+	// until is a deadline that the hold once had, or 0 after its end. Deadlines never move backward
+	// (L6), so a check before then needs no mutex. It is written under Session.mu.
+	until atomic.Int64
+	// released says that the hold has ended without a loss, or was released after it.
+	released atomic.Bool
+
+	// Session.mu guards the fields below. cause and cancels are immutable once cause is set.
+	cause         error // why the hold ended; context.Canceled after a release
+	cancels       map[*context.CancelCauseFunc]struct{}
+	notifications int64 // the program's calls of Done, and its live contexts
+	enclosing     chain // the open links around the hold's functions
+}
+
+func newHoldContexts(cause error) *holdContexts {
+	c := &holdContexts{done: make(chan struct{})}
+	if cause != nil {
+		c.end(cause)
+	}
+	return c
+}
+
+// end records why the hold has ended. Session.mu must be held.
+func (c *holdContexts) end(cause error) {
+	c.cause = cause
+	c.until.Store(0)
+	c.released.Store(!errors.Is(cause, backend.ErrLost))
+}
+
+// add registers a function for the hold's end, or returns why it has ended. Session.mu must be
+// held.
+func (c *holdContexts) add(cancel *context.CancelCauseFunc) (ended error) {
+	if c.cause == nil {
+		if c.cancels == nil {
+			c.cancels = make(map[*context.CancelCauseFunc]struct{})
+		}
+		c.cancels[cancel] = struct{}{}
+	}
+	return c.cause
+}
+
+// remove undoes add, and reports whether that had an effect. Session.mu must be held.
+func (c *holdContexts) remove(cancel *context.CancelCauseFunc) bool {
+	before := len(c.cancels)
+	if c.cause == nil {
+		//fault:canceled-context-is-kept skip
+		delete(c.cancels, cancel)
+	}
+	return len(c.cancels) < before
 }
 
 // cancel cancels the contexts of a hold that has ended. That can run application code, so no mutex
@@ -36,13 +82,16 @@ func (h Hold) contextsLocked() (_ *holdContexts, within chain) {
 	g := h.grant
 	g.session.expire(g.session.now())
 	if !h.ifCurrent(func(c *cachedGrant) { c.observed, within = true, g.within }) {
-		return &holdContexts{done: make(chan struct{}), cause: context.Canceled}, nil
+		return newHoldContexts(context.Canceled), nil
 	}
 	if g.cached == nil {
 		within = g.within
 	}
 	if g.contexts == nil {
-		g.contexts = &holdContexts{done: make(chan struct{}), cause: g.cause}
+		g.contexts = newHoldContexts(g.cause)
+	}
+	if g.cause == nil {
+		g.contexts.until.Store(int64(g.session.validUntil(g)))
 	}
 	if !g.session.hasContexts {
 		g.session.hasContexts = true
@@ -51,31 +100,17 @@ func (h Hold) contextsLocked() (_ *holdContexts, within chain) {
 	return g.contexts, within
 }
 
-// observe returns the hold's channel, and its deadline or why it has ended. If it has ended, its
-// contexts are canceled by the time that observe returns.
-func (h Hold) observe() (done <-chan struct{}, until time.Duration, cause error) {
+// Cause checks the clock, and returns the error for using a hold that has ended, or nil if it is
+// valid. If it has ended, its contexts are canceled by the time that Cause returns.
+func (h Hold) Cause() error {
 	s := h.grant.session
 	s.mu.Lock()
 	c, _ := h.contextsLocked()
-	if cause = c.cause; cause == nil {
-		until = s.validUntil(h.grant)
-	}
+	cause := c.cause
 	s.unlock()
 	if cause != nil {
 		c.cancel()
 	}
-	return c.done, until, cause
-}
-
-// Done returns a channel that is closed when the hold ends.
-func (h Hold) Done() <-chan struct{} {
-	done, _, _ := h.observe()
-	return done
-}
-
-// Err returns the error for using a hold that has ended, or nil if it is valid.
-func (h Hold) Err() error {
-	_, _, cause := h.observe()
 	return useError(cause)
 }
 
@@ -90,43 +125,54 @@ func useError(cause error) error {
 // Context returns a context that is nested in the hold, and ends with it or with parent. The hold
 // forgets the context once it has ended.
 func (h Hold) Context(parent context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel, _ := h.derive(parent)
-	stop := context.AfterFunc(ctx, func() { cancel(nil) })
+	ctx, cancel, _ := h.derive(parent, false)
+	stop := context.AfterFunc(ctx, func() { cancel(context.Cause(ctx)) })
 	return ctx, func() {
 		stop()
-		cancel(nil)
+		cancel(context.Cause(ctx))
 	}
 }
 
-// derive is Context for a caller that always calls cancel. The error is that of Err.
-func (h Hold) derive(parent context.Context) (context.Context, context.CancelCauseFunc, error) {
+// derive is Context for a caller that always calls cancel. A function's context also ends when an
+// enclosing hold is lost. The error is that of Cause, or that loss.
+func (h Hold) derive(parent context.Context, isFunction bool) (context.Context, context.CancelCauseFunc, error) {
 	ctx, cancel := context.WithCancelCause(parent)
+	_, isUnnoticed := parent.(unnoticed)
+	//fault:lost-leader-stays h.grant.isTerm -> false
+	notifies := !isUnnoticed && (!isFunction || h.grant.isTerm)
+	outer := chainOf(parent)
+	var enclosing chain
 	s := h.grant.session
 	s.mu.Lock()
 	c, within := h.contextsLocked()
-	ended := c.cause
-	var until time.Duration
-	if ended == nil {
-		until = s.validUntil(h.grant)
-		if c.cancels == nil {
-			c.cancels = make(map[*context.CancelCauseFunc]struct{})
-		}
-		c.cancels[&cancel] = struct{}{}
+	within = within.union(outer)
+	//fault:inner-work-not-told false
+	if isFunction {
+		enclosing = within.open()
+		c.enclosing = enclosing.union(c.enclosing)
 	}
+	if notifies {
+		h.addNotification(c)
+	}
+	ended := c.add(&cancel)
 	s.unlock()
 	if ended != nil {
 		cancel(ended)
+	} else {
+		ended = enclosing.loss()
 	}
+	cancelInChain := enclosing.cancelOnLoss(cancel)
 	cancelAndForget := func(cause error) {
-		cancel(cause)
+		cancelInChain(cause)
 		s.mu.Lock()
 		defer s.unlock()
-		if c.cause == nil {
-			//fault:canceled-context-is-kept skip
-			delete(c.cancels, &cancel)
+		// If an enclosing hold's loss has ended the context first, the program was still notified.
+		if c.remove(&cancel) && notifies && !errors.Is(cause, backend.ErrLost) {
+			c.notifications--
 		}
 	}
-	return within.union(chainOf(parent)).and(h).in(withClock(ctx, h, until)), cancelAndForget, useError(ended)
+	self := link{h.grant.ref(), h, c}
+	return within.union(chain{self}).in(withClock(ctx, self, enclosing)), cancelAndForget, useError(ended)
 }
 
 // outlast returns the context for a call that ends the hold, and would thereby cancel a context

@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 )
 
@@ -14,19 +13,16 @@ const noticeInterval = time.Second
 // work often runs before the timer that would cancel it.
 type clockedContext struct {
 	context.Context
-	hold  Hold
-	outer *clockedContext // of the enclosing hold, or nil
-	// until is a deadline that the hold once had. Deadlines never move backward (L6), so a check
-	// before then needs no mutex.
-	until atomic.Int64
+	self      link
+	enclosing chain           // the other holds whose loss ends a function's context
+	outer     *clockedContext // from which this one derives, or nil
 }
 
 type clockedKey struct{}
 
-func withClock(ctx context.Context, h Hold, until time.Duration) context.Context {
-	c := &clockedContext{Context: ctx, hold: h}
+func withClock(ctx context.Context, self link, enclosing chain) context.Context {
+	c := &clockedContext{Context: ctx, self: self, enclosing: enclosing}
 	c.outer, _ = ctx.Value(clockedKey{}).(*clockedContext)
-	c.until.Store(int64(until))
 	return c
 }
 
@@ -54,9 +50,7 @@ func (c *clockedContext) Value(key any) any {
 // check ends the expired ones among the hold and those that enclose it.
 func (c *clockedContext) check() {
 	for ; c != nil && c.Context.Err() == nil; c = c.outer {
-		if c.hold.grant.session.now() >= time.Duration(c.until.Load()) {
-			_, until, _ := c.hold.observe()
-			c.until.Store(int64(until))
-		}
+		_ = c.self.cause()
+		_ = c.enclosing.loss()
 	}
 }

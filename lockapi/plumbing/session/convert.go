@@ -178,6 +178,7 @@ func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 // superseded ends a grant that a conversion replaces. mu must be held.
 func (g *Grant) superseded() {
 	g.session.endRetention(g)
+	g.stopEnclosing()
 	if g.cause == nil {
 		g.release.begun, g.release.over = true, true
 		g.session.finish(g, context.Canceled)

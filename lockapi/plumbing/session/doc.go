@@ -15,6 +15,8 @@
 //	renew.go     renews the session; renew_async.go without a goroutine, if the backend can
 //	expire.go    ends grants at the deadlines that package lease computes
 //	retain.go    keeps their locks until the work has stopped; drain.go does so at a close
+//	seen.go      notes that the program has seen a loss, which limits that time
+//	enclosing.go stops what is nested (nesting.go) in a lost grant
 //	recall.go    notifies holders that their lock is wanted
 //	cache.go     reuses released grants (cache_slot.go, cache_lease.go), one hold.go at a time
 //	delegate.go  sends commands on behalf of clients that have no session engine

@@ -46,10 +46,12 @@ func (c *Client) Draining() context.Context { return c.running.draining }
 
 // Begin registers a function that is about to run under the hold. It returns the function's
 // context, which is like that of Context, but which Close cancels. The caller must release the
-// hold, even if it is lost, and then call end. The error is that of Err, or ErrClosed.
+// hold, even if it is lost, and then call end. The error is that of derive, or ErrClosed.
 func (h Hold) Begin(parent context.Context) (_ context.Context, end func(), _ error) {
-	ctx, cancel, err := h.derive(parent)
+	ctx, cancel, err := h.derive(parent, true)
 	if err != nil {
+		cancel(nil)
+		See(err)
 		return nil, nil, err
 	}
 	r := h.grant.session.client.running
@@ -177,7 +179,7 @@ func awaitOnClose(ctx context.Context, done <-chan struct{}, limit time.Duration
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
-	ctx, cancel := withGracePeriod(ctx)
+	ctx, cancel := withWithdrawTimeout(ctx)
 	defer cancel()
 	select {
 	case <-done:

@@ -36,7 +36,7 @@ func (s *Session) finish(g *Grant, cause error) {
 		g.lost(cause)
 	}
 	if g.contexts != nil {
-		g.contexts.cause = cause
+		g.contexts.end(cause)
 	}
 	if g.contexts != nil || lost {
 		s.ended = append(s.ended, ending{g, g.contexts})

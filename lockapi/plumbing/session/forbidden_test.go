@@ -86,7 +86,7 @@ func TestForbiddenForAWhile(t *testing.T) {
 func TestForbiddenAfterAnOutage(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		other, _ := w.Client(lockapi.Options{})
-		w.Acquire(other.Mutex("wanted"))
+		held := w.Acquire(other.Mutex("wanted"))
 		c, l := w.Client(lockapi.Options{})
 		p := c.Mutex("wanted").AcquireAsync(w.Ctx)
 		w.WantPosition(p, 1)
@@ -105,7 +105,8 @@ func TestForbiddenAfterAnOutage(t *testing.T) {
 		time.Sleep(2 * ttl)
 		w.Stall(2 * ttl)
 		refuseOne()
-		g, err := p.Result() // the other client has given up its lock
+		w.releaseLost(held)
+		g, err := p.Result()
 		if err != nil || c.Session() != before {
 			t.Errorf("the session has not lasted: %v", err)
 		}

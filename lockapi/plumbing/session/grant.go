@@ -25,6 +25,7 @@ type Grant struct {
 	run     *jobRun      // nil unless it is for a job
 	cached  *cachedGrant // nil unless it was granted as cached
 	count   uint32       // next to the booleans, which keeps the allocation in its size class
+	isTerm  bool         // it is a leadership
 
 	functions atomic.Int32 // that run under it: see Hold.Begin
 	finishing atomic.Int32 // how many of them have returned, and are in Hold.Finish
@@ -89,19 +90,6 @@ func (g *Grant) Valid() bool {
 	defer s.unlock()
 	s.expire(s.now())
 	return g.cause == nil
-}
-
-// ValidUntil returns when the grant ends without a further renewal, or the zero time if it has
-// ended.
-func (g *Grant) ValidUntil() time.Time {
-	s := g.session
-	s.mu.Lock()
-	defer s.unlock()
-	s.expire(s.now())
-	if g.cause != nil {
-		return time.Time{}
-	}
-	return s.wallTime(s.validUntil(g))
 }
 
 // wallTime converts a time on the lease clock to wall-clock time. It reads the lease clock last, so

@@ -103,17 +103,6 @@ func (h Hold) FinishLost(end api.RunEnd) {
 // TTL returns the TTL of the hold's session.
 func (h Hold) TTL() time.Duration { return h.grant.session.ttl }
 
-// Valid is Grant.Valid.
-func (h Hold) Valid() bool { return h.grant.Valid() && h.ifCurrent(nil) }
-
-// ValidUntil is Grant.ValidUntil.
-func (h Hold) ValidUntil() time.Time {
-	if until := h.grant.ValidUntil(); h.ifCurrent(nil) {
-		return until
-	}
-	return time.Time{}
-}
-
 // Wanted is Grant.Wanted.
 func (h Hold) Wanted() <-chan struct{} { return h.grant.Wanted() }
 
@@ -122,7 +111,7 @@ func (h Hold) Extend(ctx context.Context, d time.Duration) error {
 	if !h.pin() {
 		return backend.ErrNotHeld
 	}
-	return h.grant.Extend(ctx, d)
+	return h.seen(h.grant.Extend(ctx, d))
 }
 
 // Store is Grant.Store.
@@ -130,7 +119,7 @@ func (h Hold) Store(ctx context.Context, value string) error {
 	if err := h.reveal(ctx); err != nil {
 		return err
 	}
-	return h.grant.Store(ctx, value)
+	return h.seen(h.grant.Store(ctx, value))
 }
 
 // Upgrade is Grant.Upgrade.
@@ -138,7 +127,17 @@ func (h Hold) Upgrade(ctx context.Context, wait bool) (*Grant, error) {
 	if err := h.reveal(ctx); err != nil {
 		return nil, err
 	}
-	return h.grant.Upgrade(ctx, wait)
+	enclosing := chainOf(ctx).open()
+	if err := enclosing.loss(); err != nil {
+		return nil, h.seen(err)
+	}
+	ctx, cancel := enclosing.untilLoss(ctx)
+	defer cancel(nil)
+	next, err := h.grant.Upgrade(ctx, wait)
+	if err != nil {
+		err = enclosing.explain(ctx, err)
+	}
+	return next, h.seen(err)
 }
 
 // Downgrade is Grant.Downgrade.

@@ -2,6 +2,8 @@ package session
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -13,6 +15,9 @@ import (
 // together: they have the same explicit owner, or the second is nested in the first, because its
 // context derives from Grant.Context or Within.
 
+// WithinVariable passes the grants of lockd run to its command.
+const WithinVariable = "LOCKD_WITHIN"
+
 type withinKey struct{}
 
 type campaignKey struct{}
@@ -23,31 +28,33 @@ func AsCampaign(ctx context.Context) context.Context {
 	return context.WithValue(ctx, campaignKey{}, true)
 }
 
+func isCampaign(ctx context.Context) bool { return ctx.Value(campaignKey{}) != nil }
+
 // A chain lists the grants in which work is nested, outermost first. It is immutable.
 type chain []link
 
-// A link is one grant of a chain. hold is set if that is a grant of this process.
+// A link is one grant of a chain. hold and contexts are set if that is a grant of this process.
 type link struct {
-	ref  api.GrantRef
-	hold Hold
+	ref      api.GrantRef
+	hold     Hold
+	contexts *holdContexts
 }
 
 // Within returns a context whose acquires are nested in these grants, and in no others.
-func Within(ctx context.Context, refs []api.GrantRef) context.Context {
+func Within(ctx context.Context, refs []api.GrantRef) context.Context { return newChain(refs).in(ctx) }
+
+func newChain(refs []api.GrantRef) chain {
 	all := make(chain, len(refs))
 	for i, ref := range refs {
 		all[i].ref = ref
 	}
-	return all.in(ctx)
+	return all
 }
 
 // in returns a context whose acquires are nested in the chain.
 func (c chain) in(ctx context.Context) context.Context {
 	return context.WithValue(ctx, withinKey{}, c[max(0, len(c)-api.WithinMax):])
 }
-
-// and returns the chain followed by a hold, unless it has that hold.
-func (c chain) and(h Hold) chain { return c.union(chain{{h.grant.ref(), h}}) }
 
 func (c chain) has(h Hold) bool {
 	return slices.ContainsFunc(c, func(l link) bool { return l.hold == h })
@@ -99,8 +106,26 @@ func chainOf(ctx context.Context) chain {
 	return c
 }
 
-// ChainOf returns the grants in which a context's acquires are nested.
-func ChainOf(ctx context.Context) []api.GrantRef { return chainOf(ctx).refs(nil) }
+// chainOf returns ctx's chain, even an empty one, or else the chain that the client has inherited.
+func (c *Client) chainOf(ctx context.Context) chain {
+	if own, has := ctx.Value(withinKey{}).(chain); has {
+		return own
+	}
+	return c.inherited
+}
+
+// ChainOf returns the grants in which the client's acquires under ctx are nested.
+func (c *Client) ChainOf(ctx context.Context) []api.GrantRef { return c.chainOf(ctx).refs(nil) }
+
+// explainInherited names the source of a nesting that the program has not declared itself.
+func (c *Client) explainInherited(within chain, err error) error {
+	n := len(c.inherited)
+	if n == 0 || !errors.Is(err, backend.ErrDeadlock) || !slices.Contains(within, c.inherited[n-1]) {
+		return err
+	}
+	return fmt.Errorf("%w\n  this program is inside the locks in %s: unset that if lockd run does not wait for it",
+		err, WithinVariable)
+}
 
 // Chain returns references to the grants in which g is nested, followed by one to g.
 func (g *Grant) Chain() []api.GrantRef { return append(g.within.refs(nil), g.ref().Narrow()) }
@@ -111,7 +136,7 @@ func (g *Grant) ref() api.GrantRef { return backend.Ref(g.session.id, g.session.
 // might hold other locks. A backend without deadlock detection is not told, but the chain is kept,
 // because locks from another backend can be nested further in.
 func (a *pendingAcquire) nest(ctx context.Context, in *Client, holds bool) {
-	a.within = chainOf(ctx)
+	a.within = in.chainOf(ctx)
 	if !in.capabilities.Deadlocks {
 		return
 	}

@@ -21,8 +21,9 @@ func TestMinHoldAfterAnOrphanRelease(t *testing.T) {
 	}{
 		"canceled before use": {func(_ *world, _ *sessiontest.Line, p *lockapi.Pending) { p.Cancel() }, nil},
 		"expired": {func(w *world, _ *sessiontest.Line, p *lockapi.Pending) {
-			w.Granted(p)
+			g := w.Granted(p)
 			w.Stall(ttl)
+			w.releaseLost(g)
 		}, lockapi.ErrNotAcquired},
 		"failed downgrade": {func(w *world, l *sessiontest.Line, p *lockapi.Pending) {
 			respondOnce(l, 0, lockapi.ErrUnsupported)

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -58,6 +59,8 @@ func (g *Grant) Release(ctx context.Context) error {
 		<-started
 	}
 	switch {
+	case !begun && !errors.Is(cause, backend.ErrLost) && g.run == nil: // a close has released it
+		return nil
 	case !begun:
 		g.releaseRetained()
 		return cause
@@ -163,9 +166,12 @@ func (g *Grant) awaitRelease(ctx context.Context) error {
 
 // Discard releases a grant that the application never received, so that its min hold does not
 // apply. It returns once the service has responded or the session has ended.
-func (g *Grant) Discard() {
+func (g *Grant) Discard() { g.discard(context.Background()) }
+
+// discard is Discard, but waits like Release.
+func (g *Grant) discard(ctx context.Context) {
 	g.session.mu.Lock()
 	g.unused = true
 	g.session.unlock()
-	_ = g.Release(context.Background())
+	_ = g.Release(ctx)
 }

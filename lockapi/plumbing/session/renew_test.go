@@ -26,7 +26,7 @@ func (silent) Capabilities() capability.Set { return capability.Set{Expiry: true
 func testSession(t *testing.T, b backend.Backend) *Session {
 	t.Helper()
 	start := time.Now().Add(-time.Hour)
-	c, err := NewClient(Clocked{b, func() time.Duration { return time.Since(start) }}, Config{
+	c, err := NewClient(Clocked{Backend: b, Now: func() time.Duration { return time.Since(start) }}, Config{
 		NewGrant: func(string, api.Token) *Grant { return new(Grant) },
 	})
 	require.NoError(t, err)

@@ -24,6 +24,11 @@ type Request struct {
 	MaxWaiters int // 0 means no limit
 	HoldKey    string
 	Cache      time.Duration // how long the lock is kept after its release; 0 means not at all
+	// Invalid, if set, is the error for arguments that the other fields cannot represent.
+	Invalid error
+	// ReentersLost lets the owner re-enter its retained grant, for a caller that cannot fail, and
+	// has another way to report the loss.
+	ReentersLost bool
 	// Job, if not nil, makes each grant a run.
 	Job *api.JobReport
 	// Observer is set for an acquire that runs in the background. When such an acquire is canceled,
@@ -49,18 +54,67 @@ func (c *Client) acquire(ctx context.Context, q *Request, wait bool, queued *boo
 	if !c.running.admits(ctx) {
 		return nil, backend.ErrClosed
 	}
+	within := c.chainOf(ctx)
+	g, err := c.acquireWithin(ctx, q, within, wait, queued)
+	if err != nil && q.Observer == nil {
+		See(err)
+	}
+	return g, c.explainInherited(within, err)
+}
+
+// acquireWithin is acquire for an open client. It fails once a hold of the chain is lost.
+func (c *Client) acquireWithin(
+	ctx context.Context, q *Request, within chain, wait bool, queued *bool,
+) (g *Grant, err error) {
+	//fault:acquire-ignores-outer-loss within.open() -> within[:0]
+	enclosing := within.open()
+	if err := enclosing.loss(); err != nil {
+		return nil, err
+	}
 	if q.Cache > 0 {
-		if g := c.acquireLocally(ctx, q); g != nil {
+		if g := c.acquireLocally(ctx, q, within); g != nil {
 			return g, nil
 		}
 	}
 	if err := c.Validate(q); err != nil {
 		return nil, err
 	}
+	ctx, cancel := enclosing.untilLoss(ctx)
+	defer cancel(nil)
 	if !wait && c.dialer != nil {
-		return c.try(ctx, q, queued)
+		g, err = c.try(ctx, q, queued)
+	} else {
+		g, err = c.acquireRemotely(ctx, q, wait, queued)
 	}
-	return c.acquireRemotely(ctx, q, wait, queued)
+	if err == nil {
+		//fault:grant-delivered-after-outer-loss skip
+		err = g.checkDelivery(q, enclosing)
+	}
+	if err != nil {
+		return nil, enclosing.explain(ctx, err)
+	}
+	return g, nil
+}
+
+// checkDelivery discards a new grant, and returns why, if a grant that it is nested in or has
+// re-entered was lost while the acquire was in flight.
+func (g *Grant) checkDelivery(q *Request, enclosing chain) error {
+	err := enclosing.loss()
+	if err == nil && q.Owner != "" && !g.isTerm && g.session.hasRetained.Load() {
+		if lost, _ := g.session.retainedFor(q); lost != nil {
+			err = lost
+		}
+	}
+	switch {
+	case err == nil:
+	case q.Observer != nil:
+		g.Discard()
+	default:
+		brief, cancel := context.WithTimeout(context.Background(), withdrawTimeout)
+		defer cancel()
+		g.discard(brief)
+	}
+	return err
 }
 
 // acquireRemotely is acquire for a valid request that the cache cannot serve.
@@ -75,7 +129,7 @@ func (c *Client) acquireRemotely(ctx context.Context, q *Request, wait bool, que
 		s, err := c.Session(ctx)
 		if err == nil && q.Owner != "" {
 			//fault:owner-reenters-lost-grant skip
-			err = s.awaitRetained(ctx, q, wait)
+			err = s.checkReentry(ctx, q)
 		}
 		if err == nil {
 			var g *Grant

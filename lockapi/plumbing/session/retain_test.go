@@ -12,9 +12,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/election"
 	"github.com/lockd-io/lockd/lockapi/job"
-	"github.com/lockd-io/lockd/lockapi/manager"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
+
+const gracePeriod = 3 * ttl
 
 // wantRetained requires that the client still holds x after d, although a rival waits for it.
 func (w *world) wantRetained(c *lockapi.Client, d time.Duration) {
@@ -31,7 +32,6 @@ func (w *world) releaseLost(g *lockapi.Grant) {
 }
 
 //fault:release-under-work
-//fault:limit-releases-under-work
 //fault:retained-grant-stays-cached
 func TestLockOutlastsTheWork(t *testing.T) {
 	for _, cacheTime := range []time.Duration{0, time.Minute} {
@@ -42,7 +42,7 @@ func TestLockOutlastsTheWork(t *testing.T) {
 				require.ErrorIs(t, context.Cause(ctx), lockapi.ErrLost)
 				w.wantRetained(c, 5*ttl)
 				w.Release(w.Acquire(c.Mutex("other")))
-				require.ErrorIs(t, errorOf(c.Mutex("x").Acquire(context.WithoutCancel(ctx))), lockapi.ErrDeadlock)
+				require.ErrorIs(t, errorOf(c.Mutex("x").Acquire(context.WithoutCancel(ctx))), lockapi.ErrLost)
 				return nil
 			})
 			require.ErrorIs(t, err, lockapi.ErrLost)
@@ -54,9 +54,11 @@ func TestLockOutlastsTheWork(t *testing.T) {
 func TestLockOutlastsALocker(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
-		locker := c.Mutex("x").Locker(func(error) {})
+		locker := c.Mutex("x").WithReentrantOwner("me").Locker(func(error) {})
 		locker.Lock()
 		w.Stall(ttl)
+		locker.Lock()
+		locker.Unlock()
 		w.wantRetained(c, 5*ttl)
 		locker.Unlock()
 		w.WantIdle("x")
@@ -83,11 +85,11 @@ func TestLossDuringAnUpgradeReleasesNothing(t *testing.T) {
 //fault:lost-grant-kept-forever
 func TestLostGrantIsReleased(t *testing.T) {
 	for name, end := range map[string]func(*world, *lockapi.Client, *lockapi.Grant){
-		"after a TTL":    func(*world, *lockapi.Client, *lockapi.Grant) { time.Sleep(time.Second) },
-		"by its release": func(w *world, _ *lockapi.Client, g *lockapi.Grant) { w.releaseLost(g) },
-		"by a close":     func(w *world, c *lockapi.Client, _ *lockapi.Grant) { _ = c.Close(w.Ctx) },
-		"by a downgrade": func(w *world, _ *lockapi.Client, g *lockapi.Grant) { _, _ = g.Downgrade(w.Ctx) },
-		"by Do":          func(w *world, _ *lockapi.Client, g *lockapi.Grant) { _ = g.Do(w.Ctx, nil) },
+		"after the grace period": func(*world, *lockapi.Client, *lockapi.Grant) { time.Sleep(time.Second) },
+		"by its release":         func(w *world, _ *lockapi.Client, g *lockapi.Grant) { w.releaseLost(g) },
+		"by a close":             func(w *world, c *lockapi.Client, _ *lockapi.Grant) { _ = c.Close(w.Ctx) },
+		"by a downgrade":         func(w *world, _ *lockapi.Client, g *lockapi.Grant) { _, _ = g.Downgrade(w.Ctx) },
+		"by Do":                  func(w *world, _ *lockapi.Client, g *lockapi.Grant) { _ = g.Do(w.Ctx, nil) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
@@ -95,25 +97,12 @@ func TestLostGrantIsReleased(t *testing.T) {
 				g := w.Acquire(c.Mutex("x"))
 				w.Stall(ttl)
 				require.False(t, g.Valid())
-				w.wantRetained(c, ttl-time.Second)
+				w.wantRetained(c, gracePeriod-time.Second)
 				end(w, c, g)
 				w.WantIdle("x")
 			})
 		})
 	}
-}
-
-func TestManagerReleasesALostHold(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		c, _ := w.Client(lockapi.Options{})
-		m := manager.New()
-		require.NoError(t, m.Register("x", manager.Service{Name: "s", Client: c}, lockapi.Exclusive("x")))
-		require.NoError(t, errorOf(m.AcquireAll(w.Ctx, "x")))
-		w.Stall(ttl)
-		w.wantRetained(c, ttl/2)
-		require.NoError(t, m.ReleaseAll(w.Ctx))
-		w.WantIdle("x")
-	})
 }
 
 //fault:release-precedes-result
@@ -138,24 +127,58 @@ func TestResultAccompaniesALateRelease(t *testing.T) {
 }
 
 //fault:owner-reenters-lost-grant
-func TestOnlyItsWorkReentersALostGrant(t *testing.T) {
+//fault:set-reenters-lost-grant
+func TestNobodyReentersALostGrant(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		m := c.Mutex("x").WithReentrantOwner("me")
+		all := c.All(lockapi.Exclusive("y"), lockapi.Exclusive("x")).WithReentrantOwner("me")
+		forms := []sessiontest.Acquiring{m.Acquire, m.TryAcquire, all.Acquire, all.TryAcquire}
+		for _, first := range forms {
+			for _, second := range forms {
+				lost := w.Take(first)
+				w.Stall(ttl)
+				l.Forget()
+				require.ErrorIs(t, errorOf(second(w.Ctx)), lockapi.ErrLost)
+				require.Empty(t, l.Sent(api.OpAcquire))
+				w.releaseLost(lost)
+				next := w.Take(second)
+				require.Greater(t, next.TokenOf("x"), lost.TokenOf("x"))
+				w.Release(next)
+			}
+		}
+	})
+}
+
+func TestLossOvertakesAReentry(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
-		m := c.Mutex("x").WithReentrantOwner("me")
-		lost := w.Acquire(m)
+		other, _ := w.Client(lockapi.Options{TTL: time.Hour})
+		lost, busy := w.Acquire(c.Mutex("x").WithReentrantOwner("me")), w.Acquire(other.Mutex("y"))
+		reentry := c.All(lockapi.Exclusive("x"), lockapi.Exclusive("y")).WithReentrantOwner("me").AcquireAsync(w.Ctx)
+		synctest.Wait()
 		w.Stall(ttl)
-		require.ErrorIs(t, errorOf(m.TryAcquire(w.Ctx)), lockapi.ErrNotAcquired)
-		next := w.Acquire(m)
-		require.Greater(t, next.Token, lost.Token)
-		_ = next.Do(w.Ctx, func(context.Context, lockapi.Token) error {
-			w.Stall(ttl)
-			w.Release(w.Acquire(m))
-			require.ErrorIs(t, next.Do(w.Ctx, nil), lockapi.ErrLost)
-			w.wantRetained(c, ttl)
-			return nil
-		})
+		w.Release(busy)
+		w.wantRetained(c, 2*gracePeriod) // the program has not asked for the result
+		require.ErrorIs(t, errorOf(reentry.Result()), lockapi.ErrLost)
+		w.WantIdle("y")
+		time.Sleep(gracePeriod)
 		w.WantIdle("x")
+		w.releaseLost(lost)
 	})
+}
+
+func TestReleaseAfterAClose(t *testing.T) {
+	for outage, want := range map[time.Duration]error{0: nil, ttl: lockapi.ErrLost} {
+		inWorld(t, func(t *testing.T, w *world) {
+			c, _ := w.Client(lockapi.Options{})
+			g := w.Acquire(c.Mutex("x"))
+			synctest.Wait()
+			w.Stall(outage)
+			require.NoError(t, c.Close(w.Ctx))
+			require.ErrorIs(t, g.Release(w.Ctx), want)
+		})
+	}
 }
 
 func TestCampaignWaitsForItsLostTerm(t *testing.T) {
@@ -165,13 +188,15 @@ func TestCampaignWaitsForItsLostTerm(t *testing.T) {
 		lost, err := e.Campaign(w.Ctx)
 		require.NoError(t, err)
 		nested, cancel := lost.Context(w.Ctx)
-		defer cancel()
+		cancel()
 		w.Stall(ttl)
 		require.ErrorIs(t, errorOf(e.Campaign(w.Timeout(time.Second))), lockapi.ErrNotAcquired)
-		require.ErrorIs(t, errorOf(e.Campaign(context.WithoutCancel(nested))), election.ErrLeading)
+		lostAt := time.Now().Add(-time.Second)
+		require.ErrorIs(t, errorOf(e.Campaign(context.WithoutCancel(nested))), lockapi.ErrLost)
 		next, err := e.Campaign(w.Ctx)
 		require.NoError(t, err)
 		require.Greater(t, next.Token, lost.Token)
+		require.Equal(t, gracePeriod, time.Since(lostAt))
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -38,6 +39,8 @@ type Session struct {
 	opened chan struct{} // closed once commands may be sent
 	timer  *time.Timer   // calls maintain
 	tasks  sync.WaitGroup
+	// hasRetained says that a grant has been retained at some time.
+	hasRetained atomic.Bool
 
 	// mu guards the fields below, and the session's grants, pending acquires and seqWaiters. It is
 	// never held across a call to a context, a logger, or a backend that can block; release
@@ -289,6 +292,7 @@ func (s *Session) close(ctx context.Context, report *api.JobReport) (reported bo
 	ctx, cancel := context.WithTimeout(ctx, s.ttl)
 	defer cancel()
 	s.mu.Lock()
+	s.expire(s.now()) // a grant that ends with ErrClosed was valid until then
 	s.closing = true
 	s.warnLost(backend.ErrClosed)
 	for _, g := range s.grants {

@@ -369,7 +369,7 @@ func TestCloseEndsEverything(t *testing.T) {
 		if cause := g.Err(); !errors.Is(cause, lockapi.ErrClosed) {
 			t.Errorf("cause %v", cause)
 		}
-		assert.ErrorIs(t, g.Release(t.Context()), lockapi.ErrClosed, "release after close")
+		assert.NoError(t, g.Release(t.Context()), "release after close")
 		w.WantIdle("x")
 		w.WantNoWaiters("wanted")
 		if _, err := c.Mutex("x").Acquire(t.Context()); !errors.Is(err, lockapi.ErrClosed) {

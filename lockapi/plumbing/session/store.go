@@ -1,17 +1,22 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Store stores the value of the grant's first lock.
+// Store stores the value of the grant's only lock.
 func (g *Grant) Store(ctx context.Context, value string) error {
 	s := g.session
+	if len(g.rest) > 0 {
+		return fmt.Errorf("%w: the grant has several locks: name one with Client.StoreWithin", backend.ErrInvalid)
+	}
 	if gone := g.endedError(); gone != nil {
 		return gone
 	}
@@ -37,14 +42,34 @@ func (g *Grant) Store(ctx context.Context, value string) error {
 
 // Store stores the value of a lock that is held by a grant in which ctx is nested.
 func (c *Client) Store(ctx context.Context, name, value string) error {
-	within := ChainOf(ctx)
+	enclosing := chainOf(ctx).open()
+	if lost := enclosing.seeLossOf(name); lost != nil {
+		return lost
+	}
+	within := c.ChainOf(ctx)
 	s, err := c.Session(ctx)
 	var r api.Result
 	var sent bool
 	if err == nil {
 		r, sent, err = s.store(ctx, name, value, within)
 	}
+	if err != nil || r.Status != api.StatusOK {
+		err = cmp.Or(enclosing.seeLossOf(name), err)
+	}
 	return storeError(r, sent, err)
+}
+
+// seeLossOf returns the error for the program if a hold of this name is lost. c must be a result of
+// open.
+func (c chain) seeLossOf(name string) error {
+	hasName := func(spec api.LockSpec) bool { return spec.Name == name }
+	for _, l := range c {
+		if err := l.cause(); errors.Is(err, backend.ErrLost) && slices.ContainsFunc(l.hold.grant.specs(), hasName) {
+			See(c.loss())
+			return err
+		}
+	}
+	return nil
 }
 
 var errNotExclusive = fmt.Errorf("%w: only the exclusive holder can store a lock's value", backend.ErrConflict)

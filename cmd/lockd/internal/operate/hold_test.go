@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 	"github.com/lockd-io/lockd/test/kit"
 )
 
@@ -98,7 +99,7 @@ func TestValueNeedsTheEnclosingGrant(t *testing.T) {
 	grant := term.acquire(term.client.Mutex("x"))
 	term.acquire(term.client.Mutex("y"))
 	term.run("value x --set 1", cli.ExitNotHeld, "nothing was stored")
-	t.Setenv(cli.WithinVariable, grant.Chain())
+	t.Setenv(session.WithinVariable, grant.Chain())
 	term.run("value x --set 2", 0, "^$")
 	term.run("value y --set 3", cli.ExitNotHeld, "nothing was stored")
 	file := filepath.Join(t.TempDir(), "value")

@@ -112,7 +112,7 @@ func printValue(ctx context.Context, client *lockapi.Client, name string, asJSON
 
 // storeValue stores a value under the enclosing lockd run.
 func storeValue(ctx context.Context, client *lockapi.Client, name, value string) error {
-	err := client.StoreWithin(cli.Within(ctx), name, value)
+	err := client.StoreWithin(ctx, name, value)
 	switch {
 	case errors.Is(err, lockapi.ErrNotHeld):
 		return cli.Error(cli.ExitNotHeld,

@@ -139,7 +139,7 @@ func TestOnDeadlock(t *testing.T) {
 		b := newFakeService(t, fault{})
 		outer, err := newClient(t, b.Backend).Mutex("outer").Acquire(t.Context())
 		require.NoError(t, err)
-		t.Setenv(cli.WithinVariable, outer.Chain())
+		t.Setenv(session.WithinVariable, outer.Chain())
 		b.before = func(c api.Command) error {
 			if c.Op == api.OpAcquire && c.Detect != detect {
 				t.Errorf("--on-deadlock %s: Detect is %t", choice, c.Detect)

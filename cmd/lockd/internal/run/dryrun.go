@@ -29,7 +29,7 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 	if err := f.findHoldKey(ctx, b); err != nil {
 		return err
 	}
-	p, err := f.request.lock(client).DryRun(cli.Within(ctx))
+	p, err := f.request.lock(client).DryRun(ctx)
 	cached := ""
 	if p.Cached {
 		cached = ", but cached: another client must return it first, and might be using it"

@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // parsed returns the validated flags of "lockd run LINE -- true".
@@ -65,7 +66,7 @@ func TestFlagsAgainstReader(t *testing.T) {
 	} {
 		s.run(flags, "true", cli.ExitUsage, "^"+strings.Fields(flags)[0])
 	}
-	t.Setenv(cli.WithinVariable, reader.Chain())
+	t.Setenv(session.WithinVariable, reader.Chain())
 	s.run("--wait 1m a/x", "true", cli.ExitDeadlock, "")
 }
 

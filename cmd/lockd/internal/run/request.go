@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // A lockRequest is what run acquires: all names in the same mode.
@@ -138,12 +139,12 @@ func (r *lockRequest) held(tokenOf func(name string) lockapi.Token) []heldName {
 	return all
 }
 
-// chainSizeMax is an upper bound on the length of cli.WithinVariable's value.
+// chainSizeMax is an upper bound on the length of session.WithinVariable's value.
 const chainSizeMax = api.WithinMax * len("18446744073709551615:18446744073709551615:0123456789abcdef ")
 
 // Variables returns the names of the variables that run sets for its command.
 func Variables() []string {
-	return []string{"LOCKD_NAME", "LOCKD_TOKEN", "LOCKD_GRANTS", "LOCKD_SLOT", cli.WithinVariable}
+	return []string{"LOCKD_NAME", "LOCKD_TOKEN", "LOCKD_GRANTS", "LOCKD_SLOT", session.WithinVariable}
 }
 
 // environment returns this process's environment plus the variables that describe the locks. chain
@@ -151,7 +152,7 @@ func Variables() []string {
 func environment(held []heldName, chain string, slot time.Time) []string {
 	own := []string{
 		"LOCKD_NAME=" + held[0].Name, "LOCKD_TOKEN=" + held[0].Token.String(), "LOCKD_GRANTS=" + plainJSON(held),
-		cli.WithinVariable + "=" + chain,
+		session.WithinVariable + "=" + chain,
 	}
 	if !slot.IsZero() {
 		own = append(own, "LOCKD_SLOT="+slot.Format(time.RFC3339))
