@@ -102,7 +102,9 @@ def pose_as_inside(grants):
         running = (request for request in grant._engine.work.copy() if request.hold is grant._hold)
         request = next(running, Acquire(grant._spec, deadline=None))
         request.hold = grant._hold
-        owner.blocks[Claim(owner, grant._engine, request, 0.0)] = None
+        claim = Claim(owner, grant._engine, request, 0.0)
+        claim.grant = grant
+        owner.blocks[claim] = None
 
 
 class Resolver:
@@ -397,8 +399,8 @@ class Driver:
     async def op_check(self, request):
         try:
             return await self.while_held(self.grants.get(request["grant"]), lambda g: g.check())
-        except lockd.Closed:  # its work must stop, but the grant is valid
-            return {"ok": True}
+        except lockd.Closed:  # work must stop, but its grant stays valid
+            return {"ok": request["grant"] in self.work}
 
     async def op_extend(self, request):
         max_hold = request.get("max_hold_ms", 0) / 1000
