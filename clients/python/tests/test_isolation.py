@@ -23,7 +23,7 @@ class IsolationTest(Case):
                 self.assertEqual((work(), asyncio.run(count(cluster))), ("worked", 1))
                 client.close()  # as an application's shutdown hook does
             real.check()
-            self.assertRaises(lockd.NotAcquired, work)
+            self.assertRaises(lockd.Deadlock, work)
 
     def test_neither_an_import_nor_a_test_connects(self):
         with socket.create_server(("127.0.0.1", 0)) as node, FakeCluster():

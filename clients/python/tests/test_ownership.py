@@ -125,6 +125,7 @@ class OwnershipTest(Case):
         with contextlib.ExitStack() as stack:
             grant = stack.enter_context(self.slots)
             stack.pop_all()
+        self.addCleanup(grant.release)  # or this thread stays inside the block
         gc.collect()
         self.slots.is_locked()
         self.assertTrue(is_held(grant))
