@@ -1,6 +1,7 @@
 """What only Python's manager does: it takes any `BaseLock`, one at a time."""
 
 import asyncio
+from unittest import mock
 
 from world import PATIENCE, Case, FakeCase, expire, in_thread, is_seen, lockd
 
@@ -87,6 +88,13 @@ class ManagerTests:
         self.until_lock_has(holders=0, waiters=0)
         self.assertFalse(own.is_held or rate.owned())
         self.assertEqual(counts(manager), {"timeouts": 3, "failures": 3})
+
+    def test_free_locks_do_not_prolong_the_timeout(self):
+        clock = mock.Mock(return_value=0)
+        slow = Own(lambda _: clock.configure_mock(return_value=10) or True)
+        with mock.patch("lockd._core.manager.now", clock):
+            self.assertRaises(lockd.Unavailable, manage(a=slow, b=Own()).acquire_all, ["a", "b"], 5)
+        self.assertFalse(slow.is_held)
 
     def test_rollback_spares_a_reentered_hold(self):
         lock = self.client().rlock(self.name, min_hold=3600)

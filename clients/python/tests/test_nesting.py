@@ -129,6 +129,11 @@ class NestingTests:
                 self.assertTrue(lock.acquire())
             lock.release()
 
+    def test_caller_can_wait_for_the_end_of_its_own_max_hold(self):
+        throttle = self.client().semaphore(self.name, 1, max_hold=3600)
+        throttle.acquire()
+        self.assertFalse(throttle.acquire(0.01))
+
     def test_lost_plain_hold_causes_no_endless_wait(self):
         both = self.client().rwlock(self.name)
         both.acquire_write()

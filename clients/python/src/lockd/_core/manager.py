@@ -19,7 +19,7 @@ from .._protocol.lease import Hold
 from .._protocol.requests import WITHIN_MAX, Acquire
 from .._records import LockStats
 from .._waiting import Steps, run, run_async
-from ..errors import Conflict, Deadlock, Invalid, LockLost, NotHeld
+from ..errors import Conflict, Deadlock, Invalid, LockLost, NotHeld, Unavailable
 from .calls import check_enclosing, logger
 from .grant import BaseGrant
 from .lock import Handle, wait_seconds
@@ -30,6 +30,7 @@ G = TypeVar("G", bound=BaseGrant)
 T = TypeVar("T")
 
 _WAIT_MIN = 0.001  # after the deadline. A try could take the client's whole timeout
+_OVERRUN_MAX = 1  # seconds after the deadline in which it still takes free locks
 _ROLLBACK_TIMEOUT = 1  # seconds, after which its releases continue in the background
 
 
@@ -188,6 +189,8 @@ class BaseLockManager(Generic[G]):
         """Adds each lock to `taken`, and returns whether the caller now holds them all."""
         enclosing = holds_of(enclosing_blocks(owner))
         for name, lock in locks.items():
+            if deadline is not None and now() > deadline + _OVERRUN_MAX:
+                raise Unavailable(f"the timeout ended before {name!r} was requested: increase it")
             wait = 0 if deadline is None else max(deadline - now(), _WAIT_MIN)
             earlier = [grant._hold for grant in _grants(taken)]
             if isinstance(lock, Handle):

@@ -15,7 +15,7 @@ from typing import Any
 
 from .._native import green_library
 from .._protocol.lease import Hold
-from .._protocol.requests import WITHIN_MAX
+from .._protocol.requests import WITHIN_MAX, Acquire
 from .owner import Claim, Owner, current_owner, enclosing_blocks
 
 
@@ -67,6 +67,16 @@ def _awaits_owner(hold: Hold) -> bool:
     return hold.entries is not None or not hold.is_exposed
 
 
+def _is_just_busy(hold: Hold, request: Acquire) -> bool:
+    """Returns whether a caller can ask for a name of its plain hold without waiting forever.
+
+    A try fails, as with threading.Lock. And a throttle waits until its last max hold has ended.
+    """
+    if request.deadline is not None and not hold.spec.terms.max_hold_ms:
+        return False
+    return any(own.name == part.name for own in hold.spec.parts for part in request.spec.parts)
+
+
 def _declared(
     claim: Claim[Any], owner: Owner, blocks_thread: bool, earlier: Sequence[Hold]
 ) -> list[Hold]:
@@ -77,10 +87,8 @@ def _declared(
     # These include suspended generators, because `contextlib.contextmanager` is built on them.
     blocks = [block for caller in stalled for block in caller.blocks.copy()]
     plain = [hold for caller in stalled for hold in caller.plain.copy() if _awaits_owner(hold)]
-    if request.deadline is None:  # as with threading.Lock, a try finds its caller's lock busy
-        names = {part.name for part in request.spec.parts}
-        plain = [hold for hold in plain if not any(p.name in names for p in hold.spec.parts)]
-    elif blocks_thread and owner.loop_blocks and not green_library():
+    plain = [hold for hold in plain if not _is_just_busy(hold, request)]
+    if blocks_thread and request.deadline and owner.loop_blocks and not green_library():
         blocks = [*owner.loop_blocks.copy(), *blocks]  # no other task can run either
 
     # Re-entries share a hold. Plain holds get only the room that the others leave.
