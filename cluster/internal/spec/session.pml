@@ -5,15 +5,15 @@
  * 1. The state machine has the grant for as long as the client has promised its application. If the
  *    client's clock has ever stopped, that is true again once the clock has counted one TTL.
  * 2. The client does not report a loss before then.
- * 3. While the work runs, only the end of the session or of the max hold frees the lock. The work
- *    can take any time to stop.
+ * 3. While the work runs, and has not seen its loss, only the end of the session or of the max hold
+ *    frees the lock. The work can take any time to stop, and the grace period can have any length.
  *
  * A renewal can be applied any number of times after its first send, and any of its responses can
  * arrive, in any order. The grant can arrive at any time too, as it does after a wait.
  */
 #include "common.pml"
 
-mtype = { L1, L2, L2_best, L3, L4, L5, L6, R1 };
+mtype = { L1, L2, L2_best, L3, L4, L5, L6, R1, R2 };
 
 #ifndef TTL
 #define TTL (3 * TICK)
@@ -43,7 +43,8 @@ short sent, at;    /* the sample */
 short lead;        /* only L2_best: how much later an earlier sample would put a deadline */
 bool granted;      /* the grant is on its way */
 bool holds;        /* it is valid */
-bool working;      /* the application has started under it, and has not returned */
+bool working;      /* the application has started under it, and has not released it */
+bool seen;         /* a check by the application has reported the loss */
 short deadline;    /* of the grant */
 short promised;    /* the latest deadline that the application has seen */
 
@@ -60,7 +61,7 @@ inline release() {
 	expires = (expires > 0 -> TTL : 0)
 }
 
-/* After each step, the application checks its grant. A grant that expires before its delivery has no work. */
+/* After each step, the client checks the grant. A grant that expires before its delivery has no work. */
 inline observe() {
 	if
 	:: holds ->
@@ -85,7 +86,7 @@ inline observe() {
 	i = 0;
 	assert(held || promised == 0 || doubt > 0);
 	assert(holds || promised == 0);
-	assert(held || !working || expires == 0 || limited && until <= 0)
+	assert(held || !working || seen || expires == 0 || limited && until <= 0)
 }
 
 inline forget(r) {
@@ -136,9 +137,23 @@ inline deliver() {
 	observe()
 }
 
+inline look() {
+	printf("look");
+	seen = true;
+	observe()
+}
+
+/* The grace period ends. */
+inline overstay() {
+	printf("overstay");
+	release();
+	observe()
+}
+
 inline stop() {
 	printf("stop");
 	working = false;
+	seen = false;
 	release();
 	observe()
 }
@@ -205,6 +220,8 @@ active proctype session() {
 	:: d_step { idle -> grant(SHORT_HOLD) }
 	:: d_step { idle -> grant(LONG_HOLD) }
 	:: d_step { granted -> deliver() }
+	:: d_step { working && !holds && !seen -> look() }
+	:: d_step { working && !holds && held && (seen || !keeps(R2)) -> overstay() }
 	:: d_step { working && !holds -> stop() }
 	STEPS_OF(0)
 #if RENEWALS > 1

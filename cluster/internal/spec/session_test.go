@@ -18,6 +18,7 @@ type session struct {
 	grant    api.Result
 	holds    bool
 	working  bool
+	seen     bool
 	deadline time.Duration // of the grant's max hold
 	promised time.Duration
 }
@@ -41,8 +42,14 @@ func (s *session) step(action string, args []int) error {
 		s.grant, s.deadline = s.do(c), 0
 	case "deliver":
 		s.holds = true
+	case "look":
+		s.seen = true
+	case "overstay": // the engine times the grace period: see TestRetentionOfEveryPair
+		if s.seen {
+			s.release()
+		}
 	case "stop":
-		s.working = false
+		s.working, s.seen = false, false
 		s.release()
 	case "send":
 		s.renewals[args[0]] = s.send(s.id)
@@ -64,7 +71,7 @@ func (s *session) step(action string, args []int) error {
 	return nil
 }
 
-// check is the application's check of its grant. The engine decides when to release one that has
+// check is the client's check of its grant. The engine decides when to release one that has
 // expired: see TestLockOutlastsTheWork.
 func (s *session) check() {
 	deadline := s.lease.Deadline()
