@@ -102,8 +102,9 @@ func (run *trial) judgeSlowWork(workers []*slowWorker, began time.Time) clientRe
 	for i, w := range workers {
 		works := run.works(w)
 		r := checker.LockOutlastsWork(works, w.hasOutages())
-		fact := fmt.Sprintf("%s: %v: of %d locks, %d outlasted a lease and %d a close, and the service expired %d",
-			w.by, r.Verdict, len(works), r.AfterLoss, r.AfterClose, r.Expired)
+		fact := fmt.Sprintf("%s: %v: of %d locks, %d outlasted a lease and %d a close, "+
+			"the grace period ended %d, and the service expired %d",
+			w.by, r.Verdict, len(works), r.AfterLoss, r.AfterClose, r.AfterGrace, r.Expired)
 		t.Log(fact)
 		run.page.Facts = append(run.page.Facts, fact)
 		for _, found := range r.Findings {

@@ -14,17 +14,24 @@ type WorkResult struct {
 	// AfterLoss and AfterClose count the works that were told to stop, and whose locks the service
 	// kept until they returned. Expired counts those whose sessions it might have expired.
 	AfterLoss, AfterClose, Expired int
+	// AfterGrace counts those whose clients released their locks after the grace period.
+	AfterGrace int
 }
 
 // LockOutlastsWork checks that one client library frees no lock while the work under it runs, but
 // does afterwards. A grant that is gone before its session can have expired was freed by its
-// client, with a release or by closing the session.
+// client, with a release or by closing the session. It may do that under the work, and must, only
+// once the work has seen its loss and the grace period has passed.
 //
 // The verdict is Undecided unless a lock has outlasted a close and, if there were outages, a lease.
 func LockOutlastsWork(works []history.Work, outages bool) (r WorkResult) {
 	for _, w := range works {
 		what := fmt.Sprintf("%s: the lock of the %s with token %d", w.By, w.Form, w.Token)
 		switch {
+		case w.Overstayed:
+			r.Findings = append(r.Findings, Finding{What: what + " was not released after the grace period"})
+		case w.Seen != 0 && w.Gone >= w.Valid+history.GracePeriod && w.Gone < w.Expiry:
+			r.AfterGrace++
 		case w.Gone != 0 && w.Gone < w.Expiry:
 			r.Findings = append(r.Findings, Finding{What: fmt.Sprintf(
 				"%s was freed by its client %s: it was gone %.1f s before the work returned, "+
@@ -44,7 +51,7 @@ func LockOutlastsWork(works []history.Work, outages bool) (r WorkResult) {
 	switch {
 	case len(r.Findings) > 0:
 		r.Verdict = Violated
-	case r.AfterClose > 0 && (r.AfterLoss > 0 || !outages):
+	case r.AfterClose > 0 && (r.AfterLoss+r.AfterGrace > 0 || !outages):
 		r.Verdict = Pass
 	}
 	return r

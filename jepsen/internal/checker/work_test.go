@@ -34,3 +34,20 @@ func TestLockOutlastsWork(t *testing.T) {
 	}
 	assert.Equal(t, checker.Pass, checker.LockOutlastsWork([]history.Work{closed}, false).Verdict, "without outages")
 }
+
+func TestGracePeriod(t *testing.T) {
+	const grace = history.GracePeriod
+	closed := history.Work{Stopped: 10, Held: 19, To: 20, Expiry: 15}
+	for name, c := range map[string]struct {
+		work history.Work
+		want checker.Verdict
+	}{
+		"released in time":   {history.Work{Valid: 5, Seen: 10, Gone: grace + 5}, checker.Pass},
+		"released too early": {history.Work{Valid: 5, Seen: 10, Gone: grace + 4}, checker.Violated},
+		"the loss is unseen": {history.Work{Gone: grace + 20}, checker.Violated},
+		"never released":     {history.Work{Valid: 5, Seen: 10, Overstayed: true}, checker.Violated},
+	} {
+		c.work.Expiry = 2 * grace
+		assert.Equal(t, c.want, checker.LockOutlastsWork([]history.Work{closed, c.work}, true).Verdict, name)
+	}
+}

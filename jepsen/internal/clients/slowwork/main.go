@@ -30,7 +30,9 @@ const (
 	ttl = 5 * time.Second
 	// closeEvery is how many works a process runs at most. It is closed under the last. The number
 	// is coprime to that of the forms, so that each meets both a close and an outage.
-	closeEvery = 4
+	closeEvery = 5
+	// stubbornEvery is how often a work ignores its loss. It is coprime to both of those numbers.
+	stubbornEvery = 3
 	// workMax exceeds the time between two outages.
 	workMax = 30 * time.Second
 )
@@ -76,7 +78,7 @@ func (s *subject) runProcess(ctx context.Context) (err error) {
 	forms := []string{"block", "election"}
 	endpoints, isCluster := strings.CutPrefix(s.url, "lockd://")
 	if isCluster {
-		forms = append(forms, "job")
+		forms = append(forms, "plain", "job")
 	}
 	if _, err := s.program.Connect(context.WithoutCancel(ctx), strings.Split(endpoints, ","), ttl); err != nil {
 		return err
@@ -84,6 +86,7 @@ func (s *subject) runProcess(ctx context.Context) (err error) {
 	for isClosed := false; !isClosed; s.works++ {
 		w := &work{subject: s, lasts: workMax}
 		w.By, w.Form = s.name, forms[s.works%len(forms)]
+		w.isStubborn = s.works%stubbornEvery == 0 && w.Form != "job"
 		if s.works%closeEvery == 0 {
 			w.lasts = 0
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -14,7 +15,7 @@ const (
 	readInterval = 500 * time.Millisecond
 	// Reads succeed only while the service works, so counting them leaves out the outages. Work
 	// takes stopReads to stop, and its lock must be free after another leakReads.
-	stopReads = int(3 * time.Second / readInterval)
+	stopReads = int((ttl + time.Second) / readInterval)
 	leakReads = int(4 * ttl / readInterval)
 	// sessionLife is how long a session certainly lasts after a request was sent.
 	sessionLife = int64(ttl - ttl/10)
@@ -22,11 +23,13 @@ const (
 	hangTimeout = 5 * time.Minute
 )
 
-// A work is a function that runs in the subject's process.
+// A work is a function that runs, or a plain hold, in the subject's process.
 type work struct {
 	history.Work
 	*subject
 	lasts time.Duration // until its client is closed, unless it loses its grant first
+	// isStubborn makes it check its grant, and continue after a loss for as long as it has the lock.
+	isStubborn bool
 
 	grant    *clientdriver.Grant
 	session  uint64 // of the grant; 0 if no read has shown it
@@ -48,8 +51,17 @@ func (w *work) run(running context.Context) (err error) {
 		case w.isClosed || w.Stopped != 0:
 			left--
 		case running.Err() != nil || history.HostClock()-w.From > int64(w.lasts):
+			if w.Form == "plain" { // a close would release it
+				left = 0
+				break
+			}
 			w.isClosed = true
 			w.program.Send(clientdriver.Request{Op: "close"})
+		}
+	}
+	if w.isStubborn && w.Seen != 0 && !w.isClosed {
+		if err := w.overstay(ctx); err != nil {
+			return err
 		}
 	}
 	w.To = history.HostClock()
@@ -59,9 +71,23 @@ func (w *work) run(running context.Context) (err error) {
 	return w.awaitFree(ctx)
 }
 
+// overstay continues until the lock is gone, or should long have been.
+func (w *work) overstay(ctx context.Context) error {
+	for left := leakReads; left > 0 && w.Gone == 0; time.Sleep(readInterval) {
+		if err := w.observe(ctx); err != nil {
+			return err
+		}
+		if w.Held > w.Seen+history.GracePeriod {
+			left--
+		}
+	}
+	w.Overstayed = w.Gone == 0
+	return nil
+}
+
 func (w *work) begin(ctx context.Context) (err error) {
 	r := acquireOf(w.name)
-	r.Work = w.Form != "job"
+	r.Work = w.Form == "block" || w.Form == "election"
 	switch w.Form {
 	case "election":
 		r.Candidate = "candidate"
@@ -70,7 +96,8 @@ func (w *work) begin(ctx context.Context) (err error) {
 	}
 	for w.grant == nil {
 		time.Sleep(readInterval)
-		w.Expiry = history.HostClock() + sessionLife
+		w.Valid = history.HostClock()
+		w.Expiry = w.Valid + sessionLife
 		if w.grant, err = w.program.Acquire(ctx, r); isUnexpected(err) {
 			return err
 		}
@@ -96,6 +123,22 @@ func (w *work) observe(ctx context.Context) error {
 	}
 	if w.Stopped == 0 && (isNotified(w.grant.Stop) || isNotified(w.grant.Lost)) {
 		w.Stopped, w.Lost = history.HostClock(), !w.isClosed
+	}
+	return errors.Join(err, w.check(ctx))
+}
+
+// check makes the work check its grant, unless it is one that never looks. For a leader or a plain
+// hold, the driver's wait for a notification counts as looking anyway.
+func (w *work) check(ctx context.Context) error {
+	if looks := w.isStubborn || w.Form == "election" || w.Form == "plain"; !looks || w.Seen != 0 {
+		return nil
+	}
+	began := history.HostClock()
+	valid, err := w.grant.Check(ctx)
+	if valid {
+		w.Valid = began
+	} else {
+		w.Seen = history.HostClock()
 	}
 	return err
 }
