@@ -31,6 +31,9 @@ import (
 // they run work that is slow to stop.
 const outage = "outage"
 
+// graceRunMin is the duration from which a run must have seen a grace period end in each library.
+const graceRunMin = 15 * time.Minute
+
 // A slowWorker is a process of the command slowwork.
 type slowWorker struct {
 	by, url string
@@ -111,7 +114,7 @@ func (run *trial) judgeSlowWork(workers []*slowWorker, began time.Time) clientRe
 			got.Findings = append(got.Findings, found.String())
 			t.Error(found)
 		}
-		if r.Verdict == checker.Undecided {
+		if r.Verdict == checker.Undecided || w.hasOutages() && *duration >= graceRunMin && r.AfterGrace == 0 {
 			t.Errorf("this run tested too little of %s", w.by)
 		}
 		if r.Verdict != checker.Pass && verdict != checker.Violated {

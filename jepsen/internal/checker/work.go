@@ -31,7 +31,9 @@ func LockOutlastsWork(works []history.Work, outages bool) (r WorkResult) {
 		case w.Overstayed:
 			r.Findings = append(r.Findings, Finding{What: what + " was not released after the grace period"})
 		case w.Seen != 0 && w.Gone >= w.Valid+history.GracePeriod && w.Gone < w.Expiry:
-			r.AfterGrace++
+			if w.Held > w.Seen { // otherwise an outage has hidden the grace period
+				r.AfterGrace++
+			}
 		case w.Gone != 0 && w.Gone < w.Expiry:
 			r.Findings = append(r.Findings, Finding{What: fmt.Sprintf(
 				"%s was freed by its client %s: it was gone %.1f s before the work returned, "+
@@ -61,5 +63,5 @@ func occasionOf(w history.Work) string {
 	if w.Lost {
 		return "after its lease had ended"
 	}
-	return "after a close"
+	return "although its lease had not ended"
 }

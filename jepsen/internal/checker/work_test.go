@@ -42,10 +42,11 @@ func TestGracePeriod(t *testing.T) {
 		work history.Work
 		want checker.Verdict
 	}{
-		"released in time":   {history.Work{Valid: 5, Seen: 10, Gone: grace + 5}, checker.Pass},
-		"released too early": {history.Work{Valid: 5, Seen: 10, Gone: grace + 4}, checker.Violated},
-		"the loss is unseen": {history.Work{Gone: grace + 20}, checker.Violated},
-		"never released":     {history.Work{Valid: 5, Seen: 10, Overstayed: true}, checker.Violated},
+		"released in time":    {history.Work{Valid: 5, Seen: 10, Held: 20, Gone: grace + 5}, checker.Pass},
+		"no read saw it kept": {history.Work{Valid: 5, Seen: 10, Gone: grace + 5}, checker.Undecided},
+		"released too early":  {history.Work{Valid: 5, Seen: 10, Gone: grace + 4}, checker.Violated},
+		"the loss is unseen":  {history.Work{Gone: grace + 20}, checker.Violated},
+		"never released":      {history.Work{Valid: 5, Seen: 10, Overstayed: true}, checker.Violated},
 	} {
 		c.work.Expiry = 2 * grace
 		assert.Equal(t, c.want, checker.LockOutlastsWork([]history.Work{closed, c.work}, true).Verdict, name)

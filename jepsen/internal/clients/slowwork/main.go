@@ -28,8 +28,8 @@ import (
 const (
 	// ttl makes a lease end within the shortest outage.
 	ttl = 5 * time.Second
-	// closeEvery is how many works a process runs at most. It is closed under the last. The number
-	// is coprime to that of the forms, so that each meets both a close and an outage.
+	// closeEvery is how often a client is closed under its work, unless that is a plain hold. The
+	// number is coprime to that of the forms, so that they take turns.
 	closeEvery = 5
 	// stubbornEvery is how often a work ignores its loss. It is coprime to both of those numbers.
 	stubbornEvery = 3
