@@ -25,7 +25,7 @@ import (
 //
 // For prefix locks, see deadlock_prefix.go. A cycle that this search misses, or that closes later,
 // is broken by the audit: see deadlock_audit.go. One that runs through the queue of a multi-name
-// request usually fails no request: see deadlock_pass.go.
+// request usually fails no request (deadlock_pass.go), so it is left to the audit too.
 //
 // A holder is an owner in a session. A client can also acquire as another owner or in another
 // session while it works under a grant. Command.Within lists such enclosing grants, which count as

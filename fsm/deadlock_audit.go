@@ -79,8 +79,12 @@ func (s *State) auditFrom(graph *waitGraph, turn api.WaiterID) (next api.WaiterI
 	if w == nil {
 		return 0, true
 	}
-	n, known := graph.search(w, auditSearchSteps)
-	if !known || n.cleared || !s.breakCycle(graph, n) {
+	n := graph.search(w, auditSearchSteps)
+	if passer := graph.passerFor(n); passer != nil {
+		if !s.holdBack(passer) {
+			s.grantWaiter(passer, "", nil)
+		}
+	} else if known := !graph.isSpent(); !known || n.cleared || !s.breakCycle(graph, n) {
 		return w.turn - 1, known
 	}
 	s.allow(s.budget.command)
@@ -92,7 +96,7 @@ func (s *State) auditFrom(graph *waitGraph, turn api.WaiterID) (next api.WaiterI
 }
 
 // breakCycle breaks the cycle that a stuck waiter is in or behind, and reports whether it did.
-// Restoring the order at a gate and passing come first, because they fail no request.
+// Restoring the order at a gate comes first, because it fails no request.
 func (s *State) breakCycle(graph *waitGraph, stuck *waitNode) bool {
 	if s.breakFreezeCycle(graph) {
 		return true
@@ -103,14 +107,7 @@ func (s *State) breakCycle(graph *waitGraph, stuck *waitNode) bool {
 		}
 	}
 	graph.overtakers = nil
-	cycle := s.cycleOf(stuck)
-	if passer, passable := s.passerIn(cycle); passable {
-		if passer != nil && !s.holdBack(passer) {
-			s.grantWaiter(passer, "", nil)
-		}
-		return passer != nil
-	}
-	victim := victimOf(cycle)
+	victim := victimOf(s.cycleOf(stuck))
 	if victim == nil || !victim.detect {
 		return false
 	}

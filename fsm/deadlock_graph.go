@@ -18,6 +18,7 @@ type waitGraph struct {
 	todo    []*waitNode
 	current *waitNode // the one being examined
 	limit   int       // the step count at which the search gives up
+	hasSet  bool      // one of its waiters wants several names
 
 	// Names whose holds all end, and prefixes below which everything does.
 	released, drained map[string]bool
@@ -46,20 +47,29 @@ func newWaitGraph(s *State) *waitGraph {
 	}
 }
 
-// search returns a waiter's node. If known is false, the budget ran out and the graph is useless.
-func (g *waitGraph) search(w *waiter, budget int) (n *waitNode, known bool) {
+// search returns a waiter's node. If the budget is spent afterwards, the graph is useless.
+func (g *waitGraph) search(w *waiter, budget int) *waitNode {
 	g.limit = g.s.steps + budget
-	n = g.node(w)
+	n := g.node(w)
+	g.examine()
+	return n
+}
+
+// examine clears the scheduled waiters that are not stuck.
+func (g *waitGraph) examine() {
 	for len(g.todo) > 0 && !g.isSpent() {
 		last := len(g.todo) - 1
 		g.current, g.todo = g.todo[last], g.todo[:last]
 		g.current.due = false
 		if !g.isStuck(g.current) {
-			g.current.cleared = true
-			g.schedule(g.current.dependents...)
+			g.clear(g.current)
 		}
 	}
-	return n, !g.isSpent()
+}
+
+func (g *waitGraph) clear(n *waitNode) {
+	n.cleared = true
+	g.schedule(n.dependents...)
 }
 
 func (g *waitGraph) isSpent() bool { return g.s.steps >= g.limit }
@@ -71,6 +81,7 @@ func (g *waitGraph) node(w *waiter) *waitNode {
 	if n == nil {
 		n = &waitNode{waiter: w, cleared: w.try || g.s.isTransient(w) || g.s.disconnectionOf(w.sender) != nil}
 		g.nodes[w] = n
+		g.hasSet = g.hasSet || len(w.specs) > 1
 		g.schedule(n)
 	}
 	return n

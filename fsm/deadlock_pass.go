@@ -42,8 +42,8 @@ func (s *State) mayPass(w *waiter) bool {
 	return l.kind != api.KindPrefix && s.gateOf(&w.request, l.name) == "" && !s.isInside(w, l)
 }
 
-// isInside reports whether a waiter's owner or one of its enclosing grants holds the lock. If such
-// a reader passed, overlapping reads could keep a writer out forever.
+// isInside reports whether a waiter is nested in a grant of the lock, or would join its owner's
+// hold. If such a reader passed, overlapping reads could keep a writer out forever.
 func (s *State) isInside(w *waiter, l *lock) bool {
 	s.steps += len(w.within)
 	return s.ownHold(l, &w.holder) != nil || slices.ContainsFunc(w.within, func(ref api.GrantRef) bool {
@@ -51,39 +51,38 @@ func (s *State) isInside(w *waiter, l *lock) bool {
 	})
 }
 
-// passerFor returns a waiter that can pass now, and for which the first one in a lock's line is
+// nextPasser returns a waiter that can pass now, and for which the first one in a lock's line is
 // waiting, or nil.
-func (s *State) passerFor(l *lock, first *waiter) *waiter {
+func (s *State) nextPasser(l *lock, first *waiter) *waiter {
 	if len(first.specs) == 1 || l.waiting == 1 || s.audited.Len() == 0 {
 		return nil
 	}
-	n, known := newWaitGraph(s).search(first, passSearchSteps)
-	if !known || n.cleared {
-		return nil
-	}
-	passer, _ := s.passerIn(s.cycleOf(n))
-	return passer
+	g := newWaitGraph(s)
+	return g.passerFor(g.search(first, passSearchSteps))
 }
 
-// passerIn returns a waiter of a cycle that can pass now, or nil. passable is also true if one has
-// to wait for holders, which are not stuck.
-func (s *State) passerIn(cycle []*waitNode) (passer *waiter, passable bool) {
-	enough := s.steps + auditSearchSteps
-	for _, n := range cycle {
-		if s.steps >= enough {
+// passerFor returns a waiter that can pass now, in a cycle that n is in or behind, or nil. One that
+// can pass once its holders have released is not stuck, and must not hide n's other cycles. So the
+// search continues without it, and might clear n.
+func (g *waitGraph) passerFor(n *waitNode) *waiter {
+	for g.hasSet && !n.cleared && !g.isSpent() {
+		for _, in := range g.s.cycleOf(n) {
+			if g.isSpent() || in.obstacle.hold != nil || len(in.blocker.specs) == 1 || !g.s.mayPass(in.waiter) {
+				continue
+			}
+			spec := &in.specs[0]
+			//fault:passer-ignores-holders true
+			if g.s.lock(spec.Name).fits(spec.Mode, spec.Permits, spec.Limit) { // I1
+				return in.waiter
+			}
+			g.clear(in)
+		}
+		if len(g.todo) == 0 {
 			break
 		}
-		spec := &n.specs[n.position]
-		if n.obstacle.hold != nil || len(n.blocker.specs) == 1 || !s.mayPass(n.waiter) {
-			continue
-		}
-		//fault:passer-ignores-holders true
-		if s.lock(spec.Name).fits(spec.Mode, spec.Permits, spec.Limit) { // I1
-			return n.waiter, true
-		}
-		passable = true
+		g.examine()
 	}
-	return nil, passable
+	return nil
 }
 
 // wakePasser wakes a queue in which a waiter that the search has left blocked might pass, and

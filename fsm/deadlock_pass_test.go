@@ -39,6 +39,10 @@ func TestNestedRequestPassesASet(t *testing.T) {
 		"another request closes the cycle": {[]string{
 			"s1# acquire a", "s3# acquire aa", set, "s3# acquire b" + declared, "s1# acquire aa" + declared,
 		}, "[a:1 aa:3 b:3]"},
+		"while another waits for its holder": {[]string{
+			"s1# acquire a", "s3# acquire b", "s4# acquire c", "s2# acquire a,b,c,d wait=forever",
+			"s1# acquire c" + declared, "s3# acquire d" + declared,
+		}, "[a:1 b:3 d:3 c:4]"},
 		"not outside a cycle": {[]string{"s1# acquire a", "s3# acquire aa", set, "s3# acquire b" + declared}, "[a:1 aa:3]"},
 		"not a try":           {[]string{"s1# acquire a", set, "s1# acquire b detect"}, "[a:1]"},
 	} {

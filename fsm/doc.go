@@ -67,7 +67,7 @@
 // Timings and the methods named note* only report. A quota can refuse a request or end a session.
 //
 // Other features also grant, and each has its own check for I1: convert, confirm, writeKey,
-// etcdLocks.Enter, keepHold, carry and passerIn. Their holds are counted like any other, so they
+// etcdLocks.Enter, keepHold, carry and passerFor. Their holds are counted like any other, so they
 // exclude a plain request.
 //
 // # Terms

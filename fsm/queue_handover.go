@@ -13,7 +13,7 @@ type wakeup struct {
 // handOver grants the waiters that the wakeups identify, and deletes idle locks. It runs after
 // every command and expiry, so that no grantable waiter remains in between (I2), unless the budget
 // is spent: see apply_steps.go. The order of wakeups affects only the order of tokens, since two
-// waiters that are grantable at the same time do not conflict.
+// waiters that are grantable at the same time do not conflict, unless both pass another.
 func (s *State) handOver() {
 	for i := 0; i < len(s.wakeups); i++ {
 		if s.isSpent() {
@@ -68,7 +68,7 @@ func (s *State) next(l *lock) *waiter {
 	if first == nil || s.grantable(first) {
 		return first
 	}
-	return s.passerFor(l, first) // not plain
+	return s.nextPasser(l, first) // not plain
 }
 
 // grantable reports whether a waiter can be granted now.

@@ -11,8 +11,8 @@ import (
 // A Semaphore is a lock with a limited number of permits. Like a Mutex, it is a stateless handle
 // that is safe for concurrent use.
 //
-// Permits are granted in FIFO order, so small requests never overtake a large one. Each acquire
-// gets its own permits and token: a Semaphore is not reentrant.
+// Permits are granted in FIFO order, so small requests overtake a large one only to avoid a
+// deadlock. Each acquire gets its own permits and token: a Semaphore is not reentrant.
 //
 // Every acquire states the limit. Up to eight different limits can be in use at once, for example
 // during a rolling upgrade, and the lowest limit among the holders applies. A waiter whose limit is

@@ -17,7 +17,7 @@ const (
 	// FormatNumber is the low byte of FormatVersion. A log entry carries only this byte.
 	FormatNumber = 1
 	// formatHash is the other three bytes.
-	formatHash = 0x4d17b3
+	formatHash = 0x6a30d9
 	// FormatSize is the size of the encoded FormatVersion.
 	FormatSize = 4
 )
