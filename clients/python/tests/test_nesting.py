@@ -3,6 +3,7 @@
 import asyncio
 import os
 from concurrent.futures import ThreadPoolExecutor
+from contextvars import copy_context
 from unittest import mock
 
 from world import PATIENCE, Case, FakeCase, expire, in_thread, is_seen, lockd
@@ -140,9 +141,16 @@ class NestingTests:
         grant = both.write._callers_grant()
         expire(grant)
         self.assertRaises(lockd.Deadlock, both.acquire_read, 5)
-        self.assertFalse(is_seen(grant))
-        self.assertFalse(both.acquire_write(0.01))
-        self.assertTrue(is_seen(grant))
+        self.assertRaises(lockd.Deadlock, both.acquire_write, 5)
+        self.assertFalse(both.acquire_write(0))
+        self.assertFalse(is_seen(grant), "no call has reported the loss")
+
+    def test_background_task_does_not_see_a_loss_for_its_block(self):
+        outer, inner = self.locks()
+        with self.assertRaises(lockd.LockLost), outer as grant:
+            expire(grant)
+            self.assertRaises(lockd.LockLost, in_thread(copy_context().run, inner.acquire))
+            self.assertFalse(is_seen(grant))
 
     def test_many_plain_holds_do_not_displace_a_block(self):
         client = self.client()

@@ -34,6 +34,7 @@ class WorkTests:
             lambda grant: grant.store("value"),
             lambda _: election.extend(5),
             lambda _: election.owned(),
+            lambda _: self.assertEqual(election.grants, []),
             lambda _: in_thread(election.is_leader)(),
             lambda _: in_thread(election.campaign, 0)(),
         ):
@@ -41,12 +42,12 @@ class WorkTests:
             grant = election.grant
             grant.check()
             expire(grant)
-            repr([grant, grant.token, election.grants, election.leader()])
+            repr([grant, grant.token, election.leader()])
             self.assertFalse(is_seen(grant))
             with suppress(lockd.LockLost):
                 look(grant)
             self.assertTrue(is_seen(grant))
-            self.assertRaises(lockd.LockLost, election.grants[0].release)
+            self.assertRaises(lockd.LockLost, grant.release)
 
     def test_end_of_the_grace_period_is_logged_without_a_further_call(self):
         lock = self.client().lock(self.name)

@@ -56,7 +56,15 @@ func (c *Client) acquire(ctx context.Context, q *Request, wait bool, queued *boo
 	}
 	within := c.chainOf(ctx)
 	g, err := c.acquireWithin(ctx, q, within, wait, queued)
-	if err != nil && q.Observer == nil {
+	if err == nil {
+		return g, nil
+	}
+	// A caller that is detached from the work's cancellation is a background task. It can drop the
+	// error, while the work continues.
+	if lost, is := errors.AsType[*lossError](err); is && errors.Is(err, ErrEnclosingLost) && ctx.Err() == nil {
+		lost.grants = nil
+	}
+	if q.Observer == nil {
 		See(err)
 	}
 	return g, c.explainInherited(within, err)

@@ -43,6 +43,7 @@ func TestLockOutlastsTheWork(t *testing.T) {
 				w.wantRetained(c, 5*ttl)
 				w.Release(w.Acquire(c.Mutex("other")))
 				require.ErrorIs(t, errorOf(c.Mutex("x").Acquire(context.WithoutCancel(ctx))), lockapi.ErrLost)
+				w.wantRetained(c, 5*ttl) // a background task has seen the loss, but the work has not
 				return nil
 			})
 			require.ErrorIs(t, err, lockapi.ErrLost)

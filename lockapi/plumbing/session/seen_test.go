@@ -128,7 +128,7 @@ func TestGracePeriodStartsAtTheFirstCall(t *testing.T) {
 			"Extend":      func() { _ = g.Extend(w.Ctx, time.Hour) },
 			"Store":       func() { _ = g.Store(w.Ctx, "v") },
 			"Upgrade":     func() { _, _ = g.Upgrade(w.Ctx) },
-			"StoreWithin": func() { assert.ErrorIs(t, c.StoreWithin(nested, g.Name, "v"), lockapi.ErrLost) },
+			"StoreWithin": func() { assert.ErrorIs(t, c.StoreWithin(context.WithoutCancel(nested), g.Name, "v"), lockapi.ErrLost) },
 			"Acquire":     func() { assert.ErrorIs(t, errorOf(c.Mutex("y").Acquire(nested)), lockapi.ErrLost) },
 		} {
 			for _, cacheTime := range []time.Duration{0, time.Minute} {
@@ -138,7 +138,7 @@ func TestGracePeriodStartsAtTheFirstCall(t *testing.T) {
 				g = w.Acquire(m)
 				ctx, cancel := g.Context(w.Ctx)
 				cancel() // so it notifies nobody
-				nested = context.WithoutCancel(ctx)
+				nested = ctx
 				w.outage()
 				<-earlier.Done()
 				require.ErrorIs(t, earlier.Err(), lockapi.ErrNotHeld)

@@ -44,7 +44,9 @@ class LockManager(BaseLockManager[Grant]):
 
         Raises:
             Invalid: A name is not registered, or two names refer to the same lock.
-            LockLost: One of the locks was lost before the last was acquired.
+            LockLost: An enclosing lock was lost, a lock with a max hold was lost before the last
+                was acquired, or any was during the wait for a user's own lock. After another loss,
+                it starts over.
         """
         return MustAwait(self._acquire_all(names, timeout))
 

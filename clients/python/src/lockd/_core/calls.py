@@ -68,17 +68,25 @@ def wait_inside(
     log_notices(engine.notices)
 
 
-def check_enclosing(enclosing: Sequence[Hold]) -> None:
-    """Raises LockLost if any of the grants is lost. The program has then seen all those losses."""
+def check_enclosing(enclosing: Sequence[Hold], own: Sequence[Hold] | None = None) -> None:
+    """Raises LockLost if any of the grants is lost.
+
+    The losses among `own`, by default all, have then been seen. A background task that has only
+    inherited a block can drop the error, while the block's work continues.
+    """
     lost = [hold for hold in enclosing if hold.is_lost()]
-    for hold in lost:
-        hold.see_loss()
     if lost:
+        for hold in enclosing if own is None else own:
+            hold.see_loss()
         raise LockLost(f"the outer lock {lost[0].spec.name!r} is no longer held: {lost[0].error}")
 
 
 def call(
-    engine: Engine, request: Request, timeout: float, enclosing: Sequence[Hold] = ()
+    engine: Engine,
+    request: Request,
+    timeout: float,
+    enclosing: Sequence[Hold] = (),
+    own: Sequence[Hold] = (),
 ) -> Steps[None]:
     """Submits a request, and returns once it has succeeded, unless an enclosing grant is lost."""
     engine.submit(request)
@@ -86,7 +94,7 @@ def call(
         raise Closed("the client was closed")
     if enclosing:
         yield from wait_inside(engine, request, timeout, enclosing)
-        check_enclosing(enclosing)
+        check_enclosing(enclosing, own)
     else:
         yield from wait_for(engine, request, timeout)
     if not request.done:

@@ -82,9 +82,12 @@ class Handle(Generic[G]):
         """The grants that this client has for this lock, whichever callers acquired them.
 
         Use it to recover a grant whose caller has ended, such as an earlier notebook cell.
-        It includes lost grants whose locks the client still retains.
+        It omits lost grants, which counts as a check that has reported their loss.
         """
         grants = self._all_grants()
+        for grant in grants:
+            grant._hold.see_loss()
+        grants = [grant for grant in grants if grant._hold.seen_at == inf]
         for grant in grants:
             grant._hold.is_exposed = True
             grant._sentinel = leaks.share(grant._hold)
@@ -174,7 +177,7 @@ class Handle(Generic[G]):
         try:
             try:
                 if claim.enclosing:
-                    check_enclosing(claim.enclosing)
+                    check_enclosing(claim.enclosing, claim.outer)
                 yield from self._request(claim, timeout)
                 if request.hold is not None:
                     claim.grant = self._new_grant(claim.engine, request.hold)
@@ -192,7 +195,7 @@ class Handle(Generic[G]):
             raise
 
     def _request(self, claim: Claim[G], timeout: float) -> Steps[None]:
-        return call(claim.engine, claim.request, timeout, claim.enclosing)
+        return call(claim.engine, claim.request, timeout, claim.enclosing, claim.outer)
 
     def _report(self, claim: Claim[G], outcome: Outcome) -> None:
         hook = self._client._on_report

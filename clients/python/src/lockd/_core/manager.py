@@ -166,17 +166,18 @@ class BaseLockManager(Generic[G]):
     async def _attempt(
         self, locks: dict[str, _Lock], owner: Owner, deadline: float | None
     ) -> bool | None:
-        """Acquires all locks or none. Returns None if it has made way for another request."""
+        """Acquires all locks or none. Returns None if the caller must start over."""
         taken: list[_Entry] = []
         try:
             if await self._take(locks, owner, deadline, taken):
                 self._keep(owner, taken)
                 return True
         except BaseException as error:
-            makes_way = isinstance(error, Deadlock) and _rollback_ends_deadlock(taken)
+            starts_over = isinstance(error, Deadlock) and _rollback_ends_deadlock(taken)
+            starts_over |= isinstance(error, LockLost) and _rollback_ends_loss(taken)
             for other in await self._roll_back(taken, waits=isinstance(error, Exception)):
                 logger.error("a release failed after acquire_all had failed", exc_info=other)
-            if not makes_way:
+            if not starts_over:
                 raise
             return None if deadline is not None and now() < deadline else False
         if errors := await self._roll_back(taken, waits=True):
@@ -188,6 +189,7 @@ class BaseLockManager(Generic[G]):
     ) -> bool:
         """Adds each lock to `taken`, and returns whether the caller now holds them all."""
         enclosing = holds_of(enclosing_blocks(owner))
+        own = holds_of(owner.own_blocks())
         for name, lock in locks.items():
             if deadline is not None and now() > deadline + _OVERRUN_MAX:
                 raise Unavailable(f"the timeout ended before {name!r} was requested: increase it")
@@ -199,11 +201,11 @@ class BaseLockManager(Generic[G]):
                 if not await self._run(lock._take_plain(claim, owner)):
                     return False
             else:
-                check_enclosing([*enclosing, *earlier])
+                check_enclosing([*enclosing, *earlier], own)
                 if not await self._result(lock.acquire(None if wait == inf else wait)):
                     return False
                 taken.append(_Entry(name, lock))
-        check_enclosing(enclosing)
+        check_enclosing(enclosing, own)
         # fault:python-manager-returns-lost-lock _grants(taken) -> []
         for grant in _grants(taken):
             grant._check_held()
@@ -331,6 +333,15 @@ def _rollback_ends_deadlock(taken: list[_Entry]) -> bool:
     if claim is None or claim.grant or claim.request.chain or not claim.request.within:
         return False
     return _new_holds(taken).issuperset(claim.request.within)
+
+
+def _rollback_ends_loss(taken: list[_Entry]) -> bool:
+    """Returns whether the attempt has lost one of its own holds while it waited for the cluster.
+
+    No work has run, and a wait must outlast an outage. But a max hold would end every attempt.
+    """
+    lost = [hold for hold in _new_holds(taken) if hold.is_lost()]
+    return bool(lost and taken[-1].claim) and not any(hold.spec.terms.max_hold_ms for hold in lost)
 
 
 async def _try_all(calls: Iterable[Coroutine[Any, Any, None]]) -> list[Exception]:

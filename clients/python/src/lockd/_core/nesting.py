@@ -30,7 +30,7 @@ def nest(claim: Claim[Any], owner: Owner, blocks_thread: bool, earlier: Sequence
         if request.spec.job is None:  # a closed client starts no run
             request.parents = [block.request for block in blocks]
     if owner.plain:
-        _review_plain(claim)
+        _prune_plain(claim)
     if blocks or earlier or owner.plain or owner.loop_blocks or (owner.host and owner.host.plain):
         request.within = _declared(claim, owner, blocks_thread, earlier)
         if claim.engine.options.background_release:
@@ -48,14 +48,11 @@ def holds_of(blocks: Iterable[Claim[Any]]) -> list[Hold]:
     return [block.request.hold for block in current if block.request.hold]
 
 
-def _review_plain(claim: Claim[Any]) -> None:
-    """Forgets the plain holds that no acquire will declare, and notices a caller's new start."""
-    parts = claim.request.spec.parts
+def _prune_plain(claim: Claim[Any]) -> None:
+    """Forgets the plain holds that no acquire will declare."""
     for hold, engine in claim.plain.copy().items():
         if not (_awaits_owner(hold) and engine.has(hold)):
             claim.plain.pop(hold, None)
-        elif engine is claim.engine and hold.spec.parts == parts and hold.spec.is_exclusive:
-            hold.see_loss()  # the caller could not ask for a lock that it still relied on
     if len(claim.plain) > WITHIN_MAX:
         claim.plain.pop(next(iter(claim.plain)), None)
 

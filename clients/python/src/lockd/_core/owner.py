@@ -138,7 +138,7 @@ class Claim(Generic[G]):
             raise Closed("the client was closed")
         # fault:python-starts-inside-lost-lock self.enclosing -> False
         if self.enclosing:
-            check_enclosing(self.enclosing)
+            check_enclosing(self.enclosing, self.outer)
         grant._check_held()
 
     def withdraw(self) -> None:
