@@ -30,7 +30,7 @@ type Token = token.Token
 // 30 s. Then the client releases the lock, and logs an error. The grace period starts when
 //
 //   - Err, Valid, ValidUntil, Extend, Store, Upgrade, Client.StoreWithin, a re-entry or a nested
-//     acquire (except under context.WithoutCancel) reports the loss, or
+//     acquire reports the loss, but not an acquire under context.WithoutCancel, or
 //   - the loss closes a channel from Done or ends a context from Context, unless a function runs
 //     under Do.
 //

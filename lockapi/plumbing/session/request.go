@@ -59,15 +59,11 @@ func (c *Client) acquire(ctx context.Context, q *Request, wait bool, queued *boo
 	if err == nil {
 		return g, nil
 	}
-	// A caller that is detached from the work's cancellation is a background task. It can drop the
-	// error, while the work continues.
-	if lost, is := errors.AsType[*lossError](err); is && errors.Is(err, ErrEnclosingLost) && ctx.Err() == nil {
-		lost.grants = nil
-	}
+	disregardIfDetached(ctx, err)
 	if q.Observer == nil {
 		See(err)
 	}
-	return g, c.explainInherited(within, err)
+	return nil, c.explainInherited(within, err)
 }
 
 // acquireWithin is acquire for an open client. It fails once a hold of the chain is lost.

@@ -30,6 +30,15 @@ func See(err error) {
 	}
 }
 
+// disregardIfDetached makes See ignore an enclosing hold's loss that has not ended ctx. Such a
+// context usually belongs to a background goroutine, whose error the hold's own work never gets.
+func disregardIfDetached(ctx context.Context, err error) {
+	//fault:detached-acquire-frees-work false
+	if lost, is := errors.AsType[*lossError](err); is && errors.Is(err, ErrEnclosingLost) && LossOf(ctx) == nil {
+		lost.grants = nil
+	}
+}
+
 func (g *Grant) see() {
 	g.session.mu.Lock()
 	defer g.session.unlock()

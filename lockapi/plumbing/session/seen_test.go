@@ -128,8 +128,7 @@ func TestGracePeriodStartsAtTheFirstCall(t *testing.T) {
 			"Extend":      func() { _ = g.Extend(w.Ctx, time.Hour) },
 			"Store":       func() { _ = g.Store(w.Ctx, "v") },
 			"Upgrade":     func() { _, _ = g.Upgrade(w.Ctx) },
-			"StoreWithin": func() { assert.ErrorIs(t, c.StoreWithin(context.WithoutCancel(nested), g.Name, "v"), lockapi.ErrLost) },
-			"Acquire":     func() { assert.ErrorIs(t, errorOf(c.Mutex("y").Acquire(nested)), lockapi.ErrLost) },
+			"StoreWithin": func() { assert.ErrorIs(t, c.StoreWithin(nested, g.Name, "v"), lockapi.ErrLost) },
 		} {
 			for _, cacheTime := range []time.Duration{0, time.Minute} {
 				m := c.Mutex(name).WithCache(cacheTime)
@@ -138,7 +137,7 @@ func TestGracePeriodStartsAtTheFirstCall(t *testing.T) {
 				g = w.Acquire(m)
 				ctx, cancel := g.Context(w.Ctx)
 				cancel() // so it notifies nobody
-				nested = ctx
+				nested = context.WithoutCancel(ctx)
 				w.outage()
 				<-earlier.Done()
 				require.ErrorIs(t, earlier.Err(), lockapi.ErrNotHeld)
@@ -194,6 +193,21 @@ func TestJobHasNoGracePeriod(t *testing.T) {
 		w.outage()
 		require.False(t, g.Valid())
 		w.wantRetained(c, 2*gracePeriod)
+	})
+}
+
+//fault:detached-acquire-frees-work
+func TestNestedAcquireCountsUnlessDetached(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		work, stop := running(func(f function) error { return c.Mutex("x").Do(w.Ctx, f) })
+		defer stop()
+		w.outage()
+		wantOuterLoss(t, c.Mutex("y").Do(context.WithoutCancel(work), nil))
+		wantOuterLoss(t, w.Acquire(c.Mutex("y")).Do(context.WithoutCancel(work), nil))
+		w.wantHeldAfter(2*gracePeriod, "x", true)
+		wantOuterLoss(t, c.Mutex("y").Do(work, nil))
+		w.wantHeldAfter(gracePeriod, "x", false)
 	})
 }
 
