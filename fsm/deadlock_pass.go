@@ -35,7 +35,7 @@ func (s *State) mayPass(w *waiter) bool {
 		return false
 	}
 	l := s.lock(w.specs[0].Name)
-	//fault:etcd-queue-is-passed l == nil
+	//fault:etcd-queue-is-passed l.shown -> false
 	if l == nil || l.shown || s.guards(l.name) {
 		return false
 	}
