@@ -29,8 +29,8 @@ type Token = token.Token
 // Once the program has seen the loss, its work has a grace period to stop: three TTLs, and at least
 // 30 s. Then the client releases the lock, and logs an error. The grace period starts when
 //
-//   - Err, Valid, ValidUntil, Extend, Store, Upgrade, Client.StoreWithin, a re-entry or a nested
-//     acquire reports the loss, but not an acquire under context.WithoutCancel, or
+//   - Err, Valid, ValidUntil, Extend, Store, Upgrade, Client.StoreWithin or a re-entry reports the
+//     loss, or
 //   - the loss closes a channel from Done or ends a context from Context, unless a function runs
 //     under Do.
 //

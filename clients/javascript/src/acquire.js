@@ -211,7 +211,7 @@ class Acquisition {
    * @returns {Promise<Result | undefined>} Undefined to check again.
    */
   async #pauseBehind(term) {
-    term.seeLoss(); // a candidate that campaigns knows that it does not lead
+    term.inferLoss(); // a candidate that campaigns knows that it does not lead
     if (now() - this.#began >= this.#timeout) {
       const status = this.#timeout === 0 ? 'busy' : 'timeout';
       return { status, error: "the candidate's lost term is not released yet" };

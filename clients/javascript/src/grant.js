@@ -261,8 +261,17 @@ class Grant {
     const ended = this.#ended();
     if (ended) {
       this.#hold.seeLoss();
-      this.#hold.nesting?.report();
+      this.#inferOuterLosses();
       throw errorOf(ended);
+    }
+  }
+
+  #inferOuterLosses() {
+    if (this.#hold.ended?.status === 'lost') {
+      for (const outer of this.#hold.within) {
+        outer.holds.check(outer);
+        outer.inferLoss();
+      }
     }
   }
 
@@ -295,6 +304,7 @@ class Grant {
     const ended = this.#ended();
     const hasResult = hold.runEnd !== undefined && holds.has(hold);
     if (ended && !hasResult) {
+      this.#inferOuterLosses();
       holds.drop(hold, ended);
       return ended.status === 'closed' ? undefined : ended;
     }

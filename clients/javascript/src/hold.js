@@ -130,6 +130,16 @@ class Hold {
     }
   }
 
+  /**
+   * Like `seeLoss`, for a call that is not on this grant. Its error can skip a plain release. But
+   * work releases by itself, and the caller might be one of its background tasks.
+   */
+  inferLoss() {
+    if (!this.hasWork) {
+      this.seeLoss();
+    }
+  }
+
   /** Records the program's release. */
   markReleased() {
     this.isReleased = true;

@@ -48,7 +48,7 @@ class Nesting {
   report() {
     const loss = this.check();
     if (loss) {
-      this.#holds.forEach(hold => hold.seeLoss());
+      this.#holds.forEach(hold => hold.inferLoss());
     }
     return loss;
   }

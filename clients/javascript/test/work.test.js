@@ -112,7 +112,8 @@ const plainForm = (client, work) => client.lock('a').acquire().then(work);
 
 for (const [name, form] of Object.entries({ ...FORMS, plain: plainForm })) {
   for (const [how, look] of Object.entries(LOOKS)) {
-    const counts = how === 'signal' ? ['plain', 'election'].includes(name) : how !== 'nothing';
+    const onlyFor = { nothing: [], signal: ['plain', 'election'], nested: ['plain'] }[how];
+    const counts = onlyFor?.includes(name) ?? true;
     const ends = counts && name !== 'job';
     scripted(
       `${name}, ${how}: the grace period ${ends ? 'starts' : 'does not start'}`,

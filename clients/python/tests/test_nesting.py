@@ -145,6 +145,23 @@ class NestingTests:
         self.assertFalse(both.acquire_write(0))
         self.assertFalse(is_seen(grant), "no call has reported the loss")
 
+    def test_error_that_can_skip_a_plain_release_counts_for_it(self):
+        outer, inner = self.locks()
+        outer.acquire()
+        inner.acquire()
+        grant = outer._callers_grant()
+        expire(grant)
+        expire(inner._callers_grant())
+        self.assertRaises(lockd.LockLost, inner.release)
+        self.assertTrue(is_seen(grant))
+
+    def test_other_callers_do_not_see_a_loss_for_a_block(self):
+        election = self.client().election(self.name, "anna")
+        with self.assertRaises(lockd.LockLost), election as grant:
+            expire(grant)
+            self.assertFalse(election.grants or in_thread(election.campaign, 0)())
+            self.assertFalse(is_seen(grant))
+
     def test_background_task_does_not_see_a_loss_for_its_block(self):
         outer, inner = self.locks()
         with self.assertRaises(lockd.LockLost), outer as grant:

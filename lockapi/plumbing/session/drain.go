@@ -51,8 +51,6 @@ func (h Hold) Begin(parent context.Context) (_ context.Context, end func(), _ er
 	ctx, cancel, err := h.derive(parent, true)
 	if err != nil {
 		cancel(nil)
-		disregardIfDetached(parent, err)
-		See(err)
 		return nil, nil, err
 	}
 	r := h.grant.session.client.running

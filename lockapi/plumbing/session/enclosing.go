@@ -50,22 +50,14 @@ func (l link) cause() error {
 	return l.hold.Cause()
 }
 
-// loss checks the clock, and returns a *lossError if a hold is lost. c must be a result of open.
+// loss checks the clock, and returns an error if a hold is lost. c must be a result of open.
 func (c chain) loss() error {
-	var first error
-	var grants []*Grant
 	for _, l := range c {
 		if cause := l.cause(); errors.Is(cause, backend.ErrLost) {
-			if first == nil {
-				first = fmt.Errorf("%w: %q: %w", ErrEnclosingLost, l.hold.grant.spec.Name, cause)
-			}
-			grants = append(grants, l.hold.grant)
+			return fmt.Errorf("%w: %q: %w", ErrEnclosingLost, l.hold.grant.spec.Name, cause)
 		}
 	}
-	if first == nil {
-		return nil
-	}
-	return &lossError{first, grants}
+	return nil
 }
 
 // cancelOnLoss arranges for cancel to be called when a hold is lost. It returns a replacement for

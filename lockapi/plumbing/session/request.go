@@ -59,7 +59,6 @@ func (c *Client) acquire(ctx context.Context, q *Request, wait bool, queued *boo
 	if err == nil {
 		return g, nil
 	}
-	disregardIfDetached(ctx, err)
 	if q.Observer == nil {
 		See(err)
 	}

@@ -59,6 +59,7 @@ func TestLockOutlastsALocker(t *testing.T) {
 		locker.Lock()
 		w.Stall(ttl)
 		locker.Lock()
+		w.wantRetained(c, ttl)
 		locker.Unlock()
 		w.wantRetained(c, 5*ttl)
 		locker.Unlock()

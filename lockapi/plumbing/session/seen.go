@@ -12,7 +12,7 @@ import (
 // gets their result. A library that watches a grant for its own purposes uses Hold.Cause or
 // Unnoticed. Otherwise it would free a lock under work that knows of no loss.
 
-// A lossError is the error of a call that has failed because other grants are lost.
+// A lossError is the error of an acquire that would re-enter its owner's lost grants.
 type lossError struct {
 	error
 	grants []*Grant
@@ -30,14 +30,6 @@ func See(err error) {
 	}
 }
 
-// disregardIfDetached makes See ignore an enclosing hold's loss that has not ended ctx. Such a
-// context usually belongs to a background goroutine, whose error the hold's own work never gets.
-func disregardIfDetached(ctx context.Context, err error) {
-	//fault:detached-acquire-frees-work false
-	if lost, is := errors.AsType[*lossError](err); is && errors.Is(err, ErrEnclosingLost) && LossOf(ctx) == nil {
-		lost.grants = nil
-	}
-}
 
 func (g *Grant) see() {
 	g.session.mu.Lock()
@@ -45,17 +37,12 @@ func (g *Grant) see() {
 	g.session.beginGrace(g, checked)
 }
 
-// seen returns the result of the program's call on the hold. One outage ends nested grants
-// together, and work usually checks only the innermost, so a loss counts for all that are lost.
+
+// seen returns the result of the program's call on the hold. It does not count for enclosing holds:
+// the caller might be a background goroutine, whose error their work never gets.
 func (h Hold) seen(err error) error {
 	if errors.Is(err, backend.ErrLost) {
-		See(err)
 		h.grant.see()
-		h.grant.session.mu.Lock()
-		c, within := h.contextsLocked()
-		within = within.union(c.enclosing)
-		h.grant.session.unlock()
-		See(within.open().loss())
 	}
 	return err
 }
@@ -77,7 +64,7 @@ func (h Hold) check() (until time.Duration, err error) {
 	if !valid || !h.ifCurrent(nil) {
 		return 0, h.seen(h.Cause())
 	}
-	return until, h.seen(enclosing.loss())
+	return until, enclosing.loss()
 }
 
 // Err is Cause for the program. Under a function, it also reports the loss of an enclosing hold.

@@ -91,7 +91,7 @@ func (w *world) checkPair(c *lockapi.Client, pair [2]form, last int) {
 	for i, f := range pair {
 		grants[i] = w.Acquire(c.Mutex("x").WithReentrantOwner("me"))
 		stops[i] = f.begin(w, grants[i])
-		defer stops[i]()
+		defer func() { _ = stops[i]() }()
 	}
 	w.outage()
 	for i, f := range pair {
@@ -196,22 +196,9 @@ func TestJobHasNoGracePeriod(t *testing.T) {
 	})
 }
 
-//fault:detached-acquire-frees-work
-func TestNestedAcquireCountsUnlessDetached(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		c, _ := w.Client(lockapi.Options{})
-		work, stop := running(func(f function) error { return c.Mutex("x").Do(w.Ctx, f) })
-		defer stop()
-		w.outage()
-		wantOuterLoss(t, c.Mutex("y").Do(context.WithoutCancel(work), nil))
-		wantOuterLoss(t, w.Acquire(c.Mutex("y")).Do(context.WithoutCancel(work), nil))
-		w.wantHeldAfter(2*gracePeriod, "x", true)
-		wantOuterLoss(t, c.Mutex("y").Do(work, nil))
-		w.wantHeldAfter(gracePeriod, "x", false)
-	})
-}
 
-func TestCheckCountsForEnclosingGrants(t *testing.T) {
+// The calls could be those of a background goroutine.
+func TestNestedCallsDoNotCountForAFunction(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
 		work, stop := running(func(f function) error { return c.Mutex("x").Do(w.Ctx, f) })
@@ -221,7 +208,9 @@ func TestCheckCountsForEnclosingGrants(t *testing.T) {
 		w.Acquire(c.Mutex("unrelated"))
 		w.outage()
 		require.False(t, inner.Valid())
-		w.wantHeldAfter(gracePeriod, "x", false)
+		wantOuterLoss(t, c.Mutex("z").Do(work, nil))
+		w.wantHeldAfter(2*gracePeriod, "x", true)
+		w.wantHeldAfter(0, "y", false)
 		w.wantHeldAfter(0, "unrelated", true)
 	})
 }

@@ -65,8 +65,7 @@ func (c chain) seeLossOf(name string) error {
 	hasName := func(spec api.LockSpec) bool { return spec.Name == name }
 	for _, l := range c {
 		if err := l.cause(); errors.Is(err, backend.ErrLost) && slices.ContainsFunc(l.hold.grant.specs(), hasName) {
-			See(c.loss())
-			return err
+			return l.hold.seen(err)
 		}
 	}
 	return nil

@@ -28,7 +28,7 @@ type work struct {
 	history.Work
 	*subject
 	lasts time.Duration // until its client is closed, unless it loses its grant first
-	// isStubborn makes it check its grant, and continue after a loss for as long as it has the lock.
+	// isStubborn makes it check its grant, and continue after a loss while it has the lock.
 	isStubborn bool
 
 	grant    *clientdriver.Grant

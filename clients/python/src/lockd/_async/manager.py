@@ -44,9 +44,8 @@ class LockManager(BaseLockManager[Grant]):
 
         Raises:
             Invalid: A name is not registered, or two names refer to the same lock.
-            LockLost: An enclosing lock was lost, a lock with a max hold was lost before the last
-                was acquired, or any was during the wait for a user's own lock. After another loss,
-                it starts over.
+            LockLost: An enclosing lock was lost, a max hold is too short for the wait, or a lock
+                was lost during the wait for a user's own. After another loss, it starts over.
         """
         return MustAwait(self._acquire_all(names, timeout))
 

@@ -7,7 +7,7 @@ from datetime import datetime, timezone
 from math import inf
 from typing import NoReturn
 
-from .._native import now, on_own_thread
+from .._native import now, on_own_thread, this_thread
 from .._protocol.engine import Engine
 from .._protocol.lease import MARGIN_MIN, Hold, Wanted
 from .._protocol.notices import log_notices
@@ -33,6 +33,7 @@ class BaseGrant:
         self._acquire: Acquire | None = None  # unless it is recovered through `lock.grants`
         self._outer = hold.outer  # its block must also stop if one of these is lost
         self._related: Sequence[Hold] = ()  # the same work relies on these
+        self._plain: dict[Hold, Engine] = {}  # its caller's `Owner.plain`
         self._sentinel: object = None
         self._release_began = False  # even if the grant was lost by then
         self._has_left = False  # it was released while valid, and other entries kept the hold
@@ -116,6 +117,12 @@ class BaseGrant:
         raise NotHeld(f"{self._spec.name!r} is no longer held: it was released")
 
     def _loss(self, reason: Error) -> Error:
+        """Returns the error for the program, which might then skip its other releases."""
+        for other in self._plain.copy():
+            if other.thread == this_thread() and not other.is_exposed:
+                other.infer_loss()
+        for other in self._hold, *self._related:
+            other.infer_loss()
         kind = Closed if isinstance(reason, Closed) else LockLost
         return kind(f"{self._spec.name!r} is no longer held: {reason}")
 

@@ -82,12 +82,12 @@ class Handle(Generic[G]):
         """The grants that this client has for this lock, whichever callers acquired them.
 
         Use it to recover a grant whose caller has ended, such as an earlier notebook cell.
-        It omits lost grants, which counts as a check that has reported their loss.
+        It omits lost grants, and starts the grace period of those from `acquire`.
         """
         grants = self._all_grants()
         for grant in grants:
-            grant._hold.see_loss()
-        grants = [grant for grant in grants if grant._hold.seen_at == inf]
+            grant._hold.infer_loss()
+        grants = [grant for grant in grants if not grant._hold.is_lost()]
         for grant in grants:
             grant._hold.is_exposed = True
             grant._sentinel = leaks.share(grant._hold)

@@ -15,7 +15,7 @@ from math import inf
 from typing import Any, ClassVar, Generic, Protocol, TypeVar
 
 from .._native import now
-from .._protocol.lease import Hold
+from .._protocol.lease import MARGIN_MIN, Hold
 from .._protocol.requests import WITHIN_MAX, Acquire
 from .._records import LockStats
 from .._waiting import Steps, run, run_async
@@ -168,13 +168,14 @@ class BaseLockManager(Generic[G]):
     ) -> bool | None:
         """Acquires all locks or none. Returns None if the caller must start over."""
         taken: list[_Entry] = []
+        start = now()
         try:
             if await self._take(locks, owner, deadline, taken):
                 self._keep(owner, taken)
                 return True
         except BaseException as error:
             starts_over = isinstance(error, Deadlock) and _rollback_ends_deadlock(taken)
-            starts_over |= isinstance(error, LockLost) and _rollback_ends_loss(taken)
+            starts_over |= isinstance(error, LockLost) and _rollback_ends_loss(taken, now() - start)
             for other in await self._roll_back(taken, waits=isinstance(error, Exception)):
                 logger.error("a release failed after acquire_all had failed", exc_info=other)
             if not starts_over:
@@ -335,13 +336,15 @@ def _rollback_ends_deadlock(taken: list[_Entry]) -> bool:
     return _new_holds(taken).issuperset(claim.request.within)
 
 
-def _rollback_ends_loss(taken: list[_Entry]) -> bool:
+def _rollback_ends_loss(taken: list[_Entry], took: float) -> bool:
     """Returns whether the attempt has lost one of its own holds while it waited for the cluster.
 
-    No work has run, and a wait must outlast an outage. But a max hold would end every attempt.
+    No work has run, and a wait must outlast an outage. But a max hold that is not much longer than
+    the attempt might have ended it, and would end every other.
     """
     lost = [hold for hold in _new_holds(taken) if hold.is_lost()]
-    return bool(lost and taken[-1].claim) and not any(hold.spec.terms.max_hold_ms for hold in lost)
+    max_holds = [(hold.spec.terms.max_hold_ms or inf) / 1000 for hold in lost]
+    return bool(lost and taken[-1].claim) and min(max_holds) > 2 * (took + MARGIN_MIN)
 
 
 async def _try_all(calls: Iterable[Coroutine[Any, Any, None]]) -> list[Exception]:

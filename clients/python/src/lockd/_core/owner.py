@@ -113,6 +113,7 @@ class Claim(Generic[G]):
         """
         hold = grant._hold
         grant._acquire = self.request
+        grant._plain = self.plain
         hold.thread = this_thread()
         if self in self.blocks:
             # fault:python-inner-work-not-told self.outer -> ()

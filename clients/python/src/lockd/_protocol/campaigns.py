@@ -23,7 +23,7 @@ class Campaigns:
         term = next((hold for hold in terms if not hold.remaining() and hold.error), None)
         if term is None:
             return False
-        term.see_loss()  # a candidate that campaigns knows that it does not lead
+        term.infer_loss()  # a candidate that campaigns knows that it does not lead
         if campaign.deadline is None or now() >= campaign.deadline:
             campaign.settle()
         else:

@@ -155,6 +155,14 @@ class Hold(Promise):
             self.seen_at = now()
             self.lease.next_expiry = -inf
 
+    def infer_loss(self) -> None:
+        """Is `see_loss` for a call that is not on this grant. Its error can skip a plain release.
+
+        But work releases by itself, and the caller might be one of its background tasks.
+        """
+        if not self.runs_work():
+            self.see_loss()
+
     def outlives(self, entry: Promise | None) -> bool:
         """Ends one acquire, or all for None. Returns whether others keep a reentrant lock held."""
         if self.entries is None:
