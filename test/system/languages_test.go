@@ -41,7 +41,9 @@ func TestLanguages(t *testing.T) {
 		{"JavaScript's fake conforms", "javascript", conformance + "'node test/driver.js' --fake"},
 	} {
 		t.Run(run.name, func(t *testing.T) {
-			if testing.Short() {
+			// Once its context has ended, a Go call waits only 100 ms for the node. Next to the
+			// other drivers, every timeout would have an unknown outcome.
+			if testing.Short() && run.name != "Go conforms" {
 				t.Parallel() // only with each other
 			}
 			// After a hang, timeout ends the nodes too, and the output shows how far the run got.

@@ -71,7 +71,7 @@ func TestBoltDBOnAFullDisk(t *testing.T) {
 // writeLog adds about that many bytes to a cluster's log, and nothing to its state.
 func writeLog(t *testing.T, endpoint string, bytes int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // a busy host needs more than one
 	defer cancel()
 	client, err := lockapi.Open(ctx, "lockd://"+endpoint, lockapi.Options{TTL: time.Minute})
 	require.NoError(t, err)

@@ -38,7 +38,15 @@ func (c *caller) acquire(ctx context.Context, s step) error {
 	h := &held{g, g.Err, g.Done, g.Release}
 	switch s.Form {
 	case "function":
-		return g.Do(ctx, func(work context.Context, _ lockapi.Token) error { return c.work(work, s, h) })
+		var result error
+		err := g.Do(ctx, func(work context.Context, _ lockapi.Token) error {
+			result = c.work(work, s, h)
+			return result
+		})
+		if errors.Is(err, lockapi.ErrUnknown) && ctx.Err() != nil {
+			return result // the release continues, and the table checks its effect
+		}
+		return err
 	case "passed":
 		work, cancel := g.Context(ctx)
 		defer cancel()
