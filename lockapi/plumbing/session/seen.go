@@ -30,13 +30,11 @@ func See(err error) {
 	}
 }
 
-
 func (g *Grant) see() {
 	g.session.mu.Lock()
 	defer g.session.unlock()
 	g.session.beginGrace(g, checked)
 }
-
 
 // seen returns the result of the program's call on the hold. It does not count for enclosing holds:
 // the caller might be a background goroutine, whose error their work never gets.

@@ -196,7 +196,6 @@ func TestJobHasNoGracePeriod(t *testing.T) {
 	})
 }
 
-
 // The calls could be those of a background goroutine.
 func TestNestedCallsDoNotCountForAFunction(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
