@@ -134,6 +134,37 @@ func BenchmarkHandOver(b *testing.B) {
 	}
 }
 
+// BenchmarkPassSearch measures a handover that finds a set at the head of the queue, and searches
+// for a request that can pass it. There is none, and without a declared waiter, no search.
+func BenchmarkPassSearch(b *testing.B) {
+	for _, declared := range []bool{false, true} {
+		b.Run(fmt.Sprint("declared=", declared), func(b *testing.B) {
+			s := New()
+			seq := api.Seq(0)
+			acquire := func(owner string, names ...string) {
+				seq++
+				c := api.Command{Op: api.OpAcquire, Session: 1, Seq: seq, Owner: owner, Wait: api.Forever, Detect: declared}
+				for _, name := range names {
+					c.Specs = append(c.Specs, api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive})
+				}
+				apply(s, c)
+			}
+			apply(s, api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: api.Secret{1}, TTL: api.Hour})
+			acquire("holder", "a")
+			for i := range 16 {
+				owner := fmt.Sprint("o", i)
+				acquire(owner, "held by "+owner)
+				acquire(owner, "a", "b")
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				s.steps = 0
+				s.grantQueue("b")
+			}
+		})
+	}
+}
+
 // BenchmarkRenew applies entries of 1,000 renewals, of 10,000 sessions. The time is per renewal.
 func BenchmarkRenew(b *testing.B) {
 	const sessions, batch = 10_000, 1000

@@ -207,6 +207,17 @@ func keeps(s *State, g *grant, c api.Command, free bool) (kept bool) {
 	return kept
 }
 
+// isGrantedByPassing reports whether c is granted once all holders that can have released, if
+// requests may pass sets.
+func (p *lockers) isGrantedByPassing(c api.Command) bool {
+	s := restored(p.t, p.s)
+	apply(s, c)
+	for more := true; more; more = p.releaseAny(s) {
+		s.Apply(s.applied+1, 1, &Entry{Term: 1, Now: s.now.Add(api.Second)}) // for the audit
+	}
+	return apply(s, c).Status == api.StatusOK // a duplicate gets the result
+}
+
 // sharesQueueWithSet reports whether c, once queued, leaves a declared request for one name in a
 // queue with a request for several.
 func (p *lockers) sharesQueueWithSet(c *api.Command) bool {
@@ -222,11 +233,11 @@ func (p *lockers) sharesQueueWithSet(c *api.Command) bool {
 }
 
 // In random programs, exactly those requests are rejected that would wait forever because of what
-// their own owner holds, unless passing might help.
+// their own owner holds, unless passing grants them. Next to a set, a few are rejected later.
 func TestDeadlocksAreFound(t *testing.T) {
 	t.Parallel()
 	programs := *programsOfLocks
-	found, waited := 0, 0
+	found, late, waited := 0, 0, 0
 	for seed := range uint64(programs) {
 		p := newLockers(t, seed)
 		for range 25 {
@@ -246,10 +257,14 @@ func TestDeadlocksAreFound(t *testing.T) {
 			deadlock := c.Detect && !p.ends(c, false)
 			deadlock = deadlock &&
 				(p.ends(c, true) || p.dependsOnOrder(&c) && apply(restored(t, p.s), c).Status == api.StatusDeadlock)
-			mightPass := p.sharesQueueWithSet(&c)
+			mightPass := deadlock && p.sharesQueueWithSet(&c)
+			passes := mightPass && p.isGrantedByPassing(c)
 			r := apply(p.s, c)
-			if deadlock && mightPass && r.Status == api.StatusQueued {
-				continue // TestDeclaredDeadlocksEnd checks that such a wait ends
+			if mightPass && r.Status == api.StatusQueued {
+				if !passes {
+					late++ // TestDeclaredDeadlocksEnd checks that the audit ends such a wait
+				}
+				continue
 			}
 			if (r.Status == api.StatusDeadlock) != deadlock {
 				t.Fatalf("program %d: %v, and it is %v that it is a deadlock:\n%s",
@@ -266,8 +281,9 @@ func TestDeadlocksAreFound(t *testing.T) {
 			require.NoError(t, p.s.Check())
 		}
 	}
-	if found < programs/10 || waited < programs {
-		t.Errorf("only %d deadlocks, and %d waits", found, waited)
+	t.Logf("%d deadlocks are found, %d more not on arrival, and %d requests wait", found, late, waited)
+	if found < programs/10 || waited < programs || late > found/50 {
+		t.Error("want many deadlocks, nearly all on arrival, and more waits")
 	}
 }
 

@@ -105,7 +105,7 @@ func TestValidPrefix(t *testing.T) {
 }
 
 // In random programs with prefix locks, a request that is rejected would never be granted, and
-// nearly all that would wait forever for their own holder are rejected, unless they might pass.
+// nearly all that would wait forever for their own holder are rejected, unless passing grants them.
 func TestDeadlocksThroughPrefixes(t *testing.T) {
 	t.Parallel()
 	found := 0
@@ -122,7 +122,7 @@ func TestDeadlocksThroughPrefixes(t *testing.T) {
 			}
 			c := p.acquire()
 			stuck := c.Detect && !p.ends(c, false)
-			own := stuck && !p.choosy && p.ends(c, true) && !p.sharesQueueWithSet(&c)
+			own := stuck && !p.choosy && p.ends(c, true) && !p.isGrantedByPassing(c)
 			var before strings.Builder
 			printState(&before, p.s)
 			switch r := apply(p.s, c); {
