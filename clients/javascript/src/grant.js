@@ -3,6 +3,7 @@
 const { now } = require('./clock.js');
 const { InvalidError } = require('./errors.js');
 const { RELEASED, errorOf, isFromNode, lost } = require('./results.js');
+const { noteFailedRelease } = require('./retention.js');
 const { warn } = require('./runtime.js');
 const { StoreQueue } = require('./stores.js');
 const { validateMaxHold, validateValue } = require('./validate.js');
@@ -191,6 +192,7 @@ class Grant {
   async release() {
     const failure = this.#hold.isReleased ? this.#loss() : await this.#release();
     if (failure) {
+      noteFailedRelease();
       throw errorOf(failure);
     }
   }
@@ -228,6 +230,7 @@ class Grant {
     const ended = grant.#hold.isReleased ? undefined : grant.#ended();
     const failure = (await grant.#release()) ?? ended; // the exit ends the lock too
     if (failure && failure.status !== 'unavailable') {
+      noteFailedRelease();
       throw errorOf(failure, errorOptions);
     }
   }

@@ -33,6 +33,8 @@ class Hold {
   expiredAt = Infinity;
   /** The local time at which a call first reported the loss to the program. */
   lossSeenAt = Infinity;
+  /** The local time from which a failed release might have skipped this one's. */
+  skippedAt = Infinity;
   /** The local time at which the program first read `grant.signal`. */
   signalReadAt = Infinity;
   /** Whether the client has warned that it retains the hold. */

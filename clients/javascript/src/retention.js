@@ -1,8 +1,13 @@
 // How long a client keeps the lock of a lost grant (R2). A program that has not seen the loss is
 // still working, so it keeps the lock until it releases. One that has seen it might only have caught
 // the error, so it has a grace period in which to stop. Times are in milliseconds.
+//
+// In `await b.release(); await a.release()`, an error from the first call skips the second. But a
+// program that catches the error, and still works under `a`, makes the same calls. So a failed
+// release gives the plain grants that are lost with it a much longer period (R6).
 'use strict';
 
+const { now } = require('./clock.js');
 const { namesOf } = require('./results.js');
 const { warn } = require('./runtime.js');
 
@@ -11,6 +16,16 @@ const { warn } = require('./runtime.js');
 const GRACE_TTLS = 3;
 /** A short TTL does not make work stop sooner. */
 const GRACE_MIN = 30_000;
+/** How much longer a grant is kept if its release might have been skipped. */
+const SKIPPED_EXTRA = 600_000;
+
+/** When a release last threw, in any client: one cleanup can release the grants of several. */
+let releaseFailedAt = -Infinity;
+
+/** Records that a release throws an error, which can skip the program's next release. */
+function noteFailedRelease() {
+  releaseFailedAt = now();
+}
 
 /**
  * Reports whether to keep a retained hold. It warns if not, and once if the retention lasts.
@@ -25,6 +40,18 @@ function reviewRetention(hold, time, ttl) {
     warn(
       `released a lost lock whose work did not stop within the grace period of ${grace} ms: ` +
         namesOf(hold.locks),
+    );
+    return false;
+  }
+  // fault:javascript-skipped-release-frees-work !hold.hasWork -> true
+  if (!hold.hasWork && releaseFailedAt >= hold.expiredAt - ttl) {
+    hold.skippedAt = Math.min(hold.skippedAt, time);
+  }
+  // fault:javascript-skipped-release-kept-forever SKIPPED_EXTRA -> Infinity
+  if (time >= hold.skippedAt + grace + SKIPPED_EXTRA) {
+    warn(
+      `released a lost lock whose release an error might have skipped: ${namesOf(hold.locks)}; ` +
+        'give each release its own finally, or use run',
     );
     return false;
   }
@@ -55,4 +82,4 @@ function graceStartOf(hold) {
   return Math.max(hold.expiredAt, Math.min(hold.lossSeenAt, notified));
 }
 
-module.exports = { reviewRetention };
+module.exports = { noteFailedRelease, reviewRetention };

@@ -1,4 +1,4 @@
-// The lock outlasts the work: rules R1 to R4 of docs/internals/leases.md.
+// The lock outlasts the work: rules R1 to R6 of docs/internals/leases.md.
 import assert from 'node:assert/strict';
 import { LockLostError } from '../src/index.mjs';
 import { scripted, track } from './script.js';
@@ -270,3 +270,38 @@ scripted('close waits for one timeout if the release gets no response', async no
   await node.pass(9500);
   assert.deepEqual(closed, { value: undefined });
 });
+
+/** Is `node.serve` with few ticks, for a long time. */
+async function serveSparsely(node, ms) {
+  const lines = [];
+  for (let left = ms; left > 0; left -= 5000) {
+    node.time += 4900;
+    lines.push(...(await node.serve(100)));
+  }
+  return lines;
+}
+
+for (const [how, fail] of Object.entries({
+  'is lost': node => expire(node),
+  'gets no response': async () => {},
+})) {
+  const run = async node => {
+    const warnings = node.warnings();
+    const [line] = await node.acquire();
+    await node.grant(line);
+    const failing = await node.hold();
+    await start(node, FORMS.run);
+    await fail(node);
+    const outcome = track(failing.release());
+    const release = await node.next('release');
+    await node.pass(1200);
+    assert.ok(outcome.error);
+    node.time += 8000;
+    await node.respond(release);
+    assert.deepEqual(await serveSparsely(node, 610_000), []);
+    const released = (await serveSparsely(node, 30_000)).map(({ grant }) => grant);
+    assert.deepEqual(released, [String(line.id)], 'only the plain grant');
+    assert.match(warnings.join(), /might have skipped: "a"/);
+  };
+  scripted(`a release that ${how} bounds the retention of plain grants`, run, { timeout: 100 });
+}

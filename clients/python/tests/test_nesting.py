@@ -3,10 +3,13 @@
 import asyncio
 import os
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from contextvars import copy_context
 from unittest import mock
 
 from world import PATIENCE, Case, FakeCase, expire, in_thread, is_seen, lockd
+
+from lockd._protocol.retention import Retention
 
 
 class NestingTests:
@@ -154,6 +157,19 @@ class NestingTests:
         expire(inner._callers_grant())
         self.assertRaises(lockd.LockLost, inner.release)
         self.assertTrue(is_seen(grant))
+
+    def test_every_failed_release_is_noted(self):
+        for form in "plain", "block":
+            _, lock = self.locks()
+            with mock.patch.object(Retention, "note_failed_release") as noted:
+                with self.assertRaises(lockd.LockLost), ExitStack() as stack:
+                    if form == "block":
+                        stack.enter_context(lock)
+                    else:
+                        lock.acquire()
+                        stack.callback(lock.release)
+                    expire(lock.grant)
+                noted.assert_called_once()
 
     def test_other_callers_do_not_see_a_loss_for_a_block(self):
         election = self.client().election(self.name, "anna")

@@ -13,6 +13,7 @@ from lockd._protocol.connection import Role
 from lockd._protocol.engine import Engine
 from lockd._protocol.options import EngineOptions, SessionOptions
 from lockd._protocol.requests import Acquire, Extend, Inspect, Release, RunReport, Store, Watch
+from lockd._protocol.retention import Retention
 from lockd._protocol.spec import JobTerms, Part, Spec, Terms
 from lockd._protocol.window import WINDOW_SIZE
 
@@ -229,6 +230,25 @@ class ProtocolTest(unittest.TestCase):
             warning, error = self.logged
             self.assertRegex(warning.text, "still holding a lost lock.*'a'")
             self.assertRegex(error.text, "grace period of 30 s: 'a'")
+
+    def test_failed_release_bounds_the_retention_of_plain_grants(self):
+        self.addCleanup(setattr, Retention, "_release_failed_at", -inf)
+        Retention._release_failed_at = -inf
+        for has_work in False, True:
+            hold = self.expired(has_work=has_work)
+            for _ in range(200):
+                self.renew_after(4)
+            Retention.note_failed_release()
+            for _ in range(157):
+                self.renew_after(4)
+            released = []
+            for _ in range(5):
+                self.time += 4
+                for line in self.sent():
+                    released += [line["grant"]] if line["op"] == "release" else []
+                    self.receive(id=line["id"], status="ok", at_ms=self.ms())
+            self.assertEqual(released, [] if has_work else [hold.id])
+        self.assertEqual(len([n for n in self.logged if "might have skipped" in n.text]), 1)
 
     def test_job_has_no_grace_period(self):
         hold = self.expired(has_work=True)

@@ -13,6 +13,7 @@ from .._protocol.lease import MARGIN_MIN, Hold, Wanted
 from .._protocol.notices import log_notices
 from .._protocol.promise import Promise
 from .._protocol.requests import Acquire, Extend, Release, Store, Watch
+from .._protocol.retention import Retention
 from .._protocol.spec import to_milliseconds
 from .._waiting import Steps
 from ..errors import Ambiguous, Closed, Error, Invalid, LockLost, NotHeld, Unavailable
@@ -186,6 +187,7 @@ class BaseGrant:
     def _report_loss(self) -> Steps[None]:
         yield from ()
         if not self._has_left and self._hold.is_lost() and self._hold.error:
+            Retention.note_failed_release()
             raise self._loss(self._hold.error)
 
     def _confirm_release(self, request: Release, deadline: float | None) -> Steps[None]:
@@ -193,7 +195,11 @@ class BaseGrant:
         if request.is_background or engine.stopped.done:
             return
         timeout = engine.options.timeout if deadline is None else deadline - now()
-        yield from wait_for(engine, request, timeout)
+        try:
+            yield from wait_for(engine, request, timeout)
+        finally:
+            if not request.done or request.error:  # a cancellation skips other releases too
+                Retention.note_failed_release()
         if not request.done:
             raise Unavailable(
                 f"the release of {self._spec.name!r} is not confirmed, and continues in the "

@@ -106,8 +106,10 @@ class Hold(Promise):
         "outer",
         "promised",
         "released",
+        "retained_at",
         "seen_at",
         "sentinel",
+        "skipped_at",
         "spec",
         "thread",
         "tick",
@@ -132,6 +134,8 @@ class Hold(Promise):
         self.outer: Sequence[Hold] = ()  # that work must also stop if one of these is lost
         self.is_exposed = False  # the program has its grant, which any thread could release
         self.seen_at = inf  # when the program first saw that it was lost
+        self.retained_at = inf  # when the engine noticed that it had expired
+        self.skipped_at = inf  # since when a failed release might have skipped its own
         self.warn_at: float | None = None  # once it is retained
         self.sentinel: Callable[[], object] | None = None  # a weak reference that warns of a leak
         # A reentrant lock's unreleased acquires, and whether each is a block's.
