@@ -41,6 +41,13 @@ func (o *Options) checkClear(to net.IP) error {
 	return dial.ErrClear
 }
 
+// dialsMembers reports whether the backend may dial an address that a node has named. Without TLS,
+// nothing shows who listens there before it has the auth token.
+func (o *Options) dialsMembers() bool {
+	//fault:auth-token-goes-to-members o.AuthTokenFile == "" -> true
+	return !o.EndpointsOnly && (o.AuthTokenFile == "" || o.encrypted())
+}
+
 // encrypted reports whether connections use TLS.
 func (o *Options) encrypted() bool { return o.TLS.Given() || o.Credentials != nil }
 

@@ -12,7 +12,11 @@ import (
 // openConfigured opens the service that the lockd command would use without flags. That can be
 // another backend: if the two resolved the configuration differently, both could hold one lock.
 func openConfigured(ctx context.Context) (backend.Backend, error) {
-	c, err := clientconfig.Resolve(clientconfig.FromEnvironment(), "")
+	given, err := clientconfig.FromEnvironment()
+	if err != nil {
+		return nil, fmt.Errorf("lockapi: open: %w: %w", backend.ErrInvalid, err)
+	}
+	c, err := clientconfig.Resolve(given, "")
 	if err != nil {
 		return nil, fmt.Errorf("lockapi: open: %w: %w", backend.ErrInvalid, err)
 	}
@@ -25,7 +29,7 @@ func openConfigured(ctx context.Context) (backend.Backend, error) {
 	}
 	b, err := Open(c.Endpoints, Options{
 		TLS: certs.Files{CA: c.CA, Cert: c.Cert, Key: c.Key}, Credentials: fleet, AuthTokenFile: c.AuthTokenFile,
-		source: c.Source(),
+		EndpointsOnly: c.IsEndpointsOnly(), source: c.Source(),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("lockapi: open: %w", c.Blame(err))

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 )
 
 var (
@@ -43,8 +45,19 @@ func (b *Backend) Diagnose() error {
 		return b.unreachedError(nil)
 	case h.GetInGracePeriod():
 		return errGracePeriod
+	case h.GetSpare():
+		return spareError(l.address, h)
 	}
 	return nil
+}
+
+// spareError explains why the client is still at a node that cannot serve it.
+func spareError(address string, h *lockdv1.Hello) error {
+	example := ""
+	if h.GetLeaderAddress() != "" {
+		example = ", such as " + h.GetLeaderAddress()
+	}
+	return fmt.Errorf("%s: the node is a spare, which has no log: add a member to the endpoints%s", address, example)
 }
 
 // ReportOutages implements backend.Diagnoser.

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -33,6 +34,10 @@ func (c *connector) moveToLeader() {
 	}
 	if address := c.b.book.leader(h); address != "" && address != l.address && !c.b.book.avoids(address, now) {
 		m.target = c.dialer.targetAt(address)
+		if !c.b.options.dialsMembers() && !slices.Contains(c.b.book.given, m.target.endpoint) {
+			c.seekLeaderAtEndpoints()
+			return
+		}
 		c.b.lookUp(m.target.endpoint)
 		c.dialer.start(m.target, untilDone)
 	}
@@ -43,12 +48,17 @@ func (c *connector) noteMove(t *target) {
 	if t == c.move.target {
 		c.b.log.Info("remote: cannot move to the leader", "address", t.address, "error", t.err)
 		c.b.book.avoid(t.address, time.Now())
-		c.move = move{}
-		// Behind NAT, only an endpoint leads to the leader.
-		for _, other := range c.dialer.targetsOf(c.b.book.given) {
-			if other != t && !c.b.book.knowsNodeAt(other.address) {
-				c.dialer.start(other, untilDone)
-			}
+		c.seekLeaderAtEndpoints()
+	}
+}
+
+// seekLeaderAtEndpoints gives up the move's target. Behind NAT, only an endpoint leads to the
+// leader.
+func (c *connector) seekLeaderAtEndpoints() {
+	for _, other := range c.dialer.targetsOf(c.b.book.given) {
+		if other != c.move.target && !c.b.book.knowsNodeAt(other.address) {
+			c.dialer.start(other, untilDone)
 		}
 	}
+	c.move = move{}
 }

@@ -25,12 +25,16 @@ type Options struct {
 	// Spread connects to any node rather than the leader, which spreads many clients across the
 	// cluster. Commands then take one more hop.
 	Spread bool
+	// EndpointsOnly dials only the endpoints, as behind a proxy or a tunnel. Otherwise the backend
+	// also dials the addresses that the cluster's members advertise.
+	EndpointsOnly bool
 	// Cluster is the ID of the only cluster to use, as "lockd status" shows it. A cluster that was
 	// restored from its backup counts too. If it is empty, the first nodes to respond determine it.
 	Cluster string
 	// AuthTokenFile is a file containing the client's auth token; "lockd auth-token" creates one.
 	// It is reread for each new connection and after a refusal, so that a rotated auth token is
-	// picked up. The auth token is never sent unencrypted to another host.
+	// picked up. The auth token is never sent unencrypted to another host, so without TLS the
+	// backend dials only the endpoints.
 	AuthTokenFile string
 	// Logger logs connections being established and lost, and why no node responds. If it is nil,
 	// only the backend's clients log that. It may block; see lockapi.Options.
@@ -67,17 +71,20 @@ func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
 
 // ParseURL parses
 // lockd://HOST:PORT,HOST:PORT?spread=1&ca=FILE&cert=FILE&key=FILE&auth-token-file=FILE, and
-// cluster=ID. The error is ErrInvalid.
+// cluster=ID and endpoints-only=1. The error is ErrInvalid.
 func ParseURL(u *url.URL) (endpoints []string, o Options, err error) {
 	if err := urlquery.Check(u); err != nil {
 		return nil, Options{}, fmt.Errorf("%w: %w", backend.ErrInvalid, err)
 	}
 	for key, values := range u.Query() {
 		value := values[0]
+		isOn := value == "" || value == "1" || value == "true"
+		isBool := isOn || value == "0" || value == "false"
 		switch {
-		case key == "spread" && (value == "" || value == "1" || value == "true"):
-			o.Spread = true
-		case key == "spread" && (value == "0" || value == "false"):
+		case key == "spread" && isBool:
+			o.Spread = isOn
+		case key == "endpoints-only" && isBool:
+			o.EndpointsOnly = isOn
 		case key == "cluster" && value != "":
 			o.Cluster = value
 		case key == "ca":

@@ -49,7 +49,10 @@ func (c *connector) continueSearch() <-chan time.Time {
 		c.search.lookedUp = now
 		c.b.lookUp(c.b.book.given...)
 	}
-	targets := c.dialer.targetsOf(c.b.book.endpoints())
+	targets := c.dialer.targetsOf(c.b.book.given)
+	if c.b.options.dialsMembers() {
+		targets = c.dialer.targetsOf(c.b.book.endpoints())
+	}
 	if c.link != nil && !slices.ContainsFunc(targets, (*target).mayRespond) {
 		c.b.keep(c.link)
 		// A node that is shutting down accepts no new links, and waits for this one to close.

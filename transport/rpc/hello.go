@@ -100,7 +100,7 @@ func (s *Server) refreshStatus(ctx context.Context) {
 		s.health.SetServingStatus("", serving)
 		s.health.SetServingStatus(lockdv1.Lockd_ServiceDesc.ServiceName, serving)
 	}
-	h.Draining = s.draining || service.RoleOf(now) == service.RoleDraining
+	h.Draining = s.draining || service.IsSpare(now) || service.RoleOf(now) == service.RoleDraining
 	if !proto.Equal(h, s.hello) {
 		s.broadcast(h)
 	}
@@ -121,7 +121,7 @@ func helloOf(s admin.Status) *lockdv1.Hello {
 	}
 	h := &lockdv1.Hello{
 		ClusterId: s.ClusterID, Node: s.Node, Leader: s.Leader, Predecessors: s.Predecessors, AwaitsBackup: s.AwaitsBackup,
-		InGracePeriod: s.GraceMS > 0,
+		InGracePeriod: s.GraceMS > 0, Spare: service.RoleOf(s) == service.RoleSpare,
 	}
 	for _, n := range s.Nodes {
 		if n.Address == "" {

@@ -86,8 +86,12 @@ const (
 	// streamDrainTimeout is how long a stopping node serves its streams, whose clients might have
 	// no other node.
 	streamDrainTimeout = time.Second
-	// roleInterval is how often the node checks its role while it has streams.
-	roleInterval = 250 * time.Millisecond
+	// standingInterval is how often the node checks its role and the members while it has streams.
+	standingInterval = 250 * time.Millisecond
+	// membersMax and membersSizeMax (in bytes) bound the addresses that a stream is told. They are
+	// in a header, and nginx rejects a response whose headers exceed 4 KiB.
+	membersMax     = 16
+	membersSizeMax = 2 << 10
 	// streamBackoff selects a delay of about 0.1 s before a retry, and streamRetryMax caps the
 	// longer one of an overloaded node, since the request might be a renewal.
 	streamBackoff  = 4

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -29,11 +30,16 @@ func relayedActions() []string {
 
 func isRelayed(r *http.Request) bool { return r.Header.Get(headerRelayed) != "" }
 
-// relay serves a read from a member if this node has no log, and rejects an operator's action,
-// which would wait in vain. If served is false, the node itself must serve the request.
+// noLogError sends a client to a member. It is no redirect, which curl -f takes for success.
+func noLogError(member string) error {
+	return newHTTPError(http.StatusServiceUnavailable, "this node has no log: use a member, such as "+member)
+}
+
+// relay serves a read from a member if this node has no log, and rejects a write, which would wait
+// in vain. If served is false, the node itself must serve the request.
 func (s *Server) relay(w http.ResponseWriter, r *http.Request, action string) (served bool, err error) {
-	acts := s.service.Authorizer.IsAct(action) && action != declareLost
-	if s.toMembers == nil || !acts && !slices.Contains(relayedActions(), action) {
+	writes := !strings.HasPrefix(action, http.MethodGet) && action != declareLost
+	if s.toMembers == nil || !writes && !slices.Contains(relayedActions(), action) {
 		return false, nil
 	}
 	members := s.toMembers.Members(r.Context())
@@ -46,8 +52,8 @@ func (s *Server) relay(w http.ResponseWriter, r *http.Request, action string) (s
 		}
 	}
 	// A member sees this node's rights, which equal the client's only without a policy.
-	if acts || isRelayed(r) || s.service.Authorizer.HasPolicy() {
-		return true, newHTTPError(http.StatusServiceUnavailable, "this node has no log: use a member, such as "+members[0])
+	if writes || isRelayed(r) || s.service.Authorizer.HasPolicy() {
+		return true, noLogError(members[0])
 	}
 	if err := s.checkRelayed(r, action); err != nil {
 		return true, err

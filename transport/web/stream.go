@@ -34,7 +34,7 @@ type sessionStream struct {
 	cluster string        // in which the session is
 	proof   uint64        // of the session's grants
 
-	roleSent service.Role // used only by the writer
+	standingSent standing // used only by the writer
 
 	opening  chan api.Result // the response to the open or the attach
 	inFlight chan struct{}   // a slot for each request whose response the writer has not taken yet
@@ -48,22 +48,20 @@ type sessionStream struct {
 	seen   api.EventID // the last event that was queued for the client
 	latest api.EventID // the last event that is known to exist
 	closed bool        // the last message is queued
-	role   service.Role
+
+	standing standing
 }
 
-// openStream upgrades the connection, and serves it until it ends. The response names the cluster
-// and the node's role, so that a client can compare nodes without opening sessions.
+// openStream upgrades the connection, and serves it until it ends. The response has the node's
+// standing, so that a client can compare nodes and find the members without opening sessions.
 func (s *Server) openStream(w http.ResponseWriter, r *http.Request) error {
 	if err := checkUpgrade(w, r); err != nil {
 		return err
 	}
 	s.streams.handlers.Add(1) // while the HTTP server still waits for this request
 	defer s.streams.handlers.Done()
-	role, cluster := s.standing()
-	w.Header().Set(headerRole, string(role))
-	if cluster != "" {
-		w.Header().Set(headerCluster, cluster)
-	}
+	now := s.standing()
+	now.setHeaders(w.Header())
 	socket, err := acceptLines(w, r)
 	if err != nil {
 		return nil // the client has been told
@@ -72,7 +70,7 @@ func (s *Server) openStream(w http.ResponseWriter, r *http.Request) error {
 	st := &sessionStream{
 		server: s, who: access.From(r.Context()), socket: socket, opening: make(chan api.Result, 1),
 		inFlight: make(chan struct{}, streamInFlightMax), reads: make(chan struct{}, streamReadsMax),
-		wake: make(chan struct{}, 1), written: make(chan struct{}), role: role, roleSent: role,
+		wake: make(chan struct{}, 1), written: make(chan struct{}), standing: now, standingSent: now,
 	}
 	st.ctx, st.end = context.WithCancel(s.stopped)
 	st.conn = s.service.NewConn(st.who, st, 1)
@@ -108,7 +106,7 @@ func (st *sessionStream) read() error {
 	if err != nil {
 		return err
 	}
-	defer st.server.followRole(st)()
+	defer st.server.followStanding(st)()
 	for serve := st.open; ; serve = st.submit {
 		if err := serve(line); err != nil {
 			return err
@@ -139,7 +137,11 @@ func (st *sessionStream) open(line []byte) error {
 	}
 	st.mu.Lock()
 	st.seen = c.Seen
+	err = st.standing.refusal()
 	st.mu.Unlock()
+	if err != nil {
+		return err
+	}
 	st.session, st.proof = c.Session, backend.Ref(0, c.Secret, 0).Proof
 	if st.session == 0 {
 		c.Nonce = hashNonce("stream", string(c.Secret[:]), st.who.Identity())

@@ -39,6 +39,7 @@ type streamMessage struct {
 	Lock    json.RawMessage `json:"lock,omitempty"`
 	Tick    *streamTick     `json:"tick,omitempty"`
 	Role    service.Role    `json:"role,omitempty"`
+	Members []string        `json:"members,omitempty"`
 }
 
 // A stamp is the exact machine time of a result, for api.Command.Observed. It has a fixed width,
@@ -251,24 +252,24 @@ func (st *sessionStream) write() (closed bool) {
 		st.out = nil
 		st.events = 0
 		closed = st.closed
-		role := st.role
+		now := st.standing
 		st.mu.Unlock()
-		if st.writeBatch(role, batch) != nil {
+		if st.writeBatch(now, batch) != nil {
 			return false
 		}
 	}
 	return true
 }
 
-// writeBatch sends the role if it has changed, and then the batch.
-func (st *sessionStream) writeBatch(role service.Role, batch []streamMessage) error {
+// writeBatch sends the changes of the node's standing, and then the batch.
+func (st *sessionStream) writeBatch(now standing, batch []streamMessage) error {
 	var lines bytes.Buffer
 	lines.Grow(min(len(batch)*streamLineSizeUsual, streamMessageSize))
 	encoder, size := json.NewEncoder(&lines), 0
-	if role != st.roleSent {
-		st.roleSent = role
-		_ = encoder.Encode(&streamMessage{Event: "role", Role: role})
+	for _, event := range now.changesSince(st.standingSent) {
+		_ = encoder.Encode(event)
 	}
+	st.standingSent = now
 	for i := range batch {
 		if lines.Len() >= streamMessageSize {
 			if err := st.socket.write(lines.Bytes()); err != nil {

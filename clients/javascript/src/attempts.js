@@ -4,13 +4,15 @@
 
 const { NO_RESPONSE, RANK } = require('./dial.js');
 
-/** @import { Address, Network } from './cluster.js' */
+/** @import { Address, Cluster } from './cluster.js' */
 /** @import { Dial } from './dial.js' */
 /** @import { Result } from './protocol.js' */
 
 const ADDRESS_PAUSE = { min: 50, max: 1000 };
 /** A cluster without a quorum completes every handshake, so it gets fewer dials. */
 const REPEAT_PAUSE = { min: 250, max: 4000 };
+/** In a message, after those of the endpoints. */
+const MEMBER_ERRORS_MAX = 3;
 
 /** All maps are by the address's label. */
 class Attempts {
@@ -20,16 +22,16 @@ class Attempts {
    */
   failures = new Map();
 
-  #network;
+  #cluster;
   /** @type {Map<string, { since: number, factor: number, jitter: number, isRefusal: boolean }>} */
   #pauses = new Map();
   #repeatPause = REPEAT_PAUSE.min;
   #repeatAt = 0;
   #electionEnd = 0;
 
-  /** @param {Network} network */
-  constructor(network) {
-    this.#network = network;
+  /** @param {Cluster} cluster */
+  constructor(cluster) {
+    this.#cluster = cluster;
   }
 
   /** Whether every address refuses connections, which nodes in an election do not. */
@@ -124,33 +126,43 @@ class Attempts {
    */
   describe(pending = [], current) {
     const latest = this.#latest();
-    const errors = latest.flatMap(({ label, failure }) => {
+    const describeOne = (/** @type {{ label: string, failure?: Result }} */ { label, failure }) => {
       if (label === current?.address.label && current.rank === RANK.leaderless) {
         return `${label}: the node has no leader`;
       }
       const isPending = pending.some(({ address }) => address.label === label);
       return failure || isPending ? `${label}: ${(failure ?? NO_RESPONSE).error?.trim()}` : [];
-    });
+    };
+    const endpoints = latest.filter(({ isLearned }) => !isLearned);
+    const learned = latest.filter(({ isLearned }) => isLearned).flatMap(describeOne);
+    const errors = [...endpoints.flatMap(describeOne), ...learned.slice(0, MEMBER_ERRORS_MAX)];
     return {
       error: errors.join('; ') || 'no response',
-      cause: latest.map(({ failure }) => failure?.cause).find(Boolean),
+      cause: endpoints.map(({ failure }) => failure?.cause).find(Boolean),
     };
   }
 
   /**
-   * Returns why every address refuses the session for good, unless one might still serve it.
+   * Returns why every endpoint refuses the session for good, unless an address might still serve it.
    * @returns {Result | undefined}
    */
   rejection() {
-    const statuses = this.#latest().map(({ failure }) => failure?.status ?? 'retry');
+    const latest = this.#latest();
+    if (this.#cluster.members.isIncomplete || latest.some(({ failure }) => !failure)) {
+      return undefined;
+    }
+    const statuses = latest.flatMap(({ isLearned, failure }) =>
+      isLearned ? [] : (failure?.status ?? 'retry'),
+    );
     // A node's reason is more useful than another server's 404.
     const status = statuses.find(each => each !== 'unsupported') ?? statuses[0];
     return statuses.includes('retry') ? undefined : { status, ...this.describe() };
   }
 
   #latest() {
-    return this.#network.addresses().map(({ label, unresolved }) => ({
+    return this.#cluster.addresses().map(({ label, isLearned, unresolved }) => ({
       label,
+      isLearned,
       failure: unresolved ?? this.failures.get(label),
     }));
   }

@@ -3,13 +3,14 @@
 'use strict';
 
 const { now } = require('./clock.js');
+const { Members, parseMembers } = require('./members.js');
 const { warn } = require('./runtime.js');
 
 /** @import { Message, Result } from './protocol.js' */
 
 /**
  * @typedef {object} Endpoint
- * @property {string} address HOST:PORT, as it was configured.
+ * @property {string} address HOST:PORT, as it was configured, or as a node has named it.
  * @property {string} host
  * @property {number} port
  */
@@ -20,13 +21,15 @@ const { warn } = require('./runtime.js');
  * @property {string} label Identifies it, also in errors.
  * @property {Endpoint} endpoint
  * @property {string} ip
+ * @property {boolean} [isLearned] It comes from a node, and no endpoint has it.
  * @property {Result} [unresolved] It only stands for an endpoint without addresses, and says why.
  */
 
 /**
  * How a client reaches its nodes: through sockets, or in memory.
  * @typedef {object} Network
- * @property {() => Address[]} addresses The last known ones.
+ * @property {() => Address[]} addresses The endpoints' last known ones.
+ * @property {boolean} [endpointsOnly] Whether to ignore the members that nodes name.
  * @property {boolean} [isFake]
  * @property {boolean} isResolving Whether a lookup might soon change them.
  * @property {(onAnswer: () => void) => void} lookUp Starts new lookups.
@@ -51,6 +54,7 @@ const { warn } = require('./runtime.js');
  * @typedef {object} Greeting
  * @property {string} [cluster] The ID of the node's cluster, if it has one.
  * @property {string} [role]
+ * @property {unknown} [members] That cluster's addresses, not yet validated.
  */
 
 /**
@@ -67,11 +71,14 @@ const SUSPICION = 10_000;
 /** In milliseconds. An address can be a load balancer, so another dial might get past a hung node. */
 const HANDSHAKE_TIMEOUT = { afterOverdue: 500, onlyDial: 2000, max: 16_000 };
 const HANDSHAKE_GROWTH = 1.5;
+const SPARE = 'the node is a spare, which has no log: add a member to the endpoints';
 
 /** It outlives the client's sessions. */
 class Cluster {
   /** @readonly */
   network;
+  /** @readonly */
+  members;
   /** Every `open` names this ID, once it is known. */
   id;
   /** Whether a node has ever served this client. Until then, the endpoints might be wrong. */
@@ -105,7 +112,43 @@ class Cluster {
    */
   constructor(network, id) {
     this.network = network;
+    this.members = new Members(network);
     this.id = id;
+  }
+
+  /** Returns the endpoints' addresses, and then the learned ones. */
+  addresses() {
+    return [...this.network.addresses(), ...this.members.learned()];
+  }
+
+  /**
+   * Remembers the members that a node has named, if it is in this cluster.
+   * @param {{ greeting: Greeting, role: string }} node
+   */
+  learn({ greeting, role }) {
+    // fault:javascript-learns-from-any-cluster greeting.cluster === this.id -> true
+    if (this.id && greeting.cluster === this.id) {
+      this.members.learn(greeting.members, role === 'leader' || role === 'follower');
+    }
+  }
+
+  /**
+   * Returns why a connection is of no use, even as a last resort. Only an endpoint can lead to
+   * another cluster, even one that was restored from this one.
+   * @param {{ address: Address, greeting: Greeting }} node
+   * @returns {Result | undefined}
+   */
+  whyUseless({ address, greeting }) {
+    if (!this.includes(greeting)) {
+      const error = "the node is not in the client's cluster";
+      // fault:javascript-uses-a-foreign-member address.isLearned -> false
+      return address.isLearned ? { status: 'retry', error } : undefined;
+    }
+    if (greeting.role !== 'spare') {
+      return undefined;
+    }
+    const [member] = parseMembers(greeting.members);
+    return { status: 'retry', error: member ? `${SPARE}, such as ${member.address}` : SPARE };
   }
 
   /** @param {Address} address */
@@ -117,7 +160,7 @@ class Cluster {
       }
     }
     this.#suspects.set(label, time);
-    const known = this.network.addresses().map(address => address.label);
+    const known = this.addresses().map(address => address.label);
     this.#hung = new Map([...this.#hung].filter(([other]) => known.includes(other)));
   }
 
@@ -181,6 +224,7 @@ class Cluster {
    */
   choose(nodes) {
     const members = nodes
+      .filter(({ address }) => !address.isLearned)
       .map(({ address, greeting }) => ({ label: address.label, id: greeting.cluster }))
       .filter(({ id }) => id)
       .sort((a, b) => (a.label < b.label ? -1 : 1));

@@ -8,12 +8,14 @@ const { InvalidError } = require('./errors.js');
 
 /**
  * A file's settings, as they are written.
- * @typedef {{ endpoints?: string[] } & Partial<Record<ScalarKey, string>>} FileSettings
+ * @typedef {{ endpoints?: string[], 'endpoints-only'?: boolean } &
+ *   Partial<Record<ScalarKey, string>>} FileSettings
  */
 
 /** @typedef {'backend' | 'ca' | 'cert' | 'key' | 'auth-token-file'} ScalarKey */
 
 const FILE_KEYS = ['ca', 'cert', 'key', 'auth-token-file'];
+const KEYS = ['endpoints', 'endpoints-only', ...FILE_KEYS, 'backend'];
 
 const NODE_KEY = /^([^#\n]*[{,])? *["']?(node-id|data-dir|listen)["']? *:/m;
 const CLIENT_KEY = /^([^#\n]*[{,])? *["']?(endpoints|backend)["']? *:/m;
@@ -50,6 +52,9 @@ function parseConfigFile(file, bytes) {
   if (backend && (endpoints || ca || cert || key)) {
     throw new InvalidError(`${file}: backend cannot be used with endpoints, ca, cert or key`);
   }
+  if ('endpoints-only' in settings && !endpoints) {
+    throw new InvalidError(`${file}: endpoints-only needs endpoints in the same file`);
+  }
   return settings;
 }
 
@@ -78,6 +83,9 @@ function checkSetting(key, value) {
     const areValid = items.every(item => typeof item === 'string' && parseEndpoint(item));
     return items.length > 0 && areValid ? undefined : BAD_ENDPOINTS;
   }
+  if (key === 'endpoints-only') {
+    return typeof value === 'boolean' ? undefined : 'endpoints-only must be true or false';
+  }
   if (key === 'backend') {
     return text.includes('://') ? undefined : 'backend must be a URL, such as local:///run/locks';
   }
@@ -85,7 +93,7 @@ function checkSetting(key, value) {
     return text && !isSecret(text) ? undefined : `${key} must be the name of a file`;
   }
   const quoted = QUOTABLE_KEY.test(key) ? ` "${key}"` : '';
-  return `unknown key${quoted}: the keys are endpoints, ${FILE_KEYS.join(', ')}, backend`;
+  return `unknown key${quoted}: the keys are ${KEYS.join(', ')}`;
 }
 
 /**

@@ -19,7 +19,9 @@ const { describeReadError, fs, isDenied, net, path } = require('./runtime.js');
  * @property {string} [authTokenFile]
  */
 
-/** @typedef {Credentials & { endpoints: Endpoint[], usesTls: boolean }} Config */
+/**
+ * @typedef {Credentials & { endpoints: Endpoint[], endpointsOnly: boolean, usesTls: boolean }} Config
+ */
 /** @typedef {{ name: string, settings: FileSettings }} ConfigFile */
 
 const DEFAULT_ENDPOINT = '127.0.0.1:7600';
@@ -27,6 +29,10 @@ const DEFAULT_ENDPOINT = '127.0.0.1:7600';
 const NEEDS_CLUSTER =
   'this client needs a lockd cluster, and cannot use a backend URL such as redis://, etcd:// or ' +
   'local://: give its endpoints as HOST:PORT (`lockd dev` starts a cluster)';
+
+/** As for the flags of `lockd`. */
+const TRUE = ['1', 't', 'T', 'true', 'True', 'TRUE'];
+const FALSE = ['0', 'f', 'F', 'false', 'False', 'FALSE'];
 
 /** @type {ConfigFile} */
 const NO_FILE = { name: '', settings: {} };
@@ -67,7 +73,24 @@ function resolveConfig(givenEndpoints, options) {
   if (authTokenFile && !usesTls && !endpoints.every(isLoopback)) {
     throw new InvalidError('an auth token for another host needs TLS: set ca');
   }
-  return { endpoints, usesTls, ca, cert, key, authTokenFile };
+  const endpointsOnly =
+    givenEndpointsOnly(options) ?? Boolean(!addresses && file.settings['endpoints-only']);
+  return { endpoints, endpointsOnly, usesTls, ca, cert, key, authTokenFile };
+}
+
+/** @param {ClientOptions} options */
+function givenEndpointsOnly({ endpointsOnly }) {
+  if (typeof endpointsOnly === 'boolean') {
+    return endpointsOnly;
+  }
+  if (endpointsOnly !== undefined) {
+    throw new InvalidError('endpointsOnly must be true or false');
+  }
+  const text = process.env.LOCKD_ENDPOINTS_ONLY;
+  if (text && !TRUE.includes(text) && !FALSE.includes(text)) {
+    throw new InvalidError('LOCKD_ENDPOINTS_ONLY must be true or false');
+  }
+  return text ? TRUE.includes(text) : undefined;
 }
 
 /** @param {Credentials} credentials */

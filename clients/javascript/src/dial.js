@@ -9,13 +9,14 @@ const RANK = {
   none: 0,
   overdue: 1,
   foreign: 2,
+  spare: 3,
   leaderless: 3,
   draining: 4,
   suspect: 5,
   follower: 6,
   leader: 7,
 };
-const ROLES = /** @type {const} */ (['leader', 'follower', 'draining', 'leaderless']);
+const ROLES = /** @type {const} */ (['leader', 'follower', 'draining', 'leaderless', 'spare']);
 
 /** @type {Result} */
 const NO_RESPONSE = { status: 'retry', error: 'no response' };

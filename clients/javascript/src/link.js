@@ -251,8 +251,13 @@ class Link {
         return this.#search.failed(current.address, message);
       case 'role':
         return this.#changeRole(current, message.role);
+      case 'members':
+        Object.assign(current.greeting, { cluster: message.cluster, members: message.members });
+        return this.#cluster.learn(current);
       case 'opened':
         this.#onOpened(current);
+        this.#owner.receive(message);
+        return this.#cluster.learn(current); // its cluster might have replaced the client's
     }
     this.#owner.receive(message);
   }

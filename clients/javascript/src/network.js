@@ -15,6 +15,8 @@ const CERTIFICATE_INTERVAL = 60_000;
 class SocketNetwork {
   /** @type {() => Promise<void>} */
   ownTurn = () => new Promise(resolve => timers.setImmediate(resolve));
+  /** @readonly */
+  endpointsOnly;
 
   #usesTls;
   #resolver;
@@ -23,6 +25,9 @@ class SocketNetwork {
 
   /** @param {Config} config */
   constructor(config) {
+    // Without TLS, nothing shows who listens at a member's address before it has the auth token.
+    // fault:javascript-auth-token-goes-to-members config.authTokenFile -> false
+    this.endpointsOnly = config.endpointsOnly || Boolean(config.authTokenFile && !config.usesTls);
     this.#usesTls = config.usesTls;
     this.#resolver = new Resolver(config.endpoints);
     this.#credentials = new CredentialReader(config);

@@ -23,6 +23,9 @@ class Name {
   failure = { status: 'retry', error: 'no response from the DNS resolver' };
   isPending = false;
   isSlow = false;
+  /** When the last lookup began and ended. */
+  began = -Infinity;
+  ended = -Infinity;
 
   #host;
 
@@ -33,7 +36,7 @@ class Name {
 
   /** Never rejects. */
   async lookUp() {
-    const began = now();
+    this.began = now();
     this.isPending = true;
     try {
       const ips = await lookUp(this.#host);
@@ -45,7 +48,8 @@ class Name {
       this.failure = networkFailure(cause);
     }
     this.isPending = false;
-    this.isSlow = now() - began > SLOW_LOOKUP;
+    this.ended = now();
+    this.isSlow = this.ended - this.began > SLOW_LOOKUP;
   }
 }
 
@@ -114,4 +118,4 @@ function lookUp(host) {
   });
 }
 
-module.exports = { Resolver };
+module.exports = { Name, Resolver };

@@ -6,6 +6,7 @@
 const { Attempts, lacksDescriptor } = require('./attempts.js');
 const { TICK } = require('./clock.js');
 const { Dial, NO_RESPONSE, RANK } = require('./dial.js');
+const { countHandshakes, dialsAhead, inTurn, isStaggered } = require('./turns.js');
 
 /** @import { Address, Cluster } from './cluster.js' */
 /** @import { Result } from './protocol.js' */
@@ -19,8 +20,6 @@ const { Dial, NO_RESPONSE, RANK } = require('./dial.js');
  * @property {(failure: Result) => void} rejected Every node has refused the session for good.
  */
 
-/** The time from one dial to the next, with no, one and several handshakes in progress. */
-const STAGGERS = [50, 250, 1500];
 const CONNECT_TIMEOUT = 2000;
 /** How long a connection is overdue before a node of another cluster ID can replace it. */
 const LAST_RESORT = 2000;
@@ -66,7 +65,7 @@ class Search {
     this.#cluster = cluster;
     this.#link = link;
     this.#linger = linger;
-    this.attempts = new Attempts(cluster.network);
+    this.attempts = new Attempts(cluster);
   }
 
   get isActive() {
@@ -143,6 +142,9 @@ class Search {
         this.#lookUp();
       }
     }
+    if (!this.#canServe && this.#link.needsNode && this.#needsMembers) {
+      this.#cluster.members.lookUp();
+    }
     this.update();
   }
 
@@ -194,31 +196,28 @@ class Search {
     }
   }
 
-  /** Returns the addresses to dial: each in its turn, and at first the suspects last. */
+  /** Returns the addresses to dial, each in its turn. */
   #candidates() {
-    const own = this.#link.current?.address.label;
-    return this.#cluster.network
-      .addresses()
-      .filter(({ unresolved }) => !unresolved)
-      .map(address => ({
-        address,
-        dialed: this.#latest.get(address.label)?.since ?? -1,
-        suspicion: address.label === own ? Number.MAX_VALUE : this.#cluster.suspicion(address),
-        lot: Math.random(),
-      }))
+    const cluster = this.#cluster;
+    const addresses = this.#needsMembers ? cluster.addresses() : cluster.network.addresses();
+    return inTurn(addresses, cluster, this.#latest, this.#link.current)
       .filter(({ dialed, suspicion }) => this.#goal === 'node' || (dialed < 0 && suspicion === 0))
-      .sort((a, b) => a.dialed - b.dialed || a.suspicion - b.suspicion || a.lot - b.lot)
       .map(({ address }) => address);
   }
 
-  /** @param {Address} address */
-  #mayDial({ label }) {
-    if (this.#dials.size === 0 || !this.#cluster.id) {
-      return true;
+  /** A learned address waits until each endpoint has had its turn, so a proxy stays in use. */
+  get #needsMembers() {
+    if (this.#goal === 'leader') {
+      return Boolean(this.#link.current?.address.isLearned);
     }
-    const stagger = STAGGERS[Math.min(this.#inState('handshake').length, STAGGERS.length - 1)];
-    const dials = [...this.#dials.values(), this.#latest.get(label) ?? []].flat();
-    return dials.every(({ state, since }) => state !== 'preparing' && this.#time - since > stagger);
+    const endpoints = this.#cluster.network.addresses();
+    return endpoints.every(({ label, unresolved }) => unresolved || this.#latest.has(label));
+  }
+
+  /** @param {Address} address */
+  #mayDial(address) {
+    const ahead = dialsAhead(address, this.#dials);
+    return !this.#cluster.id || isStaggered(ahead, this.#latest.get(address.label), this.#time);
   }
 
   /** @param {Address} address */
@@ -228,7 +227,7 @@ class Search {
 
   /** @param {Address} address */
   #isPaused(address) {
-    const isQueued = this.#inState('handshake').length > 1;
+    const isQueued = countHandshakes(dialsAhead(address, this.#dials)) > 1;
     const role = this.#link.current?.role;
     return (
       (this.#awaitsGap && this.attempts.failures.get(address.label) === NO_CONNECTION) ||
@@ -331,6 +330,7 @@ class Search {
     }
     this.#cluster.choose([...this.#latest.values()]);
     for (const dial of upgraded) {
+      this.#cluster.learn(dial);
       dial.isForeign = !this.#cluster.includes(dial.greeting);
       dial.isSuspect = this.#cluster.suspicion(dial.address) > 0;
     }
@@ -361,6 +361,10 @@ class Search {
     // Only the node can tell.
     const isEarly =
       dial.isForeign && this.#link.current && this.#time - this.#failedAt < LAST_RESORT;
+    const failure = this.#cluster.whyUseless(dial);
+    if (failure) {
+      return this.#fail(dial, failure);
+    }
     const isUsed = dial.rank > this.#rank && !isEarly;
     this.#dials.delete(dial.address.label);
     if (isUsed || dial.isForeign) {

@@ -14,6 +14,8 @@ const { validateDuration, validateOptions, validateText } = require('./validate.
  *   acquire, in milliseconds. The default is 10,000.
  * @property {string} [label] The client's name in listings. The default is host/pid/program.
  * @property {string} [cluster] The ID of the only cluster that may serve this client.
+ * @property {boolean} [endpointsOnly] Whether to dial only the endpoints, as behind a proxy or a
+ *   tunnel. Otherwise the client dials the cluster's other members when no endpoint serves.
  * @property {string} [ca] A PEM file with the cluster's CA certificate. It enables TLS.
  * @property {string} [cert] A PEM file with the client's certificate. It enables TLS.
  * @property {string} [key] A PEM file with the key for `cert`.
@@ -55,6 +57,7 @@ const OPTIONS = [
   'timeout',
   'label',
   'cluster',
+  'endpointsOnly',
   'ca',
   'cert',
   'key',

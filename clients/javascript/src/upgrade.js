@@ -67,7 +67,11 @@ function parseUpgradeResponse(input, key) {
   const rest = input.subarray(headSize + END_OF_HEAD.length);
   const code = Number(/^\S+ (\d{3})\b/.exec(head)?.[1]);
   if (code === 101 && header(head, 'Sec-WebSocket-Accept') === acceptOf(key)) {
-    const greeting = { cluster: header(head, 'Lockd-Cluster'), role: header(head, 'Lockd-Role') };
+    const greeting = {
+      cluster: header(head, 'Lockd-Cluster'),
+      role: header(head, 'Lockd-Role'),
+      members: header(head, 'Lockd-Members')?.split(','),
+    };
     return { greeting, rest };
   }
   if (!code || code === 101) {

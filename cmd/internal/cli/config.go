@@ -15,6 +15,9 @@ import (
 // configFlag names the client configuration file.
 const configFlag = "config"
 
+// endpointsOnlyFlag restricts a client to its endpoints.
+const endpointsOnlyFlag = "endpoints-only"
+
 // A configFile is the value of a client command's --config. It also leads from a command's flags to
 // its Service.
 type configFile struct {
@@ -42,6 +45,7 @@ func configFileOf(flags *pflag.FlagSet) *configFile {
 func Configure(flags *pflag.FlagSet) (err error) {
 	file := configFileOf(flags)
 	typedAuthToken := flags.Changed("auth-token-file") // a variable also serves other commands, and yields
+	typedEndpointsOnly := flags.Changed(endpointsOnlyFlag)
 	if err := setFromVariables(flags); err != nil || file == nil {
 		return err
 	}
@@ -53,6 +57,9 @@ func Configure(flags *pflag.FlagSet) (err error) {
 	if flags.Changed("endpoints") {
 		given.Endpoints = s.endpoints
 	}
+	if flags.Changed(endpointsOnlyFlag) {
+		given.EndpointsOnly = new(s.endpointsOnly)
+	}
 	if flags.Changed("backend") && s.backend == "" || flags.Changed("endpoints") && len(s.endpoints) == 0 {
 		return nil // Check rejects it; an unset shell variable must not select the file's service
 	}
@@ -61,12 +68,15 @@ func Configure(flags *pflag.FlagSet) (err error) {
 	}
 	c := &file.resolved
 	s.endpoints = c.Endpoints
+	s.endpointsOnly = c.IsEndpointsOnly()
 	s.backend = c.Backend
 	s.authTokenFile = c.AuthTokenFile
 	s.tls = certs.Files{CA: c.CA, Cert: c.Cert, Key: c.Key}
-	if typedAuthToken && c.AuthTokenFile != "" && c.Backend != "" && c.URL() == c.Backend {
-		return Usagef("--auth-token-file has no effect: it needs --endpoints, or a %s:// URL without auth-token-file=",
-			remote.Scheme)
+	if typedAuthToken && c.AuthTokenFile != "" && c.Backend != "" && !c.URLTakes("auth-token-file") {
+		return noEffect("auth-token-file")
+	}
+	if typedEndpointsOnly && c.Backend != "" && !c.URLTakes(endpointsOnlyFlag) {
+		return noEffect(endpointsOnlyFlag)
 	}
 	if c.Backend == "" {
 		// The key is read only once, because its file can be a pipe.
@@ -75,6 +85,11 @@ func Configure(flags *pflag.FlagSet) (err error) {
 		}
 	}
 	return nil
+}
+
+// noEffect rejects a flag that only a cluster's URL could take.
+func noEffect(flag string) error {
+	return Usagef("--%s has no effect: it needs --endpoints, or a %s:// URL without %[1]s=", flag, remote.Scheme)
 }
 
 // WithSource adds where the connection settings came from, if err says that no node was reachable.

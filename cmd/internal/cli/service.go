@@ -50,6 +50,7 @@ type Service struct {
 	NoExpiryWarning bool
 
 	endpoints     []string
+	endpointsOnly bool
 	tls           certs.Files // for the endpoints
 	backend       string      // a URL; "" means the cluster at the endpoints
 	authTokenFile string      // for a cluster
@@ -74,6 +75,8 @@ func (s *Service) AddFlags(command *cobra.Command) {
 	}
 	s.flags.StringSliceVar(&s.endpoints, "endpoints", []string{EndpointDefault},
 		"connect to nodes at `HOST:PORT,...`; one reachable node is enough")
+	s.flags.BoolVar(&s.endpointsOnly, endpointsOnlyFlag, false,
+		"connect to no address that the nodes advertise, as behind a proxy or a tunnel")
 	s.flags.StringVar(&s.backend, "backend", "", "use the lock service at `URL` instead of --endpoints: "+
 		"local:///DIRECTORY (host-local, no server), redis://HOST:PORT/DB or etcd://HOST:PORT,...")
 	s.flags.StringVar(&s.tls.CA, "ca", "", "use TLS, and verify the nodes with the CA certificate in `FILE`")
@@ -122,7 +125,9 @@ func (s *Service) Check() error {
 }
 
 func (s *Service) options() remote.Options {
-	return remote.Options{TLS: s.tls, Credentials: s.fleetClient, AuthTokenFile: s.authTokenFile}
+	return remote.Options{
+		TLS: s.tls, Credentials: s.fleetClient, AuthTokenFile: s.authTokenFile, EndpointsOnly: s.endpointsOnly,
+	}
 }
 
 // Open opens the lock service without waiting for a response. Each call returns a new backend,
@@ -168,9 +173,10 @@ func (s *Service) WatchCaveat(ctx context.Context, b backend.Backend) (stop func
 	}
 }
 
-// url returns --backend, with the auth token file added for a cluster.
+// url returns --backend, with the auth token file and --endpoints-only added for a cluster.
 func (s *Service) url() string {
-	return (&clientconfig.Settings{Backend: s.backend, AuthTokenFile: s.authTokenFile}).URL()
+	given := clientconfig.Settings{Backend: s.backend, AuthTokenFile: s.authTokenFile, EndpointsOnly: &s.endpointsOnly}
+	return given.URL()
 }
 
 // dial opens a cluster, at the given nodes or else at the endpoints. It connects in the background.

@@ -71,13 +71,13 @@ func (s *Service) Inherit(environment []string) []string {
 		without("backend")
 		set("endpoints", strings.Join(s.endpoints, ","))
 	}
-	for _, flag := range slices.Concat(tlsFlags, fleetFlags, []string{"auth-token-file", configFlag}) {
+	for _, flag := range slices.Concat(tlsFlags, fleetFlags, []string{"auth-token-file", endpointsOnlyFlag, configFlag}) {
 		f := s.flags.Lookup(flag)
 		switch value := f.Value.String(); {
 		case !f.Changed:
 		case value == "":
 			without(flag)
-		case flag == "fleet-name":
+		case flag == "fleet-name", flag == endpointsOnlyFlag:
 			set(flag, value)
 		default:
 			set(flag, absolute(value))

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
 )
 
@@ -27,6 +28,8 @@ type Settings struct {
 	Endpoints []string // a cluster's nodes, as HOST:PORT
 	Backend   string   // a URL, instead of Endpoints
 
+	EndpointsOnly *bool // whether to dial no address that a node names
+
 	// File names:
 	CA, Cert, Key string
 	AuthTokenFile string
@@ -34,8 +37,8 @@ type Settings struct {
 	Fleet Fleet // instead of CA, Cert and Key
 }
 
-// FromEnvironment returns the settings in the LOCKD_* variables.
-func FromEnvironment() Settings {
+// FromEnvironment returns the settings in the LOCKD_* variables, unless one is invalid.
+func FromEnvironment() (Settings, error) {
 	s := Settings{
 		Backend: os.Getenv("LOCKD_BACKEND"), CA: os.Getenv("LOCKD_CA"), Cert: os.Getenv("LOCKD_CERT"),
 		Key: os.Getenv("LOCKD_KEY"), AuthTokenFile: os.Getenv("LOCKD_AUTH_TOKEN_FILE"),
@@ -47,23 +50,46 @@ func FromEnvironment() Settings {
 	if list := os.Getenv("LOCKD_ENDPOINTS"); list != "" {
 		s.Endpoints = strings.Split(list, ",")
 	}
-	return s
+	if text := os.Getenv("LOCKD_ENDPOINTS_ONLY"); text != "" {
+		only, err := strconv.ParseBool(text)
+		if err != nil {
+			return Settings{}, errors.New("LOCKD_ENDPOINTS_ONLY must be true or false")
+		}
+		s.EndpointsOnly = &only
+	}
+	return s, nil
 }
+
+// IsEndpointsOnly reports whether EndpointsOnly is set and true.
+func (s *Settings) IsEndpointsOnly() bool { return s.EndpointsOnly != nil && *s.EndpointsOnly }
 
 // hasIdentity reports whether the settings say who the client is.
 func (s *Settings) hasIdentity() bool { return s.Cert != "" || s.Key != "" || s.AuthTokenFile != "" }
 
-// URL returns Backend. If that is a cluster without an auth token, it adds AuthTokenFile.
+// URL returns Backend. If that is a cluster, it adds AuthTokenFile and EndpointsOnly, unless the
+// URL has its own.
 func (s *Settings) URL() string {
-	if s.AuthTokenFile == "" || !strings.HasPrefix(s.Backend, "lockd://") ||
-		strings.Contains(s.Backend, "auth-token-file=") {
+	added := url.Values{}
+	if s.AuthTokenFile != "" && s.URLTakes("auth-token-file") {
+		added.Set("auth-token-file", s.AuthTokenFile)
+	}
+	if s.IsEndpointsOnly() && s.URLTakes("endpoints-only") {
+		added.Set("endpoints-only", "1")
+	}
+	switch {
+	case len(added) == 0:
 		return s.Backend
+	case strings.Contains(s.Backend, "?"):
+		return s.Backend + "&" + added.Encode()
 	}
-	separator := "?"
-	if strings.Contains(s.Backend, "?") {
-		separator = "&"
-	}
-	return s.Backend + separator + "auth-token-file=" + url.QueryEscape(s.AuthTokenFile)
+	return s.Backend + "?" + added.Encode()
+}
+
+// URLTakes reports whether Backend is a cluster's URL that lacks an option.
+func (s *Settings) URLTakes(option string) bool {
+	_, query, _ := strings.Cut(s.Backend, "?")
+	own, _ := url.ParseQuery(query) // opening the backend reports the error
+	return strings.HasPrefix(s.Backend, "lockd://") && !own.Has(option)
 }
 
 // A Config holds the settings in effect. Exactly one of Endpoints and Backend is set.
@@ -97,11 +123,12 @@ func Resolve(given Settings, path string) (Config, error) {
 		return c, err
 	}
 	if inFleet && file.Backend == "" {
-		file = Settings{Endpoints: file.Endpoints}
+		file = Settings{Endpoints: file.Endpoints, EndpointsOnly: file.EndpointsOnly}
 	}
 	c.File, c.CA = name, cmp.Or(c.CA, file.CA)
 	if c.Endpoints == nil {
 		c.Endpoints, c.Backend = file.Endpoints, file.Backend
+		c.EndpointsOnly = cmp.Or(c.EndpointsOnly, file.EndpointsOnly) // it describes the file's endpoints
 	}
 	// An identity is replaced as a whole. Otherwise the file's auth token would override a given
 	// certificate, and the client would act under another name.

@@ -98,7 +98,7 @@ func TestEveryVariableReachesItsField(t *testing.T) {
 	}
 	t.Setenv("LOCKD_ENDPOINTS", "a:1,b:1")
 	want := Settings{[]string{"a:1", "b:1"}, "BACKEND", "CA", "CERT", "KEY", "AUTH_TOKEN_FILE", Fleet{}}
-	if got := FromEnvironment(); !reflect.DeepEqual(got, want) {
+	if got, err := FromEnvironment(); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v; want %+v", got, want)
 	}
 }

@@ -28,7 +28,9 @@ func TestFleetFromVariables(t *testing.T) {
 				name, value, _ := strings.Cut(v, "=")
 				t.Setenv("LOCKD_FLEET_"+name, value)
 			}
-			source := FromEnvironment().Fleet
+			given, err := FromEnvironment()
+			require.NoError(t, err)
+			source := given.Fleet
 			f, err := source.Load()
 			got := fmt.Sprintf("%s %s %s", f.Name, f.Key, f.OtherKeys)
 			if err != nil {

@@ -25,7 +25,7 @@ var (
 	errEndpoints = errors.New(`endpoints must be a list of HOST:PORT, such as ["10.0.0.1:7600", "[::1]:7600"]`)
 )
 
-const keyList = "the keys are endpoints, ca, cert, key, auth-token-file and backend"
+const keyList = "the keys are endpoints, endpoints-only, ca, cert, key, auth-token-file and backend"
 
 var (
 	nodeKey    = pattern(`(?m)^([^#\n]*[{,])? *["']?(node-id|data-dir|listen)["']? *:`)
@@ -71,6 +71,9 @@ func parse(text []byte) (s Settings, err error) {
 	if s.Backend != "" && (s.Endpoints != nil || s.CA != "" || s.Cert != "" || s.Key != "") {
 		return Settings{}, errors.New("backend cannot be used with endpoints, ca, cert or key")
 	}
+	if s.EndpointsOnly != nil && s.Endpoints == nil {
+		return Settings{}, errors.New("endpoints-only needs endpoints in the same file")
+	}
 	return s, nil
 }
 
@@ -78,9 +81,14 @@ func parse(text []byte) (s Settings, err error) {
 func (s *Settings) set(key string, value any) error {
 	files := map[string]*string{"ca": &s.CA, "cert": &s.Cert, "key": &s.Key, "auth-token-file": &s.AuthTokenFile}
 	text, _ := value.(string)
+	truth, isBool := value.(bool)
 	switch file := files[key]; {
 	case key == "endpoints":
 		return s.setEndpoints(value)
+	case key == "endpoints-only" && isBool:
+		s.EndpointsOnly = &truth
+	case key == "endpoints-only":
+		return errors.New("endpoints-only must be true or false")
 	case key == "backend" && strings.Contains(text, "://"):
 		s.Backend = text
 	case key == "backend":
@@ -121,11 +129,12 @@ func (s *Settings) setEndpoints(value any) error {
 func (s *Settings) Format() ([]byte, error) {
 	text, err := json.MarshalIndent(struct {
 		Endpoints     []string `json:"endpoints"`
+		EndpointsOnly *bool    `json:"endpoints-only,omitempty"`
 		CA            string   `json:"ca,omitempty"`
 		Cert          string   `json:"cert,omitempty"`
 		Key           string   `json:"key,omitempty"`
 		AuthTokenFile string   `json:"auth-token-file,omitempty"`
-	}{s.Endpoints, s.CA, s.Cert, s.Key, s.AuthTokenFile}, "", "  ")
+	}{s.Endpoints, s.EndpointsOnly, s.CA, s.Cert, s.Key, s.AuthTokenFile}, "", "  ")
 	if err != nil {
 		return nil, err
 	}

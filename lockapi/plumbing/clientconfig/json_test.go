@@ -20,6 +20,7 @@ func TestSharedCases(t *testing.T) {
 			Endpoints              []string
 			Backend, CA, Cert, Key string
 			AuthTokenFile          string `json:"auth-token-file"`
+			EndpointsOnly          *bool  `json:"endpoints-only"`
 		}
 	}
 	text, err := os.ReadFile("../../../clients/testdata/config.json")
@@ -28,7 +29,8 @@ func TestSharedCases(t *testing.T) {
 	for _, c := range cases {
 		got, err := parse([]byte(c.File))
 		s := c.Settings
-		switch want := (Settings{s.Endpoints, s.Backend, s.CA, s.Cert, s.Key, s.AuthTokenFile, Fleet{}}); {
+		want := Settings{s.Endpoints, s.Backend, s.EndpointsOnly, s.CA, s.Cert, s.Key, s.AuthTokenFile, Fleet{}}
+		switch {
 		case c.Node:
 			if !errors.Is(err, errNodeFile) {
 				t.Errorf("%q: got %v, want a node's file", c.File, err)

@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -44,6 +45,10 @@ const (
 	sizeMax = 8 << 20
 )
 
+// ErrNotEndpoint means that an address was not dialed, because of remote.Options.EndpointsOnly. It
+// says nothing about the node there.
+var ErrNotEndpoint = errors.New("it is not an endpoint: add it, or turn off --endpoints-only (LOCKD_ENDPOINTS_ONLY)")
+
 // A Client sends requests to a cluster's nodes. It is safe for concurrent use.
 type Client struct {
 	endpoints []string
@@ -54,8 +59,8 @@ type Client struct {
 }
 
 // Open returns a client, which must be closed. It uses the same TLS settings, certificate, auth
-// token and cluster ID as a remote.Backend with these options. It does not connect. The error is
-// ErrInvalid.
+// token, cluster ID and EndpointsOnly as a remote.Backend with these options. It does not connect.
+// The error is ErrInvalid.
 func Open(endpoints []string, o remote.Options) (*Client, error) {
 	if err := remote.Check(endpoints, o); err != nil {
 		return nil, err
@@ -106,6 +111,10 @@ func (c *Client) Get(ctx context.Context, endpoint, path string, header http.Hea
 // send makes one request, on a connection of its own so that it uses the current certificate and
 // auth token. If sent is false, the node has received nothing.
 func (c *Client) send(ctx context.Context, to target, q request) (_ *http.Response, sent bool, err error) {
+	//fault:operator-leaves-its-endpoints false
+	if c.options.EndpointsOnly && !slices.Contains(c.endpoints, to.endpoint) {
+		return nil, false, ErrNotEndpoint
+	}
 	r, err := c.newRequest(ctx, to.endpoint, q)
 	if err != nil {
 		return nil, false, err

@@ -5,7 +5,6 @@ package proxies
 import (
 	"context"
 	"errors"
-	"net"
 	"os"
 	"testing"
 	"time"
@@ -35,13 +34,7 @@ var languages = map[string]func(t *testing.T, p *proxy, ttl time.Duration) clien
 }
 
 func goClient(t *testing.T, p *proxy, ttl time.Duration) client {
-	onlyProxy := func(ctx context.Context, address string) (net.Conn, error) {
-		if address != p.endpoint {
-			return nil, errors.New("a firewall is in the way")
-		}
-		return new(net.Dialer).DialContext(ctx, "tcp", address)
-	}
-	b, err := remote.Open([]string{p.endpoint}, remote.Options{TLS: certs.Files{CA: p.ca()}, Dial: onlyProxy})
+	b, err := remote.Open([]string{p.endpoint}, remote.Options{TLS: certs.Files{CA: p.ca()}, EndpointsOnly: true})
 	require.NoError(t, err)
 	c, err := lockapi.New(b, lockapi.Options{TTL: ttl})
 	require.NoError(t, err)
@@ -60,7 +53,8 @@ func goClient(t *testing.T, p *proxy, ttl time.Duration) client {
 func driven(command ...string) func(*testing.T, *proxy, time.Duration) client {
 	return func(t *testing.T, p *proxy, ttl time.Duration) client {
 		process, err := clientdriver.Start(clientdriver.Options{
-			Command: command, Env: []string{"LOCKD_CA=" + p.ca(), "LOCKD_CONFIG=" + os.DevNull}, Stderr: t.Output(),
+			Command: command, Stderr: t.Output(),
+			Env: []string{"LOCKD_CA=" + p.ca(), "LOCKD_CONFIG=" + os.DevNull, "LOCKD_ENDPOINTS_ONLY=1"},
 		})
 		require.NoError(t, err)
 		t.Cleanup(process.Kill)

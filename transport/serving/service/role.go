@@ -10,17 +10,23 @@ const (
 	RoleLeader Role = "leader"
 	// RoleFollower forwards requests to the leader.
 	RoleFollower Role = "follower"
-	// RoleDraining still serves, but its clients should move: it is stopping, its disk has stalled,
-	// or it has no log.
+	// RoleDraining still serves, but its clients should move: it is stopping, or its disk has
+	// stalled.
 	RoleDraining Role = "draining"
 	// RoleLeaderless cannot serve now.
 	RoleLeaderless Role = "leaderless"
+	// RoleSpare has no log, so it opens no sessions. It only names the members.
+	RoleSpare Role = "spare"
 )
 
 // RoleOf returns the role of a running node that reports this status.
 func RoleOf(now admin.Status) Role {
 	switch {
-	case now.Condition.Stalled, now.Fleet != nil && now.Fleet.Spare:
+	case IsSpare(now) && len(MembersOf(now)) > 0:
+		return RoleSpare
+	case IsSpare(now): // it might be about to form the cluster
+		return RoleLeaderless
+	case now.Condition.Stalled:
 		return RoleDraining
 	case now.Leader == "", MightBeCopy(now):
 		return RoleLeaderless
@@ -29,6 +35,28 @@ func RoleOf(now admin.Status) Role {
 	default:
 		return RoleFollower
 	}
+}
+
+// IsSpare reports whether the node is a fleet's replica without a log.
+func IsSpare(now admin.Status) bool { return now.Fleet != nil && now.Fleet.Spare }
+
+// MembersOf returns the members' addresses, with the voters first. It returns none unless a client
+// can rely on the node's cluster.
+func MembersOf(now admin.Status) []string {
+	if now.ClusterID == "" || now.AwaitsBackup || MightBeCopy(now) {
+		return nil
+	}
+	var voters, others []string
+	for _, n := range now.Nodes {
+		switch {
+		case n.Address == "":
+		case n.Voter:
+			voters = append(voters, n.Address)
+		default:
+			others = append(others, n.Address)
+		}
+	}
+	return append(voters, others...)
 }
 
 // MightBeCopy reports whether the node's data directory might be a copy. It must then not name its

@@ -18,6 +18,8 @@ _CLUSTER_SCHEMES = ("lockd", "http", "https", "ws", "wss")  # wrong too, but mea
 _FILE_NAME = "client.json"
 _SYSTEM_DIRECTORY = "/etc/lockd"
 _IDENTITY_KEYS = {"cert", "key", "auth-token-file"}
+_TRUE = ("1", "t", "T", "true", "True", "TRUE")  # as for the flags of `lockd`
+_FALSE = ("0", "f", "F", "false", "False", "FALSE")
 _CHAIN_WORD = re.compile(r"[0-9]{1,20}:[0-9]{1,20}:[0-9a-fA-F]{1,16}")
 
 
@@ -25,6 +27,7 @@ def resolve(
     endpoints: str | Sequence[str] | None,
     files: dict[str, FileName | None],
     config: FileName | None,
+    endpoints_only: bool | None,
 ) -> Settings:
     """Completes a client's arguments from the variables, and then from a file."""
     settings = _from_variables()
@@ -34,6 +37,7 @@ def resolve(
     for key, name in files.items():
         if name:
             settings.files[key] = os.fspath(name)
+    settings.endpoints_only = _endpoints_only(endpoints_only)
 
     has_identity = bool(settings.files.keys() & _IDENTITY_KEYS)
     is_complete = bool(settings.endpoints) and "ca" in settings.files and has_identity
@@ -77,6 +81,17 @@ def _from_variables() -> Settings:
     return settings
 
 
+def _endpoints_only(argument: object) -> bool | None:
+    if isinstance(argument, bool):
+        return argument
+    if argument is not None:
+        raise Invalid("endpoints_only must be True, False or None")
+    text = os.getenv("LOCKD_ENDPOINTS_ONLY")
+    if text and text not in _TRUE + _FALSE:
+        raise Invalid("LOCKD_ENDPOINTS_ONLY must be true or false")
+    return text in _TRUE if text else None
+
+
 def _split(endpoints: str | Sequence[str]) -> list[str]:
     if isinstance(endpoints, str):
         endpoints = endpoints.split(",")
@@ -89,6 +104,8 @@ def _complete(settings: Settings, file: Settings) -> None:
     if not settings.endpoints:
         settings.endpoints = file.endpoints
         settings.backend = file.backend
+        if settings.endpoints_only is None:
+            settings.endpoints_only = file.endpoints_only
     # Identities are never mixed: the file's auth token would override the given certificate.
     has_identity = bool(settings.files.keys() & _IDENTITY_KEYS)
     for key, name in file.files.items():

@@ -10,7 +10,7 @@ from typing import Any
 from .errors import Invalid
 
 FILE_KEYS = ("ca", "cert", "key", "auth-token-file")
-KEYS = ("endpoints", *FILE_KEYS, "backend")
+KEYS = ("endpoints", "endpoints-only", *FILE_KEYS, "backend")
 
 _NODE_KEY = re.compile(r"""(?m)^([^#\n]*[{,])? *["']?(node-id|data-dir|listen)["']? *:""")
 _CLIENT_KEY = re.compile(r"""(?m)^([^#\n]*[{,])? *["']?(endpoints|backend)["']? *:""")
@@ -33,6 +33,7 @@ class Settings:
     endpoints: list[str] = field(default_factory=list)
     files: dict[str, str] = field(default_factory=dict)
     backend: str = ""
+    endpoints_only: bool | None = None
 
 
 def is_endpoint(text: object) -> bool:
@@ -51,8 +52,11 @@ def parse(name: str, content: bytes) -> Settings:
             raise Invalid(f"{name}: {problem}")
     if "backend" in values and values.keys() & {"endpoints", "ca", "cert", "key"}:
         raise Invalid(f"{name}: backend cannot be used with endpoints, ca, cert or key")
+    if "endpoints-only" in values and "endpoints" not in values:
+        raise Invalid(f"{name}: endpoints-only needs endpoints in the same file")
     files = {key: values[key] for key in FILE_KEYS if key in values}
-    return Settings(values.get("endpoints", []), files, values.get("backend", ""))
+    endpoints = values.get("endpoints", [])
+    return Settings(endpoints, files, values.get("backend", ""), values.get("endpoints-only"))
 
 
 def _decode(name: str, content: bytes) -> dict[str, Any]:
@@ -79,6 +83,8 @@ def _check(key: str, value: object) -> str | None:
     if key == "endpoints":
         is_valid = isinstance(value, list) and value and all(map(is_endpoint, value))
         return None if is_valid else _BAD_ENDPOINTS
+    if key == "endpoints-only":
+        return None if isinstance(value, bool) else "endpoints-only must be true or false"
     if key == "backend":
         return None if "://" in text else "backend must be a URL, such as local:///run/locks"
     if key in FILE_KEYS:

@@ -8,9 +8,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
 )
 
@@ -63,10 +65,9 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	indirect := isIndirect(probes)
-	var example string
+	reason := whyIndirect(probes)
+	indirect := reason != ""
 	if indirect {
-		example = fmt.Sprintf("%s at %s: %v", probes[0].ID, probes[0].Address, probes[0].Err)
 		probes = nil
 		_, _ = fetch() // the first of the two polls
 		wait.For(ctx, nil, probeInterval)
@@ -88,7 +89,7 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 	all := filter(diagnose.AddProbes(fromNode, probes), false)
 	r := &report{
 		Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, Indirect: indirect, status: status,
-		unreached: example,
+		whyIndirect: reason,
 	}
 	if indirect {
 		alive := slices.DeleteFunc(slices.Clone(status.Nodes), func(n admin.NodeStatus) bool { return !n.Alive })
@@ -98,12 +99,23 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 	return r, nil
 }
 
-// isIndirect reports whether no member has responded at its own address. The status then came
-// through a proxy or a tunnel, and the failed probes say nothing about the members.
-func isIndirect(probes []diagnose.Probe) bool {
-	return len(probes) > 0 && !slices.ContainsFunc(probes, func(p diagnose.Probe) bool {
-		return p.First.Node != "" || errors.Is(p.Err, lockapi.ErrForbidden)
-	})
+// whyIndirect returns why the failed probes say nothing about the members, or "". If no member has
+// responded at its own address, the status came through a proxy or a tunnel.
+func whyIndirect(probes []diagnose.Probe) string {
+	describe := func(p diagnose.Probe) string {
+		return cli.Printable(fmt.Sprintf("%s at %s: %v", p.ID, p.Address, p.Err))
+	}
+	responded := false
+	for _, p := range probes {
+		if errors.Is(p.Err, operator.ErrNotEndpoint) {
+			return fmt.Sprintf(restrictedReason, describe(p))
+		}
+		responded = responded || p.First.Node != "" || errors.Is(p.Err, lockapi.ErrForbidden)
+	}
+	if responded || len(probes) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(unreachedReason, describe(probes[0]))
 }
 
 func sample(ctx context.Context, c cluster, address string) (s diagnose.Sample, err error) {

@@ -24,13 +24,14 @@ type report struct {
 	Healthy  bool               `json:"healthy"`
 	Nodes    int                `json:"nodes"`    // how many responded
 	Findings []diagnose.Finding `json:"findings"` // most severe first; never null
-	// Indirect means that no member is reachable at its own address, so only the nodes' checks ran.
+	// Indirect means that the members were not reached at their own addresses, so only the nodes'
+	// checks ran.
 	Indirect bool `json:"indirect,omitempty"`
 	// Fleet is set if the nodes manage their own membership.
 	Fleet *fleet `json:"fleet,omitempty"`
 
-	status    admin.Status
-	unreached string // with Indirect: one member, and why it was not reached
+	status      admin.Status
+	whyIndirect string // for the note
 }
 
 type fleet struct {
@@ -170,16 +171,18 @@ func (r *report) printText(out io.Writer) error {
 	}
 	err := printList(out, r.Findings, fmt.Sprintf("All is well. Nodes: %d. Leader: %s.", r.Nodes, r.status.Leader))
 	if err == nil && r.Indirect {
-		_, err = fmt.Fprintf(out, indirectNote, cli.Printable(r.unreached))
+		_, err = fmt.Fprintf(out, "\nThe checks address, clock and data-dir did not run, because %s\n", r.whyIndirect)
 	}
 	return err
 }
 
-const indirectNote = `
-The checks address, clock and data-dir did not run, because no node is reachable
+const (
+	unreachedReason = `no node is reachable
 at its own address (%s).
-That is normal behind a proxy or a port-forward. Otherwise, check --advertise.
-`
+That is normal behind a proxy or a port-forward. Otherwise, check --advertise.`
+	restrictedReason = `a node was not dialed
+at its own address (%s).`
+)
 
 func printList(out io.Writer, all []diagnose.Finding, ifEmpty string) error {
 	var text strings.Builder

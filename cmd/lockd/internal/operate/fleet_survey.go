@@ -52,10 +52,11 @@ func surveyFleet(ctx context.Context, nodes *operator.Client) (*survey, error) {
 	return s, context.Cause(ctx) // after an interrupt, every address looks dead
 }
 
-// isWithheld reports whether a request for a status has failed at a running node.
+// isWithheld reports whether a request for a status has failed although its node might be running.
 func isWithheld(err error) bool {
-	return errors.Is(err, lockapi.ErrForbidden) || errors.Is(err, lockapi.ErrOverloaded) ||
-		errors.Is(err, certs.ErrFleetKey)
+	//fault:undialed-voter-counts-as-dead operator.ErrNotEndpoint -> lockapi.ErrForbidden
+	return errors.Is(err, operator.ErrNotEndpoint) || errors.Is(err, lockapi.ErrForbidden) ||
+		errors.Is(err, lockapi.ErrOverloaded) || errors.Is(err, certs.ErrFleetKey)
 }
 
 func (s *survey) add(r operator.Reply) {

@@ -154,7 +154,10 @@ func (p *process) start(ctx context.Context) (endpoints []string, err error) {
 			return nil, err
 		}
 		files := p.nodes.files
-		options.Env = []string{"LOCKD_CA=" + files.CA, "LOCKD_CERT=" + files.Cert, "LOCKD_KEY=" + files.Key}
+		options.Env = []string{
+			"LOCKD_CA=" + files.CA, "LOCKD_CERT=" + files.Cert, "LOCKD_KEY=" + files.Key,
+			"LOCKD_ENDPOINTS_ONLY=1", // or it would go around a link that is cut
+		}
 		endpoints = p.link.addresses
 	}
 	p.program, err = clientdriver.Start(options)

@@ -579,6 +579,7 @@ type Hello struct {
 	Predecessors  []string `protobuf:"bytes,7,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
 	AwaitsBackup  bool     `protobuf:"varint,8,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"`      // the cluster replaces a lost one and grants nothing until it is restored
 	InGracePeriod bool     `protobuf:"varint,9,opt,name=in_grace_period,json=inGracePeriod,proto3" json:"in_grace_period,omitempty"` // it grants nothing until the leases of a cluster that it replaces have expired
+	Spare         bool     `protobuf:"varint,10,opt,name=spare,proto3" json:"spare,omitempty"`                                       // the node has no log, so it opens no sessions; draining is set too
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -672,6 +673,13 @@ func (x *Hello) GetAwaitsBackup() bool {
 func (x *Hello) GetInGracePeriod() bool {
 	if x != nil {
 		return x.InGracePeriod
+	}
+	return false
+}
+
+func (x *Hello) GetSpare() bool {
+	if x != nil {
+		return x.Spare
 	}
 	return false
 }
@@ -2909,7 +2917,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\vServerFrame\x12%\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0f.lockd.v1.HelloR\x05hello\x12\x1a\n" +
 	"\boutcomes\x18\x02 \x01(\fR\boutcomes\x12+\n" +
-	"\arefused\x18\x03 \x03(\v2\x11.lockd.v1.RefusedR\arefused\"\xa4\x02\n" +
+	"\arefused\x18\x03 \x03(\v2\x11.lockd.v1.RefusedR\arefused\"\xba\x02\n" +
 	"\x05Hello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -2920,7 +2928,9 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\bdraining\x18\x06 \x01(\bR\bdraining\x12\"\n" +
 	"\fpredecessors\x18\a \x03(\tR\fpredecessors\x12#\n" +
 	"\rawaits_backup\x18\b \x01(\bR\fawaitsBackup\x12&\n" +
-	"\x0fin_grace_period\x18\t \x01(\bR\rinGracePeriod\":\n" +
+	"\x0fin_grace_period\x18\t \x01(\bR\rinGracePeriod\x12\x14\n" +
+	"\x05spare\x18\n" +
+	" \x01(\bR\x05spare\":\n" +
 	"\bGrantRef\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05grant\x18\x02 \x01(\x04R\x05grant\"D\n" +

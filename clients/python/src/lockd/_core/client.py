@@ -45,6 +45,7 @@ class BaseClient:
         timeout: float = 10,
         label: str | None = None,
         cluster: str | None = None,
+        endpoints_only: bool | None = None,
         ca: FileName | None = None,
         cert: FileName | None = None,
         key: FileName | None = None,
@@ -65,6 +66,8 @@ class BaseClient:
                 acquire. An acquire waits through outages for as long as its own timeout allows.
             label: The client's name in listings. The default is host/pid/program.
             cluster: The ID of the only cluster that may serve this client.
+            endpoints_only: Whether to dial only the endpoints, as behind a proxy or a tunnel.
+                Otherwise the client dials the cluster's other members when no endpoint serves.
             ca: The PEM file with the cluster's CA. It enables TLS.
             cert: The PEM file with the client's certificate.
             key: The PEM file with the certificate's key.
@@ -83,7 +86,7 @@ class BaseClient:
             Unsupported: It is given a backend's URL, such as redis://, instead of a cluster.
         """
         files = {"ca": ca, "cert": cert, "key": key, "auth-token-file": auth_token_file}
-        dialer = NetworkDialer(resolve(endpoints, files, config))
+        dialer = NetworkDialer(resolve(endpoints, files, config, endpoints_only))
         self._configure(dialer, ttl, timeout, label, cluster, on_report, background_release)
 
     def __repr__(self) -> str:

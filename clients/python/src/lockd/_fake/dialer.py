@@ -36,6 +36,7 @@ class FakeDialer:
     """Each connection is a pair of sockets, and has a thread that ends when its client closes."""
 
     endpoints: Sequence[str] = ("fake",)
+    endpoints_only = True
     can_hang = False
 
     def __init__(self) -> None:

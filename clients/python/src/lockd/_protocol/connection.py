@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from enum import IntEnum
 from typing import TYPE_CHECKING
@@ -30,6 +30,7 @@ class Role(IntEnum):
     FOLLOWER = 1
     DRAINING = 2
     LEADERLESS = 3
+    SPARE = 4  # it has no log, and only names the members
 
     @property
     def can_serve(self) -> bool:
@@ -48,6 +49,7 @@ class Connection:
         self.address = address
         self.cluster = ""  # the ID of the node's cluster, if it has one yet
         self.role = Role.FOLLOWER
+        self.members: Sequence[str] = ()  # of that cluster, each as HOST:PORT
         self.is_upgraded = False  # from HTTP
         self.is_suspect = False  # until it responds to a request
         self.dial_seconds = 0.0

@@ -15,7 +15,7 @@ from typing import NamedTuple, Protocol
 from .._config_file import Settings
 from .._native import Socket, now, wait_for_io
 from ..errors import Error, Invalid, Unavailable, Unsupported
-from .addresses import Address, look_up
+from .addresses import Address, look_up, parse_members
 from .connection import Connection, Role, TLSConnection
 from .credentials import Credentials, uses_tls
 from .messages import error_for
@@ -50,6 +50,8 @@ class Dialer(Protocol):
     """The way to a cluster's nodes, or to a fake."""
 
     endpoints: Sequence[str]
+    endpoints_only: bool
+    """Whether to ignore the members that nodes name."""
     files: Mapping[str, str]
     """The files with the credentials, by their keys in the configuration."""
     can_hang: bool
@@ -133,6 +135,10 @@ class NetworkDialer:
     def __init__(self, settings: Settings) -> None:
         self.endpoints: Sequence[str] = settings.endpoints
         self.files: Mapping[str, str] = settings.files
+        # Without TLS, nothing shows who listens at a member's address before it has the auth token.
+        # fault:python-auth-token-goes-to-members "auth-token-file" in self.files -> False
+        is_exposed = "auth-token-file" in self.files and not uses_tls(self.files)
+        self.endpoints_only = bool(settings.endpoints_only) or is_exposed
         if uses_tls(self.files):
             # Not at the top, because gevent must patch ssl before its first import. And not on the
             # engine's thread, because a fork during an import leaves the module locked.
@@ -183,6 +189,7 @@ class NetworkDialer:
         connection.decoder.buffer += response.body
         connection.cluster = response.headers.get("lockd-cluster", "")
         connection.role = Role.parse(response.headers.get("lockd-role", ""))
+        connection.members = parse_members(response.headers.get("lockd-members", "").split(","))
 
 
 def _translate(error: Exception) -> Error:

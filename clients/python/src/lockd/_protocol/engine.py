@@ -280,6 +280,8 @@ class Engine:
         if event == "opened":
             self.has_connected = True
             self._link.record_opened(message.get("cluster", self.cluster))
+        elif event == "members":
+            self._link.change_members(message.get("cluster", ""), message.get("members"))
         elif event == "role":
             self._link.change_role(Role.parse(message["role"]))
         elif request is not None and status != "retry":
@@ -325,7 +327,7 @@ class Engine:
         if failover.should_warn():
             text = f"lockd is unavailable; waiting and retrying: {failover.describe()}"
             self.notices.append(Notice(logging.WARNING, text))
-        rejection = failover.rejection(has_connected=self.has_connected)
+        rejection = self._link.rejection(has_connected=self.has_connected)
         if rejection and now() >= self._session.lease.deadline():
             self._link.search.stop()  # the next call reads the credentials again
             self._give_up(rejection)

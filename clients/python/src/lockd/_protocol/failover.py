@@ -7,7 +7,7 @@ from random import SystemRandom
 
 from .._native import now
 from ..errors import Error, Unavailable, Unsupported
-from .addresses import Address, Directory
+from .addresses import Address, Directory, Members
 from .connection import Connection
 from .dialer import Dial, NotLockd, Refused, TimedOut
 
@@ -26,6 +26,7 @@ _SUSPICION = 10.0
 _QUIET_OUTAGE = 1.0  # a failover is shorter, and is not worth a warning
 _RESTART_MAX = 2.5  # a try outlasts a quick restart, and fails within another pause
 
+_MEMBER_ERRORS_MAX = 3  # in a message, after those of the endpoints
 _GROWTH_STEPS_MAX = 10  # enough for every pause and timeout to reach its limit
 
 random = SystemRandom()
@@ -35,8 +36,9 @@ random = SystemRandom()
 class Failover:
     """A setback is a failed connection, a late response or dial, or a failure at each address."""
 
-    def __init__(self, directory: Directory, ttl: float) -> None:
-        self.directory = directory
+    def __init__(self, directory: Directory, members: Members, ttl: float) -> None:
+        self.directory = directory  # of the endpoints
+        self.members = members
         self.first_timeout = min(max(ttl / 6, _TIMEOUT_MIN), _FIRST_TIMEOUT_MAX)
         self.failing_since = inf
         self.search_paused_until = 0.0
@@ -63,6 +65,7 @@ class Failover:
         """Lets a new session dial immediately, and gives it the whole timeout."""
         self._paused.clear()
         self.failing_since = inf
+        self._errors = {a: error for a, error in self._errors.items() if not a.is_learned}
 
     def acquit(self, address: Address) -> None:
         self._suspects.pop(address, None)
@@ -151,7 +154,8 @@ class Failover:
             self._warn_at = now() + _QUIET_OUTAGE
         self._has_setback = True
         self.has_new_setback = True
-        kinds = {type(self._errors.get(address)) for address in self.directory.addresses}
+        addresses = self.directory.addresses + self.members.learned
+        kinds = {type(self._errors.get(address)) for address in addresses}
         self._refused_since = min(self._refused_since, now()) if kinds == {Refused} else inf
 
     def should_warn(self) -> bool:
@@ -162,7 +166,9 @@ class Failover:
         return True
 
     def rejection(self, *, has_connected: bool) -> Error | None:
-        """Returns an error if every address has failed, and none of them only temporarily."""
+        """Returns an error if every address has failed, and no endpoint only temporarily."""
+        if self.members.is_incomplete or any(a not in self._errors for a in self.members.learned):
+            return None
         # If the endpoints have worked before, a proxy is probably being reconfigured.
         temporary = (Unavailable, NotLockd) if has_connected else Unavailable
         errors = [self._errors.get(address) for address in self.directory.addresses]
@@ -176,9 +182,11 @@ class Failover:
 
     def describe(self) -> str:
         """Returns each address's last error. Any thread can call it."""
-        errors = [f"{address}: {error}" for address, error in self._errors.copy().items()]
+        latest = self._errors.copy().items()
+        errors = [f"{address}: {error}" for address, error in latest if not address.is_learned]
         errors += [f"{name}: {error}" for name, error in self.directory.unresolved.items()]
-        return "; ".join(sorted(errors)) or "no node responded in time"
+        learned = sorted(f"{address}: {error}" for address, error in latest if address.is_learned)
+        return "; ".join(sorted(errors) + learned[:_MEMBER_ERRORS_MAX]) or "no node responded in time"
 
 
 def _backoff(first: float, count: int, longest: float) -> float:

@@ -9,7 +9,7 @@ from math import inf
 
 from .._native import now
 from ..errors import Error, Unavailable
-from .addresses import Directory
+from .addresses import Directory, Members, parse_members
 from .connection import Connection, Role
 from .credentials import CredentialCache
 from .dialer import Dialer
@@ -38,7 +38,8 @@ class Link:
         self, dialer: Dialer, ttl: float, cluster: str, log: Callable[[int, str], None]
     ) -> None:
         self.connection: Connection | None = None
-        self.failover = Failover(Directory(dialer.endpoints, dialer.look_up), ttl)
+        endpoints = Directory(dialer.endpoints, dialer.look_up)
+        self.failover = Failover(endpoints, Members(endpoints, dialer.look_up), ttl)
         self._certificate = CertificateWatch(dialer, partial(log, WARNING))
         read = self._certificate.read_credentials if dialer.files else None
         credentials = CredentialCache(read, partial(log, WARNING))
@@ -145,6 +146,8 @@ class Link:
 
     def record_opened(self, cluster: str) -> None:
         self.search.cluster = cluster
+        if self.connection is not None:  # its cluster might have replaced the client's
+            self.search.learn(self.connection)
         self._is_open = True
         self._timed_from = now()  # opening has used one commit
 
@@ -165,6 +168,18 @@ class Link:
             self._responses_until_move -= 1
             if not self._responses_until_move:
                 self.search_at = 0
+
+    def change_members(self, cluster: str, members: object) -> None:
+        if self.connection is not None:
+            self.connection.cluster = cluster
+            self.connection.members = parse_members(members)
+            self.search.learn(self.connection)
+
+    def rejection(self, *, has_connected: bool) -> Error | None:
+        """Returns why no address will serve the client. A member that has accepted it might."""
+        if self.connection is not None and self.connection.address.is_learned:
+            return None
+        return self.failover.rejection(has_connected=has_connected)
 
     def change_role(self, role: Role) -> None:
         if self.connection is None:

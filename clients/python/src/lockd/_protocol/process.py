@@ -36,7 +36,7 @@ class ProcessEngine:
         if parent.pid == os.getpid():
             return parent
         parent.disown()
-        engine = _new_engine(parent.options, parent.cluster)
+        engine = spare_engine(parent)
         engine.has_connected = parent.has_connected
         if parent.closed:
             engine.close(0)
@@ -60,7 +60,9 @@ class ProcessEngine:
 
 def spare_engine(engine: Engine) -> Engine:
     """Returns an engine for another session with the same cluster. The caller must close it."""
-    return _new_engine(engine.options, engine.cluster)
+    other = _new_engine(engine.options, engine.cluster)
+    other.failover.members.learn(engine.failover.members.named, is_current=True)
+    return other
 
 
 def _new_engine(options: EngineOptions, cluster: str) -> Engine:

@@ -9,7 +9,7 @@ from enum import IntEnum
 from math import inf
 
 from .._native import now
-from ..errors import Error
+from ..errors import Error, Unavailable
 from .addresses import Address
 from .connection import Connection, Role
 from .credentials import CredentialCache
@@ -20,6 +20,8 @@ from .failover import Failover, random
 _STAGGERS = (0.05, 0.25, 1.5)  # between dials, by the number of handshakes in progress
 _CLUSTER_WAIT = 0.5
 _LOOKUP_PAUSE = 0.4
+
+_SPARE = "the node is a spare, which has no log: add a member to the endpoints"
 
 
 class Standing(IntEnum):
@@ -40,6 +42,8 @@ class Standing(IntEnum):
     def of(cls, connection: Connection) -> Standing:
         if connection.is_suspect and connection.role.can_serve:
             return cls.SUSPECT
+        if connection.role is Role.SPARE:
+            return cls.LEADERLESS
         return cls[connection.role.name]
 
 
@@ -96,7 +100,7 @@ class Search:
         self._standing = standing
         for dial in list(self.dials.values()):
             self._continue(dial, ready, wake)
-        return self._choose()
+        return self._choose(wake)
 
     def dial_next(self, wake: Callable[[], None]) -> float:
         """Starts a dial if one is due, and returns when to call it again. It follows `advance`."""
@@ -105,13 +109,14 @@ class Search:
         if not self._has_begun:
             self._has_begun = True
             self._refresh(wake)
-        if not self._failover.directory.addresses:
-            return self._await_addresses(wake)
-        times = {address: self._dial_at(address) for address in self._candidates()}
+        times = {address: self._dial_at(address) for address in self._candidates(wake)}
         due = [address for address, time in times.items() if time <= now()]
         if not due:
-            return min(times.values(), default=inf)
+            lookup_at = inf if self._failover.directory.addresses else self._await_addresses(wake)
+            return min([lookup_at, *times.values()])
         random.shuffle(due)
+        members = self._failover.members.targets  # a name can list many spares
+        due.sort(key=lambda a: a.target not in members)
         address = min(due, key=lambda a: (self._dialed_at.get(a, 0), self._suspicion(a)))
         if address in self._dialed_since_refresh:
             self._refresh(wake)
@@ -120,6 +125,13 @@ class Search:
             return ready_at
         self._start(address, wake)
         return 0
+
+    def learn(self, connection: Connection) -> None:
+        """Remembers the members that a node has named, if it is in the client's cluster."""
+        # fault:python-learns-from-any-cluster connection.cluster == self.cluster -> True
+        is_own = bool(self.cluster) and connection.cluster == self.cluster
+        if is_own and not self._dialer.endpoints_only:
+            self._failover.members.learn(connection.members, is_current=connection.role.can_serve)
 
     def stop(self) -> None:
         for connection in self.connections:
@@ -152,8 +164,16 @@ class Search:
             self._refresh(wake)
         return self._refreshed_at + pause
 
-    def _candidates(self) -> list[Address]:
+    def _candidates(self, wake: Callable[[], None]) -> list[Address]:
+        """A learned address waits until each endpoint has had its turn, so a proxy stays in use."""
         addresses = self._failover.directory.addresses
+        if self.is_optional:
+            needs_members = self._current is not None and self._current.address.is_learned
+        else:
+            needs_members = all(self._attempts[address] for address in addresses)
+        if needs_members:
+            self._failover.members.refresh(wake)
+            addresses = addresses + self._failover.members.learned
         idle = [a for a in addresses if a not in self.dials and a not in self._upgraded]
         if self.is_optional:
             return [a for a in idle if not self._attempts[a] and not self._suspicion(a)]
@@ -162,6 +182,8 @@ class Search:
     def _dial_at(self, address: Address) -> float:
         # An address that its name no longer lists is probably dead, and delays no other.
         dials = [self.dials[a] for a in self._failover.directory.addresses if a in self.dials]
+        if address.is_learned:  # it might lead to any program, so its dial delays no endpoint
+            dials += [self.dials[a] for a in self._failover.members.learned if a in self.dials]
         handshakes = sum(dial.is_handshake for dial in dials)
         paused_until = self._failover.paused_until(address, handshakes)
         if self._attempts[address] or self._is_own(address):
@@ -180,7 +202,9 @@ class Search:
         return inf if self._is_own(address) else self._failover.suspicion(address)
 
     def _deadline(self, dial: Dial) -> float:
-        is_only = self.lacks_descriptor or len(self._failover.directory.addresses) == 1
+        is_endpoint = not dial.connection.address.is_learned
+        is_only_endpoint = is_endpoint and len(self._failover.directory.addresses) == 1
+        is_only = self.lacks_descriptor or is_only_endpoint
         return dial.waiting_since + self._failover.dial_timeout(dial, is_only=is_only)
 
     def _start(self, address: Address, wake: Callable[[], None]) -> None:
@@ -241,13 +265,13 @@ class Search:
         connection.is_suspect = has_failed or self._is_foreign(connection)
         self._upgraded[address] = connection
         self._outcomes.add(address)
-        if connection.cluster:
+        if connection.cluster and not address.is_learned:
             self._clusters[address] = connection.cluster
         if not self.cluster:
             self._failover.resume_search()  # the choice needs the other addresses
             self._choose_at = min(self._choose_at, now() + _CLUSTER_WAIT)
 
-    def _choose(self) -> Connection | None:
+    def _choose(self, wake: Callable[[], None]) -> Connection | None:
         directory = self._failover.directory
         # This precedes the list of addresses, because a lookup can finish at any time.
         is_incomplete = directory.is_incomplete
@@ -261,6 +285,11 @@ class Search:
             return None
         self._choose_at = inf
         self._compare_clusters()
+        for connection in list(self._upgraded.values()):
+            self.learn(connection)
+            self._drop_if_useless(connection, wake)
+        if not self._upgraded:
+            return self._choose(wake)
         best = min(self._upgraded.values(), key=self._rank)
         if self._is_foreign(best) and self._standing is Standing.FAILED and not has_all:
             return None  # a last resort: only the node knows whether it was restored from ours
@@ -274,10 +303,29 @@ class Search:
                 connection.close()
         self._upgraded.clear()
         self._outcomes.clear()
-        if not best.role.can_serve and not self.is_optional:
-            is_repeat = self._attempts[best.address] > 1 or self._is_own(best.address)
-            self._failover.pause_repeats(best.dial_seconds, is_repeat=is_repeat)
+        self._pause_after(best)
         return chosen
+
+    def _drop_if_useless(self, connection: Connection, wake: Callable[[], None]) -> None:
+        """Only an endpoint can lead to another cluster, even one that was restored from ours."""
+        if self._is_foreign(connection):
+            # fault:python-uses-a-foreign-member not connection.address.is_learned -> True
+            if not connection.address.is_learned:
+                return
+            reason = "the node is not in the client's cluster"
+        elif connection.role is Role.SPARE:
+            reason = _SPARE + "".join(f", such as {member}" for member in connection.members[:1])
+            self._pause_after(connection)
+        else:
+            return
+        del self._upgraded[connection.address]
+        connection.close()
+        self._fail(connection.address, Unavailable(reason), wake)
+
+    def _pause_after(self, connection: Connection) -> None:
+        if not connection.role.can_serve and not self.is_optional:
+            is_repeat = self._attempts[connection.address] > 1 or self._is_own(connection.address)
+            self._failover.pause_repeats(connection.dial_seconds, is_repeat=is_repeat)
 
     def _is_foreign(self, connection: Connection) -> bool:
         return bool(self.cluster) and connection.cluster != self.cluster

@@ -84,7 +84,7 @@ func TestRoleOvertakesQueuedMessages(t *testing.T) {
 		st.Event(lossEvent(id + 1))
 	}
 	require.NoError(t, st.ctx.Err())
-	st.setRole(service.RoleDraining)
+	st.setStanding(standing{role: service.RoleDraining})
 	st.Event(&api.Outcome{Kind: api.OutcomeEnded})
 	go st.write()
 	require.Equal(t, "draining", c.expect(`{}`)["role"], "the notice waited behind other messages")
