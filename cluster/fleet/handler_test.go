@@ -169,4 +169,11 @@ func (f *testFleet) requireManaged(spare *testReplica) {
 	})
 	err = onlySpare.SaveSnapshot(f.context(), io.Discard)
 	require.ErrorContains(f.t, err, "use a member", "want a member's address")
+
+	restricted, err := remote.Open([]string{spare.config.Listen},
+		remote.Options{Credentials: own, Dial: f.host.Dial, EndpointsOnly: true})
+	require.NoError(f.t, err)
+	defer restricted.Close()
+	require.NoError(f.t, restricted.Reach(f.context()))
+	require.ErrorContains(f.t, restricted.Diagnose(), "the node is a spare")
 }

@@ -25,7 +25,7 @@ func TestConfiguredCredentialsAreUsed(t *testing.T) {
 	replaceFile(t, token, "secret")
 	for name, value := range map[string]string{
 		"ENDPOINTS": "127.0.0.1:1", "BACKEND": "", "CA": files.CA, "CERT": files.Cert, "KEY": files.Key,
-		"AUTH_TOKEN_FILE": token,
+		"AUTH_TOKEN_FILE": token, "ENDPOINTS_ONLY": "true",
 	} {
 		t.Setenv("LOCKD_"+name, value)
 	}
@@ -34,12 +34,12 @@ func TestConfiguredCredentialsAreUsed(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, b.Close())
 		o := b.(*Backend).options
-		return []any{o.TLS, o.AuthTokenFile, o.Spread}
+		return []any{o.TLS, o.AuthTokenFile, o.Spread, o.EndpointsOnly}
 	}
-	assert.Equal(t, []any{files, token, false}, options())
+	assert.Equal(t, []any{files, token, false, true}, options())
 	t.Setenv("LOCKD_ENDPOINTS", "")
 	t.Setenv("LOCKD_BACKEND", "lockd://127.0.0.1:1?spread=1")
-	assert.Equal(t, []any{certs.Files{}, token, true}, options())
+	assert.Equal(t, []any{certs.Files{}, token, true, true}, options())
 }
 
 // The empty URL opens the configured one, and only one of the two calls must add its prefix.

@@ -78,13 +78,17 @@ type script struct {
 func scripted(t *testing.T, test func(*testing.T, *script, *Backend)) {
 	token := filepath.Join(t.TempDir(), "token")
 	replaceFile(t, token, "secret")
+	scriptedWith(t, Options{AuthTokenFile: token}, test)
+}
+
+func scriptedWith(t *testing.T, o Options, test func(*testing.T, *script, *Backend)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &script{t: t, steps: make(chan step, 8), hellos: make(chan *lockdv1.Hello)}
 		l, server := bufconn.Listen(1<<16), grpc.NewServer(grpc.UnknownServiceHandler(s.serve))
 		go func() { _ = server.Serve(l) }()
 		t.Cleanup(server.Stop)
-		test(t, s, openInMemory(t, l,
-			Options{AuthTokenFile: token, Logger: slog.New(slog.NewTextHandler(&s.log, nil))}))
+		o.Logger = slog.New(slog.NewTextHandler(&s.log, nil))
+		test(t, s, openInMemory(t, l, o))
 		require.Empty(t, s.steps, "an expected call was not made")
 	})
 }

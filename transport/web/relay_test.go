@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -13,6 +14,23 @@ import (
 	"github.com/lockd-io/lockd/test/kit/accesstest"
 	"github.com/lockd-io/lockd/transport/serving/host"
 )
+
+func TestSpareRejectsEveryWrite(t *testing.T) {
+	s := serverFor(t, &fakeNode{}, fixture{})
+	s.toMembers = &host.Relay{Members: func(context.Context) []string { return []string{"10.0.0.2:7600"} }}
+	for _, to := range routes() {
+		method, path, _ := strings.Cut(to.action, " ")
+		if method == http.MethodGet || to.action == declareLost || to.action == restoreBackup {
+			continue
+		}
+		w := httptest.NewRecorder()
+		r := httptest.NewRequest(method, strings.NewReplacer("{", "", "}", "").Replace(path), strings.NewReader("{}"))
+		r.Header.Set("Content-Type", "application/json")
+		s.Handler().ServeHTTP(w, r)
+		assert.Equal(t, http.StatusServiceUnavailable, w.Code, to.action)
+		assert.Contains(t, w.Body.String(), "use a member, such as 10.0.0.2:7600", to.action)
+	}
+}
 
 // A node without a log relays a read to the first member that can serve it. It never relays twice,
 // and never lends its own rights to a client of a policy.

@@ -3,6 +3,8 @@ package web
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -42,8 +44,8 @@ func TestStreamReportsItsNodesRole(t *testing.T) {
 		{admin.Status{Leader: "n2"}, "follower", "c1"},
 		{admin.Status{Leader: "n2", Condition: admin.Condition{Stalled: true}}, "draining", "c1"},
 		{admin.Status{Leader: "n1", Fleet: &admin.FleetStatus{Unconfirmed: true}}, "leaderless", ""},
-		{admin.Status{Leader: "n2", Fleet: &admin.FleetStatus{Spare: true}}, "draining", "c1"},
 		{admin.Status{Leader: "n1", AwaitsBackup: true}, "leader", ""},
+		{admin.Status{Fleet: &admin.FleetStatus{Spare: true}}, "leaderless", "c1"},
 	} {
 		node.set(step.status)
 		assert.Equal(t, any(step.role), earlier.expect(`{"event":"role"}`)["role"])
@@ -51,6 +53,65 @@ func TestStreamReportsItsNodesRole(t *testing.T) {
 		assert.Equal(t, step.role, later.header.Get("Lockd-Role"))
 		assert.Equal(t, step.cluster, later.header.Get("Lockd-Cluster"))
 	}
+}
+
+// led returns the status of a leader whose cluster has voters at these addresses.
+func led(addresses ...string) admin.Status {
+	now := admin.Status{Leader: "n1"}
+	for _, address := range addresses {
+		now.Nodes = append(now.Nodes, admin.NodeStatus{Address: address, Voter: true})
+	}
+	return now
+}
+
+func TestStreamLearnsTheMembers(t *testing.T) {
+	node := &changingNode{Backend: newBackend(t)}
+	node.set(led("b:1", "a:1"))
+	_, address := serveStreams(t, node)
+	c, _ := openStreamAs(t, address, 1, "")
+	assert.Equal(t, "a:1,b:1", c.header.Get("Lockd-Members"))
+	node.set(led("b:1", "c:1"))
+	assert.Equal(t, []any{"b:1", "c:1"}, c.expect(`{"event":"members","cluster":"c1"}`)["members"])
+
+	copied := led("x:1")
+	copied.Fleet = &admin.FleetStatus{Unconfirmed: true}
+	node.set(copied)
+	c.expect(`{"event":"role","role":"leaderless"}`)
+	assert.Empty(t, c.early, "the node repeated the members, or named those of a copy")
+	assert.Empty(t, dialStream(t, address).header.Get("Lockd-Members"))
+}
+
+func TestMembersFitIntoAHeader(t *testing.T) {
+	now := admin.Status{ClusterID: "c1"}
+	for i := range 64 {
+		now.Nodes = append(now.Nodes, admin.NodeStatus{Address: fmt.Sprint("n:", i), Voter: i == 63})
+	}
+	named := strings.Split(joinMembers(service.MembersOf(now)), ",")
+	assert.Len(t, named, membersMax)
+	assert.Contains(t, named, "n:63", "the voter is missing")
+	long := slices.Repeat([]string{strings.Repeat("a", 253) + ":1"}, membersMax)
+	assert.Len(t, joinMembers(long), membersSizeMax-1)
+}
+
+// A spare names the members, and lets no stream wait for a session.
+func TestSpareRefusesStreams(t *testing.T) {
+	node := &changingNode{Backend: newBackend(t)}
+	node.set(admin.Status{Fleet: &admin.FleetStatus{Spare: true}})
+	_, address := serveStreams(t, node)
+	earlier, _ := openStreamAs(t, address, 1, "")
+	spare := led("a:1")
+	spare.Fleet = &admin.FleetStatus{Spare: true}
+	node.set(spare)
+	const refusal = `{"event":"error","status":"retry","error":"this node has no log: use a member, such as a:1"}`
+	earlier.expect(refusal)
+	earlier.expect(`{"event":"members","members":["a:1"]}`)
+
+	later := dialStream(t, address)
+	assert.Equal(t, "spare", later.header.Get("Lockd-Role"))
+	assert.Equal(t, "a:1", later.header.Get("Lockd-Members"))
+	later.send(openLine(2, ""))
+	later.expect(refusal)
+	assert.Empty(t, later.early)
 }
 
 // The node stops watching its role while it has no streams.

@@ -163,6 +163,7 @@
  *   | { event: 'lost', grant: string, status: string }
  *   | { event: 'wanted', grant: string }
  *   | { event: 'behind' }
+ *   | { event: 'members', cluster?: string, members: unknown }
  *   | { event: 'role', role: string }
  *   | { event: 'ended', status: string, error: string }
  * )} Message

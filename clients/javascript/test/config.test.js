@@ -94,6 +94,20 @@ test('options override variables, which override the file', () => {
   });
 });
 
+test('endpointsOnly comes from the option, the variable, or the file that has the endpoints', () => {
+  const isSet = (variable, endpoints, options) =>
+    withVariables({ LOCKD_ENDPOINTS_ONLY: variable }, () =>
+      fromFile('{"endpoints": ["a:1"], "endpoints-only": true}', endpoints, options),
+    ).endpointsOnly;
+  assert.deepEqual([isSet(''), isSet('0'), isSet('', 'b:1')], [true, false, false]);
+  assert.deepEqual(
+    [isSet('True', 'b:1'), isSet('0', 'b:1', { endpointsOnly: true })],
+    [true, true],
+  );
+  assert.throws(() => isSet('yes'), /LOCKD_ENDPOINTS_ONLY must be/);
+  assert.throws(() => isSet('', 'b:1', { endpointsOnly: '0' }), /endpointsOnly must be/);
+});
+
 test('another backend is an error, unless endpoints override it', () => {
   withVariables({ LOCKD_BACKEND: 'local:///run/locks', LOCKD_ENDPOINTS: 'env:1' }, () => {
     assert.throws(() => resolveConfig(undefined, {}), /LOCKD_BACKEND/);

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { Cluster } from '../src/cluster.js';
 import { Link } from '../src/link.js';
+import { SocketNetwork } from '../src/network.js';
 import { Resolver } from '../src/resolver.js';
 import { dns } from '../src/runtime.js';
 import { VirtualTime } from './script.js';
@@ -26,13 +27,20 @@ class World {
   rejections = [];
   descriptors = Infinity;
   credentialsDelay = 0;
+  /** A letter for each member that the nodes name, and for each that the name omits. */
+  members = '';
+  unlisted = '';
+  endpointsOnly = false;
 
   constructor(t, nodes) {
     this.nodes = nodes;
     this.time = new VirtualTime(t);
     this.time.replace(Math, 'random', () => 0.5);
-    this.time.replace(dns, 'lookup', (_host, _options, done) => {
-      const answers = Object.keys(this.nodes).map(address => ({ address }));
+    this.time.replace(dns, 'lookup', (host, _options, done) => {
+      const listed = Object.keys(this.nodes).filter(ip => !this.unlisted.includes(ip));
+      const answers = (host.startsWith('member-') ? [host.at(-1)] : listed).map(address => ({
+        address,
+      }));
       this.lookups++;
       this.time.after(this.lookupDelay, () => done(this.lookupError, answers));
     });
@@ -46,6 +54,17 @@ class World {
     return world;
   }
 
+  /** The name lists only `a`, and the nodes name the others. */
+  static async startWithMembers(t, members) {
+    const world = new World(t, { a: 'leader', ...members });
+    world.members = Object.keys(members).join('');
+    world.unlisted = world.members;
+    world.connect();
+    await world.pass(700);
+    world.respond();
+    return world;
+  }
+
   connect(hosts = ['lockd'], cluster = undefined) {
     const resolver = new Resolver(hosts.map(host => ({ address: `${host}:1`, host, port: 1 })));
     this.resolver = resolver;
@@ -53,6 +72,7 @@ class World {
       get isResolving() {
         return resolver.isPending;
       },
+      endpointsOnly: this.endpointsOnly,
       addresses: () => resolver.addresses(),
       lookUp: onAnswer => resolver.refresh(onAnswer),
       connect: (address, handler) => this.#dial(address, handler),
@@ -144,7 +164,8 @@ class World {
       }
     });
     if (node && node !== UNREACHABLE) {
-      const upgrade = () => handler.upgraded({ cluster: 'c1', ...node });
+      const members = [...this.members].map(member => `member-${member}:1`);
+      const upgrade = () => handler.upgraded({ cluster: 'c1', members, ...node });
       this.time.after(node.delay ?? 0, node.status ? () => fail(node) : upgrade);
     }
     this.dials.push(dial);
@@ -565,4 +586,96 @@ test('the only descriptor goes from a hung node to another, but never to a searc
   assert.equal(current?.ip, 'b');
   await world.pass(60_000);
   assert.equal(world.current, current);
+});
+
+test('members wait for the endpoints', async t => {
+  const world = await World.startWithMembers(t, { x: 'leader', y: 'follower' });
+  const lookups = world.lookups;
+  world.current.receive({ event: 'role', role: 'follower' });
+  assert.equal(await world.dialed(61_000), '');
+  assert.equal(world.lookups, lookups + 1, "only the endpoint's name is looked up");
+  assert.equal(await world.dialed(1000, () => world.cut()), 'a');
+  world.respond();
+  world.nodes.a = undefined;
+  assert.equal(await world.dialed(250, () => world.cut()), 'a');
+  assert.equal(await world.dialed(1000), 'x');
+});
+
+test('hung members do not delay an endpoint', async t => {
+  const world = await World.startWithMembers(t, { x: undefined, y: undefined, z: undefined });
+  world.nodes.a = REFUSED;
+  await world.dialed(5000, () => world.cut());
+  assert.deepEqual(world.open, ['x', 'y', 'z']);
+  world.nodes.a = 'leader';
+  await world.pass(1100);
+  assert.equal(world.current?.ip, 'a');
+});
+
+test('members among the endpoints come first, and only once', async t => {
+  const [spare, member] = ['192.0.2.1', '192.0.2.2'];
+  const nodes = { a: { role: 'leader', members: [`${member}:1`] } };
+  const world = await World.start(t, { ...nodes, [spare]: 'spare', [member]: 'follower' });
+  await world.pass(11_000);
+  assert.equal(await world.dialed(1000, () => world.cut()), member);
+  assert.deepEqual(world.cluster.members.learned(), []);
+});
+
+test('a rejection is final only once the members have failed too', async t => {
+  const world = await World.startWithMembers(t, { x: { role: 'leaderless', delay: 200 } });
+  world.nodes.a = FORBIDDEN;
+  await world.dialed(2000, () => world.cut());
+  assert.deepEqual([world.current?.ip, world.rejections], ['x', []]);
+  world.nodes.x = { status: 'tls', error: 'wrong' };
+  await world.dialed(2000, () => world.cut());
+  assert.deepEqual(new Set(world.rejections), new Set(['forbidden']));
+  const { error } = world.link.describeFailures();
+  assert.equal(error, 'lockd:1 (a): denied; member member-x:1 (x): wrong');
+});
+
+test('a member never fails a call, or leads to another cluster', async t => {
+  const x = { role: 'leader', cluster: 'c2', members: ['member-z:1'] };
+  const world = await World.startWithMembers(t, { x, y: FORBIDDEN });
+  world.nodes.a = REFUSED;
+  assert.match(await world.dialed(5000, () => world.cut()), /^a+x[axy]+$/);
+  assert.deepEqual([world.current, world.rejections], [undefined, []]);
+});
+
+test('only a node that can serve removes members', async t => {
+  const world = await World.start(t, { a: 'leader' });
+  const announce = (members, cluster = 'c1') => {
+    world.current.receive({ event: 'members', cluster, members });
+    return world.cluster.members.learned().map(({ endpoint }) => endpoint.port);
+  };
+  assert.deepEqual(announce(['[::1]:1']), [1]);
+  assert.deepEqual(announce(['[::1]:2', '::1', 7, '[::1]:0', '[::1]:3\r\n']), [2]);
+  assert.deepEqual(announce('[::1]:4'), [2]);
+  assert.deepEqual(announce(['[::1]:4'], 'c2'), [2]);
+  world.current.receive({ event: 'role', role: 'leaderless' });
+  assert.deepEqual(announce(['[::1]:5']), [5, 2]);
+  assert.equal(announce(Array.from({ length: 99 }, (_, i) => `[::1]:${i + 1}`)).length, 16);
+});
+
+test("slow lookups of members' names leave gaps, in which the process can exit", async t => {
+  const world = await World.startWithMembers(t, { x: REFUSED, y: REFUSED, z: REFUSED });
+  world.time.replace(world.resolver, 'refresh', () => {});
+  Object.assign(world, { lookups: 0, lookupDelay: 2000 });
+  world.nodes.a = REFUSED;
+  await world.dialed(7500, () => world.cut());
+  assert.equal(world.lookups, 2);
+});
+
+for (const endpointsOnly of [false, true]) {
+  test(`a spare is ${endpointsOnly ? 'explained' : 'left'}`, async t => {
+    const world = new World(t, { a: 'spare', x: 'follower' });
+    Object.assign(world, { members: 'x', unlisted: 'x', endpointsOnly });
+    const dialed = await world.dialed(20_000, () => world.connect());
+    assert.match(dialed, endpointsOnly ? /^a{2,11}$/ : /^ax$/);
+    assert.match(world.link.describeFailures().error, /a spare.* such as member-x:1$/);
+  });
+}
+
+test('without TLS, an auth token goes only to the endpoints', () => {
+  const config = { endpoints: [], endpointsOnly: false, authTokenFile: 'token' };
+  assert.equal(new SocketNetwork({ ...config, usesTls: false }).endpointsOnly, true);
+  assert.equal(new SocketNetwork({ ...config, usesTls: true }).endpointsOnly, false);
 });

@@ -13,8 +13,11 @@ test('a response is complete only with its last byte', () => {
   const head = `Content-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}`;
   const responses = new Map([
     [
-      `${UPGRADED}lockd-cluster: c1\r\nLockd-Role: draining\r\n\r\n`,
-      { greeting: { cluster: 'c1', role: 'draining' }, rest: Buffer.alloc(0) },
+      `${UPGRADED}lockd-cluster: c1\r\nLockd-Role: draining\r\nLockd-Members: a:1,b:2\r\n\r\n`,
+      {
+        greeting: { cluster: 'c1', role: 'draining', members: ['a:1', 'b:2'] },
+        rest: Buffer.alloc(0),
+      },
     ],
     [
       `HTTP/1.1 401 Unauthorized\r\n${head}\r\n\r\n${body}`,

@@ -173,7 +173,10 @@ export function runProgram(source, address, { flags = [], env } = {}) {
   return execute(process.execPath, [...flags, '--input-type=module', '-e', source], options);
 }
 
-/** Forwards to a node. While muted, it drops what the node sends. `rewrite` edits the requests. */
+/**
+ * Forwards to a node. While muted, it drops what the node sends. `rewrite` edits the requests. It
+ * hides the node's own address, or clients would go around it.
+ */
 export async function startProxy(target, rewrite = text => text) {
   const [host, port] = target.split(':');
   const sockets = new Set();
@@ -200,7 +203,7 @@ export async function startProxy(target, rewrite = text => text) {
       if (proxy.muted) {
         node.removeAllListeners('data'); // a stream cannot continue after a gap
       } else {
-        client.write(data);
+        client.write(data.toString('latin1').replace(/^Lockd-Members:.*\r\n/m, ''), 'latin1');
       }
     });
   });

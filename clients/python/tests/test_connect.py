@@ -26,7 +26,10 @@ class ConfigFileTest(unittest.TestCase):
         if "settings" in case:
             settings = _config_file.parse("FILE", content)
             got = {"endpoints": settings.endpoints, "backend": settings.backend, **settings.files}
-            self.assertEqual({key: value for key, value in got.items() if value}, case["settings"])
+            got = {key: value for key, value in got.items() if value}
+            if settings.endpoints_only is not None:
+                got["endpoints-only"] = settings.endpoints_only
+            self.assertEqual(got, case["settings"])
         elif "node" in case:
             self.assertRaises(_config_file.NodeFile, _config_file.parse, "FILE", content)
         else:
@@ -59,6 +62,18 @@ class PrecedenceTest(unittest.TestCase):
         with mock.patch.dict(os.environ, {"LOCKD_CONFIG": str(self.dir), **dict(variables)}):
             dialer = lockd.Client(**arguments)._engine.options.dialer
         return {"endpoints": dialer.endpoints, **dialer.files}
+
+    def test_endpoints_only(self):
+        def is_set(variable="", **arguments):
+            variables = {"LOCKD_CONFIG": str(self.dir), "LOCKD_ENDPOINTS_ONLY": variable}
+            with mock.patch.dict(os.environ, variables):
+                return lockd.Client(**arguments)._engine.options.dialer.endpoints_only
+
+        (self.dir / "client.json").write_text('{"endpoints": ["a:1"], "endpoints-only": true}')
+        self.assertEqual([is_set(), is_set("0"), is_set("0", endpoints_only=True)], [1, 0, 1])
+        self.assertEqual([is_set(endpoints="b:1"), is_set("True", endpoints="b:1")], [0, 1])
+        self.assertRaisesRegex(lockd.Invalid, "LOCKD_ENDPOINTS_ONLY", is_set, "yes")
+        self.assertRaisesRegex(lockd.Invalid, "endpoints_only", is_set, endpoints_only="0")
 
     def test_arguments_override_variables_override_the_file(self):
         text = '{"endpoints": ["a:1"], "ca": "ca.pem", "auth-token-file": "my token"}'

@@ -9,13 +9,15 @@ from unittest import mock
 
 from world import lockd
 
+from lockd._config_file import Settings
 from lockd._native import now
 from lockd._protocol.addresses import Address
 from lockd._protocol.connection import Role
 from lockd._protocol.credentials import Credentials
-from lockd._protocol.dialer import NotLockd
+from lockd._protocol.dialer import NetworkDialer, NotLockd
 from lockd._protocol.engine import Engine
 from lockd._protocol.options import EngineOptions, SessionOptions
+from lockd._protocol.process import spare_engine
 from lockd._protocol.requests import Acquire, Inspect
 from lockd._protocol.spec import Part, Spec, Terms
 
@@ -27,21 +29,29 @@ SILENCE = 0.9
 
 
 class Network:
-    """One name has all addresses. A node is a role, an exception, HUNG or UNREACHABLE."""
+    """One name has all addresses but the `members`' own.
+
+    A node is a role, an exception, HUNG or UNREACHABLE.
+    """
 
     endpoints = ("lockd.test:1",)
+    endpoints_only = False
     can_hang = True
 
     def __init__(self):
         self.files = {}
         self.nodes = {}
         self.clusters = {}
+        self.members = ""  # a letter for each member that the nodes name
+        self.unlisted = ""  # likewise, for those that the name omits
         self.dialed = []
         self.descriptors = inf
         self.handshake = 0  # seconds
 
     def look_up(self, endpoint):
-        return [Address(endpoint, ip, 0, ()) for ip in self.nodes]
+        listed = [ip for ip in self.nodes if ip not in self.unlisted]
+        ips = listed if endpoint in self.endpoints else [endpoint[0]]
+        return [Address(endpoint, ip, 0, (ip,)) for ip in ips]
 
     def connect(self, address, credentials):
         if sum(not other.close.called for other in self.dialed) >= self.descriptors:
@@ -64,6 +74,7 @@ class Network:
             yield
         connection.role = node
         connection.cluster = self.clusters.get(connection.address.ip, "c1")
+        connection.members = [f"{member}:1" for member in self.members]
 
 
 class DialingTest(unittest.TestCase):
@@ -161,6 +172,112 @@ class DialingTest(unittest.TestCase):
         self.engine._session.advance()
         return request
 
+    def start_with_members(self, **members):
+        """The name lists only `a`, and the nodes name the others."""
+        self.network.members = self.network.unlisted = "".join(members)
+        self.start(a=Role.LEADER, **members)
+
+    def named(self):
+        return "".join(member[0] for member in self.engine.failover.members.named)
+
+    def test_members_wait_for_the_endpoints(self):
+        self.start_with_members(x=Role.LEADER, y=Role.FOLLOWER)
+        self.change_role("follower")
+        self.wait(120)
+        self.break_connection()
+        self.request()
+        self.wait(0.1)
+        self.serve()
+        self.assertEqual(self.dialed(), "a")
+        self.network.nodes["a"] = HUNG
+        self.break_connection()
+        self.network.dialed.clear()
+        self.request()
+        self.wait(0.5)
+        self.assertEqual(self.dialed(), "ax")
+        self.assert_intervals(0.26)
+
+    def test_hung_members_do_not_delay_an_endpoint(self):
+        self.start_with_members(x=HUNG, y=HUNG, z=HUNG)
+        self.network.nodes["a"] = REFUSED
+        self.break_connection()
+        self.request()
+        self.wait(5)
+        self.assertEqual(self.still_open(), "xyz")
+        self.network.nodes["a"] = Role.LEADER
+        self.wait(1.1)
+        self.assertEqual(self.connection.address.ip, "a")
+
+    def test_members_among_the_endpoints_come_first_and_only_once(self):
+        self.network.members = "az"
+        self.start(a=Role.LEADER, b=Role.SPARE, c=Role.SPARE, z=Role.FOLLOWER)
+        self.engine.failover.members.refresh(lambda: None)
+        self.wait(11)
+        self.break_connection()
+        self.request()
+        self.wait(0.1)
+        self.assertEqual(self.dialed(), "z")
+        self.assertEqual(self.engine.failover.members.learned, [])
+
+    def test_member_is_dialed_before_a_rejection_is_final(self):
+        self.start_with_members(x=lockd.Invalid("wrong"))
+        self.network.nodes["a"] = lockd.Forbidden("no")
+        self.break_connection()
+        request = self.request()
+        self.wait(1)
+        self.assertIs(type(request.error), lockd.Forbidden)
+        self.assertEqual(str(request.error), "lockd.test:1 (a): no; member x:1: wrong")
+        self.network.nodes["x"] = Role.LEADERLESS
+        request = self.request()
+        self.wait(10)
+        self.assertFalse(request.done)
+        self.assertEqual(self.connection.address.ip, "x")
+
+    def test_member_never_fails_a_call_or_leads_to_another_cluster(self):
+        self.start_with_members(x=Role.LEADER, y=lockd.Forbidden("no"))
+        self.network.nodes["a"] = REFUSED
+        self.network.clusters["x"] = "c2"
+        self.network.members = "z"
+        self.break_connection()
+        request = self.request()
+        self.wait(10)
+        self.assertEqual((self.connection, request.done, self.named()), (None, False, "xy"))
+        self.assertNotIn("different clusters", str(self.engine.notices))
+
+    def test_only_a_node_that_can_serve_removes_members(self):
+        def announce(members, cluster="c1"):
+            self.engine._handle({"event": "members", "cluster": cluster, "members": members})
+            return self.named()
+
+        self.start_with_members(x=HUNG)
+        self.assertEqual(announce(["y:1", "a", 7, "b:0", "c:1\r\n", "d" * 300 + ":1"]), "y")
+        self.assertEqual(announce("z:1"), "y")
+        self.assertEqual(announce(["z:1"], "c2"), "y")
+        self.change_role("leaderless")
+        self.assertEqual(announce(["z:1"]), "zy")
+        self.assertEqual(announce([f"n:{port}" for port in range(1, 99)]), "n" * 16)
+
+    def test_spare_is_left_or_explained(self):
+        self.network.members = self.network.unlisted = "x"
+        self.create(a=Role.SPARE, x=Role.FOLLOWER)
+        self.wait(0.1)
+        self.assert_at("x")
+        self.network.endpoints_only = True
+        self.network.dialed.clear()
+        request = self.create(timeout=20, a=Role.SPARE, x=Role.FOLLOWER)
+        self.wait(25)
+        self.assertRegex(str(request.error), r"^lockd.test:1 \(a\): .* a spare.* such as x:1$")
+        self.assertLess(len(self.dialed()), 12)
+
+    def test_another_session_inherits_the_members(self):
+        self.start_with_members(x=HUNG)
+        self.assertEqual(spare_engine(self.engine).failover.members.named, ("x:1",))
+
+    def test_plaintext_auth_token_goes_only_to_endpoints(self):
+        files = {"auth-token-file": "token"}
+        self.assertTrue(NetworkDialer(Settings(files=files)).endpoints_only)
+        self.assertFalse(NetworkDialer(Settings(files={**files, "ca": "ca"})).endpoints_only)
+
     def test_refusals_fail_a_try_but_not_a_wait(self):
         self.create(a=REFUSED, b=REFUSED)
         attempt, wait = self.acquire(None), self.acquire(inf)
@@ -188,7 +305,7 @@ class DialingTest(unittest.TestCase):
 
     def test_first_search_takes_the_best_role(self):
         nodes = {"a": HUNG, "b": REFUSED, "c": Role.LEADERLESS}
-        for best, role in zip("cdef", reversed(Role)):
+        for best, role in zip("cdef", reversed([r for r in Role if r is not Role.SPARE])):
             nodes[best] = role
             self.start(**nodes)
             self.assert_at(best)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -31,6 +32,7 @@ func TestInherit(t *testing.T) {
 		{"--endpoints a:1,b:1", "", "LOCKD_BACKEND=b LOCKD_ENDPOINTS=e", "LOCKD_ENDPOINTS=a:1,b:1"},
 		{"--ca a --cert c --key k", "", "LOCKD_CAT=1", "LOCKD_CAT=1 LOCKD_CA=/a LOCKD_CERT=/c LOCKD_KEY=/k"},
 		{"--auth-token-file t", "", "", "LOCKD_AUTH_TOKEN_FILE=/t"},
+		{"--endpoints-only=false", "", "LOCKD_ENDPOINTS_ONLY=1", "LOCKD_ENDPOINTS_ONLY=false"},
 		{"--auth-token-file=", "", "LOCKD_AUTH_TOKEN_FILE=t", ""},
 		{"", "f", "LOCKD_CONFIG=f", "LOCKD_CONFIG=/f"},
 		{"--config g", "f", "LOCKD_CONFIG=f", "LOCKD_CONFIG=/g"},
@@ -43,6 +45,30 @@ func TestInherit(t *testing.T) {
 		if got := strings.Join(s.Inherit(before), " "); got != c.want || strings.Join(before, " ") != c.before {
 			t.Errorf("%+v: %s, and the original is now %s", c, got, before)
 		}
+	}
+}
+
+func TestEndpointsOnly(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "client.json")
+	require.NoError(t, os.WriteFile(file, []byte(`{"endpoints": ["a:1"], "endpoints-only": true}`), 0o600))
+	t.Setenv("LOCKD_CONFIG", file)
+	require.True(t, configured(t, "").options().EndpointsOnly)
+	require.False(t, configured(t, "--endpoints-only=false").options().EndpointsOnly)
+	require.False(t, configured(t, "--endpoints b:1").options().EndpointsOnly)
+
+	t.Setenv("LOCKD_ENDPOINTS_ONLY", "1")
+	require.True(t, configured(t, "--endpoints b:1").options().EndpointsOnly)
+	require.Equal(t, "lockd://b:1?endpoints-only=1", configured(t, "--backend lockd://b:1").url())
+	require.Equal(t, "redis://b", configured(t, "--backend redis://b").url())
+
+	t.Setenv("LOCKD_ENDPOINTS_ONLY", "yes")
+	for line, want := range map[string]string{
+		"": "LOCKD_ENDPOINTS_ONLY", "--backend redis://b --endpoints-only": "has no effect",
+	} {
+		command := new(cobra.Command)
+		new(Service).AddFlags(command)
+		require.NoError(t, command.ParseFlags(strings.Fields(line)))
+		require.ErrorContains(t, Configure(command.Flags()), want)
 	}
 }
 

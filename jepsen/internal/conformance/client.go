@@ -44,6 +44,7 @@ func (t *trial) client(prepare ...func(*network)) *client {
 // start starts the program, whose lines appear in the exchange under name.
 func (t *trial) start(name string) *clientdriver.Process {
 	program := t.suite.Program
+	program.Env = append(slices.Clip(program.Env), fmt.Sprint("LOCKD_ENDPOINTS_ONLY=", t.endpointsOnly))
 	program.Trace = func(direction string, line []byte) { t.note(name, "%s %s", direction, line) }
 	process, err := clientdriver.Start(program)
 	t.must(err)

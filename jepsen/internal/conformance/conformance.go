@@ -110,7 +110,7 @@ func Cases(only *regexp.Regexp) (names []string) {
 
 func selectCases(only *regexp.Regexp) []testCase {
 	all := slices.Concat(graceCases(), outageCases(), dialCases(), workCases(), nodeCases(), nameCases(), leaseCases(),
-		clockCases(), reconnectCases(), identityCases(), holdCases(), jobCases(), messageCases(),
+		memberCases(), clockCases(), reconnectCases(), identityCases(), holdCases(), jobCases(), messageCases(),
 		contractCases("contract-"), lockCases(), lifecycleCases(), backgroundCases(), loadCases())
 	return slices.DeleteFunc(all, func(c testCase) bool { return only != nil && !only.MatchString(c.name) })
 }

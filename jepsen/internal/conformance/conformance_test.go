@@ -65,7 +65,8 @@ func run(t *testing.T, s Suite, bug, only string) []Result {
 		"sends a watch once", "revokes nothing", "declares nothing", "dials one address", "waits for lookups",
 		"ignores roles", "ignores behind", "forgets a refused acquire",
 		"trusts the handshake's cluster", "keeps spares", "keeps lost grants", "waits for every release",
-		"forgets to close", "skips unknown events", "skips unknown losses",
+		"forgets to close", "skips unknown events", "skips unknown losses", "learns nothing",
+		"learns only at handshakes", "hides a spare",
 	}, bug) {
 		s.patience = 3 * time.Second
 	}
@@ -212,6 +213,12 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"keeps spares", "^first-node$", "spare connections"},
 		{"stays on a follower", "^busy-follower$", "still uses a follower"},
 		{"ignores pongs", "^slow-node$", "only slow"},
+		{"learns nothing", "^(members|spare)$", "timed out"},
+		{"learns only at handshakes", "^members-change$", "timed out"},
+		{"leaves its proxy", "^members-unused$", "its endpoint served"},
+		{"trusts any member", "^wrong-members$", "another cluster's node"},
+		{"ignores its restriction", "^endpoints-only$", "LOCKD_ENDPOINTS_ONLY was set"},
+		{"hides a spare", "^spare-only$", "mentions the spare"},
 		{"takes the fastest cluster", "^first-cluster$", "responded first"},
 		{"trusts the handshake's cluster", "^restored-cluster$", "timed out"},
 		{"names the address as Host", "^name-failover$", "the Host"},

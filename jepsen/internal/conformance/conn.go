@@ -24,6 +24,7 @@ const (
 
 	roleHeader    = "Lockd-Role"
 	clusterHeader = "Lockd-Cluster"
+	membersHeader = "Lockd-Members"
 )
 
 // A conn is a client's connection to a proxy, and the proxy's connection to a node.
@@ -39,10 +40,11 @@ type conn struct {
 	writing sync.Mutex  // keeps a frame that is sent to the client in pieces together
 
 	// Guarded by net.mu.
-	secret string // from its open
-	opened bool
-	role   string         // the last that the proxy has claimed, if any
-	hello  *lockdv1.Hello // the node's latest, if the client speaks gRPC
+	secret  string // from its open
+	opened  bool
+	cluster string         // in the response to its upgrade
+	role    string         // the last that the proxy has claimed, if any
+	hello   *lockdv1.Hello // the node's latest, if the client speaks gRPC
 }
 
 func (c *conn) serve(s state) {
@@ -69,7 +71,7 @@ func (c *conn) serve(s state) {
 		c.relayGRPC()
 		return
 	}
-	if host := headerOf(head, "Host"); !c.net.hasEndpoint(host) {
+	if host := headerOf(head, "Host"); !c.net.isHostOf(c.endpoint, host) {
 		c.violate("Dial: Host is the endpoint as its user wrote it", "the Host %q", host)
 	}
 	_, _ = io.WriteString(c.Server, withHeader(head, "Host", node))
@@ -201,7 +203,7 @@ func (c *conn) filterLines(text []byte, fromClient bool) {
 	for line := range bytes.Lines(text) {
 		m := &message{conn: c, isRequest: fromClient, line: slices.Clip(bytes.TrimSuffix(line, []byte("\n")))}
 		f := c.net.observe(m)
-		if m.Event == "role" && c.net.disguiseOf(c.endpoint).role != "" {
+		if m.Event == "members" || m.Event == "role" && c.net.disguiseOf(c.endpoint).role != "" {
 			continue
 		}
 		switch {

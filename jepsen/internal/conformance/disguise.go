@@ -55,12 +55,14 @@ func (c *conn) disguise(head string) string {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	c.role = c.claimedRole()
-	return withHeader(withHeader(head, roleHeader, c.role), clusterHeader, c.net.disguises[c.endpoint].cluster)
+	head = withHeader(withHeader(head, roleHeader, c.role), clusterHeader, c.net.disguises[c.endpoint].cluster)
+	c.cluster = headerOf(head, clusterHeader)
+	return c.withMembers(head)
 }
 
 // claimedRole returns the role to claim instead of the node's, or "". The caller holds net.mu.
 func (c *conn) claimedRole() string {
-	if c.leaderless {
+	if c.leaderless && c.net.disguises[c.endpoint].role != "spare" {
 		return "leaderless"
 	}
 	return c.net.disguises[c.endpoint].role

@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -98,7 +99,7 @@ func (c *conn) forwardGRPC(message []byte) {
 	}
 }
 
-// withHello encodes f with a Hello that claims the connection's role. The caller holds net.mu.
+// withHello encodes f with a Hello that has the connection's disguise. The caller holds net.mu.
 func (c *conn) withHello(f *lockdv1.ServerFrame) []byte {
 	h := proto.CloneOf(c.hello)
 	if c.role != "" {
@@ -107,13 +108,18 @@ func (c *conn) withHello(f *lockdv1.ServerFrame) []byte {
 			leader = c.endpoint
 		}
 		h.Node, h.Leader = fmt.Sprint("proxy", c.endpoint+1), fmt.Sprint("proxy", leader+1)
-		h.LeaderAddress, h.Addresses, h.Draining = "", nil, c.role == "draining"
+		h.LeaderAddress, h.Addresses, h.Spare = "", nil, c.role == "spare"
+		h.Draining = c.role == "draining" || h.GetSpare()
 		if c.role == "leaderless" {
 			h.Leader = ""
 		} else if leader >= 0 {
 			h.LeaderAddress = c.net.proxies[leader].Address()
 		}
 	}
+	if c.net.members != nil {
+		h.Addresses = c.net.members
+	}
+	h.ClusterId = cmp.Or(c.net.disguises[c.endpoint].cluster, h.GetClusterId())
 	f.Hello = h
 	message, _ := proto.Marshal(f) // its strings are valid UTF-8
 	return message

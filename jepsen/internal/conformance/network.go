@@ -50,6 +50,7 @@ type network struct {
 	upcoming  []state // for the endpoints that have no state yet, in the order of first contact
 	turns     []state // for the next connections, instead of their endpoints' states
 	disguises [endpointCount]disguise
+	members   []string // the proxies that nodes name, instead of their own addresses
 	filter    filter
 	conns     []*conn
 	opened    []byte // the last such event
@@ -120,10 +121,11 @@ func (n *network) connect() clientdriver.Request {
 	return r
 }
 
-func (n *network) hasEndpoint(host string) bool {
+// isHostOf reports whether a client can know a proxy under this name.
+func (n *network) isHostOf(proxy int, host string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return slices.Contains(n.addresses, host)
+	return slices.Contains(n.addresses, host) || n.members != nil && host == n.proxies[proxy].Address()
 }
 
 // admit returns the state of a new connection's endpoint, and records the connection unless that is

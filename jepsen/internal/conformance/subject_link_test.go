@@ -27,6 +27,10 @@ type link struct {
 	cluster  string
 	resolver clientdriver.Request
 
+	members []string
+	served  time.Time // the last response of a node that can serve
+	trouble string    // the message of its errors
+
 	known     map[string][]string // each endpoint's addresses
 	resolving map[string]bool
 	targets   map[string]*target // by address
@@ -49,6 +53,7 @@ type socket struct {
 	ws            *websocket.Conn // nil if the dial has failed
 	tcp           net.Conn
 	role, cluster string
+	members       []string
 
 	opening          time.Time // when it sent open; zero after opened
 	received, pinged time.Time
@@ -158,6 +163,7 @@ func (c *socket) dial(ctx context.Context, bug string) (refused bool) {
 	ws.SetReadLimit(messageSizeMax)
 	c.ws = ws
 	c.role, c.cluster = response.Header.Get(roleHeader), response.Header.Get(clusterHeader)
+	c.members = strings.FieldsFunc(response.Header.Get(membersHeader), func(r rune) bool { return r == ',' })
 	return false
 }
 

@@ -5,6 +5,7 @@ package conformance
 import (
 	"cmp"
 	"context"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +29,7 @@ type target struct {
 	pause             backoff
 	timeouts          int // of consecutive handshakes
 	silent, refused   bool
+	learned           bool
 }
 
 func (a *target) isSuspect() bool { return time.Since(a.failed) < 10*time.Second }
@@ -100,6 +102,31 @@ func (s *subject) search() {
 		all = []*target{s.last}
 	}
 	s.dialNext(all)
+	if !slices.ContainsFunc(all, func(a *target) bool { return a.dialed.Before(s.served) }) {
+		s.dialNext(s.learned())
+	}
+}
+
+// learn records the members of the subject's cluster.
+func (s *subject) learn(cluster string, members []string) {
+	isRestricted := os.Getenv("LOCKD_ENDPOINTS_ONLY") == "true" && s.bug != "ignores its restriction"
+	if cluster == s.cluster && len(members) > 0 && !isRestricted && s.bug != "learns nothing" {
+		s.members = members
+	}
+}
+
+// learned returns the members that are no endpoints.
+func (s *subject) learned() (all []*target) {
+	for _, address := range s.members {
+		if s.targets[address] == nil {
+			s.targets[address] = &target{endpoint: address, address: address, learned: true}
+		}
+		if s.targets[address].learned {
+			all = append(all, s.targets[address])
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *target) int { return a.dialed.Compare(b.dialed) })
+	return all
 }
 
 func (s *subject) seekLeader() {
@@ -109,7 +136,11 @@ func (s *subject) seekLeader() {
 		c.sought = time.Now()
 	}
 	if !c.sought.IsZero() {
-		s.dialNext(slices.DeleteFunc(s.candidates(), func(a *target) bool {
+		all := s.candidates()
+		if c.learned || s.bug == "leaves its proxy" {
+			all = append(all, s.learned()...)
+		}
+		s.dialNext(slices.DeleteFunc(all, func(a *target) bool {
 			return a == c.target || a.isSuspect() || a.dialed.After(c.sought)
 		}))
 	}
@@ -196,7 +227,8 @@ func (s *subject) finishDial(c *socket, refused, timedOut bool) {
 	case s.cluster == "":
 		c.received = time.Now()
 		s.first101s = append(s.first101s, c)
-	case c.cluster != s.cluster && (s.rank(s.conn) > rankOverdue || s.bug == "trusts the handshake's cluster"):
+	case c.cluster != s.cluster && c.learned && s.bug != "trusts any member",
+		c.cluster != s.cluster && (s.rank(s.conn) > rankOverdue || s.bug == "trusts the handshake's cluster"):
 		c.close()
 		c.fail()
 	default:
@@ -211,6 +243,9 @@ func (a *target) fail() {
 
 // offer uses a new connection if it is better than the current one.
 func (s *subject) offer(c *socket) {
+	if s.leavesSpare(c) {
+		return
+	}
 	if s.rank(c) < rankSuspect {
 		s.searchPause.start(time.Second/4, 4*time.Second)
 	}
@@ -222,6 +257,20 @@ func (s *subject) offer(c *socket) {
 	} else {
 		s.discard(c)
 	}
+}
+
+// leavesSpare learns from a new connection, and closes it if its node is a spare.
+func (s *subject) leavesSpare(c *socket) bool {
+	s.learn(c.cluster, c.members)
+	if c.role != "spare" {
+		return false
+	}
+	if s.bug != "hides a spare" {
+		s.trouble = "the node is a spare"
+	}
+	c.close()
+	c.fail()
+	return true
 }
 
 // pickFirst chooses the cluster and the first connection, once the other addresses have had time.
@@ -239,7 +288,7 @@ func (s *subject) pickFirst() {
 	}
 	slices.SortStableFunc(all, func(a, b *socket) int { return s.rank(b) - s.rank(a) })
 	for _, c := range all {
-		if s.conn == nil && c.cluster == s.cluster {
+		if !s.leavesSpare(c) && s.conn == nil && c.cluster == s.cluster {
 			s.use(c)
 		} else {
 			c.close()
@@ -261,7 +310,7 @@ func (s *subject) noteResponse(took time.Duration) {
 	if s.rank(c) < rankSuspect {
 		return
 	}
-	s.searchPause = backoff{}
+	s.searchPause, s.served = backoff{}, time.Now()
 	for _, a := range s.targets {
 		a.pause, a.refused = backoff{}, false
 	}

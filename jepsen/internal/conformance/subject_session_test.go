@@ -20,6 +20,7 @@ type line struct {
 	ID, Seen                      int64
 	Event, Status, Session, Grant string
 	Cluster, Error, Role          string
+	Members                       []string
 	Tokens                        []clientdriver.Token
 	AtMillis                      int64 `json:"at_ms"`
 	UntilMillis                   int64 `json:"until_ms"`
@@ -144,6 +145,10 @@ func (s *subject) receive(l line) {
 	case "behind":
 		if s.bug != "ignores behind" {
 			s.renew()
+		}
+	case "members":
+		if s.bug != "learns only at handshakes" {
+			s.learn(l.Cluster, l.Members)
 		}
 	case "role":
 		s.conn.role = l.Role

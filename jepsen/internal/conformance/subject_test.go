@@ -400,7 +400,7 @@ func (s *subject) fail(h *hold, code string) {
 	} else if h.result.Grant != "" {
 		s.send(fields{"op": "release", "grant": h.result.Grant, "void": s.bug != "voids nothing"}, nil)
 	}
-	s.respond(clientdriver.Response{ID: h.ID, Error: code})
+	s.respond(clientdriver.Response{ID: h.ID, Error: code, Message: s.trouble})
 }
 
 // deadline returns when a grant ends. It never decreases.

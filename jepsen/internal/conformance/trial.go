@@ -28,6 +28,8 @@ type trial struct {
 	attempt  int
 	named    bool // its clients know the proxies only as hostName
 
+	endpointsOnly bool // the value of LOCKD_ENDPOINTS_ONLY for the clients that it starts
+
 	ctx    context.Context // its cause is the first ending
 	cancel context.CancelCauseFunc
 	began  time.Time

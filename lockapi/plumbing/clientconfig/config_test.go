@@ -25,6 +25,7 @@ func TestPrecedence(t *testing.T) {
 	cluster := fmt.Sprintf(
 		`{"endpoints": ["a:1", "b:1"], "ca": "ca.pem", "cert": "my/cert.pem", "key": %q, "auth-token-file": "token"}`,
 		in("key.pem"))
+	restricted := `{"endpoints": ["a:1", "b:1"], "endpoints-only": true}`
 	file, given := []string{"a:1", "b:1"}, []string{"c:1"}
 	for _, c := range []struct {
 		what, text  string
@@ -32,9 +33,9 @@ func TestPrecedence(t *testing.T) {
 	}{
 		{"an empty file", "", Settings{}, Settings{Endpoints: []string{EndpointDefault}}},
 		{"only the file", cluster, Settings{},
-			Settings{file, "", in("ca.pem"), in("my/cert.pem"), in("key.pem"), in("token"), Fleet{}}},
+			Settings{file, "", nil, in("ca.pem"), in("my/cert.pem"), in("key.pem"), in("token"), Fleet{}}},
 		{"one node, with the file's credentials", cluster, Settings{Endpoints: given},
-			Settings{given, "", in("ca.pem"), in("my/cert.pem"), in("key.pem"), in("token"), Fleet{}}},
+			Settings{given, "", nil, in("ca.pem"), in("my/cert.pem"), in("key.pem"), in("token"), Fleet{}}},
 		{"another certificate, without the file's auth token", cluster, Settings{Cert: "c", Key: "k"},
 			Settings{Endpoints: file, CA: in("ca.pem"), Cert: "c", Key: "k"}},
 		{"another auth token, without the file's certificate", cluster, Settings{AuthTokenFile: "t", CA: "ca"},
@@ -45,7 +46,11 @@ func TestPrecedence(t *testing.T) {
 		{"only the endpoints are missing", cluster, Settings{CA: "ca", Key: "k"},
 			Settings{Endpoints: file, CA: "ca", Key: "k"}},
 		{"only the identity is missing", cluster, Settings{Endpoints: given, CA: "ca"},
-			Settings{given, "", "ca", in("my/cert.pem"), in("key.pem"), in("token"), Fleet{}}},
+			Settings{given, "", nil, "ca", in("my/cert.pem"), in("key.pem"), in("token"), Fleet{}}},
+		{"the file restricts its endpoints", restricted, Settings{}, Settings{Endpoints: file, EndpointsOnly: new(true)}},
+		{"unless that is turned off", restricted, Settings{EndpointsOnly: new(false)},
+			Settings{Endpoints: file, EndpointsOnly: new(false)}},
+		{"but no others", restricted, Settings{Endpoints: given}, Settings{Endpoints: given}},
 		{"the file's backend", `{"backend": "local:///a"}`, Settings{}, Settings{Backend: "local:///a"}},
 		{"endpoints replace it", `{"backend": "local:///a"}`, Settings{Endpoints: given}, Settings{Endpoints: given}},
 		{"the file is not needed", "invalid", Settings{Endpoints: given, CA: "ca", AuthTokenFile: "t"},
@@ -97,10 +102,14 @@ func TestEveryVariableReachesItsField(t *testing.T) {
 		t.Setenv("LOCKD_"+name, name)
 	}
 	t.Setenv("LOCKD_ENDPOINTS", "a:1,b:1")
-	want := Settings{[]string{"a:1", "b:1"}, "BACKEND", "CA", "CERT", "KEY", "AUTH_TOKEN_FILE", Fleet{}}
+	t.Setenv("LOCKD_ENDPOINTS_ONLY", "1")
+	want := Settings{[]string{"a:1", "b:1"}, "BACKEND", new(true), "CA", "CERT", "KEY", "AUTH_TOKEN_FILE", Fleet{}}
 	if got, err := FromEnvironment(); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v; want %+v", got, want)
 	}
+	t.Setenv("LOCKD_ENDPOINTS_ONLY", "yes")
+	_, err := FromEnvironment()
+	require.ErrorContains(t, err, "LOCKD_ENDPOINTS_ONLY")
 }
 
 func TestURLAddsAuthTokenFile(t *testing.T) {

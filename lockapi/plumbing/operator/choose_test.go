@@ -59,6 +59,20 @@ func TestChoiceOfNode(t *testing.T) {
 	}
 }
 
+//fault:operator-leaves-its-endpoints
+func TestEndpointsOnly(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, _ *Client) {
+		s.set(map[string]admin.Status{"a:1": member("c1", "a", "c"), "c:1": member("c1", "c", "c")})
+		c := s.open(remote.Options{EndpointsOnly: true}, "a:1")
+		s.steps <- reply(200, "{}")
+		_, err := c.Finalize(t.Context(), false)
+		require.NoError(t, err)
+		assert.Equal(t, []string{"a:1 c1"}, s.served)
+		_, err = c.StatusAt(t.Context(), "c:1")
+		require.ErrorIs(t, err, ErrNotEndpoint)
+	})
+}
+
 // An action that could not be sent goes to another node, even one behind the same name.
 func TestFailoverBeforeSending(t *testing.T) {
 	scripted(t, func(t *testing.T, s *script, _ *Client) {

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/etcd"  // etcd://
 	_ "github.com/lockd-io/lockd/lockapi/local" // local://
 	"github.com/lockd-io/lockd/lockapi/manager"
+	"github.com/lockd-io/lockd/lockapi/plumbing/clientconfig"
 	_ "github.com/lockd-io/lockd/lockapi/redis"  // redis://
 	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
@@ -81,13 +83,18 @@ func (d *driver) connect(r request) response {
 	if !strings.Contains(url, "://") {
 		url = "lockd://" + url
 	}
+	given, err := clientconfig.FromEnvironment()
+	if err != nil {
+		return respond(response{}, err)
+	}
+	url = (&clientconfig.Settings{Backend: url, EndpointsOnly: given.EndpointsOnly}).URL()
 	options := lockapi.Options{TTL: millis(r.TTLMillis), BackgroundRelease: r.BackgroundRelease}
 	if r.Client != 0 {
 		client, err := lockapi.Open(context.Background(), url, options)
 		d.programs.Store(r.Client, &program{client: client, manager: manager.New()})
 		return respond(response{OK: true}, err)
 	}
-	err := d.names.install(r)
+	err = d.names.install(r)
 	if err == nil {
 		d.client, err = lockapi.Open(context.Background(), url, options)
 	}
@@ -131,10 +138,10 @@ func respond(success response, err error) (r response) {
 	case errors.Is(err, context.Canceled):
 		r.Error = "canceled"
 	case errors.Is(err, lockapi.ErrUnavailable), errors.Is(err, lockapi.ErrUnknown):
-		r.Error = "unavailable"
+		r.Error, r.Message = "unavailable", cmp.Or(r.Message, err.Error())
 	case errors.Is(err, lockapi.ErrNotAcquired):
 	case errors.Is(err, context.DeadlineExceeded): // the wait ended before any response
-		r.Error = "unavailable"
+		r.Error, r.Message = "unavailable", cmp.Or(r.Message, err.Error())
 	default:
 		r.Error, r.Message = "other", err.Error()
 	}

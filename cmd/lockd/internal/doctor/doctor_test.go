@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/transport/serving/contain"
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
 	"github.com/lockd-io/lockd/transport/serving/jobs"
@@ -343,11 +344,18 @@ func TestBehindAProxy(t *testing.T) {
 		w.hide()
 		var out strings.Builder
 		require.NoError(t, w.examine(t).print(&out, false))
-		want := "All is well. Nodes: 3. Leader: n1.\n" + fmt.Sprintf(indirectNote, "n1 at n1:7600: connection refused")
+		want := "All is well. Nodes: 3. Leader: n1.\n\nThe checks address, clock and data-dir did not run, because " +
+			fmt.Sprintf(unreachedReason, "n1 at n1:7600: connection refused") + "\n"
 		if out.String() != want {
 			t.Errorf("got %q; want %q", &out, want)
 		}
 	})
+}
+
+// A member that the doctor must not dial is not unreachable, even if another one responds.
+func TestRestrictedToEndpoints(t *testing.T) {
+	probes := []diagnose.Probe{{First: diagnose.Sample{Status: admin.Status{Node: "n1"}}}, {Err: operator.ErrNotEndpoint}}
+	require.Contains(t, whyIndirect(probes), "--endpoints-only")
 }
 
 // The doctor lists the first restored holds, and counts the rest.

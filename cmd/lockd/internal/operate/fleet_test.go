@@ -13,7 +13,9 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
+	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
 // A fakeReplica describes a status. IDs and addresses are letters, and a member's are the same.
@@ -151,6 +153,17 @@ func TestFleetRecover(t *testing.T) {
 			}
 		})
 	}
+}
+
+//fault:undialed-voter-counts-as-dead
+func TestUndialedVoterIsNotSilent(t *testing.T) {
+	voter := fakeReplica{cluster: "c1", voters: "abc", term: 1, index: 1}
+	addresses, _ := fakeFleet{'a': voter, 'b': voter, 'c': voter}.serve(t)
+	nodes, err := operator.Open([]string{addresses['a']}, remote.Options{EndpointsOnly: true})
+	require.NoError(t, err)
+	defer nodes.Close()
+	_, err = surveyFleet(t.Context(), nodes)
+	require.ErrorIs(t, err, operator.ErrNotEndpoint)
 }
 
 // After a botched rotation, the voters that reject the operator's key can be a working quorum.

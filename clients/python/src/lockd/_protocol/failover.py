@@ -186,7 +186,9 @@ class Failover:
         errors = [f"{address}: {error}" for address, error in latest if not address.is_learned]
         errors += [f"{name}: {error}" for name, error in self.directory.unresolved.items()]
         learned = sorted(f"{address}: {error}" for address, error in latest if address.is_learned)
-        return "; ".join(sorted(errors) + learned[:_MEMBER_ERRORS_MAX]) or "no node responded in time"
+        return (
+            "; ".join(sorted(errors) + learned[:_MEMBER_ERRORS_MAX]) or "no node responded in time"
+        )
 
 
 def _backoff(first: float, count: int, longest: float) -> float:
