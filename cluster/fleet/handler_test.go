@@ -175,5 +175,5 @@ func (f *testFleet) requireManaged(spare *testReplica) {
 	require.NoError(f.t, err)
 	defer restricted.Close()
 	require.NoError(f.t, restricted.Reach(f.context()))
-	require.ErrorContains(f.t, restricted.Diagnose(), "the node is a spare")
+	require.ErrorContains(f.t, restricted.Diagnose(), "is a spare, which has no log")
 }

@@ -2,7 +2,6 @@ package remote
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -14,7 +13,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
-	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 )
 
 var (
@@ -28,8 +26,8 @@ var errAwaitsBackup = errors.New("the cluster replaces a lost one and grants not
 var errGracePeriod = errors.New("the cluster replaces an earlier one, and grants nothing until that one's leases " +
 	"have expired: lockd status shows how long")
 
-// Diagnose implements backend.Diagnoser. The error is an *UnreachedError if no node with a leader
-// responds.
+// Diagnose implements backend.Diagnoser. The error is an *UnreachedError if no member with a
+// leader responds.
 func (b *Backend) Diagnose() error {
 	l := b.responsiveLink()
 	switch {
@@ -41,23 +39,12 @@ func (b *Backend) Diagnose() error {
 	switch h := l.hello.Load(); {
 	case h.GetAwaitsBackup():
 		return errAwaitsBackup
-	case isLeaderless(h):
+	case isLeaderless(h), h.GetSpare():
 		return b.unreachedError(nil)
 	case h.GetInGracePeriod():
 		return errGracePeriod
-	case h.GetSpare():
-		return spareError(l.address, h)
 	}
 	return nil
-}
-
-// spareError explains why the client is still at a node that cannot serve it.
-func spareError(address string, h *lockdv1.Hello) error {
-	example := ""
-	if h.GetLeaderAddress() != "" {
-		example = ", such as " + h.GetLeaderAddress()
-	}
-	return fmt.Errorf("%s: the node is a spare, which has no log: add a member to the endpoints%s", address, example)
 }
 
 // ReportOutages implements backend.Diagnoser.
@@ -108,6 +95,9 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 	switch {
 	case some(is(backend.ErrOverloaded)):
 		return "no node accepts this client", "retry later"
+	case e.spareOf != "":
+		return "no member was found", e.connected + " is a spare, which has no log: add a member to the endpoints, " +
+			"such as " + e.spareOf
 	case !e.Failed():
 		return "no node with a leader was found", "run lockd status --endpoints " + e.responder()
 	case some(is(api.ErrFormat)):

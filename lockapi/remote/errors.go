@@ -22,6 +22,7 @@ type UnreachedError struct {
 	// connection attempt.
 	Endpoints []EndpointError
 	connected string // the address of a node that responds, which need not be an endpoint; or ""
+	spareOf   string // if that node is a spare, its leader's address; or ""
 	source    string // see Options.source
 	cause     error  // the context's error, or nil
 }
@@ -83,6 +84,9 @@ func (b *Backend) unreachedError(cause error) error {
 	e := &UnreachedError{Endpoints: b.book.failures(), source: b.options.source, cause: cause}
 	if l := b.responsiveLink(); l != nil {
 		e.connected = l.address
+		if h := l.hello.Load(); h.GetSpare() {
+			e.spareOf = h.GetLeaderAddress()
+		}
 		return e
 	}
 	for i := range e.Endpoints {

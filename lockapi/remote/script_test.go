@@ -62,7 +62,7 @@ func serveAlone(t *testing.T, l net.Listener) *node {
 type step func(grpc.ServerStream) error
 
 // A script is a node that never responds to commands, and handles each other call with the next
-// step. Its client has the auth token "secret".
+// step.
 type script struct {
 	t          *testing.T
 	steps      chan step
@@ -72,9 +72,11 @@ type script struct {
 	leaderless atomic.Bool // for new links
 	hung       atomic.Bool // heartbeats get no response
 	log        kit.LogBuffer
+
+	wantsAuthToken bool
 }
 
-// scripted runs a test in virtual time, with a connected backend.
+// scripted runs a test in virtual time, with a connected backend whose auth token is "secret".
 func scripted(t *testing.T, test func(*testing.T, *script, *Backend)) {
 	token := filepath.Join(t.TempDir(), "token")
 	replaceFile(t, token, "secret")
@@ -84,6 +86,7 @@ func scripted(t *testing.T, test func(*testing.T, *script, *Backend)) {
 func scriptedWith(t *testing.T, o Options, test func(*testing.T, *script, *Backend)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &script{t: t, steps: make(chan step, 8), hellos: make(chan *lockdv1.Hello)}
+		s.wantsAuthToken = o.AuthTokenFile != ""
 		l, server := bufconn.Listen(1<<16), grpc.NewServer(grpc.UnknownServiceHandler(s.serve))
 		go func() { _ = server.Serve(l) }()
 		t.Cleanup(server.Stop)
@@ -96,7 +99,9 @@ func scriptedWith(t *testing.T, o Options, test func(*testing.T, *script, *Backe
 func (s *script) serve(_ any, stream grpc.ServerStream) error {
 	ctx := stream.Context()
 	method, _ := grpc.Method(ctx)
-	assert.Equal(s.t, []string{"Bearer secret"}, metadata.ValueFromIncomingContext(ctx, "authorization"))
+	if s.wantsAuthToken {
+		assert.Equal(s.t, []string{"Bearer secret"}, metadata.ValueFromIncomingContext(ctx, "authorization"))
+	}
 	switch method {
 	case lockdv1.Lockd_Stream_FullMethodName:
 		return s.greet(stream)
