@@ -59,7 +59,8 @@ func (now standing) refusal() error {
 	return noLogError(member)
 }
 
-// joinMembers lists the first addresses that fit. It sorts them, so that a vote's move is no change.
+// joinMembers lists the first addresses that fit. They are sorted, so that a moved vote does not
+// count as a change.
 func joinMembers(addresses []string) string {
 	count, size := 0, 0
 	for _, address := range addresses[:min(len(addresses), membersMax)] {

@@ -106,7 +106,7 @@ func Command() *cobra.Command {
 		{Title: "Who holds it", Flags: "who why mine hold-key"},
 		{Title: "Jobs", Flags: "job ok-exit keep-output"},
 		{Title: "Schedules", Flags: "schedule every tz window attempts force"},
-		{Title: "Connection", Flags: "endpoints backend config connect-timeout"},
+		{Title: "Connection", Flags: "endpoints endpoints-only backend config connect-timeout"},
 		{Title: "Credentials", Flags: "ca cert key auth-token-file fleet-key-file fleet-other-key-file fleet-name"},
 	}...)
 	return command
