@@ -220,6 +220,24 @@ func (n pilotedNode) LongestLease() time.Duration { return n.machine.LongestLeas
 
 func (n pilotedNode) Stores() bool { return n.machine.View().Stores() }
 
+// WindDown tells every holder to stop. It succeeds even while the leader is suspended.
+func (n pilotedNode) WindDown(ctx context.Context) (holding int, err error) {
+	for more := true; more; {
+		r, err := n.do(ctx, api.Command{Op: api.OpWindDown, Nonce: backend.NewNonce()})
+		if err := cmp.Or(err, backend.ErrorOf(r)); err != nil {
+			return 0, err
+		}
+		more = r.Position == 1
+	}
+	return n.machine.View().Holding(), nil
+}
+
+func (n pilotedNode) BeforeEnd() {
+	if notify := n.cfg.Wiring.BeforeEnd; notify != nil {
+		notify()
+	}
+}
+
 // Ending commits entries until one adds no token and no longer lease, because the inbox can still
 // hold commands that it accepted before the suspension.
 func (n pilotedNode) Ending(ctx context.Context) (e member.Ending, err error) {

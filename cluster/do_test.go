@@ -19,7 +19,9 @@ func TestClientsCannotSendInternalCommands(t *testing.T) {
 func testClientsCannotSendInternalCommands(t *testing.T) {
 	n := openEmpty(t, Config{})
 	require.NoError(t, n.Abort()) // so that no command waits for a leader
-	for _, op := range []api.Op{api.OpTakeover, api.OpRecover, api.OpSupersede, api.OpLevel, api.OpDisconnect} {
+	for _, op := range []api.Op{
+		api.OpTakeover, api.OpRecover, api.OpSupersede, api.OpLevel, api.OpDisconnect, api.OpWindDown,
+	} {
 		_, err := n.internal().Do(t.Context(), api.Command{Op: op, Nonce: backend.NewNonce()})
 		assert.ErrorIs(t, err, errInternalCommand, op.String())
 	}

@@ -7,7 +7,8 @@ import (
 )
 
 // Apply applies one log entry and returns its outcomes: a response to each command (but see
-// GracePeriodEnd), and events. The result depends only on the state and the arguments.
+// GracePeriodEnd and OpWindDown), and events. The result depends only on the state and the
+// arguments.
 //
 // Apply first renews every session that has a command in the entry and every lease that a command
 // renews, then expires what is due, and then runs the commands. Renewal comes first for this case:
@@ -51,7 +52,7 @@ func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {
 	s.continueBacklog()
 	s.runAll(e.Commands)
 	//fault:late-cycle-ignored false
-	if s.audited.Len() > 0 || s.audit.periodEnd > 0 {
+	if (s.audited.Len() > 0 || s.audit.periodEnd > 0) && !s.winding.begun {
 		s.auditWaiters()
 	}
 	s.allow(s.consequences())
@@ -139,6 +140,8 @@ func (s *State) run(c *api.Command, pos int) {
 		s.sequenced(c, slot, &refusal)
 	case refusal.Status != 0:
 		s.fill(slot, refusal)
+	case s.withholds(c):
+		s.out = s.out[:slot]
 	default:
 		s.fill(slot, s.execute(nil, c, 0))
 	}
@@ -158,6 +161,10 @@ func (s *State) sequenced(c *api.Command, slot int, malformed *api.Result) {
 	hash := c.Hash()
 	// Nearly every command is new, and passing a Result around to learn that is expensive.
 	if mayRepeat := c.Seq <= ss.lastSeq || ss.isSettled(c.Seq); mayRepeat && s.repeat(ss, c, slot, hash) {
+		return
+	}
+	if s.withholds(c) { // but not a retry, whose client might have a grant to release
+		s.out = s.out[:slot]
 		return
 	}
 	ss.lastSeq = max(ss.lastSeq, c.Seq)
@@ -241,6 +248,8 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 		return api.Result{Status: api.StatusOK}
 	case api.OpTakeover:
 		s.skipHistory(c.Floor)
+		//fault:wind-down-outlasts-takeover skip
+		s.winding = windDown{}
 		return api.Result{Status: api.StatusOK, Term: s.term}
 	case api.OpKeyspace:
 		return s.runKeyspace(c)
@@ -264,6 +273,8 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 		return s.recover(c)
 	case api.OpSupersede:
 		return s.supersede(c)
+	case api.OpWindDown:
+		return s.windDown()
 	case api.OpLevel:
 		return s.raise(c)
 	}

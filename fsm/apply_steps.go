@@ -120,7 +120,7 @@ func (s *State) continueBacklog() {
 		s.steps += s.space.Steps()
 	}
 	s.allow(s.budget.backlog)
-	for s.backlog.Len() > 0 && !s.isSpent() {
+	for s.backlog.Len() > 0 && !s.isSpent() && !s.winding.begun {
 		p, _ := s.backlog.DeleteMin()
 		delete(s.postponed, p.wakeup)
 		s.wakeups = append(s.wakeups, p.wakeup)

@@ -303,6 +303,13 @@ var costly = []struct {
 	{api.OpSupersede, "supersede", func(*costs) api.Command {
 		return api.Command{Op: api.OpSupersede, Nonce: api.Nonce{Lo: 1}, Past: &api.Past{Clusters: []string{"other"}}}
 	}},
+	{api.OpWindDown, "wind-down with 30,000 grants", func(c *costs) api.Command {
+		for i := range 30_000 {
+			one := []api.LockSpec{{Name: fmt.Sprint(i), Kind: api.KindLock, Mode: api.Exclusive}}
+			c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: one})
+		}
+		return api.Command{Op: api.OpWindDown, Nonce: api.Nonce{Lo: 1}}
+	}},
 	{api.OpTakeover, "takeover with 60,000 leases that end at the same time", func(c *costs) api.Command {
 		for range 60_000 / 1000 {
 			var all []api.Command

@@ -71,10 +71,10 @@ func (s *State) NextDeadline() (api.Instant, bool) {
 	if len(s.timers) > 0 {
 		next = min(next, s.timers[0].at)
 	}
-	if s.audit.next != 0 {
+	if s.audit.next != 0 && !s.winding.begun {
 		next = min(next, s.audit.periodEnd)
 	}
-	if s.ended.Len()+s.backlog.Len() > 0 {
+	if s.ended.Len() > 0 || s.backlog.Len() > 0 && !s.winding.begun {
 		return s.now, true
 	}
 	_, leases := s.space.Sizes()

@@ -16,7 +16,8 @@ type wakeup struct {
 // waiters that are grantable at the same time do not conflict, unless both pass another.
 func (s *State) handOver() {
 	for i := 0; i < len(s.wakeups); i++ {
-		if s.isSpent() {
+		//fault:wind-down-hands-over s.winding.begun -> false
+		if s.isSpent() || s.winding.begun {
 			s.postpone(s.wakeups[i:])
 			break
 		}

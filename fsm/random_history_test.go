@@ -322,6 +322,9 @@ func (h *history) finishBacklog() {
 // drain reconnects all sessions, and ends holds until there are none. No waiter must be left, and
 // each etcd client must then get its lock.
 func (h *history) drain() {
+	if h.s.winding.begun {
+		h.apply(0, api.Command{Op: api.OpTakeover, Nonce: h.nonce()})
+	}
 	h.finishBacklog()
 	h.s.budget, h.ballast = standardSteps, quota.Use{}
 	h.apply(0, h.recovery...)

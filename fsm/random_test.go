@@ -43,6 +43,7 @@ const (
 	withRecoveries  // the cluster is lost, and replaced from a backup
 	withTinyQuotas
 	withTinyBudgets // most work is deferred, and there is little room for the history of jobs
+	withWindDowns   // each lasts until the next takeover, so they need withNodes
 	featuresEnd
 
 	allFeatures      = featuresEnd - 1
@@ -183,6 +184,9 @@ func (g *generator) entry() *Entry {
 		e.Floor = g.floor()
 	}
 	g.continueRecovery()
+	if g.has(withWindDowns) && g.has(withNodes) && g.oneIn(25) {
+		g.queue = append(g.queue, api.Command{Op: api.OpWindDown, Nonce: g.nonce()})
+	}
 	g.mirror()
 	g.connections()
 	g.etcd.act()

@@ -50,11 +50,16 @@ func (v *View) Stores() bool {
 		if g.session != api.ReservedSession {
 			break // ReservedSession sorts first
 		}
-		if (g.kind == holderClient || g.kind == holderValue) && (g.span == 0 || g.span > coveredSpanMax) {
+		if g.isLongHold() {
 			return true
 		}
 	}
 	return v.stored.Len()+v.jobs.Len() > 0
+}
+
+// isLongHold reports whether a grant without a session lasts too long to be waited out.
+func (g *grant) isLongHold() bool {
+	return (g.kind == holderClient || g.kind == holderValue) && (g.span == 0 || g.span > coveredSpanMax)
 }
 
 // acceptsRecovery reports whether a recovery may begin. A state that has ever held or stored

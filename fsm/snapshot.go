@@ -60,6 +60,7 @@ const (
 	recordGaps
 	recordCanceledLease
 	recordSparedWaiter
+	recordWindDown
 )
 
 // A snapshotWriter buffers records for large writes.
@@ -108,6 +109,9 @@ func (v *View) write(w io.Writer, ids *identityTable, code secretCoders) (int64,
 	}
 	if len(v.gaps) > 0 {
 		write(sw, recordGaps, &v.gaps, codeGaps)
+	}
+	if v.winding.begun {
+		write(sw, recordWindDown, &v.winding, codeWindDown)
 	}
 	writeAll(sw, recordPostponed, v.backlog.Ascend, codePostponed)
 	writeAll(sw, recordTombstone, v.tombstonesByEnd.Ascend, codeTombstone)

@@ -172,6 +172,9 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte], ids *identityTable) bool
 	case recordAudit:
 		codeAudit(x, &s.audit)
 		return true
+	case recordWindDown:
+		codeWindDown(x, &s.winding)
+		return true
 	case recordTombstone:
 		return s.loadTombstone(read(x, codeTombstone))
 	case recordEnded:

@@ -96,6 +96,7 @@ type content struct {
 	prefixes int      // derived: prefix locks plus stops
 	used     bool     // see acceptsRecovery
 	recovery recovery
+	winding  windDown
 	audit    audit
 	// reservations of contended keys, earliest first; replaced, never modified
 	reservations []reservation

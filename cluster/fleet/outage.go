@@ -3,12 +3,14 @@ package fleet
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 
 	"github.com/lockd-io/lockd/cluster/plumbing/supervisor"
 	"github.com/lockd-io/lockd/internal/logging/outage"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -18,9 +20,23 @@ type connection struct {
 	*remote.Backend
 	node    *supervisor.Supervisor
 	outages outage.Reporter
+	onEnd   atomic.Pointer[func()] // nil until there is a client
 }
 
-var _ backend.Diagnoser = (*connection)(nil)
+var (
+	_ backend.Diagnoser = (*connection)(nil)
+	_ session.Embedded  = (*connection)(nil)
+)
+
+// OnClusterEnd implements session.Embedded.
+func (c *connection) OnClusterEnd(f func()) { c.onEnd.Store(&f) }
+
+// endCluster is called when the replica's node is about to end its cluster.
+func (c *connection) endCluster() {
+	if f := c.onEnd.Load(); f != nil {
+		(*f)()
+	}
+}
 
 // Capabilities implements backend.Backend. A remote backend assumes a cluster of several nodes.
 func (c *connection) Capabilities() capability.Set {

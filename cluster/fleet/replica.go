@@ -65,6 +65,8 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	if err := node.SetDefaults(ctx, c.Name); err != nil {
 		return err
 	}
+	own := new(connection)
+	node.Wiring.BeforeEnd = own.endCluster
 	keys := c.keys()
 	served := server.Config{
 		Node: node, Key: keys.Key, OtherKeys: keys.OtherKeys, Name: keys.Name,
@@ -74,14 +76,14 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 		return err
 	}
 	go r.reportFailure(c.Logger)
-	if err := r.connect(c, &node, keys); err != nil {
+	if err := r.connect(c, &node, keys, own); err != nil {
 		return errors.Join(err, r.abandon(c, node.DataDir))
 	}
 	return nil
 }
 
 // connect creates the client. Its only endpoint is the replica's own node, which names the members.
-func (r *Replica) connect(c *Config, node *cluster.Config, keys certs.Fleet) error {
+func (r *Replica) connect(c *Config, node *cluster.Config, keys certs.Fleet, conn *connection) error {
 	credentials, err := keys.Node(node.ID)
 	if err != nil {
 		return err
@@ -99,9 +101,9 @@ func (r *Replica) connect(c *Config, node *cluster.Config, keys certs.Fleet) err
 		return err
 	}
 	c.Client.Logger = cmp.Or(c.Client.Logger, c.Logger)
-	explained := &connection{Backend: r.backend, node: r.node}
-	go explained.watchOutages()
-	r.client, err = lockapi.New(session.WithClock(explained, node.Wiring.Clock), c.Client)
+	conn.Backend, conn.node = r.backend, r.node
+	go conn.watchOutages()
+	r.client, err = lockapi.New(session.WithClock(conn, node.Wiring.Clock), c.Client)
 	return err
 }
 
@@ -137,9 +139,12 @@ func (r *Replica) Client() *lockapi.Client { return r.client }
 // Close releases this replica's locks, hands over its vote, and stops it.
 //
 // With the default directory or Config.LeaveOnClose, the replica leaves the fleet for good. If no
-// replica that is staying is ready for its vote yet, it waits for one. The last replica ends the
-// cluster, and with it the stored values, which is not an error. If leaving fails, the replica has
-// stopped too, but keeps its directory, and the fleet takes it for crashed.
+// replica that is staying is ready for its vote yet, it waits for one. If leaving fails, the replica
+// has stopped too, but keeps its directory, and the fleet takes it for crashed.
+//
+// The last replica ends the cluster, and with it the stored values, which is not an error. It first
+// stops granting, tells every holder that its grant is lost, and waits for their releases, for at
+// most three quarters of its remaining time. Its own client's grants are then invalid in any case.
 //
 // Otherwise the replica remains a member, and keeps its vote unless a standby can take it. Unless
 // it restarts within about 7 s, the fleet can replace it, and it then joins as a new member.
@@ -148,7 +153,7 @@ func (r *Replica) Client() *lockapi.Client { return r.client }
 // election's Run, and waits for them: see [lockapi.Client.Close]. If one is still running then,
 // Close stops the node all the same, and returns lockapi.ErrStillRunning. If other replicas have a
 // quorum, the client keeps its locks through them until that function returns. Otherwise a job's
-// result is lost, and a new cluster can grant its locks again although they are still valid.
+// result can be lost, and a new cluster can grant the locks while the function still runs.
 // Work under a grant from Acquire must have ended before the call. Without a
 // leader, such grants are left to expire, which is not an error.
 //

@@ -76,6 +76,9 @@ const (
 	// OpSupersede makes this cluster take over from others. It adds those in Command.Past to its
 	// predecessors, and raises the counters to Command.Floor. Either can be empty.
 	OpSupersede
+	// OpWindDown stops all granting until the next OpTakeover, and tells the holders to stop: see
+	// fsm/wind_down.go. If Result.Position is 1, some remain, and the sender must send another.
+	OpWindDown
 
 	opEnd // one past the last op that this build knows
 )
@@ -124,6 +127,7 @@ var ops = [opEnd]opInfo{
 	OpKeep:       {"keep", ClassSeq, fromClients | bySession},
 	OpRecall:     {"recall", ClassSeq, bySession},
 	OpSupersede:  {"supersede", ClassNonce, inGracePeriod},
+	OpWindDown:   {"wind-down", ClassNonce, inGracePeriod},
 }
 
 func (o Op) info() opInfo {

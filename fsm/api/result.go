@@ -67,6 +67,9 @@ const (
 	StatusRecallTimeout
 	// StatusBadTick: the tick's schedule or time is wrong. Result.Tick says how.
 	StatusBadTick
+	// StatusEnding: the grant is lost because the cluster is about to end. Unlike after other
+	// losses, the session still has it, and must release it once its work has stopped.
+	StatusEnding
 	statusEnd
 )
 
@@ -109,6 +112,7 @@ var statusNames = [statusEnd]string{
 	StatusNotDue:         "not_due",
 	StatusRecallTimeout:  "recall_timeout",
 	StatusBadTick:        "bad_tick",
+	StatusEnding:         "ending",
 }
 
 // A Result is the response to one command. Results are comparable with ==.

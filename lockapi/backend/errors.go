@@ -124,7 +124,7 @@ func ErrorOf(r api.Result) error {
 		return tickErrorOr(ErrInvalid, &r)
 	case api.StatusNotHeld:
 		return ErrNotHeld
-	case api.StatusMaxHold, api.StatusForced, api.StatusRecallTimeout:
+	case api.StatusMaxHold, api.StatusForced, api.StatusRecallTimeout, api.StatusEnding:
 		return ErrLost
 	case api.StatusSessionGone, api.StatusSeqReused:
 		return ErrSessionGone

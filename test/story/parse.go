@@ -139,7 +139,7 @@ func parseSubject(t testing.TB, c *api.Command, subject string) {
 		c.For = c.Session
 		c.Proof = nonce(subject).Lo
 		c.Session = 0
-	case api.OpRead, api.OpTakeover:
+	case api.OpRead, api.OpTakeover, api.OpWindDown:
 		c.Nonce = nonce(subject)
 	case api.OpRecover:
 		subject, lost, _ := strings.Cut(subject, "/") // the clusters that it replaces

@@ -195,8 +195,12 @@ func newEventMessage(o *api.Outcome) streamMessage {
 	case api.OutcomeLoss:
 		m = streamMessage{Event: "lost", Grant: o.Result.Grant, Status: o.Result.Status.String(),
 			Error: "an operator released it"}
-		if o.Result.Status == api.StatusMaxHold {
+		switch o.Result.Status {
+		case api.StatusMaxHold:
 			m.Error = "its max hold expired"
+		case api.StatusEnding:
+			m.Error = "the fleet's last replica is stopping"
+		default:
 		}
 	case api.OutcomeRecall:
 		m = streamMessage{Event: "wanted", Grant: o.Result.Grant}

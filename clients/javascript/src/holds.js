@@ -13,6 +13,12 @@ const { reviewRetention } = require('./retention.js');
 const MAX_HOLD_EXPIRED = lost('its max hold expired');
 const LEASE_EXPIRED = lost('the session was not renewed in time');
 const FORCED = lost('an operator released it');
+/** The cluster keeps such a grant, and waits for its release. */
+const ENDING = lost("the fleet's last replica is stopping");
+const LOSSES = new Map([
+  ['max_hold', MAX_HOLD_EXPIRED],
+  ['ending', ENDING],
+]);
 
 /** Tracks a session's holds until they end. */
 class Holds {
@@ -66,6 +72,8 @@ class Holds {
       this.#active.set(hold.id, hold);
       this.#countNames(hold, 1);
       this.#earliestUntil = Math.min(this.#earliestUntil, hold.until);
+    } else if (hold.ended === ENDING) {
+      queueMicrotask(() => this.#release(hold)); // the caller is still finishing the acquire
     }
     return hold;
   }
@@ -77,12 +85,20 @@ class Holds {
    */
   check(hold) {
     if (!hold.ended && hold.isDelivered && now() >= this.#deadlineOf(hold)) {
-      hold.expiredAt = now();
-      // fault:javascript-release-under-work #retained.set(hold.id, hold) -> #release(hold)
-      this.#retained.set(hold.id, hold); // first, because an abort listener can release it
-      this.#invalidate(hold, this.lease.covers() ? MAX_HOLD_EXPIRED : LEASE_EXPIRED);
+      this.#retain(hold, this.lease.covers() ? MAX_HOLD_EXPIRED : LEASE_EXPIRED);
     }
     return hold.ended;
+  }
+
+  /**
+   * @param {Hold} hold
+   * @param {Result} reason
+   */
+  #retain(hold, reason) {
+    hold.expiredAt = now();
+    // fault:javascript-release-under-work #retained.set(hold.id, hold) -> #release(hold)
+    this.#retained.set(hold.id, hold); // first, because an abort listener can release it
+    this.#invalidate(hold, reason);
   }
 
   /**
@@ -246,12 +262,16 @@ class Holds {
    * @param {number} nextId The ID of the session's next request.
    */
   lose({ grant, status }, nextId) {
-    const reason = status === 'max_hold' ? MAX_HOLD_EXPIRED : FORCED;
+    const reason = LOSSES.get(status) ?? FORCED;
     const hold = this.#get(grant);
-    if (hold) {
-      this.end(hold, reason);
-    } else {
+    if (!hold) {
       this.#earlyLosses.set(grant, { reason, nextId });
+    } else if (reason !== ENDING) {
+      this.end(hold, reason);
+    } else if (!hold.isDelivered) {
+      this.drop(hold, reason);
+    } else if (!hold.ended) {
+      this.#retain(hold, reason);
     }
   }
 

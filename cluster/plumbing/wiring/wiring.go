@@ -41,6 +41,10 @@ type Extras struct {
 	// succeed each other in one process.
 	WasReady *atomic.Bool
 
+	// BeforeEnd is called when a node with Voters is about to end its cluster, and grants nothing
+	// more. It must not block.
+	BeforeEnd func()
+
 	// Journal is called in order after each entry and each restored snapshot, with the index and
 	// the hash of all outcomes up to it. The hash at an index is the same on all nodes and across
 	// restarts unless they have diverged. Journal delays the next entry, so it must not call the

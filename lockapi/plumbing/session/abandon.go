@@ -72,8 +72,9 @@ func (s *Session) withdraw(ctx context.Context, a *pendingAcquire, why error) er
 		s.releaseLater(orphanRelease{grant: a.grant.id, withdraws: a})
 	default:
 		close(a.withdrawn)
+		err := s.lostUndelivered(a)
 		s.unlock()
-		return a.grant.cause
+		return err
 	}
 	queued := a.queued
 	s.unlock()
@@ -111,8 +112,8 @@ func (s *Session) forget(a *pendingAcquire) {
 	s.spawn(func() { s.abandon(a) })
 }
 
-// undo withdraws an acquire that has ended with a newer node's status. Its caller gets an error,
-// but that status might mean a hold or a queue position. mu must be held.
+// undo withdraws an acquire whose caller gets an error, although it might have left a hold or a
+// queue position, as after a newer node's status. mu must be held.
 func (s *Session) undo(a *pendingAcquire) {
 	c := api.Command{Op: api.OpAbandon, Target: a.cmd.Seq, Identity: a.cmd.Identity}
 	undone := make(chan struct{})

@@ -280,8 +280,9 @@ func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, er
 			s.unlock()
 			return nil, rejection(a)
 		case a.settled && a.grant.cause != nil:
+			err := s.lostUndelivered(a)
 			s.unlock()
-			return nil, a.grant.cause
+			return nil, err
 		}
 		var wait <-chan struct{}
 		if a.settled {

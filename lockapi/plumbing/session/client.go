@@ -92,6 +92,9 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 	if o.Logger == nil {
 		c.alertLog = cmp.Or(o.OutageLogger, c.alertLog)
 	}
+	if node, ok := c.backend.(Embedded); ok {
+		node.OnClusterEnd(c.endSession)
+	}
 	if caveat := c.capabilities.Caveat; caveat != "" {
 		c.alertLog.Warn("mutual exclusion might be weaker than expected", "cause", caveat)
 	}

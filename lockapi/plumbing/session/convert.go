@@ -63,10 +63,10 @@ func (g *Grant) Upgrade(ctx context.Context, wait bool) (*Grant, error) {
 		if !errors.Is(g.cause, context.Canceled) { // unless it was released meanwhile
 			err = g.cause
 		}
-	case errors.Is(err, backend.ErrLost): // lost after it was granted
-		s.finish(g, err)
 	case a.undone != nil:
 		g.upgradeAbandoned(a.undone)
+	case errors.Is(err, backend.ErrLost): // lost after it was granted
+		s.finish(g, err)
 	case a.withdrawn != nil:
 		g.upgradeAbandoned(a.withdrawn)
 	}

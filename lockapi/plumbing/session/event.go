@@ -167,6 +167,10 @@ func (s *Session) handleGranted(o *api.Outcome) {
 }
 
 func (s *Session) handleLoss(o *api.Outcome) {
+	isEnding := o.Result.Status == api.StatusEnding
+	if isEnding {
+		s.handleEnding()
+	}
 	g := s.grants[o.Result.Grant]
 	why := "an operator released it, or the service has lost it"
 	switch o.Result.Status {
@@ -182,12 +186,17 @@ func (s *Session) handleLoss(o *api.Outcome) {
 		}
 	}
 	cause := fmt.Errorf("%w: %s", backend.ErrLost, why)
+	if isEnding {
+		cause = errEnding
+	}
 	if g != nil {
 		s.finish(g, cause)
 		return
 	}
 	if r := s.retained[o.Result.Grant]; r != nil {
-		s.endRetention(r.grant)
+		if !isEnding {
+			s.endRetention(r.grant)
+		}
 		return
 	}
 	// The loss might have overtaken its grant, which must not count as valid when it arrives,

@@ -18,6 +18,7 @@
 //   - sound.go says which replicas can vote, ready.go when a deployment may proceed, and
 //     problems.go what an operator should repair.
 //   - end.go ends a cluster and suspends the leader, and rival.go settles which of two yields.
+//     The last replica first waits for the holders: see [Pilot.windDown].
 //   - recover.go replaces a cluster after quorum loss, on an operator's word.
 //   - dismiss.go forms one without the listed addresses that an operator knows to be dead.
 //   - level.go says which feature level a successor has.
@@ -37,8 +38,8 @@
 //   - A cluster that is declared lost has stopped. Left to the user: "After a restore" in
 //     docs/reference/guarantees.md.
 //   - Only one successor forms, and it has heard of the end. Enforced by [State.MayForm] among the
-//     replicas that discovery lists. Otherwise left to the user: "Two clusters", "The last replica
-//     leaves" and "waits for no lease" in docs/reference/fleet.md.
+//     replicas that discovery lists. Otherwise left to the user: "Two clusters", "A full restart"
+//     and "waits for no lease" in docs/reference/fleet.md.
 //   - A founder with a kept log serves no client, and adds no member, until it has restored that.
 //     Enforced by cluster/upgrade.go, cluster/ready.go and cluster/autopilot.go.
 //   - The wait outlasts elections, restarts and a second loss. Enforced by [State.Suspension],

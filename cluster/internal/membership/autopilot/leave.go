@@ -12,6 +12,7 @@ const patienceMax = 3 * stableAfter
 func (s *State) Leave(within time.Duration) {
 	s.leaving, s.leavingSince = LeavingSoon, s.now
 	s.hurriesAt = s.now + min(within/2, patienceMax*s.Interval)
+	s.endsAt = s.now + within/4*3 // the rest is for the end itself, or for a successor that comes late
 	clear(s.called)
 }
 

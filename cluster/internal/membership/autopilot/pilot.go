@@ -45,6 +45,11 @@ type Node interface {
 	LongestLease() time.Duration
 	// Stores reports whether the cluster has stored values, jobs or long holds without a session.
 	Stores() bool
+	// WindDown stops all granting for as long as this node leads, and tells the holders to stop. It
+	// returns how many locks are still held.
+	WindDown(context.Context) (holding int, err error)
+	// BeforeEnd precedes the record that the cluster has ended.
+	BeforeEnd()
 	// Ending describes the cluster as of now. It fails unless this node is the only voter.
 	Ending(context.Context) (member.Ending, error)
 }
@@ -98,6 +103,7 @@ type Pilot struct {
 	committed    bool          // all changes of the configuration are
 	longestLease time.Duration // finding it visits every session
 	leaseDue     time.Duration
+	holding      int // locks that were held at the last step of a wind-down
 
 	// Used only by Run:
 	alarmed   member.ClusterID // the last rival that was reported

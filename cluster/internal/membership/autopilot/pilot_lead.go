@@ -70,7 +70,15 @@ func (p *Pilot) step(ctx context.Context) (pause time.Duration, err error) {
 	case !due:
 		return pause, nil
 	case step.Action == End:
-		err = p.end(ctx)
+		var waits bool
+		waits, err = p.windDown(ctx)
+		//fault:ends-under-holders false
+		if waits {
+			return p.options.Interval / leavingCalls, nil
+		}
+		if err == nil {
+			err = p.end(ctx)
+		}
 	default:
 		err = p.execute(ctx, step)
 	}
@@ -96,6 +104,42 @@ func (p *Pilot) execute(ctx context.Context, step planner.Step) error {
 	return nil
 }
 
+// windDown tells the holders to stop if the last replica is leaving, and reports whether to wait
+// for them. Meanwhile the planner keeps running, so a replica that arrives still takes over. A
+// cluster that yields to a rival does not wait, because the rival waits for its leases.
+//
+// # Safety
+//
+// Invariant: when the last replica ends its cluster, no grant of its own client is valid. Any other
+// grant of a session has been released or has expired, or else its holder has had a loss event
+// since the wind-down began, and a warning is logged.
+//
+// Assumptions:
+//
+//   - Nothing is granted after the holders were counted. Enforced by fsm/wind_down.go: only a
+//     takeover resumes granting, and this leadership, with its context, has then ended.
+//   - A client releases only once its work has stopped. Enforced by rules R1 and R2 in
+//     docs/internals/leases.md.
+//   - The own client needs no event. Enforced by [Node.BeforeEnd].
+//   - The other holders get their events and stop in time, and the replica is not killed before
+//     that. Left to the user: "A full restart" in docs/reference/fleet.md.
+func (p *Pilot) windDown(ctx context.Context) (waits bool, err error) {
+	var leaving, patient bool
+	p.with(func(s *State) { leaving, patient = s.leaving != staying, s.now < s.endsAt })
+	if !leaving {
+		return false, nil
+	}
+	holding, err := p.node.WindDown(ctx)
+	if err != nil {
+		return false, err
+	}
+	if holding > 0 && p.holding == 0 {
+		p.options.Logger.Info("the last replica is leaving: waiting for the holders to stop", "locks", holding)
+	}
+	p.holding = holding
+	return holding > 0 && patient, nil
+}
+
 // end ends the cluster. No other replica learns of that before it is durable.
 func (p *Pilot) end(ctx context.Context) error {
 	p.ending.Store(true) // first, so that the Ending covers every grant and renewal
@@ -115,8 +159,14 @@ func (p *Pilot) end(ctx context.Context) error {
 		p.ending.Store(false)
 		return err
 	}
+	//fault:own-grants-outlast-cluster skip
+	p.node.BeforeEnd()
 	if err := p.giveUp(retirement); err != nil {
 		return err
+	}
+	if p.holding > 0 {
+		p.options.Warn("the last replica has left before all holders had stopped: "+
+			"the next cluster can grant their locks while they still work", "locks", p.holding)
 	}
 	p.options.Logger.Info("the cluster has ended", "cluster", ending.Cluster.String())
 	if !retirement.Orphaned && p.node.Stores() {

@@ -115,6 +115,11 @@ func (n simNode) LongestLease() time.Duration { return leaseTTL }
 
 func (n simNode) Stores() bool { return true }
 
+// WindDown finds no holders.
+func (n simNode) WindDown(context.Context) (int, error) { return 0, n.commit(func(*simCluster) {}) }
+
+func (n simNode) BeforeEnd() {}
+
 func (n simNode) Ending(context.Context) (e member.Ending, err error) {
 	err = n.commit(func(c *simCluster) { e = member.Ending{Cluster: c.id, Token: c.token, Quiet: leaseTTL} })
 	return e, err

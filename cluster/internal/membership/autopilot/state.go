@@ -93,6 +93,7 @@ type State struct {
 	leaving      Leaving
 	leavingSince time.Duration
 	hurriesAt    time.Duration // when LeavingSoon becomes LeavingNow
+	endsAt       time.Duration // when the last replica stops waiting for the holders
 	stopping     bool
 	stopped      bool // it no longer waits for a successor
 	reached      bool // see Report.Reached

@@ -165,6 +165,7 @@ const (
 	Status_STATUS_UNCONFIRMED    Status = 21 // the wait for a guarded name ended without confirmation from the mirror
 	Status_STATUS_DEADLOCK       Status = 23 // the acquire would wait forever
 	Status_STATUS_RECALL_TIMEOUT Status = 25 // a loss: the holder of a cached grant did not respond to its recall
+	Status_STATUS_ENDING         Status = 27 // a loss: the cluster is about to end, and waits for the grant's release
 )
 
 // Enum value maps for Status.
@@ -194,6 +195,7 @@ var (
 		21: "STATUS_UNCONFIRMED",
 		23: "STATUS_DEADLOCK",
 		25: "STATUS_RECALL_TIMEOUT",
+		27: "STATUS_ENDING",
 	}
 	Status_value = map[string]int32{
 		"STATUS_UNSPECIFIED":    0,
@@ -220,6 +222,7 @@ var (
 		"STATUS_UNCONFIRMED":    21,
 		"STATUS_DEADLOCK":       23,
 		"STATUS_RECALL_TIMEOUT": 25,
+		"STATUS_ENDING":         27,
 	}
 )
 
@@ -3151,7 +3154,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eMODE_EXCLUSIVE\x10\x01\x12\x0f\n" +
 	"\vMODE_SHARED\x10\x02\x12\x10\n" +
-	"\fMODE_COUNTED\x10\x03*\x8b\x04\n" +
+	"\fMODE_COUNTED\x10\x03*\x9e\x04\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSTATUS_OK\x10\x01\x12\x11\n" +
@@ -3177,7 +3180,8 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x0eSTATUS_GUARDED\x10\x14\x12\x16\n" +
 	"\x12STATUS_UNCONFIRMED\x10\x15\x12\x13\n" +
 	"\x0fSTATUS_DEADLOCK\x10\x17\x12\x19\n" +
-	"\x15STATUS_RECALL_TIMEOUT\x10\x19*\x99\x01\n" +
+	"\x15STATUS_RECALL_TIMEOUT\x10\x19\x12\x11\n" +
+	"\rSTATUS_ENDING\x10\x1b*\x99\x01\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14REFUSAL_NOT_ATTACHED\x10\x01\x12\x17\n" +

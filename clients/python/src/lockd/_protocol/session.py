@@ -272,16 +272,21 @@ class Session:
             else:
                 self._handle_result(acquire, message)
         elif event == "lost":
-            error = LockLost(message["error"])
-            if hold := self.holds.pop(message["grant"], None):
-                hold.revoke(error)
-            else:
-                self._early_losses[message["grant"]] = _EarlyLoss(error, self.window.next_id)
+            self._handle_loss(message["grant"], message["status"], LockLost(message["error"]))
         elif event == "wanted" and (hold := self.holds.get(message["grant"])):
             hold.wanted.is_set = True
             hold.wanted.settle()
         elif event == "behind":
             self._renew_at = 0
+
+    def _handle_loss(self, grant: str, status: str, error: Error) -> None:
+        if grant not in self.holds:
+            self._early_losses[grant] = _EarlyLoss(error, self.window.next_id)
+        elif status == "ending":  # the cluster waits for the release, so the grant is retained
+            self.holds[grant].end(error)
+            self.lease.next_expiry = -inf
+        else:
+            self.holds.pop(grant).revoke(error)
 
     def _handle_response(self, request: Request, response: Message) -> None:
         status = response["status"]

@@ -1,0 +1,54 @@
+package session
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/lockd-io/lockd/lockapi/backend"
+)
+
+// An Embedded backend runs in the process of a node that can end its cluster.
+type Embedded interface {
+	// OnClusterEnd has f called before the node does so. When f returns, no grant is valid, even if
+	// the client has missed the events of the wind-down.
+	OnClusterEnd(f func())
+}
+
+// endSession ends the current session, if there is one, because its cluster ends.
+func (c *Client) endSession() {
+	c.mu.Lock()
+	s := c.current
+	c.mu.Unlock()
+	if s != nil {
+		s.end(fmt.Errorf("%w: this replica has ended its cluster", backend.ErrSessionGone))
+	}
+}
+
+var errEnding = fmt.Errorf("%w: the fleet's last replica is stopping", backend.ErrLost)
+
+// handleEnding handles a loss that precedes the cluster's end. The service keeps the grant, and
+// waits for its release, so it is retained as after an expiry (R1).
+//
+// Every grant gets such an event. But one whose upgrade is in flight gets it under an ID that the
+// client might never learn, so the first event ends them all. mu must be held.
+func (s *Session) handleEnding() {
+	if s.held == 0 {
+		return
+	}
+	s.warnLost(errEnding)
+	for _, g := range s.grants {
+		if g.confirmed {
+			//fault:ending-grant-is-forgotten s.expireGrant -> s.finish
+			s.expireGrant(g, errEnding)
+		}
+	}
+}
+
+// lostUndelivered returns why an acquire's grant has ended before its caller got it. It gives the
+// lock back if the service still has it. mu must be held.
+func (s *Session) lostUndelivered(a *pendingAcquire) error {
+	if errors.Is(a.grant.cause, errEnding) {
+		s.undo(a)
+	}
+	return a.grant.cause
+}
