@@ -139,8 +139,8 @@ func (r *Replica) Client() *lockapi.Client { return r.client }
 // Close releases this replica's locks, hands over its vote, and stops it.
 //
 // With the default directory or Config.LeaveOnClose, the replica leaves the fleet for good. If no
-// replica that is staying is ready for its vote yet, it waits for one. If leaving fails, the replica
-// has stopped too, but keeps its directory, and the fleet takes it for crashed.
+// replica that is staying is ready for its vote yet, it waits for one. If leaving fails, the
+// replica has stopped too, but keeps its directory, and the fleet takes it for crashed.
 //
 // The last replica ends the cluster, and with it the stored values, which is not an error. It first
 // stops granting, tells every holder that its grant is lost, and waits for their releases, for at

@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -23,13 +24,17 @@ const (
 )
 
 // worker returns a client outside the fleet, whose only endpoint is r.
-func (f *testFleet) worker(r *testReplica) *lockapi.Client {
+func (f *testFleet) worker(r *testReplica) *lockapi.Client { return f.pinnedWorker(r, "") }
+
+// pinnedWorker is worker with a configured cluster ID.
+func (f *testFleet) pinnedWorker(r *testReplica, cluster string) *lockapi.Client {
 	f.t.Helper()
 	credentials, err := r.config.keys().Node("worker")
 	require.NoError(f.t, err)
-	b, err := remote.Open([]string{r.config.Listen}, remote.Options{Credentials: credentials, Dial: f.host.Dial})
+	options := remote.Options{Credentials: credentials, Dial: f.host.Dial, Cluster: cluster}
+	b, err := remote.Open([]string{r.config.Listen}, options)
 	require.NoError(f.t, err)
-	c, err := lockapi.New(session.WithClock(b, bubble.Clock), lockapi.Options{TTL: workerTTL})
+	c, err := lockapi.New(session.WithClock(b, bubble.Clock), lockapi.Options{TTL: workerTTL, Logger: r.config.Logger})
 	require.NoError(f.t, err)
 	f.t.Cleanup(func() {
 		_ = b.Close()
@@ -43,6 +48,16 @@ func (f *testFleet) acquire(w *lockapi.Client, name string) *lockapi.Grant {
 	grant, err := w.Mutex(name).Acquire(f.context())
 	require.NoError(f.t, err)
 	return grant
+}
+
+// acquireLater starts an acquire. The channel receives its error.
+func (f *testFleet) acquireLater(w *lockapi.Client, name string) <-chan error {
+	result := make(chan error, 1)
+	go func() {
+		_, err := w.Mutex(name).Acquire(f.t.Context())
+		result <- err
+	}()
+	return result
 }
 
 // closeLater closes replicas together. The channel receives each result.
@@ -68,11 +83,7 @@ func testLastReplicaWaitsForHolders(t *testing.T) {
 	for _, r := range all {
 		grants = append(grants, f.acquire(f.worker(r), r.ID()))
 	}
-	waiter, granted := f.worker(all[0]), make(chan error, 1)
-	go func() {
-		_, err := waiter.Mutex(all[0].config.ID).Acquire(t.Context())
-		granted <- err
-	}()
+	granted := f.acquireLater(f.worker(all[0]), all[0].ID())
 	time.Sleep(time.Second)
 
 	results := f.closeLater(all...)
@@ -121,11 +132,16 @@ func testSuccessorEndsWindDown(t *testing.T) {
 	f := newTestFleet(t, nil)
 	last := f.start(1)[0]
 	f.store(last)
-	grant := f.acquire(f.worker(last), "slow")
+	worker := f.worker(last)
+	grant := f.acquire(worker, "slow")
 	results := f.closeLater(last)
 	kit.WaitFor(t, "the holder to be told", func() bool { return !grant.Valid() })
+	withheld := f.acquireLater(worker, "free")
+	time.Sleep(time.Second)
+	require.Empty(t, withheld, "the acquire has ended")
 	next := f.start(1)[0]
 	require.NoError(t, <-results)
+	require.NoError(t, <-withheld)
 	f.requireStored(next)
 	f.requireTaken(next, "slow")
 	require.ErrorIs(t, grant.Release(f.context()), lockapi.ErrLost)
@@ -190,4 +206,56 @@ func (c deafConn) Read(b []byte) (int, error) {
 			return n, err
 		}
 	}
+}
+
+// The worker's work never looks at its grant, so the worker stays out until that has returned.
+//
+//fault:joins-under-own-grants
+//fault:joins-despite-cluster-option
+func TestWorkerJoinsTheNextCluster(t *testing.T) { bubble.Test(t, testWorkerJoinsTheNextCluster) }
+
+func testWorkerJoinsTheNextCluster(t *testing.T) {
+	f := newTestFleet(t, nil)
+	old := f.start(1)[0]
+	worker := f.worker(old)
+	grant := f.acquire(worker, "unwatched")
+	pinned := f.pinnedWorker(old, old.status().ClusterID)
+	require.NoError(t, pinned.Connect(f.context()))
+	f.leave(old)
+	config := f.list()
+	config.Listen = old.config.Listen
+	f.listed = []string{config.Listen}
+	next := f.open(config)[0]
+
+	_, err := worker.Mutex("other").Acquire(f.context()) // which outlasts the lease
+	require.ErrorContains(t, err, `must first release its lost lock "unwatched"`)
+	require.ErrorIs(t, grant.Release(f.context()), lockapi.ErrLost)
+	require.Greater(t, f.acquire(worker, "other").Token, grant.Token)
+	f.requireTaken(next, "other")
+	_, err = pinned.Mutex("free").Acquire(f.context())
+	require.Error(t, err, "a client has left the cluster that it was configured for")
+	kit.WaitFor(t, "the log", func() bool { return strings.Contains(f.log.String(), "joined the fleet's new cluster") })
+}
+
+// A cached grant that is not in use has no work to stop.
+func TestCachedGrantsAreReturned(t *testing.T) { bubble.Test(t, testCachedGrantsAreReturned) }
+
+func testCachedGrantsAreReturned(t *testing.T) {
+	f := newTestFleet(t, nil)
+	last := f.start(1)[0]
+	worker := f.worker(last)
+	var grants []*lockapi.Grant
+	for _, name := range []string{"idle", "busy"} {
+		grant, err := worker.Mutex(name).WithCache(time.Hour).Acquire(f.context())
+		require.NoError(t, err)
+		grants = append(grants, grant)
+	}
+	require.NoError(t, grants[0].Release(f.context()))
+	results := f.closeLater(last)
+	kit.WaitFor(t, "the holder to be told", func() bool { return !grants[1].Valid() })
+	time.Sleep(time.Second)
+	require.Empty(t, results, "the replica has not waited")
+	require.ErrorIs(t, grants[1].Release(f.context()), lockapi.ErrLost)
+	require.NoError(t, <-results)
+	require.NotContains(t, f.log.String(), impatient)
 }

@@ -177,8 +177,13 @@ func (s *Server) checkClient(c *Config) (err error) {
 // openHost starts what the protocols share.
 func (s *Server) openHost(c *Config) error {
 	node := s.node.Serving()
+	fleet := ""
+	if c.Node.Voters > 0 {
+		fleet = service.FleetLabel(c.Name)
+	}
 	svc, err := service.New(node, service.Options{
 		Logger: s.log, Authorizer: s.authorizer, Panics: s.port.Panics(), Usage: s.port.Usage(), Clock: c.Node.Wiring.Clock,
+		Fleet: fleet,
 	})
 	if err != nil {
 		return err

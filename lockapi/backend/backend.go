@@ -73,6 +73,9 @@ type Attachment struct {
 	Observed api.Instant
 	// Identity is the attach's Command.Identity.
 	Identity string
+	// Reliance returns why the client still relies on the session, or nil. A connection to a fleet
+	// asks before it joins a new cluster. If the field is nil, any session in use prevents that.
+	Reliance func() error
 }
 
 // A Query asks for one lock or job, or a page of them.

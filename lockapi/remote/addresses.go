@@ -21,6 +21,9 @@ type addressBook struct {
 	cluster         string           // the client's cluster ID; empty until a node reports it
 	clusterEndpoint string           // the endpoint that reported cluster
 	predecessors    []string         // lost clusters that it replaces
+	fleet           string           // the cluster's; empty if it is no fleet
+	mayJoin         bool             // a new cluster of that fleet is no conflict; see fleet.go
+	joinObstacle    error            // why the client has not joined one
 
 	clusterKnown map[string]bool        // endpoints that have reported their cluster
 	foreign      map[string]foreignNode // other clusters' nodes, by address
@@ -130,7 +133,7 @@ func (b *addressBook) learn(address string, h *lockdv1.Hello) bool {
 		if id != b.cluster {
 			return false
 		}
-		b.predecessors = h.GetPredecessors()
+		b.predecessors, b.fleet = h.GetPredecessors(), h.GetFleet()
 	}
 	b.forgetNode(address)
 	if h.GetNode() != "" {

@@ -55,7 +55,10 @@ func (h clusterHeader) GetRequestMetadata(context.Context, ...string) (map[strin
 func (clusterHeader) RequireTransportSecurity() bool { return false }
 
 // A foreignNode is a node from another cluster that responded at one of an endpoint's addresses.
-type foreignNode struct{ endpoint, cluster string }
+type foreignNode struct {
+	endpoint string
+	membership
+}
 
 // learnCluster is learn for one of an endpoint's addresses, and also records the endpoint's
 // cluster. It returns false if that is not the client's cluster. A node that has no cluster yet is
@@ -70,7 +73,7 @@ func (b *addressBook) learnCluster(endpoint, address string, h *lockdv1.Hello) b
 	if ours {
 		delete(b.foreign, address)
 	} else {
-		b.foreign[address] = foreignNode{endpoint, h.GetClusterId()}
+		b.foreign[address] = foreignNode{endpoint, membership{h.GetClusterId(), h.GetFleet()}}
 	}
 	if ours && clusterOf(h) != "" && b.clusterEndpoint == "" {
 		b.clusterEndpoint = endpoint
@@ -113,7 +116,7 @@ func (b *addressBook) clustersError() error {
 	defer b.mu.Unlock()
 	e, ours := &ClustersError{Clusters: make(map[string]string)}, b.clusterEndpoint
 	for at, s := range b.foreign {
-		if slices.Contains(b.predecessors, s.cluster) {
+		if slices.Contains(b.predecessors, s.cluster) || b.mayJoin && s.replaces(membership{b.cluster, b.fleet}) {
 			continue
 		}
 		e.Clusters[at] = s.cluster
@@ -142,7 +145,7 @@ func (b *addressBook) forgetClusters(configured string) {
 	defer b.mu.Unlock()
 	b.cluster = configured
 	b.clusterEndpoint = ""
-	b.predecessors = nil
+	b.predecessors, b.fleet = nil, ""
 	clear(b.foreign)
 	clear(b.clusterKnown)
 }

@@ -35,6 +35,7 @@ type connector struct {
 	doubt   doubt          // since it became overdue
 	learned *lockdv1.Hello // the last one passed to the address book
 	move    move
+	found   findings // since it ended or went silent
 }
 
 // run keeps the backend connected until it is closed.
@@ -182,6 +183,7 @@ func (c *connector) isServed() bool {
 func (c *connector) handle(result dialResult) {
 	t := result.target
 	l := c.admit(result)
+	c.followFleet(result)
 	_ = c.b.checkClusters() // existing sessions continue in their cluster
 	c.assess()
 	if l != nil {
@@ -221,6 +223,7 @@ func (c *connector) admit(result dialResult) *link {
 		case book.learnCluster(l.endpoint, l.address, h):
 			l.atSuspect = t.suspect || book.avoids(l.address, time.Now())
 			return l
+		case membershipOf(h).replaces(book.own()): // the outage's log reports it
 		default:
 			c.b.log.Error("remote: a node of another cluster", "address", l.address, "cluster", h.GetClusterId())
 		}

@@ -62,6 +62,9 @@ func (b *Backend) responsiveLink() *link {
 
 // Diagnosis says what failed at which endpoint, and names the most likely cause.
 func (e *UnreachedError) Diagnosis() string {
+	if e.newFleet != nil {
+		return e.newFleet.Error()
+	}
 	var at []string
 	for _, p := range e.Endpoints {
 		switch {

@@ -24,6 +24,7 @@ type UnreachedError struct {
 	connected string // the address of a node that responds, which need not be an endpoint; or ""
 	spareOf   string // if that node is a spare, its leader's address; or ""
 	source    string // see Options.source
+	newFleet  error  // why the client does not join its fleet's new cluster, or nil
 	cause     error  // the context's error, or nil
 }
 
@@ -89,6 +90,7 @@ func (b *Backend) unreachedError(cause error) error {
 		}
 		return e
 	}
+	e.newFleet = b.book.obstacleToJoining()
 	for i := range e.Endpoints {
 		e.Endpoints[i].Err = cmp.Or(e.Endpoints[i].Err, dial.ErrSilent) // a dial or a request is still pending
 	}

@@ -14,9 +14,10 @@ import (
 // pending commands, and its event readers.
 type session struct {
 	id       api.SessionID
-	renewal  api.Seq     // used by the last attach
-	secret   api.Secret  // zero if unknown
-	observed api.Instant // see api.Command.Observed
+	renewal  api.Seq      // used by the last attach
+	secret   api.Secret   // zero if unknown
+	observed api.Instant  // see api.Command.Observed
+	reliance func() error // see backend.Attachment; can be nil
 
 	attachedOn  *link              // commands may be sent on this link
 	attachingOn *link              // an attach is in flight on this link
@@ -137,6 +138,9 @@ func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan api.
 func (b *Backend) attachReader(ctx context.Context, a backend.Attachment, r *mailbox.Mailbox) error {
 	b.mu.Lock()
 	c := b.attachCommand(a)
+	if s := b.sessions[a.Session]; s != nil {
+		s.reliance = a.Reliance
+	}
 	b.mu.Unlock()
 	result, err := b.do(ctx, &c, r)
 	if err == nil {

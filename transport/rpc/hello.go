@@ -87,6 +87,7 @@ func (s *Server) refreshStatus(ctx context.Context) {
 	defer s.mu.Unlock()
 	s.changed = changed
 	h := helloOf(now)
+	h.Fleet = s.service.Fleet
 	if err != nil {
 		h.Node, h.ClusterId = s.hello.GetNode(), s.hello.GetClusterId()
 		h.Predecessors, h.AwaitsBackup = s.hello.GetPredecessors(), s.hello.GetAwaitsBackup()

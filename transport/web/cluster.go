@@ -6,6 +6,9 @@ import "net/http"
 // the node's.
 const headerCluster = "Lockd-Cluster"
 
+// headerFleet has the service.FleetLabel in the response to an upgrade, if the node is in a fleet.
+const headerFleet = "Lockd-Fleet"
+
 // checkCluster rejects a request that names another cluster.
 func (s *Server) checkCluster(r *http.Request) error {
 	if ids := r.Header[headerCluster]; len(ids) > 0 {

@@ -62,6 +62,9 @@ func (s *Server) openStream(w http.ResponseWriter, r *http.Request) error {
 	defer s.streams.handlers.Done()
 	now := s.standing()
 	now.setHeaders(w.Header())
+	if s.service.Fleet != "" {
+		w.Header().Set(headerFleet, s.service.Fleet)
+	}
 	socket, err := acceptLines(w, r)
 	if err != nil {
 		return nil // the client has been told

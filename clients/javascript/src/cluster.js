@@ -3,6 +3,7 @@
 'use strict';
 
 const { now } = require('./clock.js');
+const { Fleet } = require('./fleet.js');
 const { Members, parseMembers } = require('./members.js');
 const { warn } = require('./runtime.js');
 
@@ -53,6 +54,7 @@ const { warn } = require('./runtime.js');
  * What a node says about itself when it upgrades a connection.
  * @typedef {object} Greeting
  * @property {string} [cluster] The ID of the node's cluster, if it has one.
+ * @property {string} [fleet] The label of that cluster's fleet, unless it has fixed members.
  * @property {string} [role]
  * @property {unknown} [members] That cluster's addresses, not yet validated.
  */
@@ -79,6 +81,8 @@ class Cluster {
   network;
   /** @readonly */
   members;
+  /** @readonly */
+  fleet;
   /** Every `open` names this ID, once it is known. */
   id;
   /** Whether a node has ever served this client. Until then, the endpoints might be wrong. */
@@ -113,6 +117,7 @@ class Cluster {
   constructor(network, id) {
     this.network = network;
     this.members = new Members(network);
+    this.fleet = new Fleet(this, Boolean(id));
     this.id = id;
   }
 
@@ -123,9 +128,10 @@ class Cluster {
 
   /**
    * Remembers the members that a node has named, if it is in this cluster.
-   * @param {{ greeting: Greeting, role: string }} node
+   * @param {{ address: Address, greeting: Greeting, role: string }} node
    */
-  learn({ greeting, role }) {
+  learn({ address, greeting, role }) {
+    this.fleet.record({ address, greeting });
     // fault:javascript-learns-from-any-cluster greeting.cluster === this.id -> true
     if (this.id && greeting.cluster === this.id) {
       this.members.learn(greeting.members, role === 'leader' || role === 'follower');
@@ -223,8 +229,9 @@ class Cluster {
    * @param {{ address: Address, greeting: Greeting }[]} nodes
    */
   choose(nodes) {
+    const listed = new Set(this.network.addresses().map(({ label }) => label));
     const members = nodes
-      .filter(({ address }) => !address.isLearned)
+      .filter(({ address }) => listed.has(address.label))
       .map(({ address, greeting }) => ({ label: address.label, id: greeting.cluster }))
       .filter(({ id }) => id)
       .sort((a, b) => (a.label < b.label ? -1 : 1));

@@ -5,7 +5,7 @@ const { now } = require('./clock.js');
 const { Hold, candidacyOf } = require('./hold.js');
 const { LeakWatch } = require('./leaks.js');
 const { Lease } = require('./lease.js');
-const { RELEASED, errorOf, lost } = require('./results.js');
+const { RELEASED, errorOf, lost, namesOf } = require('./results.js');
 const { reviewRetention } = require('./retention.js');
 
 /** @import { AcquireCommand, Granted, Result } from './protocol.js' */
@@ -132,6 +132,16 @@ class Holds {
         this.drop(hold, RELEASED);
       }
     }
+  }
+
+  /** Returns why the client still needs the session's cluster, if it does. */
+  reliance() {
+    this.checkAll();
+    const [retained] = this.#retained.values();
+    if (retained) {
+      return `the program must first release its lost lock ${namesOf(retained.locks)}`;
+    }
+    return this.lease.covers() ? 'its lease in the previous cluster has not ended' : undefined;
   }
 
   /**

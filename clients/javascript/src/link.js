@@ -8,12 +8,14 @@ const { Search } = require('./search.js');
 
 /** @import { Cluster } from './cluster.js' */
 /** @import { Dial } from './dial.js' */
+/** @import { Holds } from './holds.js' */
 /** @import { Message, Result } from './protocol.js' */
 
 /**
  * What a link needs from its session.
  * @typedef {object} LinkOwner
  * @property {number} awakeTime A clock that stops while the event loop is blocked.
+ * @property {Holds} holds
  * @property {() => string} openLine Returns the first line for a connection.
  * @property {(message: Message) => void} receive
  * @property {(failure: Result) => void} rejected Every node has refused the session for good.
@@ -71,6 +73,7 @@ class Link {
   constructor(cluster, ttl, owner) {
     this.#cluster = cluster;
     this.#owner = owner;
+    cluster.fleet.sessions.add(owner);
     this.#timeoutMin = clamp(ttl / 6, FIRST_TIMEOUT);
     // Opening takes two commits, which slow disks stretch. A hung node delays recovery this long.
     this.#timeoutMax = clamp(ttl / 3, LONGEST_TIMEOUT);
@@ -156,6 +159,7 @@ class Link {
   }
 
   close() {
+    this.#cluster.fleet.sessions.delete(this.#owner);
     this.#search.stop();
     this.use(undefined);
   }
@@ -247,8 +251,7 @@ class Link {
   #receive(current, message) {
     switch (message.event) {
       case 'error':
-        this.use(undefined);
-        return this.#search.failed(current.address, message);
+        return this.#onError(current, message);
       case 'role':
         return this.#changeRole(current, message.role);
       case 'members':
@@ -262,8 +265,21 @@ class Link {
     this.#owner.receive(message);
   }
 
+  /**
+   * @param {Dial} current
+   * @param {Result} error
+   */
+  #onError(current, error) {
+    this.use(undefined);
+    const failure = this.#cluster.fleet.refused(current.greeting, error);
+    if (failure) {
+      this.#search.failed(current.address, failure);
+    }
+  }
+
   /** @param {Dial} current */
   #onOpened(current) {
+    this.#cluster.fleet.startOver();
     this.isReady = true;
     current.isForeign = false;
     if (current.isOverdue) {

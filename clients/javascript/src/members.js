@@ -52,6 +52,10 @@ class Members {
     this.#all = new Map(kept.slice(0, MEMBERS_MAX).map(one => [one.endpoint.address, one]));
   }
 
+  forget() {
+    this.#all.clear();
+  }
+
   /**
    * Starts a lookup if one is due. Lookups occupy libuv's few threads and keep the process alive,
    * and these names might not resolve here. So they take turns, and use at most half of the time.

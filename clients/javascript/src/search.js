@@ -307,6 +307,7 @@ class Search {
    * @param {Result} failure
    */
   #fail(dial, failure) {
+    this.#cluster.fleet.record(dial);
     if (this.#goal === 'node') {
       this.attempts.failures.set(dial.address.label, failure);
       if (lacksDescriptor(failure)) {

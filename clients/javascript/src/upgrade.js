@@ -69,6 +69,7 @@ function parseUpgradeResponse(input, key) {
   if (code === 101 && header(head, 'Sec-WebSocket-Accept') === acceptOf(key)) {
     const greeting = {
       cluster: header(head, 'Lockd-Cluster'),
+      fleet: header(head, 'Lockd-Fleet'),
       role: header(head, 'Lockd-Role'),
       members: header(head, 'Lockd-Members')?.split(','),
     };

@@ -20,6 +20,7 @@ import { perform } from './callers.js';
 const FEATURES = [
   'all',
   'background_release',
+  'fleet',
   'block',
   'callers',
   'cancel',
@@ -248,13 +249,14 @@ const operations = {
   },
 
   connect(request) {
-    const { client = 0, endpoints, ttl_ms: ttl, fake } = request;
+    const { client = 0, endpoints, ttl_ms: ttl, fake, cluster } = request;
     resolver = request;
     const options = { ttl: ttl || undefined, backgroundRelease: request.background_release };
     if (fake) {
       fakeCluster ??= new FakeCluster();
     }
-    clients.set(client, fake ? fakeCluster.client(options) : new Client(endpoints, options));
+    const connect = () => new Client(endpoints, { ...options, cluster });
+    clients.set(client, fake ? fakeCluster.client(options) : connect());
     return { ok: true, features: FEATURES };
   },
 

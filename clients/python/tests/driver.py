@@ -28,6 +28,7 @@ from lockd._protocol.requests import Acquire
 FEATURES = [
     "all",
     "background_release",
+    "fleet",
     "block",
     "callers",
     "election",
@@ -343,7 +344,7 @@ class Driver:
             client = create(**options)
         else:
             package = lockd.asyncio if self.uses_asyncio else lockd
-            client = package.Client(request["endpoints"], **options)
+            client = package.Client(request["endpoints"], cluster=request.get("cluster"), **options)
         self.clients[request.get("client", 0)] = client
         self.programs[request.get("client", 0)] = Program(client, emit)
         return {"ok": True, "features": [*FEATURES, "cancel"] if self.uses_asyncio else FEATURES}

@@ -87,6 +87,15 @@ func (r *Reporter) SetWarning(text string) {
 	}
 }
 
+// Warn logs an event to the current loggers.
+func (r *Reporter) Warn(message string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range r.logs {
+		s.queued.Warn(message, args...)
+	}
+}
+
 // Run polls diagnose, which returns nil while the service is available, until ctx ends.
 func (r *Reporter) Run(ctx context.Context, diagnose func() error) {
 	var since time.Time // when the current outage was first observed

@@ -110,8 +110,8 @@ func Cases(only *regexp.Regexp) (names []string) {
 
 func selectCases(only *regexp.Regexp) []testCase {
 	all := slices.Concat(graceCases(), outageCases(), dialCases(), workCases(), nodeCases(), nameCases(), leaseCases(),
-		memberCases(), clockCases(), reconnectCases(), identityCases(), holdCases(), jobCases(), messageCases(),
-		contractCases("contract-"), lockCases(), lifecycleCases(), backgroundCases(), loadCases())
+		memberCases(), clockCases(), reconnectCases(), identityCases(), fleetCases(), holdCases(), jobCases(),
+		messageCases(), contractCases("contract-"), lockCases(), lifecycleCases(), backgroundCases(), loadCases())
 	return slices.DeleteFunc(all, func(c testCase) bool { return only != nil && !only.MatchString(c.name) })
 }
 

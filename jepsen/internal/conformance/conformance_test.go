@@ -90,7 +90,7 @@ func TestCorrectClientPasses(t *testing.T) {
 	t.Parallel()
 	cases := selectCases(nil)
 	for i, r := range run(t, startNode(t), "none", "") {
-		if cases[i].topic != nil { // the subject has a protocol, but no API
+		if cases[i].topic != nil || slices.Contains(cases[i].needs, "fleet") { // the subject has no API, and no fleet
 			assert.Equal(t, Unsupported, r.Outcome, r.Case)
 		} else if r.Outcome != Pass {
 			t.Errorf("got %v; want a pass", describe(r))

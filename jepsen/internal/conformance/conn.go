@@ -3,6 +3,7 @@ package conformance
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -61,7 +62,7 @@ func (c *conn) serve(s state) {
 		return
 	}
 	nodes := c.net.t.suite.Endpoints
-	node := nodes[c.endpoint%len(nodes)]
+	node := cmp.Or(c.net.routeOf(c.endpoint), nodes[c.endpoint%len(nodes)])
 	if err := c.Dial(new(net.Dialer), node); err != nil {
 		c.net.t.note(c.net.name, "%v", err)
 		return

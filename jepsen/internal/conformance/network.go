@@ -50,13 +50,15 @@ type network struct {
 	upcoming  []state // for the endpoints that have no state yet, in the order of first contact
 	turns     []state // for the next connections, instead of their endpoints' states
 	disguises [endpointCount]disguise
-	members   []string // the proxies that nodes name, instead of their own addresses
+	members   []string              // the proxies that nodes name, instead of their own addresses
+	routes    [endpointCount]string // nodes that replace the suite's
 	filter    filter
 	conns     []*conn
 	opened    []byte // the last such event
 	requests  map[requestKey]string
 
-	background bool // the client releases in the background
+	background bool   // the client releases in the background
+	cluster    string // its configured cluster ID
 }
 
 func newNetwork(t *trial, number int) *network {
@@ -117,8 +119,14 @@ func (n *network) connect() clientdriver.Request {
 	defer n.mu.Unlock()
 	r := n.resolver
 	r.Op, r.Endpoints, r.TTLMillis = "connect", n.addresses, n.ttl.Milliseconds()
-	r.BackgroundRelease = n.background
+	r.BackgroundRelease, r.Cluster = n.background, n.cluster
 	return r
+}
+
+func (n *network) routeOf(endpoint int) string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.routes[endpoint]
 }
 
 // isHostOf reports whether a client can know a proxy under this name.

@@ -9,6 +9,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job/schedule"
 	"github.com/lockd-io/lockd/lockapi/mem"
@@ -31,7 +33,11 @@ const eventsMax = 64
 type ownNode struct {
 	backend.Backend // only for Capabilities and Close
 
-	mute atomic.Bool // it delivers no events
+	address string
+	cluster string // its ID, or "" if it claims to be no cluster
+
+	mute            atomic.Bool // it delivers no events
+	windDownAtGrant atomic.Bool // it winds down between each grant and its response
 
 	mu    sync.Mutex // guards the fields below
 	state *fsm.State
@@ -43,13 +49,34 @@ type ownNode struct {
 	unsuccessful bool // after some entry, a run had ended without a success
 }
 
-// serveOwnNode makes a new ownNode the trial's cluster, and returns a function that stops it.
-func (t *trial) serveOwnNode() (stop func()) {
-	t.node = &ownNode{
+// serveOwnNode makes a new ownNode the trial's cluster.
+func (t *trial) serveOwnNode() {
+	t.node = t.serve(service.Options{})
+	suite := *t.suite
+	suite.Cluster, suite.Endpoints = t.node, []string{t.node.address}
+	t.suite = &suite
+}
+
+// serveCluster starts an ownNode that leads a cluster. fleet is its fleet's name, or noFleet.
+func (t *trial) serveCluster(id, fleet string) *ownNode {
+	options := service.Options{Status: func(context.Context) (admin.Status, error) {
+		return admin.Status{ClusterID: id, Node: id, Leader: id}, nil
+	}}
+	if fleet != noFleet {
+		options.Fleet = service.FleetLabel(fleet)
+	}
+	n := t.serve(options)
+	n.cluster = id
+	return n
+}
+
+// serve starts an ownNode, which runs until the trial has ended.
+func (t *trial) serve(options service.Options) *ownNode {
+	n := &ownNode{
 		Backend: mem.New(), state: fsm.New(), rate: 1, base: api.Instant(time.Hour), since: time.Now(),
 		readers: map[chan api.Outcome]api.SessionID{},
 	}
-	svc, err := service.New(t.node, service.Options{})
+	svc, err := service.New(n, options)
 	t.must(err)
 	pages, err := web.New(&host.Host{Service: svc}, web.Options{})
 	t.must(err)
@@ -61,17 +88,23 @@ func (t *trial) serveOwnNode() (stop func()) {
 	serving.Go(func() { _ = calls.Serve(grpcListener) }) // both end with an error when they are stopped
 	serving.Go(func() { _ = pages.Serve(httpListener) })
 
-	suite := *t.suite
-	suite.Cluster, suite.Endpoints = t.node, []string{port.Addr().String()}
-	t.suite = &suite
-	return func() {
+	n.address = port.Addr().String()
+	t.stops = append(t.stops, func() {
 		calls.Close()
 		_ = svc.Close(context.Background())
 		_ = pages.Shutdown(context.Background())
 		_ = port.Close()
 		serving.Wait()
-		_ = t.node.Close()
-	}
+		_ = n.Close()
+	})
+	return n
+}
+
+// sizes counts the sessions, the held locks and the waiters.
+func (n *ownNode) sizes() (sessions, held, waits int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.state.Sizes()
 }
 
 // setRate sets how fast machine time runs from now on, relative to real time.
@@ -89,7 +122,21 @@ func (n *ownNode) timeAt(now time.Time) api.Instant {
 	return n.base.Add(api.Duration(float64(now.Sub(n.since)) * n.rate))
 }
 
-func (n *ownNode) Do(_ context.Context, c api.Command) (response api.Result, _ error) {
+func (n *ownNode) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	response, err := n.apply(c)
+	switch {
+	case err != nil:
+	case response.Status == 0: // a wind-down withholds it
+		<-ctx.Done()
+		err = backend.ErrUnknown
+	case c.Op == api.OpAcquire && n.windDownAtGrant.Load():
+		_, err = n.apply(api.Command{Op: api.OpWindDown, Nonce: backend.NewNonce()})
+		wait.For(ctx, nil, overtakeTime)
+	}
+	return response, err
+}
+
+func (n *ownNode) apply(c api.Command) (response api.Result, _ error) {
 	const term = 1
 	backend.Admit(&c, schedule.Evaluate)
 	n.mu.Lock()

@@ -36,6 +36,7 @@ type trial struct {
 	rival  rival
 	jobs   []string // their names
 	node   *ownNode // if the case has one
+	stops  []func() // of all its ownNodes
 
 	real        *goRival   // the rival, if the suite tests a cluster
 	fake        *fakeRival // the rival, if the suite tests a fake
@@ -62,10 +63,9 @@ func (t *trial) run(ctx context.Context, c testCase) error {
 	t.ctx, t.cancel = context.WithCancelCause(ctx)
 	t.began = time.Now()
 	var running sync.WaitGroup
-	stopNode := func() {}
 	running.Go(func() {
 		if c.ownNode && !t.suite.Fake {
-			stopNode = t.serveOwnNode()
+			t.serveOwnNode()
 		}
 		if t.suite.Fake {
 			t.fake = newFakeRival(t)
@@ -88,7 +88,9 @@ func (t *trial) run(ctx context.Context, c testCase) error {
 	for _, client := range t.clients {
 		client.stop(cleanup)
 	}
-	stopNode()
+	for _, stop := range t.stops {
+		stop()
+	}
 	return context.Cause(t.ctx)
 }
 

@@ -38,6 +38,8 @@ func TestAttachContinuesTheStream(t *testing.T) {
 			want := backend.Attachment{
 				Session: 7, Renewal: api.Seq(i + 1), Seen: s.seen, Secret: s.secret,
 			}
+			require.NotNil(t, b.all[i].Reliance)
+			b.all[i].Reliance = nil // functions cannot be compared
 			if !reflect.DeepEqual(b.all[i], want) {
 				t.Errorf("got %+v, want %+v", b.all[i], want)
 			}

@@ -42,7 +42,7 @@ func (s *Session) attachOnce() (subscription, error) {
 	s.renewals.last++
 	a := backend.Attachment{
 		Session: s.id, Renewal: s.renewals.last,
-		Seen: s.seen, Secret: s.secret,
+		Seen: s.seen, Secret: s.secret, Reliance: s.reliance,
 	}
 	s.unlock()
 	ctx, cancel := context.WithCancel(s.ctx)

@@ -52,3 +52,23 @@ func (s *Session) lostUndelivered(a *pendingAcquire) error {
 	}
 	return a.grant.cause
 }
+
+var errLeaseValid = errors.New("its lease in the previous cluster has not ended")
+
+// reliance implements backend.Attachment.Reliance.
+func (s *Session) reliance() error {
+	s.mu.Lock()
+	defer s.unlockShared()
+	if s.over != nil {
+		return nil
+	}
+	now := s.now()
+	s.expire(now)
+	for _, r := range s.retained {
+		return fmt.Errorf("the program must first release its lost lock %q", r.grant.spec.Name)
+	}
+	if now < s.lease.Deadline() {
+		return errLeaseValid
+	}
+	return nil
+}

@@ -48,7 +48,8 @@ type Request struct {
 	Hosts        map[string][]string `json:"hosts,omitempty"`
 	LookupMillis int64               `json:"lookup_ms,omitempty"` // how long a lookup of these names takes
 
-	BackgroundRelease bool `json:"background_release,omitempty"` // makes connect turn that option on
+	Cluster           string `json:"cluster,omitempty"`            // the ID to which connect restricts the client
+	BackgroundRelease bool   `json:"background_release,omitempty"` // makes connect turn that option on
 
 	Fake   bool `json:"fake,omitempty"`   // makes connect create a client of the program's in-memory fake
 	Client int  `json:"client,omitempty"` // which client of the fake, or of the contract table

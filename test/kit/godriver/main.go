@@ -83,6 +83,9 @@ func (d *driver) connect(r request) response {
 	if !strings.Contains(url, "://") {
 		url = "lockd://" + url
 	}
+	if r.Cluster != "" {
+		url += "?cluster=" + r.Cluster
+	}
 	given, err := clientconfig.FromEnvironment()
 	if err != nil {
 		return respond(response{}, err)
@@ -99,8 +102,8 @@ func (d *driver) connect(r request) response {
 		d.client, err = lockapi.Open(context.Background(), url, options)
 	}
 	return respond(response{OK: true, Features: []string{
-		"all", "background_release", "cancel", "election", "grpc", "hosts", "inspect", "jobs", "lost", "max_hold",
-		"min_hold", "note", "permits", "shared", "values", "wanted", "within", "work",
+		"all", "background_release", "cancel", "election", "fleet", "grpc", "hosts", "inspect", "jobs", "lost",
+		"max_hold", "min_hold", "note", "permits", "shared", "values", "wanted", "within", "work",
 		"callers", "go", "manager", "passed", "reentrant", "reentrant_sets",
 	}}, err)
 }

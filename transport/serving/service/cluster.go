@@ -5,12 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // ErrWrongCluster means that the client belongs to another cluster. Nothing was done.
 var ErrWrongCluster = errors.New("the endpoints belong to different clusters, which would grant the same locks")
+
+// FleetLabel returns what clients compare to recognize a fleet's next cluster. It is valid in an
+// HTTP header, and not empty even if the name is.
+func FleetLabel(name string) string { return strconv.QuoteToASCII(name) }
 
 // CheckCluster returns nil if this node may serve a client of the cluster with this ID: it is this
 // cluster, or a lost one whose backup was restored here, or "" because the client has no cluster

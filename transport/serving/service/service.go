@@ -47,6 +47,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Clock measures the agent's local lease. If nil, the system's does.
 	Clock func() time.Duration
+	// Fleet is the FleetLabel of the node's fleet, or empty if the cluster has fixed members.
+	Fleet string
 }
 
 // A Service connects any number of protocols to one backend. All methods are safe for concurrent
@@ -63,6 +65,8 @@ type Service struct {
 	Panics *contain.Panics
 	// Usage counts the resources that a protocol holds for a client; see Begin.
 	Usage *usage.Table
+	// Fleet is Options.Fleet, which protocols send along with the cluster's ID.
+	Fleet string
 
 	backend       backend.Backend
 	submit        func(api.Command, func(api.Key, api.Result, error))
@@ -115,7 +119,7 @@ const agentLabel = "node"
 // the service.
 func New(b backend.Backend, o Options) (*Service, error) {
 	s := &Service{Authorizer: o.Authorizer, Panics: o.Panics, backend: b, Usage: o.Usage, status: o.Status}
-	s.Jobs = jobs.NewReader(b)
+	s.Jobs, s.Fleet = jobs.NewReader(b), o.Fleet
 	if s.Panics == nil {
 		s.Panics = contain.New(o.Logger)
 	}

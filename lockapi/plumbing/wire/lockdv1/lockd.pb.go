@@ -583,6 +583,7 @@ type Hello struct {
 	AwaitsBackup  bool     `protobuf:"varint,8,opt,name=awaits_backup,json=awaitsBackup,proto3" json:"awaits_backup,omitempty"`      // the cluster replaces a lost one and grants nothing until it is restored
 	InGracePeriod bool     `protobuf:"varint,9,opt,name=in_grace_period,json=inGracePeriod,proto3" json:"in_grace_period,omitempty"` // it grants nothing until the leases of a cluster that it replaces have expired
 	Spare         bool     `protobuf:"varint,10,opt,name=spare,proto3" json:"spare,omitempty"`                                       // the node has no log, so it opens no sessions; draining is set too
+	Fleet         string   `protobuf:"bytes,11,opt,name=fleet,proto3" json:"fleet,omitempty"`                                        // the fleet's name, in quotes; empty if the cluster has fixed members
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -685,6 +686,13 @@ func (x *Hello) GetSpare() bool {
 		return x.Spare
 	}
 	return false
+}
+
+func (x *Hello) GetFleet() string {
+	if x != nil {
+		return x.Fleet
+	}
+	return ""
 }
 
 // GrantRef identifies a grant.
@@ -2920,7 +2928,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\vServerFrame\x12%\n" +
 	"\x05hello\x18\x01 \x01(\v2\x0f.lockd.v1.HelloR\x05hello\x12\x1a\n" +
 	"\boutcomes\x18\x02 \x01(\fR\boutcomes\x12+\n" +
-	"\arefused\x18\x03 \x03(\v2\x11.lockd.v1.RefusedR\arefused\"\xba\x02\n" +
+	"\arefused\x18\x03 \x03(\v2\x11.lockd.v1.RefusedR\arefused\"\xd0\x02\n" +
 	"\x05Hello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -2933,7 +2941,8 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\rawaits_backup\x18\b \x01(\bR\fawaitsBackup\x12&\n" +
 	"\x0fin_grace_period\x18\t \x01(\bR\rinGracePeriod\x12\x14\n" +
 	"\x05spare\x18\n" +
-	" \x01(\bR\x05spare\":\n" +
+	" \x01(\bR\x05spare\x12\x14\n" +
+	"\x05fleet\x18\v \x01(\tR\x05fleet\":\n" +
 	"\bGrantRef\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05grant\x18\x02 \x01(\x04R\x05grant\"D\n" +

@@ -108,6 +108,11 @@ class Members:
             }
             self._refreshed_at = {n: t for n, t in self._refreshed_at.items() if n in self.named}
 
+    def forget(self) -> None:
+        self.named = ()
+        self._directories = {}
+        self._refreshed_at = {}
+
     def refresh(self, notify: Callable[[], None]) -> None:
         """Looks up each name at most once per `_MEMBER_LOOKUP_PAUSE`."""
         for name, directory in self._directories.items():

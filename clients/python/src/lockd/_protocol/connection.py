@@ -48,6 +48,7 @@ class Connection:
         self.socket = socket
         self.address = address
         self.cluster = ""  # the ID of the node's cluster, if it has one yet
+        self.fleet = ""  # the label of that cluster's fleet, unless it has fixed members
         self.role = Role.FOLLOWER
         self.members: Sequence[str] = ()  # of that cluster, each as HOST:PORT
         self.is_upgraded = False  # from HTTP

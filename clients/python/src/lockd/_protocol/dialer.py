@@ -188,6 +188,7 @@ class NetworkDialer:
         connection.is_upgraded = True
         connection.decoder.buffer += response.body
         connection.cluster = response.headers.get("lockd-cluster", "")
+        connection.fleet = response.headers.get("lockd-fleet", "")
         connection.role = Role.parse(response.headers.get("lockd-role", ""))
         connection.members = parse_members(response.headers.get("lockd-members", "").split(","))
 

@@ -25,7 +25,7 @@ from ..errors import Closed, Error, LockLost, Unavailable
 from .connection import Connection, Role
 from .lease import Hold
 from .link import Link
-from .messages import Message, error_for
+from .messages import Message
 from .notices import Notice, add_notice, log_soon
 from .options import EngineOptions
 from .promise import Promise
@@ -74,6 +74,7 @@ class Engine:
         # Only the engine's thread changes the fields below.
         self._link = Link(options.dialer, options.session.ttl, cluster, log)
         self.failover = self._link.failover
+        self.fleet = self._link.fleet
         self._session = Session(options.session, partial(log_soon, self.notices))
         self._releases = PendingReleases(partial(log, logging.WARNING))
         self._close_timeout: float | None = None  # set while `close` waits for work
@@ -267,7 +268,10 @@ class Engine:
         status = message.get("status")
         request = self._session.window.unanswered.get(message.get("id", 0))
         if event == "error":
-            self._disconnect(error_for(message["status"], message["error"]))
+            if error := self._link.handle_error(message, self._session):
+                self._disconnect(error)
+            else:
+                self._replace_session(LockLost("its cluster has ended"))
             return False
         if status == "seq_reused" or (status == "old_seq" and request is not None):
             # This precedes `ended`, which carries seq_reused. Send nothing more, because that could

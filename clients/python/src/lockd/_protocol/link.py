@@ -15,8 +15,11 @@ from .credentials import CredentialCache
 from .dialer import Dialer
 from .expiry import CertificateWatch
 from .failover import SEARCH_PAUSE, Failover, random
+from .fleet import Membership
+from .messages import Message, error_for
 from .requests import Request
 from .search import Search, Standing
+from .session import Session
 from .window import Window
 
 # All in seconds.
@@ -45,6 +48,8 @@ class Link:
         credentials = CredentialCache(read, partial(log, WARNING))
         self.search = Search(dialer, self.failover, credentials, log)
         self.search.cluster = cluster
+        self.fleet = self.search.fleet
+        self.fleet.is_pinned = bool(cluster)
         self.search_at = 0.0  # from when it looks for a better connection
         self.received_at = 0.0  # any bytes
         self._can_hang = dialer.can_hang
@@ -144,7 +149,20 @@ class Link:
             self._responses_until_move = 0
         return due
 
+    def handle_error(self, event: Message, session: Session) -> Error | None:
+        """Returns why the node refuses, or None if the client has joined its cluster instead."""
+        connection = self.connection
+        if event["status"] == "wrong_cluster" and connection is not None:
+            node = Membership(connection.cluster, connection.fleet)
+            if self.fleet.includes(node):
+                error = self.fleet.join(node, self.search.cluster, session)
+                if error is None:
+                    self.search.cluster = node.cluster
+                return error
+        return error_for(event["status"], event["error"])
+
     def record_opened(self, cluster: str) -> None:
+        self.fleet.start_over()
         self.search.cluster = cluster
         if self.connection is not None:  # its cluster might have replaced the client's
             self.search.learn(self.connection)

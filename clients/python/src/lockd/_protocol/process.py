@@ -62,6 +62,7 @@ def spare_engine(engine: Engine) -> Engine:
     """Returns an engine for another session with the same cluster. The caller must close it."""
     other = _new_engine(engine.options, engine.cluster)
     other.failover.members.learn(engine.failover.members.named, is_current=True)
+    other.fleet.inherit(engine.fleet)
     return other
 
 

@@ -15,6 +15,7 @@ from .connection import Connection, Role
 from .credentials import CredentialCache
 from .dialer import Dial, Dialer, NoDescriptor, TimedOut
 from .failover import Failover, random
+from .fleet import Fleet, Membership
 
 # All in seconds.
 _STAGGERS = (0.05, 0.25, 1.5)  # between dials, by the number of handshakes in progress
@@ -58,6 +59,7 @@ class Search:
         log: Callable[[int, str], None],
     ) -> None:
         self.cluster = ""  # its ID, once known; it outlives sessions
+        self.fleet = Fleet(failover.directory, failover.members, log)
         self.dials: dict[Address, Dial] = {}
         self.is_optional = False  # a node serves the client, which only prefers the leader
         self.lacks_descriptor = False
@@ -130,6 +132,10 @@ class Search:
         """Remembers the members that a node has named, if it is in the client's cluster."""
         # fault:python-learns-from-any-cluster connection.cluster == self.cluster -> True
         is_own = bool(self.cluster) and connection.cluster == self.cluster
+        node = Membership(connection.cluster, connection.fleet)
+        self.fleet.record(connection.address, node, self.cluster)
+        if is_own:
+            self.fleet.label = connection.fleet
         if is_own and not self._dialer.endpoints_only:
             self._failover.members.learn(connection.members, is_current=connection.role.can_serve)
 
@@ -218,7 +224,7 @@ class Search:
                 self._record_setback()
                 self._failover.pause_search()
                 return
-            self._fail(address, error, wake)
+            self._fail_dial(address, error, wake)
         else:
             dial.late_at = now() + self._failover.first_timeout
             self.dials[address] = dial
@@ -234,7 +240,7 @@ class Search:
         except Error as error:
             del self.dials[address]
             self._failover.record_dial(dial, has_timed_out=isinstance(error, TimedOut))
-            self._fail(address, error, wake)
+            self._fail_dial(address, error, wake)
             return
         if dial.is_done:
             self._admit(dial.connection)
@@ -247,6 +253,11 @@ class Search:
                 self._failover.record_error(address, TimedOut("timed out"))
                 self._failover.directory.refresh(wake)
                 self._record_setback()
+
+    def _fail_dial(self, address: Address, error: Error, wake: Callable[[], None]) -> None:
+        self.fleet.record(address, Membership(), self.cluster)
+        self._clusters.pop(address, None)  # it might return in its fleet's next cluster
+        self._fail(address, error, wake)
 
     def _fail(self, address: Address, error: Error, wake: Callable[[], None]) -> None:
         if self.is_optional:
@@ -340,7 +351,8 @@ class Search:
 
     def _compare_clusters(self) -> None:
         """A new client takes the lowest address's cluster, as all with these endpoints do."""
-        clusters = self._clusters
+        listed_now = self._failover.directory.addresses
+        clusters = {a: cluster for a, cluster in self._clusters.items() if a in listed_now}
         if clusters and not self.cluster:
             self.cluster = clusters[min(clusters)]
         ids = set(clusters.values())

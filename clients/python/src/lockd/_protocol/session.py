@@ -272,17 +272,17 @@ class Session:
             else:
                 self._handle_result(acquire, message)
         elif event == "lost":
-            self._handle_loss(message["grant"], message["status"], LockLost(message["error"]))
+            self._handle_loss(message, LockLost(message["error"]))
         elif event == "wanted" and (hold := self.holds.get(message["grant"])):
             hold.wanted.is_set = True
             hold.wanted.settle()
         elif event == "behind":
             self._renew_at = 0
 
-    def _handle_loss(self, grant: str, status: str, error: Error) -> None:
-        if grant not in self.holds:
+    def _handle_loss(self, event: Message, error: Error) -> None:
+        if (grant := event["grant"]) not in self.holds:
             self._early_losses[grant] = _EarlyLoss(error, self.window.next_id)
-        elif status == "ending":  # the cluster waits for the release, so the grant is retained
+        elif event.get("status") == "ending":  # the cluster waits for its release: retain it
             self.holds[grant].end(error)
             self.lease.next_expiry = -inf
         else:

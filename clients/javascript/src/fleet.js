@@ -1,0 +1,161 @@
+// When a client joins its fleet's next cluster: see "A new fleet" in
+// docs/reference/client-protocol.md.
+//
+// # Safety
+//
+// Invariant: a client never relies on two clusters, and leaves its own only for a fleet that a
+// restart of the client would join too.
+//
+// Assumptions:
+//
+//   - No session has a valid lease or a retained grant. Enforced by Holds.reliance. None gets one
+//     afterwards, because Fleet.refused ends them all.
+//   - No known address leads to the old cluster. Enforced by Fleet.obstacle.
+//   - A cluster that responds nowhere has ended. Left to the user: "Two clusters" in
+//     docs/reference/fleet.md.
+'use strict';
+
+const { warn } = require('./runtime.js');
+
+/** @import { Address, Cluster, Greeting } from './cluster.js' */
+/** @import { LinkOwner } from './link.js' */
+/** @import { Result } from './protocol.js' */
+
+const PENDING = 'an address has yet to respond';
+
+class Fleet {
+  /**
+   * The client's sessions, until they end.
+   * @readonly
+   * @type {Set<LinkOwner>}
+   */
+  sessions = new Set();
+
+  #cluster;
+  #isPinned;
+  /**
+   * That of the client's cluster, unless it has fixed members.
+   * @type {string | undefined}
+   */
+  #label;
+  /**
+   * The result of each address's last dial since a session was opened, by label.
+   * @type {Map<string, Greeting>}
+   */
+  #found = new Map();
+  #lastWarning = '';
+
+  /**
+   * @param {Cluster} cluster
+   * @param {boolean} isPinned Whether the user has supplied a cluster ID.
+   */
+  constructor(cluster, isPinned) {
+    this.#cluster = cluster;
+    this.#isPinned = isPinned;
+  }
+
+  /**
+   * Records the result of a dial. The greeting is empty if no node has responded.
+   * @param {{ address: Address, greeting: Greeting }} dial
+   */
+  record({ address, greeting }) {
+    // When an endpoint first leads to a successor, the other addresses must be dialed again. Their
+    // failures might have been the client's own outage.
+    if (!address.isLearned && this.#isSuccessor(greeting)) {
+      const found = this.#cluster.network.addresses().map(({ label }) => this.#found.get(label));
+      if (!found.some(node => node && this.#isSuccessor(node))) {
+        this.#found.clear();
+      }
+    }
+    this.#found.set(address.label, greeting);
+    if (greeting.cluster && greeting.cluster === this.#cluster.id) {
+      this.#label = greeting.fleet;
+    }
+  }
+
+  /** Forgets the dials, because the client's cluster has responded. */
+  startOver() {
+    this.#found.clear();
+    this.#lastWarning = '';
+  }
+
+  /**
+   * Handles a node's error. If the node is in the fleet's next cluster, the client joins that, or
+   * the error is temporary.
+   * @param {Greeting} node
+   * @param {Result} failure
+   * @returns {Result | undefined} Undefined if the client has joined, which ends its sessions.
+   */
+  refused(node, failure) {
+    if (failure.status !== 'wrong_cluster' || !this.#includes(node)) {
+      return failure;
+    }
+    const reliances = [...this.sessions].map(({ holds }) => holds.reliance());
+    // fault:javascript-joins-under-own-grants reliances.find(Boolean) -> undefined
+    const why = this.#obstacle(node) ?? reliances.find(Boolean);
+    if (!why) {
+      this.#join(node);
+      return undefined;
+    }
+    const error = `the fleet has a new cluster, which this client cannot join yet: ${why}`;
+    if (why !== PENDING && why !== this.#lastWarning) {
+      this.#lastWarning = why;
+      warn(error);
+    }
+    return { status: 'retry', error };
+  }
+
+  /**
+   * Returns why the addresses do not agree on a node's cluster. A name can list dead addresses, so
+   * one response per endpoint is enough. And a learned address might have passed to another
+   * service, so only the client's own fleet counts there.
+   * @param {Greeting} next
+   */
+  #obstacle(next) {
+    const results = this.#cluster.addresses().map(address => {
+      const node = address.unresolved ? {} : this.#found.get(address.label);
+      return { ...address, node, agrees: node?.cluster === next.cluster };
+    });
+    this.#found = new Map(results.flatMap(({ label, node }) => (node ? [[label, node]] : [])));
+    if (!next.cluster || this.#cluster.members.isIncomplete || results.some(({ node }) => !node)) {
+      return PENDING;
+    }
+    for (const { label, isLearned, node, agrees } of results) {
+      if (node?.cluster && !agrees && (!isLearned || node.fleet === next.fleet)) {
+        return `${label} belongs to cluster ${node.cluster}: run lockd status on each`;
+      }
+    }
+    const configured = results.filter(({ isLearned }) => !isLearned);
+    const agreed = new Set(configured.filter(one => one.agrees).map(one => one.endpoint.address));
+    const missing = configured.find(({ endpoint }) => !agreed.has(endpoint.address))?.endpoint;
+    const advice = 'start that replica, or remove the endpoint';
+    return missing && `the endpoint ${missing.address} does not lead to it: ${advice}`;
+  }
+
+  /** @param {Greeting} node */
+  #isSuccessor(node) {
+    return this.#includes(node) && Boolean(node.cluster) && node.cluster !== this.#cluster.id;
+  }
+
+  /**
+   * Reports whether a node is in the client's fleet, which the client may follow.
+   * @param {Greeting} node
+   */
+  #includes({ fleet }) {
+    // fault:javascript-joins-another-fleet fleet === this.#label -> true
+    return !this.#isPinned && Boolean(this.#label) && fleet === this.#label;
+  }
+
+  /** @param {Greeting} node */
+  #join({ cluster: id }) {
+    const cluster = this.#cluster;
+    warn(`joined the fleet's new cluster ${id}, because the previous one is gone: ${cluster.id}`);
+    cluster.id = id;
+    cluster.members.forget();
+    for (const session of [...this.sessions]) {
+      session.receive({ event: 'ended', status: 'no_session', error: 'its cluster has ended' });
+    }
+  }
+}
+
+module.exports = { Fleet };

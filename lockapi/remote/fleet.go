@@ -1,0 +1,207 @@
+package remote
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
+	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
+)
+
+// A fleet that restarts without its directories is a new cluster, which knows of no predecessor.
+// Its clients join it by the rules in docs/reference/client-protocol.md#a-new-fleet. Until they
+// can, it is an outage to them.
+//
+// # Safety
+//
+// Invariant: a client never relies on two clusters, and leaves its own only for a fleet that a
+// restart of the client would join too.
+//
+// Assumptions:
+//
+//   - No session has a valid lease or a retained grant. Enforced by [Backend.reliance]. None gets
+//     one afterwards, because [Backend.joinFleet] ends them all.
+//   - No known address leads to the old cluster. Enforced by [findings.obstacle].
+//   - A cluster that responds nowhere has ended. Left to the user: "Two clusters" in
+//     docs/reference/fleet.md.
+
+// A membership is what a node says about its cluster. It is zero if no node has responded.
+type membership struct{ cluster, fleet string }
+
+func membershipOf(h *lockdv1.Hello) membership { return membership{clusterOf(h), h.GetFleet()} }
+
+// findings are the last result at each address, since a node last served the client.
+type findings map[string]membership
+
+// A dialPlan lists the addresses that a search dials.
+type dialPlan struct {
+	endpoints []string
+	addresses [][]string // of each endpoint
+	learned   []string
+}
+
+// record adds the result of a dial. When an endpoint first leads to a successor, the other
+// addresses must be dialed again: their failures might have been the client's own outage.
+func (s findings) record(address string, found, own membership, plan dialPlan) {
+	hadSuccessor := s.successor(own, plan) != ""
+	s[address] = found
+	//fault:joins-on-old-failures false
+	if !hadSuccessor && s.successor(own, plan) != "" {
+		clear(s)
+		s[address] = found
+	}
+}
+
+// successor returns another cluster of the client's fleet that an endpoint leads to, or "".
+func (s findings) successor(own membership, plan dialPlan) string {
+	for _, address := range slices.Concat(plan.addresses...) {
+		if m := s[address]; m.replaces(own) {
+			return m.cluster
+		}
+	}
+	return ""
+}
+
+// replaces reports whether m is another cluster of the same fleet.
+func (m membership) replaces(own membership) bool {
+	//fault:joins-another-fleet m.fleet == own.fleet -> true
+	return own.fleet != "" && m.fleet == own.fleet && m.cluster != "" && m.cluster != own.cluster
+}
+
+// obstacle returns why the addresses do not agree on a cluster, or nil. A name can list dead
+// addresses, so one response per endpoint is enough. And a learned address might have passed to
+// another service, so only the client's own fleet counts there.
+func (s findings) obstacle(next membership, plan dialPlan) error {
+	configured := slices.Concat(plan.addresses...)
+	for i, address := range slices.Concat(configured, plan.learned) {
+		switch m, tried := s[address]; {
+		case !tried:
+			return fmt.Errorf("%s has yet to respond", address)
+		case m.cluster != "" && m != next && (i < len(configured) || m.fleet == next.fleet):
+			return fmt.Errorf("%s belongs to cluster %s: run lockd status on each", address, m.cluster)
+		}
+	}
+	for i, addresses := range plan.addresses {
+		//fault:joins-without-all-endpoints false
+		if !slices.ContainsFunc(addresses, func(address string) bool { return s[address] == next }) {
+			return fmt.Errorf("the endpoint %s does not lead to it: start that replica, or remove the endpoint",
+				plan.endpoints[i])
+		}
+	}
+	return nil
+}
+
+// followFleet records the result of a dial, and joins the fleet's new cluster if the client can.
+func (c *connector) followFleet(result dialResult) {
+	b := c.b
+	//fault:joins-despite-cluster-option b.options.Cluster != "" -> false
+	if b.options.Cluster != "" || b.responsiveLink() != nil {
+		c.found = nil
+		b.book.noteNewFleet(false, nil)
+		return
+	}
+	if c.found == nil {
+		c.found = make(findings)
+	}
+	var found membership
+	if result.link != nil {
+		found = membershipOf(result.link.hello.Load())
+	}
+	own, plan := b.book.own(), b.dialPlan()
+	c.found.record(result.target.address, found, own, plan)
+	next := membership{c.found.successor(own, plan), own.fleet}
+	if next.cluster == "" {
+		b.book.noteNewFleet(true, nil)
+		return
+	}
+	why := c.found.obstacle(next, plan)
+	if why == nil {
+		//fault:joins-under-own-grants skip
+		why = b.reliance()
+	}
+	if why != nil {
+		b.book.noteNewFleet(true, fmt.Errorf("the fleet has a new cluster, which this client cannot join yet: %w", why))
+		return
+	}
+	c.closeLink()
+	b.joinFleet(next.cluster)
+	b.outages.Warn("lockd: joined the fleet's new cluster, because the previous one is gone",
+		"fleet", own.fleet, "cluster", next.cluster, "previous", own.cluster)
+}
+
+func (b *Backend) dialPlan() dialPlan {
+	given := b.book.given
+	plan := dialPlan{endpoints: given, learned: b.book.endpoints()[len(given):]}
+	for _, endpoint := range given {
+		plan.addresses = append(plan.addresses, b.addressesOf(endpoint))
+	}
+	return plan
+}
+
+var errSessionInUse = errors.New("one of its sessions is in use")
+
+// reliance returns why a session still needs its cluster, or nil.
+func (b *Backend) reliance() error {
+	var checks []func() error
+	b.mu.Lock()
+	for _, s := range b.sessions {
+		if s.reliance != nil {
+			checks = append(checks, s.reliance)
+		} else if s.inUse() {
+			checks = append(checks, func() error { return errSessionInUse })
+		}
+	}
+	b.mu.Unlock() // a session calls the backend with its own mutex held
+	for _, check := range checks {
+		if err := check(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// joinFleet ends all sessions, so that none of their commands reaches the new cluster.
+func (b *Backend) joinFleet(cluster string) {
+	var out pending.Responses
+	b.mu.Lock()
+	b.link = nil
+	for _, s := range b.sessions {
+		b.endSession(s, &api.Result{Status: api.StatusSessionGone}, &out)
+	}
+	b.mu.Unlock()
+	out.Deliver()
+	b.book.join(cluster)
+}
+
+// own returns the client's cluster and its fleet.
+func (b *addressBook) own() membership {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return membership{b.cluster, b.fleet}
+}
+
+// join makes a fleet's new cluster the client's, and forgets all about the old one.
+func (b *addressBook) join(cluster string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.follow(cluster)
+	b.members, b.predecessors = nil, nil
+	b.joinObstacle = nil
+	clear(b.foreign)
+}
+
+// noteNewFleet records whether the client would join a new cluster, and what keeps it from one.
+func (b *addressBook) noteNewFleet(mayJoin bool, obstacle error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.mayJoin, b.joinObstacle = mayJoin, obstacle
+}
+
+// obstacleToJoining returns why the client does not join the fleet's new cluster, if it has one.
+func (b *addressBook) obstacleToJoining() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.joinObstacle
+}
