@@ -42,9 +42,9 @@ const (
 	// descriptorWarningInterval is the minimum time between two log messages about refused
 	// connections for lack of descriptors.
 	descriptorWarningInterval = time.Minute
-	// nodeWarningInterval is the minimum time between two warnings about a node's failed TLS
-	// handshake. Nodes redial several times a second.
-	nodeWarningInterval = 10 * time.Second
+	// handshakeWarningInterval is the minimum time between two warnings about failed TLS handshakes,
+	// of nodes or of clients. Both redial several times a second.
+	handshakeWarningInterval = 10 * time.Second
 	// ListenerBacklog limits one protocol's connections waiting for Accept, like a socket's
 	// backlog.
 	ListenerBacklog = 2048

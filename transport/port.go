@@ -56,10 +56,11 @@ type Port struct {
 
 	panics *contain.Panics // shared by all protocols
 
-	certificates    clientcerts.Table
-	gate            *gate.Gate      // schedules TLS handshakes; see gatedConn
-	turnstile       *gate.Turnstile // for clients' reads and writes
-	lastNodeWarning atomic.Int64    // Unix time in nanoseconds
+	certificates clientcerts.Table
+	gate         *gate.Gate      // schedules TLS handshakes; see gatedConn
+	turnstile    *gate.Turnstile // for clients' reads and writes
+
+	lastNodeWarning, lastClientWarning atomic.Int64 // Unix time in nanoseconds
 
 	// Used only by the accept loop:
 	descriptors descriptors

@@ -8,10 +8,13 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // secure performs the TLS handshake on c, whose first bytes are in c.unread, and switches c to the
@@ -54,23 +57,42 @@ func (p *Port) secure(c *conn) (alpn string, err error) {
 	return state.NegotiatedProtocol, nil
 }
 
-// logFailedHandshake logs why a peer was rejected, since the peer itself often learns less. Client
-// failures are logged at debug level, because they might be port scans. So is a connection that
-// either side has closed, as it does when it stops: a peer that rejects this node sends an alert.
+// logFailedHandshake logs why a peer was rejected, since the peer itself often learns less. Most
+// client failures are logged at debug level, because they might be port scans. So is a connection
+// that either side has closed, as it does when it stops: a peer that rejects this node sends an
+// alert.
 func (p *Port) logFailedHandshake(c *conn, node bool, err error) {
+	logger := p.options.Logger
 	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, syscall.ECONNRESET) {
-		p.options.Logger.Debug("a connection was closed during its TLS handshake", "peer", c.RemoteAddr(), "error", err)
+		logger.Debug("a connection was closed during its TLS handshake", "peer", c.RemoteAddr(), "error", err)
 		return
 	}
 	err = p.options.Credentials.Explain(err)
-	if !node {
-		p.options.Logger.Debug("refused a client: TLS handshake failed", "peer", c.RemoteAddr(), "error", err)
-		return
+	switch {
+	case node:
+		if isWarningDue(&p.lastNodeWarning) {
+			logger.Warn("refused a node: TLS handshake failed", "peer", c.RemoteAddr(), "error", err)
+		}
+	case p.hasOtherKey(err) && isWarningDue(&p.lastClientWarning):
+		logger.Warn("refused a client that does not share this node's fleet key: "+
+			`if its files are from a retired key, issue new ones with "lockd cert client"`,
+			"peer", c.RemoteAddr(), "error", err)
+	default:
+		logger.Debug("refused a client: TLS handshake failed", "peer", c.RemoteAddr(), "error", err)
 	}
-	if now := time.Now().UnixNano(); now-p.lastNodeWarning.Load() > int64(nodeWarningInterval) {
-		p.lastNodeWarning.Store(now)
-		p.options.Logger.Warn("refused a node: TLS handshake failed", "peer", c.RemoteAddr(), "error", err)
-	}
+}
+
+// hasOtherKey reports whether this node has a fleet's key, and a handshake failed because one side
+// does not trust the other's CA. OpenSSL does not encrypt that alert, so it looks like a bad record.
+func (p *Port) hasOtherKey(err error) bool {
+	return pki.IsFromFleet(p.options.Credentials.Certificate().Leaf) &&
+		(errors.Is(err, certs.ErrFleetKey) || strings.Contains(err.Error(), "tls: bad record MAC"))
+}
+
+// isWarningDue reports whether handshakeWarningInterval has passed since last, and then updates it.
+func isWarningDue(last *atomic.Int64) bool {
+	now, before := time.Now().UnixNano(), last.Load()
+	return now-before > int64(handshakeWarningInterval) && last.CompareAndSwap(before, now)
 }
 
 // Secure reports whether the connection is encrypted.

@@ -62,7 +62,7 @@ func TestSessionsBelongToIdentities(t *testing.T) {
 func (s *policyServer) dialStream(t *testing.T, token string) net.Conn {
 	t.Helper()
 	ws, _, err := websocket.Dial(t.Context(), "ws://"+s.address()+"/v1/stream",
-		&websocket.DialOptions{HTTPHeader: http.Header{"Authorization": {"Bearer " + token}}})
+		&websocket.DialOptions{HTTPClient: s.web, HTTPHeader: http.Header{"Authorization": {"Bearer " + token}}})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = ws.CloseNow() })
 	return websocket.NetConn(t.Context(), ws, websocket.MessageText)
@@ -150,7 +150,7 @@ func (s *policyServer) post(t *testing.T, token, path, secret, body string, want
 	r.Header.Set("Authorization", "Bearer "+token)
 	r.Header.Set("Lockd-Session-Secret", secret)
 	r.Close = true
-	got, err := http.DefaultClient.Do(r)
+	got, err := s.web.Do(r)
 	require.NoError(t, err)
 	defer got.Body.Close()
 	text, err := io.ReadAll(got.Body)

@@ -3,6 +3,7 @@ package server
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -78,14 +79,11 @@ func (c *rightsClient) may(n *access.Need, name string) bool {
 func TestRights(t *testing.T) {
 	t.Parallel()
 	s := startWithRights(t)
-	do := map[string]func(*testing.T, *access.Need, string, string) string{
-		"lockd": s.command, "gRPC": s.call, "etcd": s.call, "HTTP": s.request, "Redis": s.redis, "Redis, etcd": s.login,
-	}
 	for _, n := range access.Needs() {
 		for _, c := range rightsClients() {
 			for _, folder := range []string{"mine/", "others/"} {
 				name := folder + strings.ReplaceAll(strings.Trim(n.Action, "/"), "/", ".") + c.name // free
-				refusal := do[n.Protocol](t, &n, c.name, name)
+				refusal := s.try(t, &n, c.name, name)
 				if endsOwn(n.Action) { // the lock is free here, and only its holder is exempt
 					n.Rights, n.Scope = access.Acquire, access.Named
 				}
@@ -97,10 +95,46 @@ func TestRights(t *testing.T) {
 	}
 }
 
-// A policyServer is a node whose policy defines the rightsClients.
+// A policyServer is a node whose policy defines the rightsClients, and a way to reach it.
 type policyServer struct {
 	*Server
-	conn *grpc.ClientConn
+	tls   *tls.Config // nil for plaintext
+	conn  *grpc.ClientConn
+	web   *http.Client
+	rival *policyServer // creates other clients' locks, with the auth token "all"
+}
+
+// reach returns a way to a node. The protocols do not know whether it uses TLS.
+func reach(t *testing.T, node *Server, secure *tls.Config) *policyServer {
+	t.Helper()
+	s := &policyServer{Server: node, tls: secure}
+	s.rival = s
+	var err error
+	s.conn, err = grpc.NewClient("passthrough:///"+s.address(), grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return s.dial(ctx, "h2") }))
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = s.conn.Close() })
+	s.web = &http.Client{Transport: &http.Transport{
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return s.dial(ctx) },
+	}}
+	t.Cleanup(s.web.CloseIdleConnections)
+	return s
+}
+
+func (s *policyServer) dial(ctx context.Context, protocols ...string) (net.Conn, error) {
+	if s.tls == nil {
+		return new(net.Dialer).DialContext(ctx, "tcp", s.address())
+	}
+	dialer := tls.Dialer{Config: s.tls.Clone()}
+	dialer.Config.NextProtos = protocols
+	return dialer.DialContext(ctx, "tcp", s.address())
+}
+
+// try performs an action over its protocol, and returns the reason if it is denied.
+func (s *policyServer) try(t *testing.T, n *access.Need, token, name string) string {
+	return map[string]func(*testing.T, *access.Need, string, string) string{
+		"lockd": s.command, "gRPC": s.call, "etcd": s.call, "HTTP": s.request, "Redis": s.redis, "Redis, etcd": s.login,
+	}[n.Protocol](t, n, token, name)
 }
 
 func startWithRights(t *testing.T) *policyServer {
@@ -129,10 +163,7 @@ func startWithPolicy(t *testing.T, policy string, audit io.Writer) *policyServer
 		Protocols: []Protocol{resp.Protocol{Scripts: true}, etcd.Protocol{}},
 	})
 	require.NoError(t, s.node.WaitHealthy(t.Context()))
-	conn, err := grpc.NewClient("passthrough:///"+s.address(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = conn.Close() })
-	return &policyServer{s, conn}
+	return reach(t, s, nil)
 }
 
 // with returns a gRPC context that carries an auth token.
@@ -196,7 +227,7 @@ func (s *policyServer) call(t *testing.T, n *access.Need, token, name string) st
 	service, short, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
 	input, output, streams := signature(t, service, short)
 	if strings.HasSuffix(method, "/Observe") { // waits for a leader
-		_ = s.call(t, &access.Need{Action: "/v3electionpb.Election/Campaign"}, "all", name)
+		_ = s.rival.call(t, &access.Need{Action: "/v3electionpb.Election/Campaign"}, "all", name)
 	}
 	request := dynamicpb.NewMessage(input)
 	setName(request, name)
@@ -204,7 +235,7 @@ func (s *policyServer) call(t *testing.T, n *access.Need, token, name string) st
 		request.Set(input.Fields().ByName("range_end"), protoreflect.ValueOfBytes([]byte(name+"0")))
 	}
 	if ofAnother {
-		setName(request, fmt.Sprintf("%s/%x", name, s.lease(t, name+"/")))
+		setName(request, fmt.Sprintf("%s/%x", name, s.rival.lease(t, name+"/")))
 	}
 	if strings.HasSuffix(method, "/LeaseRevoke") || strings.HasSuffix(method, "/LeaseTimeToLive") {
 		s.setLease(t, request, name)
@@ -265,7 +296,7 @@ func setName(request *dynamicpb.Message, name string) {
 // setLease points a request at a new lease with one key.
 func (s *policyServer) setLease(t *testing.T, request *dynamicpb.Message, key string) {
 	fields := request.Descriptor().Fields()
-	request.Set(fields.ByName("ID"), protoreflect.ValueOfInt64(s.lease(t, key)))
+	request.Set(fields.ByName("ID"), protoreflect.ValueOfInt64(s.rival.lease(t, key)))
 	if keys := fields.ByName("keys"); keys != nil {
 		request.Set(keys, protoreflect.ValueOfBool(true))
 	}
@@ -323,7 +354,7 @@ func (s *policyServer) request(t *testing.T, n *access.Need, token, name string)
 	case strings.HasSuffix(method, "LOCK") && !ofAnother:
 		body = strings.NewReader(`{"ID": "x"}`)
 	case strings.HasSuffix(path, "/free") && ofAnother:
-		s.post(t, "all", strings.TrimSuffix(path, "free")+"hold", "", `{"hold_key":"anna's"}`, http.StatusOK)
+		s.rival.post(t, "all", strings.TrimSuffix(path, "free")+"hold", "", `{"hold_key":"anna's"}`, http.StatusOK)
 		body = strings.NewReader(`{"force":true}`)
 	case path == "/v1/restore":
 		contentType = "application/octet-stream"
@@ -335,7 +366,7 @@ func (s *policyServer) request(t *testing.T, n *access.Need, token, name string)
 		r.Header.Set("Authorization", "Bearer "+token)
 	}
 	r.Close = true
-	response, err := http.DefaultClient.Do(r)
+	response, err := s.web.Do(r)
 	require.NoError(t, err)
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusUnauthorized && response.StatusCode != http.StatusForbidden {
@@ -366,7 +397,25 @@ func redisWords() map[string]string {
 
 // redis sends a Redis command and returns the reason if it is denied.
 func (s *policyServer) redis(t *testing.T, n *access.Need, token, name string) string {
-	nc, err := net.Dial("tcp", s.address())
+	if strings.Contains(n.Action, "another") {
+		s.rival.redis(t, &access.Need{Action: "write a key that is free or one's own"}, "all", name)
+	}
+	words := strings.Split(redisWords()[n.Action], " ")
+	for i := range words {
+		if words[i] == "KEY" {
+			words[i] = name
+		}
+	}
+	got := s.redisCommand(t, token, words...)
+	if strings.HasPrefix(got, "-NOPERM") || strings.HasPrefix(got, "-NOAUTH Auth") {
+		return got
+	}
+	return ""
+}
+
+// redisCommand sends a command on a new connection, and returns the first line of the reply.
+func (s *policyServer) redisCommand(t *testing.T, token string, command ...string) string {
+	nc, err := s.dial(t.Context())
 	require.NoError(t, err)
 	defer nc.Close()
 	answers := bufio.NewReader(nc)
@@ -384,25 +433,12 @@ func (s *policyServer) redis(t *testing.T, n *access.Need, token, name string) s
 		}
 		return response
 	}
-	if token != "" {
+	if token != "" && s.authorizer.HasPolicy() {
 		if got := ask("AUTH", "any", token); got != "+OK\r\n" {
 			t.Errorf("AUTH: %s", got)
 		}
 	}
-	if strings.Contains(n.Action, "another") && token != "all" {
-		s.redis(t, &access.Need{Action: "write a key that is free or one's own"}, "all", name)
-	}
-	words := strings.Split(redisWords()[n.Action], " ")
-	for i := range words {
-		if words[i] == "KEY" {
-			words[i] = name
-		}
-	}
-	got := ask(words...)
-	if strings.HasPrefix(got, "-NOPERM") || strings.HasPrefix(got, "-NOAUTH Auth") {
-		return got
-	}
-	return ""
+	return ask(command...)
 }
 
 // login sends the auth token as an etcd password.

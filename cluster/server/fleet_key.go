@@ -1,6 +1,10 @@
 package server
 
-import "github.com/lockd-io/lockd/lockapi/certs"
+import (
+	"net/netip"
+
+	"github.com/lockd-io/lockd/lockapi/certs"
+)
 
 // fleetClusterKey is the cluster key of nodes that have only a fleet's key. It is not a secret:
 // their ports admit a node only after mutual TLS has proved that it has a trusted key. A cluster
@@ -23,7 +27,11 @@ func (c *Config) useKey() (err error) {
 	if err := c.Node.Validate(); err != nil { // a certificate needs a valid ID
 		return err
 	}
-	if c.Node.Credentials, err = c.keys().Node(c.Node.ID); err != nil {
+	var translated []netip.Addr
+	if advertised, err := netip.ParseAddrPort(c.Node.Advertise); err == nil {
+		translated = append(translated, advertised.Addr())
+	}
+	if c.Node.Credentials, err = c.keys().Node(c.Node.ID, translated...); err != nil {
 		return fieldError("ID", err)
 	}
 	return nil

@@ -33,8 +33,8 @@ func (s *State) Cancel(id LeaseID) bool {
 func (l *Lease) isLive() bool { return l != nil && !l.Canceled }
 
 // cancelIfTaken cancels the lease of a lock key that the transaction deletes or detaches, if the
-// lease is another identity's. Without a policy, leases have no creator, and every deletion looks
-// like the holder's own unlock.
+// lease is another identity's. An unrestricted client's lease has no creator, and every deletion
+// looks like the holder's own unlock.
 func (x *execution) cancelIfTaken(p *Pair) {
 	created := p.Version == 1 && p.Owner == x.Asking
 	if created || x.Asking == nil || p.Lock() == "" { // nil is a node that cleans up for the client

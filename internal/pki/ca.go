@@ -55,21 +55,20 @@ func NewCA(valid Period) (*CA, error) {
 		return nil, err
 	}
 	// The random suffix distinguishes two CAs during a rotation.
-	return SelfSign(pkix.Name{CommonName: "lockd CA " + strings.ToLower(rand.Text()[:6])}, key, valid)
-}
-
-// SelfSign returns the CA with the given subject and key.
-func SelfSign(subject pkix.Name, key *ecdsa.PrivateKey, valid Period) (*CA, error) {
-	template := &x509.Certificate{
-		Subject:   subject,
-		NotBefore: valid.From, NotAfter: valid.Until,
-		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
-	}
+	template := caTemplate(pkix.Name{CommonName: "lockd CA " + strings.ToLower(rand.Text()[:6])}, valid)
+	template.MaxPathLenZero = true
 	pair, err := sign(template, template, key, key)
 	if err != nil {
 		return nil, err
 	}
 	return ParseCA(pair)
+}
+
+func caTemplate(subject pkix.Name, valid Period) *x509.Certificate {
+	return &x509.Certificate{
+		Subject: subject, NotBefore: valid.From, NotAfter: valid.Until,
+		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+	}
 }
 
 // ParseCA returns the CA in p. If p has several certificates, it uses the one that matches the key.
@@ -101,6 +100,24 @@ func (a *CA) Until() time.Time { return a.cert.NotAfter }
 // Node issues a node certificate. hosts are the DNS names or IP addresses at which clients reach
 // the node.
 func (a *CA) Node(id string, hosts []string, valid Period) (Pair, error) {
+	return a.Issue(nodeTemplate(id, hosts), valid)
+}
+
+// Alias returns a DER-encoded server certificate with the ID, key and validity of a node's
+// certificate, for the given hosts. It costs one signature, and generates no key.
+func (a *CA) Alias(node *x509.Certificate, hosts []string) ([]byte, error) {
+	id, err := NodeID(node)
+	if err != nil {
+		return nil, err
+	}
+	template := nodeTemplate(id, hosts)
+	template.NotBefore, template.NotAfter = node.NotBefore, node.NotAfter
+	template.KeyUsage, template.BasicConstraintsValid = node.KeyUsage, true
+	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	return x509.CreateCertificate(rand.Reader, template, a.cert, node.PublicKey, a.key)
+}
+
+func nodeTemplate(id string, hosts []string) *x509.Certificate {
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: id},
 		URIs:        []*url.URL{{Scheme: "lockd", Opaque: strings.TrimPrefix(nodeRole, "lockd:") + id}},
@@ -113,7 +130,7 @@ func (a *CA) Node(id string, hosts []string, valid Period) (Pair, error) {
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
-	return a.Issue(template, valid)
+	return template
 }
 
 // Client issues a certificate for the named client.

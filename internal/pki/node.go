@@ -40,6 +40,19 @@ func CheckNode(c *x509.Certificate, id string) error {
 	return err
 }
 
+// IsHostName reports whether a certificate can carry a lowercase name as an ordinary host's. That
+// excludes wildcards, and the names that mark a node.
+func IsHostName(name string) bool {
+	const nameSizeMax, labelSizeMax = 253, 63 // RFC 1035
+	for label := range strings.SplitSeq(name, ".") {
+		// Underscores are not standard, but Compose's names have them.
+		if label == "" || len(label) > labelSizeMax || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
+			return false
+		}
+	}
+	return len(name) <= nameSizeMax && !strings.HasSuffix(name, nodeDomain)
+}
+
 // ALPN protocol names.
 const (
 	ProtocolNode = "lockd-node"

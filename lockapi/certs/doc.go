@@ -7,7 +7,7 @@
 // name, because a node can move. Clients verify the host name as usual.
 //
 // A [Fleet] needs no files: it derives the CA from a shared key, and each process issues its own
-// certificate.
+// certificate. Its nodes also certify themselves under whichever name a client dials.
 //
 // A client's name is its certificate's subject common name.
 package certs

@@ -4,7 +4,11 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
+
+	"github.com/lockd-io/lockd/internal/pki"
 )
 
 // A Problem is a TLS error that persists until an operator changes a file or a flag.
@@ -22,6 +26,9 @@ func (p *Problem) Unwrap() error { return p.Err }
 // ErrFleetKey is the cause of a Problem if two sides do not share a Fleet's key and name.
 var ErrFleetKey = errors.New("the fleet's key or name differs")
 
+// errOtherFiles is not ErrFleetKey, whose remedy is to give a process the key.
+var errOtherFiles = errors.New("this side's files are from a retired fleet key, or from another fleet")
+
 // The alerts with which a peer rejects a certificate's issuer.
 const (
 	alertUnknownCA      = "tls: unknown certificate authority"
@@ -36,7 +43,8 @@ var alerts = []struct{ alert, advice string }{
 	{"tls: certificate required", "give this side a certificate and its key"},
 	{alertUnknownCA, "the other side does not trust the CA of this side's certificate"},
 	{"tls: expired certificate",
-		"this side's certificate has expired, or is not valid yet by the clock of the other side"},
+		"this side's certificate has expired, or is not valid yet by the clock of the other side: " +
+			"issue a new one (lockd cert --help)"},
 	{alertBadCertificate, "the other side refuses this side's certificate, and says why in its log"},
 	{alertNoTLS, "the other side does not use TLS, or only an older version"},
 }
@@ -48,7 +56,7 @@ func explain(err error) error {
 	switch {
 	case err == nil, errors.As(err, new(*Problem)):
 		return err
-	case isFromFleet(rejected(err)):
+	case pki.IsFromFleet(rejected(err)):
 		return &Problem{ErrFleetKey, "the other side uses a fleet key, and this side has none"}
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return &Problem{err, "use the ca.pem of the CA that issued the other side's certificate"}
@@ -71,14 +79,23 @@ func explain(err error) error {
 // misconfiguration, even if only its message survives, as in gRPC errors. It returns other errors
 // unchanged. c may be nil.
 func (c *Credentials) Explain(err error) error {
-	if c == nil || c.fleet == nil || err == nil || errors.As(err, new(*Problem)) {
+	if c == nil || err == nil || errors.As(err, new(*Problem)) {
+		return explain(err)
+	}
+	peer := rejected(err)
+	unknown := errors.As(err, new(x509.UnknownAuthorityError))
+	if c.fleet == nil {
+		otherKey := unknown && pki.IsFromFleet(peer) || strings.Contains(err.Error(), alertUnknownCA)
+		if otherKey && c.files != nil && slices.ContainsFunc(c.current().trusted, pki.IsFromFleet) {
+			return &Problem{errOtherFiles, "issue new ones with \"lockd cert client\", from the nodes' key and name"}
+		}
 		return explain(err)
 	}
 	// The peer's alerts say more about a Fleet's certificate, because only its issuer can be wrong.
-	peer := rejected(err)
-	unknown := errors.As(err, new(x509.UnknownAuthorityError))
 	switch {
-	case unknown && isFromFleet(peer):
+	case unknown && pki.IsFromFleet(peer) && pki.Limits(peer) != nil:
+		return &Problem{ErrFleetKey, fmt.Sprintf("the certificate of %.64q is from another key", peer.Subject.CommonName)}
+	case unknown && pki.IsFromFleet(peer):
 		return &Problem{ErrFleetKey, "give both sides the same key and name"}
 	case unknown:
 		return &Problem{ErrFleetKey, "this side uses a fleet key, and the other side has certificate files"}

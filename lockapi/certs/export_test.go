@@ -2,7 +2,10 @@ package certs
 
 import "crypto/tls"
 
-const FleetKeySizeMin = fleetKeySizeMin
+const (
+	FleetKeySizeMin = fleetKeySizeMin
+	AliasesMax      = aliasesMax
+)
 
 func (c *Credentials) AcceptClients() *tls.Config { return c.current().acceptClients() }
 

@@ -113,7 +113,7 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 			"and omit --fleet-key-file"
 	case some(is(certs.ErrFleetKey)):
 		return insecure, "use the nodes' fleet key and name: LOCKD_FLEET_KEY or --fleet-key-file, " +
-			"and LOCKD_FLEET_NAME or --fleet-name"
+			"and LOCKD_FLEET_NAME or --fleet-name. Or use the files that \"lockd cert client\" issues from them"
 	case some(func(err error) bool { return errors.As(err, new(*certs.Problem)) }):
 		return insecure, "check --ca, --cert and --key, or ca, cert and key in the URL or in client.json"
 	case some(func(err error) bool { return strings.Contains(err.Error(), "is not served at this time") }):

@@ -158,21 +158,10 @@ func (s *server) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.A
 // that can be stale. The command therefore carries the client's restrictions, and the keyspace
 // enforces them when it applies the command.
 
-// caller returns a request's client, or nil if there is no policy and everything is allowed.
-func (s *server) caller(ctx context.Context) *access.Caller {
-	if !s.service.Authorizer.HasPolicy() {
-		return nil
-	}
-	return s.service.Authorizer.CallerOf(ctx)
-}
-
-// restrict records a client's restrictions in a request. A nil client has none.
+// restrict records a client's restrictions in a request.
 func restrict(who *access.Caller, r *keyspace.Request) {
-	if who == nil {
-		return
-	}
 	if r.Kind == keyspace.Grant {
-		r.By = keyspace.Identity(who.Number())
+		r.By = keyspace.Identity(who.OwnerNumber())
 	} else {
 		r.By = leasesOf(who)
 	}
@@ -187,10 +176,10 @@ func restrict(who *access.Caller, r *keyspace.Request) {
 // may acquire and release every name. Lease IDs are visible in listings, and revoking a lease
 // releases the locks that its keys hold.
 func leasesOf(who *access.Caller) keyspace.Identity {
-	if who == nil || who.May(access.Acquire|access.Release, "") {
+	if who.May(access.Acquire|access.Release, "") {
 		return 0
 	}
-	return keyspace.Identity(who.Number())
+	return keyspace.Identity(who.OwnerNumber())
 }
 
 // barred finds a lock that an operation could change without the client having the right; see

@@ -12,9 +12,9 @@ import (
 // client that only tries would give up because of the holder's placeholder.
 func (s *server) recallFor(ctx context.Context, t *keyspace.Txn) error {
 	var room [1]string
-	names, who := room[:0], s.caller(ctx)
+	names, who := room[:0], s.service.Authorizer.CallerOf(ctx)
 	for name := range t.Locks {
-		if api.ValidName(name) && (who == nil || who.MayDo(actionPut, name)) && s.service.IsCached(ctx, name) {
+		if api.ValidName(name) && who.MayDo(actionPut, name) && s.service.IsCached(ctx, name) {
 			names = append(names, name)
 		}
 	}

@@ -116,12 +116,12 @@ func (s *server) one(ctx context.Context, op keyspace.Op) (*keyspace.Response, e
 // do runs a request with the rights of ctx's client, and returns gRPC errors. A write expires if it
 // is delayed, because the client might have given up and reused its lease for the next lock.
 func (s *server) do(ctx context.Context, r *keyspace.Request) (*keyspace.Response, error) {
-	who, expires := s.caller(ctx), api.Instant(0)
+	who, expires := s.service.Authorizer.CallerOf(ctx), api.Instant(0)
 	restrict(who, r)
 	if !r.Idempotent() {
 		expires = s.service.Expiry(ctx)
 	}
-	a, err := s.run(ctx, s.service.Authorizer.CallerOf(ctx).IdentityOrAddress(), r, expires)
+	a, err := s.run(ctx, who.IdentityOrAddress(), r, expires)
 	switch {
 	case err != nil:
 		return nil, err

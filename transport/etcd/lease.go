@@ -44,8 +44,8 @@ func (s *server) LeaseTimeToLive(
 		return nil, leaderError(err)
 	}
 	lease, keys := view.Lease(keyspace.LeaseID(r.ID))
-	if who := s.caller(ctx); who != nil && r.Keys {
-		if err := denied(who.Check(actionTimeToLive, keys...)); err != nil {
+	if r.Keys {
+		if err := denied(s.service.Authorizer.CallerOf(ctx).Check(actionTimeToLive, keys...)); err != nil {
 			return nil, err
 		}
 	}
@@ -120,7 +120,7 @@ func (s *server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 // receiveRenewals adds the client's renewals to the next batch until its input ends.
 func (s *server) receiveRenewals(stream pb.Lease_LeaseKeepAliveServer, to chan<- *part) error {
 	var last *part
-	who := s.caller(stream.Context())
+	who := s.service.Authorizer.CallerOf(stream.Context())
 	for {
 		r, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -129,10 +129,8 @@ func (s *server) receiveRenewals(stream pb.Lease_LeaseKeepAliveServer, to chan<-
 		if err != nil {
 			return err
 		}
-		if who != nil { // its rights might have changed
-			if err := denied(who.Check(actionKeepAlive)); err != nil {
-				return err
-			}
+		if err := denied(who.Check(actionKeepAlive)); err != nil { // its rights might have changed
+			return err
 		}
 		p := s.renewals.add(keyspace.Renewal{Lease: keyspace.LeaseID(r.ID), By: leasesOf(who)}, last)
 		if p == last {

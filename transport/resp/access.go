@@ -198,9 +198,6 @@ func (a *attempt) owns(k *seenKey) bool {
 // mayWrite reports whether the client may make the attempt's changes, and replies with an error if
 // not.
 func (a *attempt) mayWrite() bool {
-	if !a.who.HasPolicy() {
-		return true
-	}
 	for i := range a.changes {
 		c := &a.changes[i]
 		was := &a.keys[i]

@@ -63,16 +63,17 @@ type outcome struct {
 
 // queueNames returns the keys that the call queues for.
 func (x *call) queueNames() []string {
-	if !x.who.HasPolicy() {
+	isBarred := func(name string) bool { return !x.mayDelay(name) }
+	if !slices.ContainsFunc(x.names, isBarred) { // nearly always, and then without a copy
 		return x.names
 	}
-	return slices.DeleteFunc(slices.Clone(x.names), func(name string) bool { return !x.mayDelay(name) })
+	return slices.DeleteFunc(slices.Clone(x.names), isBarred)
 }
 
 // mayDelay reports whether the call may block other clients' access to a key while it runs. That
 // requires write access to the key.
 func (x *call) mayDelay(name string) bool {
-	return !x.who.HasPolicy() || x.who.MayDo(actionLock, name) || x.who.MayDo(actionRemove, name)
+	return x.who.MayDo(actionLock, name) || x.who.MayDo(actionRemove, name)
 }
 
 // readsOne reports whether the call is a single-key read, which need not wait for writers.

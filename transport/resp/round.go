@@ -200,7 +200,7 @@ func (a *attempt) execute(m *entry) (reply any, err error) {
 	a.tx.Clock = time.Now
 	a.tx.Prefix = m.prefix()
 	reply, err = a.contained(m.do)
-	if err == nil && m.who.HasPolicy() { // mayWrite searches the scripts for the keys' values
+	if err == nil && !m.who.MayDo(actionReplace, "") { // mayWrite searches the scripts for the keys' values
 		err = a.tx.Spend(len(a.keys) * sizeOf(a.sources) / 8)
 	}
 	return reply, err

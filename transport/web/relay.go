@@ -51,7 +51,8 @@ func (s *Server) relay(w http.ResponseWriter, r *http.Request, action string) (s
 			return true, err
 		}
 	}
-	// A member sees this node's rights, which equal the client's only without a policy.
+	// A member sees this node's rights. Without a policy, it shows this node every name, and so it
+	// would any client that passes the checks here.
 	if writes || isRelayed(r) || s.service.Authorizer.HasPolicy() {
 		return true, noLogError(members[0])
 	}

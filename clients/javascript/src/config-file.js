@@ -23,6 +23,9 @@ const ENDPOINT = /^(?:([\w.-]+)|\[([\w.:%-]+)\]):(\d{1,5})$/;
 const SECRET = /^lockd_[A-Z2-7]{26,}$|-----BEGIN|\n/;
 const QUOTABLE_KEY = /^[\w-]{1,20}$/; // too short to be a pasted secret
 
+const NEEDS_FILES =
+  'this client needs certificate files: issue them with "lockd cert client --fleet-key-file FILE ' +
+  '--name NAME --out DIR", and set LOCKD_CA, LOCKD_CERT and LOCKD_KEY';
 const BAD_SYNTAX =
   'the file must be one JSON object in UTF-8, such as {"endpoints": ["10.0.0.1:7600"]}';
 const BAD_ENDPOINTS =
@@ -93,6 +96,9 @@ function checkSetting(key, value) {
     return text && !isSecret(text) ? undefined : `${key} must be the name of a file`;
   }
   const quoted = QUOTABLE_KEY.test(key) ? ` "${key}"` : '';
+  if (key.startsWith('fleet-key')) {
+    return `unknown key${quoted}: instead of a fleet key, ${NEEDS_FILES}`;
+  }
   return `unknown key${quoted}: the keys are ${KEYS.join(', ')}`;
 }
 
@@ -114,4 +120,4 @@ function isSecret(value) {
   return SECRET.test(value);
 }
 
-module.exports = { isSecret, parseConfigFile, parseEndpoint };
+module.exports = { NEEDS_FILES, isSecret, parseConfigFile, parseEndpoint };

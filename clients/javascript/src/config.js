@@ -2,7 +2,7 @@
 // client.json: see docs/reference/client-configuration.md.
 'use strict';
 
-const { isSecret, parseConfigFile, parseEndpoint } = require('./config-file.js');
+const { NEEDS_FILES, isSecret, parseConfigFile, parseEndpoint } = require('./config-file.js');
 const { InvalidError, UnsupportedError } = require('./errors.js');
 const { describeReadError, fs, isDenied, net, path } = require('./runtime.js');
 
@@ -67,6 +67,9 @@ function resolveConfig(givenEndpoints, options) {
   const ca = given.ca ?? fromFile.ca;
   const endpoints = parseEndpoints(addresses ?? file.settings.endpoints ?? DEFAULT_ENDPOINT);
   const usesTls = Boolean(ca || cert);
+  if (!usesTls && (env.LOCKD_FLEET_KEY || env.LOCKD_FLEET_KEY_FILE)) {
+    throw new InvalidError(`the environment has a fleet key, but ${NEEDS_FILES}`);
+  }
   if (Boolean(cert) !== Boolean(key)) {
     throw new InvalidError('cert and key must be given together');
   }

@@ -18,6 +18,17 @@ const {
 
 // Deno sets no authorizationError, so this includes OpenSSL's codes for certificates.
 const TLS_ERROR_CODE = /^ERR_(SSL|TLS)_|^EPROTO$|^UNABLE_TO_|CERT/;
+const OTHER_CA =
+  "this client's files are from another CA, or from a retired fleet key: " +
+  'issue new ones with "lockd cert client"';
+const EXPIRED =
+  "this client's certificate has expired, or is not valid yet by the node's clock: " +
+  'issue a new one with "lockd cert client"';
+/** @type {[RegExp, string][]} What to do about an error's code. */
+const TLS_REMEDIES = [
+  [/ALERT_UNKNOWN_CA$|^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|^SELF_SIGNED_CERT_IN/, OTHER_CA],
+  [/ALERT_CERTIFICATE_EXPIRED$/, EXPIRED],
+];
 /** The payload of a close frame: status 1000. */
 const NORMAL_CLOSURE = Uint8Array.of(0x03, 0xe8);
 
@@ -213,7 +224,11 @@ function connect({ ip, endpoint: { host, port } }, secrets) {
 function failureOf(socket, cause) {
   const isUnverified = 'authorizationError' in socket && Boolean(socket.authorizationError);
   const isTlsFailure = isUnverified || TLS_ERROR_CODE.test(cause.code ?? '');
-  return isTlsFailure ? { status: 'tls', error: messageOf(cause), cause } : networkFailure(cause);
+  if (!isTlsFailure) {
+    return networkFailure(cause);
+  }
+  const remedy = TLS_REMEDIES.find(([code]) => code.test(cause.code ?? ''))?.[1];
+  return { status: 'tls', error: remedy ? `${cause.code}: ${remedy}` : messageOf(cause), cause };
 }
 
 module.exports = { SocketConnection };

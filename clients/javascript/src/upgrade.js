@@ -14,7 +14,7 @@ const ACCEPT_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
 /** The HTTP statuses that suggest a wrong endpoint, or a proxy that is not set up for lockd. */
 const MISCONFIGURED = [400, 401, 403, 404, 426];
 const PROXY_ADVICE = 'a proxy in front of the node must pass WebSockets';
-const TLS_ADVICE = 'if the endpoint expects TLS, set LOCKD_CA';
+const TLS_ADVICE = 'if the endpoint expects TLS, set LOCKD_CA (see lockd cert client --help)';
 const NOT_A_NODE = 'not a lockd node, or a proxy that does not pass /v1/stream: check the endpoint';
 
 /** @type {Result} */

@@ -101,6 +101,21 @@ test('the certificate must have the name of the endpoint, not only its address',
   await lockAt('lockd.test').acquire();
 });
 
+test('a fleet key alone names the command that issues files', t => {
+  const refusal = { name: 'InvalidError', message: /lockd cert client/ };
+  writeFileSync(file('keyed.json'), '{"fleet-key-file": "key"}');
+  assert.throws(() => new Client(address, { config: file('keyed.json') }), refusal);
+  for (const variable of ['LOCKD_FLEET_KEY', 'LOCKD_FLEET_KEY_FILE']) {
+    process.env[variable] = 'key';
+    try {
+      assert.throws(() => new Client(address), refusal);
+      clientFor(t, address, { ca }); // with files, the key does not matter
+    } finally {
+      delete process.env[variable];
+    }
+  }
+});
+
 test('an auth token is not sent to another host without TLS', () => {
   for (const host of [
     '10.0.0.1',

@@ -227,6 +227,17 @@ class SecurityTest(Case):
         )
         self.assertRaisesRegex(lockd.Forbidden, "not trusted", distrustful.lock("app/c").acquire)
 
+    def test_fleet_key_alone_names_the_command(self):
+        file = self.dir / "keyed.json"
+        file.write_text('{"fleet-key-file": "key"}')
+        self.assertRaisesRegex(lockd.Invalid, "lockd cert client", lockd.Client, config=file)
+        for variable in "LOCKD_FLEET_KEY", "LOCKD_FLEET_KEY_FILE":
+            with mock.patch.dict("os.environ", {variable: "SECRET"}):
+                with self.assertRaisesRegex(lockd.Invalid, "lockd cert client") as raised:
+                    lockd.Client()
+                self.assertNotIn("SECRET", str(raised.exception))
+                self.client([self.node], ca=self.ca)  # with files, the key does not matter
+
     def test_auth_token_needs_tls_off_loopback(self):
         lock = self.client(["192.0.2.1:7600"], auth_token_file=self.dir / "token").lock(self.name)
         with mock.patch("lockd._protocol.dialer.Socket", side_effect=AssertionError):

@@ -30,12 +30,17 @@ func SaveCA(dir string, a *pki.CA) (certs.Files, error) {
 	return f, saveAll(dir, map[string][]byte{f.CA: a.Cert}, f.Key, a.Key)
 }
 
+// FilesIn returns the names of a node's or a client's files in a directory.
+func FilesIn(dir string) certs.Files {
+	return certs.Files{
+		CA: filepath.Join(dir, fileCA), Cert: filepath.Join(dir, fileCert), Key: filepath.Join(dir, fileKey),
+	}
+}
+
 // Save writes the certificate, its key and the issuing CA's certificate to a directory, like
 // SaveCA.
 func Save(dir string, p pki.Pair, by *pki.CA) (certs.Files, error) {
-	f := certs.Files{
-		CA: filepath.Join(dir, fileCA), Cert: filepath.Join(dir, fileCert), Key: filepath.Join(dir, fileKey),
-	}
+	f := FilesIn(dir)
 	return f, saveAll(dir, map[string][]byte{f.CA: by.Cert, f.Cert: p.Cert}, f.Key, p.Key)
 }
 

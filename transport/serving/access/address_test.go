@@ -36,8 +36,8 @@ func TestIdentityOrAddress(t *testing.T) {
 func TestNumber(t *testing.T) {
 	a := openAuthorizer(t, "identities: []\nanyone: [{prefix: \"\", rights: [acquire]}]\n")
 	from := func(address string) *Caller { return a.Caller("test", &net.TCPAddr{IP: net.ParseIP(address)}, nil) }
-	if one, other := from("10.1.2.3").Number(), from("10.1.2.4").Number(); one == other ||
-		one != from("10.1.2.3").Number() {
+	if one, other := from("10.1.2.3").OwnerNumber(), from("10.1.2.4").OwnerNumber(); one == other ||
+		one != from("10.1.2.3").OwnerNumber() {
 		t.Errorf("two hosts have %d and %d", one, other)
 	}
 }

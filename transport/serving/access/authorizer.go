@@ -10,7 +10,7 @@ import (
 // Options configures an Authorizer. The zero value is valid.
 type Options struct {
 	// Policy is the path of the policy file, which is reloaded when it changes. If it is empty,
-	// clients may do everything, but on encrypted connections only if they have a certificate.
+	// clients may do everything, but on encrypted connections only what their certificate allows.
 	Policy string
 	// Audit receives denials and operator actions, unless it is nil. The caller retains ownership.
 	Audit *Audit

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"crypto/x509"
-	"encoding/binary"
 	"fmt"
 	"net"
 	"strconv"
@@ -31,6 +30,7 @@ type client struct {
 	address    string             // see IdentityOrAddress
 	secure     bool               // its connection is encrypted
 	names      []string           // the names in its certificate
+	withheld   Rights             // by its certificate, whatever else it presents
 	authToken  *[sha256.Size]byte // nil if it sent none
 	proven     bool               // see Proven
 	usage      *usage.Conn        // nil if its connection is not metered
@@ -38,8 +38,9 @@ type client struct {
 
 // A decision is a caller's identity under a policy.
 type decision struct {
-	policy       *Policy // nil if there is none
-	identity     *Identity
+	policy       *Policy   // nil if there is none
+	identity     *Identity // without the withheld rights
+	ownsAll      bool      // see Caller.Owner
 	badAuthToken bool
 	outdated     bool // see Caller.Outdated
 }
@@ -61,7 +62,8 @@ func (a *Authorizer) Caller(protocol string, from net.Addr, conn any) *Caller {
 		c.usage = conn.Usage()
 	}
 	if conn, ok := conn.(secureConn); ok && conn.Secure() {
-		c.secure, c.names = true, namesOf(conn.PeerCertificate())
+		certificate := conn.PeerCertificate()
+		c.secure, c.names, c.withheld = true, namesOf(certificate), withheldBy(certificate)
 	}
 	return c
 }
@@ -79,7 +81,8 @@ func (c *Caller) Usage() *usage.Conn { return c.usage }
 func (c *Caller) Secure() bool { return c.secure }
 
 // With returns the caller for a request with an auth token, which takes precedence over a
-// certificate. An empty auth token is ignored, as is any other when there is no policy.
+// certificate's name, but not over its limits. An empty auth token is ignored, as is any other when
+// there is no policy.
 func (c *Caller) With(authToken string) *Caller {
 	if authToken == "" || !c.authorizer.HasPolicy() {
 		return c
@@ -90,14 +93,21 @@ func (c *Caller) With(authToken string) *Caller {
 }
 
 // Proven returns the caller after it has passed a password check outside any policy. Without a
-// policy it may then do everything, like a client with a certificate.
+// policy it may then do everything that its certificate, if any, does not withhold.
 func (c *Caller) Proven() *Caller {
 	now := c.client
 	now.proven = true
 	return &Caller{client: now}
 }
 
-// decide returns the client's identity under the current policy.
+// decide returns the client's identity under the current policy. It is the only source of rights.
+//
+// # Safety
+//
+// Invariant: a client never has a right that its certificate withholds.
+//
+// It assumes that every Caller of a connection derives from Authorizer.Caller: With and Proven copy
+// the withheld rights.
 func (c *Caller) decide() *decision {
 	var policy *Policy
 	if c.authorizer.policy != nil {
@@ -113,6 +123,8 @@ func (c *Caller) decide() *decision {
 		d.identity = &Identity{Name: cmp.Or(c.names...)}
 		if !c.secure || len(c.names) > 0 || c.proven {
 			d.identity.rules = everything()
+			//fault:limited-client-owns-all c.withheld == 0 -> true
+			d.ownsAll = c.withheld == 0
 		}
 	case c.authToken != nil:
 		d.identity = policy.authTokens[*c.authToken]
@@ -128,6 +140,8 @@ func (c *Caller) decide() *decision {
 			}
 		}
 	}
+	//fault:certificate-limits-are-ignored skip
+	d.identity = d.identity.without(c.withheld)
 	d.outdated = last != nil && (last.outdated || last.identity.Name != d.identity.Name)
 	c.last.Store(d)
 	return d
@@ -137,7 +151,8 @@ func (c *Caller) decide() *decision {
 // another identity.
 func (c *Caller) Outdated() bool { return c.decide().outdated }
 
-// HasPolicy reports whether the node has a policy. Auth tokens are meaningless without one.
+// HasPolicy reports whether the node has a policy. Auth tokens are meaningless without one. It
+// says nothing about the client's rights.
 func (c *Caller) HasPolicy() bool { return c.authorizer.HasPolicy() }
 
 // Identity returns the name of the client's identity, or "" if the client is anonymous.
@@ -280,6 +295,7 @@ func (i *Identity) allows(need *Need, names []string) (missing string, ok bool) 
 
 func (c *Caller) deny(d *decision, need *Need, missing string, names []string) error {
 	denied := &Denied{Identity: d.identity.Name, BadAuthToken: d.badAuthToken, Need: *need, Names: missing}
+	denied.ByCertificate = need.Rights&c.withheld != 0 || c.withheld == allRights
 	c.record(need.Action, names, "", denied)
 	return denied
 }
@@ -296,12 +312,6 @@ func (c *Caller) Begin(action string, names ...string) (done Done, err error) {
 	return func(effect string, outcome error) { c.record(action, names, effect, outcome) }, nil
 }
 
-// Number returns a nonzero hash of IdentityOrAddress, for use where an identity must be numeric.
-func (c *Caller) Number() uint64 {
-	sum := sha256.Sum256([]byte(c.IdentityOrAddress()))
-	return max(binary.LittleEndian.Uint64(sum[:]), 1)
-}
-
 // Secret binds a session secret to the client's identity for use in the state machine; see
 // backend.BindSecret.
 func (c *Caller) Secret(secret api.Secret) api.Secret {
@@ -313,8 +323,10 @@ func (c *Caller) Secret(secret api.Secret) api.Secret {
 type Denied struct {
 	Identity     string // "" for an anonymous client
 	BadAuthToken bool   // the client sent an auth token that is not in the policy
-	Need         Need
-	Names        string // human-readable names on which rights are missing
+	// ByCertificate means that the client's certificate withholds a right, so no policy can help.
+	ByCertificate bool
+	Need          Need
+	Names         string // human-readable names on which rights are missing
 }
 
 // WhoAreYou ends the error message for an anonymous client. How to follow the advice depends on the
@@ -332,6 +344,10 @@ func (d *Denied) Error() string {
 	}
 	if d.Need.Rights == Script {
 		what = `needs the right "script" to run scripts ("acquire" includes it, unless the policy says "no-script")`
+	}
+	if d.ByCertificate {
+		return cmp.Or(d.Identity, "this") + " " + what +
+			", which its certificate does not allow (see --rights of lockd cert client)"
 	}
 	if d.Identity == "" {
 		return "this " + what + ", and the node does not know this client: " + WhoAreYou

@@ -92,7 +92,8 @@ func TestPredicates(t *testing.T) {
 	assert.True(t, app.Owns("app"))
 	assert.False(t, app.Owns("ops"))
 	assert.False(t, anyone.Owns(""))
-	assert.True(t, openAuthorizer(t, "").Anonymous("test").Owns("app"))
+	assert.True(t, openAuthorizer(t, "").Caller("test", nil, nil).Owns("app"))
+	assert.False(t, openAuthorizer(t, "").Anonymous("test").Owns("app"), "it has no rights")
 }
 
 // Every acquire is checked, so an allowed one must not allocate, however many names it has.

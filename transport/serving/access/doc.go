@@ -17,6 +17,10 @@
 //		// err is a *Denied, and is already in the audit log. Respond with it.
 //	}
 //
+// A certificate can limit its client to reading or to acquiring. No policy, auth token or password
+// lifts that limit, and it applies without a policy too. So always ask the Caller, and never infer
+// rights from the absence of a policy.
+//
 // Anything that the policy does not allow is denied. A policy change applies to open connections
 // from their next command. A client keeps the locks that it holds, but if its identity was removed,
 // it can no longer renew its session.

@@ -6,6 +6,8 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 	"strings"
+
+	"github.com/lockd-io/lockd/internal/pki"
 )
 
 // A Policy maps identities to their rights. It is immutable.
@@ -38,6 +40,21 @@ func (r *rule) has(name string) bool {
 
 // everything returns rules that allow everything.
 func everything() []rule { return []rule{{rights: allRights}} }
+
+// without returns the identity with fewer rights. A rule that has none left is dropped, because any
+// rule makes a client known.
+func (i *Identity) without(withheld Rights) *Identity {
+	if withheld == 0 {
+		return i
+	}
+	narrowed := &Identity{Name: i.Name}
+	for _, r := range i.rules {
+		if left := r.rights &^ withheld; left != 0 {
+			narrowed.rules = append(narrowed.rules, rule{prefix: r.prefix, rights: left})
+		}
+	}
+	return narrowed
+}
 
 // May reports whether the identity has all the rights r on a name. For "", it must have them on all
 // names.
@@ -103,9 +120,26 @@ func namesOf(c *x509.Certificate) []string {
 		names = append(names, ip.String())
 	}
 	for _, uri := range c.URIs {
-		names = append(names, uri.String())
+		if _, isLimit := pki.Limit(uri); !isLimit {
+			names = append(names, uri.String())
+		}
 	}
 	return names
+}
+
+// withheldBy returns the rights that a certificate, which may be nil, rules out.
+func withheldBy(c *x509.Certificate) (withheld Rights) {
+	for _, limit := range pki.Limits(c) {
+		switch limit {
+		case pki.RightsAll:
+		case pki.RightsRead, pki.RightsAcquire:
+			withheld |= allRights &^ parseRight(limit)
+		default: // from a later version
+			//fault:unknown-rights-allow-all skip
+			withheld = allRights
+		}
+	}
+	return withheld
 }
 
 // Rights is a set of rights on names.

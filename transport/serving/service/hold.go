@@ -92,11 +92,8 @@ func (s *Service) Hold(
 func (s *Service) LockState(
 	ctx context.Context, who *access.Caller, name, id, info string, expires api.Instant,
 ) (api.Result, error) {
-	Yield(ctx) // a recall can take seconds
-	holder := []string{"state", id}
-	if who.HasPolicy() { // every rejected client learns the ID
-		holder = append(holder, who.IdentityOrAddress())
-	}
+	Yield(ctx)                                   // a recall can take seconds
+	holder := []string{"state", id, who.Owner()} // every rejected client learns the ID
 	request := sha256.Sum256([]byte(info))
 	return s.Agent.Acquire(ctx, agent.Request{
 		For: agent.Beneficiary{Identity: who.IdentityOrAddress()}, Specs: []api.LockSpec{backend.Exclusive(name)},
@@ -160,9 +157,7 @@ func holdRequest(who *access.Caller, h *admin.Hold, by admin.Note, lock *api.Loc
 	if h.By.Key == "" { // see Note.SameHolder
 		holder = []string{"name", by.Who}
 	}
-	if who.HasPolicy() {
-		holder = append(holder, who.IdentityOrAddress())
-	}
+	holder = append(holder, who.Owner())
 	q := agent.Request{
 		For:     agent.Beneficiary{Identity: who.IdentityOrAddress()},
 		Specs:   []api.LockSpec{backend.Exclusive(h.Name)},
@@ -236,7 +231,7 @@ func noteOf(who *access.Caller, p admin.Person) (admin.Note, error) {
 	if len(p.Key) > api.HoldKeySizeMax {
 		return n, fmt.Errorf("%w: a hold key has at most %d bytes", backend.ErrInvalid, api.HoldKeySizeMax)
 	}
-	if who.HasPolicy() {
+	if who.Owner() != "" {
 		n.Identity = who.Identity()
 	}
 	n.Who = cmp.Or(p.Who, n.Identity, p.User)

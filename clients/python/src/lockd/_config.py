@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Union
 
-from ._config_file import FILE_KEYS, NodeFile, Settings, is_endpoint, parse
+from ._config_file import FILE_KEYS, NEEDS_FILES, NodeFile, Settings, is_endpoint, parse
 from .errors import Invalid, Unsupported
 
 FileName = Union[str, "os.PathLike[str]"]
@@ -20,6 +20,7 @@ _SYSTEM_DIRECTORY = "/etc/lockd"
 _IDENTITY_KEYS = {"cert", "key", "auth-token-file"}
 _TRUE = ("1", "t", "T", "true", "True", "TRUE")  # as for the flags of `lockd`
 _FALSE = ("0", "f", "F", "false", "False", "FALSE")
+_FLEET_KEY_VARIABLES = ("LOCKD_FLEET_KEY", "LOCKD_FLEET_KEY_FILE")
 _CHAIN_WORD = re.compile(r"[0-9]{1,20}:[0-9]{1,20}:[0-9a-fA-F]{1,16}")
 
 
@@ -52,6 +53,8 @@ def resolve(
     settings.endpoints = settings.endpoints or [_DEFAULT_ENDPOINT]
     if not all(map(is_endpoint, settings.endpoints)):
         raise Invalid("endpoints must be a list of HOST:PORT, such as 10.0.0.1:7600")
+    if any(map(os.getenv, _FLEET_KEY_VARIABLES)) and not settings.files.keys() & {"ca", "cert"}:
+        raise Invalid(f"the environment has a fleet key, but {NEEDS_FILES}")
     if "key" in settings.files and "cert" not in settings.files:
         raise Invalid("key needs cert, the certificate that it belongs to")
     for key, name in settings.files.items():

@@ -11,6 +11,10 @@ from .errors import Invalid
 
 FILE_KEYS = ("ca", "cert", "key", "auth-token-file")
 KEYS = ("endpoints", "endpoints-only", *FILE_KEYS, "backend")
+NEEDS_FILES = (
+    'this client needs certificate files: issue them with "lockd cert client --fleet-key-file FILE '
+    '--name NAME --out DIR", and set LOCKD_CA, LOCKD_CERT and LOCKD_KEY'
+)
 
 _NODE_KEY = re.compile(r"""(?m)^([^#\n]*[{,])? *["']?(node-id|data-dir|listen)["']? *:""")
 _CLIENT_KEY = re.compile(r"""(?m)^([^#\n]*[{,])? *["']?(endpoints|backend)["']? *:""")
@@ -90,4 +94,6 @@ def _check(key: str, value: object) -> str | None:
     if key in FILE_KEYS:
         return None if text and not _SECRET.search(text) else f"{key} must be the name of a file"
     quoted = f' "{key}"' if _QUOTABLE_KEY.fullmatch(key) else ""
+    if key.startswith("fleet-key"):
+        return f"unknown key{quoted}: instead of a fleet key, {NEEDS_FILES}"
     return f"unknown key{quoted}: the keys are {', '.join(KEYS)}"

@@ -19,6 +19,8 @@ const (
 	certDays = 365
 )
 
+const caUsage = "`DIR` of the CA, from lockd cert ca"
+
 const certHelp = `Issue TLS certificates for nodes and clients. To use your own CA instead, see
 docs/operate/access.md.
 
@@ -34,9 +36,11 @@ docs/operate/access.md.
      lockd cert client --ca ca --name deploy --out deploy \
        --endpoints 10.0.0.1:7600,10.0.0.2:7600,10.0.0.3:7600
 
-No file is ever overwritten. To renew a certificate, issue it into a new
-directory and move cert.pem and key.pem over the old ones. Nodes and clients
-reload them within seconds.`
+To renew such a certificate, issue it into a new directory and move cert.pem and
+key.pem over the old ones. Nodes and clients reload them within seconds.
+
+Nodes with a fleet key need neither a CA nor certificates. For their clients:
+     lockd cert client --fleet-key-file fleet.key --name worker --out worker`
 
 func newCert() *cobra.Command {
 	command := &cobra.Command{
@@ -75,38 +79,10 @@ IP addresses at which clients reach it, and must include the --advertise host.`,
 	}
 	command.Flags().StringVar(&id, "id", "", "`ID` of the node: its --node-id")
 	command.Flags().StringSliceVar(&hosts, "host", nil, "names and IP addresses of the node: `HOST,...`")
-	return signing(command, func(a *pki.CA, valid pki.Period) (saver, error) {
-		pair, err := a.Node(id, hosts, valid)
-		return savePair(pair, a), err
-	}, "id", "host")
-}
-
-func newCertClient() *cobra.Command {
-	var name string
-	var config clientFile
-	command := &cobra.Command{
-		Use:   "client --ca DIR --name NAME --out DIR",
-		Short: "Issue a client certificate, and write a client configuration",
-		Long: `Issue a certificate that identifies a client as NAME.
-
-With --endpoints, also write DIR/client.json, which lists the nodes and these
-files. lockd and lockapi.Open("") find it once DIR is ~/.config/lockd. For all
-users of a host, use --config to write it to /etc/lockd/client.json.`,
-		Example: `  lockd cert client --ca ca --name deploy --out deploy
-  lockd cert client --ca ca --name anna --out ~/.config/lockd \
-    --endpoints 10.0.0.1:7600,10.0.0.2:7600,10.0.0.3:7600`,
-	}
-	command.Flags().StringVar(&name, "name", "", "`NAME` of the client")
-	config.add(command)
-	return signing(command, func(a *pki.CA, valid pki.Period) (saver, error) {
-		pair, err := a.Client(name, valid)
-		return config.around(savePair(pair, a)), err
-	}, "name")
-}
-
-// savePair returns the saver of a certificate that a has issued.
-func savePair(pair pki.Pair, a *pki.CA) saver {
-	return func(dir string) ([]string, error) { return listFiles(certdir.Save(dir, pair, a)) }
+	caDir := command.Flags().String("ca", "", caUsage)
+	return issuing(command, certDays, func(valid pki.Period) (saver, error) {
+		return issueFrom(*caDir, func(a *pki.CA) (pki.Pair, error) { return a.Node(id, hosts, valid) })
+	}, "id", "host", "ca")
 }
 
 // listFiles returns the files that are set, in the order CA, certificate, key.
@@ -117,22 +93,17 @@ func listFiles(f certs.Files, err error) ([]string, error) {
 	return slices.DeleteFunc([]string{f.CA, f.Cert, f.Key}, func(name string) bool { return name == "" }), nil
 }
 
-// signing makes command issue a certificate signed by the CA in --ca.
-func signing(
-	command *cobra.Command, issue func(*pki.CA, pki.Period) (saver, error), required ...string,
-) *cobra.Command {
-	caDir := command.Flags().String("ca", "", "`DIR` of the CA, from lockd cert ca")
-	return issuing(command, certDays, func(valid pki.Period) (saver, error) {
-		a, err := certdir.OpenCA(*caDir)
-		if err != nil {
-			return nil, cli.Usagef("--ca: %w", err)
-		}
-		save, err := issue(a, valid)
-		if err != nil {
-			return nil, cli.Usagef("%w", err)
-		}
-		return save, nil
-	}, append(required, "ca")...)
+// issueFrom issues a certificate from the CA in a directory.
+func issueFrom(caDir string, issue func(*pki.CA) (pki.Pair, error)) (saver, error) {
+	a, err := certdir.OpenCA(caDir)
+	if err != nil {
+		return nil, cli.Usagef("--ca: %w", err)
+	}
+	pair, err := issue(a)
+	if err != nil {
+		return nil, cli.Usagef("%w", err)
+	}
+	return func(dir string) ([]string, error) { return listFiles(certdir.Save(dir, pair, a)) }, nil
 }
 
 // A saver writes a certificate and its related files to a directory, and returns their names.

@@ -18,6 +18,20 @@ if TYPE_CHECKING:
     import ssl
 
 _READ_SIZE = 1 << 16
+
+_OTHER_CA = (
+    "this client's files are from another CA, or from a retired fleet key: "
+    'issue new ones with "lockd cert client"'
+)
+_EXPIRED = (
+    "this client's certificate has expired, or is not valid yet by the node's clock: "
+    'issue a new one with "lockd cert client"'
+)
+_UNKNOWN_ISSUER = (19, 20, 21)  # OpenSSL's codes for a chain without a trusted CA
+_REJECTIONS = {  # by OpenSSL's names for a node's alerts
+    "TLSV1_ALERT_UNKNOWN_CA": _OTHER_CA,
+    "SSLV3_ALERT_CERTIFICATE_EXPIRED": _EXPIRED,
+}
 _NORMAL_CLOSURE = (1000).to_bytes(2, "big")
 
 _parse_json = json.JSONDecoder().raw_decode
@@ -137,7 +151,9 @@ class TLSConnection(Connection):
                     self._tls.do_handshake()
                 return
             except ssl.SSLCertVerificationError as error:
-                raise Forbidden(f"its certificate is not trusted: {error.verify_message}") from None
+                advice = f": {_OTHER_CA}" if error.verify_code in _UNKNOWN_ISSUER else ""
+                reason = f"its certificate is not trusted: {error.verify_message}{advice}"
+                raise Forbidden(reason) from None
             except self._needs_input:
                 self.unsent += self._outgoing.read()
             yield
@@ -155,6 +171,10 @@ class TLSConnection(Connection):
                 data += record
         except self._needs_input:
             pass
+        except OSError as error:  # in TLS 1.3, a node checks the certificate after the handshake
+            if reason := _REJECTIONS.get(getattr(error, "reason", "")):
+                raise Forbidden(reason) from None
+            raise
         self.unsent += self._outgoing.read()  # a key update has a reply
         return data
 

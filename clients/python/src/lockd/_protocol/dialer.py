@@ -24,7 +24,7 @@ from .websocket import accept_for, new_key
 _RESPONSE_SIZE_MAX = 1 << 16
 _THIS_HOST = ("::1", "::", "0.0.0.0")  # besides 127.0.0.0/8
 _PROXY_ADVICE = "a proxy in front of the node must pass WebSockets"
-_TLS_ADVICE = "if the endpoint expects TLS, set LOCKD_CA"
+_TLS_ADVICE = "if the endpoint expects TLS, set LOCKD_CA (see lockd cert client --help)"
 _NOT_A_NODE = "not a lockd node, or a proxy that does not pass /v1/stream: check the endpoint"
 # The HTTP statuses that suggest a wrong endpoint, or a proxy that is not set up for lockd.
 _MISCONFIGURED = (400, 401, 403, 404, 426)
