@@ -3,8 +3,10 @@
 package system
 
 import (
+	"context"
 	"fmt"
 	"net"
+	"net/url"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -15,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
@@ -54,34 +57,53 @@ func (n *keyedNode) restart(t *testing.T, keys string) {
 
 func (n *keyedNode) issue(t *testing.T, keys, dir string) {
 	t.Helper()
-	_, err := lockd(t.Context(), append([]string{"cert", "client", "--name=worker", "--out", dir}, n.keyFlags(t, keys)...)...)
+	command := append([]string{"cert", "client", "--name=worker", "--out", dir}, n.keyFlags(t, keys)...)
+	_, err := lockd(t.Context(), command...)
 	require.NoError(t, err)
 }
 
-// workers starts a client of each library with the files in a directory.
-func (n *keyedNode) workers(t *testing.T, dir string) map[string]*clientdriver.Process {
-	t.Helper()
+// withFiles returns the node's address with the parameters of a Go client's URL.
+func (n *keyedNode) withFiles(dir string) string {
 	f := certdir.FilesIn(dir)
-	all := make(map[string]*clientdriver.Process)
-	for language, command := range map[string]string{
-		"go":         servers.GoDriver(t),
-		"python":     debianPython + "../../clients/python/tests/driver.py",
-		"javascript": "node ../../clients/javascript/test/driver.js",
-	} {
-		p, err := clientdriver.Start(clientdriver.Options{
-			Command: strings.Fields(command), Env: []string{"LOCKD_CA=" + f.CA, "LOCKD_CERT=" + f.Cert, "LOCKD_KEY=" + f.Key},
-		})
-		require.NoError(t, err)
-		t.Cleanup(p.Kill)
-		endpoint := n.Address
-		if language == "go" {
-			endpoint += fmt.Sprintf("?ca=%s&cert=%s&key=%s", f.CA, f.Cert, f.Key)
-		}
-		_, err = p.Connect(t.Context(), []string{endpoint}, 10*time.Minute)
-		require.NoError(t, err)
-		all[language] = p
+	return n.Address + "?" + url.Values{"ca": {f.CA}, "cert": {f.Cert}, "key": {f.Key}}.Encode()
+}
+
+// worker starts a client of one library with the files in a directory.
+func (n *keyedNode) worker(t *testing.T, language, dir string) *clientdriver.Process {
+	t.Helper()
+	f, endpoint := certdir.FilesIn(dir), n.Address
+	o := clientdriver.Options{Env: []string{"LOCKD_CA=" + f.CA, "LOCKD_CERT=" + f.Cert, "LOCKD_KEY=" + f.Key}}
+	switch language {
+	case "go":
+		o.Command = []string{servers.GoDriver(t)}
+		endpoint = n.withFiles(dir)
+	case "python":
+		o.Command = strings.Fields(debianPython + "../../clients/python/tests/driver.py")
+	default:
+		o.Command = []string{"node", "../../clients/javascript/test/driver.js"}
 	}
-	return all
+	p, err := clientdriver.Start(o)
+	require.NoError(t, err)
+	t.Cleanup(p.Kill)
+	_, err = p.Connect(t.Context(), []string{endpoint}, 10*time.Minute)
+	require.NoError(t, err)
+	return p
+}
+
+// goError returns the first error of Go's library that names a cause. Go keeps dialing until its
+// context ends, and then reports what it has learned.
+func (n *keyedNode) goError(t *testing.T, dir, cause string) error {
+	t.Helper()
+	client, err := lockapi.Open(t.Context(), "lockd://"+n.withFiles(dir), lockapi.Options{})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	kit.WaitFor(t, "Go names the cause", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		_, err = client.Mutex("go").Acquire(ctx)
+		return strings.Contains(fmt.Sprint(err), cause)
+	})
+	return err
 }
 
 // curl asks the node for its metrics, under a name that the node has never heard of.
@@ -102,11 +124,12 @@ func TestWorkersKeepLocksThroughAKeyRotation(t *testing.T) {
 	n, files := newKeyedNode(t), t.TempDir()
 	n.restart(t, "a")
 	n.issue(t, "a", files)
-	workers := n.workers(t, files)
+	workers := make(map[string]*clientdriver.Process)
 	held := make(map[string]*clientdriver.Grant)
-	for language, p := range workers {
+	for _, language := range []string{"go", "python", "javascript"} {
+		workers[language] = n.worker(t, language, files)
 		var err error
-		held[language], err = p.Acquire(t.Context(), acquireOf(language))
+		held[language], err = workers[language].Acquire(t.Context(), acquireOf(language))
 		require.NoError(t, err, language)
 	}
 	for _, keys := range []string{"ab", "ba", "b"} {
@@ -130,13 +153,13 @@ func TestWorkersKeepLocksThroughAKeyRotation(t *testing.T) {
 func TestRefusedWorkersLearnTheRemedy(t *testing.T) {
 	t.Parallel()
 	const retired = "retired fleet key"
-	now := time.Now()
+	past := pki.Period{From: time.Now().Add(-2 * time.Hour), Until: time.Now().Add(-time.Hour)}
 	for name, c := range map[string]struct {
 		issuer, trusted string
 		valid           pki.Period
 		cause, logged   string
 	}{
-		"expired":             {"b", "b", pki.Period{From: now.Add(-2 * time.Hour), Until: now.Add(-time.Hour)}, "expired", "expired"},
+		"expired":             {"b", "b", past, "expired", "expired"},
 		"retired":             {"a", "a", pki.Days(1), retired, "retired key"},
 		"retired, new ca.pem": {"a", "b", pki.Days(1), retired, "retired key"},
 	} {
@@ -155,15 +178,16 @@ func TestRefusedWorkersLearnTheRemedy(t *testing.T) {
 			kit.WaitFor(t, "the node logs why it refused curl", func() bool {
 				return strings.Contains(n.process.Output(), c.logged)
 			})
-			errs := make(map[string]error)
-			_, errs["lockd"] = lockd(t.Context(), "ls", "--endpoints", n.Address, "--ca", f.CA, "--cert", f.Cert, "--key", f.Key)
-			for language, p := range n.workers(t, files) {
-				_, errs[language] = p.Acquire(t.Context(), acquireOf(language))
-			}
-			for client, err := range errs {
-				t.Log(client, err)
+			check := func(client string, err error) {
 				assert.ErrorContains(t, err, c.cause, client)
 				assert.ErrorContains(t, err, "lockd cert", client)
+			}
+			_, err = lockd(t.Context(), "status", "--endpoints", n.Address, "--ca", f.CA, "--cert", f.Cert, "--key", f.Key)
+			check("lockd", err)
+			check("go", n.goError(t, files, c.cause))
+			for _, language := range []string{"python", "javascript"} {
+				_, err = n.worker(t, language, files).Acquire(t.Context(), acquireOf(language))
+				check(language, err)
 			}
 		})
 	}
