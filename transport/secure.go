@@ -83,7 +83,7 @@ func (p *Port) logFailedHandshake(c *conn, node bool, err error) {
 }
 
 // hasOtherKey reports whether this node has a fleet's key, and a handshake failed because one side
-// does not trust the other's CA. OpenSSL does not encrypt that alert, so it looks like a bad record.
+// does not trust the other's CA. OpenSSL does not encrypt that alert, which becomes a bad record.
 func (p *Port) hasOtherKey(err error) bool {
 	return pki.IsFromFleet(p.options.Credentials.Certificate().Leaf) &&
 		(errors.Is(err, certs.ErrFleetKey) || strings.Contains(err.Error(), "tls: bad record MAC"))

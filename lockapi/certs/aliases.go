@@ -24,8 +24,8 @@ const aliasesMax = 256
 // most aliasesMax.
 //
 // A stranger chooses only one well-formed host name in that certificate, which is of no use without
-// the node's own key. The signature is part of the handshake's turn at the port's gate, which limits
-// the CPU time of handshakes and divides it among addresses.
+// the node's own key. The signature is part of the handshake's turn at the port's gate, which
+// limits the CPU time of handshakes and divides it among addresses.
 //
 // Strangers cannot flush what clients need, because each new name replaces a random one. It takes
 // them aliasesMax handshakes, on average, to cost all clients of one name a single signature.
@@ -39,8 +39,8 @@ type aliases struct {
 	hosts  []string // the keys of byHost
 }
 
-// newAliases returns the aliases of a node's certificate. A client that dials an IP address does not
-// say which, so each alias includes the translated addresses, and loopback for tunnels.
+// newAliases returns the aliases of a node's certificate. A client that dials an IP address does
+// not say which, so each alias includes the translated addresses, and loopback for tunnels.
 func newAliases(ca *pki.CA, own *tls.Certificate, translated []netip.Addr) *aliases {
 	a := &aliases{
 		ca: ca, own: own, fixed: []string{"localhost", "127.0.0.1", "::1"}, byHost: make(map[string]*tls.Certificate),

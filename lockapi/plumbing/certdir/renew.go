@@ -19,8 +19,8 @@ import (
 // the same name and rights, it replaces them, and keeps their owners and permissions.
 //
 // A client can read the directory meanwhile. It never sees a part of a file. Between two renames it
-// can see a key that does not match the certificate, and then keeps using its earlier files. Keeping
-// the key would avoid that, but a stolen one would then survive the rotation that should revoke it.
+// can see a key that does not match the certificate, and then keeps using its earlier files.
+// Reusing the key would avoid that, but a stolen one would then survive a rotation.
 func Renew(dir string, p pki.Pair, trusted []byte) (certs.Files, error) {
 	f := FilesIn(dir)
 	old, err := os.ReadFile(f.Cert)
