@@ -73,7 +73,11 @@ func (f *certClientFlags) issueFromKey(valid pki.Period) (saver, error) {
 	if !slices.Contains([]string{pki.RightsRead, pki.RightsAcquire, pki.RightsAll}, f.rights) {
 		return nil, cli.Usagef("--rights %q: must be read, acquire or all", f.rights)
 	}
-	variables := clientconfig.FromEnvironment().Fleet
+	environment, err := clientconfig.FromEnvironment()
+	if err != nil {
+		return nil, cli.Usagef("%w", err)
+	}
+	variables := environment.Fleet
 	source := clientconfig.Fleet{
 		Name: cmp.Or(f.fleet.Name, variables.Name), KeyFile: cmp.Or(f.fleet.KeyFile, variables.KeyFile),
 		OtherKeyFile: cmp.Or(f.fleet.OtherKeyFile, variables.OtherKeyFile),
