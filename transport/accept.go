@@ -139,7 +139,7 @@ func (p *Port) route(c *conn) {
 	starting := !l.isActive()
 	if !p.dispatch(c, l) {
 		p.refused.Add(1)
-		refuse(c, l.protocol, l.protocol.Refusal, codeUnavailable, func() bool { return starting && l.isActive() })
+		refuse(c, l.protocol, l.currentRefusal(), codeUnavailable, func() bool { return starting && l.isActive() })
 	}
 }
 

@@ -112,6 +112,17 @@ func NewPort(listener net.Listener, o Options) *Port {
 // pending until Accept returns, and can be evicted meanwhile.
 func (p *Port) Listener(protocol Protocol) net.Listener { return p.listenerOf(protocol).activate() }
 
+// Decline replaces the Refusal of a protocol that the port will never serve, because that asks
+// clients to retry. It has no effect on a protocol for which Listener has been called.
+func (p *Port) Decline(protocol Protocol, refusal string) {
+	l := p.listenerOf(protocol)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.active {
+		l.refusal = refusal
+	}
+}
+
 // NodeListener returns the listener for connections from other nodes.
 func (p *Port) NodeListener() net.Listener { return p.Listener(Node) }
 
@@ -206,13 +217,14 @@ type protocolListener struct {
 	addr     net.Addr
 	queue    chan *conn // closed by Close
 
-	mu     sync.Mutex // guards the fields below; never held across I/O
-	active bool
-	closed bool
+	mu      sync.Mutex // guards the fields below; never held across I/O
+	active  bool
+	closed  bool
+	refusal string
 }
 
 func newProtocolListener(p Protocol, addr net.Addr) *protocolListener {
-	return &protocolListener{protocol: p, addr: addr, queue: make(chan *conn, ListenerBacklog)}
+	return &protocolListener{protocol: p, addr: addr, queue: make(chan *conn, ListenerBacklog), refusal: p.Refusal}
 }
 
 // activate marks the protocol as served. Until then, its connections are refused.
@@ -221,6 +233,12 @@ func (l *protocolListener) activate() net.Listener {
 	defer l.mu.Unlock()
 	l.active = true
 	return l
+}
+
+func (l *protocolListener) currentRefusal() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.refusal
 }
 
 func (l *protocolListener) isActive() bool {

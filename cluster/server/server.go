@@ -238,6 +238,7 @@ func (s *Server) startProtocols(c *Config) error {
 			s.mirrorProblem.Store(&e.MirrorProblem)
 		}
 	}
+	s.port.Decline(transport.RESP, "-LOCKD "+host.NoRedis+"\r\n")
 	names := append(hosts(c.Node, s.port), c.Hosts...)
 	pages, err := web.New(&s.host, web.Options{Hosts: names, ExternalURLs: c.ExternalURLs})
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -83,6 +84,7 @@ func New(h *host.Host, o Options) *Server {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingIntervalMin, PermitWithoutStream: true}),
 		grpc.WaitForHandlers(true),
 		grpc.NumStreamWorkers(workers),
+		grpc.UnknownServiceHandler(refuseUnknown),
 	)
 	to := &calls.Server{Server: s.grpc, Panics: svc.Panics, Begin: s.begin}
 	gated := access.Gated(lockdv1.Lockd_ServiceDesc, s.allow)
@@ -98,6 +100,17 @@ func New(h *host.Host, o Options) *Server {
 	}
 	reflection.Register(to)
 	return s
+}
+
+// refuseUnknown fails a call of a service that is not registered.
+func refuseUnknown(_ any, stream grpc.ServerStream) error {
+	method, _ := grpc.MethodFromServerStream(stream)
+	switch pkg, _, _ := strings.Cut(method, "."); pkg {
+	case "/etcdserverpb", "/v3lockpb", "/v3electionpb":
+		return status.Error(codes.Unimplemented, "lockd: "+host.NoEtcd)
+	default:
+		return status.Errorf(codes.Unimplemented, "unknown method %.200q", method)
+	}
 }
 
 // Serve accepts connections from l until the server is stopped, and then returns nil. It returns an

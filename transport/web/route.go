@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/overview"
 	"github.com/lockd-io/lockd/transport/serving/service"
 	"github.com/lockd-io/lockd/transport/serving/usage"
@@ -287,6 +288,9 @@ func noRoute(method, path string) error {
 	if name, isJob := strings.CutPrefix(path, "/v1/jobs/"); isJob && method == http.MethodGet {
 		return newHTTPError(http.StatusNotFound,
 			"a / in a job name must be written as %2F: /v1/jobs/"+strings.ReplaceAll(name, "/", "%2F"))
+	}
+	if strings.HasPrefix(path, "/v3/") {
+		return newHTTPError(http.StatusNotFound, host.NoEtcd)
 	}
 	name, isLock := strings.CutPrefix(path, "/v1/locks/")
 	verb := ""

@@ -2,6 +2,7 @@ package web
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -61,7 +62,7 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 		result, err := s.service.LockState(r.Context(), access.From(r.Context()), name, by.ID, string(body), expires)
 		ended := result.Status == api.StatusNotHeld
 		if err != nil || result.Status != api.StatusBusy && !ended {
-			return outcome([]api.LockSpec{backend.Exclusive(name)}, result, err)
+			return showConflict(w, outcome([]api.LockSpec{backend.Exclusive(name)}, result, err))
 		}
 		switch k, err := s.stateKey(r, name); {
 		case err != nil:
@@ -216,6 +217,21 @@ func blockerInfo(a api.Availability) string {
 		n.ID, n.Operation = "lockd-waiter", "an earlier request for "+a.Name
 	}
 	return n.String()
+}
+
+// showConflict responds to an error with status 409, and returns any other. Terraform 1.15 takes
+// that status for "already locked", and shows only the lock info in its body. Without an ID, it
+// does not retry.
+func showConflict(w http.ResponseWriter, err error) error {
+	conflict, ok := errors.AsType[*httpError](err)
+	if !ok || conflict.status != http.StatusConflict {
+		return err
+	}
+	w.Header().Set("Content-Type", typeJSON)
+	w.WriteHeader(conflict.status)
+	return json.NewEncoder(w).Encode(map[string]string{
+		"error": conflict.text, "code": conflict.code, "Info": "refused by lockd: " + conflict.text,
+	})
 }
 
 func respondLocked(w http.ResponseWriter, said string) error {

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"encoding/json"
 	"context"
 	"fmt"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -235,6 +237,25 @@ func TestTerraformRecallsCachedLock(t *testing.T) {
 			t.Errorf("%s: got %d %s; want %d", name, w.Code, w.Body, want)
 		}
 	}
+}
+
+// Terraform shows no more of a refusal than the lock info in it.
+func TestTerraformShowsWhyItIsRefused(t *testing.T) {
+	b := newBackend(t)
+	ts := newTestServer(t, b)
+	guard := api.Command{Op: api.OpGuard, Nonce: backend.NewNonce(), Specs: []api.LockSpec{{Name: "prod"}}}
+	_, err := b.Do(t.Context(), guard)
+	require.NoError(t, err)
+
+	r := httptest.NewRequest("LOCK", "http://127.0.0.1/v1/terraform/prod", strings.NewReader(`{"ID":"1"}`))
+	r.Header.Set("Content-Type", "application/json")
+	w := httptest.NewRecorder()
+	ts.Handler().ServeHTTP(w, r)
+	var shown struct{ ID, Info string }
+	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &shown))
+	require.Equal(t, http.StatusConflict, w.Code)
+	require.Contains(t, shown.Info, "--guard")
+	require.Empty(t, shown.ID, "with an ID, -lock-timeout would retry")
 }
 
 func TestTerraformShowsASessionsNote(t *testing.T) {

@@ -92,3 +92,12 @@ type SubHandler interface {
 	// Waits reports whether a request to the path can block indefinitely.
 	Waits(path string) bool
 }
+
+// These explain why a node turns away the clients of a protocol that it lacks. A fleet has neither,
+// because its spares could not serve them.
+const (
+	NoRedis = "this node does not serve Redis clients: a fleet.Replica never does, " +
+		"and server.Open needs resp.Protocol in Config.Protocols"
+	NoEtcd = "this node does not serve etcd clients: a fleet.Replica never does, " +
+		"and server.Open needs etcd.Protocol in Config.Protocols"
+)
