@@ -3,8 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
+	"github.com/lockd-io/lockd/lockapi"
 )
 
 // backendCount is the number of backends opened for --backend. Clients send some commands through
@@ -123,6 +126,9 @@ func (f *testFlags) runWorkload(ctx context.Context, stderr io.Writer) (*jepsen.
 	if f.workload == workload.EngineName {
 		return f.engine(ctx, stderr)
 	}
+	if err := f.checkUnguarded(ctx); err != nil {
+		return nil, err
+	}
 	close, err := f.openBackends(ctx)
 	if err != nil {
 		return nil, err
@@ -135,6 +141,30 @@ func (f *testFlags) runWorkload(ctx context.Context, stderr io.Writer) (*jepsen.
 		SearchTime: f.searchTime, Recorder: record, OnRecorded: f.progress(record, stderr),
 	})
 	return result, nil
+}
+
+// checkUnguarded refuses a prefix that a cluster also locks in Redis. Its tries wait for Redis, so
+// the checker would call a healthy cluster violated. Only such names have no read locks.
+func (f *testFlags) checkUnguarded(ctx context.Context) error {
+	if f.Endpoints() == nil {
+		return nil
+	}
+	b, err := f.Open(ctx)
+	if err != nil {
+		return err
+	}
+	client, err := lockapi.New(b, lockapi.Options{Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.load.Timeout)
+	defer cancel()
+	defer client.Close(ctx)
+	_, err = client.All(lockapi.Shared(f.prefix + "probe")).TryAcquire(ctx)
+	if errors.Is(err, lockapi.ErrUnsupported) {
+		return cli.Usagef("--prefix: choose another, or use --workload %s: %w", workload.EngineName, err)
+	}
+	return nil // the workload reports any other problem
 }
 
 // openBackends opens one backend for all endpoints and one per endpoint. With --backend, it opens
