@@ -50,6 +50,9 @@ func TestTutorial(t *testing.T) {
 	r.await(r.next("text"), fleet...) // a report
 	r.inspect(r.next("sh"), r.next("text"))
 
+	require.NoError(t, os.WriteFile(filepath.Join(r.dir, "worker.py"), []byte(r.next("python")), 0o600))
+	r.expect(r.run(". ./fleet.env\n"+r.next("sh")), r.next("text"))
+
 	r.freeze(first)
 	second := r.await(r.next("text"), without(fleet, first)...)
 	first.Signal(syscall.SIGCONT)
@@ -111,7 +114,8 @@ func newReader(t *testing.T) *reader {
 	}
 	return &reader{
 		t: t, blocks: blocks, clone: clone, dir: t.TempDir(),
-		env: append(os.Environ(), "GOPROXY=off", "GOSUMDB=off", "GOWORK=off", "TMPDIR="+t.TempDir()),
+		env: append(os.Environ(), "GOPROXY=off", "GOSUMDB=off", "GOWORK=off", "TMPDIR="+t.TempDir(),
+			"PYTHONDONTWRITEBYTECODE=1"),
 	}
 }
 
