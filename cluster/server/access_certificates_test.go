@@ -199,3 +199,25 @@ func TestLimitedClientEndsOnlyItsOwnLocks(t *testing.T) {
 		assert.NoError(t, revoke(holder, lease))
 	}
 }
+
+func TestReaderCannotUseItsNamesakesSession(t *testing.T) {
+	t.Parallel()
+	node := startWithKey(t, "")
+	worker, reader := reachAs(t, node, "worker", pki.RightsAcquire), reachAs(t, node, "worker", pki.RightsRead)
+	opened := worker.post(t, "", "/v1/sessions", "", `{"ttl_ms":600000}`, http.StatusOK)
+	renew, secret := "/v1/sessions/"+opened["session"].(string)+"/renew", opened["secret"].(string)
+
+	reader.post(t, "", renew, secret, "{}", http.StatusNotFound)
+	worker.post(t, "", renew, secret, "{}", http.StatusOK)
+}
+
+// With the password, a worker could connect without its certificate, and have all rights.
+func TestLimitedClientNeedsNoRedisPassword(t *testing.T) {
+	t.Parallel()
+	f := fleetOf("a")
+	node := start(t, Config{Key: f.Key, Name: f.Name, Protocols: []Protocol{resp.Protocol{Password: "secret"}}})
+	require.NoError(t, node.node.WaitHealthy(t.Context()))
+
+	assert.Equal(t, "+OK\r\n", reachAs(t, node, "worker", pki.RightsAcquire).redisCommand(t, "", "SET", "a", "v", "NX"))
+	assert.Contains(t, reachAs(t, node, "admin", pki.RightsAll).redisCommand(t, "", "GET", "a"), "-NOAUTH")
+}

@@ -93,7 +93,8 @@ func newConn(s *server, nc net.Conn, id int64) *conn {
 // identifyPeer sets the client's initial identity, before any command.
 func (c *conn) identifyPeer() {
 	c.identify(c.server.service.Authorizer.Caller(protocolName, c.net.RemoteAddr(), c.net))
-	if c.server.authenticate != nil && !c.who.Load().HasPolicy() {
+	// A limited client must not need the password, with which it could connect without its limits.
+	if who := c.who.Load(); c.server.authenticate != nil && !who.HasPolicy() && !who.IsLimited() {
 		c.trust(false)
 	}
 }

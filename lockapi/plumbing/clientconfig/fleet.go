@@ -16,9 +16,9 @@ const (
 	FleetOtherKeyVariable = "LOCKD_FLEET_OTHER_KEY"
 )
 
-// fleetClient is the name in the certificate of every client that is configured with a fleet's key.
+// FleetClient is the name in the certificate of every client that is configured with a fleet's key.
 // It is the same on all hosts, because sessions and manual holds belong to an identity.
-const fleetClient = "fleet"
+const FleetClient = "fleet"
 
 var (
 	errFleetAndFiles = errors.New("use either a fleet key or --ca, --cert and --key, not both " +
@@ -68,7 +68,7 @@ func (f Fleet) Client() (*certs.Credentials, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fleet.Client(fleetClient)
+	return fleet.Client(FleetClient)
 }
 
 // readFleetKey returns the key in a file or, if file is "", in a variable. A file overrides the

@@ -155,6 +155,9 @@ func (c *Caller) Outdated() bool { return c.decide().outdated }
 // says nothing about the client's rights.
 func (c *Caller) HasPolicy() bool { return c.authorizer.HasPolicy() }
 
+// IsLimited reports whether the client's certificate withholds any right.
+func (c *Caller) IsLimited() bool { return c.withheld != 0 }
+
 // Identity returns the name of the client's identity, or "" if the client is anonymous.
 func (c *Caller) Identity() string { return c.decide().identity.Name }
 
@@ -315,6 +318,9 @@ func (c *Caller) Begin(action string, names ...string) (done Done, err error) {
 // Secret binds a session secret to the client's identity for use in the state machine; see
 // backend.BindSecret.
 func (c *Caller) Secret(secret api.Secret) api.Secret {
+	if c.Owner() == ownerOfNothing {
+		return backend.BindSecret(secret, ownerOfNothing)
+	}
 	return backend.BindSecret(secret, c.Identity())
 }
 

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -72,6 +73,10 @@ func newCertClient() *cobra.Command {
 func (f *certClientFlags) issueFromKey(valid pki.Period) (saver, error) {
 	if !slices.Contains([]string{pki.RightsRead, pki.RightsAcquire, pki.RightsAll}, f.rights) {
 		return nil, cli.Usagef("--rights %q: must be read, acquire or all", f.rights)
+	}
+	// Those are the identities of the key's own users and of anonymous clients.
+	if _, err := netip.ParseAddr(f.name); err == nil || f.name == clientconfig.FleetClient {
+		return nil, cli.Usagef("--name %s: the client would own other clients' locks: use the program's name", f.name)
 	}
 	environment, err := clientconfig.FromEnvironment()
 	if err != nil {
