@@ -188,7 +188,7 @@ func TestAttachCommandHasTheWholeAttachment(t *testing.T) {
 	a := backend.Attachment{
 		Session: 1, Renewal: 3, Seen: 4, Observed: 5, Secret: api.Secret{6}, Identity: "alice",
 	}
-	wantAllSet(t, a)
+	wantAllSet(t, a, "Reliance") // only a connection to a fleet uses that
 	got := attachCommand(a, api.Nonce{})
 	assert.Equal(t, api.Command{
 		Op: api.OpAttach, Nonce: got.Nonce,

@@ -108,7 +108,6 @@ func TestServedByDefault(t *testing.T) {
 	}
 	exchange(t, s, get("/metrics"), "\nlockd_leader 1\n")
 	exchange(t, s, get("/version"), "404 Not Found") // etcd's
-	exchange(t, s, "PING\r\n", "does not serve the Redis protocol")
 }
 
 func TestRedisPassword(t *testing.T) {

@@ -1,11 +1,11 @@
 // When a client joins its fleet's next cluster. The conformance suite tests the whole move.
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
 
 import { now } from '../src/clock.js';
 import { Cluster } from '../src/cluster.js';
 import { Holds } from '../src/holds.js';
+import test from './timed.js';
 
 const NEW = { cluster: 'new', fleet: '"billing"' };
 const REFUSAL = { status: 'wrong_cluster', error: 'this is another cluster' };

@@ -18,6 +18,8 @@ import (
 // Now suppose that a leader checks its grant before each step, and only logs the error. It never
 // works again, and never releases. So once the program has seen the loss, the retention ends after
 // a grace period (R2). seen.go has the calls that count.
+//
+// An error skips no deferred Release, so Go needs no bound for skipped releases (R6).
 
 const (
 	// graceTTLs and graceMin make up the grace period. The minimum is what Kubernetes gives a
