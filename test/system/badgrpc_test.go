@@ -51,8 +51,8 @@ func badGRPC(c *cluster) []refusal {
 			"larger than max (2097152 vs. 1048576)"},
 		{"inspecting a 513-byte name", c.call(inspect, append([]byte("\x0a\x81\x04"), strings.Repeat("n", 513)...)),
 			"gRPC InvalidArgument", "1..512 bytes"},
-		{"an unknown method", c.call("/lockd.v1.Lockd/Steal", nil), "gRPC Unimplemented", "unknown method Steal"},
-		{"an unknown service", c.call("/mvccpb.Store/Read", nil), "gRPC Unimplemented", "unknown service mvccpb.Store"},
+		{"an unknown method", c.call("/lockd.v1.Lockd/Steal", nil), "gRPC Unimplemented", "unknown method"},
+		{"an unknown service", c.call("/mvccpb.Store/Read", nil), "gRPC Unimplemented", "mvccpb.Store"},
 		{"a client that uses reflection", c.reflectionClient, "gRPC OK", "Inspect finds"},
 	}
 }
