@@ -30,9 +30,9 @@ type Job struct {
 // says what the work is: give each tenant its own, or only the first one's work is done. Without
 // capability.Set.Jobs, the job's methods return ErrUnsupported.
 //
-// A job with a schedule is registered in the background, once for each client, so that it is late
-// even if it never ticks. Call Job when the program starts. A rejected schedule is logged, and
-// makes the job misconfigured.
+// A job with a schedule is registered in the background, once for each client and cluster, so that
+// it is late even if it never ticks. Call Job when the program starts. A rejected schedule is
+// logged, and makes the job misconfigured.
 func (c *Client) Job(name string, s job.Spec) *Job {
 	j := &Job{name, jobclient.WithTZ(s), c.request(Exclusive(name))}
 	if report, err := j.report(StartOptions{}); err == nil && s.Process == nil {
@@ -73,7 +73,8 @@ func (j *Job) Tick(ctx context.Context, f func(ctx context.Context, token Token)
 // CatchUp is Tick for the program's start, to make up for a run that a deployment has stopped. If
 // the slot is running elsewhere under an exclusive lock, it waits, and takes over unless that run
 // succeeds. It runs no slot from before the job had its schedule, because a release without lockd
-// might have run that. Without a schedule, the error is ErrInvalid.
+// might have run that. If the fleet restarts as a new cluster meanwhile, the error is ErrNotRun.
+// Without a schedule, it is ErrInvalid.
 func (j *Job) CatchUp(ctx context.Context, f func(ctx context.Context, token Token) error) (ran bool, err error) {
 	t := j.tick(ctx, StartOptions{CatchUp: true}, f)
 	return t.Ran, t.Err

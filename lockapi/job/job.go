@@ -102,7 +102,7 @@ const (
 	TickDue       Verdict = "due"       // the slot is due, but did not get its lock in time
 	TickClosed    Verdict = "closed"    // its window has ended without a success
 	TickExhausted Verdict = "exhausted" // it has used up Spec.Attempts
-	TickForgotten Verdict = "forgotten" // the job was deleted while the tick waited
+	TickForgotten Verdict = "forgotten" // the job was deleted, or its fleet restarted, while it waited
 )
 
 // The verdicts that match ErrInvalid.

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -24,6 +25,9 @@ type addressBook struct {
 	fleet           string           // the cluster's; empty if it is no fleet
 	mayJoin         bool             // a new cluster of that fleet is no conflict; see fleet.go
 	joinObstacle    error            // why the client has not joined one
+
+	membership    context.Context // see Backend.Membership; nil until it is asked for
+	endMembership context.CancelFunc
 
 	clusterKnown map[string]bool        // endpoints that have reported their cluster
 	foreign      map[string]foreignNode // other clusters' nodes, by address

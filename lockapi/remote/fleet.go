@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -133,7 +134,10 @@ func (c *connector) followFleet(result dialResult) {
 
 func (b *Backend) dialPlan() dialPlan {
 	given := b.book.given
-	plan := dialPlan{endpoints: given, learned: b.book.endpoints()[len(given):]}
+	plan := dialPlan{endpoints: given}
+	if b.options.dialsMembers() {
+		plan.learned = b.book.endpoints()[len(given):]
+	}
 	for _, endpoint := range given {
 		plan.addresses = append(plan.addresses, b.addressesOf(endpoint))
 	}
@@ -175,6 +179,17 @@ func (b *Backend) joinFleet(cluster string) {
 	b.book.join(cluster)
 }
 
+// Membership returns a context that ends when the backend joins its fleet's next cluster, before
+// any command reaches that.
+func (b *Backend) Membership() context.Context {
+	b.book.mu.Lock()
+	defer b.book.mu.Unlock()
+	if b.book.membership == nil {
+		b.book.membership, b.book.endMembership = context.WithCancel(context.Background())
+	}
+	return b.book.membership
+}
+
 // own returns the client's cluster and its fleet.
 func (b *addressBook) own() membership {
 	b.mu.Lock()
@@ -190,6 +205,10 @@ func (b *addressBook) join(cluster string) {
 	b.members, b.predecessors = nil, nil
 	b.joinObstacle = nil
 	clear(b.foreign)
+	if b.membership != nil {
+		b.endMembership()
+		b.membership = nil
+	}
 }
 
 // noteNewFleet records whether the client would join a new cluster, and what keeps it from one.

@@ -37,3 +37,11 @@ func TestFindingsOfANewFleet(t *testing.T) {
 		assert.Contains(t, got, want)
 	}
 }
+
+// A member that is never dialed would never respond, and keep the client out for good.
+func TestEndpointsOnlyAwaitsNoMember(t *testing.T) {
+	book := newAddressBook([]string{"proxy:1"})
+	book.members = []string{"member:1"}
+	assert.Equal(t, book.members, (&Backend{book: book}).dialPlan().learned)
+	assert.Empty(t, (&Backend{book: book, options: Options{EndpointsOnly: true}}).dialPlan().learned)
+}

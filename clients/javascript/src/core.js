@@ -57,6 +57,12 @@ class Core {
     this.settings = settings;
     this.chain = network.isFake ? [] : inheritedChain();
     this.#cluster = new Cluster(network, settings.cluster);
+    this.#cluster.fleet.onJoin = () => this.declarations.repeat();
+  }
+
+  /** How often the client has joined its fleet's next cluster. */
+  get joins() {
+    return this.#cluster.fleet.joins;
   }
 
   get isClosed() {

@@ -18,8 +18,8 @@ const TIMEOUT = 10_000;
 /** Declares a client's jobs in brief sessions of their own, which keep no process alive. */
 class Declarations {
   #newSession;
-  /** @type {Set<string>} */
-  #known = new Set();
+  /** @type {Map<string, () => JobSpec>} */
+  #known = new Map();
   /**
    * The jobs without a response. Each function returns its job with the current time.
    * @type {Set<() => JobSpec>}
@@ -44,8 +44,18 @@ class Declarations {
   add(terms, withTime) {
     const key = JSON.stringify(terms);
     if (!this.#isClosed && !this.#known.has(key)) {
-      this.#known.add(key);
+      this.#known.set(key, withTime);
       this.#pending.add(withTime);
+      fakes.declarations.add(this);
+      this.#sendAfter(FIRST_DELAY);
+    }
+  }
+
+  /** Declares all jobs again, because the client has joined another cluster. */
+  repeat() {
+    if (!this.#isClosed) {
+      // With new functions, a request to the previous cluster neither settles nor delays a job.
+      this.#pending = new Set([...this.#known.values()].map(withTime => () => withTime()));
       fakes.declarations.add(this);
       this.#sendAfter(FIRST_DELAY);
     }

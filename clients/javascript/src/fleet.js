@@ -30,6 +30,10 @@ class Fleet {
    * @type {Set<LinkOwner>}
    */
   sessions = new Set();
+  /** How often the client has joined another cluster. */
+  joins = 0;
+  /** Is called each time. */
+  onJoin = () => {};
 
   #cluster;
   #isPinned;
@@ -151,10 +155,12 @@ class Fleet {
     const cluster = this.#cluster;
     warn(`joined the fleet's new cluster ${id}, because the previous one is gone: ${cluster.id}`);
     cluster.id = id;
+    this.joins++;
     cluster.members.forget();
     for (const session of [...this.sessions]) {
       session.receive({ event: 'ended', status: 'no_session', error: 'its cluster has ended' });
     }
+    this.onJoin();
   }
 }
 

@@ -37,7 +37,8 @@ const { Zone } = require('./zone.js');
  *   beyond the next slot. The default is half the time until then, from 2 minutes to 3 hours, or
  *   all of an interval.
  * @property {number} [attempts] How often a slot's function can be started, from 1 to 255. 1 means
- *   at most once. By default, every tick in the window retries a slot until it succeeds.
+ *   at most once, unless the job's history ends, as in a fleet's full restart. By default, every
+ *   tick in the window retries a slot until it succeeds.
  * @property {string | ((...args: any[]) => string)} [lock] The lock's name, or a function that
  *   builds it from each call's arguments. The default is the job's name.
  * @property {number} [maxRun] A run that takes more milliseconds is shown as hung, but not ended.
@@ -57,7 +58,8 @@ const { Zone } = require('./zone.js');
  * `catchUp` is the tick for a program's start, and needs a schedule. It runs no slot from before
  * the job had its schedule. It waits behind a run in progress, at most until the window ends, and
  * takes over unless that succeeds. During an outage, it warns once and keeps trying. If the client
- * closes during either wait, it resolves to undefined.
+ * closes during either wait, it resolves to undefined. If the fleet restarts as a new cluster, it
+ * rejects with NotRunError.
  * @template {unknown[]} [Args=[]]
  * @template [Value=unknown]
  * @typedef {{
@@ -93,6 +95,10 @@ const ADVICE = new Map([
     '; define each job once and give each its own name, which you can build from its arguments',
   ],
 ]);
+
+const FORGOTTEN_IN_RESTART =
+  'the fleet restarted while this tick waited, and forgot whether its slot has succeeded; ' +
+  'to run it now, call its force()';
 
 /** A job's validated options. It has no state. */
 class Job {
@@ -185,6 +191,7 @@ class Job {
       throw new InvalidError(describe(name, 'catchUp needs a schedule'));
     }
     const target = { locks, isTick: Boolean(spec.schedule), job: () => this.#withTime(spec, time) };
+    const { joins } = core;
     let result;
     try {
       result = await this.#acquire(name, target, catchUp);
@@ -198,6 +205,9 @@ class Job {
     }
     if (result instanceof Grant) {
       return new Run(spec, result, core.reports);
+    }
+    if (result.tick?.verdict === 'predates' && core.joins !== joins) {
+      throw new NotRunError(describe(name, FORGOTTEN_IN_RESTART));
     }
     if (result.status === 'not_due') {
       return undefined;

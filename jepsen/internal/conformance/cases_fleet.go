@@ -1,6 +1,8 @@
 package conformance
 
 import (
+	"encoding/json"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -26,6 +28,10 @@ func fleetCases() []testCase {
 			rule: "Work: a grant that such a loss has overtaken is released, and never delivered"},
 		{name: "fleet-restart", run: fleetRestart, needs: needs(), ttl: ttl,
 			rule: "A new fleet: the client joins it, and its acquires continue there"},
+		{name: "fleet-jobs", run: fleetJobs, needs: needs("jobs"), ttl: ttl,
+			rule: "A new fleet: the client declares its jobs again"},
+		{name: "fleet-tick", run: fleetTick, needs: needs("jobs"), ttl: ttl,
+			rule: "A new fleet: predates is an error for a tick that has waited across the move"},
 		{name: "fleet-name", run: fleetBehindAName, needs: needs("hosts"), ttl: ttl,
 			rule: "A new fleet: one address per endpoint is enough, but no address may lead to another cluster"},
 		{name: "fleet-endpoints", run: fleetEndpoints, needs: needs(), ttl: ttl,
@@ -157,6 +163,51 @@ func fleetRestart(t *trial) {
 	c.net.setRoutes(third)
 	c.net.silence() // the host has vanished, and has closed nothing
 	c.requireGrantedBy(third, c.wait("a"))
+}
+
+func fleetJobs(t *trial) {
+	c, j := t.fleetClient(t.serveCluster("old", fleetName)), t.job("idle")
+	var declared atomic.Bool
+	c.net.intercept(func(m *message) bool {
+		var sent struct {
+			Name string `json:"name"`
+		}
+		if m.isRequest && m.Op == "declare" && json.Unmarshal(m.fields()["job"], &sent) == nil && sent.Name == j.Name {
+			declared.Store(true)
+		}
+		return true
+	})
+	c.release(c.started(c.tick(j)))
+	t.poll("the job's declaration", declared.Load)
+	for _, cluster := range []string{"new", "third"} {
+		t.sleep(overtakeTime) // a declaration without a response would be sent again anyway
+		next := t.serveCluster(cluster, fleetName)
+		declared.Store(false)
+		routed(next)(c.net)
+		c.release(c.requireGrantedBy(next, c.wait("a")))
+		t.poll("the job's declaration in cluster "+cluster, declared.Load)
+	}
+}
+
+func fleetTick(t *trial) {
+	old, next := t.serveCluster("old", fleetName), t.serveCluster("new", fleetName)
+	c, j := t.fleetClient(old), t.job("report")
+	j.WindowMillis = time.Minute.Milliseconds() // it has ended, so the slot predates a new job
+	var isSent, hasRestarted atomic.Bool
+	c.net.intercept(func(m *message) bool {
+		if m.isRequest && m.Op == "acquire" && !hasRestarted.Load() {
+			isSent.Store(true)
+			return false
+		}
+		return true
+	})
+	call := c.tick(j)
+	t.poll("the tick", isSent.Load)
+	c.net.reroute(next)
+	hasRestarted.Store(true)
+	c.net.setAll(up)
+	c.requireSkipped(call, "the new cluster cannot know whether its slot has succeeded")
+	c.requireNotDue(j, "it began in the new cluster")
 }
 
 func fleetBehindAName(t *trial) {

@@ -70,7 +70,7 @@ func (p *Pacer) Next(now time.Time, o *Outcome) time.Time {
 	switch {
 	// The job started at 02:59:57, and its cluster formed at 03:00:03. A scheduler would have
 	// ticked for 03:00.
-	case o.Verdict == api.TickPredates && wasFirst && at.After(p.started):
+	case (o.Verdict == api.TickPredates || o.Verdict == api.TickForgotten) && wasFirst && at.After(p.started):
 		return at
 	//fault:run-never-takes-over false
 	case o.Verdict == api.TickClaimed || o.Verdict == api.TickSkipped || o.Verdict == api.TickDue:

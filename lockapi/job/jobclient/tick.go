@@ -90,3 +90,12 @@ func CheckWindow(t *api.Tick, slot api.Slot) error {
 	}
 	return backend.NewTickError(api.TickResult{Verdict: api.TickDue, Slot: slot})
 }
+
+// AfterJoin returns the error of a tick during which the client has joined its fleet's next
+// cluster. Any slot can predate the job there, even one whose run the restart has interrupted.
+func AfterJoin(err error) error {
+	if e, is := errors.AsType[*backend.TickError](err); is && e.Verdict == api.TickPredates {
+		return backend.NewTickError(api.TickResult{Verdict: api.TickForgotten, Slot: e.Result().Slot})
+	}
+	return err
+}

@@ -171,6 +171,7 @@ func (c *Client) closeDrained(ctx context.Context) error {
 		_, err = s.close(ctx, nil)
 		err = c.Explain(cmp.Or(unreported, err))
 	}
+	c.declarations.close()
 	c.tasks.Wait() // they all end with the session's context
 	if c.config.CloseBackend {
 		err = errors.Join(err, c.backend.Close())

@@ -187,7 +187,7 @@ func (s *Session) handleLoss(o *api.Outcome) {
 	}
 	cause := fmt.Errorf("%w: %s", backend.ErrLost, why)
 	if isEnding {
-		cause = errEnding
+		cause = ErrEnding
 	}
 	if g != nil {
 		s.finish(g, cause)

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -14,6 +15,20 @@ type Embedded interface {
 	OnClusterEnd(f func())
 }
 
+// A joiner is a backend that can join its fleet's next cluster, which knows of no job.
+type joiner interface {
+	// Membership returns a context that ends when it next does so.
+	Membership() context.Context
+}
+
+// membership returns a context that ends when the client joins another cluster.
+func (c *Client) membership() context.Context {
+	if j, ok := c.backend.(joiner); ok {
+		return j.Membership()
+	}
+	return context.Background()
+}
+
 // endSession ends the current session, if there is one, because its cluster ends.
 func (c *Client) endSession() {
 	c.mu.Lock()
@@ -24,7 +39,8 @@ func (c *Client) endSession() {
 	}
 }
 
-var errEnding = fmt.Errorf("%w: the fleet's last replica is stopping", backend.ErrLost)
+// ErrEnding is the loss that precedes a cluster's end. The lock is retained until its release.
+var ErrEnding = fmt.Errorf("%w: the fleet's last replica is stopping", backend.ErrLost)
 
 // handleEnding handles a loss that precedes the cluster's end. The service keeps the grant, and
 // waits for its release, so it is retained as after an expiry (R1).
@@ -35,11 +51,11 @@ func (s *Session) handleEnding() {
 	if s.held == 0 {
 		return
 	}
-	s.warnLost(errEnding)
+	s.warnLost(ErrEnding)
 	for _, g := range s.grants {
 		if g.confirmed {
 			//fault:ending-grant-is-forgotten s.expireGrant -> s.finish
-			s.expireGrant(g, errEnding)
+			s.expireGrant(g, ErrEnding)
 		}
 	}
 }
@@ -47,7 +63,7 @@ func (s *Session) handleEnding() {
 // lostUndelivered returns why an acquire's grant has ended before its caller got it. It gives the
 // lock back if the service still has it. mu must be held.
 func (s *Session) lostUndelivered(a *pendingAcquire) error {
-	if errors.Is(a.grant.cause, errEnding) {
+	if errors.Is(a.grant.cause, ErrEnding) {
 		s.undo(a)
 	}
 	return a.grant.cause

@@ -20,7 +20,9 @@ const declaredMax = 4096
 type declarations struct {
 	mu     sync.Mutex // guards the fields below
 	known  map[jobTerms]bool
+	all    []*api.JobReport // in order, because the last schedule of a name wins
 	unsent []*api.JobReport // in order; a goroutine sends the first
+	stop   func() bool      // cancels declareAgain; nil before the first job
 }
 
 type jobTerms struct {
@@ -42,13 +44,42 @@ func (c *Client) Declare(j *api.JobReport) {
 	}
 	if d.known == nil {
 		d.known = map[jobTerms]bool{}
+		d.stop = context.AfterFunc(c.membership(), c.declareAgain)
 	}
 	d.known[terms] = true
-	d.unsent = append(d.unsent, &api.JobReport{
+	declaration := &api.JobReport{
 		Name: j.Name, Action: api.JobDeclare, Origin: j.Origin, Tick: &api.Tick{Schedule: terms.schedule},
-	})
-	if first := d.unsent[0]; len(d.unsent) == 1 {
-		c.Go(func() { c.sendDeclarations(first) })
+	}
+	d.all = append(d.all, declaration)
+	c.queueDeclarations(declaration)
+}
+
+// declareAgain registers all jobs in the cluster that the client has joined.
+func (c *Client) declareAgain() {
+	d := &c.declarations
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if c.running.draining.Err() == nil {
+		d.stop = context.AfterFunc(c.membership(), c.declareAgain)
+		c.queueDeclarations(d.all...)
+	}
+}
+
+// queueDeclarations sends at least one declaration in the background. declarations.mu must be held.
+func (c *Client) queueDeclarations(jobs ...*api.JobReport) {
+	d := &c.declarations
+	d.unsent = append(d.unsent, jobs...)
+	if len(d.unsent) == len(jobs) {
+		c.Go(func() { c.sendDeclarations(jobs[0]) })
+	}
+}
+
+// close keeps a backend that outlives the client from referring to it.
+func (d *declarations) close() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.stop != nil {
+		d.stop()
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/job/jobclient"
 )
 
 // A Request holds the arguments of an acquire. The engine does not modify it.
@@ -122,6 +123,10 @@ func (g *Grant) checkDelivery(q *Request, enclosing chain) error {
 
 // acquireRemotely is acquire for a valid request that the cache cannot serve.
 func (c *Client) acquireRemotely(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
+	var membership context.Context // of a tick
+	if q.Job != nil && q.Job.Tick != nil {
+		membership = c.membership()
+	}
 	if err := c.awaitReleases(ctx, func(w *api.LockSpec) bool { return q.isAffectedBy(w, wait) }); err != nil {
 		return nil, err
 	}
@@ -136,8 +141,11 @@ func (c *Client) acquireRemotely(ctx context.Context, q *Request, wait bool, que
 		}
 		if err == nil {
 			var g *Grant
-			if q.Job != nil && q.Job.Tick != nil {
+			if membership != nil {
 				g, err = s.tick(ctx, q, wait, queued)
+				if membership.Err() != nil {
+					err = jobclient.AfterJoin(err)
+				}
 			} else {
 				g, err = s.acquire(ctx, q, wait, queued)
 			}

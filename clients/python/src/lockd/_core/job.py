@@ -151,8 +151,8 @@ class Job:
         trying. Besides the errors of `DistributedLock.acquire`, they raise:
 
         - NotRun: The slot has not succeeded, and cannot start: its window has ended, even
-          while the call waited for the lock, its attempts are used up, the job was forgotten, or
-          the program exits while the call waits in a thread pool.
+          while the call waited for the lock, its attempts are used up, the job was forgotten (as
+          in a fleet's full restart), or the program exits while the call waits in a thread pool.
         - BadTick: The cluster rejects the schedule, its zone or this host's clock, or a call with
           other arguments or of another function has ticked for the slot.
         - LockLost: The function has returned, but another run might have overlapped with it.

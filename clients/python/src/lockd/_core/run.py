@@ -63,6 +63,8 @@ class Attempt:
     def start(self, *, blocks_thread: bool) -> Steps[BaseGrant | None]:
         """Returns the run's grant, or None if the job is not due."""
         functions = self._lock._client._functions
+        fleet = self._lock._client._engine.fleet
+        joins = fleet.joins
         try:
             job = functions.begin(self, self._function, self._job)
             claim = yield from self._until_exit(self._tick(job, blocks_thread))
@@ -74,6 +76,11 @@ class Attempt:
         name = self._job.name
         if result["status"] == "not_due":
             slot = slot_time(result["tick"]["slot_ms"])
+            if result["tick"]["verdict"] == "predates" and fleet.joins != joins:
+                raise NotRun(
+                    f"job {name!r} did not run: the fleet restarted while it waited, and forgot "
+                    f"whether its slot {slot} has succeeded. To run it, call the function's force()"
+                )
             logger.debug("job %r is not due for %s: %s", name, slot, result["tick"]["verdict"])
             return None
         if claim.grant is None:

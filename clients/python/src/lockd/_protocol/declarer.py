@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections import deque
 from collections.abc import Callable
+from weakref import WeakMethod
 
 from .._native import green_library, new_mutex, now, start_thread
 from .._waiting import ThreadWaiter
@@ -35,13 +36,25 @@ class Declarer:
         self._new_engine = new_engine
         self._known: set[JobTerms] = set()
         self._pending: deque[JobTerms] = deque()
+        self._clusters: dict[JobTerms, str] = {}  # in which the other jobs were declared
         self._running = new_mutex()
+        client.on_open = WeakMethod(self._declare_in)
 
     def add(self, job: JobTerms) -> None:
         """Neither blocks nor raises."""
         if job in self._known:
             return
         self._known.add(job)
+        self._queue(job)
+
+    def _declare_in(self, cluster: str) -> None:
+        """Repeats what was declared in another cluster, which the client might never have used."""
+        for job, previous in self._clusters.copy().items():
+            if previous != cluster:
+                del self._clusters[job]
+                self._queue(job)
+
+    def _queue(self, job: JobTerms) -> None:
         self._pending.append(job)
         if self._running.locked():
             return
@@ -78,6 +91,7 @@ class Declarer:
                 if not request.done or isinstance(request.error, (Closed, Unavailable)):
                     return False
                 job = self._pending.popleft()
+                self._clusters[job] = engine.cluster
                 if request.error:
                     self._warn(f"job {job.name!r} cannot run: {request.error}")
             return True

@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from contextlib import nullcontext, suppress
 from functools import partial
 from math import inf
+from weakref import WeakMethod
 
 from .._native import (
     Mutex,
@@ -61,6 +62,7 @@ class Engine:
         self.work = RunningWork()
         self.unreferenced = False  # the application has dropped the client
         self.has_connected = False
+        self.on_open: WeakMethod[Callable[[str], None]] | None = None  # gets a session's cluster
         self.stopped = Promise()
         self.relay = Relay()
         self.notices: deque[Notice] = deque(maxlen=_NOTICES_MAX)
@@ -284,6 +286,8 @@ class Engine:
         if event == "opened":
             self.has_connected = True
             self._link.record_opened(message.get("cluster", self.cluster))
+            if self.on_open and (notify := self.on_open()):
+                notify(self.cluster)
         elif event == "members":
             self._link.change_members(message.get("cluster", ""), message.get("members"))
         elif event == "role":

@@ -44,6 +44,7 @@ class Fleet:
     ) -> None:
         self.label = ""  # that of the client's cluster, unless it has fixed members
         self.is_pinned = False  # the user has supplied a cluster ID
+        self.joins = 0  # how often the client has joined another cluster
         self._found: dict[Address, Membership] = {}  # by the last dial since a session was opened
         self._endpoints = endpoints
         self._members = members
@@ -83,6 +84,7 @@ class Fleet:
         why = self._obstacle(new) or _reliance(session)
         if not why:
             self._members.forget()
+            self.joins += 1
             text = f"joined the fleet's new cluster {new.cluster}"
             self._log(WARNING, f"{text}, because the previous one is gone: {previous}")
             return None
