@@ -31,6 +31,10 @@ type Command struct {
 	Grace time.Duration
 	// LeaseGrace is how long before the end of the lease the command gets SIGTERM.
 	LeaseGrace time.Duration
+	// Retained, unless nil, reports whether the lock stays held after a loss, for the rest of its
+	// lease. The command then gets SIGTERM, and at most RetainedGrace to exit.
+	Retained      func(loss error) bool
+	RetainedGrace time.Duration
 	// Limit, if not 0, is how long the command may run before it gets SIGTERM.
 	Limit time.Duration
 	// AwaitAll makes Run end the command's remaining processes even after a normal exit.

@@ -12,7 +12,8 @@
 //
 // A renewal postpones both signals. Once SIGTERM is sent, the command is terminated even if a
 // renewal then succeeds. If a check finds the lease already expired, for example after system
-// sleep, SIGKILL is sent immediately.
+// sleep, SIGKILL is sent immediately. So it is after a loss, unless the lock is retained
+// (Command.Retained): that only brings the lease's end forward.
 //
 // # The killer
 //

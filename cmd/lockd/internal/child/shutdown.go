@@ -52,10 +52,10 @@ func (s *supervisor) awaitRemaining() {
 	if !s.timedOut {
 		s.graceEnd = time.Now().Add(s.grace)
 	}
-	quiet := time.After(quietMax)
+	quiet, lost := time.After(quietMax), s.grant.Done()
 	for pause, none := pollMin, 0; none < emptyScans; pause = min(2*pause, pollMax) {
 		left := s.leaseLeft()
-		if left <= 0 || expired(s.grant) {
+		if left <= 0 || expired(s.grant) && !s.isRetained() {
 			return
 		}
 		none++
@@ -74,7 +74,8 @@ func (s *supervisor) awaitRemaining() {
 		case <-quiet:
 			quiet = nil
 			s.reportWait()
-		case <-s.grant.Done():
+		case <-lost:
+			lost = nil
 		case <-time.After(min(pause, left)):
 		}
 	}

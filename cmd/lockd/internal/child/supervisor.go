@@ -44,10 +44,11 @@ func Run(grant Grant, c Command) (Result, error) {
 	others := ownChildren() // not the killer, which its session sets apart
 	k := startKiller(c.Mark, c.Warn)
 	defer k.stop()
+	until := grant.ValidUntil()
 	if expired(grant) {
 		return Result{Lost: true, NotStarted: true}, nil // this process was stopped after it got the lock
 	}
-	k.update(grant.ValidUntil(), 0)
+	k.update(until, 0)
 	p, err := start(c, t, others)
 	if err != nil {
 		t.reclaim(own, noGroup) // the command's group may have had it for a moment
@@ -58,6 +59,7 @@ func Run(grant Grant, c Command) (Result, error) {
 		grant: grant, leaseGrace: c.LeaseGrace, warn: c.Warn, process: p, terminal: t, runnerGroup: own, jobSignals: job,
 		signals: c.Signals, killer: k, limit: c.Limit, grace: c.Grace,
 		wanted: c.Wanted, onWanted: c.OnWanted, awaitAll: c.AwaitAll,
+		retained: c.Retained, retainedGrace: min(c.RetainedGrace, c.LeaseGrace), until: until,
 	}
 	defer s.restoreTerminal()
 	return s.supervise(), nil
@@ -80,6 +82,10 @@ type supervisor struct {
 	wanted      <-chan struct{}
 	onWanted    unix.Signal
 
+	retained      func(loss error) bool
+	retainedGrace time.Duration
+
+	until       time.Time // the lease's end, as last read
 	terminating bool      // SIGTERM was sent because the lease is expiring
 	killAt      time.Time // once terminating
 	timedOut    bool      // the limit was reached
@@ -124,7 +130,11 @@ func (s *supervisor) supervise() Result {
 			s.jobSignal(sig.(unix.Signal))
 		case <-lost:
 			lost = nil
-			s.kill()
+			if s.isRetained() {
+				timer.Reset(0)
+			} else {
+				s.kill()
+			}
 		case <-timer.C:
 			timer.Reset(s.checkGrant())
 			s.process.reapOrphans()
@@ -204,9 +214,25 @@ func (s *supervisor) warnOnce(text string) {
 	}
 }
 
+// isRetained reports whether the grant was lost, but its lock is kept while the command stops.
+func (s *supervisor) isRetained() bool { return s.retained != nil && s.retained(s.grant.Err()) }
+
+// leaseEnd is Grant.ValidUntil. For a retained lock, it is the end of the grace period, but no
+// later than the last known lease: the client might no longer reach the service.
+func (s *supervisor) leaseEnd() time.Time {
+	until := s.grant.ValidUntil() // first, because a loss resets it
+	//fault:retained-lock-kills-command true
+	if !s.isRetained() {
+		s.until = until
+	} else if end := time.Now().Add(s.retainedGrace); end.Before(s.until) {
+		s.until = end
+	}
+	return s.until
+}
+
 // leaseLeft returns how long the command's processes may still run, and tells the killer.
 func (s *supervisor) leaseLeft() time.Duration {
-	until := s.grant.ValidUntil()
+	until := s.leaseEnd()
 	if s.terminating && s.killAt.Before(until) {
 		until = s.killAt
 	}
@@ -229,7 +255,7 @@ func (s *supervisor) checkGrant() time.Duration {
 	case left > s.leaseGrace:
 		return min(left-s.leaseGrace, next)
 	case !s.terminating && !s.process.hasEnded() && s.terminate(-s.process.pid):
-		s.terminating, s.killAt, s.forced = true, s.grant.ValidUntil(), true
+		s.terminating, s.killAt, s.forced = true, s.until, true
 	}
 	return min(left, next)
 }

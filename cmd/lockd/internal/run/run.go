@@ -31,6 +31,16 @@ import (
 // nothing to release.
 const closeTimeoutLost = time.Second
 
+// A fleet's last replica waits up to endingWait for the release, and the next cluster knows of no
+// hold. So the command gets at most endingGrace, which leaves time to find that replica.
+const (
+	endingWait  = 15 * time.Second
+	endingGrace = 10 * time.Second
+)
+
+// isEnding reports whether a grant was lost because the fleet's last replica is stopping.
+func isEnding(loss error) bool { return errors.Is(loss, session.ErrEnding) }
+
 func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 	signals := make(chan os.Signal, 8)
 	// Each of the fifty signals costs two thread switches, which the exit need not wait for.
@@ -141,6 +151,7 @@ func (f *runFlags) supervise(
 		Path: f.path, Args: f.args, Env: f.unit.handOver(held, f.Inherit(environment(held, chain, grant.Slot()))),
 		Mark:  chain[strings.LastIndexByte(chain, ' ')+1:],
 		Files: files, Grace: grace, Limit: f.job.maxRun, LeaseGrace: leaseGrace, Signals: signals,
+		Retained: isEnding, RetainedGrace: endingGrace,
 		Wanted: f.wanted(grant), OnWanted: f.onWanted.signal,
 		AwaitAll: f.unit != nil, // systemd would kill them too, but only after a standby has the lock
 		Warn:     func(text string) { fmt.Fprintf(stderr, "lockd: %s: %s\n", f.request, text) },
