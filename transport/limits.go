@@ -42,8 +42,8 @@ const (
 	// descriptorWarningInterval is the minimum time between two log messages about refused
 	// connections for lack of descriptors.
 	descriptorWarningInterval = time.Minute
-	// handshakeWarningInterval is the minimum time between two warnings about failed TLS handshakes,
-	// of nodes or of clients. Both redial several times a second.
+	// handshakeWarningInterval is the minimum time between two warnings about failed TLS
+	// handshakes, of nodes or of clients. Both redial several times a second.
 	handshakeWarningInterval = 10 * time.Second
 	// ListenerBacklog limits one protocol's connections waiting for Accept, like a socket's
 	// backlog.

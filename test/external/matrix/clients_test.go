@@ -88,12 +88,11 @@ func terraform(t *testing.T, a *attempt) (string, error) {
 		"CHECKPOINT_DISABLE=1", "TF_CLI_ARGS=-no-color",
 		"TF_HTTP_ADDRESS=" + state.URL, "TF_HTTP_LOCK_ADDRESS=" + lock, "TF_HTTP_UNLOCK_ADDRESS=" + lock,
 	}
-	variables := a.tls("TF_HTTP_CLIENT_CA_CERTIFICATE_PEM=", "TF_HTTP_CLIENT_CERTIFICATE_PEM=", "TF_HTTP_CLIENT_PRIVATE_KEY_PEM=")
-	for _, variable := range variables {
+	for _, variable := range a.tls("CA_CERTIFICATE_PEM=", "CERTIFICATE_PEM=", "PRIVATE_KEY_PEM=") {
 		name, path, _ := strings.Cut(variable, "=")
 		pem, err := os.ReadFile(path)
 		require.NoError(t, err)
-		a.env = append(a.env, name+"="+string(pem))
+		a.env = append(a.env, "TF_HTTP_CLIENT_"+name+"="+string(pem))
 	}
 	a.write("main.tf", "terraform {\n  backend \"http\" {}\n}\n")
 	program := a.installed("terraform/bin/terraform")
@@ -135,11 +134,16 @@ func importFiles(a *attempt) {
 
 func prometheus(t *testing.T, a *attempt) (string, error) {
 	scheme, target, _ := strings.Cut(a.pages, "://")
-	a.write("prometheus.yml", fmt.Sprintf(
-		"scrape_configs: [{job_name: lockd, scrape_interval: 2s, scheme: %s, tls_config: {%s}, static_configs: [{targets: [%q]}]}]",
-		scheme, strings.Join(a.tls("ca_file: ", "cert_file: ", "key_file: "), ", "), target))
+	a.write("prometheus.yml", fmt.Sprintf(`scrape_configs:
+  - job_name: lockd
+    scrape_interval: 2s
+    scheme: %s
+    tls_config: {%s}
+    static_configs: [{targets: [%q]}]
+`, scheme, strings.Join(a.tls("ca_file: ", "cert_file: ", "key_file: "), ", "), target))
 	address := porttest.Address(t)
-	servers.LaunchCmd(t, a.command(t.Context(), a.installed("prometheus-server/bin/prometheus"), "--web.listen-address", address))
+	program := a.installed("prometheus-server/bin/prometheus")
+	servers.LaunchCmd(t, a.command(t.Context(), program, "--web.listen-address", address))
 	var targets string
 	kit.WaitFor(t, "the first scrape", func() bool {
 		body, _ := launcher.Get(t.Context(), "http://"+address+"/api/v1/targets")
