@@ -18,7 +18,7 @@ import (
 )
 
 func TestCommandsWarnAboutTheirCertificate(t *testing.T) {
-	t.Parallel()
+	// Not parallel: alert runs its command in this process, and reaps other tests' children too.
 	ca, err := pki.NewCA(pki.Days(999))
 	require.NoError(t, err)
 	save := func(pair pki.Pair, err error) certs.Files {
