@@ -56,7 +56,7 @@ test('after a blocked event loop, check and signal report the loss before any ti
   blockEventLoop(1000);
   assert.throws(() => a.check(), LockLostError);
   assert.equal(b.signal.aborted, true);
-  await client.lock('blocked/c').acquire(); // the lease is valid again
+  await client.lock('blocked/d').acquire(); // the lease is valid again
   assert.throws(() => c.check(), LockLostError);
 });
 
