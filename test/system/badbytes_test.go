@@ -77,7 +77,7 @@ func badBytes(t *testing.T, c *cluster) []refusal {
 	n := c.leader()
 	noise := make([]byte, 1<<20)
 	_, _ = rand.Read(noise)
-	noise[0] = 0xff
+	copy(noise, "\xff\xff") // no protocol's first byte, and too long for the size of a handshake's message
 	const (
 		preface  = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 		settings = "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
