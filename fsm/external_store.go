@@ -92,6 +92,17 @@ func (s *State) KeepAlive(id api.SessionID, now api.Instant) {
 	}
 }
 
+// Executes reports whether a session's command would be executed now. It would not if it has been
+// executed or abandoned, if its client is done with it, or if its session has ended.
+func (s *State) Executes(c *api.Command) bool {
+	ss := s.session(c.Session)
+	if ss == nil || ss.fenced {
+		return false
+	}
+	_, found := s.known(ss, c.Seq)
+	return !found && !ss.isSettled(c.Seq)
+}
+
 // Admits reports whether an acquire sent now would be granted immediately, ignoring quotas.
 func (s *State) Admits(c *api.Command) bool {
 	r := request{holder: holder{session: c.Session, owner: c.Owner}, turn: turnLast}

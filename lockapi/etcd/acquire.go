@@ -15,7 +15,7 @@ func (b *Backend) acquire(s *session, c *api.Command) (api.Result, error) {
 	b.mu.Unlock()
 	t.await()
 	b.mu.Lock()
-	if b.reenters(c) { // its owner got all the names while it waited for its turn
+	if !b.needsKeys(c) { // it was abandoned, or its owner got all the names, before its turn
 		b.pass(t)
 		b.mu.Unlock()
 		return b.decide(c, true)
@@ -26,6 +26,12 @@ func (b *Backend) acquire(s *session, c *api.Command) (api.Result, error) {
 	}
 	b.mu.Unlock()
 	return b.settle(a, t)
+}
+
+// needsKeys reports whether an acquire is undecided, and its owner lacks one of its names. b.mu is
+// held.
+func (b *Backend) needsKeys(c *api.Command) bool {
+	return b.machine.State.Executes(c) && !b.reenters(c)
 }
 
 // settle creates an acquire's queue keys, applies the command and ends the turn.

@@ -11,7 +11,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -156,14 +155,14 @@ func (b *Backend) plan(c *api.Command) func() (api.Result, error) {
 	return func() (api.Result, error) { return b.decide(c, valid) }
 }
 
-// decide applies a command. An acquire needs queue keys unless its owner holds all the names.
+// decide applies a command, after creating the queue keys that it needs.
 func (b *Backend) decide(c *api.Command, valid bool) (api.Result, error) {
 	if err := b.lockFresh(b.ctx, c.Session); err != nil {
 		return api.Result{}, err
 	}
 	var a *acquire
 	if s := b.sessions[c.Session]; valid && c.Op == api.OpAcquire && s != nil {
-		if _, lookup := b.machine.State.Lookup(c.Key()); lookup == fsm.NotFound && !b.reenters(c) {
+		if b.needsKeys(c) {
 			b.mu.Unlock()
 			return b.acquire(s, c)
 		}

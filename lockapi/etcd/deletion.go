@@ -13,10 +13,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi/internal/trouble"
 )
 
-// A watchedKey is a key that is known to have existed from revision created to revision seen.
+// A watchedKey is the identity of a key. Sessions reuse their keys, as does etcd's Mutex, so the
+// same key with another create revision is another key.
 type watchedKey struct {
-	key           string
-	created, seen int64
+	key     string
+	created int64
 }
 
 // awaitDeletion returns true once a key is deleted, or false when ctx ends.
@@ -27,7 +28,7 @@ type watchedKey struct {
 func (b *Backend) awaitDeletion(ctx context.Context, w trouble.Work, k watchedKey) bool {
 	for n := 0; ; n++ {
 		began := time.Now()
-		if b.watchKey(ctx, k) {
+		if b.watchKey(ctx, w, k) {
 			b.note(w, nil)
 			return true
 		}
@@ -37,27 +38,36 @@ func (b *Backend) awaitDeletion(ctx context.Context, w trouble.Work, k watchedKe
 		if !wait.For(ctx, nil, backend.PauseAfter(nil, n)) {
 			return false
 		}
-		var r *clientv3.GetResponse
-		if !b.untilSuccess(ctx, w, func(ctx context.Context) (err error) {
-			r, err = b.client.Get(ctx, k.key, clientv3.WithKeysOnly())
-			return err
-		}) {
-			return false
-		}
-		if len(r.Kvs) == 0 || r.Kvs[0].CreateRevision != k.created {
+		if b.isDeleted(ctx, w, k) {
 			return true
 		}
-		k.seen = r.Header.Revision
 	}
 }
 
+// isDeleted reports whether a quorum read misses a key. It also returns false if ctx ends first.
+func (b *Backend) isDeleted(ctx context.Context, w trouble.Work, k watchedKey) bool {
+	var r *clientv3.GetResponse
+	read := b.untilSuccess(ctx, w, func(ctx context.Context) (err error) {
+		r, err = b.client.Get(ctx, k.key, clientv3.WithKeysOnly())
+		return err
+	})
+	return read && (len(r.Kvs) == 0 || r.Kvs[0].CreateRevision != k.created)
+}
+
 // watchKey returns true once a key is deleted, or false when the watch fails or ctx ends.
-func (b *Backend) watchKey(ctx context.Context, k watchedKey) bool {
+//
+// etcd 3.4 to 3.7 serve a watch that starts in the past only every 100 ms, until it has caught up.
+// That would cap the handoffs of short holds. So the watch starts now, and a read covers the past.
+func (b *Backend) watchKey(ctx context.Context, w trouble.Work, k watchedKey) bool {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
 	shared := b.watcher.Load()
-	for r := range (*shared).Watch(ctx, k.key, clientv3.WithRev(k.seen+1), clientv3.WithFilterPut()) {
-		if len(r.Events) > 0 {
+	for r := range (*shared).Watch(ctx, k.key, clientv3.WithCreatedNotify(), clientv3.WithFilterPut()) {
+		// A server that lags can still report the deletion of an earlier key with this name.
+		if n := len(r.Events); n > 0 && r.Events[n-1].Kv.ModRevision > k.created {
+			return true
+		}
+		if r.Created && r.Err() == nil && b.isDeleted(ctx, w, k) {
 			return true
 		}
 		if errors.Is(r.Err(), rpctypes.ErrCompacted) {

@@ -39,6 +39,7 @@
 //     Enforced by lockFresh and keepAlive.
 //   - A key whose value does not parse is compatible with no other. Enforced by contentOf.
 //   - A delayed put has no effect. Enforced by write.
+//   - A delayed delete spares a later key with the same name. Enforced by opDelete.
 //   - A token is a revision at which the holder's key existed. Enforced by handOver and drawFor.
 //   - The remaining keys of a lost session or grant outlast its local lease. Enforced by lose and
 //     miss.

@@ -7,7 +7,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
@@ -78,11 +77,11 @@ func (b *Backend) forget(places []*queueKey) {
 // delete deletes queue keys of a session. It retries even a refusal, because the keys block other
 // processes for as long as the session is renewed.
 func (b *Backend) delete(s *session, places []*queueKey) {
-	for some := range slices.Chunk(places, opsMax) {
+	for some := range slices.Chunk(places, opsMax-1) { // etcd adds a nested transaction's size
 		c := change{work: workDelete}
 		for _, p := range some {
 			if p.created > 0 { // otherwise write has left none, and might have lacked the permission
-				c.do = append(c.do, clientv3.OpDelete(p.key))
+				c.do = append(c.do, p.opDelete())
 			}
 		}
 		for n := 0; len(c.do) > 0; n++ {
@@ -192,7 +191,7 @@ func (b *Backend) check(s *session, err error) {
 // watchSession watches a session's record, so that its client learns of a deletion immediately,
 // even while waiting.
 func (b *Backend) watchSession(s *session, created int64) {
-	if b.awaitDeletion(s.ctx, workWatch, watchedKey{key: b.recordOf(s.id), created: created, seen: created}) {
+	if b.awaitDeletion(s.ctx, workWatch, watchedKey{key: b.recordOf(s.id), created: created}) {
 		b.check(s, errGone)
 	}
 }

@@ -50,7 +50,7 @@ func (s *store) print(w io.Writer, step string) {
 		line := fmt.Sprintf("%s: %s lease=%x rewritten=%t %s",
 			step, kv.Key, kv.Lease, kv.ModRevision > kv.CreateRevision && kv.Lease != 0, kv.Value)
 		line = strings.ReplaceAll(line, fmt.Sprintf("%016x", kv.Lease), "LEASE")
-		line = regexp.MustCompile(`\b[0-9a-f]{16}\b`).ReplaceAllString(line, "NUMBER")
+		line = regexp.MustCompile(`LEASE\.[0-9a-f]+`).ReplaceAllString(line, "LEASE.NUMBER")
 		line = regexp.MustCompile(`\b[A-Z2-7]{26}\b`).ReplaceAllString(line, "PROCESS")
 		fmt.Fprintln(w, strings.TrimSpace(line))
 	}

@@ -106,7 +106,6 @@ func (b *Backend) compare(q *queueAt, before int64, release bool) error {
 	n.others = slices.DeleteFunc(n.others, func(s *remoteWaiter) bool {
 		switch {
 		case there[s.key] == s.created:
-			s.seen = max(s.seen, q.revision)
 			delete(there, s.key) // already known
 			return false
 		case s.created > q.revision || !release:
@@ -133,8 +132,9 @@ func (b *Backend) addOther(n *name, q *queueAt, kv *mvccpb.KeyValue) error {
 	c, _ := contentOf(kv)
 	// Each key has its own owner, so that none passes a local waiter. A reentry needs no priority:
 	// its process keeps the hold's first key until the last grant ends.
-	owner := sha256.Sum256(kv.Key)
-	s := &remoteWaiter{watchedKey: watchedKey{key: string(kv.Key), created: kv.CreateRevision, seen: q.revision}}
+	//fault:etcd-key-without-revision kv.CreateRevision -> 0
+	owner := sha256.Sum256(fmt.Appendf(nil, "%s/%d", kv.Key, kv.CreateRevision))
+	s := &remoteWaiter{watchedKey: watchedKey{key: string(kv.Key), created: kv.CreateRevision}}
 	want, r := enterAs(c.want(q.name), func(w api.LockSpec) api.Result {
 		c := b.machine.Number(api.Command{
 			Op: api.OpAcquire, Specs: []api.LockSpec{w}, Owner: fmt.Sprintf("%x", owner), Wait: api.Forever,

@@ -3,16 +3,20 @@ package etcd
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A queueKey is a local holder's or waiter's key in a name's queue: PREFIX NAME/LEASE.NUMBER,
-// attached to its session's lease. Keys are never reused, so a delayed release cannot end a newer
-// hold.
+// attached to its session's lease.
+//
+// A session reuses its keys: etcd's index keeps a deleted key until a compaction, and each read of
+// the queue visits it. So whatever could arrive late also names the key's create revision.
 //
 // The queue is ordered by create revision, and the holders are the compatible keys at its head, so
 // a grant is never written down. A multi-name acquire creates all its keys in one transaction and
@@ -56,10 +60,10 @@ func (c *content) valid() bool {
 
 // newQueueKeys returns a queue key for each of an acquire's names. b.mu is held.
 func (b *Backend) newQueueKeys(s *session, c *api.Command) []*queueKey {
-	all, number := make([]*queueKey, len(c.Specs)), b.unique()
+	all := make([]*queueKey, len(c.Specs))
 	for i, w := range c.Specs {
 		all[i] = &queueKey{
-			name: w.Name, key: fmt.Sprintf("%s%s/%x.%x", b.prefix, w.Name, uint64(s.id), number), session: s,
+			name: w.Name, key: b.freeKey(s, w.Name), session: s,
 			content: content{
 				Process: b.process, Owner: c.Owner, Label: s.label, Mode: w.Mode,
 				Permits: w.Permits, Limit: w.Limit,
@@ -67,6 +71,28 @@ func (b *Backend) newQueueKeys(s *session, c *api.Command) []*queueKey {
 		}
 	}
 	return all
+}
+
+// freeKey returns a session's first key for a name that is neither in etcd nor on its way there.
+// The search is cheaper than the read of the queue that follows it. b.mu is held.
+func (b *Backend) freeKey(s *session, name string) string {
+	stem := fmt.Sprintf("%s%s/%x.", b.prefix, name, uint64(s.id))
+	for number := int64(0); ; number++ {
+		if key := stem + strconv.FormatInt(number, 16); b.keys[key] == nil {
+			return key
+		}
+	}
+}
+
+// exists returns the condition that p is in etcd, and not a later key with its name.
+func (p *queueKey) exists() []clientv3.Cmp {
+	return []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(p.key), "=", p.created)}
+}
+
+// opDelete returns the operation that deletes p.
+func (p *queueKey) opDelete() clientv3.Op {
+	//fault:etcd-late-delete p.exists() -> nil
+	return clientv3.OpTxn(p.exists(), []clientv3.Op{clientv3.OpDelete(p.key)}, nil)
 }
 
 // lockOf returns the name whose queue contains a key, or false if there is none.

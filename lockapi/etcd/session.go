@@ -93,8 +93,8 @@ func (b *Backend) open(c *api.Command) (api.Result, error) {
 	return response, nil
 }
 
-// unique returns a number for a session or a queue key that no process has used. It starts with a
-// timestamp and increases within this process. b.mu is held.
+// unique returns a session ID that no process has used. It starts with a timestamp and
+// increases within this process. b.mu is held.
 func (b *Backend) unique() uint64 {
 	const random = 21 // bits
 	b.last = max(b.last+1, uint64(time.Now().UnixMilli())<<random|rand.N(uint64(1<<random)))

@@ -36,6 +36,8 @@ type store struct {
 	lost func(*transaction) bool
 	// renewed, if set, is called between a lease renewal and its response.
 	renewed func()
+	// lagging makes new watches start at the first revision, as on a server that is far behind.
+	lagging bool
 }
 
 func newStore() *store {
@@ -106,8 +108,7 @@ func (t *transaction) Commit() (*clientv3.TxnResponse, error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r := &clientv3.TxnResponse{Succeeded: !slices.ContainsFunc(t.conditions,
-		func(c clientv3.Cmp) bool { return !t.holds(c.GetCompare()) })}
+	r := &clientv3.TxnResponse{Succeeded: t.allHold(t.conditions)}
 	todo := t.then
 	if !r.Succeeded {
 		todo = t.otherwise
@@ -120,8 +121,10 @@ func (t *transaction) Commit() (*clientv3.TxnResponse, error) {
 		switch {
 		case o.IsPut():
 			t.put(o)
-		case o.IsDelete():
-			t.delete(string(o.KeyBytes()))
+		case o.IsTxn(): // a conditional delete
+			if conditions, then, _ := o.Txn(); t.allHold(conditions) {
+				t.delete(string(then[0].KeyBytes()))
+			}
 		default:
 			found := t.find(o.KeyBytes(), o.RangeBytes())
 			answer.Response = &pb.ResponseOp_ResponseRange{ResponseRange: &pb.RangeResponse{Kvs: found,
@@ -131,6 +134,10 @@ func (t *transaction) Commit() (*clientv3.TxnResponse, error) {
 	}
 	r.Header = t.header()
 	return r, nil
+}
+
+func (s *store) allHold(conditions []clientv3.Cmp) bool {
+	return !slices.ContainsFunc(conditions, func(c clientv3.Cmp) bool { return !s.holds(c.GetCompare()) })
 }
 
 // holds reports whether a condition is true of all keys in its range, or of a missing key if the
@@ -212,18 +219,25 @@ func (s *store) Get(ctx context.Context, key string, o ...clientv3.OpOption) (*c
 	return &clientv3.GetResponse{Header: s.header(), Kvs: found, Count: int64(len(found))}, nil
 }
 
-// Watch sends the events of a key one by one.
+// Watch confirms its creation, and then sends the later events of a key one by one.
 func (s *store) Watch(ctx context.Context, key string, o ...clientv3.OpOption) clientv3.WatchChan {
-	op, all := clientv3.OpGet(key, o...), make(chan clientv3.WatchResponse)
+	op, all := clientv3.OpGet(key, o...), make(chan clientv3.WatchResponse, 1)
+	all <- clientv3.WatchResponse{Created: true}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	seen := len(s.events)
+	if s.lagging {
+		seen = 0
+	}
 	go func() {
 		defer close(all)
-		for seen := 0; ; {
+		for {
 			s.mu.Lock()
 			events, changed := s.events[seen:], s.changed
 			s.mu.Unlock()
 			seen += len(events)
 			for _, e := range events {
-				if string(e.Kv.Key) != key || e.Kv.ModRevision < op.Rev() || op.IsFilterPut() && e.Type == clientv3.EventTypePut {
+				if string(e.Kv.Key) != key || op.IsFilterPut() && e.Type == clientv3.EventTypePut {
 					continue
 				}
 				select {

@@ -27,7 +27,7 @@ func (b *Backend) drawFor(p *queueKey) api.Token {
 	for n := 0; ; n++ {
 		r, err := b.write(p.session, change{
 			work:       workHandOver(p.name),
-			conditions: []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(p.key), "=", p.created)},
+			conditions: p.exists(),
 			do:         []clientv3.Op{clientv3.OpPut(b.prefix+tokenKey, "")},
 		})
 		switch {

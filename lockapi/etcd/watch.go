@@ -119,7 +119,7 @@ func (b *Backend) handOver(a *acquire, of string) error {
 	p := a.keyFor(of)
 	r, err := b.write(a.session, change{
 		work: workHandOver(of), waiter: p,
-		conditions: []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(p.key), "=", p.created)},
+		conditions: p.exists(),
 		// The write draws the token.
 		do: []clientv3.Op{clientv3.OpPut(p.key, "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease()),
 			b.opReadQueue(of)},

@@ -1,8 +1,10 @@
 package etcd
 
 import (
+	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -58,5 +60,39 @@ func TestWritesInFlightAreBounded(t *testing.T) {
 			require.ErrorIs(t, <-results, backend.ErrClosed)
 		}
 		assert.Zero(t, time.Since(began), "writes have outlasted Close")
+	})
+}
+
+// A name's acquires go to etcd one at a time. Those whose callers leave before their turn must not
+// be written, or the lock would be unusable until they all have been.
+func TestAbandonedAcquiresAreNotWritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore()
+		lock := s.client(t).Mutex("x")
+		require.NoError(t, storetest.Hold(t, lock).Release(t.Context()))
+		var puts atomic.Int32
+		slow := make(chan struct{})
+		s.lost = func(txn *transaction) bool {
+			if txn.then[0].IsPut() {
+				puts.Add(1)
+				<-slow
+			}
+			return false
+		}
+		ctx, leave := context.WithCancel(t.Context())
+		var all sync.WaitGroup
+		for range 100 {
+			all.Go(func() {
+				_, err := lock.Acquire(ctx)
+				assert.ErrorIs(t, err, context.Canceled)
+			})
+		}
+		synctest.Wait()
+		leave()
+		all.Wait()
+		close(slow)
+		synctest.Wait()
+		assert.EqualValues(t, 1, puts.Load(), "only the first was in flight")
+		storetest.Hold(t, lock)
 	})
 }

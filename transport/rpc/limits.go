@@ -16,7 +16,7 @@ const (
 	backlogSizeMax = 256 << 10
 	// callsPerConnectionMax is the maximum number of concurrent streams and calls on one
 	// connection. An etcd client shares one connection among all its goroutines; if lock waiters
-	// used up the calls, no lock could be released. An idle stream takes about 15 KB.
+	// used up the calls, no lock could be released.
 	callsPerConnectionMax = 1 << 12
 	// headerSizeMax is small because headers contain little more than the method name.
 	headerSizeMax = 16 << 10
