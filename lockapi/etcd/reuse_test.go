@@ -71,8 +71,19 @@ func TestNeighborReusesItsKey(t *testing.T) {
 		enter()
 		third := storetest.Queue(t, lock)
 
+		released := make(chan struct{})
+		s.mu.Lock()
+		s.lost = func(txn *transaction) bool {
+			if txn.then[0].IsPut() { // the handoff that learns of the first attempt's end
+				<-released
+			}
+			return false
+		}
+		s.mu.Unlock()
+		first.Cancel()
+		synctest.Wait()
 		require.NoError(t, held.Release(t.Context()))
-		require.NoError(t, storetest.Granted(t, first).Release(t.Context()))
+		close(released)
 		require.NoError(t, storetest.Granted(t, second).Release(t.Context()))
 		synctest.Wait()
 		select {

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"fmt"
 	"slices"
 	"time"
 )
@@ -35,11 +36,21 @@ func dialCases() []testCase {
 }
 
 // settledClient returns a client without a reason to dial or a suspect, and the endpoint in use.
+//
+// On a busy host, even the first response can be overdue. The client then suspects that node, and
+// rightly gives its next handshake little time. Such a client is replaced.
 func (t *trial) settledClient() (c *client, inUse int) {
 	leader := disguise{role: "leader"}
-	c = t.client(disguised(leader, leader, leader))
-	c.acquire("connected")
-	return c, c.awaitOneConnection()
+	for number := 1; ; number++ {
+		c = t.client(disguised(leader, leader, leader))
+		c.acquire(fmt.Sprint("connected-", number))
+		inUse = c.awaitOneConnection()
+		hasLeft := func(endpoint int) bool { return endpoint != inUse && c.net.hasOpenedAt(endpoint) }
+		if !slices.ContainsFunc(c.net.dials(), hasLeft) {
+			return c, inUse
+		}
+		t.assume(number < attemptsMax, "the cluster was so slow that %d new clients failed over", number)
+	}
 }
 
 // awaitOneConnection returns the endpoint in use, once the client has closed all other connections.
