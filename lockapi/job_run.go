@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/job/jobclient"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
@@ -49,8 +48,6 @@ func (j *Job) Run(ctx context.Context, f func(ctx context.Context, token Token) 
 		case t.IsPermanent(), !t.Ran && errors.Is(t.Err, session.ErrEnclosingLost):
 			log.Error("lockd: a job cannot run", "error", t.Err)
 			return t.Err
-		case t.Verdict == api.TickPredates: // the service might have lost its history
-			log.Info("lockd: a new job or schedule does not make up for earlier slots")
 		case t.Err == nil:
 		case t.Succeeded:
 			log.Warn("lockd: a job has succeeded, but might run again", "error", t.Err)

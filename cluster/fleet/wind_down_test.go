@@ -227,14 +227,39 @@ func testWorkerJoinsTheNextCluster(t *testing.T) {
 	f.listed = []string{config.Listen}
 	next := f.open(config)[0]
 
-	_, err := worker.Mutex("other").Acquire(f.context()) // which outlasts the lease
-	require.ErrorContains(t, err, `must first release its lost lock "unwatched"`)
+	brief, cancel := context.WithTimeout(t.Context(), 2*workerTTL) // after the lease, within the grace period
+	defer cancel()
+	_, err := worker.Mutex("other").Acquire(brief)
+	require.ErrorContains(t, err, `to release its lost lock "unwatched"`)
 	require.ErrorIs(t, grant.Release(f.context()), lockapi.ErrLost)
 	require.Greater(t, f.acquire(worker, "other").Token, grant.Token)
 	f.requireTaken(next, "other")
 	_, err = pinned.Mutex("free").Acquire(f.context())
 	require.Error(t, err, "a client has left the cluster that it was configured for")
 	kit.WaitFor(t, "the log", func() bool { return strings.Contains(f.log.String(), "joined the fleet's new cluster") })
+}
+
+// The worker waits for one lock while it holds another, so it cannot release the lost one.
+//
+//fault:retained-grant-blocks-forever
+func TestNestedWorkerJoins(t *testing.T) { bubble.Test(t, testNestedWorkerJoins) }
+
+func testNestedWorkerJoins(t *testing.T) {
+	f := newTestFleet(t, nil)
+	old := f.start(1)[0]
+	worker := f.worker(old)
+	outer := f.acquire(worker, "outer")
+	f.leave(old)
+	config := f.list()
+	config.Listen = old.config.Listen
+	f.listed = []string{config.Listen}
+	f.open(config)
+
+	patient, cancel := context.WithTimeout(t.Context(), 5*workerTTL) // the lease, and the grace period
+	defer cancel()
+	_, err := worker.Mutex("inner").Acquire(patient)
+	require.NoError(t, err)
+	require.ErrorIs(t, outer.Release(f.context()), lockapi.ErrLost)
 }
 
 // A cached grant that is not in use has no work to stop.

@@ -22,8 +22,8 @@ import (
 //
 // Assumptions:
 //
-//   - No session has a valid lease or a retained grant. Enforced by [Backend.reliance]. None gets
-//     one afterwards, because [Backend.joinFleet] ends them all.
+//   - No session has a valid lease or a lost grant within its grace period. Enforced by
+//     [Backend.reliance]. None gets one afterwards, because [Backend.joinFleet] ends them all.
 //   - No known address leads to the old cluster. Enforced by [findings.obstacle].
 //   - A cluster that responds nowhere has ended. Left to the user: "Two clusters" in
 //     docs/reference/fleet.md.

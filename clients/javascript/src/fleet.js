@@ -8,8 +8,8 @@
 //
 // Assumptions:
 //
-//   - No session has a valid lease or a retained grant. Enforced by Holds.reliance. None gets one
-//     afterwards, because Fleet.refused ends them all.
+//   - No session has a valid lease or a lost grant within its grace period. Enforced by
+//     Holds.reliance. None gets one afterwards, because Fleet.refused ends them all.
 //   - No known address leads to the old cluster. Enforced by Fleet.obstacle.
 //   - A cluster that responds nowhere has ended. Left to the user: "Two clusters" in
 //     docs/reference/fleet.md.

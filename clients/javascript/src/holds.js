@@ -6,7 +6,7 @@ const { Hold, candidacyOf } = require('./hold.js');
 const { LeakWatch } = require('./leaks.js');
 const { Lease } = require('./lease.js');
 const { RELEASED, errorOf, lost, namesOf } = require('./results.js');
-const { reviewRetention } = require('./retention.js');
+const { gracePeriod, reviewRetention } = require('./retention.js');
 
 /** @import { AcquireCommand, Granted, Result } from './protocol.js' */
 
@@ -134,12 +134,17 @@ class Holds {
     }
   }
 
-  /** Returns why the client still needs the session's cluster, if it does. */
+  /**
+   * Returns why the client still needs the session's cluster, if it does. A retained hold counts for
+   * only one grace period, because its program might be waiting for another lock, and so for the
+   * next cluster.
+   */
   reliance() {
     this.checkAll();
-    const [retained] = this.#retained.values();
+    const earliest = now() - gracePeriod(this.#ttl);
+    const retained = [...this.#retained.values()].find(hold => hold.expiredAt > earliest);
     if (retained) {
-      return `the program must first release its lost lock ${namesOf(retained.locks)}`;
+      return `the program has a grace period to release its lost lock ${namesOf(retained.locks)}`;
     }
     return this.lease.covers() ? 'its lease in the previous cluster has not ended' : undefined;
   }

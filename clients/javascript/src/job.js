@@ -96,6 +96,10 @@ const ADVICE = new Map([
   ],
 ]);
 
+/** A cluster that has lost its history gives the same verdict as for a new job. */
+const SKIPS_EARLIER_SLOT =
+  "catchUp skips a slot that began before the cluster knew the job's schedule; " +
+  'if the slot needs a run, call its force()';
 const FORGOTTEN_IN_RESTART =
   'the fleet restarted while this tick waited, and forgot whether its slot has succeeded; ' +
   'to run it now, call its force()';
@@ -208,6 +212,9 @@ class Job {
     }
     if (result.tick?.verdict === 'predates' && core.joins !== joins) {
       throw new NotRunError(describe(name, FORGOTTEN_IN_RESTART));
+    }
+    if (result.tick?.verdict === 'predates' && catchUp) {
+      warn(describe(name, SKIPS_EARLIER_SLOT));
     }
     if (result.status === 'not_due') {
       return undefined;

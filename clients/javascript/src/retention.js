@@ -22,6 +22,11 @@ const SKIPPED_EXTRA = 600_000;
 /** When a release last threw, in any client: one cleanup can release the grants of several. */
 let releaseFailedAt = -Infinity;
 
+/** @param {number} ttl */
+function gracePeriod(ttl) {
+  return Math.max(GRACE_TTLS * ttl, GRACE_MIN);
+}
+
 /** Records that a release throws an error, which can skip the program's next release. */
 function noteFailedRelease() {
   releaseFailedAt = now();
@@ -34,7 +39,7 @@ function noteFailedRelease() {
  * @param {number} ttl
  */
 function reviewRetention(hold, time, ttl) {
-  const grace = Math.max(GRACE_TTLS * ttl, GRACE_MIN);
+  const grace = gracePeriod(ttl);
   // fault:javascript-lost-grant-kept-forever + grace -> + Infinity
   if (time >= graceStartOf(hold) + grace) {
     warn(
@@ -82,4 +87,4 @@ function graceStartOf(hold) {
   return Math.max(hold.expiredAt, Math.min(hold.lossSeenAt, notified));
 }
 
-module.exports = { noteFailedRelease, reviewRetention };
+module.exports = { gracePeriod, noteFailedRelease, reviewRetention };

@@ -146,7 +146,9 @@ test('a run that outlasts close keeps its lock, so its slot succeeds once', asyn
 
 test('a catch-up runs no slot from before its job, and needs a schedule', async t => {
   const client = clientFor(t, address);
+  const warnings = t.mock.method(process, 'emitWarning', () => {});
   assert.equal(await client.job('first', DAILY, assert.fail).catchUp(), undefined);
+  assert.ok(warnings.mock.calls.some(call => /skips a slot/.test(String(call.arguments[0]))));
   await assert.rejects(client.job('first', {}, assert.fail).catchUp(), /needs a schedule/);
 });
 

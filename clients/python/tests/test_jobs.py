@@ -332,7 +332,9 @@ class NodeTest(Contract, Case):
 
     def test_catch_up_runs_no_slot_from_before_the_job(self):
         job = self.job()(work)
-        self.assertEqual([job.catch_up(), job.catch_up(), job()], [None, None, "worked"])
+        with self.assertLogs("lockd", "WARNING") as logs:
+            self.assertEqual([job.catch_up(), job.catch_up(), job()], [None, None, "worked"])
+        self.assertIn("catch_up skips the slot", "".join(logs.output))
 
     def test_catch_up_takes_over_an_interrupted_run(self):
         def job():  # it is not declared, so it begins with this slot

@@ -42,6 +42,8 @@ func fleetCases() []testCase {
 			rule: "A new fleet: a client with a valid lease stays"},
 		{name: "fleet-retained", run: fleetRetained, needs: needs(), ttl: ttl,
 			rule: "A new fleet: a client with a retained grant stays until that is released"},
+		{name: "fleet-nested", run: fleetNested, needs: needs(), ttl: ttl,
+			rule: "A new fleet: a retained grant keeps the client out for a grace period, and no longer"},
 		{name: "fleet-refused", run: fleetRefused, needs: needs(), ttl: ttl,
 			rule: "A new fleet: both clusters must be fleets of one name, and the client must have no configured cluster"},
 	}
@@ -271,6 +273,20 @@ func fleetRetained(t *trial) {
 	call := c.wait("b")
 	t.requireUnused("its program had not released a lost grant", next)
 	c.releaseLost(g)
+	c.requireGrantedBy(next, call)
+}
+
+// fleetNested is a program that waits for b while it holds a, so it cannot release a.
+func fleetNested(t *trial) {
+	old, next := t.serveCluster("old", fleetName), t.serveCluster("new", fleetName)
+	c := t.client(routed(old))
+	earliest := time.Now().Add(gracePeriod)
+	c.acquire("a")
+	routed(next)(c.net)
+	call := c.wait("b")
+	t.sleep(time.Until(earliest) - searchTime)
+	sessions, _, _ := next.sizes()
+	t.require(sessions == 0 || time.Now().After(earliest), "the client left its lost grant within the grace period")
 	c.requireGrantedBy(next, call)
 }
 

@@ -71,7 +71,8 @@ func (s *Session) lostUndelivered(a *pendingAcquire) error {
 
 var errLeaseValid = errors.New("its lease in the previous cluster has not ended")
 
-// reliance implements backend.Attachment.Reliance.
+// reliance implements backend.Attachment.Reliance. A retained grant counts for only one grace
+// period, because its program might be waiting for another lock, and so for the next cluster.
 func (s *Session) reliance() error {
 	s.mu.Lock()
 	defer s.unlockShared()
@@ -81,7 +82,10 @@ func (s *Session) reliance() error {
 	now := s.now()
 	s.expire(now)
 	for _, r := range s.retained {
-		return fmt.Errorf("the program must first release its lost lock %q", r.grant.spec.Name)
+		//fault:retained-grant-blocks-forever true
+		if now < r.since+s.gracePeriod() {
+			return fmt.Errorf("the program has a grace period to release its lost lock %q", r.grant.spec.Name)
+		}
 	}
 	if now < s.lease.Deadline() {
 		return errLeaseValid

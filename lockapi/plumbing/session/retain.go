@@ -33,6 +33,7 @@ var errRetained = fmt.Errorf("%w: this candidate has not resigned its lost leade
 // A retention is an expired grant that the service might still have. Session.mu guards it.
 type retention struct {
 	grant   *Grant
+	since   time.Duration // on the session's clock
 	warning *time.Timer
 	// grace has a timer for each kind of evidence, because the weaker one might release nothing.
 	grace [evidenceEnd]*time.Timer
@@ -50,7 +51,9 @@ const (
 
 // retain keeps the lock of a grant that has just expired. mu must be held.
 func (s *Session) retain(g *Grant) {
-	s.retained[g.id] = &retention{grant: g, warning: time.AfterFunc(s.ttl, g.warnRetained), over: make(chan struct{})}
+	s.retained[g.id] = &retention{
+		grant: g, since: s.now(), warning: time.AfterFunc(s.ttl, g.warnRetained), over: make(chan struct{}),
+	}
 	s.hasRetained.Store(true)
 	//fault:unseen-loss-is-released true
 	if g.contexts != nil && g.contexts.notifications > 0 {
@@ -70,6 +73,8 @@ func (g *Grant) warnRetained() {
 	g.session.client.alertLog.Warn("lockd: still holding a lost lock, because "+why, "name", g.spec.Name)
 }
 
+func (s *Session) gracePeriod() time.Duration { return max(graceTTLs*s.ttl, graceMin) }
+
 // beginGrace starts a grant's grace period, if it is retained. mu must be held.
 func (s *Session) beginGrace(g *Grant, why evidence) {
 	r := s.retained[g.id]
@@ -80,7 +85,7 @@ func (s *Session) beginGrace(g *Grant, why evidence) {
 	if g.run != nil { // its release must carry its result (R3)
 		return
 	}
-	period := max(graceTTLs*s.ttl, graceMin)
+	period := s.gracePeriod()
 	//fault:lost-grant-kept-forever return
 	r.grace[why] = time.AfterFunc(period, func() {
 		// A function releases when it returns. Only a leader's is not expected to return.

@@ -35,6 +35,11 @@ _OUTPUT_SIZE_MAX = 4096  # what a node keeps
 _STALE_TICK = 60  # after this many seconds in flight, a tick's clock can look skewed
 # A signal handler exits with 0, with a shell's code for the signal, or with Celery's.
 _SHUTDOWN_CODES = (None, 0, 128 + signal.SIGINT, 128 + signal.SIGTERM, signal.SIGTERM - 256)
+# A cluster that has lost its history gives the same verdict as for a new job.
+_SKIPS_EARLIER_SLOT = (
+    "job %r: catch_up skips the slot %s, which began before the cluster knew the job's schedule. "
+    "If the slot needs a run, call the function's force()"
+)
 
 _running: set[BaseGrant] = set()  # of all threads
 _innermost: ContextVar[BaseGrant | None] = ContextVar("lockd.run", default=None)
@@ -81,6 +86,8 @@ class Attempt:
                     f"job {name!r} did not run: the fleet restarted while it waited, and forgot "
                     f"whether its slot {slot} has succeeded. To run it, call the function's force()"
                 )
+            if result["tick"]["verdict"] == "predates" and self._job.catch_up:
+                logger.warning(_SKIPS_EARLIER_SLOT, name, slot)
             logger.debug("job %r is not due for %s: %s", name, slot, result["tick"]["verdict"])
             return None
         if claim.grant is None:

@@ -8,7 +8,8 @@ Safety:
 
     Assumptions:
 
-    - Its session has no valid lease and no retained grant. Enforced by `_reliance`.
+    - Its session has no valid lease and no lost grant within its grace period. Enforced by
+      `_reliance`.
     - No known address leads to the old cluster. Enforced by `Fleet._obstacle`.
     - A cluster that responds nowhere has ended. Left to the user: "Two clusters" in
       docs/reference/fleet.md.
@@ -24,6 +25,7 @@ from typing import NamedTuple
 from .._native import now
 from ..errors import Error, Unavailable
 from .addresses import Address, Directory, Members
+from .retention import grace_period
 from .session import Session
 
 _PENDING = "an address has yet to respond"
@@ -118,9 +120,15 @@ class Fleet:
 
 
 def _reliance(session: Session) -> str:
-    """Returns why the client still needs a session's cluster, or ""."""
+    """Returns why the client still needs a session's cluster, or "".
+
+    A retained grant counts for only one grace period, because its program might be waiting for
+    another lock, and so for the next cluster.
+    """
+    has_lease = now() < session.lease.deadline()
     for hold in session.holds.values():
-        if not hold.remaining():
-            return f"the program must first release its lost lock {hold.spec.name!r}"
-    has_lease = bool(session.holds) or now() < session.lease.deadline()
+        if hold.remaining():
+            has_lease = True
+        elif now() < hold.retained_at + grace_period(session.lease):
+            return f"the program has a grace period to release its lost lock {hold.spec.name!r}"
     return "its lease in the previous cluster has not ended" if has_lease else ""

@@ -58,7 +58,7 @@ class Retention:
         return ended
 
     def _retains(self, hold: Hold, time: float, notices: list[Notice]) -> bool:
-        grace = max(_GRACE_TTLS * self._ttl, _GRACE_MIN)
+        grace = grace_period(self._lease)
         # fault:python-release-under-work hold.seen_at + grace -> time
         release_at = hold.seen_at + grace
         # fault:python-job-has-grace-period hold.spec.job -> False
@@ -94,6 +94,11 @@ class Retention:
         if self._release_failed_at >= hold.retained_at - self._ttl:
             hold.skipped_at = min(hold.skipped_at, time)
         return hold.skipped_at
+
+
+def grace_period(lease: Lease) -> float:
+    """Returns how many seconds a program has to stop its work."""
+    return max(_GRACE_TTLS * lease.ttl_ms / 1000, _GRACE_MIN)
 
 
 def _warning(hold: Hold) -> Notice:
