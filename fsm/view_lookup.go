@@ -114,6 +114,26 @@ func (s *State) Waits(id api.SessionID) bool {
 	return ss != nil && ss.waiting > 0
 }
 
+// SessionEnds returns when a session expires unless it is renewed, or false if it is not open.
+func (s *State) SessionEnds(id api.SessionID) (api.Instant, bool) {
+	ss := s.session(id)
+	if ss == nil {
+		return 0, false
+	}
+	return ss.deadline, true
+}
+
+// DisconnectCommand returns the command that reports the end of a waiting session's connection, or
+// false if the session does not wait, or has no connection on record.
+func (s *State) DisconnectCommand(id api.SessionID) (api.Command, bool) {
+	ss := s.session(id)
+	if ss == nil || ss.waiting == 0 || ss.attachment == 0 {
+		return api.Command{}, false
+	}
+	nonce := api.Nonce{Hi: uint64(id), Lo: ss.attachment}
+	return api.Command{Op: api.OpDisconnect, Nonce: nonce, For: id, Proof: ss.attachment}, true
+}
+
 // CloseCommand returns the command that closes a dead client's session, or false if there is no
 // such session.
 func (s *State) CloseCommand(id api.SessionID) (api.Command, bool) {

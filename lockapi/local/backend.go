@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
 	"github.com/lockd-io/lockd/lockapi/job/schedule"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
+	"github.com/lockd-io/lockd/lockapi/plumbing/leased"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/query"
 )
 
@@ -26,12 +27,14 @@ import (
 //
 // backend.go implements the API, queue.go and commit.go append commands, replica.go applies them,
 // watch.go waits for events, and checker.go detects dead processes. directory.go keeps cleanup
-// tools away and detects deletion, and reset.go starts over after that or a reboot.
+// tools away and detects deletion, and reset.go starts over after that or a reboot. leased.go has the
+// sessions that outlive their process.
 
 // Backend is this process's handle on a lock directory. It implements backend.Backend.
 type Backend struct {
 	control *control
 	caveat  string // see capability.Set
+	leased  bool   // its sessions outlive it: see leased.go
 	queue   queue
 	work    sync.WaitGroup
 	stopped chan struct{}  // closed when err is set
@@ -78,6 +81,9 @@ func openAt(ctx context.Context, dir string, level api.Level) (*Backend, error) 
 		return nil, fmt.Errorf("local: %w", err)
 	}
 	b := &Backend{control: c, stopped: make(chan struct{}), woken: make(map[uint32]struct{})}
+	if b.leased = leased.Requested(ctx); b.leased {
+		c.me |= leasedWriter
+	}
 	b.queue.direct[0] = new(call)
 	b.replica = &replica{
 		dir: dir, control: c, applied: b.deliver, restored: b.deliverMissed, background: b.work.Go,
@@ -136,7 +142,9 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (r api.Result, _ error)
 	}
 	backend.Admit(&c, schedule.Evaluate)
 	if c.Op == api.OpOpen {
-		c.TTL = api.TTLMax // the session ends with this process
+		if !b.leased {
+			c.TTL = api.TTLMax // the session ends with this process
+		}
 		b.control.unreported.Store(0)
 	}
 	if done, err := b.doDirectly(&c, &r); done {
@@ -248,16 +256,18 @@ func (b *Backend) Capabilities() capability.Set {
 		Backend: "local", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, MinHold: true,
 		Survives:  capability.SurvivesProcess,
 		Deadlocks: true, Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true,
-		Recalls: true, Caching: true,
+		Recalls: true, Caching: true, Expiry: b.leased,
 		Caveat: b.caveat,
 	}
 }
 
-// Close implements backend.Backend. Other processes treat this one as dead and release its locks.
+// Close implements backend.Backend. Other processes treat this one as dead, and release its locks
+// unless its sessions are leased.
 func (b *Backend) Close() error {
 	if !b.queue.close() {
 		return nil
 	}
+	b.disconnectOwn()
 	b.mu.Lock()
 	if b.err == nil { // otherwise the state may be corrupt
 		b.resign()

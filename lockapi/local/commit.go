@@ -96,7 +96,8 @@ func (b *Backend) allSessions() (all []api.SessionID) {
 	return all
 }
 
-// deadSessions returns calls that close the given sessions if their processes are dead.
+// deadSessions returns calls that close the given sessions if their processes are dead, or
+// disconnect them if they are leased.
 func (b *Backend) deadSessions(ids []api.SessionID) (all []*call) {
 	dead := make(map[writer]bool)
 	for _, id := range ids {
@@ -110,9 +111,9 @@ func (b *Backend) deadSessions(ids []api.SessionID) (all []*call) {
 		if !dead[owner] || len(all) == closedMax {
 			continue
 		}
-		if c, open := b.replica.state.CloseCommand(id); open {
+		if c, needed := b.replica.departure(id); needed {
 			all = append(all, newCall(&c))
-		} else {
+		} else if b.replica.state.Ended(id) {
 			delete(b.replica.owners, id)
 		}
 	}

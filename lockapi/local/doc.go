@@ -18,7 +18,8 @@
 // # Safety
 //
 // Invariant: all processes apply one log, none that still uses it counts as dead, and the tokens
-// after a reset exceed those before it.
+// after a reset exceed those before it. A session that a process has opened for another one lasts
+// for its TTL instead: see leased.go.
 //
 // Assumptions:
 //

@@ -25,7 +25,7 @@ func TestGoldenFormat(t *testing.T) {
 				fmt.Fprintln(w, f.Name, f.Offset, f.Type.Size())
 			}
 		}
-		c := &control{controlFile: new(controlFile), me: writerOf(1, 2)}
+		c := &control{controlFile: new(controlFile), me: writerOf(1, 2) | leasedWriter}
 		view := fsm.NewAt(api.LevelFirst).View()
 		l, err := createLog(filepath.Join(t.TempDir(), "log"), 0, view, sessionOwners{3: c.me})
 		require.NoError(t, err)

@@ -3,6 +3,7 @@
 package local_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
+	"github.com/lockd-io/lockd/lockapi/plumbing/leased"
 	"github.com/lockd-io/lockd/test/backendtest"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 )
@@ -43,9 +45,17 @@ func open(t *testing.T, dir string) *local.Backend {
 }
 
 func TestContract(t *testing.T) {
+	checkContract(t.Context(), t)
+}
+
+func TestContractOfLeasedSessions(t *testing.T) {
+	checkContract(leased.Sessions(t.Context()), t)
+}
+
+func checkContract(ctx context.Context, t *testing.T) {
 	url := fmt.Sprintf("local://%s?level=%d", t.TempDir(), api.LevelLatest) // the contract is the newest level's
 	backendtest.Run(t, func(t *testing.T) backend.Backend {
-		b, err := backend.Open(t.Context(), url)
+		b, err := backend.Open(ctx, url)
 		require.NoError(t, err)
 		t.Cleanup(func() { assert.NoError(t, b.Close()) })
 		return b

@@ -28,7 +28,7 @@ func (c *control) ownerDead(ticket uint32) bool {
 	slot := ticket%ticketSlots - 1
 	now := writerOf(slot, c.slots[slot].generation.Load())
 	//fault:order-lock-stolen true
-	return now.ticket() != ticket || now != c.me && !c.alive(slot)
+	return now.ticket() != ticket || now != c.me&^leasedWriter && !c.alive(slot)
 }
 
 // tryLock takes the order lock if it becomes free within a short spin.

@@ -13,8 +13,9 @@ import (
 )
 
 // openUnwatched returns a backend that polls only when the test does.
-func openUnwatched(t *testing.T, dir string) *Backend {
-	b := mustOpen(t, dir)
+func openUnwatched(t *testing.T, dir string) *Backend { return unwatch(mustOpen(t, dir)) }
+
+func unwatch(b *Backend) *Backend {
 	b.control.closing.Store(true)
 	b.control.wake(b.control.slot)
 	b.work.Wait()

@@ -159,8 +159,8 @@ func (r *replica) applyDecoded(by writer, e *fsm.Entry, size uint64) error {
 	r.at += size
 	for i := range outcomes {
 		o := &outcomes[i]
-		if o.Kind == api.OutcomeResponse && o.Result.Status == api.StatusOK && e.Commands[o.Pos].Op == api.OpOpen {
-			r.owners[o.Result.Session] = by
+		if o.Kind == api.OutcomeResponse && o.Result.Status == api.StatusOK {
+			r.owners.noteOwner(e.Commands[o.Pos].Op, o.Result.Session, by)
 		}
 	}
 	r.applied(by, outcomes)

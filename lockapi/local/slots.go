@@ -15,12 +15,16 @@ import (
 // slotsMax is how many processes can use a directory at a time.
 const slotsMax = 1024
 
-// A writer identifies a process that has used the directory, by slot and slot generation.
+// A writer identifies a process that has used the directory, by slot and slot generation. It also
+// says whether the process's sessions are leased.
 type writer uint64
+
+const leasedWriter writer = 1 << 31
 
 func writerOf(slot, generation uint32) writer { return writer(generation)<<32 | writer(slot) }
 
-func (w writer) slot() uint32       { return uint32(w) }
+func (w writer) slot() uint32       { return uint32(w &^ leasedWriter) }
+func (w writer) leased() bool       { return w&leasedWriter != 0 }
 func (w writer) generation() uint32 { return uint32(w >> 32) }
 
 // A slot in the control file holds its generation, a futex word for the current process, and that
