@@ -19,7 +19,7 @@ var errInternalCommand = fmt.Errorf("cluster: %w: command is internal to the clu
 // isInternal reports whether only nodes may submit o.
 func isInternal(o api.Op) bool {
 	return o == api.OpTakeover || o == api.OpRecover || o == api.OpSupersede || o == api.OpLevel ||
-		o == api.OpDisconnect || o == api.OpWindDown
+		o == api.OpDisconnect || o == api.OpWindDown || o == api.OpReclaim
 }
 
 // Do implements backend.Backend. It resends c to each new leader until there is a response. If ctx

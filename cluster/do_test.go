@@ -20,7 +20,7 @@ func testClientsCannotSendInternalCommands(t *testing.T) {
 	n := openEmpty(t, Config{})
 	require.NoError(t, n.Abort()) // so that no command waits for a leader
 	for _, op := range []api.Op{
-		api.OpTakeover, api.OpRecover, api.OpSupersede, api.OpLevel, api.OpDisconnect, api.OpWindDown,
+		api.OpTakeover, api.OpRecover, api.OpSupersede, api.OpLevel, api.OpDisconnect, api.OpWindDown, api.OpReclaim,
 	} {
 		_, err := n.internal().Do(t.Context(), api.Command{Op: op, Nonce: backend.NewNonce()})
 		assert.ErrorIs(t, err, errInternalCommand, op.String())

@@ -46,6 +46,19 @@ func (s *State) abandon(ss *session, target api.Seq) api.Result {
 	return r
 }
 
+// reclaim executes OpReclaim. The status is StatusNotHeld, and nothing changes, unless the session
+// has yet to acknowledge that acquire's grant.
+func (s *State) reclaim(c *api.Command) api.Result {
+	ss := s.session(c.For)
+	if ss == nil {
+		return api.Result{Status: api.StatusNotHeld}
+	}
+	if e := s.endOfWait(ss, c.Target); e == nil || e.result.Status != api.StatusOK {
+		return api.Result{Status: api.StatusNotHeld}
+	}
+	return s.abandon(s.own(ss), c.Target)
+}
+
 // acquired finds the grant of the acquire with this seq: from its response, from its event or, if
 // both are acknowledged (a renewal can overtake the abandon), among all the session's grants. A
 // grant on behalf of another is found only through the response or the event. A client that has

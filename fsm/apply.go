@@ -232,6 +232,8 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 		return s.extend(ss, c)
 	case api.OpAbandon:
 		return s.abandon(ss, c.Target)
+	case api.OpReclaim:
+		return s.reclaim(c)
 	case api.OpAttach, api.OpRenew:
 		return s.renew(c)
 	case api.OpOpen:

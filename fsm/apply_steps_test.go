@@ -296,6 +296,13 @@ var costly = []struct {
 		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: api.Instant(DisconnectGrace)})
 		return api.Command{Op: api.OpRenew, Session: 1, Seq: 1}
 	}},
+	{api.OpReclaim, "reclaim of a grant of 64 names", func(c *costs) api.Command {
+		held := c.do(api.Command{Op: api.OpAcquire, Session: 2, Specs: names(64, api.Exclusive)})
+		c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: names(64, api.Exclusive), Wait: api.Forever})
+		c.do(api.Command{Op: api.OpRelease, Session: 2, Grant: held.Grant})
+		seq, _, _ := c.s.GrantedAfter(1, 0)
+		return api.Command{Op: api.OpReclaim, Nonce: api.Nonce{Lo: 1}, For: 1, Target: seq}
+	}},
 	{api.OpRead, "read", func(*costs) api.Command { return api.Command{Op: api.OpRead, Nonce: api.Nonce{Lo: 1}} }},
 	{api.OpLevel, "level", func(*costs) api.Command {
 		return api.Command{Op: api.OpLevel, Nonce: api.Nonce{Lo: 1}, Level: api.LevelLatest}

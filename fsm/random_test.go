@@ -44,6 +44,7 @@ const (
 	withTinyQuotas
 	withTinyBudgets // most work is deferred, and there is little room for the history of jobs
 	withWindDowns   // each lasts until the next takeover, so they need withNodes
+	withReclaims
 	featuresEnd
 
 	allFeatures      = featuresEnd - 1
@@ -186,6 +187,11 @@ func (g *generator) entry() *Entry {
 	g.continueRecovery()
 	if g.has(withWindDowns) && g.has(withNodes) && g.oneIn(25) {
 		g.queue = append(g.queue, api.Command{Op: api.OpWindDown, Nonce: g.nonce()})
+	}
+	if g.uses(withReclaims, 6) {
+		id := anyOf(g, g.senders...).session
+		seq, _, _ := g.s.GrantedAfter(id, 0)
+		g.queue = append(g.queue, api.Command{Op: api.OpReclaim, Nonce: g.nonce(), For: id, Target: max(seq, 1)})
 	}
 	g.mirror()
 	g.connections()

@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/api"
+import (
+	"slices"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
 
 // Found is what a state knows about a command.
 type Found uint8
@@ -73,6 +77,34 @@ func (s *State) Undelivered(id api.SessionID, limit int) ([]api.Outcome, bool) {
 		all = append(all, ss.outcome(e))
 	}
 	return all, true
+}
+
+// EventResult returns the current result of an unacknowledged event, which withdrawing an acquire
+// changes, or false if there is no such event.
+func (s *State) EventResult(id api.SessionID, event api.EventID) (api.Result, bool) {
+	ss := s.session(id)
+	if ss == nil || event <= ss.seen || event > ss.lastEvent {
+		return api.Result{}, false
+	}
+	return ss.events[event-ss.events[0].id].result, true // events have no gaps (I9)
+}
+
+// GrantedAfter returns the session's first wait that was granted after an entry, and when. It
+// returns false if there is none whose event is unacknowledged.
+func (s *State) GrantedAfter(id api.SessionID, after api.Index) (seq api.Seq, at api.Instant, found bool) {
+	ss := s.session(id)
+	if ss == nil {
+		return 0, 0, false
+	}
+	for _, e := range slices.Backward(ss.events) {
+		if e.result.Index <= after { // a withdrawal only raises an event's index
+			break
+		}
+		if e.kind == api.OutcomeGranted && e.result.Status == api.StatusOK {
+			seq, at, found = e.seq, e.result.At, true
+		}
+	}
+	return seq, at, found
 }
 
 // Users returns the sessions that hold or wait for a name, possibly with duplicates.

@@ -23,7 +23,7 @@ type Options struct {
 	// TTL is how long after the last renewal the service releases this client's locks: 500 ms to
 	// 24 h, or 0 for DefaultTTL. Below about 4 s, a leader election can cost grants. The client
 	// considers its grants lost earlier, by a safety margin of TTL/10 and at least 200 ms. local://
-	// ignores the TTL: see capability.Set.Expiry.
+	// uses the TTL only to pass over a paused waiter: see capability.Set.Expiry.
 	TTL time.Duration
 
 	// Label identifies this client in listings: at most 128 bytes of UTF-8. The default is

@@ -139,6 +139,9 @@ func (c *Command) codeOperands(x *codec.Coder[string]) {
 	case OpDisconnect:
 		codec.Number(x, &c.For)
 		codec.Fixed(x, &c.Proof)
+	case OpReclaim:
+		codec.Number(x, &c.For)
+		codec.Number(x, &c.Target)
 	case OpLevel:
 		codec.Number(x, &c.Level)
 	case OpWrite:

@@ -120,7 +120,10 @@ type Command struct {
 	// Converts is the grant, of the same names, that an OpAcquire replaces. See
 	// fsm/grant_convert.go.
 	Converts GrantID
-	Wait     Duration // OpAcquire: 0 does not wait, Forever never times out
+	// Wait limits an OpAcquire's wait: 0 does not wait, and Forever never times out. In an OpOpen
+	// for a backend whose sessions do not expire, it is how long a grant waits for a paused client,
+	// and is not encoded.
+	Wait Duration
 	// MaxHold limits how long a grant lasts: for OpAcquire (0 means no limit), OpExtend (from now)
 	// and OpConfirm. For OpRecover it is the grace period, and Forever in all but the last command.
 	MaxHold Duration
@@ -133,7 +136,7 @@ type Command struct {
 	// grant that holds the lock.
 	Within []GrantRef
 
-	For SessionID // BehalfAnother; OpForce; OpDisconnect
+	For SessionID // BehalfAnother; OpForce; OpDisconnect; OpReclaim
 
 	Grant GrantID // OpRelease, OpExtend, OpKeep
 	// Token is a cached grant's current token for OpKeep. It limits an OpForce to the hold with
@@ -147,7 +150,7 @@ type Command struct {
 	// the same one, or gets StatusNotHeld. See fsm.State.entitled. For OpDisconnect, it identifies
 	// an attach.
 	Proof  uint64
-	Target Seq // OpAbandon: the acquire to withdraw; OpForce: the waiting acquire of session For
+	Target Seq // OpAbandon, OpReclaim: the acquire to withdraw; OpForce: the waiting acquire of session For
 
 	// Expires is the machine time after which the command has no effect (StatusLate). 0 means
 	// never. It applies to OpWrite, OpStore, OpKeyspace, OpForce and an OpAcquire on behalf of

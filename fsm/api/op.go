@@ -79,6 +79,9 @@ const (
 	// OpWindDown stops all granting until the next OpTakeover, and tells the holders to stop: see
 	// fsm/wind_down.go. If Result.Position is 1, some remain, and the sender must send another.
 	OpWindDown
+	// OpReclaim is OpAbandon for the acquire Command.Target of session Command.For, sent by a
+	// backend that can tell that the session's client has not received the grant, and never will.
+	OpReclaim
 
 	opEnd // one past the last op that this build knows
 )
@@ -128,6 +131,7 @@ var ops = [opEnd]opInfo{
 	OpRecall:     {"recall", ClassSeq, bySession},
 	OpSupersede:  {"supersede", ClassNonce, inGracePeriod},
 	OpWindDown:   {"wind-down", ClassNonce, inGracePeriod},
+	OpReclaim:    {"reclaim", ClassNonce, 0},
 }
 
 func (o Op) info() opInfo {

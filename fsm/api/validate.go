@@ -127,6 +127,10 @@ func (c *Command) validateOperands() flaw {
 		if c.For == ReservedSession || c.Proof == 0 {
 			return flaw{Status: StatusInvalid}
 		}
+	case OpReclaim:
+		if c.For == ReservedSession || !c.Target.Valid() {
+			return flaw{Status: StatusInvalid}
+		}
 	case OpAbandon:
 		if c.Target == 0 || c.Target >= c.Seq {
 			return flaw{Status: StatusInvalid}
@@ -208,7 +212,7 @@ func (w *LockSpec) validate(all []LockSpec) flaw {
 func (c *Command) validateBehalf() flaw {
 	acquire, named := c.Op == OpAcquire, c.Op == OpRelease || c.Op == OpExtend
 	switch {
-	case (c.Op == OpForce || c.Op == OpDisconnect) && c.Behalf == BehalfSelf:
+	case (c.Op == OpForce || c.Op == OpDisconnect || c.Op == OpReclaim) && c.Behalf == BehalfSelf:
 		return flaw{} // For names the affected session
 	case c.Behalf == BehalfSelf:
 		if c.For != 0 || acquire && c.Nonce != (Nonce{}) {

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/logging/outage"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
@@ -28,7 +29,7 @@ import (
 // backend.go implements the API, queue.go and commit.go append commands, replica.go applies them,
 // watch.go waits for events, and checker.go detects dead processes. directory.go keeps cleanup
 // tools away and detects deletion, and reset.go starts over after that or a reboot. leased.go has the
-// sessions that outlive their process.
+// sessions that outlive their process, and collect.go takes a grant back from a paused waiter.
 
 // Backend is this process's handle on a lock directory. It implements backend.Backend.
 type Backend struct {
@@ -38,7 +39,9 @@ type Backend struct {
 	queue   queue
 	work    sync.WaitGroup
 	stopped chan struct{}  // closed when err is set
-	watcher sync.WaitGroup // watchDirectory
+	watcher sync.WaitGroup // goroutines that never take the order lock
+	end     func()         // ends logOutages
+	outages outage.Reporter
 
 	mu      sync.Mutex // guards the fields below; taken after the order lock, never before
 	replica *replica
@@ -47,6 +50,8 @@ type Backend struct {
 	calls   []*call             // the calls in the entry being applied, if it is ours
 	woken   map[uint32]struct{} // slots of the processes that an entry affects
 	err     error               // why the backend has stopped
+
+	uncollected []api.Outcome // events that await collect
 
 	planned api.Instant // when watch polls next
 	polled  uint64      // log position at the last poll
@@ -95,9 +100,12 @@ func openAt(ctx context.Context, dir string, level api.Level) (*Backend, error) 
 	b.level = b.replica.state.Level()
 	b.caveat = c.caveat(b.level, level)
 	b.checkDeleted()
+	running, end := context.WithCancel(context.Background())
+	b.end = end
 	b.work.Go(b.watch)
 	//fault:deletion-unnoticed skip
 	b.watcher.Go(b.watchDirectory)
+	b.watcher.Go(func() { b.logOutages(running) })
 	return b, nil
 }
 
@@ -143,6 +151,7 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (r api.Result, _ error)
 	backend.Admit(&c, schedule.Evaluate)
 	if c.Op == api.OpOpen {
 		if !b.leased {
+			b.control.noteTTL(&c)
 			c.TTL = api.TTLMax // the session ends with this process
 		}
 		b.control.unreported.Store(0)
@@ -173,7 +182,7 @@ func (b *Backend) doQueued(ctx context.Context, c *api.Command) (api.Result, err
 	case <-second:
 	}
 	if b.queue.remove(a) {
-		return api.Result{}, fmt.Errorf("local: %w: %w", backend.ErrUnavailable, context.Cause(ctx))
+		return api.Result{}, backend.Explain(b, fmt.Errorf("local: %w: %w", backend.ErrUnavailable, context.Cause(ctx)))
 	}
 	<-a.done // already being appended
 	return a.result, a.err
@@ -225,7 +234,13 @@ func (b *Backend) follow() bool {
 }
 
 // advance applies every record. mu and the order lock are held.
-func (b *Backend) advance() error { return b.apply(b.replica.advance) }
+func (b *Backend) advance() error {
+	err := b.apply(b.replica.advance)
+	if err == nil {
+		b.collect()
+	}
+	return err
+}
 
 // apply applies records. A permanent error stops the backend. After a transient one, such as
 // running out of file descriptors, the next call retries. mu is held.
@@ -276,6 +291,7 @@ func (b *Backend) Close() error {
 	b.mu.Unlock()
 	b.queue.users.Wait()
 	b.work.Wait()
+	b.end()
 	b.watcher.Wait()
 	b.readers.Close()
 	b.replica.closeLog()

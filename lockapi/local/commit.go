@@ -97,7 +97,8 @@ func (b *Backend) allSessions() (all []api.SessionID) {
 }
 
 // deadSessions returns calls that close the given sessions if their processes are dead, or
-// disconnect them if they are leased.
+// disconnect them if they are leased. A paused process counts as dead for a grant that it has not
+// collected in time.
 func (b *Backend) deadSessions(ids []api.SessionID) (all []*call) {
 	dead := make(map[writer]bool)
 	for _, id := range ids {
@@ -108,10 +109,14 @@ func (b *Backend) deadSessions(ids []api.SessionID) (all []*call) {
 		if _, asked := dead[owner]; !asked {
 			dead[owner] = b.control.dead(owner)
 		}
-		if !dead[owner] || len(all) == closedMax {
-			continue
+		if len(all) == closedMax {
+			break
 		}
-		if c, needed := b.replica.departure(id); needed {
+		if !dead[owner] {
+			if c, overdue := b.reclaim(id, owner); overdue {
+				all = append(all, newCall(&c))
+			}
+		} else if c, needed := b.replica.departure(id); needed {
 			all = append(all, newCall(&c))
 		} else if b.replica.state.Ended(id) {
 			delete(b.replica.owners, id)

@@ -13,7 +13,8 @@
 // regardless of the TTL. If the process dies, the lock is free within tens of milliseconds, or at
 // worst about two seconds. If it is paused (SIGSTOP), it keeps its locks, as with flock(2); set a
 // MaxHold to bound that. Sessions have a TTL of 24 hours and are renewed every 8, so a process may
-// lose its locks if it is paused, or the host is suspended, for more than 15 hours.
+// lose its locks if it is paused, or the host is suspended, for more than 15 hours. A lock that is
+// granted to a paused waiter passes on after the TTL, and the waiter queues again when it resumes.
 //
 // # Safety
 //

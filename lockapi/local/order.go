@@ -4,6 +4,8 @@ package local
 
 import (
 	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
 )
 
 const (
@@ -17,6 +19,8 @@ const (
 	// Otherwise many sleepers would keep a preempted holder from running.
 	orderCheck    = 5 * time.Millisecond
 	orderCheckMax = 160 * time.Millisecond
+	// blockedAfter is how long one process must hold the order lock to be named by Diagnose.
+	blockedAfter = 50 * time.Millisecond
 )
 
 // ticket is the value of the order lock while this writer holds it. The slot's next process has a
@@ -47,6 +51,8 @@ func (c *control) tryLock() bool {
 func (c *control) lock() bool {
 	w := &c.order
 	pause := orderCheck
+	var holder orderHolder
+	defer holder.forget(c)
 	for !c.closing.Load() {
 		held := w.Load()
 		switch {
@@ -64,8 +70,35 @@ func (c *control) lock() bool {
 		if c.ownerDead(held&^othersWait) && w.CompareAndSwap(held, c.me.ticket()|othersWait) {
 			return true
 		}
+		holder.note(c, held&^othersWait)
 	}
 	return false
+}
+
+// An orderHolder is what a sleeper knows about the holder of the order lock.
+type orderHolder struct {
+	ticket    uint32
+	published uint64 // a process that appends again and again blocks no other
+	since     time.Time
+	blocks    bool
+}
+
+// note records whom the sleeper has waited for, and sets control.blocker if that has lasted.
+func (h *orderHolder) note(c *control, ticket uint32) {
+	if published := c.published.Load(); ticket != h.ticket || published != h.published {
+		h.forget(c)
+		*h = orderHolder{ticket: ticket, published: published, since: time.Now()}
+	} else if time.Since(h.since) >= blockedAfter && ticket != c.me.ticket() {
+		h.blocks = true
+		c.blocker.Store(ticket)
+		wait.Wake(c.blocked)
+	}
+}
+
+func (h *orderHolder) forget(c *control) {
+	if h.blocks {
+		c.blocker.CompareAndSwap(h.ticket, 0)
+	}
 }
 
 // unlock releases the order lock. If this process has since failed and given up its slot, another

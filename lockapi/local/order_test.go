@@ -5,6 +5,7 @@ package local
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -144,4 +145,23 @@ func TestSleeperIsNotWoken(t *testing.T) {
 			kit.WaitFor(t, "the order lock", func() bool { return order.Load()&^othersWait == sleeper.control.me.ticket() })
 		})
 	}
+}
+
+func TestErrorNamesTheBlockingProcess(t *testing.T) {
+	dir := t.TempDir()
+	paused, b := openUnwatched(t, dir), mustOpen(t, dir)
+	client, err := lockapi.New(b, lockapi.Options{})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	paused.control.slots[paused.control.slot].namespace.Add(1) // or it would count as dead
+	paused.control.slots[paused.control.slot].process.Store(4711)
+	paused.control.lock()
+	kit.WaitFor(t, "an error that names the process", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), blockedAfter)
+		defer cancel()
+		_, err := client.Mutex("x").Acquire(ctx)
+		return strings.Contains(err.Error(), "process 4711 of the PID namespace")
+	})
+	paused.control.unlock()
+	assert.NoError(t, b.Diagnose())
 }

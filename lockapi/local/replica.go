@@ -187,6 +187,8 @@ func (r *replica) append(calls []*call) error {
 		}
 	}
 	r.control.token.Store(uint64(r.state.LastToken()))
+	//fault:own-grant-reclaimed skip
+	r.control.noteCollected(r.state.Applied() + 1)
 	return r.control.append(r.log, b)
 }
 

@@ -28,7 +28,7 @@ func (w writer) leased() bool       { return w&leasedWriter != 0 }
 func (w writer) generation() uint32 { return uint32(w >> 32) }
 
 // A slot in the control file holds its generation, a futex word for the current process, and that
-// process's PID and PID namespace.
+// process's PID and PID namespace. For the rest, see collect.go.
 
 // alive reports whether another process owns the slot. The kernel lock alone is not enough: a child
 // that inherited the file, or was forked without exec, keeps the lock after its parent dies.
@@ -60,6 +60,8 @@ func (c *control) takeSlot() error {
 		c.slot = slot
 		own := &c.slots[slot]
 		c.me = writerOf(slot, own.generation.Add(1)) // first, to invalidate the previous owner
+		own.collected.Store(0)
+		own.ttl.Store(0)
 		own.namespace.Store(0)
 		own.process.Store(uint32(os.Getpid()))
 		own.namespace.Store(c.namespace)

@@ -88,6 +88,7 @@ func TestManyMissedEvents(t *testing.T) {
 	require.NoError(t, err)
 	b.mu.Lock()
 	b.deliverMissed()
+	b.collect()
 	b.mu.Unlock()
 	for last := api.EventID(0); last < waits; {
 		select {

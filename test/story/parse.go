@@ -139,6 +139,10 @@ func parseSubject(t testing.TB, c *api.Command, subject string) {
 		c.For = c.Session
 		c.Proof = nonce(subject).Lo
 		c.Session = 0
+	case api.OpReclaim:
+		c.Nonce = nonce(subject)
+		c.For = c.Session
+		c.Session = 0
 	case api.OpRead, api.OpTakeover, api.OpWindDown:
 		c.Nonce = nonce(subject)
 	case api.OpRecover:

@@ -95,7 +95,8 @@ func waitLimit(ctx context.Context, wait bool) api.Duration {
 }
 
 // acquire runs one attempt in this session. After ErrSessionGone, retry in the next. It returns
-// neither a grant nor an error if a cached grant was recalled and ended before it arrived.
+// neither a grant nor an error if the grant was reclaimed, or was cached and recalled, before it
+// arrived.
 func (s *Session) acquire(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
 	a := newPendingAcquire(ctx, s.client, q, wait)
 	if err := s.checkNesting(a); err != nil {
@@ -112,7 +113,7 @@ func (s *Session) acquire(ctx context.Context, q *Request, wait bool, queued *bo
 	}
 	if err == nil && g.cached != nil {
 		g, err = s.secure(ctx, g)
-	} else if err != nil && a.cmd.Cache > 0 && errors.Is(err, backend.ErrLost) {
+	} else if err != nil && a.cmd.Cache > 0 && errors.Is(err, backend.ErrLost) || errors.Is(err, errReclaimed) {
 		return nil, nil
 	}
 	if err == nil && a.observer == nil {
@@ -278,6 +279,9 @@ func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, er
 			return nil, s.cause()
 		case a.settled && a.grant == nil:
 			s.unlock()
+			if a.result.Status == api.StatusAbandoned && !s.client.capabilities.Expiry {
+				return nil, errReclaimed
+			}
 			return nil, rejection(a)
 		case a.settled && a.grant.cause != nil:
 			err := s.lostUndelivered(a)
@@ -330,6 +334,10 @@ func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, er
 		}
 	}
 }
+
+// errReclaimed ends a wait after api.OpReclaim. Only an upgrade returns it: an acquire queues
+// again.
+var errReclaimed = fmt.Errorf("%w: this process did not collect the grant within its TTL", backend.ErrNotAcquired)
 
 // rejection returns the error of an acquire that ended without a grant.
 func rejection(a *pendingAcquire) error {

@@ -180,6 +180,9 @@ func (s *Session) open() error {
 		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret,
 		TTL: api.Duration(s.life), Label: s.client.config.Label,
 	}
+	if !s.client.capabilities.Expiry {
+		c.Wait = api.Duration(s.ttl)
+	}
 	sent := s.now()
 	r, err := s.doHedged(s.ctx, &c)
 	if err != nil {
