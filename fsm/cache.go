@@ -50,14 +50,10 @@ func (s *State) reserveTokens(ref api.GrantRef, asked uint32) uint32 {
 	if _, ok := s.quotas.Check(g.identity, quota.Cached, 1); !ok {
 		return 0
 	}
-	interval := tokenInterval
-	if len(s.gaps) > 0 {
-		interval = tokenIntervalWithFloor
-	}
 	// A token bucket that holds one second's worth. One block takes at most half of what is left.
 	from := max(s.reservedUntil, s.now.Add(-api.Second))
-	tokens := uint32(min(api.Duration(asked), max(s.now.Sub(from)/interval/2, api.BlockMin)))
-	s.reservedUntil = min(s.now, from.Add(api.Duration(tokens)*interval))
+	tokens := uint32(min(api.Duration(asked), max(s.now.Sub(from)/tokenInterval/2, api.BlockMin)))
+	s.reservedUntil = min(s.now, from.Add(api.Duration(tokens)*tokenInterval))
 	//fault:block-not-reserved skip
 	s.lastToken += api.Token(tokens - 1)
 	return tokens

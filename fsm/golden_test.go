@@ -167,7 +167,7 @@ func TestGoldenLimits(t *testing.T) {
 		fmt.Fprintln(w, "work:", api.PrefixDepthMax, auditSteps, auditSearchSteps, auditScanMax, cyclesKept,
 			sendBackVisitsMax, tryScanMax, triesReviewedMax, disconnectedWaitsMax, yieldingMax)
 		fmt.Fprintf(w, "time: %d\n", []api.Duration{
-			auditPeriod, DisconnectGrace, YieldMax, tryWait, tokenInterval, tokenIntervalWithFloor,
+			auditPeriod, DisconnectGrace, YieldMax, tryWait, tokenInterval,
 			api.RecallTimeout, api.JobIntervalMax, api.TickSkewMax, keyspace.LeaseGrace,
 		})
 		fmt.Fprintf(w, "steps: %+v\n", nodeSteps)

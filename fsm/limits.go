@@ -99,12 +99,10 @@ const (
 
 	// tryWait bounds how long a try waits for recalls, which later entries might have to send.
 	tryWait = api.RecallTimeout + api.Second
-	// tokenInterval limits the tokens that all blocks reserve to one per interval, so that no
-	// client can use them up.
-	tokenInterval api.Duration = 16
-	// tokenIntervalWithFloor replaces it in a cluster, whose counter must rise more slowly than its
-	// floor. It leaves 1.75 million tokens a second for ordinary grants.
-	tokenIntervalWithFloor api.Duration = 160
+	// tokenInterval limits the tokens that all blocks reserve to one per interval, so that the
+	// counter rises more slowly than its floor. It leaves 1.75 million tokens a second for ordinary
+	// grants.
+	tokenInterval api.Duration = 160
 	// blockTokensMax is the token from which no block is reserved until TokenExact. The tokens in
 	// between last for a decade of ordinary grants.
 	blockTokensMax = api.TokenExact - 1<<45

@@ -17,7 +17,7 @@ const (
 	// FormatNumber is the low byte of FormatVersion. A log entry carries only this byte.
 	FormatNumber = 1
 	// formatHash is the other three bytes.
-	formatHash = 0x9c03d7
+	formatHash = 0x27a6e8
 	// FormatSize is the size of the encoded FormatVersion.
 	FormatSize = 4
 )

@@ -3,11 +3,13 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/outage"
@@ -93,7 +95,7 @@ func openAt(ctx context.Context, dir string, level api.Level) (*Backend, error) 
 	b.replica = &replica{
 		dir: dir, control: c, applied: b.deliver, restored: b.deliverMissed, background: b.work.Go,
 	}
-	if err := b.replica.catchUp(); err != nil {
+	if err := cmp.Or(c.reserveTokens(time.Now()), b.replica.catchUp()); err != nil {
 		c.close()
 		return nil, fmt.Errorf("local: %w", err)
 	}
@@ -105,6 +107,7 @@ func openAt(ctx context.Context, dir string, level api.Level) (*Backend, error) 
 	b.work.Go(b.watch)
 	//fault:deletion-unnoticed skip
 	b.watcher.Go(b.watchDirectory)
+	b.watcher.Go(b.keepReserving)
 	b.watcher.Go(func() { b.logOutages(running) })
 	return b, nil
 }

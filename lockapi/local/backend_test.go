@@ -77,7 +77,7 @@ func TestIdleProcessFindsFileDeleted(t *testing.T) {
 func TestDivergedProcessStops(t *testing.T) {
 	dir := t.TempDir()
 	b, other := openUnwatched(t, dir), openUnwatched(t, dir)
-	b.replica.state = fsm.NewAfter(api.LevelFirst, 1)
+	b.replica.state = fsm.NewAfter(api.LevelFirst, api.TokenExact) // above any floor
 	take(t, other, "x", 1)
 	take(t, other, "y", 2)
 	_, err := b.Do(t.Context(), api.Command{Op: api.OpRead})

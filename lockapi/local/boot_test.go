@@ -5,7 +5,6 @@ package local
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -122,19 +121,5 @@ func TestTokensOfNewDirectories(t *testing.T) {
 			t.Errorf("token %d after %d", first, last)
 		}
 		last = take(t, b, "y", 2).Token
-	}
-}
-
-// Tokens do not run ahead of the clock with each boot. Otherwise a recreated directory would start
-// with lower ones.
-//
-//fault:tokens-lead-the-clock
-func TestTokensAfterDeletion(t *testing.T) {
-	dir := rebooted(t)
-	b := mustOpen(t, dir)
-	last := take(t, b, "x", 1).Token
-	require.NoError(t, errors.Join(b.Close(), os.RemoveAll(dir)))
-	if first := take(t, mustOpen(t, dir), "x", 1).Token; first <= last {
-		t.Errorf("token %d after %d", first, last)
 	}
 }

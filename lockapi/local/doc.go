@@ -34,9 +34,10 @@
 //   - All processes read one clock, whatever their time namespaces. Enforced by machineTime.
 //     Restored processes are left to the user: "Do not checkpoint" in docs/guide/backends.md.
 //   - Another boot ID means a reboot. Enforced by thisBoot, which ignores a container's own ID.
-//   - Tokens do not lead the wall clock. Enforced by tokenAfter.
-//   - The wall clock does not go back. Left to the user: "unless the clock has gone back" in
-//     docs/guide/backends.md.
+//   - A reset knows the highest token, even after a power failure. Enforced by floorAt and
+//     keepReserving, unless the disk stalls for seconds while cached locks draw millions of tokens.
+//   - If the control file is lost too, the wall clock has passed that token. Left to the user:
+//     "unless the clock has gone back" in docs/guide/backends.md.
 //   - No holder's files are deleted. Left to the user: "Do not delete the directory while it is in
 //     use" in docs/guide/backends.md. watchDirectory limits an overlap to a second.
 //

@@ -29,6 +29,8 @@ type replica struct {
 	entry   fsm.Entry // reused
 	own     fsm.Entry // the entry in body; without commands if it must be decoded
 	body    []byte    // reused
+	// floorDue is when this process's entries need a new floor.
+	floorDue api.Instant
 	// applied receives each entry's outcomes. restored is called after entries were skipped.
 	applied  func(by writer, outcomes []api.Outcome)
 	restored func()
@@ -157,6 +159,8 @@ func (r *replica) applyDecoded(by writer, e *fsm.Entry, size uint64) error {
 		return fmt.Errorf("%w (use a fixed build, or stop all processes that use the directory, and move it aside)", err)
 	}
 	r.at += size
+	//fault:token-not-recorded skip
+	raise(&r.control.token, uint64(r.state.LastToken())) // before any client has it
 	for i := range outcomes {
 		o := &outcomes[i]
 		if o.Kind == api.OutcomeResponse && o.Result.Status == api.StatusOK {
@@ -179,14 +183,14 @@ func (r *replica) append(calls []*call) error {
 		r.own.Commands = calls[0].decoded[:]
 	}
 	r.own.Term, r.own.Now = fixedTerm, r.control.machineTime() // the clock is read last
-	b = fsm.SealEntry(b, fixedTerm, r.own.Now, 0, r.state.Chain(), len(calls))
+	r.own.Floor = r.nextFloor(r.own.Now)
+	b = fsm.SealEntry(b, fixedTerm, r.own.Now, r.own.Floor, r.state.Chain(), len(calls))
 	r.body = b
 	if r.at+recordSize(len(b)) > r.log.end() {
 		if err := r.replaceLog(); err != nil {
 			return err
 		}
 	}
-	r.control.token.Store(uint64(r.state.LastToken()))
 	//fault:own-grant-reclaimed skip
 	r.control.noteCollected(r.state.Applied() + 1)
 	return r.control.append(r.log, b)

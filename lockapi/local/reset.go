@@ -3,6 +3,7 @@
 package local
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -48,7 +50,7 @@ func (l loss) warning() string {
 
 // resetIfNeeded resets a directory that is new, is from an earlier boot, or has lost a file. The
 // opening lock is held.
-func (c *control) resetIfNeeded(boot bootID, level api.Level) error {
+func (c *control) resetIfNeeded(ctx context.Context, boot bootID, level api.Level) error {
 	switch {
 	case c.magic != controlMagic() && (!hasLogs(c.dir.Name()) || loss(c.unreported.Load()) == lossNone):
 		c.unreported.Store(uint32(lossNone))
@@ -56,6 +58,10 @@ func (c *control) resetIfNeeded(boot bootID, level api.Level) error {
 	case c.magic != controlMagic():
 		return c.reset(boot, level, lossDeletion)
 	case c.boot.differs(boot):
+		if pause := c.rebootPause(time.Now(), time.Duration(c.machineTime())); pause > 0 && !wait.For(ctx, nil, pause) {
+			return fmt.Errorf("%w: %s is not ready for up to %v after a reboot: %w",
+				backend.ErrUnavailable, c.dir.Name(), reserveAhead, ctx.Err())
+		}
 		return c.reset(boot, level, lossReboot)
 	case c.logged():
 		return nil
@@ -87,10 +93,11 @@ func (c *control) reset(boot bootID, level api.Level, why loss) error {
 		return fmt.Errorf("%w: processes with another boot ID use %s: run a cluster to share locks between kernels",
 			backend.ErrInvalid, dir)
 	}
-	first := tokenAfter(c.token.Load(), time.Now())
-	// Positions, and therefore log names, are as unique as tokens, so processes that still use a
-	// deleted directory do not touch its successor's logs.
-	start := align(max(c.published.Load()+1, first))
+	now := time.Now()
+	first := c.tokenAfter(why, now)
+	// No directory appends a byte per nanosecond. So positions, and therefore log names, do not
+	// repeat, and processes that still use a deleted directory do not touch its successor's logs.
+	start := align(max(c.published.Load()+1, uint64(max(0, now.UnixNano()))))
 	next, err := createLog(logPath(dir, start), start, fsm.NewAfter(level, api.Token(first)).View(), nil)
 	if err != nil {
 		return fmt.Errorf("%w: %w", backend.ErrUnavailable, noRoom(dir, err))

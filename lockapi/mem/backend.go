@@ -23,13 +23,16 @@ type machine struct {
 	inner *inner.Machine
 	users map[*Backend]struct{} // open backends
 
-	changes feed.Feed
+	changes  feed.Feed
+	floorDue api.Instant // when an entry needs a new floor
 }
 
 func newMachine() *machine {
 	start, m := time.Now(), &machine{users: make(map[*Backend]struct{})}
 	m.inner = inner.New(&m.mu, func() time.Duration { return time.Since(start) }, func() { m.apply() })
 	m.inner.State = newState()
+	//fault:mem-ignores-clock skip
+	m.inner.Floor = m.nextFloor
 	m.inner.State.Watch(true)
 	return m
 }

@@ -189,3 +189,23 @@ func TestTokensRiseAcrossMachines(t *testing.T) {
 		})
 	}
 }
+
+// A bubble's clock reaches the present, as if the state machine had run for years.
+//
+//fault:mem-ignores-clock
+func TestTokensFollowTheClock(t *testing.T) {
+	present := time.Now().Add(time.Minute)
+	synctest.Test(t, func(t *testing.T) {
+		b := mem.New()
+		defer b.Close()
+		time.Sleep(time.Until(present))
+		opened, err := b.Do(t.Context(), api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Second})
+		require.NoError(t, err)
+		granted, err := b.Do(t.Context(), api.Command{
+			Op: api.OpAcquire, Session: opened.Session, Seq: 1, Mark: 1,
+			Specs: []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Exclusive}},
+		})
+		require.NoError(t, err)
+		require.Greater(t, granted.Token, fsm.FloorAt(api.WallTime(present.UnixNano())))
+	})
+}

@@ -26,6 +26,19 @@ func newState() *fsm.State {
 	return fsm.New() // the clock is not plausible
 }
 
+// floorInterval is how often an entry carries a floor.
+const floorInterval = api.Second
+
+// nextFloor returns the floor for an entry at a machine time. Most entries have none, and are
+// spared reading the wall clock. mu is held.
+func (m *machine) nextFloor(now api.Instant) api.Token {
+	if now < m.floorDue {
+		return 0
+	}
+	m.floorDue = now.Add(floorInterval)
+	return fsm.FloorAt(api.WallTime(time.Now().UnixNano()))
+}
+
 // noteToken records a state's last token for newState.
 func noteToken(last api.Token) {
 	for old := highest.Load(); uint64(last) > old; old = highest.Load() {

@@ -18,6 +18,8 @@ const fixedTerm api.Term = 1
 type Machine struct {
 	State        *fsm.State
 	wait.Workers // background goroutines, including the backend's
+	// Floor, if set, returns the token floor for an entry at a machine time, or 0.
+	Floor func(api.Instant) api.Token
 
 	mu     *Mutex // guards all fields
 	now    func() time.Duration
@@ -73,6 +75,9 @@ func (m *Machine) Apply(command ...api.Command) (response api.Outcome, events []
 		})
 	}
 	m.entry.Now = m.Now()
+	if m.Floor != nil {
+		m.entry.Floor = m.Floor(m.entry.Now)
+	}
 	outcomes := m.State.Apply(m.State.Applied()+1, fixedTerm, &m.entry)
 	m.events = m.events[:0]
 	for i := range outcomes {
