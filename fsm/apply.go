@@ -40,7 +40,7 @@ func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {
 	clear(s.seqIndexes)
 	s.followClock(e)
 	//fault:floor-only-at-takeover skip
-	s.followFloor(e.Floor)
+	s.followFloor(e)
 	s.endGracePeriod()
 	for i := range e.Commands {
 		s.command = i + 1

@@ -24,7 +24,11 @@ type Entry struct {
 	Now  api.Instant
 	// Floor raises the counters of tokens and IDs before anything else happens, whatever the term.
 	// It is at most api.FloorLimit, and 0 has no effect. See token_floor.go.
-	Floor    api.Token
+	Floor api.Token
+	// TokensOnly keeps Floor from raising IDs, which stay short. It is for a backend whose sessions
+	// cannot reach another state. It is not encoded: the backend sets it in all entries, or in none.
+	TokensOnly bool
+
 	Check    Check
 	Commands []api.Command
 

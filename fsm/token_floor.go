@@ -109,7 +109,12 @@ func (c *content) SuccessorFloor() api.Token {
 
 // followFloor applies an entry's floor. What it skips was not lost, and a gap for every second
 // would soon evict those that matter. Only a state's first floor passes earlier clusters.
-func (s *State) followFloor(floor api.Token) {
+func (s *State) followFloor(e *Entry) {
+	floor := e.Floor
+	if e.TokensOnly {
+		s.lastToken = max(s.lastToken, floor)
+		return
+	}
 	s.floor = cmp.Or(floor, s.floor)
 	if len(s.gaps) == 0 {
 		s.skipHistory(floor)

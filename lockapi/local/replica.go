@@ -155,6 +155,7 @@ func (r *replica) apply(by writer, body []byte, size uint64) error {
 func (r *replica) applyDecoded(by writer, e *fsm.Entry, size uint64) error {
 	var outcomes []api.Outcome
 	at := r.state.Applied() + 1
+	e.TokensOnly = true // a reset stops all processes that know an earlier ID
 	if err := fsmbug.Applying(r.state, at, e, func() { outcomes = r.state.Apply(at, fixedTerm, e) }); err != nil {
 		return fmt.Errorf("%w (use a fixed build, or stop all processes that use the directory, and move it aside)", err)
 	}

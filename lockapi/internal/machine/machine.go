@@ -76,7 +76,7 @@ func (m *Machine) Apply(command ...api.Command) (response api.Outcome, events []
 	}
 	m.entry.Now = m.Now()
 	if m.Floor != nil {
-		m.entry.Floor = m.Floor(m.entry.Now)
+		m.entry.Floor, m.entry.TokensOnly = m.Floor(m.entry.Now), true
 	}
 	outcomes := m.State.Apply(m.State.Applied()+1, fixedTerm, &m.entry)
 	m.events = m.events[:0]
