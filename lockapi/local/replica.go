@@ -161,7 +161,7 @@ func (r *replica) applyDecoded(by writer, e *fsm.Entry, size uint64) error {
 	}
 	r.at += size
 	//fault:token-not-recorded skip
-	raise(&r.control.token, uint64(r.state.LastToken())) // before any client has it
+	r.control.noteToken(uint64(r.state.LastToken())) // before any client has it
 	for i := range outcomes {
 		o := &outcomes[i]
 		if o.Kind == api.OutcomeResponse && o.Result.Status == api.StatusOK {

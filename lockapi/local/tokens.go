@@ -32,6 +32,9 @@ const (
 	// reserveUnused is the end of a reservation that no floor enters. It is left for the grants that
 	// follow the floor, including a second's worth of cached blocks.
 	reserveUnused = 2 * time.Second
+	// tokensNotedAhead spares most grants a write to shared memory. The clock passes that many in
+	// 16 microseconds.
+	tokensNotedAhead = 128
 )
 
 // tokenAt returns the floor at a time, or 0 if the clock is not plausible.
@@ -55,6 +58,13 @@ func (r *replica) nextFloor(now api.Instant) api.Token {
 	}
 	r.floorDue = now.Add(floorInterval)
 	return r.control.floorAt(time.Now())
+}
+
+// noteToken records the highest token for a reset within this boot.
+func (c *control) noteToken(last uint64) {
+	if last > c.token.Load() {
+		raise(&c.token, last+tokensNotedAhead)
+	}
 }
 
 // reserveTokens extends the reservation if it is running out. It can wait for the disk, so no lock
