@@ -26,7 +26,7 @@ type Entry struct {
 	// It is at most api.FloorLimit, and 0 has no effect. See token_floor.go.
 	Floor api.Token
 	// TokensOnly keeps Floor from raising IDs, which stay short. It is for a backend whose sessions
-	// cannot reach another state. It is not encoded: the backend sets it in all entries, or in none.
+	// cannot reach another state. It is not encoded: a backend sets it in all entries, or in none.
 	TokensOnly bool
 
 	Check    Check

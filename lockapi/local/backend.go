@@ -30,8 +30,8 @@ import (
 //
 // backend.go implements the API, queue.go and commit.go append commands, replica.go applies them,
 // watch.go waits for events, and checker.go detects dead processes. directory.go keeps cleanup
-// tools away and detects deletion, and reset.go starts over after that or a reboot. leased.go has the
-// sessions that outlive their process, and collect.go takes a grant back from a paused waiter.
+// tools away and detects deletion, and reset.go starts over after that or a reboot. leased.go has
+// the sessions that outlive their process, and collect.go takes a grant back from a paused waiter.
 
 // Backend is this process's handle on a lock directory. It implements backend.Backend.
 type Backend struct {

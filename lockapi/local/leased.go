@@ -11,7 +11,8 @@ import "github.com/lockd-io/lockd/fsm/api"
 //
 // The state machine expires it in the first entry after its deadline, whichever process appends
 // that. A waiting process appends one at each deadline (activity), and any other request is one.
-// A reboot also ends the session, but its client as well.
+// A reboot also ends the session, but its client as well. Deleting the directory ends it early: a
+// client that has lost its process too then notices only when its lease runs out.
 
 // noteOwner records which process uses a session, after its command has succeeded. A leased session
 // follows its client to another process, which must be woken for its events.

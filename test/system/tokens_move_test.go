@@ -16,9 +16,9 @@ import (
 	"github.com/lockd-io/lockd/test/kit/redistest"
 )
 
-// TestMoveBetweenBackends follows "Move to another backend" in docs/guide/backends.md, between every
-// two backends at the same time: stop, wait, switch. Each has been used before, so none passes only
-// because it starts from the clock.
+// TestMoveBetweenBackends follows "Move to another backend" in docs/guide/backends.md, between
+// every two backends at the same time: stop, wait, switch. Each has been used before, so none
+// passes only because it starts from the clock.
 func TestMoveBetweenBackends(t *testing.T) {
 	t.Parallel()
 	const pause = 2 * time.Second
@@ -58,8 +58,7 @@ func drawBlocks(t *testing.T, url string) (last lockapi.Token) {
 	if !b.Capabilities().Caching {
 		return 0
 	}
-	secret := api.Secret{1}
-	opened, err := b.Do(t.Context(), api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: secret, TTL: api.Hour})
+	opened, err := b.Do(t.Context(), api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.Hour})
 	require.NoError(t, err)
 	for seq := api.Seq(1); seq <= 64; seq++ {
 		block, err := b.Do(t.Context(), api.Command{
