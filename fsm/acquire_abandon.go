@@ -53,10 +53,16 @@ func (s *State) reclaim(c *api.Command) api.Result {
 	if ss == nil {
 		return api.Result{Status: api.StatusNotHeld}
 	}
-	if e := s.endOfWait(ss, c.Target); e == nil || e.result.Status != api.StatusOK {
+	e := s.endOfWait(ss, c.Target)
+	if e == nil || e.result.Status != api.StatusOK {
 		return api.Result{Status: api.StatusNotHeld}
 	}
-	return s.abandon(s.own(ss), c.Target)
+	ss = s.own(ss)
+	r := s.abandon(ss, c.Target)
+	// The session was not renewed, so session.isBehind still needs its events in the order of time.
+	// abandon has made a copy.
+	s.endOfWait(ss, c.Target).result.At = e.result.At
+	return r
 }
 
 // acquired finds the grant of the acquire with this seq: from its response, from its event or, if

@@ -58,7 +58,9 @@ func drawBlocks(t *testing.T, url string) (last lockapi.Token) {
 	if !b.Capabilities().Caching {
 		return 0
 	}
-	opened, err := b.Do(t.Context(), api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.Hour})
+	opened, err := b.Do(t.Context(), api.Command{
+		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.Hour,
+	})
 	require.NoError(t, err)
 	for seq := api.Seq(1); seq <= 64; seq++ {
 		block, err := b.Do(t.Context(), api.Command{
