@@ -7,6 +7,7 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
+	lockredis "github.com/lockd-io/lockd/lockapi/redis"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/golden"
 	"github.com/lockd-io/lockd/test/kit/storetest"
@@ -123,13 +125,28 @@ func printKeys(t *testing.T, w io.Writer, step string, servers ...*redis.Client)
 	fmt.Fprintln(w, strings.Join(slices.Compact(lines), "\n"))
 }
 
-// normalize replaces what differs between runs. A time's length shows its unit. A token is a time.
+// normalize replaces what differs between runs. A long number's size shows its scale.
 func normalize(line string) string {
+	line = regexp.MustCompile(`\b\d{13,16}\b`).ReplaceAllStringFunc(line, scaleOf)
 	for pattern, name := range map[string]string{
 		`\b[A-Z2-7]{26}\b`: "PROCESS", `\b[0-9a-f]{40}\b`: "SHA1",
-		`\b\d{16}\b`: "MICROSECONDS", `\b\d{13}\b`: "MILLISECONDS",
 	} {
 		line = regexp.MustCompile(pattern).ReplaceAllString(line, name)
 	}
 	return line
+}
+
+// scaleOf returns the scale on which a number is within two hours of now, or the number.
+func scaleOf(digits string) string {
+	n, _ := strconv.ParseInt(digits, 10, 64)
+	from, to := time.Now().Add(-2*time.Hour), time.Now().Add(2*time.Hour)
+	switch {
+	case from.UnixMilli() < n && n < to.UnixMilli():
+		return "MILLISECONDS"
+	case from.UnixMicro() < n && n < to.UnixMicro():
+		return "MICROSECONDS"
+	case int64(lockredis.FloorAt(from)) < n && n < int64(lockredis.FloorAt(to)):
+		return "TOKEN"
+	}
+	return digits
 }

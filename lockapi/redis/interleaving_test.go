@@ -155,7 +155,7 @@ func TestRedlockReadersGetDistinctTokens(t *testing.T) {
 		for _, u := range []*lockapi.Client{far, near} { // connects, and loads the scripts
 			require.NoError(t, storetest.Hold(t, u.Mutex("z")).Release(ctx))
 		}
-		ahead := time.Now().Add(time.Hour).UnixMicro()
+		ahead := tokenAhead()
 		all[0].client.Set(ctx, "lockd:token", ahead, 0)
 		all[2].client.Set(ctx, "lockd:token", ahead, 0)
 		lag.Set(2 * time.Second)

@@ -162,7 +162,7 @@ func TestSlowMessage(t *testing.T) {
 		s.client.Set(ctx, "x", "theirs", 0)
 		u := storetest.User(t, s.url(), lockapi.Options{TTL: ttl})
 		waiting, id := enqueue(t, s, u)
-		token := time.Now().Add(time.Hour).UnixMicro()
+		token := tokenAhead()
 		s.client.HDel(ctx, queueOfX, id)
 		s.client.Set(ctx, "x", fmt.Sprint(id, token), ttl+ttl/4)
 		time.Sleep(ttl * 3 / 8)

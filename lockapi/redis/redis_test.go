@@ -29,3 +29,6 @@ func TestContract(t *testing.T) {
 		})
 	}
 }
+
+// tokenAhead returns a token that the clock does not reach during a test.
+func tokenAhead() uint64 { return uint64(redis.FloorAt(time.Now().Add(time.Hour))) }

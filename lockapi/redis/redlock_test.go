@@ -84,7 +84,7 @@ func TestRedlockFailures(t *testing.T) {
 func TestRedlockTokens(t *testing.T) {
 	all := startServers(t, 3)
 	u, ctx := storetest.User(t, urlOf(all), lockapi.Options{}), storetest.Context(t)
-	all[0].client.Set(ctx, "lockd:token", time.Now().Add(time.Hour).UnixMicro(), 0)
+	all[0].client.Set(ctx, "lockd:token", tokenAhead(), 0)
 	g, err := u.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
 	require.NoError(t, g.Release(ctx))

@@ -1,8 +1,8 @@
 package redis
 
 // The scripts read and write the keys that docs/internals/stores.md specifies, with the parsers of
-// layout.go. A token is at least the server's time in microseconds, so tokens increase even if the
-// counter is lost.
+// layout.go. A token is at least fsm.FloorAt of the server's time, so tokens increase even if the
+// counter is lost, or if the program moves to another backend.
 //
 // Each script is isolated and idempotent, but one that fails is not rolled back. A full server
 // refuses a script's first write if that needs memory, and an ACL can refuse any call. So a script
@@ -12,6 +12,17 @@ package redis
 // counter. Each begins with a short path for the common case, which has the same effect as the rest
 // of the script would: TestShortPaths compares them.
 const (
+	// scale defines tokenAfter, which returns the token that follows last, given the reply of TIME.
+	// The floor is fsm.FloorAt: TestTokenScale compares them. It ignores a clock that would take it
+	// near 2^53, where adding 1 to a Lua number has no effect. Format a token with %.0f, because
+	// Lua's own conversion keeps only 14 digits.
+	scale = `
+local function tokenAfter(last, clock)
+  local floor = 2^49 + ((clock[1] - 1767225600) * 1000000 + clock[2]) * 8
+  if floor < 2^49 or floor > 2^53 - 2^48 then floor = 0 end
+  return math.max(last + 1, floor)
+end
+`
 	// times defines helpers that read the server's clock and extend a key's TTL. left is the key's
 	// PTTL from before the script wrote it: -2 for a new key, and -1 for one that must not expire.
 	times = `
@@ -38,7 +49,7 @@ end
 local channel, prefix, spread = ARGV[#ARGV - 2], ARGV[#ARGV - 1], ARGV[#ARGV] == '1'
 local function draw()
   local last, appended = counter()
-  local token = string.format('%.0f', math.max(last + 1, clock[1] * 1000000 + clock[2]))
+  local token = string.format('%.0f', tokenAfter(last, clock))
   redis.call('SET', KEYS[#KEYS], token .. appended)
   return token
 end
@@ -80,9 +91,8 @@ end
 	// acquireFree is acquireScript for one exclusive lock without a key, a queue or a given token.
 	acquireFree = `
 if #KEYS == 3 and ARGV[7] == '-1' and ARGV[3] == '0' and redis.call('EXISTS', KEYS[1], KEYS[2]) == 0 then
-  local clock = redis.call('TIME')
   local last, appended = counter()
-  local token = string.format('%.0f', math.max(last + 1, clock[1] * 1000000 + clock[2]))
+  local token = string.format('%.0f', tokenAfter(last, redis.call('TIME')))
   redis.call('SET', KEYS[3], token .. appended)
   redis.call('SET', KEYS[1], ARGV[1] .. token, 'PX', ARGV[2])
   return {0, token}
@@ -102,7 +112,7 @@ end`
 	// reader claims a given token, or 0; each lock's limit (limitOf) and permits; then handoff's.
 	// It returns 0 and the tokens, or the index of the first conflicting lock, the reason, that
 	// lock's limit and the last token.
-	acquireScript = numbers + acquireFree + records + times + handoff + `
+	acquireScript = numbers + scale + acquireFree + records + times + handoff + `
 look()
 local id, life, who, keys = ARGV[1], ARGV[2], ARGV[4], (#KEYS - 1) / 2
 local tokens, suffixes = {}, {} -- of the locks that id already holds, and what is appended to them
@@ -184,7 +194,7 @@ for i = 1, keys do
 end
 local last, appended = counter()
 local next = tonumber(ARGV[3])
-if next > 0 then tokens = {} else next = math.max(last + 1, clock[1] * 1000000 + clock[2]) end
+if next > 0 then tokens = {} else next = tokenAfter(last, clock) end
 for i = 1, keys do
   if not tokens[i] then
     tokens[i] = string.format('%.0f', next)
@@ -240,7 +250,7 @@ return lost`
 	// releaseScript removes the ids from their locks and queues. ARGV: the ids; each id's remaining
 	// MinHold in ms; then handoff's. During a MinHold, a placeholder (see minHoldOwner) holds the
 	// name with its own token.
-	releaseScript = numbers + releaseUnwanted + records + times + handoff + `
+	releaseScript = numbers + releaseUnwanted + scale + records + times + handoff + `
 local keys = (#KEYS - 1) / 2
 local function keep(key, id, permits, left)
   local token = draw()

@@ -51,20 +51,6 @@ func TestShortPaths(t *testing.T) {
 	}
 }
 
-// Without a counter, or with one that is behind, the short path takes its token from the clock.
-func TestShortPathFollowsTheClock(t *testing.T) {
-	client, ctx := redistest.Start(t, false).Client, t.Context()
-	s := newServer(client, "", "", false)
-	for _, name := range []string{"x", "y"} {
-		before := client.Time(ctx).Val().UnixMicro()
-		reply, err := s.acquire(ctx, ownID, []api.LockSpec{backend.Exclusive(name)}, time.Minute, 0, "")
-		require.NoError(t, err)
-		require.GreaterOrEqual(t, int64(reply.tokens[0]), before)
-		require.Equal(t, fmt.Sprint(uint64(reply.tokens[0])), client.Get(ctx, counterKey).Val())
-		require.NoError(t, client.Set(ctx, counterKey, 5, 0).Err())
-	}
-}
-
 // shortPathCalls returns calls that each short path takes, and some that it must leave alone.
 func shortPathCalls() map[string][]call {
 	s, x := new(server), backend.Exclusive("x")
