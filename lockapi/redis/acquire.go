@@ -19,6 +19,7 @@ type acquire struct {
 	session *session
 	seq     api.Seq
 	owner   string
+	shown   ownerField
 	wants   []api.LockSpec
 	gate    []api.LockSpec // what the state machine is asked for instead of wants
 	minHold time.Duration
@@ -124,7 +125,7 @@ func (b *Backend) acquire(ctx context.Context, c api.Command, minHold time.Durat
 func (b *Backend) newAcquire(s *session, c *api.Command, gate []api.LockSpec, minHold time.Duration) *acquire {
 	a := &acquire{
 		session: s, seq: c.Seq, owner: c.Owner, wants: slices.Clone(c.Specs), gate: gate, minHold: minHold,
-		waits: c.Wait != 0, queues: b.queues(c),
+		shown: ownerFieldOf(c.Owner), waits: c.Wait != 0, queues: b.queues(c),
 		decided: make(chan struct{}), over: make(chan struct{}), wake: make(chan struct{}, 1), last: c.Seq,
 	}
 	s.acquires[c.Seq], b.gates[gate[0].Name] = a, a

@@ -34,6 +34,7 @@ func TestLayoutGolden(t *testing.T) {
 		printKeys(t, w, "redlock", all[0].client, all[1].client, all[2].client)
 
 		printCluster(t, w)
+		printOwners(t, w)
 	})
 }
 
@@ -55,6 +56,15 @@ func printHolds(t *testing.T, w io.Writer) {
 		require.NoError(t, g.Release(t.Context()))
 	}
 	printKeys(t, w, "min hold", s.client)
+}
+
+func printOwners(t *testing.T, w io.Writer) {
+	const owner = "a: b"
+	s := startServer(t)
+	both := layoutUser(t, s.url()+"?", "holder").All(lockapi.Exclusive("x"), lockapi.Shared("y"))
+	storetest.Hold(t, both.WithReentrantOwner(owner))
+	storetest.Queue(t, layoutUser(t, s.url()+"?", "waiter").Mutex("x").WithReentrantOwner(owner))
+	printKeys(t, w, "owner", s.client)
 }
 
 func printQueue(t *testing.T, w io.Writer) {

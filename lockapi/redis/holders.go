@@ -15,6 +15,7 @@ import (
 // A holder is one hold of a name, as stored in Redis.
 type holder struct {
 	id    string // if it does not parse, the key's value or the hash field
+	owner string // if it shows one
 	want  api.LockSpec
 	token api.Token // 0 if it does not parse
 	life  time.Duration
@@ -81,6 +82,7 @@ func (s *server) readHolders(ctx context.Context, names []string) (map[string][]
 			all[name] = parseHolders(whole, api.Permits(limit[0]), fields, clock.Val())
 		case values[i].Err() != redis.Nil: // a key of another type also counts as a lock, with no value
 			if id, token, ok := parseExclusive(whole.id); ok {
+				whole.owner = parseOwner(whole.id)
 				whole.id, whole.token = id, token
 			}
 			all[name] = []holder{whole}
@@ -119,6 +121,7 @@ func parseHolders(whole holder, limit api.Permits, fields map[string]string, now
 				continue
 			}
 			p.token = api.Token(parsed[2])
+			p.owner = parseOwner(value)
 			if limit > 0 {
 				p.want.Permits = api.Permits(parsed[1])
 			} else {

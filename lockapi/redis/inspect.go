@@ -13,8 +13,8 @@ import (
 )
 
 // Inspect implements backend.Backend. Holders are read from Redis, even if q.Stale is set. For
-// other processes it shows the label (for a hold that it cannot parse, its text as the owner) and
-// no waiters. Lists include only names that lockd holds.
+// other processes it shows the label and the owner (for a hold that it cannot parse, its text as
+// the owner), and no waiters. Lists include only names that lockd holds.
 func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if err := ctx.Err(); err != nil {
 		return backend.View{}, fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)
@@ -85,6 +85,7 @@ func (b *Backend) view(of string, parts []holder) api.LockView {
 		}
 		if fields := strings.SplitN(p.id, ":", 4); len(fields) == 4 && p.token != 0 {
 			v.Label = strings.TrimSuffix(fields[3], ":")
+			v.Owner = p.owner
 			if fields[1] == minHoldOwner {
 				v.Owner = "min hold"
 			}

@@ -138,7 +138,7 @@ func TestKeyIsRecreated(t *testing.T) {
 	require.NoError(t, storetest.Hold(t, storetest.User(t, s.url(), longTTL).Mutex("x")).Release(ctx))
 	id := value[:strings.LastIndexByte(value, ':')+1]
 	require.NoError(t, s.client.Eval(ctx, redis.AcquireScript, []string{"x", "lockd:queue:x", "lockd:token"},
-		id, 60000, 0, id, 3000, 0, -1, 1, "lockd:released:", "", 0).Err())
+		id, 60000, 0, id, 3000, 0, -1, 1, "", "lockd:released:", "", 0).Err())
 	storetest.AwaitLost(t, g)
 }
 

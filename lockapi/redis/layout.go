@@ -1,10 +1,12 @@
 package redis
 
 import (
+	"net/url"
 	"regexp"
 	"strconv"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // The keys and messages are a format, which docs/internals/stores.md specifies. This file has its
@@ -47,7 +49,7 @@ local function tokenOf(value, id) -- if the value is id's exclusive hold
 end
 `
 	// records defines the parsers of the hashes' values. Each returns three numbers and the
-	// appended fields, or nothing.
+	// appended fields, or nothing. ownerIn returns the ownerField among appended fields.
 	records = `
 local function record(text)
   if type(text) ~= 'string' then return end
@@ -55,6 +57,7 @@ local function record(text)
   local third, appended = number(rest)
   if third then return first, second, third, appended end
 end
+local function ownerIn(appended) return string.match(appended, '^ owner=[^ :]*') or '' end
 local function waiter(field, text)
   local since, ends, life, appended = record(text)
   local named = field == 'others' or string.match(field, '^lockd:%w+:[^:]+:.*:$')
@@ -70,7 +73,33 @@ var (
 	exclusivePattern = regexp.MustCompile(`(?s)^(lockd:[[:alnum:]]+:[^:]+:.*:)(\d{1,16})(?: [^:]*)?$`)
 	limitPattern     = regexp.MustCompile(`(?s)^` + numberPattern)
 	sharedPattern    = regexp.MustCompile(`(?s)^(\d+) (\d+) ` + numberPattern)
+	// ownerPattern matches an exclusive or a shared hold that has an ownerField.
+	ownerPattern = regexp.MustCompile(`(?s)^(?:lockd:.*:|\d+ \d+ )\d+ owner=([^ :]*)(?: [^:]*)?$`)
 )
+
+// An ownerField is appended to a hold or a queue entry to show its owner, such as an election's
+// candidate, to other processes. It is empty for an owner that lists do not show.
+type ownerField string
+
+func ownerFieldOf(owner string) ownerField {
+	if admin.ShownOwner(owner) == "" {
+		return ""
+	}
+	return ownerField(" owner=" + url.QueryEscape(owner))
+}
+
+// parseOwner returns the owner of a hold that parses, or "" if it shows none.
+func parseOwner(value string) string {
+	match := ownerPattern.FindStringSubmatch(value)
+	if match == nil {
+		return ""
+	}
+	owner, err := url.QueryUnescape(match[1])
+	if err != nil || !api.ValidText(owner, api.OwnerSizeMax) {
+		return ""
+	}
+	return owner
+}
 
 // parseExclusive parses an exclusive hold, in a key or in a handoff message.
 func parseExclusive(value string) (id string, token api.Token, ok bool) {

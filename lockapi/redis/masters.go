@@ -43,20 +43,20 @@ func (m masters) quorum() int { return len(m)/2 + 1 }
 // An id that Redlock has refused must not be reused: its release may reach one server late and
 // would delete the key of a later acquire.
 func (m masters) acquire(
-	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, who string,
+	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, who string, owner ownerField,
 ) (t acquireReply, err error) {
 	if len(m) == 1 {
-		t, err = m[0].acquire(ctx, id, wants, life, 0, who)
+		t, err = m[0].acquire(ctx, id, wants, life, 0, who, owner)
 		return t, m[0].labeled(err)
 	}
-	t, err = m.take(ctx, id, wants, life, 0)
+	t, err = m.take(ctx, id, wants, life, 0, owner)
 	if t.unanimous {
 		return t, nil
 	}
 	if err == nil && t.refusal.Status == 0 {
 		// Each server chose its own tokens. Write the highest to a quorum, so that the next holder,
 		// whose quorum overlaps this one, gets higher tokens.
-		t, err = m.take(ctx, id, wants, life, slices.Max(t.tokens))
+		t, err = m.take(ctx, id, wants, life, slices.Max(t.tokens), owner)
 		t.split = true // a quorum granted the first round
 	}
 	if t.refusal.Status == 0 && !denied(err) {
@@ -80,10 +80,10 @@ func denied(err error) bool { return redis.HasErrorPrefix(err, "NOPERM") }
 
 // take sends one request to every server and returns the highest tokens.
 func (m masters) take(
-	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, first api.Token,
+	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, first api.Token, owner ownerField,
 ) (result acquireReply, err error) {
 	responses, err := broadcast(ctx, m, func(ctx context.Context, s *server) (acquireReply, error) {
-		return s.acquire(ctx, id, wants, life, first, "")
+		return s.acquire(ctx, id, wants, life, first, "", owner)
 	})
 	if err != nil {
 		return result, err

@@ -270,3 +270,16 @@ func TestWriterBehindReaders(t *testing.T) {
 		t.Errorf("%+v, %v; want a token greater than %d", g, err, readers[1].Token)
 	}
 }
+
+// awaitSubscriber waits until the only process in x's queue can receive a handoff, and returns the
+// id of its position.
+func awaitSubscriber(t *testing.T, s *server) string {
+	t.Helper()
+	ids := s.client.HKeys(t.Context(), queueOfX).Val()
+	require.Len(t, ids, 1)
+	channel := handoffChannel(ids[0])
+	kit.WaitFor(t, "it has subscribed", func() bool {
+		return s.client.PubSubNumSub(t.Context(), channel).Val()[channel] == 1
+	})
+	return ids[0]
+}

@@ -60,7 +60,7 @@ local function pass(key, queue, caller)
   local fields, waiting, others = redis.pcall('HGETALL', queue), {}, false
   if fields.err then return 'unparsable' end
   for k = 1, #fields, 2 do
-    local since, ends, life = waiter(fields[k], fields[k + 1])
+    local since, ends, life, appended = waiter(fields[k], fields[k + 1])
     if not since then
       return 'unparsable'
     elseif tonumber(ends) <= now then
@@ -68,7 +68,7 @@ local function pass(key, queue, caller)
     elseif fields[k] == 'others' then
       others = true
     else
-      waiting[#waiting + 1] = {since = tonumber(since), id = fields[k], life = life}
+      waiting[#waiting + 1] = {since = tonumber(since), id = fields[k], life = life, owner = ownerIn(appended)}
     end
   end
   if others and caller == 'others' then return end
@@ -79,7 +79,7 @@ local function pass(key, queue, caller)
     if spread or redis.call('PUBSUB', 'NUMSUB', process)[2] > 0 then
       local token = others and '0' or draw()
       if not others then
-        redis.call('SET', key, first.id .. token, 'PX', first.life)
+        redis.call('SET', key, first.id .. token .. first.owner, 'PX', first.life)
         redis.call('HDEL', queue, first.id)
       end
       redis.call('PUBLISH', process, key .. '\0' .. first.id .. token)
@@ -94,7 +94,7 @@ if #KEYS == 3 and ARGV[7] == '-1' and ARGV[3] == '0' and redis.call('EXISTS', KE
   local last, appended = counter()
   local token = string.format('%.0f', tokenAfter(last, redis.call('TIME')))
   redis.call('SET', KEYS[3], token .. appended)
-  redis.call('SET', KEYS[1], ARGV[1] .. token, 'PX', ARGV[2])
+  redis.call('SET', KEYS[1], ARGV[1] .. token .. ARGV[9], 'PX', ARGV[2])
   return {0, token}
 end`
 	// releaseUnwanted is releaseScript for one exclusive hold without a queue or a MinHold. It
@@ -109,15 +109,19 @@ if #KEYS == 3 and ARGV[2] == '0' and redis.call('EXISTS', KEYS[2]) == 0 then
 end`
 	// acquireScript sets all locks or none. ARGV: the id; the TTL in ms; the first token or 0; what
 	// to enqueue for a busy lock (the id, 'others' or ''), and for how many ms; for how many ms a
-	// reader claims a given token, or 0; each lock's limit (limitOf) and permits; then handoff's.
-	// It returns 0 and the tokens, or the index of the first conflicting lock, the reason, that
-	// lock's limit and the last token.
+	// reader claims a given token, or 0; each lock's limit (limitOf) and permits; an ownerField;
+	// then handoff's. It returns 0 and the tokens, or the index of the first conflicting lock, the
+	// reason, that lock's limit and the last token.
 	acquireScript = numbers + scale + acquireFree + records + times + handoff + `
 look()
 local id, life, who, keys = ARGV[1], ARGV[2], ARGV[4], (#KEYS - 1) / 2
 local tokens, suffixes = {}, {} -- of the locks that id already holds, and what is appended to them
 local joins = {} -- the locks whose hash exists
 local stalled -- a queue entry that does not parse blocks the request, so its key must expire
+local function owned(appended) -- with this request's owner
+  appended = appended or ''
+  return ARGV[#ARGV - 3] .. string.sub(appended, #ownerIn(appended) + 1)
+end
 local function claimOf(i) -- the key with which lock i claims its token, if it must
   if ARGV[6] == '0' or ARGV[5 + 2 * i] ~= '0' then return end
   return string.format('%s:%.0f:%s', KEYS[#KEYS], ARGV[3] + i - 1, KEYS[i])
@@ -184,7 +188,7 @@ local function enter(queue) -- or extend the entry
   if entry and not since then return end
   since = since or string.format('%.0f', clock[1] * 1000000 + clock[2])
   ends = string.format('%.0f', math.max(tonumber(ends or 0), now + ARGV[5]))
-  redis.call('HSET', queue, who, since .. ' ' .. ends .. ' ' .. life .. (appended or ''))
+  redis.call('HSET', queue, who, since .. ' ' .. ends .. ' ' .. life .. owned(appended))
   if not stalled then live(queue, ARGV[5], left) end
 end
 for i = 1, keys do
@@ -205,7 +209,7 @@ redis.call('SET', KEYS[#KEYS], string.format('%.0f', last) .. appended)
 local response = {0}
 for i = 1, keys do
   local key, queue, limit, permits = KEYS[i], KEYS[keys + i], ARGV[5 + 2 * i], ARGV[6 + 2 * i]
-  local tail = tokens[i] .. (suffixes[i] or '')
+  local tail = tokens[i] .. owned(suffixes[i])
   if limit == '-1' then
     redis.call('SET', key, id .. tail, 'PX', life)
     local entry = who == id and redis.pcall('HGET', queue, id)

@@ -105,11 +105,12 @@ var refusals = map[any]api.Status{
 // enqueued: the id, someOthers, or "" for nothing.
 func (s *server) acquire(
 	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, first api.Token, who string,
+	owner ownerField,
 ) (acquireReply, error) {
 	if i := slices.IndexFunc(wants, s.isReserved); i >= 0 {
 		return acquireReply{refusal: api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}}, nil
 	}
-	command, err := s.runShared(ctx, s.acquiring, s.acquireCall(id, wants, life, first, who))
+	command, err := s.runShared(ctx, s.acquiring, s.acquireCall(id, wants, life, first, who, owner))
 	if err != nil {
 		return acquireReply{}, err
 	}
@@ -140,7 +141,9 @@ func (s *server) isReserved(w api.LockSpec) bool {
 }
 
 // acquireCall returns the keys and arguments of acquireScript.
-func (s *server) acquireCall(id string, wants []api.LockSpec, life time.Duration, first api.Token, who string) call {
+func (s *server) acquireCall(
+	id string, wants []api.LockSpec, life time.Duration, first api.Token, who string, owner ownerField,
+) call {
 	claim := time.Duration(0)
 	if first != 0 {
 		//fault:redlock-readers-share-token skip
@@ -154,13 +157,14 @@ func (s *server) acquireCall(id string, wants []api.LockSpec, life time.Duration
 		c.keys = append(c.keys, s.prefix+w.Name)
 		c.arguments = append(c.arguments, limitOf(w), uint32(max(1, w.Permits)))
 	}
+	c.arguments = append(c.arguments, string(owner))
 	s.addOwn(&c, channelPrefix)
 	return c
 }
 
 // newCall returns an empty call with room for any script's keys and arguments for n locks.
 func newCall(n int) call {
-	const fixed = 9 // acquireScript has the most
+	const fixed = 10 // acquireScript has the most
 	return call{keys: make([]string, 0, 2*n+1), arguments: make([]any, 0, 2*n+fixed)}
 }
 
@@ -184,7 +188,7 @@ func (s *server) addOwn(c *call, channel string) {
 func (s *server) restore(ctx context.Context, holds []*hold, life time.Duration) error {
 	var calls []call
 	for _, h := range holds {
-		calls = append(calls, s.acquireCall(h.id, []api.LockSpec{h.want}, life, h.token, ""))
+		calls = append(calls, s.acquireCall(h.id, []api.LockSpec{h.want}, life, h.token, "", ownerFieldOf(h.owner)))
 	}
 	_, err := s.run(ctx, s.acquiring, calls...)
 	return err
