@@ -77,7 +77,7 @@ func observe(ctx context.Context, client *lockapi.Client, name string, yield fun
 		if err != nil {
 			return cmp.Or(ctx.Err(), err) // a canceled read is no outage
 		}
-		if first || now.Token != last.Token || now.Value != last.Value {
+		if first || now.Token != last.Token || now.Candidate != last.Candidate || now.Value != last.Value {
 			if !yield(now, nil) {
 				return nil
 			}

@@ -35,7 +35,7 @@
 //   - If a process dies or loses a grant, its locks are free within 1.25 times its TTL, or when a
 //     longer MinHold expires.
 //   - Processes that wait for a single exclusive lock get it in FIFO order, even after its holder
-//     has died, except with Redlock.
+//     has died, except with Redlock. A client keeps its position if its oldest wait times out.
 //   - A client's goroutines that wait with the same request are served in order, except an owner
 //     that already holds one of the locks.
 //   - Redlock tolerates the failure of a minority of its servers.

@@ -76,6 +76,8 @@ func (b *Backend) follow(a *acquire, change *api.Change) (left bool) {
 	case api.ChangeLeft:
 		b.unqueue(a)
 		if change.Reason != api.StatusOK {
+			//fault:redis-position-ends-with-waiter skip
+			b.bequeath(a)
 			b.finish(a)
 			return true
 		}

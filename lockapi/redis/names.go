@@ -185,7 +185,7 @@ func (b *Backend) request(
 		b.mu.Lock()
 		p := b.identify(a)
 		b.mu.Unlock()
-		if p.handedOff() {
+		if p.handedOff() && p.shown == a.shown { // otherwise the script replaces a predecessor's owner
 			return p.id, p.since, acquireReply{tokens: []api.Token{p.handed}}, nil
 		}
 		who := ""
@@ -242,6 +242,8 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 			})
 		}
 		switch {
+		case b.handToHeir(a, id, sent, taken.tokens):
+			b.leave(a)
 		case denied(err): // a release would be denied too
 			delete(b.positions, id)
 			b.leave(a)

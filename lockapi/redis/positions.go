@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -8,8 +9,9 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A position is an acquire's entry in a name's queue in Redis. Only waiters for a single exclusive
-// lock have one, and a process has at most one per lock; its other acquires wait locally.
+// A position is a process's entry in a name's queue in Redis. Only waiters for a single exclusive
+// lock have one, and a process has at most one per lock; its other acquires wait locally. If the
+// acquire that has it leaves without a grant, the next in its line inherits it.
 //
 // A release sets the key for the first waiter, with the next token, and publishes the handoff on
 // that process's channel, lockd:released:PREFIXlockd:PROCESS. A contended lock therefore costs two
@@ -20,7 +22,7 @@ import (
 //   - The process has died: the message has no subscriber, so the next waiter gets the lock. A
 //     Cluster server does not know all subscribers, so there the dead process keeps the lock until
 //     the key expires, unless its position expired first.
-//   - The acquire was abandoned: its process releases the lock immediately.
+//   - The acquire was abandoned, and has no heir: its process releases the lock immediately.
 //   - The message is lost: the waiter polls within a second. Redis either confirms the handoff or
 //     extends the position.
 //   - The message arrives after its key has expired: Redis has since refused a request and returned
@@ -34,6 +36,7 @@ type position struct {
 	since  time.Duration // before the last refused request; a key handed off later counts as set then
 	last   api.Token     // the highest token issued as of that refusal
 	handed api.Token     // the token in the handoff message
+	shown  ownerField    // of the last refused request; a handoff shows it
 }
 
 // handedOff reports whether the name was handed off after the last refusal. An older message refers
@@ -61,6 +64,8 @@ func (b *Backend) identify(a *acquire) position {
 
 // recordPosition records that Redis refused a request and queued a. b.mu is held.
 func (b *Backend) recordPosition(a *acquire, id string, sent time.Duration, t *acquireReply) {
+	shown := a.shown
+	a = cmp.Or(b.positions[id], a) // its heir, if it has ended
 	switch {
 	case !a.queues:
 	case a.isOver(): // it ended before the response, perhaps before the request
@@ -68,8 +73,54 @@ func (b *Backend) recordPosition(a *acquire, id string, sent time.Duration, t *a
 		b.releaseLater([]*hold{{want: a.wants[0], id: id}})
 	default:
 		a.position.since, a.position.last = sent, t.last
+		a.position.shown = shown
 		b.nameOf(a.wants[0].Name).queued = a
 	}
+}
+
+// bequeath passes the position of a, which leaves without a grant, to the next waiter in its line.
+// Under load, a line's first waiter is always about to time out. If each took the position with
+// it, the process would never reach the head of the queue.
+//
+// The heir must be of the same session, because a handoff gives the key that session's TTL. It
+// inherits a request in flight too, and cannot ask before the response: see name.asking. b.mu is
+// held.
+func (b *Backend) bequeath(a *acquire) {
+	if a.position.id == "" {
+		return
+	}
+	for e := a.line.Front(); e != nil; e = e.Next() {
+		heir := e.Value.(*acquire)
+		//fault:redis-heir-of-another-session heir.session != a.session -> false
+		if heir.session != a.session || heir.position.id != "" || heir.entered != nil {
+			continue
+		}
+		heir.position, a.position = a.position, position{}
+		b.positions[heir.position.id] = heir
+		b.names[a.wants[0].Name].queued = heir
+		b.activate(heir)
+		heir.wakeUp() // it might time out before its first poll, and the position would expire
+		return
+	}
+}
+
+// handToHeir handles a request of a that Redis has not refused, if a has since bequeathed its
+// position. It reports whether the heir takes the key as a handoff. Otherwise the position ends,
+// and the caller must release the key. b.mu is held.
+func (b *Backend) handToHeir(a *acquire, id string, sent time.Duration, tokens []api.Token) bool {
+	heir := b.positions[id]
+	if heir == nil || heir == a {
+		return false
+	}
+	// If the heir asked again to show its own owner, a chain of heirs could keep the key forever.
+	if len(tokens) == 0 || heir.shown != a.shown {
+		//fault:redis-heir-keeps-released-key skip
+		b.clearPosition(heir)
+		return false
+	}
+	heir.position = position{id: id, since: sent, last: tokens[0] - 1, handed: tokens[0], shown: a.shown}
+	heir.wakeUp()
+	return true
 }
 
 // clearPosition records that a is no longer queued. b.mu is held.
