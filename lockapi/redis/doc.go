@@ -21,6 +21,9 @@
 //
 //	~PREFIX* &lockd:released:PREFIX* +@read +@write +@scripting +@pubsub +@connection +time
 //
+// Before its first grant, a client checks the store. If the keyspace is split, as behind a sharding
+// proxy, or a command behaves wrongly, its acquires return ErrUnsupported.
+//
 // With +info too, the client warns if a server can evict locks. It reloads changed PEM files.
 //
 // Share one client between all goroutines: their acquires and releases then share round trips.
@@ -47,6 +50,8 @@
 //
 // Assumptions:
 //
+//   - Each server has one keyspace, and its commands behave like Redis's. Enforced by
+//     server.check.
 //   - Every response follows a recent renewal of the session's keys. Enforced by lockFresh.
 //   - A script that fails has announced nothing that it has not written. Enforced by scripts.go.
 //   - No release removes a hold that it cannot parse. Enforced by layout.go.

@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/internal/trouble"
+	"github.com/lockd-io/lockd/lockapi/plumbing/redischeck"
 )
 
 // backoffMin and backoffMax bound the delay after a failed request. A name stays blocked for that
@@ -33,6 +34,8 @@ func (b *Backend) failure(err error) error {
 		return fmt.Errorf("redis: %w", backend.ErrClosed)
 	case errors.Is(err, backend.ErrUnavailable):
 		return err
+	case errors.Is(err, redischeck.ErrRefused):
+		return fmt.Errorf("redis: %w: %w", backend.ErrUnsupported, err)
 	case strings.Contains(err.Error(), "this is a lockd node"): // see identity
 		return fmt.Errorf("redis: %w: the server is a lockd node, not Redis; use a lockd:// URL", backend.ErrInvalid)
 	}
@@ -86,8 +89,8 @@ func (b *Backend) explain(err error) error {
 	case redis.HasErrorPrefix(err, "TRYAGAIN"):
 		advice = "finish moving the slot"
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		advice = "the server closed the connection: if that persists, it might need rediss:// or another certificate, " +
-			"or be an unsupported proxy such as twemproxy (nutcracker)"
+		advice = "the server closed the connection: if that persists, read its log, and check the URL's scheme " +
+			"and certificate"
 	default:
 		return err
 	}
@@ -95,7 +98,8 @@ func (b *Backend) explain(err error) error {
 }
 
 func isAccessError(err error) bool {
-	return redis.HasErrorPrefix(err, "WRONGPASS") || redis.HasErrorPrefix(err, "NOAUTH") || denied(err)
+	return redis.HasErrorPrefix(err, "WRONGPASS") || redis.HasErrorPrefix(err, "NOAUTH") ||
+		redis.HasErrorPrefix(err, "NOPERM")
 }
 
 func isTLSError(err error) bool {

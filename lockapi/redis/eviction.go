@@ -2,7 +2,6 @@ package redis
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -70,7 +69,7 @@ func (s *server) findEvicting(ctx context.Context, warn func(string)) error {
 			warn(fmt.Sprintf("Redis at %s can evict held locks when it is full: "+
 				"change maxmemory-policy from %s to noeviction", address, policy))
 		}
-		if errors.As(info.Err(), new(redis.Error)) {
+		if isReply(info.Err()) {
 			return nil // the user is not allowed to ask
 		}
 		return info.Err()

@@ -91,10 +91,11 @@ func (s *server) readHolders(ctx context.Context, names []string) (map[string][]
 	return all, nil
 }
 
-// firstError returns the first error that is not caused by a missing key or a key's type.
+// firstError returns the first error that is not caused by a missing key or a key's type. Some
+// stores put other words before WRONGTYPE. Their locks would then look like an outage.
 func firstError(commands []redis.Cmder) error {
 	for _, c := range commands {
-		if err := c.Err(); err != nil && err != redis.Nil && !redis.HasErrorPrefix(err, "WRONGTYPE") {
+		if err := c.Err(); err != nil && err != redis.Nil && !strings.Contains(err.Error(), "WRONGTYPE") {
 			return err
 		}
 	}

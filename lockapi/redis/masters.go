@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/plumbing/redischeck"
 )
 
 const (
@@ -75,8 +76,11 @@ func (m masters) acquire(
 	return t, nil
 }
 
-// denied reports whether an ACL has rejected a request.
-func denied(err error) bool { return redis.HasErrorPrefix(err, "NOPERM") }
+// denied reports whether a request was rejected before it could run: by an ACL, or because the
+// store has failed its check.
+func denied(err error) bool {
+	return redis.HasErrorPrefix(err, "NOPERM") || errors.Is(err, redischeck.ErrRefused)
+}
 
 // take sends one request to every server and returns the highest tokens.
 func (m masters) take(

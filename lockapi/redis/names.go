@@ -197,6 +197,9 @@ func (b *Backend) request(
 		}
 		sent = b.now()
 		taken, err = b.masters.acquire(b.ctx, p.id, missing, a.session.life, who, a.shown)
+		if err == nil && len(b.masters) > 1 {
+			b.warnOfRefusal()
+		}
 		if err == nil && len(b.masters) > 1 && b.now()-sent > min(a.session.life-a.session.spare, acquireTimeout) {
 			// Between the two rounds, the keys might have expired and gone to a higher token, or
 			// another reader's claim to the same token might have expired.

@@ -2,11 +2,13 @@ package redis
 
 import (
 	"context"
-	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/lockd-io/lockd/lockapi/plumbing/redischeck"
 )
 
 // callTimeout bounds a request, including retries.
@@ -65,12 +67,12 @@ func (s *server) share(c *sharedCall, deadline time.Time) *redis.Cmd {
 	if err != nil {
 		return nil
 	}
-	q := s.pipelinerOf(process)
+	q := s.stateOf(process).pipeliner
 	p, first := q.join(c)
 	if first {
 		ctx, cancel := context.WithDeadline(s.ctx, deadline)
 		defer cancel()
-		if err := q.send(ctx, process, p); err != nil && !errors.As(err, new(redis.Error)) {
+		if err := q.send(ctx, process, p); err != nil && !isReply(err) {
 			s.suspectFailover()
 		}
 	}
@@ -102,13 +104,20 @@ func (s *server) suspectFailover() {
 	}
 }
 
-// pipelinerOf returns a Redis process's pipeliner, creating it if needed.
-func (s *server) pipelinerOf(process *redis.Client) *pipeliner {
+// A processState is what a server keeps for one Redis process.
+type processState struct {
+	pipeliner *pipeliner
+	check     redischeck.Check
+	passed    atomic.Bool // spares later acquires the check's timer
+}
+
+// stateOf returns a Redis process's state, creating it if needed.
+func (s *server) stateOf(process *redis.Client) *processState {
 	address := process.Options().Addr
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.pipeliners[address] == nil {
-		s.pipeliners[address] = newPipeliner()
+	if s.processes[address] == nil {
+		s.processes[address] = &processState{pipeliner: newPipeliner()}
 	}
-	return s.pipeliners[address]
+	return s.processes[address]
 }

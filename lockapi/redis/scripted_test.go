@@ -24,7 +24,12 @@ func newPipelined(t *testing.T, h pipelineHook) *server {
 	t.Helper()
 	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"})
 	t.Cleanup(func() { _ = client.Close() })
-	client.AddHook(h)
+	client.AddHook(pipelineHook(func(ctx context.Context, commands []redis.Cmder) error {
+		if commands[0].Name() == "eval" { // the store's check; the other scripts are sent by hash
+			return replyError("NOPERM")
+		}
+		return h(ctx, commands)
+	}))
 	return newServer(client, "", "scripted", false)
 }
 
@@ -45,6 +50,12 @@ func newScripted(t *testing.T, run func(script *redis.Script, keys, arguments []
 	})
 	return s
 }
+
+// A replyError is an error that a server has sent.
+type replyError string
+
+func (e replyError) Error() string { return string(e) }
+func (replyError) RedisError()     {}
 
 // A hook handles commands.
 type hook func(redis.Cmder) any

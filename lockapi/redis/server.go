@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -51,8 +52,11 @@ type server struct {
 	ctx    context.Context // of shared pipelines and releases; canceled by Backend.Close
 	cancel func()
 
-	mu         sync.Mutex            // guards pipeliners
-	pipeliners map[string]*pipeliner // by the address of a Redis process
+	refusal atomic.Pointer[error] // why check has refused it
+	warning sync.Once             // logs that
+
+	mu        sync.Mutex               // guards processes
+	processes map[string]*processState // by address
 }
 
 func newServer(client redis.UniversalClient, prefix, label string, spread bool) *server {
@@ -61,7 +65,7 @@ func newServer(client redis.UniversalClient, prefix, label string, spread bool) 
 		client: client, prefix: prefix, label: label, spread: spread,
 		acquiring: redis.NewScript(acquireScript), renewing: redis.NewScript(renewScript),
 		releasing: redis.NewScript(releaseScript),
-		ctx:       ctx, cancel: cancel, pipeliners: make(map[string]*pipeliner),
+		ctx:       ctx, cancel: cancel, processes: make(map[string]*processState),
 	}
 }
 
@@ -110,10 +114,29 @@ func (s *server) acquire(
 	if i := slices.IndexFunc(wants, s.isReserved); i >= 0 {
 		return acquireReply{refusal: api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}}, nil
 	}
+	// A server that rejects the check's writes, as a full one does, can still say that a lock is
+	// busy. Otherwise a try would be retried, and so wait for the lock. But it must grant nothing.
+	//fault:redis-grants-unchecked s.check(ctx, s.prefix+wants[0].Name) -> error(nil)
+	unchecked := s.check(ctx, s.prefix+wants[0].Name)
+	if unchecked != nil {
+		//fault:redis-try-waits-for-check true
+		if !isReply(unchecked) {
+			return acquireReply{}, unchecked
+		}
+		who = "" // a handoff is a grant
+	}
 	command, err := s.runShared(ctx, s.acquiring, s.acquireCall(id, wants, life, first, who, owner))
 	if err != nil {
 		return acquireReply{}, err
 	}
+	reply, err := parseAcquireReply(command)
+	if err == nil && reply.refusal.Status == 0 && unchecked != nil {
+		return acquireReply{}, unchecked
+	}
+	return reply, err
+}
+
+func parseAcquireReply(command *redis.Cmd) (acquireReply, error) {
 	reply, err := command.Slice()
 	if err != nil {
 		return acquireReply{}, err
@@ -173,14 +196,19 @@ func newCall(n int) call {
 func (s *server) addOwn(c *call, channel string) {
 	_, cluster := s.client.(*redis.ClusterClient) // there, PUBLISH counts only one server's subscribers
 	c.arguments = append(c.arguments, channel, s.prefix, cluster)
-	tag := ""
-	if s.spread {
-		tag = "{" + tags()[slotOf(c.keys[0])] + "}"
-	}
+	tag := s.tagFor(c.keys[0])
 	for _, key := range c.keys[:len(c.keys):len(c.keys)] {
 		c.keys = append(c.keys, s.prefix+queueKey+tag+":"+key[len(s.prefix):])
 	}
 	c.keys = append(c.keys, s.prefix+counterKey+tag)
+}
+
+// tagFor returns what this package's own keys need to share a slot with a lock's key.
+func (s *server) tagFor(key string) string {
+	if !s.spread {
+		return ""
+	}
+	return "{" + tags()[slotOf(key)] + "}"
 }
 
 // restore sets the keys of holds again, with their tokens, where they are free. It is part of a
@@ -188,6 +216,9 @@ func (s *server) addOwn(c *call, channel string) {
 func (s *server) restore(ctx context.Context, holds []*hold, life time.Duration) error {
 	var calls []call
 	for _, h := range holds {
+		if err := s.check(ctx, s.prefix+h.want.Name); err != nil {
+			return err // the next renewal would count this key
+		}
 		calls = append(calls, s.acquireCall(h.id, []api.LockSpec{h.want}, life, h.token, "", ownerFieldOf(h.owner)))
 	}
 	_, err := s.run(ctx, s.acquiring, calls...)

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"sync"
 	"time"
@@ -114,6 +113,5 @@ func (n *subscription) run(ctx context.Context, hear func(name, message string))
 // isRefusedSubscription reports whether err is the reply to a SUBSCRIBE or UNSUBSCRIBE. Nothing
 // retries those, because waiters also poll, and a pause would let the replies pile up.
 func isRefusedSubscription(err error) bool {
-	return errors.As(err, new(redis.Error)) &&
-		(strings.Contains(err.Error(), "channel") || strings.Contains(err.Error(), "subscribe"))
+	return isReply(err) && (strings.Contains(err.Error(), "channel") || strings.Contains(err.Error(), "subscribe"))
 }

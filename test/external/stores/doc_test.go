@@ -4,9 +4,11 @@
 // certificates and passwords, for longer than a credential lasts.
 //
 //   - TestContract runs package backendtest.
+//   - TestKvrocksIsRefused runs a store whose commands differ from Redis's.
 //   - TestIdle counts what holders and waiters cause while they do nothing.
 //   - TestMaintenance expires credentials, replaces the CA and restarts the servers under them.
 //
-// They need redis-server and valkey-server in PATH, and etcd from `.ci/deps etcd`. TestIdle needs
-// no Valkey. The last two mostly wait, so pass -parallel=16. `.ci/nightly servers` runs all three.
+// They need redis-server, valkey-server and kvrocks in PATH, and etcd from `.ci/deps etcd`.
+// TestIdle needs no Valkey or Kvrocks. The last two mostly wait, so pass -parallel=16.
+// `.ci/nightly servers` runs them all.
 package stores

@@ -33,6 +33,7 @@
 //
 //   - The client counts L from a command that it sent before S, and S is read before the key is set
 //     for K > L. Enforced by guard.take and keyLife.
+//   - A script and a Redis client mean the same key by a name. Enforced by server.call.
 //   - Only a script that has succeeded confirms a key. Enforced by guard.take.
 //   - Turns are granted in order and never reused, even behind a prefix lock, so all below the
 //     first have ended. Enforced by package fsm.

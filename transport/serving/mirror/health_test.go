@@ -3,6 +3,7 @@
 package mirror
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/redischeck"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/test/kit/porttest"
@@ -145,4 +147,20 @@ func TestProbeIsNotPersisted(t *testing.T) {
 	s := openServer(t, r.URL())
 	kit.WaitFor(t, "the probe passes", func() bool { return s.probe(t.Context(), []string{"lock:"}, []string{""}) == nil })
 	require.Equal(t, before, size())
+}
+
+// Behind a sharding proxy, a script would find another shard's keys free.
+//
+//fault:mirror-store-unchecked
+func TestSplitKeyspaceIsRefused(t *testing.T) {
+	t.Parallel()
+	r := redistest.Start(t, false)
+	w := newWorldAt(t, holdMax, r, "redis://"+redistest.ShardingProxy(t, r, redistest.Start(t, false)))
+	kit.WaitFor(t, "the mirror has a verdict", func() bool {
+		up, _ := w.mirror.server.contact.read()
+		return up || errors.Is(w.mirror.Problem(), redischeck.ErrRefused)
+	})
+	require.ErrorContains(t, w.mirror.Problem(), "proxy")
+	_, err := w.mirror.server.take(w.ctx, "lockd:c1:", holdMax, []key{{"lock:a", 1}})
+	require.ErrorIs(t, err, redischeck.ErrRefused)
 }

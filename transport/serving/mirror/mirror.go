@@ -136,6 +136,10 @@ func Start(node Node, o Options) (*Mirror, error) {
 		stop()
 		return nil, fmt.Errorf("mirror: %w", err)
 	}
+	m.server.keyPrefixes = slices.Clone(o.Guard)
+	for _, prefix := range m.published.prefixes {
+		m.server.keyPrefixes = append(m.server.keyPrefixes, publishedMark+prefix)
+	}
 	m.running.Go(func() { m.follow(ctx) })
 	m.running.Go(func() { m.run(ctx) })
 	m.running.Go(func() { m.watch(ctx) })

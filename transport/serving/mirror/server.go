@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/urlquery"
+	"github.com/lockd-io/lockd/lockapi/plumbing/redischeck"
 	"github.com/lockd-io/lockd/lockapi/plumbing/redisurl"
 )
 
@@ -27,6 +28,9 @@ type server struct {
 	client                                *redis.Client
 	taking, dropping, publishing, probing *redis.Script
 	contact                               contact
+
+	check       redischeck.Check
+	keyPrefixes []string // of the keys that the mirror writes
 }
 
 // newServer does not connect. The caller must close the server.
@@ -81,10 +85,15 @@ func (s *server) run(ctx context.Context, script *redis.Script, keys []string, a
 	return response
 }
 
+// call runs a script, if the server has passed its check.
 func (s *server) call(ctx context.Context, script *redis.Script, keys []string, arguments []any) *redis.Cmd {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	response := script.Run(ctx, s.client, keys, arguments...)
+	response := redis.NewCmdResult(nil, s.check.Run(ctx, s.client, s.keyPrefixes...))
+	//fault:mirror-store-unchecked true
+	if response.Err() == nil {
+		response = script.Run(ctx, s.client, keys, arguments...)
+	}
 	switch err := response.Err(); {
 	case redis.HasErrorPrefix(err, "CROSSSLOT"), redis.HasErrorPrefix(err, "MOVED"):
 		response.SetErr(fmt.Errorf("%w: %w", errCluster, err))

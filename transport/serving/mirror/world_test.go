@@ -70,10 +70,17 @@ func newWorld(t *testing.T) *world {
 
 func newWorldHolding(t *testing.T, hold time.Duration) *world {
 	t.Helper()
+	r := redistest.Start(t, false)
+	return newWorldAt(t, hold, r, r.URL())
+}
+
+// newWorldAt returns a world whose mirror reaches r through url.
+func newWorldAt(t *testing.T, hold time.Duration, r *redistest.Server, url string) *world {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	t.Cleanup(cancel)
 	log := slog.New(slog.NewTextHandler(t.Output(), nil))
-	w := &world{t: t, ctx: ctx, redis: redistest.Start(t, false)}
+	w := &world{t: t, ctx: ctx, redis: r}
 	node, err := cluster.Open(cluster.Config{
 		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1, Logger: log,
 	})
@@ -82,7 +89,7 @@ func newWorldHolding(t *testing.T, hold time.Duration) *world {
 	w.node = &recorder{Node: node.Serving()}
 	require.NoError(t, node.WaitHealthy(ctx))
 	w.mirror, err = Start(w.node, Options{
-		URL: w.redis.URL(), Publish: []string{"shown/"}, Guard: []string{"lock:"}, Hold: hold, Logger: log,
+		URL: url, Publish: []string{"shown/"}, Guard: []string{"lock:"}, Hold: hold, Logger: log,
 		Follow: func() (Changes, error) { return node.Serving().Follow(0) },
 	})
 	require.NoError(t, err)
