@@ -24,10 +24,13 @@ func (s *server) check(ctx context.Context, key string) error {
 	ctx, cancel := context.WithTimeout(s.ctx, callTimeout)
 	defer cancel()
 	// Whoever can lock a name can write its queue, so most ACLs allow these keys.
-	err = state.check.Run(ctx, s.client, s.prefix+queueKey+s.tagFor(key)+":")
+	err = state.check.Run(ctx, process, s.prefix+queueKey+s.tagFor(key)+":")
 	state.passed.Store(err == nil)
-	if errors.Is(err, redischeck.ErrRefused) {
+	switch {
+	case errors.Is(err, redischeck.ErrRefused):
 		s.refusal.Store(new(s.labeled(err)))
+	case err != nil:
+		s.suspectFailover()
 	}
 	return err
 }

@@ -81,14 +81,21 @@ func TestSlowShard(t *testing.T) {
 // client or, as in a failover, does not respond.
 func TestMovedSlot(t *testing.T) {
 	t.Parallel()
-	t.Run("redirect", func(t *testing.T) { testMovedSlot(t, false) })
-	t.Run("silence", func(t *testing.T) { testMovedSlot(t, true) })
+	// "f" is on the old master, which the client has then checked already.
+	for _, first := range []string{"a", "f"} {
+		t.Run("redirect after "+first, func(t *testing.T) { testMovedSlot(t, first, false) })
+		t.Run("silence after "+first, func(t *testing.T) { testMovedSlot(t, first, true) })
+	}
 }
 
-func testMovedSlot(t *testing.T, silent bool) {
+func testMovedSlot(t *testing.T, first string, silent bool) {
+	t.Parallel()
 	all, ctx := startMasters(t), storetest.Context(t)
+	for _, s := range all { // or the silent master would soon take the others down
+		require.NoError(t, s.client.ConfigSet(ctx, "cluster-require-full-coverage", "no").Err())
+	}
 	u := storetest.User(t, clusterURL(all)+"&read_timeout=500ms", longTTL)
-	storetest.Hold(t, u.Mutex("a"))
+	require.NoError(t, storetest.Hold(t, u.Mutex(first)).Release(ctx))
 	slot, target := all[0].client.ClusterKeySlot(ctx, "b").Val(), all[1].client.ClusterMyID(ctx).Val()
 	require.NoError(t, all[1].client.Do(ctx, "CLUSTER", "SETSLOT", slot, "IMPORTING",
 		all[0].client.ClusterMyID(ctx).Val()).Err())

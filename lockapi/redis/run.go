@@ -97,7 +97,7 @@ func (s *server) processOf(ctx context.Context, key string) (*redis.Client, erro
 }
 
 // suspectFailover reloads a Cluster's slots in the background. Its client does not see the failures
-// of shared pipelines, and would keep an unreachable master for up to a minute.
+// of shared pipelines and checks, and would keep an unreachable master for up to a minute.
 func (s *server) suspectFailover() {
 	if cluster, is := s.client.(*redis.ClusterClient); is {
 		cluster.ReloadState(s.ctx)
