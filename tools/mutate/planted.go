@@ -39,6 +39,7 @@ func (r *runner) planted(ctx context.Context) error {
 			})
 		}
 	}
+	r.tags = "external" // some of the tests need redis-server
 	if err := r.build(ctx, mutants, slices.Sorted(maps.Keys(packages))); err != nil {
 		return err
 	}

@@ -29,6 +29,8 @@ type runner struct {
 	sandbox  []string // the command that a test binary runs under
 	schemata *overlay.Schemata
 	binaries map[string]string // by package: its tests, with all mutants and none selected
+
+	tags string // the build tags of the tests
 }
 
 // open prepares the runner for the module at root.
@@ -71,11 +73,20 @@ func (r *runner) build(ctx context.Context, mutants []overlay.Mutant, packages [
 	r.binaries = map[string]string{}
 	for i, pkg := range packages {
 		r.binaries[pkg] = filepath.Join(r.scratch, fmt.Sprint(i, ".test"))
-		if err := r.schemata.Build(ctx, "test", "-c", "-vet=off", "-o", r.binaries[pkg], pkg); err != nil {
+		if err := r.schemata.Build(ctx, "test", r.compile(pkg, r.binaries[pkg])...); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// compile returns the arguments with which go test compiles the tests of pkg.
+func (r *runner) compile(pkg, binary string) []string {
+	arguments := []string{"-c", "-vet=off", "-o", binary}
+	if r.tags != "" {
+		arguments = append(arguments, "-tags="+r.tags)
+	}
+	return append(arguments, pkg)
 }
 
 var errInvalid = errors.New("does not compile")
@@ -89,7 +100,7 @@ func (r *runner) activate(ctx context.Context, pkg string, i int) (binary string
 	if !r.schemata.Alone(i) {
 		return binary, overlay.Select(r.binaries[pkg], binary, i)
 	}
-	err = r.schemata.BuildAlone(ctx, i, "test", "-c", "-vet=off", "-o", binary, pkg)
+	err = r.schemata.BuildAlone(ctx, i, "test", r.compile(pkg, binary)...)
 	if err != nil && strings.Contains(err.Error(), ".go:") {
 		return "", fmt.Errorf("%w: %w", errInvalid, err)
 	}
