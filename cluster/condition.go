@@ -39,11 +39,12 @@ func (n *Node) condition() admin.Condition {
 	return c
 }
 
-func (n *Node) mirrorProblem() string {
+func (n *Node) mirroring() (report admin.Mirroring, problem string) {
 	if n.cfg.Wiring.Mirror == nil {
-		return ""
+		return admin.Mirroring{}, ""
 	}
-	return oneLine(n.cfg.Wiring.Mirror())
+	report, err := n.cfg.Wiring.Mirror()
+	return report, oneLine(err)
 }
 
 // CheckDataDir returns an error if the data directory has been emptied or removed. The node keeps

@@ -43,7 +43,7 @@ type Server struct {
 	handler    http.Handler
 	running    sync.WaitGroup // the calls of host.Server.Serve
 
-	mirrorProblem atomic.Pointer[func() error] // set once a mirror has started
+	mirror atomic.Pointer[func() (admin.Mirroring, error)] // set once a mirror has started
 
 	clientOptions lockapi.Options
 	clientOnce    sync.Once       // guards client
@@ -152,11 +152,11 @@ func (s *Server) openNode(c *Config) (err error) {
 	}
 	c.Node.Wiring.Port = s.port
 	c.Node.Wiring.Policy = func() (string, error) { return s.authorizer.PolicyHash(), s.authorizer.Failure() }
-	c.Node.Wiring.Mirror = func() error {
-		if problem := s.mirrorProblem.Load(); problem != nil {
-			return (*problem)()
+	c.Node.Wiring.Mirror = func() (admin.Mirroring, error) {
+		if report := s.mirror.Load(); report != nil {
+			return (*report)()
 		}
-		return nil
+		return admin.Mirroring{}, nil
 	}
 	s.node, err = cluster.Open(c.Node)
 	return err
@@ -234,8 +234,8 @@ func (s *Server) startProtocols(c *Config) error {
 			return err
 		}
 		s.host.Extensions = append(s.host.Extensions, e)
-		if e.MirrorProblem != nil {
-			s.mirrorProblem.Store(&e.MirrorProblem)
+		if e.Mirror != nil {
+			s.mirror.Store(&e.Mirror)
 		}
 	}
 	s.port.Decline(transport.RESP, "-LOCKD "+host.NoRedis+"\r\n")

@@ -92,8 +92,8 @@ var ErrUnconfirmed error = unconfirmedError{}
 type unconfirmedError struct{}
 
 func (unconfirmedError) Error() string {
-	return "unavailable: the Redis server that guards this name did not respond in time; the lock was not acquired, and " +
-		"its holder is unknown"
+	return "unavailable: the Redis server that guards this name did not set its key in time (see lockd doctor); " +
+		"the lock was not acquired, and its holder is unknown"
 }
 
 func (unconfirmedError) Is(target error) bool { return target == ErrUnavailable }

@@ -11,6 +11,7 @@ package mirror
 import (
 	"time"
 
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/mirror"
@@ -55,7 +56,11 @@ func (p Protocol) Start(_ *transport.Port, h *host.Host) (host.Extension, error)
 	if err != nil {
 		return host.Extension{}, err
 	}
-	return host.Extension{Metrics: func() any { return m.Metrics() }, MirrorProblem: m.Problem, Close: m.Close}, nil
+	return host.Extension{
+		Metrics: func() any { return m.Metrics() },
+		Mirror:  func() (admin.Mirroring, error) { return m.Report(), m.Problem() },
+		Close:   m.Close,
+	}, nil
 }
 
 func (p Protocol) options() *mirror.Options {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/internal/bootclock"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -33,9 +34,9 @@ type Extras struct {
 	// configuration file, or nil. It must not block. The node only reports the error, likewise.
 	NextStart func() error
 
-	// Mirror returns why locks cannot be mirrored to Redis, or nil. It must not block. The node
-	// only reports the error, likewise.
-	Mirror func() error
+	// Mirror returns the Redis mirror's report, and why it cannot use Redis, or nil. It must not
+	// block. The node only reports them, likewise.
+	Mirror func() (admin.Mirroring, error)
 
 	// WasReady is set once a node with Voters has been ready. It is shared by the nodes that
 	// succeed each other in one process.

@@ -37,7 +37,7 @@ func Checks() []Check {
 		{"invalid-file", Warning, "a file that a node reads at its next start is invalid", ofNodes(invalidFile), nil},
 		{"data-dir", Warning, "a member has restarted with an empty data directory", nil, emptied},
 		{"join", Warning, "a node that loses its disk could form a second cluster", ofNodes(fewSeeds), nil},
-		{"mirror", Warning, "a node cannot mirror locks to its Redis server", ofNodes(brokenMirror), nil},
+		{"mirror", Warning, "the nodes' guards differ, or locks cannot be mirrored to Redis", mirrorProblems, nil},
 		{"down", Warning, "a node is down", ofCluster(nodesDown), nil},
 		{"redundancy", Warning, "the cluster cannot tolerate any node failure", ofCluster(noRedundancy), nil},
 		{"fleet", Warning, "a replica cannot vote, or discovery does not match the replicas", fleetProblems, nil},
@@ -152,11 +152,6 @@ func expiringCertificate(_ *Survey, m *Member) (problem, remedy string) {
 
 func invalidFile(_ *Survey, m *Member) (problem, remedy string) {
 	return m.Health.Condition.Files, "fix this before the node restarts"
-}
-
-func brokenMirror(_ *Survey, m *Member) (problem, remedy string) {
-	return m.Health.Mirror, "check that server and --mirror (docs/operate/redis-mirror.md); while this node leads, " +
-		"locks might not be published, and guarded ones not granted"
 }
 
 func fewSeeds(_ *Survey, m *Member) (problem, remedy string) {

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport/serving"
 	"github.com/lockd-io/lockd/transport/serving/advice"
@@ -61,8 +62,9 @@ type Extension struct {
 	Handler SubHandler
 	// Metrics returns a struct whose tags name metrics, like those of admin.Metrics.
 	Metrics func() any
-	// MirrorProblem returns why locks cannot be mirrored to Redis, or nil. It must not block.
-	MirrorProblem func() error
+	// Mirror returns the Redis mirror's report, and why it cannot use Redis, or nil. It must not
+	// block.
+	Mirror func() (admin.Mirroring, error)
 
 	// Interrupt ends the requests that need the service to clean up. It is called before the
 	// service closes, and must return when ctx ends.

@@ -61,6 +61,7 @@
 //
 //   - A guarded key that does not parse counts as another client's lock. Enforced by turnOf.
 //   - A hash or a counter that does not parse is skipped. Enforced by publishScript.
+//   - A queue that does not parse is neither passed nor written. Enforced by queues.
 //   - A later release adds only fields that are safe to ignore. Left to that release:
 //     "Extend a layout" in docs/internals/stores.md.
 //
@@ -71,4 +72,7 @@
 // Names that are marked together share one script and one log entry. The keys of held locks are
 // refreshed every second, and confirmed after a third of L. A new leader therefore starts with all
 // names in use.
+//
+// A step that fails affects only its own name (batch.go, troubles.go). The cluster takes turns with
+// redis:// clients in their queue (queue.go), and leaves gaps for clients that poll (gaps.go).
 package mirror

@@ -39,7 +39,7 @@ func (g *gaps) free(name string) (free, begins bool) {
 	return true, true
 }
 
-// forget drops a name that the cluster no longer uses.
+// forget drops a name whose key the cluster no longer has.
 func (g *gaps) forget(name string) {
 	delete(g.passing, name)
 	delete(g.ends, name)

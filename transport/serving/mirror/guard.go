@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -40,7 +41,7 @@ type task struct {
 // reconcile takes the next step for each name. After an error it can be retried with the same
 // names.
 func (g *guard) reconcile(ctx context.Context, names map[string]mark) error {
-	var tasks []task
+	var waiters, holders []task
 	var ended []key
 	guarded := g.node.Guarded()
 	for name, m := range names {
@@ -52,16 +53,18 @@ func (g *guard) reconcile(ctx context.Context, names map[string]mark) error {
 		if err != nil {
 			return err
 		}
-		t, turn := g.next(name, m, &v)
-		if t != nil {
-			tasks = append(tasks, *t)
-		}
-		if turn > 0 {
-			ended = append(ended, key{name, turn})
+		switch t, k := g.next(name, m, &v); {
+		case k != nil:
+			ended = append(ended, *k)
+		case t == nil:
+		case t.held:
+			holders = append(holders, *t)
+		default:
+			waiters = append(waiters, *t)
 		}
 	}
-	dropped, err := g.server.drop(ctx, g.own, ended)
-	g.counters.deleted.Add(uint64(dropped))
+	tasks := slices.Concat(waiters, holders)
+	err := g.drop(ctx, ended)
 	if err == nil {
 		err = g.take(ctx, tasks)
 	}
@@ -112,13 +115,16 @@ func (g *guard) revokeAll(ctx context.Context) {
 
 // next returns the next step for a name, if any: a key to set, or the highest turn whose key is to
 // be deleted.
-func (g *guard) next(name string, m mark, v *backend.View) (set *task, ended api.WaiterID) {
+func (g *guard) next(name string, m mark, v *backend.View) (set *task, ended *key) {
 	l := &v.Locks[0]
 	// A waiter behind a prefix lock needs no key yet. It rejoins the queue with a new turn.
 	if len(l.Holders) == 0 && l.NextTurn == 0 || l.Kind == api.KindPrefix {
 		g.set(name, Free)
 		g.gaps.forget(name)
-		return nil, m.turn
+		if m.turn == 0 && !m.handed {
+			return nil, nil
+		}
+		return nil, &key{name, m.turn}
 	}
 	t := taskOf(l)
 	if t.held {
@@ -127,18 +133,18 @@ func (g *guard) next(name string, m mark, v *backend.View) (set *task, ended api
 		case t.turn == 0:
 			g.set(name, Unguarded)
 		case m.check || t.confirm:
-			return &t, 0
+			return &t, nil
 		}
-		return nil, 0
+		return nil, nil
 	}
 	switch free, begins := g.gaps.free(name); {
 	case begins:
 		g.guarded.addLater(name, mark{}, gapLife)
-		return nil, t.turn - 1
+		return nil, &key{name, t.turn - 1}
 	case free:
-		return nil, 0
+		return nil, nil
 	}
-	return &t, 0
+	return &t, nil
 }
 
 // taskOf returns the task for a name that is in use.
@@ -155,17 +161,64 @@ func taskOf(l *api.LockView) task {
 	return t
 }
 
+// drop deletes the keys of ended turns.
+func (g *guard) drop(ctx context.Context, ended []key) error {
+	results, err := g.server.drop(ctx, g.own, ended)
+	if err != nil {
+		return err
+	}
+	for i, k := range ended {
+		if r := results[i]; r.err != nil {
+			g.recordTrouble(k, false, r.err)
+		} else {
+			g.guarded.troubles.remove(k.name)
+			g.counters.deleted.Add(uint64(r.value))
+		}
+	}
+	return nil
+}
+
+// recordTrouble records that the step for one name has failed.
+func (g *guard) recordTrouble(k key, inUse bool, err error) {
+	if inUse {
+		g.set(k.name, Refused)
+	}
+	retry := mark{turn: k.turn, check: true, handed: true}
+	g.guarded.troubles.add(g.log, k.name, retry, inUse, fmt.Errorf("cannot be guarded: %w", err))
+}
+
+// setKeys calls takeScript for tasks, whose waiters must precede their holders, and records which
+// names have trouble.
+func (g *guard) setKeys(ctx context.Context, tasks []task) ([]result, error) {
+	var waiters, holders []key
+	for i := range tasks {
+		if t := &tasks[i]; t.held {
+			holders = append(holders, t.key)
+		} else {
+			waiters = append(waiters, t.key)
+		}
+	}
+	results, err := g.server.take(ctx, g.own, keyLife(g.options.Hold), waiters, holders...)
+	if err != nil {
+		return nil, err
+	}
+	for i := range tasks {
+		if results[i].err != nil {
+			g.recordTrouble(tasks[i].key, true, results[i].err)
+		} else {
+			g.guarded.troubles.remove(tasks[i].name)
+		}
+	}
+	return results, nil
+}
+
 // take sets the tasks' keys and notifies the state machine.
 func (g *guard) take(ctx context.Context, tasks []task) error {
 	if len(tasks) == 0 {
 		return nil
 	}
-	keys := make([]key, len(tasks))
-	for i := range tasks {
-		keys[i] = tasks[i].key
-	}
 	if !slices.ContainsFunc(tasks, g.needsEntry) {
-		return g.poll(ctx, tasks, keys)
+		return g.poll(ctx, tasks)
 	}
 	// The client counts from a command that it sent before this machine time, so read it before
 	// setting the keys. Use the time of a log entry: the next leader resumes from there, and
@@ -175,18 +228,22 @@ func (g *guard) take(ctx context.Context, tasks []task) error {
 		return err
 	}
 	since := before.At
-	responses, err := g.server.take(ctx, g.own, keyLife(g.options.Hold), keys)
+	results, err := g.setKeys(ctx, tasks)
 	if err != nil {
 		return err
 	}
 	var told sync.WaitGroup
 	for i := range tasks {
 		t := &tasks[i]
-		if responses[i] == keyInUse {
+		//fault:failed-step-is-confirmed false
+		if results[i].err != nil {
+			continue
+		}
+		if results[i].value == keyInUse {
 			g.refuse(ctx, t, since, &told)
 			continue
 		}
-		g.recordTaken(t, responses[i])
+		g.recordTaken(t, results[i].value)
 		if t.confirm {
 			told.Go(func() { g.confirm(ctx, t, since) })
 		}
@@ -200,26 +257,35 @@ func (g *guard) needsEntry(t task) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	s := g.states[t.name]
-	return t.held || s != Unreachable && (s != Foreign || len(t.unnotified) > 0)
+	return t.held || s != Unreachable && s != Refused && (s != Foreign || len(t.unnotified) > 0)
 }
 
 // poll tries to set the keys of waiters without a log entry, so that a long wait for Redis or one
 // of its clients costs the cluster nothing. If there is news, take then repeats the call.
-func (g *guard) poll(ctx context.Context, tasks []task, keys []key) error {
-	responses, err := g.server.take(ctx, g.own, keyLife(g.options.Hold), keys)
+func (g *guard) poll(ctx context.Context, tasks []task) error {
+	results, err := g.setKeys(ctx, tasks)
 	if err != nil {
 		return err
 	}
 	for i := range tasks {
-		if t := &tasks[i]; responses[i] == keyInUse {
-			g.set(t.name, Foreign)
-			g.guarded.addLater(t.name, mark{turn: t.turn}, between(pollMin, pollMax))
-		} else {
-			g.recordTaken(t, responses[i])
+		switch t := &tasks[i]; {
+		case results[i].err != nil:
+		case results[i].value == keyInUse:
+			g.recordInUse(t)
+		default:
+			g.recordTaken(t, results[i].value)
 			g.guarded.add(t.name, mark{turn: t.turn})
 		}
 	}
 	return nil
+}
+
+// recordInUse records that another client holds a task's key or gets it first, and polls it soon.
+func (g *guard) recordInUse(t *task) {
+	g.set(t.name, Foreign)
+	//fault:gap-costs-the-position skip
+	g.gaps.forget(t.name) // a gap would give up the cluster's position
+	g.guarded.addLater(t.name, mark{turn: t.turn}, between(pollMin, pollMax))
 }
 
 // recordTaken records that a task's key is set.
@@ -257,7 +323,7 @@ func (g *guard) confirm(ctx context.Context, t *task, since api.Instant) {
 // refuse reports that another client holds the key. The holder loses the lock, and non-waiting
 // acquires fail. Waiters keep waiting and, if they time out, learn that the lock was busy.
 func (g *guard) refuse(ctx context.Context, t *task, since api.Instant, told *sync.WaitGroup) {
-	g.set(t.name, Foreign)
+	g.recordInUse(t)
 	if t.held {
 		g.counters.evicted.Add(1)
 		g.log.Warn("another Redis client has the key of a held lock; revoking the lock", "name", t.name)
@@ -266,7 +332,6 @@ func (g *guard) refuse(ctx context.Context, t *task, since api.Instant, told *sy
 	for _, turn := range t.unnotified {
 		told.Go(func() { _, _ = g.commit(ctx, t.name, turn, since, 0) }) // retried by the next reconcile
 	}
-	g.guarded.addLater(t.name, mark{turn: t.turn}, between(pollMin, pollMax))
 }
 
 // commit commits that a turn's key was set after the machine time since and lasts for hold from

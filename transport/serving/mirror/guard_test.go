@@ -104,8 +104,8 @@ func TestOtherNames(t *testing.T) {
 	require.NoError(t, w.redis.Client.HSet(w.ctx, "lock:h", "a", "b").Err())
 	_, err := w.client.Mutex("lock:h").TryAcquire(w.ctx)
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "the key is a hash, and an attempt to acquire the lock gets")
-	isCounter := func(key string) bool { return strings.HasPrefix(key, counterMark) }
-	assert.Equal(t, []string{"lock:h"}, slices.DeleteFunc(w.redis.Client.Keys(w.ctx, "*").Val(), isCounter))
+	isOwn := func(key string) bool { return strings.HasPrefix(key, counterMark) || strings.Contains(key, queueMark) }
+	assert.Equal(t, []string{"lock:h"}, slices.DeleteFunc(w.redis.Client.Keys(w.ctx, "*").Val(), isOwn))
 }
 
 // The lost key of a held lock is restored. If another client takes it first, the holder loses the

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // probeSuffix ends the keys of a probe. No lock's name contains NUL.
@@ -22,6 +24,16 @@ func (m *Mirror) Problem() error {
 		return fmt.Errorf("cannot mirror to Redis at %s: %w", m.server.address, err)
 	}
 	return nil
+}
+
+// Report returns this node's guard, and some of the names that it cannot mirror while it leads.
+func (m *Mirror) Report() admin.Mirroring {
+	r := admin.Mirroring{Troubles: append(m.guarded.troubles.report(), m.published.troubles.report()...)}
+	if len(m.server.guarded) > 0 {
+		r.Guard = fmt.Sprintf("--guard %s --guard-hold %v in %s",
+			strings.Join(m.server.guarded, ","), m.options.Hold, m.server.database)
+	}
+	return r
 }
 
 // watch probes Redis every second until ctx is done, so that its health is known before a name is
@@ -46,9 +58,11 @@ func (m *Mirror) watch(ctx context.Context) {
 func (s *server) probe(ctx context.Context, guarded, published []string) error {
 	var keys []string
 	for _, prefix := range guarded {
-		keys = append(keys, prefix+probeSuffix+"1", prefix+probeSuffix+"2") // a script has many keys
+		for _, name := range []string{prefix + probeSuffix + "1", prefix + probeSuffix + "2"} { // a script has many
+			keys = append(keys, name, queueMark+name)
+		}
 	}
-	arguments := []any{len(keys)}
+	arguments := []any{len(keys) / 2}
 	for _, prefix := range published {
 		keys = append(keys, counterMark+probeSuffix, publishedMark+prefix+probeSuffix)
 	}

@@ -44,7 +44,7 @@ func openServer(t *testing.T, url string) *server {
 func TestProbe(t *testing.T) {
 	user := markdown.Read(t, "../../../docs/operate/redis-mirror.md").Sample("redis")
 	faults := []string{"REPLICAOF 127.0.0.1 1", "CONFIG SET maxmemory 1", "ACL SETUSER lockd resetkeys ~lockd:*"}
-	for command := range strings.FieldsSeq("evalsha get set del pttl pexpire hmget hset incr") {
+	for command := range strings.FieldsSeq("evalsha get set del pttl pexpire hmget hset incr hgetall hdel time pubsub") {
 		faults = append(faults, "ACL SETUSER lockd -"+command)
 	}
 	for _, fault := range faults {

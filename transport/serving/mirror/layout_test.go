@@ -41,8 +41,26 @@ func TestLayoutGolden(t *testing.T) {
 	w.release(released)
 	await("shown/released", "0")
 
+	// A position expires by itself, so record it together with its key's TTL.
+	require.True(t, w.setNX("lock:y"))
+	w.client.Mutex("lock:y").AcquireAsync(t.Context())
 	var lines []string
+	for _, queue := range []string{"lockd:queue:lock:y", "lock:lockd:queue:y"} {
+		var found []string
+		kit.WaitFor(t, "the cluster has a position", func() bool {
+			const read = `local all = redis.call('HGETALL', KEYS[1])
+				return {tostring(redis.call('PTTL', KEYS[1]) > 0), all[1], all[2]}`
+			found, _ = c.Eval(w.ctx, read, []string{queue}).StringSlice()
+			return len(found) == 3
+		})
+		value := regexp.MustCompile(`^\d+ \d+`).ReplaceAllString(found[2], "SINCE ENDS")
+		lines = append(lines, normalize(fmt.Sprintf("hash %s expires=%s %s %q", queue, found[0], found[1], value)))
+	}
+
 	for _, key := range c.Keys(w.ctx, "*").Val() {
+		if strings.HasSuffix(key, ":y") {
+			continue
+		}
 		kind := c.Type(w.ctx, key).Val()
 		head := fmt.Sprintf("%s %s expires=%t", kind, key, c.PTTL(w.ctx, key).Val() > 0)
 		if kind != "hash" {
@@ -69,7 +87,7 @@ func TestLayoutAppended(t *testing.T) {
 	require.NoError(t, r.Client.Set(ctx, "k", "lockd:c1:7 more fields", time.Hour).Err())
 	responses, err := s.take(ctx, "lockd:c1:", time.Minute, []key{{"k", 7}})
 	require.NoError(t, err)
-	assert.Equal(t, []int64{keyKept}, responses)
+	assert.Equal(t, []result{{value: keyKept}}, responses)
 	assert.Equal(t, "lockd:c1:7 more fields", r.Client.Get(ctx, "k").Val())
 
 	require.NoError(t, r.Client.HSet(ctx, "lockd:held:x", "cluster", "c1", "index", 1, "more", "fields").Err())

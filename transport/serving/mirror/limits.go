@@ -24,13 +24,18 @@ const (
 	batchMax = 256
 	// prefixesMax bounds the prefixes of each kind.
 	prefixesMax = 64
+	// troublesMax bounds the failed names of each kind that are kept, so that one call retries
+	// them all. reportedMax bounds those in a health report.
+	troublesMax, reportedMax = batchMax, 5
+	// troubleLife is how long a failed name is retried after its last use: any key's longest TTL.
+	troubleLife = max(holdMax+holdMax/2, publishedLife)
 
 	// A key that another client holds is polled at random intervals in this range, as Redis clients
 	// do.
 	pollMin, pollMax = 25 * time.Millisecond, 100 * time.Millisecond
 	// The backoff after an error doubles within this range.
 	retryMin, retryMax = 50 * time.Millisecond, checkPeriod
-	// subscribeRetryMax is longer, because the mirror also works without notifications.
+	// subscribeRetryMax is longer, because exclusion does not depend on subscriptions.
 	subscribeRetryMax = 30 * time.Second
 	// failureLife is how long failed work outweighs a successful probe: until after its retry.
 	failureLife = retryMax + 2*callTimeout
@@ -40,6 +45,9 @@ const (
 	// passingMax is how long the cluster may pass a key among its own clients. It then leaves the
 	// key free for gapLife, so that a polling Redis client can get it.
 	passingMax, gapLife = time.Second, 100 * time.Millisecond
+	// positionLife is the TTL of the cluster's position among redis:// clients, and of a key that
+	// is handed off to it. It outlasts most elections.
+	positionLife = 3 * time.Second
 
 	// publishedLife is the TTL of a published hash, which is refreshed after a third of it.
 	publishedLife = time.Minute

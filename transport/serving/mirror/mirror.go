@@ -132,7 +132,7 @@ func Start(node Node, o Options) (*Mirror, error) {
 		m.published.prefixes = []string{""}
 	}
 	m.published.sizeMax = unpublishedMax
-	if m.server, err = newServer(o.URL, o.Logger); err != nil {
+	if m.server, err = newServer(o.URL, o.Logger, o.Guard...); err != nil {
 		stop()
 		return nil, fmt.Errorf("mirror: %w", err)
 	}
@@ -190,6 +190,7 @@ func (m *Mirror) lead(ctx context.Context, changed <-chan struct{}) {
 	all.Go(func() { work(ctx, m.guarded, func() { m.markGuarded(ctx) }, g.reconcile) })
 	all.Go(func() { work(ctx, m.published, p.check, p.publish) })
 	all.Go(func() { m.listen(ctx) })
+	all.Go(func() { g.awaitHandoffs(ctx) })
 	<-ctx.Done() // even if no task has anything to do: run would start the term again
 	all.Wait()
 }

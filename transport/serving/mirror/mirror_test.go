@@ -56,6 +56,24 @@ func TestLeaderWithNothingToDo(t *testing.T) {
 	}
 }
 
+// Nodes report the same guard exactly if their settings have the same effect.
+func TestReportedGuard(t *testing.T) {
+	report := func(url string, hold time.Duration, prefixes ...string) string {
+		server, err := newServer(url, slog.New(slog.DiscardHandler), prefixes...)
+		assert.NoError(t, err)
+		defer server.close()
+		m := &Mirror{server: server, options: Options{Hold: hold}, guarded: newWorklist(nil), published: newWorklist(nil)}
+		return m.Report().Guard
+	}
+	want := "--guard a:,b: --guard-hold 30s in database 0 of r:1"
+	assert.Equal(t, want, report("redis://user:secret@r:1", holdDefault, "b:", "a:", "b:"))
+	assert.Empty(t, report("redis://r:1", holdDefault))
+	assert.NotEqual(t, want, report("redis://r:1/1", holdDefault, "a:", "b:"))
+	assert.NotEqual(t, want, report("redis://r:1", holdMax, "a:", "b:"))
+	assert.Equal(t, "--guard a: --guard-hold 30s in database 0 of m at s:1,s:2",
+		report("redis://s:2,s:1?mode=sentinel&master_name=m", holdDefault, "a:"))
+}
+
 // A notice shows neither an encoded owner nor a value that would release the lock.
 func TestNotice(t *testing.T) {
 	for want, holders := range map[notice][]api.HolderView{

@@ -27,28 +27,8 @@ func (m *Mirror) listen(ctx context.Context) {
 	for _, prefix := range m.guarded.prefixes {
 		patterns = append(patterns, escape.Replace(channel+prefix)+"*")
 	}
-	for failures := 0; ; failures++ {
-		began := time.Now()
-		m.receive(ctx, channel, patterns)
-		if time.Since(began) > subscribeRetryMax {
-			failures = 0
-		}
-		if !wait.For(ctx, nil, wait.Backoff(failures, retryMin, subscribeRetryMax)) {
-			return
-		}
-	}
-}
-
-// receive handles one subscription until it fails. go-redis's own loop would not back off.
-func (m *Mirror) receive(ctx context.Context, channel string, patterns []string) {
-	subscription := m.server.client.PSubscribe(ctx, patterns...)
-	defer subscription.Close()
-	defer context.AfterFunc(ctx, func() { _ = subscription.Close() })()
-	for {
-		message, err := subscription.Receive(ctx)
-		if err != nil {
-			return
-		}
+	subscribe := func() *redis.PubSub { return m.server.client.PSubscribe(ctx, patterns...) }
+	stay(ctx, subscribe, func(message any, _ error) {
 		switch message := message.(type) {
 		case *redis.Subscription:
 			m.markGuarded(ctx)
@@ -58,6 +38,34 @@ func (m *Mirror) receive(ctx context.Context, channel string, patterns []string)
 			if freed && api.ValidName(name) { // not every key is a name, and a probe's never is
 				m.guarded.add(name, mark{check: true})
 			}
+		}
+	})
+}
+
+// stay keeps a subscription until ctx is done, and passes each message or error to handle.
+// go-redis's own loop would not back off.
+func stay(ctx context.Context, subscribe func() *redis.PubSub, handle func(message any, err error)) {
+	for failures := 0; ; failures++ {
+		began := time.Now()
+		receive(ctx, subscribe(), handle)
+		if time.Since(began) > subscribeRetryMax {
+			failures = 0
+		}
+		if !wait.For(ctx, nil, wait.Backoff(failures, retryMin, subscribeRetryMax)) {
+			return
+		}
+	}
+}
+
+// receive handles one subscription until it fails, and closes it.
+func receive(ctx context.Context, subscription *redis.PubSub, handle func(message any, err error)) {
+	defer subscription.Close()
+	defer context.AfterFunc(ctx, func() { _ = subscription.Close() })()
+	for {
+		message, err := subscription.Receive(ctx)
+		handle(message, err)
+		if err != nil {
+			return
 		}
 	}
 }

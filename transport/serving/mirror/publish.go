@@ -1,7 +1,9 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -72,15 +74,22 @@ func (p *publisher) write(ctx context.Context, notices []notice) error {
 	if len(notices) == 0 && !p.checkDue {
 		return nil
 	}
-	written, count, err := p.server.publish(ctx, p.cluster, p.self, notices)
+	results, count, err := p.server.publish(ctx, p.cluster, p.self, notices)
 	if err != nil {
 		return err
 	}
-	p.counters.published.Add(uint64(written))
+	for i, r := range results {
+		if n := &notices[i]; r.err != nil {
+			p.published.troubles.add(p.log, n.name, mark{}, n.holders > 0, fmt.Errorf("cannot be published: %w", r.err))
+		} else {
+			p.published.troubles.remove(n.name)
+			p.counters.published.Add(uint64(r.value))
+		}
+	}
 	if count != 0 && count <= p.count { // without a counter, only the periodic sweep repairs a loss
 		p.published.missed.Store(true)
 	}
-	p.count, p.checkDue = count, false
+	p.count, p.checkDue = cmp.Or(count, p.count), false
 	return nil
 }
 

@@ -27,7 +27,7 @@ type stage struct {
 	// guarded are the prefixes that the state machine guards.
 	guarded []string
 
-	answer  int64
+	answer  any    // a result, or the text of an error
 	failure error  // replaces the reply
 	asked   string // which keys Redis had to set or delete
 
@@ -67,7 +67,7 @@ func (*stage) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessP
 	return next
 }
 
-// ProcessHook handles scripts: evalsha HASH 1 KEY OWN [LIFE] TURN.
+// ProcessHook handles scripts: evalsha HASH N KEYS... OWN LIFE LIFE TURN QUEUES.
 func (s *stage) ProcessHook(redis.ProcessHook) redis.ProcessHook {
 	return func(_ context.Context, c redis.Cmder) error {
 		s.mu.Lock()
@@ -76,12 +76,12 @@ func (s *stage) ProcessHook(redis.ProcessHook) redis.ProcessHook {
 		if s.failure != nil {
 			return s.failure
 		}
-		if a := c.Args(); len(a) == 7 {
-			s.asked = fmt.Sprint("set ", a[6])
+		if a := c.Args(); a[1] == redis.NewScript(takeScript).Hash() {
+			s.asked = fmt.Sprint("set ", a[len(a)-2])
 			c.(*redis.Cmd).SetVal([]any{s.answer})
 		} else {
-			s.asked = fmt.Sprint("delete ", a[5])
-			c.(*redis.Cmd).SetVal(int64(1))
+			s.asked = fmt.Sprint("delete ", a[len(a)-2])
+			c.(*redis.Cmd).SetVal([]any{int64(1)})
 		}
 		return nil
 	}
@@ -153,11 +153,73 @@ func TestReconcile(t *testing.T) {
 	}
 }
 
+// A name whose step fails is neither granted, nor extended, nor reported as busy.
+//
+//fault:failed-step-is-confirmed
+func TestFailedStep(t *testing.T) {
+	for _, lock := range []api.LockView{
+		{Name: "lock:a", Waiters: []api.WaiterView{{Turn: 7}}, NextTurn: 7},
+		{Name: "lock:a", Holders: []api.HolderView{{Turn: 7}}},
+	} {
+		s := &stage{lock: lock, answer: "OOM", now: api.Instant(api.Hour), guarded: []string{"lock:"}}
+		g := s.guard(t, time.Minute)
+		for range 2 {
+			require.NoError(t, g.reconcile(t.Context(), map[string]mark{"lock:a": {}}))
+		}
+		require.Empty(t, s.told)
+		require.Equal(t, [stateEnd]int{Refused: 1}, g.count())
+	}
+}
+
+// A failed name is retried until its key has expired, which its use postpones.
+func TestTroublesEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ts troubles
+		fail := func(name string, inUse bool) {
+			ts.add(slog.New(slog.DiscardHandler), name, mark{turn: 7}, inUse, errors.New("denied"))
+		}
+		for i := range troublesMax + 1 {
+			fail(fmt.Sprint(i), false)
+		}
+		require.Len(t, ts.due(), troublesMax)
+		require.Len(t, ts.report(), reportedMax)
+		time.Sleep(troubleLife / 2)
+		fail("0", true)
+		fail("1", false)
+		time.Sleep(troubleLife / 2)
+		require.Equal(t, map[string]mark{"0": {turn: 7}}, ts.due())
+	})
+}
+
+// The cluster returns a handoff for which it no longer has a waiter.
+func TestUnwantedHandoff(t *testing.T) {
+	s := &stage{lock: api.LockView{Name: "lock:a"}, guarded: []string{"lock:"}}
+	require.NoError(t, s.guard(t, time.Minute).reconcile(t.Context(), map[string]mark{"lock:a": {handed: true}}))
+	require.Equal(t, "delete 0", s.asked)
+}
+
+// The cluster has had the key, and now waits in the queue. A gap would send it to the back.
+//
+//fault:gap-costs-the-position
+func TestNoGapWhileWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		waiting := api.LockView{Name: "lock:a", Waiters: []api.WaiterView{{Turn: 7}}, NextTurn: 7}
+		s := &stage{lock: waiting, answer: int64(keyInUse), guarded: []string{"lock:"}}
+		g := s.guard(t, time.Minute)
+		g.gaps.taken("lock:a", true)
+		for range 2 {
+			require.NoError(t, g.reconcile(t.Context(), map[string]mark{"lock:a": {}}))
+			require.Equal(t, "set 7", s.asked)
+			time.Sleep(passingMax)
+		}
+	})
+}
+
 // Redis is a replica for a moment in each failover. Those times do not add up.
 func TestEachFailoverHasItsOwnGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		held := api.LockView{Name: "lock:a", Holders: []api.HolderView{{Turn: 7}}}
-		s := &stage{lock: held, answer: keyKept, guarded: []string{"lock:"}}
+		s := &stage{lock: held, answer: int64(keyKept), guarded: []string{"lock:"}}
 		g := s.guard(t, time.Hour)
 		reconcile := func(failure error) {
 			s.failure = failure

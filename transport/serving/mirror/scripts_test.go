@@ -38,6 +38,8 @@ func TestKeys(t *testing.T) {
 		{"lockd:c1:0x6", keyInUse, false},
 		{"lockd:c1:-6", keyInUse, false},
 		{"lockd:c1:6 appended", keyPassed, true},
+		{"lockd:c1:0:mirror:99", keyTaken, true}, // a handoff
+		{"lockd:c2:0:mirror:99", keyInUse, false},
 		{"lockd:c2:6", keyInUse, false},
 		{"6", keyInUse, false},
 		{"theirs", keyInUse, false},
@@ -50,7 +52,7 @@ func TestKeys(t *testing.T) {
 		}
 		prepare()
 		answers, err := s.take(ctx, "lockd:c1:", time.Minute, []key{{"k", 7}})
-		if err != nil || answers[0] != c.answer {
+		if err != nil || answers[0] != (result{value: c.answer}) {
 			t.Errorf("%q: taken for turn 7: %v, %v", c.before, answers, err)
 		}
 		value, life := r.Client.Get(ctx, "k").Val(), r.Client.PTTL(ctx, "k").Val()
@@ -60,8 +62,9 @@ func TestKeys(t *testing.T) {
 		}
 		prepare()
 		dropped, err := s.drop(ctx, "lockd:c1:", []key{{"k", 7}})
-		if err != nil || dropped == 1 != c.dropped || r.Client.Exists(ctx, "k").Val() == 1 != (c.before != "" && !c.dropped) {
-			t.Errorf("%q: dropped up to turn 7: %d, %v", c.before, dropped, err)
+		if err != nil || dropped[0].value == 1 != c.dropped ||
+			r.Client.Exists(ctx, "k").Val() == 1 != (c.before != "" && !c.dropped) {
+			t.Errorf("%q: dropped up to turn 7: %v, %v", c.before, dropped, err)
 		}
 	}
 }
@@ -70,12 +73,13 @@ func TestKeys(t *testing.T) {
 func TestKeptWhileRedisIsFull(t *testing.T) {
 	s, r := newTestServer(t)
 	ctx := context.Background()
-	take := func(life time.Duration) ([]int64, error) { return s.take(ctx, "lockd:c1:", life, []key{{"k", 7}}) }
+	take := func(life time.Duration) ([]result, error) { return s.take(ctx, "lockd:c1:", life, []key{{"k", 7}}) }
 	_, err := take(time.Minute)
 	require.NoError(t, err)
 	require.NoError(t, r.Client.ConfigSet(ctx, "maxmemory", "1").Err())
 	answers, err := take(time.Hour)
-	if life := r.Client.PTTL(ctx, "k").Val(); err != nil || answers[0] != keyKept || life <= time.Minute {
+	if life := r.Client.PTTL(ctx, "k").Val(); err != nil || answers[0].value != keyKept ||
+		life <= time.Minute {
 		t.Errorf("%v, %v, and the key lives for %v", answers, err, life)
 	}
 }
@@ -99,7 +103,7 @@ func TestPublishedInOrder(t *testing.T) {
 	}
 	written, _, err := s.publish(ctx, "c2", "n1", []notice{{name: "x", index: 1}})
 	require.NoError(t, err)
-	require.EqualValues(t, 1, written, "a new cluster's log starts over")
+	require.Equal(t, []result{{value: 1}}, written, "a new cluster's log starts over")
 }
 
 // Redis shows a name's holder and token, and when the name is free.

@@ -1,11 +1,14 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -25,6 +28,8 @@ const (
 type server struct {
 	opened                                *redisurl.Servers
 	address                               string
+	database                              string   // names the keyspace, without credentials
+	guarded                               []string // the prefixes, sorted and without duplicates
 	client                                *redis.Client
 	taking, dropping, publishing, probing *redis.Script
 	contact                               contact
@@ -34,7 +39,7 @@ type server struct {
 }
 
 // newServer does not connect. The caller must close the server.
-func newServer(address string, log *slog.Logger) (*server, error) {
+func newServer(address string, log *slog.Logger, guarded ...string) (*server, error) {
 	u, err := urlquery.Parse(address)
 	if err != nil {
 		return nil, err
@@ -62,24 +67,30 @@ func newServer(address string, log *slog.Logger) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
+	client := opened.All[0].Client.(*redis.Client)
+	hosts := strings.Join(slices.Sorted(strings.SplitSeq(opened.All[0].Address, ",")), ",")
+	if master := query.Get("master_name"); master != "" {
+		hosts = master + " at " + hosts
+	}
 	return &server{
-		opened: opened, address: opened.All[0].Address, client: opened.All[0].Client.(*redis.Client),
-		taking: redis.NewScript(takeScript), dropping: redis.NewScript(dropScript),
+		opened: opened, address: opened.All[0].Address, client: client,
+		database: fmt.Sprintf("database %d of %s", client.Options().DB, cmp.Or(hosts, client.Options().Addr)),
+		taking:   redis.NewScript(takeScript), dropping: redis.NewScript(dropScript),
 		publishing: redis.NewScript(publishScript), probing: redis.NewScript(probeScript),
-		contact: contact{log: log},
+		contact: contact{log: log}, guarded: slices.Compact(slices.Sorted(slices.Values(guarded))),
 	}, nil
 }
 
 func (s *server) close() error { return s.opened.Close() }
 
-// run runs one of the scripts that do the work.
+// run runs one of the scripts that do the work. It records any failure but a denial: see runEach.
 func (s *server) run(ctx context.Context, script *redis.Script, keys []string, arguments []any) *redis.Cmd {
 	// A Redis Cluster would accept the first guarded lock, and the second would cost both.
 	if err := s.contact.problem(); errors.Is(err, errCluster) {
 		return redis.NewCmdResult(nil, err)
 	}
 	response := s.call(ctx, script, keys, arguments)
-	if err := response.Err(); err != nil && ctx.Err() == nil {
+	if err := response.Err(); err != nil && ctx.Err() == nil && !redis.IsPermissionError(err) {
 		s.contact.fail(err, failureLife)
 	}
 	return response
@@ -109,44 +120,49 @@ type key struct {
 	turn api.WaiterID
 }
 
-// take sets one or more keys for their turns and returns takeScript's results. own is the prefix of
-// the cluster's values. After an error, any of the keys may have been set, or may be set later.
-func (s *server) take(ctx context.Context, own string, life time.Duration, keys []key) ([]int64, error) {
-	names, words := arguments(keys, own, life.Milliseconds())
-	return s.run(ctx, s.taking, names, words).Int64Slice()
+// take sets keys for the turns of waiters and then of holders, and returns takeScript's results in
+// that order. own is the prefix of the cluster's values. After an error, any of the keys may have
+// been set, or may be set later.
+func (s *server) take(
+	ctx context.Context, own string, life time.Duration, waiters []key, holders ...key,
+) ([]result, error) {
+	var names []part
+	for _, k := range waiters {
+		names = append(names, s.withQueues(k))
+	}
+	for _, k := range holders {
+		names = append(names, part{[]string{k.name}, []any{uint64(k.turn), ""}})
+	}
+	return s.runEach(ctx, s.taking, part{arguments: []any{own, life.Milliseconds(), positionLife.Milliseconds()}}, names)
 }
 
-// drop deletes the keys of turns that have ended.
-func (s *server) drop(ctx context.Context, own string, keys []key) (dropped int64, err error) {
+// drop deletes the keys of turns that have ended, and returns dropScript's results.
+func (s *server) drop(ctx context.Context, own string, keys []key) ([]result, error) {
 	if len(keys) == 0 {
-		return 0, nil
+		return nil, nil
 	}
-	names, words := arguments(keys, own)
-	return s.run(ctx, s.dropping, names, words).Int64()
-}
-
-// arguments returns the key names and the script arguments: first, followed by the turns.
-func arguments(keys []key, first ...any) (names []string, all []any) {
-	all = first
+	var names []part
 	for _, k := range keys {
-		names, all = append(names, k.name), append(all, strconv.FormatUint(uint64(k.turn), 10))
+		names = append(names, s.withQueues(k))
 	}
-	return names, all
+	return s.runEach(ctx, s.dropping, part{arguments: []any{own, 0, 0}}, names)
 }
 
-// publish writes notices, skipping those that are outdated. It also increments the node's counter,
-// and returns its new value as count, or 0 if it does not parse.
-func (s *server) publish(ctx context.Context, cluster, node string, all []notice) (written, count int64, err error) {
-	keys, arguments := []string{counterMark + cluster + ":" + node}, []any{publishedLife.Milliseconds(), cluster}
+// publish writes notices, skipping those that are outdated, and returns publishScript's results. It
+// also increments the node's counter, and returns its new value as count, or 0 if that is unknown.
+func (s *server) publish(ctx context.Context, cluster, node string, all []notice) (_ []result, count int64, _ error) {
+	shared := part{[]string{counterMark + cluster + ":" + node}, []any{publishedLife.Milliseconds(), cluster}}
+	names := make([]part, len(all))
 	for i := range all {
 		n := &all[i]
-		keys = append(keys, publishedMark+n.name)
-		arguments = append(arguments,
-			uint64(n.index), n.token.String(), n.holders, n.label, n.owner, n.mode, n.permits, uint64(n.limit))
+		names[i] = part{
+			[]string{publishedMark + n.name},
+			[]any{uint64(n.index), n.token.String(), n.holders, n.label, n.owner, n.mode, n.permits, uint64(n.limit)},
+		}
 	}
-	results, err := s.run(ctx, s.publishing, keys, arguments).Int64Slice()
-	if err != nil {
-		return 0, 0, err
+	results, err := s.runEach(ctx, s.publishing, shared, names)
+	if len(results) <= len(all) {
+		return results, 0, err
 	}
-	return results[0], results[1], nil
+	return results[:len(all)], results[len(all)].value, nil
 }

@@ -14,7 +14,7 @@ const (
 	Taking
 	// Held means that a cluster client holds the name and the key.
 	Held
-	// Foreign means that another Redis client holds the key.
+	// Foreign means that another Redis client holds the key, or is ahead in its queue.
 	Foreign
 	// Unguarded means that the name was granted before its prefix was guarded, so it has no key,
 	// or that it is kept after a revocation.
@@ -22,10 +22,12 @@ const (
 	// Unreachable means that Redis does not respond. The name is not granted, and its holder loses
 	// it after Options.Hold.
 	Unreachable
+	// Refused is like Unreachable, except that Redis responds and only this name's step fails.
+	Refused
 	stateEnd
 )
 
-var stateNames = [stateEnd]string{"free", "taking", "held", "foreign", "unguarded", "unreachable"}
+var stateNames = [stateEnd]string{"free", "taking", "held", "foreign", "unguarded", "unreachable", "refused"}
 
 // String returns the name of the state in metrics.
 func (s State) String() string { return stateNames[s] }

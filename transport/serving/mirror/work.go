@@ -50,6 +50,7 @@ func work(ctx context.Context, w *worklist, check func(), reconcile func(context
 	}
 	checks := time.NewTicker(checkPeriod)
 	defer checks.Stop()
+	defer w.troubles.clear()
 	check()
 	for failures := 0; ; {
 		names := w.take(batchMax)
@@ -64,6 +65,9 @@ func work(ctx context.Context, w *worklist, check func(), reconcile func(context
 		}
 		select {
 		case <-checks.C:
+			for name, mark := range w.troubles.due() {
+				w.add(name, mark)
+			}
 			check()
 		case <-w.wake:
 		case <-ctx.Done():

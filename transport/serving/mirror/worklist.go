@@ -13,12 +13,13 @@ import (
 
 // A mark is what is known about a name that needs reconciling.
 type mark struct {
-	turn  api.WaiterID // the highest seen; it is waiting, holding or ended
-	check bool         // check even if nothing seems to have changed
+	turn   api.WaiterID // the highest seen; it is waiting, holding or ended
+	check  bool         // check even if nothing seems to have changed
+	handed bool         // the key may have been handed off to the cluster
 }
 
 func (m mark) and(other mark) mark {
-	return mark{turn: max(m.turn, other.turn), check: m.check || other.check}
+	return mark{turn: max(m.turn, other.turn), check: m.check || other.check, handed: m.handed || other.handed}
 }
 
 // A worklist is the set of names that need reconciling.
@@ -27,6 +28,7 @@ type worklist struct {
 	wake     chan struct{} // signaled if there may be names
 	sizeMax  int           // of names; 0 means no limit
 	missed   atomic.Bool   // changes were missed, so all names in use need reconciling
+	troubles troubles
 
 	mu      sync.Mutex // guards the fields below
 	names   map[string]mark

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/mirror"
 	"github.com/lockd-io/lockd/transport/serving"
@@ -56,11 +57,11 @@ type noMirror struct{}
 // Start implements server.Protocol.
 func (noMirror) Start(_ *transport.Port, h *host.Host) (host.Extension, error) {
 	go warnOfNoMirror(h.Node, h.Logger)
-	return host.Extension{MirrorProblem: func() error {
+	return host.Extension{Mirror: func() (admin.Mirroring, error) {
 		if guarded := h.Node.Guarded(); len(guarded) > 0 {
-			return fmt.Errorf("no --mirror, but the cluster guards %q", guarded)
+			return admin.Mirroring{}, fmt.Errorf("no --mirror, but the cluster guards %q", guarded)
 		}
-		return nil
+		return admin.Mirroring{}, nil
 	}}, nil
 }
 
