@@ -49,3 +49,32 @@ func ShownParty(p api.Party) api.Party {
 
 // Is matches ErrDeadlock.
 func (e *DeadlockError) Is(target error) bool { return target == ErrDeadlock }
+
+// AppendBlocking appends the locks of an enclosing grant that can block an acquire. The same owner
+// reenters a lock, but permits are never reentrant.
+func AppendBlocking(held, enclosing []api.LockSpec, sameOwner bool) []api.LockSpec {
+	for _, spec := range enclosing {
+		if !sameOwner || spec.Permits > 0 {
+			held = append(held, spec)
+		}
+	}
+	return held
+}
+
+// OwnCycle returns the cycle of a caller that wants locks which its own held ones keep it from
+// getting, or nil. It is all that can be detected without capability.Set.Deadlocks.
+func OwnCycle(self api.Party, held, wants []api.LockSpec) []api.Link {
+	for _, want := range wants {
+		free := want.Limit
+		for _, has := range held {
+			if has.Name != want.Name || has.Kind != want.Kind || has.Limit != want.Limit {
+				continue // another lock, or the backend's ErrConflict
+			}
+			free -= min(free, has.Permits)
+			if want.Mode == api.Exclusive || has.Mode == api.Exclusive || want.Permits > free {
+				return []api.Link{{Name: want.Name, Mode: want.Mode, Waiter: self, Blocker: self, Has: has.Mode}}
+			}
+		}
+	}
+	return nil
+}

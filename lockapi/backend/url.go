@@ -26,3 +26,11 @@ func parseURL(raw string) (*url.URL, error) {
 	}
 	return urlquery.Parse(raw)
 }
+
+// passwordParameter matches a parameter such as sentinel_password, and captures all but its value.
+var passwordParameter = regexp.MustCompile(`([?&]\w*password=)[^&]*`)
+
+// redacted returns a URL without its passwords.
+func redacted(u *url.URL) string {
+	return passwordParameter.ReplaceAllString(u.Redacted(), "${1}xxxxx")
+}

@@ -152,26 +152,15 @@ func (s *Session) checkNesting(a *pendingAcquire) error {
 	if len(a.within) == 0 || s.client.capabilities.Deadlocks || s.client.config.WaitInDeadlocks {
 		return nil
 	}
-	held := s.enclosingLocks(a)
-	for _, want := range a.cmd.Specs {
-		free := want.Limit
-		for _, has := range held {
-			if has.Name != want.Name || has.Kind != want.Kind || has.Limit != want.Limit {
-				continue // another lock, or the backend's ErrConflict
-			}
-			free -= min(free, has.Permits)
-			if want.Mode == api.Exclusive || has.Mode == api.Exclusive || want.Permits > free {
-				self := api.Party{Session: s.currentID(), Label: s.client.config.Label}
-				cycle := []api.Link{{Name: want.Name, Mode: want.Mode, Waiter: self, Blocker: self, Has: has.Mode}}
-				return &backend.DeadlockError{Cycle: cycle}
-			}
-		}
+	self := api.Party{Session: s.currentID(), Label: s.client.config.Label}
+	if cycle := backend.OwnCycle(self, s.enclosingLocks(a), a.cmd.Specs); cycle != nil {
+		return &backend.DeadlockError{Cycle: cycle}
 	}
 	return nil
 }
 
 // enclosingLocks returns the locks of the session's valid grants in which a is nested, except those
-// that its owner can reenter. Permits are never reentrant.
+// that its owner can reenter.
 func (s *Session) enclosingLocks(a *pendingAcquire) (held []api.LockSpec) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -184,11 +173,7 @@ func (s *Session) enclosingLocks(a *pendingAcquire) (held []api.LockSpec) {
 		}
 		if own := g.ref(); l.ref == own || l.ref == own.Narrow() {
 			seen = append(seen, g)
-			for _, spec := range g.specs() {
-				if g.owner != a.cmd.Owner || spec.Permits > 0 {
-					held = append(held, spec)
-				}
-			}
+			held = backend.AppendBlocking(held, g.specs(), g.owner == a.cmd.Owner)
 		}
 	}
 	return held
