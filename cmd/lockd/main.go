@@ -30,6 +30,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/alert"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/bench"
+	"github.com/lockd-io/lockd/cmd/lockd/internal/bridge"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/doctor"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/jobs"
@@ -49,7 +50,10 @@ func main() {
 		child.RunHelper()
 		return
 	}
-	logging.Disable() // go-redis would log to stderr in its own format
+	logging.Disable()                                   // go-redis would log to stderr in its own format
+	if len(os.Args) == 2 && os.Args[1] == bridge.Name { // hidden, and without flags or variables
+		os.Exit(bridge.Main())
+	}
 	os.Exit(execute(os.Args[1:], os.Stdout, os.Stderr))
 }
 

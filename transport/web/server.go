@@ -69,6 +69,8 @@ type Server struct {
 	subs    []host.SubHandler
 	http    http.Server
 
+	isBridge bool // see NewBridge
+
 	toMembers *host.Relay  // nil if membership is manual
 	relays    atomic.Int32 // in progress
 

@@ -50,6 +50,7 @@ type sessionStream struct {
 	closed bool        // the last message is queued
 
 	standing standing
+	renewals []heldRenewal // only in a bridge
 }
 
 // openStream upgrades the connection, and serves it until it ends. The response has the node's

@@ -84,6 +84,11 @@ func newResultMessage(id api.Seq, r *api.Result) streamMessage {
 		}
 	case api.StatusGuarded:
 		m.Error = backend.ErrorOf(api.Result{Status: status}).Error()
+	case api.StatusUnconfirmed:
+		m.Error = backend.ErrorOf(*r).Error()
+		if r.Body != "" { // from a bridge, whose store was unable to hand the lock over
+			m.Status, m.Error = defaultCode(http.StatusServiceUnavailable), r.Body
+		}
 	default:
 		m.Error = backend.ErrorOf(*r).Error()
 	}
@@ -154,6 +159,10 @@ func (st *sessionStream) respond(k api.Key, r *api.Result) {
 	}
 	st.mu.Lock()
 	defer st.mu.Unlock()
+	if st.server.isBridge {
+		st.respondAsBridge(k, r, m)
+		return
+	}
 	st.queue(m)
 	if k.Class == api.ClassRenewal {
 		st.latest = max(st.latest, r.LastEvent())
@@ -177,6 +186,7 @@ func (st *sessionStream) Event(o *api.Outcome) bool {
 		st.seen++
 		st.events++
 		st.queue(newEventMessage(o))
+		st.releaseRenewals()
 	case o.Event > st.seen:
 		if st.latest <= st.seen {
 			st.queue(streamMessage{Event: "behind"})

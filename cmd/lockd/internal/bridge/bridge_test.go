@@ -1,0 +1,29 @@
+//go:build linux
+
+package bridge
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/lockapi/backend"
+	_ "github.com/lockd-io/lockd/lockapi/local"
+	_ "github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/backends"
+)
+
+// Package test/bridge kills real bridges.
+//
+//fault:bridge-death-frees-locks
+func TestLocalLocksHaveALease(t *testing.T) {
+	b, err := open(t.Context(), backends.Local(t))
+	require.NoError(t, err)
+	defer b.Close()
+	require.True(t, b.Capabilities().Expiry)
+}
+
+func TestMemoryIsRefused(t *testing.T) {
+	_, err := open(t.Context(), "mem://")
+	require.ErrorIs(t, err, backend.ErrUnsupported)
+}

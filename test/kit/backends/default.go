@@ -1,0 +1,5 @@
+//go:build linux && !external
+
+package backends
+
+const hasServers = false
