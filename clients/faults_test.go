@@ -18,12 +18,14 @@ import (
 
 func TestPlantedPython(t *testing.T) {
 	checkFaults(t, "python/tests", needPython(t), "-m", "unittest", "--failfast",
-		"test_lease", "test_protocol", "test_work", "test_nesting", "test_manager", "test_dialing", "test_fleet")
+		"test_lease", "test_protocol", "test_work", "test_nesting", "test_manager", "test_dialing", "test_fleet",
+		"test_bridge")
 }
 
 func TestPlantedJavaScript(t *testing.T) {
 	checkFaults(t, "javascript/test", needNode(t), "--test",
-		"fleet.test.js", "holds.test.js", "link.test.js", "nesting.test.js", "protocol.test.js", "work.test.js")
+		"bridge.test.js", "fleet.test.js", "holds.test.js", "link.test.js", "nesting.test.js", "protocol.test.js",
+		"work.test.js")
 }
 
 // checkFaults runs a package's tests in a copy of their directory. They must pass without a fault,

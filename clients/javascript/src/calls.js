@@ -119,6 +119,10 @@ class Calls {
    */
   unavailable() {
     const { error, cause } = this.#link.describeFailures();
+    const { diagnosis } = this.#cluster.network;
+    if (diagnosis) {
+      return { status: 'unavailable', error: diagnosis };
+    }
     const problem = this.#isBusy
       ? `no response within ${this.#timeout} ms, although the cluster responds to other requests`
       : `the cluster is unavailable: ${error}`;

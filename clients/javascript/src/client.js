@@ -1,5 +1,6 @@
 'use strict';
 
+const { BridgeNetwork } = require('./bridge.js');
 const { resolveConfig } = require('./config.js');
 const { Core, kNetwork } = require('./core.js');
 const { InvalidError } = require('./errors.js');
@@ -56,15 +57,16 @@ class Client {
    * No later call blocks the event loop.
    *
    * Under `lockd run`, all acquires are nested in the locks that `LOCKD_WITHIN` lists now.
-   * @param {string | readonly string[]} [endpoints] The nodes, as HOST:PORT.
+   * @param {string | readonly string[]} [endpoints] The nodes, as HOST:PORT. Or, as an experiment,
+   *   a backend's URL: local://, redis:// or etcd://. The client then runs the `lockd` in PATH as
+   *   its child, and calls reject with UnsupportedError if there is none.
    * @param {ClientOptions} [options]
    * @throws {InvalidError} An argument or the configuration is wrong.
-   * @throws {UnsupportedError} It is given a backend's URL, such as redis://, instead of a cluster.
+   * @throws {UnsupportedError} The URL is of another backend, such as mem://.
    */
   constructor(endpoints, options = {}) {
     const settings = settingsOf(options);
-    const network =
-      Reflect.get(options, kNetwork) ?? new SocketNetwork(resolveConfig(endpoints, options));
+    const network = Reflect.get(options, kNetwork) ?? networkFor(resolveConfig(endpoints, options));
     this.#core = new Core(settings, network);
   }
 
@@ -233,6 +235,11 @@ class Client {
     }
     return terms;
   }
+}
+
+/** @param {ReturnType<typeof resolveConfig>} config */
+function networkFor(config) {
+  return 'backend' in config ? new BridgeNetwork(config.backend) : new SocketNetwork(config);
 }
 
 module.exports = { Client };

@@ -27,11 +27,14 @@ const { warn } = require('./runtime.js');
  */
 
 /**
- * How a client reaches its nodes: through sockets, or in memory.
+ * How a client reaches its nodes: through sockets, a bridge, or in memory.
  * @typedef {object} Network
  * @property {() => Address[]} addresses The endpoints' last known ones.
  * @property {boolean} [endpointsOnly] Whether to ignore the members that nodes name.
  * @property {boolean} [isFake]
+ * @property {string} [diagnosis] Why the store behind a bridge fails, if it does.
+ * @property {string} [noValues] Why stored values cannot be read, if the backend has none.
+ * @property {() => void} [idle] Called when the client's last session has ended.
  * @property {boolean} isResolving Whether a lookup might soon change them.
  * @property {(onAnswer: () => void) => void} lookUp Starts new lookups.
  * @property {(address: Address, handler: ConnectionHandler) => Connection} connect
@@ -56,6 +59,7 @@ const { warn } = require('./runtime.js');
  * @property {string} [cluster] The ID of the node's cluster, if it has one.
  * @property {string} [fleet] The label of that cluster's fleet, unless it has fixed members.
  * @property {string} [role]
+ * @property {string} [bridge] The proof that it is the client's own bridge.
  * @property {unknown} [members] That cluster's addresses, not yet validated.
  */
 

@@ -25,10 +25,10 @@ const { describeReadError, fs, isDenied, net, path } = require('./runtime.js');
 /** @typedef {{ name: string, settings: FileSettings }} ConfigFile */
 
 const DEFAULT_ENDPOINT = '127.0.0.1:7600';
-/** It does not quote the URL, which can have a password. */
-const NEEDS_CLUSTER =
-  'this client needs a lockd cluster, and cannot use a backend URL such as redis://, etcd:// or ' +
-  'local://: give its endpoints as HOST:PORT (`lockd dev` starts a cluster)';
+const NODES_URL = /^lockd:\/\/([^/?@]+)\/?$/;
+const BACKEND_SCHEMES = ['local', 'redis', 'rediss', 'etcd', 'etcds'];
+/** @type {(keyof ClientOptions)[]} */
+const CLUSTER_OPTIONS = ['ca', 'cert', 'key', 'authTokenFile', 'cluster', 'endpointsOnly'];
 
 /** As for the flags of `lockd`. */
 const TRUE = ['1', 't', 'T', 'true', 'True', 'TRUE'];
@@ -40,14 +40,19 @@ const NO_FILE = { name: '', settings: {} };
 /**
  * @param {string | readonly string[] | undefined} givenEndpoints
  * @param {ClientOptions} options
- * @returns {Config}
+ * @returns {Config | { backend: string }}
  */
 function resolveConfig(givenEndpoints, options) {
   const { env } = process;
-  if (!givenEndpoints && env.LOCKD_BACKEND) {
-    throw new UnsupportedError(`LOCKD_BACKEND: ${NEEDS_CLUSTER}`);
+  const argument = [givenEndpoints ?? []].flat().join(',');
+  if (!givenEndpoints && env.LOCKD_BACKEND && env.LOCKD_ENDPOINTS) {
+    throw new InvalidError('LOCKD_BACKEND and LOCKD_ENDPOINTS are both set: unset one');
   }
-  const addresses = givenEndpoints ?? (env.LOCKD_ENDPOINTS || undefined);
+  const url = givenEndpoints ? argument.includes('://') && argument : env.LOCKD_BACKEND;
+  if (url && !NODES_URL.test(url)) {
+    return backendConfig(url, options);
+  }
+  const addresses = url || (givenEndpoints ?? (env.LOCKD_ENDPOINTS || undefined));
   const given = {
     ca: resolveFile('ca', options.ca || env.LOCKD_CA),
     cert: resolveFile('cert', options.cert || env.LOCKD_CERT),
@@ -55,17 +60,20 @@ function resolveConfig(givenEndpoints, options) {
     authTokenFile: resolveFile('authTokenFile', options.authTokenFile || env.LOCKD_AUTH_TOKEN_FILE),
   };
 
-  const isComplete = addresses && given.ca && hasIdentity(given);
+  const isComplete = url || (addresses && given.ca && hasIdentity(given));
   const file = isComplete ? NO_FILE : findFile(options.config, !addresses);
-  if (!addresses && file.settings.backend) {
-    throw new UnsupportedError(`${file.name}: ${NEEDS_CLUSTER}`);
+  const { backend } = file.settings;
+  if (!addresses && backend && !NODES_URL.test(backend)) {
+    return backendConfig(backend, options);
   }
 
   // Identities are never mixed: the file's auth token would override a given certificate.
   const fromFile = credentialsIn(file);
   const { cert, key, authTokenFile } = hasIdentity(given) ? given : fromFile;
   const ca = given.ca ?? fromFile.ca;
-  const endpoints = parseEndpoints(addresses ?? file.settings.endpoints ?? DEFAULT_ENDPOINT);
+  const endpoints = parseEndpoints(
+    addresses ?? backend ?? file.settings.endpoints ?? DEFAULT_ENDPOINT,
+  );
   const usesTls = Boolean(ca || cert);
   if (!usesTls && (env.LOCKD_FLEET_KEY || env.LOCKD_FLEET_KEY_FILE)) {
     throw new InvalidError(`the environment has a fleet key, but ${NEEDS_FILES}`);
@@ -79,6 +87,33 @@ function resolveConfig(givenEndpoints, options) {
   const endpointsOnly =
     givenEndpointsOnly(options) ?? Boolean(!addresses && file.settings['endpoints-only']);
   return { endpoints, endpointsOnly, usesTls, ca, cert, key, authTokenFile };
+}
+
+/**
+ * Its errors do not quote the URL, which can have a password.
+ * @param {string} backend
+ * @param {ClientOptions} options
+ */
+function backendConfig(backend, options) {
+  const [scheme] = backend.split('://');
+  if (scheme === 'mem') {
+    throw new UnsupportedError(
+      'mem:// would exclude no other client: use local://, or FakeCluster in a test',
+    );
+  }
+  if (!BACKEND_SCHEMES.includes(scheme)) {
+    throw new UnsupportedError(
+      "a backend's URL must begin with local://, redis://, rediss://, etcd:// or etcds://. " +
+        'For a cluster, give HOST:PORT, or a lockd:// URL without parameters',
+    );
+  }
+  const option = CLUSTER_OPTIONS.find(name => options[name] !== undefined && options[name] !== '');
+  if (option) {
+    throw new InvalidError(
+      `${option} applies only to a cluster: put a backend's credentials in its URL`,
+    );
+  }
+  return { backend };
 }
 
 /** @param {ClientOptions} options */
@@ -108,10 +143,7 @@ function isLoopback({ host }) {
 
 /** @param {string | readonly string[]} addresses Each can be a list with commas. */
 function parseEndpoints(addresses) {
-  const list = [addresses].flat().join(',');
-  if (list.includes('://')) {
-    throw new UnsupportedError(NEEDS_CLUSTER);
-  }
+  const list = [addresses].flat().join(',').replace(NODES_URL, '$1');
   return list.split(',').map(address => {
     const endpoint = parseEndpoint(address.trim());
     if (!endpoint) {

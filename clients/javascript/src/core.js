@@ -116,6 +116,11 @@ class Core {
     return this.#session;
   }
 
+  /** Why stored values cannot be read, once connected to a backend that has none. */
+  get noValues() {
+    return this.acting().#cluster.network.noValues;
+  }
+
   /** Resolves once no other promise's continuation is waiting to run. */
   ownTurn() {
     return this.#cluster.network.ownTurn();

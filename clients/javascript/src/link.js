@@ -162,6 +162,9 @@ class Link {
     this.#cluster.fleet.sessions.delete(this.#owner);
     this.#search.stop();
     this.use(undefined);
+    if (this.#cluster.fleet.sessions.size === 0) {
+      this.#cluster.network.idle?.();
+    }
   }
 
   /**

@@ -2,7 +2,7 @@
 
 const { Acquisition } = require('./acquire.js');
 const { callWork } = require('./caller.js');
-const { InvalidError } = require('./errors.js');
+const { InvalidError, UnsupportedError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { errorOf, namesOf } = require('./results.js');
 
@@ -225,6 +225,9 @@ class Lock {
       throw new InvalidError('each name has its own value: use client.lock(name).load()');
     }
     const { stored } = await this.#core.inspect(Lock.nameOf(this));
+    if (this.#core.noValues) {
+      throw new UnsupportedError(this.#core.noValues);
+    }
     return stored;
   }
 }

@@ -2,6 +2,8 @@
 'use strict';
 
 // A bundle in ES module format has no `require`, so prefer getBuiltinModule (Node.js 20.16).
+const childProcess =
+  process.getBuiltinModule?.('node:child_process') ?? require('node:child_process');
 const crypto = process.getBuiltinModule?.('node:crypto') ?? require('node:crypto');
 const dns = process.getBuiltinModule?.('node:dns') ?? require('node:dns');
 const fs = process.getBuiltinModule?.('node:fs') ?? require('node:fs');
@@ -69,6 +71,7 @@ function describeReadError(file, error) {
 
 module.exports = {
   TIMER_MAX,
+  childProcess,
   crypto,
   dns,
   fs,

@@ -70,6 +70,7 @@ function parseUpgradeResponse(input, key) {
     const greeting = {
       cluster: header(head, 'Lockd-Cluster'),
       fleet: header(head, 'Lockd-Fleet'),
+      bridge: header(head, 'Lockd-Bridge'),
       role: header(head, 'Lockd-Role'),
       members: header(head, 'Lockd-Members')?.split(','),
     };

@@ -108,7 +108,7 @@ test('endpointsOnly comes from the option, the variable, or the file that has th
   assert.throws(() => isSet('', 'b:1', { endpointsOnly: '0' }), /endpointsOnly must be/);
 });
 
-test('another backend is an error, unless endpoints override it', () => {
+test('a backend and endpoints are an error, unless an argument overrides them', () => {
   withVariables({ LOCKD_BACKEND: 'local:///run/locks', LOCKD_ENDPOINTS: 'env:1' }, () => {
     assert.throws(() => resolveConfig(undefined, {}), /LOCKD_BACKEND/);
     assert.deepEqual(addresses(resolveConfig('given:1', {})), ['given:1']);
@@ -129,10 +129,16 @@ test("LOCKD_CONFIG comes before the user's file, unless it configures a node", (
   });
 });
 
-test("a backend's URL gets an error that asks for a cluster, without its password", () => {
-  const want = { name: 'UnsupportedError', message: /^(?!.*hunter2).*needs a lockd cluster/ };
-  for (const url of ['redis://:hunter2@host:6379', 'etcd://a:1,b:2', 'local:///run/locks']) {
+test('a URL selects a backend or a cluster', () => {
+  for (const backend of ['rediss://:hunter2@host:6379', 'etcd://a:1,b:2', 'local:///run/locks']) {
+    assert.deepEqual(resolveConfig(backend, {}), { backend });
+    assert.deepEqual(fromFile(JSON.stringify({ backend })), { backend });
+    assert.throws(() => resolveConfig(backend, { ca: 'ca.pem' }), /applies only to a cluster/);
+  }
+  assert.deepEqual(addresses(resolveConfig('lockd://a:1,b:2', {})), ['a:1', 'b:2']);
+  assert.deepEqual(addresses(fromFile('{"backend": "lockd://a:1"}')), ['a:1']);
+  for (const url of ['mem://hunter2', 'postgres://:hunter2@host', 'lockd://a:1?key=hunter2']) {
+    const want = { name: 'UnsupportedError', message: /^(?!.*hunter2)/ };
     assert.throws(() => resolveConfig(url, {}), want);
-    assert.throws(() => fromFile(JSON.stringify({ backend: url })), want);
   }
 });

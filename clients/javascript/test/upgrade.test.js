@@ -15,7 +15,13 @@ test('a response is complete only with its last byte', () => {
     [
       `${UPGRADED}lockd-cluster: c1\r\nLockd-Role: draining\r\nLockd-Members: a:1,b:2\r\n\r\n`,
       {
-        greeting: { cluster: 'c1', fleet: undefined, role: 'draining', members: ['a:1', 'b:2'] },
+        greeting: {
+          bridge: undefined,
+          cluster: 'c1',
+          fleet: undefined,
+          role: 'draining',
+          members: ['a:1', 'b:2'],
+        },
         rest: Buffer.alloc(0),
       },
     ],

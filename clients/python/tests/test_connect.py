@@ -61,6 +61,8 @@ class PrecedenceTest(unittest.TestCase):
         (self.dir / "client.json").write_text(text)
         with mock.patch.dict(os.environ, {"LOCKD_CONFIG": str(self.dir), **dict(variables)}):
             dialer = lockd.Client(**arguments)._engine.options.dialer
+        if hasattr(dialer, "_url"):
+            return {"backend": dialer._url}
         return {"endpoints": dialer.endpoints, **dialer.files}
 
     def test_endpoints_only(self):
@@ -92,8 +94,15 @@ class PrecedenceTest(unittest.TestCase):
 
     def test_another_backend_is_not_ignored(self):
         variables = {"LOCKD_BACKEND": "redis://a"}
-        self.assertRaises(lockd.Unsupported, self.configure, '{"backend": "local:///run/locks"}')
-        self.assertRaises(lockd.Unsupported, self.configure, '{"endpoints": ["a:1"]}', variables)
+        self.assertEqual(self.configure('{"backend": "etcd://a,b"}'), {"backend": "etcd://a,b"})
+        self.assertEqual(
+            self.configure('{"endpoints": ["a:1"]}', variables), {"backend": "redis://a"}
+        )
+        self.assertEqual(self.configure('{"backend": "lockd://a:1"}'), {"endpoints": ["a:1"]})
+        self.assertRaises(
+            lockd.Invalid, self.configure, "", {**variables, "LOCKD_ENDPOINTS": "a:1"}
+        )
+        self.assertRaises(lockd.Invalid, self.configure, "", variables, ca=self.ca)
         settings = self.configure('{"backend": "redis://a"}', variables, endpoints=["a:1"])
         self.assertEqual(settings, {"endpoints": ["a:1"]})
 
@@ -243,9 +252,9 @@ class SecurityTest(Case):
         with mock.patch("lockd._protocol.dialer.Socket", side_effect=AssertionError):
             self.assertRaisesRegex(lockd.Invalid, "unencrypted", lock.acquire)
 
-    def test_backend_url_is_named_but_not_shown(self):
-        for url in "redis://:secret@host:6379", "etcd://a:2379,b:2379", "local:///run/secret":
-            with self.assertRaisesRegex(lockd.Unsupported, "needs a lockd cluster") as caught:
+    def test_unsupported_url_is_not_shown(self):
+        for url in "mem://secret", "postgres://:secret@host", "lockd://a:1?key=secret":
+            with self.assertRaisesRegex(lockd.Unsupported, "local://") as caught:
                 lockd.Client(url)
             self.assertNotIn("secret", str(caught.exception))
 

@@ -14,7 +14,7 @@ from lockd._native import now
 from lockd._protocol.addresses import Address
 from lockd._protocol.connection import Role
 from lockd._protocol.credentials import Credentials
-from lockd._protocol.dialer import NetworkDialer, NotLockd
+from lockd._protocol.dialer import Dialer, NetworkDialer, NotLockd
 from lockd._protocol.engine import Engine
 from lockd._protocol.options import EngineOptions, SessionOptions
 from lockd._protocol.process import spare_engine
@@ -28,7 +28,7 @@ TIMEOUT = 10 / 6
 SILENCE = 0.9
 
 
-class Network:
+class Network(Dialer):
     """One name has all addresses but the `members`' own.
 
     A node is a role, an exception, HUNG or UNREACHABLE.
@@ -36,7 +36,6 @@ class Network:
 
     endpoints = ("lockd.test:1",)
     endpoints_only = False
-    can_hang = True
 
     def __init__(self):
         self.files = {}

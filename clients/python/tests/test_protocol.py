@@ -33,7 +33,8 @@ class ProtocolTest(unittest.TestCase):
         clock = mock.patch("time.clock_gettime", lambda _: self.time)
         clock.start()
         self.addCleanup(clock.stop)
-        dialer = mock.Mock(endpoints=ENDPOINTS, files={}, can_hang=True)
+        dialer = mock.Mock(endpoints=ENDPOINTS, files={}, is_fake=False, diagnosis="")
+        dialer.for_engine.return_value = dialer
         self.engine = Engine(EngineOptions(dialer, SessionOptions(10, lambda: "test"), 10), "")
         self.logged = []
         self.session._retention._log = self.logged.extend

@@ -14,7 +14,9 @@ from .errors import Invalid, Unsupported
 FileName = Union[str, "os.PathLike[str]"]
 
 _DEFAULT_ENDPOINT = "127.0.0.1:7600"
-_CLUSTER_SCHEMES = ("lockd", "http", "https", "ws", "wss")  # wrong too, but meant for a node
+_CLUSTER_SCHEMES = ("http", "https", "ws", "wss")  # wrong too, but meant for a node
+_BACKEND_SCHEMES = ("local", "redis", "rediss", "etcd", "etcds")
+_NODES_URL = re.compile(r"lockd://([^/?@]+)/?")
 _FILE_NAME = "client.json"
 _SYSTEM_DIRECTORY = "/etc/lockd"
 _IDENTITY_KEYS = {"cert", "key", "auth-token-file"}
@@ -33,8 +35,9 @@ def resolve(
     """Completes a client's arguments from the variables, and then from a file."""
     settings = _from_variables()
     if endpoints is not None:
-        settings.endpoints = _split(endpoints)
-        settings.backend = ""
+        given = endpoints if isinstance(endpoints, str) else ",".join(map(str, endpoints))
+        settings.backend = given if _is_backend_url(given) else ""
+        settings.endpoints = [] if settings.backend else _split(endpoints)
     for key, name in files.items():
         if name:
             settings.files[key] = os.fspath(name)
@@ -45,11 +48,14 @@ def resolve(
     if not settings.backend and not is_complete:
         _complete(settings, _find_file(config))
 
-    if settings.backend or any(map(_is_backend_url, settings.endpoints)):
-        raise Unsupported(  # without the URL, which can have a password
-            "this client needs a lockd cluster, and cannot use a backend URL such as redis://, "
-            "etcd:// or local://: give it the nodes' endpoints, or run `lockd dev` to try it"
-        )
+    if settings.backend and settings.endpoints:
+        raise Invalid("LOCKD_BACKEND and LOCKD_ENDPOINTS are both set: unset one")
+    if nodes := _NODES_URL.fullmatch(settings.backend):
+        settings.endpoints = _split(nodes[1])
+        settings.backend = ""
+    if settings.backend:
+        _check_backend(settings, has_options=any(files.values()) or endpoints_only is not None)
+        return Settings(backend=settings.backend)
     settings.endpoints = settings.endpoints or [_DEFAULT_ENDPOINT]
     if not all(map(is_endpoint, settings.endpoints)):
         raise Invalid("endpoints must be a list of HOST:PORT, such as 10.0.0.1:7600")
@@ -72,6 +78,25 @@ def inherited_chain() -> tuple[str, ...]:
 def _is_backend_url(endpoint: str) -> bool:
     scheme, separator, _ = endpoint.partition("://")
     return bool(separator) and scheme not in _CLUSTER_SCHEMES
+
+
+def _check_backend(settings: Settings, *, has_options: bool) -> None:
+    """Its errors omit the URL, which can have a password."""
+    scheme = settings.backend.partition("://")[0]
+    if scheme == "mem":
+        raise Unsupported(
+            "mem:// would exclude no other client: use local://, or FakeCluster in a test"
+        )
+    if scheme not in _BACKEND_SCHEMES:
+        raise Unsupported(
+            "a backend's URL must begin with local://, redis://, rediss://, etcd:// or etcds://. "
+            "For a cluster, give HOST:PORT, or a lockd:// URL without parameters"
+        )
+    if has_options:
+        raise Invalid(
+            "ca, cert, key, auth_token_file and endpoints_only apply only to a cluster: "
+            "put a backend's credentials in its URL"
+        )
 
 
 def _from_variables() -> Settings:

@@ -74,4 +74,7 @@ class BadTick(Invalid):
 
 
 class Unsupported(Error):
-    """No endpoint is a node that supports the request, or uWSGI lacks a necessary option."""
+    """No endpoint is a node that supports the request, or the backend lacks the feature.
+
+    Or a backend's URL needs the program `lockd`, or uWSGI lacks a necessary option.
+    """

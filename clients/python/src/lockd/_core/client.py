@@ -11,6 +11,7 @@ from operator import index
 from typing import Any, NoReturn, TypeVar
 
 from .._config import FileName, inherited_chain, resolve
+from .._protocol.bridge import BridgeDialer
 from .._protocol.dialer import Dialer, NetworkDialer
 from .._protocol.engine import Engine
 from .._protocol.lease import MARGIN_MIN
@@ -60,7 +61,9 @@ class BaseClient:
         Under `lockd run`, all acquires are nested in the locks that `LOCKD_WITHIN` lists now.
 
         Args:
-            endpoints: The nodes, each as HOST:PORT. The default is 127.0.0.1:7600.
+            endpoints: The nodes, each as HOST:PORT. The default is 127.0.0.1:7600. Or, as an
+                experiment, a backend's URL: local://, redis:// or etcd://. The client then runs the
+                `lockd` in PATH as its child, and calls raise Unsupported if there is none.
             ttl: The seconds for which locks outlive a crashed process, from 0.5 to a day.
             timeout: The seconds to wait for the response to a try, or to any call other than an
                 acquire. An acquire waits through outages for as long as its own timeout allows.
@@ -83,10 +86,13 @@ class BaseClient:
 
         Raises:
             Invalid: An argument or the configuration is wrong.
-            Unsupported: It is given a backend's URL, such as redis://, instead of a cluster.
+            Unsupported: The URL is of another backend, such as mem://.
         """
         files = {"ca": ca, "cert": cert, "key": key, "auth-token-file": auth_token_file}
-        dialer = NetworkDialer(resolve(endpoints, files, config, endpoints_only))
+        settings = resolve(endpoints, files, config, endpoints_only)
+        if settings.backend and cluster:
+            raise Invalid("cluster does not apply to a backend's URL")
+        dialer = BridgeDialer(settings.backend) if settings.backend else NetworkDialer(settings)
         self._configure(dialer, ttl, timeout, label, cluster, on_report, background_release)
 
     def __repr__(self) -> str:
@@ -126,7 +132,7 @@ class BaseClient:
         if label:
             check_text("label", label, _LABEL_SIZE_MAX)
         session = SessionOptions(float(ttl), lambda: label or _default_label())
-        chain = inherited_chain() if isinstance(dialer, NetworkDialer) else ()
+        chain = () if dialer.is_fake else inherited_chain()
         options = EngineOptions(dialer, session, float(timeout), bool(background_release), chain)
         self._own_engine = ProcessEngine(options, str(cluster or ""))
         self._own_functions = Functions()
@@ -135,7 +141,7 @@ class BaseClient:
 
     def _acting(self) -> BaseClient:
         """Returns the client whose session to use. Decorators bind this one before a test runs."""
-        if (newest := open_fakes[-1:]) and isinstance(self._options.dialer, NetworkDialer):
+        if (newest := open_fakes[-1:]) and not self._options.dialer.is_fake:
             return newest[0](self)
         return self
 

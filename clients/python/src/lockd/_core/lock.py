@@ -16,7 +16,16 @@ from .._protocol.requests import Acquire, Inspect
 from .._protocol.spec import YEAR, Spec
 from .._records import Holder, Outcome, Report, Stored
 from .._waiting import Steps, run, run_async
-from ..errors import Ambiguous, Closed, Invalid, LockLost, NotAcquired, NotHeld, Unavailable
+from ..errors import (
+    Ambiguous,
+    Closed,
+    Invalid,
+    LockLost,
+    NotAcquired,
+    NotHeld,
+    Unavailable,
+    Unsupported,
+)
 from . import leaks
 from .block import Blocks
 from .calls import call, check_enclosing, logger, refuse_pickling
@@ -314,6 +323,8 @@ class Handle(Generic[G]):
         if len(self._spec.parts) > 1:
             raise Invalid("each name has its own value: use client.lock(name).load()")
         stored = (yield from self._inspect(self.name)).get("stored")
+        if no_values := self._client._engine.failover.dialer.no_values:
+            raise Unsupported(no_values)
         if stored is None:
             return None
         value = stored.get("value", "").encode() or b64decode(stored["value_base64"])

@@ -12,6 +12,7 @@ from .._native import new_mutex, socket_pair, start_thread, wait_for_io
 from .._protocol.addresses import Address
 from .._protocol.connection import Connection, Role, parse_lines
 from .._protocol.credentials import Credentials
+from .._protocol.dialer import Dialer
 from .._protocol.messages import Message
 from ..errors import Unsupported
 from .node import CLUSTER_ID, Node
@@ -32,12 +33,12 @@ class _Lines(Connection):
         return parse_lines(lines)
 
 
-class FakeDialer:
+class FakeDialer(Dialer):
     """Each connection is a pair of sockets, and has a thread that ends when its client closes."""
 
     endpoints: Sequence[str] = ("fake",)
     endpoints_only = True
-    can_hang = False
+    is_fake = True
 
     def __init__(self) -> None:
         self.files: Mapping[str, str] = {}

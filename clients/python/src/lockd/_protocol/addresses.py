@@ -13,6 +13,8 @@ from .._native import native_call, now
 from ..errors import Error, Unavailable
 from .refreshed import Refreshed
 
+PENDING_LOOKUP = "the lookup of its name has not finished"
+
 _MEMBERS_MAX = 16  # as many as a node names
 _MEMBER_SIZE_MAX = 260  # the longest host name, and a port
 _MEMBER_LOOKUP_PAUSE = 1.0  # seconds
@@ -37,7 +39,13 @@ class Address(NamedTuple):
 class Directory:
     """The last known addresses of each endpoint."""
 
-    def __init__(self, endpoints: Sequence[str], look_up: Callable[[str], list[Address]]) -> None:
+    def __init__(
+        self,
+        endpoints: Sequence[str],
+        look_up: Callable[[str], list[Address]],
+        pending: str = PENDING_LOOKUP,
+    ) -> None:
+        self._pending = pending
         self._literals: list[Address] = []
         self._names: dict[str, Refreshed[list[Address]]] = {}
         for endpoint in dict.fromkeys(endpoints):
@@ -54,7 +62,7 @@ class Directory:
     @property
     def unresolved(self) -> dict[str, Error]:
         """The endpoints that have never had an address, each with the reason."""
-        pending = Unavailable("the lookup of its name has not finished")
+        pending = Unavailable(self._pending)
         names = self._names.items()
         return {endpoint: name.error or pending for endpoint, name in names if not name.value}
 

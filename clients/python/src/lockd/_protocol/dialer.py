@@ -7,15 +7,16 @@ import errno
 import importlib
 import json
 import re
-from collections.abc import Generator, Iterator, Mapping, Sequence
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextlib import suppress
 from math import inf
-from typing import NamedTuple, Protocol
+from typing import Any, NamedTuple
 
 from .._config_file import Settings
 from .._native import Socket, now, wait_for_io
 from ..errors import Error, Invalid, Unavailable, Unsupported
-from .addresses import Address, look_up, parse_members
+from .addresses import PENDING_LOOKUP, Address, look_up, parse_members
 from .connection import Connection, Role, TLSConnection
 from .credentials import Credentials, uses_tls
 from .messages import error_for
@@ -46,23 +47,44 @@ class NotLockd(Unsupported):
     """A proxy or another server has refused the WebSocket."""
 
 
-class Dialer(Protocol):
-    """The way to a cluster's nodes, or to a fake."""
+class Dialer(ABC):
+    """The way to a cluster's nodes, to a bridge, or to a fake."""
 
     endpoints: Sequence[str]
     endpoints_only: bool
     """Whether to ignore the members that nodes name."""
     files: Mapping[str, str]
     """The files with the credentials, by their keys in the configuration."""
-    can_hang: bool
-    """Whether a silent connection should be replaced."""
+    is_fake = False
+    """Whether it is a fake, whose silent connections need no replacement."""
+    pending_lookup = PENDING_LOOKUP
+    """What errors say while the first `look_up` is in progress."""
+    diagnosis = ""
+    """Why the store behind a bridge fails, if it does."""
+    no_values = ""
+    """Why stored values cannot be read, once connected to a backend that has none."""
 
+    def for_engine(self, warn: Callable[[str], None]) -> Dialer:
+        """Returns the dialer for one engine, which must `close` or `disown` it."""
+        return self
+
+    def close(self) -> None:
+        """Ends what `look_up` has started."""
+        return
+
+    def disown(self) -> None:
+        """In a forked child, leaves to the parent what `look_up` has started."""
+        return
+
+    @abstractmethod
     def look_up(self, endpoint: str) -> list[Address]:
         """Blocks, and returns at least one address."""
 
+    @abstractmethod
     def connect(self, address: Address, credentials: Credentials) -> Connection:
         """Starts to connect."""
 
+    @abstractmethod
     def upgrade(self, connection: Connection, credentials: Credentials) -> Iterator[None]:
         """Prepares a connection for `open`, and yields whenever it must wait for the socket."""
 
@@ -129,12 +151,10 @@ class _Response(NamedTuple):
     body: bytes  # as much as has arrived
 
 
-class NetworkDialer:
-    can_hang = True
-
+class NetworkDialer(Dialer):
     def __init__(self, settings: Settings) -> None:
-        self.endpoints: Sequence[str] = settings.endpoints
-        self.files: Mapping[str, str] = settings.files
+        self.endpoints = settings.endpoints
+        self.files = settings.files
         # Without TLS, nothing shows who listens at a member's address before it has the auth token.
         # fault:python-auth-token-goes-to-members "auth-token-file" in self.files -> False
         is_exposed = "auth-token-file" in self.files and not uses_tls(self.files)
@@ -152,45 +172,58 @@ class NetworkDialer:
         is_loopback = address.ip.startswith(("127.", "::ffff:127.")) or address.ip in _THIS_HOST
         if credentials.auth_token and credentials.tls is None and not is_loopback:
             raise Invalid("refusing to send the auth token over an unencrypted connection: use TLS")
-        socket = Socket(address.family, _socket.SOCK_STREAM)
-        try:
-            socket.setblocking(False)
-            socket.setsockopt(_socket.IPPROTO_TCP, _socket.TCP_NODELAY, 1)
-            with suppress(BlockingIOError):  # the first send reports the outcome
-                socket.connect(address.target)
-            if credentials.tls is None:
-                return Connection(socket, address)
-            return TLSConnection(socket, address, credentials.tls)
-        except BaseException:
-            socket.close()
-            raise
+        return connect(address, address.target, credentials)
 
     def upgrade(self, connection: Connection, credentials: Credentials) -> Iterator[None]:
-        yield from connection.secure()
-        key = new_key()
-        lines = [
-            "GET /v1/stream HTTP/1.1",
-            f"Host: {connection.address.endpoint}",
-            "Connection: Upgrade",
-            "Upgrade: websocket",
-            "Sec-WebSocket-Version: 13",
-            f"Sec-WebSocket-Key: {key}",
-        ]
-        if credentials.auth_token:
-            lines.append(f"Authorization: Bearer {credentials.auth_token}")
-        connection.write("\r\n".join([*lines, "", ""]).encode())
+        yield from upgrade(connection, connection.address.endpoint, credentials)
 
-        response = yield from _read_response(connection)
-        if response.status != 101:
-            raise _refusal(response)
-        if response.headers.get("sec-websocket-accept") != accept_for(key):
-            raise Unavailable(f"the WebSocket handshake is wrong: {_PROXY_ADVICE}")
-        connection.is_upgraded = True
-        connection.decoder.buffer += response.body
-        connection.cluster = response.headers.get("lockd-cluster", "")
-        connection.fleet = response.headers.get("lockd-fleet", "")
-        connection.role = Role.parse(response.headers.get("lockd-role", ""))
-        connection.members = parse_members(response.headers.get("lockd-members", "").split(","))
+
+def connect(address: Address, target: tuple[Any, ...], credentials: Credentials) -> Connection:
+    """Starts a TCP connection to `target`."""
+    socket = Socket(address.family, _socket.SOCK_STREAM)
+    try:
+        socket.setblocking(False)
+        socket.setsockopt(_socket.IPPROTO_TCP, _socket.TCP_NODELAY, 1)
+        with suppress(BlockingIOError):  # the first send reports the outcome
+            socket.connect(target)
+        if credentials.tls is None:
+            return Connection(socket, address)
+        return TLSConnection(socket, address, credentials.tls)
+    except BaseException:
+        socket.close()
+        raise
+
+
+def upgrade(
+    connection: Connection, host: str, credentials: Credentials
+) -> Generator[None, None, Mapping[str, str]]:
+    """Upgrades a connection, and returns the response's headers by their names in lowercase."""
+    yield from connection.secure()
+    key = new_key()
+    lines = [
+        "GET /v1/stream HTTP/1.1",
+        f"Host: {host}",
+        "Connection: Upgrade",
+        "Upgrade: websocket",
+        "Sec-WebSocket-Version: 13",
+        f"Sec-WebSocket-Key: {key}",
+    ]
+    if credentials.auth_token:
+        lines.append(f"Authorization: Bearer {credentials.auth_token}")
+    connection.write("\r\n".join([*lines, "", ""]).encode())
+
+    response = yield from _read_response(connection)
+    if response.status != 101:
+        raise _refusal(response)
+    if response.headers.get("sec-websocket-accept") != accept_for(key):
+        raise Unavailable(f"the WebSocket handshake is wrong: {_PROXY_ADVICE}")
+    connection.is_upgraded = True
+    connection.decoder.buffer += response.body
+    connection.cluster = response.headers.get("lockd-cluster", "")
+    connection.fleet = response.headers.get("lockd-fleet", "")
+    connection.role = Role.parse(response.headers.get("lockd-role", ""))
+    connection.members = parse_members(response.headers.get("lockd-members", "").split(","))
+    return response.headers
 
 
 def _translate(error: Exception) -> Error:

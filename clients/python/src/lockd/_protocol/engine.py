@@ -196,6 +196,7 @@ class Engine:
     def _stop(self) -> None:
         self._link.close_connection()
         self._link.search.stop()
+        self.failover.dialer.close()
         self._close_wakeup()
         self.stopped.settle()
         self._drain_inbox()

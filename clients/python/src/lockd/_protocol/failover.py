@@ -9,7 +9,7 @@ from .._native import now
 from ..errors import Error, Unavailable, Unsupported
 from .addresses import Address, Directory, Members
 from .connection import Connection
-from .dialer import Dial, NotLockd, Refused, TimedOut
+from .dialer import Dial, Dialer, NotLockd, Refused, TimedOut
 
 # All in seconds.
 _TIMEOUT_MIN = 0.25
@@ -36,9 +36,10 @@ random = SystemRandom()
 class Failover:
     """A setback is a failed connection, a late response or dial, or a failure at each address."""
 
-    def __init__(self, directory: Directory, members: Members, ttl: float) -> None:
-        self.directory = directory  # of the endpoints
-        self.members = members
+    def __init__(self, dialer: Dialer, ttl: float) -> None:
+        self.dialer = dialer
+        self.directory = Directory(dialer.endpoints, dialer.look_up, dialer.pending_lookup)
+        self.members = Members(self.directory, dialer.look_up)
         self.first_timeout = min(max(ttl / 6, _TIMEOUT_MIN), _FIRST_TIMEOUT_MAX)
         self.failing_since = inf
         self.search_paused_until = 0.0
@@ -182,6 +183,8 @@ class Failover:
 
     def describe(self) -> str:
         """Returns each address's last error. Any thread can call it."""
+        if diagnosis := self.dialer.diagnosis:
+            return f"{self.dialer.endpoints[0]}: {diagnosis}"
         latest = self._errors.copy().items()
         errors = [f"{address}: {error}" for address, error in latest if not address.is_learned]
         errors += [f"{name}: {error}" for name, error in self.directory.unresolved.items()]

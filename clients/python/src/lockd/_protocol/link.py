@@ -9,7 +9,7 @@ from math import inf
 
 from .._native import now
 from ..errors import Error, Unavailable
-from .addresses import Directory, Members, parse_members
+from .addresses import parse_members
 from .connection import Connection, Role
 from .credentials import CredentialCache
 from .dialer import Dialer
@@ -41,8 +41,8 @@ class Link:
         self, dialer: Dialer, ttl: float, cluster: str, log: Callable[[int, str], None]
     ) -> None:
         self.connection: Connection | None = None
-        endpoints = Directory(dialer.endpoints, dialer.look_up)
-        self.failover = Failover(endpoints, Members(endpoints, dialer.look_up), ttl)
+        dialer = dialer.for_engine(partial(log, WARNING))
+        self.failover = Failover(dialer, ttl)
         self._certificate = CertificateWatch(dialer, partial(log, WARNING))
         read = self._certificate.read_credentials if dialer.files else None
         credentials = CredentialCache(read, partial(log, WARNING))
@@ -52,7 +52,7 @@ class Link:
         self.fleet.is_pinned = bool(cluster)
         self.search_at = 0.0  # from when it looks for a better connection
         self.received_at = 0.0  # any bytes
-        self._can_hang = dialer.can_hang
+        self._can_hang = not dialer.is_fake
         self._request_limit = max(ttl / 3, _REQUEST_LIMIT_MIN)
         self._lease_limit = min(ttl * 2 / 5, self._request_limit)  # the lease outlasts a hung node
         self._limit = self._lease_limit  # of the doubled times
@@ -241,6 +241,7 @@ class Link:
             connection.socket.close()
         self.connection = None
         self.search.forget()
+        self.failover.dialer.disown()
 
     def _stretch(self, first: float, limit: float, at_least: float = 0) -> float:
         """Lengthens a time for a slow cluster. The limit never shortens it."""

@@ -97,6 +97,7 @@ _ERRORS: dict[str, type[Error]] = {
     "not_held": LockLost,
     "retry": Unavailable,
     "unauthenticated": Forbidden,
+    "unavailable": Unavailable,
     "unsupported": Unsupported,
     "wrong_cluster": Invalid,
 }

@@ -1,0 +1,94 @@
+// A backend's URL, through `lockd bridge`. test/bridge has the tests with several processes.
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { Client } from '../src/index.mjs';
+import test from './timed.js';
+import { freeAddress, until } from './world.js';
+
+const ACCEPT_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
+const PATIENCE = 600_000;
+
+function directory(t, parent) {
+  const dir = mkdtempSync(join(parent, 'lockd-'));
+  t.after(() => rmSync(dir, { recursive: true, force: true }));
+  return dir;
+}
+
+/** Makes a shell script the only program in PATH. An empty one stands for none. */
+function install(t, script) {
+  process.env.PATH = directory(t, tmpdir());
+  const program = join(process.env.PATH, 'lockd');
+  if (script === undefined) {
+    symlinkSync(resolve(process.env.LOCKD), program);
+  } else if (script) {
+    writeFileSync(program, `#!/bin/sh\n${script}\n`, { mode: 0o700 });
+  }
+}
+
+function clientOf(t, url, timeout = PATIENCE) {
+  const client = new Client(url, { ttl: PATIENCE, timeout });
+  t.after(() => client.close());
+  return client;
+}
+
+test('a closed client ends its bridge', async t => {
+  const dir = directory(t, '/dev/shm');
+  install(t, `${resolve(process.env.LOCKD)} bridge && echo '{"warning":"ended"}'`);
+  const client = clientOf(t, `local://${dir}`);
+  await client.lock('a').run(grant => grant.store('value'));
+  assert.equal((await client.lock('a').load()).value, 'value');
+  let hasEnded = false;
+  process.on('warning', ({ message }) => (hasEnded ||= message === 'ended'));
+  await client.close();
+  await until(() => hasEnded);
+});
+
+test('a missing or old program is an error', async t => {
+  for (const [script, message] of [
+    ['', /needs the program lockd/],
+    ['echo unknown command >&2', /is no bridge.*unknown command/],
+  ]) {
+    install(t, script);
+    const acquire = clientOf(t, 'local:///run/locks').lock('a').acquire();
+    await assert.rejects(acquire, { name: 'UnsupportedError', message });
+  }
+});
+
+test("another program at the bridge's port gets no session", async t => {
+  const impostor = createServer().listen(0, '127.0.0.1');
+  t.after(() => impostor.close());
+  await once(impostor, 'listening');
+  const hello = { port: impostor.address().port, auth_token: 'token', proof: 'proof' };
+  install(t, `echo '${JSON.stringify(hello)}'; read url; read end`);
+  const lock = clientOf(t, 'local:///run/locks').lock('a');
+  lock.acquire().catch(() => {}); // until the client is closed
+  const [socket] = await once(impostor, 'connection');
+  impostor.on('connection', later => later.destroy());
+  const [, key] = /Key: (\S+)/.exec(await once(socket, 'data'));
+  const accept = createHash('sha1').update(`${key}${ACCEPT_SUFFIX}`).digest('base64');
+  socket.write(`HTTP/1.1 101 OK\r\nSec-WebSocket-Accept: ${accept}\r\n\r\n`);
+  const [frame] = await once(socket, 'data');
+  socket.destroy();
+  assert.equal(frame[0], 0x88, 'the client must close the connection');
+});
+
+test('errors name the backend and its last response, but no password', async t => {
+  install(t);
+  await assert.rejects(clientOf(t, 'redis://:hunter2@host?mode=wrong').lock('a').acquire(), {
+    name: 'InvalidError',
+    message: /^(?!.*hunter2).*mode/,
+  });
+  const url = `redis://${freeAddress()}`;
+  await assert.rejects(clientOf(t, url).job('a', {}, () => {})(), {
+    name: 'UnsupportedError',
+    message: /"redis" does not support jobs/,
+  });
+  const lock = clientOf(t, url, 500).lock('a');
+  const failure = () => lock.tryAcquire().catch(error => error.message);
+  await until(async () => /bridge to redis: .*connection refused/.test(await failure()));
+});

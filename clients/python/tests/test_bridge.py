@@ -1,0 +1,113 @@
+"""A backend's URL, through `lockd bridge`. test/bridge has the tests with several processes."""
+
+import base64
+import hashlib
+import os
+import re
+import shutil
+import signal
+import socket
+import tempfile
+import unittest
+from pathlib import Path
+from unittest import mock
+
+from world import BINARY, PATIENCE, directory, free_address, lockd, until
+
+_ACCEPT_SUFFIX = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+
+
+def bridge_of(client):
+    return client._engine.failover.dialer._process
+
+
+def is_reaped(pid):
+    return not os.path.exists(f"/proc/{pid}")
+
+
+@unittest.skipUnless(hasattr(os, "posix_spawn"), "this interpreter cannot run a bridge")
+class BridgeTest(unittest.TestCase):
+    def setUp(self):
+        self.program = Path(directory(), "lockd")
+        self.program.symlink_to(os.path.abspath(BINARY))
+        path = mock.patch.dict(os.environ, PATH=str(self.program.parent))
+        path.start()
+        self.addCleanup(path.stop)
+        self.dir = tempfile.mkdtemp(dir="/dev/shm")
+        self.addCleanup(shutil.rmtree, self.dir, ignore_errors=True)
+
+    def client(self, url=None, timeout=PATIENCE):
+        client = lockd.Client(url or f"local://{self.dir}", ttl=10 * PATIENCE, timeout=timeout)
+        self.addCleanup(client.close)
+        return client
+
+    def test_end_of_its_input_frees_nothing(self):
+        client = self.client()
+        with client.lock("a") as grant:
+            first = bridge_of(client)
+            first.stop()
+            until(lambda: is_reaped(first._pid))
+            self.assertFalse(self.client().lock("a").acquire(timeout=0))
+            grant.store(b"the session continues")
+        self.assertEqual(client.lock("a").load().value, b"the session continues")
+        client.close()
+        until(lambda: is_reaped(bridge_of(client)._pid))
+
+    def test_keeps_no_descriptor_of_the_program(self):
+        reading, writing = os.pipe()
+        self.addCleanup(os.close, reading)
+        os.set_inheritable(writing, True)
+        self.client().lock("a").is_locked()
+        os.close(writing)
+        os.set_blocking(reading, False)
+        self.assertEqual(os.read(reading, 1), b"")
+
+    def test_deleted_directory_is_a_loss(self):
+        lock = self.client().lock("a")
+        lock.acquire()
+        shutil.rmtree(self.dir, ignore_errors=True)
+        self.assertTrue(lock.grant.lost.wait(PATIENCE))
+
+    def test_other_program_at_its_port_gets_no_session(self):
+        client = self.client()
+        client.lock("a").is_locked()
+        impostor = self.enter(socket.create_server(("127.0.0.1", 0)))
+        bridge_of(client).hello["port"] = impostor.getsockname()[1]
+        client._engine._link.connection.socket.shutdown(socket.SHUT_RDWR)
+        connection = self.enter(impostor.accept()[0])
+        key = re.search(rb"Key: (\S+)", connection.recv(4096))[1]
+        accept = base64.b64encode(hashlib.sha1(key + _ACCEPT_SUFFIX).digest())
+        connection.sendall(b"HTTP/1.1 101 OK\r\nSec-WebSocket-Accept: " + accept + b"\r\n\r\n")
+        self.assertNotEqual(connection.recv(1), b"\x81", "the client has sent its secret")
+        os.kill(bridge_of(client)._pid, signal.SIGKILL)
+        self.assertFalse(client.lock("a").is_locked())
+
+    def enter(self, resource):
+        self.addCleanup(resource.close)
+        return resource
+
+    def test_missing_or_old_program(self):
+        self.program.unlink()
+        lock = self.client().lock("a")
+        self.assertRaisesRegex(lockd.Unsupported, "needs the program lockd", lock.acquire)
+        self.program.write_text("#!/bin/sh\necho unknown command >&2\n")
+        self.program.chmod(0o700)
+        lock = self.client().lock("a")
+        self.assertRaisesRegex(lockd.Unsupported, "is no bridge.*unknown command", lock.acquire)
+
+    def test_wrong_url(self):
+        lock = self.client("redis://:hunter2@host?mode=wrong&sentinel_password=hunter2").lock("a")
+        self.assertRaisesRegex(lockd.Invalid, "^(?!.*hunter2).*mode", lock.acquire)
+
+    def test_errors_name_the_backend_and_its_last_response(self):
+        url = f"redis://{free_address()}"
+        job = self.client(url).job("a")(lambda: None)
+        self.assertRaisesRegex(lockd.Unsupported, '"redis" does not support jobs', job)
+        lock = self.client(url, timeout=0.5).lock("a")
+
+        def error():
+            with self.assertRaises(lockd.Unavailable) as caught:
+                lock.acquire(timeout=0)
+            return str(caught.exception)
+
+        until(lambda: re.search("bridge to redis: .*connection refused", error()))
