@@ -50,6 +50,7 @@ type Suite struct {
 	Operator  Operator
 	Endpoints []string // the cluster's; the proxies read the protocol, so they cannot use TLS
 	Prefix    string   // of every lock name
+	Backend   bool     // Endpoints is the URL of Cluster, which is no cluster: only the contract table applies
 	Fake      bool     // test the program's fake, without Cluster, Operator and Endpoints
 
 	Only     *regexp.Regexp // selects cases by name; nil selects all

@@ -97,7 +97,11 @@ func (s *Suite) runTopic(ctx context.Context, c testCase, features []string) Res
 		idle := sync.OnceFunc(func() { <-busy })
 		running.Go(func() {
 			defer idle()
-			results[i] = s.runCase(ctx, run.caseOf(fmt.Sprint(c.name, "/", i), v, idle), features)
+			one := run.caseOf(fmt.Sprint(c.name, "/", i), v, idle)
+			if s.Backend {
+				one = onBackend(one, v)
+			}
+			results[i] = s.runCase(ctx, one, features)
 		})
 	}
 	running.Wait()

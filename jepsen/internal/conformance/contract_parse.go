@@ -38,6 +38,15 @@ type row struct {
 	text   string
 	want   string
 	except map[string]string // outcomes, by language
+	// without has the outcomes on a backend that lacks a capability. They end the scenario.
+	without []fallback
+}
+
+// A fallback is a step's outcome on a backend that lacks a capability.
+type fallback struct {
+	capability string
+	languages  []string // none means all
+	want       string
 }
 
 var (
@@ -46,6 +55,7 @@ var (
 
 	lackPattern     = regexp.MustCompile(`^(\w+) lacks (\w+): \S`)
 	exceptPattern   = regexp.MustCompile(`^except ([a-z ]+) -> (.+?) \((?:idiom|lacks): \S.*\)$`)
+	withoutPattern  = regexp.MustCompile(`^without (\w+)((?: [a-z]+)*) -> (.+)$`)
 	variablePattern = regexp.MustCompile(`\$\w+`)
 	lockPattern     = regexp.MustCompile(`^([a-z/]+|"")(?::(read|write|reentrant|leader|custom)|:(\d+)/(\d+))?$`)
 	stepPattern     = regexp.MustCompile(`^(outage|(pause|state|revoke|freeze|under) \S+|[ABCX] (close|stats|resume)|` +
@@ -97,9 +107,12 @@ func (t *topic) parseLine(number int, line string) error {
 		return errors.New(`begin with "scenario TITLE"`)
 	}
 	s := t.scenarios[len(t.scenarios)-1]
+	if strings.HasPrefix(line, "without") {
+		return s.parseFallback(line)
+	}
 	if !strings.HasPrefix(line, "except") {
 		text, want, _ := strings.Cut(line, " -> ")
-		s.rows = append(s.rows, row{number, text, cmp.Or(want, "ok"), map[string]string{}})
+		s.rows = append(s.rows, row{number, text, cmp.Or(want, "ok"), map[string]string{}, nil})
 		return nil
 	}
 	m := exceptPattern.FindStringSubmatch(line)
@@ -113,6 +126,16 @@ func (t *topic) parseLine(number int, line string) error {
 		}
 		s.rows[len(s.rows)-1].except[language] = m[2]
 	}
+	return nil
+}
+
+func (s *scenario) parseFallback(line string) error {
+	m := withoutPattern.FindStringSubmatch(line)
+	if m == nil || len(s.rows) == 0 || capabilities[m[1]] == nil {
+		return errors.New(`below a step, write "without CAPABILITY [LANGUAGE...] -> OUTCOME"`)
+	}
+	last := &s.rows[len(s.rows)-1]
+	last.without = append(last.without, fallback{m[1], strings.Fields(m[2]), m[3]})
 	return nil
 }
 

@@ -22,6 +22,7 @@ type play struct {
 	idle    func() // lets the next scenario start
 	process *clientdriver.Process
 	net     *network // only if the scenario has an outage
+	revokes bool
 
 	clients map[bool]*client              // by whether it is X's
 	last    map[string]*clientdriver.Call // by caller
@@ -38,6 +39,7 @@ func newPlay(t *trial, r *topicRun, idle func()) *play {
 func (p *play) run(s scenario) {
 	t := p.t
 	defer p.stop()
+	p.revokes = s.revokes()
 	if t.node != nil {
 		t.setRate(0) // so only the client can free a lock
 		p.net = newNetwork(t, 1)
@@ -52,13 +54,22 @@ func (p *play) run(s scenario) {
 			}
 		}
 		want := cmp.Or(r.except[p.topic.language], r.want)
+		missing := p.fallback(r)
+		if missing.capability != "" {
+			want = missing.want
+		}
 		t.note("step", "%s", r.text)
+		p.checkBackend(step)
+		want = p.observable(want)
 		got := p.perform(step, want)
 		if !slices.Contains(strings.Split(want, " or "), got) {
 			t.exit(ending{
 				outcome: Violated, detail: fmt.Sprintf("contract.txt:%d: %s: got %s; want %s", r.line, r.text, got, want),
 				retry: t.ttl < longTTL || got == "unavailable" || got == "no response" && t.attempt == 1,
 			})
+		}
+		if missing.capability != "" {
+			p.endUnsupported(missing.capability)
 		}
 	}
 }
@@ -142,6 +153,9 @@ func (p *play) clientOf(caller string) *client {
 		connect := clientdriver.Request{Op: "connect", Endpoints: p.t.suite.Endpoints, TTLMillis: longTTL.Milliseconds()}
 		if p.net != nil && !isOther {
 			connect = p.net.connect()
+		}
+		if p.t.suite.Backend && p.revokes {
+			connect.TTLMillis = p.t.ttl.Milliseconds()
 		}
 		c := &client{t: p.t, process: p.process, number: int(p.topic.clients.Add(1))}
 		c.ask(connect)

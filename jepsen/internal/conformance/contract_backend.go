@@ -1,0 +1,79 @@
+package conformance
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/lockapi/capability"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
+)
+
+// capabilities are those that the table can name after "without".
+var capabilities = map[string]func(capability.Set) bool{
+	"deadlocks": func(c capability.Set) bool { return c.Deadlocks },
+	"fair":      func(c capability.Set) bool { return c.Fair },
+	"min_hold":  func(c capability.Set) bool { return c.MinHold },
+	"recalls":   func(c capability.Set) bool { return c.Recalls },
+	"values":    func(c capability.Set) bool { return c.Values },
+	// Deleting a key is no forced release: the holder learns of it only later.
+	"force": func(capability.Set) bool { return false },
+	// In etcd, a waiting set's key is at the head of a free name's queue, and cannot be passed.
+	"idle_sets": func(c capability.Set) bool { return c.Backend != "etcd" },
+	"passing":   func(c capability.Set) bool { return c.Backend != "etcd" },
+}
+
+// onBackend adapts a scenario's case. A Redis client learns of a revocation at its next renewal.
+func onBackend(c testCase, s scenario) testCase {
+	c.ownNode = false
+	if s.revokes() {
+		c.ttl = time.Second
+	}
+	return c
+}
+
+func (s *scenario) revokes() bool { return strings.Contains(s.text(), "revoke") }
+
+func (p *play) has() capability.Set { return p.t.suite.Cluster.Capabilities() }
+
+// fallback returns the first of a row's fallbacks that applies, or the zero value.
+func (p *play) fallback(r row) fallback {
+	for _, f := range r.without {
+		isMeant := len(f.languages) == 0 || slices.Contains(f.languages, p.topic.language)
+		if p.t.suite.Backend && isMeant && !capabilities[f.capability](p.has()) {
+			return f
+		}
+	}
+	return fallback{}
+}
+
+// checkBackend ends the scenario at a step that the suite itself cannot take on a backend.
+func (p *play) checkBackend(s clientdriver.Step) {
+	switch {
+	case !p.t.suite.Backend:
+	case s.Verb == "revoke" && p.t.suite.Operator == nil:
+		p.endUnsupported("an operator")
+	case s.Verb == "outage":
+		p.endUnsupported("leases that stand still during an outage")
+	case s.Caller == "" && len(s.Locks) > 0 && strings.HasSuffix(s.Locks[0].Name, "/") && !p.has().Prefixes:
+		p.endUnsupported("prefix locks")
+	}
+}
+
+func (p *play) endUnsupported(feature string) {
+	p.t.exit(ending{outcome: Unsupported, detail: "the backend lacks " + feature})
+}
+
+// observable returns what the suite can see of an outcome. Redis lists no other process's waiters.
+func (p *play) observable(want string) string {
+	if !p.t.suite.Backend || p.has().Backend != "redis" {
+		return want
+	}
+	if want == "queued" {
+		return "waits"
+	}
+	if state, _, _ := strings.Cut(want, ", "); strings.HasSuffix(want, " waiting") {
+		return state
+	}
+	return want
+}
