@@ -181,6 +181,33 @@ func TestMaxRunEndsTheRun(t *testing.T) {
 	})
 }
 
+// The session of a waiting tick expires in an outage, and its retry is for the next slot.
+func TestTickWarnsOfALaterSlot(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		const warning = "until a later slot"
+		r, holder := w.runner(), w.runner()
+		work := func(context.Context, lockapi.Token) error { return nil }
+		_, err := r.client.Job("j", minutely).Tick(w.Ctx, work)
+		require.NoError(t, err)
+		time.Sleep(time.Minute)
+		held := w.Acquire(holder.client.Mutex("j"))
+		go func() {
+			_, err := r.client.Job("j", minutely).Tick(w.Ctx, work)
+			r.result <- err
+		}()
+		synctest.Wait()
+		assert.NotContains(t, r.log.String(), warning)
+
+		r.line.Cut()
+		time.Sleep(time.Minute)
+		w.Release(held)
+		r.line.Heal()
+		require.NoError(t, <-r.result)
+		synctest.Wait() // for the log
+		assert.Contains(t, r.log.String(), warning)
+	})
+}
+
 func TestTickSaysWhetherItRan(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})

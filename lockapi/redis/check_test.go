@@ -104,6 +104,7 @@ func TestCheckUnderACLs(t *testing.T) {
 	s, ctx := startServer(t), storetest.Context(t)
 	for _, rules := range [][]any{
 		{"~x", "~lockd:token", "~lockd:queue:x", "+@all"},
+		{"~*", "+@all", "-@write", "(~x ~lockd:token ~lockd:queue:x +@write)"}, // denied within the script
 		{"~*", "+@all", "-@hash", "-info", "-pubsub"},
 		{"~*", "+@all", "-@dangerous", "-script"},
 	} {

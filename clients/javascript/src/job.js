@@ -12,6 +12,7 @@ const { LIMITS } = require('./protocol.js');
 const { errorOf } = require('./results.js');
 const { Run, describe } = require('./run.js');
 const { os, warn } = require('./runtime.js');
+const { EARLY_MAX } = require('./slot-owners.js');
 const {
   validateCount,
   validateDuration,
@@ -96,6 +97,7 @@ const ADVICE = new Map([
   ],
 ]);
 
+const LATER_SLOT = 'a tick has waited until a later slot, so its own might not have run';
 /** A cluster that has lost its history gives the same verdict as for a new job. */
 const SKIPS_EARLIER_SLOT =
   "catchUp skips a slot that began before the cluster knew the job's schedule; " +
@@ -196,6 +198,7 @@ class Job {
     }
     const target = { locks, isTick: Boolean(spec.schedule), job: () => this.#withTime(spec, time) };
     const { joins } = core;
+    const began = Date.now();
     let result;
     try {
       result = await this.#acquire(name, target, catchUp);
@@ -206,6 +209,10 @@ class Job {
       throw error;
     } finally {
       owner?.endTick(result instanceof Grant ? Grant.stateOf(result).hold.tick : result?.tick);
+    }
+    const tick = result instanceof Grant ? Grant.stateOf(result).hold.tick : result.tick;
+    if (tick && !catchUp && !spec.force && tick.slot_ms > began + EARLY_MAX) {
+      warn(describe(name, LATER_SLOT)); // a retry after an outage has the current time
     }
     if (result instanceof Grant) {
       return new Run(spec, result, core.reports);

@@ -74,4 +74,4 @@ class SlotOwners {
   }
 }
 
-module.exports = { SlotOwners };
+module.exports = { EARLY_MAX, SlotOwners };

@@ -42,6 +42,14 @@ scripted('a grant just after the window does not run, and is released', async no
   assert.deepEqual([release.end.result, outcome.error.code], ['not_started', 'not_run']);
 });
 
+scripted('a tick that ends in a later slot warns', async node => {
+  const [line] = await tick(node);
+  const warned = once(process, 'warning');
+  node.time += 60_000;
+  await node.respond(line, { status: 'not_due', tick: { verdict: 'done', slot_ms: node.time } });
+  assert.match((await warned)[0].message, /until a later slot/);
+});
+
 scripted('a job can be defined again for each slot, even if its timer is early', async node => {
   const works = [];
   const next = node.time + 60_000;

@@ -336,6 +336,13 @@ class NodeTest(Contract, Case):
             self.assertEqual([job.catch_up(), job.catch_up(), job()], [None, None, "worked"])
         self.assertIn("catch_up skips the slot", "".join(logs.output))
 
+    def test_tick_that_ends_in_a_later_slot_warns(self):
+        job = self.job()(work)
+        yesterday = mock.patch("lockd._core.run.time", time=lambda: SLOT.timestamp() - 3600)
+        with yesterday, self.assertLogs("lockd", "WARNING") as logs:
+            self.assertEqual(job(), "worked")
+        self.assertIn("until a later slot", "".join(logs.output))
+
     def test_catch_up_takes_over_an_interrupted_run(self):
         def job():  # it is not declared, so it begins with this slot
             return self.client().job("{name}", schedule=DAILY, tz="UTC")

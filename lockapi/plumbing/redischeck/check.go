@@ -99,7 +99,7 @@ func (c *Check) Run(ctx context.Context, client redis.Cmdable, prefixes ...strin
 	defer close(a.done)
 	a.err = examine(ctx, client, prefixes)
 	switch {
-	case redis.HasErrorPrefix(a.err, "NOPERM"):
+	case isDenial(a.err):
 		a.err = nil
 	case a.err != nil && !errors.Is(a.err, ErrRefused):
 		c.mu.Lock()
@@ -107,6 +107,13 @@ func (c *Check) Run(ctx context.Context, client redis.Cmdable, prefixes ...strin
 		c.mu.Unlock()
 	}
 	return a.err
+}
+
+// isDenial reports whether an ACL has rejected a request. For a call within a script, Redis 7.0
+// responds with ERR instead of NOPERM.
+func isDenial(err error) bool {
+	return redis.HasErrorPrefix(err, "NOPERM") || redis.HasErrorPrefix(err, "The user executing the script") ||
+		redis.HasErrorPrefix(err, "ACL failure in script")
 }
 
 // examine runs trials until one finds all its keys, or there is proof against the store.

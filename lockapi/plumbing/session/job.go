@@ -52,6 +52,21 @@ func (s *Session) tick(ctx context.Context, q *Request, wait bool, queued *bool)
 	return nil, late
 }
 
+// warnOfLaterSlot logs if a tick ends without an error, but for a later slot than it began in. Each
+// retry after an outage or a pause has the current time, because only the current slot can run.
+func (c *Client) warnOfLaterSlot(j *api.JobReport, began time.Time, g *Grant, err error) {
+	var slot api.Slot
+	if g != nil && g.run != nil {
+		slot = g.run.slot
+	} else if e, is := errors.AsType[*backend.TickError](err); is && errors.Is(err, backend.ErrNotDue) {
+		slot = e.Result().Slot
+	}
+	lead := time.Duration(api.TickLead(api.Hour)) // the longest
+	if !j.Tick.CatchUp && !j.Tick.Force && slot.At != 0 && backend.TimeOf(slot.At).After(began.Add(lead)) {
+		c.alertLog.Warn("lockd: a tick has waited until a later slot, so its own might not have run", "job", j.Name)
+	}
+}
+
 // Slot returns the slot of the hold's run, or the zero value.
 func (h Hold) Slot() api.Slot {
 	if h.grant.run == nil {

@@ -124,8 +124,9 @@ func (g *Grant) checkDelivery(q *Request, enclosing chain) error {
 // acquireRemotely is acquire for a valid request that the cache cannot serve.
 func (c *Client) acquireRemotely(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
 	var membership context.Context // of a tick
+	var began time.Time            // likewise
 	if q.Job != nil && q.Job.Tick != nil {
-		membership = c.membership()
+		membership, began = c.membership(), time.Now()
 	}
 	if err := c.awaitReleases(ctx, func(w *api.LockSpec) bool { return q.isAffectedBy(w, wait) }); err != nil {
 		return nil, err
@@ -146,6 +147,7 @@ func (c *Client) acquireRemotely(ctx context.Context, q *Request, wait bool, que
 				if membership.Err() != nil {
 					err = jobclient.AfterJoin(err)
 				}
+				c.warnOfLaterSlot(q.Job, began, g, err)
 			} else {
 				g, err = s.acquire(ctx, q, wait, queued)
 			}

@@ -35,6 +35,8 @@ _OUTPUT_SIZE_MAX = 4096  # what a node keeps
 _STALE_TICK = 60  # after this many seconds in flight, a tick's clock can look skewed
 # A signal handler exits with 0, with a shell's code for the signal, or with Celery's.
 _SHUTDOWN_CODES = (None, 0, 128 + signal.SIGINT, 128 + signal.SIGTERM, signal.SIGTERM - 256)
+_TICK_LEAD_MAX = 2  # seconds by which a tick can precede its slot
+_LATER_SLOT = "job %r: a tick has waited until a later slot, so its own might not have run"
 # A cluster that has lost its history gives the same verdict as for a new job.
 _SKIPS_EARLIER_SLOT = (
     "job %r: catch_up skips the slot %s, which began before the cluster knew the job's schedule. "
@@ -70,6 +72,7 @@ class Attempt:
         functions = self._lock._client._functions
         fleet = self._lock._client._engine.fleet
         joins = fleet.joins
+        began = time.time()
         try:
             job = functions.begin(self, self._function, self._job)
             claim = yield from self._until_exit(self._tick(job, blocks_thread))
@@ -79,6 +82,9 @@ class Attempt:
         result = claim.request.response
         tick = result.get("tick")
         name = self._job.name
+        is_ordinary = not self._job.catch_up and not self._job.force
+        if tick and is_ordinary and tick["slot_ms"] / 1000 > began + _TICK_LEAD_MAX:
+            logger.warning(_LATER_SLOT, name)  # a retry after an outage has the current time
         if result["status"] == "not_due":
             slot = slot_time(result["tick"]["slot_ms"])
             if result["tick"]["verdict"] == "predates" and fleet.joins != joins:
