@@ -76,7 +76,9 @@ func TestRunRunsEachSlotOnceAndOnTime(t *testing.T) {
 		a, b := w.runner().run(w.Ctx, minutely, slow), w.runner().run(w.Ctx, minutely, slow)
 		time.Sleep(238*time.Second + time.Millisecond)
 		assert.ElementsMatch(t, []string{"01:00", "02:00", "03:00"}, append(a.started(), b.started()...))
-		assert.Empty(t, a.log.String()+b.log.String())
+		for _, r := range []*runner{a, b} {
+			assert.Regexp(t, `^.*skipping a slot that began before the service knew the job.*\n$`, r.log.String())
+		}
 	})
 }
 

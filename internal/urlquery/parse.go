@@ -6,6 +6,8 @@ import (
 	"strings"
 )
 
+var errDelimiter = errors.New("it has an @ after its hosts: in a password, write / as %2F, ? as %3F and # as %23")
+
 // Parse is url.Parse for URLs with several hosts: HOST:PORT,HOST:PORT. It parses each host
 // separately, because url.Parse accepts IPv6 brackets only around a single host. The result's Host
 // is the whole list. An error omits the URL, which can contain a password.
@@ -21,6 +23,12 @@ func Parse(raw string) (*url.URL, error) {
 	at := strings.LastIndex(rest[:end], "@") + 1 // after the user
 	hosts := strings.Split(rest[at:end], ",")
 	u, err := parseOne(scheme + "://" + rest[:at] + hosts[0] + rest[end:])
+	// A password with one of those delimiters passes for a port, a path or a parameter's name, which
+	// errors quote. Only a parameter's value, or a path without a host, has a use for an @.
+	beforeValues, _, _ := strings.Cut(rest[end:], "=")
+	if end > 0 && (strings.Contains(beforeValues, "@") || err != nil && strings.Contains(rest[end:], "@")) {
+		return nil, errDelimiter
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -2,8 +2,10 @@ package web
 
 import (
 	"crypto/subtle"
+	"net"
 	"net/http"
 	"slices"
+	"sync"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -23,6 +25,7 @@ func NewBridge(svc *service.Service, authToken, proof string) (*Server, error) {
 		return nil, err
 	}
 	s.isBridge = true
+	s.http.ConnState = new(strangers).track
 	s.http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		given := access.BearerToken(r.Header.Get("Authorization"))
 		//fault:bridge-serves-anyone false
@@ -38,6 +41,32 @@ func NewBridge(svc *service.Service, authToken, proof string) (*Server, error) {
 		s.handle(w, r)
 	})
 	return s, nil
+}
+
+// strangersMax bounds a bridge's connections that carry no session stream. Its client has one at a
+// time, but any local user can dial it, and must not use up the descriptors that the store needs.
+const strangersMax = 32
+
+// strangers are the connections that have not been upgraded.
+type strangers struct {
+	mu  sync.Mutex // guards all
+	all []net.Conn // oldest first
+}
+
+// track is an http.Server's ConnState. It closes the oldest connection, because refusing new ones
+// would shut the client out.
+func (s *strangers) track(conn net.Conn, state http.ConnState) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if state == http.StateHijacked || state == http.StateClosed {
+		s.all = slices.DeleteFunc(s.all, func(other net.Conn) bool { return other == conn })
+	} else if state == http.StateNew {
+		s.all = append(s.all, conn)
+	}
+	if len(s.all) > strangersMax {
+		_ = s.all[0].Close()
+		s.all = slices.Delete(s.all, 0, 1)
+	}
 }
 
 // A heldRenewal is a renewal's response that waits for the events before it.

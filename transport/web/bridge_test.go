@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"net"
 	"net/http"
 	"strings"
@@ -94,6 +95,23 @@ func TestBridgeServesOnlyItsParent(t *testing.T) {
 		assert.Equal(t, c.status, response.StatusCode, c)
 		assert.Equal(t, c.proof, response.Header.Get(headerBridge), c)
 	}
+}
+
+func TestBridgeBoundsStrangers(t *testing.T) {
+	_, address := startBridge(t)
+	var all []net.Conn
+	for range strangersMax {
+		conn, err := net.Dial("tcp", strings.TrimPrefix(address, "http://"))
+		require.NoError(t, err)
+		defer conn.Close()
+		all = append(all, conn)
+	}
+	_, response := dialBridge(t, address+sessionStreamPath, "token")
+	require.Equal(t, http.StatusSwitchingProtocols, response.StatusCode)
+	// The server closes the oldest before it reads from the newest.
+	_, _ = io.WriteString(all[0], "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
+	_, err := all[0].Read(make([]byte, 1))
+	require.Error(t, err, "the oldest connection is still served")
 }
 
 //fault:bridge-counts-any-response

@@ -26,6 +26,9 @@ const LOOPBACK = '127.0.0.1';
 const LINGER = 1000;
 /** Of what an error quotes. */
 const OUTPUT_SIZE_MAX = 300;
+/** How long a close waits for the bridge's exit, in milliseconds. It might be paused. */
+const EXIT_WAIT = 1000;
+const GO_CRASH_CODE = 2;
 const SHORTAGES = ['EAGAIN', 'EMFILE', 'ENFILE', 'ENOMEM'];
 
 /** @type {Result} */
@@ -70,13 +73,25 @@ class Bridge {
     this.#child?.stdin?.end();
   }
 
+  /** Stops the bridge, and waits for its exit: a worker thread that ends first leaves a zombie. */
+  async reap() {
+    this.stop();
+    const child = this.#child;
+    if (child?.pid !== undefined && child.exitCode === null && child.signalCode === null) {
+      await new Promise(resolve => {
+        const timer = timers.setTimeout(resolve, EXIT_WAIT);
+        child.once('exit', () => resolve(timers.clearTimeout(timer)));
+      });
+    }
+  }
+
   /** @param {string} url */
   #spawn(url) {
     // In its own process group, it outlasts a Ctrl-C, and can pass on the releases.
     const child = childProcess.spawn(PROGRAM, ['bridge'], { detached: true, windowsHide: true });
     this.#child = child;
     child.on('error', cause => this.#end(spawnFailure(cause)));
-    child.on('close', () => this.#end(this.#exitFailure()));
+    child.on('close', code => this.#end(this.#exitFailure(code)));
     if (child.pid === undefined) {
       return; // the error follows
     }
@@ -109,9 +124,15 @@ class Bridge {
     }
   }
 
-  /** @returns {Result} */
-  #exitFailure() {
+  /**
+   * @param {number | null} code It is null after a signal.
+   * @returns {Result}
+   */
+  #exitFailure(code) {
     const output = this.#stderr.trim().replace(/\s+/g, ' ');
+    if (output && (code === null || code === GO_CRASH_CODE)) {
+      return { status: 'retry', error: `${EXITED.error}: ${output}` }; // as at the limit of threads
+    }
     const error = `${PROGRAM} is no bridge: install this client's version: ${output}`;
     return output ? { status: 'unsupported', error } : EXITED;
   }
@@ -137,7 +158,10 @@ class BridgeNetwork {
   #label;
   /** @type {Bridge | undefined} */
   #bridge;
-  /** @type {NodeJS.Timeout | undefined} */
+  /**
+   * It is set while no session uses the bridge.
+   * @type {NodeJS.Timeout | undefined}
+   */
   #linger;
 
   /** @param {string} url */
@@ -161,6 +185,12 @@ class BridgeNetwork {
     this.#linger = timers.setTimeout(() => this.#bridge?.stop(), LINGER).unref();
   }
 
+  async close() {
+    if (this.#linger) {
+      await this.#bridge?.reap();
+    }
+  }
+
   /**
    * Never replaces a bridge that is only slow, because the session is in its memory.
    * @param {Address} _
@@ -169,6 +199,7 @@ class BridgeNetwork {
    */
   connect(_, handler) {
     timers.clearTimeout(this.#linger);
+    this.#linger = undefined;
     if (!this.#bridge || this.#bridge.hasEnded) {
       this.#bridge = new Bridge(this.#url);
     }

@@ -35,6 +35,7 @@ const { warn } = require('./runtime.js');
  * @property {string} [diagnosis] Why the store behind a bridge fails, if it does.
  * @property {string} [noValues] Why stored values cannot be read, if the backend has none.
  * @property {() => void} [idle] Called when the client's last session has ended.
+ * @property {() => Promise<void>} [close] Called when the client's close has finished.
  * @property {boolean} isResolving Whether a lookup might soon change them.
  * @property {(onAnswer: () => void) => void} lookUp Starts new lookups.
  * @property {(address: Address, handler: ConnectionHandler) => Connection} connect

@@ -156,6 +156,7 @@ class Core {
       await this.#closing;
     }
     await this.reports.settled();
+    await this.#cluster.network.close?.();
   }
 
   /**

@@ -48,6 +48,12 @@ test('a closed client ends its bridge', async t => {
   await until(() => hasEnded);
 });
 
+test('a crash at startup is temporary', async t => {
+  install(t, 'echo fatal error >&2; exit 2');
+  const acquire = clientOf(t, 'local:///run/locks', 1000).lock('a').acquire({ timeout: 1000 });
+  await assert.rejects(acquire, { name: 'UnavailableError' });
+});
+
 test('a missing or old program is an error', async t => {
   for (const [script, message] of [
     ['', /needs the program lockd/],

@@ -165,7 +165,10 @@ class AsyncioTest(Case):
     def test_blocked_loop_keeps_renewing(self):
         async def outlasts(ttl):
             lock = self.client(kind=lockd.asyncio.Client, ttl=ttl).lock(f"{self.name}/{ttl}")
-            await lock.acquire()
+            try:
+                await lock.acquire()
+            except lockd.LockLost:
+                return False
             time.sleep(ttl)
             return lock.owned()
 

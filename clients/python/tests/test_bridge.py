@@ -95,6 +95,12 @@ class BridgeTest(unittest.TestCase):
         lock = self.client().lock("a")
         self.assertRaisesRegex(lockd.Unsupported, "is no bridge.*unknown command", lock.acquire)
 
+    def test_crash_at_startup_is_temporary(self):
+        self.program.unlink()
+        self.program.write_text("#!/bin/sh\necho fatal error >&2\nexit 2\n")
+        self.program.chmod(0o700)
+        self.assertRaises(lockd.Unavailable, self.client().lock("a").acquire, timeout=1)
+
     def test_wrong_url(self):
         lock = self.client("redis://:hunter2@host?mode=wrong&sentinel_password=hunter2").lock("a")
         self.assertRaisesRegex(lockd.Invalid, "^(?!.*hunter2).*mode", lock.acquire)

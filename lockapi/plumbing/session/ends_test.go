@@ -17,6 +17,7 @@ import (
 func TestAllGrantsExpireTogether(t *testing.T) {
 	s := &Session{over: backend.ErrClosed, lease: leaseUntil(time.Minute, 0)} // so it sends nothing
 	s.ttl, s.retained = time.Hour, make(map[api.GrantID]*retention)
+	s.now = func() time.Duration { return 5 * time.Second }
 	const seconds = api.Instant(api.Second)
 	var held, guarded []*Grant
 	for _, ends := range []api.Instant{1, 2, 9} {
@@ -25,7 +26,7 @@ func TestAllGrantsExpireTogether(t *testing.T) {
 		heap.Push(&s.guards, g)
 		held, guarded = append(held, h), append(guarded, g)
 	}
-	s.expire(5 * time.Second)
+	s.expire(s.now())
 	for what, all := range map[string][]*Grant{"with a MaxHold": held, "of guarded names": guarded} {
 		if all[0].cause == nil || all[1].cause == nil || all[2].cause != nil {
 			t.Errorf("grants %s, of which two are over: %v, %v, %v", what, all[0].cause, all[1].cause, all[2].cause)

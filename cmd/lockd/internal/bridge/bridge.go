@@ -57,7 +57,7 @@ type request struct {
 // Main serves one client until the standard input ends, and returns the exit code.
 func Main() int {
 	// A terminal or systemd signals all processes, and the client still has to release its locks.
-	signal.Ignore(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	signal.Ignore(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	closeInherited()
 	ctx, stop := context.WithCancelCause(context.Background())
 	defer stop(nil)

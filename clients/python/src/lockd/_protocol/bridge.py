@@ -30,6 +30,7 @@ _LOOPBACK = "127.0.0.1"
 _READ_SIZE = 4096
 _OUTPUT_SIZE_MAX = 300  # of what an error quotes
 _EXITED = "it has exited"
+_GO_CRASH_CODE = 2
 
 
 class _Line(TypedDict, total=False):
@@ -66,6 +67,8 @@ class _Process:
         elif first is not None:
             raise error_for(first["status"], first["error"])
         elif output := " ".join(self._other_output.decode(errors="replace").split()):
+            if self._has_crashed():  # as at the limit of threads
+                raise Unavailable(f"{_EXITED}: {output}")
             raise Unsupported(f"{program} is no bridge: install this client's version: {output}")
         else:
             raise Unavailable(_EXITED)
@@ -95,15 +98,25 @@ class _Process:
     def reap(self) -> None:
         self.stop()
         self.disown()
-        if self._pid:
-            with suppress(ChildProcessError):  # the program reaps all its children
-                waitpid(self._pid, 0)
+        self._wait()
 
     def disown(self) -> None:
         self.hello = {}
         for socket in self._socket, self._theirs:
             with suppress(OSError):  # the program has closed all descriptors
                 socket.close()
+
+    def _has_crashed(self) -> bool:
+        status = self._wait()
+        return os.WIFSIGNALED(status) or os.WEXITSTATUS(status) == _GO_CRASH_CODE
+
+    def _wait(self) -> int:
+        """Returns the wait status, or 0 if the process has already been reaped."""
+        pid = self._pid
+        self._pid = 0
+        with suppress(ChildProcessError):  # the program reaps all its children
+            return waitpid(pid, 0)[1] if pid else 0
+        return 0
 
     def _spawn(self) -> str:
         """Avoids `subprocess`, whose green replacements work only on the main thread."""
