@@ -74,8 +74,8 @@ func (j *Job) Tick(ctx context.Context, f func(ctx context.Context, token Token)
 // CatchUp is Tick for the program's start, to make up for a run that a deployment has stopped. If
 // the slot is running elsewhere under an exclusive lock, it waits, and takes over unless that run
 // succeeds. It runs no slot from before the job had its schedule, because a release without lockd
-// might have run that, and logs a warning instead. If the fleet restarts as a new cluster meanwhile,
-// the error is ErrNotRun. Without a schedule, it is ErrInvalid.
+// might have run that, and logs a warning instead. If the fleet restarts as a new cluster
+// meanwhile, the error is ErrNotRun. Without a schedule, it is ErrInvalid.
 func (j *Job) CatchUp(ctx context.Context, f func(ctx context.Context, token Token) error) (ran bool, err error) {
 	t := j.tick(ctx, StartOptions{CatchUp: true}, f)
 	return t.Ran, t.Err

@@ -23,8 +23,8 @@ func Parse(raw string) (*url.URL, error) {
 	at := strings.LastIndex(rest[:end], "@") + 1 // after the user
 	hosts := strings.Split(rest[at:end], ",")
 	u, err := parseOne(scheme + "://" + rest[:at] + hosts[0] + rest[end:])
-	// A password with one of those delimiters passes for a port, a path or a parameter's name, which
-	// errors quote. Only a parameter's value, or a path without a host, has a use for an @.
+	// A password with one of those delimiters passes for a port, a path or a parameter's name,
+	// which errors quote. Only a parameter's value, or a path without a host, has a use for an @.
 	beforeValues, _, _ := strings.Cut(rest[end:], "=")
 	if end > 0 && (strings.Contains(beforeValues, "@") || err != nil && strings.Contains(rest[end:], "@")) {
 		return nil, errDelimiter

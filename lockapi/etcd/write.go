@@ -42,7 +42,7 @@ type change struct {
 
 // write runs a transaction, retrying until a server responds or the session has ended. The
 // transaction may run more than once, but no put can take effect after write returns. If the error
-// is a refusal, none has taken effect. A late delete is harmless, because it names a create revision.
+// is a refusal, none has taken effect. A late delete is harmless: see opDelete.
 func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 	uncertain := false // a put might have taken effect
 	for n := 0; ; n++ {
