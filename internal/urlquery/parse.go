@@ -25,8 +25,9 @@ func Parse(raw string) (*url.URL, error) {
 	u, err := parseOne(scheme + "://" + rest[:at] + hosts[0] + rest[end:])
 	// A password with one of those delimiters passes for a port, a path or a parameter's name,
 	// which errors quote. Only a parameter's value, or a path without a host, has a use for an @.
-	beforeValues, _, _ := strings.Cut(rest[end:], "=")
-	if end > 0 && (strings.Contains(beforeValues, "@") || err != nil && strings.Contains(rest[end:], "@")) {
+	path, query, _ := strings.Cut(rest[end:], "?")
+	firstName, _, _ := strings.Cut(query, "=")
+	if end > 0 && (strings.Contains(path+firstName, "@") || err != nil && strings.Contains(rest[end:], "@")) {
 		return nil, errDelimiter
 	}
 	if err != nil {

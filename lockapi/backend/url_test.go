@@ -35,7 +35,9 @@ func TestParseURL(t *testing.T) {
 }
 
 func TestErrorQuotesNoPasswordWithADelimiter(t *testing.T) {
-	for _, password := range []string{"/hunter2", "hunter2/x", "12/hunter2", "a@b/hunter2", "hunter2?a=b", "#hunter2"} {
+	for _, password := range []string{
+		"/hunter2", "hunter2/x", "12/hunter2==", "a@b/hunter2", "hunter2?a=b", "#hunter2",
+	} {
 		_, err := parseURL("redis://:" + password + "@h:1")
 		if err == nil || strings.Contains(err.Error(), "hunter2") || !strings.Contains(err.Error(), "%2F") {
 			t.Errorf("%s: got %v; want the advice to encode it", password, err)

@@ -99,3 +99,14 @@ func AfterJoin(err error) error {
 	}
 	return err
 }
+
+// EndsInLaterSlot reports whether a tick that did not fail was for a later slot than it began in.
+// Each retry after an outage or a pause has the current time, because only the current slot can
+// run. granted is the slot of the tick's grant, or zero if err says why it has none.
+func EndsInLaterSlot(began, granted time.Time, err error) bool {
+	slot := granted
+	if e, is := errors.AsType[*backend.TickError](err); is && errors.Is(err, backend.ErrNotDue) {
+		slot = e.Slot
+	}
+	return slot.Sub(began) > time.Duration(api.TickLead(api.Hour)) // the longest lead
+}

@@ -52,17 +52,13 @@ func (s *Session) tick(ctx context.Context, q *Request, wait bool, queued *bool)
 	return nil, late
 }
 
-// warnOfLaterSlot logs if a tick ends without an error, but for a later slot than it began in. Each
-// retry after an outage or a pause has the current time, because only the current slot can run.
+// warnOfLaterSlot logs if a tick has left its own slot without a run, and without an error.
 func (c *Client) warnOfLaterSlot(j *api.JobReport, began time.Time, g *Grant, err error) {
-	var slot api.Slot
+	var granted time.Time
 	if g != nil && g.run != nil {
-		slot = g.run.slot
-	} else if e, is := errors.AsType[*backend.TickError](err); is && errors.Is(err, backend.ErrNotDue) {
-		slot = e.Result().Slot
+		granted = backend.TimeOf(g.run.slot.At)
 	}
-	lead := time.Duration(api.TickLead(api.Hour)) // the longest
-	if !j.Tick.CatchUp && !j.Tick.Force && slot.At != 0 && backend.TimeOf(slot.At).After(began.Add(lead)) {
+	if !j.Tick.CatchUp && !j.Tick.Force && jobclient.EndsInLaterSlot(began, granted, err) {
 		c.alertLog.Warn("lockd: a tick has waited until a later slot, so its own might not have run", "job", j.Name)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
+	"github.com/lockd-io/lockd/lockapi/job/jobclient"
 )
 
 // jobFlags describe the job of which the command is a run.
@@ -97,7 +98,16 @@ func (f *runFlags) acquireAsJob(
 		defer cancel()
 	}
 	options := lockapi.StartOptions{Locks: locks, Force: f.schedule.force, Try: f.wait.set && f.wait.value == 0}
+	began := time.Now()
 	grant, err := f.jobHandle(client, f.jobSpec()).Start(ctx, options)
+	var granted time.Time
+	if grant != nil {
+		granted = grant.Slot()
+	}
+	if !options.Force && jobclient.EndsInLaterSlot(began, granted, err) {
+		fmt.Fprintf(stderr, "lockd: warning: %q has waited until a later slot, so its own might not have run\n",
+			f.jobName())
+	}
 	switch {
 	case !errors.Is(err, lockapi.ErrUnsupported):
 		return grant, err
