@@ -28,6 +28,7 @@ type runFlags struct {
 	by       cli.Requester
 	job      jobFlags
 	schedule scheduleFlags
+	began    time.Time // before it connects, which can outlast a slot too
 
 	wait       optionalDuration
 	minHold    time.Duration
@@ -76,7 +77,7 @@ Exit codes: COMMAND's own, 128+n if signal n killed it, or
 
 // Command returns "lockd run".
 func Command() *cobra.Command {
-	var f runFlags
+	f := runFlags{began: time.Now()}
 	command := &cobra.Command{
 		Use:   "run [flags] NAME [NAME...] -- COMMAND [ARG...]",
 		Short: "Run a command while holding a lock",

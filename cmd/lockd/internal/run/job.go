@@ -98,13 +98,12 @@ func (f *runFlags) acquireAsJob(
 		defer cancel()
 	}
 	options := lockapi.StartOptions{Locks: locks, Force: f.schedule.force, Try: f.wait.set && f.wait.value == 0}
-	began := time.Now()
 	grant, err := f.jobHandle(client, f.jobSpec()).Start(ctx, options)
 	var granted time.Time
 	if grant != nil {
 		granted = grant.Slot()
 	}
-	if !options.Force && jobclient.EndsInLaterSlot(began, granted, err) {
+	if !options.Force && jobclient.EndsInLaterSlot(f.began, granted, err) {
 		fmt.Fprintf(stderr, "lockd: warning: %q has waited until a later slot, so its own might not have run\n",
 			f.jobName())
 	}
