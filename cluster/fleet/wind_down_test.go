@@ -23,6 +23,16 @@ const (
 	impatient = "before all holders had stopped"
 )
 
+// restartAsNewCluster replaces the only replica with a new one at its address.
+func (f *testFleet) restartAsNewCluster(old *testReplica) *testReplica {
+	f.t.Helper()
+	f.leave(old)
+	config := f.list()
+	config.Listen = old.config.Listen
+	f.listed = []string{config.Listen}
+	return f.open(config)[0]
+}
+
 // worker returns a client outside the fleet, whose only endpoint is r.
 func (f *testFleet) worker(r *testReplica) *lockapi.Client { return f.pinnedWorker(r, "") }
 
@@ -221,15 +231,9 @@ func testWorkerJoinsTheNextCluster(t *testing.T) {
 	grant := f.acquire(worker, "unwatched")
 	pinned := f.pinnedWorker(old, old.status().ClusterID)
 	require.NoError(t, pinned.Connect(f.context()))
-	f.leave(old)
-	config := f.list()
-	config.Listen = old.config.Listen
-	f.listed = []string{config.Listen}
-	next := f.open(config)[0]
+	next := f.restartAsNewCluster(old)
 
-	brief, cancel := context.WithTimeout(t.Context(), 2*workerTTL) // after the lease, within the grace period
-	defer cancel()
-	_, err := worker.Mutex("other").Acquire(brief)
+	_, err := worker.Mutex("other").Acquire(f.context()) // which outlasts the lease, but not the grace period
 	require.ErrorContains(t, err, `to release its lost lock "unwatched"`)
 	require.ErrorIs(t, grant.Release(f.context()), lockapi.ErrLost)
 	require.Greater(t, f.acquire(worker, "other").Token, grant.Token)
@@ -249,11 +253,7 @@ func testNestedWorkerJoins(t *testing.T) {
 	old := f.start(1)[0]
 	worker := f.worker(old)
 	outer := f.acquire(worker, "outer")
-	f.leave(old)
-	config := f.list()
-	config.Listen = old.config.Listen
-	f.listed = []string{config.Listen}
-	f.open(config)
+	f.restartAsNewCluster(old)
 
 	patient, cancel := context.WithTimeout(t.Context(), 5*workerTTL) // the lease, and the grace period
 	defer cancel()

@@ -23,7 +23,7 @@ func (s *server) check(ctx context.Context, key string) error {
 	// Redlock cancels ctx when the other servers have responded. A slow one would never pass.
 	ctx, cancel := context.WithTimeout(s.ctx, callTimeout)
 	defer cancel()
-	// Whoever can lock a name can write its queue, so most ACLs allow these keys.
+	// A user that can lock a name can write its queue, so most ACLs allow these keys.
 	err = state.check.Run(ctx, process, s.prefix+queueKey+s.tagFor(key)+":")
 	state.passed.Store(err == nil)
 	switch {

@@ -22,6 +22,7 @@ def bridge_of(client):
 
 
 def is_reaped(pid):
+    assert pid > 0
     return not os.path.exists(f"/proc/{pid}")
 
 
@@ -52,6 +53,15 @@ class BridgeTest(unittest.TestCase):
         self.assertEqual(client.lock("a").load().value, b"the session continues")
         client.close()
         until(lambda: is_reaped(bridge_of(client)._pid))
+
+    def test_ignores_the_signals_that_stop_its_program(self):
+        client = self.client()
+        with client.lock("a") as grant:
+            first = bridge_of(client)
+            for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT:
+                os.kill(first._pid, number)
+                grant.store(number.name.encode())
+        self.assertIs(bridge_of(client), first)
 
     def test_keeps_no_descriptor_of_the_program(self):
         reading, writing = os.pipe()

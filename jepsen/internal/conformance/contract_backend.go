@@ -54,7 +54,7 @@ func (p *play) checkBackend(s clientdriver.Step) {
 	case s.Verb == "revoke" && p.t.suite.Operator == nil:
 		p.endUnsupported("an operator")
 	case s.Verb == "outage":
-		p.endUnsupported("leases that stand still during an outage")
+		p.endUnsupported("a lease clock that stops during an outage")
 	case s.Caller == "" && len(s.Locks) > 0 && strings.HasSuffix(s.Locks[0].Name, "/") && !p.has().Prefixes:
 		p.endUnsupported("prefix locks")
 	}

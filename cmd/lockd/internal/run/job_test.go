@@ -203,6 +203,23 @@ func TestOverlappingTick(t *testing.T) {
 	})
 }
 
+// The command discards the library's log, so it must warn by itself.
+func TestTickWarnsOfALaterSlot(t *testing.T) {
+	for delay, warns := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newJobService(t).Backend
+			f := runFlags{quiet: true, began: time.Now()} // virtual time begins with a slot
+			f.schedule.Schedule = jobs.Schedule{Expression: "* * * * *", TZ: "UTC"}
+			f.request.names = []string{"j"}
+			time.Sleep(delay)
+			var stderr strings.Builder
+			_, err := f.acquireLocks(t.Context(), b, newClient(t, b), &stderr)
+			require.NoError(t, err)
+			require.Equal(t, warns, strings.Contains(stderr.String(), "until a later slot"), "after %v", delay)
+		})
+	}
+}
+
 // Go ends a process for a broken pipe only on descriptors 1 and 2, so this needs a real process, as
 // in "lockd run --keep-output ... | head". The command writes until its own pipe breaks.
 func TestKeepOutputSurvivesItsReader(t *testing.T) {

@@ -53,6 +53,7 @@ class _Process:
         self.hello: _Line = {}  # empty until it listens, and after it has exited
         self._socket, self._theirs = socket_pair()
         self._pid = 0
+        self._status: int | None = None  # once it has been reaped
         self._unread = b""
         self._other_output = b""
 
@@ -111,12 +112,13 @@ class _Process:
         return os.WIFSIGNALED(status) or os.WEXITSTATUS(status) == _GO_CRASH_CODE
 
     def _wait(self) -> int:
-        """Returns the wait status, or 0 if the process has already been reaped."""
-        pid = self._pid
-        self._pid = 0
-        with suppress(ChildProcessError):  # the program reaps all its children
-            return waitpid(pid, 0)[1] if pid else 0
-        return 0
+        """Returns the wait status, or 0 if that is unknown."""
+        if self._pid and self._status is None:
+            try:
+                _, self._status = waitpid(self._pid, 0)
+            except ChildProcessError:  # the program reaps all its children
+                self._status = 0
+        return self._status or 0
 
     def _spawn(self) -> str:
         """Avoids `subprocess`, whose green replacements work only on the main thread."""
