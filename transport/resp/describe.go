@@ -52,13 +52,13 @@ func isScript(name string) bool { return name == "eval" || name == "evalsha" }
 // positions, ACL categories, tips, key specifications and subcommands.
 func (k *command) describe(name string) []any {
 	first, last, stride := k.keys[0], k.keys[1], k.keys[2]
-	var flags, specs unordered
-	use := unordered{data.Status("RW"), data.Status("access"), data.Status("update")}
+	var flags, specs data.Set
+	use := data.Set{data.Status("RW"), data.Status("access"), data.Status("update")}
 	if data.IsReadOnly(name) {
-		flags, use = unordered{data.Status("readonly")}, unordered{data.Status("RO"), data.Status("access")}
+		flags, use = data.Set{data.Status("readonly")}, data.Set{data.Status("RO"), data.Status("access")}
 	}
 	specify := func(index int, kind string, find data.Map) {
-		specs = unordered{data.Map{
+		specs = data.Set{data.Map{
 			"flags", use,
 			"begin_search", data.Map{"type", "index", "spec", data.Map{"index", index}},
 			"find_keys", data.Map{"type", kind, "spec", find},
@@ -66,14 +66,14 @@ func (k *command) describe(name string) []any {
 	}
 	switch {
 	case isScript(name):
-		flags = unordered{data.Status("movablekeys")}
+		flags = data.Set{data.Status("movablekeys")}
 		specify(2, "keynum", data.Map{"keynumidx", 0, "firstkey", 1, "keystep", 1})
 	case last < 0:
 		specify(first, "range", data.Map{"lastkey", last, "keystep", stride, "limit", 0})
 	case first > 0:
 		specify(first, "range", data.Map{"lastkey", last - first, "keystep", stride, "limit", 0})
 	}
-	return []any{name, k.arity, flags, first, last, stride, unordered{}, unordered{}, specs, unordered{}}
+	return []any{name, k.arity, flags, first, last, stride, data.Set{}, data.Set{}, specs, data.Set{}}
 }
 
 // getKeys implements COMMAND GETKEYS.

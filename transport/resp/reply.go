@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -64,6 +65,33 @@ func (r *reply) null() {
 	}
 }
 
+func (r *reply) nullArray() {
+	if r.version == 3 {
+		r.null()
+	} else {
+		r.array(-1)
+	}
+}
+
+func (r *reply) double(d data.Double) {
+	if r.version == 3 {
+		r.line(',', d.String())
+	} else {
+		r.bulk(d.String())
+	}
+}
+
+func (r *reply) pairs(all data.Pairs) {
+	if r.version != 3 {
+		r.list(all...)
+		return
+	}
+	r.array(len(all) / 2)
+	for pair := range slices.Chunk(all, 2) {
+		r.list(pair...)
+	}
+}
+
 // array starts an array of n values.
 func (r *reply) array(n int) { r.line('*', strconv.Itoa(n)) }
 
@@ -98,9 +126,6 @@ func (r *reply) values(values []any) {
 	}
 }
 
-// unordered is a set in RESP3, and an array in RESP2.
-type unordered []any
-
 // encoded is an already encoded reply.
 type encoded []byte
 
@@ -122,7 +147,13 @@ func (r *reply) value(v any) {
 	case data.Map:
 		r.mapHeader(len(v) / 2)
 		r.values(v)
-	case unordered:
+	case data.Pairs:
+		r.pairs(v)
+	case data.Double:
+		r.double(v)
+	case data.NullArray:
+		r.nullArray()
+	case data.Set:
 		kind := byte('*')
 		if r.version == 3 {
 			kind = '~'

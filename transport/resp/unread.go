@@ -129,7 +129,7 @@ func (c *conn) reserve(slot *replySlot, size int) error {
 // replySize estimates the encoded size of a reply.
 func replySize(v any) int {
 	size := replyOverhead
-	switch v := v.(type) {
+	switch v := data.InRESP2(v).(type) {
 	case string:
 		size += len(v)
 	case data.Status:
@@ -138,8 +138,6 @@ func replySize(v any) int {
 		size += len(v)
 	case encoded:
 		size += len(v)
-	case data.Map:
-		size += replySize([]any(v))
 	case []any:
 		for _, item := range v {
 			size += replySize(item)

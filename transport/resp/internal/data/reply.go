@@ -1,5 +1,10 @@
 package data
 
+import (
+	"math"
+	"strconv"
+)
+
 // Status is a simple string reply such as OK, which clients distinguish from a bulk string.
 type Status string
 
@@ -10,6 +15,51 @@ func (e Error) Error() string { return string(e) }
 
 // Map is a reply of alternating keys and values: a map in RESP3, and a flat array in RESP2.
 type Map []any
+
+// Set is a reply of distinct values: a set in RESP3, and an array in RESP2.
+type Set []any
+
+// Pairs is a reply of alternating members and scores: an array of two-element arrays in RESP3, and
+// a flat array in RESP2.
+type Pairs []any
+
+// NullArray is the reply for a missing array, which RESP2 distinguishes from a missing string.
+type NullArray struct{}
+
+// Double is a floating-point reply: a double in RESP3, and a string in RESP2.
+type Double float64
+
+// String formats the number as Redis 7.0 does, with C's %.17g.
+func (d Double) String() string {
+	switch f := float64(d); {
+	case math.IsInf(f, 1):
+		return "inf"
+	case math.IsInf(f, -1):
+		return "-inf"
+	case math.IsNaN(f):
+		return "nan"
+	default:
+		return strconv.FormatFloat(f, 'g', 17, 64)
+	}
+}
+
+// InRESP2 returns a reply as a type that RESP2 has, which is how scripts see it. It does not
+// convert an array's elements.
+func InRESP2(reply any) any {
+	switch v := reply.(type) {
+	case Map:
+		return []any(v)
+	case Set:
+		return []any(v)
+	case Pairs:
+		return []any(v)
+	case Double:
+		return v.String()
+	case NullArray:
+		return nil
+	}
+	return reply
+}
 
 const ok = Status("OK")
 

@@ -28,7 +28,7 @@ func srem(tx *Tx, a []string) any {
 
 func smembers(tx *Tx, a []string) any {
 	s, _ := get[set](tx, a[0])
-	return stringArray(s)
+	return Set(stringArray(s))
 }
 
 func sismember(tx *Tx, a []string) any {

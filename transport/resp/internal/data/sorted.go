@@ -47,7 +47,7 @@ func zadd(tx *Tx, a []string) any {
 		if math.IsNaN(to) {
 			fail(Error("ERR resulting score is not a number (NaN)"))
 		}
-		last = score(to)
+		last = Double(to)
 		switch {
 		case at < 0:
 			added++
@@ -105,7 +105,7 @@ func zremrangebyrank(tx *Tx, a []string) any {
 func zscore(tx *Tx, a []string) any {
 	z, _ := get[sorted](tx, a[0])
 	if i := z.find(a[1]); i >= 0 {
-		return score(z[i].score)
+		return Double(z[i].score)
 	}
 	return nil
 }
@@ -179,6 +179,9 @@ func zpop(greatest bool) func(*Tx, []string) any {
 		}
 		taken = taken[:max(0, min(n, int64(len(z))))]
 		cut(tx, a[0], func(_ int, m member) bool { return taken.find(m.name) >= 0 })
+		if len(a) == 1 && len(taken) == 1 { // without a count, the pair is not nested
+			return []any{taken[0].name, Double(taken[0].score)}
+		}
 		return memberArray(taken, true)
 	}
 }
@@ -189,8 +192,11 @@ func memberArray(z sorted, withScores bool) any {
 	for _, m := range z {
 		all = append(all, m.name)
 		if withScores {
-			all = append(all, score(m.score))
+			all = append(all, Double(m.score))
 		}
+	}
+	if withScores {
+		return Pairs(all)
 	}
 	return all
 }

@@ -258,9 +258,9 @@ func (tx *Tx) now() time.Time {
 	return tx.Clock()
 }
 
-// Run executes a command in the transaction. The reply is nil, int64, float64, string, bool,
-// Status, Error, []any or Map. An error either comes from Read or is one that Redis would not
-// return. After an error, the transaction is incomplete and must not be committed.
+// Run executes a command in the transaction. The reply is nil, int64, string, []any or one of the
+// types in reply.go. An error either comes from Read or is one that Redis would not return. After
+// an error, the transaction is incomplete and must not be committed.
 func (tx *Tx) Run(args ...string) (reply any, err error) {
 	c, ok := Find(args)
 	if !ok {

@@ -56,13 +56,12 @@ func (w World) Run(t testing.TB, args ...string) any {
 
 // Plain converts a reply to the form that go-redis returns, reducing errors to their first word.
 func Plain(reply any) any {
+	reply = data.InRESP2(reply)
 	switch v := reply.(type) {
 	case data.Status:
 		return string(v)
 	case data.Error:
 		return failure(string(v))
-	case data.Map:
-		return Plain([]any(v))
 	case []any:
 		all := []any{}
 		for _, each := range v {

@@ -2,6 +2,7 @@ package frame
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
@@ -98,7 +99,7 @@ func each[T any](c *coder, all *[]T, limit uint64, code func(*T, *coder)) {
 	}
 }
 
-// Reply kinds.
+// Reply kinds. A script cannot return data.Pairs or data.NullArray.
 const (
 	isNil = iota
 	isInteger
@@ -106,6 +107,9 @@ const (
 	isStatus
 	isError
 	isList
+	isMap
+	isSet
+	isDouble
 )
 
 func (c *coder) reply(v *any, depth int) {
@@ -129,12 +133,26 @@ func (c *coder) reply(v *any, depth int) {
 		write(isStatus, string(v))
 	case data.Error:
 		write(isError, string(v))
+	case data.Double:
+		c.out = binary.AppendUvarint(append(c.out, isDouble), math.Float64bits(float64(v)))
 	case []any:
 		c.out = append(c.out, isList)
-		each(c, &v, SizeMax, func(v *any, c *coder) { c.reply(v, depth+1) })
+		c.replies(v, depth)
+	case data.Map:
+		c.out = append(c.out, isMap)
+		c.replies(v, depth)
+	case data.Set:
+		c.out = append(c.out, isSet)
+		c.replies(v, depth)
 	default:
 		c.out = append(c.out, isNil)
 	}
+}
+
+// replies encodes all, or returns the elements that it decodes.
+func (c *coder) replies(all []any, depth int) []any {
+	each(c, &all, SizeMax, func(v *any, c *coder) { c.reply(v, depth+1) })
+	return all
 }
 
 func (c *coder) readReply(v *any, depth int) {
@@ -161,10 +179,18 @@ func (c *coder) readReply(v *any, depth int) {
 		default:
 			*v = data.Error(s)
 		}
+	case isDouble:
+		var bits uint64
+		c.number(&bits)
+		*v = data.Double(math.Float64frombits(bits))
 	case isList:
-		all := []any{}
-		each(c, &all, SizeMax, func(v *any, c *coder) { c.reply(v, depth+1) })
-		*v = all
+		*v = c.replies([]any{}, depth)
+	case isSet:
+		*v = data.Set(c.replies([]any{}, depth))
+	case isMap:
+		all := c.replies([]any{}, depth)
+		c.invalid = c.invalid || len(all)%2 != 0 // the client would lose track of its replies
+		*v = data.Map(all)
 	default:
 		c.invalid = true
 	}

@@ -54,7 +54,7 @@ func toReply(v lua.LValue, depth int) any {
 // toLua converts a command's reply to a Lua value.
 func (r *run) toLua(reply any) lua.LValue {
 	l := r.lua
-	switch v := reply.(type) {
+	switch v := data.InRESP2(reply).(type) {
 	case int64:
 		return lua.LNumber(v)
 	case string:
@@ -65,8 +65,6 @@ func (r *run) toLua(reply any) lua.LValue {
 		return t
 	case data.Error:
 		return failure(l, string(v))
-	case data.Map:
-		return r.toLua([]any(v))
 	case []any:
 		t := l.CreateTable(len(v), 0)
 		for _, each := range v {
