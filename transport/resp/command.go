@@ -57,6 +57,9 @@ type call struct {
 	postponed   api.Duration    // how far resume has moved expires
 	ctx         context.Context // bounds the wait for a leader
 	reply
+	failure      data.Error // the error that has ended the call, if any
+	failedScript string     // the SHA-1 of the script that caused it, if any
+
 	at               api.Index // the log entry that the reply reflects
 	validAt          api.Index // replaces at for key tracking, unless it is 0: see validUntil
 	didRead, changed bool      // it has read, or changed, its keys
@@ -160,8 +163,7 @@ func (c *conn) dispatch(args []string, now time.Time) {
 		x.fail(c.reader.excessReply())
 	case c.inTransaction(x, name, k):
 	case !known:
-		x.fail(fmt.Sprintf("ERR unknown command '%.64s': lockd supports only lock commands; see docs/guide/redis.md",
-			args[0]))
+		x.fail(string(data.UnknownCommand(args[0])))
 	case !k.accepts(len(args)):
 		x.fail(fmt.Sprintf("ERR wrong number of arguments for '%s' command", name))
 	case !k.beforeAuth && !x.allowed(actionOther):
@@ -178,7 +180,7 @@ func (c *conn) dispatch(args []string, now time.Time) {
 		}
 	}
 	x.leave()
-	c.send(x.slot, x.bytes)
+	x.finish()
 }
 
 // leave lets the next command of the client's identity run.
@@ -211,7 +213,7 @@ func (x *call) start(keys []string) {
 	x.readOnly = data.IsReadOnly(x.args[0])
 	if x.readOnly && !x.allowed(actionRead) {
 		x.leave()
-		x.conn.send(x.slot, x.bytes)
+		x.finish()
 		return
 	}
 	x.tracks = x.conn.tracking
@@ -257,7 +259,7 @@ func (x *call) run() {
 	if x.quiet {
 		x.bytes = nil
 	}
-	c.send(x.slot, x.bytes)
+	x.finish()
 	if x.waits {
 		c.resumeNext(!x.quiet && !c.isBroken())
 	}

@@ -26,7 +26,7 @@ func commands(x *call) {
 	case sub == "getkeys" && len(x.args) > 2:
 		x.getKeys(x.args[2:])
 	case sub == "info" && len(x.args) > 2+len(names): // the reply would be out of proportion
-		x.fail("ERR too many command names: omit them to list all commands")
+		x.fail("LOCKD too many command names: omit them to list all commands")
 	case sub == "info":
 		if len(x.args) > 2 {
 			names = x.args[2:]

@@ -13,7 +13,7 @@ func eval(x *call) ([]string, step) {
 	}
 	s, err := x.conn.server.scripts.Add(x.identity(), x.args[1])
 	if err != nil {
-		x.fail("ERR Error compiling script: " + err.Error())
+		x.fail("LOCKD " + err.Error())
 		return nil, nil
 	}
 	return x.script(s)
@@ -78,6 +78,9 @@ func (a *attempt) runScript(c *script.Call) (reply any, err error) {
 	}
 	defer func() { a.scripts += c.Took }()
 	reply, err = a.conn.server.scripts.Run(a.ctx, c, &a.tx, a.peek)
+	if err != nil {
+		a.failedScript = c.Script.Sum
+	}
 	if full := a.charge(max(c.Size, replySize(reply))); full != nil { // an error can be just as large
 		return nil, full
 	}
@@ -98,10 +101,11 @@ func scriptCommand(x *call) {
 		}
 		s, err := scripts.Add(x.identity(), x.args[2])
 		if err != nil {
-			x.fail("ERR Error compiling script: " + err.Error())
+			x.fail("LOCKD " + err.Error())
 			return
 		}
 		if err := scripts.Check(x.ctx, x.scriptCall(s)); err != nil {
+			x.failedScript = s.Sum
 			x.fail(err.Error())
 			return
 		}

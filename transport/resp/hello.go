@@ -33,13 +33,13 @@ func config(x *call) {
 	case len(x.args) == 4 && isEvents(x.args[2]):
 		x.status("OK")
 	default:
-		x.fail("ERR CONFIG SET supports only " + events)
+		x.fail("LOCKD CONFIG SET supports only " + events)
 	}
 }
 
 // failSubcommand replies that the command's first argument is not supported.
 func (x *call) failSubcommand() {
-	x.fail(fmt.Sprintf("ERR unknown subcommand '%.64s'. docs/reference/redis-protocol.md lists the commands",
+	x.fail(fmt.Sprintf("LOCKD unknown subcommand '%.64s'. docs/reference/redis-protocol.md lists the commands",
 		x.args[1]))
 }
 

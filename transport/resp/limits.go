@@ -151,3 +151,10 @@ const (
 	// bookmarksMax limits a node's SCAN positions to 5 MiB. An unfinished iteration has two.
 	bookmarksMax = 1 << 12
 )
+
+// Bounds on the log of refusals, which any client can cause at any rate.
+const (
+	refusalLogInterval      = time.Minute
+	refusalLinesMax         = 64 // per interval
+	identityRefusalLinesMax = 8  // per interval, so that one client does not hide another's refusals
+)

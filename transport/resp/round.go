@@ -189,6 +189,7 @@ func (r *round) attempt(m *entry, workMax int) (a *attempt, reply any, err error
 // execute runs a member's command, and discards what earlier attempts have left in the member.
 func (a *attempt) execute(m *entry) (reply any, err error) {
 	m.bytes = nil
+	m.failure, m.failedScript = "", ""
 	m.quiet = false
 	m.outcome = outcome{}
 	m.validAt = 0

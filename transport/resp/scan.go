@@ -15,6 +15,8 @@ import (
 const (
 	errScanSyntax = data.Error("ERR syntax error")
 	errRestarts   = data.Error("LOCKD this SCAN has lost its position too often: scan over one connection, from cursor 0")
+
+	errScanAfterWrite = data.Error("LOCKD SCAN would not see its transaction's writes: put it before them, or use KEYS")
 )
 
 // A scanRequest is one call of SCAN.
@@ -30,17 +32,18 @@ type scanRequest struct {
 	found bool
 }
 
-// scan implements SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]. Like KEYS, it does not see
-// its transaction's own changes.
+// scan implements SCAN cursor [MATCH pattern] [COUNT count] [TYPE type].
 func scan(x *call) ([]string, step) {
 	r, invalid := parseScan(x.args[1:])
 	return nil, func(a *attempt) (any, error) {
-		if invalid != "" {
-			return invalid, nil
+		var next cursor
+		var keys []any
+		var err error = invalid
+		if invalid == "" {
+			next, keys, err = r.run(a)
 		}
-		next, keys, err := r.run(a)
-		if refusal, is := errors.AsType[data.Error](err); is {
-			return refusal, nil // a transaction's other commands still run
+		if failure, is := errors.AsType[data.Error](err); is && !failure.IsRefusal() {
+			return failure, nil // a transaction's other commands still run
 		}
 		if err != nil {
 			return nil, err
@@ -86,6 +89,9 @@ func parseScan(args []string) (r *scanRequest, invalid data.Error) {
 
 // run returns the next cursor and a page of keys. cursor.go explains misses and restarts.
 func (r *scanRequest) run(a *attempt) (next cursor, keys []any, err error) {
+	if slices.ContainsFunc(a.tx.Changes(), func(c data.Change) bool { return c.Effect != data.Keeps }) {
+		return cursor{}, nil, errScanAfterWrite
+	}
 	p := parsePattern(r.pattern)
 	prefix := a.tx.Prefix + p[0].text[:p[0].literal]
 	if err := a.beginListing(prefix); err != nil {

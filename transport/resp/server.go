@@ -40,6 +40,7 @@ type server struct {
 	scripts      *script.Runner
 	commands     map[string]command
 	hub          *hub
+	refusalLog   refusalLog
 	queue        queue
 	gatherer     gatherer
 	lateWrites   lateWrites
@@ -66,6 +67,7 @@ func newServer(svc *service.Service, o options) *server {
 		commands: servedCommands(), conns: make(map[*conn]struct{}),
 		workers: wait.Workers{Idle: idleMax}, queue: queue{last: make(map[string]*entry)},
 	}
+	s.refusalLog.logger = s.logger
 	s.gatherer.byIdentity = make(map[string]*gathering)
 	s.hub = newHub(s, o.Follow, svc.Panics)
 	s.ctx, s.stop = context.WithCancel(context.Background())

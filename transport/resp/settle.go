@@ -99,6 +99,7 @@ func (e *entry) void() {
 	e.result = nil
 	e.ok = false
 	e.bytes = nil
+	e.failure, e.failedScript = "", ""
 }
 
 // earliestExpiry returns the earliest expiry among the members.

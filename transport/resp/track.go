@@ -28,7 +28,7 @@ func (x *call) track(args []string) {
 		}
 	}
 	if on && x.version == 2 {
-		x.fail("ERR Client tracking can be switched on only with the protocol version 3: send HELLO 3 first")
+		x.fail("LOCKD CLIENT TRACKING needs RESP3: send HELLO 3 first")
 		return
 	}
 	c := x.conn

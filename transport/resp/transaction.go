@@ -49,6 +49,9 @@ func (c *conn) inTransaction(x *call, name string, k command) bool {
 		x.fail(fmt.Sprintf("ERR %s without MULTI", strings.ToUpper(name)))
 	case !t.begun || name == "exec":
 		return false
+	case k.arity == 0:
+		x.fail(string(data.UnknownCommand(x.args[0])))
+		t.broken = true
 	case k.plan == nil && !k.early, name == "watch", len(t.steps) == argsMax, len(t.keys) > transactionKeysMax,
 		t.size > commandSizeMax:
 		x.fail(fmt.Sprintf("LOCKD '%.64s' is not supported between MULTI and EXEC, or the transaction is too large",
@@ -61,6 +64,10 @@ func (c *conn) inTransaction(x *call, name string, k command) bool {
 		t.broken = true
 	case k.early:
 		k.run(x)
+		if x.failure.IsRefusal() {
+			t.broken = true
+			break
+		}
 		reply := encoded(x.bytes)
 		x.bytes = nil
 		t.steps, t.size = append(t.steps, func(*attempt) (any, error) { return reply, nil }), t.size+len(reply)

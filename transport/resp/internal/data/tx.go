@@ -264,9 +264,7 @@ func (tx *Tx) now() time.Time {
 func (tx *Tx) Run(args ...string) (reply any, err error) {
 	c, ok := Find(args)
 	if !ok {
-		return nil, Error(fmt.Sprintf(
-			"ERR unknown command '%.64s': lockd supports only lock commands; see docs/guide/redis.md",
-			args[0]))
+		return nil, UnknownCommand(args[0])
 	}
 	if !c.AcceptsArgs(len(args)) {
 		return Error(fmt.Sprintf("ERR wrong number of arguments for '%s' command", c.Name)), nil
@@ -274,13 +272,13 @@ func (tx *Tx) Run(args ...string) (reply any, err error) {
 	tx.command, tx.argc = c, len(args)
 	defer func() {
 		tx.argc = 0
-		thrown := caught(recover())
-		switch {
-		case thrown == nil:
-		case errors.As(thrown, new(Error)) && thrown != errForeign && thrown != errLarge:
-			// errLarge can follow a partial change
+		if thrown := caught(recover()); thrown != nil {
 			reply = thrown
-		default:
+		}
+		thrown, failed := reply.(error)
+		ordinary, isReply := reply.(Error)
+		//fault:refusal-keeps-earlier-writes ordinary.IsRefusal() -> ordinary == ""
+		if failed && (!isReply || ordinary.IsRefusal()) {
 			reply, err = nil, thrown
 		}
 	}()

@@ -73,8 +73,11 @@ func (r *Runner) Run(
 	case result.Outcome == frame.Failed:
 		return nil, data.Error(result.Text)
 	case result.Outcome == frame.NotCompiled:
-		r.Remove(c.Script)
-		return data.Error("ERR Error compiling script: " + result.Text), nil
+		failure := r.notCompiled(c, result)
+		if failure.IsRefusal() {
+			return nil, failure
+		}
+		return failure, nil
 	}
 	if err = errOutcome; result.Outcome == frame.Ran { // a script that can make requests never yields NeedsKey
 		err = x.adopt(result)
@@ -94,10 +97,19 @@ func (r *Runner) Run(
 func (r *Runner) Check(ctx context.Context, c *Call) error {
 	result, _, err := r.execute(ctx, c, &exchange{ctx: ctx, script: frame.Script{Sum: c.Script.Sum, CompileOnly: true}})
 	if err == nil && result.Outcome == frame.NotCompiled {
-		r.Remove(c.Script)
-		return data.Error("ERR Error compiling script: " + result.Text)
+		return r.notCompiled(c, result)
 	}
 	return err
+}
+
+// notCompiled forgets a script that did not compile, and returns the error for it: a refusal if the
+// script is valid Lua that lockd does not support.
+func (r *Runner) notCompiled(c *Call, result *frame.Result) data.Error {
+	r.Remove(c.Script)
+	if failure := data.Error(result.Text); failure.IsRefusal() {
+		return failure
+	}
+	return data.Error("ERR Error compiling script: " + result.Text)
 }
 
 // An exchange is the conversation between a node and a worker about one script.
