@@ -100,7 +100,7 @@ func TestRoundReplies(t *testing.T) {
 			"+OK :30000 :1 :20000 :1 :-1"},
 		{"an error changes nothing",
 			join("SET k a", "INCR k", `EVAL "redis.call('set', KEYS[1], 'b') return redis.call('nonsense')" 1 k`, "GETSET k c",
-				read("get")), `+OK -ERR -ERR "a" "c"`},
+				read("get")), `+OK -ERR -LOCKD "a" "c"`},
 		{"several keys", join("SET k 1", "MSET k 2 l 3", "INCR l", "RENAME l m", "MGET k l m", "DEL k l m"),
 			`+OK +OK :4 +OK *["2" null "4"] :2`},
 		{"a token", join("SET k a", "LOCKD.FENCE k a", "SET k b", "LOCKD.FENCE k b", "SET k c", "LOCKD.FENCE k b"),
