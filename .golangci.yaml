@@ -119,7 +119,7 @@ linters:
       # These files have long lines inside multi-line strings, expected output, or aligned tables.
       - linters: [lll, revive]
         text: line-length-limit|characters long
-        path: (report/page|testbed/log_timeline_test|system/badinput_test|example_locker_test|access/policy_test|interpreter/generated_test|script/script_test)\.go$
+        path: (report/page|testbed/log_timeline_test|system/badinput_test|example_locker_test|access/policy_test|script/script_test)\.go$
 formatters:
   enable: [gofmt]
 issues:

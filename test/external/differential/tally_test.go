@@ -61,7 +61,7 @@ func (c *comparison) report(succeededMin float64) {
 	if slices.ContainsFunc(reasons, func(reason string) bool { return strings.HasPrefix(reason, "LOCKD") }) {
 		// The node limits the rate of these lines, so there is not one for each refusal.
 		kit.WaitFor(c.t, "a refusal in the node's log", func() bool {
-			return strings.Contains(c.node.Latest().Output(), "refused")
+			return strings.Contains(c.node.Latest().Output(), "refused a Redis client's request")
 		})
 	}
 }
