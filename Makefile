@@ -69,8 +69,9 @@ test-upgrade: ## compare the state machine with the previous release's, and test
 		./cluster/internal/replication/forward ./lockapi/local
 
 # Their parallel tests wait for leases to end.
-test-redis: build ## the Redis backend and the mirror, on a real redis-server (make deps)
-	$(GO_TEST) -tags=external -vet=off -count=1 -parallel=32 ./lockapi/redis ./transport/serving/mirror $(ARGS)
+test-redis: build ## the Redis backend, mirror and protocol, with a real redis-server (make deps)
+	$(GO_TEST) -tags=external -vet=off -count=1 -parallel=32 ./lockapi/redis ./transport/serving/mirror \
+		./test/external/differential $(ARGS)
 
 test-system: build ## real processes under upgrades, kills, pauses and partitions (root; make deps)
 	$(GO_TEST) -tags=root -vet=off -count=1 -parallel=8 -timeout=40m \
