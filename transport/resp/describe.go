@@ -58,20 +58,21 @@ func (k *command) describe(name string) []any {
 		flags, use = data.Set{data.Status("readonly")}, data.Set{data.Status("RO"), data.Status("access")}
 	}
 	specify := func(index int, kind string, find data.Map) {
-		specs = data.Set{data.Map{
+		specs = append(specs, data.Map{
 			"flags", use,
 			"begin_search", data.Map{"type", "index", "spec", data.Map{"index", index}},
 			"find_keys", data.Map{"type", kind, "spec", find},
-		}}
+		})
 	}
 	switch {
-	case isScript(name):
-		flags = data.Set{data.Status("movablekeys")}
-		specify(2, "keynum", data.Map{"keynumidx", 0, "firstkey", 1, "keystep", 1})
 	case last < 0:
 		specify(first, "range", data.Map{"lastkey", last, "keystep", stride, "limit", 0})
 	case first > 0:
 		specify(first, "range", data.Map{"lastkey", last - first, "keystep", stride, "limit", 0})
+	}
+	if c := (data.Command{Name: name}); isScript(name) || c.HasKeyCount() {
+		flags = data.Set{data.Status("movablekeys")}
+		specify(2, "keynum", data.Map{"keynumidx", 0, "firstkey", 1, "keystep", 1})
 	}
 	return []any{name, k.arity, flags, first, last, stride, data.Set{}, data.Set{}, specs, data.Set{}}
 }
@@ -94,7 +95,7 @@ func (x *call) getKeys(args []string) {
 	case k.keys[0] == 0:
 		x.fail("ERR The command has no key arguments")
 	default:
-		positions := data.Command{First: k.keys[0], Last: k.keys[1], Step: k.keys[2]}
+		positions := data.Command{Name: name, First: k.keys[0], Last: k.keys[1], Step: k.keys[2]}
 		x.bulks(positions.Keys(args))
 	}
 }

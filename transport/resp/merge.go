@@ -76,7 +76,7 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 		}
 		w.Kind = api.WritePut
 		w.Value = c.Value
-		w.TTL = ttlOf(c.TTL)
+		w.TTL = api.Duration(c.TTL)
 		if k.blocked != nil {
 			w.Pass = k.blocked.pass
 		}
@@ -84,7 +84,7 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 	case data.Deletes:
 		w.Kind = api.WriteDelete
 	case data.Ends:
-		w.Kind, w.TTL = api.WriteEnd, ttlOf(c.TTL)
+		w.Kind, w.TTL = api.WriteEnd, api.Duration(c.TTL)
 	case data.Keeps:
 		// Nothing to write.
 	}

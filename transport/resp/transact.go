@@ -195,11 +195,3 @@ func (a *attempt) took() time.Duration { return a.scripts + time.Duration(a.tx.W
 func (a *attempt) seen(name string) *seenKey {
 	return &a.keys[slices.IndexFunc(a.keys, func(k seenKey) bool { return k.name == name })]
 }
-
-// ttlOf converts d to a key's TTL. A TTL of centuries means no expiry.
-func ttlOf(d time.Duration) api.Duration {
-	if api.Duration(d) > api.KeyTTLMax {
-		return 0
-	}
-	return api.Duration(d)
-}

@@ -3,6 +3,8 @@ package data
 import (
 	"errors"
 	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // An Effect is what a transaction does to a key that it has read.
@@ -83,7 +85,8 @@ func (tx *Tx) Adopt(c *Change) (err error) {
 	switch {
 	case c.Effect == Keeps:
 		return nil
-	case c.Effect > Ends, c.TTL < 0, c.Effect != Puts && !held, c.Effect == Puts && !held && !c.NewExpiry:
+	case c.Effect > Ends, c.TTL < 0, c.TTL > time.Duration(api.KeyTTLMax),
+		c.Effect != Puts && !held, c.Effect == Puts && !held && !c.NewExpiry:
 		return ErrChange
 	}
 	k.mayChange()
@@ -92,7 +95,7 @@ func (tx *Tx) Adopt(c *Change) (err error) {
 		k.value = nil
 		k.changed = true
 		k.newExpiry = true
-		k.ttl = 0
+		k.expiry = expiry{}
 		return nil
 	case Puts:
 		v, err := decode(c.Value)
@@ -104,7 +107,7 @@ func (tx *Tx) Adopt(c *Change) (err error) {
 		// The value stays the same.
 	}
 	if c.NewExpiry || c.Effect == Ends {
-		k.newExpiry, k.ttl = true, c.TTL
+		k.newExpiry, k.expiry = true, expiry{ttl: c.TTL}
 	}
 	return nil
 }

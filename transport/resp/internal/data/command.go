@@ -21,8 +21,16 @@ type Command struct {
 // AcceptsArgs reports whether the command accepts n arguments, including its name.
 func (c *Command) AcceptsArgs(n int) bool { return n == c.Arity || c.Arity < 0 && n >= -c.Arity }
 
+// HasKeyCount reports whether the command's second argument is a number of further keys, which
+// follow it.
+func (c *Command) HasKeyCount() bool { return c.Name == "zinterstore" }
+
 // Keys returns the keys among args, whose length must satisfy AcceptsArgs.
 func (c *Command) Keys(args []string) []string {
+	if c.HasKeyCount() {
+		n := min(max(parse(args[2]), 0), int64(len(args)-3))
+		return append([]string{args[1]}, args[3:3+n]...)
+	}
 	var all []string
 	last := c.Last
 	if last < 0 {
@@ -45,13 +53,13 @@ func Find(args []string) (*Command, bool) {
 
 var commands = table(
 	Command{"get", 2, 1, 1, 1, getString}, Command{"set", -3, 1, 1, 1, setString}, Command{"setnx", 3, 1, 1, 1, setnx},
-	Command{"setex", 4, 1, 1, 1, setFor("ex")}, Command{"psetex", 4, 1, 1, 1, setFor("px")},
+	Command{"setex", 4, 1, 1, 1, setFor("setex", "ex")}, Command{"psetex", 4, 1, 1, 1, setFor("psetex", "px")},
 	Command{"getset", 3, 1, 1, 1, getset}, Command{"getdel", 2, 1, 1, 1, getdel}, Command{"getex", -2, 1, 1, 1, getex},
 	Command{"mget", -2, 1, -1, 1, mget}, Command{"mset", -3, 1, -1, 2, mset}, Command{"msetnx", -3, 1, -1, 2, msetnx},
 	Command{"strlen", 2, 1, 1, 1, strlen}, Command{"append", 3, 1, 1, 1, appendText},
 	Command{"getrange", 4, 1, 1, 1, getrange},
 	Command{"incr", 2, 1, 1, 1, step(1)}, Command{"decr", 2, 1, 1, 1, step(-1)},
-	Command{"incrby", 3, 1, 1, 1, stepBy(1)}, Command{"decrby", 3, 1, 1, 1, stepBy(-1)},
+	Command{"incrby", 3, 1, 1, 1, incrby}, Command{"decrby", 3, 1, 1, 1, decrby},
 	Command{"incrbyfloat", 3, 1, 1, 1, incrbyfloat},
 	Command{"delex", -2, 1, 1, 1, delex}, Command{"delifeq", 3, 1, 1, 1, delifeq},
 
@@ -59,8 +67,9 @@ var commands = table(
 	Command{"touch", -2, 1, -1, 1, exists}, Command{"type", 2, 1, 1, 1, typeOf}, Command{"rename", 3, 1, 2, 1, rename},
 	Command{"ttl", 2, 1, 1, 1, ttl}, Command{"pttl", 2, 1, 1, 1, pttl},
 	Command{"expiretime", 2, 1, 1, 1, expiretime}, Command{"pexpiretime", 2, 1, 1, 1, pexpiretime},
-	Command{"expire", -3, 1, 1, 1, expire("ex")}, Command{"pexpire", -3, 1, 1, 1, expire("px")},
-	Command{"expireat", -3, 1, 1, 1, expire("exat")}, Command{"pexpireat", -3, 1, 1, 1, expire("pxat")},
+	Command{"expire", -3, 1, 1, 1, expire("expire", "ex")}, Command{"pexpire", -3, 1, 1, 1, expire("pexpire", "px")},
+	Command{"expireat", -3, 1, 1, 1, expire("expireat", "exat")},
+	Command{"pexpireat", -3, 1, 1, 1, expire("pexpireat", "pxat")},
 	Command{"persist", 2, 1, 1, 1, persist},
 
 	Command{"hget", 3, 1, 1, 1, hget}, Command{"hset", -4, 1, 1, 1, hset}, Command{"hmset", -4, 1, 1, 1, hmset},
@@ -82,12 +91,13 @@ var commands = table(
 
 	Command{"zadd", -4, 1, 1, 1, zadd}, Command{"zincrby", 4, 1, 1, 1, zincrby}, Command{"zrem", -3, 1, 1, 1, zrem},
 	Command{"zscore", 3, 1, 1, 1, zscore}, Command{"zcard", 2, 1, 1, 1, zcard}, Command{"zcount", 4, 1, 1, 1, zcount},
-	Command{"zrank", 3, 1, 1, 1, zrank(false)}, Command{"zrevrank", 3, 1, 1, 1, zrank(true)},
+	Command{"zrank", -3, 1, 1, 1, zrank(false)}, Command{"zrevrank", -3, 1, 1, 1, zrank(true)},
 	Command{"zrange", -4, 1, 1, 1, zrange}, Command{"zrevrange", -4, 1, 1, 1, zrevrange},
 	Command{"zrangebyscore", -4, 1, 1, 1, zrangebyscore(false)},
 	Command{"zrevrangebyscore", -4, 1, 1, 1, zrangebyscore(true)},
 	Command{"zremrangebyscore", 4, 1, 1, 1, zremrangebyscore}, Command{"zremrangebyrank", 4, 1, 1, 1, zremrangebyrank},
 	Command{"zpopmin", -2, 1, 1, 1, zpop(false)}, Command{"zpopmax", -2, 1, 1, 1, zpop(true)},
+	Command{"zinterstore", -4, 1, 1, 1, zinterstore},
 
 	Command{"keys", 2, 0, 0, 0, keys}, Command{"publish", 3, 0, 0, 0, publish}, Command{"time", 1, 0, 0, 0, clock},
 )

@@ -73,6 +73,7 @@ var recordedCommands = []struct{ line, outcome string }{
 	{"incrby n 9223372036854775807", `"error ERR"`},
 	{"incrbyfloat n 0.5", `"10.5"; n="10.5" ttl 100`},
 	{"incrbyfloat new 0.5", `"0.5"; new="0.5" ttl -1`},
+	{"incrbyfloat n 0.1", `"10.1"; n="10.1" ttl 100`},
 	{"incrbyfloat n inf", `"error ERR"`},
 	{"incrbyfloat n x", `"error ERR"`},
 
@@ -166,6 +167,7 @@ var recordedCommands = []struct{ line, outcome string }{
 	{"hincrby h a 9223372036854775807", `"error ERR"`},
 
 	{"sadd set 2 3 3", `1; set=["1","2","3"] ttl 100`},
+	{"sadd set 10 -1", `2; set=["-1","1","2","10"] ttl 100`},
 	{"srem set 1 3", `1; set=["2"] ttl 100`},
 	{"srem set 1 2", `2; set=null ttl -2`},
 	{"sismember set 1", `1`},
@@ -193,6 +195,8 @@ var recordedCommands = []struct{ line, outcome string }{
 	{"zrem z a c d", `2; z=["b","2"] ttl 100`},
 	{"zremrangebyscore z (1 2", `1; z=["a","1","c","3"] ttl 100`},
 	{"zremrangebyrank z 1 -2", `1; z=["a","1","c","3"] ttl 100`},
+	{"zinterstore z 2 z z weights 1 0.5", `3; z=["a","1.5","b","3","c","4.5"] ttl -1`},
+	{"zinterstore s 2 z set", `0; s=null ttl -2`},
 	{"zscore z b", `"2"`},
 	{"zscore z d", `null`},
 	{"zcard z", `3`},

@@ -20,10 +20,13 @@ func PrefixOf(database int) string {
 
 // Select switches the database for subsequent commands, like SELECT in a script.
 func (tx *Tx) Select(database string) any {
-	n, err := strconv.Atoi(database)
-	if err != nil || n < 0 || n >= DatabasesMax {
+	n := parse(database)
+	if decimal(n) != database {
+		return errInteger
+	}
+	if n < 0 || n >= DatabasesMax {
 		return Error("ERR DB index is out of range")
 	}
-	tx.Prefix = PrefixOf(n)
+	tx.Prefix = PrefixOf(int(n))
 	return ok
 }

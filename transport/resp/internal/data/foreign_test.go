@@ -9,12 +9,13 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/internal/data/datatest"
 )
 
+const note = `{"Operation":"OperationTypeApply","Who":"anna"}`
+
 // To the commands of every other type, a manual hold or a Terraform lock is a foreign holder: they
 // neither fail with WRONGTYPE nor change it.
 //
 //fault:hash-replaces-manual-hold
 func TestNotesAreForeignToOtherTypes(t *testing.T) {
-	const note = `{"Operation":"OperationTypeApply","Who":"anna"}`
 	run := func(k data.Key, line string) []any {
 		tx := datatest.World{"k": k}.Begin()
 		reply, err := tx.Run(strings.Fields(line)...)
@@ -26,6 +27,7 @@ func TestNotesAreForeignToOtherTypes(t *testing.T) {
 		"llen k", "lpop k", "rpush k me", "lrem k 0 me", "rpoplpush k other", "ltrim k 1 0",
 		"scard k", "sismember k me", "sadd k me", "srem k me",
 		"zcard k", "zcount k -inf +inf", "zadd k 1 me", "zpopmin k", "zremrangebyscore k -inf 1", "zrem k me",
+		"zinterstore k 1 k", "zinterstore other 1 k",
 	} {
 		got := run(data.Key{Held: true, Value: note}, line)
 		want := run(data.Key{Held: true, Value: note, Foreign: true}, line)
@@ -36,5 +38,16 @@ func TestNotesAreForeignToOtherTypes(t *testing.T) {
 	got := datatest.World{"k": {Held: true, Value: `{"id":1}`}}.Run(t, "hexists", "k", "me")
 	if datatest.Plain(got) != "error WRONGTYPE" {
 		t.Errorf("on a Redis client's string: got %v; want WRONGTYPE", got)
+	}
+}
+
+// A semaphore counts the members of an intersection, which must not omit a foreign holder.
+func TestIntersectionRefusesForeignKeys(t *testing.T) {
+	w := datatest.World{"k": {Held: true, Value: "lockd", Foreign: true}, "note": {Held: true, Value: note}}
+	w.Run(t, "zadd", "z", "1", "me")
+	for _, line := range []string{"zinterstore z 2 z k", "zinterstore k 1 z", "zinterstore note 1 z"} {
+		if _, err := w.Begin().Run(strings.Fields(line)...); !data.IsForeign(err) {
+			t.Errorf("%s: got %v; want a refusal", line, err)
+		}
 	}
 }

@@ -52,7 +52,13 @@ func pop(left bool) func(*Tx, []string) any {
 		}
 		l, held := get[list](tx, a[0])
 		if !held || tx.isForeign(a[0]) { // an item would be a semaphore's token
+			if len(a) == 2 {
+				return NullArray{}
+			}
 			return nil
+		}
+		if n == 0 {
+			return []any{}
 		}
 		var taken []any
 		for ; n > 0 && len(l) > 0; n-- {

@@ -3,8 +3,6 @@ package data
 import (
 	"math"
 	"strconv"
-	"strings"
-	"time"
 )
 
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
@@ -24,37 +22,12 @@ func integer(text string) int64 {
 	return n
 }
 
-func float(text string) float64 {
-	f, err := strconv.ParseFloat(text, 64)
-	if err != nil || math.IsNaN(f) || strings.ContainsAny(text, "_ pP") {
-		fail(errFloat)
-	}
-	return f
-}
-
 // add returns a + b, and fails the command on overflow.
 func add(a, b int64) int64 {
 	if b > 0 && a > math.MaxInt64-b || b < 0 && a < math.MinInt64-b {
 		fail(Error("ERR increment or decrement would overflow"))
 	}
 	return a + b
-}
-
-// span converts a time in one of SET's units to a duration from now, which is not positive if the
-// time has passed.
-func (tx *Tx) span(text, unit, command string) time.Duration {
-	n, most := integer(text), int64(math.MaxInt64/int64(time.Millisecond))
-	invalid := Error("ERR invalid expire time in '" + command + "' command")
-	if unit == "ex" || unit == "exat" {
-		if n > math.MaxInt64/1000 || n < math.MinInt64/1000 {
-			fail(invalid)
-		}
-		n *= 1000
-	}
-	if unit == "exat" || unit == "pxat" {
-		n -= tx.now().UnixMilli()
-	}
-	return time.Duration(max(-most, min(n, most))) * time.Millisecond
 }
 
 // An indexRange is an inclusive range of indexes. Negative indexes count from the end.

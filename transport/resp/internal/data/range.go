@@ -6,27 +6,12 @@ import (
 )
 
 // zrange implements ZRANGE key from to [BYSCORE] [REV] [LIMIT offset count] [WITHSCORES].
-func zrange(tx *Tx, a []string) any {
-	args := slices.Clone(a)
-	take := func(option string) bool { // a duplicate option is an error
-		at := slices.IndexFunc(args[3:], is(option))
-		if at >= 0 {
-			args = slices.Delete(args, 3+at, 4+at)
-		}
-		return at >= 0
-	}
-	byScore, reverse := take("byscore"), take("rev")
-	return selection(tx, args, byScore, reverse)
-}
+func zrange(tx *Tx, a []string) any { return selection(tx, a, false, false) }
 
 func zrevrange(tx *Tx, a []string) any { return selection(tx, a, false, true) }
 
 func zrangebyscore(reverse bool) func(*Tx, []string) any {
 	return func(tx *Tx, a []string) any { return selection(tx, a, true, reverse) }
-}
-
-func is(arg string) func(string) bool {
-	return func(other string) bool { return strings.EqualFold(arg, other) }
 }
 
 // selection lists the members in a range of ranks or scores. With reverse, the score bounds are
@@ -35,6 +20,7 @@ func selection(tx *Tx, a []string, byScore, reverse bool) any {
 	offset := int64(0)
 	most := int64(-1)
 	withScores := false
+	isZrange := !byScore && !reverse // any other command's name settles both
 	for i := 3; i < len(a); i++ {
 		switch option := strings.ToLower(a[i]); {
 		case option == "withscores":
@@ -42,6 +28,12 @@ func selection(tx *Tx, a []string, byScore, reverse bool) any {
 		case option == "limit" && i+2 < len(a):
 			offset, most = integer(a[i+1]), integer(a[i+2])
 			i += 2
+		case option == "rev" && isZrange && !reverse:
+			reverse = true
+		case option == "byscore" && isZrange && !byScore:
+			byScore = true
+		case option == "bylex" && isZrange && !byScore:
+			fail(Error("LOCKD ZRANGE does not support BYLEX: select by rank or BYSCORE"))
 		default:
 			fail(errSyntax)
 		}

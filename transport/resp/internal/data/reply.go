@@ -38,6 +38,8 @@ func (d Double) String() string {
 		return "-inf"
 	case math.IsNaN(f):
 		return "nan"
+	case f != 0 && math.Abs(f) < 1e17 && f == math.Trunc(f): // the same digits, but faster
+		return decimal(int64(f))
 	default:
 		return strconv.FormatFloat(f, 'g', 17, 64)
 	}

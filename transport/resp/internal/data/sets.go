@@ -1,6 +1,9 @@
 package data
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 func sadd(tx *Tx, a []string) any {
 	s, _ := get[set](tx, a[0])
@@ -28,6 +31,10 @@ func srem(tx *Tx, a []string) any {
 
 func smembers(tx *Tx, a []string) any {
 	s, _ := get[set](tx, a[0])
+	if !slices.ContainsFunc(s, func(name string) bool { return decimal(parse(name)) != name }) {
+		s = slices.Clone(s) // Redis keeps a set of integers sorted
+		slices.SortFunc(s, func(a, b string) int { return cmp.Compare(parse(a), parse(b)) })
+	}
 	return Set(stringArray(s))
 }
 

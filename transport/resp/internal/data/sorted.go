@@ -3,7 +3,6 @@ package data
 import (
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -115,18 +114,10 @@ func zcard(tx *Tx, a []string) any {
 	return tx.cardinality(a[0], len(z))
 }
 
-// scores returns a predicate for the score range. A bound that starts with ( is exclusive.
+// scores returns a predicate for the score range.
 func scores(least, most string) func(float64) bool {
-	limit := func(text string) (float64, bool) {
-		rest, without := strings.CutPrefix(text, "(")
-		f, err := strconv.ParseFloat(rest, 64)
-		if err != nil || math.IsNaN(f) {
-			fail(Error("ERR min or max is not a float"))
-		}
-		return f, without
-	}
-	from, after := limit(least)
-	to, before := limit(most)
+	from, after := scoreBound(least)
+	to, before := scoreBound(most)
 	return func(f float64) bool {
 		return (f > from || f == from && !after) && (f < to || f == to && !before)
 	}
@@ -143,17 +134,28 @@ func zcount(tx *Tx, a []string) any {
 	return tx.cardinality(a[0], n)
 }
 
+// zrank implements ZRANK and ZREVRANK. WITHSCORE is from Redis 7.2.
 func zrank(reverse bool) func(*Tx, []string) any {
 	return func(tx *Tx, a []string) any {
+		withScore := len(a) > 2
+		if len(a) > 3 || withScore && !strings.EqualFold(a[2], "withscore") {
+			fail(errSyntax)
+		}
 		z, _ := get[sorted](tx, a[0])
-		switch i := z.find(a[1]); {
+		i := z.find(a[1])
+		rank := i
+		if reverse {
+			rank = len(z) - 1 - i
+		}
+		switch {
+		case i < 0 && withScore:
+			return NullArray{}
 		case i < 0:
 			return nil
-		case reverse:
-			return count(len(z) - 1 - i)
-		default:
-			return count(i)
+		case withScore:
+			return []any{count(rank), Double(z[i].score)}
 		}
+		return count(rank)
 	}
 }
 

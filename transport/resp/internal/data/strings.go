@@ -1,11 +1,9 @@
 package data
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"strings"
-	"time"
 )
 
 func getString(tx *Tx, a []string) any {
@@ -16,53 +14,45 @@ func getString(tx *Tx, a []string) any {
 // setOptions holds the options of SET.
 type setOptions struct {
 	nx, xx, get, keep bool
-	compare           string // ifeq or ifne
-	with              string
-	ttl               time.Duration // 0 means no expiry
+	compare, with     string // ifeq or ifne, and its argument
+	expiry            expiry
 }
 
+var errDigest = Error("LOCKD IFDEQ and IFDNE are not supported: compare the value with IFEQ or IFNE")
+
+// parseSetOptions parses the options of SET. If one is repeated, the last counts.
 func (tx *Tx) parseSetOptions(options []string) (s setOptions) {
-	timed := false
+	var unit, when string
 	for i := 0; i < len(options); i++ {
-		option := strings.ToLower(options[i])
+		option, hasArgument := strings.ToLower(options[i]), i+1 < len(options)
 		switch {
-		case option == "nx" && !s.xx && s.compare == "":
+		case option == "nx" && !s.xx:
 			s.nx = true
-		case option == "xx" && !s.nx && s.compare == "":
+		case option == "xx" && !s.nx:
 			s.xx = true
 		case option == "get":
 			s.get = true
-		case option == "keepttl" && !timed:
+		case option == "keepttl" && unit == "":
 			s.keep = true
-		case (option == "ifeq" || option == "ifne") && !s.nx && !s.xx && s.compare == "" && i+1 < len(options):
+		case (option == "ifeq" || option == "ifne") && (s.compare == "" || s.compare == option) && hasArgument:
 			i++
 			s.compare, s.with = option, options[i]
-		case isUnit(option) && !timed && !s.keep && i+1 < len(options):
+		case option == "ifdeq", option == "ifdne":
+			fail(errDigest)
+		case isUnit(option) && (unit == "" || unit == option) && !s.keep && hasArgument:
 			i++
-			timed = true
-			s.ttl = tx.parseTTL(options[i], option, "set")
+			unit, when = option, options[i]
 		default:
 			fail(errSyntax)
 		}
 	}
+	if s.compare != "" && (s.nx || s.xx) { // Redis accepts some orders, contrary to its documentation
+		fail(Error("LOCKD SET takes only one of NX, XX, IFEQ and IFNE"))
+	}
+	if unit != "" {
+		s.expiry = tx.parsePositiveExpiry(when, unit, "set")
+	}
 	return s
-}
-
-func isUnit(arg string) bool {
-	return slices.Contains([]string{"ex", "px", "exat", "pxat"}, strings.ToLower(arg))
-}
-
-// parseTTL returns a key's TTL, which is negative for a time in the past. It fails the command if
-// text is not positive.
-func (tx *Tx) parseTTL(text, unit, command string) time.Duration {
-	d := tx.span(text, unit, command)
-	if integer(text) <= 0 {
-		fail(Error(fmt.Sprintf("ERR invalid expire time in '%s' command", command)))
-	}
-	if d == 0 { // it expires right now, and 0 would mean no expiry
-		d = -time.Millisecond
-	}
-	return d
 }
 
 func setString(tx *Tx, a []string) any {
@@ -85,11 +75,8 @@ func setString(tx *Tx, a []string) any {
 		return nil
 	}
 	tx.put(a[0], text(a[1]))
-	switch {
-	case s.ttl < 0: // already expired
-		tx.drop(a[0])
-	case !s.keep:
-		tx.setTTL(a[0], s.ttl)
+	if !s.keep {
+		tx.setExpiry(a[0], s.expiry)
 	}
 	return reply
 }
@@ -97,11 +84,11 @@ func setString(tx *Tx, a []string) any {
 func setnx(tx *Tx, a []string) any { return boolean(setString(tx, []string{a[0], a[1], "nx"}) != nil) }
 
 // setFor implements SETEX and PSETEX.
-func setFor(unit string) func(*Tx, []string) any {
+func setFor(command, unit string) func(*Tx, []string) any {
 	return func(tx *Tx, a []string) any {
-		ttl := tx.parseTTL(a[1], unit, map[string]string{"ex": "setex", "px": "psetex"}[unit])
+		e := tx.parsePositiveExpiry(a[1], unit, command)
 		tx.put(a[0], text(a[2]))
-		tx.setTTL(a[0], ttl)
+		tx.setExpiry(a[0], e)
 		return ok
 	}
 }
@@ -115,20 +102,26 @@ func getdel(tx *Tx, a []string) any {
 }
 
 func getex(tx *Tx, a []string) any {
-	ttl := time.Duration(0)
-	switch {
-	case len(a) == 1, len(a) == 2 && strings.EqualFold(a[1], "persist"):
-	case len(a) == 3 && isUnit(a[1]):
-		ttl = tx.parseTTL(a[2], strings.ToLower(a[1]), "getex")
-	default:
-		fail(errSyntax)
+	var how, when string
+	for i := 1; i < len(a); i++ {
+		switch option := strings.ToLower(a[i]); {
+		case how != "" && how != option:
+			fail(errSyntax)
+		case option == "persist":
+			how = option
+		case isUnit(option) && i+1 < len(a):
+			i++
+			how, when = option, a[i]
+		default:
+			fail(errSyntax)
+		}
 	}
 	v, held := get[text](tx, a[0])
 	switch {
-	case held && ttl < 0: // already expired
-		tx.drop(a[0])
-	case held && len(a) > 1:
-		tx.setTTL(a[0], ttl)
+	case held && how == "persist":
+		persist(tx, a)
+	case held && how != "":
+		tx.setExpiry(a[0], tx.parsePositiveExpiry(when, how, "getex"))
 	}
 	return orNull(string(v), held)
 }
@@ -148,7 +141,7 @@ func mset(tx *Tx, a []string) any {
 	}
 	for pair := range slices.Chunk(a, 2) {
 		tx.put(pair[0], text(pair[1]))
-		tx.setTTL(pair[0], 0)
+		tx.setExpiry(pair[0], expiry{})
 	}
 	return ok
 }
@@ -181,6 +174,9 @@ func appendText(tx *Tx, a []string) any {
 func getrange(tx *Tx, a []string) any {
 	p := parseRange(a[1], a[2])
 	v, _ := get[text](tx, a[0])
+	if p.last < 0 && (p.first >= 0 || p.first <= p.last) { // unlike in a list, it stops at the first byte
+		p.last = max(p.last, -int64(len(v)))
+	}
 	from, to := p.of(len(v))
 	return string(v[from:to])
 }
@@ -189,8 +185,14 @@ func step(by int64) func(*Tx, []string) any {
 	return func(tx *Tx, a []string) any { return incr(tx, a[0], by) }
 }
 
-func stepBy(sign int64) func(*Tx, []string) any {
-	return func(tx *Tx, a []string) any { return incr(tx, a[0], sign*integer(a[1])) }
+func incrby(tx *Tx, a []string) any { return incr(tx, a[0], integer(a[1])) }
+
+func decrby(tx *Tx, a []string) any {
+	by := integer(a[1])
+	if by == math.MinInt64 {
+		fail(Error("ERR decrement would overflow"))
+	}
+	return incr(tx, a[0], -by)
 }
 
 func incr(tx *Tx, name string, by int64) any {
@@ -207,32 +209,33 @@ func incr(tx *Tx, name string, by int64) any {
 	return n
 }
 
-func incrbyfloat(tx *Tx, a []string) any {
-	v, held := get[text](tx, a[0])
-	f := float(a[1])
-	if held {
-		f += float(string(v))
-	}
-	if math.IsNaN(f) || math.IsInf(f, 0) {
-		fail(Error("ERR increment would produce NaN or Infinity"))
-	}
-	sum := score(f)
-	tx.put(a[0], text(sum))
-	return sum
-}
-
 // delex implements DELEX key [IFEQ value | IFNE value], from Redis 8.4.
 func delex(tx *Tx, a []string) any {
 	if len(a) == 1 {
 		return del(tx, a)
 	}
+	if len(a) != 3 {
+		fail(Error("ERR wrong number of arguments for 'delex' command"))
+	}
+	v := tx.key(a[0]).value
+	if v == nil {
+		return count(0)
+	}
+	old, isText := v.(text)
 	how := strings.ToLower(a[1])
-	if len(a) != 3 || how != "ifeq" && how != "ifne" {
+	switch {
+	case !isText:
+		fail(Error("ERR Key should be of string type if conditions are specified"))
+	case how == "ifdeq", how == "ifdne":
+		fail(errDigest)
+	case how != "ifeq" && how != "ifne":
 		fail(errSyntax)
 	}
-	v, held := get[text](tx, a[0])
-	return boolean(held && (string(v) == a[2]) == (how == "ifeq") && tx.drop(a[0]))
+	return boolean((string(old) == a[2]) == (how == "ifeq") && tx.drop(a[0]))
 }
 
 // delifeq implements DELIFEQ key value, from Valkey 9.
-func delifeq(tx *Tx, a []string) any { return delex(tx, []string{a[0], "ifeq", a[1]}) }
+func delifeq(tx *Tx, a []string) any {
+	v, held := get[text](tx, a[0])
+	return boolean(held && string(v) == a[1] && tx.drop(a[0]))
+}

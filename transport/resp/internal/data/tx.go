@@ -63,7 +63,7 @@ type key struct {
 	value     value // nil if the key does not exist
 	changed   bool  // the value has changed
 	newExpiry bool
-	ttl       time.Duration
+	expiry    // if newExpiry is set
 	timed     bool
 }
 
@@ -211,7 +211,7 @@ func (tx *Tx) put(name string, v value) {
 		fail(errLarge)
 	}
 	if k.value == nil { // a new key has no expiry
-		k.newExpiry, k.ttl = true, 0
+		k.newExpiry, k.expiry = true, expiry{}
 	}
 	tx.compares(v)
 	k.value, k.changed = v, true
@@ -233,15 +233,8 @@ func (tx *Tx) drop(name string) bool {
 	k.value = nil
 	k.changed = true
 	k.newExpiry = true
-	k.ttl = 0
+	k.expiry = expiry{}
 	return true
-}
-
-// setTTL sets a key's TTL; 0 means no expiry.
-func (tx *Tx) setTTL(name string, d time.Duration) {
-	k := tx.key(name)
-	k.mayChange()
-	k.newExpiry, k.ttl = true, d
 }
 
 // left returns a key's remaining TTL; 0 means no expiry.

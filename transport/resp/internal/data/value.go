@@ -108,7 +108,7 @@ func encode(v value) string {
 		elems = v
 	case sorted:
 		for _, m := range v {
-			elems = append(elems, m.name, score(m.score))
+			elems = append(elems, m.name, Double(m.score).String())
 		}
 	}
 	b := []byte(mark + v.kind())
@@ -184,14 +184,6 @@ func decode(encoded string) (value, error) {
 	return nil, fmt.Errorf("corrupt value of kind %q", kind)
 }
 
-// score formats a number as Redis does.
-func score(f float64) string {
-	if f == float64(int64(f)) && f > -1e17 && f < 1e17 {
-		return strconv.FormatInt(int64(f), 10)
-	}
-	return strings.TrimPrefix(strings.ToLower(strconv.FormatFloat(f, 'g', 17, 64)), "+") // inf and -inf
-}
-
 func (h hash) find(name string) int {
 	return slices.IndexFunc(h, func(f field) bool { return f.name == name })
 }
@@ -221,9 +213,18 @@ func (z *sorted) put(name string, score float64) {
 	if i := z.find(name); i >= 0 {
 		*z = slices.Delete(*z, i, i+1)
 	}
-	m := member{name, score}
-	at, _ := slices.BinarySearchFunc(*z, m, func(a, b member) int {
-		return cmp.Or(cmp.Compare(a.score, b.score), cmp.Compare(a.name, b.name))
-	})
+	m := newMember(name, score)
+	at, _ := slices.BinarySearchFunc(*z, m, compareMembers)
 	*z = slices.Insert(*z, at, m)
+}
+
+func newMember(name string, score float64) member {
+	if score == 0 { // Redis stores -0 as the integer 0
+		score = 0
+	}
+	return member{name, score}
+}
+
+func compareMembers(a, b member) int {
+	return cmp.Or(cmp.Compare(a.score, b.score), cmp.Compare(a.name, b.name))
 }

@@ -29,7 +29,8 @@ func messages() []Message {
 		&Response{Known: known, Names: []string{"a", "b"}, Abort: true},
 		&Result{
 			Outcome: Failed, Text: "ERR", DidRead: true,
-			Reply: []any{nil, int64(-1), "s", data.Status("OK"), data.Error("ERR"), []any{}, []any{[]any{int64(1) << 62}}},
+			Reply: []any{nil, int64(-1), "s", data.Status("OK"), data.Error("ERR"), []any{}, []any{[]any{int64(1) << 62}},
+				data.Map{"k", data.Double(-1.5)}, data.Set{"a"}},
 			Changes: []Change{{
 				At: 1, Change: data.Change{Effect: data.Puts, Value: "v", TTL: time.Minute, NewExpiry: true, Timed: true},
 			}},
