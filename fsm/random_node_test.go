@@ -68,6 +68,7 @@ func (g *generator) firstWrite(name string) api.Write {
 			w.TTL = api.KeepTTL
 		}
 	}
+	w.NewToken = w.Kind == api.WritePut && w.TTL <= 0 && g.uses(withNewTokens, 2)
 	return w
 }
 

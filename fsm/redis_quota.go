@@ -47,7 +47,7 @@ func (s *State) checkWriteQuotas(c *api.Command) (kept []bool, refusal api.Resul
 		after := writtenKey{}
 		if w.Kind == api.WritePut {
 			after = writtenKey{keys: 1, identity: cmp.Or(w.Identity, c.Identity), value: w.Value}
-			if before.keys == 1 && !before.isLock && before.value == after.value {
+			if before.keys == 1 && !before.isLock && before.value == after.value && !w.NewToken {
 				continue // only its expiry changes
 			}
 			sum := added[after.identity].plus(&after, 1)

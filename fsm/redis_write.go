@@ -190,7 +190,8 @@ func (s *State) writeKey(w *api.Write) api.Token {
 	switch {
 	case w.Kind == api.WriteDelete:
 		s.endGrant(g, api.StatusOK)
-	case w.Kind == api.WriteEnd, w.Kind == api.WritePut && g != nil && g.kind == holderValue && g.owner == w.Value:
+	case w.Kind == api.WriteEnd,
+		w.Kind == api.WritePut && !w.NewToken && g != nil && g.kind == holderValue && g.owner == w.Value:
 		s.moveEnd(g, s.endAfter(ttl), nil)
 	case w.Kind == api.WritePut:
 		next, kind := holder{api.ReservedSession, holderValue, w.Value}, api.KindLock

@@ -17,7 +17,7 @@ const (
 	// FormatNumber is the low byte of FormatVersion. A log entry carries only this byte.
 	FormatNumber = 1
 	// formatHash is the other three bytes.
-	formatHash = 0x27a6e8
+	formatHash = 0x5c91d3
 	// FormatSize is the size of the encoded FormatVersion.
 	FormatSize = 4
 )

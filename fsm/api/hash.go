@@ -110,6 +110,9 @@ func (w *Write) hash(h uint64) uint64 {
 	if w.Chained {
 		h = codec.Mix(h, 2)
 	}
+	if w.NewToken {
+		h = codec.Mix(h, 3)
+	}
 	return h
 }
 

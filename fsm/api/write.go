@@ -27,6 +27,8 @@ type Write struct {
 	// has no condition (no Token, not Timed), because nothing can intervene. This lets a node
 	// commit several clients' scripts in one command.
 	Chained bool
+	// NewToken makes a WritePut issue a token even if the key has that value already.
+	NewToken bool
 	// Identity, if set, overrides Command.Identity for a WritePut, since a node can batch several
 	// clients' writes.
 	Identity string
@@ -168,15 +170,22 @@ const (
 	passEnd
 )
 
-// passShift is the position of the Pass in a Write's kind byte.
-const passShift = 4
+// A Write's kind byte also holds its Pass and NewToken.
+const (
+	passShift   = 4
+	newTokenBit = 1 << 6
+)
 
-// codeKind codes Kind and Pass.
+// codeKind codes Kind, Pass and NewToken.
 func (w *Write) codeKind(x *codec.Coder[string]) {
-	both := w.Kind | WriteKind(w.Pass)<<passShift
-	codec.Number(x, &both)
+	all := w.Kind | WriteKind(w.Pass)<<passShift
+	if w.NewToken {
+		all |= newTokenBit
+	}
+	codec.Number(x, &all)
 	if x.Reads {
-		w.Kind, w.Pass = both&(1<<passShift-1), Pass(both>>passShift)
+		w.Kind, w.Pass = all&(1<<passShift-1), Pass(all&^newTokenBit>>passShift)
+		w.NewToken = all&newTokenBit != 0
 	}
 	x.Check(w.Kind < writeEnd && w.Pass < passEnd)
 }

@@ -202,7 +202,7 @@ func (a *attempt) mayWrite() bool {
 		c := &a.changes[i]
 		was := &a.keys[i]
 		action := actionLock
-		if c.Effect == data.Keeps {
+		if c.Effect == data.Keeps && !c.Transient {
 			continue
 		}
 		if was.Held {

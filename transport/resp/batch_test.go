@@ -99,7 +99,7 @@ func onBusyNode(t *testing.T, f func(t *testing.T, n *busyNode)) {
 		return n
 	}
 	start := func() (*script.Process, error) {
-		p, err := withWorker(options{}).StartWorker()
+		p, err := withDefaults(options{}, nil).StartWorker()
 		p.In = stallingPipe{p.In, n}
 		return p, err
 	}

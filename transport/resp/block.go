@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // takeFirst implements BLPOP and BRPOP: it pops from the first non-empty list.
@@ -19,14 +21,15 @@ func takeFirst(pop string) func(*call) ([]string, step) {
 		}
 		return x.checkTimeout(keys, func(a *attempt) (any, error) {
 			for _, key := range keys {
-				if item, err := a.run(pop, key); item != nil || err != nil {
-					if text, is := item.(string); is && err == nil {
-						return []any{key, text}, nil
-					}
+				item, err := a.run(pop, key)
+				if text, is := item.(string); is && err == nil {
+					return []any{key, text}, nil
+				}
+				if err != nil || item != nil && !x.waitsDespite(item) {
 					return item, err
 				}
 			}
-			return nil, nil
+			return data.NullArray{}, nil
 		})
 	}
 }
@@ -47,9 +50,26 @@ func withoutTimeout(name string) func(*call) ([]string, step) {
 				return a.run(push, args[1], item)
 			}
 		}
-		return x.checkTimeout(args[1:3], func(a *attempt) (any, error) { return a.run(args...) })
+		return x.checkTimeout(args[1:3], func(a *attempt) (any, error) {
+			if x.blocked {
+				if length, err := a.run("llen", args[1]); err == nil && x.waitsDespite(length) {
+					return nil, nil
+				}
+			}
+			return a.run(args...)
+		})
 	}
 }
+
+// waitsDespite reports whether a reply only says that a key has been created with another type
+// while the command was blocked. As in Redis, it then keeps waiting for a list.
+func (x *call) waitsDespite(reply any) bool {
+	failure, _ := reply.(data.Error)
+	return x.blocked && strings.HasPrefix(string(failure), "WRONGTYPE ")
+}
+
+// isNull reports whether a blocking command has found nothing to pop.
+func isNull(reply any) bool { return reply == nil || reply == data.NullArray{} }
 
 // checkTimeout returns keys and do, or replies with an error if the last argument is not a valid
 // timeout.
@@ -67,6 +87,7 @@ func (x *call) checkTimeout(keys []string, do step) ([]string, step) {
 // duplicate of the command.
 func (x *call) await(do step) (reply any, ok bool) {
 	defer x.conn.park(false)
+	x.blocked = true
 	seconds, _ := strconv.ParseFloat(x.args[len(x.args)-1], 64)
 	var up <-chan time.Time
 	if seconds > 0 {
@@ -82,7 +103,7 @@ func (x *call) await(do step) (reply any, ok bool) {
 		changed, forget := x.conn.server.hub.waiters.wait(names)
 		x.renew()
 		reply, ok = x.transact(true, do)
-		if reply != nil || !ok {
+		if !isNull(reply) || !ok {
 			forget()
 			return reply, ok
 		}
@@ -96,7 +117,7 @@ func (x *call) await(do step) (reply any, ok bool) {
 		case <-changed:
 		case <-up:
 			forget()
-			return nil, true
+			return data.NullArray{}, true
 		case <-x.conn.reading.Done(): // the client will reconnect
 			forget()
 			x.quiet = true

@@ -5,9 +5,12 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit"
 )
 
@@ -45,4 +48,20 @@ func TestFullPipelineThatWaits(t *testing.T) {
 		go func() { _, _ = c.Write([]byte("BLPOP queue 0\r\n" + strings.Repeat("PING\r\n", 2*pipelineMax))) }()
 		c.wantReplies("closed")
 	})
+}
+
+// As in Redis, a key of another type does not wake a blocked client.
+func TestBlockedPopWaitsForList(t *testing.T) {
+	for _, command := range []string{"blpop k 5", "blmove k other left left 5"} {
+		state := (*mem.Backend)(nil)
+		open := func() backend.Backend { state = mem.New(); return state }
+		o := options{Follow: func() (changeStream, error) { return state.Follow(0) }}
+		inBubbleOver(t, open, o, func(_ *testing.T, connect func() *testClient) {
+			c := connect()
+			c.send(command + "\r\n")
+			synctest.Wait()
+			connect().want("set k v", "+OK")
+			c.wantReplies("null array")
+		})
+	}
 }

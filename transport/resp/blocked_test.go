@@ -235,7 +235,7 @@ func TestTakenNameHasEveryType(t *testing.T) {
 				c := n.here()
 				for line, want := range map[string]string{
 					"EXISTS K": ":1", "HEXISTS K me": ":0", "HGET K mode": `"write"`, "HSETNX K me 1": ":0",
-					"LLEN K": ":1", "LPOP K": "null", "RPOPLPUSH K mine": "null", "BLPOP K 0.1": "null",
+					"LLEN K": ":1", "LPOP K": "null", "RPOPLPUSH K mine": "null", "BLPOP K 0.1": "null array",
 					"SISMEMBER K me": ":0", "SCARD K": ":2147483647", "ZCARD K": ":2147483647", "ZSCORE K me": "null",
 					"ZREMRANGEBYSCORE K -inf 1800000000000": ":0", "ZPOPMIN K": "*[]", "ZCOUNT K 0 +inf": ":2147483647",
 				} {

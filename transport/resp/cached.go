@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
@@ -31,9 +32,14 @@ func (x *call) mustRecall(k *seenKey) bool {
 	return k.cached && x.mayDelay(k.name) && (x.recalled == nil || !slices.Contains(x.recalled.names, k.name))
 }
 
+// hasClaimed reports whether a token is that of the call's own claim.
+func (x *call) hasClaimed(token api.Token) bool {
+	return x.recalled != nil && token != 0 && token == x.recalled.claim.Token
+}
+
 // applyClaim makes a key that the call has claimed appear free. Such a call runs alone.
 func (x *call) applyClaim(k *roundKey) {
-	if r := x.recalled; r != nil && r.claim.Token != 0 && r.claim.Token == k.token && r.claim.Name == k.name {
+	if x.hasClaimed(k.token) && x.recalled.claim.Name == k.name {
 		k.seenKey, k.claim = seenKey{name: k.name}, k.token
 	}
 }

@@ -64,7 +64,7 @@ func TestCachedLockIsAKeyOnlyWhileInUse(t *testing.T) {
 	for _, test := range []struct{ lines, unused, used, afterwards string }{
 		{"SET x v NX PX 1000", "+OK", "null", `"v"`},
 		{setIfAbsent, "+OK", "null", `"v"`},
-		{"WATCH x;MULTI;SET x v;EXEC", "*[+OK]", "null", `"v"`},
+		{"WATCH x;MULTI;SET x v;EXEC", "*[+OK]", "null array", `"v"`},
 		{"MSETNX x v y w", ":1", ":0", `"v"`},
 		{"EXISTS x y", ":0", ":1", "null"},
 		{"SET x v XX", "null", "-LOCKD", "null"},

@@ -69,6 +69,7 @@ type call struct {
 	do        step
 	lua       *script.Call // nil unless it is EVAL or EVALSHA
 	waits     bool         // see command
+	blocked   bool         // it has begun to wait
 	batchable bool         // see command
 	ordered   bool         // runs after all earlier and before all later commands; see stage
 	stage     *stage
@@ -113,7 +114,7 @@ func servedCommands() map[string]command {
 		"subscribe": {arity: -2, run: subscribe}, "unsubscribe": {arity: -1, run: unsubscribe}, "psubscribe": {arity: -2,
 			run: psubscribe}, "punsubscribe": {arity: -1, run: punsubscribe}, "reset": {arity: 1, run: reset, beforeAuth: true},
 		"readonly": {arity: 1, run: ok}, "readwrite": {arity: 1, run: ok},
-		"multi": {arity: 1}, "discard": {arity: 1}, "unwatch": {arity: 1}, // see inTransaction
+		"multi": {arity: 1}, "discard": {arity: 1}, "unwatch": {arity: 1, run: ok, early: true}, // see inTransaction
 	}
 	for _, name := range data.Names() {
 		c, _ := data.Find([]string{name})
@@ -159,13 +160,19 @@ func (c *conn) dispatch(args []string, now time.Time) {
 	case c.lockdClient:
 		x.fail("LOCKD this is a lockd node, not a Redis server: use a lockd:// URL")
 	case c.reader.excess != nil:
-		c.transaction.broken = c.transaction.begun
-		x.fail(c.reader.excessReply())
-	case c.inTransaction(x, name, k):
+		c.transaction.unguarded = c.transaction.unguarded || name == "watch"
+		x.reject(c.reader.excessReply())
 	case !known:
-		x.fail(string(data.UnknownCommand(args[0])))
+		x.reject(unknownCommand(args[0]))
+	case !k.accepts(len(args)) && name == "exec":
+		c.transaction.end(c)
+		x.fail("EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command")
 	case !k.accepts(len(args)):
-		x.fail(fmt.Sprintf("ERR wrong number of arguments for '%s' command", name))
+		x.reject(fmt.Sprintf("ERR wrong number of arguments for '%s' command", name))
+	case c.isOnlySubscriber() && !isForSubscribers(name):
+		x.fail(fmt.Sprintf("ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET "+
+			"are allowed in this context", name))
+	case c.inTransaction(x, name, k):
 	case !k.beforeAuth && !x.allowed(actionOther):
 	case k.plan == nil:
 		k.run(x)
@@ -248,7 +255,7 @@ func (x *call) run() {
 	}
 	reply, ok := x.transact(x.readOnly, x.do)
 	x.leave()
-	if ok && reply == nil && x.waits {
+	if ok && x.waits && isNull(reply) {
 		reply, ok = x.await(x.do)
 	}
 	if ok {

@@ -24,7 +24,7 @@ import (
 
 // A stalling backend holds writes until it is released, like a cluster without a leader.
 type stalling struct {
-	backend.Backend
+	*mem.Backend
 	arrived chan string // the first name of each write
 	release chan struct{}
 }

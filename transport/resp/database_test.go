@@ -31,7 +31,7 @@ func TestWritesUseSelectedDatabase(t *testing.T) {
 
 func TestWatchUsesSelectedDatabase(t *testing.T) {
 	inBubble(t, options{}, func(_ *testing.T, connect func() *testClient) {
-		for changed, want := range map[string]string{"k": "*[+OK]", "redis/3/k": "null"} {
+		for changed, want := range map[string]string{"k": "*[+OK]", "redis/3/k": "null array"} {
 			c := listen(connect(), "SELECT 3; WATCH k; MULTI; SET other v")
 			connect().want("SET "+changed+" v", "+OK")
 			c.want("EXEC", want)

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"strconv"
 	"strings"
 
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
@@ -33,15 +32,15 @@ func evalsha(x *call) ([]string, step) {
 
 // script parses a script's keys and arguments.
 func (x *call) script(s *script.Script) ([]string, step) {
-	n, err := strconv.Atoi(x.args[2])
+	n, valid := parseInteger(x.args[2])
 	switch {
-	case err != nil:
-		x.fail("ERR value is not an integer or out of range")
+	case !valid:
+		x.fail(errInteger)
 		return nil, nil
 	case n < 0:
 		x.fail("ERR Number of keys can't be negative")
 		return nil, nil
-	case n > len(x.args)-3:
+	case n > int64(len(x.args)-3):
 		x.fail("ERR Number of keys can't be greater than number of args")
 		return nil, nil
 	}
@@ -111,12 +110,20 @@ func scriptCommand(x *call) {
 		}
 		x.bulk(s.Sum)
 	case "exists":
+		if len(x.args) == 2 {
+			x.fail("ERR wrong number of arguments for 'script|exists' command")
+			return
+		}
 		x.array(len(x.args) - 2)
 		for _, sum := range x.args[2:] {
 			_, known := scripts.Find(x.identity(), sum)
 			x.boolean(known)
 		}
 	case "flush":
+		if len(x.args) > 3 || len(x.args) == 3 && !isOneOf(x.args[2], "sync", "async") {
+			x.fail("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
+			return
+		}
 		scripts.Clear(x.identity())
 		x.status("OK")
 	default:

@@ -20,17 +20,19 @@ func ok(x *call) { x.status("OK") }
 // before they wait for them.
 func config(x *call) {
 	const events = "notify-keyspace-events"
-	isEvents := func(name string) bool { return strings.EqualFold(name, events) }
+	matchesEvents := func(pattern string) bool {
+		return len(pattern) <= scanPatternSizeMax && parsePattern(strings.ToLower(pattern)).matches(events)
+	}
 	switch sub := strings.ToLower(x.args[1]); {
 	case sub != "get" && sub != "set":
 		x.failSubcommand()
 	case len(x.args) == 2:
 		x.fail("ERR wrong number of arguments for 'config|" + sub + "' command")
-	case sub == "get" && slices.ContainsFunc(x.args[2:], isEvents):
+	case sub == "get" && slices.ContainsFunc(x.args[2:], matchesEvents):
 		x.value(data.Map{events, "AKE"})
 	case sub == "get":
 		x.mapHeader(0)
-	case len(x.args) == 4 && isEvents(x.args[2]):
+	case len(x.args) == 4 && strings.EqualFold(x.args[2], events):
 		x.status("OK")
 	default:
 		x.fail("LOCKD CONFIG SET supports only " + events)
@@ -39,7 +41,7 @@ func config(x *call) {
 
 // failSubcommand replies that the command's first argument is not supported.
 func (x *call) failSubcommand() {
-	x.fail(fmt.Sprintf("LOCKD unknown subcommand '%.64s'. docs/reference/redis-protocol.md lists the commands",
+	x.fail(fmt.Sprintf("LOCKD unknown subcommand '%.64s', or unsupported arguments: see docs/reference/redis-protocol.md",
 		x.args[1]))
 }
 
@@ -47,10 +49,10 @@ func ping(x *call) {
 	switch {
 	case len(x.args) > 2:
 		x.fail("ERR wrong number of arguments for 'ping' command")
+	case x.conn.isOnlySubscriber():
+		x.list("pong", strings.Join(x.args[1:], ""))
 	case len(x.args) == 2:
 		x.bulk(x.args[1])
-	case x.conn.subscriptions() > 0 && x.version == 2:
-		x.list("pong", "")
 	default:
 		x.status("PONG")
 	}
@@ -77,12 +79,16 @@ func hello(x *call) {
 	version := x.conn.version
 	args := x.args[1:]
 	if len(args) > 0 {
-		n, err := strconv.Atoi(args[0])
-		if err != nil || n != 2 && n != 3 {
+		n, valid := parseInteger(args[0])
+		if !valid {
+			x.fail("ERR Protocol version is not an integer or out of range")
+			return
+		}
+		if n != 2 && n != 3 {
 			x.fail("NOPROTO unsupported protocol version")
 			return
 		}
-		version, args = n, args[1:]
+		version, args = int(n), args[1:]
 	}
 	name := x.conn.name
 	for len(args) > 0 {
@@ -93,6 +99,9 @@ func hello(x *call) {
 			}
 			args = args[3:]
 		case option == "setname" && len(args) >= 2:
+			if !x.checkName(args[1]) {
+				return
+			}
 			name, args = args[1], args[2:]
 		default:
 			x.fail(fmt.Sprintf("ERR Syntax error in HELLO option '%.32s'", args[0]))
@@ -150,14 +159,14 @@ func selectDatabase(x *call) {
 
 // useDatabase sets the call's database, or replies with an error if number is invalid.
 func (x *call) useDatabase(number string) bool {
-	n, err := strconv.Atoi(number)
+	n, valid := parseInteger(number)
 	switch {
-	case err != nil:
-		x.fail("ERR invalid DB index")
+	case !valid:
+		x.fail(errInteger)
 	case n < 0 || n >= data.DatabasesMax:
 		x.fail("ERR DB index is out of range")
 	default:
-		x.database = n
+		x.database = int(n)
 		return true
 	}
 	return false
@@ -168,12 +177,18 @@ func client(x *call) {
 	case sub == "setinfo" && len(x.args) == 4 && strings.Contains(x.args[3], "lockapi/redis"):
 		x.conn.lockdClient = true
 		x.status("OK")
-	case sub == "setinfo" && len(x.args) == 4, sub == "reply" && len(x.args) == 3 && strings.EqualFold(x.args[2], "on"),
-		sub == "no-evict", sub == "no-touch":
+	case sub == "setinfo" && len(x.args) == 4 && isOneOf(x.args[2], "lib-name", "lib-ver"):
+		if x.checkName(x.args[3]) {
+			x.status("OK")
+		}
+	case sub == "reply" && len(x.args) == 3 && isOneOf(x.args[2], "on"),
+		isOneOf(sub, "no-evict", "no-touch") && len(x.args) == 3 && isOneOf(x.args[2], "on", "off"):
 		x.status("OK")
 	case sub == "setname" && len(x.args) == 3:
-		x.conn.name = x.args[2]
-		x.status("OK")
+		if x.checkName(x.args[2]) {
+			x.conn.name = x.args[2]
+			x.status("OK")
+		}
 	case sub == "getname" && len(x.args) == 2:
 		if x.conn.name == "" {
 			x.null()
@@ -187,6 +202,26 @@ func client(x *call) {
 	default:
 		x.failSubcommand()
 	}
+}
+
+// checkName reports whether Redis accepts a name for a client, and replies with an error if not.
+func (x *call) checkName(name string) bool {
+	if strings.ContainsFunc(name, func(r rune) bool { return r < '!' || r > '~' }) {
+		x.fail("ERR Client names cannot contain spaces, newlines or special characters.")
+		return false
+	}
+	return true
+}
+
+// isOneOf reports whether an argument is one of some lowercase words, in any case.
+func isOneOf(arg string, words ...string) bool { return slices.Contains(words, strings.ToLower(arg)) }
+
+const errInteger = "ERR value is not an integer or out of range"
+
+// parseInteger parses an argument as Redis does: without a plus sign or leading zeros.
+func parseInteger(arg string) (n int64, valid bool) {
+	n, err := strconv.ParseInt(arg, 10, 64)
+	return n, err == nil && strconv.FormatInt(n, 10) == arg
 }
 
 // info implements INFO with the fields that clients check: the version, the loading state and
@@ -205,6 +240,11 @@ func role(x *call) { x.list("master", 0, []any{}) }
 // await implements WAIT replicas milliseconds, which counts the other nodes that have the
 // connection's writes. Every reply already implies that a quorum has the write.
 func await(x *call) {
+	_, validCount := parseInteger(x.args[1])
+	if timeout, valid := parseInteger(x.args[2]); !validCount || !valid || timeout < 0 {
+		x.fail(errInteger)
+		return
+	}
 	status, err := x.conn.server.service.Status(x.conn.ctx)
 	voters := 0
 	for i := range status.Nodes {

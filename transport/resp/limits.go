@@ -158,3 +158,7 @@ const (
 	refusalLinesMax         = 64 // per interval
 	identityRefusalLinesMax = 8  // per interval, so that one client does not hide another's refusals
 )
+
+// watchedMax is the number of keys that a connection can watch. Each is a condition of the commit,
+// and the transaction's own keys need room too.
+const watchedMax = api.WritesMax / 2

@@ -55,6 +55,11 @@ func (r *round) add(m *entry) {
 			r.changes = true
 			k.change(m, c)
 		}
+		//fault:watch-misses-transient-key false
+		if c.Transient {
+			r.changes = true
+			r.append(api.Write{Name: transientChannel, Kind: api.WriteMessage, Value: c.Name}, origin{})
+		}
 	}
 	for _, listing := range a.listings {
 		r.append(listing, origin{})
@@ -90,6 +95,12 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 	}
 	if c.Effect == data.Puts && !c.NewExpiry && k.Held {
 		w.TTL = api.KeepTTL
+	}
+	// A renewal keeps its token, and moves the expiry. Any other write of an equal value needs a new
+	// token, or another node's EXEC that is already on its way would not notice it.
+	//fault:equal-write-passes-watch false
+	if c.Effect == data.Puts && !from.fresh && w.TTL <= 0 {
+		w.NewToken, from.fresh = true, true
 	}
 	switch {
 	case k.write == 0:

@@ -29,12 +29,12 @@ func TestUndeclaredKeysInOrder(t *testing.T) {
 		{join(acquire, release, "EXISTS lock"), []string{"lock"}, "+OK :1 :0"},
 		{join("SET lock me", release, "SET lock me NX"), []string{"lock"}, "+OK :1 +OK"},
 		{join("SET lock me", "KEYS l*"), []string{"lock"}, `+OK *["lock"]`},
-		{join("SET lock me", "PUBLISH released lock", "SET other me"), []string{"lock"}, "+OK :0 +OK"},
+		{join("SET lock me", "PUBLISH released lock", "SET other me"), []string{"lock"}, "+OK :1 +OK"},
 		{join("SET lock me", "WATCH lock", "MULTI", "SET other me", "EXEC"), []string{"lock"}, "+OK +OK +OK +QUEUED *[+OK]"},
 		{join("WATCH lock", "SET lock me", "MULTI", "SET other me", "EXEC"),
-			nil /* the client has not read the first reply */, "+OK +OK +OK +QUEUED null"},
+			nil /* the client has not read the first reply */, "+OK +OK +OK +QUEUED null array"},
 		{join("SET lock me", "MULTI", "SET other me", "PUBLISH released lock", "EXEC"), []string{"lock"},
-			"+OK +OK +QUEUED +QUEUED *[+OK :0]"},
+			"+OK +OK +QUEUED +QUEUED *[+OK :1]"},
 		{join("SET lock me", "SET other me", "SET third me"), []string{"lock", "other", "third"}, "+OK +OK +OK"},
 	} {
 		t.Run(c.lines, func(t *testing.T) {
@@ -91,7 +91,7 @@ func TestBehindSlowCommand(t *testing.T) {
 						}
 						return
 					}
-					c.wantReplies(":0", ":1", ":1")
+					c.wantReplies(":1", ":1", ":1")
 				})
 		})
 	}

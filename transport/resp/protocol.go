@@ -5,6 +5,7 @@ import (
 	"crypto/subtle"
 	"errors"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
 	"github.com/lockd-io/lockd/transport/serving/host"
@@ -24,7 +25,11 @@ type Protocol struct {
 
 // Start implements server.Protocol.
 func (p Protocol) Start(port *transport.Port, h *host.Host) (host.Extension, error) {
-	o := options{Logger: h.Logger, Follow: func() (changeStream, error) { return h.Node.Follow(0) }}
+	o := options{
+		Logger: h.Logger,
+		Follow: func() (changeStream, error) { return h.Node.Follow(0) },
+		Replay: func(after api.Index) (changeStream, error) { return h.Node.Follow(after) },
+	}
 	if p.Password != "" {
 		if h.Service.Authorizer.HasPolicy() {
 			return host.Extension{}, errors.New(

@@ -97,3 +97,12 @@ func withoutValues(reason string) string {
 		return "'...'"
 	})
 }
+
+// unknownCommand returns the error for a command that lockd lacks. Redisson tries WAITAOF and
+// EVALSHA_RO, and does without them only if the error begins as an older Redis's does.
+func unknownCommand(name string) string {
+	if strings.EqualFold(name, "waitaof") || strings.EqualFold(name, "evalsha_ro") {
+		return "ERR unknown command '" + name + "'"
+	}
+	return string(data.UnknownCommand(name))
+}

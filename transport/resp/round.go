@@ -199,6 +199,7 @@ func (a *attempt) execute(m *entry) (reply any, err error) {
 	a.tx.Read = a.read
 	a.tx.List = a.list
 	a.tx.Clock = time.Now
+	a.tx.Receivers = a.conn.server.receivers
 	a.tx.Prefix = m.prefix()
 	reply, err = a.contained(m.do)
 	if err == nil && !m.who.MayDo(actionReplace, "") { // mayWrite searches the scripts for the keys' values

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -69,9 +68,9 @@ func parseScan(args []string) (r *scanRequest, invalid data.Error) {
 		case "type":
 			r.kind = &value
 		case "count":
-			n, err := strconv.ParseInt(value, 10, 64)
-			if err != nil {
-				return nil, "ERR value is not an integer or out of range"
+			n, valid := parseInteger(value)
+			if !valid {
+				return nil, errInteger
 			}
 			if n < 1 {
 				return nil, errScanSyntax

@@ -10,13 +10,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
-// options configures a server. The zero value is valid.
+// options configures a server.
 type options struct {
 	// Authenticate checks AUTH and HELLO ... AUTH. The user is "default" if the client names none.
 	// It must be nil if the service has a policy. Without either, any client is accepted as the
@@ -25,6 +26,9 @@ type options struct {
 	// Follow returns a stream of future changes. If it is nil, clients are not notified of releases
 	// and fall back on their timers.
 	Follow func() (changeStream, error)
+	// Replay returns the changes after a log entry, or an error if some have been discarded. It is
+	// required. Its stream must have each change before a read can see it.
+	Replay func(after api.Index) (changeStream, error)
 	// StartWorker starts a script worker process. With script.Self, the program's main function
 	// must call worker.Main first. If StartWorker is nil, scripts fail.
 	StartWorker func() (*script.Process, error)
@@ -36,6 +40,8 @@ type options struct {
 type server struct {
 	service      *service.Service
 	authenticate func(user, password string) bool
+	replay       func(after api.Index) (changeStream, error)
+	receivers    func(channel string) int // countReceivers, which would allocate for each command
 	logger       *slog.Logger
 	scripts      *script.Runner
 	commands     map[string]command
@@ -62,11 +68,12 @@ type server struct {
 // newServer returns a server. The caller retains ownership of the service.
 func newServer(svc *service.Service, o options) *server {
 	s := &server{
-		service: svc, authenticate: o.Authenticate, logger: logqueue.New(o.Logger),
+		service: svc, authenticate: o.Authenticate, replay: o.Replay, logger: logqueue.New(o.Logger),
 		scripts:  script.NewRunner(script.Options{Start: o.StartWorker, Logger: o.Logger, Panics: svc.Panics}),
 		commands: servedCommands(), conns: make(map[*conn]struct{}),
 		workers: wait.Workers{Idle: idleMax}, queue: queue{last: make(map[string]*entry)},
 	}
+	s.receivers = s.countReceivers
 	s.refusalLog.logger = s.logger
 	s.gatherer.byIdentity = make(map[string]*gathering)
 	s.hub = newHub(s, o.Follow, svc.Panics)

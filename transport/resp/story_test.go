@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
@@ -48,7 +49,7 @@ func serveWith(t testing.TB, b backend.Backend, with service.Options, o options)
 	require.NoError(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	s := newServer(svc, withWorker(o))
+	s := newServer(svc, withDefaults(o, b))
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
 	t.Cleanup(func() {
@@ -59,12 +60,23 @@ func serveWith(t testing.TB, b backend.Backend, with service.Options, o options)
 	return s, l.Addr().String()
 }
 
-// withWorker runs scripts in-process, unless o has its own workers.
-func withWorker(o options) options {
+// withDefaults runs scripts in-process and replays the backend's changes, unless o says otherwise.
+func withDefaults(o options, b backend.Backend) options {
+	if state, is := b.(followable); is && o.Replay == nil {
+		o.Replay = replayOf(state)
+	}
 	if o.StartWorker == nil {
 		o.StartWorker = scripttest.Start
 	}
 	return o
+}
+
+type followable interface {
+	Follow(after api.Index) (*mem.Follower, error)
+}
+
+func replayOf(b followable) func(api.Index) (changeStream, error) {
+	return func(after api.Index) (changeStream, error) { return b.Follow(after) }
 }
 
 // inBubble runs a test with a server and a dial function in virtual time, so that a lock's
@@ -95,7 +107,7 @@ func inBubbleWith(
 func serveInBubble(t *testing.T, b backend.Backend, o options) (s *server, connect func() *testClient, stop func()) {
 	svc, err := service.New(b, service.Options{})
 	require.NoError(t, err)
-	s = newServer(svc, withWorker(o))
+	s = newServer(svc, withDefaults(o, b))
 	stop = func() {
 		assert.NoError(t, errors.Join(svc.Close(context.Background()), s.Shutdown(context.Background())))
 	}
@@ -190,6 +202,9 @@ func (c *testClient) readReply() string {
 		n *= 2
 		fallthrough
 	case '*', '~', '>':
+		if n < 0 {
+			return "null array"
+		}
 		var all []string
 		for range n {
 			all = append(all, c.readReply())

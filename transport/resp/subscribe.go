@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // subscribe and psubscribe implement SUBSCRIBE channel... and PSUBSCRIBE pattern...
@@ -16,6 +17,14 @@ func punsubscribe(x *call) { x.unsubscribe("punsubscribe", x.conn.patterns, true
 
 // subscriptions returns the subscription count that is reported to the client.
 func (c *conn) subscriptions() int { return len(c.channels) + len(c.patterns) }
+
+// isOnlySubscriber reports whether the connection is limited to the commands for subscribers,
+// because RESP2 cannot tell a message from another command's reply.
+func (c *conn) isOnlySubscriber() bool { return c.version == 2 && c.subscriptions() > 0 }
+
+func isForSubscribers(command string) bool {
+	return strings.HasSuffix(command, "subscribe") || command == "ping" || command == "quit" || command == "reset"
+}
 
 func (x *call) subscribe(command string, own *map[string]bool, patterns bool) {
 	names := x.args[1:]
@@ -70,4 +79,20 @@ func (x *call) unsubscribe(command string, own map[string]bool, patterns bool) {
 	if len(names) == 0 {
 		x.message(command, nil, c.subscriptions())
 	}
+}
+
+// countReceivers returns the number of this node's subscriptions that match a channel. Other nodes
+// can have more, so it is 0 only if there are no other nodes.
+func (s *server) countReceivers(channel string) int {
+	n := s.hub.subscriptions.count(channel)
+	//fault:publish-counts-nobody false
+	if n == 0 && !s.isOnlyNode() {
+		return 1
+	}
+	return n
+}
+
+func (s *server) isOnlyNode() bool {
+	status, err := s.service.Status(s.work)
+	return err == nil && len(status.Nodes) == 1 && status.Leader == status.Node
 }

@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit"
 )
 
@@ -80,5 +83,23 @@ func TestMatches(t *testing.T) {
 				t.Errorf("%q matches %q", pattern, text)
 			}
 		}
+	}
+}
+
+//fault:publish-counts-nobody
+func TestPublishCount(t *testing.T) {
+	for nodes, nobody := range map[int]string{1: ":0", 2: ":1"} {
+		open := func() backend.Backend {
+			return &clustered{Backend: mem.New(), status: admin.Status{
+				Node: "a", Leader: "a", Nodes: []admin.NodeStatus{{ID: "a", Voter: true}, {ID: "b"}}[:nodes],
+			}}
+		}
+		inBubbleOver(t, open, options{}, func(t *testing.T, connect func() *testClient) {
+			c := connect()
+			c.want("publish alive:a x", nobody)
+			connect().askAll("subscribe alive:a; psubscribe alive:*; subscribe alive:b")
+			c.want("publish alive:a x", ":2")
+			c.want(`eval "return redis.call('publish', 'alive:a', 'x')" 0`, ":1")
+		})
 	}
 }

@@ -153,6 +153,20 @@ func (s *subscriptionTable) candidates(among *topics, channel string) recipients
 // publish sends a message that is not a keyspace event.
 func (s *subscriptionTable) publish(p publication) { s.send(s.match(&s.patterns, p.channel), p) }
 
+// count returns the number of subscriptions that publish would reach.
+func (s *subscriptionTable) count(channel string) (n int) {
+	to := s.match(&s.patterns, channel)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if to.direct != nil {
+		n = len(to.direct.subscribers)
+	}
+	for _, t := range to.topics {
+		n += len(t.subscribers)
+	}
+	return n
+}
+
 func (s *subscriptionTable) send(to recipients, p publication) {
 	if to.direct != nil {
 		s.fanOut(to.direct, p.lock, "message", p.channel, p.text)

@@ -14,7 +14,7 @@ type taker struct {
 
 // takes records what the reply hands to the client.
 func (x *call) takes(reply any) {
-	if _, failed := reply.(data.Error); failed || reply == nil || x.undo == nil {
+	if _, failed := reply.(data.Error); failed || isNull(reply) || x.undo == nil {
 		return
 	}
 	x.taker.reply, x.size = reply, x.slot.size

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -12,6 +13,13 @@ func (x *call) track(args []string) {
 	on := strings.EqualFold(args[0], "on")
 	if !on && !strings.EqualFold(args[0], "off") {
 		x.fail("ERR syntax error")
+		return
+	}
+	has := func(option string) bool {
+		return slices.ContainsFunc(args[1:], func(arg string) bool { return isOneOf(arg, option) })
+	}
+	if on && has("optin") && has("optout") {
+		x.fail("ERR You can't use both OPTIN and OPTOUT")
 		return
 	}
 	noloop := false

@@ -125,7 +125,7 @@ func TestWatchedExpiry(t *testing.T) {
 	holder.ask("PEXPIRE x 60000")
 	other.ask("MULTI")
 	other.ask("SET y taken")
-	other.want("EXEC", "null")
+	other.want("EXEC", "null array")
 }
 
 // A distant node blocks linearizable reads of one lock.
@@ -193,7 +193,7 @@ func TestRepliesAreNotOlderThanEarlierOnes(t *testing.T) {
 
 // An unreachable backend fails reads while it is down, like a node without a leader.
 type unreachable struct {
-	backend.Backend
+	*mem.Backend
 	down atomic.Bool
 }
 

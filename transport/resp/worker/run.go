@@ -39,11 +39,14 @@ func (w *worker) measured(id uint64, m *frame.Script) *frame.Result {
 	return result
 }
 
+// emptySum is the SHA-1 of the empty script, whose text looks as if the node had omitted it.
+const emptySum = "da39a3ee5e6b4b0d3255bfef95601890afd80709"
+
 // run runs or compiles a script.
 func (w *worker) run(id uint64, m *frame.Script) *frame.Result {
 	s, known := w.scripts[m.Sum]
 	if !known {
-		if m.Text == "" {
+		if m.Text == "" && m.Sum != emptySum {
 			return &frame.Result{Outcome: frame.UnknownText}
 		}
 		var err error

@@ -27,6 +27,7 @@ type Change struct {
 	TTL       time.Duration
 	NewExpiry bool // for Puts; otherwise the key keeps its expiry
 	Timed     bool // a command has read the key's TTL
+	Transient bool // for Keeps: a missing key was created and deleted again, which WATCH notices
 }
 
 // Changes returns a Change for each key, in the order in which the keys were read.
@@ -38,6 +39,7 @@ func (tx *Tx) Changes() []Change {
 		case k.value == nil && k.was.Held:
 			c.Effect = Deletes
 		case k.value == nil:
+			c.Transient = k.changed
 		case k.changed:
 			c.Effect, c.Value = Puts, encode(k.value)
 		case k.newExpiry:
@@ -84,6 +86,7 @@ func (tx *Tx) Adopt(c *Change) (err error) {
 	held := k.value != nil
 	switch {
 	case c.Effect == Keeps:
+		k.changed = k.changed || c.Transient && !held
 		return nil
 	case c.Effect > Ends, c.TTL < 0, c.TTL > time.Duration(api.KeyTTLMax),
 		c.Effect != Puts && !held, c.Effect == Puts && !held && !c.NewExpiry:

@@ -21,10 +21,15 @@ func IsNodeChannel(channel string) bool {
 	return slices.ContainsFunc(nodeChannels, func(prefix string) bool { return strings.HasPrefix(channel, prefix) })
 }
 
+// publish implements PUBLISH. Some locks take a count of 0 to mean that their holder has died, so
+// it must not be a guess.
 func publish(tx *Tx, a []string) any {
 	if IsNodeChannel(a[0]) {
 		return Error(fmt.Sprintf("LOCKD only nodes can publish on channel '%.64s': use another one", a[0]))
 	}
 	tx.Messages = append(tx.Messages, Message{a[0], a[1]})
-	return count(0) // subscribers on other nodes cannot be counted
+	if tx.Receivers == nil {
+		return count(1)
+	}
+	return count(tx.Receivers(a[0]))
 }

@@ -29,6 +29,8 @@ type Tx struct {
 	List func(prefix string) ([]string, error)
 	// Clock returns the wall-clock time, for TIME and for converting absolute expiry times.
 	Clock func() time.Time
+	// Receivers returns PUBLISH's reply for a channel. If it is nil, that is 1.
+	Receivers func(channel string) int
 
 	// Prefix is prepended to keys to select a database; see PrefixOf.
 	Prefix   string
@@ -252,8 +254,8 @@ func (tx *Tx) now() time.Time {
 }
 
 // Run executes a command in the transaction. The reply is nil, int64, string, []any or one of the
-// types in reply.go. An error either comes from Read or is one that Redis would not return. After
-// an error, the transaction is incomplete and must not be committed.
+// types in reply.go. An error either comes from Read or is a refusal. After an error,
+// the transaction is incomplete and must not be committed.
 func (tx *Tx) Run(args ...string) (reply any, err error) {
 	c, ok := Find(args)
 	if !ok {

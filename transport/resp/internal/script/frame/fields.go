@@ -71,6 +71,7 @@ func (m *Change) fields(c *coder) {
 	c.duration(&m.TTL)
 	c.bool(&m.NewExpiry)
 	c.bool(&m.Timed)
+	c.bool(&m.Transient)
 }
 
 func (c *coder) duration(d *time.Duration) {
