@@ -62,6 +62,9 @@ package resp
 // (overdue.go). Replies are sent in command order (slot.go), and limited while they are unread
 // (unread.go). If one cannot be delivered, the item that it has popped is pushed back (taken.go).
 //
+// MULTI queues commands (transaction.go), and EXEC runs them as one if no client has written a
+// watched key (watch.go).
+//
 // hub.go notifies connections of lock changes, through lock clients' channels (channel.go),
 // keyspace events (keyspace.go) and key tracking (tracking_table.go), and wakes blocking commands
 // (waiter_table.go). unblock.go does the same for blocked names.
@@ -69,6 +72,6 @@ package resp
 // # Replies to avoid
 //
 // If the outcome of a command is unknown, the node closes the connection without a reply: most
-// clients read null as "another client holds the lock", but some read it as "acquired". A rejection
-// never starts with ERR, because the PHP extension also reads that as "another client holds the
-// lock".
+// clients read null as "another client holds the lock", but some read it as "acquired". A refusal
+// (refusal.go) never starts with ERR, because the PHP extension also reads that as "another client
+// holds the lock".

@@ -155,8 +155,9 @@ const (
 // Bounds on the log of refusals, which any client can cause at any rate.
 const (
 	refusalLogInterval      = time.Minute
-	refusalLinesMax         = 64 // per interval
-	identityRefusalLinesMax = 8  // per interval, so that one client does not hide another's refusals
+	refusalReasonSizeMax    = 256 // bytes
+	refusalLinesMax         = 64  // per interval
+	identityRefusalLinesMax = 8   // per interval, so that one client does not hide another's refusals
 )
 
 // watchedMax is the number of keys that a connection can watch. Each is a condition of the commit,

@@ -22,7 +22,7 @@ func (x *call) fail(text string) {
 
 // finish sends the call's reply. Only now is a refusal final: an attempt on stale keys runs again.
 func (x *call) finish() {
-	if x.failure.IsRefusal() && !x.quiet {
+	if x.failure.IsRefusal() {
 		x.conn.server.refusalLog.add(x)
 	}
 	x.conn.send(x.slot, x.bytes)
@@ -90,12 +90,13 @@ var (
 // withoutValues removes what a refusal quotes from its request, unless that looks like the name of
 // a command or an option.
 func withoutValues(reason string) string {
-	return quoted.ReplaceAllStringFunc(reason, func(text string) string {
+	reason = quoted.ReplaceAllStringFunc(reason, func(text string) string {
 		if commandName.MatchString(text) {
 			return text
 		}
 		return "'...'"
 	})
+	return reason[:min(len(reason), refusalReasonSizeMax)]
 }
 
 // unknownCommand returns the error for a command that lockd lacks. Redisson tries WAITAOF and

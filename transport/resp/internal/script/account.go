@@ -27,7 +27,6 @@ type account struct {
 	unqueued   penalty // its scripts bypass the queues
 
 	charged time.Time // when a script last finished
-	warned  time.Time // when a stopped script was last logged
 }
 
 // charge charges for a script that has run.
@@ -65,17 +64,6 @@ func (a *account) isIdle(now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return now.Sub(a.charged) > refillTime && !a.isolated.isActive()
-}
-
-// mayWarn reports whether a stopped script may be logged now, and if so, counts it as logged.
-func (a *account) mayWarn() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if time.Since(a.warned) < warnInterval {
-		return false
-	}
-	a.warned = time.Now()
-	return true
 }
 
 // accountOf returns the account of an identity.

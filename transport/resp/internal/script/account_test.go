@@ -5,8 +5,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/stretchr/testify/require"
 )
 
 // When two scripts extend a deadline concurrently, the later one wins.
@@ -55,15 +53,4 @@ func TestBudgetsOfAnAccount(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestWarningsAreRateLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var a account
-		for range 2 {
-			require.True(t, a.mayWarn(), "the first warning is suppressed")
-			require.False(t, a.mayWarn(), "the second warning is logged")
-			time.Sleep(warnInterval)
-		}
-	})
 }

@@ -64,9 +64,6 @@ const (
 
 	// slowTime is how long a client's scripts run solo after one has exceeded a limit.
 	slowTime = 10 * time.Minute
-	// warnInterval is the minimum time between two warnings about the scripts of one identity,
-	// so that a client cannot flood the log.
-	warnInterval = time.Minute
 	// All slow clients together use at most 1/slowDivisor of a CPU.
 	slowDivisor = 4
 	// exitsMax is the number of worker deaths after which a solo script is blamed, even though it

@@ -127,9 +127,6 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 			if x.took > interactiveMax || c.suspect == tooLarge && result.Took > shortMax {
 				r.markSlow(c)
 			}
-			if x.took > interactiveMax {
-				r.warnStopped(c, tooLong)
-			}
 			return result, w, nil
 		case !j.fate.suspected:
 		case !w.alone:
@@ -141,7 +138,6 @@ func (r *Runner) execute(ctx context.Context, c *Call, x *exchange) (*frame.Resu
 			ends++
 			if j.fate.cause != none && j.fate.cause != hangs || j.exit.Crashed || ends == exitsMax {
 				r.markSlow(c)
-				r.warnStopped(c, j.fate.cause)
 				return nil, nil, reasonOf(j)
 			}
 		}
@@ -231,16 +227,6 @@ func (r *Runner) markSlow(c *Call) {
 	now := time.Now()
 	c.Client.slow.extend(now, slowTime)
 	r.accountOf(c.Identity).isolated.extend(now, slowTime)
-}
-
-// warnStopped logs whose script was stopped for time or memory. It omits the text and the
-// arguments, which can contain secrets.
-func (r *Runner) warnStopped(c *Call, why cause) {
-	limit := map[cause]string{tooLong: "time", tooLarge: "memory"}[why]
-	if limit != "" && r.accountOf(c.Identity).mayWarn() {
-		r.logger.Warn("a Redis client's script exceeded a limit and was stopped",
-			"identity", c.Identity, "sha", c.Script.Sum, "limit", limit)
-	}
 }
 
 // sharedSlotOf returns the slot for a script that does not run solo, and the one to use instead if
