@@ -75,7 +75,7 @@ func isNull(reply any) bool { return reply == nil || reply == data.NullArray{} }
 // timeout.
 func (x *call) checkTimeout(keys []string, do step) ([]string, step) {
 	if seconds, err := strconv.ParseFloat(x.args[len(x.args)-1], 64); err != nil || !(seconds >= 0) ||
-		math.IsInf(seconds, 0) {
+		seconds >= math.MaxInt64/1000 {
 		x.fail("ERR timeout is not a float or out of range")
 		return nil, nil
 	}

@@ -7,7 +7,8 @@ import (
 )
 
 func eval(x *call) ([]string, step) {
-	if !x.allowed(actionScript) {
+	n, ok := x.countKeys()
+	if !ok || !x.allowed(actionScript) {
 		return nil, nil
 	}
 	s, err := x.conn.server.scripts.Add(x.identity(), x.args[1])
@@ -15,11 +16,12 @@ func eval(x *call) ([]string, step) {
 		x.fail("LOCKD " + err.Error())
 		return nil, nil
 	}
-	return x.script(s)
+	return x.script(s, n)
 }
 
 func evalsha(x *call) ([]string, step) {
-	if !x.allowed(actionScript) {
+	n, ok := x.countKeys()
+	if !ok || !x.allowed(actionScript) {
 		return nil, nil
 	}
 	s, known := x.conn.server.scripts.Find(x.identity(), x.args[1])
@@ -27,23 +29,26 @@ func evalsha(x *call) ([]string, step) {
 		x.fail("NOSCRIPT No matching script. Please use EVAL.")
 		return nil, nil
 	}
-	return x.script(s)
+	return x.script(s, n)
 }
 
-// script parses a script's keys and arguments.
-func (x *call) script(s *script.Script) ([]string, step) {
-	n, valid := parseInteger(x.args[2])
-	switch {
+// countKeys returns the number of a script's keys. If ok is false, it has replied with an error.
+func (x *call) countKeys() (count int, ok bool) {
+	switch n, valid := parseInteger(x.args[2]); {
 	case !valid:
 		x.fail(errInteger)
-		return nil, nil
 	case n < 0:
 		x.fail("ERR Number of keys can't be negative")
-		return nil, nil
 	case n > int64(len(x.args)-3):
 		x.fail("ERR Number of keys can't be greater than number of args")
-		return nil, nil
+	default:
+		return int(n), true
 	}
+	return 0, false
+}
+
+// script plans a script with n keys.
+func (x *call) script(s *script.Script, n int) ([]string, step) {
 	c := x.scriptCall(s)
 	c.Keys, c.Arguments = x.args[3:3+n], x.args[3+n:]
 	x.lua = c
