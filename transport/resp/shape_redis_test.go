@@ -164,6 +164,9 @@ func TestCommandEntriesAgainstRedis(t *testing.T) {
 			}
 			want.elements[9] = shape{kind: want.elements[2].kind} // lockd lists no subcommands
 			compareShapes(t, hello+": "+name, got, want)
+			if name == "zrank" || name == "zrevrank" { // Redis 7.2 has added an option
+				want.elements[1].text = "-3"
+			}
 			for _, i := range []int{1, 3, 4, 5} {
 				if got.elements[i].text != want.elements[i].text {
 					t.Errorf("%s[%d]: got %s; want %s", name, i, got.elements[i].text, want.elements[i].text)

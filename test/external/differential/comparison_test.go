@@ -44,8 +44,8 @@ type comparison struct {
 // first so many databases.
 func start(t *testing.T, databases int) *comparison {
 	t.Helper()
-	t.Setenv("LC_ALL", "C") // Redis's Lua compares strings in its locale
-	redis := redistest.Start(t, false)
+	t.Setenv("LC_ALL", "C")                           // Redis's Lua compares strings in its locale
+	redis := redistest.Start(t, false, "--hz", "500") // so that a blocking command times out promptly
 	node := servers.StartLockd(t, 1).Nodes[0]
 	c := &comparison{
 		t: t, node: node, lockd: newServer(t, node.Address, databases), redis: newServer(t, redis.Address, databases),
@@ -83,6 +83,8 @@ func (c *comparison) tolerance() time.Duration { return time.Since(c.cleared) + 
 type input struct {
 	client   int
 	commands []command
+	forRedis []command // replaces commands, if Redis lacks them
+	pushes   int       // how many values the client receives besides one reply for each command
 	// canonical, if set, is applied to each server's reply to each command. It removes what is
 	// unspecified, with value.unordered and value.reading.
 	canonical func(index int, reply value) value
@@ -94,6 +96,9 @@ func (in input) ask(s *server) []value {
 		for i, reply := range replies {
 			replies[i] = in.canonical(i, reply)
 		}
+	}
+	for i := 0; i < in.pushes && !slices.ContainsFunc(replies, value.isError); i++ {
+		replies = append(replies, s.clients[in.client].receive())
 	}
 	return replies
 }
@@ -131,8 +136,11 @@ func (c *comparison) compare(in input) outcome {
 		}
 		return o
 	}
-	want := in.ask(c.redis)
 	c.history = append(c.history, c.describe(in))
+	if in.forRedis != nil {
+		in.commands = in.forRedis
+	}
+	want := in.ask(c.redis)
 	c.keys = c.redis.keys()
 	keys := c.lockd.keys()
 	switch tolerance := c.tolerance(); {

@@ -81,6 +81,15 @@ func (c *connection) ask(commands ...command) []value {
 	return replies
 }
 
+// receive waits for a value that is not a reply.
+func (c *connection) receive() value {
+	c.t.Helper()
+	require.NoError(c.t, c.SetDeadline(time.Now().Add(replyTimeout)))
+	v, err := c.read()
+	require.NoError(c.t, err, "%v: waiting for a message", c.RemoteAddr())
+	return v
+}
+
 // read reads one value. It sorts sets and maps.
 func (c *connection) read() (value, error) {
 	line, err := c.from.ReadString('\n')

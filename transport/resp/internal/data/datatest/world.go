@@ -1,5 +1,4 @@
-// Package datatest provides an in-memory keyspace for testing commands, and normalizes replies for
-// comparison with a Redis server's.
+// Package datatest provides an in-memory keyspace for testing commands, and simplifies replies.
 package datatest
 
 import (
