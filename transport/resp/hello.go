@@ -11,9 +11,6 @@ import (
 
 // This file implements connection commands, which most clients send first.
 
-// serverVersion is the Redis version that lockd emulates. Clients use it to select features.
-const serverVersion = "8.4.0"
-
 func ok(x *call) { x.status("OK") }
 
 // config implements CONFIG. There is nothing to configure, but clients enable keyspace events
@@ -117,7 +114,7 @@ func hello(x *call) {
 	x.conn.name = name
 	x.mapHeader(7)
 	x.values([]any{
-		"server", "redis", "version", serverVersion, "proto", version, "id", int(x.conn.id),
+		"server", "redis", "version", data.Version, "proto", version, "id", int(x.conn.id),
 		"mode", "standalone", "role", "master", "modules", []any{},
 	})
 }
@@ -228,7 +225,7 @@ func parseInteger(arg string) (n int64, valid bool) {
 // cluster support.
 func info(x *call) {
 	shards := min(1, len(x.conn.server.members()))
-	x.verbatim("# Server\r\nredis_version:" + serverVersion + "\r\nredis_mode:standalone\r\nserver_name:lockd\r\n" +
+	x.verbatim("# Server\r\nredis_version:" + data.Version + "\r\nredis_mode:standalone\r\nserver_name:lockd\r\n" +
 		"# Persistence\r\nloading:0\r\n# Replication\r\nrole:master\r\nconnected_slaves:0\r\n# Cluster\r\ncluster_enabled:" +
 		strconv.Itoa(shards) + "\r\n")
 }

@@ -2,7 +2,6 @@ package interpreter
 
 import (
 	"reflect"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,21 +11,27 @@ import (
 // No mutable value is reachable from two scripts, so it does not matter what a script can change.
 func TestNothingIsShared(t *testing.T) {
 	i := New()
-	s, err := Compile("local f = 0 for i = '1', 3 do f = f + i end return f", "sum")
+	s, err := Compile("local f = 0 for i = '1', 3 do f = f + i end return pcall(type, f)", "sum")
 	require.NoError(t, err)
 	reachable := func() map[any]string {
 		r := i.begin(s, []string{"k"}, []string{"a"}, func([]string) (any, error) { return nil, nil })
-		for name := range i.natives { // as if the script had used them all
-			r.use(name)
+		require.NoError(t, r.main.PCall(0, 1, nil))
+		f := frame{r, r.main}
+		for library, entries := range i.entries { // as if the script had used them all
+			in := lua.LValue(r.globals)
+			if library != "" {
+				in = f.global(library)
+			}
+			for name, entry := range entries {
+				if _, isRefused := entry.(unsupported); !isRefused {
+					f.GetField(in, name)
+				}
+			}
 		}
-		for _, name := range []string{"redis.call", "redis.pcall", "redis.sha1hex", "cjson.encode", "cjson.decode",
-			"cjson.null"} {
-			r.use(name)
-		}
-		require.NoError(t, r.lua.PCall(0, 1, nil))
 		found := make(map[any]string)
-		walk(found, reflect.ValueOf(r.lua), "state")
-		walk(found, reflect.ValueOf(r.tables), "tables")
+		walk(found, reflect.ValueOf(r.main), "state")
+		walk(found, reflect.ValueOf(r.threads), "threads")
+		walk(found, reflect.ValueOf(r.libraries), "libraries")
 		return found
 	}
 	first, second := reachable(), reachable()
@@ -36,21 +41,6 @@ func TestNothingIsShared(t *testing.T) {
 	for value, path := range first {
 		if second[value] != "" {
 			t.Errorf("%T is shared: %s, %s", value, path, second[value])
-		}
-	}
-}
-
-// use reads a library function as a script would.
-func (r *run) use(name string) {
-	library, function, inLibrary := strings.Cut(name, ".")
-	if !inLibrary {
-		r.entry(0, name)
-		return
-	}
-	r.entry(0, library)
-	for at := range r.tables {
-		if r.tables[at].library == library {
-			r.entry(at, function)
 		}
 	}
 }

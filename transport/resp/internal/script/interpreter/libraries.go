@@ -1,61 +1,171 @@
 package interpreter
 
 import (
+	"math"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // An Interpreter runs scripts.
 type Interpreter struct {
-	// natives holds the libraries' functions and constants by "library.name", or by name for
-	// globals. Runs get copies.
-	natives map[string]lua.LValue
+	// entries has every name that a script can reach in Redis, by its library ("" for a global). An
+	// entry is a function, an immutable Lua value, or one of the three types below.
+	entries map[string]map[string]any
 }
 
-// offered lists the functions available to scripts: Redis's set, minus any that use a clock or a
-// file, or load code.
-var offered = map[string]string{
-	lua.BaseLibName: "_VERSION assert error getmetatable ipairs next pairs pcall rawequal rawget select setmetatable " +
-		"tonumber tostring type unpack xpcall",
-	lua.StringLibName: "byte char find format gmatch gsub len lower match rep reverse sub upper",
-	lua.TabLibName:    "concat getn insert maxn remove sort",
-	lua.MathLibName: "abs acos asin atan atan2 ceil cos cosh deg exp floor fmod frexp huge ldexp log log10 max min " +
-		"mod modf pi pow rad sin sinh sqrt tan tanh",
-}
+type (
+	subLibrary  struct{} // a global that is a library
+	jsonNull    struct{}
+	unsupported struct{} // a script that reads it is refused
+)
 
 // New returns an interpreter.
 func New() *Interpreter {
-	l := lua.NewState(lua.Options{SkipOpenLibs: true}) // never runs a script
-	natives := make(map[string]lua.LValue)
-	for library, open := range map[string]lua.LGFunction{
-		lua.BaseLibName: lua.OpenBase, lua.StringLibName: lua.OpenString, lua.TabLibName: lua.OpenTable,
-		lua.MathLibName: lua.OpenMath,
-	} {
-		l.Push(l.NewFunction(open))
-		l.Push(lua.LString(library))
-		l.Call(1, 1)
-		table, prefix := l.CheckTable(-1), ""
-		if library != lua.BaseLibName {
-			prefix = library + "."
+	i := &Interpreter{entries: map[string]map[string]any{
+		"":       globalEntries(),
+		"string": stringEntries(),
+		"table":  tableEntries(),
+		"math":   mathEntries(),
+		"redis":  redisEntries(),
+		"cjson":  {"encode": encodeJSON, "decode": decodeJSON, "null": jsonNull{}},
+	}}
+	for library, names := range refused {
+		for _, name := range strings.Fields(names) {
+			i.entries[library][name] = unsupported{}
 		}
-		for _, name := range strings.Fields(offered[library]) {
-			natives[prefix+name] = table.RawGetString(name)
-		}
-		l.Pop(1)
 	}
-	return &Interpreter{natives: natives}
+	return i
 }
 
-// own returns a copy of a native value for this run.
-func (r *run) own(v lua.LValue) lua.LValue {
-	f, is := v.(*lua.LFunction)
-	if !is {
-		return v // a constant
+// refused lists what Redis has and lock scripts do not need. The last digit of most of these math
+// functions depends on the C library, and Go's differs.
+var refused = map[string]string{
+	"":       "_G __redis__err__handler bit cmsgpack collectgarbage coroutine gcinfo load loadstring rawset struct",
+	"string": "dump gfind",
+	"table":  "foreach foreachi setn",
+	"math":   "acos asin atan atan2 cos cosh exp log log10 random randomseed sin sinh tan tanh",
+	"redis":  "acl_check_cmd breakpoint debug",
+	"cjson": "_NAME _VERSION decode_invalid_numbers decode_max_depth encode_invalid_numbers encode_keep_buffer " +
+		"encode_max_depth encode_number_precision encode_sparse_array new",
+}
+
+func globalEntries() map[string]any {
+	return map[string]any{
+		"_VERSION":     lua.LString("Lua 5.1"),
+		"assert":       assert,
+		"error":        raise,
+		"getmetatable": getMetatable,
+		"ipairs":       ipairs,
+		"next":         next,
+		"pairs":        pairs,
+		"pcall":        pcall,
+		"rawequal":     rawEqual,
+		"rawget":       rawGet,
+		"select":       selectArguments,
+		"setmetatable": setMetatable,
+		"tonumber":     toNumber,
+		"tostring":     toString,
+		"type":         typeOf,
+		"unpack":       unpack,
+		"xpcall":       xpcall,
+
+		"cjson":  subLibrary{},
+		"math":   subLibrary{},
+		"redis":  subLibrary{},
+		"string": subLibrary{},
+		"table":  subLibrary{},
+
+		// Scripts cannot name these.
+		"%":              modulo,
+		"%" + opReversed: reversed(modulo),
+		"^":              exponentiate,
+		"^" + opReversed: reversed(exponentiate),
+		opBound:          bound,
+		opConcatenate:    concatenate,
+		opFill:           fill,
+		opLength:         lengthOf,
+		opStore:          store,
+		opStoreGlobal:    storeGlobal,
+		ipairsIterator:   nextItem,
+		pairsIterator:    next,
 	}
-	captured := make([]lua.LValue, len(f.Upvalues))
-	for i, u := range f.Upvalues {
-		captured[i] = r.own(u.Value())
+}
+
+func stringEntries() map[string]any {
+	return map[string]any{
+		"byte":    stringByte,
+		"char":    stringChar,
+		"find":    stringFind,
+		"format":  stringFormat,
+		"gmatch":  stringGmatch,
+		"gsub":    stringGsub,
+		"len":     stringLen,
+		"lower":   changeCase('A', 'a'),
+		"match":   stringMatch,
+		"rep":     stringRep,
+		"reverse": stringReverse,
+		"sub":     stringSub,
+		"upper":   changeCase('a', 'A'),
 	}
-	return r.lua.NewClosure(f.GFunction, captured...)
+}
+
+func tableEntries() map[string]any {
+	return map[string]any{
+		"concat": tableConcat,
+		"getn":   tableGetn,
+		"insert": tableInsert,
+		"maxn":   tableMaxn,
+		"remove": tableRemove,
+		"sort":   tableSort,
+	}
+}
+
+func mathEntries() map[string]any {
+	return map[string]any{
+		"abs":   unary(math.Abs),
+		"ceil":  unary(math.Ceil),
+		"deg":   unary(func(x float64) float64 { return x / radiansPerDegree }),
+		"floor": unary(math.Floor),
+		"fmod":  mathFmod,
+		"frexp": mathFrexp,
+		"huge":  lua.LNumber(math.Inf(1)),
+		"ldexp": mathLdexp,
+		"max":   extreme(func(a, b float64) bool { return a > b }),
+		"min":   extreme(func(a, b float64) bool { return a < b }),
+		"mod":   mathFmod,
+		"modf":  mathModf,
+		"pi":    lua.LNumber(math.Pi),
+		"pow":   mathPow,
+		"rad":   unary(func(x float64) float64 { return x * radiansPerDegree }),
+		"sqrt":  unary(math.Sqrt),
+	}
+}
+
+func redisEntries() map[string]any {
+	return map[string]any{
+		"call":               func(f frame) int { return f.command(true) },
+		"pcall":              func(f frame) int { return f.command(false) },
+		"error_reply":        errorReply,
+		"log":                redisLog,
+		"replicate_commands": func(f frame) int { return f.results(lua.LTrue) },
+		"set_repl":           setReplication,
+		"setresp":            setProtocol,
+		"sha1hex":            sha1Hex,
+		"status_reply":       statusReply,
+
+		"LOG_DEBUG":         lua.LNumber(0),
+		"LOG_VERBOSE":       lua.LNumber(1),
+		"LOG_NOTICE":        lua.LNumber(2),
+		"LOG_WARNING":       lua.LNumber(3),
+		"REPL_NONE":         lua.LNumber(0),
+		"REPL_AOF":          lua.LNumber(1),
+		"REPL_REPLICA":      lua.LNumber(2),
+		"REPL_SLAVE":        lua.LNumber(2),
+		"REPL_ALL":          lua.LNumber(3),
+		"REDIS_VERSION":     lua.LString(data.Version),
+		"REDIS_VERSION_NUM": lua.LNumber(data.VersionNumber),
+	}
 }

@@ -9,115 +9,131 @@ import (
 const (
 	// callsMax limits the call depth.
 	callsMax = 200
-	// stackSize is the initial size of a script's value stack. stackMax is its limit, which also
-	// bounds unpack.
+	// stackSize is the initial size of a script's value stack, and stackMax is its limit.
 	stackSize, stackStep, stackMax = 128, 1 << 10, 16 << 10
 )
+
+const readOnlyMessage = "Attempt to modify a readonly table"
 
 // A run is one execution of a script, and holds everything that the script can change.
 type run struct {
 	*Interpreter
-	lua      *lua.LState
-	call     Call
-	failed   error       // from call; no command executes after it
-	readOnly *lua.LTable // the metatable of the tables below
-	tables   []table     // the globals, and the libraries that the script has used
-	null     *lua.LUserData
+	lengths
+	main      *lua.LState
+	threads   []*lua.LState // one for each level of pcall so far
+	protected int           // the current level
+	call      Call
+	failed    error // from call, or a refusal; it ends the script
+
+	globals   *lua.LTable
+	lazy      *lua.LTable // the metatable of the globals and the libraries
+	libraries []library   // the ones that the script has used
+	null      *lua.LUserData
 }
 
-// A table is a read-only Lua table whose entries are created on first access.
-type table struct {
-	proxy   *lua.LTable // what the script sees: empty except for KEYS and ARGV
-	library string      // "" for the globals
-	entries []entry
-}
-
-type entry struct {
-	name  string
-	value lua.LValue
+// A library is a read-only Lua table whose entries are created on first access.
+type library struct {
+	table *lua.LTable
+	name  string // "" for the globals
 }
 
 func (i *Interpreter) newRun(call Call) *run {
-	r := &run{Interpreter: i, call: call, lua: lua.NewState(lua.Options{
+	r := &run{Interpreter: i, call: call, main: lua.NewState(lua.Options{
 		SkipOpenLibs: true, CallStackSize: callsMax, MinimizeStackMemory: true, RegistrySize: stackSize,
 		RegistryGrowStep: stackStep, RegistryMaxSize: stackMax,
 	})}
-	l := r.lua
-	r.readOnly = l.CreateTable(0, 3)
-	r.readOnly.RawSetString("__index", l.NewFunction(r.read))
-	r.readOnly.RawSetString("__newindex", l.NewFunction(func(l *lua.LState) int {
-		l.RaiseError("Attempt to modify a readonly table")
-		return 0
-	}))
-	r.readOnly.RawSetString("__metatable", lua.LFalse)
-	l.SetMetatable(lua.LString(""), r.readOnly) // for s:rep(3)
+	r.lazy = r.main.CreateTable(0, 1)
+	r.lazy.RawSetString("__index", r.newFunction(readLibrary))
+	r.globals = r.newLibrary("")
 	return r
 }
 
-// newProxy returns a new table that exposes a library, with room for entries of its own. The
-// default is 32.
-func (r *run) newProxy(library string, entries int) *lua.LTable {
-	t := r.lua.CreateTable(0, entries)
-	r.lua.SetMetatable(t, r.readOnly)
-	r.tables = append(r.tables, table{proxy: t, library: library})
+// addStringMetatable gives strings their methods, as in s:rep(3), and their arithmetic.
+func (r *run) addStringMetatable(hasArithmetic bool) {
+	if !hasArithmetic {
+		r.main.SetMetatable(lua.LString(""), r.lazy)
+		return
+	}
+	t := r.main.CreateTable(0, 6)
+	t.RawSetString("__index", r.lazy.RawGetString("__index"))
+	for event, f := range stringArithmetic {
+		t.RawSetString(event, r.newFunction(f))
+	}
+	r.main.SetMetatable(lua.LString(""), t)
+}
+
+var stringArithmetic = map[string]function{
+	"__add": basic("+", "__add"),
+	"__sub": basic("-", "__sub"),
+	"__mul": basic("*", "__mul"),
+	"__div": basic("/", "__div"),
+	"__unm": negate,
+}
+
+func (r *run) newFunction(f function) *lua.LFunction {
+	return r.main.NewFunction(func(l *lua.LState) int { return f(frame{r, l}) })
+}
+
+func (r *run) newLibrary(name string) *lua.LTable {
+	t := r.main.CreateTable(0, 4) // the default is 32
+	t.Metatable = r.lazy
+	r.libraries = append(r.libraries, library{t, name})
 	return t
 }
 
-// read implements __index, which runs on every use of a global or a library function.
-func (r *run) read(l *lua.LState) int {
-	proxy, is := l.Get(1).(*lua.LTable)
-	if !is { // a string, whose methods come from the string library
-		proxy = r.entry(0, lua.StringLibName).(*lua.LTable)
+func (r *run) isLibrary(t *lua.LTable) bool { return t.Metatable == r.lazy }
+
+// readLibrary implements __index for the globals, the libraries and strings.
+func readLibrary(f frame) int {
+	t, isTable := f.Get(1).(*lua.LTable)
+	if !isTable {
+		return f.results(f.GetTable(f.global("string"), f.Get(2)))
 	}
-	name, isName := l.Get(2).(lua.LString)
-	at := slices.IndexFunc(r.tables, func(t table) bool { return t.proxy == proxy })
-	if !isName || at < 0 {
-		l.Push(lua.LNil)
-		return 1
+	name, isName := f.Get(2).(lua.LString)
+	if !isName {
+		return f.results(lua.LNil)
 	}
-	v := r.entry(at, string(name))
-	if v == nil {
-		if r.tables[at].library == "" {
-			l.RaiseError("Script attempted to access nonexistent global variable '%s'", string(name))
-		}
-		v = lua.LNil
+	in := f.libraries[slices.IndexFunc(f.libraries, func(l library) bool { return l.table == t })]
+	v := f.create(in.name, string(name))
+	if v == lua.LNil && t == f.globals {
+		f.RaiseError("Script attempted to access nonexistent global variable '%s'", string(name))
 	}
-	l.Push(v)
-	return 1
+	t.RawSetString(string(name), v)
+	return f.results(v)
 }
 
-// entry returns a table's entry, creating it on first use, or nil if there is none.
-func (r *run) entry(at int, name string) lua.LValue {
-	t := &r.tables[at]
-	for i := range t.entries {
-		if t.entries[i].name == name {
-			return t.entries[i].value
+func (f frame) global(name string) lua.LValue { return f.GetField(f.globals, name) }
+
+// create returns this run's copy of a library's entry, or nil if Redis has none either.
+func (f frame) create(library, name string) lua.LValue {
+	switch v := f.entries[library][name].(type) {
+	case func(frame) int:
+		return f.newFunction(v)
+	case lua.LValue:
+		return v
+	case subLibrary:
+		return f.newLibrary(name)
+	case jsonNull:
+		return f.jsonNull()
+	case unsupported:
+		if library != "" {
+			name = library + "." + name
 		}
+		f.refuse(name)
 	}
-	var v lua.LValue
-	switch _, library := offered[name]; {
-	case t.library == "redis":
-		v = r.redis(name)
-	case t.library == "cjson":
-		v = r.json(name)
-	case t.library != "":
-		v = r.own(r.natives[t.library+"."+name])
-	case name == boundFunction:
-		v = r.lua.NewFunction(r.bound)
-	case library && name != "", name == "redis", name == "cjson":
-		v = r.newProxy(name, 0) // can reallocate r.tables
-	default:
-		v = r.own(r.natives[name])
+	return lua.LNil
+}
+
+// jsonNull returns the value for JSON null, since a table cannot hold nil.
+func (r *run) jsonNull() lua.LValue {
+	if r.null == nil {
+		r.null = r.main.NewUserData()
 	}
-	if v != nil {
-		t = &r.tables[at]
-		t.entries = append(t.entries, entry{name, v})
-	}
-	return v
+	return r.null
 }
 
 func (r *run) list(args []string) *lua.LTable {
-	t := r.lua.CreateTable(len(args), 0)
+	t := r.main.CreateTable(len(args), 0)
 	for _, arg := range args {
 		t.Append(lua.LString(arg))
 	}

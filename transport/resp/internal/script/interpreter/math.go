@@ -1,0 +1,91 @@
+package interpreter
+
+import (
+	"math"
+	"math/big"
+
+	lua "github.com/yuin/gopher-lua"
+)
+
+const radiansPerDegree = float64(math.Pi) / 180
+
+func unary(compute func(float64) float64) function {
+	return func(f frame) int { return f.results(lua.LNumber(compute(f.number(1)))) }
+}
+
+// extreme returns math.max or math.min.
+func extreme(replaces func(candidate, best float64) bool) function {
+	return func(f frame) int {
+		best := f.number(1)
+		for i := 2; i <= f.GetTop(); i++ {
+			if n := f.number(i); replaces(n, best) {
+				best = n
+			}
+		}
+		return f.results(lua.LNumber(best))
+	}
+}
+
+func mathFmod(f frame) int { return f.results(lua.LNumber(math.Mod(f.number(1), f.number(2)))) }
+
+func mathFrexp(f frame) int {
+	fraction, exponent := math.Frexp(f.number(1))
+	return f.results(lua.LNumber(fraction), lua.LNumber(exponent))
+}
+
+func mathLdexp(f frame) int { return f.results(lua.LNumber(math.Ldexp(f.number(1), f.integer(2)))) }
+
+func mathModf(f frame) int {
+	whole, fraction := math.Modf(f.number(1))
+	if math.IsInf(whole, 0) { // Go's fraction is NaN
+		fraction = math.Copysign(0, whole)
+	}
+	return f.results(lua.LNumber(whole), lua.LNumber(fraction))
+}
+
+func mathPow(f frame) int { return f.results(lua.LNumber(f.power(f.number(1), f.number(2)))) }
+
+const (
+	// exponentMax is large enough for any base of 2 or more to overflow.
+	exponentMax = 1100
+	// powerPrecision is the precision of intermediate results in bits.
+	powerPrecision = 128
+	// powerError bounds the relative error of C's pow before it rounds: 0.02 of the last bit in glibc
+	// and musl.
+	powerError = 0x1p-57
+)
+
+// power is C's pow, for whole exponents and square roots. Go's math.Pow is less accurate: 10^23 is
+// one bit off. The result is refused if it lies so near the middle between two numbers that C
+// libraries might round it either way.
+func (f frame) power(base, exponent float64) float64 {
+	if base == 0 || base == 1 || math.IsInf(base, 0) || math.IsNaN(base) {
+		return math.Pow(base, exponent)
+	}
+	exact := func(x float64) *big.Float { return big.NewFloat(x).SetPrec(powerPrecision) }
+	result, square := exact(1), exact(base)
+	switch {
+	case exponent == 0.5 && base > 0:
+		result.Sqrt(square)
+	case exponent == math.Trunc(exponent) && math.Abs(exponent) <= exponentMax:
+		for n := int(math.Abs(exponent)); n > 0; n /= 2 {
+			if n%2 == 1 {
+				result.Mul(result, square)
+			}
+			square.Mul(square, square)
+		}
+		if exponent < 0 {
+			result.Quo(exact(1), result)
+		}
+	default:
+		f.refuse("a fractional or very large exponent")
+	}
+	margin := exact(powerError)
+	margin.Mul(margin, result)
+	low, _ := exact(0).Sub(result, margin).Float64()
+	high, _ := exact(0).Add(result, margin).Float64()
+	if low != high {
+		f.refuse("a power whose last digit depends on the C library")
+	}
+	return low
+}
