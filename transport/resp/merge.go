@@ -96,8 +96,8 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 	if c.Effect == data.Puts && !c.NewExpiry && k.Held {
 		w.TTL = api.KeepTTL
 	}
-	// A renewal keeps its token, and moves the expiry. Any other write of an equal value needs a new
-	// token, or another node's EXEC that is already on its way would not notice it.
+	// A renewal keeps its token, and moves the expiry. Any other write of an equal value needs a
+	// new token, or an EXEC that another node has already sent would not notice it.
 	//fault:equal-write-passes-watch false
 	if c.Effect == data.Puts && !from.fresh && w.TTL <= 0 {
 		w.NewToken, from.fresh = true, true
