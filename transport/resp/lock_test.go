@@ -25,7 +25,7 @@ func TestVeryLongTimes(t *testing.T) {
 			if got := c.ask(line); got != "+OK" && got != ":1" {
 				t.Errorf("%s: got %s; want success", line, got)
 			}
-			c.want("ttl k", ":-1")
+			c.want("ttl k", ":4604256000") // 146 years
 		}
 		if got := c.ask("expire k 99999999") + c.ask("ttl k"); got != ":1:99999999" {
 			t.Errorf("got %v; want %v", got, ":1:99999999")

@@ -74,6 +74,12 @@ func TestRefusalsAreLogged(t *testing.T) {
 		assert.Contains(t, lines[1], "command=publish omitted=2")
 		assert.NotContains(t, lines[0]+lines[1], "secret")
 
+		// Valid Lua that lockd does not compile.
+		for command, text := range map[string]string{`eval "%s" 0`: "return -0", `script load "%s"`: "return 1, -0"} {
+			assert.Regexp(t, "^-LOCKD ", c.ask(fmt.Sprintf(command, text)))
+			assert.Contains(t, strings.Join(log.take(), ""), fmt.Sprintf("sha=%x", sha1.Sum([]byte(text))))
+		}
+
 		time.Sleep(refusalLogInterval)
 		for i := range 2 * identityRefusalLinesMax {
 			c.ask(fmt.Sprint("unknown", i))
