@@ -55,12 +55,20 @@ const (
 	powerError = 0x1p-57
 )
 
-// power is C's pow, for whole exponents and square roots. Go's math.Pow is less accurate: 10^23 is
-// one bit off. The result is refused if it lies so near the middle between two numbers that C
-// libraries might round it either way.
 func (f frame) power(base, exponent float64) float64 {
+	n, isCertain := power(base, exponent)
+	if !isCertain {
+		f.refuse("a power whose last digit depends on the C library")
+	}
+	return n
+}
+
+// power is C's pow, for whole exponents and square roots. Go's math.Pow is less accurate. Even such
+// a result is uncertain if it lies so near the middle between two numbers that C libraries might
+// round it either way.
+func power(base, exponent float64) (n float64, isCertain bool) {
 	if base == 0 || base == 1 || math.IsInf(base, 0) || math.IsNaN(base) {
-		return math.Pow(base, exponent)
+		return math.Pow(base, exponent), true
 	}
 	exact := func(x float64) *big.Float { return big.NewFloat(x).SetPrec(powerPrecision) }
 	result, square := exact(1), exact(base)
@@ -78,14 +86,11 @@ func (f frame) power(base, exponent float64) float64 {
 			result.Quo(exact(1), result)
 		}
 	default:
-		f.refuse("a fractional or very large exponent")
+		return 0, false
 	}
 	margin := exact(powerError)
 	margin.Mul(margin, result)
 	low, _ := exact(0).Sub(result, margin).Float64()
 	high, _ := exact(0).Add(result, margin).Float64()
-	if low != high {
-		f.refuse("a power whose last digit depends on the C library")
-	}
-	return low
+	return low, low == high
 }

@@ -37,10 +37,10 @@ func negate(f frame) int {
 	return f.arithmetic("__unm", f.Get(1), f.Get(1), func(a, _ float64) float64 { return -a })
 }
 
-func modulo(f frame) int {
-	return f.arithmetic("__mod", f.Get(1), f.Get(2), func(a, b float64) float64 {
-		return a - float64(math.Floor(a/b)*b) // the conversion prevents a fused multiply-add
-	})
+func modulo(f frame) int { return f.arithmetic("__mod", f.Get(1), f.Get(2), remainder) }
+
+func remainder(a, b float64) float64 {
+	return a - float64(math.Floor(a/b)*b) // the conversion prevents a fused multiply-add
 }
 
 func exponentiate(f frame) int { return f.arithmetic("__pow", f.Get(1), f.Get(2), f.power) }

@@ -69,8 +69,10 @@ func (w *rewriter) statement(statement ast.Stmt) ast.Stmt {
 		s.Then = w.block(s.Then)
 		s.Else = w.block(s.Else)
 	case *ast.WhileStmt:
-		s.Condition = w.expression(s.Condition)
-		s.Stmts = w.loop(s, s.Stmts)
+		// The condition can start with a jump, too, so it moves into the body.
+		test := at(s, &ast.IfStmt{Condition: s.Condition, Else: []ast.Stmt{at(s, &ast.BreakStmt{})}})
+		s.Condition = at(s, &ast.TrueExpr{})
+		s.Stmts = w.loop(s, slices.Insert(s.Stmts, 0, ast.Stmt(test)))
 	case *ast.RepeatStmt:
 		until := &ast.ReturnStmt{Exprs: []ast.Expr{s.Condition}} // the condition is in the body's scope
 		body := w.loop(s, append(s.Stmts, until))
@@ -188,21 +190,24 @@ func (w *rewriter) evaluate(where ast.PositionHolder, n int, values ...ast.Expr)
 	return s, variables
 }
 
-// loop rewrites a loop's body. On a break, gopher-lua detaches closures from the loop's variables
-// only if it has already seen one that uses a variable of the outermost block, so such a closure
-// comes first.
+// loop rewrites a loop's body, and puts up to two statements before it:
+//
+//   - A new variable. gopher-lua misdirects a jump back to another jump, as at the start of
+//     "repeat if false then".
+//   - A closure that uses it. On a break, gopher-lua detaches closures from the loop's variables
+//     only if it has already seen one that uses a variable of the outermost block.
 func (w *rewriter) loop(where ast.PositionHolder, body []ast.Stmt, declared ...string) []ast.Stmt {
 	closures, inLoop := w.closures, w.inLoop
 	w.inLoop = true
 	body = w.block(body, declared...)
 	w.inLoop = inLoop
-	if w.closures == closures {
-		return body
-	}
 	variable, name := w.evaluate(where, 1)
+	if w.closures == closures {
+		return slices.Insert(body, 0, variable)
+	}
 	uses := at(where, &ast.ReturnStmt{Exprs: name})
 	closure, _ := w.evaluate(where, 1, at(where, &ast.FunctionExpr{ParList: &ast.ParList{}, Stmts: []ast.Stmt{uses}}))
-	return append([]ast.Stmt{variable, closure}, body...)
+	return slices.Insert(body, 0, variable, closure)
 }
 
 // bound converts a limit of a numeric loop, which can be a string. Redisson's scripts rely on that.

@@ -65,7 +65,7 @@ func (w *rewriter) operands(all ...*ast.Expr) {
 	}
 }
 
-// constant returns the value of an expression that has only numerals, signs and + - * /.
+// constant returns the value of an expression that Lua computes when it compiles the script.
 func constant(expression ast.Expr) (n float64, is bool) {
 	switch e := expression.(type) {
 	case *ast.NumberExpr:
@@ -74,15 +74,25 @@ func constant(expression ast.Expr) (n float64, is bool) {
 		n, is = constant(e.Expr)
 		return -n, is
 	case *ast.ArithmeticOpExpr:
-		compute := basicOperators[e.Operator]
 		b, isRight := constant(e.Rhs)
-		if compute == nil || !isRight {
+		if !isRight {
 			return 0, false
 		}
 		a, isLeft := constant(e.Lhs)
-		return compute(a, b), isLeft
+		n, is = fold(e.Operator, a, b)
+		return n, is && isLeft && !math.IsNaN(n)
 	}
 	return 0, false
+}
+
+func fold(operator string, a, b float64) (n float64, is bool) {
+	switch operator {
+	case "^":
+		return power(a, b)
+	case "%":
+		return remainder(a, b), b != 0
+	}
+	return basicOperators[operator](a, b), operator != "/" || b != 0
 }
 
 func (w *rewriter) function(e *ast.FunctionExpr) {
