@@ -75,7 +75,9 @@ func TestRefusalsAreLogged(t *testing.T) {
 		assert.NotContains(t, lines[0]+lines[1], "secret")
 
 		// Valid Lua that lockd does not compile.
-		for command, text := range map[string]string{`eval "%s" 0`: "return -0", `script load "%s"`: "return 1, -0"} {
+		for command, text := range map[string]string{
+			`eval "%s" 0`: "local goto = 1", `script load "%s"`: "local goto = 2",
+		} {
 			assert.Regexp(t, "^-LOCKD ", c.ask(fmt.Sprintf(command, text)))
 			assert.Contains(t, strings.Join(log.take(), ""), fmt.Sprintf("sha=%x", sha1.Sum([]byte(text))))
 		}
