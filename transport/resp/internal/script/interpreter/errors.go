@@ -96,6 +96,7 @@ func (f frame) protect() (thrown lua.LValue, failed bool) {
 	f.protected++
 	thrown, failed = f.caught(thread.PCall(thread.GetTop()-1, lua.MultRet, nil))
 	f.protected--
+	//fault:lua-catches-refusal false
 	if f.failed != nil {
 		f.abort(f.failed)
 	}
