@@ -45,7 +45,12 @@ func (c *comparison) withPrelude() func(client int, text string) outcome {
 	require.NoError(c.t, err)
 	return func(client int, text string) outcome {
 		c.clear()
-		return c.compare(script(client, string(prelude)+text))
+		o := c.compare(script(client, string(prelude)+text))
+		if strings.Contains(o.refusal, "the script was stopped") {
+			c.t.Logf("%s\n%s", text, o.refusal)
+			c.connect(2, 3) // the node throttles that connection's scripts from now on
+		}
+		return o
 	}
 }
 
