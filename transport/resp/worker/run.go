@@ -53,9 +53,11 @@ func (w *worker) run(id uint64, m *frame.Script) *frame.Result {
 		if s, err = interpreter.Compile(m.Text, m.Sum); err != nil {
 			return &frame.Result{Outcome: frame.NotCompiled, Text: err.Error()}
 		}
-		if len(w.scripts) == cachedMax {
+		if len(w.scripts) == cachedMax || w.sourceSize > cachedSourceMax {
 			clear(w.scripts) // the node resends the ones still in use
+			w.sourceSize = 0
 		}
+		w.sourceSize += len(m.Text)
 		w.scripts[strings.Clone(m.Sum)] = s
 	}
 	if m.CompileOnly {

@@ -26,8 +26,10 @@ const (
 	// smallResult is the size up to which sending a result is cheap enough to count toward the next
 	// script's time.
 	smallResult = 1 << 10
-	// cachedMax limits the cache of compiled scripts.
-	cachedMax = 1 << 10
+	// cachedMax and cachedSourceMax limit the cache of compiled scripts, by their number and the
+	// bytes of their source. It counts toward the memory limit of whichever script runs.
+	cachedMax       = 1 << 10
+	cachedSourceMax = 1 << 20
 )
 
 // Main returns immediately unless a node started this process as a worker. In that case it runs
@@ -52,6 +54,7 @@ type worker struct {
 	in          *bufio.Reader
 	interpreter *interpreter.Interpreter
 	scripts     map[string]*interpreter.Script // by SHA-1
+	sourceSize  int                            // of those scripts
 	clock       func() time.Duration           // CPU time
 	used        time.Duration                  // its latest reading
 

@@ -16,8 +16,6 @@ const chunkName = "user_script"
 type Script struct {
 	sum   string // SHA-1 of the source in hexadecimal, for error messages
 	proto *lua.FunctionProto
-	// hasArithmetic is false if it has none of + - * /, so that a run needs no metamethods for them.
-	hasArithmetic bool
 }
 
 // unparsable matches the Lua 5.1 that gopher-lua's parser rejects.
@@ -50,7 +48,20 @@ func Compile(text, sum string) (*Script, error) {
 		return nil, refusal("a function with this many local variables or arguments")
 	}
 	proto.IsVarArg &^= lua.VarArgNeedsArg // skip the unused arg table
-	return &Script{sum: sum, proto: proto, hasArithmetic: w.hasArithmetic}, nil
+	trim(proto)
+	return &Script{sum: sum, proto: proto}, nil
+}
+
+// trim frees the 18 KB of spare capacity that gopher-lua leaves in each function. A worker caches a
+// thousand scripts within its memory limit.
+func trim(p *lua.FunctionProto) {
+	p.Code = slices.Clone(p.Code)
+	p.Constants = slices.Clone(p.Constants)
+	p.DbgSourcePositions = slices.Clone(p.DbgSourcePositions)
+	p.DbgCalls = slices.Clone(p.DbgCalls)
+	for _, inner := range p.FunctionPrototypes {
+		trim(inner)
+	}
 }
 
 // harmlessFlags lists the script flags that matter only to a Redis server that is full, a replica

@@ -82,6 +82,7 @@ func TestRefusedReplies(t *testing.T) {
 func TestCompile(t *testing.T) {
 	for script, about := range map[string]string{
 		"#!lua flags=no-writes\nreturn 1":              "flags",
+		"for k in next, {}, nil, 4 do end":             "three expressions",
 		"local goto = 1":                               "goto",
 		"return {0, -0}":                               "-0",
 		"return " + strings.Repeat("x .. ", 300) + "x": "this many",

@@ -32,6 +32,10 @@ func New() *Interpreter {
 		"redis":  redisEntries(),
 		"cjson":  {"encode": encodeJSON, "decode": decodeJSON, "null": jsonNull{}},
 	}}
+	for symbol, o := range operators {
+		i.entries[""][symbol] = o.apply
+		i.entries[""][symbol+opReversed] = o.applyReversed
+	}
 	for library, names := range refused {
 		for _, name := range strings.Fields(names) {
 			i.entries[library][name] = unsupported{}
@@ -79,18 +83,15 @@ func globalEntries() map[string]any {
 		"table":  subLibrary{},
 
 		// Scripts cannot name these.
-		"%":              modulo,
-		"%" + opReversed: reversed(modulo),
-		"^":              exponentiate,
-		"^" + opReversed: reversed(exponentiate),
-		opBound:          bound,
-		opConcatenate:    concatenate,
-		opFill:           fill,
-		opLength:         lengthOf,
-		opStore:          store,
-		opStoreGlobal:    storeGlobal,
-		ipairsIterator:   nextItem,
-		pairsIterator:    next,
+		opNegate:       negate,
+		opBound:        bound,
+		opConcatenate:  concatenate,
+		opFill:         fill,
+		opLength:       lengthOf,
+		opStore:        store,
+		opStoreGlobal:  storeGlobal,
+		ipairsIterator: nextItem,
+		pairsIterator:  next,
 	}
 }
 

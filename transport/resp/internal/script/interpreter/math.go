@@ -43,7 +43,7 @@ func mathModf(f frame) int {
 	return f.results(lua.LNumber(whole), lua.LNumber(fraction))
 }
 
-func mathPow(f frame) int { return f.results(lua.LNumber(f.power(f.number(1), f.number(2)))) }
+func mathPow(f frame) int { return f.certain(power(f.number(1), f.number(2))) }
 
 const (
 	// exponentMax is large enough for any base of 2 or more to overflow.
@@ -55,12 +55,12 @@ const (
 	powerError = 0x1p-57
 )
 
-func (f frame) power(base, exponent float64) float64 {
-	n, isCertain := power(base, exponent)
+// certain returns the result of a calculation, of which only a power can be uncertain.
+func (f frame) certain(n float64, isCertain bool) int {
 	if !isCertain {
 		f.refuse("a power whose last digit depends on the C library")
 	}
-	return n
+	return f.results(lua.LNumber(n))
 }
 
 // power is C's pow, for whole exponents and square roots. Go's math.Pow is less accurate. Even such

@@ -7,58 +7,54 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The global names of the functions that rewritten scripts call, apart from "%" and "^".
+// The global names of the functions that rewritten scripts call, apart from arithmetic's.
 const (
 	opBound       = "(bound)"
 	opConcatenate = "(..)"
 	opFill        = "(fill)"
 	opLength      = "(#)"
+	opNegate      = "(negate)"
 	opStore       = "(store)"
 	opStoreGlobal = "(store global)"
-	opReversed    = " reversed" // after "%" or "^": the operands are in reverse order
+	opReversed    = " reversed" // after an arithmetic operator: the operands are in reverse order
 )
 
-// basicOperators has the operators that gopher-lua computes exactly if both operands are numbers.
-var basicOperators = map[string]func(a, b float64) float64{
-	"+": func(a, b float64) float64 { return a + b },
-	"-": func(a, b float64) float64 { return a - b },
-	"*": func(a, b float64) float64 { return a * b },
-	"/": func(a, b float64) float64 { return a / b },
+// An operator is one of + - * / % ^. gopher-lua's own read "010" as 8, lose the sign of -0, and
+// round % and ^ differently.
+type operator struct {
+	event   string // its metamethod
+	compute func(a, b float64) (n float64, isCertain bool)
 }
 
-// basic returns the metamethod with which strings take part in a basic operation. Without it,
-// gopher-lua would read "010" as 8.
-func basic(operator, event string) function {
-	compute := basicOperators[operator]
-	return func(f frame) int { return f.arithmetic(event, f.Get(1), f.Get(2), compute) }
+var operators = map[string]operator{
+	"+": {"__add", func(a, b float64) (float64, bool) { return a + b, true }},
+	"-": {"__sub", func(a, b float64) (float64, bool) { return a - b, true }},
+	"*": {"__mul", func(a, b float64) (float64, bool) { return a * b, true }},
+	"/": {"__div", func(a, b float64) (float64, bool) { return a / b, true }},
+	// The conversion prevents a fused multiply-add.
+	"%": {"__mod", func(a, b float64) (float64, bool) { return a - float64(math.Floor(a/b)*b), true }},
+	"^": {"__pow", power},
+}
+
+func (o operator) apply(f frame) int {
+	a, isFirst := asNumber(f.Get(1))
+	b, isSecond := asNumber(f.Get(2))
+	if !isFirst || !isSecond {
+		return f.results(f.overloaded(o.event, f.Get(1), f.Get(2), "perform arithmetic on"))
+	}
+	return f.certain(o.compute(a, b))
 }
 
 func negate(f frame) int {
-	return f.arithmetic("__unm", f.Get(1), f.Get(1), func(a, _ float64) float64 { return -a })
-}
-
-func modulo(f frame) int { return f.arithmetic("__mod", f.Get(1), f.Get(2), remainder) }
-
-func remainder(a, b float64) float64 {
-	return a - float64(math.Floor(a/b)*b) // the conversion prevents a fused multiply-add
-}
-
-func exponentiate(f frame) int { return f.arithmetic("__pow", f.Get(1), f.Get(2), f.power) }
-
-func reversed(operator function) function {
-	return func(f frame) int {
-		f.Insert(f.Get(2), 1)
-		return operator(f)
+	if n, is := asNumber(f.Get(1)); is {
+		return f.results(lua.LNumber(-n))
 	}
+	return f.results(f.overloaded("__unm", f.Get(1), f.Get(1), "negate"))
 }
 
-func (f frame) arithmetic(event string, a, b lua.LValue, compute func(a, b float64) float64) int {
-	x, isFirst := asNumber(a)
-	y, isSecond := asNumber(b)
-	if isFirst && isSecond {
-		return f.results(lua.LNumber(compute(x, y)))
-	}
-	return f.results(f.overloaded(event, a, b, "perform arithmetic on"))
+func (o operator) applyReversed(f frame) int {
+	f.Insert(f.Get(2), 1)
+	return o.apply(f)
 }
 
 // overloaded calls an operand's metamethod.

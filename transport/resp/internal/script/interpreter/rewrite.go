@@ -13,9 +13,8 @@ type rewriter struct {
 	*scope
 	closures    int   // function expressions so far
 	temporaries int   // local variables introduced so far
-	err         error // the first syntax error
+	err         error // the first syntax error or refusal
 
-	hasArithmetic            bool
 	hasZero, hasNegativeZero bool // as constants
 }
 
@@ -83,6 +82,9 @@ func (w *rewriter) statement(statement ast.Stmt) ast.Stmt {
 		s.Step = w.bound(s.Step)
 		s.Stmts = w.loop(s, s.Stmts, s.Name)
 	case *ast.GenericForStmt:
+		if len(s.Exprs) > 3 && w.err == nil { // Lua 5.1 then misplaces the loop's variables
+			w.err = refusal("more than three expressions in a for loop")
+		}
 		// gopher-lua leaves the third value of "for k in next, t" uninitialized.
 		iterator, values := w.evaluate(s, 3, w.expressions(s.Exprs)...)
 		s.Exprs = values

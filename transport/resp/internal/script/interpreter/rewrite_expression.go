@@ -39,8 +39,7 @@ func (w *rewriter) expression(expression ast.Expr) ast.Expr {
 	case *ast.RelationalOpExpr:
 		w.operands(&e.Lhs, &e.Rhs)
 	case *ast.UnaryMinusOpExpr:
-		w.hasArithmetic = true
-		w.operands(&e.Expr)
+		return calling(e, opNegate, w.expression(e.Expr))
 	case *ast.UnaryNotOpExpr:
 		w.operands(&e.Expr)
 	case *ast.UnaryLenOpExpr:
@@ -79,20 +78,13 @@ func constant(expression ast.Expr) (n float64, is bool) {
 			return 0, false
 		}
 		a, isLeft := constant(e.Lhs)
-		n, is = fold(e.Operator, a, b)
-		return n, is && isLeft && !math.IsNaN(n)
+		if !isLeft || b == 0 && e.Operator == "/" {
+			return 0, false
+		}
+		n, is = operators[e.Operator].compute(a, b)
+		return n, is && !math.IsNaN(n)
 	}
 	return 0, false
-}
-
-func fold(operator string, a, b float64) (n float64, is bool) {
-	switch operator {
-	case "^":
-		return power(a, b)
-	case "%":
-		return remainder(a, b), b != 0
-	}
-	return basicOperators[operator](a, b), operator != "/" || b != 0
 }
 
 func (w *rewriter) function(e *ast.FunctionExpr) {
@@ -121,11 +113,7 @@ func (w *rewriter) concatenation(e *ast.StringConcatOpExpr) ast.Expr {
 
 func (w *rewriter) arithmetic(e *ast.ArithmeticOpExpr) ast.Expr {
 	w.operands(&e.Lhs, &e.Rhs)
-	switch {
-	case basicOperators[e.Operator] != nil:
-		w.hasArithmetic = true
-		return e
-	case w.isLocal(e.Lhs):
+	if w.isLocal(e.Lhs) {
 		return calling(e, e.Operator+opReversed, e.Rhs, e.Lhs)
 	}
 	return calling(e, e.Operator, e.Lhs, e.Rhs)

@@ -28,7 +28,6 @@ func (i *Interpreter) Run(s *Script, keys, arguments []string, call Call) (reply
 // begin returns a run that is ready to call the script.
 func (i *Interpreter) begin(s *Script, keys, arguments []string, call Call) *run {
 	r := i.newRun(call)
-	r.addStringMetatable(s.hasArithmetic)
 	r.globals.RawSetString("KEYS", r.list(keys))
 	r.globals.RawSetString("ARGV", r.list(arguments))
 	f := r.main.NewFunctionFromProto(s.proto)

@@ -26,7 +26,7 @@ type run struct {
 	failed    error // from call, or a refusal; it ends the script
 
 	globals   *lua.LTable
-	lazy      *lua.LTable // the metatable of the globals and the libraries
+	lazy      *lua.LTable // the metatable of the globals, the libraries and strings
 	libraries []library   // the ones that the script has used
 	null      *lua.LUserData
 }
@@ -44,30 +44,9 @@ func (i *Interpreter) newRun(call Call) *run {
 	})}
 	r.lazy = r.main.CreateTable(0, 1)
 	r.lazy.RawSetString("__index", r.newFunction(readLibrary))
+	r.main.SetMetatable(lua.LString(""), r.lazy) // for s:rep(3)
 	r.globals = r.newLibrary("")
 	return r
-}
-
-// addStringMetatable gives strings their methods, as in s:rep(3), and their arithmetic.
-func (r *run) addStringMetatable(hasArithmetic bool) {
-	if !hasArithmetic {
-		r.main.SetMetatable(lua.LString(""), r.lazy)
-		return
-	}
-	t := r.main.CreateTable(0, 6)
-	t.RawSetString("__index", r.lazy.RawGetString("__index"))
-	for event, f := range stringArithmetic {
-		t.RawSetString(event, r.newFunction(f))
-	}
-	r.main.SetMetatable(lua.LString(""), t)
-}
-
-var stringArithmetic = map[string]function{
-	"__add": basic("+", "__add"),
-	"__sub": basic("-", "__sub"),
-	"__mul": basic("*", "__mul"),
-	"__div": basic("/", "__div"),
-	"__unm": negate,
 }
 
 func (r *run) newFunction(f function) *lua.LFunction {
