@@ -181,6 +181,8 @@ func client(x *call) {
 	case sub == "reply" && len(x.args) == 3 && isOneOf(x.args[2], "on"),
 		isOneOf(sub, "no-evict", "no-touch") && len(x.args) == 3 && isOneOf(x.args[2], "on", "off"):
 		x.status("OK")
+	case sub == "maint_notifications": // current clients try it on every connection, and Redis lacks it too
+		x.fail("ERR unknown subcommand 'maint_notifications'")
 	case sub == "setname" && len(x.args) == 3:
 		if x.checkName(x.args[2]) {
 			x.conn.name = x.args[2]
