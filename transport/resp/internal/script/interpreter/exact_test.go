@@ -43,7 +43,8 @@ func requireRefusal(t *testing.T, err error, about string) {
 func TestWhatCannotBeExactEndsTheScript(t *testing.T) {
 	for statement, about := range map[string]string{
 		"local x = bit":                              "bit (line 2)",
-		"local x = math.log":                         "math.log",
+		"math.random()":                              "math.random",
+		"local x = math.log(2)":                      "logarithm",
 		"local x = 2 ^ 0.3":                          "a power",
 		"local x = tostring(0 / 0)":                  "NaN",
 		"local x = ('a'):rep(2 ^ 32)":                "so large a number",

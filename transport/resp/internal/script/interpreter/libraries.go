@@ -36,25 +36,37 @@ func New() *Interpreter {
 		i.entries[""][symbol] = o.apply
 		i.entries[""][symbol+opReversed] = o.applyReversed
 	}
-	for library, names := range refused {
-		for _, name := range strings.Fields(names) {
-			i.entries[library][name] = unsupported{}
-		}
+	for _, name := range strings.Fields(refusedValues) {
+		i.add(name, unsupported{})
+	}
+	for _, name := range strings.Fields(refusedFunctions) {
+		i.add(name, func(f frame) int {
+			f.refuse(name)
+			return 0
+		})
 	}
 	return i
 }
 
-// refused lists what Redis has and lock scripts do not need. The last digit of most of these math
-// functions depends on the C library, and Go's differs.
-var refused = map[string]string{
-	"":       "_G __redis__err__handler bit cmsgpack collectgarbage coroutine gcinfo load loadstring rawset struct",
-	"string": "dump gfind",
-	"table":  "foreach foreachi setn",
-	"math":   "acos asin atan atan2 cos cosh exp log log10 random randomseed sin sinh tan tanh",
-	"redis":  "acl_check_cmd breakpoint debug",
-	"cjson": "_NAME _VERSION decode_invalid_numbers decode_max_depth encode_invalid_numbers encode_keep_buffer " +
-		"encode_max_depth encode_number_precision encode_sparse_array new",
+// add adds an entry by its full name.
+func (i *Interpreter) add(name string, entry any) {
+	library, field, inLibrary := strings.Cut(name, ".")
+	if !inLibrary {
+		library, field = "", name
+	}
+	i.entries[library][field] = entry
 }
+
+// What Redis has, and lock scripts do not need. A function is refused only when it is called.
+const (
+	refusedValues    = `_G bit cmsgpack coroutine struct cjson._NAME cjson._VERSION`
+	refusedFunctions = `__redis__err__handler collectgarbage gcinfo load loadstring rawset
+		string.dump string.gfind table.foreach table.foreachi table.setn
+		math.atan2 math.random math.randomseed
+		redis.acl_check_cmd redis.breakpoint redis.debug
+		cjson.decode_invalid_numbers cjson.decode_max_depth cjson.encode_invalid_numbers cjson.encode_keep_buffer
+		cjson.encode_max_depth cjson.encode_number_precision cjson.encode_sparse_array cjson.new`
+)
 
 func globalEntries() map[string]any {
 	return map[string]any{
@@ -142,6 +154,19 @@ func mathEntries() map[string]any {
 		"pow":   mathPow,
 		"rad":   unary(func(x float64) float64 { return x * radiansPerDegree }),
 		"sqrt":  unary(math.Sqrt),
+
+		"acos":  transcendental(math.Acos),
+		"asin":  transcendental(math.Asin),
+		"atan":  transcendental(math.Atan),
+		"cos":   transcendental(math.Cos),
+		"cosh":  transcendental(math.Cosh),
+		"exp":   transcendental(math.Exp),
+		"log":   transcendental(math.Log),
+		"log10": mathLog10,
+		"sin":   transcendental(math.Sin),
+		"sinh":  transcendental(math.Sinh),
+		"tan":   transcendental(math.Tan),
+		"tanh":  transcendental(math.Tanh),
 	}
 }
 

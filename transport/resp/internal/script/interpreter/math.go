@@ -45,6 +45,25 @@ func mathModf(f frame) int {
 
 func mathPow(f frame) int { return f.certain(power(f.number(1), f.number(2))) }
 
+// transcendental returns a function that accepts only an argument whose result needs no rounding,
+// as in log(1). Go rounds the others differently from C, and C libraries differ too.
+func transcendental(compute func(float64) float64) function {
+	return func(f frame) int {
+		x := f.number(1)
+		n := compute(x)
+		return f.certain(n, (x == 0 || x == 1) && n == math.Trunc(n))
+	}
+}
+
+// exactPowerOfTenMax is the highest n for which a number holds 10^n exactly.
+const exactPowerOfTenMax = 22
+
+func mathLog10(f frame) int {
+	x := f.number(1)
+	n := math.Round(math.Log10(x))
+	return f.certain(n, n >= 0 && n <= exactPowerOfTenMax && x == math.Pow10(int(n)))
+}
+
 const (
 	// exponentMax is large enough for any base of 2 or more to overflow.
 	exponentMax = 1100
@@ -55,10 +74,10 @@ const (
 	powerError = 0x1p-57
 )
 
-// certain returns the result of a calculation, of which only a power can be uncertain.
+// certain returns the result of a calculation, unless it might differ from Redis's.
 func (f frame) certain(n float64, isCertain bool) int {
 	if !isCertain {
-		f.refuse("a power whose last digit depends on the C library")
+		f.refuse("a power, logarithm or angle whose last digit depends on the C library")
 	}
 	return f.results(lua.LNumber(n))
 }
