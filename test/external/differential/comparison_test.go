@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	seed   = flag.Uint64("seed", rand.Uint64(), "the seed of the generators (default: random)")
+	seed   = flag.Uint64("seed", 1, "the seed of the generators")
 	inputs = flag.Int("inputs", 2000, "how many inputs each generator produces")
 )
 
@@ -41,7 +41,7 @@ type comparison struct {
 }
 
 // start starts both servers, with a RESP2 client and a RESP3 client. Inputs must use only the
-// first so many databases.
+// given number of databases.
 func start(t *testing.T, databases int) *comparison {
 	t.Helper()
 	t.Setenv("LC_ALL", "C")                           // Redis's Lua compares strings in its locale

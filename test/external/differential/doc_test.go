@@ -2,7 +2,7 @@
 // PATH, and checks one rule: the reply and the keys afterwards equal Redis's, or the request fails
 // with LOCKD, changes nothing, and is logged.
 //
-//	go test -tags external ./test/external/differential -v -inputs 100000
+//	go test -tags external ./test/external/differential -v -timeout 0 -inputs 100000
 //
 // A failure prints the input, both results, and the -seed that repeats the run.
 package differential

@@ -125,7 +125,8 @@ func (c *comparison) checkAccepted(in input) {
 	c.t.Helper()
 	var refusal string
 	for range 3 {
-		if refusal = c.check(in).refusal; refusal == "" {
+		refusal = c.check(in).refusal
+		if refusal == "" {
 			return
 		}
 	}

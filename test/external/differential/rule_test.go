@@ -13,7 +13,8 @@ func TestRule(t *testing.T) {
 	c := start(t, 1)
 	get, ping := input{commands: []command{{"GET", "k"}}}, input{commands: []command{{"PING"}}}
 	refused := input{commands: []command{{"KEYS", "*a*"}}}
-	for _, change := range []command{{"SET", "k", "w", "KEEPTTL"}, {"PERSIST", "k"}, {"EXPIRE", "k", "900000"}, {"DEL", "k"}} {
+	changes := []command{{"SET", "k", "w", "KEEPTTL"}, {"PERSIST", "k"}, {"EXPIRE", "k", "900000"}, {"DEL", "k"}}
+	for _, change := range changes {
 		c.clear()
 		c.check(input{commands: []command{{"SET", "k", "v", "EX", "100000"}}})
 		require.Empty(t, c.check(get).refusal)
