@@ -118,7 +118,7 @@ func (a *attempt) throughGates(k seenKey) *seenKey {
 	default:
 		k.Key = b.shown
 		a.validUntil(b.index)
-		a.conn.server.hub.noteRefusal(k.name)
+		a.conn.server.hub.noteBlocked(k.name)
 	}
 	return &k
 }

@@ -176,7 +176,7 @@ func TestRefusedClientsAreNotified(t *testing.T) {
 					}
 					c.want("SET lock:a:k me NX", "+OK")
 					synctest.Wait()
-					if left := n.server.hub.refusals.refused; len(left) > 0 {
+					if left := n.server.hub.blockedNames.blocked; len(left) > 0 {
 						n.t.Errorf("still remembered: %v", left)
 					}
 				})

@@ -3,6 +3,7 @@ package resp
 import (
 	"strings"
 
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
 )
 
@@ -34,9 +35,9 @@ func evalsha(x *call) ([]string, step) {
 
 // countKeys returns the number of a script's keys. If ok is false, it has replied with an error.
 func (x *call) countKeys() (count int, ok bool) {
-	switch n, valid := parseInteger(x.args[2]); {
+	switch n, valid := data.ParseInteger(x.args[2]); {
 	case !valid:
-		x.fail(errInteger)
+		x.fail(string(data.ErrInteger))
 	case n < 0:
 		x.fail("ERR Number of keys can't be negative")
 	case n > int64(len(x.args)-3):

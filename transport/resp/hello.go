@@ -76,7 +76,7 @@ func hello(x *call) {
 	version := x.conn.version
 	args := x.args[1:]
 	if len(args) > 0 {
-		n, valid := parseInteger(args[0])
+		n, valid := data.ParseInteger(args[0])
 		if !valid {
 			x.fail("ERR Protocol version is not an integer or out of range")
 			return
@@ -156,10 +156,10 @@ func selectDatabase(x *call) {
 
 // useDatabase sets the call's database, or replies with an error if number is invalid.
 func (x *call) useDatabase(number string) bool {
-	n, valid := parseInteger(number)
+	n, valid := data.ParseInteger(number)
 	switch {
 	case !valid:
-		x.fail(errInteger)
+		x.fail(string(data.ErrInteger))
 	case n < 0 || n >= data.DatabasesMax:
 		x.fail("ERR DB index is out of range")
 	default:
@@ -215,14 +215,6 @@ func (x *call) checkName(name string) bool {
 // isOneOf reports whether an argument is one of some lowercase words, in any case.
 func isOneOf(arg string, words ...string) bool { return slices.Contains(words, strings.ToLower(arg)) }
 
-const errInteger = "ERR value is not an integer or out of range"
-
-// parseInteger parses an argument as Redis does: without a plus sign or leading zeros.
-func parseInteger(arg string) (n int64, valid bool) {
-	n, err := strconv.ParseInt(arg, 10, 64)
-	return n, err == nil && strconv.FormatInt(n, 10) == arg
-}
-
 // info implements INFO with the fields that clients check: the version, the loading state and
 // cluster support.
 func info(x *call) {
@@ -239,9 +231,9 @@ func role(x *call) { x.list("master", 0, []any{}) }
 // await implements WAIT replicas milliseconds, which counts the other nodes that have the
 // connection's writes. Every reply already implies that a quorum has the write.
 func await(x *call) {
-	_, validCount := parseInteger(x.args[1])
-	if timeout, valid := parseInteger(x.args[2]); !validCount || !valid || timeout < 0 {
-		x.fail(errInteger)
+	_, validCount := data.ParseInteger(x.args[1])
+	if timeout, valid := data.ParseInteger(x.args[2]); !validCount || !valid || timeout < 0 {
+		x.fail(string(data.ErrInteger))
 		return
 	}
 	status, err := x.conn.server.service.Status(x.conn.ctx)

@@ -34,7 +34,7 @@ type hub struct {
 	subscriptions *subscriptionTable
 	tracking      *trackingTable
 	waiters       *waiterTable
-	refusals      *refusalTable
+	blockedNames  *blockedTable
 }
 
 func newHub(s *server, follow func() (changeStream, error), panics *contain.Panics) *hub {
@@ -43,7 +43,7 @@ func newHub(s *server, follow func() (changeStream, error), panics *contain.Pani
 	h.subscriptions = newSubscriptionTable(h.follower)
 	h.tracking = newTrackingTable(h.follower)
 	h.waiters = newWaiterTable(h.follower)
-	h.refusals = newRefusalTable(h.follower)
+	h.blockedNames = newBlockedTable(h.follower)
 	return h
 }
 
@@ -107,7 +107,7 @@ func (h *hub) missed() {
 	for name := range h.waiters.names() {
 		h.waiters.wake(name)
 	}
-	h.review(slices.Collect(h.refusals.names()), lastIndex)
+	h.review(slices.Collect(h.blockedNames.names()), lastIndex)
 	h.subscriptions.publishAllDeleted()
 	h.subscriptions.publishAllReleased()
 }

@@ -109,9 +109,9 @@ const (
 	// tracksMax limits the locks tracked across all connections. Beyond it, keys are invalidated
 	// early.
 	tracksMax = 1 << 16
-	// refusedMax limits the blocked names that a node remembers for subscriptions that name no key,
+	// blockedNamesMax limits the blocked names that a node remembers for subscriptions that name no key,
 	// to 32 MiB. Other clients are notified without it.
-	refusedMax = 1 << 16
+	blockedNamesMax = 1 << 16
 	// unblockedBatchSize is how many of those names fit into one command, whatever their length.
 	unblockedBatchSize = 128
 	// writeTimeout bounds one write, after which the client is presumed dead or hung.

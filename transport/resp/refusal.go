@@ -40,17 +40,15 @@ type refusalLog struct {
 	omitted int            // refusals since the last line
 }
 
-type loggedRefusal struct {
-	identity, script string
-	reason           data.Error
-}
+type loggedRefusal struct{ identity, script, reason string }
 
 func (l *refusalLog) add(x *call) {
-	omitted, ok := l.admit(loggedRefusal{x.identity(), x.failedScript, x.failure})
+	reason := withoutValues(x.failure)
+	omitted, ok := l.admit(loggedRefusal{x.identity(), x.failedScript, reason})
 	if !ok {
 		return
 	}
-	fields := []any{"identity", x.identity(), "reason", withoutValues(string(x.failure))}
+	fields := []any{"identity", x.identity(), "reason", reason}
 	if name := strings.ToLower(x.args[0]); x.conn.server.commands[name].arity != 0 {
 		fields = append(fields, "command", name)
 	}
@@ -83,19 +81,16 @@ func (l *refusalLog) admit(r loggedRefusal) (omitted int, ok bool) {
 }
 
 var (
-	quoted      = regexp.MustCompile(`(?s)\B['"].*['"]\B`)
-	commandName = regexp.MustCompile(`^'[A-Za-z_.|-]{1,24}'$`)
+	quoted       = regexp.MustCompile(`(?s)\B['"].*['"]\B`)
+	namesCommand = regexp.MustCompile(`^LOCKD unknown (sub)?command '[A-Za-z_.]{1,24}'[^']*$`)
 )
 
-// withoutValues removes what a refusal quotes from its request, unless that looks like the name of
-// a command or an option.
-func withoutValues(reason string) string {
-	reason = quoted.ReplaceAllStringFunc(reason, func(text string) string {
-		if commandName.MatchString(text) {
-			return text
-		}
-		return "'...'"
-	})
+// withoutValues removes what a refusal quotes from its request, except for a command's name.
+func withoutValues(refusal data.Error) string {
+	reason := string(refusal)
+	if !namesCommand.MatchString(reason) {
+		reason = quoted.ReplaceAllString(reason, "'...'")
+	}
 	return reason[:min(len(reason), refusalReasonSizeMax)]
 }
 

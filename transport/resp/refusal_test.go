@@ -67,6 +67,7 @@ func TestRefusalsAreLogged(t *testing.T) {
 		}
 		c.ask(`eval "return {err = 'LOCKD secret'}" 0`) // an ordinary reply
 		c.ask("publish +secret secret")
+		c.ask("publish +other secret") // the same line
 		lines := log.take()
 		require.Len(t, lines, 2)
 		assert.Contains(t, lines[0], "unknown command 'xadd'")
@@ -84,7 +85,7 @@ func TestRefusalsAreLogged(t *testing.T) {
 
 		time.Sleep(refusalLogInterval)
 		for i := range 2 * identityRefusalLinesMax {
-			c.ask(fmt.Sprint("unknown", i))
+			c.ask(fmt.Sprintf("unknown%c", 'a'+i))
 		}
 		assert.Len(t, log.take(), identityRefusalLinesMax)
 	})

@@ -68,9 +68,9 @@ func parseScan(args []string) (r *scanRequest, invalid data.Error) {
 		case "type":
 			r.kind = &value
 		case "count":
-			n, valid := parseInteger(value)
+			n, valid := data.ParseInteger(value)
 			if !valid {
-				return nil, errInteger
+				return nil, data.ErrInteger
 			}
 			if n < 1 {
 				return nil, errScanSyntax

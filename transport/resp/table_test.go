@@ -20,7 +20,7 @@ import (
 
 // stepsOf returns how many entries an idle hub has visited, releasing the mutex after each.
 func stepsOf(h *hub) int {
-	return h.subscriptions.mu.steps + h.tracking.mu.steps + h.waiters.mu.steps + h.refusals.mu.steps
+	return h.subscriptions.mu.steps + h.tracking.mu.steps + h.waiters.mu.steps + h.blockedNames.mu.steps
 }
 
 func TestWalkReleasesTheMutex(t *testing.T) {
@@ -97,7 +97,7 @@ func TestTablesRetainTheFollower(t *testing.T) {
 	}
 	check("tracking", func() { h.tracking.enable(c, false) }, func() { h.tracking.disable(c) })
 	available := func(string) seenKey { return seenKey{} }
-	check("a refusal", func() { h.refusals.add("k") }, func() { h.refusals.refresh("k", available) })
+	check("a refusal", func() { h.blockedNames.add("k") }, func() { h.blockedNames.refresh("k", available) })
 }
 
 // A name is available again by the time its refusal is recorded. The command does not wait for the
@@ -107,7 +107,7 @@ func TestRefusalDuringFanOut(t *testing.T) {
 	c := dial(t, address)
 	s.hub.announcing.Lock()
 	c.ask("SUBSCRIBE __keyspace@0__:k")
-	s.hub.noteRefusal("k")
+	s.hub.noteBlocked("k")
 	s.hub.subscriptions.publishKeyEvents("k", "set")
 	s.hub.announcing.Unlock()
 	c.wantReplies(`*["message" "__keyspace@0__:k" "del"]`, `*["message" "__keyspace@0__:k" "set"]`)

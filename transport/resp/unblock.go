@@ -60,11 +60,11 @@ func (f *flips) databases() (all []string) {
 	return all
 }
 
-// noteRefusal records that a client has found a name blocked. If the name is available again, that
+// noteBlocked records that a client has found a name blocked. If the name is available again, that
 // change might have been delivered already. The command then announces it before its own reply,
 // without waiting for a batch in progress: an announcement out of order only makes clients retry.
-func (h *hub) noteRefusal(name string) {
-	if h.refusals.add(name) && h.server.localKey(name).blocked == nil {
+func (h *hub) noteBlocked(name string) {
+	if h.blockedNames.add(name) && h.server.localKey(name).blocked == nil {
 		h.review([]string{name}, lastIndex)
 	}
 }
@@ -74,7 +74,7 @@ func (h *hub) collectFlips(f *flips, change *api.Change) {
 	switch {
 	case change.Prefix || change.Unheld:
 		f.add(change.Name, change.Prefix, change.Index)
-	case change.Kind == api.ChangeGranted && h.refusals.has(change.Name): // to the waiter that blocked it
+	case change.Kind == api.ChangeGranted && h.blockedNames.has(change.Name): // to the waiter that blocked it
 		f.add(change.Name, false, change.Index)
 	case change.Kind == api.ChangeMessage && strings.HasPrefix(change.Name, unblockedChannel):
 		if change.Name != h.ownChannel {
@@ -105,7 +105,7 @@ func (h *hub) reviewFlips(f *flips) {
 // visitFollowed visits the names that clients might be waiting for, with duplicates. A subscription
 // counts for each of the databases, since most channels name none.
 func (h *hub) visitFollowed(databases []string, visit func(name string)) {
-	for _, names := range []iter.Seq[string]{h.tracking.names(), h.waiters.names(), h.refusals.names()} {
+	for _, names := range []iter.Seq[string]{h.tracking.names(), h.waiters.names(), h.blockedNames.names()} {
 		for name := range names {
 			visit(name)
 		}
@@ -130,18 +130,18 @@ func (h *hub) visitFollowed(databases []string, visit func(name string)) {
 func (h *hub) review(names []string, at api.Index) {
 	var unblocked []string
 	for _, name := range names {
-		k, refused := h.refusals.refresh(name, h.server.localKey)
+		k, wasBlocked := h.blockedNames.refresh(name, h.server.localKey)
 		switch {
 		case k.blocked != nil:
 			h.notifyReaders(name, at)
-			if !refused {
+			if !wasBlocked {
 				h.subscriptions.publishKeyEvents(name, "set")
 			}
 		case !k.Held:
 			h.notifyReaders(name, at)
 			h.subscriptions.publishKeyEvents(name, "del")
 			h.subscriptions.publishRelease(name, "")
-			if refused {
+			if wasBlocked {
 				unblocked = append(unblocked, name)
 			}
 		case data.IsList(k.Value): // a prefix might have hidden it

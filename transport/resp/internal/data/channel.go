@@ -21,6 +21,9 @@ func IsNodeChannel(channel string) bool {
 	return slices.ContainsFunc(nodeChannels, func(prefix string) bool { return strings.HasPrefix(channel, prefix) })
 }
 
+// receiversWork is the cost of counting a channel's subscribers, which can read the cluster's status.
+const receiversWork = 4 << 10
+
 // publish implements PUBLISH. Some locks take a count of 0 to mean that their holder has died, so
 // it must not be a guess.
 func publish(tx *Tx, a []string) any {
@@ -31,5 +34,6 @@ func publish(tx *Tx, a []string) any {
 	if tx.Receivers == nil {
 		return count(1)
 	}
+	tx.spend(receiversWork)
 	return count(tx.Receivers(a[0]))
 }

@@ -22,7 +22,7 @@ func PrefixOf(database int) string {
 func (tx *Tx) Select(database string) any {
 	n := parse(database)
 	if decimal(n) != database {
-		return errInteger
+		return ErrInteger
 	}
 	if n < 0 || n >= DatabasesMax {
 		return Error("ERR DB index is out of range")

@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// sourcesMax bounds the memory and time of one ZINTERSTORE. Fair semaphores use two sources.
+const sourcesMax = 16
+
 // A source is an input of ZINTERSTORE.
 type source struct {
 	scores map[string]float64
@@ -22,6 +25,8 @@ func zinterstore(tx *Tx, a []string) any {
 		fail(Error("ERR at least 1 input key is needed for 'zinterstore' command"))
 	case n > int64(len(a)-2):
 		fail(errSyntax)
+	case n > sourcesMax:
+		fail(Error("LOCKD ZINTERSTORE is limited to " + decimal(sourcesMax) + " input keys"))
 	}
 	sources := make([]source, n)
 	for i := range sources {

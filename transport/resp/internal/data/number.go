@@ -15,11 +15,20 @@ func parse(text string) int64 {
 
 // integer parses an integer as Redis does, accepting only the canonical form.
 func integer(text string) int64 {
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || decimal(n) != text {
-		fail(errInteger)
+	n, valid := ParseInteger(text)
+	if !valid {
+		fail(ErrInteger)
 	}
 	return n
+}
+
+// ErrInteger is the reply to an argument that ParseInteger rejects.
+const ErrInteger = Error("ERR value is not an integer or out of range")
+
+// ParseInteger parses an integer as Redis does: without a plus sign or leading zeros.
+func ParseInteger(text string) (n int64, valid bool) {
+	n, err := strconv.ParseInt(text, 10, 64)
+	return n, err == nil && decimal(n) == text
 }
 
 // add returns a + b, and fails the command on overflow.

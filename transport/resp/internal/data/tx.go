@@ -74,7 +74,6 @@ type failure struct{ err error }
 
 var (
 	errWrongType = Error("WRONGTYPE Operation against a key holding the wrong kind of value")
-	errInteger   = Error("ERR value is not an integer or out of range")
 	errNegative  = Error("ERR value is out of range, must be positive")
 	errFloat     = Error("ERR value is not a valid float")
 	errSyntax    = Error("ERR syntax error")
@@ -284,8 +283,8 @@ func (tx *Tx) Run(args ...string) (reply any, err error) {
 // Touch reads a key, so that the transaction commits only if the key is unchanged.
 func (tx *Tx) Touch(name string) error {
 	reply, err := tx.Run("exists", name)
-	if refusal, is := reply.(Error); is {
-		return refusal
+	if failure, is := reply.(Error); is {
+		return failure
 	}
 	return err
 }
