@@ -2,21 +2,23 @@ package jepsen
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 )
 
 // A Verdict is the outcome of a check. Only Pass is a success.
-type Verdict string
+type Verdict = verdict.Verdict
 
 // Verdicts.
 const (
-	Pass      Verdict = "pass"
-	Violated  Verdict = "violated"
-	Undecided Verdict = "undecided" // the check timed out, or the run tested too little
+	Pass      = verdict.Pass
+	Violated  = verdict.Violated
+	Undecided = verdict.Undecided // the check timed out, or the run tested too little
 )
 
 // A Result describes a checked history. As JSON, it is the output of lockd-jepsen test --json.
@@ -42,7 +44,7 @@ type Result struct {
 	Service string `json:"-"`
 
 	history history.History
-	holds   bool // history has local leases instead of operations
+	holds   bool // history has holds instead of operations
 	clients int  // concurrent clients; 0 if unknown
 	// drawTrial, if not nil, adds a test bed's faults and nodes to the report.
 	drawTrial func(*report.Page)
@@ -70,7 +72,7 @@ func Check(h history.History, searchTime time.Duration) *Result {
 // requireProgress makes a result without a violation undecided if its run tested too little.
 func (r *Result) requireProgress(p checker.Progress) {
 	missing := p.Missing()
-	if missing == "" || r.Verdict == Violated {
+	if missing == "" || r.Verdict == Violated || slices.Contains(r.Findings, missing) {
 		return
 	}
 	r.Verdict = Undecided
@@ -83,29 +85,23 @@ func (r *Result) requireProgress(p checker.Progress) {
 // findViolations checks a history from a correct recorder, so an invalid one is a violation.
 func findViolations(h history.History, searchTime time.Duration) *Result {
 	search, witness := checker.Linearizable(h, searchTime), checker.Witnessed(h)
-	if search.Verdict == checker.Violated {
+	if search.Verdict == verdict.Violated {
 		witness.Findings = nil // it would repeat the violation, and list all its consequences
 	}
 	r := &Result{
-		Verdict: Verdict(search.Verdict.String()), Operations: len(h), Groups: search.Parts, Searched: search.Ops,
+		Verdict: search.Verdict, Operations: len(h), Groups: search.Parts, Searched: search.Ops,
 		Shown: search.Shown, Witnessed: witness.Ops, Expired: h.Unclosed(), Outcomes: make(map[string]int),
 		Findings: describe(search.Findings), history: h,
-		Linearizability: Verdict(search.Verdict.String()), Evidence: evidenceOf(search.Findings, witness.Findings),
+		Linearizability: search.Verdict, Evidence: evidenceOf(search.Findings, witness.Findings),
 	}
 	for i := range h {
 		r.Outcomes[string(h[i].Kind)+" "+cmp.Or(h[i].Code, string(h[i].Status))]++
 	}
-	if witness.Verdict == checker.Violated {
+	if witness.Verdict == verdict.Violated {
 		r.Verdict = Violated
 		r.Findings = append(r.Findings, describe(witness.Findings)...)
 	}
 	return r
-}
-
-// CheckLeases returns the first few violations among the local leases on one exclusive lock: two
-// clients that relied on it at the same time, or a token that did not increase.
-func CheckLeases(leases []history.LocalLease) (findings []string) {
-	return describe(checker.MutualExclusion(leases))
 }
 
 func describe(findings []checker.Finding) []string {

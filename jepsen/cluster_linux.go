@@ -163,7 +163,7 @@ func (c *Cluster) logf(format string, args ...any) {
 // addTrial adds a trial's findings to the result, and its faults and nodes to the report.
 func (r *Result) addTrial(trial *testbed.Trial, note, command string) {
 	r.Service = "lockd"
-	r.Verdict = Verdict(trial.Verdict(string(r.Verdict)))
+	r.Verdict = trial.Verdict(r.Verdict)
 	r.Findings = append(r.Findings, trial.Findings()...)
 	figures := trial.Figures()
 	figures.Add(&testbed.Figures{

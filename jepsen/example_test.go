@@ -25,11 +25,11 @@ func ExampleCheck() {
 }
 
 // The second holder's token is lower than the first one's, so a fenced resource would reject it.
-func ExampleCheckLeases() {
-	findings := jepsen.CheckLeases([]history.LocalLease{
+func ExampleCheckHolds() {
+	result := jepsen.CheckHolds([]history.Hold{
 		{Client: 1, Token: 8, From: 10, To: 20},
 		{Client: 2, Token: 7, From: 30, To: 40},
 	})
-	fmt.Println(findings[0])
+	fmt.Println(result.Findings[0])
 	// Output: client 1 held the lock with token 8, and client 2 later, with token 7
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
-	"github.com/lockd-io/lockd/jepsen/internal/report"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
@@ -68,46 +67,41 @@ func awaitNoHolders(ctx context.Context, load *workload.Load) error {
 	return load.AwaitNoHolders(ctx)
 }
 
-// RunEngine runs applications that use the Go client. It checks their local leases, and that their
+// RunEngine runs applications that use the Go client. It checks their holds, and that their
 // fenced resource lost no write. An error means that the resource could not be read. A run of any
 // size needs the grants that Check describes.
 func RunEngine(ctx context.Context, e *workload.Engine) (*Result, error) {
 	began := e.Clock()
-	leases, runErr := e.Run(ctx)
+	holds, runErr := e.Run(ctx)
 	length := min(e.Clock()-began, int64(e.Time))
-	progress := checker.Progress{Grants: len(leases), Began: began, End: began + length, TTL: e.TTL}
+	progress := checker.Progress{Grants: len(holds), Began: began, End: began + length, TTL: e.TTL}
 	tally, err := e.Resource.Tally()
 	if err != nil {
 		return nil, fmt.Errorf("the resource: %w", err)
 	}
-	r := engineResult(leases, tally, runErr)
+	r := engineResult(holds, tally, runErr)
 	r.Seed = e.Seed
-	if len(leases) > 0 {
-		last := slices.MaxFunc(leases, func(a, b history.LocalLease) int { return cmp.Compare(a.To, b.To) })
+	if len(holds) > 0 {
+		last := slices.MaxFunc(holds, func(a, b history.Hold) int { return cmp.Compare(a.To, b.To) })
 		r.Idle = time.Duration(e.Clock() - last.To).Seconds()
-		progress.LastUse = last.From // a lease can outlast the service
+		progress.LastUse = last.From // a hold can outlast the service
 	}
 	r.requireProgress(progress)
 	return r, nil
 }
 
-func engineResult(leases []history.LocalLease, tally workload.Tally, runErr error) *Result {
-	r := &Result{
-		Verdict: Pass, Operations: len(leases), Groups: 1, Findings: CheckLeases(leases),
-		history: report.HoldsOf(leases), holds: true,
-		Outcomes: map[string]int{
-			"acquire ok": len(leases), "write ok": tally.Taken, "write overtaken": tally.Refused,
-			"write lost_without_fencing": tally.TwinLost(),
-		},
-	}
+func engineResult(holds []history.Hold, tally workload.Tally, runErr error) *Result {
+	r := CheckHolds(holds)
+	r.Outcomes["write ok"] = tally.Taken
+	r.Outcomes["write overtaken"] = tally.Refused
+	r.Outcomes["write lost_without_fencing"] = tally.TwinLost()
 	if lost := tally.Lost(); lost > 0 {
+		r.Verdict = Violated
 		r.Findings = append(r.Findings, fmt.Sprintf("the fenced resource lost %d of %d writes", lost, tally.Taken))
 	}
 	if runErr != nil {
-		r.Findings = append(r.Findings, runErr.Error())
-	}
-	if len(r.Findings) > 0 {
 		r.Verdict = Violated
+		r.Findings = append(r.Findings, runErr.Error())
 	}
 	return r
 }

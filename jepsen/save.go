@@ -22,12 +22,12 @@ func (r *Result) String() string {
 	if r.Seed != 0 {
 		size += fmt.Sprintf(", seed %d", r.Seed)
 	}
-	lines := append([]string{page.Verdict + ": " + page.Headline(), size}, page.Outcomes.Lines()...)
+	lines := append([]string{string(page.Verdict) + ": " + page.Headline(), size}, page.Outcomes.Lines()...)
 	return strings.Join(append([]string{strings.Join(lines, "\n  ")}, r.Findings...), "\n- ")
 }
 
 // Save creates dir if necessary, and writes report.html, a page with the verdict, charts, and the
-// timelines of violations. Unless the result is RunEngine's, it also writes the history to
+// timelines of violations. If it checked operations and not holds, it also writes them to
 // history.jsonl and history.edn. Save replaces earlier files.
 func (r *Result) Save(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -53,7 +53,7 @@ func writeFile(dir, name string, write func(io.Writer) error) error {
 func (r *Result) page() report.Page {
 	page := report.Page{
 		Title: "A test of " + cmp.Or(r.Service, "a lock service"), Service: r.Service, Clients: r.clients,
-		Verdict: string(r.Verdict), Linearizability: string(r.Linearizability),
+		Verdict: r.Verdict, Linearizability: r.Linearizability,
 		Findings: r.Findings, Evidence: r.Evidence,
 		Outcomes: r.Outcomes, History: r.history, Holds: r.holds,
 		NotTried: []string{"This check injected no faults. It covers those that happened during the history, " +

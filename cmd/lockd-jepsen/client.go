@@ -21,8 +21,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen"
+	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/conformance"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 // stopTimeout is how long the private cluster may take to stop before it is killed.
@@ -82,8 +86,8 @@ func (f *clientFlags) check(ctx context.Context, flags *pflag.FlagSet) error {
 	if f.time <= 0 {
 		return cli.Usagef("--time must be longer than 0")
 	}
-	if jepsen.Cases(f.only) == nil {
-		return cli.Usagef("--only %s: matches none of %s", f.only, strings.Join(jepsen.Cases(nil), ", "))
+	if conformance.Cases(f.only) == nil {
+		return cli.Usagef("--only %s: matches none of %s", f.only, strings.Join(conformance.Cases(nil), ", "))
 	}
 	// An adapter speaks the same protocol, and would fail every case.
 	switch _, err := jepsen.NewAdapter(ctx, f.program...); {
@@ -102,18 +106,23 @@ func (f *clientFlags) run(ctx context.Context, command *cobra.Command) (err erro
 	if err := f.check(ctx, flags); err != nil {
 		return err
 	}
-	suite := &jepsen.Conformance{
-		Command: f.program, Prefix: cmp.Or(f.prefix, randomPrefix()), Fake: f.fake, Only: f.only, Seed: f.seed,
-		Time: f.time,
+	suite := &conformance.Suite{
+		Program: clientdriver.Options{Command: f.program},
+		Prefix:  cmp.Or(f.prefix, randomPrefix()), Fake: f.fake, Only: f.only, Seed: f.seed, Time: f.time,
+	}
+	if !f.asJSON {
+		suite.Progress = func(r conformance.Result) { printCase(stdout, r) }
 	}
 	var stop func()
+	var options remote.Options // of the operator
 	switch {
 	case f.fake:
 		stop, err = func() {}, rejectFlags(flags, "--fake", "endpoints", "time", "seed")
 		// A driver that does not know about fakes must not reach this host's cluster.
-		suite.Env = append(withoutHostSettings(), "LOCKD_ENDPOINTS=127.0.0.1:1")
+		suite.Program.Env = append(withoutHostSettings(), "LOCKD_ENDPOINTS=127.0.0.1:1")
 	case flags.Changed("endpoints"):
 		stop, err = f.openGiven(ctx, suite)
+		options.AuthTokenFile = f.AuthTokenFile()
 	default:
 		stop, err = openPrivate(ctx, suite, command.ErrOrStderr())
 	}
@@ -121,19 +130,23 @@ func (f *clientFlags) run(ctx context.Context, command *cobra.Command) (err erro
 		return err
 	}
 	defer stop()
-	result, err := suite.Run(ctx, func(c jepsen.Case) {
-		if !f.asJSON {
-			printCase(stdout, c)
+	if !f.fake {
+		nodes, err := operator.Open(suite.Endpoints, options)
+		if err != nil {
+			return err
 		}
-	})
-	if err != nil {
+		defer nodes.Close()
+		suite.Operator = nodes
+	}
+	cases, err := suite.Run(ctx)
+	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}
-	return f.report(stdout, result)
+	return f.report(stdout, cases)
 }
 
 // openGiven connects the suite to the cluster at --endpoints.
-func (f *clientFlags) openGiven(ctx context.Context, s *jepsen.Conformance) (func(), error) {
+func (f *clientFlags) openGiven(ctx context.Context, s *conformance.Suite) (func(), error) {
 	if f.UsesTLS() {
 		return nil, cli.Usagef("cannot inject faults into TLS connections: omit --endpoints to use a " +
 			"private cluster")
@@ -150,15 +163,14 @@ func (f *clientFlags) openGiven(ctx context.Context, s *jepsen.Conformance) (fun
 		return nil, cli.Usagef("a client library needs a cluster, and %s is not one", &f.Service)
 	}
 	s.Cluster = b
-	s.AuthTokenFile = f.AuthTokenFile()
 	s.Endpoints = f.Endpoints()
-	s.Env = f.Inherit(nil)
+	s.Program.Env = f.Inherit(nil)
 	return func() { b.Close() }, nil
 }
 
 // openPrivate runs lockd dev for the suite. This host's settings are for another cluster, so
 // neither the nodes nor the client get them.
-func openPrivate(ctx context.Context, s *jepsen.Conformance, stderr io.Writer) (stop func(), err error) {
+func openPrivate(ctx context.Context, s *conformance.Suite, stderr io.Writer) (stop func(), err error) {
 	lockd, err := findLockd()
 	if err != nil {
 		return nil, cli.Error(cli.ExitUnavailable, err)
@@ -193,7 +205,7 @@ func openPrivate(ctx context.Context, s *jepsen.Conformance, stderr io.Writer) (
 		return nil, cli.Error(cli.ExitUnavailable, errors.New("the private cluster did not start"))
 	}
 	s.Cluster = b
-	s.Env = withoutHostSettings()
+	s.Program.Env = withoutHostSettings()
 	return func() { b.Close(); stopNodes() }, nil
 }
 
@@ -221,8 +233,8 @@ func withoutHostSettings() []string {
 	}
 }
 
-func printCase(w io.Writer, r jepsen.Case) {
-	line := fmt.Sprintf("%-14s  %-19s %5.1f s", r.Outcome, r.Case, r.Seconds)
+func printCase(w io.Writer, r conformance.Result) {
+	line := fmt.Sprintf("%-14s  %-19s %5.1f s", r.Verdict, r.Case, r.Seconds)
 	if r.Attempts > 1 {
 		line += fmt.Sprintf("  attempt %d", r.Attempts)
 	}
@@ -230,25 +242,32 @@ func printCase(w io.Writer, r jepsen.Case) {
 	fmt.Fprintln(w, strings.TrimSpace(line+"  "+cli.Printable(summary)))
 }
 
+// A clientResult is the output of lockd-jepsen client --json.
+type clientResult struct {
+	Verdict verdict.Verdict      `json:"verdict"`
+	Seed    uint64               `json:"seed"`
+	Cases   []conformance.Result `json:"cases"`
+}
+
 // report prints the failures and the verdict, and returns an error unless the client passed.
-func (f *clientFlags) report(w io.Writer, result jepsen.ConformanceResult) error {
-	for _, r := range result.Cases {
-		if !f.asJSON && (r.Outcome == jepsen.Violated || r.Outcome == jepsen.Undecided) {
+func (f *clientFlags) report(w io.Writer, cases []conformance.Result) error {
+	result := clientResult{Verdict: conformance.Verdict(cases), Seed: f.seed, Cases: cases}
+	if f.asJSON {
+		return cmp.Or(json.NewEncoder(w).Encode(result), verdictError(result.Verdict))
+	}
+	count := make(map[verdict.Verdict]int)
+	for _, r := range cases {
+		count[r.Verdict]++
+		if r.Verdict == verdict.Violated || r.Verdict == verdict.Undecided {
 			fmt.Fprint(w, cli.PrintableLines(fmt.Sprintf("\n%s: %s\n  docs/reference/client-protocol.md, %s\n  %s\n",
 				r.Case, r.Detail, r.Rule, strings.Join(r.Exchange, "\n  "))))
 		}
 	}
-	var err error
-	if f.asJSON {
-		err = json.NewEncoder(w).Encode(result)
-	} else {
-		summary := fmt.Sprintf("%s: %d passed, %d violated, %d undecided, %d not supported", result.Verdict,
-			result.Count(jepsen.Pass), result.Count(jepsen.Violated), result.Count(jepsen.Undecided),
-			result.Count(jepsen.Unsupported))
-		if n := result.Count(jepsen.NotApplicable); n > 0 {
-			summary += fmt.Sprintf(", %d not applicable", n)
-		}
-		_, err = fmt.Fprintf(w, "\n%s\n", summary)
+	summary := fmt.Sprintf("%s: %d passed, %d violated, %d undecided, %d not supported", result.Verdict,
+		count[verdict.Pass], count[verdict.Violated], count[verdict.Undecided], count[verdict.Unsupported])
+	if n := count[verdict.NotApplicable]; n > 0 {
+		summary += fmt.Sprintf(", %d not applicable", n)
 	}
+	_, err := fmt.Fprintf(w, "\n%s\n", summary)
 	return cmp.Or(err, verdictError(result.Verdict))
 }

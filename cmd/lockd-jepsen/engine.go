@@ -41,16 +41,16 @@ func (f *testFlags) engine(ctx context.Context, stderr io.Writer) (_ *jepsen.Res
 		e.Work = workload.RemoteWork
 	}
 	if f.out != "" {
-		file, err := f.create("leases.jsonl")
+		file, err := f.create("holds.jsonl")
 		if err != nil {
 			return nil, fmt.Errorf("--out: %w", err)
 		}
 		defer func() { err = errors.Join(err, file.Close()) }()
 		var mu sync.Mutex // one line at a time
-		e.OnLease = func(b history.LocalLease) error {
+		e.OnHold = func(b history.Hold) error {
 			mu.Lock()
 			defer mu.Unlock()
-			return history.WriteLease(file, b)
+			return history.WriteHold(file, b)
 		}
 	}
 	stop := f.progress(record, stderr)

@@ -7,16 +7,10 @@ import (
 
 // An Attempt is one acquire of a lock, as the client saw it. All times come from HostClock.
 type Attempt struct {
-	Client    int    `json:"client"`
+	Hold // From and To are 0 if the client never held the lock
+
 	By        string `json:"by"` // the protocol and the client's usage pattern
-	Name      string `json:"name"`
-	Token     uint64 `json:"token,omitempty"` // 0 if the client gets none
 	Requested int64  `json:"asked"`
-	// From and To bound the interval in which the client considered the lock held: from the
-	// response until it sent the release, was notified of the loss, or its lease expired. Both are
-	// 0 if it never held the lock.
-	From int64 `json:"from,omitempty"`
-	To   int64 `json:"to,omitempty"`
 	// Left is when the client gave up or finished releasing. A client without the lock waits in the
 	// queue until then.
 	Left int64 `json:"left"`
@@ -125,6 +119,16 @@ type Trace struct {
 	Probes map[string]int `json:"probes,omitempty"`
 	// Replays are extensions and releases of holds that had ended.
 	Replays []Use `json:"replays,omitempty"`
+}
+
+// Holds returns the holds of the attempts that succeeded.
+func (s *Trace) Holds() (holds []Hold) {
+	for i := range s.Attempts {
+		if s.Attempts[i].From > 0 {
+			holds = append(holds, s.Attempts[i].Hold)
+		}
+	}
+	return holds
 }
 
 // SaveTrace writes a trace as JSON.

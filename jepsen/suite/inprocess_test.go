@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
@@ -59,13 +60,13 @@ func judgeOnce(t *testing.T, l *workload.Load, seen map[string]int) {
 	}
 	got := checker.Linearizable(h, time.Minute)
 	t.Logf("seed %d: %v; %d operations in %d parts judged; %v", l.Seed, got.Verdict, got.Ops, got.Parts, seen)
-	if got.Verdict != checker.Pass {
+	if got.Verdict != verdict.Pass {
 		for _, f := range got.Findings {
 			t.Errorf("got %v; want no finding", f)
 		}
 		keep(t, h)
 	}
-	if w := checker.Witnessed(h); w.Verdict != checker.Pass || w.Ops < answered/2 {
+	if w := checker.Witnessed(h); w.Verdict != verdict.Pass || w.Ops < answered/2 {
 		t.Errorf("the witness of %d of %d operations: %v", w.Ops, answered, w.Findings)
 		keep(t, h)
 	}
@@ -100,7 +101,7 @@ func TestEngine(t *testing.T) {
 		Seed: 1, Clients: 6, Time: 3 * time.Second, TTL: 600 * time.Millisecond, Name: "resource",
 		Open: func(int) (backend.Backend, error) { return machine.Another(), nil },
 	}
-	var leases []history.LocalLease
+	var leases []history.Hold
 	for err := error(nil); len(leases) < 10 && err == nil; e.Time *= 2 { // a busy host gets less done
 		leases, err = e.Run(context.Background())
 		assert.NoError(t, err)

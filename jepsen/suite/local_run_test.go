@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
@@ -120,12 +121,12 @@ func (l *localTrial) run(ctx context.Context, lasts time.Duration) {
 // judge returns the violations. A search that times out (checker.Undecided) is not a violation.
 func (l *localTrial) judge() (findings []string, got checker.Linear) {
 	got = checker.Linearizable(l.history, localSearch)
-	if missing := checker.ProgressOf(l.history).Missing(); missing != "" && got.Verdict == checker.Pass {
-		got.Verdict = checker.Undecided
+	if missing := checker.ProgressOf(l.history).Missing(); missing != "" && got.Verdict == verdict.Pass {
+		got.Verdict = verdict.Undecided
 		got.Findings = []checker.Finding{{What: missing}}
 	}
 	all := checker.Witnessed(l.history).Findings
-	if got.Verdict == checker.Violated {
+	if got.Verdict == verdict.Violated {
 		all = append(got.Findings, all...)
 	}
 	for _, f := range all {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
@@ -89,7 +90,7 @@ func (l *localTrial) check() localFigures {
 	for _, f := range findings {
 		l.t.Error(f)
 	}
-	if got.Verdict == checker.Undecided {
+	if got.Verdict == verdict.Undecided {
 		l.t.Errorf("undecided: %v", got.Findings)
 	}
 	if l.t.Failed() {
@@ -111,8 +112,8 @@ func (l *localTrial) writeReport(findings []string, got *checker.Linear, figures
 	saveFile(l.t, filepath.Join(dir, "history.jsonl"), func(w io.Writer) error { return history.Save(w, l.history) })
 	page := report.Page{
 		Title: "lockapi/local, " + l.workload, Service: "a directory", Clients: localProcesses * localClients,
-		Verdict: got.Verdict.String(), Findings: findings, Figures: figures.list(), Outcomes: make(report.Outcomes),
-		History: l.history, Faults: l.faults, Linearizability: got.Verdict.String(),
+		Verdict: got.Verdict, Findings: findings, Figures: figures.list(), Outcomes: make(report.Outcomes),
+		History: l.history, Faults: l.faults, Linearizability: got.Verdict,
 	}
 	for i := range l.history {
 		o := &l.history[i]

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/test/kit"
@@ -99,7 +100,7 @@ func (run *trial) works(w *slowWorker) (all []history.Work) {
 
 func (run *trial) judgeSlowWork(workers []*slowWorker, began time.Time) clientResult {
 	t := run.t
-	got, verdict := clientResult{Began: began}, checker.Pass
+	got, worst := clientResult{Began: began}, verdict.Pass
 	var all []history.Work
 	var holds history.Trace
 	for i, w := range workers {
@@ -114,20 +115,18 @@ func (run *trial) judgeSlowWork(workers []*slowWorker, began time.Time) clientRe
 			got.Findings = append(got.Findings, found.String())
 			t.Error(found)
 		}
-		if r.Verdict == checker.Undecided || w.hasOutages() && *duration >= graceRunMin && r.AfterGrace == 0 {
+		if r.Verdict == verdict.Undecided || w.hasOutages() && *duration >= graceRunMin && r.AfterGrace == 0 {
 			t.Errorf("this run tested too little of %s", w.by)
 		}
-		if r.Verdict != checker.Pass && verdict != checker.Violated {
-			verdict = r.Verdict
-		}
+		worst = verdict.Worst(worst, r.Verdict)
 		for _, work := range works {
-			holds.Attempts = append(holds.Attempts, history.Attempt{Client: i, Name: w.by, From: work.From, To: work.To})
+			holds.Attempts = append(holds.Attempts, history.Attempt{Hold: history.Hold{Client: i, Name: w.by, From: work.From, To: work.To}})
 		}
 		all = append(all, works...)
 		got.Expired += r.Expired
 	}
 	saveFile(t, filepath.Join(run.dir, "works.json"), func(w io.Writer) error { return json.NewEncoder(w).Encode(all) })
 	run.page.Holds, run.page.History = true, holdsOf(&holds, began)
-	got.Verdict, got.Operations = verdict.String(), len(all)
+	got.Verdict, got.Operations = worst, len(all)
 	return got
 }

@@ -209,10 +209,10 @@ func (p *pausedClients) killAll() {
 }
 
 // leases returns the leases of all processes, including the killed ones.
-func (p *pausedClients) leases() (all []history.LocalLease) {
+func (p *pausedClients) leases() (all []history.Hold) {
 	p.t.Helper()
 	for _, c := range p.all {
-		leases, err := loadFile(filepath.Join(c.dir, "leases.jsonl"), history.LoadLeases)
+		leases, err := loadFile(filepath.Join(c.dir, "holds.jsonl"), history.LoadHolds)
 		if errors.Is(err, os.ErrNotExist) && c.killed {
 			continue // it was killed before it wrote any
 		}

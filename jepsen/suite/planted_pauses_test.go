@@ -62,13 +62,13 @@ func (e *experiment) runPaused(t *testing.T, lasts time.Duration) (finding strin
 // compareLeases cross-checks the leases of the two processes; each has checked only its own.
 func compareLeases(t *testing.T, dir string) string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, "*", "leases.jsonl"))
+	files, err := filepath.Glob(filepath.Join(dir, "*", "holds.jsonl"))
 	if err != nil || len(files) != 2 {
 		t.Fatalf("files with leases: %v %v", files, err)
 	}
-	var all []history.LocalLease
+	var all []history.Hold
 	for _, name := range files {
-		leases, err := loadFile(name, history.LoadLeases)
+		leases, err := loadFile(name, history.LoadHolds)
 		require.NoError(t, err)
 		all = append(all, leases...)
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
@@ -73,7 +74,7 @@ func (e *experiment) run(t *testing.T, lasts time.Duration) (shows string) {
 		t.Logf("%v: %v\n%s", lasts, err, e.logTails(t))
 		return e.whyStopped(t)
 	}
-	if agreed := e.compareJournals(t); agreed.Verdict == checker.Violated {
+	if agreed := e.compareJournals(t); agreed.Verdict == verdict.Violated {
 		t.Logf("%v: %v", lasts, agreed.Findings[0])
 		return "the nodes' journals differ"
 	}
@@ -167,14 +168,14 @@ func (c *clientRun) firstFinding(t *testing.T) string {
 	t.Helper()
 	ended := c.cmd.Wait()
 	var got struct {
-		Verdict  string
+		Verdict  verdict.Verdict
 		Findings []string
 	}
 	if err := json.Unmarshal(c.stdout.Bytes(), &got); err != nil {
 		t.Logf("the clients: %v: %s", ended, c.stderr.String())
 		return ""
 	}
-	if got.Verdict != checker.Violated.String() {
+	if got.Verdict != verdict.Violated {
 		return ""
 	}
 	for _, found := range got.Findings {

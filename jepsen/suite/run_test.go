@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
@@ -48,7 +49,7 @@ func clientsTime() time.Duration { return *duration + 10*time.Minute }
 
 // A clientResult is the output of `lockd-jepsen test --json`.
 type clientResult struct {
-	Verdict    string
+	Verdict    verdict.Verdict
 	Began      time.Time
 	Operations int
 	Searched   int
@@ -59,7 +60,7 @@ type clientResult struct {
 	Idle       float64 `json:"idle_seconds"`
 	Findings   []string
 
-	Linearizability string
+	Linearizability verdict.Verdict
 	Evidence        map[string][]int
 }
 
@@ -152,7 +153,7 @@ func (run *trial) loadHistory() (err error) {
 		return err
 	}
 	run.page.Holds = true
-	leases, err := loadFile(filepath.Join(run.dir, "history", "leases.jsonl"), history.LoadLeases)
+	leases, err := loadFile(filepath.Join(run.dir, "history", "holds.jsonl"), history.LoadHolds)
 	run.page.History = report.HoldsOf(leases)
 	return err
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
@@ -214,18 +215,18 @@ func (run *trial) judgeTogether(trace *history.Trace, began time.Time) clientRes
 	run.addFaults(trace, began)
 	saveFile(t, filepath.Join(run.dir, "trace.json"), func(w io.Writer) error { return history.SaveTrace(w, trace) })
 	run.page.Holds, run.page.History = true, holdsOf(trace, began)
-	got := clientResult{Verdict: checker.Pass.String(), Began: began, Operations: len(trace.Attempts)}
+	got := clientResult{Verdict: verdict.Pass, Began: began, Operations: len(trace.Attempts)}
 	findings := checker.CrossProtocol(trace, togetherIdleMax)
 	if run.workload == dnsName {
 		findings = append(findings, run.lostLocks(trace, began)...)
 	}
 	for _, found := range findings {
-		got.Verdict = checker.Violated.String()
+		got.Verdict = verdict.Violated
 		got.Findings = append(got.Findings, found.String())
 		t.Error(found)
 	}
 	if missing := checker.ProgressOf(run.page.History).Missing(); missing != "" && len(findings) == 0 {
-		got.Verdict = checker.Undecided.String()
+		got.Verdict = verdict.Undecided
 		got.Findings = []string{missing}
 		t.Error(missing)
 	}

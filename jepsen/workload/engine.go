@@ -34,12 +34,12 @@ type Engine struct {
 	Work time.Duration
 	// Open connects a client to the service.
 	Open func(client int) (backend.Backend, error)
-	// OnLease, if not nil, is called whenever a lease grows. It is for processes that might be
+	// OnHold, if not nil, is called whenever a lease grows. It is for processes that might be
 	// killed before Run returns.
-	OnLease func(history.LocalLease) error
+	OnHold func(history.Hold) error
 
 	mu     sync.Mutex // guards the fields below
-	leases []history.LocalLease
+	leases []history.Hold
 	errs   []error
 }
 
@@ -61,7 +61,7 @@ var (
 
 // Run runs the applications until Time has elapsed or ctx ends. It returns their leases, and an
 // error if the resource contradicts any.
-func (e *Engine) Run(ctx context.Context) ([]history.LocalLease, error) {
+func (e *Engine) Run(ctx context.Context) ([]history.Hold, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.Time)
 	defer cancel()
 	var running sync.WaitGroup
@@ -137,7 +137,7 @@ func (e *Engine) acquire(
 // hold keeps a grant for about d, writing to the resource while the grant is valid. It returns an
 // error if the resource fails or contradicts the local lease.
 func (e *Engine) hold(ctx context.Context, number int, grant *lockapi.Grant, d time.Duration) error {
-	lease := history.LocalLease{Client: number, Token: uint64(grant.Token), From: e.Clock()}
+	lease := history.Hold{Client: number, Token: uint64(grant.Token), From: e.Clock()}
 	defer func() {
 		if lease.To == 0 {
 			return // lost before the first check
@@ -152,8 +152,8 @@ func (e *Engine) hold(ctx context.Context, number int, grant *lockapi.Grant, d t
 			return fmt.Errorf("the resource: %w", err)
 		}
 		sure := e.watch(grant, &lease)
-		if lease.To > 0 && e.OnLease != nil {
-			if err := e.OnLease(lease); err != nil {
+		if lease.To > 0 && e.OnHold != nil {
+			if err := e.OnHold(lease); err != nil {
 				return err
 			}
 		}
@@ -180,7 +180,7 @@ func (e *Engine) hold(ctx context.Context, number int, grant *lockapi.Grant, d t
 
 // watch polls the grant and reports whether it is still valid. It does not sleep, so that after a
 // process pause the next check runs before any response is read.
-func (e *Engine) watch(grant *lockapi.Grant, lease *history.LocalLease) (sure bool) {
+func (e *Engine) watch(grant *lockapi.Grant, lease *history.Hold) (sure bool) {
 	for began := e.Clock(); ; {
 		now := e.Clock() // read the clock first: a valid grant was then valid at now
 		if !grant.Valid() {

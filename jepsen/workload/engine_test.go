@@ -14,21 +14,21 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 )
 
-// engine returns an Engine with one application, and the leases that it passed to OnLease.
-func engine(t *testing.T, r AnyResource) (e *Engine, reported *[]history.LocalLease) {
+// engine returns an Engine with one application, and the leases that it passed to OnHold.
+func engine(t *testing.T, r AnyResource) (e *Engine, reported *[]history.Hold) {
 	machine := mem.New()
 	t.Cleanup(func() { machine.Close() })
-	reported = new([]history.LocalLease)
+	reported = new([]history.Hold)
 	return &Engine{
 		Seed: 1, Clients: 1, FirstClient: 7, Time: time.Minute, TTL: time.Minute, Name: "resource", Resource: r,
-		Clock:   history.HostClock,
-		Open:    func(int) (backend.Backend, error) { return machine.Another(), nil },
-		OnLease: func(b history.LocalLease) error { *reported = append(*reported, b); return nil },
+		Clock:  history.HostClock,
+		Open:   func(int) (backend.Backend, error) { return machine.Another(), nil },
+		OnHold: func(b history.Hold) error { *reported = append(*reported, b); return nil },
 	}, reported
 }
 
 // runUntilHeld runs the application until it has held the lock, which can be slow on a busy host.
-func runUntilHeld(e *Engine) (leases []history.LocalLease, err error) {
+func runUntilHeld(e *Engine) (leases []history.Hold, err error) {
 	for ; len(leases) == 0 && err == nil; e.Time *= 2 {
 		leases, err = e.Run(context.Background())
 	}
@@ -50,13 +50,13 @@ func TestEngineReportsOvertaken(t *testing.T) {
 	}
 }
 
-// The last OnLease call for each lease matches what Run returns.
+// The last OnHold call for each lease matches what Run returns.
 func TestEngineOnLease(t *testing.T) {
 	e, reported := engine(t, new(Resource))
 	e.Time = 100 * time.Millisecond
 	leases, err := runUntilHeld(e)
 	require.NoError(t, err)
-	last := map[uint64]history.LocalLease{}
+	last := map[uint64]history.Hold{}
 	for _, b := range *reported {
 		last[b.Token] = b
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/jepsen/workload"
@@ -112,8 +113,8 @@ func judged(t *testing.T, bug string) (h history.History, found checker.Linear) 
 // A correct service passes, whatever its clients do, and they try every operation.
 func TestLeases(t *testing.T) {
 	h, found := judged(t, "")
-	if found.Verdict != checker.Pass {
-		t.Fatalf("got %v, %v; want %v", found.Verdict, found.Findings, checker.Pass)
+	if found.Verdict != verdict.Pass {
+		t.Fatalf("got %v, %v; want %v", found.Verdict, found.Findings, verdict.Pass)
 	}
 	outcomes := make(map[string]int)
 	for i := range h {
@@ -134,8 +135,8 @@ func TestLeasesOfBadLocks(t *testing.T) {
 		"unlocks whatever is there", "renews what is over"} {
 		t.Run(bug, func(t *testing.T) {
 			_, found := judged(t, bug)
-			if found.Verdict != checker.Violated {
-				t.Fatalf("got %v, %v; want %v", found.Verdict, found.Findings, checker.Violated)
+			if found.Verdict != verdict.Violated {
+				t.Fatalf("got %v, %v; want %v", found.Verdict, found.Findings, verdict.Violated)
 			}
 			t.Log(found.Findings[0])
 		})

@@ -81,8 +81,8 @@ func (s *scenario) newLockClient(at *node, ttl time.Duration) (*lockapi.Client, 
 }
 
 // observe polls a grant until it is no longer valid, or for at most long.
-func (s *scenario) observe(client int, g *lockapi.Grant, long time.Duration) history.LocalLease {
-	b := history.LocalLease{Client: client, Token: uint64(g.Token), From: s.record.Now()}
+func (s *scenario) observe(client int, g *lockapi.Grant, long time.Duration) history.Hold {
+	b := history.Hold{Client: client, Token: uint64(g.Token), From: s.record.Now()}
 	for {
 		now := s.record.Now() // read the clock first: a valid grant was then valid at now
 		if !g.Valid() || now > b.From+int64(long) {
@@ -94,9 +94,9 @@ func (s *scenario) observe(client int, g *lockapi.Grant, long time.Duration) his
 }
 
 // checkExclusion reports leases that contradict each other.
-func (s *scenario) checkExclusion(leases ...history.LocalLease) {
+func (s *scenario) checkExclusion(leases ...history.Hold) {
 	s.t.Helper()
-	for _, f := range jepsen.CheckLeases(leases) {
+	for _, f := range jepsen.CheckHolds(leases).Findings {
 		s.t.Error(f)
 	}
 	for _, b := range leases {
@@ -150,12 +150,12 @@ func (s *scenario) delayedRenewalResponse() bool {
 		}
 		return api.Result{}, errNoResponse, true
 	})
-	theirs := make(chan history.LocalLease, 1)
+	theirs := make(chan history.Hold, 1)
 	go func() {
 		g, err := b.Mutex("x").Acquire(s.ctx)
 		if err != nil {
 			t.Error(err)
-			theirs <- history.LocalLease{Client: 2}
+			theirs <- history.Hold{Client: 2}
 			return
 		}
 		theirs <- s.observe(2, g, ttl/10)
@@ -181,7 +181,7 @@ func TestOutageLongerThanLocalLease(t *testing.T) {
 	b := s.newClient(s.nodes[1], waitTimeout)
 	g, err := a.Mutex("x").Acquire(s.ctx)
 	require.NoError(t, err)
-	observed := make(chan history.LocalLease, 1)
+	observed := make(chan history.Hold, 1)
 	go func() { observed <- s.observe(1, g, waitTimeout) }() // start now, because stopping the nodes can be slow
 	w := b.wait(s.nodes[2], "x")
 	backend.route(nil, func(api.Command) (api.Result, error, bool) { return api.Result{}, errNoResponse, true })
@@ -208,7 +208,7 @@ func TestOutageLongerThanLocalLease(t *testing.T) {
 	if g.Valid() {
 		t.Error("the grant came back")
 	}
-	s.checkExclusion(mine, history.LocalLease{Client: 2, Token: uint64(granted.Token), From: at, To: s.record.Now()})
+	s.checkExclusion(mine, history.Hold{Client: 2, Token: uint64(granted.Token), From: at, To: s.record.Now()})
 	if other, err := a.Mutex("y").Acquire(s.ctx); err != nil {
 		t.Error(err)
 	} else if a.Session() != session {

@@ -9,10 +9,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/jepsen"
+	"github.com/lockd-io/lockd/internal/verdict"
+	"github.com/lockd-io/lockd/test/conformance"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -25,21 +28,24 @@ func TestConformance(t *testing.T) {
 	omitted := []string{
 		"job-days", "job-revoked", "job-expired", "job-result-first", "job-close-ends-waits", "job-outlasts-close",
 	}
-	cases := slices.DeleteFunc(jepsen.Cases(regexp.MustCompile("^job-")), func(name string) bool {
+	cases := slices.DeleteFunc(conformance.Cases(regexp.MustCompile("^job-")), func(name string) bool {
 		return slices.Contains(omitted, name)
 	})
 	node := startNode(t)
-	suite := jepsen.Conformance{
-		Command: os.Args[:1], Env: []string{driverVariable + "=" + servers.Program(t) + "\nrun"}, Prefix: "lockd run/",
+	suite := conformance.Suite{
+		Program: clientdriver.Options{
+			Command: os.Args[:1], Env: []string{driverVariable + "=" + servers.Program(t) + "\nrun"},
+		},
+		Prefix:  "lockd run/",
 		Cluster: node.backend, Endpoints: []string{node.address},
 		Only: regexp.MustCompile("^(" + strings.Join(cases, "|") + ")$"),
 	}
-	result, err := suite.Run(t.Context(), nil)
+	results, err := suite.Run(t.Context())
 	require.NoError(t, err)
-	require.Positive(t, result.Count(jepsen.Pass))
-	for _, r := range result.Cases {
-		if r.Outcome != jepsen.Pass && r.Outcome != jepsen.NotApplicable {
-			t.Errorf("%s is %s; want a pass: %s\n%s", r.Case, r.Outcome, r.Detail, strings.Join(r.Exchange, "\n"))
+	assert.Equal(t, verdict.Pass, conformance.Verdict(results))
+	for _, r := range results {
+		if r.Verdict != verdict.Pass && r.Verdict != verdict.NotApplicable {
+			t.Errorf("%s is %s; want a pass: %s\n%s", r.Case, r.Verdict, r.Detail, strings.Join(r.Exchange, "\n"))
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
@@ -32,12 +33,12 @@ func TestBruteForce(t *testing.T) {
 			tally["refused"]++
 			continue
 		}
-		want := checker.Violated
+		want := verdict.Violated
 		if s.linearizable() {
-			want = checker.Pass
+			want = verdict.Pass
 		}
 		got := checker.Linearizable(h, time.Minute)
-		if got.Verdict != want || !s.lied && want != checker.Pass {
+		if got.Verdict != want || !s.lied && want != verdict.Pass {
 			t.Errorf("seed %d: %v %v, want %v (the service lied: %v)\n%s", seed, got.Verdict, got.Findings, want, s.lied, text)
 			tally["wrong"]++
 			require.Less(t, tally["wrong"], 5)

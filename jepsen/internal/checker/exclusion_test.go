@@ -9,26 +9,26 @@ import (
 )
 
 func TestMutualExclusion(t *testing.T) {
-	b := func(client int, token uint64, from, to int64) history.LocalLease {
-		return history.LocalLease{Client: client, Token: token, From: from, To: to}
+	b := func(client int, token uint64, from, to int64) history.Hold {
+		return history.Hold{Client: client, Token: token, From: from, To: to}
 	}
 	for name, c := range map[string]struct {
-		leases []history.LocalLease
+		leases []history.Hold
 		want   string
 	}{
-		"sequential":                     {[]history.LocalLease{b(2, 2, 20, 30), b(1, 1, 1, 10)}, ""},
-		"overlapping":                    {[]history.LocalLease{b(1, 1, 1, 10), b(2, 2, 9, 30)}, "was sure"},
-		"within another":                 {[]history.LocalLease{b(1, 1, 1, 40), b(2, 2, 9, 30)}, "was sure"},
-		"within an endless one":          {[]history.LocalLease{b(1, 1, 1, math.MaxInt64), b(2, 2, 9, 30)}, "was sure"},
-		"one that outlives two":          {[]history.LocalLease{b(1, 1, 1, 40), b(1, 1, 2, 3), b(2, 2, 9, 30)}, "was sure"},
-		"the later with a lesser token":  {[]history.LocalLease{b(1, 5, 1, 10), b(2, 4, 20, 30)}, "client 2 later"},
-		"two with one token":             {[]history.LocalLease{b(1, 5, 1, 10), b(2, 5, 20, 30)}, "client 2 later"},
-		"one with a lesser token":        {[]history.LocalLease{b(1, 5, 1, 10), b(1, 4, 20, 30)}, "client 1 later"},
-		"one that looks at a hold again": {[]history.LocalLease{b(1, 5, 1, 10), b(1, 5, 20, 30), b(2, 6, 40, 50)}, ""},
+		"sequential":                     {[]history.Hold{b(2, 2, 20, 30), b(1, 1, 1, 10)}, ""},
+		"overlapping":                    {[]history.Hold{b(1, 1, 1, 10), b(2, 2, 9, 30)}, "was sure"},
+		"within another":                 {[]history.Hold{b(1, 1, 1, 40), b(2, 2, 9, 30)}, "was sure"},
+		"within an endless one":          {[]history.Hold{b(1, 1, 1, math.MaxInt64), b(2, 2, 9, 30)}, "was sure"},
+		"one that outlives two":          {[]history.Hold{b(1, 1, 1, 40), b(1, 1, 2, 3), b(2, 2, 9, 30)}, "was sure"},
+		"the later with a lesser token":  {[]history.Hold{b(1, 5, 1, 10), b(2, 4, 20, 30)}, "client 2 later"},
+		"two with one token":             {[]history.Hold{b(1, 5, 1, 10), b(2, 5, 20, 30)}, "client 2 later"},
+		"one with a lesser token":        {[]history.Hold{b(1, 5, 1, 10), b(1, 4, 20, 30)}, "client 1 later"},
+		"one that looks at a hold again": {[]history.Hold{b(1, 5, 1, 10), b(1, 5, 20, 30), b(2, 6, 40, 50)}, ""},
 		"a lesser token behind a long lease": {
-			[]history.LocalLease{b(1, 1, 1, 40), b(1, 5, 2, 3), b(2, 4, 50, 60)}, "client 2 later"},
+			[]history.Hold{b(1, 1, 1, 40), b(1, 5, 2, 3), b(2, 4, 50, 60)}, "client 2 later"},
 		"a lesser token than the last but one": {
-			[]history.LocalLease{b(1, 5, 1, 10), b(2, 4, 20, 30), b(3, 5, 40, 50)}, "client 2 later"},
+			[]history.Hold{b(1, 5, 1, 10), b(2, 4, 20, 30), b(3, 5, 40, 50)}, "client 2 later"},
 	} {
 		found := MutualExclusion(c.leases)
 		if c.want == "" && len(found) > 0 || c.want != "" && (len(found) == 0 || !strings.Contains(found[0].What, c.want)) {

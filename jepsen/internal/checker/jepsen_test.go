@@ -13,6 +13,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/test/kit"
 )
@@ -32,9 +33,9 @@ func TestJepsenLocks(t *testing.T) {
 				if len(h) != len(ops) {
 					t.Fatalf("seed %d: %d operations, want %d of\n%s", seed, len(h), len(ops), text)
 				}
-				want := Violated
+				want := verdict.Violated
 				if rules.allows(ops) {
-					want = Pass
+					want = verdict.Pass
 					right++
 				} else {
 					wrong++
@@ -108,7 +109,7 @@ func TestUndecided(t *testing.T) {
 	h, err := history.FromEDN(strings.NewReader(text.String()), history.Lock{Limit: 38})
 	require.NoError(t, err)
 	got := Linearizable(h, 100*time.Millisecond)
-	if got.Verdict != Undecided || len(got.Findings) != 1 || !strings.Contains(got.Findings[0].What, "found in 100ms") {
+	if got.Verdict != verdict.Undecided || len(got.Findings) != 1 || !strings.Contains(got.Findings[0].What, "found in 100ms") {
 		t.Fatalf("got %v, %v; want Undecided, because of the time limit", got.Verdict, got.Findings)
 	}
 }

@@ -7,11 +7,12 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/internal/statelog"
+	"github.com/lockd-io/lockd/internal/verdict"
 )
 
 // Journals is the result of comparing the replicas' journals.
 type Journals struct {
-	Verdict  Verdict
+	Verdict  verdict.Verdict
 	Entries  int // indexes compared, across replicas or across a restart
 	Findings []Finding
 }
@@ -52,9 +53,9 @@ func CompareJournals(journals map[string]io.Reader) (Journals, error) {
 	}
 	switch {
 	case len(out.Findings) > 0:
-		out.Verdict = Violated
+		out.Verdict = verdict.Violated
 	case out.Entries > 0:
-		out.Verdict = Pass
+		out.Verdict = verdict.Pass
 	}
 	return out, nil
 }

@@ -8,13 +8,14 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/model"
 )
 
 // Linear is the result of the linearizability search.
 type Linear struct {
-	Verdict  Verdict
+	Verdict  verdict.Verdict
 	Ops      int // operations searched
 	Parts    int // locks, or groups of locks that were acquired together
 	Shown    int // operations that were linearized using the witness's order
@@ -31,7 +32,7 @@ const drift = 0.01
 // quicker attempts come first, each with a tenth of limit, and so does a look for contradictions.
 func Linearizable(h history.History, limit time.Duration) Linear {
 	if err := h.Validate(); err != nil {
-		return Linear{Verdict: Violated, Findings: []Finding{{What: "invalid history: " + err.Error()}}}
+		return Linear{Verdict: verdict.Violated, Findings: []Finding{{What: "invalid history: " + err.Error()}}}
 	}
 	whole := h
 	witnessOrder := sync.OnceValue(func() map[opKey]int { // few histories need it
@@ -40,7 +41,7 @@ func Linearizable(h history.History, limit time.Duration) Linear {
 	})
 	h, early := addExpiries(resolveGrants(h))
 	split, foreign := partition(splitAbandoned(h))
-	out := Linear{Verdict: Pass, Parts: len(split)}
+	out := Linear{Verdict: verdict.Pass, Parts: len(split)}
 	var timeouts []Finding
 	short := max(limit/10, 1) // 0 means no limit
 	for _, part := range split {
@@ -63,14 +64,14 @@ func Linearizable(h history.History, limit time.Duration) Linear {
 		case porcupine.Illegal:
 			out.Findings = append(out.Findings, firstViolation(rules, part, short))
 		default:
-			out.Verdict = Undecided
+			out.Verdict = verdict.Undecided
 			timeouts = append(timeouts,
 				Finding{What: fmt.Sprintf("no order of %d operations of %s found in %v", len(part), namesOf(part), limit)})
 		}
 	}
 	out.Findings = slices.Concat(out.Findings, firstFew(early), firstFew(foreign))
 	if len(out.Findings) > 0 {
-		out.Verdict = Violated
+		out.Verdict = verdict.Violated
 	}
 	out.Findings = append(out.Findings, timeouts...)
 	return out

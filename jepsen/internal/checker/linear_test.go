@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
@@ -44,8 +45,8 @@ func historiesOf(t *testing.T, kind string) map[string]history.History {
 func TestGoodHistories(t *testing.T) {
 	for name, h := range histories(t, "good") {
 		t.Run(name, func(t *testing.T) {
-			if got := Linearizable(h, time.Minute); got.Verdict != Pass {
-				t.Fatalf("got %v, %v; want %v", got.Verdict, got.Findings, Pass)
+			if got := Linearizable(h, time.Minute); got.Verdict != verdict.Pass {
+				t.Fatalf("got %v, %v; want %v", got.Verdict, got.Findings, verdict.Pass)
 			}
 			require.Empty(t, Witnessed(h).Findings)
 		})
@@ -57,7 +58,7 @@ func TestBadHistories(t *testing.T) {
 	for name, h := range histories(t, "bad") {
 		t.Run(name, func(t *testing.T) {
 			got := Linearizable(h, time.Minute)
-			if got.Verdict != Violated || len(got.Findings) == 0 {
+			if got.Verdict != verdict.Violated || len(got.Findings) == 0 {
 				t.Fatalf("got %v, %v; want a violation", got.Verdict, got.Findings)
 			}
 		})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/test/kit"
 )
@@ -49,7 +50,7 @@ func TestNarrowedIsSound(t *testing.T) {
 
 // This semaphore part of 305 operations is undecided after a minute of plain searching.
 func TestHardSemaphore(t *testing.T) {
-	if got := Linearizable(historiesOf(t, "shown")["semaphore"], time.Minute); got.Verdict != Pass {
+	if got := Linearizable(historiesOf(t, "shown")["semaphore"], time.Minute); got.Verdict != verdict.Pass {
 		t.Errorf("%v, %v", got.Verdict, got.Findings)
 	}
 }
@@ -70,7 +71,7 @@ func TestWitnessOrderDecides(t *testing.T) {
 		})
 	}
 	got := Linearizable(h, kit.Size(time.Minute, 10*time.Second))
-	if got.Verdict != Pass || got.Ops == 0 || got.Shown != got.Ops {
+	if got.Verdict != verdict.Pass || got.Ops == 0 || got.Shown != got.Ops {
 		t.Errorf("%v, %d of %d operations shown, %v", got.Verdict, got.Shown, got.Ops, got.Findings)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/test/kit"
@@ -289,10 +290,10 @@ func TestMachineHistories(t *testing.T) {
 			seen[fmt.Sprintf("%s %s %s", h[i].Kind, h[i].Status, h[i].Code)]++
 		}
 		got := Linearizable(h, 20*time.Second)
-		if got.Verdict != Pass {
+		if got.Verdict != verdict.Pass {
 			t.Fatalf("seed %d: %v: %v", seed, got.Verdict, got.Findings)
 		}
-		if got := Witnessed(h); got.Verdict != Pass || got.Ops < len(h)/2 {
+		if got := Witnessed(h); got.Verdict != verdict.Pass || got.Ops < len(h)/2 {
 			t.Fatalf("seed %d: the witness of %d of %d: %v", seed, got.Ops, len(h), got.Findings)
 		}
 	}

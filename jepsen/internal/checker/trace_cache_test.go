@@ -16,8 +16,8 @@ const tenth = int64(100 * time.Millisecond)
 // hold adds an ordinary hold, which was requested just before from.
 func (c *cacheCase) hold(client int, token uint64, from, to int64) *history.Attempt {
 	c.Attempts = append(c.Attempts, history.Attempt{
-		Client: client, By: string(rune('a' + client)), Name: "x", Token: token,
-		Requested: from*tenth - 1, From: from * tenth, To: to * tenth, Left: to*tenth + 1,
+		Hold: history.Hold{Client: client, Name: "x", Token: token, From: from * tenth, To: to * tenth},
+		By:   string(rune('a' + client)), Requested: from*tenth - 1, Left: to*tenth + 1,
 	})
 	return &c.Attempts[len(c.Attempts)-1]
 }

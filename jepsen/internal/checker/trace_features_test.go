@@ -18,7 +18,9 @@ func holdOf(name string, token uint64, from, to int64) history.Attempt {
 
 // waitFor returns an attempt that was never granted.
 func waitFor(name string, from, to int64) history.Attempt {
-	return history.Attempt{Name: name, Prefix: strings.HasSuffix(name, "/"), TTL: 30, Requested: from, Left: to}
+	return history.Attempt{
+		Hold: history.Hold{Name: name}, Prefix: strings.HasSuffix(name, "/"), TTL: 30, Requested: from, Left: to,
+	}
 }
 
 func cachedSince(fetched int64, t history.Attempt) history.Attempt {

@@ -12,12 +12,17 @@ func TestCrossProtocol(t *testing.T) {
 	// had returns an attempt that was granted immediately and released at to.
 	had := func(client int, token uint64, from, to int64) history.Attempt {
 		return history.Attempt{
-			Client: client, By: "p", Name: "x", Token: token, Requested: from - 1, From: from, To: to, Left: to + 1,
+			Hold: history.Hold{Client: client, Name: "x", Token: token, From: from, To: to},
+			By:   "p", Requested: from - 1, Left: to + 1,
 		}
 	}
 	asked := func(client int, from, to int64) history.Attempt {
-		return history.Attempt{Client: client, By: "q", Name: "x", Requested: from, Left: to}
+		return history.Attempt{Hold: history.Hold{Client: client, Name: "x"}, By: "q", Requested: from, Left: to}
 	}
+	upgraded := had(2, 2, 191, 290)
+	upgraded.Converted = true
+	patient := had(1, 0, 95, 99)
+	patient.Requested = 6
 	noExpiry := func(attempt history.Attempt) history.Attempt { attempt.NoExpiry = true; return attempt }
 	unconditional := func(attempt history.Attempt) history.Attempt { attempt.Unconditional = true; return attempt }
 	shared := func(attempt history.Attempt) history.Attempt { attempt.Shared = true; return attempt }
@@ -91,13 +96,11 @@ func TestCrossProtocol(t *testing.T) {
 		"held throughout": {attempts{had(1, 1, 2, 295), asked(2, 6, 299)}, events{event(history.Healthy, 1, 300)}, ""},
 		"a waiter is passed over": {attempts{asked(1, 6, 299), had(2, 1, 20, 90), had(3, 2, 120, 190), had(2, 3, 200, 290)},
 			events{event(history.Healthy, 1, 300)}, "came"},
-		"an upgrade goes ahead of a waiter": {attempts{asked(1, 6, 299), had(2, 1, 20, 190),
-			{Client: 2, By: "p", Name: "x", Token: 2, Requested: 190, From: 191, To: 290, Left: 290, Converted: true}},
+		"an upgrade goes ahead of a waiter": {attempts{asked(1, 6, 299), had(2, 1, 20, 190), upgraded},
 			events{event(history.Healthy, 1, 300)}, ""},
 		"earlier waiters go first": {attempts{asked(1, 60, 299), had(2, 1, 20, 90), had(3, 2, 100, 290)},
 			events{event(history.Healthy, 1, 300)}, ""},
-		"a waiter gets it eventually": {attempts{
-			{Client: 1, By: "p", Name: "x", Requested: 6, From: 95, To: 99, Left: 100}, had(2, 1, 20, 90), had(3, 2, 120, 190)},
+		"a waiter gets it eventually": {attempts{patient, had(2, 1, 20, 90), had(3, 2, 120, 190)},
 			events{event(history.Healthy, 1, 200)}, ""},
 	} {
 		found := CrossProtocol(&history.Trace{Attempts: c.attempts, Events: c.events}, 100*time.Nanosecond)

@@ -5,13 +5,14 @@ import (
 	"math"
 	"slices"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/model"
 )
 
 // Witness is the result of checking the order that the service reports.
 type Witness struct {
-	Verdict  Verdict
+	Verdict  verdict.Verdict
 	Ops      int // operations with a position
 	Findings []Finding
 }
@@ -37,9 +38,9 @@ const findingsMax = 20
 // Linearizable.
 func Witnessed(h history.History) Witness {
 	w, ops := witnessOf(h)
-	out := Witness{Verdict: Pass, Ops: ops, Findings: w.found}
+	out := Witness{Verdict: verdict.Pass, Ops: ops, Findings: w.found}
 	if len(w.found) > 0 {
-		out.Verdict = Violated
+		out.Verdict = verdict.Violated
 	}
 	return out
 }

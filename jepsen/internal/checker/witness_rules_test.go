@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
@@ -377,9 +378,9 @@ func TestWitnessRules(t *testing.T) {
 			require.NoError(t, s.history().Validate())
 			got := Witnessed(s.history())
 			switch {
-			case c.want == "" && got.Verdict != Pass:
+			case c.want == "" && got.Verdict != verdict.Pass:
 				t.Fatalf("got %v; want no finding", got.Findings)
-			case c.want != "" && (got.Verdict != Violated || !strings.Contains(got.Findings[0].What, c.want)):
+			case c.want != "" && (got.Verdict != verdict.Violated || !strings.Contains(got.Findings[0].What, c.want)):
 				t.Fatalf("got %v, %v; want a violation with %q", got.Verdict, got.Findings, c.want)
 			}
 		})

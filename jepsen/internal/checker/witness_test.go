@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
@@ -84,9 +85,9 @@ func TestWitness(t *testing.T) {
 			c.spoil(h)
 			got := Witnessed(h)
 			switch {
-			case c.want == "" && got.Verdict != Pass:
+			case c.want == "" && got.Verdict != verdict.Pass:
 				t.Fatalf("got %v; want no finding", got.Findings)
-			case c.want != "" && (got.Verdict != Violated || !strings.Contains(got.Findings[0].What, c.want)):
+			case c.want != "" && (got.Verdict != verdict.Violated || !strings.Contains(got.Findings[0].What, c.want)):
 				t.Fatalf("got %v, %v; want a violation with %q", got.Verdict, got.Findings, c.want)
 			}
 		})
@@ -110,7 +111,7 @@ func TestWitnessFindsFalseResponses(t *testing.T) {
 			}
 			lies++ // report a grant although the lock was not free
 			o.Status, o.Code, o.Grant = history.OK, "", 1<<40
-			if Witnessed(h).Verdict == Violated {
+			if Witnessed(h).Verdict == verdict.Violated {
 				seen++
 			}
 			o.Status, o.Code, o.Grant = history.Fail, history.Busy, 0

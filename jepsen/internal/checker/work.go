@@ -3,12 +3,13 @@ package checker
 import (
 	"fmt"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
 // WorkResult is the result of LockOutlastsWork.
 type WorkResult struct {
-	Verdict  Verdict
+	Verdict  verdict.Verdict
 	Findings []Finding
 
 	// AfterLoss and AfterClose count the works that were told to stop, and whose locks the service
@@ -52,9 +53,9 @@ func LockOutlastsWork(works []history.Work, outages bool) (r WorkResult) {
 	}
 	switch {
 	case len(r.Findings) > 0:
-		r.Verdict = Violated
+		r.Verdict = verdict.Violated
 	case r.AfterClose > 0 && (r.AfterLoss+r.AfterGrace > 0 || !outages):
-		r.Verdict = Pass
+		r.Verdict = verdict.Pass
 	}
 	return r
 }

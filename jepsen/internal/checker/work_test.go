@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 )
@@ -21,18 +22,18 @@ func TestLockOutlastsWork(t *testing.T) {
 	)
 	for name, c := range map[string]struct {
 		works []history.Work
-		want  checker.Verdict
+		want  verdict.Verdict
 	}{
-		"the service may expire a lock": {[]history.Work{closed, retained, expired}, checker.Pass},
-		"the session has survived":      {[]history.Work{closed, retained, released}, checker.Violated},
-		"a lock is never released":      {[]history.Work{closed, retained, leaked}, checker.Violated},
-		"no lock outlasts a lease":      {[]history.Work{closed, expired, unseen}, checker.Undecided},
-		"no lock outlasts a close":      {[]history.Work{retained, untold}, checker.Undecided},
-		"no work":                       {nil, checker.Undecided},
+		"the service may expire a lock": {[]history.Work{closed, retained, expired}, verdict.Pass},
+		"the session has survived":      {[]history.Work{closed, retained, released}, verdict.Violated},
+		"a lock is never released":      {[]history.Work{closed, retained, leaked}, verdict.Violated},
+		"no lock outlasts a lease":      {[]history.Work{closed, expired, unseen}, verdict.Undecided},
+		"no lock outlasts a close":      {[]history.Work{retained, untold}, verdict.Undecided},
+		"no work":                       {nil, verdict.Undecided},
 	} {
 		assert.Equal(t, c.want, checker.LockOutlastsWork(c.works, true).Verdict, name)
 	}
-	assert.Equal(t, checker.Pass, checker.LockOutlastsWork([]history.Work{closed}, false).Verdict, "without outages")
+	assert.Equal(t, verdict.Pass, checker.LockOutlastsWork([]history.Work{closed}, false).Verdict, "without outages")
 }
 
 func TestGracePeriod(t *testing.T) {
@@ -40,13 +41,13 @@ func TestGracePeriod(t *testing.T) {
 	closed := history.Work{Stopped: 10, Held: 19, To: 20, Expiry: 15}
 	for name, c := range map[string]struct {
 		work history.Work
-		want checker.Verdict
+		want verdict.Verdict
 	}{
-		"released in time":    {history.Work{Valid: 5, Seen: 10, Held: 20, Gone: grace + 5}, checker.Pass},
-		"no read saw it kept": {history.Work{Valid: 5, Seen: 10, Gone: grace + 5}, checker.Undecided},
-		"released too early":  {history.Work{Valid: 5, Seen: 10, Gone: grace + 4}, checker.Violated},
-		"the loss is unseen":  {history.Work{Gone: grace + 20}, checker.Violated},
-		"never released":      {history.Work{Valid: 5, Seen: 10, Overstayed: true}, checker.Violated},
+		"released in time":    {history.Work{Valid: 5, Seen: 10, Held: 20, Gone: grace + 5}, verdict.Pass},
+		"no read saw it kept": {history.Work{Valid: 5, Seen: 10, Gone: grace + 5}, verdict.Undecided},
+		"released too early":  {history.Work{Valid: 5, Seen: 10, Gone: grace + 4}, verdict.Violated},
+		"the loss is unseen":  {history.Work{Gone: grace + 20}, verdict.Violated},
+		"never released":      {history.Work{Valid: 5, Seen: 10, Overstayed: true}, verdict.Violated},
 	} {
 		c.work.Expiry = 2 * grace
 		assert.Equal(t, c.want, checker.LockOutlastsWork([]history.Work{closed, c.work}, true).Verdict, name)

@@ -43,7 +43,7 @@ func (f *Fleet) Judge() (v Verdict) {
 	for _, journal := range journals {
 		text, err := os.ReadFile(filepath.Join(f.leases(), journal.Name()))
 		require.NoError(f.t, err)
-		leases, err := history.LoadLeases(bytes.NewReader(text))
+		leases, err := history.LoadHolds(bytes.NewReader(text))
 		require.NoError(f.t, err)
 		v.Holds += len(leases)
 		for _, finding := range checker.MutualExclusion(leases) {

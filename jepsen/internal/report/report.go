@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
@@ -45,9 +46,9 @@ type Page struct {
 	Title   string
 	Service string // such as "lockd"
 	Clients int    // concurrent clients; 0 counts those in the history
-	Verdict string // pass, violated or undecided
+	Verdict verdict.Verdict
 	// Linearizability is the verdict of that check alone, or "" if it did not run.
-	Linearizability string
+	Linearizability verdict.Verdict
 	Note            string // shown under the verdict
 	Facts           []string
 	NotTried        []string          // what the run could not test, and why
@@ -190,9 +191,9 @@ func responded(o *history.Op) bool {
 
 func granted(o *history.Op) bool { return o.Kind == history.Acquire && o.Status == history.OK }
 
-// HoldsOf converts local leases to the History of a Page with Holds.
-func HoldsOf(leases []history.LocalLease) (h history.History) {
-	for i, l := range leases {
+// HoldsOf converts holds to the History of a Page with Holds.
+func HoldsOf(holds []history.Hold) (h history.History) {
+	for i, l := range holds {
 		h = append(h, history.Op{
 			ID: i, Client: l.Client, Kind: history.Acquire, Call: l.From, Return: l.To, Status: history.OK,
 		})

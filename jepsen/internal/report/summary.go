@@ -7,23 +7,24 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
 // Headline says what the verdict means.
 func (p *Page) Headline() string {
 	switch {
-	case p.Verdict == "undecided" && p.Holds:
+	case p.Verdict == verdict.Undecided && p.Holds:
 		return "too little evidence that the locks are exclusive"
-	case p.Verdict == "undecided":
+	case p.Verdict == verdict.Undecided:
 		return "too little evidence that the service is linearizable"
-	case p.Verdict == "pass" && len(p.Findings) == 0 && p.Holds:
+	case p.Verdict == verdict.Pass && len(p.Findings) == 0 && p.Holds:
 		return "no lock had conflicting holders"
-	case p.Verdict == "pass" && len(p.Findings) == 0:
+	case p.Verdict == verdict.Pass && len(p.Findings) == 0:
 		return "the history is linearizable"
-	case p.Linearizability == "violated":
+	case p.Linearizability == verdict.Violated:
 		return "the history is not linearizable"
-	case p.Linearizability == "pass":
+	case p.Linearizability == verdict.Pass:
 		return "the history is linearizable, but another check failed"
 	default:
 		return "a check failed"

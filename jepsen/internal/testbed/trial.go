@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/internal/checker"
 )
 
 // ShortLog returns flags with which a node needs a snapshot after a few seconds of absence.
@@ -132,14 +132,14 @@ func (t *Trial) GrantedSinceHeal(h history.History, began time.Time) bool {
 }
 
 // Verdict combines the verdict on the clients' history with the trial's. A violation always wins.
-func (t *Trial) Verdict(clients string) string {
+func (t *Trial) Verdict(clients verdict.Verdict) verdict.Verdict {
 	switch {
-	case len(t.Violations) > 0 || clients == checker.Violated.String():
-		return checker.Violated.String()
-	case len(t.Doubts) > 0 || clients != checker.Pass.String():
-		return checker.Undecided.String()
+	case len(t.Violations) > 0:
+		return verdict.Violated
+	case len(t.Doubts) > 0:
+		return verdict.Worst(clients, verdict.Undecided)
 	default:
-		return clients
+		return verdict.Worst(clients)
 	}
 }
 

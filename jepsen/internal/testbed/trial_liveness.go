@@ -11,6 +11,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
@@ -60,7 +61,7 @@ func (t *Trial) checkJournals() {
 	switch {
 	case err != nil:
 		t.doubt("the nodes' states could not be compared: %v", err)
-	case agreed.Verdict == checker.Undecided:
+	case agreed.Verdict == verdict.Undecided:
 		t.doubt("the nodes' journals have no state to compare")
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
 	"github.com/lockd-io/lockd/test/kit"
@@ -26,7 +27,7 @@ func TestGrantAfterLastHeal(t *testing.T) {
 	events := []Event{{End: began.Add(20)}, {End: began.Add(10)}}
 	for name, c := range map[string]struct {
 		op   history.Op
-		want string
+		want verdict.Verdict
 	}{
 		"after both faults":  {history.Op{Kind: history.Acquire, Status: history.OK, Call: 21, Return: 22}, "pass"},
 		"between their ends": {history.Op{Kind: history.Acquire, Status: history.OK, Call: 11, Return: 12}, "undecided"},
@@ -37,8 +38,8 @@ func TestGrantAfterLastHeal(t *testing.T) {
 		trial := Trial{Events: events}
 		trial.checkEvidence(history.History{c.op}, began)
 		assert.Equal(t, c.want, trial.Verdict("pass"), name)
-		assert.Equal(t, "undecided", trial.Verdict("undecided"), name)
-		assert.Equal(t, "violated", trial.Verdict("violated"), name)
+		assert.Equal(t, verdict.Undecided, trial.Verdict("undecided"), name)
+		assert.Equal(t, verdict.Violated, trial.Verdict("violated"), name)
 	}
 }
 
@@ -63,7 +64,7 @@ func TestIsolationMustCauseElection(t *testing.T) {
 	kit.Large(t)
 	trial := newRootlessTrial(t, servers.Program(t))
 	trial.LongHolds = true // there are no clients
-	isolate := func(faults ...Fault) string {
+	isolate := func(faults ...Fault) verdict.Verdict {
 		trial.Recover()
 		n := Nemesis{Rig: trial.Rig, rng: rand.New(rand.NewPCG(1, 1))}
 		require.NoError(t, n.inject(t.Context(), faults))
@@ -73,7 +74,7 @@ func TestIsolationMustCauseElection(t *testing.T) {
 	}
 	faults, err := trial.SelectFaults(regexp.MustCompile("leader-partition"))
 	require.NoError(t, err)
-	require.Equal(t, "pass", isolate(faults...), trial.Findings())
+	require.Equal(t, verdict.Pass, isolate(faults...), trial.Findings())
 
 	ineffective := faults[0]
 	ineffective.begin = func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
@@ -92,5 +93,5 @@ func TestBugInLogIsViolation(t *testing.T) {
 	trial := newRootlessTrial(t, "lockd")
 	require.NoError(t, os.WriteFile(filepath.Join(trial.Rig.dir, "n2", "log"), []byte(fsmbug.Err.Error()), 0o600))
 	trial.CheckLogs()
-	assert.Equal(t, "violated", trial.Verdict("undecided"))
+	assert.Equal(t, verdict.Violated, trial.Verdict("undecided"))
 }

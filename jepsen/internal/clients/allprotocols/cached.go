@@ -137,7 +137,8 @@ func (c *cacher) acquire(ctx context.Context, q cachedRequest) (history.Attempt,
 	ctx, done := context.WithTimeout(ctx, cachedWait)
 	defer done()
 	t := history.Attempt{
-		Client: c.number, By: c.by, Name: q.name, Shared: q.shared, TTL: int64(c.ttl), Requested: history.HostClock(),
+		Hold: history.Hold{Client: c.number, Name: q.name},
+		By:   c.by, Shared: q.shared, TTL: int64(c.ttl), Requested: history.HostClock(),
 	}
 	grant, err := acquire(ctx)
 	before := c.stats

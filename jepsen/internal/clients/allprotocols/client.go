@@ -160,8 +160,8 @@ func (c *client) run(ctx context.Context) {
 // request starts the current attempt over, as a request for name. It returns the time.
 func (c *client) request(name string) int64 {
 	c.current = history.Attempt{
-		Client: c.number, By: c.way.name, Name: name, Prefix: isPrefix(name), TTL: int64(cmp.Or(c.way.ttl, ttl)),
-		Requested: history.HostClock(),
+		Hold: history.Hold{Client: c.number, Name: name},
+		By:   c.way.name, Prefix: isPrefix(name), TTL: int64(cmp.Or(c.way.ttl, ttl)), Requested: history.HostClock(),
 	}
 	return c.current.Requested
 }

@@ -44,7 +44,7 @@ func runner(blocked bool) locker {
 			cmd.Stderr = full
 		}
 		ended := cmd.Run()
-		leases, err := history.LoadLeases(&said)
+		leases, err := history.LoadHolds(&said)
 		if err != nil || len(leases) == 0 {
 			return nil, errors.Join(ended, err, errTaken)
 		}
@@ -62,10 +62,10 @@ func holdAsCommand(args []string) error {
 	if err != nil {
 		return err
 	}
-	b := history.LocalLease{Token: token, From: history.HostClock()}
+	b := history.Hold{Token: token, From: history.HostClock()}
 	for {
 		b.To = history.HostClock()
-		if err := history.WriteLease(os.Stdout, b); err != nil || b.To > b.From+int64(*lasts) {
+		if err := history.WriteHold(os.Stdout, b); err != nil || b.To > b.From+int64(*lasts) {
 			return err
 		}
 		time.Sleep(5 * time.Millisecond)

@@ -84,7 +84,9 @@ func (c *worker) attempt(ctx context.Context) {
 	p := c.process
 	q, cancelAfter := c.request()
 	disturbed := offer(p.acquires)
-	t := history.Attempt{Client: c.number, By: p.by, TTL: int64(p.sessionTTL()), Requested: history.HostClock()}
+	t := history.Attempt{
+		Hold: history.Hold{Client: c.number}, By: p.by, TTL: int64(p.sessionTTL()), Requested: history.HostClock(),
+	}
 	call := p.program.Send(q)
 	if cancelAfter > 0 && wait.For(ctx, call.Done(), cancelAfter) {
 		p.expect(call.Cancel(ctx))

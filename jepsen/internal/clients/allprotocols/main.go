@@ -21,7 +21,7 @@
 //
 // Each client knows only what its protocol reports. It considers a lock held from the
 // response until it sends the release, its lease expires, or it is notified of the loss. The
-// command writes a history.Trace to standard output, for checker.CrossProtocol to check.
+// command writes a history.Trace to standard output, for jepsen.CheckTrace to check.
 package main
 
 import (
@@ -44,7 +44,6 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/internal/checker"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -55,8 +54,6 @@ func main() {
 		err = holdAsCommand(os.Args[2:])
 	case len(os.Args) > 1 && os.Args[1] == "cache":
 		err = cacheAsChild(os.Args[2:])
-	case len(os.Args) == 3 && os.Args[1] == "judge":
-		err = judge(os.Args[2])
 	default:
 		err = run()
 	}
@@ -64,27 +61,6 @@ func main() {
 		fmt.Fprintln(os.Stderr, "together:", err)
 		os.Exit(1)
 	}
-}
-
-// idleMax is how long a requested lock may stay free in a healthy cluster. It exceeds the lifetime
-// of anything that clients leave behind.
-const idleMax = 4 * ttl
-
-// judge checks a saved trace.
-func judge(name string) error {
-	file, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	trace, err := history.LoadTrace(file)
-	if err != nil {
-		return err
-	}
-	for _, found := range checker.CrossProtocol(&trace, idleMax) {
-		err = errors.Join(err, errors.New(found.String()))
-	}
-	return err
 }
 
 // A world is the state that all clients share.

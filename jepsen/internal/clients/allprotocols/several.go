@@ -23,8 +23,8 @@ type aside struct {
 func (c *client) recordAside(a *aside, valid bool) {
 	now := history.HostClock()
 	t := history.Attempt{
-		Client: c.number, By: c.way.name, Name: a.grant.Name, Token: uint64(a.grant.Token), Requested: a.asked, From: a.from,
-		To: a.from, Left: now, Shared: a.shared, Converted: a.converted,
+		Hold: history.Hold{Client: c.number, Name: a.grant.Name, Token: uint64(a.grant.Token), From: a.from, To: a.from},
+		By:   c.way.name, Requested: a.asked, Left: now, Shared: a.shared, Converted: a.converted,
 	}
 	if valid {
 		t.To = now

@@ -201,13 +201,13 @@ func (r *replica) contend(ctx context.Context, name string) {
 	check(err)
 	defer journal.Close()
 	r.do(ctx, name, period, func(grant *lockapi.Grant) {
-		lease := history.LocalLease{Client: r.client, Token: uint64(grant.TokenOf(name)), From: history.HostClock()}
+		lease := history.Hold{Client: r.client, Token: uint64(grant.TokenOf(name)), From: history.HostClock()}
 		for checks := 2 + rand.IntN(10); checks > 0; checks-- {
 			lease.To = history.HostClock()
 			if !grant.Valid() {
 				return
 			}
-			check(history.WriteLease(journal, lease))
+			check(history.WriteHold(journal, lease))
 			wait.For(ctx, nil, period/4)
 		}
 	})

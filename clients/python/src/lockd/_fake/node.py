@@ -1,7 +1,7 @@
 """Serves docs/reference/client-protocol.md from a table in memory. It does no I/O.
 
 This repeats a small part of the state machine, so that an application's tests need no binary. The
-conformance suite (jepsen/internal/conformance) runs the same cases on it and on a real node.
+conformance suite (test/conformance) runs the same cases on it and on a real node.
 """
 
 from __future__ import annotations

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
@@ -81,7 +82,7 @@ func (n *network) listenAsName() {
 	for i := range endpointCount {
 		err := n.addProxy(net.JoinHostPort(addressOf(i), port))
 		if errors.Is(err, syscall.EADDRNOTAVAIL) {
-			n.t.exit(ending{outcome: Unsupported, detail: "this system lacks the loopback address " + addressOf(i)})
+			n.t.exit(ending{verdict: verdict.Unsupported, detail: "this system lacks the loopback address " + addressOf(i)})
 		}
 		n.t.must(err)
 		_, port, _ = net.SplitHostPort(n.addresses[0])

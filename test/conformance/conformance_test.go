@@ -18,6 +18,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/server"
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
@@ -82,7 +83,7 @@ func run(t *testing.T, s Suite, bug, only string) []Result {
 }
 
 func describe(r Result) string {
-	return r.Case + " is " + string(r.Outcome) + ": " + r.Detail + "\n" + strings.Join(r.Exchange, "\n")
+	return r.Case + " is " + string(r.Verdict) + ": " + r.Detail + "\n" + strings.Join(r.Exchange, "\n")
 }
 
 func TestCorrectClientPasses(t *testing.T) {
@@ -91,8 +92,8 @@ func TestCorrectClientPasses(t *testing.T) {
 	cases := selectCases(nil)
 	for i, r := range run(t, startNode(t), "none", "") {
 		if cases[i].topic != nil || slices.Contains(cases[i].needs, "fleet") { // the subject has no API, and no fleet
-			assert.Equal(t, Unsupported, r.Outcome, r.Case)
-		} else if r.Outcome != Pass {
+			assert.Equal(t, verdict.Unsupported, r.Verdict, r.Case)
+		} else if r.Verdict != verdict.Pass {
 			t.Errorf("got %v; want a pass", describe(r))
 		} else if r.Attempts > 1 {
 			t.Logf("%s needed %d attempts", r.Case, r.Attempts)
@@ -107,7 +108,7 @@ func TestCorrectFakePasses(t *testing.T) {
 	s.Fake = true
 	cases := selectCases(nil)
 	for i, r := range run(t, s, "none", "") {
-		if r.Outcome != map[bool]Outcome{true: Pass, false: NotApplicable}[cases[i].fake] {
+		if r.Verdict != map[bool]verdict.Verdict{true: verdict.Pass, false: verdict.NotApplicable}[cases[i].fake] {
 			t.Errorf("got %v; want a pass if the case applies to fakes", describe(r))
 		}
 	}
@@ -239,7 +240,7 @@ func wantCaught(t *testing.T, s Suite, bugs []plantedBug) {
 	slots := make(chan struct{}, parallelMax) // more subjects can starve the node in this process
 	for _, c := range bugs {
 		missed := func(r Result) bool {
-			return r.Outcome != Violated || !strings.Contains(r.Detail, c.want) || r.Rule == "" || len(r.Exchange) == 0
+			return r.Verdict != verdict.Violated || !strings.Contains(r.Detail, c.want) || r.Rule == "" || len(r.Exchange) == 0
 		}
 		// A stall of this machine can hide a bug, by ending the lease that the bug would overstay.
 		running.Go(func() {
@@ -264,7 +265,7 @@ func wantCaught(t *testing.T, s Suite, bugs []plantedBug) {
 
 func TestUndeclaredFeatures(t *testing.T) {
 	for _, r := range run(t, startNode(t), "no features", "^(shared|cancel-wait|forced-release)$") {
-		if want := map[bool]Outcome{true: Pass, false: Unsupported}[r.Case == "forced-release"]; r.Outcome != want {
+		if want := map[bool]verdict.Verdict{true: verdict.Pass, false: verdict.Unsupported}[r.Case == "forced-release"]; r.Verdict != want {
 			t.Errorf("got %v; want %v", describe(r), want)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/verdict"
 )
 
 // closeGrace is how long after the next dial a proxy might see a client close the previous one.
@@ -41,7 +43,7 @@ func (n *network) checkOverlap(endpoint int) {
 		}
 		time.AfterFunc(closeGrace, func() {
 			if earlier.held.Load() {
-				n.t.end(ending{outcome: Violated, retry: true, rule: "Dial: a client has at most one dial per address",
+				n.t.end(ending{verdict: verdict.Violated, retry: true, rule: "Dial: a client has at most one dial per address",
 					detail: fmt.Sprintf("the client had two handshakes with endpoint %d", endpoint+1)})
 			}
 		})

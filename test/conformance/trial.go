@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/verdict"
 )
 
 const (
@@ -49,7 +51,7 @@ type trial struct {
 
 // An ending is the result of a trial.
 type ending struct {
-	outcome  Outcome
+	verdict  verdict.Verdict
 	detail   string
 	rule     string // if it is not the case's own
 	retry    bool   // a slow machine can explain it
@@ -78,7 +80,7 @@ func (t *trial) run(ctx context.Context, c testCase) error {
 		c.run(t)
 	})
 	running.Wait()
-	t.end(ending{outcome: Pass})
+	t.end(ending{verdict: verdict.Pass})
 
 	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
@@ -113,28 +115,28 @@ func (t *trial) declares(feature string) bool { return slices.Contains(t.feature
 // needMessages ends a case that must read or change messages, if the proxies cannot.
 func (t *trial) needMessages() {
 	if t.declares("grpc") {
-		t.exit(ending{outcome: NotApplicable, detail: "the proxies cannot read gRPC"})
+		t.exit(ending{verdict: verdict.NotApplicable, detail: "the proxies cannot read gRPC"})
 	}
 }
 
 // require fails the case unless ok. No delay may be able to make ok false for a correct client.
 func (t *trial) require(ok bool, format string, args ...any) {
 	if !ok {
-		t.exit(ending{outcome: Violated, detail: fmt.Sprintf(format, args...)})
+		t.exit(ending{verdict: verdict.Violated, detail: fmt.Sprintf(format, args...)})
 	}
 }
 
 // expect is require for a condition that a slow machine can make false.
 func (t *trial) expect(ok bool, format string, args ...any) {
 	if !ok {
-		t.exit(ending{outcome: Violated, detail: fmt.Sprintf(format, args...), retry: true})
+		t.exit(ending{verdict: verdict.Violated, detail: fmt.Sprintf(format, args...), retry: true})
 	}
 }
 
 // assume repeats the case unless a precondition holds that is not the client's responsibility.
 func (t *trial) assume(ok bool, format string, args ...any) {
 	if !ok {
-		t.exit(ending{outcome: Undecided, detail: fmt.Sprintf(format, args...), retry: true})
+		t.exit(ending{verdict: verdict.Undecided, detail: fmt.Sprintf(format, args...), retry: true})
 	}
 }
 
@@ -177,7 +179,7 @@ func (t *trial) poll(what string, holds func() bool) {
 // derailed the case. Without a short TTL, one more attempt is enough to tell.
 func (t *trial) timedOut(step context.Context, what string) {
 	detail := fmt.Sprintf("%v waiting for %s", context.Cause(step), what)
-	t.exit(ending{outcome: Violated, detail: detail, retry: t.ttl < longTTL || t.attempt == 1})
+	t.exit(ending{verdict: verdict.Violated, detail: detail, retry: t.ttl < longTTL || t.attempt == 1})
 }
 
 // sleep lets a lease, or part of one, pass.

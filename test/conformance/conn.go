@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
@@ -157,7 +158,7 @@ func withHeader(head, name, value string) string {
 
 // violate fails the case, because the client has sent something that breaks a rule.
 func (c *conn) violate(rule, format string, args ...any) {
-	c.net.t.end(ending{outcome: Violated, rule: rule, detail: "the client sent " + fmt.Sprintf(format, args...)})
+	c.net.t.end(ending{verdict: verdict.Violated, rule: rule, detail: "the client sent " + fmt.Sprintf(format, args...)})
 }
 
 // A stream is one direction of a WebSocket.

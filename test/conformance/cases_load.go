@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/internal/checker"
+	"github.com/lockd-io/lockd/internal/overlap"
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
@@ -77,19 +77,22 @@ func manyLocks(t *trial) {
 	})
 }
 
+// A claim is a time in which a worker, whose number is the record, was sure of a lock.
+type claim = overlap.Hold[int]
+
 // A contest is several processes that take turns at a few locks while their networks fail.
 type contest struct {
 	t     *trial
 	names []string
 	over  atomic.Bool
 
-	mu     sync.Mutex // guards the fields below
-	leases map[string][]history.LocalLease
+	mu     sync.Mutex         // guards the fields below
+	claims map[string][]claim // by lock
 	holds  int
 }
 
 func random(t *trial) {
-	x := &contest{t: t, names: []string{"a", "b"}, leases: map[string][]history.LocalLease{}}
+	x := &contest{t: t, names: []string{"a", "b"}, claims: map[string][]claim{}}
 	var clients []*client
 	for range randomProcesses {
 		clients = append(clients, t.client())
@@ -110,12 +113,30 @@ func random(t *trial) {
 	x.over.Store(true)
 	running.Wait()
 	for _, name := range x.names {
-		for _, finding := range checker.MutualExclusion(x.leases[name]) {
-			t.require(false, "lock %q, seed %d: %v", name, t.suite.Seed, finding)
-		}
+		x.requireExclusion(name)
 		t.awaitLock(name, 0, 0)
 	}
-	t.end(ending{outcome: Pass, detail: fmt.Sprintf("%d holds, seed %d", x.holds, t.suite.Seed)})
+	t.end(ending{verdict: verdict.Pass, detail: fmt.Sprintf("%d holds, seed %d", x.holds, t.suite.Seed)})
+}
+
+// requireExclusion requires that a lock's holds did not overlap, and that their tokens increased.
+func (x *contest) requireExclusion(name string) {
+	claims := x.claims[name]
+	slices.SortFunc(claims, func(a, b claim) int { return cmp.Compare(a.From, b.From) })
+	var earlier overlap.Checker[int]
+	for _, next := range claims {
+		overlapping, outranking := earlier.Check(next)
+		if overlapping.Record != nil {
+			x.t.require(false, "lock %q, seed %d: worker %d was sure of it until %v, and worker %d from %v",
+				name, x.t.suite.Seed, *overlapping.Record, time.Duration(overlapping.To),
+				*next.Record, time.Duration(next.From))
+		}
+		if outranking.Record != nil {
+			x.t.require(false, "lock %q, seed %d: worker %d held it with token %d, and worker %d later, with token %d",
+				name, x.t.suite.Seed, *outranking.Record, outranking.Token, *next.Record, next.Token)
+		}
+		earlier.Add(next)
+	}
 }
 
 func (x *contest) hasEnough() bool {
@@ -136,19 +157,20 @@ func (x *contest) work(c *client, worker int, r *rand.Rand) {
 			continue
 		}
 		g := c.granted(call)
-		lease := history.LocalLease{Client: worker, Token: uint64(g.Tokens[0]), From: now()}
+		held := claim{Record: &worker, Token: uint64(g.Tokens[0]), From: now()}
 		// It holds on while its network is failing, so that leases expire.
 		for checks := 1 + r.IntN(3); checks > 0 || c.net.isPartitioned(); checks-- {
 			asked := now()
 			if !c.valid(g) {
 				break
 			}
-			lease.To = asked
+			held.To = asked + 1
 			x.t.sleep(pollInterval / 4)
 		}
-		if lease.To != 0 {
+		if held.To != 0 {
 			x.mu.Lock()
-			x.leases[name], x.holds = append(x.leases[name], lease), x.holds+1
+			x.claims[name] = append(x.claims[name], held)
+			x.holds++
 			x.mu.Unlock()
 		}
 		c.result(c.send(clientdriver.Request{Op: "release", Grant: g.ID}), "unavailable")

@@ -4,6 +4,7 @@ import (
 	"context"
 	_ "embed"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
@@ -72,10 +74,10 @@ type topicRun struct {
 
 func (s *Suite) runTopic(ctx context.Context, c testCase, features []string) Result {
 	began := time.Now()
-	result := Result{Case: c.name, Rule: c.rule, Outcome: Undecided}
+	result := Result{Case: c.name, Rule: c.rule, Verdict: verdict.Undecided}
 	language, err := c.contract.languageOf(features)
 	if err != nil {
-		result.Outcome, result.Detail = Violated, err.Error()
+		result.Verdict, result.Detail = verdict.Violated, err.Error()
 		return result
 	}
 	process, err := clientdriver.Start(s.Program)
@@ -144,14 +146,14 @@ func (r *topicRun) caseOf(name string, s scenario, idle func()) testCase {
 	return c
 }
 
-// summarize gives r the worst of the outcomes, a line for each failure, and the first's exchange.
+// summarize gives r the worst of the verdicts, a line for each failure, and the first's exchange.
 func (r *Result) summarize(variants []scenario, results []Result) {
-	counts := map[Outcome]int{}
+	counts := map[verdict.Verdict]int{}
 	var failures strings.Builder
 	for i, one := range results {
-		counts[one.Outcome]++
+		counts[one.Verdict]++
 		r.Attempts = max(r.Attempts, one.Attempts)
-		if one.Outcome != Violated && one.Outcome != Undecided {
+		if one.Verdict != verdict.Violated && one.Verdict != verdict.Undecided {
 			continue
 		}
 		v := variants[i]
@@ -160,11 +162,7 @@ func (r *Result) summarize(variants []scenario, results []Result) {
 			r.Exchange = one.Exchange
 		}
 	}
-	for _, outcome := range []Outcome{Unsupported, Pass, Undecided, Violated} {
-		if counts[outcome] > 0 {
-			r.Outcome = outcome
-		}
-	}
+	r.Verdict = verdict.Worst(slices.Collect(maps.Keys(counts))...)
 	r.Detail = fmt.Sprintf("%d runs passed, %d failed, %d not supported%s",
-		counts[Pass], counts[Violated]+counts[Undecided], counts[Unsupported], &failures)
+		counts[verdict.Pass], counts[verdict.Violated]+counts[verdict.Undecided], counts[verdict.Unsupported], &failures)
 }

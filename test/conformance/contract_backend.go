@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
@@ -61,7 +62,7 @@ func (p *play) checkBackend(s clientdriver.Step) {
 }
 
 func (p *play) endUnsupported(feature string) {
-	p.t.exit(ending{outcome: Unsupported, detail: "the backend lacks " + feature})
+	p.t.exit(ending{verdict: verdict.Unsupported, detail: "the backend lacks " + feature})
 }
 
 // observable returns what the suite can see of an outcome. Redis lists no other process's waiters.

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
@@ -62,27 +63,15 @@ type Suite struct {
 	patience time.Duration // 0 means the constant; tests of bugs that hang shorten it
 }
 
-// An Outcome is the verdict on one case.
-type Outcome string
-
-// Outcomes.
-const (
-	Pass          Outcome = "pass"
-	Violated      Outcome = "violated"
-	Undecided     Outcome = "undecided"      // the cluster failed, or the machine was too slow
-	Unsupported   Outcome = "not supported"  // the program does not declare a feature that the case needs
-	NotApplicable Outcome = "not applicable" // a fake has no network, and the proxies cannot read gRPC
-)
-
 // A Result describes how one case ended.
 type Result struct {
-	Case     string   `json:"case"`
-	Outcome  Outcome  `json:"outcome"`
-	Rule     string   `json:"rule"`             // the section of docs/reference/client-protocol.md, and what it requires
-	Detail   string   `json:"detail,omitempty"` // what happened instead
-	Exchange []string `json:"exchange,omitempty"`
-	Attempts int      `json:"attempts"`
-	Seconds  float64  `json:"seconds"`
+	Case     string          `json:"case"`
+	Verdict  verdict.Verdict `json:"verdict"`
+	Rule     string          `json:"rule"`             // the section of docs/reference/client-protocol.md, and what it requires
+	Detail   string          `json:"detail,omitempty"` // what happened instead
+	Exchange []string        `json:"exchange,omitempty"`
+	Attempts int             `json:"attempts"`
+	Seconds  float64         `json:"seconds"`
 }
 
 // A testCase checks one rule.
@@ -158,6 +147,18 @@ func (s *Suite) Run(ctx context.Context) ([]Result, error) {
 	return slices.DeleteFunc(results, func(r Result) bool { return r.Case == "" }), nil
 }
 
+// Verdict returns the verdict on a client, given the results of its cases. It is undecided if no
+// case ran.
+func Verdict(results []Result) verdict.Verdict {
+	var ran []verdict.Verdict
+	for _, r := range results {
+		if r.Verdict != verdict.Unsupported && r.Verdict != verdict.NotApplicable {
+			ran = append(ran, r.Verdict)
+		}
+	}
+	return verdict.Worst(ran...)
+}
+
 // features starts the program once, so that a wrong command line is one error instead of dozens.
 func (s *Suite) features(ctx context.Context) ([]string, error) {
 	p, err := clientdriver.Start(s.Program)
@@ -181,12 +182,12 @@ func (s *Suite) features(ctx context.Context) ([]string, error) {
 func (s *Suite) runCase(ctx context.Context, c testCase, features []string) Result {
 	r := Result{Case: c.name, Rule: c.rule}
 	if s.Fake && !c.fake {
-		r.Outcome = NotApplicable
+		r.Verdict = verdict.NotApplicable
 		return r
 	}
 	for _, feature := range c.needs {
 		if !slices.Contains(features, feature) {
-			r.Outcome, r.Detail = Unsupported, fmt.Sprintf("needs the feature %q", feature)
+			r.Verdict, r.Detail = verdict.Unsupported, fmt.Sprintf("needs the feature %q", feature)
 			return r
 		}
 	}
@@ -205,10 +206,10 @@ func (s *Suite) runCase(ctx context.Context, c testCase, features []string) Resu
 		if end.retry && r.Attempts < attemptsMax {
 			continue
 		}
-		r.Outcome = end.outcome
+		r.Verdict = end.verdict
 		r.Detail = end.detail
 		r.Rule = cmp.Or(end.rule, c.rule)
-		if r.Outcome == Violated || r.Outcome == Undecided {
+		if r.Verdict == verdict.Violated || r.Verdict == verdict.Undecided {
 			r.Exchange = end.exchange
 		}
 		break

@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"
@@ -51,9 +52,9 @@ func TestContractOnBackends(t *testing.T) {
 				require.Len(t, results, len(Cases(s.Only)))
 				for _, r := range results {
 					t.Logf("%s: %s", r.Case, r.Detail)
-					assert.Contains(t, []Outcome{Pass, Unsupported}, r.Outcome, describe(r))
+					assert.Contains(t, []verdict.Verdict{verdict.Pass, verdict.Unsupported}, r.Verdict, describe(r))
 				}
-				assert.Equal(t, Pass, results[0].Outcome, "no scenario has passed")
+				assert.Equal(t, verdict.Pass, results[0].Verdict, "no scenario has passed")
 			})
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
@@ -58,23 +59,23 @@ func TestScenarioCanFail(t *testing.T) {
 	const difference = "A plain a\nexcept go -> busy (idiom: none)"
 	for _, c := range []struct {
 		language, steps string
-		want            Outcome
+		want            verdict.Verdict
 		detail          string
 	}{
-		{"go", "let f = plain function\nlet f2 = plain passed\nA $f a\nB $f2 a -> queued", Pass, "4 runs passed"},
-		{"go", "A plain a\nB plain a try", Violated, "contract.txt:4: B plain a try: got busy; want ok"},
-		{"go", "A plain a -> queued", Violated, "got ok; want queued"},
-		{"go", "A plain a\nstate a+b -> held", Violated, "got free; want held"},
-		{"go", difference, Violated, "got ok; want busy"},
-		{"python", difference, Pass, "1 runs passed"},
-		{"ruby", difference, Unsupported, "1 not supported"},
+		{"go", "let f = plain function\nlet f2 = plain passed\nA $f a\nB $f2 a -> queued", verdict.Pass, "4 runs passed"},
+		{"go", "A plain a\nB plain a try", verdict.Violated, "contract.txt:4: B plain a try: got busy; want ok"},
+		{"go", "A plain a -> queued", verdict.Violated, "got ok; want queued"},
+		{"go", "A plain a\nstate a+b -> held", verdict.Violated, "got free; want held"},
+		{"go", difference, verdict.Violated, "got ok; want busy"},
+		{"python", difference, verdict.Pass, "1 runs passed"},
+		{"ruby", difference, verdict.Unsupported, "1 not supported"},
 	} {
 		table, err := parseContract("case c\nscenario s\n" + c.steps)
 		require.NoError(t, err)
 		features := append(slices.Collect(maps.Keys(featurePatterns)), c.language)
 		s.Prefix += "x"
 		r := s.runTopic(t.Context(), testCase{contract: table, topic: table.topics[0]}, features)
-		assert.Equal(t, c.want, r.Outcome, c.steps)
+		assert.Equal(t, c.want, r.Verdict, c.steps)
 		assert.Contains(t, r.Detail, c.detail)
 	}
 }

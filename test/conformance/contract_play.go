@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
@@ -64,7 +65,7 @@ func (p *play) run(s scenario) {
 		got := p.perform(step, want)
 		if !slices.Contains(strings.Split(want, " or "), got) {
 			t.exit(ending{
-				outcome: Violated, detail: fmt.Sprintf("contract.txt:%d: %s: got %s; want %s", r.line, r.text, got, want),
+				verdict: verdict.Violated, detail: fmt.Sprintf("contract.txt:%d: %s: got %s; want %s", r.line, r.text, got, want),
 				retry: t.ttl < longTTL || got == "unavailable" || got == "no response" && t.attempt == 1,
 			})
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
@@ -85,7 +86,7 @@ func pause(t *trial) {
 	g := c.acquire("a")
 	err := c.process.Pause()
 	if errors.Is(err, errors.ErrUnsupported) {
-		t.exit(ending{outcome: Unsupported, detail: "this system cannot pause a process"})
+		t.exit(ending{verdict: verdict.Unsupported, detail: "this system cannot pause a process"})
 	}
 	t.must(err)
 	t.note("suite", "pauses the client")
