@@ -55,7 +55,7 @@ func TestBruteForce(t *testing.T) {
 				require.True(t, exists, "seed %d: %v\n%s", seed, f, text)
 			}
 		}
-		tally[want.String()]++
+		tally[string(want)]++
 	}
 	t.Log(tally)
 	require.Greater(t, min(tally["pass"], tally["violated"]), size/4, "one verdict is rare")
