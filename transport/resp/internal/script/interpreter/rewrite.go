@@ -113,11 +113,11 @@ func (w *rewriter) declaration(s *ast.LocalAssignStmt) {
 		w.expressions(s.Exprs)
 		return
 	}
+	w.expressions(s.Exprs)
 	if len(s.Exprs) == 1 && isFunction(s.Exprs[0]) {
 		// Without a second value, gopher-lua would let "local f = function" see the new f.
 		s.Exprs = append(s.Exprs, at(s, &ast.NilExpr{}))
 	}
-	w.expressions(s.Exprs)
 	w.locals = append(w.locals, s.Names...)
 }
 
@@ -143,10 +143,11 @@ func (w *rewriter) assignment(s *ast.AssignStmt) ast.Stmt {
 	for i, target := range s.Lhs {
 		if field, is := target.(*ast.AttrGetExpr); is {
 			for _, operand := range []*ast.Expr{&field.Object, &field.Key} {
+				w.operands(operand)
 				if w.isLocal(*operand) && !names(s.Lhs[i:], *operand) {
 					continue
 				}
-				saved, value := w.evaluate(s, 1, w.expression(*operand))
+				saved, value := w.evaluate(s, 1, *operand)
 				block = append(block, saved)
 				*operand = value[0]
 			}

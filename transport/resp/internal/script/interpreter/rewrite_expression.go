@@ -35,7 +35,7 @@ func (w *rewriter) expression(expression ast.Expr) ast.Expr {
 		w.operands(&e.Func, &e.Receiver)
 		w.expressions(e.Args)
 	case *ast.LogicalOpExpr:
-		w.operands(&e.Lhs, &e.Rhs)
+		return w.logical(e)
 	case *ast.RelationalOpExpr:
 		w.operands(&e.Lhs, &e.Rhs)
 	case *ast.UnaryMinusOpExpr:
@@ -85,6 +85,30 @@ func constant(expression ast.Expr) (n float64, is bool) {
 		return n, is && !math.IsNaN(n)
 	}
 	return 0, false
+}
+
+// logical turns "true and x" and "nil or x" into x, as Lua does. That shows if x is a local variable:
+// see isLocal.
+func (w *rewriter) logical(e *ast.LogicalOpExpr) ast.Expr {
+	w.operands(&e.Lhs, &e.Rhs)
+	if isTrue, isKnown := truthOf(e.Lhs); isKnown && isTrue == (e.Operator == "and") {
+		return firstResult(e.Rhs)
+	}
+	return e
+}
+
+// truthOf returns whether a rewritten expression counts as true, if Lua knows that when it compiles.
+func truthOf(expression ast.Expr) (isTrue, isKnown bool) {
+	switch e := expression.(type) {
+	case *ast.NilExpr, *ast.FalseExpr:
+		return false, true
+	case *ast.TrueExpr, *ast.NumberExpr, *ast.StringExpr:
+		return true, true
+	case *ast.UnaryNotOpExpr:
+		isTrue, isKnown = truthOf(e.Expr)
+		return !isTrue, isKnown
+	}
+	return false, false
 }
 
 func (w *rewriter) function(e *ast.FunctionExpr) {
