@@ -29,7 +29,9 @@ import (
 // That test's entries then tell the two builds apart, unless the fix waits for a new level.
 func TestPreviousRelease(t *testing.T) {
 	c := comparison{previous: filepath.Join(t.TempDir(), "previous"), recording: buildRecording(t)}
-	kit.Run(t, "go", "test", "-C", revision.PreviousRelease(t), "-c", "-vet=off", "-o", c.previous, "./fsm")
+	source, err := revision.PreviousRelease()
+	require.NoError(t, err)
+	kit.Run(t, "go", "test", "-C", source, "-c", "-vet=off", "-o", c.previous, "./fsm")
 	released, _ := c.replayOnPrevious(t, nil)
 	tests, err := exec.Command(c.recording, "-test.list=^(Test|Fuzz|Example)").Output()
 	require.NoError(t, err)

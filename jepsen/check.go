@@ -8,7 +8,6 @@ import (
 	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
-	"github.com/lockd-io/lockd/jepsen/internal/report"
 )
 
 // A Verdict is the outcome of a check. Only Pass is a success.
@@ -42,12 +41,13 @@ type Result struct {
 	Evidence map[string][]int `json:"evidence,omitempty"`
 	// Service, if the caller sets it, names the tested service in the report.
 	Service string `json:"-"`
+	// Annotate, if not nil, completes the report, for example with the faults that were injected.
+	Annotate func(*Page) `json:"-"`
 
 	history history.History
-	holds   bool // history has holds instead of operations
-	clients int  // concurrent clients; 0 if unknown
-	// drawTrial, if not nil, adds a test bed's faults and nodes to the report.
-	drawTrial func(*report.Page)
+	clients int // concurrent clients; 0 if unknown
+	// records, if not nil, is what was checked instead of a history of operations.
+	records *records
 }
 
 // Check checks that a history is linearizable, and that each response fits the log position that

@@ -1,6 +1,7 @@
 package jepsen
 
 import (
+	"io"
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
@@ -12,7 +13,16 @@ import (
 // lock's tokens increased. It reports the first few violations. Without a hold, the verdict is
 // Undecided.
 func CheckHolds(holds []history.Hold) *Result {
-	return resultOfHolds(holds, checker.MutualExclusion(holds))
+	r := resultOfHolds(holds, checker.MutualExclusion(holds))
+	r.records = &records{"holds.jsonl", func(w io.Writer) error {
+		for _, h := range holds {
+			if err := history.WriteHold(w, h); err != nil {
+				return err
+			}
+		}
+		return nil
+	}}
+	return r
 }
 
 // idleMax is how long a requested lock may stay free in a healthy cluster. It exceeds the lifetime
@@ -25,13 +35,14 @@ const idleMax = 12 * time.Second
 func CheckTrace(trace *history.Trace) *Result {
 	r := resultOfHolds(trace.Holds(), checker.CrossProtocol(trace, idleMax))
 	r.Operations = len(trace.Attempts)
+	r.records = &records{"trace.json", func(w io.Writer) error { return history.SaveTrace(w, trace) }}
 	return r
 }
 
 func resultOfHolds(holds []history.Hold, findings []checker.Finding) *Result {
 	r := &Result{
 		Verdict: Pass, Operations: len(holds), Findings: describe(findings),
-		Outcomes: map[string]int{"acquire ok": len(holds)}, history: report.HoldsOf(holds), holds: true,
+		Outcomes: map[string]int{"acquire ok": len(holds)}, history: report.HoldsOf(holds),
 	}
 	names := make(map[string]bool)
 	for _, h := range holds {

@@ -6,7 +6,7 @@
 //     defines the formats, and package workload has such clients.
 //   - [RunLoad] and [RunEngine] run a workload against a service, and check it. They inject no
 //     faults: kill or partition servers while they run.
-//   - A [Cluster] starts lockd processes and tests them under faults, without root.
+//   - Package suite starts lockd processes and tests them under faults, with or without root.
 //   - An [Adapter] starts any lock service and tests it under faults, through a program in any
 //     language.
 //

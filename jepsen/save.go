@@ -26,16 +26,29 @@ func (r *Result) String() string {
 	return strings.Join(append([]string{strings.Join(lines, "\n  ")}, r.Findings...), "\n- ")
 }
 
+// A Page is the content of report.html.
+type Page = report.Page
+
+// records are the holds or the trace that a result was derived from.
+type records struct {
+	file  string
+	write func(io.Writer) error
+}
+
+// History returns the operations that were checked. For holds and traces, it has a successful
+// acquire that spans each hold. Do not modify it.
+func (r *Result) History() history.History { return r.history }
+
 // Save creates dir if necessary, and writes report.html, a page with the verdict, charts, and the
-// timelines of violations. If it checked operations and not holds, it also writes them to
-// history.jsonl and history.edn. Save replaces earlier files.
+// timelines of violations. It also writes what it has checked, for lockd-jepsen judge: holds.jsonl,
+// trace.json, or else history.jsonl and history.edn. Save replaces earlier files.
 func (r *Result) Save(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	err := writeFile(dir, "report.html", r.page().Write)
-	if r.holds {
-		return err
+	if r.records != nil {
+		return errors.Join(err, writeFile(dir, r.records.file, r.records.write))
 	}
 	return errors.Join(err,
 		writeFile(dir, "history.jsonl", func(w io.Writer) error { return history.Save(w, r.history) }),
@@ -55,15 +68,15 @@ func (r *Result) page() report.Page {
 		Title: "A test of " + cmp.Or(r.Service, "a lock service"), Service: r.Service, Clients: r.clients,
 		Verdict: r.Verdict, Linearizability: r.Linearizability,
 		Findings: r.Findings, Evidence: r.Evidence,
-		Outcomes: r.Outcomes, History: r.history, Holds: r.holds,
+		Outcomes: r.Outcomes, History: r.history, Holds: r.records != nil,
 		NotTried: []string{"This check injected no faults. It covers those that happened during the history, " +
 			"but cannot show them."},
 	}
 	if r.Seed != 0 {
 		page.Facts = []string{fmt.Sprintf("seed %d", r.Seed)}
 	}
-	if r.drawTrial != nil {
-		r.drawTrial(&page)
+	if r.Annotate != nil {
+		r.Annotate(&page)
 	}
 	return page
 }

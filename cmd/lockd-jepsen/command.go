@@ -44,7 +44,7 @@ configuration file, as for lockd.`,
 		},
 	}
 	command.AddCommand(newRun(), newTest(), newJudge(), newAdapter(), newClient(), newResource())
-	command.AddCommand(cli.Version(), cli.Manual())
+	command.AddCommand(cli.Version(), cli.Manual(), newSweep())
 	return cli.Program(command)
 }
 

@@ -1,5 +1,6 @@
 // Command lockd-jepsen tests whether a lock service or a client library keeps its guarantees.
 //
+//	lockd-jepsen run                   start a cluster, and test it under faults
 //	lockd-jepsen test                  test a running cluster or a backend
 //	lockd-jepsen adapter PROGRAM       test any other lock service under faults
 //	lockd-jepsen client PROGRAM        test a client library

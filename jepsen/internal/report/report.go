@@ -132,11 +132,15 @@ const timedMin = int64(time.Millisecond)
 // measuredMin is the fewest operations whose rates and percentiles mean anything.
 const measuredMin = 20
 
-// rebase moves the first call to 0 if the clock began long before it, as Unix time did. A page with
-// faults or nodes is from a test bed, whose clock begins with the run.
+// rebase moves the first call or fault to 0 if the clock began long before it, as Unix time did.
 func (p *Page) rebase() {
 	first, _ := p.span()
-	if first >= 0 && first < int64(time.Minute) || len(p.Faults)+len(p.Processes) > 0 {
+	for i, f := range p.Faults {
+		if f.Begin < first || i == 0 && len(p.History) == 0 {
+			first = f.Begin
+		}
+	}
+	if first >= 0 && first < int64(time.Minute) {
 		return
 	}
 	p.origin = first - 1 // a Return of 0 means none
@@ -147,6 +151,18 @@ func (p *Page) rebase() {
 		if o.Return != 0 {
 			o.Return -= p.origin
 		}
+	}
+	p.Faults = slices.Clone(p.Faults)
+	for i, f := range p.Faults {
+		p.Faults[i] = Fault{f.Name, f.Target, f.Begin - p.origin, f.End - p.origin}
+	}
+	p.Terms = slices.Clone(p.Terms)
+	for i, t := range p.Terms {
+		p.Terms[i] = Term{t.Node, t.Number, t.Begin - p.origin, t.End - p.origin}
+	}
+	p.Processes = slices.Clone(p.Processes)
+	for i, l := range p.Processes {
+		p.Processes[i] = Process{l.Node, l.Begin - p.origin, l.Ready - p.origin, l.End - p.origin}
 	}
 }
 

@@ -26,7 +26,7 @@ type trust struct {
 
 // Encrypt issues certificates to all nodes and clients and enables TLS. Call it before Start.
 func (r *Rig) Encrypt() (err error) {
-	r.trust = &trust{dir: filepath.Join(r.dir, "certificates")}
+	r.trust = &trust{dir: filepath.Join(r.disks, "certificates")}
 	if r.trust.ca, err = pki.NewCA(pki.Days(9)); err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func (r *Rig) Encrypt() (err error) {
 func (r *Rig) Embedding(id string) (address, key string, files certs.Files, err error) {
 	n := &Node{Node: &launcher.Node{ID: id, Address: r.ClientsHost() + ":" + port}}
 	files, err = r.trust.issue(r.trust.ca, n)
-	return n.Address, filepath.Join(r.dir, "key"), files, err
+	return n.Address, filepath.Join(r.disks, "key"), files, err
 }
 
 // issue writes a certificate for n, or for the clients if n is nil, to a new directory.

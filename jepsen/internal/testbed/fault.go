@@ -4,10 +4,13 @@ package testbed
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
-	"os/exec"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -52,23 +55,56 @@ func Faults() []Fault {
 		networkFaults(), diskFaults(), fsyncFaults(), slowFaults(), lossFaults())
 }
 
-// Possible returns nil if this host and cluster support the fault, or an error that says what is
+// CheckSelection returns an error if no fault's name matches, or if all that do need root and the
+// rig will be rootless.
+func CheckSelection(only *regexp.Regexp, rootless bool) error {
+	faults := slices.DeleteFunc(Faults(), func(f Fault) bool { return !only.MatchString(f.Name) })
+	switch {
+	case len(faults) == 0:
+		return fmt.Errorf("no name matches %q", only)
+	case rootless && !slices.ContainsFunc(faults, func(f Fault) bool { return !f.root }):
+		return fmt.Errorf("%s: %w", faults[0].Name, ErrNeedsRoot)
+	default:
+		return nil
+	}
+}
+
+// SelectFaults returns the faults whose names match and that the rig supports, or an error if there
+// is none. impossible names the others, with a line for each reason.
+func (r *Rig) SelectFaults(only *regexp.Regexp) (faults []Fault, impossible []string, err error) {
+	if err := CheckSelection(only, r.rootless); err != nil {
+		return nil, nil, err
+	}
+	names := make(map[string][]string) // by reason
+	for _, f := range Faults() {
+		if !only.MatchString(f.Name) {
+			continue
+		}
+		if err := f.possible(r); err != nil {
+			names[err.Error()] = append(names[err.Error()], f.Name)
+		} else {
+			faults = append(faults, f)
+		}
+	}
+	for _, reason := range slices.Sorted(maps.Keys(names)) {
+		impossible = append(impossible, strings.Join(names[reason], ", ")+": "+reason)
+	}
+	if len(faults) == 0 {
+		return nil, nil, errors.New(strings.Join(impossible, "; "))
+	}
+	return faults, impossible, nil
+}
+
+// possible returns nil if this host and cluster support the fault, or an error that says what is
 // missing.
-func (f Fault) Possible(r *Rig) error {
+func (f Fault) possible(r *Rig) error {
 	if f.root && r.rootless {
-		return fmt.Errorf("%s: %w", f.Name, ErrNeedsRoot)
+		return ErrNeedsRoot
 	}
-	for _, command := range f.commands {
-		if _, err := exec.LookPath(command); err != nil {
-			return fmt.Errorf("%s: %w", f.Name, err)
-		}
+	if err := findPrograms(f.commands...); err != nil || f.probe == nil {
+		return err
 	}
-	if f.probe != nil {
-		if err := f.probe(r); err != nil {
-			return fmt.Errorf("%s: %w", f.Name, err)
-		}
-	}
-	return nil
+	return f.probe(r)
 }
 
 // servesFor exceeds an election and the lifetime of anything that clients leave behind.

@@ -15,7 +15,7 @@ import (
 func certificateFaults() []Fault {
 	possible := func(r *Rig) error {
 		if r.trust == nil {
-			return errors.New("the nodes must have certificates: WORKLOAD=certificates")
+			return errors.New("the nodes must have certificates: --workload certificates")
 		}
 		return nil
 	}

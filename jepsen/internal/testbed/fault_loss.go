@@ -27,7 +27,7 @@ const copyAgeMin = 2 * time.Second
 func lossFaults() []Fault {
 	possible := func(r *Rig) error {
 		if r.OnStateLost == nil {
-			return errors.New("the checker must expect it: WORKLOAD=loss")
+			return errors.New("the checker must expect it: --workload loss")
 		}
 		return nil
 	}

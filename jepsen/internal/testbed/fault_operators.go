@@ -26,7 +26,7 @@ func (r *Rig) AllowRestore() { r.mayRestore = true }
 func operatorFaults() []Fault {
 	possible := func(r *Rig) error {
 		if !r.mayRestore {
-			return errors.New("the clients must survive it: WORKLOAD=together")
+			return errors.New("the clients must survive it: --workload together")
 		}
 		return nil
 	}
@@ -120,7 +120,7 @@ const (
 func loseAndRestore(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	ctx, done := context.WithTimeout(ctx, 2*repairTimeout)
 	defer done()
-	backup := filepath.Join(r.dir, fmt.Sprintf("backup-%d", time.Now().UnixNano()))
+	backup := filepath.Join(r.disks, fmt.Sprintf("backup-%d", time.Now().UnixNano()))
 	if out, err := r.Lockd(ctx, "snapshot", "save", backup, "--endpoints", r.Endpoints()).CombinedOutput(); err != nil {
 		return nil, "", fmt.Errorf("snapshot save: %w: %s", err, out)
 	}

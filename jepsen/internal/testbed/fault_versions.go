@@ -24,7 +24,7 @@ func (r *Rig) SwitchBetween(older, newer string) {
 func versionFaults() []Fault {
 	possible := func(r *Rig) error {
 		if r.newer == "" {
-			return errors.New("a second build is needed: WORKLOAD=versions")
+			return errors.New("a second build is needed: --workload versions")
 		}
 		return nil
 	}

@@ -22,7 +22,6 @@ type Node struct {
 	*launcher.Node
 	disk    disk
 	volume  *volume.Volume // the same disk; nil in a rootless rig
-	env     []string       // nil means this process's environment
 	log     *os.File
 	reader  logReader // copies standard error to log
 	Journal string    // file with its state hash at each index
@@ -75,7 +74,7 @@ func (n *Node) start() error {
 // prepare sets up a process that is about to start. Its proxy lasts only as long as it does,
 // because followers recognize a dead leader by refused connections.
 func (n *Node) prepare(cmd *exec.Cmd) (atExit func(), err error) {
-	cmd.Env = n.env
+	cmd.Env = withoutHostSettings()
 	cmd.SysProcAttr = tether()
 	endLog, err := n.redirect(cmd)
 	if err != nil || n.proxy == nil {

@@ -3,15 +3,20 @@
 package testbed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/netns"
 	"github.com/lockd-io/lockd/test/kit/porttest"
@@ -27,7 +32,8 @@ const (
 type Rig struct {
 	Nodes   []*Node
 	servers launcher.Cluster // the same nodes
-	dir     string
+	dir     string           // for logs and journals
+	disks   string           // a temporary directory
 	binary  string
 	net     *netns.Network // host 0 runs the clients
 	older   string         // see SwitchBetween
@@ -48,8 +54,28 @@ type Rig struct {
 	OnStateLost func(copied time.Time)
 }
 
-// New prepares a cluster with the given number of nodes under dir, without starting them. Every
-// node gets the flags. Call Close to clean up.
+// Supported returns nil if New works on this host, and otherwise the reason. It tries.
+func Supported() (err error) {
+	if os.Geteuid() != 0 {
+		return errors.New("this user is not root")
+	}
+	if err := findPrograms("nsenter", "curl", "mkfs.ext4", "mount", "umount", "cp", "sync"); err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "probe-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	r, err := New(dir, "", 1)
+	if err != nil {
+		return err
+	}
+	return r.Close()
+}
+
+// New prepares a cluster with the given number of nodes, without starting them. Their logs go to
+// dir, and every node gets the flags. Call Close to clean up.
 func New(dir, binary string, nodes int, flags ...string) (_ *Rig, err error) {
 	r := &Rig{dir: dir, binary: binary}
 	if r.net, err = netns.NewNetwork(nodes + 1); err != nil {
@@ -70,7 +96,7 @@ func New(dir, binary string, nodes int, flags ...string) (_ *Rig, err error) {
 	for i, n := range r.Nodes {
 		n.Prefix = r.net.Hosts[i+1].Command()
 		n.Get = func(ctx context.Context, path string) ([]byte, error) { return r.Get(ctx, n, path, "--fail").Output() }
-		if n.volume, err = volume.New(filepath.Join(dir, n.ID), volumeSize); err != nil {
+		if n.volume, err = volume.New(filepath.Join(r.disks, n.ID), volumeSize); err != nil {
 			return nil, err
 		}
 		n.disk = n.volume
@@ -80,8 +106,11 @@ func New(dir, binary string, nodes int, flags ...string) (_ *Rig, err error) {
 }
 
 // addNodes adds a node for each address, with a log and a journal but without a disk.
-func (r *Rig) addNodes(addresses, flags []string) error {
-	key := filepath.Join(r.dir, "key")
+func (r *Rig) addNodes(addresses, flags []string) (err error) {
+	if r.disks, err = os.MkdirTemp("", "disks-"); err != nil {
+		return err
+	}
+	key := filepath.Join(r.disks, "key")
 	if err := os.WriteFile(key, append(porttest.ClusterKey(), '\n'), 0o600); err != nil {
 		return err
 	}
@@ -121,10 +150,10 @@ func (r *Rig) UseLogStores(stores ...string) {
 // Close kills all nodes and removes the disks and the network. It keeps the logs.
 func (r *Rig) Close() error {
 	var failed []error
+	if r.disks != "" {
+		failed = append(failed, volume.ThawBelow(r.disks)) // a fault might still be active
+	}
 	for _, n := range r.Nodes {
-		if n.volume != nil {
-			_ = command("fsfreeze", "--unfreeze", n.volume.Dir) // a fault might still be active
-		}
 		n.kill()
 		if n.disk != nil {
 			failed = append(failed, n.disk.Unmount())
@@ -135,7 +164,7 @@ func (r *Rig) Close() error {
 	for _, claim := range r.ports {
 		failed = append(failed, claim.Close())
 	}
-	return errors.Join(failed...)
+	return errors.Join(append(failed, os.RemoveAll(r.disks))...)
 }
 
 // Start starts every node that is not running.
@@ -171,15 +200,35 @@ func (r *Rig) ClientsHost() string { return r.net.Hosts[0].Address.String() }
 func (r *Rig) Command(ctx context.Context, args ...string) *exec.Cmd {
 	full := r.net.Hosts[0].Command(args...)
 	cmd := exec.CommandContext(ctx, full[0], full[1:]...)
-	if r.rootless {
-		cmd.Env = append(withoutHostSettings(), "LOCKD_CONFIG="+os.DevNull)
-		cmd.SysProcAttr = tether()
-	}
+	cmd.Env = append(withoutHostSettings(), "LOCKD_CONFIG="+os.DevNull)
+	cmd.SysProcAttr = tether()
 	if r.trust != nil {
-		cmd.Env = append(os.Environ(), "LOCKD_CA="+r.trust.client.CA, "LOCKD_CERT="+r.trust.client.Cert,
-			"LOCKD_KEY="+r.trust.client.Key)
+		files := r.trust.client
+		cmd.Env = append(cmd.Env, "LOCKD_CA="+files.CA, "LOCKD_CERT="+files.Cert, "LOCKD_KEY="+files.Key)
 	}
 	return cmd
+}
+
+// Dial opens a TCP connection from the clients' host.
+func (r *Rig) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if r.rootless {
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}
+	return r.net.Hosts[0].Dial(ctx, address)
+}
+
+// Open returns a backend on the clients' host. It stays on the node at an address while that works,
+// or follows the leader if the address is "". The caller must close it before the rig.
+func (r *Rig) Open(address string) (backend.Backend, error) {
+	o := remote.Options{Spread: address != "", Dial: r.Dial}
+	if r.trust != nil {
+		o.TLS = r.trust.client
+	}
+	b, err := remote.Open(strings.Split(cmp.Or(address, r.Endpoints()), ","), o)
+	if err != nil {
+		return nil, err
+	}
+	return b, nil
 }
 
 // Get returns a curl command that prints a node's response to a GET, with a two-second timeout.

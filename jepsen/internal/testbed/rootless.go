@@ -8,7 +8,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -47,12 +46,11 @@ func NewRootless(dir, binary string, nodes int, flags ...string) (_ *Rig, err er
 	}
 	for i, n := range r.Nodes {
 		route := netns.Route{To: r.net.Hosts[i+1], Public: n.Address, Server: addresses[nodes+i], Caller: r.caller}
-		disk := &directory{path: filepath.Join(dir, n.ID, "disks", "current")}
+		disk := &directory{path: filepath.Join(r.disks, n.ID, "current")}
 		if err := os.MkdirAll(disk.path, 0o700); err != nil {
 			return nil, err
 		}
 		n.disk = disk
-		n.env = withoutHostSettings()
 		n.proxy = func() (func(), error) { return r.proxy(route) }
 		n.Get = func(ctx context.Context, path string) ([]byte, error) {
 			return launcher.Get(ctx, "http://"+route.Server+path)
@@ -62,13 +60,6 @@ func NewRootless(dir, binary string, nodes int, flags ...string) (_ *Rig, err er
 		n.SetFlag("--data-dir", filepath.Join(disk.path, "data"))
 	}
 	return r, nil
-}
-
-// CheckRootless returns an error if a rootless rig supports no fault whose name matches.
-func CheckRootless(only *regexp.Regexp) error {
-	trial := Trial{Rig: &Rig{rootless: true}}
-	_, err := trial.SelectFaults(only)
-	return err
 }
 
 // proxy starts a node's proxy. The previous one's socket can outlive it, in any child process that

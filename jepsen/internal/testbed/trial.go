@@ -6,11 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
@@ -18,13 +16,14 @@ import (
 func ShortLog() []string { return []string{"--snapshot-bytes", "50000", "--trailing-logs", "16"} }
 
 // A Trial injects faults into a rig while the caller's clients run, and checks everything that
-// their history cannot show. Call Inject and Recover, stop the clients, and then call Check.
+// their history cannot show. Call Inject and Recover, stop the clients, and then call
+// CheckProgress and CheckNodes.
 type Trial struct {
 	Rig *Rig
 	// NodeSessions means that each node keeps a session for its clients' commands.
 	NodeSessions bool
 	// LongHolds means that the clients might need no new grant after the last fault. The grants
-	// that Check requests from each node are then the evidence.
+	// that CheckProgress requests from each node are then the evidence.
 	LongHolds bool
 	// ClockStepped means that the timestamps in the logs are wrong.
 	ClockStepped bool
@@ -34,32 +33,8 @@ type Trial struct {
 	Violations []string // guarantees that the cluster has broken
 	Doubts     []string // reasons why the trial cannot pass even without a violation
 
-	notTried []error
 	timeline Timeline
 	compared int // node states
-}
-
-// SelectFaults returns the faults whose names match and that the rig supports. It fails if there is
-// none. The report lists the unsupported ones.
-func (t *Trial) SelectFaults(only *regexp.Regexp) (faults []Fault, err error) {
-	for _, f := range Faults() {
-		if !only.MatchString(f.Name) {
-			continue
-		}
-		if err := f.Possible(t.Rig); err != nil {
-			t.notTried = append(t.notTried, err)
-			continue
-		}
-		faults = append(faults, f)
-	}
-	switch {
-	case len(faults) > 0:
-		return faults, nil
-	case len(t.notTried) > 0:
-		return nil, errors.Join(t.notTried...)
-	default:
-		return nil, fmt.Errorf("no name matches %q", only)
-	}
 }
 
 // Inject runs a nemesis for a while, or until ctx ends.
@@ -79,6 +54,20 @@ func (t *Trial) Inject(ctx context.Context, n *Nemesis, lasts time.Duration) {
 	}
 }
 
+// FailPower injects a PowerFailure, from which Recover restarts the nodes.
+func (t *Trial) FailPower() {
+	if t.Broken {
+		return
+	}
+	begin := time.Now()
+	if err := t.Rig.FailPower(t.Rig.Nodes...); err != nil {
+		t.Broken = true
+		t.doubt("a fault could not be injected or undone: %s: %v", PowerFailure, err)
+		return
+	}
+	t.Events = append(t.Events, Event{Fault: PowerFailure, Target: idsOf(t.Rig.Nodes), Begin: begin, End: time.Now()})
+}
+
 // Recover restarts the nodes that are down, and waits until all have caught up with a leader.
 func (t *Trial) Recover() {
 	if t.Broken {
@@ -94,13 +83,17 @@ func (t *Trial) Recover() {
 	}
 }
 
-// Check checks the nodes, and that the clients' history, whose time 0 is began, is evidence for a
-// pass. The clients must have exited.
-func (t *Trial) Check(h history.History, began time.Time) {
+// CheckProgress checks that every node still serves, and that the clients' history, whose time 0 is
+// began, is evidence for a pass. The clients must have exited. It finds only doubts.
+func (t *Trial) CheckProgress(h history.History, began time.Time) {
 	t.checkEvidence(h, began)
 	if !t.Broken {
 		t.checkLiveness()
 	}
+}
+
+// CheckNodes checks the nodes' journals and logs.
+func (t *Trial) CheckNodes() {
 	t.checkJournals()
 	t.CheckLogs()
 }
@@ -130,21 +123,6 @@ func (t *Trial) GrantedSinceHeal(h history.History, began time.Time) bool {
 		return o.Kind == history.Acquire && o.Status == history.OK && o.Call >= int64(healed)
 	})
 }
-
-// Verdict combines the verdict on the clients' history with the trial's. A violation always wins.
-func (t *Trial) Verdict(clients verdict.Verdict) verdict.Verdict {
-	switch {
-	case len(t.Violations) > 0:
-		return verdict.Violated
-	case len(t.Doubts) > 0:
-		return verdict.Worst(clients, verdict.Undecided)
-	default:
-		return verdict.Worst(clients)
-	}
-}
-
-// Findings returns the violations, and then the doubts.
-func (t *Trial) Findings() []string { return slices.Concat(t.Violations, t.Doubts) }
 
 func (t *Trial) doubt(format string, args ...any) {
 	t.Doubts = append(t.Doubts, fmt.Sprintf(format, args...))

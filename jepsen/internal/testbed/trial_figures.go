@@ -2,11 +2,7 @@
 
 package testbed
 
-import (
-	"fmt"
-
-	"github.com/lockd-io/lockd/jepsen/internal/report"
-)
+import "github.com/lockd-io/lockd/jepsen/internal/report"
 
 // Figures measure how much a run has tested.
 type Figures struct {
@@ -58,17 +54,4 @@ func (f *Figures) List() []report.Figure {
 		{What: "copies of the state sent to a lagging node", Count: f.Snapshots},
 		{What: "log entries after which the nodes' states were compared", Count: f.Compared},
 	}
-}
-
-func (f *Figures) String() string {
-	many := report.Plural
-	return fmt.Sprintf("%s, %d of them searched (%d by the witness's order), %d by their positions; %s expired; %s of "+
-		"%s, %s cluster-wide; "+
-		"%s, %s, %s installed; %s compared",
-		many(f.Operations, "operation", "operations"), f.Searched, f.Shown, f.Witnessed,
-		many(f.Expired, "session", "sessions"),
-		many(f.Faults, "fault", "faults"), many(len(f.Kinds), "kind", "kinds"),
-		many(f.Kinds[PowerFailure], "power failure", "power failures"),
-		many(f.Processes, "node process", "node processes"), many(f.Terms, "term", "terms"),
-		many(f.Snapshots, "snapshot", "snapshots"), many(f.Compared, "state", "states"))
 }

@@ -11,14 +11,6 @@ import (
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 )
 
-// NotTried describes the selected faults that the rig does not support.
-func (t *Trial) NotTried() (lines []string) {
-	for _, err := range t.notTried {
-		lines = append(lines, err.Error())
-	}
-	return lines
-}
-
 // Figures returns the trial's figures, without those of its clients.
 func (t *Trial) Figures() Figures {
 	f := Figures{
@@ -36,7 +28,6 @@ func (t *Trial) Figures() Figures {
 func (t *Trial) Draw(page *report.Page, began time.Time) {
 	now := time.Now() // the end of whatever has not ended
 	at := func(when time.Time) int64 { return int64(cmp.Or(when, now).Sub(began)) }
-	page.NotTried = append(page.NotTried, t.NotTried()...)
 	page.Glossary = make(map[string]string)
 	for _, f := range slices.Concat(nemesis.ProcessFaults(), nemesis.NetworkFaults()) {
 		if slices.ContainsFunc(t.Events, func(e Event) bool { return e.Fault == f.Name }) {

@@ -37,9 +37,18 @@ func TestGrantAfterLastHeal(t *testing.T) {
 	} {
 		trial := Trial{Events: events}
 		trial.checkEvidence(history.History{c.op}, began)
-		assert.Equal(t, c.want, trial.Verdict("pass"), name)
-		assert.Equal(t, verdict.Undecided, trial.Verdict("undecided"), name)
-		assert.Equal(t, verdict.Violated, trial.Verdict("violated"), name)
+		assert.Equal(t, c.want, verdictOf(&trial), name)
+	}
+}
+
+func verdictOf(trial *Trial) string {
+	switch {
+	case len(trial.Violations) > 0:
+		return "violated"
+	case len(trial.Doubts) > 0:
+		return "undecided"
+	default:
+		return "pass"
 	}
 }
 
@@ -53,9 +62,9 @@ func newRootlessTrial(t *testing.T, binary string) *Trial {
 
 func TestRootlessFaults(t *testing.T) {
 	trial := newRootlessTrial(t, "lockd")
-	_, err := trial.SelectFaults(regexp.MustCompile("power|slow|full-disk|hung|fsync"))
+	_, _, err := trial.Rig.SelectFaults(regexp.MustCompile("power|slow|full-disk|hung|fsync"))
 	require.ErrorIs(t, err, ErrNeedsRoot)
-	faults, err := trial.SelectFaults(regexp.MustCompile(""))
+	faults, _, err := trial.Rig.SelectFaults(regexp.MustCompile(""))
 	require.NoError(t, err)
 	assert.GreaterOrEqual(t, len(faults), 30)
 }
@@ -70,11 +79,11 @@ func TestIsolationMustCauseElection(t *testing.T) {
 		require.NoError(t, n.inject(t.Context(), faults))
 		trial.Events = n.events
 		trial.checkEvidence(nil, time.Now())
-		return trial.Verdict("pass")
+		return verdictOf(trial)
 	}
-	faults, err := trial.SelectFaults(regexp.MustCompile("leader-partition"))
+	faults, _, err := trial.Rig.SelectFaults(regexp.MustCompile("leader-partition"))
 	require.NoError(t, err)
-	require.Equal(t, verdict.Pass, isolate(faults...), trial.Findings())
+	require.Equal(t, verdict.Pass, isolate(faults...), trial.Doubts)
 
 	ineffective := faults[0]
 	ineffective.begin = func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
@@ -86,12 +95,12 @@ func TestIsolationMustCauseElection(t *testing.T) {
 			break
 		}
 	}
-	assert.Contains(t, fmt.Sprint(trial.Findings()), "caused no election")
+	assert.Contains(t, fmt.Sprint(trial.Doubts), "caused no election")
 }
 
 func TestBugInLogIsViolation(t *testing.T) {
 	trial := newRootlessTrial(t, "lockd")
 	require.NoError(t, os.WriteFile(filepath.Join(trial.Rig.dir, "n2", "log"), []byte(fsmbug.Err.Error()), 0o600))
 	trial.CheckLogs()
-	assert.Equal(t, verdict.Violated, trial.Verdict("undecided"))
+	assert.Equal(t, verdict.Violated, verdictOf(trial))
 }

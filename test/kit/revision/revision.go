@@ -11,9 +11,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"testing"
-
-	"github.com/stretchr/testify/require"
 )
 
 //go:embed previous-release.txt
@@ -21,24 +18,45 @@ var previousRelease string
 
 // PreviousRelease returns the source of the release from which this tree must be able to upgrade:
 // the directory $TEST_PREVIOUS, or else that of the commit in previous-release.txt.
-func PreviousRelease(t testing.TB) (dir string) {
-	t.Helper()
-	dir, err := FindPreviousRelease()
-	require.NoError(t, err)
-	return dir
-}
-
-// FindPreviousRelease is PreviousRelease for callers without a test.
-func FindPreviousRelease() (dir string, err error) {
+func PreviousRelease() (dir string, err error) {
 	if dir := os.Getenv("TEST_PREVIOUS"); dir != "" {
 		return dir, nil
 	}
-	lines := strings.Split(strings.TrimSpace(previousRelease), "\n")
-	dir, err = Source(context.Background(), lines[len(lines)-1])
+	dir, err = Source(context.Background(), previousCommit())
 	if err != nil {
 		return "", fmt.Errorf("%w. Or set TEST_PREVIOUS to the previous release's source", err)
 	}
 	return dir, nil
+}
+
+// CopyPreviousRelease is like PreviousRelease, but extracts the commit below parent instead of the
+// user's cache.
+func CopyPreviousRelease(ctx context.Context, parent string) (dir string, err error) {
+	if dir := os.Getenv("TEST_PREVIOUS"); dir != "" {
+		return dir, nil
+	}
+	hash, err := resolve(ctx, previousCommit())
+	if err != nil {
+		return "", err
+	}
+	dir = filepath.Join(parent, hash)
+	return dir, extract(ctx, hash, dir)
+}
+
+// CheckPreviousRelease returns an error if there is neither $TEST_PREVIOUS nor a git repository.
+func CheckPreviousRelease(ctx context.Context) error {
+	if os.Getenv("TEST_PREVIOUS") != "" {
+		return nil
+	}
+	if _, err := output(ctx, "git", "rev-parse", "--git-dir"); err != nil {
+		return errors.New("the working directory is not in a repository")
+	}
+	return nil
+}
+
+func previousCommit() string {
+	lines := strings.Split(strings.TrimSpace(previousRelease), "\n")
+	return lines[len(lines)-1]
 }
 
 // Source returns a directory with a commit's files, whose name is the commit's hash. A shallow

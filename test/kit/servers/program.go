@@ -91,7 +91,7 @@ var (
 		return build("lockd-next", "cmd/lockd", "-tags=nextlevel")
 	})
 	buildPrevious = sync.OnceValues(func() (string, error) {
-		source, err := revision.FindPreviousRelease()
+		source, err := revision.PreviousRelease()
 		if err != nil {
 			return "", err
 		}

@@ -10,14 +10,7 @@
 // The wall clock and history.HostClock stay right, so a program can still record the true time.
 package slew
 
-import (
-	"testing"
-
-	"github.com/stretchr/testify/require"
-
-	"github.com/lockd-io/lockd/test/kit"
-	"github.com/lockd-io/lockd/test/kit/overlay"
-)
+import "github.com/lockd-io/lockd/test/kit/overlay"
 
 // A Clock is the error of a program's clocks.
 type Clock string
@@ -30,10 +23,7 @@ const (
 	FastOscillator Clock = "fast-oscillator"
 )
 
-const (
-	module = "github.com/lockd-io/lockd/"
-	inject = module + "test/kit/slew/inject"
-)
+const inject = "github.com/lockd-io/lockd/test/kit/slew/inject"
 
 // clockFiles read a clock through a system call. They use package unix for nothing else.
 var clockFiles = []string{
@@ -41,16 +31,15 @@ var clockFiles = []string{
 	"cmd/lockd/internal/child/killer_linux.go",
 }
 
-// Build builds a program of the module at root, such as cmd/lockd, with the edits of a planted
-// fault. It returns the path of the binary. The program must import bootclock.
-func (c Clock) Build(t testing.TB, root, program string, fault ...overlay.Edit) string {
-	t.Helper()
+// Flags returns the flags of go build that give a program this clock, and the edits of a planted
+// fault. The program must be in the module at root, and import bootclock. The flags refer to files
+// that Flags writes to dir.
+func (c Clock) Flags(root, dir string, fault ...overlay.Edit) ([]string, error) {
 	var changes []overlay.Change
 	for _, file := range clockFiles {
 		changes = append(changes, overlay.Change{File: file, Old: `"golang.org/x/sys/unix"`, New: `unix "` + inject + `"`})
 	}
-	description, err := overlay.Mutant(fault).Write(root, t.TempDir(), changes...)
-	require.NoError(t, err)
+	description, err := overlay.Mutant(fault).Write(root, dir, changes...)
 	// Unlike an environment variable, this also applies to the helpers that a program starts.
-	return kit.Build(t, module+program, "-overlay", description, "-ldflags=-s -w -X "+inject+".clock="+string(c))
+	return []string{"-overlay", description, "-ldflags=-s -w -X " + inject + ".clock=" + string(c)}, err
 }

@@ -1,11 +1,9 @@
-//go:build root
+//go:build linux
 
-package suite_test
+package suite
 
 import (
-	"fmt"
 	"regexp"
-	"testing"
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
@@ -43,16 +41,12 @@ func languagesOf(trace *history.Trace, pattern string) (all []languageFigures) {
 	return all
 }
 
-func (f languageFigures) String() string {
-	return fmt.Sprintf("%s: %d holds, %d losses; %d pauses, %d partitions, %d kills",
+// judge reports the figures, and doubts a run of this length in which the client got hardly any
+// lock. The minimum is low, because faults and a slow host leave little time.
+func (f languageFigures) judge(r *Run, lasts time.Duration) {
+	r.Fact("%s: %d holds, %d losses; %d pauses, %d partitions, %d kills",
 		f.by, f.holds, f.losses, f.pauses, f.partitions, f.kills)
-}
-
-// checkEnough fails a run of this length in which the client got hardly any lock. The minimum is
-// low, because faults and a slow host leave little time.
-func (f languageFigures) checkEnough(t *testing.T, lasts time.Duration) {
-	t.Helper()
 	if want := int(lasts / (45 * time.Second)); f.holds < want {
-		t.Errorf("this run tested too little: %s had %d holds, want at least %d", f.by, f.holds, want)
+		r.Doubt("this run tested too little: %s had %d holds, want at least %d", f.by, f.holds, want)
 	}
 }

@@ -1,43 +1,19 @@
-//go:build root
+//go:build linux
 
-package suite_test
+package suite
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// togetherIdleMax is how long a requested lock may stay free in a healthy cluster. It exceeds both
-// an election and the lifetime of anything that clients leave behind when they give up.
-const togetherIdleMax = 12 * time.Second
-
 // quietNames are the locks that caching clients use most, and other clients now and then.
 const quietNames = "q1,q2,q3,r/q4,r/q5"
-
-// runWithoutFaults runs the clients of the workload "together" against a healthy service, and
-// returns their trace. They still pause and kill their own processes.
-func runWithoutFaults(t *testing.T, cmd *exec.Cmd) *history.Trace {
-	t.Helper()
-	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	from := history.HostClock()
-	ended := cmd.Run()
-	trace, err := history.LoadTrace(&stdout)
-	if err != nil || !cmd.ProcessState.Success() {
-		t.Fatalf("the clients: %v, %v\n%s", ended, err, stderr.String())
-	}
-	trace.Events = append(trace.Events,
-		history.Event{What: "the service works", Kind: history.Healthy, From: from, To: history.HostClock()})
-	return &trace
-}
 
 // cachingFigures measure how much a trace has tested cached locks.
 type cachingFigures struct {
@@ -88,12 +64,14 @@ func (f cachingFigures) String() string {
 		strings.Trim(strings.TrimPrefix(fmt.Sprint(f.next), "map"), "[]"))
 }
 
-// checkEnough fails a run of this length in which clients hardly cached anything. The minimums are
-// low, because faults and a slow host leave little time.
-func (f cachingFigures) checkEnough(t *testing.T, lasts time.Duration) {
-	t.Helper()
+// judgeCaching reports how much a trace of this length has tested cached locks, and doubts one in
+// which clients hardly cached anything. The minimums are low, because faults and a slow host leave
+// little time.
+func judgeCaching(r *Run, trace *history.Trace, lasts time.Duration) {
+	f := cachingOf(trace)
+	r.Fact("%v", f)
 	if local, recalls := int(lasts/time.Second), 1+int(lasts/(30*time.Second)); f.local < local || f.recalls < recalls {
-		t.Errorf("this run tested too little: %d local holds and %d recalls, want at least %d and %d",
+		r.Doubt("this run tested too little: %d local holds and %d recalls, want at least %d and %d",
 			f.local, f.recalls, local, recalls)
 	}
 }

@@ -1,20 +1,21 @@
-package jepsen
+//go:build linux
+
+package suite
 
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/jepsen/internal/report"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
 const (
@@ -25,21 +26,32 @@ const (
 	demoPause = 500 * time.Millisecond
 )
 
-// Demo causes a real violation, as DemoExplanation describes, and checks its history like any
-// other. It ignores Workload, Time, Seed and Only. Errors are as for Run, but there is no result if
-// ctx ends first.
-func (c *Cluster) Demo(ctx context.Context) (_ *Result, err error) {
-	trial, err := c.newTrial()
+const demoExplanation = `This demo breaks the lock on purpose. It copies every node's disk, lets client 1
+take a lock, and restarts all nodes from the copies. The cluster has then
+forgotten that grant, and gives the lock to client 2 as well.
+lockd's guarantees exclude this fault: see "If all disks are lost" in
+docs/reference/guarantees.md.`
+
+// Demo returns a workload that causes a real violation, and checks its history like any other. It
+// ignores Time, Seed and Only, and has no verdict if it is interrupted.
+func Demo() Workload { return Workload{Name: "demo", bed: demo{}} }
+
+type demo struct{}
+
+func (demo) check(*Options) error { return nil }
+
+func (demo) run(ctx context.Context, r *Run) (*jepsen.Result, error) {
+	r.command = "lockd-jepsen run --demo"
+	t, err := cluster{}.newTrial(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	rig := trial.Rig
-	defer func() { err = errors.Join(err, rig.Close()) }()
-	if err := c.start(ctx, rig); err != nil {
+	if err := t.startNodes(ctx); err != nil {
 		return nil, err
 	}
+	rig := t.Rig
 	record := history.NewRecorder()
-	step := func(text string) { c.logf("%6.1fs %s", time.Duration(record.Now()).Seconds(), text) }
+	step := func(text string) { r.Logf("%6.1fs %s", time.Duration(record.Now()).Seconds(), text) }
 	acquire := func(client int) error {
 		wait.For(ctx, nil, demoPause)
 		status, err := acquireAndKeep(ctx, rig, record, client)
@@ -65,23 +77,25 @@ func (c *Cluster) Demo(ctx context.Context) (_ *Result, err error) {
 		return nil, err
 	}
 
-	r := Check(record.History(), clusterSearchTime)
-	r.Began = record.Began()
-	trial.Events = []testbed.Event{rollback}
-	trial.CheckLogs()
-	r.addTrial(trial, DemoExplanation, "lockd-jepsen run --demo")
-	return r, nil
+	r.Logf("\n%s", demoExplanation)
+	r.draw(func(page *report.Page, _ time.Time) { page.Note = demoExplanation })
+	result := jepsen.Check(record.History(), searchTime)
+	result.Began = record.Began()
+	t.Events = []testbed.Event{rollback}
+	t.CheckLogs()
+	t.report(result)
+	return result, nil
 }
 
 // acquireAndKeep records a client that tries the lock and then falls silent, as if it were paused.
 // It records no log positions, which would show the same violation a second time.
 func acquireAndKeep(ctx context.Context, rig *testbed.Rig, record *history.Recorder, client int) (api.Status, error) {
-	b, err := remote.Open(strings.Split(rig.Endpoints(), ","), remote.Options{})
+	b, err := rig.Open("")
 	if err != nil {
 		return 0, err
 	}
 	defer b.Close()
-	ctx, done := context.WithTimeout(ctx, clusterTimeout)
+	ctx, done := context.WithTimeout(ctx, readyTimeout)
 	defer done()
 
 	open := api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.Duration(demoTTL)}
