@@ -1,13 +1,12 @@
 package main
 
 import (
-	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +17,7 @@ import (
 
 type judgeFlags struct {
 	checkFlags
-	lock history.Lock // applies to EDN histories
+	lock history.Lock // applies to Jepsen's events
 }
 
 func newJudge() *cobra.Command {
@@ -29,20 +28,28 @@ func newJudge() *cobra.Command {
 		Long: `  lockd-jepsen judge history.jsonl
   lockd-jepsen judge store/latest/history.edn --reentrant
 
-judge says whether a recorded history is linearizable, and writes report.html.
+judge says whether a correct lock service could have produced a recorded
+history, and writes report.html. It recognizes these formats by their content:
 
-FILE can be EDN, as Jepsen records it: maps with :process, :type and :f
-(:acquire, :release), and optionally :client and :fence. Otherwise FILE has one
-JSON operation per line, as lockd-jepsen test saves it:
+- history.jsonl, as lockd-jepsen test saves it, has one operation per line:
 
-  {"client":1,"kind":"acquire","session":7,
-   "wants":[{"name":"x","mode":"exclusive"}],
-   "call":10,"return":25,"status":"ok"}
+    {"client":1,"kind":"acquire","session":7,
+     "wants":[{"name":"x","mode":"exclusive"}],
+     "call":10,"return":25,"status":"ok"}
 
-(on one line; times are nanoseconds on a single clock). Omit what the service
-does not report: tokens, positions, TTLs. If a session uses several locks, give
-each acquire and its release a "grant" with a number of your choice. The Go type
-history.Op documents all fields. "-" is standard input.
+  Times are nanoseconds on a single clock. Omit what the service does not
+  report: tokens, positions, TTLs. If a session uses several locks, give each
+  acquire and its release a "grant" with a number of your choice. The Go type
+  history.Op documents all fields.
+- holds.jsonl has one line for each interval in which a client relied on a lock:
+
+    {"client":1,"name":"x","token":33,"from":25,"to":40}
+
+- trace.json has the records of clients of several protocols.
+- Jepsen's events, in EDN or in elle-cli's JSON, are maps with :process, :type
+  and :f (:acquire, :release), and optionally :client and :fence.
+
+"-" is standard input.
 
 Exit codes: 0 pass, 1 violated, 2 undecided, 65 if FILE is not a history.`,
 		RunE: func(command *cobra.Command, args []string) error {
@@ -51,10 +58,10 @@ Exit codes: 0 pass, 1 violated, 2 undecided, 65 if FILE is not a history.`,
 	}
 	flags := command.Flags()
 	flags.SortFlags = false
-	flags.BoolVar(&f.lock.Reentrant, "reentrant", false, "EDN: the holder of the lock may acquire it again")
+	flags.BoolVar(&f.lock.Reentrant, "reentrant", false, "Jepsen: the holder of the lock may acquire it again")
 	flags.Uint32Var(&f.lock.Limit, "permits", 0,
-		"EDN: the lock is a semaphore with this many permits, and each acquire takes one")
-	flags.BoolVar(&f.lock.Keyed, "keyed", false, "EDN: values are [name value], and each name is a lock")
+		"Jepsen: the lock is a semaphore with this many permits, and each acquire takes one")
+	flags.BoolVar(&f.lock.Keyed, "keyed", false, "Jepsen: values are [name value], and each name is a lock")
 	f.addCheckFlags(flags)
 	return command
 }
@@ -66,14 +73,14 @@ func (f *judgeFlags) run(path string, stdin io.Reader, stdout io.Writer) error {
 	if err := f.checkOverwrite(path); err != nil {
 		return err
 	}
-	h, err := f.read(path, stdin)
+	check, err := f.load(path, stdin)
 	if err != nil {
 		return cli.Error(exitBadInput, fmt.Errorf("%s: %w", path, err))
 	}
 	if err := f.prepare(); err != nil {
 		return err
 	}
-	return f.conclude(stdout, jepsen.Check(h, f.searchTime))
+	return f.conclude(stdout, check())
 }
 
 // checkOverwrite returns an error if saving the history in --out would overwrite FILE.
@@ -93,40 +100,39 @@ func (f *judgeFlags) checkOverwrite(path string) error {
 	return nil
 }
 
-func (f *judgeFlags) read(path string, stdin io.Reader) (history.History, error) {
-	r := stdin
-	if path != "-" {
-		file, err := os.Open(path)
-		if err != nil {
-			return nil, err
-		}
-		defer file.Close()
-		r = file
+// load reads and validates a file, and returns the check for its format.
+func (f *judgeFlags) load(path string, stdin io.Reader) (check func() *jepsen.Result, err error) {
+	text, err := readInput(path, stdin)
+	if err != nil {
+		return nil, err
 	}
-	in := bufio.NewReader(r)
-	start := firstBytes(in)
-	switch {
-	case strings.HasPrefix(start, `[{"`):
-		return nil, errors.New("this is a JSON array: put one operation on each line, for example with jq -c '.[]'")
-	case strings.HasSuffix(path, ".edn") || isEDN(start):
-		return history.FromEDN(in, f.lock)
-	case f.lock != (history.Lock{}):
-		return nil, errors.New("--reentrant, --permits and --keyed are only for a history in EDN: in JSON each " +
-			"operation has these details")
-	default:
-		return history.Load(in)
+	format, err := history.FormatOf(text)
+	if err != nil {
+		return nil, err
 	}
+	if format != history.JepsenFormat && f.lock != (history.Lock{}) {
+		return nil, errors.New("omit --reentrant, --permits and --keyed: only Jepsen's events lack these details")
+	}
+	in := bytes.NewReader(text)
+	var h history.History
+	switch format {
+	case history.HoldsFormat:
+		holds, err := history.LoadHolds(in)
+		return func() *jepsen.Result { return jepsen.CheckHolds(holds) }, err
+	case history.TraceFormat:
+		trace, err := history.LoadTrace(in)
+		return func() *jepsen.Result { return jepsen.CheckTrace(&trace) }, err
+	case history.JepsenFormat:
+		h, err = history.FromJepsen(in, f.lock)
+	case history.OpsFormat:
+		h, err = history.Load(in)
+	}
+	return func() *jepsen.Result { return jepsen.Check(h, f.searchTime) }, err
 }
 
-// firstBytes returns the start of a file without whitespace, which in EDN includes commas.
-func firstBytes(in *bufio.Reader) string {
-	start, _ := in.Peek(64)
-	return strings.Join(strings.FieldsFunc(string(start),
-		func(r rune) bool { return strings.ContainsRune(" \t\r\n,", r) }), "")
-}
-
-// isEDN reports whether a file is EDN rather than JSON lines: it starts with a vector, a map with a
-// keyword, or a comment.
-func isEDN(start string) bool {
-	return strings.HasPrefix(start, "[") || strings.HasPrefix(start, ";") || strings.HasPrefix(start, "{:")
+func readInput(path string, stdin io.Reader) ([]byte, error) {
+	if path == "-" {
+		return io.ReadAll(stdin)
+	}
+	return os.ReadFile(path)
 }

@@ -18,30 +18,32 @@ type Lock struct {
 	Keyed bool
 }
 
-// FromEDN reads and validates a history in Jepsen's format: maps with :process, :type (:invoke,
-// then :ok, :fail or :info) and :f (:acquire or :release). It skips the faults of a :process such
-// as :nemesis. Any other operation is an error, because a verdict on part of a history says nothing
-// about the whole. Errors name the offending line.
+// FromJepsen reads and validates a history of Jepsen or Knossos, in EDN or in elle-cli's JSON: maps
+// with :process, :type (:invoke, then :ok, :fail or :info) and :f (:acquire or :release). It skips
+// the faults of a :process such as :nemesis. Any other operation is an error, because a verdict on
+// part of a history says nothing about the whole. Errors name the offending line.
 //
-// The holder is the :client in the map or its :value, in which case every process must name its
-// client. Otherwise the holder is the process. A release applies to a lock of the same holder. An
-// :ok acquire can carry a fencing token in :fence or :token; 0 means none, and is refused after a
-// real token. The :error of a :fail becomes its code. The checkers verify :not-held, but not failed
+// The holder is the :client in the map, its :value or its :debug, in which case every process that
+// succeeds must name its client. Otherwise the holder is the process. A release applies to a lock
+// of the same holder. An :ok acquire can carry a fencing token in :fence or :token; 0 means none,
+// and is refused after a real token. The :value of a call can be a string that its :ok repeats as
+// :uid. The :error of a :fail becomes its code. The checkers verify :not-held, but not failed
 // acquires, because Jepsen does not record waiters.
 //
 // As in Jepsen, the order of the maps is the order of events, and :time only provides durations. An
 // operation's ID is the zero-based :index of its invocation.
-func FromEDN(r io.Reader, lock Lock) (History, error) {
+func FromJepsen(r io.Reader, lock Lock) (History, error) {
 	text, err := io.ReadAll(r)
 	if err != nil {
 		return nil, err
 	}
-	events, err := ednMaps(text)
+	events, err := eventsOf(text)
 	if err != nil {
 		return nil, err
 	}
 	f := importer{
-		lock: lock, open: make(map[int64]int), keys: make(map[string]any), sessions: make(map[clientLock]uint64),
+		lock: lock, open: make(map[int64]pending), keys: make(map[string]any),
+		sessions: make(map[clientLock]uint64),
 	}
 	if err := f.findClients(events); err != nil {
 		return nil, err
@@ -49,7 +51,7 @@ func FromEDN(r io.Reader, lock Lock) (History, error) {
 	for i, event := range events {
 		process, is := event.process()
 		if !is {
-			if kind, _ := event.get("f").(keyword); kind == "acquire" || kind == "release" {
+			if kind := wordOf(event.get("f")); kind == "acquire" || kind == "release" {
 				return nil, fmt.Errorf("line %d: :process is %#v, want a number from 0", event.line, event.get("process"))
 			}
 			continue
@@ -65,16 +67,23 @@ func FromEDN(r io.Reader, lock Lock) (History, error) {
 	return f.h, f.h.validate(f.lines)
 }
 
-// An importer builds a history from EDN events.
+// An importer builds a history from Jepsen's events.
 type importer struct {
 	lock     Lock
 	now      int64
 	h        History
 	lines    []int                 // of the invocations in h
 	keys     map[string]any        // lock name -> its EDN value
-	open     map[int64]int         // process -> index in h of its pending operation
+	open     map[int64]pending     // by process
 	clients  map[int64]any         // process -> client; nil if each process is its own client
+	named    map[int64]any         // the same, without the processes that name none
 	sessions map[clientLock]uint64 // used unless process numbers serve as session IDs
+}
+
+// A pending is a call without a completion so far.
+type pending struct {
+	at  int // in importer.h
+	uid any // the call's ID, or nil
 }
 
 // A clientLock is one client of one lock. Each gets its own session, because a client's holds on
@@ -109,35 +118,15 @@ func (f *importer) field(event ednMap, key keyword) any {
 	return inner.get(key)
 }
 
-// findClients determines each process's client. It scans the whole history, because a process might
-// name its client only in a completion.
-func (f *importer) findClients(events []ednMap) error {
-	clients := make(map[int64]any)
-	for _, event := range events {
-		process, is := event.process()
-		client := f.field(event, "client")
-		if !is || client == nil {
-			continue
-		}
-		if !isName(client) {
-			return fmt.Errorf("line %d: :client must be a string, a keyword or a number", event.line)
-		}
-		if known := clients[process]; known != nil && known != client {
-			return fmt.Errorf("line %d: process %d is client %v and client %v", event.line, process, known, client)
-		}
-		clients[process] = client
+// wordOf returns the text of a keyword, which is a string in JSON, or "" for any other value.
+func wordOf(value any) string {
+	switch value := value.(type) {
+	case keyword:
+		return string(value)
+	case string:
+		return value
 	}
-	if len(clients) == 0 {
-		return nil
-	}
-	f.clients = clients
-	for _, event := range events {
-		if process, is := event.process(); is && clients[process] == nil {
-			return fmt.Errorf("line %d: process %d has no :client: add one to its maps, or remove it from all maps",
-				event.line, process)
-		}
-	}
-	return nil
+	return ""
 }
 
 // isName reports whether a value can be a name.
@@ -151,24 +140,24 @@ func isName(value any) bool {
 
 // event adds one map to the history.
 func (f *importer) event(i int, process int64, event ednMap) error {
-	kind, _ := event.get("f").(keyword)
+	kind := wordOf(event.get("f"))
 	if kind != "acquire" && kind != "release" {
 		return fmt.Errorf(":f is %v, want :acquire or :release: remove other operations (for a history that lockd "+
 			"recorded, use history.jsonl)", event.get("f"))
 	}
-	at, open := f.open[process]
-	switch how, _ := event.get("type").(keyword); {
+	call, open := f.open[process]
+	switch how := wordOf(event.get("type")); {
 	case how == "invoke" && open:
-		return fmt.Errorf("operation %d is still pending", f.h[at].ID)
+		return fmt.Errorf("operation %d is still pending", f.h[call.at].ID)
 	case how == "invoke":
 		return f.invoke(i, process, Kind(kind), event)
 	case how != "ok" && how != "fail" && how != "info":
 		return fmt.Errorf(":type is %v, want :invoke, :ok, :fail or :info", event.get("type"))
-	case !open || f.h[at].Kind != Kind(kind):
+	case !open || f.h[call.at].Kind != Kind(kind):
 		return fmt.Errorf(":%s of a :%s without an :invoke", how, kind)
 	default:
 		delete(f.open, process)
-		return f.complete(&f.h[at], how, event)
+		return f.complete(call, how, event)
 	}
 }
 
@@ -177,8 +166,13 @@ func (f *importer) invoke(i int, process int64, kind Kind, event ednMap) error {
 	if err != nil {
 		return err
 	}
+	call := pending{at: len(f.h)}
+	_, value := f.value(event)
+	if uid, is := value.(string); is {
+		call.uid, value = uid, nil
+	}
 	token, err := f.token(event)
-	if err := cmp.Or(err, f.checkUnread(event)); err != nil {
+	if err := cmp.Or(err, f.checkUnread(event, value)); err != nil {
 		return err
 	}
 	if token > 0 && kind == Acquire {
@@ -197,7 +191,7 @@ func (f *importer) invoke(i int, process int64, kind Kind, event ednMap) error {
 			o.Owner = fmt.Sprint(i) // a distinct owner per acquire
 		}
 	}
-	f.open[process] = len(f.h)
+	f.open[process] = call
 	f.h = append(f.h, o)
 	f.lines = append(f.lines, event.line)
 	return nil
@@ -234,8 +228,10 @@ func (f *importer) session(process int64, name string) uint64 {
 }
 
 // complete records an operation's response. :info means that there was none.
-func (f *importer) complete(o *Op, how keyword, event ednMap) error {
-	if key, _ := f.value(event); key != nil && f.session(int64(o.Client), fmt.Sprint(key)) != o.Session {
+func (f *importer) complete(call pending, how string, event ednMap) error {
+	o := &f.h[call.at]
+	key, value := f.value(event)
+	if key != nil && f.session(int64(o.Client), fmt.Sprint(key)) != o.Session {
 		return fmt.Errorf("the lock %v is not the one in the :invoke", key)
 	}
 	if how == "info" {
@@ -244,14 +240,20 @@ func (f *importer) complete(o *Op, how keyword, event ednMap) error {
 	o.Status, o.Return = OK, f.now
 	if how == "fail" {
 		o.Status, o.Code = Fail, code(f.field(event, "error"))
+		if o.Code == NotHeld && f.clients != nil && f.named[int64(o.Client)] == nil {
+			o.Code = refused // its client is a guess, which must not lead to a violation
+		}
 		return nil
+	}
+	if call.uid != nil && call.uid != f.field(event, "uid") { // it could be the name of a lock
+		return unreadValue(call.uid)
 	}
 	token, err := f.token(event)
 	explicit := f.field(event, "fence") != nil || f.field(event, "token") != nil
 	if explicit && o.Kind == Acquire {
 		o.Tokens = []uint64{token}
 	}
-	return cmp.Or(err, f.checkUnread(event))
+	return cmp.Or(err, f.checkUnread(event, value))
 }
 
 // token returns the map's fencing token, or 0 if it has none.
@@ -274,19 +276,25 @@ func (f *importer) token(event ednMap) (token uint64, err error) {
 
 // checkUnread rejects what seems to describe the lock, its holder or its token in a way that the
 // importer does not read. Other keys are allowed, because Jepsen's tests add many of their own.
-func (f *importer) checkUnread(event ednMap) error {
-	_, value := f.value(event)
+func (f *importer) checkUnread(event ednMap, value any) error {
 	if _, is := value.(ednMap); !is && value != nil {
-		return fmt.Errorf("no check reads the :value %v: want nil, a map with :client or :fence, or [name value] "+
-			"in a keyed history", value)
+		return unreadValue(value)
 	}
 	for _, key := range []keyword{"name", "key", "lock", "wants", "mode", "permits", "session", "owner", "tokens", "ttl"} {
 		if f.field(event, key) != nil {
-			return fmt.Errorf("no check reads :%s: remove it, or use JSON, as in lockd's history.jsonl", key)
+			return fmt.Errorf("no check reads :%s: remove it, or use the format of lockd's history.jsonl", key)
 		}
 	}
 	return nil
 }
+
+func unreadValue(value any) error {
+	return fmt.Errorf("no check reads the :value %v: want nil, a map with :client or :fence, or, with --keyed, "+
+		"[name value]", value)
+}
+
+// refused is the code of a failure that implies nothing.
+const refused = "refused"
 
 // code converts an :error to a code. For a vector such as [:not-found "..."], it uses the first
 // element.
@@ -294,10 +302,10 @@ func code(value any) string {
 	if parts, is := value.([]any); is && len(parts) > 0 {
 		value = parts[0]
 	}
-	word, is := value.(keyword)
-	code := strings.ReplaceAll(string(word), "-", "_")
-	if !is || code == NoSession || code == Abandoned { // these allow an effect, which :fail rules out
-		return "refused"
+	code := strings.ReplaceAll(strings.ToLower(wordOf(value)), "-", "_")
+	allowsEffect := code == NoSession || code == Abandoned // which :fail rules out
+	if code == "" || strings.Contains(code, " ") || allowsEffect {
+		return refused
 	}
 	return code
 }

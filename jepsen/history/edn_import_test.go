@@ -11,7 +11,7 @@ import (
 )
 
 // A history can be one map per line, a vector, a list, or records.
-func TestFromEDN(t *testing.T) {
+func TestFromJepsen(t *testing.T) {
 	lines := []string{
 		`{:type :invoke, :f :acquire, :process 3, :time 10, :value nil, :index 0}`,
 		`{:type :info, :f :start, :process :nemesis, :time 11, :value #{:n1 "n2" \] 0.5}, :index 1}`,
@@ -34,7 +34,7 @@ func TestFromEDN(t *testing.T) {
 		"a list":   "(" + strings.Join(lines, "#_ {:left out} ") + ")",
 		"records":  "#jepsen.history.Op" + strings.Join(lines, "\n#jepsen.history.Op"),
 	} {
-		got, err := FromEDN(strings.NewReader(text), Lock{})
+		got, err := FromJepsen(strings.NewReader(text), Lock{})
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v %v, want %+v", name, got, err, want)
 		}
@@ -42,7 +42,7 @@ func TestFromEDN(t *testing.T) {
 }
 
 // The holder depends on the description of the lock and on the client in the maps.
-func TestFromEDNWithClients(t *testing.T) {
+func TestFromJepsenWithClients(t *testing.T) {
 	const text = `
 {:process 0 :type :invoke :f :acquire :value ["x" nil]}
 {:process 0 :type :info :f :acquire :value ["x" {:client "n1"}]}
@@ -51,7 +51,7 @@ func TestFromEDNWithClients(t *testing.T) {
 {:process 2 :type :invoke :f :release :value ["x" nil] :client "n1"}
 {:process 2 :type :ok :f :release :value ["x" nil]}
 {:process 1 :type :invoke :f :acquire :value ["x" nil]}`
-	h, err := FromEDN(strings.NewReader(text), Lock{Keyed: true, Reentrant: true, Limit: 4})
+	h, err := FromJepsen(strings.NewReader(text), Lock{Keyed: true, Reentrant: true, Limit: 4})
 	if err != nil || len(h) != 4 {
 		t.Fatalf("got %v, %v; want four operations", h, err)
 	}
@@ -68,7 +68,7 @@ func TestFromEDNWithClients(t *testing.T) {
 	}
 }
 
-func TestFromEDNRefuses(t *testing.T) {
+func TestFromJepsenRefuses(t *testing.T) {
 	const ask = "{:process 1 :type :invoke :f :acquire}\n"
 	const keyed = "{:process 1 :type :invoke :f :acquire :value [:x nil]}\n"
 	const granted = "{:process 1 :type :ok :f :acquire "
@@ -105,9 +105,18 @@ func TestFromEDNRefuses(t *testing.T) {
 		"a client in a vector":   {text: ask + granted + ":client [1]}", want: "line 2: :client must be"},
 		"another name": {text: keyed + granted + ":value [:y nil]}", want: "line 2: the lock y",
 			lock: Lock{Keyed: true}},
-		"no client": {text: "{:process 1 :client 1}{:process 2}", want: "process 2 has no :client"},
+		"no client": {text: "{:process 1 :client 1}{:process 2 :type :ok}", want: "process 2 has no :client"},
+		"a crash of any client": {
+			text: "{:process 0 :client 1}{:process 1 :client 1}{:process 2 :type :info}", want: "process 2 has no :client",
+		},
+		"a name instead of an ID": {
+			text: `{:process 1 :type :invoke :f :acquire :value "x"}` + granted + "}", want: "no check reads the :value x",
+		},
+		"JSON with a key twice": {text: `{"process":1,"f":"acquire","f":"release"}`, want: `line 1: "f" appears twice`},
+		"truncated JSON":        {text: "[{\"process\":1},\n{\"process\":", want: "line 2: unexpected EOF"},
+		"JSON nested too deep":  {text: `{"f":` + strings.Repeat("[", 100), want: "too deep"},
 	} {
-		if h, err := FromEDN(strings.NewReader(c.text), c.lock); err == nil || !strings.Contains(err.Error(), c.want) {
+		if h, err := FromJepsen(strings.NewReader(c.text), c.lock); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v %v, want %q", name, h, err, c.want)
 		}
 	}
@@ -119,7 +128,7 @@ func TestReadersAgree(t *testing.T) {
 	require.NoError(t, WriteEDN(&file, all()))
 	var want []map[edn.Keyword]any
 	require.NoError(t, edn.Unmarshal(file.Bytes(), &want))
-	got, err := ednMaps(file.Bytes())
+	got, err := eventsOf(file.Bytes())
 	if err != nil || len(got) != len(want) || len(got) == 0 {
 		t.Fatalf("got %d events and %v; want the %d of the other parser", len(got), err, len(want))
 	}
@@ -135,12 +144,14 @@ func TestReadersAgree(t *testing.T) {
 }
 
 // No input causes a panic, and every accepted input is a valid history.
-func FuzzFromEDN(f *testing.F) {
+func FuzzFromJepsen(f *testing.F) {
 	f.Add([]byte(`[{:process 1 :type :invoke :f :acquire} {:process 1 :type :ok :f :acquire :value ["k" {:fence 2}]}]`),
 		true)
 	f.Add([]byte(`#jepsen.history.Op{:process 0, :type :fail :error [:x "\u0041"] #_ \} :value #{1 2.5}} ; end`), false)
+	f.Add([]byte(`[{"process":0,"type":"invoke","f":"acquire","value":"a"},
+		{"process":0,"type":"ok","f":"acquire","value":{"client":"c","fence":2,"uid":"a"}}]`), false)
 	f.Fuzz(func(t *testing.T, text []byte, keyed bool) {
-		h, err := FromEDN(bytes.NewReader(text), Lock{Keyed: keyed})
+		h, err := FromJepsen(bytes.NewReader(text), Lock{Keyed: keyed})
 		if err != nil {
 			return
 		}

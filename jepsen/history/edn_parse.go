@@ -30,35 +30,40 @@ func (m ednMap) get(key keyword) any {
 	return nil
 }
 
+// A position is a reader's progress in a text.
+type position struct {
+	text []byte
+	at   int
+
+	counted, newlines int // text[:counted] has this many newlines
+}
+
+func (p *position) errorf(what string) error {
+	return fmt.Errorf("line %d: %s", p.line(), what)
+}
+
+func (p *position) line() int {
+	p.newlines += bytes.Count(p.text[p.counted:p.at], []byte("\n"))
+	p.counted = p.at
+	return 1 + p.newlines
+}
+
+// depthMax limits nesting, to protect the stack. A lock operation needs three levels.
+const depthMax = 64
+
 // An ednReader parses EDN values into nil, bool, int64, string, keyword, symbol, []any (vectors,
 // lists and sets) and ednMap. It ignores tags, because Jepsen writes maps as records
 // (#jepsen.history.Op{...}). Existing Go libraries do not limit nesting, and reject what Clojure
 // prints for exceptions: #object[java.net.Socket 0x3f "..."].
 type ednReader struct {
-	text  []byte
-	at    int
+	position
 	depth int
-
-	counted, newlines int // text[:counted] has this many newlines
-}
-
-// ednDepthMax limits nesting, to protect the stack. A lock operation needs three levels.
-const ednDepthMax = 64
-
-func (r *ednReader) errorf(what string) error {
-	return fmt.Errorf("line %d: %s", r.line(), what)
-}
-
-func (r *ednReader) line() int {
-	r.newlines += bytes.Count(r.text[r.counted:r.at], []byte("\n"))
-	r.counted = r.at
-	return 1 + r.newlines
 }
 
 // values parses values up to the closing bracket end, or to the end of the input if end is 0.
 func (r *ednReader) values(end byte) ([]any, error) {
 	r.depth++
-	if r.depth > ednDepthMax {
+	if r.depth > depthMax {
 		return nil, r.errorf("values nested too deep")
 	}
 	defer func() { r.depth-- }()
@@ -149,7 +154,7 @@ func (r *ednReader) tagged() (any, error) {
 		return nil, r.errorf("# without a tag")
 	}
 	r.depth++
-	if r.depth > ednDepthMax {
+	if r.depth > depthMax {
 		return nil, r.errorf("values nested too deep")
 	}
 	defer func() { r.depth-- }()
@@ -219,11 +224,20 @@ func (r *ednReader) quoted() (any, error) {
 	return nil, r.errorf("unterminated string")
 }
 
-// ednMaps parses a sequence of maps, either at the top level, as in Jepsen's history.edn, or in one
-// vector.
-func ednMaps(text []byte) ([]ednMap, error) {
-	r := ednReader{text: text}
-	values, err := r.values(0)
+// ednValues parses all values of a text.
+func ednValues(text []byte) ([]any, error) {
+	r := ednReader{position: position{text: text}}
+	return r.values(0)
+}
+
+// eventsOf parses a sequence of maps in EDN or JSON, either at the top level, as in Jepsen's
+// history.edn, or in one vector.
+func eventsOf(text []byte) ([]ednMap, error) {
+	parse := ednValues
+	if jsonStart.Match(text) {
+		parse = jsonValues
+	}
+	values, err := parse(text)
 	if err != nil {
 		return nil, err
 	}

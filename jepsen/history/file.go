@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 )
 
 // lineMax limits the length of a line. It is enough for an acquire of 64 long names.
@@ -30,6 +29,20 @@ func Save(w io.Writer, h History) error {
 func Load(r io.Reader) (History, error) {
 	var h History
 	var numbers []int
+	err := eachRecord(r, func(line []byte, n int) error {
+		o, err := decodeOp(line, n)
+		h = append(h, o)
+		numbers = append(numbers, n)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return h, h.validate(numbers)
+}
+
+// eachRecord passes each line that is not empty or a comment to decode, with its number.
+func eachRecord(r io.Reader, decode func(line []byte, n int) error) error {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, lineMax)
 	n := 1
@@ -38,75 +51,50 @@ func Load(r io.Reader) (History, error) {
 		if len(line) == 0 || line[0] == '#' {
 			continue
 		}
-		o, err := decodeOp(line, n)
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", n, err)
+		if err := decode(line, n); err != nil {
+			return fmt.Errorf("line %d: %w", n, err)
 		}
-		h = append(h, o)
-		numbers = append(numbers, n)
 	}
 	if err := lines.Err(); err != nil {
-		return nil, fmt.Errorf("line %d: %w", n, err)
+		return fmt.Errorf("line %d: %w", n, err)
 	}
-	return h, h.validate(numbers)
+	return nil
 }
 
 // decodeOp decodes an operation that another program might have written.
-func decodeOp(line []byte, id int) (Op, error) {
-	var in struct {
-		Op
-		Call *int64 `json:"call"` // 0 is a valid time
-	}
-	if err := decodeLine(line, &in); err != nil {
+func decodeOp(line []byte, id int) (o Op, err error) {
+	fields, err := decodeRecord(line, &o)
+	switch {
+	case err != nil:
 		return Op{}, err
-	}
-	o := in.Op
-	if in.Call == nil {
+	case fields.get("call") == nil: // 0 is a valid time
 		return Op{}, errors.New(`no time of the call: set "call"`)
-	}
-	o.Call = *in.Call
-	if o.Kind == Inspect && o.Value != "" && o.At == nil {
+	case o.Kind == Inspect && o.Value != "" && o.At == nil:
 		return Op{}, errors.New(`no check reads "value" without a position: set "at", or omit the value`)
-	}
-	fields, err := fieldsOf(line)
-	if !fields["id"] {
+	case fields.get("id") == nil:
 		o.ID = id
 	}
-	return o, err
+	return o, nil
 }
 
-// fieldsOf returns the fields of a JSON object. It rejects a duplicate, which package json would
-// silently prefer to the first.
-func fieldsOf(object []byte) (map[string]bool, error) {
-	d := json.NewDecoder(bytes.NewReader(object))
-	if _, err := d.Token(); err != nil {
-		return nil, err
+// decodeRecord is decodeObject for text that another program might have written. It also rejects
+// duplicate fields, and returns the fields that are present.
+func decodeRecord(text []byte, record any) (fields ednMap, err error) {
+	if err := decodeObject(text, record); err != nil {
+		return ednMap{}, err
 	}
-	fields := make(map[string]bool)
-	for d.More() {
-		key, err := d.Token()
-		if err != nil {
-			return nil, err
-		}
-		name := strings.ToLower(fmt.Sprint(key))
-		if fields[name] {
-			return nil, fmt.Errorf("%q appears twice", name)
-		}
-		fields[name] = true
-		if err := d.Decode(new(json.RawMessage)); err != nil {
-			return nil, err
-		}
-	}
-	return fields, nil
+	value, err := newJSONReader(text).value(0)
+	fields, _ = value.(ednMap)
+	return fields, err
 }
 
-// decodeLine decodes one JSON object and rejects unknown fields.
-func decodeLine(line []byte, o any) error {
-	d := json.NewDecoder(bytes.NewReader(line))
+// decodeObject decodes one JSON object and rejects unknown fields.
+func decodeObject(text []byte, record any) error {
+	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
-	switch err := d.Decode(o); {
+	switch err := d.Decode(record); {
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return errors.New("incomplete operation: each must be on one line (use jq -c)")
+		return errors.New("incomplete JSON object: it is truncated, or not on one line, as jq -c puts it")
 	case err != nil:
 		return err
 	}
@@ -131,7 +119,7 @@ func LoadEach(r io.Reader) (History, error) {
 			return nil, err
 		}
 		var o Op
-		if err := decodeLine(line, &o); err != nil {
+		if err := decodeObject(line, &o); err != nil {
 			return nil, fmt.Errorf("line %d: %w", n, err)
 		}
 		if i, known := at[o.ID]; known {

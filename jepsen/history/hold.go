@@ -1,8 +1,10 @@
 package history
 
 import (
-	"bufio"
+	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 )
@@ -27,33 +29,49 @@ func WriteHold(w io.Writer, h Hold) error {
 	return err
 }
 
-// LoadHolds reads the output of WriteHold. It merges lines with the same client, name and token,
-// and without a token, the same From. It ignores an unterminated last line, which a killed process
-// can leave behind.
+// LoadHolds reads and validates the output of WriteHold, skipping the same lines as Load. It merges
+// lines with the same client, name and token, and without a token, the same From. Errors name the
+// offending line.
 func LoadHolds(r io.Reader) ([]Hold, error) {
 	var all []Hold
 	known := make(map[Hold]int)
-	in := bufio.NewReader(r)
-	for n := 1; ; n++ {
-		line, err := in.ReadBytes('\n')
-		if err == io.EOF {
-			return all, nil
-		}
-		if err != nil {
-			return nil, err
-		}
+	err := eachRecord(r, func(line []byte, _ int) error {
 		var h Hold
-		if err := decodeLine(line, &h); err != nil {
-			return nil, fmt.Errorf("line %d: %w", n, err)
+		fields, err := decodeRecord(line, &h)
+		if err := cmp.Or(err, h.validate(fields)); err != nil {
+			return err
 		}
 		if i, ok := known[h.identity()]; ok {
 			all[i].From = min(all[i].From, h.From)
 			all[i].To = max(all[i].To, h.To)
-			continue
+			return nil
 		}
 		known[h.identity()] = len(all)
 		all = append(all, h)
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
+	return all, nil
+}
+
+// CompleteLines returns text without an unterminated last line, which a process can leave if it is
+// killed, or is still writing.
+func CompleteLines(text []byte) io.Reader {
+	return bytes.NewReader(text[:bytes.LastIndexByte(text, '\n')+1])
+}
+
+// validate checks a hold that was decoded from fields. If no hold named its client, they would all
+// count as one client's, and any overlap would pass.
+func (h Hold) validate(fields ednMap) error {
+	switch {
+	case fields.get("client") == nil || fields.get("from") == nil || fields.get("to") == nil:
+		return errors.New(`a hold needs "client", "from" and "to"`)
+	case h.From < 0 || h.To < h.From:
+		return fmt.Errorf(`a hold from %d to %d: want 0 <= "from" <= "to"`, h.From, h.To)
+	}
+	return nil
 }
 
 // identity returns what all records of one hold have in common.

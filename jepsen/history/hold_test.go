@@ -2,6 +2,7 @@ package history
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -18,14 +19,26 @@ func TestHolds(t *testing.T) {
 		require.NoError(t, WriteHold(&file, h))
 	}
 	file.WriteString(`{"client":9,"to`)
-	got, err := LoadHolds(&file)
+	got, err := LoadHolds(CompleteLines(file.Bytes()))
 	require.NoError(t, err)
 	assert.Equal(t, []Hold{
 		{1, "x", 1, 10, 20}, {2, "x", 2, 30, 30}, {1, "y", 1, 40, 41}, {3, "z", 0, 50, 52}, {3, "z", 0, 60, 61},
 	}, got)
-	for _, bad := range []string{"{\"client\":1\n", "{\"cleint\":1}\n", "\n"} {
-		if got, err := LoadHolds(bytes.NewBufferString(bad)); err == nil {
-			t.Errorf("%q gives %v", bad, got)
-		}
+}
+
+// Each of these lines could hide an overlap.
+func TestMalformedHolds(t *testing.T) {
+	for line, want := range map[string]string{
+		`{"client":2,"from":1,"to`:                "truncated",
+		`{"cleint":2,"from":1,"to":2}`:            "unknown field",
+		`{"from":1,"to":2}`:                       `needs "client"`,
+		`{"client":2,"from":1}`:                   `needs "client", "from" and "to"`,
+		`{"client":2,"from":2,"to":1}`:            "from 2 to 1",
+		`{"client":2,"Client":1,"from":1,"to":2}`: `"client" appears twice`,
+		`null`: `needs "client"`,
+	} {
+		_, err := LoadHolds(strings.NewReader(`{"client":1,"from":1,"to":2}` + "\n" + line))
+		require.ErrorContains(t, err, "line 2: ")
+		require.ErrorContains(t, err, want)
 	}
 }

@@ -2,7 +2,10 @@ package history
 
 import (
 	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
+	"slices"
 )
 
 // An Attempt is one acquire of a lock, as the client saw it. All times come from HostClock.
@@ -79,7 +82,7 @@ type Event struct {
 // An EventKind describes an Event's effect on the locks.
 type EventKind string
 
-// Event kinds. Events of any other kind only provide context in findings.
+// Event kinds. Events without one only provide context in findings.
 const (
 	Forced    EventKind = "forced"    // the current holder can lose the lock
 	Forbidden EventKind = "forbidden" // an unauthorized request succeeded
@@ -96,6 +99,10 @@ const (
 	// it held, in the same session.
 	OwnReleaseSeen EventKind = "own release seen"
 )
+
+var eventKinds = []EventKind{
+	Forced, Forbidden, Healthy, Restored, Paused, Killed, Partitioned, Unanswered, OwnReleaseSeen,
+}
 
 // A Listed is a person's hold that a linearizable read returned between From and To.
 type Listed struct {
@@ -134,8 +141,38 @@ func (s *Trace) Holds() (holds []Hold) {
 // SaveTrace writes a trace as JSON.
 func SaveTrace(w io.Writer, s *Trace) error { return json.NewEncoder(w).Encode(s) }
 
-// LoadTrace reads the output of SaveTrace.
+// LoadTrace reads and validates the output of SaveTrace.
 func LoadTrace(r io.Reader) (s Trace, err error) {
-	err = json.NewDecoder(r).Decode(&s)
-	return s, err
+	text, err := io.ReadAll(r)
+	if err != nil {
+		return Trace{}, err
+	}
+	fields, err := decodeRecord(text, &s)
+	if err != nil {
+		return Trace{}, err
+	}
+	attempts, _ := fields.get("turns").([]any)
+	for i, attempt := range attempts {
+		given, _ := attempt.(ednMap)
+		if err := s.Attempts[i].validate(given); err != nil {
+			return Trace{}, fmt.Errorf(`element %d of "turns": %w`, i, err)
+		}
+	}
+	for i, e := range s.Events {
+		if e.Kind != "" && !slices.Contains(eventKinds, e.Kind) {
+			return Trace{}, fmt.Errorf(`element %d of "acts": unknown kind %q: want one of %q`, i, e.Kind, eventKinds)
+		}
+	}
+	return s, nil
+}
+
+// validate checks an attempt that was decoded from fields.
+func (t *Attempt) validate(fields ednMap) error {
+	switch {
+	case t.Name == "" || fields.get("asked") == nil || fields.get("left") == nil:
+		return errors.New(`an attempt needs "name", "asked" and "left"`)
+	case t.From == 0 && t.To != 0:
+		return errors.New(`"from" is 0, which means that the client never held the lock, but "to" is not`)
+	}
+	return t.Hold.validate(fields)
 }

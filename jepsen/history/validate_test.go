@@ -56,7 +56,7 @@ func TestZeroTokenAfterRealOne(t *testing.T) {
 	)
 	for _, first := range []int{0, 5} {
 		_, jsonErr := Load(strings.NewReader(fmt.Sprintf(asJSON, 1, first) + fmt.Sprintf(asJSON, 2, 0)))
-		_, ednErr := FromEDN(strings.NewReader(fmt.Sprintf(asEDN, 1, first)+fmt.Sprintf(asEDN, 2, 0)), Lock{})
+		_, ednErr := FromJepsen(strings.NewReader(fmt.Sprintf(asEDN, 1, first)+fmt.Sprintf(asEDN, 2, 0)), Lock{})
 		for _, err := range []error{jsonErr, ednErr} {
 			if first == 0 {
 				assert.NoError(t, err)

@@ -80,7 +80,7 @@ func (s *script) load(t *testing.T) (text string, h history.History, err error) 
 		lock.Limit = 2
 	}
 	text = s.asEDN()
-	h, err = history.FromEDN(strings.NewReader(text), lock)
+	h, err = history.FromJepsen(strings.NewReader(text), lock)
 	return text, h, err
 }
 

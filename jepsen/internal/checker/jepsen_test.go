@@ -26,7 +26,7 @@ func TestJepsenLocks(t *testing.T) {
 			seeds := kit.Size(400, 60)
 			for seed := range uint64(seeds) {
 				ops, text := jepsenRun(rand.New(rand.NewPCG(seed, 2)), rules)
-				h, err := history.FromEDN(strings.NewReader(strings.ReplaceAll(text, ":fence 0", "")), rules.lock)
+				h, err := history.FromJepsen(strings.NewReader(strings.ReplaceAll(text, ":fence 0", "")), rules.lock)
 				if err != nil {
 					t.Fatalf("seed %d: %v in\n%s", seed, err, text)
 				}
@@ -106,7 +106,7 @@ func TestUndecided(t *testing.T) {
 	for i := range 40 {
 		fmt.Fprintf(&text, "{:process %d :type :ok :f :acquire}\n", i)
 	}
-	h, err := history.FromEDN(strings.NewReader(text.String()), history.Lock{Limit: 38})
+	h, err := history.FromJepsen(strings.NewReader(text.String()), history.Lock{Limit: 38})
 	require.NoError(t, err)
 	got := Linearizable(h, 100*time.Millisecond)
 	if got.Verdict != verdict.Undecided || len(got.Findings) != 1 || !strings.Contains(got.Findings[0].What, "found in 100ms") {

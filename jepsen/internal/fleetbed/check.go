@@ -1,7 +1,6 @@
 package fleetbed
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -43,7 +42,7 @@ func (f *Fleet) Judge() (v Verdict) {
 	for _, journal := range journals {
 		text, err := os.ReadFile(filepath.Join(f.leases(), journal.Name()))
 		require.NoError(f.t, err)
-		leases, err := history.LoadHolds(bytes.NewReader(text))
+		leases, err := history.LoadHolds(history.CompleteLines(text))
 		require.NoError(f.t, err)
 		v.Holds += len(leases)
 		for _, finding := range checker.MutualExclusion(leases) {

@@ -44,7 +44,7 @@ func runner(blocked bool) locker {
 			cmd.Stderr = full
 		}
 		ended := cmd.Run()
-		leases, err := history.LoadHolds(&said)
+		leases, err := history.LoadHolds(history.CompleteLines(said.Bytes()))
 		if err != nil || len(leases) == 0 {
 			return nil, errors.Join(ended, err, errTaken)
 		}
