@@ -43,6 +43,7 @@ func resultOfHolds(holds []history.Hold, findings []checker.Finding) *Result {
 	r := &Result{
 		Verdict: Pass, Operations: len(holds), Findings: describe(findings),
 		Outcomes: map[string]int{"acquire ok": len(holds)}, history: report.HoldsOf(holds),
+		Evidence: evidenceOf(findings),
 	}
 	names := make(map[string]bool)
 	for _, h := range holds {

@@ -11,7 +11,7 @@ import (
 
 // MutualExclusion finds holds of one exclusive lock that overlap, and tokens that do not increase.
 // The next holder must have a higher token. The same client may repeat its token, because it can
-// look at one grant several times.
+// look at one grant several times. A finding names two holds by their positions, counted from 1.
 func MutualExclusion(holds []history.Hold) (found []Finding) {
 	sorted := slices.Clone(holds)
 	slices.SortFunc(sorted, func(a, b history.Hold) int { return cmp.Compare(a.From, b.From) })
@@ -29,14 +29,17 @@ func MutualExclusion(holds []history.Hold) (found []Finding) {
 		overlapping, outranking := locks[after.Name].Check(hold)
 		locks[after.Name].Add(hold)
 		longest, before := overlapping.Record, outranking.Record
+		positions := func(other *history.Hold) []int {
+			return []int{1 + slices.Index(holds, *after), 1 + slices.Index(holds, *other)}
+		}
 		switch {
 		case longest != nil && longest.Client != after.Client:
-			found = append(found, Finding{What: fmt.Sprintf(
+			found = append(found, Finding{Ops: positions(longest), What: fmt.Sprintf(
 				"client %d was sure of %s (token %d) until %.4f s, and client %d (token %d) from %.4f s",
 				longest.Client, lockOf(after), longest.Token, seconds(longest.To),
 				after.Client, after.Token, seconds(after.From))})
 		case before != nil && (before.Token > after.Token || before.Client != after.Client):
-			found = append(found, Finding{What: fmt.Sprintf(
+			found = append(found, Finding{Ops: positions(before), What: fmt.Sprintf(
 				"client %d held %s with token %d, and client %d later, with token %d",
 				before.Client, lockOf(after), before.Token, after.Client, after.Token)})
 		}

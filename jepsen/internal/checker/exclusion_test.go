@@ -2,6 +2,7 @@ package checker
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,5 +35,16 @@ func TestMutualExclusion(t *testing.T) {
 		if c.want == "" && len(found) > 0 || c.want != "" && (len(found) == 0 || !strings.Contains(found[0].What, c.want)) {
 			t.Errorf("%s: got %v; want the finding %q", name, found, c.want)
 		}
+	}
+}
+
+func TestMutualExclusionNamesBothHolds(t *testing.T) {
+	found := MutualExclusion([]history.Hold{
+		{Client: 3, Token: 3, From: 25, To: 40},
+		{Client: 1, Token: 1, From: 1, To: 10},
+		{Client: 2, Token: 2, From: 20, To: 30},
+	})
+	if len(found) != 1 || !slices.Equal(found[0].Ops, []int{1, 3}) {
+		t.Errorf("got %v; want one finding that names the first hold and the third", found)
 	}
 }

@@ -27,7 +27,7 @@ func (p *Page) elections() (all []election) {
 	ended := int64(0)
 	for _, r := range p.Terms {
 		if r.Begin > 0 {
-			all = append(all, election{ended, r.Begin, r})
+			all = append(all, election{min(ended, r.Begin), r.Begin, r})
 		}
 		ended = max(ended, r.End)
 	}

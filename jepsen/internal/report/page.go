@@ -39,6 +39,7 @@ svg { display: block; width: 100%; min-width: 760px; height: auto; }
 svg text { font: 12px system-ui, sans-serif; fill: var(--ink); } svg .axis { fill: var(--faint); }
 .line { stroke: var(--line); } .won { stroke: var(--faint); stroke-dasharray: 2 3; } .gap { fill: var(--gap); }
 .fault { fill: var(--fault); } .term0 { fill: var(--term0); } .term1 { fill: var(--term1); } .down { fill: var(--gone); }
+.replica { fill: var(--term0); stroke: var(--ground); }
 .vacant { fill: none; stroke: var(--bad); stroke-dasharray: 3 2; } .mark { fill: var(--ink); }
 .violation { fill: var(--bad); } h1 { margin-top: .4rem; } .verdict { margin-right: .3em; }
 .finding { border-left: 4px solid var(--bad); padding-left: 1rem; } .finding h3::first-letter { text-transform: uppercase; }
@@ -66,11 +67,16 @@ const text = `<!doctype html>
 {{template "time" (.Frame .Bottom)}}{{range .Rows}}{{$y := .Y}}<text x="-8" y="{{add .Y 14}}" text-anchor="end">{{.Name}}</text>
 {{range .Spans}}<rect class="{{.Class}}" x="{{x .X}}" y="{{add $y 1}}" width="{{x .W}}" height="17"><title>{{.Title}}</title></rect>{{if .Text}}<text x="{{x .TextX}}" y="{{add $y 14}}">{{.Text}}</text>{{end}}{{if .Mark}}<path class="mark" d="M{{x (add .X .W)}} {{add $y 9}}l-7 -5v10z"/>{{end}}
 {{end}}{{end}}</svg></div>
-<p class="note">{{if .Terms}}A dashed frame is a period without a leader, and a term is the number of an election. A triangle marks a new leader or a recovered node. {{end}}{{if .Gaps}}Shaded: {{lower .Labels.Gap}}.{{end}}</p>
+<p class="note">{{if .Terms}}A dashed frame is a period without a leader, and a term is the number of an election. A triangle marks a new leader or a recovered node. {{end}}{{if .Replicas}}Each replica is one bar, which is gray until its first grant. An event lasts until every replica is granted a lock again. {{end}}{{if .Gaps}}Shaded: {{lower .Labels.Gap}}.{{end}}</p>
 {{end}}{{with .Violations}}<h2>{{if eq $.Verdict "undecided"}}What is missing{{else}}What went wrong{{end}}</h2>
 {{range shown .}}{{template "violation" .}}{{end}}{{with folded .}}<details><summary>Show {{len .}} more</summary>
 {{range .}}{{template "violation" .}}{{end}}</details>
-{{end}}{{end}}{{if .Measured}}<h2>Availability</h2>
+{{end}}{{end}}{{if and .Replicas .FaultRows}}<h2>What each event cost</h2>
+<div class="scroll" tabindex="0" role="region" aria-label="table of events">
+<table><thead><tr><th scope="col">event</th><th scope="col">replicas</th><th scope="col" class="n">from</th><th scope="col" class="n">for</th><th scope="col">cost</th></tr></thead>
+<tbody>{{range .FaultRows}}<tr><td>{{.Name}}</td><td>{{.Target}}</td><td class="n">{{clock .Begin}}</td><td class="n">{{fault .Fault}}</td><td>{{.Impact}}</td></tr>
+{{end}}</tbody></table></div>
+{{end}}{{if .Measured}}<h2>Availability</h2>
 {{if or .FaultRows .TermRows}}<details><summary>Show faults and leaders as tables</summary>
 <div class="scroll" tabindex="0" role="region" aria-label="tables of faults and leaders">
 <table><caption>Faults</caption><thead><tr><th scope="col">fault</th><th scope="col">node</th><th scope="col" class="n">from</th><th scope="col" class="n">for</th><th scope="col" class="n">first response after it</th></tr></thead>

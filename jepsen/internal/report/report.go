@@ -17,6 +17,7 @@ type Fault struct {
 	Target string
 	Begin  int64
 	End    int64
+	Impact string // what it has cost the clients, if the test bed measures that
 }
 
 // A Term is a Raft term in which one node led.
@@ -63,6 +64,9 @@ type Page struct {
 	Faults    []Fault
 	Terms     []Term
 	Processes []Process
+	// A fleet has Replicas instead of Processes. Each runs once, so its absence is no downtime.
+	Replicas []Process
+	Clusters []Cluster
 
 	origin int64 // the time that is plotted as 0
 	end    int64 // end of the plotted range
@@ -132,7 +136,8 @@ const timedMin = int64(time.Millisecond)
 // measuredMin is the fewest operations whose rates and percentiles mean anything.
 const measuredMin = 20
 
-// rebase moves the first call or fault to 0 if the clock began long before it, as Unix time did.
+// rebase moves the first call or fault to 0 if the clock began long before it, as Unix time did. A
+// fleet's clock begins with the run.
 func (p *Page) rebase() {
 	first, _ := p.span()
 	for i, f := range p.Faults {
@@ -140,7 +145,7 @@ func (p *Page) rebase() {
 			first = f.Begin
 		}
 	}
-	if first >= 0 && first < int64(time.Minute) {
+	if first >= 0 && first < int64(time.Minute) || len(p.Replicas) > 0 {
 		return
 	}
 	p.origin = first - 1 // a Return of 0 means none
@@ -154,7 +159,7 @@ func (p *Page) rebase() {
 	}
 	p.Faults = slices.Clone(p.Faults)
 	for i, f := range p.Faults {
-		p.Faults[i] = Fault{f.Name, f.Target, f.Begin - p.origin, f.End - p.origin}
+		p.Faults[i] = Fault{f.Name, f.Target, f.Begin - p.origin, f.End - p.origin, f.Impact}
 	}
 	p.Terms = slices.Clone(p.Terms)
 	for i, t := range p.Terms {
@@ -207,11 +212,12 @@ func responded(o *history.Op) bool {
 
 func granted(o *history.Op) bool { return o.Kind == history.Acquire && o.Status == history.OK }
 
-// HoldsOf converts holds to the History of a Page with Holds.
+// HoldsOf converts holds to the History of a Page with Holds. Their IDs count from 1.
 func HoldsOf(holds []history.Hold) (h history.History) {
 	for i, l := range holds {
 		h = append(h, history.Op{
-			ID: i, Client: l.Client, Kind: history.Acquire, Call: l.From, Return: l.To, Status: history.OK,
+			ID: i + 1, Client: l.Client, Kind: history.Acquire, Call: l.From, Return: l.To, Status: history.OK,
+			Name: l.Name, Tokens: []uint64{l.Token},
 		})
 	}
 	return h

@@ -23,8 +23,8 @@ func sample() Page {
 		Figures:  []Figure{{"cluster-wide power failures", 1}, {"operations", 12345}},
 		Outcomes: Outcomes{"acquire ok": 1200, "acquire busy": 300, "acquire no_session": 1, "close ok": 2},
 		Faults: []Fault{
-			{"pause all", "n1 n2 n3", 8000 * ms, 8300 * ms}, {"kill the leader", "n1", 2000 * ms, 4000 * ms},
-			{"kill the leader", "n2", 9000 * ms, 9100 * ms},
+			{"pause all", "n1 n2 n3", 8000 * ms, 8300 * ms, ""}, {"kill the leader", "n1", 2000 * ms, 4000 * ms, ""},
+			{"kill the leader", "n2", 9000 * ms, 9100 * ms, ""},
 		},
 		Terms: []Term{{"n1", 2, -500 * ms, 2000 * ms}, {"n2", 3, 4200 * ms, 20000 * ms}, {"n9", 4, 30000 * ms, 40000 * ms}},
 		Processes: []Process{

@@ -67,6 +67,9 @@ func (d *drawing) rows() {
 		d.Rows = append(d.Rows, row{Name: "violations", Spans: spans})
 	}
 	d.Rows = append(d.Rows, row{Name: "locks granted", Spans: d.grantSpans()})
+	if len(d.Clusters) > 0 {
+		d.Rows = append(d.Rows, row{Name: "cluster", Spans: d.clusterSpans()})
+	}
 	if len(d.Terms) > 0 {
 		d.Rows = append(d.Rows, row{Name: "leader (term)", Spans: d.termSpans()})
 	}
@@ -83,6 +86,7 @@ func (d *drawing) rows() {
 	for _, node := range slices.Sorted(maps.Keys(nodes)) {
 		d.Rows = append(d.Rows, row{Name: node, Spans: nodes[node]})
 	}
+	d.Rows = append(d.Rows, d.replicaRows()...)
 	d.faults()
 	for i := range d.Rows {
 		d.Rows[i].Y = rowHeight * float64(i)
@@ -152,7 +156,7 @@ func (d *drawing) termSpans() (spans []span) {
 			fmt.Sprintf("%s led in term %d from %s to %s", r.Node, r.Number, formatTime(r.Begin), formatTime(r.End))))
 	}
 	for _, e := range d.elections() {
-		s := d.span(min(e.Begin, e.End), e.End, "vacant", "", fmt.Sprintf("election: no leader for %s, then %s in term %d",
+		s := d.span(e.Begin, e.End, "vacant", "", fmt.Sprintf("election: no leader for %s, then %s in term %d",
 			formatDuration(e.End-e.Begin), e.won.Node, e.won.Number))
 		s.Mark = true
 		spans = append(spans, s)
@@ -222,11 +226,11 @@ func (d *drawing) tables() {
 		}
 		d.FaultRows = append(d.FaultRows, r)
 	}
-	vacant := make(map[uint64]string)
+	vacant := make(map[Term]string) // each cluster of a fleet counts its terms from 1
 	for _, e := range d.elections() {
-		vacant[e.won.Number] = formatDuration(e.End - e.Begin)
+		vacant[e.won] = formatDuration(e.End - e.Begin)
 	}
 	for _, r := range d.Terms {
-		d.TermRows = append(d.TermRows, termRow{r, vacant[r.Number]})
+		d.TermRows = append(d.TermRows, termRow{r, vacant[r]})
 	}
 }

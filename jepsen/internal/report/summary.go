@@ -51,6 +51,9 @@ func (p *Page) summary(last int64) string {
 		asked = fmt.Sprintf("held a lock of %s %s", of, Plural(len(p.History), "time", "times"))
 	}
 	text := Plural(clients, "client", "clients") + " " + asked
+	if len(p.Replicas) > 0 {
+		text = p.fleetSummary()
+	}
 	if last >= timedMin {
 		text += " in " + formatDuration(last)
 	}

@@ -82,7 +82,24 @@ func (p *Page) drawTimeline(v *violation, ids []int) {
 	v.placeBars()
 }
 
+func (p *Page) holdLane(o *history.Op) lane {
+	text := fmt.Sprintf("Client %d holds the lock", o.Client)
+	if o.Name != "" {
+		text += fmt.Sprintf(" %q", o.Name)
+	}
+	if len(o.Tokens) > 0 && o.Tokens[0] != 0 {
+		text += fmt.Sprint(" with token ", o.Tokens[0])
+	}
+	return lane{
+		Text: text + ".", Note: fmt.Sprintf("operation %d: %s to %s", o.ID, p.instant(o.Call), p.instant(o.Return)),
+		Bars: []bar{{Class: "held", Text: "holds it", begin: o.Call, end: o.Return}},
+	}
+}
+
 func (p *Page) operationLane(o *history.Op) lane {
+	if p.Holds {
+		return p.holdLane(o)
+	}
 	l := lane{
 		Text: sentence(o), Note: fmt.Sprintf("operation %d: call at %s", o.ID, p.instant(o.Call)),
 		Bars: []bar{{Class: "call", Text: string(o.Kind), begin: o.Call, end: o.End()}},

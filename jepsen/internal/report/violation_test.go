@@ -27,7 +27,7 @@ func twoHolders() Page {
 
 func TestTimeline(t *testing.T) {
 	p := twoHolders()
-	p.Faults = []Fault{{"flush", "", 1000 * ms, 2000 * ms}, {"too late", "", 4000 * ms, 5000 * ms}}
+	p.Faults = []Fault{{"flush", "", 1000 * ms, 2000 * ms, ""}, {"too late", "", 4000 * ms, 5000 * ms, ""}}
 	p.Findings = append(p.Findings, "no operations")
 	all := p.violations()
 	var bars []string
