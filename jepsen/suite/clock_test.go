@@ -1,13 +1,12 @@
-//go:build root
+//go:build linux && root
 
-package suite_test
+package suite
 
 import (
 	"context"
 	"flag"
 	"math/rand/v2"
 	"os/signal"
-	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
@@ -16,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
-	"github.com/lockd-io/lockd/jepsen/internal/testbed"
+	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
 var (
@@ -33,38 +32,32 @@ func TestWallClock(t *testing.T) {
 	if !*steps {
 		t.Fatal("this test steps the host's clock and restores it afterwards: run it with -clock")
 	}
-	chooseSeed()
 	correct, err := readWallClock()
 	require.NoError(t, err)
 	defer func() { assert.NoError(t, correct.set(0), "THE HOST'S CLOCK IS NOW WRONG") }()
 	require.NoError(t, correct.set(0), "cannot set the host's clock")
 	ctx, done := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer done()
-	dir := *reportDir
-	if dir == "" {
-		dir = t.TempDir()
-	}
-	rng := rand.New(rand.NewPCG(*seed, 3))
-	made := 0
-	for i, workload := range []string{"mixed", "engine"} {
-		run := trial{
-			t: t, dir: filepath.Join(dir, "clock", workload), binary: lockdBinary(t), workload: workload, number: i,
-			Trial: testbed.Trial{ClockStepped: true},
-		}
-		var all testbed.Figures
-		run.with(ctx, &all, func(ctx context.Context) {
+	for _, name := range []string{"mixed", "engine"} {
+		w := workloadNamed(name)
+		c := w.bed.(cluster)
+		c.disturb = func(ctx context.Context, run *trial) {
+			run.ClockStepped = true
+			made := 0
 			// end uses the monotonic clock.
-			for end := time.Now().Add(*duration - quietTime); time.Until(end) > 0 && ctx.Err() == nil; made++ {
-				by := time.Duration(rng.Int64N(int64(2**far))) - *far
-				if rng.IntN(2) == 0 {
+			for end := time.Now().Add(run.Time); time.Until(end) > 0 && ctx.Err() == nil; made++ {
+				by := rand.N(2**far) - *far
+				if rand.N(2) == 0 {
 					by /= 1000 // half of the steps are small
 				}
 				assert.NoError(t, correct.set(by))
-				time.Sleep(time.Duration(rng.IntN(1000)) * time.Millisecond)
+				time.Sleep(rand.N(time.Second))
 			}
 			assert.NoError(t, correct.set(0))
-		})
-		t.Logf("%d clock steps so far; %v", made, &all)
+			run.Fact("the wall clock was stepped %d times", made)
+		}
+		w.bed = c
+		requirePass(ctx, t, w, Options{Time: FullTime, Nodes: 3, Lockd: servers.Program(t)})
 	}
 }
 

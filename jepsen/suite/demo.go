@@ -79,7 +79,7 @@ func (demo) run(ctx context.Context, r *Run) (*jepsen.Result, error) {
 
 	r.Logf("\n%s", demoExplanation)
 	r.draw(func(page *report.Page, _ time.Time) { page.Note = demoExplanation })
-	result := jepsen.Check(record.History(), searchTime)
+	result := jepsen.Check(record.History(), r.searchLimit())
 	result.Began = record.Began()
 	t.Events = []testbed.Event{rollback}
 	t.CheckLogs()

@@ -103,7 +103,7 @@ func (l load) start(_ context.Context, t *trial) (func() (*jepsen.Result, error)
 	}
 	record := history.NewRecorder()
 	finish := t.inBackground(func(ctx context.Context) (*jepsen.Result, error) {
-		return jepsen.RunLoad(ctx, clients, jepsen.LoadOptions{SearchTime: searchTime, Recorder: record}), nil
+		return jepsen.RunLoad(ctx, clients, jepsen.LoadOptions{SearchTime: t.searchLimit(), Recorder: record}), nil
 	})
 	return func() (*jepsen.Result, error) {
 		t.awaitGrant(record)

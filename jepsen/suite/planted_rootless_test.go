@@ -1,13 +1,12 @@
 //go:build root && long
 
-package suite_test
+package suite
 
 import (
 	"errors"
 	"flag"
 	"fmt"
 	"regexp"
-	"strings"
 	"testing"
 	"time"
 
@@ -24,7 +23,7 @@ var rootless = flag.Bool("rootless", false, "TestPlanted tries the nodes' faults
 // the others. A miss without a known reason is a failure.
 func plantRootless(t *testing.T) {
 	all := selected(t, func(p plantedFault) bool {
-		return !p.isLocal() && p.workload != fleet && !p.clients && p.language == ""
+		return p.isOnCluster() && !p.clients && p.language == ""
 	})
 	build := planter(t, all, "./cmd/lockd")
 	fmt.Println("| broken | last run | outcome |\n|---|---|---|")
@@ -61,14 +60,14 @@ func (p *plantedFault) catchRootless(t *testing.T, lockd string) (last rootlessR
 	}
 	for _, run := range runs {
 		r, err := run.run(t, lockd)
-		if errors.Is(err, jepsen.ErrNoFault) {
+		if errors.Is(err, ErrNoFault) {
 			return last, "missed: " + err.Error()
 		}
 		require.NoError(t, err)
 		last = run
 		// As with root, a cluster that does not recover counts, but a search timeout does not.
 		for _, found := range r.Findings {
-			if r.Verdict != jepsen.Pass && !strings.Contains(found, " found in ") {
+			if r.Verdict != jepsen.Pass && !isSearchTimeout(found) {
 				return last, fmt.Sprintf("%s: %s", r.Verdict, kindOf(found))
 			}
 		}
@@ -93,10 +92,7 @@ func (r rootlessRun) String() string {
 	return fmt.Sprintf("--time %v --only '%s'", r.lasts, r.only)
 }
 
-func (r rootlessRun) run(t *testing.T, lockd string) (*jepsen.Result, error) {
-	c := jepsen.Cluster{
-		Lockd: lockd, Dir: t.TempDir(), Nodes: 3, Workload: "mixed", Seed: max(*seed, 1),
-		Time: r.lasts, Only: regexp.MustCompile(r.only),
-	}
-	return c.Run(t.Context())
+func (r rootlessRun) run(t *testing.T, lockd string) (*Outcome, error) {
+	o := Options{Time: r.lasts, Seed: 1, Nodes: 3, Only: regexp.MustCompile(r.only), Lockd: lockd, proxies: true}
+	return workloadNamed(DefaultName).Run(t.Context(), o, t.TempDir())
 }

@@ -1,211 +1,110 @@
 //go:build root && long
 
-package suite_test
+package suite
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/internal/verdict"
-	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/internal/checker"
-	"github.com/lockd-io/lockd/jepsen/internal/testbed"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
 )
 
-const (
-	// settleTime is the time without faults at the end of a run.
-	settleTime = 3 * time.Second
-	// searchMax is the search timeout per group of names. It suffices that some groups show the
-	// fault.
-	searchMax  = "5s"
-	sessionTTL = time.Second
-)
+// settleTime is the time without faults at the end of a run.
+const settleTime = 3 * time.Second
 
-// run runs clients for a while and returns the fault's symptom, or "" if there is none.
-func (e *experiment) run(t *testing.T, lasts time.Duration) (shows string) {
+// experiment runs the fault's workload with these programs, reduced to the faults and clients that
+// expose it. It returns the symptom, or "" if there is none.
+func (p *plantedFault) experiment(t *testing.T, replace programs, seed int, lasts time.Duration) (shows string) {
 	t.Helper()
-	e.runs++
-	finding := ""
-	switch {
-	case e.paused:
-		finding = e.runPaused(t, lasts)
-	case e.workload == slewDaemon:
-		finding = e.runSlewed(t, lasts)
-	case e.language != "":
-		finding = e.runLanguage(t, lasts)
-	case e.workload == loss:
-		finding = e.runLoss(t, lasts)
-	case e.workload == background:
-		_, finding = e.runTogether(t, lasts, "-background-release", "-only", "^lockapi$")
-	case e.only != "":
-		_, finding = e.runTogether(t, lasts, "-only", e.only)
-	case e.workload == together:
-		finding = e.runCaching(t, lasts)
-	default:
-		c := e.startClients(t, lasts)
-		seen := e.injectFaults(t, lasts-settleTime)
-		finding = cmp.Or(c.firstFinding(t), seen)
+	o := Options{Time: lasts, Seed: uint64(seed), Nodes: 3, Lockd: replace["cmd/lockd"], Replace: replace}
+	w := workloadNamed(p.workload)
+	c := w.bed.(cluster)
+	if p.faults == "" {
+		c.disturb = func(ctx context.Context, t *trial) { wait.For(ctx, nil, t.Time) }
+		c.quiet = time.Nanosecond
+	} else {
+		o.Only = regexp.MustCompile(p.faults)
+		o.Time -= settleTime
+		c.pace = pace{faultMax: 2 * time.Second, pauseMax: time.Second}
+		c.quiet = settleTime
 	}
-	if finding != "" {
-		t.Logf("%v: %.300s", lasts, finding)
-		return kindOf(finding)
-	}
-	for _, said := range e.logs(t) {
-		if strings.Contains(said, fsmbug.Err.Error()) {
-			return "a node reports a bug"
+	if clients, ok := c.clients.(traced); ok && p.only != "" {
+		clients.only = p.only
+		if p.language != "" || clients.clock != "" { // with few locks, an expired one usually has a waiter
+			clients.flags = append(clients.flags, "-names", "a")
 		}
+		if p.language != "" && clients.clock == "" { // a slewed clock needs time to drift
+			clients.flags = append(clients.flags, "-calm", "1s")
+		}
+		c.clients = clients
 	}
-	if err := e.awaitReady(); err != nil {
-		t.Logf("%v: %v\n%s", lasts, err, e.logTails(t))
-		return e.whyStopped(t)
+	if p.timeout > 0 {
+		c.clients = testCommand{"--workload", p.workload, "--timeout", p.timeout.String()}
 	}
-	if agreed := e.compareJournals(t); agreed.Verdict == verdict.Violated {
-		t.Logf("%v: %v", lasts, agreed.Findings[0])
-		return "the nodes' journals differ"
+	w.bed = c
+	return symptom(t, w, o)
+}
+
+// A testCommand is the clients of lockd-jepsen test, with these flags. Unlike the clients in this
+// process, they can have a planted fault.
+type testCommand []string
+
+func (flags testCommand) start(ctx context.Context, t *trial) (func() (*jepsen.Result, error), error) {
+	path, err := t.Build(ctx, "cmd/lockd-jepsen")
+	if err != nil {
+		return nil, err
 	}
-	return ""
-}
-
-// runCaching runs the caching clients of the workload "together", and returns the first violation.
-func (e *experiment) runCaching(t *testing.T, lasts time.Duration) (finding string) {
-	t.Helper()
-	trace, finding := e.runTogether(t, lasts, "-only", "cached", "-quiet", quietNames)
-	t.Log(cachingOf(trace))
-	return finding
-}
-
-// runLanguage runs a mutated copy of one language's package, and returns the first violation. Its
-// processes contend with Go clients for two locks, so that an expired one usually has a waiter.
-func (e *experiment) runLanguage(t *testing.T, lasts time.Duration) (finding string) {
-	t.Helper()
-	dir := t.TempDir()
-	require.NoError(t, e.mutant.CopyScripts("../..", "clients", dir))
-	trace, finding := e.runTogether(t, lasts, "-only", e.language+"|^lockapi(, next to.*)?$", "-names", "a",
-		"-clients", filepath.Join(dir, "clients"), "-calm", "1s")
-	t.Log(languagesOf(trace, e.language))
-	return finding
-}
-
-// runLoss runs the workload "loss", and returns the first violation of a safety property.
-func (e *experiment) runLoss(t *testing.T, lasts time.Duration) (finding string) {
-	t.Helper()
-	var stdout bytes.Buffer
-	cmd := e.togetherCommand(lasts, "-quiet", quietNames)
-	cmd.Stdout, cmd.Stderr = &stdout, os.Stderr
-	announceLosses(t, e.nodes.(*testbed.Rig), cmd)
-	require.NoError(t, cmd.Start())
-	e.injectFaults(t, lasts-settleTime)
-	require.NoError(t, cmd.Wait())
-	trace, err := history.LoadTrace(&stdout)
-	require.NoError(t, err)
-	return firstViolation(&trace)
-}
-
-func (e *experiment) runTogether(t *testing.T, lasts time.Duration, flags ...string) (*history.Trace, string) {
-	t.Helper()
-	trace := runWithoutFaults(t, e.togetherCommand(lasts, flags...))
-	return trace, firstViolation(trace)
-}
-
-func (e *experiment) togetherCommand(lasts time.Duration, flags ...string) *exec.Cmd {
-	return e.nodes.Command(context.Background(), append([]string{
-		e.clients, "-endpoints", e.nodes.Endpoints(), "-lockd", e.lockd, "-time", lasts.String(),
-		"-seed", fmt.Sprint(e.seed*100 + e.runs),
+	cmd := t.Rig.Command(ctx, append([]string{
+		path, "test", "--endpoints", t.Rig.Endpoints(), "--seed", fmt.Sprint(t.Seed), "--time", t.Time.String(),
+		"--clients", "12", "--search-time", t.searchLimit().String(), "--json",
 	}, flags...)...)
+	var out bytes.Buffer
+	cmd.Stdout = &out
+	return func() (*jepsen.Result, error) {
+		_ = cmd.Wait() // a violation is an error too
+		result := new(jepsen.Result)
+		return result, json.Unmarshal(out.Bytes(), result)
+	}, cmd.Start()
 }
 
-func firstViolation(trace *history.Trace) string {
-	if found := checker.CrossProtocol(trace, togetherIdleMax); len(found) > 0 {
-		return found[0].String()
-	}
-	return ""
-}
-
-// A clientRun is a running `lockd-jepsen`.
-type clientRun struct {
-	cmd            *exec.Cmd
-	stdout, stderr bytes.Buffer
-}
-
-func (e *experiment) startClients(t *testing.T, lasts time.Duration, more ...string) *clientRun {
+// symptom runs a workload, and returns how a planted fault has shown, or "" if none has. That is a
+// violation, or a cluster that does not recover.
+func symptom(t *testing.T, w Workload, o Options) (shows string) {
 	t.Helper()
-	timeout := 2 * time.Second
-	if e.timeout > 0 {
-		timeout = e.timeout
+	o.searchTime = 5 * time.Second // it suffices that some groups of names show the fault
+	dir := t.TempDir()
+	outcome, err := w.Run(t.Context(), o, dir)
+	require.NoError(t, err)
+	findings := slices.DeleteFunc(outcome.Findings, isSearchTimeout)
+	t.Logf("%v: %s: %.600q", o.Time, outcome.Verdict, findings)
+	if outcome.Verdict == jepsen.Violated {
+		return kindOf(findings[0])
 	}
-	args := append([]string{e.clients, "test", "--endpoints", e.nodes.Endpoints(), "--workload", e.workload,
-		"--seed", fmt.Sprint(e.seed*100 + e.runs), "--time", lasts.String(), "--clients", "12", "--ttl", sessionTTL.String(),
-		"--timeout", timeout.String(), "--search-time", searchMax, "--json"}, more...)
-	if p := protocolOf(e.workload); p != nil {
-		clients := p.command(t, e.nodes.Endpoints(), uint64(e.seed*100+e.runs), lasts)
-		args = []string{"sh", "-c", strings.Join(clients, " ") + " | " + e.clients + " judge --search-time " +
-			searchMax + " --json -"}
-	}
-	c := &clientRun{cmd: e.nodes.Command(context.Background(), args...)}
-	c.cmd.Stdout, c.cmd.Stderr = &c.stdout, &c.stderr
-	require.NoError(t, c.cmd.Start())
-	return c
-}
-
-// firstFinding waits for the result and returns the first violation, or "" if there is none or the
-// clients could not reach a node.
-func (c *clientRun) firstFinding(t *testing.T) string {
-	t.Helper()
-	ended := c.cmd.Wait()
-	var got struct {
-		Verdict  verdict.Verdict
-		Findings []string
-	}
-	if err := json.Unmarshal(c.stdout.Bytes(), &got); err != nil {
-		t.Logf("the clients: %v: %s", ended, c.stderr.String())
-		return ""
-	}
-	if got.Verdict != verdict.Violated {
-		return ""
-	}
-	for _, found := range got.Findings {
-		if !strings.Contains(found, " found in ") { // skip search timeouts
-			return found
+	for _, finding := range findings {
+		switch {
+		case strings.Contains(finding, "did not recover"):
+			return whyStopped(t, dir)
+		case strings.Contains(finding, "could not be injected"), strings.HasPrefix(finding, "the clients"):
+			t.Fatalf("this run proves nothing: %s", finding)
 		}
 	}
-	return got.Findings[0]
-}
-
-// injectFaults injects the faults that expose the planted one, and returns the violation that they
-// find themselves, if any.
-func (e *experiment) injectFaults(t *testing.T, lasts time.Duration) (finding string) {
-	t.Helper()
-	r, _ := e.nodes.(*testbed.Rig)
-	if r == nil {
-		return ""
-	}
-	ctx, done := context.WithTimeout(context.Background(), lasts)
-	defer done()
-	n := testbed.Nemesis{Rig: r, Faults: faultsMatching(t, e.faults), Seed: uint64(e.seed*100 + e.runs),
-		FaultMax: 2 * time.Second, PauseMax: time.Second,
-		Log: func(text string) { t.Log(text) }}
-	_, err := n.Run(ctx, lasts)
-	if errors.Is(err, testbed.ErrNonVoterLeads) {
-		return testbed.ErrNonVoterLeads.Error()
-	}
-	require.NoError(t, err)
 	return ""
 }
+
+func isSearchTimeout(finding string) bool { return strings.Contains(finding, " found in ") }
 
 // findingKinds maps a fragment of a finding to its description in the table.
 func findingKinds() map[string]string {
@@ -242,6 +141,8 @@ func findingKinds() map[string]string {
 		"before it was killed":     "a session expired early",
 		"a file is damaged":        "a process finds the log corrupt",
 		"state diverged from":      "two processes diverge",
+		"the nodes' states differ": "the nodes' journals differ",
+		"a non-voter leads":        "a non-voter leads",
 		"panic: ":                  "a process panics",
 		"got no response for":      "a call hangs",
 		"did not exit":             "a process does not exit",
@@ -260,36 +161,21 @@ func kindOf(finding string) string {
 
 // whyStopped returns the reason that the nodes did not recover. It fails the test if a disk was too
 // slow, which is unrelated to the planted fault.
-func (e *experiment) whyStopped(t *testing.T) string {
+func whyStopped(t *testing.T, dir string) string {
 	t.Helper()
-	for _, said := range e.logs(t) {
-		if strings.Contains(said, "storage:") {
-			t.Fatal("a node stopped on a storage error: this run proves nothing")
-		}
+	files, err := filepath.Glob(filepath.Join(dir, "*", "log"))
+	require.NoError(t, err)
+	var logs []byte
+	for _, file := range files {
+		log, err := os.ReadFile(file)
+		require.NoError(t, err)
+		logs = append(logs, log...)
 	}
-	for _, said := range e.logs(t) {
-		if why := regexp.MustCompile(`\b(diverged:|corrupt:|panic:)`).FindString(said); why != "" {
-			return "a node stops: " + strings.TrimSuffix(why, ":")
-		}
+	if strings.Contains(string(logs), "storage:") {
+		t.Fatal("a node stopped on a storage error: this run proves nothing")
+	}
+	if why := regexp.MustCompile(`\b(diverged|corrupt|panic):`).FindSubmatch(logs); why != nil {
+		return "a node stops: " + string(why[1])
 	}
 	return "the cluster does not recover"
-}
-
-// compareJournals compares the nodes' journals.
-func (e *experiment) compareJournals(t *testing.T) checker.Journals {
-	t.Helper()
-	files, err := filepath.Glob(filepath.Join(e.dir, "*", "journal"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no journals in %s: %v", e.dir, err)
-	}
-	readers := make(map[string]io.Reader)
-	for _, name := range files {
-		file, err := os.Open(name)
-		require.NoError(t, err)
-		defer file.Close()
-		readers[name] = file
-	}
-	agreed, err := checker.CompareJournals(readers)
-	require.NoError(t, err)
-	return agreed
 }

@@ -1,4 +1,6 @@
-package suite_test
+//go:build linux
+
+package suite
 
 import (
 	"slices"
@@ -10,33 +12,15 @@ import (
 	"github.com/lockd-io/lockd/test/kit/overlay"
 )
 
-// together is the workload in which clients of all protocols contend for the same locks, alongside
-// operators and intruders.
-const together = "together"
-
-// loss is the workload in which such clients keep running while the cluster loses its state.
-const loss = "loss"
-
-// background is the workload in which the Go, Python and JavaScript clients release in the
-// background.
-const background = "background"
-
-// slewDaemon is the workload in which time daemons slew all clocks: the nodes' in both directions,
-// and the clients' in the dangerous one.
-const slewDaemon = "slew-daemon"
-
-// fleet is the workload in which replicas that embed lockd come and go.
-const fleet = "fleet"
-
 // A plantedFault names a marked fault (see overlay.Fault) and the workload that must detect it.
 type plantedFault struct {
 	name     string
 	workload string
-	faults   string        // regexp of rig faults or fleet events; "" for none, on loopback
+	faults   string        // as for --only; "" for none
 	clients  bool          // plant it in the clients, not in the nodes
-	timeout  time.Duration // the clients' --timeout; 0: the default of the test
+	timeout  time.Duration // if not 0, the clients are lockd-jepsen test, with this --timeout
 	language string        // plant it in this language's package, which then contends with Go clients
-	only     string        // regexp of the clients of "together"; "" for the caching ones
+	only     string        // regexp of the clients of a trace; "" for the workload's
 	paused   bool          // run two client processes and occasionally pause one
 	rare     bool          // it shows only by coincidence, and has escaped the usual number of runs
 
@@ -48,6 +32,7 @@ type plantedFault struct {
 func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 	t.Helper()
 	const restarts = "all-kill|follower-kill|rolling-restart"
+	const rivals = "|^lockapi(, next to.*)?$"
 	all := []plantedFault{
 		{name: "second-holder", workload: "mutex"},
 		{name: "reader-joins-writer", workload: "rwlock"},
@@ -69,32 +54,32 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "non-voter-leads", workload: "mutex", faults: "member-race", rare: true},
 		{name: "unknown-reported-as-failure", workload: "mutex", clients: true, timeout: 5 * time.Millisecond},
 		{name: "local-lease-never-expires", workload: "engine", clients: true, paused: true},
-		{name: "recall-ignored", workload: together, clients: true},
-		{name: "local-acquire-ignores-lease", workload: together, clients: true},
-		{name: "cache-lease-never-expires", workload: together, clients: true},
-		{name: "local-token-repeated", workload: together, clients: true},
-		{name: "recall-not-sent", workload: together},
-		{name: "block-not-reserved", workload: together},
-		{name: "try-ignores-cache", workload: together},
-		{name: "prefix-ignores-holders", workload: together, only: "prefix|^lockapi$|^HTTP$|fenced"},
-		{name: "gate-ignores-holder", workload: together, only: "prefix|^lockapi$|^HTTP$|fenced"},
-		{name: "job-runs-twice", workload: together, only: "job"},
-		{name: "job-runs-overlap", workload: together, only: "job"},
-		{name: "pending-release-visible", workload: background, clients: true},
-		{name: "floor-ignored", workload: loss, faults: "all-disks-old"},
-		{name: "floor-spares-sessions", workload: loss, faults: "all-disks-lost"},
-		{name: "floor-spares-grants", workload: loss, faults: "all-disks-lost"},
-		{name: "rolled-back-session-renewed", workload: loss, faults: "all-disks-old", rare: true},
-		{name: "floor-ignored", workload: fleet, faults: "scale-to-zero"},
-		{name: "unlisted-replica-forms", workload: fleet, faults: "dns-empty"},
-		{name: "python-lease-from-response", workload: together, language: "Python"},
-		{name: "javascript-lease-from-response", workload: together, language: "JavaScript"},
-		{name: "python-lease-keeps-offset", workload: slewDaemon, language: "Python", only: "Python|next to"},
-		{name: "javascript-lease-keeps-offset", workload: slewDaemon, language: "JavaScript", only: "JavaScript|next to"},
-		{name: "go-lease-keeps-offset", workload: slewDaemon, clients: true, only: "^lockapi(, partitioned)?$",
+		{name: "recall-ignored", workload: "together", clients: true, only: "cached"},
+		{name: "local-acquire-ignores-lease", workload: "together", clients: true, only: "cached"},
+		{name: "cache-lease-never-expires", workload: "together", clients: true, only: "cached"},
+		{name: "local-token-repeated", workload: "together", clients: true, only: "cached"},
+		{name: "recall-not-sent", workload: "together", only: "cached"},
+		{name: "block-not-reserved", workload: "together", only: "cached"},
+		{name: "try-ignores-cache", workload: "together", only: "cached"},
+		{name: "prefix-ignores-holders", workload: "together", only: "prefix|^lockapi$|^HTTP$|fenced"},
+		{name: "gate-ignores-holder", workload: "together", only: "prefix|^lockapi$|^HTTP$|fenced"},
+		{name: "job-runs-twice", workload: "together", only: "job"},
+		{name: "job-runs-overlap", workload: "together", only: "job"},
+		{name: "pending-release-visible", workload: "background", clients: true, only: "^lockapi$"},
+		{name: "floor-ignored", workload: "loss", faults: "all-disks-old"},
+		{name: "floor-spares-sessions", workload: "loss", faults: "all-disks-lost"},
+		{name: "floor-spares-grants", workload: "loss", faults: "all-disks-lost"},
+		{name: "rolled-back-session-renewed", workload: "loss", faults: "all-disks-old", rare: true},
+		{name: "floor-ignored", workload: "fleet", faults: "scale-to-zero"},
+		{name: "unlisted-replica-forms", workload: "fleet", faults: "dns-empty"},
+		{name: "python-lease-from-response", workload: "together", language: "Python", only: "Python" + rivals},
+		{name: "javascript-lease-from-response", workload: "together", language: "JavaScript", only: "JavaScript" + rivals},
+		{name: "python-lease-keeps-offset", workload: "slew/daemon", language: "Python", only: "Python|next to"},
+		{name: "javascript-lease-keeps-offset", workload: "slew/daemon", language: "JavaScript", only: "JavaScript|next to"},
+		{name: "go-lease-keeps-offset", workload: "slew/daemon", clients: true, only: "^lockapi(, partitioned)?$",
 			change: overlay.Change{File: "lockapi/plumbing/session/lease/lease.go", Old: "s := sample{sent, r.At}",
 				New: "s := sample{sent, r.At}; if l.Credited() { s.sent = max(sent, l.newest.sent+l.spanTo(r.At, l.ttl)) }"}},
-		{name: "leader-clock-slewed", workload: slewDaemon, only: "^(lockapi(, partitioned)?|HTTP|Redis)$"},
+		{name: "leader-clock-slewed", workload: "slew/daemon", only: "^(lockapi(, partitioned)?|HTTP|Redis)$"},
 		{name: "order-lock-stolen", workload: "mutex"},
 		{name: "compaction-drops-tail", workload: "mutex"},
 	}

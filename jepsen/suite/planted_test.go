@@ -1,14 +1,11 @@
 //go:build root && long
 
-package suite_test
+package suite
 
 import (
-	"cmp"
-	"context"
 	"flag"
 	"fmt"
-	"os"
-	"os/exec"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -16,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit/overlay"
@@ -27,39 +23,26 @@ var (
 	tries          = flag.Int("tries", 3, "how many times each fault must be caught, each with a new seed and cluster")
 )
 
-// isTraced reports whether the command allprotocols runs the workload's clients.
-func (p *plantedFault) isTraced() bool {
-	return p.workload == together || p.workload == loss || p.workload == background
-}
+// isLocal reports whether the fault is in the host-local backend.
+func (p *plantedFault) isLocal() bool { return strings.HasPrefix(p.mutant[0].File, "lockapi/local/") }
 
-// command returns the equivalent shell command.
+// isOnCluster reports whether p.experiment can run the fault's workload.
+func (p *plantedFault) isOnCluster() bool { return !p.isLocal() && !p.paused && p.workload != "fleet" }
+
+// command returns the equivalent shell command, for a Markdown table.
 func (p *plantedFault) command() string {
-	text := "lockd-jepsen test --workload " + p.workload
-	if p.isLocal() {
-		text = "make jepsen WORKLOAD=local/" + p.workload
-	}
-	if protocolOf(p.workload) != nil || p.workload == background {
-		text = "make jepsen WORKLOAD=" + p.workload
-	}
-	if p.workload == together {
-		text = "make jepsen WORKLOAD=together ARGS=-clients=" + cmp.Or(p.language, "cached")
-	}
-	if p.only != "" {
-		text = fmt.Sprintf(`make jepsen WORKLOAD=%s ARGS='-clients="%s"'`, p.workload,
-			strings.NewReplacer("|", `\|`, "$", "$$").Replace(p.only))
-	}
+	text := "`lockd-jepsen run --workload " + p.workload
 	if p.faults != "" {
-		// A Markdown table needs bars escaped, even in code spans.
-		text = fmt.Sprintf(`make jepsen WORKLOAD=%s ARGS='-only="%s"'`, p.workload, strings.ReplaceAll(p.faults, "|", `\|`))
+		text += " --only '" + p.faults + "'"
+	}
+	text += "`"
+	if p.only != "" {
+		text += ", with the clients `" + p.only + "`"
 	}
 	if p.timeout > 0 {
-		text += fmt.Sprintf(" --timeout %v", p.timeout)
+		text += fmt.Sprintf(", with a timeout of %v", p.timeout)
 	}
-	text = "`" + text + "`"
-	if p.paused {
-		text += " twice, with `--resource`; one is paused occasionally"
-	}
-	return text
+	return strings.ReplaceAll(text, "|", `\|`) // even in code spans
 }
 
 // durations returns the lengths of successive attempts to detect the fault. Runs with rig faults
@@ -69,11 +52,11 @@ func (p *plantedFault) durations() []time.Duration {
 	switch {
 	case p.isLocal():
 		return []time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second, 40 * time.Second, time.Minute}
-	case p.workload == together: // a pause takes seconds, and about one a minute shows an expired lease
+	case p.workload == "together": // a pause takes seconds, and about one a minute shows an expired lease
 		return append([]time.Duration{15 * time.Second, 15 * time.Second}, slices.Repeat(all[4:], 8)...)
-	case p.workload == slewDaemon: // the error must accumulate before a partition
+	case p.workload == "slew/daemon": // the error must accumulate before a partition
 		return slices.Repeat([]time.Duration{30 * time.Second}, 8)
-	case p.workload == loss: // each run has time for one loss
+	case p.workload == "loss": // each run has time for one loss
 		return slices.Repeat(all[3:4], 8)
 	case p.faults != "":
 		return all[2:]
@@ -104,65 +87,72 @@ func TestPlanted(t *testing.T) {
 		plantRootless(t)
 		return
 	}
-	all := selected(t, func(p plantedFault) bool {
-		return !p.isLocal() && p.workload != fleet && p.workload != slewDaemon
-	})
+	all := selected(t, func(p plantedFault) bool { return p.isOnCluster() && p.workload != "slew/daemon" })
 	if len(all) == 0 {
 		return
 	}
-	build := planter(t, all, "./cmd/lockd")
-	unchanged := build(t, overlay.None)
-	clients := plantClients(t, all)
+	builds := make(map[string]func(*testing.T, int) string)
+	unchanged := make(programs)
+	for _, p := range all {
+		for _, pkg := range []string{"cmd/lockd", p.clientsPackage()} {
+			if pkg != "" && builds[pkg] == nil {
+				builds[pkg] = planter(t, all, "./"+pkg)
+				unchanged[pkg] = builds[pkg](t, overlay.None)
+			}
+		}
+	}
+	plant(t, all, unchanged, func(t *testing.T, pkg string, fault int) string { return builds[pkg](t, fault) })
+}
+
+// programs maps packages to their builds, as Options.Replace does.
+type programs = map[string]string
+
+// clientsPackage returns the program that runs the fault's clients, or "" if this process does.
+func (p *plantedFault) clientsPackage() string {
+	switch workloadNamed(p.workload).bed.(cluster).clients.(type) {
+	case traced:
+		return allProtocols
+	case thirdParty:
+		return thirdPartyClients
+	}
+	if p.timeout > 0 {
+		return "cmd/lockd-jepsen"
+	}
+	return ""
+}
+
+// plant checks that each fault is caught, and that its clients find nothing in the unchanged
+// programs. build returns a program with the fault at an index.
+func plant(t *testing.T, all []plantedFault, unchanged programs, build func(t *testing.T, pkg string, i int) string) {
 	checked := make(map[string]bool)
 	for _, p := range all {
 		if what := p.command(); !checked[what] {
 			checked[what] = true
 			t.Run("nothing/"+what, func(t *testing.T) {
 				t.Parallel()
-				checkBaseline(t, p, unchanged, clients(t, p, overlay.None))
+				for i, round := range p.durations()[:2] {
+					require.Empty(t, p.experiment(t, unchanged, 101+i, round), "without any fault")
+				}
 			})
 		}
 	}
 	fmt.Println("| broken | in | command | caught after | how it shows |\n|---|---|---|---|---|")
 	for i, p := range all {
 		t.Run(p.name, func(t *testing.T) {
-			server, client := unchanged, clients(t, p, overlay.None)
+			planted := maps.Clone(unchanged)
 			switch {
-			case p.language != "": // runLanguage plants it
+			case p.language != "":
+				dir := t.TempDir()
+				require.NoError(t, p.mutant.CopyScripts("../..", "clients", dir))
+				planted["clients"] = filepath.Join(dir, "clients")
 			case p.clients:
-				client = clients(t, p, i)
+				planted[p.clientsPackage()] = build(t, p.clientsPackage(), i)
 			default:
-				server = build(t, i)
+				planted["cmd/lockd"] = build(t, "cmd/lockd", i)
 			}
 			t.Parallel() // after the build, so that builds do not overlap
-			checkCaught(t, p, server, client)
+			p.catch(t, func(seed int, round time.Duration) string { return p.experiment(t, planted, seed, round) })
 		})
-	}
-}
-
-// plantClients builds the programs that run the workloads of these faults. It returns a function
-// that returns the program for p's workload, with a fault or none.
-func plantClients(t *testing.T, all []plantedFault) func(t *testing.T, p plantedFault, fault int) string {
-	t.Helper()
-	program := func(p plantedFault) string {
-		if p.isTraced() {
-			return "./jepsen/internal/clients/allprotocols"
-		}
-		return "./cmd/lockd-jepsen"
-	}
-	builds := make(map[string]func(*testing.T, int) string)
-	unchanged := make(map[string]string)
-	for _, p := range all {
-		if name := program(p); builds[name] == nil {
-			builds[name] = planter(t, all, name)
-			unchanged[name] = builds[name](t, overlay.None)
-		}
-	}
-	return func(t *testing.T, p plantedFault, fault int) string {
-		if fault == overlay.None {
-			return unchanged[program(p)]
-		}
-		return builds[program(p)](t, fault)
 	}
 }
 
@@ -209,45 +199,23 @@ func selected(t *testing.T, match func(plantedFault) bool) []plantedFault {
 	return slices.DeleteFunc(all, func(p plantedFault) bool { return !match(p) })
 }
 
-// checkBaseline checks that the clients find nothing without a fault.
-func checkBaseline(t *testing.T, p plantedFault, nodes, clients string) {
-	e := startExperiment(t, p, nodes, clients, 1)
-	e.mutant = nil // or runLanguage would apply it
-	for _, round := range p.durations()[:2] {
-		if shows := e.run(t, round); shows != "" {
-			t.Fatalf("without any fault: %s\n%s", shows, e.logTails(t))
-		}
-	}
-}
-
-// checkCaught runs clients until they detect the fault in one of the programs, several times.
-func checkCaught(t *testing.T, p plantedFault, nodes, clients string) {
-	p.catch(t, func(seed int) (func(time.Duration) string, func()) {
-		e := startExperiment(t, p, nodes, clients, seed)
-		return func(round time.Duration) string { return e.run(t, round) }, func() { e.stop(t) }
-	})
-}
-
-// catch runs clients until they detect the fault, repeats that -tries times, and prints a table
-// row. start sets up one try: run runs the clients and returns the symptom or "", and stop cleans
-// up.
-func (p *plantedFault) catch(t *testing.T, start func(seed int) (run func(time.Duration) string, stop func())) {
+// catch calls run until it returns the fault's symptom, repeats that -tries times, and prints a
+// table row. Each call has a new seed.
+func (p *plantedFault) catch(t *testing.T, run func(seed int, round time.Duration) (shows string)) {
 	t.Helper()
 	var sum time.Duration
 	var how []string
-	for seed := 1; seed <= *tries; seed++ {
-		run, stop := start(seed)
+	for try := 1; try <= *tries; try++ {
 		shows := ""
-		for _, round := range p.rounds() {
+		for i, round := range p.rounds() {
 			sum += round
-			shows = run(round)
+			shows = run(100*try+1+i, round)
 			if shows != "" {
 				break
 			}
 		}
-		stop()
 		if shows == "" {
-			t.Fatalf("seed %d: not caught", seed)
+			t.Fatalf("try %d: not caught", try)
 		}
 		if !slices.Contains(how, shows) {
 			how = append(how, shows)
@@ -256,84 +224,4 @@ func (p *plantedFault) catch(t *testing.T, start func(seed int) (run func(time.D
 	mean := sum / time.Duration(*tries)
 	fmt.Printf("| %s | `%s` | %s | %v | %s |\n", p.name, p.mutant[0].File, p.command(), mean.Round(time.Second),
 		strings.Join(how, "; "))
-}
-
-// An experiment runs clients against a cluster that might have a planted fault.
-type experiment struct {
-	plantedFault
-	nodes   nodes  // nil once it is stopped
-	dir     string // each node's log is NODE/log
-	lockd   string // the nodes' binary
-	clients string // the clients' binary
-	seed    int
-	runs    int
-}
-
-// nodes is a cluster, either in the rig or on loopback.
-type nodes interface {
-	Endpoints() string
-	// Command returns a command that can reach the nodes.
-	Command(ctx context.Context, args ...string) *exec.Cmd
-	// Ready waits until every node has caught up with a leader.
-	Ready(ctx context.Context) error
-	Close() error
-}
-
-func startExperiment(t *testing.T, p plantedFault, binary, clients string, seed int) *experiment {
-	t.Helper()
-	e := &experiment{plantedFault: p, lockd: binary, clients: clients, seed: seed, dir: t.TempDir()}
-	if p.faults != "" {
-		e.nodes = startRig(t, e.dir, binary)
-	} else {
-		e.nodes = startLoopback(t, e.dir, binary)
-	}
-	t.Cleanup(func() { e.stop(t) })
-	if err := e.awaitReady(); err != nil {
-		t.Fatalf("got %v\n%s\nwant no error", err, e.logTails(t))
-	}
-	return e
-}
-
-// stop stops the nodes. It is idempotent.
-func (e *experiment) stop(t *testing.T) {
-	t.Helper()
-	if e.nodes == nil {
-		return
-	}
-	assert.NoError(t, e.nodes.Close())
-	e.nodes = nil
-}
-
-// readyTimeout is long enough for several elections.
-const readyTimeout = 30 * time.Second
-
-func (e *experiment) awaitReady() error {
-	ctx, done := context.WithTimeout(context.Background(), readyTimeout)
-	defer done()
-	return e.nodes.Ready(ctx)
-}
-
-// logs returns the log of each node.
-func (e *experiment) logs(t *testing.T) (all []string) {
-	t.Helper()
-	files, err := filepath.Glob(filepath.Join(e.dir, "*", "log"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no logs in %s: %v", e.dir, err)
-	}
-	for _, file := range files {
-		log, err := os.ReadFile(file)
-		assert.NoError(t, err)
-		all = append(all, string(log))
-	}
-	return all
-}
-
-// logTails returns the last lines of each log.
-func (e *experiment) logTails(t *testing.T) (text string) {
-	t.Helper()
-	for _, log := range e.logs(t) {
-		lines := strings.Split(strings.TrimSpace(log), "\n")
-		text += strings.Join(lines[max(0, len(lines)-10):], "\n") + "\n\n"
-	}
-	return text
 }

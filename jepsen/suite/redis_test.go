@@ -1,13 +1,13 @@
-//go:build external
+//go:build linux && external
 
-package suite_test
+package suite
 
 import (
 	"bytes"
+	"context"
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,13 +16,14 @@ import (
 
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/workload"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	_ "github.com/lockd-io/lockd/lockapi/redis"
 	"github.com/lockd-io/lockd/test/kit/redistest"
 	"github.com/lockd-io/lockd/test/kit/storetest"
 	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
-var redisTime = flag.Duration("redis-time", 0, "how long TestRedisBackend runs; it checks at least one history")
+var redisTime = flag.Duration("time", 0, "how long TestRedisBackend runs; it checks at least one history")
 
 // Histories on redis:// are linearizable, although connections fail in the middle of pipelines
 // that several clients share.
@@ -32,26 +33,23 @@ func TestRedisBackend(t *testing.T) {
 	proxy, err := tcpproxy.Listen("127.0.0.1:0", func(c *tcpproxy.Conn) { c.Forward(server.Address, cuts.hook(c)) })
 	require.NoError(t, err)
 	defer proxy.Close()
-	l := &workload.Load{
-		Seed: rand.Uint64(), Clients: 96, Time: 15 * time.Second, Rest: 20 * time.Millisecond,
-		TTL: 2 * time.Second, Wait: 100 * time.Millisecond, Timeout: 5 * time.Second, RenameEvery: time.Second,
-	}
+	var backends []backend.Backend
 	for range 3 {
-		l.Backends = append(l.Backends, storetest.Open(t, "redis://"+proxy.Address()))
+		backends = append(backends, storetest.Open(t, "redis://"+proxy.Address()))
 	}
-	operations, grants := 0, 0
-	for end := time.Now().Add(*redisTime); operations == 0 || time.Now().Before(end); l.Seed++ {
-		l.Names = nil
+	w := inProcess(t, func(ctx context.Context, r *Run) (*jepsen.Result, error) {
+		l := &workload.Load{
+			Seed: r.Seed, Clients: 96, Time: r.Time, Rest: 20 * time.Millisecond, Backends: backends,
+			TTL: 2 * time.Second, Wait: 100 * time.Millisecond, Timeout: 5 * time.Second, RenameEvery: time.Second,
+		}
 		for group := range 16 { // a process sends one request per name at a time
-			l.Names = append(l.Names, workload.Names("mixed", fmt.Sprintf("%d/%d/", l.Seed, group))...)
+			l.Names = append(l.Names, workload.Names("mixed", fmt.Sprintf("%d/%d/", r.Seed, group))...)
 		}
-		r := jepsen.RunLoad(t.Context(), l, jepsen.LoadOptions{})
-		if r.Verdict != jepsen.Pass {
-			dir, err := os.MkdirTemp("", "lockd-history-")
-			require.NoError(t, err)
-			require.NoError(t, r.Save(dir))
-			t.Fatalf("seed %d: %s, see %s: %q", l.Seed, r.Verdict, dir, r.Findings)
-		}
+		return jepsen.RunLoad(ctx, l, jepsen.LoadOptions{}), nil
+	})
+	operations, grants := 0, 0
+	for end := time.Now().Add(*redisTime); operations == 0 || time.Now().Before(end); {
+		r := requirePass(t.Context(), t, w, Options{Time: 15 * time.Second})
 		require.Positive(t, r.Outcomes["acquire ok"], "grants among %v", r.Outcomes)
 		operations += r.Operations
 		grants += r.Outcomes["acquire ok"]

@@ -11,6 +11,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
+const thirdPartyClients = "jepsen/internal/clients/thirdparty"
+
 // resp has Redis clients that send each command to a random node. They poll instead of queueing.
 func resp() cluster {
 	return cluster{clients: thirdParty{"-protocol", "resp", "-ttl", "1s"}, nodeSessions: true}
@@ -27,7 +29,7 @@ func etcd() cluster {
 type thirdParty []string
 
 func (flags thirdParty) start(ctx context.Context, t *trial) (func() (*jepsen.Result, error), error) {
-	path, err := t.Build(ctx, "jepsen/internal/clients/thirdparty")
+	path, err := t.Build(ctx, thirdPartyClients)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +50,7 @@ func (flags thirdParty) start(ctx context.Context, t *trial) (func() (*jepsen.Re
 		if err != nil {
 			t.Doubt("the clients' history is invalid: %v", err)
 		}
-		result := jepsen.Check(h, searchTime)
+		result := jepsen.Check(h, t.searchLimit())
 		result.Began = began
 		result.Expired = 0 // each lock is a session here, and none is ever closed
 		return result, nil

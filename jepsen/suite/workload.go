@@ -3,6 +3,7 @@
 package suite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,8 +57,12 @@ type Options struct {
 	// used instead, such as one with a planted bug.
 	Replace map[string]string
 
-	proxies bool // do not use namespaces, even as root
+	proxies    bool          // do not use namespaces, even as root
+	searchTime time.Duration // see searchLimit
 }
+
+// searchLimit returns the time limit of the linearizability search in each group of names.
+func (o *Options) searchLimit() time.Duration { return cmp.Or(o.searchTime, 2*time.Minute) }
 
 // An Outcome is the result of a workload. As JSON, it is a line of lockd-jepsen run --json.
 type Outcome struct {

@@ -19,6 +19,8 @@ type Cluster struct {
 	Kill, Pause func(servers []*netns.Host) Undo
 	// Delay returns a packet delay that suits the service's timeouts. It is called once per host.
 	Delay func() time.Duration
+	// Down, if not nil, reports whether a host's process is dead or paused.
+	Down func(*netns.Host) bool
 }
 
 // An Undo ends a fault.
@@ -42,7 +44,8 @@ const (
 type Fault struct {
 	Name   string
 	Target Target
-	// Inject begins the fault on the hosts that Target selects. Faults can overlap.
+	// Inject begins the fault on the hosts that Target selects. Faults can overlap. It returns nil
+	// and does nothing if the fault cannot act, because Cluster.Down reports too many hosts.
 	Inject      func(c *Cluster, hit []*netns.Host) Undo
 	Description string
 }

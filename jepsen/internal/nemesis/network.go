@@ -18,6 +18,8 @@ type packet struct {
 // A filter selects the packets that a fault affects, from the view of the hosts that it has hit.
 type filter func(packet) bool
 
+func anywhere(packet) bool      { return true }
+func toAnyClient(p packet) bool { return !p.cluster.isServer(p.To) }
 func inbound(p packet) bool     { return slices.Contains(p.hit, p.To) }
 func outbound(p packet) bool    { return slices.Contains(p.hit, p.From) }
 func bothWays(p packet) bool    { return inbound(p) || outbound(p) }
@@ -35,8 +37,33 @@ func (c *Cluster) next(server *netns.Host) *netns.Host {
 	return c.Servers[(slices.Index(c.Servers, server)+1)%len(c.Servers)]
 }
 
-func (c *Cluster) apply(rule netns.Rule) Undo {
-	remove := c.Network.AddRule(rule)
+// hasTraffic reports whether a filter selects the packets between any two hosts that are up.
+func (c *Cluster) hasTraffic(selects filter, hit []*netns.Host) bool {
+	if c.Down == nil {
+		return true
+	}
+	up := slices.DeleteFunc(slices.Clone(c.Network.Hosts), c.Down)
+	for _, from := range up {
+		for _, to := range up {
+			if from != to && selects(packet{netns.Packet{From: from, To: to}, c, hit}) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// apply applies an action to the packets that a filter selects, or returns nil if there are none.
+func (c *Cluster) apply(selects filter, hit []*netns.Host, action netns.Rule) Undo {
+	if !c.hasTraffic(selects, hit) {
+		return nil
+	}
+	remove := c.Network.AddRule(func(p netns.Packet) netns.Action {
+		if !selects(packet{p, c, hit}) {
+			return netns.Action{}
+		}
+		return action(p)
+	})
 	return func() error {
 		remove()
 		return nil
@@ -45,21 +72,24 @@ func (c *Cluster) apply(rule netns.Rule) Undo {
 
 func drop(percent int, selects filter) func(*Cluster, []*netns.Host) Undo {
 	return func(c *Cluster, hit []*netns.Host) Undo {
-		return c.apply(func(p netns.Packet) netns.Action {
-			return netns.Action{Drop: selects(packet{p, c, hit}) && rand.IntN(100) < percent}
+		return c.apply(selects, hit, func(netns.Packet) netns.Action {
+			return netns.Action{Drop: rand.IntN(100) < percent}
 		})
 	}
 }
 
 func reject(percent int, selects filter) func(*Cluster, []*netns.Host) Undo {
 	return func(c *Cluster, hit []*netns.Host) Undo {
-		return c.apply(func(p netns.Packet) netns.Action {
-			return netns.Action{Reject: p.TCP && selects(packet{p, c, hit}) && rand.IntN(100) < percent}
+		return c.apply(selects, hit, func(p netns.Packet) netns.Action {
+			return netns.Action{Reject: p.TCP && rand.IntN(100) < percent}
 		})
 	}
 }
 
 func breakConnections(c *Cluster, hit []*netns.Host) Undo {
+	if !c.hasTraffic(bothWays, hit) {
+		return nil
+	}
 	for _, h := range hit {
 		c.Network.Reset(h)
 	}
@@ -67,8 +97,8 @@ func breakConnections(c *Cluster, hit []*netns.Host) Undo {
 }
 
 func loseResponses(c *Cluster, _ []*netns.Host) Undo {
-	return c.apply(func(p netns.Packet) netns.Action {
-		return netns.Action{Reset: p.Data && !c.isServer(p.To) && rand.IntN(3) == 0}
+	return c.apply(toAnyClient, nil, func(p netns.Packet) netns.Action {
+		return netns.Action{Reset: p.Data && rand.IntN(3) == 0}
 	})
 }
 
@@ -77,5 +107,5 @@ func delay(c *Cluster, _ []*netns.Host) Undo {
 	for _, h := range c.Network.Hosts {
 		delays[h] = c.Delay()
 	}
-	return c.apply(func(p netns.Packet) netns.Action { return netns.Action{Delay: delays[p.From]} })
+	return c.apply(anywhere, nil, func(p netns.Packet) netns.Action { return netns.Action{Delay: delays[p.From]} })
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/lockd-io/lockd/test/kit/netns"
 )
 
@@ -38,4 +40,18 @@ func TestFilters(t *testing.T) {
 			t.Errorf("%s selects %q, want %q", name, got, c.want)
 		}
 	}
+}
+
+// With one of three servers up, a partition needs that server and a client to act.
+func TestFaultNeedsTwoHostsThatAreUp(t *testing.T) {
+	network := netns.NewLoopback(4)
+	defer network.Close()
+	servers := network.Hosts[1:]
+	c := &Cluster{Network: network, Servers: servers, Down: func(h *netns.Host) bool {
+		return h == servers[1] || h == servers[2]
+	}}
+	assert.Nil(t, Named("full-partition").Inject(c, servers))
+	assert.Nil(t, Named("server-partition").Inject(c, servers[:1]))
+	assert.Nil(t, Named("server-isolation").Inject(c, servers[1:2]))
+	assert.NotNil(t, Named("server-isolation").Inject(c, servers[:1]))
 }

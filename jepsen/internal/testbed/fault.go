@@ -27,9 +27,12 @@ type Fault struct {
 	commands []string
 	probe    func(r *Rig) error
 	// begin injects the fault, and returns a function that undoes it and a description of its
-	// target.
+	// target. It returns errCannotAct, and does nothing, if that would have no effect.
 	begin func(ctx context.Context, r *Rig, rng *rand.Rand) (undo func() error, hit string, err error)
 }
+
+// errCannotAct means that another fault has taken the nodes down that a fault would act on.
+var errCannotAct = errors.New("its targets are down")
 
 // A target is what a fault acts on, and determines the order of concurrent faults. Membership
 // faults begin first and are undone last, because reverting them needs a working cluster. Slow

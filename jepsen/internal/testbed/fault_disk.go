@@ -83,6 +83,9 @@ func (r *Rig) FailPower(nodes ...*Node) error {
 // long exits.
 func freezeDisk(_ context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	n := r.anyNode(rng)
+	if !anyUp(n) {
+		return nil, "", errCannotAct
+	}
 	thaw, err := n.volume.Freeze()
 	return func() error {
 		if err := thaw(); err != nil {

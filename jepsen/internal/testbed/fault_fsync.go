@@ -30,6 +30,9 @@ func fsyncFault(name, inject string, who selector, then func(*Rig, []*Node) erro
 	const calls = "fsync,fdatasync"
 	begin := func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 		nodes := who(ctx, r, rng)
+		if !anyUp(nodes...) {
+			return nil, "", errCannotAct
+		}
 		var tracers []*exec.Cmd
 		undo := func() error {
 			for _, cmd := range tracers {

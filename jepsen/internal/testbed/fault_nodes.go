@@ -34,6 +34,8 @@ func allButOne(_ context.Context, r *Rig, rng *rand.Rand) []*Node {
 	return slices.Concat(r.Nodes[:spared], r.Nodes[spared+1:])
 }
 
+func anyUp(nodes ...*Node) bool { return slices.ContainsFunc(nodes, (*Node).Up) }
+
 // anyNode returns a random node, preferring one that is running and not paused.
 func (r *Rig) anyNode(rng *rand.Rand) *Node {
 	order := rng.Perm(len(r.Nodes))

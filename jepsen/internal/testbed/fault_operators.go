@@ -43,9 +43,12 @@ func operatorFaults() []Fault {
 // blockLog stops reading a follower's log output and then makes it the leader.
 func blockLog(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	n := r.follower(ctx, rng)
+	if !anyUp(n) {
+		return nil, "", errCannotAct
+	}
 	resume, err := n.stopReading()
-	if err != nil {
-		return func() error { return nil }, n.ID + " is not running", nil
+	if err != nil { // it has just exited
+		return nil, "", errCannotAct
 	}
 	_ = r.members(ctx, "transfer", "--to", n.ID) // another fault may prevent it
 	return func() error { resume(); return nil }, n.ID, nil

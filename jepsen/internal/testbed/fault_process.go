@@ -26,6 +26,9 @@ func processFaults() []Fault {
 
 func stopLeader(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 	nodes := leader(ctx, r, rng)
+	if !anyUp(nodes...) {
+		return nil, "", errCannotAct
+	}
 	return r.stopNodes(nodes, syscall.SIGTERM), idsOf(nodes), nil
 }
 
@@ -104,7 +107,10 @@ func frequentSnapshots(ctx context.Context, r *Rig, _ *rand.Rand) (func() error,
 		set("--snapshot-bytes", "5000", "--snapshot-interval", "100ms", "--trailing-logs", "1")
 }
 
-func starveCPU(context.Context, *Rig, *rand.Rand) (func() error, string, error) {
+func starveCPU(_ context.Context, r *Rig, _ *rand.Rand) (func() error, string, error) {
+	if !anyUp(r.Nodes...) {
+		return nil, "", errCannotAct
+	}
 	var busy []*exec.Cmd
 	undo := func() error {
 		for _, cmd := range busy {

@@ -32,6 +32,9 @@ func slowDisks(name string, who selector) Fault {
 	return Fault{Name: name, target: targetSlow, root: true, probe: canFreeze,
 		begin: func(ctx context.Context, r *Rig, rng *rand.Rand) (func() error, string, error) {
 			nodes := who(ctx, r, rng)
+			if !anyUp(nodes...) {
+				return nil, "", errCannotAct
+			}
 			most := slowness[rng.IntN(len(slowness))]
 			hit := ""
 			pause := func(time.Duration) time.Duration { return most }

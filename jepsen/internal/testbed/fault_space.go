@@ -20,6 +20,9 @@ func fillDisks(who selector) func(context.Context, *Rig, *rand.Rand) (func() err
 			return err
 		}
 		nodes := who(ctx, r, rng)
+		if !anyUp(nodes...) {
+			return nil, "", errCannotAct
+		}
 		for _, n := range nodes {
 			end, err := n.volume.Fill()
 			if err != nil {

@@ -111,14 +111,15 @@ func (n *Nemesis) next(together int) (chosen []Fault) {
 	return chosen
 }
 
-// inject begins the faults in order, waits, and undoes them in reverse, even after an error.
+// inject begins the faults in order, waits, and undoes them in reverse, even after an error. It
+// skips a fault that cannot act, which is then no event.
 func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
 	var undo []func() error
 	first := len(n.events)
 	defer func() {
 		for i := len(undo) - 1; i >= 0; i-- {
 			if failed := undo[i](); failed != nil {
-				err = errors.Join(err, fmt.Errorf("undo %s: %w", faults[i].Name, failed))
+				err = errors.Join(err, fmt.Errorf("undo %s: %w", n.events[first+i].Fault, failed))
 			}
 			n.events[first+i].End = time.Now()
 		}
@@ -131,6 +132,9 @@ func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
 		}
 		e := Event{Fault: f.Name, Begin: time.Now()}
 		u, hit, err := f.begin(context.WithoutCancel(ctx), n.Rig, n.rng)
+		if errors.Is(err, errCannotAct) {
+			continue
+		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", f.Name, err)
 		}
@@ -140,8 +144,12 @@ func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
 		}
 		undo, n.events = append(undo, u), append(n.events, e)
 		if n.Log != nil {
-			n.Log(fmt.Sprintf("%6.1fs %s%s: %s", e.Begin.Sub(n.start).Seconds(), strings.Repeat("  + ", min(i, 1)), f.Name, hit))
+			also := strings.Repeat("  + ", min(len(undo)-1, 1))
+			n.Log(fmt.Sprintf("%6.1fs %s%s: %s", e.Begin.Sub(n.start).Seconds(), also, f.Name, hit))
 		}
+	}
+	if len(undo) == 0 {
+		return nil
 	}
 	shortest := cmp.Or(n.FaultMin, n.FaultMax/4)
 	lasts := shortest + time.Duration(n.rng.Int64N(int64(n.FaultMax-shortest)+1))

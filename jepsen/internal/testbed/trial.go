@@ -50,11 +50,11 @@ func (t *Trial) Inject(ctx context.Context, n *Nemesis, lasts time.Duration) {
 	case err != nil:
 		t.doubt("a fault could not be injected or undone: %v", err)
 	case len(events) == 0:
-		t.doubt("the run ended before its first fault")
+		t.doubt("the run ended before its first fault that could act")
 	}
 }
 
-// FailPower injects a PowerFailure, from which Recover restarts the nodes.
+// FailPower injects a PowerFailure, which lasts until the cluster has recovered from it.
 func (t *Trial) FailPower() {
 	if t.Broken {
 		return
@@ -65,6 +65,7 @@ func (t *Trial) FailPower() {
 		t.doubt("a fault could not be injected or undone: %s: %v", PowerFailure, err)
 		return
 	}
+	t.Recover()
 	t.Events = append(t.Events, Event{Fault: PowerFailure, Target: idsOf(t.Rig.Nodes), Begin: begin, End: time.Now()})
 }
 

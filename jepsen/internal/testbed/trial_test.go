@@ -41,14 +41,14 @@ func TestGrantAfterLastHeal(t *testing.T) {
 	}
 }
 
-func verdictOf(trial *Trial) string {
+func verdictOf(trial *Trial) verdict.Verdict {
 	switch {
 	case len(trial.Violations) > 0:
-		return "violated"
+		return verdict.Violated
 	case len(trial.Doubts) > 0:
-		return "undecided"
+		return verdict.Undecided
 	default:
-		return "pass"
+		return verdict.Pass
 	}
 }
 
@@ -96,6 +96,19 @@ func TestIsolationMustCauseElection(t *testing.T) {
 		}
 	}
 	assert.Contains(t, fmt.Sprint(trial.Doubts), "caused no election")
+}
+
+func TestFaultOfDeadNodesIsNone(t *testing.T) {
+	trial := newRootlessTrial(t, "lockd") // no node is started
+	trial.Rig.AllowRestore()
+	faults, _, err := trial.Rig.SelectFaults(regexp.MustCompile(
+		"partition|isolation|-loss$|resets|unreachable|connection|response|delay|kill|pause|stop|starvation|blocked"))
+	require.NoError(t, err)
+	n := Nemesis{Rig: trial.Rig, rng: rand.New(rand.NewPCG(1, 1))}
+	for _, f := range faults {
+		require.NoError(t, n.inject(t.Context(), []Fault{f}), f.Name)
+	}
+	assert.Empty(t, n.events)
 }
 
 func TestBugInLogIsViolation(t *testing.T) {
