@@ -14,8 +14,6 @@ CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/.
 	./test/backendtest ./test/kit/... ./test/scenarios ./jepsen/workload
 # Each history of the simulation runs on one goroutine.
 RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)
-# The suite's flags in ARGS, as lockd-jepsen run spells them.
-RUN_ARGS = $(subst --duration,--time,$(subst --report,--out,$(patsubst -%,--%,$(ARGS:--%=-%))))
 
 .PHONY: build run install test test-full test-race test-upgrade test-redis test-system jepsen spec faults fuzz
 .PHONY: bench nightly coverage compile-race lint lint-adapters apidiff fmt proto deps package release clean help
@@ -29,7 +27,7 @@ run: build ## run a three-node cluster in this terminal until Ctrl-C
 install: ## install both programs in Go's bin directory
 	go install ./cmd/lockd ./cmd/lockd-jepsen
 
-test test-full test-race test-redis test-system coverage jepsen: export TEST_LOCKD = $(CURDIR)/bin/lockd
+test test-full test-race test-redis test-system coverage: export TEST_LOCKD = $(CURDIR)/bin/lockd
 # The linter's cache has absolute paths, so another checkout's results would escape the exclusions.
 lint lint-adapters: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
 
@@ -78,14 +76,8 @@ test-system: build ## real processes under upgrades, kills, pauses and partition
 		./test/system ./test/kit/netns ./test/kit/volume ./jepsen/internal/blackbox $(ARGS)
 	$(GO_TEST) -tags=root -vet=off -count=1 -run=Container ./lockapi/local
 
-jepsen: build ## check histories under real faults (more as root; make deps): WORKLOAD=mixed ARGS=-duration=1m
-ifeq ($(shell id -u),0)
-	$(GO_TEST) -tags=root -vet=off -count=1 -timeout=0 -v ./jepsen/suite \
-		-run='Test(Suite|Pauses|Local|Fleet)/$(WORKLOAD)' \
-		$(if $(WORKLOAD)$(filter -only% -duration%,$(ARGS)),,-enough) $(ARGS)
-else
-	bin/lockd-jepsen run $(if $(WORKLOAD),--workload='$(WORKLOAD)') $(RUN_ARGS)
-endif
+jepsen: build ## lockd-jepsen run: check histories under real faults, as in ARGS='--workload fleet --time 1m'
+	bin/lockd-jepsen run $(ARGS)
 
 spec: ## model-check the lease argument with Spin (make deps); ARGS=-large takes minutes
 	$(GO_TEST) -tags=spin -vet=off -count=1 -timeout=30m -v -run='TestModels|TestTraces' \

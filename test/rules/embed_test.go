@@ -182,6 +182,16 @@ func TestLaboratoryIsNotInTheProduct(t *testing.T) {
 	}
 }
 
+// lockd-jepsen is a program for users, so its workloads return errors instead of failing a test.
+func TestJepsenLinksNoTestFramework(t *testing.T) {
+	t.Chdir(treeRoot)
+	for _, linked := range dependencies(t, "cmd/lockd-jepsen") {
+		if under(linked, []string{"testing", "github.com/stretchr/testify"}) {
+			t.Errorf("lockd-jepsen links %s", linked)
+		}
+	}
+}
+
 // droppedPackage is missing from go-metrics 0.7.0.
 const droppedPackage = "github.com/hashicorp/go-metrics/compat"
 

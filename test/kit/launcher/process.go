@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/logbuffer"
 )
 
 // outputTimeout is how long to keep reading the output of a process that has exited. A surviving
@@ -17,7 +17,7 @@ const outputTimeout = time.Second
 type Process struct {
 	Cmd *exec.Cmd
 	// Stdout and Stderr capture the streams for which Cmd had no writer.
-	Stdout, Stderr kit.LogBuffer
+	Stdout, Stderr logbuffer.Buffer
 
 	exited chan struct{}
 	paused atomic.Bool

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync/atomic"
-	"testing"
 )
 
 // The ports are below the ephemeral range, so they are still free when a server restarts.
@@ -23,9 +22,16 @@ var (
 	tried atomic.Int64 //nolint:gochecknoglobals // ports belong to the process
 )
 
+// A Test is what this package needs of a testing.TB. lockd-jepsen must not link that package.
+type Test interface {
+	Helper()
+	Fatal(args ...any)
+	Cleanup(func())
+}
+
 // Port returns a free TCP port. No other call returns it before the test ends, not even in another
 // process while the server is down.
-func Port(t testing.TB) int {
+func Port(t Test) int {
 	t.Helper()
 	port, claim, err := reserve()
 	if err != nil {
@@ -42,13 +48,13 @@ func Reserve() (address string, claim io.Closer, err error) {
 }
 
 // Address is like Port, but returns a loopback address.
-func Address(t testing.TB) string {
+func Address(t Test) string {
 	t.Helper()
 	return loopback(Port(t))
 }
 
 // Addresses returns n results of Address.
-func Addresses(t testing.TB, n int) (all []string) {
+func Addresses(t Test, n int) (all []string) {
 	t.Helper()
 	for range n {
 		all = append(all, Address(t))
