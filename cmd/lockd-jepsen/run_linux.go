@@ -226,6 +226,9 @@ func (f *runFlags) runWorkloads(ctx context.Context, stdout io.Writer) (outcomes
 			outcomes = append(outcomes, outcome)
 			err = errors.Join(err, f.print(stdout, outcome))
 		}
+		if err != nil && several { // the program ends with it, but that can be an hour away
+			f.options.Log("error: " + err.Error())
+		}
 		failed = errors.Join(failed, err)
 	}
 	if f.options.Full && ctx.Err() == nil {

@@ -72,6 +72,11 @@ type trial struct {
 func (t *trial) clientsTime() string { return (t.Time + 10*time.Minute).String() }
 
 func (c cluster) check(o *Options) error {
+	for _, name := range slices.Concat(c.faults, c.first) {
+		if !slices.ContainsFunc(testbed.Faults(), func(f testbed.Fault) bool { return f.Name == name }) {
+			return fmt.Errorf("no fault is called %q: fix the workload's definition", name)
+		}
+	}
 	if o.Only == nil {
 		return nil
 	}

@@ -3,6 +3,7 @@
 package suite
 
 import (
+	"context"
 	"encoding/json"
 	"os/exec"
 	"slices"
@@ -14,7 +15,11 @@ import (
 
 func loss() cluster {
 	return cluster{
-		clients:      traced{flags: []string{"-losses"}, adjust: announceLosses, caching: true, tallies: lossTallies},
+		clients: traced{flags: []string{"-losses"}, adjust: announceLosses, caching: true, tallies: lossTallies},
+		prepare: func(_ context.Context, t *trial) error {
+			t.Rig.AllowStateLoss()
+			return nil
+		},
 		faults:       []string{testbed.AllDisksLost, testbed.AllDisksOld},
 		nodeSessions: true,
 	}

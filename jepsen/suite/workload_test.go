@@ -126,3 +126,10 @@ func TestSelect(t *testing.T) {
 func TestFullRunHasMinimums(t *testing.T) {
 	assert.Equal(t, jepsen.Undecided, CheckFull([]*Outcome{{}}).Verdict)
 }
+
+func TestWorkloadsAreValid(t *testing.T) {
+	for _, w := range Workloads() {
+		assert.NoError(t, w.bed.check(&Options{Time: time.Minute, Nodes: 3}), w.Name)
+	}
+	assert.ErrorContains(t, cluster{faults: []string{"typo"}}.check(&Options{}), "no fault is called")
+}

@@ -24,9 +24,12 @@ const (
 // sessions in such a copy still have a live client.
 const copyAgeMin = 2 * time.Second
 
+// AllowStateLoss enables AllDisksLost and AllDisksOld. Set OnStateLost before they are injected.
+func (r *Rig) AllowStateLoss() { r.mayLoseState = true }
+
 func lossFaults() []Fault {
 	possible := func(r *Rig) error {
-		if r.OnStateLost == nil {
+		if !r.mayLoseState {
 			return errors.New("the checker must expect it: --workload loss")
 		}
 		return nil

@@ -43,14 +43,15 @@ type Rig struct {
 	rootless bool        // see NewRootless
 	ports    []io.Closer // claims on loopback ports
 
-	mayRestore bool // see AllowRestore
+	mayRestore   bool // see AllowRestore
+	mayLoseState bool // see AllowStateLoss
 	// GrantsAgain has the end of each restore's grace period.
 	GrantsAgain []time.Time
 	// OnLost, if not nil, is called after all of the rig's nodes are lost and before they bootstrap
 	// a new cluster. It must stop any other members.
 	OnLost func()
-	// OnStateLost, if not nil, enables AllDisksLost and AllDisksOld. They call it while all nodes
-	// are down, with the time at which the old disks were copied, or the zero time.
+	// OnStateLost is called by AllDisksLost and AllDisksOld while all nodes are down,
+	// with the time at which the old disks were copied, or the zero time.
 	OnStateLost func(copied time.Time)
 }
 
