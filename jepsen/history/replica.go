@@ -6,7 +6,8 @@ type ReplicaState struct {
 	At      int64  `json:"at"`
 	ID      string `json:"id"`
 	Cluster string `json:"cluster"`
-	Leader  bool   `json:"leader,omitempty"`
+	Leader  string `json:"leader,omitempty"` // its ID; empty if the replica knows of none
+	Term    uint64 `json:"term,omitempty"`
 	Spare   bool   `json:"spare,omitempty"`
 	// Ready means that a deployment would continue, and terminate an old replica.
 	Ready bool `json:"ready,omitempty"`
@@ -16,4 +17,9 @@ type ReplicaState struct {
 	Granted bool `json:"granted,omitempty"`
 	// Lost means that the replica has just lost the lock that it keeps while it runs.
 	Lost bool `json:"lost,omitempty"`
+	// Flooded is how much of its flood of values the replica has stored, in percent.
+	Flooded int `json:"flooded,omitempty"`
 }
+
+// Leads reports whether the replica considered itself the leader.
+func (s ReplicaState) Leads() bool { return s.Leader != "" && s.Leader == s.ID }

@@ -21,7 +21,6 @@ type plantedFault struct {
 	timeout  time.Duration // if not 0, the clients are lockd-jepsen test, with this --timeout
 	language string        // plant it in this language's package, which then contends with Go clients
 	only     string        // regexp of the clients of a trace; "" for the workload's
-	paused   bool          // run two client processes and occasionally pause one
 	rare     bool          // it shows only by coincidence, and has escaped the usual number of runs
 
 	change overlay.Change // the fault, if no marker can express it
@@ -53,7 +52,7 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "stale-read", workload: "mutex", faults: "leader-partition|server-partition"},
 		{name: "non-voter-leads", workload: "mutex", faults: "member-race", rare: true},
 		{name: "unknown-reported-as-failure", workload: "mutex", clients: true, timeout: 5 * time.Millisecond},
-		{name: "local-lease-never-expires", workload: "engine", clients: true, paused: true},
+		{name: "local-lease-never-expires", workload: "pauses", clients: true},
 		{name: "recall-ignored", workload: "together", clients: true, only: "cached"},
 		{name: "local-acquire-ignores-lease", workload: "together", clients: true, only: "cached"},
 		{name: "cache-lease-never-expires", workload: "together", clients: true, only: "cached"},
@@ -80,8 +79,8 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 			change: overlay.Change{File: "lockapi/plumbing/session/lease/lease.go", Old: "s := sample{sent, r.At}",
 				New: "s := sample{sent, r.At}; if l.Credited() { s.sent = max(sent, l.newest.sent+l.spanTo(r.At, l.ttl)) }"}},
 		{name: "leader-clock-slewed", workload: "slew/daemon", only: "^(lockapi(, partitioned)?|HTTP|Redis)$"},
-		{name: "order-lock-stolen", workload: "mutex"},
-		{name: "compaction-drops-tail", workload: "mutex"},
+		{name: "order-lock-stolen", workload: "local/mutex"},
+		{name: "compaction-drops-tail", workload: "local/mutex"},
 	}
 	marked, err := overlay.Faults("../..")
 	require.NoError(t, err)

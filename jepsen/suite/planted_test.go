@@ -24,10 +24,12 @@ var (
 )
 
 // isLocal reports whether the fault is in the host-local backend.
-func (p *plantedFault) isLocal() bool { return strings.HasPrefix(p.mutant[0].File, "lockapi/local/") }
+func (p *plantedFault) isLocal() bool { return strings.HasPrefix(p.workload, "local/") }
 
 // isOnCluster reports whether p.experiment can run the fault's workload.
-func (p *plantedFault) isOnCluster() bool { return !p.isLocal() && !p.paused && p.workload != "fleet" }
+func (p *plantedFault) isOnCluster() bool {
+	return !p.isLocal() && p.workload != "pauses" && p.workload != "fleet"
+}
 
 // command returns the equivalent shell command, for a Markdown table.
 func (p *plantedFault) command() string {
@@ -60,8 +62,8 @@ func (p *plantedFault) durations() []time.Duration {
 		return slices.Repeat(all[3:4], 8)
 	case p.faults != "":
 		return all[2:]
-	case p.paused: // pauses rarely hit a critical moment
-		return append(all, time.Minute, time.Minute, time.Minute)
+	case p.workload == "pauses": // pauses rarely hit a critical moment
+		return append(all[2:], time.Minute, time.Minute, time.Minute)
 	}
 	return all
 }
@@ -136,7 +138,7 @@ func plant(t *testing.T, all []plantedFault, unchanged programs, build func(t *t
 			})
 		}
 	}
-	fmt.Println("| broken | in | command | caught after | how it shows |\n|---|---|---|---|---|")
+	printTableHead()
 	for i, p := range all {
 		t.Run(p.name, func(t *testing.T) {
 			planted := maps.Clone(unchanged)
@@ -154,6 +156,10 @@ func plant(t *testing.T, all []plantedFault, unchanged programs, build func(t *t
 			p.catch(t, func(seed int, round time.Duration) string { return p.experiment(t, planted, seed, round) })
 		})
 	}
+}
+
+func printTableHead() {
+	fmt.Println("| broken | in | command | caught after | how it shows |\n|---|---|---|---|---|")
 }
 
 // planter builds a program once with all these faults. It returns a function that writes a copy

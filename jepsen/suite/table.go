@@ -13,6 +13,7 @@ const DefaultName = "mixed"
 
 // Workloads returns all workloads, in the order of a full run.
 func Workloads() []Workload {
+	source := []Need{needSource}
 	rootAndSource := []Need{needRoot, needSource}
 	languages := []Need{needRoot, needSource, needPython, needNode}
 	everything := []Need{needRoot, needSource, needPython, needNode, needRedis}
@@ -23,6 +24,7 @@ func Workloads() []Workload {
 		{"semaphore", "only semaphores", nil, native("semaphore")},
 		{"all", "atomic acquires of several locks", nil, native("all")},
 		{"engine", "applications that use the Go client, and write to a fenced resource", nil, engine()},
+		{"pauses", "engine, in processes that are paused and killed while they hold the lock", nil, pauses()},
 		{"certificates", "mixed, over TLS, while certificates and the CA are rotated", []Need{needRoot}, certificates()},
 		{"versions", "mixed, while nodes switch between the previous release and this tree",
 			[]Need{needSource, needHistory}, versions()},
@@ -37,6 +39,13 @@ func Workloads() []Workload {
 			append(slices.Clip(languages), needAMD64), slewDaemon()},
 		{"slew/oscillator", "lockd's own clients, while the nodes' raw clocks are fast",
 			append(slices.Clip(languages), needAMD64), slewOscillator()},
+		{"fleet", "replicas that embed lockd, while they are deployed, scaled and broken", rootAndSource, fleet{}},
+		{"local/mixed", "mixed, in processes that share a lock directory without a server", source, local{"mixed"}},
+		{"local/mutex", "only mutexes, in a lock directory", source, local{"mutex"}},
+		{"local/rwlock", "only read-write locks, in a lock directory", source, local{"rwlock"}},
+		{"local/semaphore", "only semaphores, in a lock directory", source, local{"semaphore"}},
+		{"local/all", "atomic acquires of several locks, in a lock directory", source, local{"all"}},
+		{"local/cached", "clients that cache their locks, in a lock directory", source, localCached{}},
 	}
 }
 

@@ -1,69 +1,56 @@
+//go:build linux
+
 package fleetbed
 
 import (
 	"cmp"
-	"fmt"
+	"errors"
+	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
-	"time"
-
-	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/internal/overlap"
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/internal/checker"
 )
 
-// A Verdict is the result of checking a fleet's history.
-type Verdict struct {
-	Holds, Clusters int // how many were checked
-	// Findings describe holds that have overlapped, tokens that have not increased, clusters that
-	// have granted locks at the same time, and replicas that were ready and then were not.
-	Findings []string
-}
-
-// Check is Judge, but fails the test for each finding.
-func (f *Fleet) Check() Verdict {
-	f.t.Helper()
-	v := f.Judge()
-	for _, finding := range v.Findings {
-		f.t.Error(finding)
-	}
-	return v
-}
-
-// Judge checks all that has happened so far.
-func (f *Fleet) Judge() (v Verdict) {
-	f.t.Helper()
-	journals, err := os.ReadDir(f.leases())
-	require.NoError(f.t, err)
-	for _, journal := range journals {
-		text, err := os.ReadFile(filepath.Join(f.leases(), journal.Name()))
-		require.NoError(f.t, err)
-		leases, err := history.LoadHolds(history.CompleteLines(text))
-		require.NoError(f.t, err)
-		v.Holds += len(leases)
-		for _, finding := range checker.MutualExclusion(leases) {
-			v.Findings = append(v.Findings, fmt.Sprintf("lock %s: %s", journal.Name(), finding.What))
-		}
-	}
+// Check checks that one cluster has granted locks at a time, and that no replica has ceased to be
+// ready. It returns the holds of the contended locks, for the caller to check. Their time 0 is
+// Began, and a client's number is that of its replica.
+func (t *Trial) Check() ([]history.Hold, error) {
 	var earlier overlap.Checker[string]
-	for _, life := range f.clusterLives() {
-		v.Clusters++
+	for _, life := range t.clusterLives() {
 		if other, _ := earlier.Check(life); other.Record != nil {
-			v.Findings = append(v.Findings,
-				fmt.Sprintf("clusters %s and %s have granted locks at the same time", *other.Record, *life.Record))
+			t.violate("two clusters granted locks at the same time. Cluster %s did so from %.3f to %.3f s, "+
+				"and cluster %s from %.3f to %.3f s", *other.Record, t.secondsAt(other.From), t.secondsAt(other.To),
+				*life.Record, t.secondsAt(life.From), t.secondsAt(life.To))
 		}
 		earlier.Add(life)
 	}
-	for _, r := range f.all {
-		if slices.ContainsFunc(r.sinceReady(), func(s history.ReplicaState) bool { return !s.Ready }) {
-			v.Findings = append(v.Findings, fmt.Sprintf("%v was ready, and then was not", r))
+	for _, r := range t.all {
+		states := r.sinceReady()
+		if i := slices.IndexFunc(states, func(s history.ReplicaState) bool { return !s.Ready }); i >= 0 {
+			t.violate("%v was ready at %.3f s, and no longer at %.3f s",
+				r, t.secondsAt(states[0].At), t.secondsAt(states[i].At))
 		}
 	}
-	return v
+	return t.holds()
+}
+
+func (t *Trial) holds() ([]history.Hold, error) {
+	text, err := os.ReadFile(t.holdsFile())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil // no replica has started
+	}
+	if err != nil {
+		return nil, err
+	}
+	holds, err := history.LoadHolds(history.CompleteLines(text))
+	for i := range holds {
+		holds[i].From -= t.origin
+		holds[i].To -= t.origin
+	}
+	return holds, err
 }
 
 // sinceReady returns the replica's reports from the first in which it was ready.
@@ -94,54 +81,4 @@ func (f *Fleet) clusterLives() []overlap.Hold[string] {
 	return slices.SortedFunc(maps.Values(lives), func(a, b overlap.Hold[string]) int {
 		return cmp.Compare(a.From, b.From)
 	})
-}
-
-// An Impact is what an event has cost the replicas, each from its readiness until it was stopped.
-type Impact struct {
-	Stall  time.Duration // the longest time without a grant, including the load's pause of 0.1 s
-	Worst  *Replica      // had that stall
-	Losses int           // of the locks that the replicas keep
-	// Failed lists the replicas whose Close has failed.
-	Failed []*Replica
-}
-
-// ImpactSince returns the impact of all that has happened since a time on history.HostClock.
-func (f *Fleet) ImpactSince(since int64) (impact Impact) {
-	for _, r := range f.all {
-		states, until := r.sinceReady(), cmp.Or(r.stoppedAt, history.HostClock())
-		if len(states) == 0 || until < since {
-			continue
-		}
-		last := max(since, states[0].At)
-		granted := func(at int64) {
-			if stall := time.Duration(at - last); stall > impact.Stall {
-				impact.Stall, impact.Worst = stall, r
-			}
-			last = at
-		}
-		for _, s := range states {
-			switch {
-			case s.At < last || s.At > until:
-			case s.Lost:
-				impact.Losses++
-			case s.Granted:
-				granted(s.At)
-			}
-		}
-		granted(until)
-		if r.hasExited() && r.err != nil && !r.killed {
-			impact.Failed = append(impact.Failed, r)
-		}
-	}
-	return impact
-}
-
-// FirstGrant returns when the replica was first granted a lock, on history.HostClock, or 0.
-func (r *Replica) FirstGrant() int64 {
-	for _, s := range r.journal() {
-		if s.Granted {
-			return s.At
-		}
-	}
-	return 0
 }

@@ -1,3 +1,5 @@
+//go:build linux
+
 package fleetbed
 
 import (
@@ -10,8 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
-
-	"github.com/stretchr/testify/require"
 )
 
 // No namespace shifts the wall clock, and a Go program reads it without the C library, so
@@ -19,16 +19,22 @@ import (
 // adds another constant to the kernel's time.
 
 // program returns the path of a fleetreplica whose wall clock is wrong by that many years.
-func (f *Fleet) program(years int) string {
+func (f *Fleet) program(years int) (string, error) {
 	if years == 0 {
-		return f.options.Program
+		return f.options.Program, nil
 	}
-	path := filepath.Join(f.t.TempDir(), fmt.Sprintf("fleetreplica%+d", years))
 	program, err := os.ReadFile(f.options.Program)
-	require.NoError(f.t, err)
-	require.NoError(f.t, shiftClock(program, years), "giving a replica a wrong clock")
-	require.NoError(f.t, os.WriteFile(path, program, 0o700))
-	return path
+	if err != nil {
+		return "", err
+	}
+	if err := shiftClock(program, years); err != nil {
+		return "", fmt.Errorf("give a replica a wrong clock: %w", err)
+	}
+	path := filepath.Join(f.options.Scratch, fmt.Sprintf("fleetreplica%+d", years))
+	if _, err := os.Stat(path); err == nil {
+		return path, nil
+	}
+	return path, os.WriteFile(path, program, 0o700)
 }
 
 // shiftClock changes a program in place.

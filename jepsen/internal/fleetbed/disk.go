@@ -1,13 +1,14 @@
+//go:build linux
+
 package fleetbed
 
 import (
 	"errors"
+	"fmt"
 	"os"
+	"os/exec"
 	"syscall"
 
-	"github.com/stretchr/testify/require"
-
-	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/volume"
 )
 
@@ -22,20 +23,27 @@ type Disk struct {
 	unfill func() error   // nil unless it is full
 }
 
-func (f *Fleet) newDisk() *Disk {
-	dir, err := os.MkdirTemp(f.options.Dir, "disk")
-	require.NoError(f.t, err)
-	return &Disk{dir: dir, root: dir}
+func (f *Fleet) newDisk() (*Disk, error) {
+	dir, err := os.MkdirTemp(f.options.Scratch, "disk")
+	if err != nil {
+		return nil, err
+	}
+	d := &Disk{dir: dir, root: dir}
+	f.disks = append(f.disks, d)
+	return d, nil
 }
 
-// SmallDisk returns an empty disk that Fill can fill. It must be given to a replica.
-func (f *Fleet) SmallDisk() *Disk {
-	d := f.newDisk()
-	var err error
-	d.volume, err = volume.New(d.root, smallDiskSize)
-	require.NoError(f.t, err)
+// SmallDisk returns an empty disk that Fill can fill.
+func (f *Fleet) SmallDisk() (*Disk, error) {
+	d, err := f.newDisk()
+	if err != nil {
+		return nil, err
+	}
+	if d.volume, err = volume.New(d.root, smallDiskSize); err != nil {
+		return nil, err
+	}
 	d.dir = d.volume.Dir
-	return d
+	return d, nil
 }
 
 // TakeDisk takes the disk of a replica that has just been killed, for another replica.
@@ -46,32 +54,44 @@ func (r *Replica) TakeDisk() *Disk {
 }
 
 // CopyDisk returns a copy of a running replica's disk, as an image of its host would have.
-func (f *Fleet) CopyDisk(r *Replica) *Disk {
-	d := f.newDisk()
+func (f *Fleet) CopyDisk(r *Replica) (*Disk, error) {
+	d, err := f.newDisk()
+	if err != nil {
+		return nil, err
+	}
 	r.host.Pause()
 	defer r.host.Resume()
-	kit.Run(f.t, "cp", "--archive", r.disk.dir+"/.", d.dir)
-	return d
+	if out, err := exec.Command("cp", "--archive", r.disk.dir+"/.", d.dir).CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("copy the disk of %v: %w: %s", r, err, out)
+	}
+	return d, nil
 }
 
 // Fill keeps a replica's SmallDisk full from now on, and makes another replica write so much that
-// the full one needs more space. The full one might then exit.
-func (f *Fleet) Fill(r, writer *Replica) {
-	var err error
+// the full one needs more space. The full one might then exit. Fill waits for the writer for as long
+// as it makes progress, because until then the full disk might have no effect.
+func (f *Fleet) Fill(r, writer *Replica) (err error) {
 	r.full = true
-	r.disk.unfill, err = r.disk.volume.Fill()
-	require.NoError(f.t, err)
-	require.NoError(f.t, writer.process.Signal(syscall.SIGALRM))
+	if r.disk.unfill, err = r.disk.volume.Fill(); err != nil {
+		return err
+	}
+	writer.signal(syscall.SIGALRM)
+	for percent := 1; percent <= 100 && err == nil; percent++ {
+		err = f.await(func() string {
+			if writer.State().Flooded < percent {
+				return fmt.Sprintf("%v stores no value", writer)
+			}
+			return ""
+		})
+	}
+	return err
 }
 
-// discardDisk deletes the disk of a replica that has exited, if it still has one.
-func (r *Replica) discardDisk() (err error) {
-	d := r.TakeDisk()
-	if d == nil {
-		return nil
-	}
+// discard deletes a disk that no process uses. It is idempotent.
+func (d *Disk) discard() (err error) {
 	if d.unfill != nil {
 		err = d.unfill()
+		d.unfill = nil
 	}
 	if d.volume != nil {
 		err = errors.Join(err, d.volume.Unmount())

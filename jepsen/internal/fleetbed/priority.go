@@ -1,11 +1,12 @@
+//go:build linux
+
 package fleetbed
 
 import (
 	"os"
 	"os/exec"
 	"strconv"
-
-	"github.com/stretchr/testify/require"
+	"syscall"
 )
 
 // This process forwards every packet, and is the name server. With the same share of the CPU as
@@ -14,23 +15,20 @@ import (
 // networkLead is how much lower this process's nice value is than the replicas'.
 const networkLead = 15
 
-// favorNetwork raises this process's priority until the test ends. New threads inherit it.
-func (f *Fleet) favorNetwork() {
-	f.renice(-networkLead)
-	f.t.Cleanup(func() { f.renice(0) })
-}
-
-func (f *Fleet) renice(value int) {
-	threads, err := os.ReadDir("/proc/self/task")
-	require.NoError(f.t, err)
-	args := []string{strconv.Itoa(value), "-p"}
+// renice sets this process's nice value, if it is allowed to. New threads inherit it.
+func renice(value int) {
+	threads, _ := os.ReadDir("/proc/self/task")
 	for _, thread := range threads {
-		args = append(args, thread.Name())
+		if id, err := strconv.Atoi(thread.Name()); err == nil {
+			_ = syscall.Setpriority(syscall.PRIO_PROCESS, id, value) // fails if it has just exited
+		}
 	}
-	_ = exec.Command("renice", args...).Run() // fails for a thread that has just exited
 }
 
-// command returns a command that runs a replica at the normal priority.
+// command returns a command that runs a replica at the normal priority, and that Ctrl-C does not
+// reach.
 func command(args ...string) *exec.Cmd {
-	return exec.Command("nice", append([]string{"-n", strconv.Itoa(networkLead)}, args...)...)
+	cmd := exec.Command("nice", append([]string{"-n", strconv.Itoa(networkLead)}, args...)...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	return cmd
 }

@@ -1,15 +1,19 @@
+//go:build linux
+
 package fleetbed
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
-
-	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/test/kit/netns"
@@ -19,19 +23,24 @@ import (
 type Replica struct {
 	number    int
 	host      *netns.Host
-	process   *os.Process
-	stoppedAt int64 // when it was terminated or killed, or 0
-	killed    bool
-	disk      *Disk // nil once it has been discarded or taken over
-	full      bool  // its disk has been filled
-	exited    chan struct{}
-	err       error // of the process; set before exited is closed
+	process   *os.Process // nil if it could not be started
+	startedAt int64       // on history.HostClock, like the other times
+	stoppedAt int64       // when it was first terminated or killed, or 0
+	disk      *Disk       // nil once it has been discarded or taken over
+	full      bool        // its disk has been filled
+
+	exited   chan struct{} // closed after the fields below are set
+	exitedAt int64
+	exit     *os.ProcessState
 
 	mu     sync.Mutex             // guards states
 	states []history.ReplicaState // only appended to
 }
 
-func (r *Replica) String() string { return fmt.Sprintf("replica %d at %v", r.number, r.host.Address) }
+func (r *Replica) String() string { return fmt.Sprintf("replica %s at %v", r.name(), r.host.Address) }
+
+// name is the replica's name in the report, and that of its log.
+func (r *Replica) name() string { return fmt.Sprint("r", r.number) }
 
 // A Spec describes how a replica differs from an ordinary one, which is the zero value.
 type Spec struct {
@@ -49,20 +58,38 @@ type Spec struct {
 
 // Start starts a replica, and does not wait for it.
 func (f *Fleet) Start(spec Spec) *Replica {
-	r := &Replica{number: len(f.all) + 1, disk: spec.Disk, exited: make(chan struct{})}
+	r := &Replica{number: len(f.all) + 1, disk: spec.Disk, startedAt: history.HostClock(), exited: make(chan struct{})}
 	if spec.AddressOf != nil {
 		r.host = spec.AddressOf.host
 		f.markUsed(r.host)
 	} else {
 		r.host = f.unusedHost()
 	}
-	if r.disk == nil {
-		r.disk = f.newDisk()
+	if err := f.launch(r, spec); err != nil {
+		f.failed = errors.Join(f.failed, fmt.Errorf("start %v: %w", r, err))
+		close(r.exited)
+		return r
 	}
-	log, err := os.Create(filepath.Join(f.options.Dir, fmt.Sprintf("replica%d.log", r.number)))
-	require.NoError(f.t, err)
+	f.all = append(f.all, r)
+	return r
+}
+
+func (f *Fleet) launch(r *Replica, spec Spec) (err error) {
+	if r.disk == nil {
+		if r.disk, err = f.newDisk(); err != nil {
+			return err
+		}
+	}
+	program, err := f.program(spec.ClockYears)
+	if err != nil {
+		return err
+	}
+	log, err := os.Create(filepath.Join(f.options.Dir, r.name()+".log"))
+	if err != nil {
+		return err
+	}
 	defer log.Close()
-	cmd := command(f.program(spec.ClockYears), fmt.Sprint("-client=", r.number), "-leases="+f.leases(),
+	cmd := command(program, fmt.Sprint("-client=", r.number), "-holds="+f.holdsFile(),
 		fmt.Sprint("-idle=", f.options.Idle || spec.Foreign), "-dns="+f.names.Address())
 	key := f.key
 	if spec.Foreign {
@@ -73,24 +100,32 @@ func (f *Fleet) Start(spec Spec) *Replica {
 	}
 	cmd.Stderr = log
 	output, err := cmd.StdoutPipe()
-	require.NoError(f.t, err)
+	if err != nil {
+		return err
+	}
 	if spec.PortLate > 0 {
 		time.AfterFunc(spec.PortLate, f.closePort(r.host, spec.PortSilent))
 	}
 	f.up.Store(r.host, true)
 	f.names.list(r.host.Address, true)
-	require.NoError(f.t, r.host.Enter(cmd.Start))
+	if err := r.host.Enter(cmd.Start); err != nil {
+		return err
+	}
 	r.process = cmd.Process
-	f.all = append(f.all, r)
-	go func() {
-		defer close(r.exited)
-		r.read(json.NewDecoder(output))
-		r.err = cmd.Wait()
-		f.names.list(r.host.Address, false)
-		time.Sleep(20 * time.Millisecond) // the kernel closes the connections before the address goes
-		f.up.Delete(r.host)
-	}()
-	return r
+	go f.follow(r, cmd, output)
+	return nil
+}
+
+// follow records a replica's reports until it exits, and then removes its address.
+func (f *Fleet) follow(r *Replica, cmd *exec.Cmd, output io.Reader) {
+	defer close(r.exited)
+	r.read(json.NewDecoder(output))
+	_ = cmd.Wait() // ProcessState has the outcome
+	r.exit = cmd.ProcessState
+	r.exitedAt = history.HostClock()
+	f.names.list(r.host.Address, false)
+	time.Sleep(20 * time.Millisecond) // the kernel closes the connections before the address goes
+	f.up.Delete(r.host)
 }
 
 func (f *Fleet) closePort(host *netns.Host, silent bool) (open func()) {
@@ -135,23 +170,35 @@ func (r *Replica) hasExited() bool {
 	}
 }
 
-// Refresh makes an idle replica report its state, and waits for that.
-func (f *Fleet) Refresh(r *Replica) {
-	before := r.State().At
-	require.NoError(f.t, r.process.Signal(syscall.SIGHUP))
-	f.await(func() string {
-		if r.State().At == before {
-			return fmt.Sprintf("%v does not report", r)
-		}
-		return ""
-	})
+// hasCrashed reports whether the replica exited before it was told to, and without a full disk.
+func (r *Replica) hasCrashed() bool {
+	return r.hasExited() && !r.full && (r.stoppedAt == 0 || r.exitedAt < r.stoppedAt)
+}
+
+// wasKilled reports whether SIGKILL ended the replica, and so did not come too late.
+func (r *Replica) wasKilled() bool {
+	if !r.hasExited() || r.exit == nil {
+		return false
+	}
+	status, _ := r.exit.Sys().(syscall.WaitStatus)
+	return status.Signal() == syscall.SIGKILL
+}
+
+func (r *Replica) signal(s os.Signal) {
+	if r.process != nil {
+		_ = r.process.Signal(s) // fails if it has exited
+	}
+}
+
+func (r *Replica) stop(s os.Signal) {
+	r.stoppedAt = cmp.Or(r.stoppedAt, history.HostClock())
+	r.signal(s)
 }
 
 // Terminate sends SIGTERM to the replicas, and does not wait for them.
 func (f *Fleet) Terminate(replicas ...*Replica) {
 	for _, r := range replicas {
-		r.stoppedAt = history.HostClock()
-		require.NoError(f.t, r.process.Signal(syscall.SIGTERM))
+		r.stop(syscall.SIGTERM)
 	}
 }
 
@@ -159,38 +206,16 @@ func (f *Fleet) Terminate(replicas ...*Replica) {
 func (f *Fleet) Evict(grace time.Duration, replicas ...*Replica) {
 	f.Terminate(replicas...)
 	for _, r := range replicas {
-		time.AfterFunc(grace, func() { _ = r.process.Kill() }) // fails if it has left in time
+		time.AfterFunc(grace, func() { r.signal(os.Kill) })
 	}
 }
 
 // Kill sends SIGKILL to a replica, and waits until its address is unused. If silent, the address
 // goes first, as in a power failure, so that the other replicas see no connection close.
 func (f *Fleet) Kill(r *Replica, silent bool) {
-	r.stoppedAt, r.killed = history.HostClock(), true
 	if silent {
 		f.up.Delete(r.host)
 	}
-	_ = r.process.Kill() // fails if it has just left
+	r.stop(os.Kill)
 	<-r.exited
-}
-
-// Pause stops a replica with SIGSTOP for a time.
-func (r *Replica) Pause(d time.Duration) {
-	r.host.Pause()
-	time.Sleep(d)
-	r.host.Resume()
-}
-
-// CPUTime returns how long the replica's current threads have run.
-func (f *Fleet) CPUTime(r *Replica) (sum time.Duration) {
-	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", r.process.Pid)) // the pattern is valid
-	for _, path := range threads {
-		text, err := os.ReadFile(path)
-		require.NoError(f.t, err)
-		var ran time.Duration
-		_, err = fmt.Sscan(string(text), &ran)
-		require.NoError(f.t, err)
-		sum += ran
-	}
-	return sum
 }

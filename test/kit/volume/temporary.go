@@ -1,9 +1,6 @@
 package volume
 
-import (
-	"fmt"
-	"testing"
-)
+import "testing"
 
 // Ext4 mounts a volume of size bytes for the duration of a test.
 func Ext4(t testing.TB, size int64) *Volume {
@@ -14,14 +11,13 @@ func Ext4(t testing.TB, size int64) *Volume {
 	return v
 }
 
-// Tmpfs mounts a tmpfs of size bytes for the duration of a test. It can be far smaller than a
-// Volume, but its only fault is that it fills up.
+// Tmpfs mounts a tmpfs of size bytes for the duration of a test.
 func Tmpfs(t testing.TB, size int64) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	check(t, run("mount", "-t", "tmpfs", "-o", fmt.Sprint("mode=700,size=", size), "tmpfs", dir))
-	// A parallel test's child has copies of this process's descriptors until it execs.
-	t.Cleanup(func() { check(t, run("umount", "--lazy", dir)) })
+	unmount, err := MountTmpfs(dir, size)
+	check(t, err)
+	t.Cleanup(func() { check(t, unmount()) })
 	return dir
 }
 

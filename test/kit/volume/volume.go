@@ -87,6 +87,16 @@ func (v *Volume) Restore(copied string) error {
 	return v.mount()
 }
 
+// MountTmpfs mounts a tmpfs of size bytes on dir, until unmount is called. It can be far smaller
+// than a Volume, but its only fault is that it fills up.
+func MountTmpfs(dir string, size int64) (unmount func() error, err error) {
+	if err := run("mount", "-t", "tmpfs", "-o", fmt.Sprint("mode=700,size=", size), "tmpfs", dir); err != nil {
+		return nil, err
+	}
+	// A child has copies of this process's descriptors until it execs.
+	return func() error { return run("umount", "--lazy", dir) }, nil
+}
+
 func run(args ...string) error {
 	out, err := exec.Command(args[0], args[1:]...).CombinedOutput()
 	if err != nil {

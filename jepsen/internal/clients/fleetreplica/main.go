@@ -2,8 +2,8 @@
 // starts it, and reads its journals.
 //
 // It prints a history.ReplicaState repeatedly until it is ready, after each grant of its own lock,
-// and on SIGHUP. It appends its holds of the contended locks to files in the directory -leases. On
-// SIGALRM, it stores a log segment's worth of values. On SIGTERM, it leaves the fleet.
+// and on SIGHUP. It appends its holds of the contended locks to the file -holds. On SIGALRM, it
+// stores a log segment's worth of values. On SIGTERM, it leaves the fleet.
 package main
 
 import (
@@ -17,9 +17,9 @@ import (
 	"net"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -39,16 +39,17 @@ const floodSize = 20 << 20
 type replica struct {
 	*fleet.Replica
 	client int
-	leases string
+	holds  string
 	idle   bool
 
-	reporting sync.Mutex // keeps the reports in the order in which their readiness was read
+	flooded   atomic.Int64 // bytes
+	reporting sync.Mutex   // keeps the reports in the order in which their readiness was read
 }
 
 func main() {
 	var r replica
 	flag.IntVar(&r.client, "client", 0, "this replica's number in the journals")
-	flag.StringVar(&r.leases, "leases", "", "directory with one journal per contended lock")
+	flag.StringVar(&r.holds, "holds", "", "file to which all replicas append their holds")
 	flag.BoolVar(&r.idle, "idle", false, "take no locks")
 	server := flag.String("dns", "", "HOST:PORT of the DNS server, instead of /etc/resolv.conf's")
 	flag.Parse()
@@ -111,8 +112,9 @@ func (r *replica) state(ctx context.Context) history.ReplicaState {
 	status, _ := r.Admin().Status(ctx) // an empty state says as much as the error
 	s := history.ReplicaState{
 		Client: r.client, At: history.HostClock(), ID: status.Node, Cluster: status.ClusterID,
-		Leader: status.Leader != "" && status.Leader == status.Node,
-		Spare:  status.Fleet != nil && status.Fleet.Spare, Voters: make(map[string]bool),
+		Leader: status.Leader, Term: uint64(status.Term),
+		Spare: status.Fleet != nil && status.Fleet.Spare, Voters: make(map[string]bool),
+		Flooded: int(100 * r.flooded.Load() / floodSize),
 	}
 	for _, node := range status.Nodes {
 		if node.Voter {
@@ -141,14 +143,14 @@ func (r *replica) reportStart(ctx context.Context) {
 // full disk before that.
 func (r *replica) flood(ctx context.Context) {
 	value := strings.Repeat("x", api.ValueSizeMax)
-	for left := floodSize; left > 0 && ctx.Err() == nil; {
+	for r.flooded.Load() < floodSize && ctx.Err() == nil {
 		grant, err := r.Client().Mutex("flood").Acquire(ctx)
 		if err != nil {
 			wait.For(ctx, nil, period)
 			continue
 		}
-		for left > 0 && grant.Store(ctx, value) == nil {
-			left -= len(value)
+		for r.flooded.Load() < floodSize && grant.Store(ctx, value) == nil {
+			r.flooded.Add(int64(len(value)))
 		}
 		_ = grant.Release(ctx) // fails if the lock is lost
 	}
@@ -197,17 +199,17 @@ func (r *replica) keep(ctx context.Context) {
 
 // contend holds a lock that every replica wants. It is nearly always held, so faults hit holders.
 func (r *replica) contend(ctx context.Context, name string) {
-	journal, err := os.OpenFile(filepath.Join(r.leases, name), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	journal, err := os.OpenFile(r.holds, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	check(err)
 	defer journal.Close()
 	r.do(ctx, name, period, func(grant *lockapi.Grant) {
-		lease := history.Hold{Client: r.client, Token: uint64(grant.TokenOf(name)), From: history.HostClock()}
+		hold := history.Hold{Client: r.client, Name: name, Token: uint64(grant.TokenOf(name)), From: history.HostClock()}
 		for checks := 2 + rand.IntN(10); checks > 0; checks-- {
-			lease.To = history.HostClock()
+			hold.To = history.HostClock()
 			if !grant.Valid() {
 				return
 			}
-			check(history.WriteHold(journal, lease))
+			check(history.WriteHold(journal, hold))
 			wait.For(ctx, nil, period/4)
 		}
 	})

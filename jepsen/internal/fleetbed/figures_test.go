@@ -1,15 +1,21 @@
 //go:build root
 
-package suite_test
+package fleetbed
 
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/jepsen/history"
-	"github.com/lockd-io/lockd/jepsen/internal/fleetbed"
+	"github.com/lockd-io/lockd/jepsen/internal/checker"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 const (
@@ -23,51 +29,65 @@ const (
 // stays. For a fleet of more than crowdedAbove replicas, "s-calm" is the same figure without any
 // membership change.
 func BenchmarkFleet(b *testing.B) {
-	chooseSeed()
-	program := buildReplica(b)
-	row := func(name string, size int, event func(fleetTrial)) {
+	program := kit.Build(b, "../clients/fleetreplica")
+	row := func(name string, size int, event func(*Trial) error) {
 		b.Run(name, func(b *testing.B) { measureFleet(b, program, size, event) })
 	}
 	for _, size := range []int{1, 2, 3, 10, 50} {
-		row(fmt.Sprint("cold-start-", size), 0, func(f fleetTrial) { f.Add(size) })
+		row(fmt.Sprint("cold-start-", size), 0, func(f *Trial) error { return f.AwaitReady(f.Add(size)...) })
 	}
-	row("calm-3", 3, func(fleetTrial) { time.Sleep(calmFor) })
+	row("calm-3", 3, func(*Trial) error {
+		time.Sleep(calmFor)
+		return nil
+	})
 	for _, d := range []struct{ size, surge int }{{1, 1}, {3, 1}, {20, 1}, {20, 5}} { // 25 % of 3 is 1
-		row(fmt.Sprintf("deploy-%d-surge-%d", d.size, d.surge), d.size, func(f fleetTrial) {
-			f.Deploy(f.Running(), d.surge)
+		row(fmt.Sprintf("deploy-%d-surge-%d", d.size, d.surge), d.size, func(f *Trial) error {
+			return f.Deploy(f.Running(), d.surge)
 		})
 	}
 	for _, s := range []struct{ from, to int }{{3, 50}, {50, 3}, {3, 1}} {
-		row(fmt.Sprintf("scale-%d-to-%d", s.from, s.to), s.from, func(f fleetTrial) { f.scale(s.to) })
+		row(fmt.Sprintf("scale-%d-to-%d", s.from, s.to), s.from, func(f *Trial) error { return f.scale(s.to) })
 	}
-	row("kill-10-voters", 3, func(f fleetTrial) {
+	row("kill-10-voters", 3, func(f *Trial) error {
 		for range 10 {
 			f.Kill(f.victim(), false)
 			f.Add(1)
 			time.Sleep(30 * time.Second)
 		}
+		return nil
 	})
-	row("zero-and-back", 3, func(f fleetTrial) {
-		f.scale(0)
+	row("zero-and-back", 3, func(f *Trial) error {
+		if err := f.scale(0); err != nil {
+			return err
+		}
 		f.Add(3)
+		return nil
 	})
+}
+
+func newFleet(b *testing.B, program string, idle bool) *Fleet {
+	b.Helper()
+	f, err := New(Options{Program: program, Dir: b.ArtifactDir(), Scratch: b.TempDir(), Idle: idle})
+	require.NoError(b, err)
+	b.Cleanup(func() { assert.NoError(b, f.Close()) })
+	return f
 }
 
 // measureFleet reports the impact of an event on a fleet of some size. For a cold start, the stall
 // is the time until every replica has been granted a lock.
-func measureFleet(b *testing.B, program string, size int, event func(fleetTrial)) {
-	f := fleetTrial{newFleet(b, program, false), b, rand.New(rand.NewPCG(*seed, 0))}
-	f.scale(size)
+func measureFleet(b *testing.B, program string, size int, event func(*Trial) error) {
+	f := NewTrial(newFleet(b, program, false), rand.Uint64(), b.Logf)
+	require.NoError(b, f.scale(size))
 	if size > crowdedAbove {
 		measureCalm(b, f)
 	}
 	since := history.HostClock()
-	event(f)
-	f.Settle()
+	require.NoError(b, event(f))
+	require.NoError(b, f.Settle())
 	impact := f.ImpactSince(since)
 	if size == 0 {
 		for _, r := range f.Running() {
-			impact.Stall = max(impact.Stall, time.Duration(r.FirstGrant()-since))
+			impact.Stall = max(impact.Stall, time.Duration(r.firstGrant()-since))
 		}
 	}
 	if size <= crowdedAbove && len(f.Running()) > crowdedAbove {
@@ -77,10 +97,14 @@ func measureFleet(b *testing.B, program string, size int, event func(fleetTrial)
 	b.ReportMetric(impact.Stall.Seconds(), "s-without-grant")
 	b.ReportMetric(float64(impact.Losses), "locks-lost")
 	b.ReportMetric(float64(len(impact.Failed)), "failed-leaves")
-	b.ReportMetric(float64(f.Check().Clusters), "clusters")
+	b.ReportMetric(float64(len(f.clusterLives())), "clusters")
+	holds, err := f.Check()
+	require.NoError(b, err)
+	assert.Empty(b, f.Violations)
+	assert.Empty(b, checker.MutualExclusion(holds))
 }
 
-func measureCalm(b *testing.B, f fleetTrial) {
+func measureCalm(b *testing.B, f *Trial) {
 	time.Sleep(2 * time.Second) // the leader adds standbys after the fleet has settled
 	since := history.HostClock()
 	time.Sleep(calmFor)
@@ -90,22 +114,22 @@ func measureCalm(b *testing.B, f fleetTrial) {
 // BenchmarkFleetIdle prints the percentage of a core that the busiest replica of each role uses.
 func BenchmarkFleetIdle(b *testing.B) {
 	const warmup, window = 10 * time.Second, 20 * time.Second
-	program := buildReplica(b)
+	program := kit.Build(b, "../clients/fleetreplica")
 	for _, size := range []int{3, 20} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			f := newFleet(b, program, true)
-			f.AwaitReady(f.Add(size)...)
+			require.NoError(b, f.AwaitReady(f.Add(size)...))
 			time.Sleep(warmup)
-			used := make(map[*fleetbed.Replica]time.Duration)
+			used := make(map[*Replica]time.Duration)
 			for _, r := range f.Running() {
-				f.Refresh(r)
-				used[r] = f.CPUTime(r)
+				require.NoError(b, f.Refresh(r))
+				used[r] = cpuTime(b, r)
 			}
 			time.Sleep(window)
 			busiest := make(map[string]time.Duration)
 			for r, before := range used {
 				role := roleOf(r.State())
-				busiest[role] = max(busiest[role], f.CPUTime(r)-before)
+				busiest[role] = max(busiest[role], cpuTime(b, r)-before)
 			}
 			b.ReportMetric(0, "ns/op")
 			for role, d := range busiest {
@@ -115,9 +139,23 @@ func BenchmarkFleetIdle(b *testing.B) {
 	}
 }
 
+// cpuTime returns how long the replica's current threads have run.
+func cpuTime(b *testing.B, r *Replica) (sum time.Duration) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", r.process.Pid)) // the pattern is valid
+	for _, path := range threads {
+		text, err := os.ReadFile(path)
+		require.NoError(b, err)
+		var ran time.Duration
+		_, err = fmt.Sscan(string(text), &ran)
+		require.NoError(b, err)
+		sum += ran
+	}
+	return sum
+}
+
 func roleOf(s history.ReplicaState) string {
 	switch _, votes := s.Voters[s.ID]; {
-	case s.Leader:
+	case s.Leads():
 		return "leader"
 	case s.Spare:
 		return "spare"
