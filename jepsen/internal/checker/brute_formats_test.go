@@ -48,6 +48,7 @@ func TestBruteForce(t *testing.T) {
 			require.NotEqual(t, jepsen.Violated, whole.Verdict, "seed %d: %v\n%s", seed, whole.Findings, text)
 			tally["witnessed"] += min(whole.Witnessed, 1)
 		}
+		require.Empty(t, checker.WrongCuts(h), "seed %d\n%s", seed, text)
 		require.Empty(t, checker.FalseContradictions(h), "seed %d\n%s", seed, text)
 		for _, f := range got.Findings {
 			for _, id := range f.Ops {

@@ -20,7 +20,7 @@ import (
 func FalseContradictions(h history.History) (found []Finding) {
 	split, _ := splitOf(h)
 	for _, part := range split {
-		if rules := rulesOf(part); search(rules, part, time.Minute) == porcupine.Ok {
+		if rules := rulesOf(part); search(rules, part, boundsOf(time.Minute)) == porcupine.Ok {
 			found = append(found, contradictions(rules, part, time.Minute)...)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"sort"
-	"time"
 
 	"github.com/anishathalye/porcupine"
 
@@ -16,8 +15,8 @@ import (
 
 // firstViolation describes a non-linearizable part that has no simple contradiction. It bisects the
 // part for the first impossible response, which works because every extension of a non-linearizable
-// prefix is non-linearizable. The finding names no operation if a search exceeds limit.
-func firstViolation(rules model.Rules, part history.History, limit time.Duration) Finding {
+// prefix is non-linearizable. The finding names no operation if a search exceeds its bounds.
+func firstViolation(rules model.Rules, part history.History, b bounds) Finding {
 	f := Finding{
 		What: fmt.Sprintf("There is no order of the operations on %s that explains their responses.", namesOf(part)),
 	}
@@ -28,7 +27,7 @@ func firstViolation(rules model.Rules, part history.History, limit time.Duration
 		if !decided {
 			return true
 		}
-		result := search(rules, knownAt(part, answers[i].Return), limit)
+		result := search(rules, knownAt(part, answers[i].Return), b)
 		decided = result != porcupine.Unknown
 		return result == porcupine.Illegal
 	})

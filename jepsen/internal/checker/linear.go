@@ -43,7 +43,7 @@ func Linearizable(h history.History, limit time.Duration) Linear {
 	split, foreign := partition(splitAbandoned(h))
 	out := Linear{Verdict: verdict.Pass, Parts: len(split)}
 	var timeouts []Finding
-	short := max(limit/10, 1) // 0 means no limit
+	short := boundsOf(limit / 10)
 	for _, part := range split {
 		out.Ops += countOps(part)
 		rules := rulesOf(part)
@@ -55,18 +55,19 @@ func Linearizable(h history.History, limit time.Duration) Linear {
 			continue
 		}
 		if ops, agrees := narrowed(part, witnessOrder()); agrees && len(witnessOrder()) > 0 &&
-			porcupine.CheckOperationsTimeout(modelOf(part), ops, short) == porcupine.Ok {
+			checkInPieces(modelOf(part), ops, short) == porcupine.Ok {
 			out.Shown += countOps(part)
 			continue
 		}
-		switch search(rules, part, limit) {
+		switch search(rules, part, boundsOf(limit)) {
 		case porcupine.Ok:
 		case porcupine.Illegal:
 			out.Findings = append(out.Findings, firstViolation(rules, part, short))
 		default:
 			out.Verdict = verdict.Undecided
-			timeouts = append(timeouts,
-				Finding{What: fmt.Sprintf("no order of %d operations of %s found in %v", len(part), namesOf(part), limit)})
+			timeouts = append(timeouts, Finding{What: fmt.Sprintf(
+				"no order of %d operations of %s found in %v, or within the search's memory limit",
+				len(part), namesOf(part), limit)})
 		}
 	}
 	out.Findings = slices.Concat(out.Findings, firstFew(early), firstFew(foreign))

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/anishathalye/porcupine"
 
@@ -21,17 +20,19 @@ import (
 //   - A read-only operation becomes two instants, its call and its response. Some state between
 //     them must allow the response.
 //   - An operation without a response either grants or frees a lock, or comes after all responses.
-func search(rules model.Rules, part history.History, limit time.Duration) porcupine.CheckResult {
+func search(rules model.Rules, part history.History, b bounds) porcupine.CheckResult {
+	part = relevant(rules, part)
+	last := lastEnds(part)
 	m := porcupine.Model{
 		Init: func() any { return searchState{} },
 		Step: func(state, input, _ any) (bool, any) {
-			next, ok := state.(searchState).after(rules, input.(move))
+			next, ok := state.(searchState).after(rules, input.(move), last[input.(move).op])
 			return ok, next
 		},
 		Equal: func(a, b any) bool { return a.(searchState).equal(b.(searchState)) },
 		Hash:  func(s any) uint64 { return s.(searchState).locks.Hash() },
 	}
-	return porcupine.CheckOperationsTimeout(m, moves(relevant(rules, part)), limit)
+	return checkInPieces(m, moves(part), b)
 }
 
 // A move is a step of the search.
@@ -81,6 +82,25 @@ func moves(part history.History) (all []porcupine.Operation) {
 	return all
 }
 
+// lastEnds returns the ends of sessions that no acquire and no other close can follow. A state need
+// not remember those, or its size would grow with the history.
+func lastEnds(part history.History) map[*history.Op]bool {
+	dependents := make(map[uint64][]*history.Op) // by session
+	for i := range part {
+		if o := &part[i]; o.Kind == history.Acquire || o.Kind == history.Close {
+			dependents[o.Session] = append(dependents[o.Session], o)
+		}
+	}
+	last := make(map[*history.Op]bool)
+	for i := range part {
+		if end := &part[i]; endsSession(end) {
+			mayFollow := func(o *history.Op) bool { return o != end && o.End() >= end.Call }
+			last[end] = !slices.ContainsFunc(dependents[end.Session], mayFollow)
+		}
+	}
+	return last
+}
+
 // A searchState is immutable.
 type searchState struct {
 	locks    model.State
@@ -92,7 +112,7 @@ func (s searchState) equal(t searchState) bool {
 	return s.finished == t.finished && slices.Equal(s.reads, t.reads) && s.locks.Equal(t.locks)
 }
 
-func (s searchState) after(rules model.Rules, m move) (searchState, bool) {
+func (s searchState) after(rules model.Rules, m move, isLastEnd bool) (searchState, bool) {
 	switch {
 	case s.finished || m.kind == finish:
 		return searchState{finished: true}, true
@@ -108,6 +128,9 @@ func (s searchState) after(rules model.Rules, m move) (searchState, bool) {
 	}
 	if !ok || m.op.Status == history.Unknown && locks.Grants() == s.locks.Grants() {
 		return s, false
+	}
+	if isLastEnd {
+		locks = locks.Forget(m.op.Session)
 	}
 	reads := slices.DeleteFunc(slices.Clone(s.reads), func(read *history.Op) bool {
 		_, allowed := rules.Step(locks, read)
@@ -125,7 +148,7 @@ func relevant(rules model.Rules, part history.History) history.History {
 // withoutUnobserved removes the unanswered and abandoned acquires that no response can depend on.
 // Such an acquire need not have been granted, so it only matters if it can explain a refusal, an
 // inspection, or a success of its own session.
-func withoutUnobserved(part history.History) (kept history.History) {
+func withoutUnobserved(part history.History) history.History {
 	var refusals []*history.Op
 	observers := make(map[uint64][]*history.Op) // by session
 	for i := range part {
@@ -140,6 +163,7 @@ func withoutUnobserved(part history.History) (kept history.History) {
 			observers[h.Session] = append(observers[h.Session], o)
 		}
 	}
+	kept := make(history.History, 0, len(part))
 	for _, o := range part {
 		overlaps := func(other *history.Op) bool { return other.Call <= o.End() && o.Call <= other.End() }
 		optional := o.Code == history.Abandoned || o.Kind == history.Acquire && o.Status == history.Unknown

@@ -34,9 +34,9 @@ func TestNoEffectNoExplosion(t *testing.T) {
 				o.Session = uint64(10 + i)
 				h = append(h, o)
 			}
-			require.Equal(t, porcupine.Ok, search(rulesOf(h), splitAbandoned(h), time.Minute))
+			require.Equal(t, porcupine.Ok, search(rulesOf(h), splitAbandoned(h), boundsOf(time.Minute)))
 			h = appendCall(h, history.Acquire, 2, "x")
-			require.Equal(t, porcupine.Illegal, search(rulesOf(h), splitAbandoned(h), time.Minute))
+			require.Equal(t, porcupine.Illegal, search(rulesOf(h), splitAbandoned(h), boundsOf(time.Minute)))
 		})
 	}
 }

@@ -273,3 +273,10 @@ func (s State) hasEnded(session uint64) bool {
 	_, found := slices.BinarySearch(s.ended, session)
 	return found
 }
+
+// Forget returns s without the knowledge that a session has ended, which only that session's
+// acquires and closes depend on.
+func (s State) Forget(session uint64) State {
+	s.ended = slices.DeleteFunc(slices.Clone(s.ended), func(ended uint64) bool { return ended == session })
+	return s
+}
