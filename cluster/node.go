@@ -194,7 +194,7 @@ func (n *Node) Capabilities() capability.Set {
 		Backend: "cluster", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
 		MinHold: true, Deadlocks: true,
 		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true, Events: true,
-		Recalls: true, Caching: true,
+		Recalls: true, Caching: true, Tokens: capability.TokensInSequence,
 		Survives: survives,
 	}
 }

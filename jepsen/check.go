@@ -35,6 +35,9 @@ type Result struct {
 	Idle       float64        `json:"idle_seconds,omitempty"` // engine workload: time since the last hold ended
 	Findings   []string       `json:"findings"`
 
+	// Checked lists the properties that the verdict covers. NotChecked lists others, with reasons.
+	Checked    []string `json:"checked,omitempty"`
+	NotChecked []string `json:"not_checked,omitempty"`
 	// Linearizability is the verdict of that check alone. RunEngine leaves it empty.
 	Linearizability Verdict `json:"linearizability,omitempty"`
 	// Evidence has, by finding, the IDs of the operations that it names.
@@ -56,7 +59,7 @@ type Result struct {
 // A violation always wins. Otherwise the verdict is Undecided if no lock was granted, or if a
 // history with 100 operations, or 10 unanswered acquires or opens, ends with a long time in which
 // every acquire failed: a third of its length, from 5 to 30 s, and at least three TTLs. An invalid
-// history is Undecided too.
+// history is Undecided too, and so is one of guarded names.
 func Check(h history.History, searchTime time.Duration) *Result {
 	if err := h.Validate(); err != nil {
 		return &Result{
@@ -84,7 +87,14 @@ func (r *Result) requireProgress(p checker.Progress) {
 
 // findViolations checks a history from a correct recorder, so an invalid one is a violation.
 func findViolations(h history.History, searchTime time.Duration) *Result {
-	search, witness := checker.Linearizable(h, searchTime), checker.Witnessed(h)
+	var search checker.Linear
+	var witness checker.Witness
+	guarded := checker.IsGuarded(h)
+	if guarded {
+		search = checker.Linearizable(checker.WithoutGuard(h), searchTime)
+	} else {
+		search, witness = checker.Linearizable(h, searchTime), checker.Witnessed(h)
+	}
 	if search.Verdict == verdict.Violated {
 		witness.Findings = nil // it would repeat the violation, and list all its consequences
 	}
@@ -101,6 +111,11 @@ func findViolations(h history.History, searchTime time.Duration) *Result {
 		r.Verdict = Violated
 		r.Findings = append(r.Findings, describe(witness.Findings)...)
 	}
+	if guarded && r.Verdict == Pass {
+		r.Verdict, r.Linearizability = Undecided, Undecided
+		r.Findings = append(r.Findings, guardFinding)
+	}
+	r.describeChecks(h, guarded)
 	return r
 }
 

@@ -35,6 +35,7 @@ const idleMax = 12 * time.Second
 func CheckTrace(trace *history.Trace) *Result {
 	r := resultOfHolds(trace.Holds(), checker.CrossProtocol(trace, idleMax))
 	r.Operations = len(trace.Attempts)
+	r.Checked = append(r.Checked, "a free lock is granted, no waiter is passed over, and unauthorized requests fail")
 	r.records = &records{"trace.json", func(w io.Writer) error { return history.SaveTrace(w, trace) }}
 	return r
 }
@@ -50,6 +51,7 @@ func resultOfHolds(holds []history.Hold, findings []checker.Finding) *Result {
 		names[h.Name] = true
 	}
 	r.Groups = len(names)
+	r.describeHolds(holds)
 	if len(findings) > 0 {
 		r.Verdict = Violated
 	}

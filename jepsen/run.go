@@ -46,6 +46,9 @@ func RunLoad(ctx context.Context, load *workload.Load, o LoadOptions) *Result {
 			r.Verdict = Violated
 		}
 	}
+	if !silent {
+		r.Checked = append(r.Checked, "no lock outlives its clients")
+	}
 	progress := checker.ProgressOf(r.history)
 	progress.End = began + length // calls that hang leave no time in the history
 	progress.Silent = silent
@@ -92,6 +95,7 @@ func RunEngine(ctx context.Context, e *workload.Engine) (*Result, error) {
 
 func engineResult(holds []history.Hold, tally workload.Tally, runErr error) *Result {
 	r := CheckHolds(holds)
+	r.Checked = append(r.Checked, "the fenced resource loses no write")
 	r.Outcomes["write ok"] = tally.Taken
 	r.Outcomes["write overtaken"] = tally.Refused
 	r.Outcomes["write lost_without_fencing"] = tally.TwinLost()

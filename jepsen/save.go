@@ -15,7 +15,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 )
 
-// String returns the verdict and its meaning, followed by lines for the operations and findings.
+// String returns the verdict and its meaning, followed by lines for the operations, the checks and
+// the findings.
 func (r *Result) String() string {
 	page := r.page()
 	size := report.Plural(r.Operations, "operation", "operations")
@@ -23,6 +24,12 @@ func (r *Result) String() string {
 		size += fmt.Sprintf(", seed %d", r.Seed)
 	}
 	lines := append([]string{string(page.Verdict) + ": " + page.Headline(), size}, page.Outcomes.Lines()...)
+	for _, property := range r.Checked {
+		lines = append(lines, "checked: "+property)
+	}
+	for _, property := range r.NotChecked {
+		lines = append(lines, "not checked: "+property)
+	}
 	return strings.Join(append([]string{strings.Join(lines, "\n  ")}, r.Findings...), "\n- ")
 }
 
@@ -67,7 +74,7 @@ func (r *Result) page() report.Page {
 	page := report.Page{
 		Title: "A test of " + cmp.Or(r.Service, "a lock service"), Service: r.Service, Clients: r.clients,
 		Verdict: r.Verdict, Linearizability: r.Linearizability,
-		Findings: r.Findings, Evidence: r.Evidence,
+		Findings: r.Findings, Evidence: r.Evidence, Checked: r.Checked, NotChecked: r.NotChecked,
 		Outcomes: r.Outcomes, History: r.history, Holds: r.records != nil,
 		NotTried: []string{"This check injected no faults. It covers those that happened during the history, " +
 			"but cannot show them."},

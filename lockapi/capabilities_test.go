@@ -20,7 +20,7 @@ import (
 func TestRequiredCapabilities(t *testing.T) {
 	all := capability.Set{
 		Backend: "most", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
-		Survives: capability.SurvivesProcess,
+		Tokens: capability.TokensInSequence, Survives: capability.SurvivesProcess,
 	}
 	machine := mem.New()
 	defer machine.Close()
@@ -35,6 +35,7 @@ func TestRequiredCapabilities(t *testing.T) {
 		{capability.Set{Atomic: true}, "several names"},
 		{capability.Set{Expiry: true}, "lease expiry"},
 		{capability.Set{Survives: capability.SurvivesProcess}, "survive the end of a process"},
+		{capability.Set{Tokens: capability.TokensAcrossNames}, "tokens that increase across names"},
 		{capability.Set{Backend: "most"}, `being "most"`},
 	} {
 		o := lockapi.Options{Require: test.require}
@@ -51,7 +52,7 @@ func TestRequiredCapabilities(t *testing.T) {
 	}
 	_, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: capability.Set{}},
 		lockapi.Options{Require: all})
-	if err == nil || strings.Count(err.Error(), ", ") != 7 {
+	if err == nil || strings.Count(err.Error(), ", ") != 8 {
 		t.Errorf("not all that is missing: %v", err)
 	}
 	if _, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: capability.Set{}},

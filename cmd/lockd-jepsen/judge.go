@@ -92,7 +92,7 @@ func (f *judgeFlags) checkOverwrite(path string) error {
 	if err != nil {
 		return nil // reading it will report the error
 	}
-	for _, name := range []string{"history.jsonl", "history.edn", "report.html"} {
+	for _, name := range []string{"history.jsonl", "history.edn", "holds.jsonl", "trace.json", "report.html"} {
 		if there, err := os.Stat(filepath.Join(f.out, name)); err == nil && os.SameFile(given, there) {
 			return cli.Usagef("--out %s: would overwrite %s; give another directory", f.out, path)
 		}

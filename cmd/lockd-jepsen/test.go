@@ -3,10 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"log/slog"
+	"net/url"
 	"strings"
 	"time"
 
@@ -16,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
-	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/plumbing/redisurl"
 )
 
 // backendCount is the number of backends opened for --backend. Clients send some commands through
@@ -42,9 +41,10 @@ func newTest() *cobra.Command {
   lockd-jepsen test --backend redis://localhost --workload mutex
 
 test runs clients that contend for a few locks, send duplicate commands and
-crash. It says whether their history is linearizable, and writes report.html.
-It injects no faults: kill or partition servers while it runs. Ctrl-C checks the
-history so far. The test's locks expire within twice --ttl.
+crash. It checks their history for what the backend promises, says what that
+covers, and writes report.html. It injects no faults: kill or partition servers
+while it runs, or cut a proxy, since it dials only the given addresses. Ctrl-C
+checks the history so far. At the end, it removes its sessions and values.
 
 --workload engine checks the Go client instead: no two applications may rely on
 one lock at the same time, and the resource that it protects must lose no write.
@@ -72,11 +72,12 @@ one lock at the same time, and the resource that it protects must lose no write.
 	flags.IntVar(&f.first, "first-client", 1,
 		"number of the first client; processes that share a resource need different numbers")
 	f.AddFlags(command)
+	flags.Lookup("endpoints-only").Hidden = true // it is always on
 	return command
 }
 
 func (f *testFlags) check() error {
-	// Stored values outlive a run, so each needs new names. Engine processes must share theirs.
+	// A killed run leaves its values, so each needs new names. Engine processes must share theirs.
 	if f.prefix == "" || f.workload != workload.EngineName {
 		f.prefix += randomPrefix()
 	}
@@ -105,6 +106,7 @@ func (f *testFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if err := f.prepare(); err != nil {
 		return err
 	}
+	f.UseEndpointsOnly() // or the clients would dial around a fault in a proxy
 	if err := f.CheckReachable(ctx); err != nil {
 		return err
 	}
@@ -114,6 +116,9 @@ func (f *testFlags) run(ctx context.Context, stdout, stderr io.Writer) error {
 		return err
 	}
 	result.Service, _, _ = strings.Cut(f.String(), "?") // reports get shared, and options can be secret
+	if others := advertised(f.String()); others != "" {
+		result.NotChecked = append(result.NotChecked, "faults in a proxy: the clients also dial "+others)
+	}
 	err = f.conclude(stdout, result)
 	if sig := received(); sig != nil && err == nil {
 		return cli.SignalError(sig, false)
@@ -126,45 +131,37 @@ func (f *testFlags) runWorkload(ctx context.Context, stderr io.Writer) (*jepsen.
 	if f.workload == workload.EngineName {
 		return f.engine(ctx, stderr)
 	}
-	if err := f.checkUnguarded(ctx); err != nil {
-		return nil, err
-	}
 	close, err := f.openBackends(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer close()
-	// Two TTLs' worth of calls per name is few enough for the linearizability search.
 	f.load.RenameEvery = 2 * f.load.TTL
 	record := history.NewRecorder()
 	result := jepsen.RunLoad(ctx, &f.load, jepsen.LoadOptions{
 		SearchTime: f.searchTime, Recorder: record, OnRecorded: f.progress(record, stderr),
 	})
+	if err := f.load.Clean(context.WithoutCancel(ctx)); err != nil {
+		fmt.Fprintf(stderr, "lockd-jepsen: warning: sessions remain until they expire, and values can remain under %s: %v\n",
+			f.prefix, err)
+	}
 	return result, nil
 }
 
-// checkUnguarded refuses a prefix that a cluster also locks in Redis. Its tries wait for Redis, so
-// the checker would call a healthy cluster violated. Only such names have no read locks.
-func (f *testFlags) checkUnguarded(ctx context.Context) error {
-	if f.Endpoints() == nil {
-		return nil
+// advertised returns the addresses that a service's URL makes its clients dial although it does not
+// list them, or "" if there are none.
+func advertised(service string) string {
+	_, options, _ := strings.Cut(service, "?")
+	query, _ := url.ParseQuery(options) // opening the backend reports the error
+	switch mode := redisurl.Mode(query.Get("mode")); {
+	case mode == redisurl.Sentinel:
+		return "the master that the sentinels name"
+	case mode == redisurl.Cluster:
+		return "the masters that the Redis Cluster names"
+	case query.Get("endpoints-only") == "0" || query.Get("endpoints-only") == "false":
+		return "the addresses that the nodes advertise"
 	}
-	b, err := f.Open(ctx)
-	if err != nil {
-		return err
-	}
-	client, err := lockapi.New(b, lockapi.Options{Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, f.load.Timeout)
-	defer cancel()
-	defer client.Close(ctx)
-	_, err = client.All(lockapi.Shared(f.prefix + "probe")).TryAcquire(ctx)
-	if errors.Is(err, lockapi.ErrUnsupported) {
-		return cli.Usagef("--prefix: choose another, or use --workload %s: %w", workload.EngineName, err)
-	}
-	return nil // the workload reports any other problem
+	return ""
 }
 
 // openBackends opens one backend for all endpoints and one per endpoint. With --backend, it opens

@@ -55,6 +55,9 @@ const (
 	// NoSession means that the session has ended. The operation might have taken effect earlier: a
 	// retry gets this code either way.
 	NoSession = "no_session"
+	// Guarded and Unconfirmed are lockd's rejections for a guarded name: see Op.Guard.
+	Guarded     = "guarded"
+	Unconfirmed = "unconfirmed"
 )
 
 // checkedCodes are the codes that the checkers verify.
@@ -67,6 +70,22 @@ const (
 	Exclusive Mode = "exclusive"
 	Shared    Mode = "shared"
 	Permits   Mode = "permits"
+)
+
+// A TokenOrder is what a service promises about its fencing tokens. Without one, they must be in
+// one sequence among the locks that are acquired together, and wherever positions order them.
+type TokenOrder string
+
+// Token orders. Each includes the earlier ones.
+const (
+	// PerName means that a token exceeds the earlier ones of its lock. An acquire of several locks
+	// can draw their tokens one at a time, so a concurrent reader, or holder of permits, can come
+	// before it on one lock and after it on another.
+	PerName TokenOrder = "per_name"
+	// AcrossNames means that a token exceeds all that were returned before its acquire was called.
+	AcrossNames TokenOrder = "across_names"
+	// InSequence means that each grant draws all its tokens from one sequence, in one step.
+	InSequence TokenOrder = "in_sequence"
 )
 
 // A LockSpec specifies one lock of an acquire.
@@ -131,6 +150,11 @@ type Op struct {
 	// Disconnected is set if the service reports that the client's connection ended during the
 	// wait. The service need not have granted a free lock to it, or have served it in order.
 	Disconnected bool `json:"disconnected,omitempty"`
+	// TokenOrder is the promise about Tokens. It must be the same in all acquires with tokens.
+	TokenOrder TokenOrder `json:"token_order,omitempty"`
+	// Guard is set if the name is guarded: a second service must confirm the grant, which can end
+	// without notice after this many nanoseconds.
+	Guard int64 `json:"guard,omitempty"`
 }
 
 // End returns the time by which the operation has taken effect, or MaxInt64 if it is
@@ -173,6 +197,16 @@ func (h History) Sort() {
 	slices.SortStableFunc(h, func(a, b Op) int {
 		return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(a.ID, b.ID))
 	})
+}
+
+// TokenOrder returns the promise about tokens in a valid history, or "" if it has none.
+func (h History) TokenOrder() TokenOrder {
+	for i := range h {
+		if h[i].TokenOrder != "" {
+			return h[i].TokenOrder
+		}
+	}
+	return ""
 }
 
 // Unclosed counts the sessions that were opened and that no client asked to close.

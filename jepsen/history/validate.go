@@ -36,6 +36,7 @@ func (h History) validate(lines []int) error {
 		v.checkSessions()
 		v.checkGrants()
 		v.checkZeroTokens()
+		v.checkTokenOrder()
 	}
 	if more := len(v.errs) - errorsMax; more > 0 {
 		v.errs = append(v.errs[:errorsMax], fmt.Errorf("and %d more", more))
@@ -136,6 +137,23 @@ func (v *validator) checkZeroTokens() {
 	}
 }
 
+// checkTokenOrder requires one promise, so that a single line cannot weaken the checks of all.
+func (v *validator) checkTokenOrder() {
+	var first *Op
+	for _, o := range v.ops {
+		if o.Kind != Acquire || len(o.Tokens) == 0 {
+			continue
+		}
+		first = cmp.Or(first, o)
+		switch {
+		case !slices.Contains([]TokenOrder{"", PerName, AcrossNames, InSequence}, o.TokenOrder):
+			v.errorf(o, `unknown "token_order" %q: want %s, %s or %s`, o.TokenOrder, PerName, AcrossNames, InSequence)
+		case o.TokenOrder != first.TokenOrder:
+			v.errorf(o, `another acquire (%s) has another "token_order": give all the same`, v.where(first))
+		}
+	}
+}
+
 // validateFields rejects the fields that no check reads in an operation like o.
 func (o *Op) validateFields() error {
 	granted := o.Kind == Acquire && o.Status == OK
@@ -154,6 +172,8 @@ func (o *Op) validateFields() error {
 		{"disconnected", o.Disconnected, o.Kind == Acquire, "set it on the acquire"},
 		{"ttl", o.TTL != 0, o.Kind == Open, "set it on the open, and use one session per lock if locks have TTLs"},
 		{"tokens", len(o.Tokens) > 0, granted || o.Kind == Store, "set it on a successful acquire"},
+		{"token_order", o.TokenOrder != "", granted && len(o.Tokens) > 0, `set it on each acquire with "tokens"`},
+		{"guard", o.Guard != 0, granted, "set it on a successful acquire"},
 		{"count", o.Count != 0, granted, "set it on a successful acquire"},
 		{"holders", len(o.Holders) > 0, o.Kind == Inspect && o.Status == OK, "set it on a successful inspect"},
 		{"value", o.Value != "", o.Kind == Inspect || o.Kind == Store, "set it on a store or an inspect"},
@@ -201,6 +221,9 @@ func (o *Op) validate() error {
 	}
 	if o.TTL < 0 {
 		return errors.New(`negative "ttl": omit it if the session never expires`)
+	}
+	if o.Guard < 0 {
+		return errors.New(`negative "guard": omit it if the name is not guarded`)
 	}
 	switch o.Status {
 	case OK, Fail:

@@ -8,6 +8,16 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
+// One line must not weaken the promise for all others.
+func TestOneTokenOrder(t *testing.T) {
+	const line = `{"client":%[1]d,"session":%[1]d,"kind":"acquire","wants":[{"name":"x","mode":"shared"}],` +
+		`"call":1,"return":2,"status":"ok","tokens":[%[1]d],"token_order":%q}` + "\n"
+	for order, want := range map[string]string{"": `another "token_order"`, "per-name": `unknown "token_order"`} {
+		_, err := Load(strings.NewReader(fmt.Sprintf(line, 1, PerName) + fmt.Sprintf(line, 2, order)))
+		assert.ErrorContains(t, err, want)
+	}
+}
+
 // Load does not guess, and names the line. Each history consists of one session's calls.
 func TestLoadRefusesAmbiguity(t *testing.T) {
 	const (

@@ -3,6 +3,7 @@ package workload
 import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/jepsen/history"
+	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // Package history has its own types, so that it can describe other services. These functions
@@ -10,6 +11,13 @@ import (
 
 var modes = map[api.Mode]history.Mode{
 	api.Exclusive: history.Exclusive, api.Shared: history.Shared, api.Counted: history.Permits,
+}
+
+// tokenOrders has no entry for a backend that states no order, which the checkers then assume.
+var tokenOrders = map[capability.TokenOrder]history.TokenOrder{
+	capability.TokensPerName:     history.PerName,
+	capability.TokensAcrossNames: history.AcrossNames,
+	capability.TokensInSequence:  history.InSequence,
 }
 
 // LockSpecs converts the lock specs of an acquire.
@@ -54,6 +62,9 @@ func Position(r api.Result) *history.Position {
 // SetGrant records an acquire's grant in o.
 func SetGrant(o *history.Op, r api.Result) {
 	o.Grant, o.Count = uint64(r.Grant), r.Count
+	if r.Since != 0 {
+		o.Guard = int64(r.Until.Sub(r.Since))
+	}
 	o.Tokens = []uint64{uint64(r.Token)}
 	for _, token := range r.Rest.All() {
 		o.Tokens = append(o.Tokens, uint64(token))

@@ -115,6 +115,7 @@ func (s *session) acquire(ctx context.Context) (alive bool) {
 	}
 	if err == nil && r.Status == api.StatusOK {
 		SetGrant(recorded, r)
+		recorded.TokenOrder = tokenOrders[c.backend().Capabilities().Tokens]
 		s.held = append(s.held, held{r.Grant, op.Wants, recorded.Tokens})
 		c.load.lastGrant.Store(uint64(r.Grant))
 	}
@@ -167,6 +168,7 @@ func (s *session) store(ctx context.Context) (alive bool) {
 	}
 	if c.rng.IntN(8) > 0 {
 		value = fmt.Sprintf("%d#%d", s.id, s.seq)
+		c.load.remains.addValue(h.wants[at])
 	}
 	op := c.call(history.Op{
 		Kind: history.Store, Session: s.recorded, Grant: uint64(h.grant), Wants: h.wants[at : at+1],

@@ -20,7 +20,8 @@ const retryAfter = 20 * time.Millisecond
 type session struct {
 	client   *client
 	id       api.SessionID
-	recorded uint64 // its ID in the history
+	recorded uint64      // its ID in the history
+	opening  api.Command // repeating it returns the ID
 	secret   api.Secret
 	ttl      api.Duration
 	seq      api.Seq
@@ -120,6 +121,7 @@ func (c *client) open(ctx context.Context) *session {
 	cmd := api.Command{
 		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: s.secret, TTL: s.ttl, Label: fmt.Sprintf("client %d", c.number),
 	}
+	s.opening = cmd
 	open := history.Op{Kind: history.Open}
 	if c.sessionsExpire() {
 		open.TTL = int64(s.ttl)
@@ -128,6 +130,9 @@ func (c *client) open(ctx context.Context) *session {
 	r, err := c.sendWithRetry(ctx, nil, cmd)
 	if err != nil || r.Status != api.StatusOK {
 		c.record(op, r, err)
+		if errors.Is(err, lockapi.ErrUnknown) {
+			c.load.remains.addSession(s)
+		}
 		return nil
 	}
 	s.id = r.Session

@@ -31,8 +31,8 @@ type Load struct {
 	Wait    time.Duration // for acquires that wait
 	Timeout time.Duration // how long a client waits for a response
 	Names   []Name
-	// RenameEvery is how often the clients switch to new lock names. The search can handle a few
-	// thousand operations per lock, but not a million.
+	// RenameEvery is how often the clients switch to new lock names, so that a hard search leaves
+	// only a few operations undecided. 0 means never.
 	RenameEvery time.Duration
 	// Rest is the average pause per operation, which clients take after each burst. It keeps a very
 	// fast service from flooding the history.
@@ -45,6 +45,7 @@ type Load struct {
 	record    *history.Recorder
 	running   sync.WaitGroup
 	lastGrant atomic.Uint64 // the most recent grant, or 0
+	remains   remains
 
 	mu   sync.Mutex // guards errs
 	errs []error
@@ -106,6 +107,7 @@ func (l *Load) Run(ctx context.Context, record *history.Recorder) error {
 		l.running.Go(func() { c.run(ctx) })
 	}
 	l.running.Wait()
+	l.remains.ended = time.Now()
 	return errors.Join(l.errs...)
 }
 
@@ -185,6 +187,9 @@ func (c *client) run(ctx context.Context) {
 				done()
 			}
 			s.stop()
+			if !s.closed {
+				c.load.remains.addSession(s)
+			}
 			continue
 		}
 		select { // no node responded: retry

@@ -40,12 +40,40 @@ type Set struct {
 	Caching bool
 	// Events: Client.Watch is supported.
 	Events bool
+	// Tokens says which other tokens a fencing token exceeds.
+	Tokens TokenOrder
 	// Survives is the worst failure that grants survive.
 	Survives Survival
 	// Caveat, if set, is a reason why this particular service might provide weaker mutual exclusion
 	// than its users expect, such as lost state. lockapi.New logs it, even without a Logger. It is
 	// ignored in Options.Require.
 	Caveat string
+}
+
+// A TokenOrder is a guarantee about fencing tokens. Each value includes the lower ones.
+type TokenOrder uint8
+
+const (
+	_ TokenOrder = iota
+	// TokensPerName: a token exceeds those of the earlier holds of its name.
+	TokensPerName
+	// TokensAcrossNames: it also exceeds all tokens that were returned before it was requested.
+	TokensAcrossNames
+	// TokensInSequence: each grant draws all its tokens from one sequence, in one step.
+	TokensInSequence
+)
+
+// String describes the order.
+func (o TokenOrder) String() string {
+	switch o {
+	case TokensPerName:
+		return "per name"
+	case TokensAcrossNames:
+		return "across names"
+	case TokensInSequence:
+		return "in one sequence"
+	}
+	return fmt.Sprintf("TokenOrder(%d)", uint8(o))
 }
 
 // A Survival is a class of failures that grants survive. Each value includes the lower ones.

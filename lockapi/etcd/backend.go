@@ -190,7 +190,7 @@ func (b *Backend) Attach(ctx context.Context, a backend.Attachment) (<-chan api.
 func (b *Backend) Capabilities() capability.Set {
 	return capability.Set{
 		Backend: "etcd", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
-		Survives: capability.SurvivesMinority,
+		Tokens: capability.TokensAcrossNames, Survives: capability.SurvivesMinority,
 	}
 }
 

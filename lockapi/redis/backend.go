@@ -154,6 +154,14 @@ func (b *Backend) Capabilities() capability.Set {
 	}
 	c.Semaphores = len(b.masters) == 1 // three holders could each get one of two permits on a quorum
 	c.Atomic = !b.masters[0].spread
+	switch {
+	case b.masters[0].spread: // each slot has its own counter
+		c.Tokens = capability.TokensPerName
+	case len(b.masters) > 1: // concurrent acquires of two names can choose the same token
+		c.Tokens = capability.TokensAcrossNames
+	default:
+		c.Tokens = capability.TokensInSequence
+	}
 	return c
 }
 

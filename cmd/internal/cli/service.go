@@ -306,6 +306,9 @@ func (s *Service) Endpoints() []string {
 	return s.endpoints
 }
 
+// UseEndpointsOnly makes later calls act as with --endpoints-only.
+func (s *Service) UseEndpointsOnly() { s.endpointsOnly = true }
+
 // AuthTokenFile returns the value of --auth-token-file.
 func (s *Service) AuthTokenFile() string { return s.authTokenFile }
 

@@ -56,6 +56,8 @@ func CompareJournals(journals map[string]io.Reader) (Journals, error) {
 		out.Verdict = verdict.Violated
 	case out.Entries > 0:
 		out.Verdict = verdict.Pass
+	default:
+		out.Verdict = verdict.Undecided
 	}
 	return out, nil
 }

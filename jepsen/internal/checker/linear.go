@@ -71,6 +71,9 @@ func Linearizable(h history.History, limit time.Duration) Linear {
 		}
 	}
 	out.Findings = slices.Concat(out.Findings, firstFew(early), firstFew(foreign))
+	if len(out.Findings) == 0 { // otherwise it might repeat them
+		out.Findings = firstFew(staleTokens(whole))
+	}
 	if len(out.Findings) > 0 {
 		out.Verdict = verdict.Violated
 	}
@@ -101,7 +104,7 @@ func countOps(part history.History) (n int) {
 }
 
 func rulesOf(part history.History) model.Rules {
-	rules := model.Rules{TriesOnly: true}
+	rules := model.Rules{TriesOnly: true, TokensPerName: tokensPerName(part)}
 	for i := range part {
 		if o := &part[i]; o.Kind == history.Acquire && o.Wait != 0 {
 			rules.TriesOnly = false

@@ -51,6 +51,7 @@ func witnessOf(h history.History) (w *witness, positions int) {
 	h = resolveGrants(h)
 	clearInheritedTokens(h)
 	w = &witness{
+		rules:     model.Rules{TokensPerName: tokensPerName(h)},
 		lifetimes: lifetimes(h), lastAlive: make(map[uint64]history.Position), lastHeld: make(map[uint64]history.Position),
 		single: singleNames(h), uncertain: make(map[string][]uncertainty), order: make(map[opKey]int),
 	}

@@ -56,6 +56,8 @@ func LockOutlastsWork(works []history.Work, outages bool) (r WorkResult) {
 		r.Verdict = verdict.Violated
 	case r.AfterClose > 0 && (r.AfterLoss+r.AfterGrace > 0 || !outages):
 		r.Verdict = verdict.Pass
+	default:
+		r.Verdict = verdict.Undecided
 	}
 	return r
 }

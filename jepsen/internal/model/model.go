@@ -33,7 +33,7 @@ type State struct {
 	grants    []grant  // in grant order
 	ended     []uint64 // sessions that have ended, sorted
 	abandoned []uint64 // grants that must no longer be issued, sorted
-	token     uint64   // the highest token issued
+	highest   highestTokens
 }
 
 // Rules are a service's guarantees beyond mutual exclusion.
@@ -41,6 +41,8 @@ type Rules struct {
 	// TriesOnly means that no operation in the history waits. A try can then fail only because the
 	// lock is held, never because a waiter is ahead of it.
 	TriesOnly bool
+	// TokensPerName means that the locks do not draw their tokens from one sequence: see series.
+	TokensPerName bool
 }
 
 // Ignores reports whether o changes no state, and is allowed in every state.
@@ -83,7 +85,7 @@ func (r Rules) Step(s State, o *history.Op) (State, bool) {
 }
 
 func (r Rules) acquire(s State, o *history.Op) (State, bool) {
-	next, available := s.give(o)
+	next, available := r.give(s, o)
 	admitted := available && !s.hasEnded(o.Session)
 	if o.Code == history.Abandoned {
 		if at, burnt := slices.BinarySearch(s.abandoned, o.Grant); burnt {
@@ -113,33 +115,36 @@ func (r Rules) acquire(s State, o *history.Op) (State, bool) {
 }
 
 // give returns s with o's locks granted, or false if their holders or tokens rule that out.
-func (s State) give(o *history.Op) (State, bool) {
+func (r Rules) give(s State, o *history.Op) (State, bool) {
 	g := grant{id: o.Grant, session: o.Session, owner: o.Owner, holds: make([]hold, len(o.Wants))}
 	next := s
 	next.grants = slices.Clone(s.grants)
 	depth := uint32(1)
-	before := s.token
 	for i, want := range o.Wants {
 		token := uint64(0)
 		if o.Status == history.OK && len(o.Tokens) > 0 {
 			token = o.Tokens[i]
 		}
+		series := r.seriesOf(want, len(o.Wants) > 1)
 		own, n, ok := next.admits(o, &want, token)
 		if !ok {
 			return s, false
 		}
 		if n == 0 && token != 0 {
-			if token <= next.token {
+			if token <= next.highest.before(series) {
 				return s, false // tokens must increase
 			}
-			next.token = token
+			next.highest = next.highest.with(series, token)
+		}
+		if n > 0 && token != 0 && own.token == 0 { // it was drawn earlier, perhaps for several locks
+			next.highest = next.highest.with(r.seriesOf(want, true), token)
 		}
 		g.holds[i] = hold{want: want, token: token}
 		if n > 0 && token == 0 {
 			g.holds[i] = own
 		}
 		if n == 0 && token == 0 && want.Mode != history.Permits {
-			g.holds[i].after = before
+			g.holds[i].after = s.highest.before(series)
 		}
 		depth += n
 	}
@@ -209,7 +214,6 @@ func (s *State) learn(o *history.Op, name string, token uint64) bool {
 			g.holds[j].token, g.holds[j].after = token, 0
 		}
 	}
-	s.token = max(s.token, token)
 	return true
 }
 

@@ -55,7 +55,8 @@ func (s State) holders(name string) (all []history.Holder) {
 
 // Equal reports whether two states are equal, ignoring the order of grants.
 func (s State) Equal(t State) bool {
-	return s.token == t.token && slices.Equal(s.ended, t.ended) && len(s.grants) == len(t.grants) && s.key() == t.key()
+	return slices.Equal(s.highest, t.highest) && slices.Equal(s.ended, t.ended) &&
+		len(s.grants) == len(t.grants) && s.key() == t.key()
 }
 
 var seed = maphash.MakeSeed()
@@ -71,7 +72,7 @@ func (s State) key() string {
 		lines[i] = s.grants[i].String()
 	}
 	slices.Sort(lines)
-	return fmt.Sprint(s.token, s.ended, s.abandoned, lines)
+	return fmt.Sprint(s.highest, s.ended, s.abandoned, lines)
 }
 
 func (g *grant) String() string {

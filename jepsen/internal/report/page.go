@@ -76,6 +76,10 @@ const text = `<!doctype html>
 <table><thead><tr><th scope="col">event</th><th scope="col">replicas</th><th scope="col" class="n">from</th><th scope="col" class="n">for</th><th scope="col">cost</th></tr></thead>
 <tbody>{{range .FaultRows}}<tr><td>{{.Name}}</td><td>{{.Target}}</td><td class="n">{{clock .Begin}}</td><td class="n">{{fault .Fault}}</td><td>{{.Impact}}</td></tr>
 {{end}}</tbody></table></div>
+{{end}}{{with .Checked}}<h2>What was checked</h2>
+<ul>{{range .}}<li>{{.}}</li>{{end}}</ul>
+{{end}}{{with .NotChecked}}<h2>What was not checked</h2>
+<ul>{{range .}}<li>{{.}}</li>{{end}}</ul>
 {{end}}{{if .Measured}}<h2>Availability</h2>
 {{if or .FaultRows .TermRows}}<details><summary>Show faults and leaders as tables</summary>
 <div class="scroll" tabindex="0" role="region" aria-label="tables of faults and leaders">

@@ -52,6 +52,8 @@ type Page struct {
 	Linearizability verdict.Verdict
 	Note            string // shown under the verdict
 	Facts           []string
+	Checked         []string          // the properties that the verdict covers
+	NotChecked      []string          // others, and why
 	NotTried        []string          // what the run could not test, and why
 	Glossary        map[string]string // further terms, such as the names of faults
 	Findings        []string
