@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 	"github.com/lockd-io/lockd/test/kit/netns"
@@ -23,20 +24,9 @@ const (
 // Timeline. docs/reference/jepsen-adapters.md explains the figures.
 type Trial = blackbox.Result
 
-// A TrialVerdict is a string that names the worst thing that a trial saw.
-type TrialVerdict = blackbox.Verdict
-
-// Verdicts of trials.
-const (
-	Broken    = blackbox.Broken    // two holders, a token out of order, or a lock lost without a cause
-	Stalled   = blackbox.Stalled   // the lock was not granted again after the fault
-	LateWrite = blackbox.LateWrite // an update outlasted its lock, which only fencing can prevent
-	Held      = blackbox.Held
-	NotRun    = blackbox.NotRun // the fault does not apply to the service or to this host
-)
-
-// TrialVerdicts returns all verdicts of trials, the worst first.
-func TrialVerdicts() []TrialVerdict { return blackbox.Verdicts() }
+// LateWrite is the Reason of a Trial that passed although an update outlasted its lock, which only
+// fencing can prevent.
+const LateWrite = blackbox.LateWrite
 
 // ErrNotAdapter means that a program describes no service. It might be a driver for [Conformance].
 var ErrNotAdapter = errors.New(`the program describes no "service"`)
@@ -55,14 +45,11 @@ type Adapter struct {
 
 // An AdapterResult has one trial per fault. As JSON, it is the output of lockd-jepsen adapter.
 type AdapterResult struct {
-	Verdict TrialVerdict `json:"verdict"` // the worst of the trials
-	Service string       `json:"service"`
-	Seed    uint64       `json:"seed"`
-	Trials  []Trial      `json:"trials"`
+	Verdict Verdict `json:"verdict"` // the worst of the trials
+	Service string  `json:"service"`
+	Seed    uint64  `json:"seed"`
+	Trials  []Trial `json:"trials"`
 }
-
-// Passed reports whether something was tested, and the service was neither broken nor stalled.
-func (r AdapterResult) Passed() bool { return r.Verdict == Held || r.Verdict == LateWrite }
 
 // NewAdapter runs a program once, to ask for its service. If it has none, the error is
 // ErrNotAdapter.
@@ -104,15 +91,14 @@ func selectFaults(only *regexp.Regexp) []blackbox.Fault {
 }
 
 // Run tests the service under each selected fault, and passes each trial to progress unless that is
-// nil. An error means that there is no verdict. In either case, no process or mount remains.
+// nil. An error means that there is no verdict. In either case, only the logs remain, and any
+// daemon that a client without a host of its own has detached from its process group.
 func (a *Adapter) Run(ctx context.Context, progress func(Trial)) (AdapterResult, error) {
-	result := AdapterResult{Verdict: NotRun, Service: a.Service(), Seed: a.Seed}
-	worstFirst := TrialVerdicts()
+	result := AdapterResult{Service: a.Service(), Seed: a.Seed}
+	var verdicts []Verdict
 	err := a.runTrials(ctx, func(t Trial) {
 		result.Trials = append(result.Trials, t)
-		if slices.Index(worstFirst, t.Verdict) < slices.Index(worstFirst, result.Verdict) {
-			result.Verdict = t.Verdict
-		}
+		verdicts = append(verdicts, t.Verdict)
 		if progress != nil {
 			progress(t)
 		}
@@ -120,6 +106,7 @@ func (a *Adapter) Run(ctx context.Context, progress func(Trial)) (AdapterResult,
 	if err != nil {
 		return AdapterResult{}, err
 	}
+	result.Verdict = verdict.Worst(verdicts...)
 	return result, nil
 }
 

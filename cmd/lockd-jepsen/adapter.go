@@ -6,13 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen"
 )
 
@@ -27,12 +30,12 @@ func newAdapter() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "adapter PROGRAM",
 		Short: "Test any other lock service under faults",
-		Long: `  lockd-jepsen adapter 'python3 adapter.py' --only 'none|client-pause'
+		Long: `  lockd-jepsen adapter 'python3 adapter.py' --only 'pause|kill'
   sudo lockd-jepsen adapter 'python3 adapter.py'
 
-adapter starts a lock service, and injects pauses, crashes, packet loss, clock
-jumps and disk faults, most of which need root. It is a violation if a fault
-breaks or stalls the lock.
+adapter starts a lock service, and pauses and kills the lock's holder. With
+root, it also injects server crashes, packet loss, clock jumps and disk faults.
+A lock that is not granted again after a fault is stalled, which exits with 1.
 
 PROGRAM is a shell command that wraps the service's client, in any language.
 docs/reference/jepsen-adapters.md shows how to write one.
@@ -43,7 +46,7 @@ docs/reference/jepsen-adapters.md shows how to write one.
 	flags := command.Flags()
 	f.addProgramFlags(flags, "faults")
 	flags.DurationVar(&f.ttl, "ttl", 2*time.Second, "the lock's TTL; each fault takes about ten")
-	flags.StringVar(&f.out, "out", "", "keep the logs in `DIR`")
+	flags.StringVar(&f.out, "out", "", "write the logs to an empty `DIR` (default: discard them)")
 	return command
 }
 
@@ -52,6 +55,10 @@ func (f *adapterFlags) run(ctx context.Context, command *cobra.Command) error {
 	if err := f.check(); err != nil {
 		return err
 	}
+	return withSweeper(func() error { return f.test(ctx, command.OutOrStdout()) })
+}
+
+func (f *adapterFlags) test(ctx context.Context, stdout io.Writer) error {
 	a, err := jepsen.NewAdapter(ctx, f.program...)
 	if errors.Is(err, jepsen.ErrNotAdapter) {
 		return cli.Usagef("%w: if it drives a lockd client, use lockd-jepsen client", err)
@@ -66,7 +73,6 @@ func (f *adapterFlags) run(ctx context.Context, command *cobra.Command) error {
 	a.Seed = f.seed
 	a.Dir = f.out
 	a.TTL = f.ttl
-	stdout := command.OutOrStdout()
 	if !f.asJSON {
 		fmt.Fprintf(stdout, "%s, TTL %v, seed %d. Each fault takes about %v.\n\n"+rowFormat, cli.Printable(a.Service()),
 			a.TTL, a.Seed, 10*a.TTL, "FAULT", "VERDICT", "UPDATES", "LOST", "GAP", "OLD HOLDER NOTIFIED")
@@ -79,31 +85,49 @@ func (f *adapterFlags) run(ctx context.Context, command *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	return f.reportTrials(stdout, result)
+	if f.asJSON {
+		err = json.NewEncoder(stdout).Encode(result)
+	} else {
+		err = printReasons(stdout, result)
+	}
+	if err != nil {
+		return err
+	}
+	return verdictError(result.Verdict)
 }
 
 func (f *adapterFlags) check() error {
 	if entries, _ := os.ReadDir(f.out); len(entries) > 0 {
-		return cli.Usagef("--out %s: the directory is not empty", f.out)
+		return cli.Usagef("--out %s: the directory must be empty", f.out)
 	}
 	if jepsen.Faults(f.only) == nil {
 		return cli.Usagef("--only %s: matches none of %s", f.only, strings.Join(jepsen.Faults(nil), ", "))
 	}
-	return cli.CheckTTL(f.ttl)
+	if err := cli.CheckTTL(f.ttl); err != nil {
+		return err
+	}
+	return createOut(f.out)
 }
 
-const rowFormat = "%-17s  %-18s  %7s  %5s  %6s  %s\n"
+const rowFormat = "%-17s  %-24s  %7s  %5s  %6s  %s\n"
+
+func wasRun(r jepsen.Trial) bool {
+	return r.Verdict != verdict.NotApplicable && r.Verdict != verdict.Unsupported
+}
 
 func printTrial(w io.Writer, r jepsen.Trial) {
-	if r.Verdict == jepsen.NotRun {
+	if !wasRun(r) {
 		fmt.Fprintf(w, "%-17s  %s: %s\n", r.Fault, r.Verdict, r.Reason)
 		return
 	}
-	verdict := string(r.Verdict)
-	if r.Fenced && (r.Verdict == jepsen.Broken || r.Verdict == jepsen.LateWrite) {
-		verdict += ", fenced"
+	outcome := string(r.Verdict)
+	if r.Reason == jepsen.LateWrite {
+		outcome += ", " + r.Reason
 	}
-	fmt.Fprintf(w, rowFormat, r.Fault, verdict, fmt.Sprint(r.Updates), fmt.Sprint(r.Lost),
+	if r.Fenced && (r.Verdict == verdict.Violated || r.Reason == jepsen.LateWrite) {
+		outcome += ", fenced"
+	}
+	fmt.Fprintf(w, rowFormat, r.Fault, outcome, fmt.Sprint(r.Updates), fmt.Sprint(r.Lost),
 		fmt.Sprintf("%.1f s", float64(r.GapMillis)/1000), r.Notice())
 }
 
@@ -112,36 +136,24 @@ A late write is not a bug in the lock: no lock with a TTL can stop an update tha
 has started. To prevent it, make the resource check fencing tokens.
 `
 
-// reportTrials prints the timelines and the worst verdict. It returns an error if the service is
-// broken or stalled, or if nothing was tested.
-func (f *adapterFlags) reportTrials(w io.Writer, result jepsen.AdapterResult) (err error) {
-	counts := map[jepsen.TrialVerdict]int{}
+// printReasons prints each trial's reason and timeline, and then the worst verdict.
+func printReasons(w io.Writer, result jepsen.AdapterResult) error {
+	counts := map[verdict.Verdict]int{}
 	for _, r := range result.Trials {
 		counts[r.Verdict]++
-		if !f.asJSON && r.Reason != "" && r.Verdict != jepsen.NotRun {
+		if r.Reason != "" && wasRun(r) {
 			fmt.Fprintf(w, "\n%s\n", strings.Join(append([]string{r.Fault + ": " + r.Reason}, r.Timeline...), "\n  "))
 		}
 	}
-	if !f.asJSON && counts[jepsen.LateWrite] > 0 {
+	if slices.ContainsFunc(result.Trials, func(r jepsen.Trial) bool { return r.Reason == jepsen.LateWrite }) {
 		fmt.Fprint(w, lateWriteNote)
 	}
 	var summary []string
-	for _, v := range jepsen.TrialVerdicts() {
-		if counts[v] > 0 {
-			summary = append(summary, fmt.Sprint(counts[v], " ", v))
-		}
+	for len(counts) > 0 {
+		worst := verdict.Worst(slices.Collect(maps.Keys(counts))...)
+		summary = append(summary, fmt.Sprint(counts[worst], " ", worst))
+		delete(counts, worst)
 	}
-	if f.asJSON {
-		err = json.NewEncoder(w).Encode(result)
-	} else {
-		_, err = fmt.Fprintf(w, "\n%s: %s\n", result.Verdict, strings.Join(summary, ", "))
-	}
-	switch {
-	case err != nil || result.Passed():
-		return err
-	case result.Verdict == jepsen.NotRun:
-		return errUndecided
-	default:
-		return errViolated
-	}
+	_, err := fmt.Fprintf(w, "\n%s: %s\n", result.Verdict, strings.Join(summary, ", "))
+	return err
 }

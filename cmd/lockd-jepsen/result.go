@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen"
 )
 
@@ -38,7 +39,7 @@ func verdictError(v jepsen.Verdict) error {
 	switch v {
 	case jepsen.Pass:
 		return nil
-	case jepsen.Violated:
+	case jepsen.Violated, verdict.Stalled:
 		return errViolated
 	default:
 		return errUndecided
@@ -69,15 +70,17 @@ func (f *checkFlags) addCheckFlags(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.asJSON, "json", false, "one JSON object")
 }
 
-// prepare creates --out, so that a wrong one fails before there is a history to lose.
-func (f *checkFlags) prepare() error {
-	if f.out == "" {
+func (f *checkFlags) prepare() error { return createOut(f.out) }
+
+// createOut creates --out, if it is set, so that a wrong one fails before there is a history to lose.
+func createOut(dir string) error {
+	if dir == "" {
 		return nil
 	}
-	if err := os.MkdirAll(f.out, 0o700); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return cli.Usagef("--out: %w", err)
 	}
-	probe, err := os.CreateTemp(f.out, "probe-")
+	probe, err := os.CreateTemp(dir, "probe-")
 	if err != nil {
 		return cli.Usagef("--out: %w", err)
 	}

@@ -18,7 +18,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"syscall"
-	"time"
 
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 	"github.com/lockd-io/lockd/test/kit/netns"
@@ -117,7 +116,7 @@ func (c *comparison) plan(ctx context.Context) (cells []cell, err error) {
 			}
 			if t.Fault.Inapplicable(t.Service) == "" && !next.isSettled() {
 				cells = append(cells, next)
-				c.results.put(record{ID: a.id, Service: &t.Service, Date: time.Now().Format(time.DateOnly)})
+				c.results.put(record{ID: a.id, Service: &t.Service})
 			}
 		}
 	}

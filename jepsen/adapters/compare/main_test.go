@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 )
 
@@ -50,16 +51,17 @@ func TestPage(t *testing.T) {
 }
 
 func TestSettled(t *testing.T) {
-	verdicts := map[rune]blackbox.Verdict{
-		'h': blackbox.Held, 'l': blackbox.LateWrite, 's': blackbox.Stalled, 'b': blackbox.Broken,
+	outcomes := map[rune]blackbox.Result{
+		'p': {Verdict: verdict.Pass}, 'l': {Verdict: verdict.Pass, Reason: blackbox.LateWrite},
+		's': {Verdict: verdict.Stalled}, 'v': {Verdict: verdict.Violated},
 	}
 	for runs, want := range map[string]bool{
-		"": false, "hh": false, "hhh": true, "b": false, "bb": true, "hhb": false, "hbhhb": true, "ll": false, "lhl": true,
-		"lhh": false, "ss": true, "ssb": false, "b" + strings.Repeat("h", runsMax-1): true,
+		"": false, "pp": false, "ppp": true, "v": false, "vv": true, "ppv": false, "pvppv": true, "ll": false, "lpl": true,
+		"lpp": false, "ss": true, "ssv": false, "v" + strings.Repeat("p", runsMax-1): true,
 	} {
 		var r record
 		for _, letter := range runs {
-			r.Runs = append(r.Runs, blackbox.Result{Verdict: verdicts[letter]})
+			r.Runs = append(r.Runs, outcomes[letter])
 		}
 		if r.isSettled() != want {
 			t.Errorf("%q: settled is %v", runs, !want)
@@ -128,17 +130,17 @@ func TestClockFaultsWork(t *testing.T) {
 		if a.id != "sqlite" && a.id != "postgresql" {
 			continue
 		}
-		if r := runBriefly(t, blackbox.Trial{Program: a.program("/unused")}, "all-clocks"); r.Verdict == blackbox.NotRun {
+		if r := runBriefly(t, blackbox.Trial{Program: a.program("/unused")}, "all-clocks"); r.Verdict == verdict.Unsupported {
 			t.Errorf("%s: got %s; want the trial to run", a.id, r.Reason)
 		}
 	}
 }
 
-// A clock jump that no process notices proves nothing, so it must not count as held.
-func TestIgnoredClockIsNotRun(t *testing.T) {
+// A clock jump that no process notices proves nothing, so it must not count as a pass.
+func TestIgnoredClockIsUnsupported(t *testing.T) {
 	const idle = `jq --unbuffered -c '{id, ok: true, service: {name: "idle", servers: 1, start: "exec sleep 3600"}}'`
 	r := runBriefly(t, blackbox.Trial{Program: adapter{command: idle}.program("/unused")}, "all-clocks")
-	if r.Verdict != blackbox.NotRun || !strings.Contains(r.Reason, "no process read it") {
+	if r.Verdict != verdict.Unsupported || !strings.Contains(r.Reason, "no process read it") {
 		t.Errorf("got %s: %s", r.Verdict, r.Reason)
 	}
 }

@@ -6,9 +6,11 @@ import (
 	"embed"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"text/template"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
@@ -28,15 +30,17 @@ const detailsLink = "../../jepsen/adapters/compare/results.md"
 // A row is a service, as the template sees it.
 type row struct {
 	clientdriver.Service
-	ID, Date string
-	Cells    []summary // of the faults that apply
+	ID    string
+	Dates []string  // of its cells, in order
+	Cells []summary // of the faults that apply
 }
 
 // A summary is a cell. Its verdict and timeline are the worst run's, and its figures all runs'.
 type summary struct {
 	blackbox.Result
+	Outcome    string
 	Anchor     string // of the timeline; empty if there is none
-	Runs, Seen int    // Seen runs had the verdict
+	Runs, Seen int    // Seen runs had the outcome
 }
 
 func writePages(all results) error {
@@ -68,18 +72,22 @@ func render(name string, all results) ([]byte, error) {
 		if known.Service == nil {
 			continue
 		}
-		r := row{Service: *known.Service, ID: a.id, Date: known.Date}
+		r := row{Service: *known.Service, ID: a.id}
 		for _, f := range page.Faults {
 			if f.Inapplicable(r.Service) == "" {
-				r.Cells = append(r.Cells, summarize(all.get(a.id, f.Name)))
-				page.AllRuns += r.Cells[len(r.Cells)-1].Runs
+				cell := all.get(a.id, f.Name)
+				r.Cells = append(r.Cells, summarize(cell))
+				r.Dates = append(r.Dates, cell.Date)
+				page.AllRuns += len(cell.Runs)
 			}
 		}
+		slices.Sort(r.Dates)
+		r.Dates = slices.DeleteFunc(slices.Compact(r.Dates), func(date string) bool { return date == "" })
 		page.Rows = append(page.Rows, r)
 	}
 	t, err := template.New(name).Funcs(template.FuncMap{
 		"join":    strings.Join,
-		"seconds": func(millis int64) string { return fmt.Sprintf("%.1f s", float64(millis)/1000) },
+		"seconds": seconds,
 	}).ParseFS(templates, name)
 	if err != nil {
 		return nil, err
@@ -89,14 +97,17 @@ func render(name string, all results) ([]byte, error) {
 	return text.Bytes(), err
 }
 
+func seconds(millis int64) string { return fmt.Sprintf("%.1f s", float64(millis)/1000) }
+
 func summarize(c record) summary {
 	worst, seen := c.worst()
-	s := summary{Runs: len(c.Runs), Seen: seen, Result: blackbox.Result{
+	s := summary{Outcome: outcome(worst), Runs: len(c.Runs), Seen: seen, Result: blackbox.Result{
 		Fault: c.Fault, Seed: worst.Seed, Verdict: worst.Verdict, Reason: worst.Reason, Timeline: worst.Timeline,
 		Fenced: true,
 	}}
 	if !c.isSettled() {
-		s.Verdict = blackbox.NotRun
+		s.Verdict = verdict.Undecided
+		s.Outcome = "not run"
 		s.Reason = "needs more runs"
 		s.Timeline = nil
 	}
@@ -116,15 +127,15 @@ func summarize(c record) summary {
 	return s
 }
 
-// With lists the faults that had a verdict, for the first table.
-func (r row) With(verdict blackbox.Verdict) string {
+// With lists the faults that had an outcome, for the first table.
+func (r row) With(outcome string) string {
 	var faults []string
 	for _, c := range r.Cells {
-		if c.Verdict != verdict {
+		if c.Outcome != outcome {
 			continue
 		}
 		if c.Fault == blackbox.Faults()[0].Name && c.Anchor != "" {
-			return fmt.Sprintf("[no fault at all](%s#%s), and %d of the faults", detailsLink, c.Anchor, r.Count(verdict)-1)
+			return fmt.Sprintf("[no fault at all](%s#%s), and %d of the faults", detailsLink, c.Anchor, r.Count(outcome)-1)
 		}
 		text := c.Fault
 		if c.Anchor != "" {
@@ -133,7 +144,7 @@ func (r row) With(verdict blackbox.Verdict) string {
 				text += "†"
 			}
 		}
-		if verdict == blackbox.Broken && c.Reason != blackbox.TwoHolders {
+		if c.Verdict == verdict.Violated && c.Reason != blackbox.TwoHolders {
 			text += " (" + c.Reason + ")"
 		}
 		if c.Seen < sightings {
@@ -144,10 +155,20 @@ func (r row) With(verdict blackbox.Verdict) string {
 	return strings.Join(faults, ", ")
 }
 
-// Count returns the number of faults that had a verdict.
-func (r row) Count(verdict blackbox.Verdict) (count int) {
+// AfterKill returns the longest time for which a killed holder blocked the lock, or the outcome if
+// there is no such time.
+func (r row) AfterKill() string {
+	c := r.Cells[slices.IndexFunc(r.Cells, func(c summary) bool { return c.Fault == blackbox.ClientKill })]
+	if c.Verdict != verdict.Pass {
+		return c.Outcome
+	}
+	return seconds(c.GapMillis)
+}
+
+// Count returns the number of faults that had an outcome.
+func (r row) Count(outcome string) (count int) {
 	for _, c := range r.Cells {
-		if c.Verdict == verdict {
+		if c.Outcome == outcome {
 			count++
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
@@ -17,8 +18,8 @@ import (
 const (
 	ttl = 4 * time.Second // the shortest session that ZooKeeper grants with its sample configuration
 
-	runsToPass = 3  // runs, for a cell that is neither broken nor stalled
-	sightings  = 2  // runs that must show any verdict other than held
+	runsToPass = 3  // runs, for a cell that passes
+	sightings  = 2  // runs that must show any outcome other than a plain pass
 	runsMax    = 30 // after which a verdict is reported as seen only once
 )
 
@@ -27,29 +28,44 @@ type record struct {
 	ID string `json:"id"`
 
 	Service  *clientdriver.Service `json:"service,omitempty"`
-	Date     string                `json:"date,omitempty"`     // of the row's latest run
 	Versions []string              `json:"versions,omitempty"` // of the servers; only the row with an empty ID
 
 	Fault string            `json:"fault,omitempty"`
+	Date  string            `json:"date,omitempty"` // of the latest run
 	Runs  []blackbox.Result `json:"runs,omitempty"`
 }
 
-// worst returns the run with the worst verdict and the shortest timeline, and how many runs share
-// that verdict.
-func (r record) worst() (run blackbox.Result, count int) {
-	for _, verdict := range blackbox.Verdicts() {
-		same := slices.DeleteFunc(slices.Clone(r.Runs), func(run blackbox.Result) bool { return run.Verdict != verdict })
-		if len(same) > 0 {
-			return slices.MinFunc(same, func(a, b blackbox.Result) int {
-				return cmp.Or(cmp.Compare(severity(a), severity(b)), cmp.Compare(len(a.Timeline), len(b.Timeline)))
-			}), len(same)
-		}
+// outcome returns a run's verdict, or for a pass with a late write, that.
+func outcome(run blackbox.Result) string {
+	if run.Reason == blackbox.LateWrite {
+		return run.Reason
 	}
-	return blackbox.Result{}, 0
+	return string(run.Verdict)
 }
 
+// worst returns the run with the worst outcome and the shortest timeline, and how many runs share
+// that outcome.
+func (r record) worst() (worst blackbox.Result, count int) {
+	if len(r.Runs) == 0 {
+		return worst, 0
+	}
+	var verdicts []verdict.Verdict
+	for _, run := range r.Runs {
+		verdicts = append(verdicts, run.Verdict)
+	}
+	same := slices.DeleteFunc(slices.Clone(r.Runs), func(run blackbox.Result) bool {
+		return run.Verdict != verdict.Worst(verdicts...)
+	})
+	worst = slices.MinFunc(same, func(a, b blackbox.Result) int {
+		return cmp.Or(cmp.Compare(severity(a), severity(b)), cmp.Compare(len(a.Timeline), len(b.Timeline)))
+	})
+	same = slices.DeleteFunc(same, func(run blackbox.Result) bool { return outcome(run) != outcome(worst) })
+	return worst, len(same)
+}
+
+// severity orders the runs of one verdict, the worst first.
 func severity(r blackbox.Result) int {
-	if r.Reason == blackbox.TwoHolders {
+	if r.Reason == blackbox.TwoHolders || r.Reason == blackbox.LateWrite {
 		return 0
 	}
 	return 1
@@ -61,7 +77,7 @@ func (r record) isSettled() bool {
 	switch {
 	case len(r.Runs) >= runsMax:
 		return true
-	case worst.Verdict == blackbox.Held || worst.Verdict == blackbox.LateWrite:
+	case worst.Verdict == verdict.Pass:
 		return count >= sightings && len(r.Runs) >= runsToPass
 	}
 	return count >= sightings

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 )
 
@@ -20,7 +21,7 @@ const (
 )
 
 // runCells repeats each cell until it is settled, and saves the results after every run. A cell
-// whose trial fails stays unsettled, and does not stop the others.
+// whose trial fails or is undecided stays unsettled, and does not stop the others.
 func (c *comparison) runCells(ctx context.Context, queue []cell) (err error) {
 	type outcome struct {
 		cell
@@ -83,10 +84,15 @@ func (c *cell) runOnce(ctx context.Context) error {
 	if err == nil && lag > lagMax {
 		return fmt.Errorf("%s, but with a lag of %v: %w", result.Verdict, lag.Round(time.Millisecond), errOverloaded)
 	}
-	if err == nil {
-		c.Runs = append(c.Runs, result)
+	if err != nil {
+		return err
 	}
-	return err
+	if result.Verdict == verdict.Undecided {
+		return fmt.Errorf("%s: %s", result.Verdict, result.Reason)
+	}
+	c.Runs = append(c.Runs, result)
+	c.Date = time.Now().Format(time.DateOnly)
+	return nil
 }
 
 // A cpuMeter has the clock ticks of /proc/stat at its last reading.

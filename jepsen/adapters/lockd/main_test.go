@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/internal/blackbox"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
@@ -47,12 +48,12 @@ func TestFullMemory(t *testing.T) {
 	}
 }
 
-// runTrial runs a trial with a new seed. A late write is no violation: a busy host can cause one.
+// runTrial runs a trial with a new seed.
 func runTrial(t *testing.T, trial blackbox.Trial) {
 	trial.Seed = rand.Uint64N(1e6)
 	r, err := trial.Run(t.Context())
 	t.Logf("%s, seed %d: %s, %d updates, %d losses", trial.Service.Name, r.Seed, r.Verdict, r.Updates, r.Losses)
-	if err != nil || r.Verdict != blackbox.Held && r.Verdict != blackbox.LateWrite {
+	if err != nil || r.Verdict != verdict.Pass {
 		t.Errorf("seed %d: %s (error: %v)\n%s", r.Seed, r.Reason, err, strings.Join(r.Timeline, "\n"))
 	}
 }

@@ -8,7 +8,7 @@ import adapter
 
 class Lock:
     def __init__(self, client, hosts, ttl, careful=False, spread=False):
-        first = int(client[-1]) % len(hosts) if spread else 0
+        first = int(client.removeprefix("client")) % len(hosts) if spread else 0
         self.hosts, self.careful, self.connection = hosts[first:] + hosts[:first], careful, None
         self.options = {}
         if careful:  # the client gives up on a silent server before the server gives up on the client

@@ -2,7 +2,8 @@
 # One PostgreSQL server with default settings. It refuses to run as root.
 set -eu
 bin=$(echo /usr/lib/postgresql/*/bin)
-user=(setpriv --reuid postgres --regid postgres --clear-groups env -C "$DATA" "PATH=${bin##* }:$PATH")
+# A killed server leaves a shared memory segment behind, which disappears with its IPC namespace.
+user=(unshare --ipc setpriv --reuid postgres --regid postgres --clear-groups env -C "$DATA" "PATH=${bin##* }:$PATH")
 case $1 in
   start)
     chown postgres "$DATA"

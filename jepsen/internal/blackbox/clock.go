@@ -37,7 +37,7 @@ func newClock(dir string) (*clock, error) {
 	// libfaketime allocates before Redis has initialized jemalloc. This library provides glibc's
 	// malloc instead.
 	c.preload += " " + library("libc_malloc_debug.so.0")
-	c.shared = "lockd-clock-" + rand.Text()
+	c.shared = filepath.Base(os.TempDir()) + ".lockd-clock-" + rand.Text() // so that package sweep finds them
 	return c, errors.Join(c.set(0), c.share(),
 		os.WriteFile(filepath.Join(dir, "sitecustomize.py"), []byte(pythonSleep), 0o644))
 }

@@ -2,7 +2,6 @@ package blackbox
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/wait"
@@ -34,6 +33,9 @@ const (
 	onClocks
 )
 
+// ClientKill names the fault whose gap is the time that a dead holder blocks the lock.
+const ClientKill = "client-kill"
+
 // Faults returns all faults. The first is the control, which injects nothing.
 func Faults() []Fault {
 	leaderKill := fromCatalog("leader-kill", "WHO is killed", "the restart begins")
@@ -41,8 +43,10 @@ func Faults() []Fault {
 	return []Fault{
 		{Name: "none", layer: onClients, inject: (*run).idle,
 			Description: "no fault; some holds last for several TTLs"},
-		{Name: "client-pause", layer: onClients, inject: (*run).pauseClient,
+		{Name: "client-pause", layer: onClients, inject: onHolder((*client).pause),
 			Description: "the holder is paused during an update, until another client has the lock or for three TTLs"},
+		{Name: ClientKill, layer: onClients, inject: onHolder((*client).kill),
+			Description: "the holder is killed during an update, and restarts as a new client"},
 		fromCatalog("client-partition", "WHO is partitioned", repaired),
 		fromCatalog("broken-connection", "WHO's connections are reset", ""),
 		fromCatalog("lost-response", "responses start to get lost", repaired),
@@ -103,16 +107,4 @@ func onAll(f serverFault) func(*run, context.Context, round) error {
 func (r *run) idle(ctx context.Context, round round) error {
 	wait.For(ctx, nil, round.lasts)
 	return nil
-}
-
-func (r *run) pauseClient(ctx context.Context, _ round) error {
-	outcome := make(chan error, 1)
-	select {
-	case r.pauses <- outcome:
-		return <-outcome
-	case <-time.After(StallTimeout):
-		return errors.New("no client holds the lock, so none can be paused")
-	case <-ctx.Done():
-		return nil
-	}
 }

@@ -54,7 +54,10 @@ func (r *run) undoAt(ctx context.Context, end time.Time, undo nemesis.Undo, text
 func (r *run) selectHosts(ctx context.Context, t nemesis.Target, round round) (_ []*netns.Host, who string, _ error) {
 	switch t {
 	case nemesis.Holder:
-		c := r.holder(ctx)
+		c, err := r.holder(ctx)
+		if err != nil {
+			return nil, "", err
+		}
 		return []*netns.Host{c.host}, fmt.Sprint("client ", c.number), nil
 	case nemesis.Leader:
 		s, name, err := r.target(ctx, round)

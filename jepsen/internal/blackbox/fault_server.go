@@ -136,7 +136,10 @@ func (r *run) fillMemory(ctx context.Context, _ round) (err error) {
 		r.note("%s", text)
 		return nil
 	}
-	holder := r.holder(ctx)
+	holder, err := r.holder(ctx)
+	if err != nil {
+		return err
+	}
 	r.note("client %d is partitioned", holder.number)
 	repair := nemesis.Named("client-partition").Inject(r.cluster(), []*netns.Host{holder.host})
 	defer func() { err = errors.Join(err, repair()) }()

@@ -7,38 +7,26 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/workload"
 )
 
-// A Verdict is the worst thing that a trial saw.
-type Verdict string
-
-// The verdicts.
+// Reasons that callers tell apart.
 const (
-	// Broken means two holders, a token that did not increase, or a lock lost without a cause.
-	Broken Verdict = "broken"
-	// Stalled means that the lock did not change hands twice within StallTimeout after the fault.
-	Stalled Verdict = "stalled"
-	// LateWrite means that an update was lost although no two clients claimed the lock: the old
-	// holder had started it after a successful check. Only fencing can rule that out.
-	LateWrite Verdict = "late write"
-	Held      Verdict = "held"
-	NotRun    Verdict = "not run"
+	// TwoHolders is the Reason of a violation in which two clients claimed the lock at the same time.
+	TwoHolders = "two holders"
+	// LateWrite is the Reason of a pass in which an update was lost: the old holder had started it
+	// after a successful check. Only fencing can rule that out.
+	LateWrite = "late write"
 )
-
-// TwoHolders is the Reason if two clients claimed the lock at the same time.
-const TwoHolders = "two holders"
-
-// Verdicts returns all verdicts, the worst first.
-func Verdicts() []Verdict { return []Verdict{Broken, Stalled, LateWrite, Held, NotRun} }
 
 // A Result is the outcome of a trial.
 type Result struct {
-	Fault    string   `json:"fault"`
-	Seed     uint64   `json:"seed"`
-	Verdict  Verdict  `json:"verdict"`
-	Reason   string   `json:"reason,omitempty"`
-	Timeline []string `json:"timeline,omitempty"` // the shortest history that shows the reason
+	Fault    string          `json:"fault"`
+	Seed     uint64          `json:"seed"`
+	Verdict  verdict.Verdict `json:"verdict"`
+	Reason   string          `json:"reason,omitempty"`
+	Timeline []string        `json:"timeline,omitempty"` // the shortest history that shows the reason
 
 	Updates int `json:"updates,omitempty"`
 	Lost    int `json:"lost,omitempty"`
@@ -69,26 +57,35 @@ func (r Result) Notice() string {
 	return cmp.Or(strings.Join(parts, ", "), "no loss")
 }
 
-// A violation is a way in which a hold can conflict with a later one.
-type violation struct {
-	verdict Verdict
+// A conflict is a way in which a hold can collide with a later one.
+type conflict struct {
+	verdict verdict.Verdict
 	reason  string
 	applies func(old, next *hold) bool
 	proof   func(old, next *hold) []event // what the timeline shows, besides acquires and faults
 }
 
-func (h *history) violations(tally workload.Tally, ttl time.Duration, undisturbed bool) []violation {
-	return []violation{
-		{Broken, TwoHolders, func(old, next *hold) bool { return old.claim().Overlaps(next.claim()) }, proveOverlap},
-		{Broken, "token out of order", tokenFalls, proveEnd},
+// conflicts returns all conflicts, the worst first.
+func conflicts(tally workload.Tally, ttl time.Duration, undisturbed bool) []conflict {
+	endsEarly := func(old, next *hold) bool {
 		// A lock without renewal ends after a TTL, and its client may give up a little earlier.
-		{Broken, "lock lost without a cause", func(old, next *hold) bool {
-			early := old.called + ttl*3/4
-			displaced := next.acquired < early && old.activeAt(next.acquired)
-			return undisturbed && !old.paused && (displaced || old.lost && !old.unsure && old.ended < early)
+		early := old.called + ttl*3/4
+		displaced := next.acquired() < early && old.activeAt(next.acquired())
+		gaveUp := (old.ending == denied || old.ending == exited) && old.ended < early
+		return undisturbed && !old.paused && (displaced || gaveUp)
+	}
+	return []conflict{
+		{verdict.Violated, TwoHolders, func(old, next *hold) bool {
+			return old.claim().Overlaps(next.claim())
+		}, proveOverlap},
+		{verdict.Violated, "token out of order", tokenFalls, proveEnd},
+		{verdict.Violated, "lock lost without a cause", func(old, next *hold) bool {
+			return old.ending != exited && endsEarly(old, next)
 		}, proveEnd},
-		{LateWrite, "an update outlasted its lock", func(old, next *hold) bool {
-			return tally.TwinLost() > 0 && next.acquired < old.wrote
+		// An exit can be how a client reports such a loss, or a crash that rightly freed the lock.
+		{verdict.Undecided, "a holder exited without a cause", endsEarly, proveEnd},
+		{verdict.Pass, LateWrite, func(old, next *hold) bool {
+			return tally.TwinLost() > 0 && next.acquired() < old.wrote
 		}, proveLateWrite},
 	}
 }
@@ -98,32 +95,42 @@ func tokenFalls(old, next *hold) bool {
 }
 
 // judge fills in the result. undisturbed means that no fault touched the service or its network.
-func (h *history) judge(r *Result, tally workload.Tally, ttl time.Duration, undisturbed bool) {
+func (r *record) judge(result *Result, tally workload.Tally, ttl time.Duration, undisturbed bool) {
 	// An acquire whose first check failed claimed nothing: its response might just have been late.
-	holds := slices.DeleteFunc(slices.Clone(h.holds), func(held *hold) bool { return held.confirmed == 0 })
-	r.Updates = tally.Written
-	r.Lost = tally.TwinLost()
-	r.GapMillis = h.longestGap().Milliseconds()
+	holds := slices.DeleteFunc(slices.Clone(r.holds), func(held *hold) bool { return held.confirmed() == 0 })
+	result.Updates = tally.Written
+	result.Lost = tally.TwinLost()
+	result.GapMillis = r.longestGap().Milliseconds()
 	disordered, _ := closestPair(holds, tokenFalls)
-	r.Fenced = tally.Lost() == 0 && disordered == nil &&
+	result.Fenced = tally.Lost() == 0 && disordered == nil &&
 		!slices.ContainsFunc(holds, func(held *hold) bool { return !held.hasToken })
-	r.countLosses(holds)
+	result.countLosses(holds)
 
-	r.Verdict = Held
-	if h.unready > 0 {
-		r.Reason = fmt.Sprintf("server %d did not recover", h.unready)
+	result.Verdict = verdict.Pass
+	if r.unready > 0 {
+		result.Reason = fmt.Sprintf("server %d did not recover", r.unready)
 	}
-	for _, v := range h.violations(tally, ttl, undisturbed) {
-		if old, next := closestPair(holds, v.applies); old != nil {
-			r.Verdict = v.verdict
-			r.Reason = v.reason
-			r.Timeline = h.timeline(old, next, v.proof(old, next))
+	for _, c := range conflicts(tally, ttl, undisturbed) {
+		if old, next := closestPair(holds, c.applies); old != nil {
+			result.Verdict = c.verdict
+			result.Reason = c.reason
+			result.Timeline = r.timeline(old, next, c.proof(old, next))
 			break
 		}
 	}
-	if h.stalled && r.Verdict != Broken {
-		r.Verdict = Stalled
-		r.Reason = fmt.Sprintf("no holder for %v after the fault", StallTimeout)
+	if r.doubt != "" {
+		result.worsen(verdict.Undecided, r.doubt)
+	}
+	if r.stalled {
+		result.worsen(verdict.Stalled, fmt.Sprintf("no holder for %v after the fault", StallTimeout))
+	}
+}
+
+// worsen replaces the verdict, if v is worse.
+func (r *Result) worsen(v verdict.Verdict, reason string) {
+	if verdict.Worst(r.Verdict, v) != r.Verdict {
+		r.Verdict = v
+		r.Reason = reason
 		r.Timeline = nil
 	}
 }
@@ -132,7 +139,7 @@ func (h *history) judge(r *Result, tally workload.Tally, ttl time.Duration, undi
 func closestPair(holds []*hold, match func(old, next *hold) bool) (old, next *hold) {
 	for i, a := range holds {
 		for _, b := range holds[i+1:] {
-			if match(a, b) && (old == nil || b.acquired-a.acquired < next.acquired-old.acquired) {
+			if match(a, b) && (old == nil || b.acquired()-a.acquired() < next.acquired()-old.acquired()) {
 				old, next = a, b
 			}
 		}
@@ -142,13 +149,13 @@ func closestPair(holds []*hold, match func(old, next *hold) bool) (old, next *ho
 
 func (r *Result) countLosses(holds []*hold) {
 	for i, old := range holds {
-		displaced := i+1 < len(holds) && old.activeAt(holds[i+1].acquired)
+		displaced := i+1 < len(holds) && old.activeAt(holds[i+1].acquired())
 		switch {
-		case displaced && old.lost:
-			r.LateMillis = max(r.LateMillis, (old.ended - holds[i+1].acquired).Milliseconds())
+		case displaced && old.lost():
+			r.LateMillis = max(r.LateMillis, (old.ended - holds[i+1].acquired()).Milliseconds())
 		case displaced:
 			r.Unaware++
-		case old.lost:
+		case old.lost():
 			r.Notified++
 		default:
 			continue

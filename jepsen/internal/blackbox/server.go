@@ -36,6 +36,8 @@ type server struct {
 	clock  *clock // nil unless the fault needs it
 	kill   func() // nil unless it is running
 	backup string // a snapshot of the disk
+
+	started time.Duration // when its command started, or 0 if it is not running; guarded by run.mu
 }
 
 func (s *server) dataDir() string { return filepath.Join(s.disk.Dir, "data") }
@@ -68,7 +70,7 @@ func (r *run) createHosts() (err error) {
 }
 
 func (r *run) prepareServer(s *server) (err error) {
-	dir, err := filepath.Abs(filepath.Join(r.Dir, fmt.Sprint("server", s.number)))
+	dir, err := filepath.Abs(filepath.Join(r.scratch, fmt.Sprint("server", s.number)))
 	if err != nil {
 		return err
 	}
@@ -89,14 +91,15 @@ func (r *run) prepareServer(s *server) (err error) {
 		s.host = r.network.Hosts[s.number-1]
 		s.env = append(s.env, fmt.Sprint("NUMBER=", s.number), "ADDRESS="+s.host.Address.String(),
 			"ADDRESSES="+strings.Join(r.addresses(), " "), "BACKUP="+filepath.Join(filepath.Dir(dir), "backup"))
-		if s.log, err = os.OpenFile(dir+".log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644); err != nil {
+		log := filepath.Join(r.Dir, filepath.Base(dir)+".log")
+		if s.log, err = os.OpenFile(log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644); err != nil {
 			return err
 		}
 	}
 	return os.MkdirAll(data, 0o755)
 }
 
-// removeHosts removes everything except the logs.
+// removeHosts ends all processes, and leaves only files.
 func (r *run) removeHosts() (err error) {
 	kill(r.servers...)
 	if r.network != nil {
@@ -109,14 +112,9 @@ func (r *run) removeHosts() (err error) {
 		if s.clock != nil {
 			err = errors.Join(err, s.clock.remove())
 		}
-		if s.disk == nil {
-			continue
+		if s.disk != nil {
+			err = errors.Join(err, s.disk.Unmount())
 		}
-		failed := s.disk.Unmount()
-		if failed == nil {
-			failed = os.RemoveAll(filepath.Dir(s.disk.Dir))
-		}
-		err = errors.Join(err, failed)
 	}
 	return err
 }
@@ -141,7 +139,9 @@ func (r *run) start(servers ...*server) {
 		go func() {
 			defer close(done)
 			for again := true; again; again = wait.For(ctx, nil, restartDelay) {
+				r.update(func() { s.started = r.now() })
 				err := r.command(ctx, s, r.Service.Start, s.clock.environment()...)
+				r.update(func() { s.started = 0 })
 				fmt.Fprintf(s.log, "%6.2f s  the server has ended: %v\n", r.now().Seconds(), err)
 				s.host.Kill()
 			}
@@ -197,14 +197,30 @@ func (r *run) awaitReady(ctx context.Context, timeout time.Duration) *server {
 	return nil
 }
 
+// liveServers returns the servers that a fault can act on. A server that keeps exiting is not among
+// them, nor is one that has not recovered from an earlier round.
+func (r *run) liveServers(ctx context.Context) (live []*server, err error) {
+	isDead := func(s *server) bool {
+		return s.host != nil && (s.started == 0 || r.now()-s.started < restartDelay || s.number == r.record.unready)
+	}
+	r.await(ctx, 2*restartDelay, func() bool {
+		live = slices.DeleteFunc(slices.Clone(r.servers), isDead)
+		return len(live) == len(r.servers)
+	})
+	if len(live) == 0 {
+		return nil, fmt.Errorf("%w: no server was up", errUntested)
+	}
+	return live, nil
+}
+
 // target returns the server that a round hits, and its name. That is the leader, except in the
-// unpinned round, where it is any server, and in a service without leaders.
+// unpinned round, where it is any live server, and in a service without leaders.
 func (r *run) target(ctx context.Context, round round) (_ *server, name string, err error) {
-	s := r.servers[r.rng.IntN(len(r.servers))]
+	s := round.live[r.rng.IntN(len(round.live))]
 	switch {
 	case len(r.servers) == 1:
 		return s, r.nameOfAll(), nil
-	case r.Service.Leader == "" || !round.pinned || r.history.unready > 0:
+	case r.Service.Leader == "" || !round.pinned || r.record.unready > 0:
 		return s, fmt.Sprint("server ", s.number), nil
 	}
 	for end := time.Now().Add(StallTimeout); time.Now().Before(end); {

@@ -8,6 +8,7 @@
 package blackbox
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/workload"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
@@ -42,7 +44,7 @@ type Trial struct {
 	TTL     time.Duration // of the lock; the durations of faults and holds are multiples of it
 	Seed    uint64        // determines those durations, but not the service's timing
 	Brief   bool          // injects only the first, short fault: for smoke tests
-	Dir     string        // keeps the logs; if empty, a temporary directory is used and removed
+	Dir     string        // keeps the logs; "" discards them
 }
 
 // Describe asks a program for its service. It returns nil if the program is not an adapter.
@@ -73,63 +75,69 @@ func Describe(ctx context.Context, program clientdriver.Options) (*clientdriver.
 	return s, nil
 }
 
+// errUntested ends a trial whose fault could not act, so that it is no pass.
+var errUntested = errors.New("the fault was not tested")
+
 // A run is a Trial in progress.
 type run struct {
 	Trial
-	rng     *rand.Rand // only for the goroutine that injects faults
-	network *netns.Network
-	servers []*server
-	clients []*client
-	pauses  chan chan<- error // asks a holder to pause, and to report when it has resumed
-	counter workload.Resource
-	began   time.Time
+	scratch    string     // for all files but the logs
+	rng        *rand.Rand // only for the goroutine that injects faults
+	network    *netns.Network
+	servers    []*server
+	clients    []*client
+	interrupts chan func(*client, *hold) // a holder calls these during an update
+	counter    workload.Resource
+	began      time.Time
 
-	mu        sync.Mutex // guards the fields below, and the holds in the history
-	history   history
+	mu        sync.Mutex // guards the fields below, and the holds in the record
+	record    record
 	pinned    bool  // holders keep the lock until they lose it
 	lastError error // the latest error that a client reported
 }
 
-// Run runs the trial, which takes about ten TTLs. If the fault does not apply to the service, the
-// verdict is NotRun. An error means that there is no verdict: the service did not start, the
-// adapter exited, the fault could not be injected, or ctx ended. No process or mount remains.
+// Run runs the trial, which takes about ten TTLs. The verdict is NotApplicable if the fault has no
+// meaning for the service, Unsupported if this host cannot inject it, and Undecided if it found
+// only dead targets. An error means that there is no verdict: the service or the adapter did not
+// start, the adapter broke the protocol, the injection failed, or ctx ended. Only the logs remain.
 func (t Trial) Run(ctx context.Context) (result Result, err error) {
-	result = Result{Fault: t.Fault.Name, Seed: t.Seed, Verdict: NotRun}
-	result.Reason = t.Fault.Inapplicable(t.Service)
-	if result.Reason != "" {
-		return result, nil
+	without := func(v verdict.Verdict, reason string) Result {
+		return Result{Fault: t.Fault.Name, Seed: t.Seed, Verdict: v, Reason: reason}
+	}
+	if reason := t.Fault.Inapplicable(t.Service); reason != "" {
+		return without(verdict.NotApplicable, reason), nil
 	}
 	if err := netns.Supported(); err != nil && t.needsHosts() {
-		result.Reason = err.Error()
-		return result, nil
+		return without(verdict.Unsupported, err.Error()), nil
 	}
-	if t.Dir == "" {
-		if t.Dir, err = os.MkdirTemp("", "lockd-trial-"); err != nil {
-			return result, err
-		}
-		defer func() { err = errors.Join(err, os.RemoveAll(t.Dir)) }()
+	r := &run{
+		Trial: t, rng: rand.New(rand.NewPCG(t.Seed, 0)), interrupts: make(chan func(*client, *hold)), began: time.Now(),
 	}
+	if r.scratch, err = os.MkdirTemp("", "lockd-trial-"); err != nil {
+		return Result{}, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(r.scratch)) }()
+	r.Dir = cmp.Or(r.Dir, r.scratch)
 	// Servers may run as other users.
-	if err := errors.Join(os.MkdirAll(t.Dir, 0o755), os.Chmod(t.Dir, 0o755)); err != nil {
-		return result, err
+	if err := errors.Join(os.MkdirAll(r.Dir, 0o755), os.Chmod(r.scratch, 0o755)); err != nil {
+		return Result{}, err
 	}
-	r := &run{Trial: t, rng: rand.New(rand.NewPCG(t.Seed, 0)), pauses: make(chan chan<- error), began: time.Now()}
 	err = r.execute(ctx)
-	if errors.Is(err, errClock) {
-		result.Reason = err.Error()
-		return result, nil
+	if errors.Is(err, errClock) || errors.Is(err, errNoPause) {
+		return without(verdict.Unsupported, err.Error()), nil
 	}
 	if err != nil {
-		return result, err
+		return Result{}, err
 	}
+	result = Result{Fault: t.Fault.Name, Seed: t.Seed}
 	tally, _ := r.counter.Tally() // in process, so it cannot fail
-	r.history.judge(&result, tally, t.TTL, t.Fault.layer == onClients)
+	r.record.judge(&result, tally, t.TTL, t.Fault.layer == onClients)
 	return result, nil
 }
 
 func (t Trial) needsHosts() bool { return t.Service.Servers > 0 || t.Fault.layer != onClients }
 
-// execute records the history, and cleans up.
+// execute fills the record, and cleans up.
 func (r *run) execute(ctx context.Context) (err error) {
 	ctx, abort := context.WithCancelCause(ctx)
 	var working sync.WaitGroup
@@ -151,15 +159,26 @@ func (r *run) execute(ctx context.Context) (err error) {
 	if !r.awaitHolds(ctx, Clients) {
 		return r.explain(ctx, "the clients could not acquire and check the lock, even without a fault", r.servers...)
 	}
+	if c := r.awaitClients(ctx); c != nil {
+		return r.explain(ctx, fmt.Sprintf("client %d did not get to work, even without a fault", c.number))
+	}
 	for _, round := range r.rounds() {
-		if err := r.inject(ctx, round); err != nil || ctx.Err() != nil {
+		switch err := r.inject(ctx, round); {
+		case errors.Is(err, errNoHolder):
+			r.update(func() { r.record.stalled = true })
+		case errors.Is(err, errUntested):
+			r.update(func() { r.record.doubt = err.Error() })
+		case err != nil:
 			return errors.Join(context.Cause(ctx), err)
 		}
-		if r.history.stalled || r.Brief {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if r.record.stalled || r.record.doubt != "" || r.Brief {
 			break
 		}
 	}
-	r.update(func() { r.history.ended = r.now() })
+	r.update(func() { r.record.ended = r.now() })
 	return nil
 }
 
@@ -181,48 +200,59 @@ type round struct {
 	// pinned means that the holder is in a long job, which shows whether it notices a loss. In the
 	// other round the lock keeps changing hands, so the fault hits acquires and releases.
 	pinned bool
+	live   []*server // when the fault begins
 }
 
 // rounds returns a fault that a lease survives, one that it does not, and one in between.
 func (r *run) rounds() []round {
-	return []round{{r.ttls(0.05, 0.2), true}, {r.ttls(3, 3.25), true}, {r.ttls(0.5, 1.25), false}}
+	return []round{
+		{lasts: r.ttls(0.05, 0.2), pinned: true}, {lasts: r.ttls(3, 3.25), pinned: true}, {lasts: r.ttls(0.5, 1.25)},
+	}
 }
 
 // inject runs one round, and waits until the service has recovered or stalled.
-func (r *run) inject(ctx context.Context, round round) error {
+func (r *run) inject(ctx context.Context, round round) (err error) {
 	if r.Fault.prepare != nil {
 		if err := r.Fault.prepare(r, ctx); err != nil {
 			return err
 		}
 	}
 	r.update(func() { r.pinned = round.pinned })
-	r.holder(ctx)
+	if _, err := r.holder(ctx); err != nil {
+		return err
+	}
 	wait.For(ctx, nil, r.ttls(0, 0.3)) // any point between two renewals
+	if round.live, err = r.liveServers(ctx); err != nil {
+		return err
+	}
 	began := r.now()
 	if err := r.Fault.inject(r, ctx, round); err != nil {
 		return err
 	}
 	if s := r.awaitReady(ctx, StallTimeout); s != nil {
-		r.update(func() { r.history.unready = s.number })
+		r.update(func() { r.record.unready = s.number })
 	}
 	if round.pinned {
 		// A holder that has missed its loss is exposed only by a successor, which might first
 		// have to reconnect. Its backoff grows with the length of the outage.
-		succeeded := func() bool { return r.history.workedSince(began) > 0 }
+		succeeded := func() bool { return r.record.workedSince(began) > 0 }
 		if r.await(ctx, min(r.TTL+2*round.lasts, 5*r.TTL/2), succeeded) {
 			wait.For(ctx, nil, r.TTL/2)
 		}
 	}
 	r.update(func() { r.pinned = false })
-	stalled := !r.awaitHolds(ctx, 2)
-	r.update(func() { r.history.stalled = stalled })
+	if !r.awaitHolds(ctx, 2) {
+		r.update(func() { r.record.stalled = true })
+	} else if c := r.awaitClients(ctx); c != nil {
+		return fmt.Errorf("%w: client %d did not get back to work", errUntested, c.number)
+	}
 	return nil
 }
 
 // awaitHolds reports whether count more holds have updated the counter within StallTimeout.
 func (r *run) awaitHolds(ctx context.Context, count int) bool {
 	since := r.now()
-	return r.await(ctx, StallTimeout, func() bool { return r.history.workedSince(since) >= count })
+	return r.await(ctx, StallTimeout, func() bool { return r.record.workedSince(since) >= count })
 }
 
 // await reports whether condition, which it calls with r.mu held, became true in time.
@@ -235,28 +265,15 @@ func (r *run) await(ctx context.Context, timeout time.Duration, condition func()
 	}
 }
 
-// holder waits for a client to hold the lock. If none does for a TTL, it returns any client.
-func (r *run) holder(ctx context.Context) *client {
-	number := 1 + r.rng.IntN(Clients)
-	r.await(ctx, r.TTL, func() bool {
-		h := r.history.current()
-		if h != nil {
-			number = h.client
-		}
-		return h != nil
-	})
-	return r.clients[number-1]
-}
-
 func (r *run) update(do func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	do()
 }
 
-// note adds the start or end of a fault to the history.
+// note adds the start or end of a fault to the record.
 func (r *run) note(format string, args ...any) {
-	r.update(func() { r.history.faults = append(r.history.faults, event{r.now(), fmt.Sprintf(format, args...)}) })
+	r.update(func() { r.record.faults = append(r.record.faults, event{r.now(), fmt.Sprintf(format, args...)}) })
 }
 
 func (r *run) now() time.Duration { return time.Since(r.began) }

@@ -53,7 +53,11 @@ func TestBrokenPrograms(t *testing.T) {
 		`read a; echo '{"ok":true}'; read b`:                `does not repeat the request's "id"`,
 		`read a; while :; do printf %010000d 0; done; true`: "a line of more than",
 	} {
-		_, err := shell(t, script).Connect(t.Context(), nil, time.Second)
+		p := shell(t, script)
+		_, err := p.Connect(t.Context(), nil, time.Second)
+		if exits := strings.Contains(script, "exit"); p.BrokeProtocol() == exits {
+			t.Errorf("%s: BrokeProtocol is %v", script, exits)
+		}
 		if !errors.Is(err, ErrEnded) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", script, err, want)
 		}

@@ -40,7 +40,8 @@ type Process struct {
 	stderr tail
 	wake   chan struct{} // for the writer
 	done   chan struct{}
-	err    error // set before done is closed
+
+	err, violation error // set before done is closed
 
 	mu      sync.Mutex // guards the fields below; never held across I/O
 	lastID  ID
@@ -50,7 +51,8 @@ type Process struct {
 	closing bool
 }
 
-// Start starts a program in its own process group. The caller must call Kill in the end.
+// Start starts a program in its own process group, which is killed when the program ends. The caller
+// must call Kill in the end.
 func Start(o Options) (*Process, error) {
 	if len(o.Command) == 0 {
 		return nil, errors.New("the client's command line is empty")
@@ -92,8 +94,10 @@ func (p *Process) supervise(stdout *io.PipeReader, output *io.PipeWriter) {
 		violation <- err
 	}()
 	exit := p.cmd.Wait()
+	kill(p.cmd.Process) // its children
 	output.Close()
-	p.err = fmt.Errorf("%w: %w", ErrEnded, cmp.Or(<-violation, exit, errors.New("exit status 0")))
+	p.violation = <-violation
+	p.err = fmt.Errorf("%w: %w", ErrEnded, cmp.Or(p.violation, exit, errors.New("exit status 0")))
 	if text := p.Stderr(); text != "" {
 		p.err = fmt.Errorf("%w; its stderr ends with:\n%s", p.err, text)
 	}
@@ -220,6 +224,9 @@ func (p *Process) Err() error {
 		return nil
 	}
 }
+
+// BrokeProtocol reports whether the program has ended, and wrote something that is no response.
+func (p *Process) BrokeProtocol() bool { return p.Err() != nil && p.violation != nil }
 
 // Stderr returns the end of what the program has written to stderr.
 func (p *Process) Stderr() string {

@@ -73,12 +73,21 @@ func Watch(alive io.Reader, out io.Writer) error {
 		dir = resolved
 	}
 	mark := 1<<61 + rand.Uint64N(1<<61)
-	// Some servers refuse to run as root, and must reach their directories as another user.
-	if err = os.Chmod(dir, 0o711); err == nil {
+	// Some servers refuse to run as root, and need temporary files as another user.
+	if err = os.Chmod(dir, os.ModeSticky|0o777); err == nil {
 		_, _ = fmt.Fprintf(out, "%d %q\n", mark, dir) // if this fails, the program is dead
 		_, _ = io.Copy(io.Discard, alive)
 	}
-	return errors.Join(err, killMarked(mark, dir), volume.UnmountBelow(dir), os.RemoveAll(dir))
+	return errors.Join(err, killMarked(mark, dir), volume.UnmountBelow(dir), removeShared(dir), os.RemoveAll(dir))
+}
+
+// removeShared removes the semaphores and shared memory that are named after dir.
+func removeShared(dir string) error {
+	files, err := filepath.Glob("/dev/shm/*" + filepath.Base(dir) + ".*")
+	for _, file := range files {
+		err = errors.Join(err, os.Remove(file))
+	}
+	return err
 }
 
 // killMarked kills the processes with a mark, and waits until they have exited.
