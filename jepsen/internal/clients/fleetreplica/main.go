@@ -36,6 +36,9 @@ const period = 100 * time.Millisecond
 // floodSize is more than the 16 MiB of a log segment.
 const floodSize = 20 << 20
 
+// flooders store concurrently, because one at a time would need thousands of commits.
+const flooders = 32
+
 type replica struct {
 	*fleet.Replica
 	client int
@@ -97,7 +100,9 @@ func (r *replica) run() (err error) {
 		select {
 		case <-hangups:
 		case <-floods:
-			load.Go(func() { r.flood(ctx) })
+			for i := range flooders {
+				load.Go(func() { r.flood(ctx, fmt.Sprint("flood/", i)) })
+			}
 		case <-ctx.Done():
 		case <-r.Done():
 			return errors.Join(errors.New("the node has stopped"), r.Err())
@@ -141,10 +146,10 @@ func (r *replica) reportStart(ctx context.Context) {
 
 // flood stores values until every member has needed a new log segment. A member does not notice a
 // full disk before that.
-func (r *replica) flood(ctx context.Context) {
-	value := strings.Repeat("x", api.ValueSizeMax)
+func (r *replica) flood(ctx context.Context, name string) {
+	value := strings.Repeat("x", api.StoredSizeMax)
 	for r.flooded.Load() < floodSize && ctx.Err() == nil {
-		grant, err := r.Client().Mutex("flood").Acquire(ctx)
+		grant, err := r.Client().Mutex(name).Acquire(ctx)
 		if err != nil {
 			wait.For(ctx, nil, period)
 			continue
