@@ -119,7 +119,7 @@ func findingKinds() map[string]string {
 		"two different responses":  "one command had two responses",
 		"was sure of the lock":     "two local leases overlapped",
 		"is sure of the lock":      "a local lease outlasted its lock",
-		"held the lock with token": "a later holder had a lower token",
+		" later, with token":       "a later holder had a lower token",
 		"locks at the same time":   "two clusters granted locks",
 		"the fenced resource lost": "a write was lost",
 		"two clients hold":         "two holds overlapped",
