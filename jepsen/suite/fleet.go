@@ -54,6 +54,10 @@ func (f fleet) run(ctx context.Context, r *Run) (*jepsen.Result, error) {
 	}
 	result := jepsen.CheckHolds(holds)
 	result.Began = t.Began
+	result.Checked = append(result.Checked,
+		"one cluster grants locks at a time, and survives while any replica runs",
+		"no replica crashes, or ceases to be ready",
+		"after each event, every replica is granted a lock again, and the voters are restored")
 	for _, text := range t.Violations {
 		r.Violation("%s", text)
 	}

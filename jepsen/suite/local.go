@@ -65,6 +65,8 @@ func (l local) run(ctx context.Context, r *Run) (_ *jepsen.Result, err error) {
 	}
 	result := jepsen.Check(t.History, searchTime)
 	result.Began = t.Began
+	result.Checked = append(result.Checked,
+		"a process keeps its locks exactly until it ends", "no process crashes, and no call hangs")
 	for _, text := range t.Violations {
 		r.Violation("%s", text)
 	}

@@ -95,6 +95,7 @@ func (p *pausedClients) awaitHandoff() {
 func (p *pausedClients) judge(holds []history.Hold) *jepsen.Result {
 	result, tally := jepsen.CheckHolds(holds), p.tally()
 	result.Began = hostClockZero().Add(time.Duration(p.origin))
+	result.Checked = append(result.Checked, "the fenced resource loses no write")
 	result.Outcomes["write ok"] = tally.Taken
 	result.Outcomes["write overtaken"] = tally.Refused
 	result.Outcomes["write lost_without_fencing"] = tally.TwinLost()

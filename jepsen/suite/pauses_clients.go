@@ -183,7 +183,7 @@ func (p *pausedClients) endPause(c *clientProcess) {
 // the killed ones.
 func (p *pausedClients) stop() (all []history.Hold, err error) {
 	for _, c := range p.running {
-		c.signal(os.Interrupt)
+		c.signal(syscall.SIGTERM) // a background job and its children ignore SIGINT
 	}
 	for _, c := range p.all {
 		if err := p.reportVerdict(c); err != nil {
