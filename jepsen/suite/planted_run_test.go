@@ -3,7 +3,6 @@
 package suite
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -52,32 +51,35 @@ func (p *plantedFault) experiment(t *testing.T, replace programs, seed int, last
 		c.clients = clients
 	}
 	if p.timeout > 0 {
-		c.clients = testCommand{"--workload", p.workload, "--timeout", p.timeout.String()}
+		c.clients = hasty{p.workload, p.timeout}
+		c.disturb = func(context.Context, *trial) {} // they run when they are to finish
 	}
 	w.bed = c
 	return symptom(t, w, o)
 }
 
-// A testCommand is the clients of lockd-jepsen test, with these flags. Unlike the clients in this
-// process, they can have a planted fault.
-type testCommand []string
+// hasty is clients that often time out. They run in lockd-jepsen test, which unlike this process
+// can have a planted fault. Their timeout doubles until they get locks, since a busy host is slower.
+type hasty struct {
+	workload string
+	timeout  time.Duration
+}
 
-func (flags testCommand) start(ctx context.Context, t *trial) (func() (*jepsen.Result, error), error) {
+func (c hasty) start(ctx context.Context, t *trial) (func() (*jepsen.Result, error), error) {
 	path, err := t.Build(ctx, "cmd/lockd-jepsen")
-	if err != nil {
-		return nil, err
-	}
-	cmd := t.Rig.Command(ctx, append([]string{
-		path, "test", "--endpoints", t.Rig.Endpoints(), "--seed", fmt.Sprint(t.Seed), "--time", t.Time.String(),
-		"--clients", "12", "--search-time", t.searchLimit().String(), "--json",
-	}, flags...)...)
-	var out bytes.Buffer
-	cmd.Stdout = &out
 	return func() (*jepsen.Result, error) {
-		_ = cmd.Wait() // a violation is an error too
-		result := new(jepsen.Result)
-		return result, json.Unmarshal(out.Bytes(), result)
-	}, cmd.Start()
+		for timeout := c.timeout; ; timeout *= 2 {
+			cmd := t.Rig.Command(ctx, path, "test", "--endpoints", t.Rig.Endpoints(), "--workload", c.workload,
+				"--seed", fmt.Sprint(t.Seed), "--time", t.Time.String(), "--clients", "12", "--timeout", timeout.String(),
+				"--search-time", t.searchLimit().String(), "--json")
+			out, _ := cmd.Output() // a violation is an error too
+			result := new(jepsen.Result)
+			err := json.Unmarshal(out, result)
+			if err != nil || result.Verdict == jepsen.Violated || result.Outcomes["acquire ok"] >= 10 || timeout > time.Second {
+				return result, err
+			}
+		}
+	}, err
 }
 
 // symptom runs a workload, and returns how a planted fault has shown, or "" if none has. That is a
@@ -129,6 +131,7 @@ func findingKinds() map[string]string {
 		"a local acquire of":       "a lost lock was acquired locally",
 		"a recall of":              "a recall got no response",
 		"is only cached":           "an unused cached lock failed a try",
+		"runs again for slot":      "a job ran twice for one slot",
 		"runs again at most":       "a job ran too soon after a success",
 		"sees its own release":     "a client saw its own pending release",
 		"is orphaned":              "a manual hold outlived its key",

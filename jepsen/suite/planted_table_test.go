@@ -18,7 +18,7 @@ type plantedFault struct {
 	workload string
 	faults   string        // as for --only; "" for none
 	clients  bool          // plant it in the clients, not in the nodes
-	timeout  time.Duration // if not 0, the clients are lockd-jepsen test, with this --timeout
+	timeout  time.Duration // if not 0, the clients are hasty, and begin with this timeout
 	language string        // plant it in this language's package, which then contends with Go clients
 	only     string        // regexp of the clients of a trace; "" for the workload's
 	rare     bool          // it shows only by coincidence, and has escaped the usual number of runs

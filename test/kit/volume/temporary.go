@@ -1,9 +1,15 @@
 package volume
 
-import "testing"
+// A Test is what this package needs of a testing.TB. lockd-jepsen must not link that package.
+type Test interface {
+	Helper()
+	Fatal(args ...any)
+	Cleanup(func())
+	TempDir() string
+}
 
 // Ext4 mounts a volume of size bytes for the duration of a test.
-func Ext4(t testing.TB, size int64) *Volume {
+func Ext4(t Test, size int64) *Volume {
 	t.Helper()
 	v, err := New(t.TempDir(), size)
 	check(t, err)
@@ -12,7 +18,7 @@ func Ext4(t testing.TB, size int64) *Volume {
 }
 
 // Tmpfs mounts a tmpfs of size bytes for the duration of a test.
-func Tmpfs(t testing.TB, size int64) (dir string) {
+func Tmpfs(t Test, size int64) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	unmount, err := MountTmpfs(dir, size)
@@ -21,8 +27,7 @@ func Tmpfs(t testing.TB, size int64) (dir string) {
 	return dir
 }
 
-// check avoids testify, because lockd-jepsen links this package.
-func check(t testing.TB, err error) {
+func check(t Test, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
