@@ -46,6 +46,7 @@ type acquire struct {
 	definite bool // the refusal is final: it does not wait
 	rejected bool // its last request was denied, or conflicted with the kind or limit of a name
 	failed   bool // its last request ended with an error
+	unwanted bool // it was abandoned or has left its queue, perhaps during a request
 	lost     bool // its keys were lost, and the grant with them
 	// Its latest response and event. The acquire is kept until the client acknowledges both.
 	last  api.Seq

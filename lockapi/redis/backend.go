@@ -135,6 +135,11 @@ func (b *Backend) execute(ctx context.Context, c api.Command) (api.Result, error
 		b.sessions[response.Session] = newSession(response.Session, &c)
 		b.eviction.start.Do(func() { b.machine.Go(b.checkEviction) })
 	}
+	if s := b.sessions[c.Session]; s != nil && c.Op == api.OpAbandon && response.Status == api.StatusOK {
+		if a := s.acquires[c.Target]; a != nil && !a.accepted { // the state machine has yet to see it
+			b.withdraw(a)
+		}
+	}
 	b.prune(&c)
 	awaited := b.confirmationOf(&c, b.flush())
 	b.mu.Unlock()

@@ -78,6 +78,7 @@ func (b *Backend) follow(a *acquire, change *api.Change) (left bool) {
 		if change.Reason != api.StatusOK {
 			//fault:redis-position-ends-with-waiter skip
 			b.bequeath(a)
+			b.withdraw(a)
 			b.finish(a)
 			return true
 		}

@@ -125,7 +125,7 @@ func (b *Backend) take(a *acquire) error {
 // enter enters the names that a's owner holds and reserves the missing ones for a request. It
 // changes nothing if a is refused or must wait for another request. b.mu is held.
 func (b *Backend) enter(a *acquire, began time.Duration) (missing []api.LockSpec, busy <-chan struct{}) {
-	if b.sessions[a.session.id] == nil {
+	if b.sessions[a.session.id] == nil || a.unwanted {
 		return nil, nil // the state machine will report why
 	}
 	ahead := b.aheadOf(a)

@@ -28,6 +28,13 @@ func (b *Backend) leave(a *acquire) {
 	b.releaseLater(ended)
 }
 
+// withdraw makes a, which will not be granted, leave its holds without waiting for its request. Its
+// owner holds x, abandons an acquire of x and y, and releases x: x must then be free. b.mu is held.
+func (b *Backend) withdraw(a *acquire) {
+	a.unwanted = true
+	b.leave(a)
+}
+
 // keep records that a's names stay held until its MinHold expires, although its grant has ended.
 func (a *acquire) keep() {
 	for _, h := range a.entered {
