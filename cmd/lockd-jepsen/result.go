@@ -72,7 +72,7 @@ func (f *checkFlags) addCheckFlags(flags *pflag.FlagSet) {
 
 func (f *checkFlags) prepare() error { return createOut(f.out) }
 
-// createOut creates --out, if it is set, so that a wrong one fails before there is a history to lose.
+// createOut creates --out, if set, so that a wrong one fails before there is a history to lose.
 func createOut(dir string) error {
 	if dir == "" {
 		return nil

@@ -67,7 +67,7 @@ func (r *run) holder(ctx context.Context) (*client, error) {
 	return r.clients[h.Client-1], nil
 }
 
-// awaitClients waits until all clients contend for the lock: a client without rivals proves nothing.
+// awaitClients waits until all clients contend for the lock: one without rivals proves nothing.
 // It returns one that does not, or nil.
 func (r *run) awaitClients(ctx context.Context) *client {
 	for _, c := range r.clients {

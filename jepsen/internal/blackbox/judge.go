@@ -13,7 +13,7 @@ import (
 
 // Reasons that callers tell apart.
 const (
-	// TwoHolders is the Reason of a violation in which two clients claimed the lock at the same time.
+	// TwoHolders is the Reason of a violation in which two clients claimed the lock together.
 	TwoHolders = "two holders"
 	// LateWrite is the Reason of a pass in which an update was lost: the old holder had started it
 	// after a successful check. Only fencing can rule that out.

@@ -35,8 +35,10 @@ func acquiring(h *hold) event {
 }
 
 func ends(h *hold) event {
-	what := "releases the lock"
+	var what string
 	switch h.ending {
+	case finished:
+		what = "releases the lock"
 	case denied, failed:
 		what = "learns that it has lost the lock"
 	case exited:

@@ -51,8 +51,8 @@ type Process struct {
 	closing bool
 }
 
-// Start starts a program in its own process group, which is killed when the program ends. The caller
-// must call Kill in the end.
+// Start starts a program in its own process group, which is killed when the program ends. The
+// caller must call Kill in the end.
 func Start(o Options) (*Process, error) {
 	if len(o.Command) == 0 {
 		return nil, errors.New("the client's command line is empty")
