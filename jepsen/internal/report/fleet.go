@@ -53,7 +53,7 @@ func (d *drawing) replicaRows() (rows []row) {
 
 func (d *drawing) clusterSpans() (spans []span) {
 	for i, c := range d.Clusters {
-		spans = append(spans, d.span(c.Begin, min(c.End, d.end), fmt.Sprint("term term", i%2), c.ID,
+		spans = append(spans, d.span(c.Begin, min(c.End, d.end), fmt.Sprint("term term", i%2), fmt.Sprint(i+1),
 			fmt.Sprintf("cluster %s granted locks from %s to %s", c.ID, formatTime(c.Begin), formatTime(c.End))))
 	}
 	return spans
