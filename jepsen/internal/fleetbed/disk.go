@@ -68,8 +68,8 @@ func (f *Fleet) CopyDisk(r *Replica) (*Disk, error) {
 }
 
 // Fill keeps a replica's SmallDisk full from now on, and makes another replica write so much that
-// the full one needs more space. The full one might then exit. Fill waits for the writer for as long
-// as it makes progress, because until then the full disk might have no effect.
+// the full one needs more space. The full one might then exit. Fill waits for the writer while it
+// makes progress, because until then the full disk might have no effect.
 func (f *Fleet) Fill(r, writer *Replica) (err error) {
 	r.full = true
 	if r.disk.unfill, err = r.disk.volume.Fill(); err != nil {
