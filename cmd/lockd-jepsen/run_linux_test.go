@@ -38,7 +38,9 @@ func startRun(t *testing.T, flags ...string) *testRun {
 	require.NoError(t, os.Symlink(servers.Program(t), filepath.Join(bin, "lockd")))
 	out, temporary := t.TempDir(), t.TempDir()
 	cmd := exec.Command(servers.Jepsen(t), append([]string{"run", "--out", out}, flags...)...)
-	cmd.Env = []string{"PATH=" + bin, "TMPDIR=" + temporary, "HOME=" + temporary, "LOCKD_POLICY=/missing", "LOCKD_CA=/missing"}
+	cmd.Env = []string{
+		"PATH=" + bin, "TMPDIR=" + temporary, "HOME=" + temporary, "LOCKD_POLICY=/missing", "LOCKD_CA=/missing",
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	p, err := launcher.Start(cmd)
 	require.NoError(t, err)

@@ -59,7 +59,7 @@ func (p *plantedFault) experiment(t *testing.T, replace programs, seed int, last
 }
 
 // hasty is clients that often time out. They run in lockd-jepsen test, which unlike this process
-// can have a planted fault. Their timeout doubles until they get locks, since a busy host is slower.
+// can have a planted fault. Their timeout doubles until they get locks, as a busy host is slow.
 type hasty struct {
 	workload string
 	timeout  time.Duration

@@ -37,7 +37,7 @@ func (f bedFunc) run(ctx context.Context, r *Run) (*jepsen.Result, error) { retu
 
 func inProcess(t *testing.T, bed bedFunc) Workload { return Workload{Name: t.Name(), bed: bed} }
 
-// requirePass runs a workload with a random seed. If it does not pass, its report outlives the test.
+// requirePass runs a workload with a random seed. It keeps the report of a failure.
 func requirePass(ctx context.Context, t *testing.T, w Workload, o Options) *Outcome {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "lockd-jepsen-")

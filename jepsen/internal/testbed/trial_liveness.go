@@ -79,7 +79,7 @@ func (r *Rig) compareJournals() (checker.Journals, error) {
 	return checker.CompareJournals(readers)
 }
 
-// CheckLogs is the part of CheckNodes that reads the nodes' logs, for the report and for signs of a bug.
+// CheckLogs is the part of CheckNodes that reads the logs, for the report and for signs of a bug.
 func (t *Trial) CheckLogs() {
 	var err error
 	switch t.timeline, err = t.Rig.Timeline(); {
