@@ -24,7 +24,7 @@ func (r *Result) describeChecks(h history.History, guarded bool) {
 	const queues = "FIFO order, and that a free lock is granted"
 	switch {
 	case guarded:
-		r.NotChecked = append(r.NotChecked, queues+", reads, and rejected releases: they depend on the guard")
+		r.NotChecked = append(r.NotChecked, "FIFO order, refusals and reads: they depend on the guard")
 	case r.Witnessed == 0:
 		r.NotChecked = append(r.NotChecked, queues+": the service reports no log positions")
 	default:

@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit/backends"
 	"github.com/lockd-io/lockd/test/kit/etcdclient"
 	"github.com/lockd-io/lockd/test/kit/installed"
+	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/redistest"
 	"github.com/lockd-io/lockd/test/kit/servers"
 	"github.com/lockd-io/lockd/test/kit/storetest"
@@ -35,7 +36,7 @@ func TestJepsenPassesHealthyBackends(t *testing.T) {
 		c := servers.StartLockd(t, 3)
 		passJepsen(t, "lockd://"+c.Nodes.Endpoints())
 		_, leader := c.Roles(t)
-		metrics, err := leader.Get(t.Context(), "/metrics")
+		metrics, err := launcher.Get(t.Context(), "http://"+leader.Address+"/metrics")
 		require.NoError(t, err)
 		assert.Contains(t, strings.Split(string(metrics), "\n"), "lockd_sessions 0")
 	})

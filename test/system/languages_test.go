@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/conformance"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 	"github.com/lockd-io/lockd/test/kit/redistest"
 	"github.com/lockd-io/lockd/test/kit/servers"
@@ -25,20 +25,20 @@ const debianPython = "/usr/bin/python3 -B "
 // Every client library passes the conformance suite. It starts many processes, so they run one at a
 // time, and not next to the tests that need the CPU for elections.
 func TestLanguages(t *testing.T) {
-	const conformance = `"$JEPSEN" client --only "$CASES" `
+	const runCases = `"$JEPSEN" client --only "$CASES" `
 	const python = "'/usr/bin/python3 driver.py"
 	bytecode := t.TempDir() // or each of a hundred processes would compile the package
-	cases := slices.DeleteFunc(jepsen.Cases(nil), func(name string) bool {
+	cases := slices.DeleteFunc(conformance.Cases(nil), func(name string) bool {
 		return testing.Short() && strings.HasPrefix(name, "grace-") // they wait for 30 s
 	})
 	for _, run := range []struct{ name, dir, command string }{
-		{"Go conforms", "", conformance + `'exec "$GO_DRIVER"'`},
-		{"Python conforms", "python/tests", conformance + python + "'"},
-		{"asyncio conforms", "python/tests", conformance + python + " --asyncio'"},
-		{"JavaScript conforms", "javascript", conformance + "'node test/driver.js'"},
-		{"Python's fake conforms", "python/tests", conformance + python + "' --fake"},
-		{"asyncio's fake conforms", "python/tests", conformance + python + " --asyncio' --fake"},
-		{"JavaScript's fake conforms", "javascript", conformance + "'node test/driver.js' --fake"},
+		{"Go conforms", "", runCases + `'exec "$GO_DRIVER"'`},
+		{"Python conforms", "python/tests", runCases + python + "'"},
+		{"asyncio conforms", "python/tests", runCases + python + " --asyncio'"},
+		{"JavaScript conforms", "javascript", runCases + "'node test/driver.js'"},
+		{"Python's fake conforms", "python/tests", runCases + python + "' --fake"},
+		{"asyncio's fake conforms", "python/tests", runCases + python + " --asyncio' --fake"},
+		{"JavaScript's fake conforms", "javascript", runCases + "'node test/driver.js' --fake"},
 	} {
 		t.Run(run.name, func(t *testing.T) {
 			// Once its context has ended, a Go call waits only 100 ms for the node. Next to the
