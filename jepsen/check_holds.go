@@ -9,8 +9,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 )
 
-// CheckHolds checks that no two clients relied on one exclusive lock at the same time, and that each
-// lock's tokens increased. It reports the first few violations. Without a hold, the verdict is
+// CheckHolds checks that no two clients relied on one exclusive lock at the same time, and that
+// each lock's tokens increased. It reports the first few violations. Without a hold, the verdict is
 // Undecided.
 func CheckHolds(holds []history.Hold) *Result {
 	r := resultOfHolds(holds, checker.MutualExclusion(holds))

@@ -15,8 +15,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 )
 
-// redisQueueTTL is how long Redis keeps a queue after its last request. All waiters share one of its
-// entries, so none removes it.
+// redisQueueTTL is how long Redis keeps a queue after its last request. All waiters share one of
+// its entries, so none removes it.
 const redisQueueTTL = 3*time.Second + 100*time.Millisecond
 
 // remains are what the clients of a Load might have left in the service.

@@ -109,7 +109,8 @@ func TestUndecided(t *testing.T) {
 	h, err := history.FromJepsen(strings.NewReader(text.String()), history.Lock{Limit: 38})
 	require.NoError(t, err)
 	got := Linearizable(h, 100*time.Millisecond)
-	if got.Verdict != verdict.Undecided || len(got.Findings) != 1 || !strings.Contains(got.Findings[0].What, "found in 100ms") {
+	if got.Verdict != verdict.Undecided || len(got.Findings) != 1 ||
+		!strings.Contains(got.Findings[0].What, "found in 100ms") {
 		t.Fatalf("got %v, %v; want Undecided, because of the time limit", got.Verdict, got.Findings)
 	}
 }

@@ -53,8 +53,12 @@ func TestTokenOrders(t *testing.T) {
 		"a later reader of two":     {history.PerName, []turn{{1, 10, "X", []uint64{2}}, {20, 30, "XY", []uint64{1, 3}}}},
 		"a later holder of another": {history.AcrossNames, []turn{{1, 10, "x", []uint64{2}}, {20, 30, "y", []uint64{1}}}},
 		"one token for two names":   {history.AcrossNames, []turn{{1, 10, "x", []uint64{1}}, {20, 30, "y", []uint64{1}}}},
-		"a token between two":       {history.InSequence, []turn{{1, 10, "Xs", []uint64{1, 3}}, {1, 10, "Xy", []uint64{2, 4}}}},
-		"two readers of two":        {history.InSequence, []turn{{1, 10, "XY", []uint64{1, 4}}, {1, 10, "XY", []uint64{2, 3}}}},
+		"a token between two": {
+			history.InSequence, []turn{{1, 10, "Xs", []uint64{1, 3}}, {1, 10, "Xy", []uint64{2, 4}}},
+		},
+		"two readers of two": {
+			history.InSequence, []turn{{1, 10, "XY", []uint64{1, 4}}, {1, 10, "XY", []uint64{2, 3}}},
+		},
 	} {
 		for i, order := range orders {
 			want := verdict.Pass

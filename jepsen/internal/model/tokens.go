@@ -7,8 +7,8 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// A series is a set of holds that must exceed the same earlier tokens. If a service has one sequence
-// of tokens, all holds are in the zero series.
+// A series is a set of holds that must exceed the same earlier tokens. If a service has one
+// sequence of tokens, all holds are in the zero series.
 type series struct {
 	name string
 	kind seriesKind
