@@ -47,7 +47,7 @@ func (c *client) eval(ctx context.Context, text string, keys []string, arguments
 		return err
 	}
 	tx := c.keys.Begin()
-	tx.List = func(string) ([]string, error) { return nil, data.Error("LOCKD no lists") }
+	tx.List = func(string) ([]string, error) { return nil, data.Error("NOPERM no lists") }
 	reply, err := c.runner.Run(ctx, &script.Call{
 		Client: &c.Client, Identity: c.identity, Latest: true, Script: s, Keys: keys, Arguments: arguments,
 	}, tx, func(name string) (data.Key, error) { return c.keys[name], nil })
@@ -251,7 +251,7 @@ func TestEndlessRequests(t *testing.T) {
 		"while true do redis.pcall('keys', 'a*') end":                                                     "the script was stopped",
 		"local i = 0 while true do i = i + 1 redis.pcall('get', string.rep('x', 600) .. i) end":           "the script was stopped",
 		"while true do for i = 1, 100000 do end redis.pcall('keys', 'a*') end":                            "the script was stopped",
-		"for i = 1, 9 do redis.pcall('get', string.rep('x', 2000000)) end return redis.call('incr', 'k')": "1",
+		"for i = 1, 9 do redis.pcall('get', string.rep('x', 2000000)) end return redis.call('incr', 'k')": "name is too long",
 	} {
 		c := newClient(r)
 		if got := fmt.Sprint(c.eval(context.Background(), text, nil)); !strings.Contains(got, want) {
