@@ -29,7 +29,7 @@ func (r *Result) describeChecks(h history.History, guarded bool) {
 		r.NotChecked = append(r.NotChecked, queues+": the service reports no log positions")
 	default:
 		r.Checked = append(r.Checked, queues)
-		if has(func(o history.Op) bool { return o.Kind == history.Store }) {
+		if has(func(o history.Op) bool { return o.Kind == history.Store && o.Status == history.OK }) {
 			r.Checked = append(r.Checked, "a lock's value is the last one stored")
 		}
 	}

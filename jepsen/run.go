@@ -95,6 +95,17 @@ func RunEngine(ctx context.Context, e *workload.Engine) (*Result, error) {
 
 func engineResult(holds []history.Hold, tally workload.Tally, runErr error) *Result {
 	r := CheckHolds(holds)
+	r.CheckResource(tally)
+	if runErr != nil {
+		r.Verdict = Violated
+		r.Findings = append(r.Findings, runErr.Error())
+	}
+	return r
+}
+
+// CheckResource adds the writes to a fenced resource to a result of CheckHolds. A lost write makes
+// the verdict Violated.
+func (r *Result) CheckResource(tally workload.Tally) {
 	r.Checked = append(r.Checked, "the fenced resource loses no write")
 	r.Outcomes["write ok"] = tally.Taken
 	r.Outcomes["write overtaken"] = tally.Refused
@@ -103,9 +114,4 @@ func engineResult(holds []history.Hold, tally workload.Tally, runErr error) *Res
 		r.Verdict = Violated
 		r.Findings = append(r.Findings, fmt.Sprintf("the fenced resource lost %d of %d writes", lost, tally.Taken))
 	}
-	if runErr != nil {
-		r.Verdict = Violated
-		r.Findings = append(r.Findings, runErr.Error())
-	}
-	return r
 }

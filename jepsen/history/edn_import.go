@@ -304,7 +304,8 @@ func code(value any) string {
 	}
 	code := strings.ReplaceAll(strings.ToLower(wordOf(value)), "-", "_")
 	allowsEffect := code == NoSession || code == Abandoned // which :fail rules out
-	if code == "" || strings.Contains(code, " ") || allowsEffect {
+	meansGuard := code == Guarded || code == Unconfirmed   // only to lockd
+	if code == "" || strings.Contains(code, " ") || allowsEffect || meansGuard {
 		return refused
 	}
 	return code

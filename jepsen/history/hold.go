@@ -41,6 +41,9 @@ func LoadHolds(r io.Reader) ([]Hold, error) {
 		if err := cmp.Or(err, h.validate(fields)); err != nil {
 			return err
 		}
+		if len(all) > 0 && (all[0].Name == "") != (h.Name == "") {
+			return errors.New(`only some holds have a "name": set it on all of them, or on none`)
+		}
 		if i, ok := known[h.identity()]; ok {
 			all[i].From = min(all[i].From, h.From)
 			all[i].To = max(all[i].To, h.To)

@@ -42,3 +42,12 @@ func TestMalformedHolds(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+// The hold without a name would count as another lock's, and its overlap would pass.
+func TestHoldsNeedAllNamesOrNone(t *testing.T) {
+	var file bytes.Buffer
+	require.NoError(t, WriteHold(&file, Hold{Client: 1, Name: "x", From: 1, To: 9}))
+	require.NoError(t, WriteHold(&file, Hold{Client: 2, From: 2, To: 8}))
+	_, err := LoadHolds(&file)
+	assert.ErrorContains(t, err, "line 2: only some holds")
+}

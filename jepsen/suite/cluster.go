@@ -22,8 +22,6 @@ const (
 	readyTimeout = time.Minute
 	// usualQuiet exceeds the time for which the checkers let a requested lock stay free.
 	usualQuiet = 15 * time.Second
-	// searchTime limits the linearizability search in each group of names.
-	searchTime = 2 * time.Minute
 )
 
 // A cluster is the bed of lockd processes. It starts them and the clients, injects faults, lets

@@ -63,7 +63,7 @@ func (l local) run(ctx context.Context, r *Run) (_ *jepsen.Result, err error) {
 	if err := t.History.Validate(); err != nil { // the recorder is correct, so the backend is not
 		r.Violation("invalid history: %v", err)
 	}
-	result := jepsen.Check(t.History, searchTime)
+	result := jepsen.Check(t.History, r.searchLimit())
 	result.Began = t.Began
 	result.Checked = append(result.Checked,
 		"a process keeps its locks exactly until it ends", "no process crashes, and no call hangs")

@@ -95,13 +95,7 @@ func (p *pausedClients) awaitHandoff() {
 func (p *pausedClients) judge(holds []history.Hold) *jepsen.Result {
 	result, tally := jepsen.CheckHolds(holds), p.tally()
 	result.Began = hostClockZero().Add(time.Duration(p.origin))
-	result.Checked = append(result.Checked, "the fenced resource loses no write")
-	result.Outcomes["write ok"] = tally.Taken
-	result.Outcomes["write overtaken"] = tally.Refused
-	result.Outcomes["write lost_without_fencing"] = tally.TwinLost()
-	if tally.Lost() > 0 {
-		p.Violation("the fenced resource lost %d of %d writes", tally.Lost(), tally.Taken)
-	}
+	result.CheckResource(tally)
 	if tally.TwinLost() == 0 || tally.Refused == 0 {
 		p.Doubt("this run tested too little: no pause fell between a check of the lock and a write. Raise --time")
 	}

@@ -109,6 +109,9 @@ func (w Workload) Run(ctx context.Context, o Options, dir string) (_ *Outcome, e
 	if err != nil {
 		return nil, fmt.Errorf("the workload %s: %w", w.Name, err)
 	}
+	if ctx.Err() != nil {
+		r.NotTried(fmt.Sprintf("the rest of %v, because the run was interrupted", o.Time))
+	}
 	r.conclude(result)
 	outcome := &Outcome{Workload: w.Name, Result: result, Command: r.command, tested: r.tested}
 	if err := result.Save(r.Dir); err != nil {

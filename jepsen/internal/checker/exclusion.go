@@ -11,10 +11,14 @@ import (
 
 // MutualExclusion finds holds of one exclusive lock that overlap, and tokens that do not increase.
 // The next holder must have a higher token. The same client may repeat its token, because it can
-// look at one grant several times. A finding names two holds by their positions, counted from 1.
+// look at one grant several times. If any hold of a lock has a token, 0 is the lowest one. A finding names two holds by their positions, counted from 1.
 func MutualExclusion(holds []history.Hold) (found []Finding) {
 	sorted := slices.Clone(holds)
 	slices.SortFunc(sorted, func(a, b history.Hold) int { return cmp.Compare(a.From, b.From) })
+	hasTokens := make(map[string]bool)
+	for _, h := range holds {
+		hasTokens[h.Name] = hasTokens[h.Name] || h.Token != 0
+	}
 	locks := make(map[string]*overlap.Checker[history.Hold])
 	for i := 0; i < len(sorted) && len(found) < findingsMax; i++ {
 		after := &sorted[i]
@@ -24,7 +28,7 @@ func MutualExclusion(holds []history.Hold) (found []Finding) {
 		// A hold includes the instant of its last check.
 		end := min(after.To, overlap.Open-1) + 1
 		hold := overlap.Hold[history.Hold]{
-			Record: after, From: after.From, To: end, Token: after.Token, Tokenless: after.Token == 0,
+			Record: after, From: after.From, To: end, Token: after.Token, Tokenless: !hasTokens[after.Name],
 		}
 		overlapping, outranking := locks[after.Name].Check(hold)
 		locks[after.Name].Add(hold)

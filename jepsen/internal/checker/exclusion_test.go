@@ -23,6 +23,8 @@ func TestMutualExclusion(t *testing.T) {
 		"within an endless one":          {[]history.Hold{b(1, 1, 1, math.MaxInt64), b(2, 2, 9, 30)}, "was sure"},
 		"one that outlives two":          {[]history.Hold{b(1, 1, 1, 40), b(1, 1, 2, 3), b(2, 2, 9, 30)}, "was sure"},
 		"the later with a lesser token":  {[]history.Hold{b(1, 5, 1, 10), b(2, 4, 20, 30)}, "client 2 later"},
+		"no tokens":                      {[]history.Hold{b(1, 0, 1, 10), b(2, 0, 20, 30)}, ""},
+		"the later without a token":      {[]history.Hold{b(1, 5, 1, 10), b(2, 0, 20, 30)}, "client 2 later"},
 		"two with one token":             {[]history.Hold{b(1, 5, 1, 10), b(2, 5, 20, 30)}, "client 2 later"},
 		"one with a lesser token":        {[]history.Hold{b(1, 5, 1, 10), b(1, 4, 20, 30)}, "client 1 later"},
 		"one that looks at a hold again": {[]history.Hold{b(1, 5, 1, 10), b(1, 5, 20, 30), b(2, 6, 40, 50)}, ""},

@@ -65,12 +65,9 @@ func Start(watcher *exec.Cmd) (sweep func() error, err error) {
 // has created itself, and kills only processes with the mark that it has chosen.
 func Watch(alive io.Reader, out io.Writer) error {
 	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
-	dir, err := os.MkdirTemp("", "lockd-scratch-")
+	dir, err := newDirectory()
 	if err != nil {
 		return err
-	}
-	if resolved, err := filepath.EvalSymlinks(dir); err == nil { // as the kernel lists mounts
-		dir = resolved
 	}
 	mark := 1<<61 + rand.Uint64N(1<<61)
 	// Some servers refuse to run as root, and need temporary files as another user.
@@ -78,7 +75,24 @@ func Watch(alive io.Reader, out io.Writer) error {
 		_, _ = fmt.Fprintf(out, "%d %q\n", mark, dir) // if this fails, the program is dead
 		_, _ = io.Copy(io.Discard, alive)
 	}
-	return errors.Join(err, killMarked(mark, dir), volume.UnmountBelow(dir), removeShared(dir), os.RemoveAll(dir))
+	err = errors.Join(err, killMarked(mark, dir), removeShared(dir))
+	if mounted := volume.UnmountBelow(dir); mounted != nil { // the files in it might be someone else's
+		return errors.Join(err, fmt.Errorf("%s remains, because it has a mount: %w", dir, mounted))
+	}
+	return errors.Join(err, os.RemoveAll(dir))
+}
+
+// newDirectory creates a temporary directory, and returns its path as the kernel lists mounts:
+// absolute, and without symbolic links.
+func newDirectory() (string, error) {
+	parent, err := filepath.Abs(os.TempDir())
+	if err != nil {
+		return "", err
+	}
+	if parent, err = filepath.EvalSymlinks(parent); err != nil {
+		return "", err
+	}
+	return os.MkdirTemp(parent, "lockd-scratch-")
 }
 
 // removeShared removes the semaphores and shared memory that are named after dir.

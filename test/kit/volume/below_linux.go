@@ -23,7 +23,9 @@ func ThawBelow(dir string) error {
 
 // UnmountBelow detaches all mounts below a directory. Their loop devices are freed with them.
 func UnmountBelow(dir string) error {
-	return eachMountBelow(dir, func(path string) error { return unix.Unmount(path, unix.MNT_DETACH) })
+	return eachMountBelow(dir, func(path string) error {
+		return unix.Unmount(path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
+	})
 }
 
 // eachMountBelow calls do with each mount point, the latest first.
