@@ -12,13 +12,14 @@ import (
 // An Interpreter runs scripts.
 type Interpreter struct {
 	// entries has every name that a script can reach in Redis, by its library ("" for a global). An
-	// entry is a function, an immutable Lua value, or one of the three types below.
+	// entry is a function, an immutable Lua value, or one of the types below.
 	entries map[string]map[string]any
 }
 
 type (
 	subLibrary  struct{} // a global that is a library
 	jsonNull    struct{}
+	alias       string   // the same value as this entry of its library
 	unsupported struct{} // a script that reads it is refused
 )
 
@@ -61,7 +62,7 @@ func (i *Interpreter) add(name string, entry any) {
 const (
 	refusedValues    = `_G bit cmsgpack coroutine struct cjson._NAME cjson._VERSION`
 	refusedFunctions = `__redis__err__handler collectgarbage gcinfo load loadstring rawset
-		string.dump string.gfind table.foreach table.foreachi table.setn
+		string.dump table.foreach table.foreachi table.setn
 		math.atan2 math.random math.randomseed
 		redis.acl_check_cmd redis.breakpoint redis.debug
 		cjson.decode_invalid_numbers cjson.decode_max_depth cjson.encode_invalid_numbers cjson.encode_keep_buffer
@@ -113,6 +114,7 @@ func stringEntries() map[string]any {
 		"char":    stringChar,
 		"find":    stringFind,
 		"format":  stringFormat,
+		"gfind":   alias("gmatch"),
 		"gmatch":  stringGmatch,
 		"gsub":    stringGsub,
 		"len":     stringLen,
@@ -148,7 +150,7 @@ func mathEntries() map[string]any {
 		"ldexp": mathLdexp,
 		"max":   extreme(func(a, b float64) bool { return a > b }),
 		"min":   extreme(func(a, b float64) bool { return a < b }),
-		"mod":   mathFmod,
+		"mod":   alias("fmod"),
 		"modf":  mathModf,
 		"pi":    lua.LNumber(math.Pi),
 		"pow":   mathPow,

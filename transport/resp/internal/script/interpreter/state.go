@@ -90,6 +90,8 @@ func (f frame) create(library, name string) lua.LValue {
 		return f.newFunction(v)
 	case lua.LValue:
 		return v
+	case alias:
+		return f.GetField(f.global(library), string(v))
 	case subLibrary:
 		return f.newLibrary(name)
 	case jsonNull:
