@@ -35,12 +35,14 @@ func (w *witness) checkRealTime(ops []*history.Op) {
 
 // checkFairness finds waiters that were overtaken. Of two acquires of a lock, the one queued first
 // must be granted first. A try is queued and granted at the same position. A reentrant acquire may
-// skip the queue. A waiter that was disconnected may be overtaken, but must not overtake.
+// skip the queue. A waiter that was disconnected may be overtaken, but must not overtake. One that
+// timed out counts until then, since a starved waiter is never granted.
 func (w *witness) checkFairness(ops []*history.Op) {
-	waits := make(map[string][]*history.Op) // granted acquires, by name
+	waits := make(map[string][]*history.Op) // by name
 	for _, o := range ops {
 		// A multi-lock acquire can be overtaken if its owner already holds one of the locks.
-		if o.Kind == history.Acquire && o.Status == history.OK && len(o.Wants) == 1 && queuedAt(o) != nil {
+		counts := o.Status == history.OK || o.Code == history.Timeout && o.Queued != nil
+		if o.Kind == history.Acquire && counts && len(o.Wants) == 1 && queuedAt(o) != nil {
 			waits[o.Wants[0].Name] = append(waits[o.Wants[0].Name], o)
 		}
 	}
@@ -48,13 +50,13 @@ func (w *witness) checkFairness(ops []*history.Op) {
 		slices.SortFunc(queue, func(a, b *history.Op) int {
 			return queuedAt(a).Compare(*queuedAt(b))
 		})
-		var last *history.Op // the latest grant so far
+		var last *history.Op // the one that left the queue last, so far
 		for _, o := range queue {
 			if o.Count > 1 { // reentrant acquire
 				continue
 			}
-			if last != nil && position(o).Compare(position(last)) < 0 && !sameOwner(o, last) {
-				w.report(fmt.Sprintf("%s, granted at %v, was overtaken by %s, which came later and was granted at %v",
+			if o.Status == history.OK && last != nil && position(o).Compare(position(last)) < 0 && !sameOwner(o, last) {
+				w.report(fmt.Sprintf("%s, queued until %v, was overtaken by %s, which came later and was granted at %v",
 					last, last.At, o, o.At), last, o)
 			}
 			if !o.Disconnected && (last == nil || position(o).Compare(position(last)) > 0) {
@@ -64,8 +66,7 @@ func (w *witness) checkFairness(ops []*history.Op) {
 	}
 }
 
-// queuedAt returns the position at which a granted acquire was queued, or nil if that
-// is not known.
+// queuedAt returns the position at which an acquire was queued, or nil if that is not known.
 func queuedAt(o *history.Op) *history.Position {
 	if o.Wait == 0 {
 		return o.At

@@ -113,6 +113,13 @@ func TestWitnessRules(t *testing.T) {
 			s.release(1, 1, 30)
 			s.release(3, 2, 35)
 		}, "was overtaken"},
+		"past who waits, and then times out": {func(s *builder) {
+			starved := s.refused(2, "x", history.Timeout, 40)
+			starved.Wait, starved.Queued, starved.Call = 20, at(20), 20
+			s.try(1, 1, "x", 10)
+			s.wait(3, 2, "x", 25, 31)
+			s.release(1, 1, 30)
+		}, "was overtaken"},
 		"an owner enters again past who waits": {func(s *builder) {
 			s.try(1, 1, "x", 10)
 			s.wait(2, 3, "x", 20, 40)
