@@ -50,6 +50,7 @@ func TestWhatCannotBeExactEndsTheScript(t *testing.T) {
 		"local x = ('a'):rep(2 ^ 32)":                "so large a number",
 		"local x = ('%x'):format(-1)":                "unsigned",
 		"local x = getmetatable('')":                 "metatable",
+		"local t, n = {}, 0 t[-n] = 1":               "-0",
 		"next(redis)":                                "listing a library",
 		"redis.setresp(3)":                           "setresp",
 		"xpcall(error, error)":                       "an error handler",

@@ -1,6 +1,8 @@
 package interpreter
 
 import (
+	"math"
+
 	lua "github.com/yuin/gopher-lua"
 )
 
@@ -43,6 +45,9 @@ func (f frame) set(t *lua.LTable, key, value lua.LValue) {
 		f.RaiseError(readOnlyMessage)
 	}
 	n, _ := key.(lua.LNumber)
+	if n == 0 && math.Signbit(float64(n)) && t.RawGet(key) == lua.LNil {
+		f.refuse("-0 as a new key") // in Lua, it would be 0 if t[0] has ever been assigned
+	}
 	index := int(n)
 	if lua.LNumber(index) != n {
 		index = 0
