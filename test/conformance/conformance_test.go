@@ -265,7 +265,11 @@ func wantCaught(t *testing.T, s Suite, bugs []plantedBug) {
 
 func TestUndeclaredFeatures(t *testing.T) {
 	for _, r := range run(t, startNode(t), "no features", "^(shared|cancel-wait|forced-release)$") {
-		if want := map[bool]verdict.Verdict{true: verdict.Pass, false: verdict.Unsupported}[r.Case == "forced-release"]; r.Verdict != want {
+		want := verdict.Unsupported
+		if r.Case == "forced-release" {
+			want = verdict.Pass
+		}
+		if r.Verdict != want {
 			t.Errorf("got %v; want %v", describe(r), want)
 		}
 	}

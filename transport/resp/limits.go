@@ -109,8 +109,8 @@ const (
 	// tracksMax limits the locks tracked across all connections. Beyond it, keys are invalidated
 	// early.
 	tracksMax = 1 << 16
-	// blockedNamesMax limits the blocked names that a node remembers for subscriptions that name no key,
-	// to 32 MiB. Other clients are notified without it.
+	// blockedNamesMax limits the blocked names that a node remembers for subscriptions that name no
+	// key, to 32 MiB. Other clients are notified without it.
 	blockedNamesMax = 1 << 16
 	// unblockedBatchSize is how many of those names fit into one command, whatever their length.
 	unblockedBatchSize = 128

@@ -11,7 +11,8 @@ import (
 
 // MutualExclusion finds holds of one exclusive lock that overlap, and tokens that do not increase.
 // The next holder must have a higher token. The same client may repeat its token, because it can
-// look at one grant several times. If any hold of a lock has a token, 0 is the lowest one. A finding names two holds by their positions, counted from 1.
+// look at one grant several times. If any hold of a lock has a token, 0 is the lowest one. A
+// finding names two holds by their positions, counted from 1.
 func MutualExclusion(holds []history.Hold) (found []Finding) {
 	sorted := slices.Clone(holds)
 	slices.SortFunc(sorted, func(a, b history.Hold) int { return cmp.Compare(a.From, b.From) })

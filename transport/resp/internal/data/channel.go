@@ -21,7 +21,8 @@ func IsNodeChannel(channel string) bool {
 	return slices.ContainsFunc(nodeChannels, func(prefix string) bool { return strings.HasPrefix(channel, prefix) })
 }
 
-// receiversWork is the cost of counting a channel's subscribers, which can read the cluster's status.
+// receiversWork is the cost of counting a channel's subscribers, which can read the cluster's
+// status.
 const receiversWork = 4 << 10
 
 // publish implements PUBLISH. Some locks take a count of 0 to mean that their holder has died, so

@@ -69,8 +69,8 @@ const (
 	exponentMax = 1100
 	// powerPrecision is the precision of intermediate results in bits.
 	powerPrecision = 128
-	// powerError bounds the relative error of C's pow before it rounds: 0.02 of the last bit in glibc
-	// and musl.
+	// powerError bounds the relative error of C's pow before it rounds: 0.02 of the last bit in
+	// glibc and musl.
 	powerError = 0x1p-57
 )
 

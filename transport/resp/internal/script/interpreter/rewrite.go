@@ -137,7 +137,8 @@ func asAssignment(s *ast.FuncDefStmt) *ast.AssignStmt {
 }
 
 // assignment evaluates everything into new variables, and then assigns from right to left.
-// gopher-lua would compute straight into a target, which the rest of the statement might still read.
+// gopher-lua would compute straight into a target, which the rest of the statement might still
+// read.
 func (w *rewriter) assignment(s *ast.AssignStmt) ast.Stmt {
 	var block []ast.Stmt
 	for i, target := range s.Lhs {

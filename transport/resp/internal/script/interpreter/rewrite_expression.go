@@ -87,8 +87,8 @@ func constant(expression ast.Expr) (n float64, is bool) {
 	return 0, false
 }
 
-// logical turns "true and x" and "nil or x" into x, as Lua does. That shows if x is a local variable:
-// see isLocal.
+// logical turns "true and x" and "nil or x" into x, as Lua does. That shows if x is a local
+// variable: see isLocal.
 func (w *rewriter) logical(e *ast.LogicalOpExpr) ast.Expr {
 	w.operands(&e.Lhs, &e.Rhs)
 	if isTrue, isKnown := truthOf(e.Lhs); isKnown && isTrue == (e.Operator == "and") {
@@ -97,7 +97,8 @@ func (w *rewriter) logical(e *ast.LogicalOpExpr) ast.Expr {
 	return e
 }
 
-// truthOf returns whether a rewritten expression counts as true, if Lua knows that when it compiles.
+// truthOf returns whether a rewritten expression counts as true, if Lua knows that when it
+// compiles.
 func truthOf(expression ast.Expr) (isTrue, isKnown bool) {
 	switch e := expression.(type) {
 	case *ast.NilExpr, *ast.FalseExpr:
@@ -147,8 +148,8 @@ func (w *rewriter) arithmetic(e *ast.ArithmeticOpExpr) ast.Expr {
 // constructor also sets an item by its index.
 const itemsPerFill = 50
 
-// constructor turns {a, k = v, f()} into calls of opFill. gopher-lua misplaces items next to fields,
-// and the length of a table with holes depends on its constructor.
+// constructor turns {a, k = v, f()} into calls of opFill. gopher-lua misplaces items next to
+// fields, and the length of a table with holes depends on its constructor.
 func (w *rewriter) constructor(e *ast.TableExpr) ast.Expr {
 	hasItems := false
 	hasOnlyNames := true

@@ -82,8 +82,8 @@ func tableSort(f frame) int {
 	for i := range items {
 		items[i] = item(t, i+1)
 	}
-	// Lua compares its pivot with itself, so for a comparison such as a <= b, its result or its error
-	// depends on its algorithm.
+	// Lua compares its pivot with itself, so for a comparison such as a <= b, its result or its
+	// error depends on its algorithm.
 	if len(items) > 3 && less(items[0], items[0]) {
 		f.refuse("sorting by a comparison that is true for equal items")
 	}
