@@ -31,6 +31,6 @@ func ExampleCheckHolds() {
 		{Client: 2, Token: 7, From: 30, To: 40},
 	})
 	fmt.Println(result.Findings[0])
-	// Output: client 1 held the lock with token 8, and client 2 later, with token 7 (operations 2
-	// 1)
+	// Output:
+	// client 1 held the lock with token 8, and client 2 later, with token 7 (operations 2 1)
 }
