@@ -276,7 +276,7 @@ func TestUndeclaredFeatures(t *testing.T) {
 }
 
 func TestDocumentListsEveryCase(t *testing.T) {
-	page := markdown.Read(t, "../../../docs/reference/client-protocol.md")
+	page := markdown.Read(t, "../../docs/reference/client-protocol.md")
 	cases := page.Section("Cases").Text()
 	_, fakeCases, _ := strings.Cut(page.Section("Test a fake").Text(), "These cases apply")
 	for _, c := range selectCases(nil) {

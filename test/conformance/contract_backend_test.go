@@ -28,7 +28,7 @@ import (
 // Every library plays the contract table on every backend. The topic grace-forms is left out,
 // because each of its scenarios begins with a cluster's outage.
 func TestContractOnBackends(t *testing.T) {
-	const python = "python3 ../../../clients/python/tests/driver.py"
+	const python = "python3 ../../clients/python/tests/driver.py"
 	env := []string{backends.Path(t)}
 	backends.Each(t, func(t *testing.T, url string) {
 		b, err := backend.Open(t.Context(), url)
@@ -39,7 +39,7 @@ func TestContractOnBackends(t *testing.T) {
 			{"go", servers.GoDriver(t)},
 			{"python", python},
 			{"asyncio", python + " --asyncio"},
-			{"javascript", "node ../../../clients/javascript/test/driver.js"},
+			{"javascript", "node ../../clients/javascript/test/driver.js"},
 		} {
 			t.Run(driver.name, func(t *testing.T) {
 				s := Suite{
