@@ -2,6 +2,7 @@
 package porttest
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -75,12 +76,21 @@ func reserve() (port int, claim io.Closer, err error) {
 		if claim, err = net.ListenPacket("udp", loopback(port)); err != nil {
 			continue
 		}
-		var stream net.Listener
-		if stream, err = net.Listen("tcp", loopback(port)); err == nil {
-			_ = stream.Close()
+		if !isServed(port) {
 			return port, claim, nil
 		}
 		_ = claim.Close()
 	}
-	return 0, nil, fmt.Errorf("no free ports: %w", err)
+	return 0, nil, errors.Join(errors.New("no free ports"), err)
+}
+
+// isServed reports whether a server listens on a port. It dials instead of trying to listen: a
+// child process that is starting meanwhile would keep that listener open until its exec.
+func isServed(port int) bool {
+	conn, err := net.Dial("tcp", loopback(port))
+	if err != nil {
+		return false
+	}
+	_ = conn.Close()
+	return true
 }
