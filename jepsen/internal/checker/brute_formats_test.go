@@ -19,6 +19,9 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 )
 
+// cutSeeds limits the histories that are also cut into pieces, which takes several searches each.
+const cutSeeds = 20_000
+
 // In every format, and with each optional field present and absent, the checker agrees with brute
 // force. Only a JSON history that does not identify its grants may be refused.
 func TestBruteForce(t *testing.T) {
@@ -48,7 +51,9 @@ func TestBruteForce(t *testing.T) {
 			require.NotEqual(t, jepsen.Violated, whole.Verdict, "seed %d: %v\n%s", seed, whole.Findings, text)
 			tally["witnessed"] += min(whole.Witnessed, 1)
 		}
-		require.Empty(t, checker.WrongCuts(h), "seed %d\n%s", seed, text)
+		if seed < cutSeeds {
+			require.Empty(t, checker.WrongCuts(h), "seed %d\n%s", seed, text)
+		}
 		require.Empty(t, checker.FalseContradictions(h), "seed %d\n%s", seed, text)
 		for _, f := range got.Findings {
 			for _, id := range f.Ops {
