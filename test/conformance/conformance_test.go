@@ -153,7 +153,7 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"trusts an early done", "^copy-acquires$", "TWO HOLDERS"},
 		{"tokens are floats", "^large-token$", "became"},
 		{"ignores the window", "^many-locks$", "the client sent"},
-		{"locks are shared", "^random$", "seed 1: client"},
+		{"locks are shared", "^random$", "seed 1: worker"},
 		{"drops min holds", "^min-hold$", "into a min hold"},
 		{"releases instead of abandoning", "^min-hold-canceled$", "left a min hold"},
 		{"closes without abandoning", "^min-hold-closed$", "left a min hold"},

@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job/schedule"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/query"
+	_ "github.com/lockd-io/lockd/lockapi/remote" // for lockd://
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/servers"
