@@ -67,7 +67,7 @@ type Suite struct {
 type Result struct {
 	Case     string          `json:"case"`
 	Verdict  verdict.Verdict `json:"verdict"`
-	Rule     string          `json:"rule"`             // the section of docs/reference/client-protocol.md, and what it requires
+	Rule     string          `json:"rule"`             // the section of the protocol, and what it requires
 	Detail   string          `json:"detail,omitempty"` // what happened instead
 	Exchange []string        `json:"exchange,omitempty"`
 	Attempts int             `json:"attempts"`

@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ThawBelow thaws the file systems that are mounted below a directory, whoever has frozen them.
+// ThawBelow thaws the file systems that are mounted below a directory, even if another process has
+// frozen them.
 func ThawBelow(dir string) error {
 	return eachMountBelow(dir, func(path string) error {
 		mount, err := os.Open(path)
