@@ -28,7 +28,8 @@ type Trial = blackbox.Result
 // fencing can prevent.
 const LateWrite = blackbox.LateWrite
 
-// ErrNotAdapter means that a program describes no service. It might be a driver for [Conformance].
+// ErrNotAdapter means that a program describes no service. It might be a driver for
+// lockd-jepsen client.
 var ErrNotAdapter = errors.New(`the program describes no "service"`)
 
 // An Adapter tests any lock service under faults, through a program that wraps the service's client
