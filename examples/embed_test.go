@@ -70,7 +70,6 @@ func TestEmbed(t *testing.T) {
 	awaitHealth()
 
 	require.Contains(t, output(t, "lockd-jepsen", "test", "--time=2s", "--out", t.TempDir()), "is linearizable")
-	require.NotContains(t, output(t, "lockd", "advise"), "jepsen/", "a finished test leaves no advice")
 	for _, node := range nodes {
 		node.signal(syscall.SIGTERM)
 		node.success()

@@ -222,10 +222,7 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 	}
 	switch c.Op {
 	case api.OpAcquire:
-		noted := len(s.changes)
-		result := s.acquire(ss, c, hash)
-		s.noteOptional(c, noted)
-		return result
+		return s.acquire(ss, c, hash)
 	case api.OpRelease:
 		return s.release(ss, c)
 	case api.OpExtend:

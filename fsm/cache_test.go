@@ -95,16 +95,6 @@ func TestBlocksStopAtCeiling(t *testing.T) {
 	restored(t, s)
 }
 
-// A lock-order check must not count a try, even if it has waited for a recall.
-func TestTryIsOptional(t *testing.T) {
-	s := New()
-	s.Watch(true)
-	play(t, s, "open a", "open b", "s1#1 acquire x cache=16", "s2#1 acquire x")
-	play(t, s, "s1#2 release g1")
-	granted := s.Changes()[len(s.Changes())-1]
-	wantPrinted(t, "granted true", granted.Kind, granted.Optional)
-}
-
 // TestCheckRecalls violates each invariant of recalls. Check must report the right one.
 func TestCheckRecalls(t *testing.T) {
 	of := func(s *State, name string) *listener { return s.listenerOf(firstGrant(s, name)) }

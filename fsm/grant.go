@@ -73,7 +73,7 @@ func (s *State) grantAll(specs []api.LockSpec, r *request, key *guard, token api
 		g.timer = timer
 		g.terms = kept
 		g.alone = len(specs) == 1
-		s.noteNew(g, r)
+		s.noteGrant(api.ChangeGranted, g, api.StatusOK)
 		if i == 0 {
 			result.Token, result.Count = g.token, g.depth()
 		} else {

@@ -65,32 +65,6 @@ func (s *State) noteLine(l *lock) {
 	}
 }
 
-// noteNew records one name of a request's new grant.
-func (s *State) noteNew(g *grant, r *request) {
-	s.noteGrant(api.ChangeGranted, g, api.StatusOK)
-	if s.watched {
-		last := &s.changes[len(s.changes)-1]
-		last.Within, last.Optional = innermost(r.within), r.awaitsRecall
-	}
-}
-
-// noteOptional sets Optional in the changes that an acquire has recorded, starting at index from.
-func (s *State) noteOptional(c *api.Command, from int) {
-	// A conversion can also grant the lock to other requests.
-	if optional := c.Wait == 0 || c.Need > 0 && int(c.Need) < len(c.Specs); optional && c.Converts == 0 {
-		for i := from; i < len(s.changes); i++ {
-			s.changes[i].Optional = true
-		}
-	}
-}
-
-func innermost(within []api.GrantRef) api.GrantRef {
-	if len(within) == 0 {
-		return api.GrantRef{}
-	}
-	return within[len(within)-1]
-}
-
 // noteMessage records a message published on a channel.
 func (s *State) noteMessage(w *api.Write) {
 	if s.watched {
@@ -112,7 +86,7 @@ func (s *State) noteWait(kind api.ChangeKind, w *waiter, why api.Status) {
 		s.changes = append(s.changes, api.Change{
 			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: spec.Name, Session: w.session, Label: label,
 			Owner: w.shown(), Alias: s.aliasOf(w.holder),
-			Mode: spec.Mode, Permits: spec.Permits, Turn: w.turn, Within: innermost(w.within),
+			Mode: spec.Mode, Permits: spec.Permits, Turn: w.turn,
 			Prefix: spec.Kind == api.KindPrefix,
 		})
 	}

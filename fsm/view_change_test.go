@@ -25,8 +25,6 @@ func (f *follower) apply(changes []api.Change) error {
 	for _, c := range changes {
 		c.Label = ""
 		c.Identity, c.Alias = "", "" // for display only, like the label
-		c.Within = api.GrantRef{}
-		c.Optional = false // covered by other tests
 		c.Prefix, c.Unheld = false, false
 		grant, wait := fmt.Sprintf("%d %q", c.Grant, c.Name), fmt.Sprintf("%d %q", c.Turn, c.Name)
 		_, held := f.held[grant]
@@ -133,29 +131,5 @@ func TestChangesHaveLabels(t *testing.T) {
 	if want := []string{"one granted", "two queued", "one ended", "two left", "two granted",
 		"two ended"}; !slices.Equal(got, want) {
 		t.Errorf("%q, not %q", got, want)
-	}
-}
-
-// Changes name the enclosing grant, whether or not the request had to wait.
-func TestChangesWithinAGrant(t *testing.T) {
-	s := New()
-	s.Watch(true)
-	secret := api.Secret{1}
-	acquire := func(session api.SessionID, seq api.Seq, name string, within ...api.GrantRef) api.Command {
-		return api.Command{
-			Op: api.OpAcquire, Session: session, Seq: seq, Mark: 1, Wait: api.Forever, Within: within,
-			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
-		}
-	}
-	outer := api.GrantRef{Session: 1, Grant: 1, Proof: secret.Proof()}
-	s.Apply(1, 1, &Entry{Commands: []api.Command{
-		{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, Secret: secret, TTL: api.Hour},
-		{Op: api.OpOpen, Nonce: api.Nonce{Lo: 2}, Secret: api.Secret{2}, TTL: api.Hour},
-		acquire(1, 1, "a"), acquire(2, 1, "b", outer), acquire(1, 2, "b", outer),
-	}})
-	want := api.GrantRef{Session: 1, Grant: 1}
-	if all := s.Changes(); len(all) != 3 || all[0].Within != (api.GrantRef{}) || all[1].Within != want ||
-		all[2].Within != want || all[2].Kind != api.ChangeQueued {
-		t.Errorf("got %+v; want the enclosing grant on the second and third changes", all)
 	}
 }

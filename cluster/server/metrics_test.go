@@ -145,7 +145,7 @@ func TestMetricsAreAsCounted(t *testing.T) {
 		"lockd_client_connections 4", "lockd_token_lead_seconds 0.25",
 		"lockd_connections_accepted_total 9", `lockd_connections_closed_total{reason="evicted"} 1`,
 		`lockd_connections_closed_total{reason="unknown"} 2`, `lockd_connections_closed_total{reason="refused"} 3`,
-		`lockd_findings{check="disk",severity="critical"} 2`, `lockd_findings{check="wait",severity="advice"} 0`,
+		`lockd_findings{check="disk",severity="critical"} 2`, `lockd_findings{check="lag",severity="warning"} 0`,
 		`lockd_script_workers_ended_total{reason="time"} 3`, "lockd_certificate_expiry_timestamp_seconds 1.8e+09",
 		"lockd_mirror_redis_up 1", `lockd_mirror_names{state="held"} 8`, `lockd_mirror_keys_total{what="lost"} 6`,
 		`lockd_log_write_seconds_bucket{le="4.096"} 0`, `lockd_log_write_seconds_bucket{le="+Inf"} 1`,

@@ -20,7 +20,6 @@ import (
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/serving/access"
-	"github.com/lockd-io/lockd/transport/serving/advice"
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/overview"
@@ -188,11 +187,10 @@ func (s *Server) openHost(c *Config) error {
 	if err != nil {
 		return err
 	}
-	advisor := advice.New(advice.Node{Follow: node.Follow, Look: node.Look, History: node.History()})
 	polled := diagnose.Node{Status: node.Status, Health: node.MembersHealth, Look: node.Look, Jobs: svc.Jobs.Problems}
-	s.monitor = diagnose.NewMonitor(polled, advisor, s.port.Panics())
+	s.monitor = diagnose.NewMonitor(polled, s.port.Panics())
 	s.host = host.Host{
-		Node: node, Service: svc, Logger: s.log, Metrics: metricsHandler(s.counts), Advice: advisor,
+		Node: node, Service: svc, Logger: s.log, Metrics: metricsHandler(s.counts),
 		Overview: overview.Node{
 			Follow:  func(after api.Index) (overview.Changes, error) { return node.Follow(after) },
 			Look:    node.LookAtCopy,

@@ -103,7 +103,7 @@ func TestServedByDefault(t *testing.T) {
 	t.Parallel()
 	s := start(t, Config{})
 	require.NoError(t, s.Node().WaitHealthy(t.Context()))
-	for _, path := range []string{"/healthz", "/readyz", "/ui", "/v1/overview", "/v1/findings", "/v1/advice"} {
+	for _, path := range []string{"/healthz", "/readyz", "/ui", "/v1/overview", "/v1/findings"} {
 		exchange(t, s, get(path), "200 OK")
 	}
 	exchange(t, s, get("/metrics"), "\nlockd_leader 1\n")

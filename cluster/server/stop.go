@@ -118,7 +118,6 @@ func (s *Server) endWaits(ctx context.Context) {
 			e.Abort()
 		}
 	}
-	s.host.Advice.Close()
 }
 
 // drain waits for clients to disconnect, and disconnects those that remain when ctx ends.

@@ -14,7 +14,7 @@ func groupCommands(root *cobra.Command) {
 	}{
 		{"serve", "Run a server:", []string{"dev", "serve"}},
 		{"use", "Use locks:", []string{"ask", "free", "hold", "run", "value"}},
-		{"inspect", "Inspect locks and jobs:", []string{"advise", "alert", "jobs", "ls", "show", "top", "watch"}},
+		{"inspect", "Inspect locks and jobs:", []string{"alert", "jobs", "ls", "show", "top", "watch"}},
 		{"operate", "Operate a cluster:", []string{
 			"doctor", "fleet", "members", "revoke", "sessions", "snapshot", "status", "upgrade",
 		}},

@@ -13,7 +13,6 @@
 //	lockd watch [PREFIX]                   stream lock events
 //	lockd doctor                           diagnose a cluster
 //	lockd fleet recover                    recover a fleet from quorum loss
-//	lockd advise                           find lock-order inversions and long waits
 //	lockd cert                             issue certificates for nodes and clients
 //	lockd bench                            measure throughput and latency
 //
@@ -73,8 +72,8 @@ func rootFor(args []string) *cobra.Command {
 // newRoot returns the root with all subcommands.
 func newRoot() *cobra.Command {
 	return rootWith(append(operate.Commands(), serve.Command(), serve.Dev(), run.Command(), top.Command(),
-		jobs.Command(), alert.Command(), watch.Command(), doctor.Advise(), bench.Command(), doctor.Command(),
-		cli.Version(), cli.Manual())...)
+		jobs.Command(), alert.Command(), watch.Command(), bench.Command(), doctor.Command(), cli.Version(),
+		cli.Manual())...)
 }
 
 func rootWith(subcommands ...*cobra.Command) *cobra.Command {

@@ -51,9 +51,6 @@ type Change struct {
 	ByValue bool      // the name is a Redis client's key
 	Mode    Mode
 	Permits Permits
-	// Optional marks a new grant or wait whose request could do without this name: it does not
-	// wait, or needs only some of its names. Remote clients do not receive this field.
-	Optional bool
 	// Prefix marks a change to a prefix lock, which can flip the Availability of every name below
 	// it. Unheld marks a change to the queue of a name that has no holder, other than a plain
 	// handoff, which can flip that name's. Remote clients do not receive these fields.
@@ -67,9 +64,6 @@ type Change struct {
 	Token Token    // of a cached grant: the first of its block, until OpKeep replaces it
 	Until Instant  // when MaxHold ends it; 0 means never
 	Turn  WaiterID // of a wait: its arrival order; of a guarded grant: its former wait's
-	// Within is the innermost enclosing grant of a new grant or wait, or zero if the client named
-	// none.
-	Within GrantRef
 
 	Message string // of a ChangeMessage: any bytes, never truncated
 }

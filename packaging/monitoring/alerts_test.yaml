@@ -21,7 +21,6 @@ tests:
       - {series: 'up{namespace="a", job="web", instance="n0"}', values: 0x60}
       - {series: 'lockd_certificate_expiry_timestamp_seconds{namespace="a", job="locks", instance="n0"}', values: 86400x60}
       - {series: 'lockd_client_certificate_expiry_timestamp_seconds{namespace="a", job="locks", instance="n0"}', values: 86400x60}
-      - {series: 'lockd_findings{namespace="a", job="locks", instance="n0", check="wait", severity="advice"}', values: 1x60}
       - {series: 'lockd_findings{namespace="a", job="locks", instance="n0", check="disk", severity="critical"}', values: 0x60}
     promql_expr_test:
       - expr: &firing sum without (alertstate, severity) (ALERTS{alertstate="firing"})

@@ -10,7 +10,6 @@ import (
 var uncontained = map[string]string{
 	"transport.NewPort":                                   "it accepts connections, and each has its own goroutine",
 	"transport/serving/access.OpenAudit":                  "it writes the audit log of the node",
-	"transport/serving/advice.New":                        "it belongs to the node, not to a connection",
 	"transport/internal/gate.Turn.Leave":                  "it only pauses a slot, and reads no input",
 	"transport/etcd.newGateway":                           "each call is contained: see package calls",
 	"transport/etcd.server.Close":                         "the node is shutting down",

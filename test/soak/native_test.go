@@ -31,7 +31,7 @@ func (c *clients) mutex(ctx context.Context, name string) error {
 	return c.lockd.Mutex(name).Do(ctx, nothing)
 }
 
-// nested acquires one lock within others of every mode, which the node records as lock orders.
+// nested acquires one lock within others of every mode.
 func (c *clients) nested(ctx context.Context, name string) error {
 	outer := c.lockd.All(lockapi.Exclusive(name+"-a"), lockapi.Shared(name+"-b"),
 		lockapi.Permits(name+"-c", 1, 2), lockapi.Prefix(name+"/"))

@@ -136,7 +136,7 @@ func (c *clients) crash(ctx context.Context, name string) error {
 
 // inspect reads what operators read. A node collects some of that only while it has readers.
 func (c *clients) inspect(ctx context.Context, name string) error {
-	for _, path := range []string{"/v1/overview?lock=" + name, "/v1/findings", "/v1/advice", "/v1/sessions", "/v1/jobs"} {
+	for _, path := range []string{"/v1/overview?lock=" + name, "/v1/findings", "/v1/sessions", "/v1/jobs"} {
 		if _, err := c.oldest.Get(ctx, path); err != nil {
 			return err
 		}

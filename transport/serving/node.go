@@ -1,5 +1,5 @@
 // Package serving groups what stands between a node and its protocols: sessions (service, agent),
-// rights and quotas (access, usage), and diagnostics (diagnose, advice, overview). Package host
+// rights and quotas (access, usage), and diagnostics (diagnose, overview). Package host
 // hands them to the protocols, and package cluster/server connects them all.
 //
 // This package only defines what they need from a node. It must not depend on gRPC, because package

@@ -81,14 +81,6 @@ func (s *Server) showFindings(w http.ResponseWriter, r *http.Request, _ string) 
 	return respond(w, s.survey(0, readTimeout).Report(access.From(r.Context())))
 }
 
-// showAdvice responds with the advice about locks that the client can read.
-func (s *Server) showAdvice(w http.ResponseWriter, r *http.Request, _ string) error {
-	if s.advisor == nil {
-		return noRoute(r.Method, r.URL.Path)
-	}
-	return respond(w, s.advisor.Advice(access.From(r.Context())))
-}
-
 // streamOverview sends a page whenever it changes, about once a second, until the client
 // disconnects or loses its rights.
 func (s *Server) streamOverview(w http.ResponseWriter, r *http.Request) error {

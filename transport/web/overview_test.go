@@ -24,7 +24,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/serving/advice"
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
 	"github.com/lockd-io/lockd/transport/serving/history"
 	"github.com/lockd-io/lockd/transport/serving/overview"
@@ -272,23 +271,12 @@ func TestOverviewStream(t *testing.T) {
 	})
 }
 
-// The lists are never null. Without an advisor, the path does not exist.
-func TestAdvice(t *testing.T) {
+func TestFindingsAreNeverNull(t *testing.T) {
 	n := &operated{state: fsm.New()}
-	o := n.options()
-	o.Advice = advice.New(advice.Node{Follow: n.changes.Follow, Look: o.Overview.Look, History: o.Overview.History})
-	defer o.Advice.Close()
-	s, err := newServer(n, o)
+	s, err := newServer(n, n.options())
 	require.NoError(t, err)
-	if w := get(s.Handler(), "/v1/advice"); w.Code != http.StatusOK ||
-		strings.TrimSpace(w.Body.String()) != `{"deadlocks":[],"orders":[],"waits":[],"renewals":[],"recalls":[]}` {
-		t.Errorf("got %d %s; want 200 with empty lists", w.Code, w.Body)
-	}
 	if w := get(s.Handler(), "/v1/findings"); w.Code != http.StatusOK ||
 		strings.TrimSpace(w.Body.String()) != `{"node":"","findings":[]}` {
 		t.Errorf("got %d %s; want 200 without findings", w.Code, w.Body)
-	}
-	if w := get(serverFor(t, &fakeNode{}, fixture{}).Handler(), "/v1/advice"); w.Code != http.StatusNotFound {
-		t.Errorf("without an advisor: %d", w.Code)
 	}
 }

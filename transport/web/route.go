@@ -72,7 +72,6 @@ func routes() []route {
 		{showOverview, "a summary, once or as text/event-stream, for the dashboard: ?lock=", readTimeout,
 			(*Server).showOverview},
 		{showFindings, "problems and their remedies, most severe first", readTimeout, (*Server).showFindings},
-		{"GET /v1/advice", "the evidence for findings about lock usage", readTimeout, (*Server).showAdvice},
 		{followEvents, "what happens to locks, as text/event-stream: ?prefix= &after=", readTimeout, nil},
 		{showLock, "one lock; write / in a name as %2F", readTimeout, (*Server).lock},
 		{"GET /v1/jobs", "scheduled jobs, those that need attention first: ?prefix= &offset= &limit= &stale=", readTimeout,

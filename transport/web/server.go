@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
-	"github.com/lockd-io/lockd/transport/serving/advice"
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/overview"
@@ -65,7 +64,6 @@ type Server struct {
 	metrics http.Handler
 	board   *overview.Board                                      // nil without an overview
 	survey  func(ageMax, waitMax time.Duration) *diagnose.Survey // nil without an overview
-	advisor *advice.Advisor                                      // nil without advice
 	subs    []host.SubHandler
 	http    http.Server
 
@@ -88,7 +86,7 @@ func New(h *host.Host, o Options) (*Server, error) {
 	}
 	s := &Server{
 		service: h.Service, logger: logqueue.New(h.Logger), routes: routes(), hosts: map[string]bool{}, metrics: h.Metrics,
-		advisor: h.Advice, origins: map[string]bool{}, toMembers: h.Relay,
+		origins: map[string]bool{}, toMembers: h.Relay,
 	}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.stopped, s.endStreams = context.WithCancel(context.Background())

@@ -20,7 +20,7 @@ import (
 )
 
 func TestStableRoutes(t *testing.T) {
-	unstable := []string{showOverview, "GET /v1/advice", "POST /v1/locks/{name}/ask", "GET /ui/{file}"}
+	unstable := []string{showOverview, "POST /v1/locks/{name}/ask", "GET /ui/{file}"}
 	golden.Names(t, "http-routes", func(w io.Writer) {
 		for _, to := range routes() {
 			if slices.Contains(unstable, to.action) {

@@ -33,7 +33,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/serving/advice"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/overview"
 	"github.com/lockd-io/lockd/transport/serving/service"
@@ -47,7 +46,6 @@ type fixture struct {
 	Hosts, ExternalURLs []string
 	Metrics             http.Handler
 	Overview            overview.Node
-	Advice              *advice.Advisor
 	SubHandler          host.SubHandler
 	Logger              *slog.Logger
 }
@@ -99,7 +97,7 @@ func newServer(b backend.Backend, o fixture) (*Server, error) {
 		return nil, err
 	}
 	return New(&host.Host{
-		Service: svc, Logger: o.Logger, Metrics: o.Metrics, Overview: o.Overview, Advice: o.Advice,
+		Service: svc, Logger: o.Logger, Metrics: o.Metrics, Overview: o.Overview,
 		Extensions: []host.Extension{{}, {Handler: o.SubHandler}},
 	}, Options{Hosts: o.Hosts, ExternalURLs: o.ExternalURLs})
 }

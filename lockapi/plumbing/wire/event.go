@@ -27,16 +27,12 @@ func EventsMessages(events backend.Events) iter.Seq[*lockdv1.Events] {
 }
 
 func eventMessage(e *api.Change) *lockdv1.Event {
-	m := &lockdv1.Event{
+	return &lockdv1.Event{
 		Index: uint64(e.Index), AtNanos: int64(e.At), Kind: lockdv1.EventKind(e.Kind), Why: lockdv1.Status(e.Reason),
 		Name:    e.Name,
 		Session: uint64(e.Session), Label: e.Label, Owner: e.Owner, Mode: lockdv1.Mode(e.Mode), Permits: uint32(e.Permits),
 		Grant: uint64(e.Grant), Token: uint64(e.Token), UntilNanos: int64(e.Until), Turn: uint64(e.Turn), ByValue: e.ByValue,
 	}
-	if e.Within.Grant != 0 {
-		m.Within = &lockdv1.GrantRef{Session: uint64(e.Within.Session), Grant: uint64(e.Within.Grant)}
-	}
-	return m
 }
 
 // AppendEvents appends a message's events to events. The batch is complete unless the message has
@@ -51,9 +47,7 @@ func AppendEvents(events []api.Change, m *lockdv1.Events) []api.Change {
 			Permits: api.Permits(e.GetPermits()),
 			Grant:   api.GrantID(e.GetGrant()), Token: api.Token(e.GetToken()), Until: api.Instant(e.GetUntilNanos()),
 			Turn:    api.WaiterID(e.GetTurn()),
-			ByValue: e.GetByValue(), Within: api.GrantRef{
-				Session: api.SessionID(e.GetWithin().GetSession()), Grant: api.GrantID(e.GetWithin().GetGrant()),
-			},
+			ByValue: e.GetByValue(),
 		})
 	}
 	return events

@@ -18,9 +18,9 @@ import (
 )
 
 // notSent lists the fields that the protocol omits.
-var notSent = strings.Fields(`Query.Optimistic Query.Brief Condition.Stalled LockView.NextTurn GrantRef.Proof
+var notSent = strings.Fields(`Query.Optimistic Query.Brief Condition.Stalled LockView.NextTurn
 	HolderView.ByValue HolderView.Value HolderView.Turn HolderView.Since
-	WaiterView.Within WaiterView.Turn WaiterView.Denied Change.Optional Change.Prefix Change.Unheld
+	WaiterView.Within WaiterView.Turn WaiterView.Denied Change.Prefix Change.Unheld
 	Change.Identity Change.Alias`)
 
 // fill sets all transmitted fields to random values. Only booleans can be zero.

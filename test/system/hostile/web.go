@@ -61,7 +61,7 @@ func (c *client) httpRequest() []byte {
 	case 13:
 		return c.post("GET", "/v1/events?prefix="+url.QueryEscape(c.prefix), nil)
 	case 14:
-		return c.post("GET", pick(c, "/v1/overview", "/v1/advice", "/v1/findings", "/v1/status", "/metrics",
+		return c.post("GET", pick(c, "/v1/overview", "/v1/findings", "/v1/status", "/metrics",
 			"/v1/jobs?limit=1000", lock), nil)
 	default:
 		return c.post(pick(c, "LOCK", "UNLOCK"), "/v1/terraform/"+url.PathEscape(c.key()), object{"ID": grant, "Info": "x"})

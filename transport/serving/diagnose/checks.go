@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/lockd-io/lockd/transport/serving/advice"
 )
 
 // A Check detects one kind of problem.
@@ -53,11 +51,6 @@ func Checks() []Check {
 		{"version", Warning, "an upgrade is unfinished", ofCluster(unfinishedUpgrade), nil},
 		{"job", Warning, "a job's ticks arrive, but are rejected or turned away", refusedTicks, nil},
 		{"time-zone", Warning, "a node and a job's hosts have different zone databases", staleZones, nil},
-		{"deadlock", Advice, "an acquire was rejected as a deadlock within the last day", deadlocks, nil},
-		{"order", Advice, "locks are acquired in conflicting orders", lockOrders, nil},
-		{"wait", Advice, "a client other than a standby has waited for over a minute", longWaits, nil},
-		{"renewal", Advice, "a session is repeatedly renewed late", lateRenewals, nil},
-		{"recall", Advice, "a client has not returned a cached lock in time", recallTimeouts, nil},
 	}
 }
 
@@ -239,45 +232,6 @@ func unfinishedUpgrade(s *Survey) (problem, remedy string) {
 			"once you no longer need to roll back, run lockd upgrade finalize"
 	}
 	return "", ""
-}
-
-func deadlocks(s *Survey) (all []Finding) {
-	for _, d := range s.advice.Deadlocks {
-		all = append(all, explained(d.Explanation, d.Locks...))
-	}
-	return all
-}
-
-func lockOrders(s *Survey) (all []Finding) {
-	for _, c := range s.advice.Orders {
-		all = append(all, explained(c.Explanation, c.Locks...))
-	}
-	return all
-}
-
-func longWaits(s *Survey) (all []Finding) {
-	for _, w := range s.advice.Waits {
-		all = append(all, explained(w.Explanation, w.Name))
-	}
-	return all
-}
-
-func lateRenewals(s *Survey) (all []Finding) {
-	for _, r := range s.advice.Renewals {
-		all = append(all, explained(r.Explanation))
-	}
-	return all
-}
-
-func recallTimeouts(s *Survey) (all []Finding) {
-	for _, r := range s.advice.Recalls {
-		all = append(all, explained(r.Explanation))
-	}
-	return all
-}
-
-func explained(e advice.Explanation, locks ...string) Finding {
-	return Finding{Locks: locks, Problem: e.Problem, Remedy: e.Remedy}
 }
 
 // differences groups the responding nodes by a property and describes the groups, largest first.

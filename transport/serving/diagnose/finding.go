@@ -1,6 +1,6 @@
 // Package diagnose diagnoses a cluster. Each node evaluates one table of checks and serves the
-// result at GET /v1/findings. lockd doctor, lockd advise, lockd top, the dashboard and the metric
-// lockd_findings all present that list.
+// result at GET /v1/findings. lockd doctor, lockd top, the dashboard and the metric lockd_findings
+// all present that list.
 //
 // To add a check, add a row to [Checks] and a case to TestChecks in package doctor. If the check
 // needs another fact about each node, add it to admin.Condition, which cluster/condition.go fills
@@ -24,8 +24,6 @@ const (
 	Critical Severity = "critical"
 	// Warning means that the cluster is serving, but needs an operator's attention.
 	Warning Severity = "warning"
-	// Advice concerns the way that applications use locks, not the cluster itself.
-	Advice Severity = "advice"
 )
 
 // A Finding is one problem and its remedy.
@@ -53,13 +51,12 @@ type Report struct {
 }
 
 // Visible returns the findings that the caller is allowed to see. The result is never nil.
-// Findings about the cluster are visible to every caller, like its status. Advice requires read
-// access to all the locks involved or, if it names none, to every lock. So do the findings that
-// name other clients.
+// Findings about the cluster are visible to every caller, like its status. A finding that names
+// locks requires read access to them all, and one that names other clients to every lock.
 func Visible(all []Finding, caller *access.Caller) []Finding {
 	denied := func(name string) bool { return !caller.May(access.Read, name) }
 	visible := slices.DeleteFunc(append([]Finding{}, all...), func(f Finding) bool {
-		if f.Severity == Advice && len(f.Locks) == 0 || f.Check == ClientCertificate || f.Check == quotaCheck {
+		if f.Check == ClientCertificate || f.Check == quotaCheck {
 			return denied("")
 		}
 		return slices.ContainsFunc(f.Locks, denied)

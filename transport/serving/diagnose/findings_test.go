@@ -8,27 +8,22 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
 	"github.com/lockd-io/lockd/transport/serving/access"
-	"github.com/lockd-io/lockd/transport/serving/advice"
 	"github.com/lockd-io/lockd/transport/serving/contain"
 )
 
-// A caller sees findings about the cluster, and advice only about locks that it can read.
+// A caller sees findings about the cluster, and about the locks that it can read.
 func TestVisible(t *testing.T) {
 	s := Survey{
-		members: []Member{{Health: admin.NodeHealth{Responded: true, Condition: admin.Condition{Disk: "full"}}}},
-		advice: advice.Advice{
-			Orders:   []advice.Cycle{{Locks: []string{"a1", "a2"}}, {Locks: []string{"a1", "b"}}},
-			Waits:    []advice.Wait{{Name: "a1"}, {Name: "b"}},
-			Renewals: []advice.Renewal{{}},
-			Recalls:  []advice.Recall{{}},
-		},
+		members:  []Member{{Health: admin.NodeHealth{Responded: true, Condition: admin.Condition{Disk: "full"}}}},
+		restored: restoredHolds{first: []fsm.Carried{{Name: "a1"}, {Name: "b"}}},
 	}
 	for prefix, want := range map[string][]string{
-		"":  {"disk[]", "order[a1 a2]", "order[a1 b]", "wait[a1]", "wait[b]", "renewal[]", "recall[]"},
-		"a": {"disk[]", "order[a1 a2]", "wait[a1]"},
+		"":  {"disk[]", "restored-hold[a1]", "restored-hold[b]"},
+		"a": {"disk[]", "restored-hold[a1]"},
 	} {
 		const policy = "identities: [{name: me, auth-tokens: [%s], rules: [{prefix: %q, rights: [read]}]}]\n"
 		authorizer := accesstest.Open(t, fmt.Sprintf(policy, access.HashAuthToken("me"), prefix))
@@ -49,7 +44,7 @@ func TestPolls(t *testing.T) {
 		m := NewMonitor(Node{
 			Status: func(context.Context) (admin.Status, error) { return admin.Status{Node: "n1"}, nil },
 			Health: func(ctx context.Context) []admin.NodeHealth { polls++; <-ctx.Done(); return nil },
-		}, nil, contain.New(nil))
+		}, contain.New(nil))
 		start := time.Now()
 		if s := m.Survey(0, time.Millisecond); !s.Time.IsZero() || len(s.Findings()) > 0 {
 			t.Errorf("before the first poll has ended: %+v", s)

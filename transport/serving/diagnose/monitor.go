@@ -12,7 +12,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport/internal/clientcerts"
 	"github.com/lockd-io/lockd/transport/serving/access"
-	"github.com/lockd-io/lockd/transport/serving/advice"
 	"github.com/lockd-io/lockd/transport/serving/contain"
 	"github.com/lockd-io/lockd/transport/serving/jobs"
 )
@@ -37,18 +36,17 @@ type Node struct {
 // A Monitor polls the members of a cluster on demand, and shares the results among its callers.
 // It is safe for concurrent use.
 type Monitor struct {
-	node    Node
-	advisor *advice.Advisor
-	panics  *contain.Panics
+	node   Node
+	panics *contain.Panics
 
-	mu      sync.Mutex    // guards the fields below
-	last    Survey        // without advice
+	mu      sync.Mutex // guards the fields below
+	last    Survey
 	polling chan struct{} // closed when the poll in progress ends; nil if there is none
 }
 
-// NewMonitor returns a monitor for a node. If advisor is nil, there are no Advice findings.
-func NewMonitor(n Node, advisor *advice.Advisor, panics *contain.Panics) *Monitor {
-	return &Monitor{node: n, advisor: advisor, panics: panics}
+// NewMonitor returns a monitor for a node.
+func NewMonitor(n Node, panics *contain.Panics) *Monitor {
+	return &Monitor{node: n, panics: panics}
 }
 
 // Survey returns the state of the cluster. If the last poll is older than ageMax, it starts a new
@@ -71,9 +69,6 @@ func (m *Monitor) Survey(ageMax, waitMax time.Duration) *Survey {
 	m.mu.Lock()
 	s := m.last
 	m.mu.Unlock()
-	if m.advisor != nil {
-		s.advice = m.advisor.All()
-	}
 	return &s
 }
 
@@ -117,7 +112,6 @@ type Survey struct {
 	status         admin.Status
 	members        []Member
 	earlierApplied api.Index // the leader's applied index at the previous poll
-	advice         advice.Advice
 	restored       restoredHolds
 	quotas         []admin.QuotaUse // cluster-wide
 	jobs           jobs.Problems

@@ -22,7 +22,7 @@ func TestLagIsMeasuredAgainstThePreviousPoll(t *testing.T) {
 		m := NewMonitor(Node{
 			Status: func(context.Context) (admin.Status, error) { return status, nil },
 			Health: func(context.Context) []admin.NodeHealth { return health },
-		}, nil, contain.New(nil))
+		}, contain.New(nil))
 		require.Nil(t, m.Survey(0, time.Hour).Findings(), "one poll shows a lag")
 		time.Sleep(pollIntervalMin)
 		all := m.Survey(0, time.Hour).Findings()
@@ -41,7 +41,7 @@ func TestSurveyOfANonMember(t *testing.T) {
 				return admin.Status{Node: "a", Waiting: "joining", Condition: admin.Condition{Disk: "full"}}, nil
 			},
 			Health: func(context.Context) []admin.NodeHealth { return nil },
-		}, nil, contain.New(nil))
+		}, contain.New(nil))
 		for range 2 {
 			r := m.Survey(0, time.Hour).Report(who)
 			if f := r.Findings; r.Node != "a" || len(f) != 2 || f[0].Summary() != "a: joining" || f[1].Problem != "full" {

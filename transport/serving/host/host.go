@@ -13,7 +13,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport/serving"
-	"github.com/lockd-io/lockd/transport/serving/advice"
 	"github.com/lockd-io/lockd/transport/serving/overview"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
@@ -30,8 +29,6 @@ type Host struct {
 	// Overview backs GET /v1/overview, GET /v1/findings and the dashboard. If it is zero, those
 	// paths do not exist.
 	Overview overview.Node
-	// Advice backs GET /v1/advice. If it is nil, the path does not exist.
-	Advice *advice.Advisor
 
 	// Relay tells a node without a log where to send HTTP reads. It is nil if membership is manual.
 	Relay *Relay

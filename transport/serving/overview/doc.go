@@ -1,6 +1,6 @@
 // Package overview summarizes a node about once a second, for the dashboard and lockd top. A
 // summary covers the nodes, the findings, the busiest locks, the longest queues, chains of waits,
-// and the sessions that hold the most locks.
+// the sessions that hold the most locks, rejected deadlocks and long waits.
 //
 //	board := overview.New(node, panics)
 //	viewer, err := board.Watch(caller, "")
@@ -14,5 +14,6 @@
 // that runs only while there are viewers counts changes per lock (tally.go), to decide which locks
 // to read from the state (summary.go). Each viewer's page contains only what that viewer can read
 // (page.go). What happened before the first viewer comes from the node's history (trends.go) and
-// its retained changes (timeline.go).
+// its retained changes (timeline.go). Only the search for long waits visits every queue, and so it
+// runs less often (long_wait.go).
 package overview

@@ -22,6 +22,18 @@ type Page struct {
 	May      Rights    `json:"may"`
 
 	Findings []diagnose.Finding `json:"findings"` // the most severe ones
+
+	// These are the applications' problems, not the cluster's, so they are not findings: lockd doctor
+	// and the alerts ignore them.
+	Deadlocks []Contention `json:"deadlocks"`  // newest first
+	LongWaits []Contention `json:"long_waits"` // longest first
+}
+
+// A Contention describes a rejected deadlock or a long wait.
+type Contention struct {
+	Locks   []string `json:"locks"`
+	Problem string   `json:"problem"`
+	Remedy  string   `json:"remedy"`
 }
 
 // Cluster is the responding node's view of its cluster.

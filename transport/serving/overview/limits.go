@@ -21,6 +21,16 @@ const (
 	// page reload or the choice of another lock.
 	lingerTime = 5 * time.Second
 
+	// deadlockAgeMax is how long a rejected deadlock is shown.
+	deadlockAgeMax = 24 * api.Hour
+	// longWaitMin is the shortest wait that counts as long.
+	longWaitMin = 60 * api.Second
+	// scanInterval is the time between two searches for long waits, which visit every queue.
+	scanInterval = 10 * time.Second
+	// examinedMax is how many of the longest waits a scan examines, and longWaitsMax how many it
+	// keeps for all viewers together. The longest ones tend to be standbys.
+	examinedMax, longWaitsMax = 1000, 100
+
 	// rowsMax limits the length of each list.
 	rowsMax = 50
 	// sessionsMax limits the session list, which also includes sessions that block others.

@@ -56,7 +56,7 @@ func (m *machine) node() Node {
 			}, {ID: "b", Responded: true, Term: 7, Behind: 4, Commits: m.history.Commits()}, {ID: "c"}}
 		},
 	}
-	monitor := diagnose.NewMonitor(polled, nil, contain.New(nil))
+	monitor := diagnose.NewMonitor(polled, contain.New(nil))
 	return Node{
 		Follow: m.follow, Look: m.look, Status: polled.Status, Survey: monitor.Survey,
 		Past: m.changes.Past, History: &m.history,

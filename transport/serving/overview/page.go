@@ -40,11 +40,24 @@ func (s *summary) page(v *Viewer) *Page {
 	p.Findings = p.Findings[:min(len(p.Findings), rowsMax)]
 	may := func(name string) bool { return p.May.All || v.caller.May(access.Read, name) }
 	p.Locks, p.Sessions = s.lists(may), s.loads(p.May.All, may)
+	p.Deadlocks, p.LongWaits = readable(s.deadlocks, may), readable(s.longWaits, may)
 	if row := s.locks[v.chosen]; v.chosen != "" && row != nil && may(v.chosen) {
 		p.Chosen = row.detail(may)
 		p.Chosen.MayRelease = v.caller.MayDo(Revoke, v.chosen)
 	}
 	return p
+}
+
+// readable returns the first contentions all of whose locks may accepts.
+func readable(all []Contention, may func(string) bool) []Contention {
+	denied := func(name string) bool { return !may(name) }
+	kept := []Contention{}
+	for _, c := range all {
+		if len(kept) < rowsMax && !slices.ContainsFunc(c.Locks, denied) {
+			kept = append(kept, c)
+		}
+	}
+	return kept
 }
 
 // members combines the membership with each node's own report.

@@ -49,6 +49,9 @@ type summarizer struct {
 	tally   *tally
 	changes Changes // nil if the feed is unavailable
 	buffer  []api.Change
+
+	longWaits []Contention
+	scanned   time.Time // when they were found
 }
 
 func newSummarizer(b *Board) *summarizer {

@@ -29,6 +29,8 @@ type summary struct {
 	viewers  []*Viewer     // the viewers that it was produced for
 	all      bool          // one of them can read all locks
 	chosen   []string      // the locks that they have chosen
+
+	deadlocks, longWaits []Contention
 }
 
 // A lockRow is a snapshot of one lock.
@@ -81,11 +83,13 @@ func (w *summarizer) summarize(ctx context.Context) *summary {
 		w.readSessions(v, s)
 		s.chains = s.chained()
 		w.readLocks(v, s, s.chains)
+		s.longWaits = w.readLongWaits(v)
 	}); err != nil {
 		s.problem = err.Error()
 		s.trends = s.trendsOf(nil)
 		return s
 	}
+	s.deadlocks = recentDeadlocks(w.board.node.History, s.at)
 	s.totals.Grants = round(t.rate(t.grants))
 	s.trends = s.trendsOf(w.board.node.History.Samples(s.at))
 	return s

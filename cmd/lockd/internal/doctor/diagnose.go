@@ -86,7 +86,7 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := filter(diagnose.AddProbes(fromNode, probes), false)
+	all := append([]diagnose.Finding{}, diagnose.AddProbes(fromNode, probes)...) // never null
 	r := &report{
 		Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, Indirect: indirect, status: status,
 		whyIndirect: reason,

@@ -1,5 +1,5 @@
-// Package doctor implements lockd doctor and lockd advise, which print a node's findings. The
-// checks are in package diagnose.
+// Package doctor implements lockd doctor, which prints a node's findings. The checks are in package
+// diagnose.
 package doctor
 
 import (
@@ -81,7 +81,7 @@ func Command() *cobra.Command {
 		Long: `doctor checks the cluster and prints each problem with its remedy, most severe
 first. It takes a few seconds and changes nothing. The checks are:
 
-` + checksHelp(false) + `
+` + checksHelp() + `
 Run it before you restart a node: each node validates the configuration file,
 policy, certificates and keys that it would read then.
 
@@ -126,26 +126,12 @@ func fetchFrom(ctx context.Context, nodes *operator.Client) fetcher {
 	}
 }
 
-// checksHelp lists either the checks that give advice, or all the others.
-func checksHelp(advice bool) string {
+func checksHelp() string {
 	var text strings.Builder
 	for _, c := range diagnose.Checks() {
-		if (c.Severity == diagnose.Advice) == advice {
-			fmt.Fprintf(&text, "  %-18s %s\n", c.Name, c.About)
-		}
+		fmt.Fprintf(&text, "  %-18s %s\n", c.Name, c.About)
 	}
 	return text.String()
-}
-
-// filter returns either the findings that are advice, or all the others.
-func filter(all []diagnose.Finding, advice bool) []diagnose.Finding {
-	kept := []diagnose.Finding{}
-	for _, f := range all {
-		if (f.Severity == diagnose.Advice) == advice {
-			kept = append(kept, f)
-		}
-	}
-	return kept
 }
 
 func (r *report) print(out io.Writer, asJSON bool) (err error) {

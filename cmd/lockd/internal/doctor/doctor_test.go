@@ -175,7 +175,7 @@ func (w *fakeCluster) examine(t *testing.T) *report {
 	c := fakeBackend{w}
 	problems := func(context.Context) jobs.Problems { return w.jobs }
 	polled := diagnose.Node{Status: c.Status, Health: c.Health, Look: c.Look, Jobs: problems}
-	monitor := diagnose.NewMonitor(polled, nil, contain.New(nil))
+	monitor := diagnose.NewMonitor(polled, contain.New(nil))
 	r, err := examine(t.Context(), c, func(...string) ([]diagnose.Finding, error) {
 		return monitor.Survey(0, time.Minute).Findings(), nil
 	})
@@ -337,7 +337,7 @@ func TestChecks(t *testing.T) {
 		})
 	}
 	for _, row := range diagnose.Checks() {
-		if !found[row.Name] && row.Severity != diagnose.Advice {
+		if !found[row.Name] {
 			t.Errorf("no test produces what the check %q finds", row.Name)
 		}
 	}

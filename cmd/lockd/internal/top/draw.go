@@ -64,17 +64,18 @@ func (m *model) drawProblems(at time.Time) []line {
 	if m.page.Problem != "" {
 		say(m.page.Problem)
 	}
-	shown := 0
-	for _, f := range m.page.Findings {
-		if f.Severity != diagnose.Advice && shown < findingsMax {
-			say(f.Summary())
-			shown++
+	mention := func(count int, what, where string) {
+		if count > 0 {
+			all = append(all, wrap(span{plural(count, what) + ": see " + where, plain}, m.width, 1)...)
 		}
 	}
-	if more := len(m.page.Findings) - shown; more > 0 {
-		all = append(all, wrap(span{plural(more, "other finding") + ": see lockd doctor and lockd advise", plain},
-			m.width, 1)...)
+	shown := min(len(m.page.Findings), findingsMax)
+	for _, f := range m.page.Findings[:shown] {
+		say(f.Summary())
 	}
+	mention(len(m.page.Findings)-shown, "other finding", "lockd doctor")
+	mention(len(m.page.Deadlocks), "rejected deadlock", "the dashboard")
+	mention(len(m.page.LongWaits), "long wait", "the dashboard")
 	return all
 }
 

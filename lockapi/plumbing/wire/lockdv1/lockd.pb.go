@@ -695,59 +695,6 @@ func (x *Hello) GetFleet() string {
 	return ""
 }
 
-// GrantRef identifies a grant.
-type GrantRef struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
-	Grant         uint64                 `protobuf:"varint,2,opt,name=grant,proto3" json:"grant,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GrantRef) Reset() {
-	*x = GrantRef{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GrantRef) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GrantRef) ProtoMessage() {}
-
-func (x *GrantRef) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GrantRef.ProtoReflect.Descriptor instead.
-func (*GrantRef) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *GrantRef) GetSession() uint64 {
-	if x != nil {
-		return x.Session
-	}
-	return 0
-}
-
-func (x *GrantRef) GetGrant() uint64 {
-	if x != nil {
-		return x.Grant
-	}
-	return 0
-}
-
 // Overload describes a refusal due to overload. It is also the detail of the gRPC error
 // RESOURCE_EXHAUSTED.
 type Overload struct {
@@ -760,7 +707,7 @@ type Overload struct {
 
 func (x *Overload) Reset() {
 	*x = Overload{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[4]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -772,7 +719,7 @@ func (x *Overload) String() string {
 func (*Overload) ProtoMessage() {}
 
 func (x *Overload) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[4]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -785,7 +732,7 @@ func (x *Overload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overload.ProtoReflect.Descriptor instead.
 func (*Overload) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{4}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Overload) GetWhat() string {
@@ -818,7 +765,7 @@ type Refused struct {
 
 func (x *Refused) Reset() {
 	*x = Refused{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[5]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +777,7 @@ func (x *Refused) String() string {
 func (*Refused) ProtoMessage() {}
 
 func (x *Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[5]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +790,7 @@ func (x *Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refused.ProtoReflect.Descriptor instead.
 func (*Refused) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{5}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Refused) GetClass() uint32 {
@@ -905,7 +852,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[6]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -917,7 +864,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[6]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -930,7 +877,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{6}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Link) GetName() string {
@@ -987,7 +934,7 @@ type Party struct {
 
 func (x *Party) Reset() {
 	*x = Party{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[7]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -999,7 +946,7 @@ func (x *Party) String() string {
 func (*Party) ProtoMessage() {}
 
 func (x *Party) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[7]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1012,7 +959,7 @@ func (x *Party) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Party.ProtoReflect.Descriptor instead.
 func (*Party) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{7}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Party) GetSession() uint64 {
@@ -1047,7 +994,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[8]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1006,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[8]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1019,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{8}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *WatchRequest) GetPrefix() string {
@@ -1101,7 +1048,7 @@ type Events struct {
 
 func (x *Events) Reset() {
 	*x = Events{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[9]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1113,7 +1060,7 @@ func (x *Events) String() string {
 func (*Events) ProtoMessage() {}
 
 func (x *Events) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[9]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1126,7 +1073,7 @@ func (x *Events) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Events.ProtoReflect.Descriptor instead.
 func (*Events) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{9}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Events) GetIndex() uint64 {
@@ -1168,14 +1115,13 @@ type Event struct {
 	UntilNanos    int64                  `protobuf:"varint,13,opt,name=until_nanos,json=untilNanos,proto3" json:"until_nanos,omitempty"` // when max_hold ends the grant; 0 means never
 	Turn          uint64                 `protobuf:"varint,14,opt,name=turn,proto3" json:"turn,omitempty"`                               // a wait's position in the global order of waits
 	ByValue       bool                   `protobuf:"varint,15,opt,name=by_value,json=byValue,proto3" json:"by_value,omitempty"`          // a Redis key, whose value is the owner
-	Within        *GrantRef              `protobuf:"bytes,16,opt,name=within,proto3" json:"within,omitempty"`                            // GRANTED, QUEUED: the innermost enclosing grant, if the client named one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[10]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1187,7 +1133,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[10]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1200,7 +1146,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{10}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Event) GetIndex() uint64 {
@@ -1308,13 +1254,6 @@ func (x *Event) GetByValue() bool {
 	return false
 }
 
-func (x *Event) GetWithin() *GrantRef {
-	if x != nil {
-		return x.Within
-	}
-	return nil
-}
-
 // InspectRequest selects one lock by name or, if that is empty, a page of locks in the order
 // of names.
 type InspectRequest struct {
@@ -1331,7 +1270,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[11]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1282,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[11]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1295,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{11}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *InspectRequest) GetName() string {
@@ -1416,7 +1355,7 @@ type InspectResponse struct {
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[12]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1428,7 +1367,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[12]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1441,7 +1380,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{12}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *InspectResponse) GetIndex() uint64 {
@@ -1490,7 +1429,7 @@ type JobPage struct {
 
 func (x *JobPage) Reset() {
 	*x = JobPage{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[13]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1502,7 +1441,7 @@ func (x *JobPage) String() string {
 func (*JobPage) ProtoMessage() {}
 
 func (x *JobPage) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[13]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1515,7 +1454,7 @@ func (x *JobPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPage.ProtoReflect.Descriptor instead.
 func (*JobPage) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{13}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *JobPage) GetJobs() []*Job {
@@ -1551,7 +1490,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[14]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1563,7 +1502,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[14]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1576,7 +1515,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{14}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Job) GetName() string {
@@ -1666,7 +1605,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1678,7 +1617,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1691,7 +1630,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{15}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Slot) GetAtUnixNanos() int64 {
@@ -1768,7 +1707,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1780,7 +1719,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1793,7 +1732,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{16}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Run) GetToken() uint64 {
@@ -1920,7 +1859,7 @@ type Stamp struct {
 
 func (x *Stamp) Reset() {
 	*x = Stamp{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1932,7 +1871,7 @@ func (x *Stamp) String() string {
 func (*Stamp) ProtoMessage() {}
 
 func (x *Stamp) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1945,7 +1884,7 @@ func (x *Stamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stamp.ProtoReflect.Descriptor instead.
 func (*Stamp) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{17}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Stamp) GetUnixNanos() int64 {
@@ -1986,7 +1925,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1998,7 +1937,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2011,7 +1950,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{18}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Lock) GetName() string {
@@ -2103,7 +2042,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2115,7 +2054,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2128,7 +2067,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{19}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Stored) GetValue() []byte {
@@ -2176,7 +2115,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2188,7 +2127,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2201,7 +2140,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{20}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Holder) GetSession() uint64 {
@@ -2313,7 +2252,7 @@ type Waiter struct {
 
 func (x *Waiter) Reset() {
 	*x = Waiter{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2325,7 +2264,7 @@ func (x *Waiter) String() string {
 func (*Waiter) ProtoMessage() {}
 
 func (x *Waiter) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2338,7 +2277,7 @@ func (x *Waiter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiter.ProtoReflect.Descriptor instead.
 func (*Waiter) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{21}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Waiter) GetSession() uint64 {
@@ -2413,7 +2352,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2425,7 +2364,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2438,7 +2377,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{22}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{21}
 }
 
 // StatusResponse is the state of the cluster as one node sees it.
@@ -2464,7 +2403,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2476,7 +2415,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2489,7 +2428,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{23}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *StatusResponse) GetClusterId() string {
@@ -2608,7 +2547,7 @@ type Fleet struct {
 
 func (x *Fleet) Reset() {
 	*x = Fleet{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2620,7 +2559,7 @@ func (x *Fleet) String() string {
 func (*Fleet) ProtoMessage() {}
 
 func (x *Fleet) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2633,7 +2572,7 @@ func (x *Fleet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fleet.ProtoReflect.Descriptor instead.
 func (*Fleet) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{24}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Fleet) GetSpare() bool {
@@ -2714,7 +2653,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2726,7 +2665,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2739,7 +2678,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{25}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Condition) GetBuild() string {
@@ -2848,7 +2787,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2860,7 +2799,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_lockd_v1_lockd_proto_msgTypes[26]
+	mi := &file_lockd_v1_lockd_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2873,7 +2812,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{26}
+	return file_lockd_v1_lockd_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Member) GetId() string {
@@ -2942,10 +2881,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x0fin_grace_period\x18\t \x01(\bR\rinGracePeriod\x12\x14\n" +
 	"\x05spare\x18\n" +
 	" \x01(\bR\x05spare\x12\x14\n" +
-	"\x05fleet\x18\v \x01(\tR\x05fleet\":\n" +
-	"\bGrantRef\x12\x18\n" +
-	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
-	"\x05grant\x18\x02 \x01(\x04R\x05grant\"D\n" +
+	"\x05fleet\x18\v \x01(\tR\x05fleet\"D\n" +
 	"\bOverload\x12\x12\n" +
 	"\x04what\x18\x01 \x01(\tR\x04what\x12$\n" +
 	"\x0eretry_after_ms\x18\x02 \x01(\rR\fretryAfterMs\"\xc0\x01\n" +
@@ -2973,7 +2909,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x06Events\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12'\n" +
 	"\x06events\x18\x02 \x03(\v2\x0f.lockd.v1.EventR\x06events\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\xc5\x03\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\x99\x03\n" +
 	"\x05Event\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x19\n" +
 	"\bat_nanos\x18\x02 \x01(\x03R\aatNanos\x12'\n" +
@@ -2991,8 +2927,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\vuntil_nanos\x18\r \x01(\x03R\n" +
 	"untilNanos\x12\x12\n" +
 	"\x04turn\x18\x0e \x01(\x04R\x04turn\x12\x19\n" +
-	"\bby_value\x18\x0f \x01(\bR\abyValue\x12*\n" +
-	"\x06within\x18\x10 \x01(\v2\x12.lockd.v1.GrantRefR\x06within\"\x99\x01\n" +
+	"\bby_value\x18\x0f \x01(\bR\abyValue\"\x99\x01\n" +
 	"\x0eInspectRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
@@ -3238,7 +3173,7 @@ func file_lockd_v1_lockd_proto_rawDescGZIP() []byte {
 }
 
 var file_lockd_v1_lockd_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_lockd_v1_lockd_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_lockd_v1_lockd_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_lockd_v1_lockd_proto_goTypes = []any{
 	(Kind)(0),               // 0: lockd.v1.Kind
 	(Mode)(0),               // 1: lockd.v1.Mode
@@ -3249,81 +3184,79 @@ var file_lockd_v1_lockd_proto_goTypes = []any{
 	(*ClientFrame)(nil),     // 6: lockd.v1.ClientFrame
 	(*ServerFrame)(nil),     // 7: lockd.v1.ServerFrame
 	(*Hello)(nil),           // 8: lockd.v1.Hello
-	(*GrantRef)(nil),        // 9: lockd.v1.GrantRef
-	(*Overload)(nil),        // 10: lockd.v1.Overload
-	(*Refused)(nil),         // 11: lockd.v1.Refused
-	(*Link)(nil),            // 12: lockd.v1.Link
-	(*Party)(nil),           // 13: lockd.v1.Party
-	(*WatchRequest)(nil),    // 14: lockd.v1.WatchRequest
-	(*Events)(nil),          // 15: lockd.v1.Events
-	(*Event)(nil),           // 16: lockd.v1.Event
-	(*InspectRequest)(nil),  // 17: lockd.v1.InspectRequest
-	(*InspectResponse)(nil), // 18: lockd.v1.InspectResponse
-	(*JobPage)(nil),         // 19: lockd.v1.JobPage
-	(*Job)(nil),             // 20: lockd.v1.Job
-	(*Slot)(nil),            // 21: lockd.v1.Slot
-	(*Run)(nil),             // 22: lockd.v1.Run
-	(*Stamp)(nil),           // 23: lockd.v1.Stamp
-	(*Lock)(nil),            // 24: lockd.v1.Lock
-	(*Stored)(nil),          // 25: lockd.v1.Stored
-	(*Holder)(nil),          // 26: lockd.v1.Holder
-	(*Waiter)(nil),          // 27: lockd.v1.Waiter
-	(*StatusRequest)(nil),   // 28: lockd.v1.StatusRequest
-	(*StatusResponse)(nil),  // 29: lockd.v1.StatusResponse
-	(*Fleet)(nil),           // 30: lockd.v1.Fleet
-	(*Condition)(nil),       // 31: lockd.v1.Condition
-	(*Member)(nil),          // 32: lockd.v1.Member
+	(*Overload)(nil),        // 9: lockd.v1.Overload
+	(*Refused)(nil),         // 10: lockd.v1.Refused
+	(*Link)(nil),            // 11: lockd.v1.Link
+	(*Party)(nil),           // 12: lockd.v1.Party
+	(*WatchRequest)(nil),    // 13: lockd.v1.WatchRequest
+	(*Events)(nil),          // 14: lockd.v1.Events
+	(*Event)(nil),           // 15: lockd.v1.Event
+	(*InspectRequest)(nil),  // 16: lockd.v1.InspectRequest
+	(*InspectResponse)(nil), // 17: lockd.v1.InspectResponse
+	(*JobPage)(nil),         // 18: lockd.v1.JobPage
+	(*Job)(nil),             // 19: lockd.v1.Job
+	(*Slot)(nil),            // 20: lockd.v1.Slot
+	(*Run)(nil),             // 21: lockd.v1.Run
+	(*Stamp)(nil),           // 22: lockd.v1.Stamp
+	(*Lock)(nil),            // 23: lockd.v1.Lock
+	(*Stored)(nil),          // 24: lockd.v1.Stored
+	(*Holder)(nil),          // 25: lockd.v1.Holder
+	(*Waiter)(nil),          // 26: lockd.v1.Waiter
+	(*StatusRequest)(nil),   // 27: lockd.v1.StatusRequest
+	(*StatusResponse)(nil),  // 28: lockd.v1.StatusResponse
+	(*Fleet)(nil),           // 29: lockd.v1.Fleet
+	(*Condition)(nil),       // 30: lockd.v1.Condition
+	(*Member)(nil),          // 31: lockd.v1.Member
 }
 var file_lockd_v1_lockd_proto_depIdxs = []int32{
 	8,  // 0: lockd.v1.ServerFrame.hello:type_name -> lockd.v1.Hello
-	11, // 1: lockd.v1.ServerFrame.refused:type_name -> lockd.v1.Refused
+	10, // 1: lockd.v1.ServerFrame.refused:type_name -> lockd.v1.Refused
 	3,  // 2: lockd.v1.Refused.refusal:type_name -> lockd.v1.Refusal
-	10, // 3: lockd.v1.Refused.overload:type_name -> lockd.v1.Overload
+	9,  // 3: lockd.v1.Refused.overload:type_name -> lockd.v1.Overload
 	1,  // 4: lockd.v1.Link.mode:type_name -> lockd.v1.Mode
-	13, // 5: lockd.v1.Link.waiter:type_name -> lockd.v1.Party
-	13, // 6: lockd.v1.Link.blocker:type_name -> lockd.v1.Party
+	12, // 5: lockd.v1.Link.waiter:type_name -> lockd.v1.Party
+	12, // 6: lockd.v1.Link.blocker:type_name -> lockd.v1.Party
 	1,  // 7: lockd.v1.Link.has:type_name -> lockd.v1.Mode
-	16, // 8: lockd.v1.Events.events:type_name -> lockd.v1.Event
+	15, // 8: lockd.v1.Events.events:type_name -> lockd.v1.Event
 	4,  // 9: lockd.v1.Event.kind:type_name -> lockd.v1.EventKind
 	2,  // 10: lockd.v1.Event.why:type_name -> lockd.v1.Status
 	1,  // 11: lockd.v1.Event.mode:type_name -> lockd.v1.Mode
-	9,  // 12: lockd.v1.Event.within:type_name -> lockd.v1.GrantRef
-	24, // 13: lockd.v1.InspectResponse.locks:type_name -> lockd.v1.Lock
-	19, // 14: lockd.v1.InspectResponse.jobs:type_name -> lockd.v1.JobPage
-	20, // 15: lockd.v1.JobPage.jobs:type_name -> lockd.v1.Job
-	23, // 16: lockd.v1.Job.since:type_name -> lockd.v1.Stamp
-	22, // 17: lockd.v1.Job.runs:type_name -> lockd.v1.Run
-	24, // 18: lockd.v1.Job.lock_now:type_name -> lockd.v1.Lock
-	21, // 19: lockd.v1.Job.slots:type_name -> lockd.v1.Slot
-	5,  // 20: lockd.v1.Run.result:type_name -> lockd.v1.RunResult
-	23, // 21: lockd.v1.Run.started:type_name -> lockd.v1.Stamp
-	23, // 22: lockd.v1.Run.ended:type_name -> lockd.v1.Stamp
-	21, // 23: lockd.v1.Run.slot:type_name -> lockd.v1.Slot
-	0,  // 24: lockd.v1.Lock.kind:type_name -> lockd.v1.Kind
-	26, // 25: lockd.v1.Lock.holders:type_name -> lockd.v1.Holder
-	27, // 26: lockd.v1.Lock.waiters:type_name -> lockd.v1.Waiter
-	12, // 27: lockd.v1.Lock.why:type_name -> lockd.v1.Link
-	25, // 28: lockd.v1.Lock.stored:type_name -> lockd.v1.Stored
-	24, // 29: lockd.v1.Lock.overlaps:type_name -> lockd.v1.Lock
-	1,  // 30: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
-	1,  // 31: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
-	32, // 32: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
-	31, // 33: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
-	30, // 34: lockd.v1.StatusResponse.fleet:type_name -> lockd.v1.Fleet
-	32, // 35: lockd.v1.StatusResponse.discovered:type_name -> lockd.v1.Member
-	6,  // 36: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
-	17, // 37: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
-	14, // 38: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
-	28, // 39: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
-	7,  // 40: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
-	18, // 41: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
-	15, // 42: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
-	29, // 43: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
-	40, // [40:44] is the sub-list for method output_type
-	36, // [36:40] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	23, // 12: lockd.v1.InspectResponse.locks:type_name -> lockd.v1.Lock
+	18, // 13: lockd.v1.InspectResponse.jobs:type_name -> lockd.v1.JobPage
+	19, // 14: lockd.v1.JobPage.jobs:type_name -> lockd.v1.Job
+	22, // 15: lockd.v1.Job.since:type_name -> lockd.v1.Stamp
+	21, // 16: lockd.v1.Job.runs:type_name -> lockd.v1.Run
+	23, // 17: lockd.v1.Job.lock_now:type_name -> lockd.v1.Lock
+	20, // 18: lockd.v1.Job.slots:type_name -> lockd.v1.Slot
+	5,  // 19: lockd.v1.Run.result:type_name -> lockd.v1.RunResult
+	22, // 20: lockd.v1.Run.started:type_name -> lockd.v1.Stamp
+	22, // 21: lockd.v1.Run.ended:type_name -> lockd.v1.Stamp
+	20, // 22: lockd.v1.Run.slot:type_name -> lockd.v1.Slot
+	0,  // 23: lockd.v1.Lock.kind:type_name -> lockd.v1.Kind
+	25, // 24: lockd.v1.Lock.holders:type_name -> lockd.v1.Holder
+	26, // 25: lockd.v1.Lock.waiters:type_name -> lockd.v1.Waiter
+	11, // 26: lockd.v1.Lock.why:type_name -> lockd.v1.Link
+	24, // 27: lockd.v1.Lock.stored:type_name -> lockd.v1.Stored
+	23, // 28: lockd.v1.Lock.overlaps:type_name -> lockd.v1.Lock
+	1,  // 29: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
+	1,  // 30: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
+	31, // 31: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
+	30, // 32: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
+	29, // 33: lockd.v1.StatusResponse.fleet:type_name -> lockd.v1.Fleet
+	31, // 34: lockd.v1.StatusResponse.discovered:type_name -> lockd.v1.Member
+	6,  // 35: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
+	16, // 36: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
+	13, // 37: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
+	27, // 38: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
+	7,  // 39: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
+	17, // 40: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
+	14, // 41: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
+	28, // 42: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
+	39, // [39:43] is the sub-list for method output_type
+	35, // [35:39] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_lockd_v1_lockd_proto_init() }
@@ -3337,7 +3270,7 @@ func file_lockd_v1_lockd_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_lockd_v1_lockd_proto_rawDesc), len(file_lockd_v1_lockd_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   27,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -136,17 +136,10 @@ func TestDashboard(t *testing.T) {
 		quiet(t)
 	})
 
-	t.Run("advice", func(t *testing.T) {
-		for _, names := range [][2]string{{"one", "two"}, {"two", "one"}} { // no contention
-			outer := c.hold(first, names[0])
-			inner, err := first.Mutex(names[1]).Acquire(kit.GrantContext(outer))
-			if err != nil {
-				t.Fatal(err)
-			}
-			_, _ = inner.Release(context.Background()), outer.Release(context.Background())
-		}
-		b.until("the order",
-			`document.querySelector('#findings').checkVisibility() && document.querySelector('#findings tbody').innerText.includes('it is a deadlock')`)
+	t.Run("a deadlock", func(t *testing.T) {
+		c.collide(first, c.client("other"), "one", "two")
+		b.until("the deadlock",
+			`document.querySelector('#findings').checkVisibility() && document.querySelector('#findings tbody').innerText.includes('a deadlock was rejected')`)
 		if n := ask[int](b, `document.querySelectorAll('#findings a').length`); n != 2 {
 			t.Errorf("%d links to locks", n)
 		}

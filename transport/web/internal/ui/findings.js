@@ -1,10 +1,10 @@
-// The node's findings, as printed by lockd doctor and lockd advise.
+// The node's findings, as printed by lockd doctor, and then rejected deadlocks and long waits.
 import { find } from './dom.js';
 import { lockLinks } from './locks.js';
 import { Rows } from './rows.js';
 
 const columns = [
-  { title: 'Severity', value: (f) => f.severity, bad: (f) => f.severity === 'critical', class: 'severity' },
+  { title: 'Kind', value: (f) => f.kind, bad: (f) => f.kind === 'critical', class: 'badge' },
   { title: 'Affects', header: true, value: (f) => (f.locks ? lockLinks(f.locks) : f.node || 'cluster') },
   { title: 'Problem', value: (f) => f.problem, note: (f) => f.remedy },
 ];
@@ -13,8 +13,13 @@ export class FindingList {
   #section = find('#findings');
   #rows = new Rows(find('table', this.#section), columns, '');
 
-  show({ findings }) {
-    this.#section.hidden = findings.length === 0;
-    this.#rows.show(findings.map((f) => ({ key: JSON.stringify([f.check, f.node, f.locks]), ...f })));
+  show(page) {
+    const all = [
+      ...page.findings.map((f) => ({ kind: f.severity, ...f })),
+      ...page.deadlocks.map((d) => ({ kind: 'deadlock', ...d })),
+      ...page.long_waits.map((w) => ({ kind: 'long wait', ...w })),
+    ];
+    this.#section.hidden = all.length === 0;
+    this.#rows.show(all.map((f) => ({ key: JSON.stringify([f.kind, f.check, f.node, f.locks]), ...f })));
   }
 }

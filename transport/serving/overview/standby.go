@@ -1,4 +1,4 @@
-package advice
+package overview
 
 import (
 	"github.com/lockd-io/lockd/fsm/api"
@@ -7,13 +7,13 @@ import (
 )
 
 // isStandby reports whether a wait looks like an election's standby, which waits for as long as the
-// leader lives and so needs no advice. An election is an ordinary mutex to the state machine, so
+// leader lives and so is no problem. An election is an ordinary mutex to the state machine, so
 // this is a guess from how the client libraries campaign.
 //
 // lockd run and etcd's clients elect with plain locks. Their standbys cannot be told from waiters
 // behind a hung holder, and are reported.
 func (w *longWait) isStandby() bool {
-	return w.isCampaign() && w.isBehindLeader() && !w.isOvertaken()
+	return w.isCampaign() && w.isBehindLeader()
 }
 
 // isCampaign reports whether a connected candidate waits for only this mutex, without a timeout.
@@ -25,12 +25,6 @@ func (w *longWait) isCampaign() bool {
 func (w *longWait) isBehindLeader() bool {
 	holder := w.Availability.Holder
 	return w.Availability.Reason == api.ReasonHeld && holder.Mode == api.Exclusive && isCandidate(holder)
-}
-
-// isOvertaken reports whether a held lock keeps going to other clients. One grant during the wait
-// is just a failover, and so are several if the latest holder has lasted.
-func (w *longWait) isOvertaken() bool {
-	return w.granted > 1 && w.Availability.Holder.Held < waitMin
 }
 
 // isCandidate reports whether a session's application has chosen the owner. An election puts the
