@@ -14,9 +14,12 @@ CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/.
 	./test/backendtest ./test/kit/... ./test/scenarios ./jepsen/workload
 # Each history of the simulation runs on one goroutine.
 RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)
+# The previous release's source comes from the git history, unless TEST_PREVIOUS has it.
+PREVIOUS = $(if $(TEST_PREVIOUS),,needs-clone)
 
 .PHONY: build run install test test-full test-race test-upgrade test-redis test-system jepsen spec faults fuzz
 .PHONY: bench nightly coverage compile-race lint lint-adapters apidiff fmt proto deps package release clean help
+.PHONY: needs-clone
 
 build: ## build bin/lockd and bin/lockd-jepsen
 	@.ci/build ./cmd/lockd ./cmd/lockd-jepsen
@@ -60,7 +63,7 @@ test-race: build ## the concurrent packages under the race detector; needs a C c
 compile-race:
 	CGO_ENABLED=1 go list -race -test -deps -export ./fsm $(RACED) >/dev/null
 
-test-upgrade: ## compare the state machine with the previous release's, and test levels; needs git history
+test-upgrade: $(PREVIOUS) ## compare the state machine with the previous release's, and test levels; needs git history
 	$(GO_TEST) -tags=previous -vet=off -count=1 -timeout=30m -run=TestPreviousRelease ./fsm $(ARGS)
 	$(GO_TEST) -tags=nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
 		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap \
@@ -71,7 +74,8 @@ test-redis: build ## the Redis backend, mirror and protocol, with a real redis-s
 	$(GO_TEST) -tags=external -vet=off -count=1 -parallel=32 ./lockapi/redis ./transport/serving/mirror \
 		./test/external/differential $(ARGS)
 
-test-system: build ## real processes under upgrades, kills, pauses and partitions (root; make deps)
+# ARGS can select tests that need no history.
+test-system: $(if $(ARGS),,$(PREVIOUS)) build ## real processes under upgrades, kills, pauses and partitions (root; make deps)
 	$(GO_TEST) -tags=root -vet=off -count=1 -parallel=8 -timeout=40m \
 		./test/system ./test/kit/netns ./test/kit/volume ./jepsen/internal/blackbox $(ARGS)
 	$(GO_TEST) -tags=root -vet=off -count=1 -run=Container ./lockapi/local
@@ -90,10 +94,10 @@ faults: ## check that the tests detect each fault that is marked in the source
 fuzz: ## run each fuzz target for FUZZTIME
 	.ci/fuzz $(FUZZTIME)
 
-bench: build ## compare this tree's speed with that of .ci/baseline, or ARGS=-before=COMMIT
+bench: needs-clone build ## compare this tree's speed with that of .ci/baseline, or ARGS=-before=COMMIT
 	go run -C tools/bench . before $(ARGS)
 
-nightly: ## all suites that are too slow for .ci/run (root; hours); see .ci/nightly --help
+nightly: $(if $(ARGS),,needs-clone) ## all suites that are too slow for .ci/run (root; hours); see .ci/nightly --help
 	.ci/nightly $(ARGS)
 
 lint: lint-adapters ## run the linters for Go, Python and JavaScript
@@ -121,8 +125,12 @@ deps: ## install what test-redis, test-system, jepsen, spec and release need (De
 package: ## package both programs for this host in bin/package
 	packaging/release host
 
-release: ## build the archives and packages for all platforms in bin/release
+release: needs-clone ## build the archives and packages for all platforms in bin/release
 	packaging/release
+
+# The first prerequisite of each target that reads the git history.
+needs-clone:
+	@test -e .git || { echo 'make $(MAKECMDGOALS) needs a clone of the repository: this tree has no git history' >&2; exit 1; }
 
 clean: ## delete everything that was built
 	rm -rf bin
