@@ -13,12 +13,15 @@ import (
 // LockInfo is a snapshot of a lock.
 type LockInfo struct {
 	Name        string
-	IsPrefix    bool     // it is in use as a prefix lock: see Client.Prefix
 	Limit       int      // a semaphore's effective limit; otherwise 0
 	Holders     []Holder // the first 1,000
 	Waiters     []Waiter // the first 1,000, in queue order
 	HolderCount int
 	WaiterCount int
+	// IsPrefix means that the name is in use as a prefix lock: see Client.Prefix.
+	//
+	// Experimental: it can change or be removed in a minor release.
+	IsPrefix bool
 
 	// Client.List omits these fields.
 	Blocked []Dependency // what the holders are waiting for, if anything
@@ -26,6 +29,8 @@ type LockInfo struct {
 	// Overlaps lists the prefix locks that the name is below, outermost first. For a name that can
 	// be a prefix, one lock below it follows, if any is in use. Each lists only its first holder
 	// and its first waiter.
+	//
+	// Experimental: it can change or be removed in a minor release.
 	Overlaps []LockInfo
 }
 

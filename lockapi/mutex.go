@@ -26,6 +26,8 @@ func (c *Client) Mutex(name string) *Mutex { return &Mutex{c.request(Exclusive(n
 // Requests for those names that arrive later wait behind it, and while it is held. Two kinds do
 // not: its own owner's, and those that are nested (see Within) in its grant or in a grant below
 // it. They exclude each other as usual. Acquiring a prefix above a lock that one holds deadlocks.
+//
+// Experimental: it can change or be removed in a minor release.
 func (c *Client) Prefix(prefix string) *Mutex { return &Mutex{c.request(Prefix(prefix))} }
 
 // Acquire waits in the lock's FIFO queue until the lock is granted or ctx ends. On success the

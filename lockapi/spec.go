@@ -16,7 +16,11 @@ const (
 	ModeExclusive Mode = "exclusive"
 	ModeShared    Mode = "shared"
 	ModePermits   Mode = "permits" // of a semaphore
-	ModePrefix    Mode = "prefix"  // only in a LockSpec: the holder of a prefix has ModeExclusive
+
+	// ModePrefix occurs only in a LockSpec: the holder of a prefix has ModeExclusive.
+	//
+	// Experimental: it can change or be removed in a minor release.
+	ModePrefix Mode = "prefix"
 )
 
 // A LockSpec names a lock and the mode in which to acquire it, for Client.All and Job.WithLocks.
@@ -37,6 +41,8 @@ func Shared(name string) LockSpec { return LockSpec{Name: name, Mode: ModeShared
 func Permits(name string, n, limit int) LockSpec { return LockSpec{name, ModePermits, n, limit} }
 
 // Prefix specifies a prefix lock as Client.Prefix describes it.
+//
+// Experimental: it can change or be removed in a minor release.
 func Prefix(prefix string) LockSpec { return LockSpec{Name: prefix, Mode: ModePrefix} }
 
 // checkPermits rejects the numbers that internal would clamp or drop.

@@ -68,6 +68,21 @@ func TestEveryFlagHasOneGroup(t *testing.T) {
 	}
 }
 
+// experimentalFlags returns the flags that a command's help marks, singly or as a group.
+func experimentalFlags(command *cobra.Command) (marked []string) {
+	for title, flags := range flagSections(command) {
+		if strings.HasSuffix(title, cli.Experimental) {
+			marked = append(marked, flags...)
+		}
+	}
+	command.Flags().VisitAll(func(f *pflag.Flag) {
+		if strings.HasSuffix(f.Usage, cli.Experimental) {
+			marked = append(marked, "--"+f.Name)
+		}
+	})
+	return marked
+}
+
 // The help and the stability page call the same commands and flags experimental.
 func TestExperimentalAsDocumented(t *testing.T) {
 	var marked, documented []string
@@ -75,18 +90,14 @@ func TestExperimentalAsDocumented(t *testing.T) {
 		if strings.HasSuffix(command.Short, cli.Experimental) {
 			marked = append(marked, command.CommandPath())
 		}
-		for title, flags := range flagSections(command) {
-			if strings.HasSuffix(title, cli.Experimental) {
-				marked = append(marked, flags...)
-			}
-		}
+		marked = append(marked, experimentalFlags(command)...)
 	})
 	section := markdown.Read(t, "../../docs/reference/stability.md").Section("Experimental").Text()
 	for _, match := range regexp.MustCompile("`(lockd [a-z ]+|--[a-z-]+)`").FindAllStringSubmatch(section, -1) {
 		documented = append(documented, match[1])
 	}
 	slices.Sort(marked)
-	marked = slices.Compact(marked) // serve and dev share flags
+	marked = slices.Compact(marked) // commands share flags
 	slices.Sort(documented)
 	if len(marked) == 0 || !slices.Equal(marked, documented) {
 		t.Errorf("the help marks %q, and the stability page lists %q; want the same", marked, documented)

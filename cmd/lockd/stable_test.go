@@ -38,12 +38,7 @@ func printCommand(w io.Writer, command *cobra.Command) {
 	for _, alias := range command.Aliases {
 		fmt.Fprintln(w, path, "has the alias", alias)
 	}
-	unlisted := []string{"--help"}
-	for title, flags := range flagSections(command) {
-		if strings.HasSuffix(title, cli.Experimental) {
-			unlisted = append(unlisted, flags...)
-		}
-	}
+	unlisted := append(experimentalFlags(command), "--help")
 	printFlag := func(f *pflag.Flag) {
 		name := "--" + f.Name
 		if f.Hidden || slices.Contains(unlisted, name) {

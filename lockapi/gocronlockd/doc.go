@@ -9,4 +9,6 @@
 //
 // gocron discards errors unless a job has listeners, so this package also logs the unexpected ones
 // to slog.Default.
+//
+// Experimental: it can change or be removed in a minor release.
 package gocronlockd

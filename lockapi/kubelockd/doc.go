@@ -21,4 +21,6 @@
 //
 // Only candidates observe the term, so use the name for nothing else. As with any lease, a process
 // that was paused can act after its term: see Lock.Token.
+//
+// Experimental: it can change or be removed in a minor release.
 package kubelockd

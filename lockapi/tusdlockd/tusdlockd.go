@@ -8,6 +8,8 @@
 // interrupted. That needs a backend with capability.Set.Recalls, such as a cluster. A request is
 // also interrupted when its lock is lost. tusd's stores check no fencing tokens, so they can still
 // write the data that they had read by then.
+//
+// Experimental: it can change or be removed in a minor release.
 package tusdlockd
 
 import (

@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
-// listedPackages returns the two tables of packages in the reference.
+// listedPackages returns the packages in the reference. The experimental ones are not stable.
 func listedPackages(t *testing.T) (stable, unstable []string) {
 	t.Helper()
 	page := markdown.Read(t, packagesPage)
@@ -28,7 +28,9 @@ func listedPackages(t *testing.T) (stable, unstable []string) {
 		}
 		return dirs
 	}
-	return firstColumn(page.Table("package", "use it to")), firstColumn(page.Table("package", "contains"))
+	stable = firstColumn(page.Table("package", "use it to"))
+	experimental := firstColumn(page.Table("package", "try it to"))
+	return stable, append(experimental, firstColumn(page.Table("package", "contains"))...)
 }
 
 // Every package that other modules can import is either promised or not.

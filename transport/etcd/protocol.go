@@ -7,6 +7,8 @@ import (
 
 // Protocol adds etcd's gRPC services and its JSON API to a node's port, as an element of
 // server.Config.Protocols. With a policy, clients log in with an auth token as their password.
+//
+// Experimental: it can change or be removed in a minor release.
 type Protocol struct{}
 
 type metrics struct {

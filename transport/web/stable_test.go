@@ -69,6 +69,7 @@ func findInSource(t *testing.T, glob, pattern string) (found []string) {
 
 // Most commands print these documents too.
 func TestStableJSON(t *testing.T) {
+	unstable := []string{"condition", "lock.overlaps", "hold-request.prefix"}
 	var fields strings.Builder
 	for name, document := range map[string]any{
 		"acquire request": acquireRequest{}, "grant request": grantRequest{}, "grant": grantResponse{},
@@ -83,14 +84,10 @@ func TestStableJSON(t *testing.T) {
 		"finalize request": jsondoc.Finalize{}, "upgrade": admin.Upgrade{},
 		"restored": jsondoc.Restored{}, "recovered": jsondoc.Lost{},
 	} {
-		golden.Fields(&fields, strings.ReplaceAll(name, " ", "-"), document)
+		golden.FieldsExcept(&fields, strings.ReplaceAll(name, " ", "-"), document, unstable...)
 	}
 	golden.Names(t, "json-http", func(w io.Writer) {
-		for line := range strings.Lines(fields.String()) {
-			if !strings.Contains(line, ".condition") { // not stable
-				fmt.Fprint(w, line)
-			}
-		}
+		fmt.Fprint(w, fields.String())
 		for _, list := range []string{"locks", "jobs", "members"} { // their outer objects have no type
 			for _, key := range findInSource(t, list+".go", `[{,]\\?"(\w+)\\?":`) {
 				fmt.Fprintln(w, list+"."+key)

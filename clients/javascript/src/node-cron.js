@@ -23,6 +23,8 @@ const KEY = /^(.*):(\d{4}-\d\d-\d\dT[\d:.]+Z)$/s;
  * A RunCoordinator for node-cron 4.6 or later. A job has its task's name, pattern and time zone.
  * The coordinator declares it within about a second of the task's start.
  *
+ * Experimental: it can change or be removed in a minor release.
+ *
  * @example
  * cron.setRunCoordinator(new LockdCoordinator(client, cron));
  * cron.schedule('0 3 * * *', report, { name: 'report', distributed: true });

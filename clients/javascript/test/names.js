@@ -63,8 +63,10 @@ async function printEntry(specifier, entry) {
   }
 }
 
+const EXPERIMENTAL = ['./node-cron'];
+
 for (const [subpath, entry] of Object.entries(require('../package.json').exports)) {
-  if (entry.default) {
+  if (entry.default && !EXPERIMENTAL.includes(subpath)) {
     await printEntry(subpath.replace('.', 'lockd'), entry);
   }
 }

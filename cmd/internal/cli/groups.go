@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Experimental ends the summary of a command, or the title of a group of flags, that can change in
-// a minor release. docs/reference/stability.md must name it too.
+// Experimental ends the summary of a command, the usage of a flag or the title of a group of flags
+// that can change in a minor release. docs/reference/stability.md must name it too.
 const Experimental = " (experimental)"
 
 // A FlagGroup is a section of a command's help.

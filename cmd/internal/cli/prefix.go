@@ -50,7 +50,7 @@ func withoutOwnHolds(lock api.LockView, want api.LockSpec, key string) *api.Lock
 // AddPrefixFlag adds the --prefix that makes NAME a prefix lock. It has no variable: LOCKD_PREFIX
 // filters listings, and the environment must never widen what a command locks.
 func AddPrefixFlag(flags *pflag.FlagSet, prefix *bool, usage string) {
-	flags.BoolVar(prefix, "prefix", false, usage)
+	flags.BoolVar(prefix, "prefix", false, usage+Experimental)
 	flags.Lookup("prefix").Annotations = map[string][]string{TypedOnly: {}}
 }
 

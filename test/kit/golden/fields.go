@@ -21,6 +21,20 @@ func Fields(w io.Writer, name string, document any) {
 	}
 }
 
+// FieldsExcept is like Fields, but omits each field whose path ends with one of the exceptions, and
+// all that is inside it.
+func FieldsExcept(w io.Writer, name string, document any, exceptions ...string) {
+	var all strings.Builder
+	Fields(&all, name, document)
+	for line := range strings.Lines(all.String()) {
+		path, _, _ := strings.Cut(line, " ")
+		matches := func(end string) bool { return strings.Contains("."+path+".", "."+end+".") }
+		if !slices.ContainsFunc(exceptions, matches) {
+			fmt.Fprint(w, line)
+		}
+	}
+}
+
 // fields stops at a type that is among its own ancestors.
 func fields(path string, t reflect.Type, ancestors []reflect.Type) (lines []string) {
 	t = elementOf(t)

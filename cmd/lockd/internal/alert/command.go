@@ -17,7 +17,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-const alertHelp = `Check the jobs once, and run COMMAND with a message on its standard input if
+const alertHelp = `This command is experimental: it can change in a minor release.
+
+Check the jobs once, and run COMMAND with a message on its standard input if
 there is news: other jobs need attention than last time, all have recovered, or
 a problem has lasted for --repeat. Start it from cron, on every host. A job has
 recovered once it has been well for five minutes, and is "unstable" until then.
@@ -54,7 +56,7 @@ func Command() *cobra.Command {
 	f.NoExpiryWarning = true // cron would mail the warning every minute, and the jobs' runs print it too
 	command := &cobra.Command{
 		Use:   "alert [flags] NAME -- COMMAND [ARG...]",
-		Short: "Send a message when a job fails, is late or recovers",
+		Short: "Send a message when a job fails, is late or recovers" + cli.Experimental,
 		Long:  alertHelp,
 		Example: `  lockd alert alerts/ops -- mail -s 'lockd jobs' ops@example.com
   lockd alert --json alerts/chat -- curl -fsS -o /dev/null --json @- "$WEBHOOK"

@@ -11,7 +11,7 @@ import (
 func TestStableJSON(t *testing.T) {
 	golden.Names(t, "json-operate", func(w io.Writer) {
 		golden.Fields(w, "member", member{})
-		golden.Fields(w, "backup", contents{})
-		golden.Fields(w, "restore", restoreReport{})
+		golden.FieldsExcept(w, "backup", contents{}, "holds.prefix")
+		golden.FieldsExcept(w, "restore", restoreReport{}, "holds.prefix")
 	})
 }
