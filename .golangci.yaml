@@ -42,14 +42,15 @@ linters:
             - {pkg: go.etcd.io/bbolt, desc: *cluster}
         # Scripts are untrusted, so only a worker process has an interpreter, and only a program starts one.
         interpreter:
-          files: ["!${base-path}/transport/resp/{worker,internal/script/interpreter}/**", "!$test"]
+          files: ["!${base-path}/transport/resp/internal/script/{executor,interpreter}/**", "!$test"]
           deny:
             - {pkg: github.com/yuin/gopher-lua, desc: &untrusted scripts run outside the node}
             - {pkg: github.com/lockd-io/lockd/transport/resp/internal/script/interpreter, desc: *untrusted}
         worker:
-          files: ["!**/main.go", "!**/scripttest/**", "!$test"]
+          files: ["!**/main.go", "!**/scripttest/**", "!**/resp/worker/**", "!$test"]
           deny:
             - {pkg: github.com/lockd-io/lockd/transport/resp/worker, desc: *untrusted}
+            - {pkg: github.com/lockd-io/lockd/transport/resp/internal/script/executor, desc: *untrusted}
             - {pkg: github.com/lockd-io/lockd/transport/resp/internal/script/scripttest, desc: *untrusted}
     exhaustive:
       default-signifies-exhaustive: true

@@ -11,19 +11,8 @@ import (
 	"github.com/lockd-io/lockd/internal/pki"
 )
 
-// A Problem is a TLS error that persists until an operator changes a file or a flag.
-type Problem struct {
-	Err    error  // the cause
-	Advice string // empty if Err is self-explanatory
-}
-
-// Error implements error.
-func (p *Problem) Error() string { return strings.TrimSuffix(p.Err.Error()+": "+p.Advice, ": ") }
-
-// Unwrap returns the cause.
-func (p *Problem) Unwrap() error { return p.Err }
-
-// ErrFleetKey is the cause of a Problem if two sides do not share a Fleet's key and name.
+// ErrFleetKey is the cause of a connection's error if two sides do not share a Fleet's key and
+// name.
 var ErrFleetKey = errors.New("the fleet's key or name differs")
 
 // errOtherFiles is not ErrFleetKey, whose remedy is to give a process the key.
@@ -49,37 +38,39 @@ var alerts = []struct{ alert, advice string }{
 	{alertNoTLS, "the other side does not use TLS, or only an older version"},
 }
 
+func problem(cause error, advice string) error { return &pki.Problem{Err: cause, Advice: advice} }
+
 // explain is Explain without a Fleet.
 func explain(err error) error {
 	var name x509.HostnameError
 	var invalid x509.CertificateInvalidError
 	switch {
-	case err == nil, errors.As(err, new(*Problem)):
+	case err == nil, errors.As(err, new(*pki.Problem)):
 		return err
 	case pki.IsFromFleet(rejected(err)):
-		return &Problem{ErrFleetKey, "the other side uses a fleet key, and this side has none"}
+		return problem(ErrFleetKey, "the other side uses a fleet key, and this side has none")
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return &Problem{err, "use the ca.pem of the CA that issued the other side's certificate"}
+		return problem(err, "use the ca.pem of the CA that issued the other side's certificate")
 	case errors.As(err, &name):
-		return &Problem{err, "connect to a name that is in the certificate, or issue one for " + name.Host}
+		return problem(err, "connect to a name that is in the certificate, or issue one for " + name.Host)
 	case errors.As(err, &invalid):
-		return &Problem{err, "issue a new certificate for the other side"}
+		return problem(err, "issue a new certificate for the other side")
 	case errors.As(err, new(tls.RecordHeaderError)):
-		return &Problem{err, "the other side does not use TLS"}
+		return problem(err, "the other side does not use TLS")
 	}
 	for _, a := range alerts {
 		if strings.Contains(err.Error(), a.alert) {
-			return &Problem{errors.New(a.alert), a.advice}
+			return problem(errors.New(a.alert), a.advice)
 		}
 	}
 	return err
 }
 
-// Explain returns a *Problem if err, from a connection that used c, is a known TLS
+// Explain adds the remedy to err, from a connection that used c, if that is a known TLS
 // misconfiguration, even if only its message survives, as in gRPC errors. It returns other errors
 // unchanged. c may be nil.
 func (c *Credentials) Explain(err error) error {
-	if c == nil || err == nil || errors.As(err, new(*Problem)) {
+	if c == nil || err == nil || errors.As(err, new(*pki.Problem)) {
 		return explain(err)
 	}
 	peer := rejected(err)
@@ -87,25 +78,25 @@ func (c *Credentials) Explain(err error) error {
 	if c.fleet == nil {
 		otherKey := unknown && pki.IsFromFleet(peer) || strings.Contains(err.Error(), alertUnknownCA)
 		if otherKey && c.files != nil && slices.ContainsFunc(c.current().trusted, pki.IsFromFleet) {
-			return &Problem{errOtherFiles, "issue new ones with \"lockd cert client\", from the nodes' key and name"}
+			return problem(errOtherFiles, "issue new ones with \"lockd cert client\", from the nodes' key and name")
 		}
 		return explain(err)
 	}
 	// The peer's alerts say more about a Fleet's certificate, because only its issuer can be wrong.
 	switch {
 	case unknown && pki.IsFromFleet(peer) && pki.Limits(peer) != nil:
-		return &Problem{ErrFleetKey, fmt.Sprintf("the certificate of %.64q is from another key", peer.Subject.CommonName)}
+		return problem(ErrFleetKey, fmt.Sprintf("the certificate of %.64q is from another key", peer.Subject.CommonName))
 	case unknown && pki.IsFromFleet(peer):
-		return &Problem{ErrFleetKey, "give both sides the same key and name"}
+		return problem(ErrFleetKey, "give both sides the same key and name")
 	case unknown:
-		return &Problem{ErrFleetKey, "this side uses a fleet key, and the other side has certificate files"}
+		return problem(ErrFleetKey, "this side uses a fleet key, and the other side has certificate files")
 	case strings.Contains(err.Error(), alertUnknownCA), strings.Contains(err.Error(), alertBadCertificate):
-		return &Problem{ErrFleetKey, "the other side does not trust this side's key"}
+		return problem(ErrFleetKey, "the other side does not trust this side's key")
 	case errors.As(err, new(tls.RecordHeaderError)), strings.Contains(err.Error(), alertNoTLS):
 		// This is not ErrFleetKey, because the other side might not be lockd at all.
-		return &Problem{err, "this side uses a fleet key, and the other side does not use TLS 1.3"}
+		return problem(err, "this side uses a fleet key, and the other side does not use TLS 1.3")
 	case peer != nil:
-		return &Problem{Err: err} // the right fleet, but not a node
+		return &pki.Problem{Err: err} // the right fleet, but not a node
 	}
 	return explain(err)
 }

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 // codeOf returns the gRPC code of an etcd client error.
@@ -67,7 +67,7 @@ func (b *Backend) failure(err error) error {
 func (b *Backend) advise(err error) error {
 	explained := b.credentials.Explain(err)
 	switch {
-	case badCertificate(err) || errors.As(explained, new(*certs.Problem)):
+	case badCertificate(err) || errors.As(explained, new(*pki.Problem)):
 		if unloaded := b.credentials.Failure(); unloaded != nil {
 			return fmt.Errorf("%w; the changed files cannot be loaded: %w", explained, unloaded)
 		}

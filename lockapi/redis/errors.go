@@ -13,9 +13,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/internal/trouble"
 	"github.com/lockd-io/lockd/lockapi/plumbing/redischeck"
 )
@@ -104,6 +104,6 @@ func isAccessError(err error) bool {
 
 func isTLSError(err error) bool {
 	alert, is := errors.AsType[*net.OpError](err)
-	return is && alert.Op == "remote error" || errors.As(err, new(*certs.Problem)) ||
+	return is && alert.Op == "remote error" || errors.As(err, new(*pki.Problem)) ||
 		errors.As(err, new(*tls.CertificateVerificationError))
 }

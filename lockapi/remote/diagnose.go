@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
@@ -114,7 +115,7 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 	case some(is(certs.ErrFleetKey)):
 		return insecure, "use the nodes' fleet key and name: LOCKD_FLEET_KEY or --fleet-key-file, " +
 			"and LOCKD_FLEET_NAME or --fleet-name. Or use the files that \"lockd cert client\" issues from them"
-	case some(func(err error) bool { return errors.As(err, new(*certs.Problem)) }):
+	case some(func(err error) bool { return errors.As(err, new(*pki.Problem)) }):
 		return insecure, "check --ca, --cert and --key, or ca, cert and key in the URL or in client.json"
 	case some(func(err error) bool { return strings.Contains(err.Error(), "is not served at this time") }):
 		return "no node serves clients", "retry if it is starting, stopping or overloaded. A node from cluster.Open " +

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 )
 
@@ -60,7 +60,7 @@ func (e *UnreachedError) Failed() bool {
 // listens on the port or TLS is misconfigured.
 func (e *UnreachedError) Refused() bool {
 	return e.all(func(err error) bool {
-		return errors.Is(err, syscall.ECONNREFUSED) || errors.As(err, new(*certs.Problem))
+		return errors.Is(err, syscall.ECONNREFUSED) || errors.As(err, new(*pki.Problem))
 	})
 }
 

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
@@ -120,7 +120,7 @@ func (b *Backend) refusalOf(err error) error {
 	case errors.As(wire.ErrorOf(err), &overload):
 		return overload
 	case status.Code(err) == codes.FailedPrecondition:
-		return &certs.Problem{Err: errors.New(status.Convert(err).Message())} // the port requires TLS
+		return &pki.Problem{Err: errors.New(status.Convert(err).Message())} // the port requires TLS
 	}
 	return b.options.Credentials.Explain(err) // the node may have rejected the client's certificate
 }

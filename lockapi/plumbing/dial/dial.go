@@ -12,8 +12,8 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
 const (
@@ -107,7 +107,7 @@ func Addresses(endpoint string, hosts []string) []string {
 func Cause(err error) error {
 	var errno syscall.Errno
 	var op *net.OpError
-	var problem *certs.Problem
+	var problem *pki.Problem
 	var overload *backend.OverloadError
 	switch {
 	case errors.As(err, &problem):

@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
@@ -68,7 +68,7 @@ func bodyOf(response *http.Response, mediaType string) (io.ReadCloser, error) {
 		oldest, _ := strconv.ParseUint(response.Header.Get("Lockd-Oldest-Index"), 10, 64) // 0 if absent
 		return nil, &backend.CompactedError{Oldest: api.Index(oldest)}
 	case response.StatusCode == http.StatusBadRequest && strings.HasPrefix(e.Text, "lockd: this port needs TLS"):
-		return nil, &certs.Problem{Err: errors.New(e.Text)}
+		return nil, &pki.Problem{Err: errors.New(e.Text)}
 	}
 	return nil, e
 }

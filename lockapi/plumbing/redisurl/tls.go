@@ -11,7 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/internal/pki"
 )
 
 // dialTimeout is go-redis's default, which its URL parsers do not fill in.
@@ -38,11 +38,11 @@ func (s *Servers) dialer(parsed *tls.Config, timeout time.Duration) dialFunc {
 	}
 }
 
-// Explain returns an error that wraps a *certs.Problem if err, from one of the clients, is a known
+// Explain returns an error that wraps a *pki.Problem if err, from one of the clients, is a known
 // TLS misconfiguration. It returns other errors, and nil, unchanged.
 func (s *Servers) Explain(err error) error {
 	err = s.credentials.Explain(err)
-	if stale := s.credentials.Failure(); stale != nil && errors.As(err, new(*certs.Problem)) {
+	if stale := s.credentials.Failure(); stale != nil && errors.As(err, new(*pki.Problem)) {
 		return fmt.Errorf("%w (the changed certificate files cannot be loaded: %w)", err, stale)
 	}
 	return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -103,7 +104,7 @@ func isRejection(err error) bool {
 
 // rootCause omits the address that a dial's error repeats.
 func rootCause(err error) error {
-	if problem, is := errors.AsType[*certs.Problem](err); is {
+	if problem, is := errors.AsType[*pki.Problem](err); is {
 		return problem
 	}
 	return err

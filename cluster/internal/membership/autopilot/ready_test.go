@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -39,7 +40,7 @@ func TestReadyWithoutACluster(t *testing.T) {
 
 //fault:rejected-replica-is-ready
 func TestRejectedReplicaIsNeverReady(t *testing.T) {
-	for _, rejection := range []error{&certs.Problem{Err: certs.ErrFleetKey}, transport.ErrKey, api.ErrFormat} {
+	for _, rejection := range []error{&pki.Problem{Err: certs.ErrFleetKey}, transport.ErrKey, api.ErrFormat} {
 		s := newNewcomer()
 		s.pass(time.Second, "a", "b")
 		s.CallFailed("b", fmt.Errorf("dial: %w", rejection))

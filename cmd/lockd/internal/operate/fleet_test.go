@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
@@ -170,7 +171,7 @@ func TestUndialedVoterIsNotSilent(t *testing.T) {
 
 // After a botched rotation, the voters that reject the operator's key can be a working quorum.
 func TestRejectedKeyIsNoSilence(t *testing.T) {
-	if !isWithheld(&url.Error{Err: &certs.Problem{Err: certs.ErrFleetKey}}) {
+	if !isWithheld(&url.Error{Err: &pki.Problem{Err: certs.ErrFleetKey}}) {
 		t.Error("a voter with another key counts as dead")
 	}
 }

@@ -13,7 +13,7 @@
 //	watch.go        kills a worker whose script exceeds a limit
 //	transaction.go  serves a worker's key reads and adopts its changes
 //	frame           defines the messages
-//	worker          is the worker's main function: it reads scripts and sends results
+//	executor        is the worker's main loop: it reads scripts and sends results
 //	interpreter     runs one script in a fresh interpreter state
 //
 // # A script has no effect until the node commits its changes

@@ -3,14 +3,17 @@ package scripttest
 
 import (
 	"io"
+	"time"
 
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
-	"github.com/lockd-io/lockd/transport/resp/worker"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/executor"
 )
 
-// Start starts an in-process worker, which cannot be stopped while it runs a script.
+// Start starts an in-process worker, which cannot be stopped while it runs a script. It has no
+// sandbox, and reports the CPU time of its scripts as zero.
 func Start() (*script.Process, error) {
-	return Serve(worker.Serve), nil
+	noTime := func() time.Duration { return 0 }
+	return Serve(func(in io.Reader, out io.Writer) { executor.Serve(in, out, "", noTime) }), nil
 }
 
 // Serve runs a function as a worker. The function reads the node's messages and must return at the

@@ -1,6 +1,6 @@
 //go:build linux
 
-package worker
+package executor
 
 import (
 	"bufio"
@@ -20,7 +20,7 @@ func startWorker(t *testing.T, clock func() time.Duration) (run func(text string
 	in, toWorker := io.Pipe()
 	fromWorker, out := io.Pipe()
 	t.Cleanup(func() { _ = toWorker.Close() })
-	go serve(in, out, "", clock)
+	go Serve(in, out, "", clock)
 	from := bufio.NewReader(fromWorker)
 	_, _, err := frame.Read(from)
 	require.NoError(t, err)
