@@ -58,7 +58,7 @@ func testGrantReachesItsNode(t *testing.T) {
 	events := waiter.attach(w.follower(), ctx, 1)
 	held := w.do(w.leader(), holder.acquire("n", 0))
 	acquire := waiter.acquire("n", api.Forever)
-	if r := w.do(w.follower(), acquire); r.Status != api.StatusQueued || r.Position != 1 {
+	if r := w.do(w.follower(), acquire); r.Status != api.StatusQueued || r.QueuePosition() != 1 {
 		t.Fatalf("got %+v; want it queued first", r)
 	}
 	w.do(w.leader(), holder.release(held.Grant))

@@ -227,7 +227,7 @@ func (n pilotedNode) WindDown(ctx context.Context) (holding int, err error) {
 		if err := cmp.Or(err, backend.ErrorOf(r)); err != nil {
 			return 0, err
 		}
-		more = r.Position == 1
+		more = r.Unfinished()
 	}
 	return n.machine.View().Holding(), nil
 }

@@ -114,7 +114,7 @@ func testLossIsReportedAfterAttach(t *testing.T) {
 	require.NoError(t, err)
 	defer operator.Close(ctx)
 	for name, p := range map[string]*testSession{"a": moves, "b": stays} {
-		if r, err := operator.Force(ctx, name, p.id, 0, 0); err != nil || r.Value != 1 {
+		if r, err := operator.Force(ctx, name, p.id, 0, 0); err != nil || r.Forced() != 1 {
 			t.Fatalf("%s: got %+v, %v; want one grant ended", name, r, err)
 		}
 	}

@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"cmp"
-
-	"github.com/lockd-io/lockd/fsm/api"
-)
+import "github.com/lockd-io/lockd/fsm/api"
 
 // A request holds the parameters of a new or waiting acquire, apart from its names.
 type request struct {
@@ -44,11 +40,10 @@ func (r *request) before(o *request) bool {
 
 // acquire grants a request immediately, queues it, or rejects it.
 //
-// Requests never overtake each other. Suppose s1 holds a lock shared, s2 waits for it exclusively,
-// and s3 requests it shared. If s3 got it because it is compatible with s1, readers could starve
-// s2. Or suppose s1 holds, s2 waits, and s1 releases in the entry in which s3 acquires. If s3 got
-// the lock because it is free at that moment, a stream of such commands could also starve s2. So a
-// freed lock is handed off before the next command runs (I2).
+// Requests never overtake each other, even if they fit beside the holders: rwlock.go and
+// semaphore.go say why. Suppose also that s1 holds, s2 waits, and s1 releases in the entry in which
+// s3 acquires. If s3 got the lock because it is free at that moment, a stream of such commands
+// could starve s2. So a freed lock is handed off before the next command runs (I2).
 //
 // A request for several names joins all their queues atomically, with one turn, and holds nothing
 // until all are available. Such requests cannot deadlock each other: the queues share one global
@@ -72,8 +67,8 @@ func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 	if refusal := s.checkAcquireLimits(to, by, c); refusal.Status != 0 { // veto
 		return refusal
 	}
-	if position := s.guardConflict(c.Specs, mayHaveKey(c)); position > 0 { // veto
-		return api.Result{Status: api.StatusGuarded, Position: position}
+	if i := s.guardConflict(c.Specs, mayHaveKey(c)); i != api.NoSpec { // veto
+		return api.Refused(api.StatusGuarded, i)
 	}
 	r := request{
 		holder: holder{session: to.id, owner: c.Owner}, identity: by, turn: turnLast,
@@ -97,41 +92,43 @@ func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 // admit grants a valid request, queues it, or finds it busy.
 func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) api.Result {
 	s.steps += 2*len(c.Specs) + len(c.Within)
-	blocked, free := 0, uint32(0)
+	blocked, free := api.NoSpec, uint32(0)
 	spare := len(c.Specs) - r.needed(len(c.Specs))
 	for i := range c.Specs {
 		admitted, refusal := s.checkSpec(r, &c.Specs[i])
 		switch {
 		case refusal.Status == api.StatusKindConflict && spare > 0: // not plain
 			spare--
-			blocked = cmp.Or(blocked, i+1)
+			if blocked == api.NoSpec {
+				blocked = i
+			}
 		case refusal.Status != 0:
-			refusal.Position = uint32(i + 1)
+			refusal.Blame(i)
 			return refusal
 		case admitted:
 			free++
-		case blocked == 0:
-			blocked = i + 1
+		case blocked == api.NoSpec:
+			blocked = i
 		}
 	}
 	if c.Need > 0 && free >= c.Need { // not plain
-		blocked = 0
+		blocked = api.NoSpec
 	} else if c.Need > 0 { // not plain
 		if refusal := s.checkQueues(c.Specs); refusal.Status != 0 {
 			return refusal
 		}
 	}
 	switch {
-	case blocked == 0 && !s.needsKey(r, &c.Specs[0]): // veto
+	case blocked == api.NoSpec && !s.needsKey(r, &c.Specs[0]): // veto
 		if why := s.mayRun(r.run); why != 0 { // veto
 			return api.Result{Status: why}
 		}
 		specs, which := s.choose(r, c.Specs)
 		given := s.grantAll(specs, r, nil, 0)
-		given.Value |= which
+		given.Include(which)
 		s.completeDuplicates(to, c.Nonce) // hook
 		return given
-	case blocked > 0 && c.Wait == 0:
+	case blocked != api.NoSpec && c.Wait == 0:
 		return s.tryBlocked(ss, r, c, hash, blocked) // veto
 	}
 	r.detect = c.Detect
@@ -143,8 +140,8 @@ func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) 
 }
 
 // checkWait returns a nonzero refusal if a request must not wait: it exceeds a limit, the queue is
-// longer than it accepts, or it would deadlock. blocked is the 1-based position of the first
-// unavailable name, or 0.
+// longer than it accepts, or it would deadlock. blocked is the index of the first unavailable
+// name, or api.NoSpec.
 func (s *State) checkWait(ss *session, r *request, c *api.Command, blocked int) api.Result {
 	if refusal := s.checkWaitLimits(ss, r, c); refusal.Status != 0 {
 		return refusal
@@ -152,11 +149,11 @@ func (s *State) checkWait(ss *session, r *request, c *api.Command, blocked int) 
 	key := idempotencyKey{r.session, c.Nonce}
 	if position := s.longestQueue(c.Specs) + 1; c.MaxWaiters > 0 && position > c.MaxWaiters && !s.isDuplicate(key) {
 		s.refuseKey(r, api.StatusBusy)
-		return api.Result{Status: api.StatusBusy, Position: uint32(max(blocked, 1)), Value: uint64(position)}
+		return api.QueueTooLong(position, max(blocked, 0))
 	}
-	if cycle, closes := s.deadlock(r, c, blocked > 0); closes {
+	if cycle, closes := s.deadlock(r, c, blocked != api.NoSpec); closes {
 		s.refuseKey(r, api.StatusDeadlock)
-		return api.Result{Status: api.StatusDeadlock, Position: uint32(blocked), Body: api.EncodeLinks(cycle)}
+		return api.Deadlocked(cycle, blocked)
 	}
 	return api.Result{}
 }
@@ -194,9 +191,9 @@ func (r *request) needed(of int) int {
 	return of
 }
 
-// choose returns the names that a grantable request gets. If it needs only some, which has a bit
-// for each.
-func (s *State) choose(r *request, specs []api.LockSpec) (chosen []api.LockSpec, which uint64) {
+// choose returns the names that a grantable request gets. If it needs only some, which has their
+// indexes.
+func (s *State) choose(r *request, specs []api.LockSpec) (chosen []api.LockSpec, which api.SpecSet) {
 	if r.need == 0 {
 		return specs, 0
 	}

@@ -72,7 +72,7 @@ func (s *State) grantedBefore(
 		result.Session = to.id
 	}
 	var rest []byte
-	names, which := 0, uint64(0)
+	names, which := 0, api.SpecSet(0)
 	for i := range specs {
 		row := rowNamed(rows, &specs[i])
 		if row == nil {
@@ -91,7 +91,7 @@ func (s *State) grantedBefore(
 	}
 	result.Rest = api.Tokens(rest)
 	if need > 0 {
-		result.Value = which
+		result.Include(which)
 	}
 	return result, true
 }

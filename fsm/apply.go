@@ -185,9 +185,7 @@ func (s *State) sequenced(c *api.Command, slot int, malformed *api.Result) {
 	}
 	ss = s.own(ss)
 	if !ss.isSettled(c.Seq) { // the command might have ended a wait in the same slot
-		if result.Status == api.StatusDeadlock {
-			result.Body = "" // up to 16 KB per slot, so a retry gets the status without the cycle
-		}
+		result.DropCycle() // too large for a slot, so a retry gets only the status
 		s.keep(ss, &response)
 	}
 	if ss.window.charged() > charged {

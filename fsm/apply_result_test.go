@@ -6,7 +6,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// The accessors of Result.Value read what the state machine wrote.
+// A result's methods read what the state machine wrote.
 func TestResultAccessors(t *testing.T) {
 	s := New()
 	play(t, s, "open a", "open b", "open c", "s1#1 acquire x", "s2#1 acquire x wait=forever")

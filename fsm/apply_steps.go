@@ -70,7 +70,7 @@ func (s *State) allow(steps int) { s.pause = s.steps + steps }
 // countOutcomes charges for the outcomes starting at index from.
 func (s *State) countOutcomes(from int) {
 	for i := range s.out[from:] {
-		s.steps += outcomeSteps + len(s.out[from+i].Result.Body)/bodyStep
+		s.steps += outcomeSteps + len(s.out[from+i].Result.Raw().Body)/bodyStep
 	}
 }
 

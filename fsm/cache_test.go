@@ -78,9 +78,9 @@ func TestCachedQuota(t *testing.T) {
 	}
 	s.quotas.Add(s.session(1).identity, quota.Cached, quota.Share(0, quota.CachedMax)-1)
 	last, beyond := play(t, s, "s1#1 acquire a cache=16"), play(t, s, "s1#2 acquire b cache=16")
-	wantPrinted(t, "16 ok 0", last.Value, beyond.Status, beyond.Value)
-	wantPrinted(t, "16", play(t, s, "s1#3 release g1", "s1#4 acquire c cache=16").Value)
-	wantPrinted(t, "16", play(t, s, "s2#1 acquire d cache=16").Value)
+	wantPrinted(t, "16 ok 0", last.BlockSize(), beyond.Status, beyond.BlockSize())
+	again, other := play(t, s, "s1#3 release g1", "s1#4 acquire c cache=16"), play(t, s, "s2#1 acquire d cache=16")
+	wantPrinted(t, "16 16", again.BlockSize(), other.BlockSize())
 	if percent, limit := s.Fullest(); percent > 0 {
 		t.Errorf("got %d %% of %s; want no limit in use", percent, limit)
 	}
@@ -91,7 +91,7 @@ func TestBlocksStopAtCeiling(t *testing.T) {
 	s := New()
 	s.lastToken = blockTokensMax - 1
 	last, beyond := play(t, s, "open a", "s1#1 acquire a cache=16"), play(t, s, "s1#2 acquire b cache=16")
-	wantPrinted(t, "16 ok 0 true", last.Value, beyond.Status, beyond.Value, beyond.Token == last.Token+16)
+	wantPrinted(t, "16 ok 0 true", last.BlockSize(), beyond.Status, beyond.BlockSize(), beyond.Token == last.Token+16)
 	restored(t, s)
 }
 

@@ -16,8 +16,8 @@ import (
 //
 // Trying is the way to avoid a deadlock, so deadlock detection ignores these waiters.
 
-// tryBlocked responds to a try that cannot be granted now. blocked is the 1-based position of the
-// first unavailable name.
+// tryBlocked responds to a try that cannot be granted now. blocked is the index of the first
+// unavailable name.
 func (s *State) tryBlocked(ss *session, r *request, c *api.Command, hash uint64, blocked int) api.Result {
 	refusal := s.refuseTry(r, c, blocked)
 	//fault:try-ignores-cache false

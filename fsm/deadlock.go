@@ -72,10 +72,10 @@ func (s *State) deadlock(r *request, c *api.Command, blocked bool) (cycle []api.
 func (s *State) refuseTry(r *request, c *api.Command, blocked int) api.Result {
 	if c.Detect && s.encloses(r.within, c.Specs) {
 		if cycle, closes := s.closesCycle(*r, c.Specs); closes {
-			return api.Result{Status: api.StatusDeadlock, Position: uint32(blocked), Body: api.EncodeLinks(cycle)}
+			return api.Deadlocked(cycle, blocked)
 		}
 	}
-	return api.Result{Status: api.StatusBusy, Position: uint32(blocked)}
+	return api.Refused(api.StatusBusy, blocked)
 }
 
 // encloses reports whether one of the grants holds one of the names, or a name below one of the

@@ -115,7 +115,7 @@ func (s *State) breakCycle(graph *waitGraph, stuck *waitNode) bool {
 	for n := victim; len(links) < api.LinksMax && (n != victim || links == nil); n = n.blocker {
 		links = append(links, n.obstacle.link(&s.content, n.waiter, n.specs[n.position].Mode))
 	}
-	refusal := api.Result{Status: api.StatusDeadlock, Position: uint32(victim.position + 1), Body: api.EncodeLinks(links)}
+	refusal := api.Deadlocked(links, victim.position)
 	key, copies := idempotencyKey{victim.session, victim.key}, []*waiter{victim.waiter}
 	if s.isDuplicate(key) {
 		copies = s.duplicatesOf(key)
@@ -159,7 +159,7 @@ func victimOf(cycle []*waitNode) (victim *waitNode) {
 // has few events. The outcome keeps it.
 func (ss *session) dropCycle() {
 	if len(ss.events) > cyclesKept {
-		ss.events[len(ss.events)-1].result.Body = ""
+		ss.events[len(ss.events)-1].result.DropCycle()
 	}
 }
 

@@ -90,7 +90,7 @@ func (p *lockers) audit(seed uint64, all ...api.Command) int {
 		before := printed(twin)
 		for p.releaseAny(twin) {
 		}
-		if links, ok := api.DecodeLinks(o.Result.Body); !ok || twin.waiter(o.Key.Session, o.Key.Seq) == nil {
+		if links, ok := o.Result.Cycle(); !ok || twin.waiter(o.Key.Session, o.Key.Seq) == nil {
 			p.t.Fatalf("program %d: %+v is rejected for %v, and would be granted\n%s", seed, o.Key, links, before)
 		}
 		return 1
@@ -124,7 +124,7 @@ func (s *script) run(lines ...string) {
 			e.Now, e.Commands = s.now, []api.Command{parseCommand(s.t, line)}
 		}
 		for _, o := range s.Apply(s.applied+1, 1, &e) {
-			if links, ok := api.DecodeLinks(o.Result.Body); ok && o.Kind == api.OutcomeGranted {
+			if links, ok := o.Result.Cycle(); ok && o.Kind == api.OutcomeGranted {
 				s.cycles = append(s.cycles, links[0].Name+">"+links[len(links)-1].Name)
 			}
 		}

@@ -2,8 +2,8 @@ package fsm
 
 import "github.com/lockd-io/lockd/fsm/api"
 
-// A conversion waits while its owner holds the lock (grant_convert.go). Deadlock detection must not
-// count that hold against it.
+// A conversion waits while its owner holds the lock (rwlock_convert.go). Deadlock detection must
+// not count that hold against it.
 
 // A conversion is a waiting change of a grant's mode. The zero value replaces no grant.
 type conversion struct {

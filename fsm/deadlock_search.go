@@ -23,7 +23,7 @@ import (
 // Other features answer these questions. Without them, each answer is no:
 //
 //	isTransient      does a waiter leave soon, whatever happens?   cache_try.go
-//	isConversion     does a request join at the head of a queue?   grant_convert.go
+//	isConversion     does a request join at the head of a queue?   rwlock_convert.go
 //	replaces         does the first waiter take over this hold?    deadlock_convert.go
 //	keepsConverted   does another wait keep the waiter's hold?     deadlock_convert.go
 //	staysAtGate      is a waiter out of line, blocking no other?   deadlock_prefix.go

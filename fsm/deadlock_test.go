@@ -273,7 +273,7 @@ func TestDeadlocksAreFound(t *testing.T) {
 			switch r.Status {
 			case api.StatusDeadlock:
 				found++
-				checkLinks(t, &c, r.Body)
+				checkLinks(t, &c, &r)
 			case api.StatusQueued:
 				waited++
 			default:
@@ -321,8 +321,8 @@ func TestNoFalseDeadlocksWithNeed(t *testing.T) {
 
 // checkLinks checks that a cycle is valid: it starts with the request, and each blocker is the next
 // waiter or keeps a lock until that wait ends.
-func checkLinks(t *testing.T, c *api.Command, body string) {
-	links, ok := api.DecodeLinks(body)
+func checkLinks(t *testing.T, c *api.Command, r *api.Result) {
+	links, ok := r.Cycle()
 	if !ok || links[0].Waiter.Session != holderOf(c).session ||
 		!slices.ContainsFunc(c.Specs, func(w api.LockSpec) bool { return w.Name == links[0].Name }) {
 		t.Fatalf("%v: got %v; want a cycle that starts with the request", c, links)

@@ -35,40 +35,15 @@
 //
 // The storybooks in test/story show every feature in a similar form, and run as tests.
 //
-// # Checking a plain mutex
+// # The three locks
 //
-// A plain mutex is one name that sessions acquire exclusively, for themselves, and then release or
-// lose. To verify I1 to I3 for it (see Invariants below), read:
+// One command, [api.OpAcquire], takes all three, in one of three modes. They share the queue, the
+// tokens, the release and the expiry, and differ in which holds fit together. Each file states its
+// lock's rules, and has an example next to it:
 //
-//	apply.go           runAll                       each command is followed by handOver
-//	acquire.go         acquire, admit, checkSpec    a new request is granted only if it fits
-//	lock.go            fits, take, leave            it fits only if the lock has no hold (I1)
-//	grant.go           grantAll, addHold            each new hold is counted, and gets a token
-//	token.go           newToken                     from a counter that only rises (I3)
-//	queue.go           park, refuseWaiter           a waiter that gives up wakes the queue
-//	grant_release.go   release, endGrant, endHold   so does a hold that ends
-//	expiry.go          sweep, expire                deadlines end both in the same way
-//	queue_handover.go  handOver, grantQueue         the first waiter is granted if it fits (I2)
-//
-// queue_line.go finds the first waiter, and grant_reentry.go adds grants to an existing hold.
-// acquire_abandon.go ends a canceled acquire's wait or grant, and session_end.go all of a
-// session's. Two things delay a handover: a waiter's lost connection (queue_absence.go), and the
-// end of an entry's budget of steps, after which later entries continue it (apply_steps.go).
-//
-// Where an acquire or a release meets another feature, a comment names one of three contracts. You
-// need not follow these calls:
-//
-//	not plain  A branch that a plain mutex never takes.
-//	hook       Keeps a feature's records: see hooks.go. It never begins or ends a hold, or lowers
-//	           the token counter. If it ends a wait, it wakes the queue.
-//	veto       A hook that can refuse or delay a request, but never grant one. The feature wakes
-//	           the queue when the delay ends, except that OpConfirm itself grants a guarded name.
-//
-// Timings and the methods named note* only report. A quota can refuse a request or end a session.
-//
-// Other features also grant, and each has its own check for I1: convert, confirm, writeKey,
-// etcdLocks.Enter, keepHold, carry and passerFor. Their holds are counted like any other, so they
-// exclude a plain request.
+//	mutex.go      api.Exclusive  one holder; also lists what to read to verify mutual exclusion
+//	rwlock.go     api.Shared     any number of readers, while no writer holds the mutex
+//	semaphore.go  api.Counted    weights that add up to at most the limit
 //
 // # Terms
 //
@@ -132,8 +107,11 @@
 //	state      the tables, and the free lists of their rows
 //	session    open, attach, renew, fence, close; responses; copied and rolled-back sessions
 //	lock       a name in use, its kind, its holders, and its stored value
+//	mutex      the exclusive mode
+//	rwlock     the shared mode; upgrades and downgrades
+//	semaphore  permits, and limits that differ among clients
 //	acquire    grant or queue a request, also on behalf of another; withdraw it
-//	grant      re-enter, release, extend, upgrade and downgrade; MinHold; forced release
+//	grant      re-enter, release and extend; MinHold; forced release
 //	queue      waiters, handing a lock over, and the waiters that are skipped
 //	hooks      where acquires and releases notify the other features
 //	expiry     the deadlines of sessions, grants and waits

@@ -27,7 +27,7 @@ func (s *State) runKeyspace(c *api.Command) api.Result {
 	x := codec.Coder[string]{Out: s.encoded[:0]}
 	codeResponse(&x, &response)
 	s.encoded = x.Out
-	return api.Result{Status: api.StatusOK, Body: string(x.Out)}
+	return api.KeyspaceResult(string(x.Out))
 }
 
 // renewLeases renews a command's leases before expiry runs, as renewSender does for its session. A

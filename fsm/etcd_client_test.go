@@ -73,7 +73,7 @@ func (m *etcdClients) receive(out []api.Outcome) error {
 	m.checkTokens()
 	for _, o := range out {
 		if then := m.awaiting[o.Key]; then != nil {
-			a, err := DecodeKeyspaceResponse(o.Result.Body)
+			a, err := DecodeKeyspaceResponse(o.Result.KeyspaceResponse())
 			if err != nil || o.Result.Status != api.StatusOK {
 				return fmt.Errorf("response %+v: %v", o, err)
 			}

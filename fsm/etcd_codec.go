@@ -117,7 +117,7 @@ func codePair[T string | []byte](x *codec.Coder[T], p *keyspace.Pair) {
 	codec.Number(x, &p.Use)
 }
 
-// DecodeKeyspaceResponse decodes Result.Body. The error is ErrCorrupt.
+// DecodeKeyspaceResponse decodes Result.KeyspaceResponse. The error is ErrCorrupt.
 func DecodeKeyspaceResponse(body string) (*keyspace.Response, error) {
 	x, a := codec.Coder[string]{In: body, Reads: true}, new(keyspace.Response)
 	codeResponse(&x, a)

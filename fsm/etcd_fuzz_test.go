@@ -49,7 +49,7 @@ func FuzzKeyspaceRequest(f *testing.F) {
 		out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []api.Command{
 			{Op: api.OpKeyspace, Session: 4, Seq: 20, Body: body},
 		}})
-		if _, err := DecodeKeyspaceResponse(out[0].Result.Body); out[0].Result.Status == api.StatusOK && err != nil {
+		if _, err := DecodeKeyspaceResponse(out[0].Result.KeyspaceResponse()); out[0].Result.Status == api.StatusOK && err != nil {
 			t.Fatalf("the answer to %+v: %v", r, err)
 		}
 		require.NoError(t, s.Check())
@@ -67,8 +67,8 @@ func encodeResponse(a *keyspace.Response) string {
 func FuzzDecodeKeyspaceResponse(f *testing.F) {
 	for _, b := range collect(f).outcomes {
 		var o api.Outcome
-		if _, err := api.DecodeOutcome(b, &o); err == nil && o.Result.Body != "" {
-			f.Add(o.Result.Body)
+		if _, err := api.DecodeOutcome(b, &o); err == nil && o.Result.KeyspaceResponse() != "" {
+			f.Add(o.Result.KeyspaceResponse())
 		}
 	}
 	f.Fuzz(func(t *testing.T, body string) {

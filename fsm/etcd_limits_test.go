@@ -35,7 +35,7 @@ func TestManyDeletesRestore(t *testing.T) {
 		c.Mark = seq
 		if out := s.Apply(s.Applied()+1, 1,
 			&Entry{Term: 1, Commands: []api.Command{c}}); out[0].Result.Status != api.StatusOK ||
-			out[0].Result.Body[0] != 0 {
+			out[0].Result.KeyspaceResponse()[0] != 0 {
 			t.Fatalf("got %+v; want success", out[0].Result)
 		}
 		seq++
@@ -83,7 +83,7 @@ func TestLeaseIDIsNotALockName(t *testing.T) {
 	out := s.Apply(s.Applied()+1, 1, &Entry{
 		Term: 1, Commands: []api.Command{keyspaceCommand(20, &keyspace.Request{Kind: keyspace.Grant, TTL: 60})},
 	})
-	a, err := DecodeKeyspaceResponse(out[0].Result.Body)
+	a, err := DecodeKeyspaceResponse(out[0].Result.KeyspaceResponse())
 	require.NoError(t, err)
 	lock := thenRequest(put(name, "", a.Leases[0].ID))
 	lock.Txn.If = []keyspace.Compare{{Interval: keyspace.Interval{Key: name}, Field: keyspace.FieldCreated}}
@@ -146,7 +146,8 @@ func TestLongQueuesHideNoOtherKeys(t *testing.T) {
 	c.do(c.keyspace(&keyspace.Request{Kind: keyspace.Grant, Lease: 7, TTL: 60}))
 	code := func(r *keyspace.Request) keyspace.Code {
 		t.Helper()
-		a, err := DecodeKeyspaceResponse(c.do(c.keyspace(r)).Body)
+		result := c.do(c.keyspace(r))
+		a, err := DecodeKeyspaceResponse(result.KeyspaceResponse())
 		require.NoError(t, err)
 		return a.Code
 	}

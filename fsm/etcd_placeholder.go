@@ -23,7 +23,7 @@ import (
 // That suffices for a queue that is served in order. Each feature that lets a request overtake
 // another has its own way to keep the invariant:
 //
-//	isConversion        this waiter needs no key, since its hold has one     grant_convert.go
+//	isConversion        this waiter needs no key, since its hold has one     rwlock_convert.go
 //	isGuest             this hold shares the key of another, and inherits it manual_guest.go
 //	updateSkipping      no waiter is skipped while its lock is shown         queue_absence.go
 //	hasGatePlaceholder  this waiter has an extra key, until its wait ends    etcd_gate.go

@@ -36,8 +36,8 @@ func TestExternalStoreRejects(t *testing.T) {
 	} {
 		s := NewForExternalStore()
 		play(t, s, "open a", "s1#1 acquire x")
-		if r := play(t, s, line); r.Status != api.StatusLevel || r.Level() != 0 {
-			t.Errorf("%s: %v at level %d, want a rejection that no upgrade lifts", line, r.Status, r.Level())
+		if r := play(t, s, line); r.Status != api.StatusLevel || r.RequiredLevel() != 0 {
+			t.Errorf("%s: %v at level %d, want a rejection that no upgrade lifts", line, r.Status, r.RequiredLevel())
 		}
 		s = New()
 		play(t, s, "open a", "s1#1 acquire x")

@@ -132,7 +132,8 @@ func searchWithEachBudget(t *testing.T, s *State, c *api.Command, w io.Writer) {
 		if closes && !complete {
 			t.Errorf("a search of %d visits reports a false deadlock: %v", budget, cycle)
 		}
-		fmt.Fprintln(w, closes, api.EncodeLinks(cycle), s.visitsLeft, s.unchecked)
+		refusal := api.Deadlocked(cycle, api.NoSpec)
+		fmt.Fprintln(w, closes, refusal.Raw().Body, s.visitsLeft, s.unchecked)
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 // never expects to hold only some.
 //
 // Result.Forced is the number of grants ended, at most forcedMax, and Result.Token is their highest
-// token. If more might remain, Result.Position is 1, and the caller must resend the command with
-// LastToken set to Result.Rest, the highest token that any of them can have.
+// token. If more might remain, the result is Unfinished, and the caller must resend the command
+// with LastToken set to Result.UnfinishedUpTo.
 func (s *State) force(c *api.Command) api.Result {
 	if c.Target != 0 {
 		w := s.waiter(c.For, c.Target)
@@ -21,14 +21,14 @@ func (s *State) force(c *api.Command) api.Result {
 		}
 		s.refuseWaiter(w, api.StatusForced)
 		s.refuseKey(&w.request, api.StatusForced)
-		return api.Result{Status: api.StatusOK, Value: 1}
+		return api.ForcedOut(1)
 	}
 	if len(c.Specs) == 0 {
 		ss := s.session(c.For)
 		if ss == nil {
 			return api.Result{Status: api.StatusNotHeld} // StatusSessionGone would refer to the sender
 		}
-		result := api.Result{Status: api.StatusOK, Value: uint64(ss.grants)}
+		result := api.ForcedOut(int(ss.grants))
 		s.endSession(ss, api.StatusSessionGone)
 		return result
 	}
@@ -48,9 +48,9 @@ func (s *State) force(c *api.Command) api.Result {
 	if len(ended) == 0 {
 		return api.Result{Status: api.StatusNotHeld}
 	}
-	result := api.Result{Status: api.StatusOK, Value: uint64(len(ended))}
+	result := api.ForcedOut(len(ended))
 	if len(ended) == forcedMax {
-		result.Position, result.Rest = 1, api.Tokens(cmp.Or(c.LastToken, s.LastToken()).AppendTo(nil))
+		result.MarkUnfinishedUpTo(cmp.Or(c.LastToken, s.LastToken()))
 	}
 	for _, was := range ended {
 		result.Token = max(result.Token, was.token)

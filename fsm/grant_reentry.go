@@ -63,7 +63,7 @@ func (s *State) checkReentry(l *lock, g *grant, r *request, spec *api.LockSpec) 
 		return false, api.Result{Status: api.StatusModeConflict}
 	}
 	if n := g.depth(); n >= api.ReentryMax {
-		return false, api.Result{Status: api.StatusLimit, Limit: api.LimitReentry, Value: uint64(n + 1)}
+		return false, api.OverLimit(api.LimitReentry, uint64(n+1))
 	}
 	return true, api.Result{}
 }

@@ -3,7 +3,7 @@ package fsm
 import "github.com/lockd-io/lockd/fsm/api"
 
 // The path of a plain mutex calls these hooks so that other features can keep their records. See
-// "Checking a plain mutex" in doc.go. A hook can wake a queue, end a wait and raise the token
+// "Checking a plain mutex" in mutex.go. A hook can wake a queue, end a wait and raise the token
 // counter. It must not begin or end a hold, or change a hold's mode or token.
 //
 // The order within a hook is replicated behavior: it determines the order of events and revisions.

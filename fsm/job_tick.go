@@ -201,7 +201,7 @@ func (s *State) mayRun(q *runRequest) api.Status {
 // describeTick adds the slot to the result of a tick that was due, unless it has one. If the tick
 // has waited in vain while another run took care of its slot, nothing was skipped.
 func (s *State) describeTick(q *runRequest, r api.Result) api.Result {
-	if !r.Status.DescribesTick() || r.Body != "" {
+	if !r.Status.DescribesTick() || r.HasTick() {
 		return r
 	}
 	result := api.TickResult{Verdict: api.TickDue, Slot: q.slot}
@@ -212,7 +212,7 @@ func (s *State) describeTick(q *runRequest, r api.Result) api.Result {
 	if r.Status != api.StatusOK && r.Status != api.StatusNotDue {
 		s.turnAway(q, result)
 	}
-	r.Body = result.Encode()
+	r.SetTick(result)
 	return r
 }
 

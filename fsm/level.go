@@ -38,5 +38,5 @@ func errLevel(l api.Level) error {
 // raise executes OpLevel. It never lowers the level, so a delayed duplicate is harmless.
 func (s *State) raise(c *api.Command) api.Result {
 	s.level = max(s.level, c.Level)
-	return api.Result{Status: api.StatusOK, Value: uint64(s.level)}
+	return api.Raised(s.level)
 }

@@ -20,7 +20,7 @@ func TestSessionHoldsLimit(t *testing.T) {
 	} {
 		c := &api.Command{Specs: names(2, api.Shared)}
 		r := New().checkAcquireLimits(ss, nil, c)
-		wantPrinted(t, want, r.Status, r.Value)
+		wantPrinted(t, want, r.Status, r.Requested())
 		ss.id = api.ReservedSession
 		wantPrinted(t, "status 0", New().checkAcquireLimits(ss, nil, c).Status)
 	}
@@ -49,10 +49,8 @@ func TestQueueLeavesRoomForOthers(t *testing.T) {
 		r := s.checkWaitLimits(&session{}, &request{identity: by}, c)
 		var want api.Result
 		if row.limit != 0 {
-			want = api.Result{
-				Status: api.StatusLimit, Limit: row.limit, Position: 1,
-				Value: uint64(row.value), Count: uint32(row.allowed), Body: row.by,
-			}
+			want = api.OverQuota(row.limit, uint64(row.value), api.Allowance{Identity: row.by, Allowed: uint32(row.allowed)})
+			want.Blame(0)
 		}
 		assert.Equal(t, want, r, "%+v", row)
 	}
@@ -178,7 +176,7 @@ func TestKeyValuesAtQuota(t *testing.T) {
 		c := parseCommand(t, fmt.Sprintf("s1#%d write %s", seq, writes))
 		c.Identity = by
 		r := apply(s, c)
-		return fmt.Sprint(r.Status, r.Position, s.quotas.Used(s.quotas.Identify("a"), quota.KeyBytes))
+		return fmt.Sprint(r.Status, r.Raw().Position, s.quotas.Used(s.quotas.Identify("a"), quota.KeyBytes))
 	}
 	play(t, s, "open node")
 	write(1, "a", "x put=aaa y put=aaa z put=aaa")

@@ -1,15 +1,13 @@
 package fsm
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A lock is a name in use. The first acquire creates it, and it is deleted when it has no holders
-// or waiters. Its waiters are in State.queues.
+// A lock is a name in use, as a mutex, a read-write lock or a semaphore. The first acquire creates
+// it, and it is deleted when it has no holders or waiters. Its waiters are in State.queues.
 type lock struct {
 	era   uint64
 	name  string
@@ -38,91 +36,34 @@ type tally struct {
 	taken   api.Permits // held permits of a semaphore
 }
 
-// A limitUse counts a semaphore's holds that state the same limit.
-type limitUse struct {
-	limit api.Permits
-	holds uint32
-}
-
-// limitUses returns the holds' limits in ascending order, or nil if they are all the same.
-func (l *lock) limitUses() []limitUse {
-	if l.limits == nil {
-		return nil
-	}
-	return *l.limits
-}
-
-// fits reports whether another hold is compatible with the existing ones (I1).
-//
-// Each client states a semaphore's limit when it acquires. Clients can disagree during a rollout or
-// after a configuration change. No holder's stated limit may be exceeded, so the lowest one applies
-// for as long as its holder has permits.
+// fits reports whether another hold is compatible with the existing ones (I1). This is the only
+// step of an acquire in which a mutex, a read-write lock and a semaphore differ.
 func (l *lock) fits(mode api.Mode, permits, limit api.Permits) bool {
-	switch {
-	case mode == api.Counted && l.holds == 0:
-		return permits <= limit
-	case mode == api.Counted && l.mode != 0, mode != api.Counted && l.taken > 0:
-		return false
-	case mode == api.Counted:
-		uses := l.limitUses()
-		same := func(u limitUse) bool { return u.limit == limit }
-		if len(uses) == LimitsMax && !slices.ContainsFunc(uses, same) {
-			return false
-		}
-		limit = min(limit, l.limit)
-		//fault:excess-permits true
-		return uint64(l.taken)+uint64(permits) <= uint64(limit)
-	case mode == api.Shared:
-		//fault:reader-joins-writer true
-		return l.mode != api.Exclusive
+	switch mode {
+	case api.Counted:
+		return l.fitsPermits(permits, limit) // semaphore.go
+	case api.Shared:
+		return l.fitsReader() // rwlock.go
 	default:
-		//fault:second-holder true
-		return l.holds == 0
+		return l.fitsExclusive() // mutex.go
 	}
 }
 
 // take counts a new hold, and leave an ended one.
 func (l *lock) take(mode api.Mode, permits, limit api.Permits) {
-	if mode != api.Counted {
+	if mode == api.Counted {
+		l.takePermits(permits, limit)
+	} else {
 		l.mode = mode
-	} else if l.taken == 0 {
-		l.limit = limit
-	} else if l.limits != nil || l.limit != limit {
-		l.countLimit(limit, 1)
 	}
 	l.holds++
-	l.taken += permits
 }
 
 func (l *lock) leave(permits, limit api.Permits) {
-	if l.limits != nil {
-		l.countLimit(limit, -1)
-	}
+	l.returnPermits(permits, limit)
 	l.holds--
-	l.taken -= permits
 	if l.holds == 0 || permits == 0 && l.taken > 0 { // a host can leave a guest's permits behind
 		l.mode = 0
-	}
-}
-
-// countLimit adds more to the number of holds with this limit.
-func (l *lock) countLimit(limit api.Permits, more int) {
-	uses := slices.Clone(l.limitUses()) // the old slice might be in a View
-	if uses == nil {
-		uses = []limitUse{{l.limit, l.holds}}
-	}
-	at, found := slices.BinarySearchFunc(uses, limit,
-		func(u limitUse, limit api.Permits) int { return cmp.Compare(u.limit, limit) })
-	if !found {
-		uses = slices.Insert(uses, at, limitUse{limit: limit})
-	}
-	uses[at].holds += uint32(more)
-	if uses[at].holds == 0 {
-		uses = slices.Delete(uses, at, at+1)
-	}
-	l.limit, l.limits = uses[0].limit, &uses
-	if len(uses) == 1 {
-		l.limits = nil
 	}
 }
 

@@ -30,7 +30,7 @@ func (l *lock) conflict(spec *api.LockSpec, externalStore bool) api.Result {
 		(externalStore || l.kind == api.KindPrefix || spec.Kind == api.KindPrefix || l.hasEtcdKeys()):
 		return api.Result{Status: api.StatusKindConflict}
 	case l.limit != spec.Limit && externalStore:
-		return api.Result{Status: api.StatusLimitConflict, Value: uint64(l.limit)}
+		return api.LimitConflict(l.limit)
 	}
 	return api.Result{}
 }
@@ -48,7 +48,7 @@ func (s *State) checkQueues(specs []api.LockSpec) api.Result {
 			continue
 		}
 		if refusal := l.conflict(&specs[i], s.externalStore); refusal.Status != 0 {
-			refusal.Position = uint32(i + 1)
+			refusal.Blame(i)
 			return refusal
 		}
 	}

@@ -50,11 +50,11 @@ func (s *State) holdManually(ss *session, c *api.Command, hash uint64) api.Resul
 
 // checkManualHold returns a rejection if a new manual hold must not be requested.
 func (s *State) checkManualHold(c *api.Command) api.Result {
-	if position := s.guardConflict(c.Specs, false); position > 0 {
-		return api.Result{Status: api.StatusGuarded, Position: position}
+	if i := s.guardConflict(c.Specs, false); i != api.NoSpec {
+		return api.Refused(api.StatusGuarded, i)
 	}
 	if len(s.manualWaits(c.Nonce)) >= api.OwnerWaitersMax { // they end in one step
-		return api.Result{Status: api.StatusLimit, Limit: api.LimitOwnerWaiters, Value: api.OwnerWaitersMax + 1}
+		return api.OverLimit(api.LimitOwnerWaiters, api.OwnerWaitersMax+1)
 	}
 	return s.checkAddedKeys(c.Identity, addedKeys{keys: 1, size: len(c.Manual.Value)})
 }

@@ -15,13 +15,13 @@ func (m *model) never(w *modelWaiter) api.Result {
 		}
 		usable--
 		if r.Status != api.StatusKindConflict || usable < w.needs() {
-			r.Position = uint32(i + 1)
+			r.Blame(i)
 			return r
 		}
 	}
 	for i := range w.wants {
 		if !m.mayQueue(&w.wants[i]) && len(m.available(w)) < w.needs() {
-			return api.Result{Status: api.StatusKindConflict, Position: uint32(i + 1)}
+			return api.Refused(api.StatusKindConflict, i)
 		}
 	}
 	return api.Result{}
@@ -42,7 +42,7 @@ func (m *model) conflict(to api.SessionID, owner string, w *api.LockSpec) api.Re
 	case !m.mayQueue(w), len(held) > 0 && !held[0].byValue() && held[0].named(w.Name).Kind != w.Kind:
 		return api.Result{Status: api.StatusKindConflict}
 	case m.external && is.Limit != w.Limit:
-		return api.Result{Status: api.StatusLimitConflict, Value: uint64(is.Limit)}
+		return api.LimitConflict(is.Limit)
 	case len(own) > 0 && own[0].named(w.Name).Mode != w.Mode:
 		return api.Result{Status: api.StatusModeConflict}
 	}

@@ -21,11 +21,11 @@ func (m *model) convertible(w *modelWaiter) api.Result {
 	for i, want := range w.wants {
 		switch n := g.named(want.Name); {
 		case n == nil:
-			return api.Result{Status: api.StatusInvalid, Position: uint32(i + 1)}
+			return api.Refused(api.StatusInvalid, i)
 		case n.Kind != api.KindLock:
-			return api.Result{Status: api.StatusKindConflict, Position: uint32(i + 1)}
+			return api.Refused(api.StatusKindConflict, i)
 		case n.Mode != want.Mode && len(m.hold(want.Name, g.session, g.owner)) > 1:
-			return api.Result{Status: api.StatusModeConflict, Position: uint32(i + 1)}
+			return api.Refused(api.StatusModeConflict, i)
 		}
 	}
 	return api.Result{}

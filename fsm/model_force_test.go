@@ -20,7 +20,7 @@ func (m *model) force(c *api.Command) api.Result {
 		return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.kind(), b.kind()), cmp.Compare(a.owner, b.owner),
 			cmp.Compare(a.id, b.id))
 	})
-	r := api.Result{Status: api.StatusOK, Value: uint64(len(held))}
+	r := api.ForcedOut(len(held))
 	for _, g := range held {
 		r.Token = max(r.Token, g.named(name).token)
 		if g.session != 0 {

@@ -150,7 +150,7 @@ func (m *model) acquire(ss *modelSession, to api.SessionID, c *api.Command, cont
 		}
 	}
 	if place := m.refusedPlace(c.Specs, c.Behalf == api.BehalfSelf && c.MinHold == 0 && c.Converts == 0); place > 0 {
-		return api.Result{Status: api.StatusGuarded, Position: place}
+		return api.Refused(api.StatusGuarded, int(place)-1)
 	}
 	w := &modelWaiter{
 		sender: ss.id, seq: c.Seq, content: content, session: to, owner: c.Owner, key: c.Nonce, proof: c.Proof,
@@ -172,9 +172,9 @@ func (m *model) acquire(ss *modelSession, to api.SessionID, c *api.Command, cont
 	}
 	switch {
 	case blocked > 0 && c.Wait == 0:
-		return api.Result{Status: api.StatusBusy, Position: uint32(blocked)}
+		return api.Refused(api.StatusBusy, blocked-1)
 	case blocked > 0 && m.opposed(w):
-		return api.Result{Status: api.StatusDeadlock, Position: uint32(blocked)}
+		return api.Refused(api.StatusDeadlock, blocked-1)
 	}
 	if blocked == 0 && !m.awaitsKey(w) {
 		r := m.grantAll(w)
@@ -191,7 +191,7 @@ func (m *model) acquire(ss *modelSession, to api.SessionID, c *api.Command, cont
 	for _, want := range w.wants {
 		m.settle(want.Name)
 	}
-	return api.Result{Status: api.StatusQueued, Position: m.place(w)}
+	return api.Queued(m.place(w))
 }
 
 // grantedBefore finds the grant of an earlier acquire with this key.
@@ -203,7 +203,7 @@ func (m *model) grantedBefore(
 			continue
 		}
 		var names []grantedName
-		which := uint64(0)
+		which := api.SpecSet(0)
 		for i, w := range wants {
 			if n := g.named(w.Name); n != nil && n.Mode == w.Mode && n.Permits == w.Permits {
 				names = append(names, *n)
@@ -216,10 +216,12 @@ func (m *model) grantedBefore(
 		if len(names) != int(need) || len(names) != len(g.names) || g.proof != proof {
 			return api.Result{Status: api.StatusInvalid}, true
 		}
-		return api.Result{
+		r := api.Result{
 			Status: api.StatusOK, Grant: g.id, Session: to, Until: g.until, Count: 1,
-			Token: names[0].token, Rest: tokensOf(names[1:]), Value: which,
-		}, true
+			Token: names[0].token, Rest: tokensOf(names[1:]),
+		}
+		r.Include(which)
+		return r, true
 	}
 	return api.Result{}, false
 }
@@ -247,7 +249,7 @@ func (m *model) grantAll(w *modelWaiter) api.Result {
 	}
 	for _, i := range places {
 		if w.need > 0 {
-			r.Value |= 1 << i
+			r.Include(1 << i)
 		}
 	}
 	for _, i := range places {

@@ -84,27 +84,27 @@ func (m *model) write(c *api.Command) api.Result {
 		want := api.LockSpec{Name: w.Name, Kind: api.KindLock, Mode: api.Exclusive}
 		switch key := m.before(&w); {
 		case w.Kind == api.WriteListing && m.listing(w.Name) != w:
-			return api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}
+			return api.Refused(api.StatusBusy, i)
 		case !w.Kind.HasKey(), w.Chained && w.Kind != api.WritePut:
 		case w.Chained && (len(m.queue(w.Name)) > 0 || m.isGated(w.Name)): // they precede a deleted key
-			return api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}
+			return api.Refused(api.StatusBusy, i)
 		case w.Chained && m.guards(w.Name):
-			return api.Result{Status: api.StatusGuarded, Position: uint32(i + 1)}
+			return api.Refused(api.StatusGuarded, i)
 		case w.Chained:
 		case w.Kind == api.WriteNothing && w.Token != 0:
 			first := m.firstHolder(w.Name)
 			if first == nil || first.named(w.Name).token != w.Token || w.Timed && first.until != w.Until {
-				return api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}
+				return api.Refused(api.StatusBusy, i)
 			}
 		case w.Token != 0:
 			if key == nil || key.names[0].token != w.Token || w.Timed && key.until != w.Until {
-				return api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}
+				return api.Refused(api.StatusBusy, i)
 			}
 		case !m.canGrant(0, ofValue(""), &want, m.lastWaiter+1), len(m.holders(w.Name)) > 0,
 			w.Kind == api.WritePut && (m.isGated(w.Name) || m.conflict(0, ofValue(""), &want).Status != 0):
-			return api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}
+			return api.Refused(api.StatusBusy, i)
 		case w.Kind == api.WritePut && m.refusedPlace([]api.LockSpec{want}, false) > 0:
-			return api.Result{Status: api.StatusGuarded, Position: uint32(i + 1)}
+			return api.Refused(api.StatusGuarded, i)
 		}
 	}
 	var put []grantedName

@@ -119,9 +119,7 @@ func withoutTime(o api.Outcome) api.Outcome {
 	o.Result.At = 0
 	o.Result.Index = 0
 	o.Result.Order = 0
-	if o.Result.Status == api.StatusDeadlock {
-		o.Result.Body = "" // nor who waits for whom
-	}
+	o.Result.DropCycle() // nor who waits for whom
 	return o
 }
 
@@ -261,7 +259,7 @@ func (m *model) applyCommand(c *api.Command, pos int) {
 	case api.OpRenew, api.OpAttach:
 		ss.mark = max(ss.mark, min(c.Mark, ss.lastSeq+1))
 		ss.acknowledge(c.Seen)
-		answer(api.Result{Status: api.StatusOK, Session: ss.id, Value: uint64(ss.lastEvent)})
+		answer(api.Renewed(ss.id, ss.lastEvent))
 		if !ss.repeated || c.Op == api.OpAttach {
 			m.outcomes = append(m.outcomes, ss.events...)
 		}
@@ -287,7 +285,7 @@ func (m *model) applyNumbered(ss *modelSession, c *api.Command, answer func(api.
 	case answered:
 		answer(earlier.result)
 	case w != nil:
-		answer(api.Result{Status: api.StatusQueued, Position: m.place(w)})
+		answer(api.Queued(m.place(w)))
 	case event != nil && (c.Salt == 0 || !ss.isSettled(c.Seq)): // a salted acquire might be a copy's
 		answer(event.Result)
 	case ss.isSettled(c.Seq):
@@ -344,13 +342,13 @@ func malformed(c *api.Command) api.Result {
 	}
 	for i, w := range c.Specs {
 		if w.Permits > w.Limit {
-			return api.Result{Status: api.StatusInvalid, Limit: api.LimitPermits, Position: uint32(i + 1)}
+			return invalidSpec(i, api.LimitPermits)
 		}
 		if slices.ContainsFunc(c.Specs, func(o api.LockSpec) bool { return w.Covers(o.Name) }) {
-			return api.Result{Status: api.StatusInvalid, Limit: api.LimitPrefix, Position: uint32(i + 1)}
+			return invalidSpec(i, api.LimitPrefix)
 		}
 		if slices.ContainsFunc(c.Specs[:i], func(other api.LockSpec) bool { return other.Name == w.Name }) {
-			return api.Result{Status: api.StatusInvalid, Limit: api.LimitSpecs, Position: uint32(i + 1)}
+			return invalidSpec(i, api.LimitSpecs)
 		}
 	}
 	return api.Result{}
@@ -434,4 +432,10 @@ func tokensOf(names []grantedName) api.Tokens {
 		list = binary.AppendUvarint(list, uint64(n.token))
 	}
 	return api.Tokens(list)
+}
+
+func invalidSpec(index int, limit api.LimitID) api.Result {
+	r := api.Refused(api.StatusInvalid, index)
+	r.Limit = limit
+	return r
 }

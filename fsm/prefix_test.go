@@ -131,7 +131,7 @@ func TestDeadlocksThroughPrefixes(t *testing.T) {
 					seed, c.Specs, holderOf(&c), c.Within, &before)
 			case r.Status == api.StatusDeadlock:
 				found++
-				if links, _ := api.DecodeLinks(r.Body); len(links) == 0 || !slices.ContainsFunc(c.Specs, func(w api.LockSpec) bool {
+				if links, _ := r.Cycle(); len(links) == 0 || !slices.ContainsFunc(c.Specs, func(w api.LockSpec) bool {
 					return strings.HasPrefix(w.Name, links[0].Name) || w.Covers(links[0].Name)
 				}) {
 					t.Fatalf("program %d: %v has the cycle %v\n%s", seed, c.Specs, links, &before)

@@ -84,7 +84,7 @@ func (s *State) park(r request, specs []api.LockSpec, wait api.Duration, hash ui
 	case wait == 0:
 		w.deadline, w.try = s.now.Add(GuardWait), true
 	}
-	return api.Result{Status: api.StatusQueued, Position: s.joinQueues(w)}
+	return api.Queued(s.joinQueues(w))
 }
 
 // joinQueues announces a new waiter and enqueues it. It returns its position in the longest queue.
@@ -188,7 +188,7 @@ func (s *State) endWait(w *waiter, r api.Result) {
 	r = s.addEvent(ss, api.OutcomeGranted, w.seq, r)
 	if r.Status == api.StatusDeadlock {
 		ss.dropCycle()
-		r.Body = "" // as in State.sequenced
+		r.DropCycle() // as in State.sequenced
 	}
 	if !ss.isSettled(w.seq) {
 		s.keep(ss, &storedResponse{seq: w.seq, hash: w.hash, result: r})
@@ -209,7 +209,10 @@ func (s *State) walkQueue(p *queueProbe, name string, visit func(*queueEntry) bo
 
 // queuedAgain responds to a retry of an acquire that is still waiting.
 func (s *State) queuedAgain(w *waiter) api.Result {
-	return api.Result{Status: api.StatusQueued, At: s.now, Index: s.applied, Position: s.positionOf(w)}
+	r := api.Queued(s.positionOf(w))
+	r.At = s.now
+	r.Index = s.applied
+	return r
 }
 
 // positionOf returns w's 1-based position in the longest of its queues. Clients can ask constantly,

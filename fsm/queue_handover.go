@@ -124,7 +124,7 @@ func (s *State) grantWaiter(w *waiter, checked string, key *guard) {
 	}
 	s.timings.Waits = append(s.timings.Waits, s.now.Sub(w.since))
 	given := s.grantAll(specs, &w.request, key, 0)
-	given.Value |= which
+	given.Include(which)
 	s.endWait(w, given)
 	s.completeDuplicates(s.session(w.session), w.key) // hook
 }

@@ -32,10 +32,8 @@ func (s *State) checkQuota(i *identity, r quota.Resource, n int) api.Result {
 	if ok {
 		return api.Result{}
 	}
-	return api.Result{
-		Status: api.StatusLimit, Limit: limitOf[r], Value: uint64(excess.Used), Count: uint32(excess.Allowed),
-		Body: excess.Identity,
-	}
+	exceeded := api.Allowance{Identity: excess.Identity, Allowed: uint32(excess.Allowed)}
+	return api.OverQuota(limitOf[r], uint64(excess.Used), exceeded)
 }
 
 // checkAcquireLimits returns a rejection if an acquire would exceed a limit on grants.
@@ -46,7 +44,7 @@ func (s *State) checkAcquireLimits(to *session, by *identity, c *api.Command) ap
 	// Any grant can turn into an event, which is kept until it is acknowledged, so the two share a
 	// limit.
 	if n := int(to.grants) + len(to.events) + len(c.Specs); n > api.SessionHoldsMax && to.id != api.ReservedSession {
-		return api.Result{Status: api.StatusLimit, Limit: api.LimitSessionHolds, Value: uint64(n)}
+		return api.OverLimit(api.LimitSessionHolds, uint64(n))
 	}
 	return s.checkQuota(by, quota.Grants, len(c.Specs))
 }
@@ -64,7 +62,7 @@ func (s *State) longestQueue(specs []api.LockSpec) (longest uint32) {
 func (s *State) checkWaitLimits(ss *session, r *request, c *api.Command) api.Result {
 	// they end together
 	if k := (idempotencyKey{r.session, r.key}); r.key != (api.Nonce{}) && len(s.duplicatesOf(k)) >= api.OwnerWaitersMax {
-		return api.Result{Status: api.StatusLimit, Limit: api.LimitOwnerWaiters, Value: api.OwnerWaitersMax + 1}
+		return api.OverLimit(api.LimitOwnerWaiters, api.OwnerWaitersMax+1)
 	}
 	for i := range c.Specs {
 		l := s.lock(c.Specs[i].Name)
@@ -72,7 +70,7 @@ func (s *State) checkWaitLimits(ss *session, r *request, c *api.Command) api.Res
 			continue
 		}
 		if refusal := s.checkQueue(l, r.identity); refusal.Status != 0 {
-			refusal.Position = uint32(i + 1)
+			refusal.Blame(i)
 			return refusal
 		}
 		if c.Specs[i].Kind == api.KindSemaphore {
@@ -82,13 +80,13 @@ func (s *State) checkWaitLimits(ss *session, r *request, c *api.Command) api.Res
 		s.ownersQueue(r.holder, l.name, 0, func(*queueEntry) bool { own++; return own < api.OwnerWaitersMax })
 		s.steps += own
 		if own == api.OwnerWaitersMax {
-			return api.Result{
-				Status: api.StatusLimit, Limit: api.LimitOwnerWaiters, Value: uint64(own + 1), Position: uint32(i + 1),
-			}
+			refusal := api.OverLimit(api.LimitOwnerWaiters, uint64(own+1))
+			refusal.Blame(i)
+			return refusal
 		}
 	}
 	if n := int(ss.waiting) + len(ss.events) + len(c.Specs); n > api.SessionWaitersMax {
-		return api.Result{Status: api.StatusLimit, Limit: api.LimitSessionWaiters, Value: uint64(n)}
+		return api.OverLimit(api.LimitSessionWaiters, uint64(n))
 	}
 	if refusal := s.checkQuota(ss.identity, quota.Grants, 1); refusal.Status != 0 { // the wait ends in an event
 		return refusal
@@ -103,14 +101,12 @@ func (s *State) checkQueue(l *lock, by *identity) api.Result {
 	left := api.NameWaitersMax - int(l.waiting)
 	switch {
 	case left <= 0:
-		return api.Result{Status: api.StatusLimit, Limit: api.LimitNameWaiters, Value: uint64(l.waiting + 1)}
+		return api.OverLimit(api.LimitNameWaiters, uint64(l.waiting+1))
 	case by == nil || left > api.NameWaitersMax/2:
 		return api.Result{}
 	}
 	if used := s.quotas.Used(by, quota.Waiters); used >= left {
-		return api.Result{
-			Status: api.StatusLimit, Limit: api.LimitQueueShare, Value: uint64(used + 1), Count: uint32(left), Body: by.Name,
-		}
+		return api.OverQuota(api.LimitQueueShare, uint64(used+1), api.Allowance{Identity: by.Name, Allowed: uint32(left)})
 	}
 	return api.Result{}
 }

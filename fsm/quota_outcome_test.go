@@ -89,12 +89,12 @@ func TestKeptDeadlocksAreSmall(t *testing.T) {
 	apply(p.s, acquire(1, "b"))
 	refused := acquire(2, "a")
 	first := apply(p.s, refused)
-	if links, ok := api.DecodeLinks(first.Body); first.Status != api.StatusDeadlock || !ok || len(links) != 2 {
+	if links, ok := first.Cycle(); first.Status != api.StatusDeadlock || !ok || len(links) != 2 {
 		t.Fatalf("%v, %d links", first.Status, len(links))
 	}
 	again := apply(p.s, refused)
-	if again.Status != api.StatusDeadlock || again.Index != first.Index || len(again.Body) > 1 {
-		t.Errorf("a retry: %v of entry %d, with %d bytes", again.Status, again.Index, len(again.Body))
+	if again.Status != api.StatusDeadlock || again.Index != first.Index || len(again.Raw().Body) > 1 {
+		t.Errorf("a retry: %v of entry %d, with %d bytes", again.Status, again.Index, len(again.Raw().Body))
 	}
 }
 

@@ -89,15 +89,15 @@ func TestQuotas(t *testing.T) {
 				return s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []api.Command{c}})[0].Result
 			}
 			refused := func(r api.Result) string {
-				if r.Status == api.StatusOK && r.Body != "" {
-					if a, err := DecodeKeyspaceResponse(r.Body); err != nil || a.Code != keyspace.OK {
+				if r.Status == api.StatusOK && r.KeyspaceResponse() != "" {
+					if a, err := DecodeKeyspaceResponse(r.KeyspaceResponse()); err != nil || a.Code != keyspace.OK {
 						return fmt.Sprint(a.Name, err)
 					}
 				}
 				if r.Status == api.StatusOK || r.Status == api.StatusQueued {
 					return ""
 				}
-				return fmt.Sprintf("%v %s %s", r.Status, r.Limit, r.Body)
+				return fmt.Sprintf("%v %s %s", r.Status, r.Limit, r.Allowance().Identity)
 			}
 			do(api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour}) // a node
 			do(api.Command{
@@ -176,7 +176,7 @@ func TestChainedWritesAddNoKeys(t *testing.T) {
 				most := sort.Search(limit, func(others int) bool { return quota.Share(others, limit) <= 2 })
 				s.quotas.Add(s.quotas.Identify("most"), resource, most-s.quotas.Total(resource))
 				if r := write(c.writes(a)...); (r.Status == api.StatusLimit) != c.refused {
-					t.Errorf("got %v %s; want StatusLimit: %t", r.Status, r.Body, c.refused)
+					t.Errorf("got %v %s; want StatusLimit: %t", r.Status, r.Allowance().Identity, c.refused)
 				}
 			})
 		}

@@ -82,7 +82,7 @@ func writeEtcdKey(d *valueDriver, by, name, value string) bool {
 		o = keyspace.Op{Kind: keyspace.Delete, Interval: keyspace.Interval{Key: name}}
 	}
 	r := d.do(api.Command{Op: api.OpKeyspace, Identity: by, Body: string(AppendKeyspaceRequest(nil, thenRequest(o)))})
-	a, err := DecodeKeyspaceResponse(r.Body)
+	a, err := DecodeKeyspaceResponse(r.KeyspaceResponse())
 	return err == nil && a.Code == keyspace.OK
 }
 

@@ -64,16 +64,16 @@ func (r *recallChecker) acquired(s *State, id commandID, result api.Result) erro
 	switch {
 	case result.Status == api.StatusDeadlock:
 		mightRunOut := s.searched.all >= deadlockVisitsShare // of visits, while it traced the cycle
-		if links, ok := api.DecodeLinks(result.Body); !ok && !mightRunOut {
+		if links, ok := result.Cycle(); !ok && !mightRunOut {
 			return fmt.Errorf("%v deadlocks, but the cycle is %v", id, links)
 		}
 	case result.Status != api.StatusOK:
 	case c.Converts != 0:
 		r.origins[result.Grant] = cmp.Or(r.origins[c.Converts], c.Converts)
-	case c.Cache > 0 && result.Value > 0:
-		r.blocks[result.Grant], r.sizes[result.Grant] = result, api.Token(result.Value)
-		if result.Value < api.BlockMin || result.Value > uint64(c.Cache) {
-			return fmt.Errorf("%v gets %d of %d tokens", id, result.Value, c.Cache)
+	case c.Cache > 0 && result.BlockSize() > 0:
+		r.blocks[result.Grant], r.sizes[result.Grant] = result, api.Token(result.BlockSize())
+		if result.BlockSize() < api.BlockMin || result.BlockSize() > c.Cache {
+			return fmt.Errorf("%v gets %d of %d tokens", id, result.BlockSize(), c.Cache)
 		}
 	}
 	return nil
@@ -81,14 +81,14 @@ func (r *recallChecker) acquired(s *State, id commandID, result api.Result) erro
 
 func (r *recallChecker) kept(result api.Result) error {
 	if block, cached := r.blocks[result.Grant]; cached {
-		if result.Token < block.Token || result.Token >= block.Token+api.Token(block.Value) {
+		if result.Token < block.Token || result.Token >= block.Token+api.Token(block.BlockSize()) {
 			return fmt.Errorf("grant %d is kept with token %d, outside its block", result.Grant, result.Token)
 		}
 		delete(r.blocks, result.Grant)
 		r.names[result.Token], r.keptWith[result.Grant] = "", result.Token
 	}
-	if _, recalled := r.recalled[cmp.Or(r.origins[result.Grant], result.Grant)]; recalled != (result.Value == 1) {
-		return fmt.Errorf("grant %d is kept with value %d; recalled: %v", result.Grant, result.Value, recalled)
+	if _, recalled := r.recalled[cmp.Or(r.origins[result.Grant], result.Grant)]; recalled != result.WasRecalled() {
+		return fmt.Errorf("grant %d is kept with WasRecalled %v; want %v", result.Grant, result.WasRecalled(), recalled)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (s *State) acceptRecalls(r *request, given *api.Result) {
 	if tokens > 0 || r.notify {
 		s.listen(ref, tokens)
 	}
-	given.Value = uint64(tokens)
+	given.SetBlockSize(tokens)
 }
 
 // keepGrant executes OpKeep.
@@ -51,7 +51,7 @@ func (s *State) keepGrant(ss *session, c *api.Command) api.Result {
 		fallthrough
 	default:
 		if old.recalled {
-			result.Value = 1
+			result.MarkRecalled()
 		}
 	}
 	return result
@@ -66,7 +66,7 @@ func (s *State) ask(c *api.Command) api.Result {
 	result := api.Result{Status: api.StatusOK}
 	asked := func(h heldName) bool { return h.name == name && (h.cached || c.Notify) }
 	if !s.recallWhile(name, asked, 0, true) {
-		result.Position = 1
+		result.MarkUnfinished()
 	}
 	return result
 }
@@ -158,7 +158,7 @@ func (s *State) recall(ref api.GrantRef, urgent bool) {
 		next.deadline = s.now.Add(api.RecallTimeout)
 		event.Until = next.deadline
 		if urgent {
-			event.Value = 1
+			event.MarkUrgent()
 		}
 	}
 	s.addListener(&next, rows)

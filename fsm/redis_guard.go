@@ -83,14 +83,14 @@ func (c *content) guardsSpec(spec *api.LockSpec) bool {
 	return c.guards(spec.Name) && spec.Kind != api.KindPrefix
 }
 
-// guardConflict returns the 1-based index of the first guarded name in a request that must not
-// include one, or 0. Each name has one key, and each key serves one request.
-func (s *State) guardConflict(specs []api.LockSpec, self bool) uint32 {
+// guardConflict returns the index of the first guarded name in a request that must not include one,
+// or api.NoSpec. Each name has one key, and each key serves one request.
+func (s *State) guardConflict(specs []api.LockSpec, self bool) int {
 	if len(s.guarded) == 0 {
-		return 0
+		return api.NoSpec
 	}
 	plain := self && len(specs) == 1 && specs[0].Mode == api.Exclusive
-	return uint32(slices.IndexFunc(specs, func(spec api.LockSpec) bool { return !plain && s.guardsSpec(&spec) }) + 1)
+	return slices.IndexFunc(specs, func(spec api.LockSpec) bool { return !plain && s.guardsSpec(&spec) })
 }
 
 // mayHaveKey reports whether an acquire may include a guarded name.

@@ -58,7 +58,7 @@ func (s *State) checkWriteQuotas(c *api.Command) (kept []bool, refusal api.Resul
 			switch {
 			case refusal.Status == 0:
 			case before.keys == 0 || len(after.value) > len(before.value):
-				refusal.Position = uint32(i + 1)
+				refusal.Blame(i)
 				return nil, refusal
 			default:
 				if kept == nil {

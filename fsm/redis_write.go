@@ -27,7 +27,7 @@ func (s *State) write(c *api.Command) api.Result {
 			if c.Reserve && refusal.Status == api.StatusBusy && c.Writes[i].Kind.HasKey() {
 				s.reserve(c.Session, c.Writes[i].Name)
 			}
-			refusal.Position = uint32(i + 1)
+			refusal.Blame(i)
 			return refusal
 		}
 	}

@@ -172,7 +172,7 @@ func (s *State) renew(c *api.Command) api.Result {
 	ss.mark = max(ss.mark, min(c.Mark, ss.lastSeq+1))
 	s.acknowledgeEvents(ss, c.Seen)
 	if c.Op == api.OpRenew && ss.resentIn == s.applied { // an attach always resends: its listener missed earlier outcomes
-		return api.Result{Status: api.StatusOK, Session: ss.id, Value: uint64(ss.lastEvent)}
+		return api.Renewed(ss.id, ss.lastEvent)
 	}
 	ss.resentIn = s.applied
 	if ss.window.charged() > 0 && ss.lastSeq+1-ss.mark <= freeSlots { // shrink the window after a burst
@@ -184,7 +184,7 @@ func (s *State) renew(c *api.Command) api.Result {
 	for _, e := range ss.events[:min(len(ss.events), EventsResentMax)] {
 		s.out = append(s.out, ss.outcome(e))
 	}
-	return api.Result{Status: api.StatusOK, Session: ss.id, Value: uint64(ss.lastEvent)}
+	return api.Renewed(ss.id, ss.lastEvent)
 }
 
 // fence shuts a session's client out, but leaves it its grants until the session expires, because

@@ -69,7 +69,7 @@ func TestWaitsTakeTheirSlot(t *testing.T) {
 	}
 	later := numbered(2+api.WindowSize, "held")
 	for range 2 {
-		if r := c.apply(later); r.Status != api.StatusQueued || r.Position != 1 {
+		if r := c.apply(later); r.Status != api.StatusQueued || r.QueuePosition() != 1 {
 			t.Fatalf("got %+v; want it queued first", r)
 		}
 	}

@@ -240,8 +240,8 @@ func printResult(b *strings.Builder, r *api.Result, applied api.Index) {
 		{r.Until != 0, "until", instant(r.Until)},
 		{r.Since != 0, "since", instant(r.Since)},
 		{r.Count != 0, "count", strconv.Itoa(int(r.Count))},
-		{r.Position != 0, "place", strconv.Itoa(int(r.Position))},
-		{r.Value != 0, "value", strconv.FormatUint(r.Value, 10)},
+		{r.Raw().Position != 0, "place", strconv.Itoa(int(r.Raw().Position))},
+		{r.Raw().Value != 0, "value", strconv.FormatUint(r.Raw().Value, 10)},
 		{r.Limit != 0, "of", r.Limit.String()},
 	} {
 		if field.set {
@@ -251,14 +251,14 @@ func printResult(b *strings.Builder, r *api.Result, applied api.Index) {
 	if r.Interrupted {
 		b.WriteString(" interrupted")
 	}
-	if links, ok := api.DecodeLinks(r.Body); r.Status == api.StatusDeadlock && ok {
+	if links, ok := r.Cycle(); ok {
 		for _, l := range links {
 			b.WriteString("\n    " + l.String())
 		}
-	} else if tick, is := r.Tick(); is && r.Body == tick.Encode() {
+	} else if tick, is := r.Tick(); is && r.Raw().Body == encodedTick(tick) {
 		b.WriteString(" (slot " + time.Duration(tick.Slot.At).String() + " " + tick.Verdict.String() + ")")
-	} else if r.Body != "" {
-		b.WriteString(" " + response(r.Body))
+	} else if r.Raw().Body != "" {
+		b.WriteString(" " + response(r.Raw().Body))
 	}
 	if r.Index != 0 && r.Index != applied {
 		fmt.Fprintf(b, " as of entry %d, %s", r.Index, instant(r.At))
@@ -404,4 +404,9 @@ func want(w *api.LockSpec) string {
 		return fmt.Sprintf("%s(%d of %d)", w.Name, w.Permits, w.Limit)
 	}
 	return w.Name + strings.ReplaceAll(mode(w.Mode, 0), " ", ":")
+}
+
+func encodedTick(tick api.TickResult) string {
+	r := tick.Result()
+	return r.Raw().Body
 }

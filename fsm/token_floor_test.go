@@ -48,8 +48,8 @@ func TestFloorInEveryYear(t *testing.T) {
 		session := openSession(t, s)
 		r := play(t, s, session+"#1 acquire x cache=16")
 		play(t, s, session+"#2 acquire x owner=other wait=forever")
-		if r.Token <= old.lastToken || r.Token >= api.TokenExact || r.Value != 16 {
-			t.Errorf("%d: a block of %d from token %v, after %v", year, r.Value, r.Token, old.lastToken)
+		if r.Token <= old.lastToken || r.Token >= api.TokenExact || r.BlockSize() != 16 {
+			t.Errorf("%d: a block of %d from token %v, after %v", year, r.BlockSize(), r.Token, old.lastToken)
 		}
 		if s.lastSession <= old.lastSession || r.Grant <= old.lastGrant || s.lastWaiter <= old.lastWaiter {
 			t.Errorf("%d: session %s, grant %v or waiter %v repeats", year, session, r.Grant, s.lastWaiter)
@@ -67,8 +67,8 @@ func TestFloorOutrunsBlocks(t *testing.T) {
 		s.now = s.now.Add(api.Millisecond)
 		r := play(t, s, fmt.Sprintf("%s#%d acquire x%d cache=%d", session, i, i, api.BlockMax))
 		floor += api.Token(api.Millisecond / FloorInterval)
-		if r.Value <= api.BlockMin || s.lastToken >= floor {
-			t.Fatalf("after %d ms: a block of %d up to %v, and the floor is %v", i, r.Value, s.lastToken, floor)
+		if r.BlockSize() <= api.BlockMin || s.lastToken >= floor {
+			t.Fatalf("after %d ms: a block of %d up to %v, and the floor is %v", i, r.BlockSize(), s.lastToken, floor)
 		}
 	}
 }

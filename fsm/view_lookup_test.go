@@ -146,7 +146,8 @@ func TestLinksAreLimited(t *testing.T) {
 			fmt.Sprintf("s1#%d acquire n%d owner=%d wait=forever", 2*i+1, i, i-1))
 	}
 	r := play(t, s, fmt.Sprintf("s1#99 acquire n0 owner=%d wait=forever detect", api.LinksMax+1))
-	cycle, _ := api.DecodeLinks(r.Body)
-	_, empty := api.DecodeLinks(api.EncodeLinks(nil))
+	cycle, _ := r.Cycle()
+	r.SetCycle(nil)
+	_, empty := r.Cycle()
 	wantPrinted(t, "16 16 false", len(cycle), len(s.View().WaitChain("n0")), empty)
 }

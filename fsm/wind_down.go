@@ -61,7 +61,7 @@ func (s *State) windDown() api.Result {
 		switch {
 		case g.session == w.session && g.id == w.grant: // another name of the same grant
 		case visited > windDownGrantsMax:
-			result.Position = 1
+			result.MarkUnfinished()
 			return false
 		default:
 			//fault:holders-are-not-told skip

@@ -35,7 +35,7 @@ func TestWindDownTellsEveryHolderOnce(t *testing.T) {
 		play(t, s, fmt.Sprintf("s%d#%d acquire a%d,b%[3]d,c%[3]d", 1+i%2, 1+i/2, i))
 	}
 	commands := 1
-	for play(t, s, "wind-down w").Position == 1 {
+	for r := play(t, s, "wind-down w"); r.Unfinished(); r = play(t, s, "wind-down w") {
 		s = restored(t, s)
 		commands++
 	}

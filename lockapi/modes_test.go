@@ -352,17 +352,21 @@ func TestCloseEndsEveryMode(t *testing.T) {
 // Each status with which the state machine rejects an acquire has an error kind.
 func TestRefusalKinds(t *testing.T) {
 	wants := []api.LockSpec{backend.Exclusive("a"), backend.Permits("s", 1, 2)}
+	blaming := func(index int, r api.Result) api.Result {
+		r.Blame(index)
+		return r
+	}
 	for _, c := range []struct {
 		r    api.Result
 		kind error
 		text string
 	}{
-		{api.Result{Status: api.StatusBusy, Position: 2}, lockapi.ErrNotAcquired, `"s": `},
-		{api.Result{Status: api.StatusLimit, Limit: api.LimitNameWaiters, Value: 9, Position: 1}, lockapi.ErrLimit, `"a": `},
-		{api.Result{Status: api.StatusKindConflict, Position: 2}, lockapi.ErrConflict, `"s" is currently a lock`},
+		{api.Refused(api.StatusBusy, 1), lockapi.ErrNotAcquired, `"s": `},
+		{blaming(0, api.OverLimit(api.LimitNameWaiters, 9)), lockapi.ErrLimit, `"a": `},
+		{api.Refused(api.StatusKindConflict, 1), lockapi.ErrConflict, `"s" is currently a lock`},
 		{api.Result{Status: api.StatusKindConflict}, lockapi.ErrConflict, ""},
-		{api.Result{Status: api.StatusLimitConflict, Position: 2, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
-		{api.Result{Status: api.StatusLimitConflict, Position: 9, Value: 7}, lockapi.ErrConflict, "a limit of 7"},
+		{blaming(1, api.LimitConflict(7)), lockapi.ErrConflict, "a limit of 7"},
+		{blaming(8, api.LimitConflict(7)), lockapi.ErrConflict, "a limit of 7"},
 		{api.Result{Status: api.StatusBadBeneficiary}, backend.ErrBadSecret, ""},
 		{api.Result{Status: api.StatusTimeout}, lockapi.ErrNotAcquired, ""},
 	} {
@@ -370,5 +374,5 @@ func TestRefusalKinds(t *testing.T) {
 			t.Errorf("%+v: got %v; want %v with %q", c.r, err, c.kind, c.text)
 		}
 	}
-	assert.NoError(t, backend.Refusal(wants, api.Result{Status: api.StatusQueued, Position: 2}))
+	assert.NoError(t, backend.Refusal(wants, api.Queued(2)))
 }

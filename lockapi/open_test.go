@@ -177,12 +177,14 @@ func (b *blind) Inspect(ctx context.Context, q backend.Query) (backend.View, err
 // ErrorOf has an error for every status.
 func TestErrorOf(t *testing.T) {
 	for status := api.StatusOK; status <= api.StatusLevel; status++ {
-		err := backend.ErrorOf(api.Result{Status: status, Limit: api.LimitName, Value: 7})
+		r := api.OverLimit(api.LimitName, 7)
+		r.Status = status
+		err := backend.ErrorOf(r)
 		if fine := status == api.StatusOK || status == api.StatusQueued; (err == nil) != fine {
 			t.Errorf("status %d: %v", status, err)
 		}
 	}
-	err := backend.ErrorOf(api.Result{Status: api.StatusLimit, Limit: api.LimitReentry, Value: 1025})
+	err := backend.ErrorOf(api.OverLimit(api.LimitReentry, 1025))
 	var limit *backend.LimitError
 	if !errors.Is(err, lockapi.ErrLimit) || !errors.As(err, &limit) || limit.Value != 1025 ||
 		!strings.Contains(err.Error(), "1025") {

@@ -91,8 +91,8 @@ func (r *Result) code(x *codec.Coder[[]byte]) uint64 {
 	}
 	if has&hasSession != 0 {
 		codec.Number(x, &r.Session)
-		codec.Number(x, &r.Value)
-		codec.Number(x, &r.Position)
+		codec.Number(x, &r.value)
+		codec.Number(x, &r.position)
 	}
 	if has&hasRare != 0 {
 		codec.Number(x, &r.Limit)
@@ -100,7 +100,7 @@ func (r *Result) code(x *codec.Coder[[]byte]) uint64 {
 		x.Flag(&r.Interrupted)
 		codec.Number(x, &r.Since)
 		x.Text((*string)(&r.Rest), (WritesMax-1)*binary.MaxVarintLen64) // an OpWrite has the most tokens
-		x.Text(&r.Body, math.MaxInt32)
+		x.Text(&r.body, math.MaxInt32)
 	}
 	x.Check(r.Rest.valid())
 	return has

@@ -140,8 +140,8 @@ func (r *Result) hash(h uint64) uint64 {
 	}
 	if has&hasSession != 0 {
 		h = codec.Mix(h, uint64(r.Session))
-		h = codec.Mix(h, r.Value)
-		h = codec.Mix(h, uint64(r.Position))
+		h = codec.Mix(h, r.value)
+		h = codec.Mix(h, uint64(r.position))
 	}
 	if has&hasRare != 0 {
 		h = codec.Mix(h, uint64(r.Term))
@@ -150,7 +150,7 @@ func (r *Result) hash(h uint64) uint64 {
 		}
 		h = codec.Mix(h, uint64(r.Since))
 		h = codec.MixString(h, string(r.Rest))
-		h = codec.MixString(h, r.Body)
+		h = codec.MixString(h, r.body)
 	}
 	return h
 }

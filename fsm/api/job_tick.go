@@ -100,7 +100,7 @@ func TickLead(gap Duration) Duration { return min(2*Second, gap/4) }
 // accepted a tick for it.
 func IsFuture(slot, clock WallTime) bool { return Duration(slot-clock) > 2*TickSkewMax }
 
-// A TickResult is the Body of a tick's final result.
+// A TickResult is the detail of a tick's final result.
 type TickResult struct {
 	Verdict Verdict
 	Slot    Slot
@@ -115,23 +115,30 @@ func (s Status) DescribesTick() bool {
 	return s == StatusOK || s == StatusBusy || s == StatusTimeout || s == StatusNotDue || s == StatusBadTick
 }
 
-// Encode returns the Result.Body for t.
-func (t TickResult) Encode() string {
+// SetTick adds t to the result of a tick.
+func (r *Result) SetTick(t TickResult) {
 	var x codec.Coder[string]
 	codeTickResult(&x, &t)
-	return string(x.Out)
+	r.body = string(x.Out)
 }
 
+// HasTick reports whether the result of an acquire or an OpJob has a TickResult.
+func (r *Result) HasTick() bool { return r.body != "" && r.Status.DescribesTick() }
+
 // Result returns the result of a tick that is refused with t.
-func (t TickResult) Result() Result { return Result{Status: t.Verdict.Status(), Body: t.Encode()} }
+func (t TickResult) Result() Result {
+	r := Result{Status: t.Verdict.Status()}
+	r.SetTick(t)
+	return r
+}
 
 // Tick decodes the result of an acquire or an OpJob, and reports false if it is not a tick's.
 func (r *Result) Tick() (TickResult, bool) {
-	if r.Body == "" || !r.Status.DescribesTick() {
+	if !r.HasTick() {
 		return TickResult{}, false
 	}
 	var t TickResult
-	x := codec.Coder[string]{In: r.Body, Reads: true}
+	x := codec.Coder[string]{In: r.body, Reads: true}
 	codeTickResult(&x, &t)
 	return t, !x.Bad
 }

@@ -50,15 +50,13 @@ func (p Party) String() string {
 	return "session " + p.Session.String()
 }
 
-// EncodeLinks returns the Result.Body of a StatusDeadlock.
-func EncodeLinks(links []Link) string {
+func encodeLinks(links []Link) string {
 	x := codec.Coder[[]byte]{}
 	codeLinks(&x, &links)
 	return string(x.Out)
 }
 
-// DecodeLinks returns the cycle of a StatusDeadlock, starting and ending at the rejected request.
-func DecodeLinks(body string) (links []Link, ok bool) {
+func decodeLinks(body string) (links []Link, ok bool) {
 	x := codec.Coder[[]byte]{In: []byte(body), Reads: true}
 	codeLinks(&x, &links)
 	return links, !x.Bad && len(x.In) == 0 && len(links) > 0

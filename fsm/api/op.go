@@ -3,84 +3,186 @@ package api
 import "strconv"
 
 // Op is a command's operation. Its values are part of the wire and log formats.
+//
+// Every [Command] has Op and Identity. One that a session sends also has Session, Seq, Mark and
+// Seen, and any other has Nonce. Each op's comment lists the rest, and a test compares the lists
+// with the encoding:
+//
+//	fields   the other fields of Command that it uses
+//	options  those that most of its commands leave zero
+//	behalf   those that it uses only on behalf of another: see [Behalf]
+//	result   the fields and methods of [Result] that describe its success
 type Op uint8
 
 const (
 	_ Op = iota
-	// OpOpen opens a session. A retry with an open session's nonce returns that session. A
-	// delayed duplicate of an ended session's open gets StatusSessionGone.
+
+	// OpOpen opens a session. A retry with an open session's nonce returns that session. A delayed
+	// duplicate of an ended session's open gets StatusSessionGone. On a backend whose sessions do
+	// not expire, Wait is how long a grant waits for a paused client, and is not encoded.
+	//
+	//	fields   Secret, TTL, Label
+	//	result   Session
 	OpOpen
+
 	// OpAttach authenticates the sender with the session's secret, renews the session and resends
 	// its unacknowledged events. It is numbered like a renewal.
+	//
+	//	fields   Secret, Nonce, Observed
+	//	result   Session, LastEvent
 	OpAttach
-	// OpRenew renews the session and resends its unacknowledged events. Its Command.Seq is a
-	// renewal number, which the response echoes.
+
+	// OpRenew renews the session and resends its unacknowledged events. Its Seq is a renewal
+	// number, which the response echoes.
+	//
+	//	result   Session, LastEvent
 	OpRenew
+
 	// OpClose ends the session, releasing its holds and withdrawing its waits.
+	//
+	//	fields   Orphaned, Job, Clock
 	OpClose
-	// OpAcquire acquires all of its names, or none. If the owner already holds a name, that hold
-	// gets another grant (re-entry).
+
+	// OpAcquire acquires all of its names, or none. It serves mutexes, read-write locks and
+	// semaphores alike: see LockSpec. If the owner already holds a name, that hold gets another
+	// grant (re-entry).
+	//
+	//	fields   Specs, Owner, Wait, MaxHold
+	//	options  MinHold, Within, Converts, HoldKey, Manual, Need, MaxWaiters, Cache, Salt, Detect,
+	//	         Notify, Job, Clock
+	//	behalf   Behalf, Nonce, Expires, Proof, For, Secret
+	//	result   Grant, Token, Rest, Until, Count, Since, Session, Includes, BlockSize, Tick
 	OpAcquire
-	// OpRelease ends the grant that Command.Grant names.
+
+	// OpRelease ends a grant. On behalf of another, Specs has one of the grant's names.
+	//
+	//	fields   Grant
+	//	options  Void, Job, Clock
+	//	behalf   Behalf, Specs, Proof, Own, For, Secret
+	//	result   Grant, Token, Count
 	OpRelease
-	// OpExtend moves the grant's deadline to MaxHold from now, but never earlier.
+
+	// OpExtend moves a grant's deadline to MaxHold from now, but never earlier. On behalf of
+	// another, Specs has one of the grant's names.
+	//
+	//	fields   Grant, MaxHold
+	//	behalf   Behalf, Specs, Proof, For, Secret
+	//	result   Grant, Token, Until, Since
 	OpExtend
-	// OpAbandon withdraws the acquire whose seq is Command.Target. A waiting acquire leaves the
-	// queue, a granted one is released, and one that has not arrived will never execute.
+
+	// OpAbandon withdraws the acquire whose seq is Target. A waiting acquire leaves the queue, a
+	// granted one is released, and one that has not arrived will never execute.
+	//
+	//	fields   Target
 	OpAbandon
+
 	// OpRead changes nothing. Its outcome provides an index and a time to read at.
 	OpRead
+
 	// OpTakeover is a new leader's first command. Its outcome reports its entry's term and the
-	// machine time. It can carry a Command.Floor.
+	// machine time.
+	//
+	//	fields   Floor
+	//	result   Term
 	OpTakeover
-	// OpGuard replaces the guarded prefixes with the names in Command.Specs. A guarded name is held
-	// only while lockd owns its key in a Redis server, so an acquire waits until OpConfirm grants
-	// it. If an etcd client waits for such a name, the status is StatusBusy and nothing changes.
+
+	// OpGuard replaces the guarded prefixes with the names in Specs. A guarded name is held only
+	// while lockd owns its key in a Redis server, so an acquire waits until OpConfirm grants it. If
+	// an etcd client waits for such a name, the status is StatusBusy and nothing changes.
+	//
+	//	fields   Specs
 	OpGuard
-	// OpConfirm reports that the key of the guarded name Specs[0].Name was written for Turn after
+
+	// OpConfirm reports that the key of the one guarded name in Specs was written for Turn after
 	// machine time Since, with a TTL of MaxHold. A MaxHold of 0 means that another client holds the
 	// key.
+	//
+	//	fields   Specs, Turn, Since, MaxHold
 	OpConfirm
-	// OpKeyspace runs an etcd client's request, Command.Body. Result.Body is the response.
+
+	// OpKeyspace runs the etcd client's request that Body encodes.
+	//
+	//	fields   Body, Expires
+	//	result   KeyspaceResponse
 	OpKeyspace
-	// OpForce is an operator's command, sent by a node's own session. With a name, it ends the
-	// holds of Specs[0].Name, restricted to session For and to Token if those are nonzero. Without
+
+	// OpForce is an operator's command, sent by a node's own session. With one name in Specs, it
+	// ends that name's holds, restricted to session For and to Token if those are nonzero. Without
 	// a name, it ends session For or, if Target is set, only that acquire's wait.
+	//
+	//	fields   Specs, For, Target, Token, LastToken, Expires
+	//	result   Forced, Token, Unfinished, UnfinishedUpTo
 	OpForce
-	// OpRecover is one step of a recovery from a backup. It uses Floor, Force, Past, Body and, in
-	// the last step, MaxHold.
+
+	// OpRecover is one step of a recovery from a backup. Body is a keyspace request,
+	// fsm.State.Inheritance, or "". MaxHold is the grace period in the last step, and Forever in
+	// the others.
+	//
+	//	fields   Floor, Force, Past, Body, MaxHold
 	OpRecover
-	// OpLevel raises the state's feature level to Command.Level. Every node must support that
-	// level.
+
+	// OpLevel raises the state's feature level. Every node must support the new level.
+	//
+	//	fields   Level
+	//	result   Level
 	OpLevel
-	// OpWrite atomically applies Command.Writes for a Redis client.
+
+	// OpWrite atomically applies a Redis client's writes.
+	//
+	//	fields   Writes, Reserve, Expires
+	//	result   Token, Rest
 	OpWrite
-	// OpStore stores Command.Body as the value of the lock Specs[0].Name; "" removes the value. A
-	// grant in Command.Within must hold the lock exclusively, or the status is StatusNotHeld,
-	// StatusModeConflict or StatusKindConflict.
+
+	// OpStore stores Body as the value of the one lock in Specs; "" removes the value. A grant in
+	// Within must hold the lock exclusively, or the status is StatusNotHeld, StatusModeConflict or
+	// StatusKindConflict.
+	//
+	//	fields   Specs, Body, Within, Expires
+	//	result   Grant, Token
 	OpStore
-	// OpJob changes a job other than by acquiring or releasing its lock: see JobAction. It uses Job
-	// and, like an acquire, MinHold.
+
+	// OpJob changes a job other than by acquiring or releasing its lock: see JobAction.
+	//
+	//	fields   Job, Clock, MinHold
+	//	result   Tick
 	OpJob
-	// OpDisconnect reports the end of the connection on which session Command.For was attached,
-	// with the OpAttach whose Nonce.Lo is Command.Proof. See fsm/queue_absence.go.
+
+	// OpDisconnect reports the end of the connection on which session For was attached, with the
+	// OpAttach whose Nonce.Lo is Proof. See fsm/queue_absence.go.
+	//
+	//	fields   For, Proof
 	OpDisconnect
-	// OpKeep declares that the sender is using Command.Grant, and accepts recalls for it. A cached
-	// grant becomes an ordinary one, with Command.Token, which must be in its block.
-	// Result.WasRecalled reports whether the grant was already recalled.
+
+	// OpKeep declares that the sender is using a grant, and accepts recalls for it. A cached grant
+	// becomes an ordinary one, with Token, which must be in its block.
+	//
+	//	fields   Grant, Token
+	//	result   Grant, Token, WasRecalled
 	OpKeep
-	// OpRecall recalls the cached grants of Specs[0].Name without joining its queue and, with
-	// Command.Notify, all that accept recalls. The status is StatusNotHeld if it has no holders. If
-	// Result.Position is 1, some remain, and the sender must send another.
+
+	// OpRecall recalls the cached grants of the one name in Specs without joining its queue and,
+	// with Notify, all that accept recalls. The status is StatusNotHeld if it has no holders.
+	//
+	//	fields   Specs, Notify
+	//	result   Unfinished
 	OpRecall
-	// OpSupersede makes this cluster take over from others. It adds those in Command.Past to its
-	// predecessors, and raises the counters to Command.Floor. Either can be empty.
+
+	// OpSupersede makes this cluster take over from others. It adds those in Past to its
+	// predecessors, and raises the counters to Floor. Either can be empty.
+	//
+	//	fields   Past, Floor
 	OpSupersede
+
 	// OpWindDown stops all granting until the next OpTakeover, and tells the holders to stop: see
-	// fsm/wind_down.go. If Result.Position is 1, some remain, and the sender must send another.
+	// fsm/wind_down.go.
+	//
+	//	result   Unfinished
 	OpWindDown
-	// OpReclaim is OpAbandon for the acquire Command.Target of session Command.For, sent by a
-	// backend that can tell that the session's client has not received the grant, and never will.
+
+	// OpReclaim is OpAbandon for the acquire Target of session For, sent by a backend that can tell
+	// that the session's client has not received the grant, and never will.
+	//
+	//	fields   For, Target
 	OpReclaim
 
 	opEnd // one past the last op that this build knows

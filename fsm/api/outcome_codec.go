@@ -75,10 +75,10 @@ func (r *Result) has() (has uint64) {
 	if r.Grant != 0 || r.Token != 0 || r.Until != 0 || r.Count != 0 {
 		has |= hasGrant
 	}
-	if r.Session != 0 || r.Value != 0 || r.Position != 0 {
+	if r.Session != 0 || r.value != 0 || r.position != 0 {
 		has |= hasSession
 	}
-	if r.Limit != 0 || r.Term != 0 || r.Interrupted || r.Since != 0 || r.Rest != "" || r.Body != "" {
+	if r.Limit != 0 || r.Term != 0 || r.Interrupted || r.Since != 0 || r.Rest != "" || r.body != "" {
 		has |= hasRare
 	}
 	return has

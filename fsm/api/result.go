@@ -2,16 +2,18 @@ package api
 
 import "strconv"
 
-// Status says how a command ended.
+// Status says how a command ended. If one of its names caused a refusal, Result.Blamed says which.
 type Status uint8
 
 const (
 	_ Status = iota
 	// StatusOK: the command succeeded.
 	StatusOK
-	// StatusQueued: the acquire is waiting; its outcome follows as an event.
+	// StatusQueued: the acquire is waiting, at Result.QueuePosition; its outcome follows as an
+	// event.
 	StatusQueued
-	// StatusBusy: the name is not free, and the acquire does not wait. For a tick, see Result.Tick.
+	// StatusBusy: the name is not free, and the acquire does not wait. See
+	// Result.RejectedPosition and, for a tick, Result.Tick.
 	StatusBusy
 	// StatusTimeout: the wait timed out.
 	StatusTimeout
@@ -32,8 +34,7 @@ const (
 	StatusSeqReused
 	// StatusBadSecret: the secret is wrong; nothing was done.
 	StatusBadSecret
-	// StatusLimit: Result.Requested would exceed the limit Result.Limit. For a quota, Result.Body
-	// is the identity and Result.Count is its current allowance.
+	// StatusLimit: Result.Requested would exceed the limit Result.Limit. See also Result.Allowance.
 	StatusLimit
 	// StatusInvalid: the command is malformed; Result.Limit might say which field.
 	StatusInvalid
@@ -41,8 +42,8 @@ const (
 	StatusKindConflict
 	// StatusModeConflict: the owner holds the name in another mode.
 	StatusModeConflict
-	// StatusLevel: the backend does not support the command. A nonzero Result.Level is the feature
-	// level that does. Result.Body can say what to do.
+	// StatusLevel: the backend does not support the command. See Result.RequiredLevel and
+	// Result.Advice.
 	StatusLevel
 	// StatusLimitConflict: the semaphore has a different limit, Result.SemaphoreLimit.
 	StatusLimitConflict
@@ -57,8 +58,8 @@ const (
 	StatusUnconfirmed
 	// StatusLate: the command arrived after its Expires; nothing was done.
 	StatusLate
-	// StatusDeadlock: the acquire would wait forever. Result.Body holds the cycle (see
-	// DecodeLinks), except in the response to a retry. It can also end a wait.
+	// StatusDeadlock: the acquire would wait forever. It has a Result.Cycle, except in the response
+	// to a retry. It can also end a wait.
 	StatusDeadlock
 	// StatusNotDue: the tick has nothing to do. Result.Tick says why.
 	StatusNotDue
@@ -116,6 +117,9 @@ var statusNames = [statusEnd]string{
 }
 
 // A Result is the response to one command. Results are comparable with ==.
+//
+// Its fields are what many ops have in common. Everything else has a method, such as QueuePosition
+// or Cycle, which the comment of each [Op] and [Status] names.
 type Result struct {
 	Status Status
 	// Interrupted marks the end of a wait during which the session was disconnected. Such a wait
@@ -131,23 +135,32 @@ type Result struct {
 	// Token is the first granted name's token: in the order of Command.Specs for OpAcquire, and in
 	// name order for OpExtend, OpRelease and a loss.
 	Token Token
-	Rest  Tokens  // OpAcquire: the remaining names' tokens, in order; OpForce: see fsm.State.force
+	Rest  Tokens  // OpAcquire, OpWrite: the remaining names' tokens, in order
 	Until Instant // when MaxHold, or a cached grant's recall, ends the grant; 0 means never
 	// Since is 0 unless the name is guarded. The grant is then valid for Until-Since of real time
 	// after machine time Since: it expires even while machine time is stopped.
 	Since Instant
-	Count uint32 // grants in the first name's hold, including this one
-	// Position is 1-based. For StatusQueued, it is the position in the longest queue. For an
-	// acquire rejected because of one name, it is that name's index.
-	Position uint32
+	Count uint32 // StatusOK: the grants that the first name's hold has now
 
-	Limit LimitID // StatusLimit, StatusInvalid
-	// Value depends on the op and the status. Each of its meanings has a method, such as BlockSize.
-	Value uint64
-	// Body is encoded. See fsm.DecodeKeyspaceResponse for OpKeyspace, DecodeLinks for
-	// StatusDeadlock, and Tick for a job's tick.
-	Body string
+	// No result has more than a few details, and every result is stored and copied often. So the
+	// methods share position, value and body, and two of them borrow Count and Rest.
+	position uint32
+	Limit    LimitID // StatusLimit, StatusInvalid
+	value    uint64
+	body     string
 }
+
+// RawDetails are the fields of a Result that its methods interpret, under their names in
+// docs/internals/formats.md.
+type RawDetails struct {
+	Position uint32
+	Value    uint64
+	Body     string
+}
+
+// Raw returns the result's details without their meaning, for code that measures, prints or
+// compares the results of all ops.
+func (r *Result) Raw() RawDetails { return RawDetails{r.position, r.value, r.body} }
 
 // OutcomeKind is the kind of an Outcome.
 type OutcomeKind uint8

@@ -34,12 +34,12 @@ func (c *Command) Validate(level Level) Result { return c.validate(level).result
 type flaw struct {
 	Status   Status
 	Limit    LimitID
-	Position uint32
-	Value    uint64
+	Needs    Level  // with StatusLevel
+	Position uint32 // of the blamed spec or write, from 1
 }
 
 func (f flaw) result() Result {
-	return Result{Status: f.Status, Limit: f.Limit, Position: f.Position, Value: f.Value}
+	return Result{Status: f.Status, Limit: f.Limit, position: f.Position, value: uint64(f.Needs)}
 }
 
 func (c *Command) validate(level Level) flaw {
@@ -47,7 +47,7 @@ func (c *Command) validate(level Level) flaw {
 		return flaw{Status: StatusLevel}
 	}
 	if level < LevelLatest && c.Needs() > level {
-		return flaw{Status: StatusLevel, Value: uint64(c.Needs())}
+		return flaw{Status: StatusLevel, Needs: c.Needs()}
 	}
 	if c.Op.BySession() && c.Session == ReservedSession {
 		return flaw{Status: StatusInvalid}
@@ -184,26 +184,6 @@ func (c *Command) validateSpecs() flaw {
 				return flaw{Status: StatusInvalid, Limit: LimitSpecs, Position: uint32(i + 1)}
 			}
 		}
-	}
-	return flaw{}
-}
-
-// Validate checks one of all the specs of an acquire.
-func (w *LockSpec) Validate(all []LockSpec) Result { return w.validate(all).result() }
-
-func (w *LockSpec) validate(all []LockSpec) flaw {
-	lock := w.Kind == KindLock && (w.Mode == Exclusive || w.Mode == Shared)
-	semaphore := w.Kind == KindSemaphore && w.Mode == Counted
-	switch {
-	case !ValidName(w.Name):
-		return invalid(LimitName)
-	case !lock && !semaphore:
-		if w.Kind == KindPrefix {
-			return w.validatePrefix(all)
-		}
-		return flaw{Status: StatusInvalid}
-	case lock && (w.Permits != 0 || w.Limit != 0), semaphore && (w.Permits < 1 || w.Permits > w.Limit):
-		return invalid(LimitPermits)
 	}
 	return flaw{}
 }

@@ -48,11 +48,14 @@ func (e *ConflictError) Is(target error) bool { return target == ErrConflict }
 // adds the details of a conflict.
 func Refusal(specs []api.LockSpec, r api.Result) error {
 	err := ErrorOf(r)
-	position := max(int(r.Position), 1) // can be 0 for a single lock
-	if err == nil || r.Position == 0 && len(specs) != 1 || position > len(specs) {
+	blamed, known := r.Blamed()
+	if !known && len(specs) == 1 {
+		blamed, known = 0, true
+	}
+	if err == nil || !known || blamed >= len(specs) {
 		return err
 	}
-	w := specs[position-1]
+	w := specs[blamed]
 	switch r.Status {
 	case api.StatusKindConflict:
 		other := api.KindLock

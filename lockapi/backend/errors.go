@@ -79,7 +79,7 @@ func (e *LimitError) Error() string {
 
 // Result returns the result for which ErrorOf returns e.
 func (e *LimitError) Result() api.Result {
-	return api.Result{Status: api.StatusLimit, Limit: e.Limit, Value: e.Value, Count: uint32(e.Allowed), Body: e.Identity}
+	return api.OverQuota(e.Limit, e.Value, api.Allowance{Identity: e.Identity, Allowed: uint32(e.Allowed)})
 }
 
 // Is matches ErrLimit.
@@ -116,7 +116,7 @@ func ErrorOf(r api.Result) error {
 	case api.StatusBusy, api.StatusTimeout:
 		return tickErrorOr(ErrNotAcquired, &r)
 	case api.StatusDeadlock:
-		links, _ := api.DecodeLinks(r.Body)
+		links, _ := r.Cycle()
 		return &DeadlockError{Cycle: ShownLinks(links)}
 	case api.StatusNotDue:
 		return tickErrorOr(ErrNotDue, &r)
@@ -131,7 +131,8 @@ func ErrorOf(r api.Result) error {
 	case api.StatusBadSecret, api.StatusBadBeneficiary:
 		return ErrBadSecret
 	case api.StatusLimit:
-		return &LimitError{Limit: r.Limit, Value: r.Requested(), Identity: r.Body, Allowed: uint64(r.Count)}
+		quota := r.Allowance()
+		return &LimitError{Limit: r.Limit, Value: r.Requested(), Identity: quota.Identity, Allowed: uint64(quota.Allowed)}
 	case api.StatusInvalid:
 		if r.Limit != 0 {
 			return fmt.Errorf("%w (%s)", ErrInvalid, r.Limit)
@@ -149,12 +150,12 @@ func ErrorOf(r api.Result) error {
 	case api.StatusLate:
 		return lateError{}
 	case api.StatusLevel:
-		if r.Level() > 0 {
-			return fmt.Errorf("%w: this needs feature level %d: %s", ErrUnsupported, r.Level(),
-				cmp.Or(r.Body, "run `lockd upgrade finalize` once all nodes run this version"))
+		if r.RequiredLevel() > 0 {
+			return fmt.Errorf("%w: this needs feature level %d: %s", ErrUnsupported, r.RequiredLevel(),
+				cmp.Or(r.Advice(), "run `lockd upgrade finalize` once all nodes run this version"))
 		}
-		if r.Body != "" {
-			return fmt.Errorf("%w: %s", ErrUnsupported, r.Body)
+		if r.Advice() != "" {
+			return fmt.Errorf("%w: %s", ErrUnsupported, r.Advice())
 		}
 		return ErrUnsupported
 	case api.StatusAbandoned, api.StatusOldSeq:

@@ -15,7 +15,9 @@ func TestUnknownVerdictGoesByItsStatus(t *testing.T) {
 		api.StatusBusy:    backend.ErrNotRun,
 		api.StatusBadTick: backend.ErrInvalid,
 	} {
-		r := api.Result{Status: status, Body: api.TickResult{Verdict: 200}.Encode() + "a new field"}
+		r := api.Result{Status: status}
+		r.SetTick(api.TickResult{Verdict: 200})
+		r.SetAdvice(r.Raw().Body + "a new field") // only this method takes any bytes
 		assert.ErrorIs(t, backend.ErrorOf(r), want, status)
 	}
 }

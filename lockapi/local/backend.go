@@ -143,8 +143,8 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (r api.Result, _ error)
 	}
 	defer b.queue.leave()
 	if refusal := c.Validate(b.level); refusal.Status != 0 {
-		if refusal.Status == api.StatusLevel && refusal.Level() > 0 {
-			refusal.Body = adviceToRaise(b.replica.dir, refusal.Level())
+		if refusal.Status == api.StatusLevel && refusal.RequiredLevel() > 0 {
+			refusal.SetAdvice(adviceToRaise(b.replica.dir, refusal.RequiredLevel()))
 		}
 		return refusal, nil // it could not be decoded from the log
 	}

@@ -71,7 +71,7 @@ func (a *acquire) stamp() {
 // refuse records which of a's names cannot be granted now, and why.
 func (a *acquire) refuse(want int, why api.Result) {
 	a.refusal = why
-	a.refusal.Position = uint32(want + 1)
+	a.refusal.Blame(want)
 }
 
 // gateOf returns the state machine lock that stands in for the specs of a command.

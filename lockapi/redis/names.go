@@ -74,7 +74,7 @@ func (n *name) admits(a *acquire, w *api.LockSpec, began time.Duration) (own *ho
 		case h.want.Mode != w.Mode:
 			return nil, api.Result{Status: api.StatusModeConflict}
 		case h.count >= api.ReentryMax:
-			return nil, api.Result{Status: api.StatusLimit, Limit: api.LimitReentry, Value: uint64(h.count + 1)}
+			return nil, api.OverLimit(api.LimitReentry, uint64(h.count+1))
 		default:
 			return h, api.Result{}
 		}
@@ -227,7 +227,8 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 	a.failed = err != nil
 	a.rejected = denied(err) || taken.refusal.Status != 0 && taken.refusal.Status != api.StatusBusy
 	if refusal := taken.refusal; refusal.Status != 0 {
-		want := missing[refusal.Position-1]
+		blamed, _ := refusal.Blamed()
+		want := missing[blamed]
 		b.names[want.Name].refused = refused{want, sent}
 		for i := range a.wants {
 			if a.wants[i].Name == want.Name {

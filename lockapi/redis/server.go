@@ -112,7 +112,7 @@ func (s *server) acquire(
 	owner ownerField,
 ) (acquireReply, error) {
 	if i := slices.IndexFunc(wants, s.isReserved); i >= 0 {
-		return acquireReply{refusal: api.Result{Status: api.StatusBusy, Position: uint32(i + 1)}}, nil
+		return acquireReply{refusal: api.Refused(api.StatusBusy, i)}, nil
 	}
 	// A server that rejects the check's writes, as a full one does, can still say that a lock is
 	// busy. Otherwise a try would be retried, and so wait for the lock. But it must grant nothing.
@@ -143,7 +143,11 @@ func parseAcquireReply(command *redis.Cmd) (acquireReply, error) {
 	}
 	if place := reply[0].(int64); place > 0 {
 		last, err := strconv.ParseUint(fmt.Sprint(reply[3]), 10, 64)
-		why := api.Result{Status: refusals[reply[1]], Position: uint32(place), Value: uint64(reply[2].(int64))}
+		why := api.Result{Status: refusals[reply[1]]}
+		if why.Status == api.StatusLimitConflict {
+			why = api.LimitConflict(api.Permits(reply[2].(int64)))
+		}
+		why.Blame(int(place) - 1)
 		return acquireReply{refusal: why, last: api.Token(last)}, err
 	}
 	var t acquireReply

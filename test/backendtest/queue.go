@@ -40,8 +40,8 @@ func queue(t *testing.T, b backend.Backend) {
 		s := openSession(t, b, api.Hour)
 		waiting, events = append(waiting, s), append(events, s.attach(s.ctx))
 		c := s.acquire(n, api.Forever, 0)
-		if r := s.want(s.do(c), api.StatusQueued); r.Position != uint32(i+1) {
-			t.Fatalf("place %d, want %d", r.Position, i+1)
+		if r := s.want(s.do(c), api.StatusQueued); r.QueuePosition() != uint32(i+1) {
+			t.Fatalf("place %d, want %d", r.QueuePosition(), i+1)
 		}
 		seqs = append(seqs, c.Seq)
 	}
@@ -221,13 +221,13 @@ func currentPosition(t *testing.T, b backend.Backend) {
 	s := openSession(t, b, api.Hour)
 	c := s.acquire(n, api.Forever, 0)
 	for range 2 {
-		if r := s.want(s.do(c), api.StatusQueued); r.Position != 2 {
-			t.Errorf("place %d, want 2", r.Position)
+		if r := s.want(s.do(c), api.StatusQueued); r.QueuePosition() != 2 {
+			t.Errorf("place %d, want 2", r.QueuePosition())
 		}
 	}
 	first.want(first.do(first.abandon(ahead.Seq)), api.StatusOK)
-	if r := s.want(s.do(c), api.StatusQueued); r.Position != 1 {
-		t.Errorf("place %d, want 1", r.Position)
+	if r := s.want(s.do(c), api.StatusQueued); r.QueuePosition() != 1 {
+		t.Errorf("place %d, want 1", r.QueuePosition())
 	}
 	free()
 	s.want(s.do(c), api.StatusOK)

@@ -33,7 +33,7 @@ func sharedMode(t *testing.T, b backend.Backend) {
 	writer := other.acquire(n, api.Forever, 0)
 	other.want(other.do(writer), api.StatusQueued)
 	busy := s.want(s.do(s.acquireAs("c", 0, backend.Shared(n))), api.StatusBusy)
-	if busy.Position != 1 {
+	if blamed, _ := busy.Blamed(); blamed != 0 {
 		t.Errorf("a reader behind a writer: %+v", busy)
 	}
 	again := s.want(s.do(s.acquireAs("a", 0, backend.Shared(n))), api.StatusOK)

@@ -151,13 +151,13 @@ func (r *replay) sameResult(c *api.Command, want, got api.Result) bool {
 	if want.Status == api.StatusTimeout {
 		want.Status = api.StatusAbandoned // see expire
 	}
-	if a := r.actors[c.Session]; a != nil && c.Op == api.OpRenew {
-		want.Value = uint64(a.eventHere(want.LastEvent()))
+	if a := r.actors[c.Session]; a != nil && c.Op == api.OpRenew && want.Status == api.StatusOK {
+		want = api.Renewed(want.Session, a.eventHere(want.LastEvent()))
 	}
 	rest, restHere := want.Rest.All(), got.Rest.All()
 	same := want.Status == got.Status && want.Interrupted == got.Interrupted && want.Count == got.Count &&
-		want.Position == got.Position &&
-		want.Limit == got.Limit && want.Value == got.Value && (want.Until == 0) == (got.Until == 0) &&
+		want.Raw().Position == got.Raw().Position &&
+		want.Limit == got.Limit && want.Raw().Value == got.Raw().Value && (want.Until == 0) == (got.Until == 0) &&
 		len(rest) == len(restHere) &&
 		r.sessions.match(want.Session, got.Session) && r.grants.match(want.Grant, got.Grant) &&
 		r.tokens.match(want.Token, got.Token)

@@ -31,7 +31,8 @@ func severalNames(t *testing.T, b backend.Backend) {
 		backend.Exclusive(prefix + "/d"),
 	}
 	held := other.hold(prefix + "/d")
-	if busy := s.want(s.do(s.acquireAs("o", 0, wants...)), api.StatusBusy); busy.Position != 4 {
+	busy := s.want(s.do(s.acquireAs("o", 0, wants...)), api.StatusBusy)
+	if blamed, _ := busy.Blamed(); blamed != 3 {
 		t.Errorf("got %+v; want the fourth name to be busy", busy)
 	}
 	events := s.attach(s.ctx)
@@ -81,8 +82,8 @@ func conflicts(t *testing.T, b backend.Backend) {
 	lock, pool := name("lock"), name("pool")
 	s.want(s.do(s.acquireAs("o", 0, backend.Shared(lock))), api.StatusOK)
 	s.want(s.do(s.acquireAs("o", 0, backend.Permits(pool, 1, 8))), api.StatusOK)
-	if r := s.want(s.do(s.acquireAs("p", 0, backend.Shared(lock), backend.Exclusive(pool))),
-		api.StatusKindConflict); r.Position != 2 {
+	r := s.want(s.do(s.acquireAs("p", 0, backend.Shared(lock), backend.Exclusive(pool))), api.StatusKindConflict)
+	if blamed, _ := r.Blamed(); blamed != 1 {
 		t.Errorf("got %+v; want a conflict at the second name", r)
 	}
 	s.want(s.do(s.acquireAs("o", 0, backend.Exclusive(lock))), api.StatusModeConflict)

@@ -45,7 +45,7 @@ func cacheAndDie(t *testing.T, b backend.Backend, names ...string) {
 			Op: api.OpAcquire, Session: opened.Session, Seq: api.Seq(i + 1), Owner: "dead",
 			Specs: []api.LockSpec{backend.Exclusive(name)}, Cache: api.BlockMin,
 		})
-		if err != nil || r.Value == 0 {
+		if err != nil || r.BlockSize() == 0 {
 			t.Fatalf("got %v, %v; want a cached grant", r, err)
 		}
 	}

@@ -201,7 +201,9 @@ func (b *limiting) Do(ctx context.Context, c api.Command) (api.Result, error) {
 			return w.Name == "own" && w.Kind == api.WritePut
 		}); i >= 0 {
 			b.written.Add(1)
-			return api.Result{Status: api.StatusLimit, Limit: api.LimitGrants, Position: uint32(i + 1)}, nil
+			refusal := api.OverLimit(api.LimitGrants, 1)
+			refusal.Blame(i)
+			return refusal, nil
 		}
 	}
 	return b.gated.Do(ctx, c)

@@ -68,7 +68,7 @@ func mayReserve(members []*entry) bool {
 
 // separate makes the members that caused a rejection run alone.
 func (r *round) separate(refusal api.Result, members []*entry) {
-	if at := int(refusal.Position) - 1; at >= 0 && at < len(r.origins) && r.origins[at].entry != nil {
+	if at, ok := refusal.Blamed(); ok && at < len(r.origins) && r.origins[at].entry != nil {
 		reason := r.origins[at]
 		for _, o := range r.origins { // the same quota can reject them all
 			if o.entry != nil && o.created == reason.created && o.entry.identity() == reason.entry.identity() {

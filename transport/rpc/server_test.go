@@ -182,7 +182,7 @@ func TestLockCycle(t *testing.T) {
 		}
 		second := acquire(s2, 1, "x")
 		second.MaxHold = api.Hour
-		if o := two.do(second); o.Result.Status != api.StatusQueued || o.Result.Position != 1 {
+		if o := two.do(second); o.Result.Status != api.StatusQueued || o.Result.QueuePosition() != 1 {
 			t.Fatalf("second acquire: %+v", o)
 		}
 		released := one.do(api.Command{Op: api.OpRelease, Session: s1, Seq: 2, Mark: 1, Grant: held.Grant})
@@ -374,7 +374,7 @@ func TestRefusals(t *testing.T) {
 			{lockapi.ErrInvalid, 0, api.Result{Status: api.StatusInvalid}},
 			{lockapi.ErrUnsupported, 0, api.Result{Status: api.StatusLevel}},
 			{&backend.LimitError{Limit: api.LimitGrants, Value: 9}, 0,
-				api.Result{Status: api.StatusLimit, Limit: api.LimitGrants, Value: 9}},
+				api.OverLimit(api.LimitGrants, 9)},
 		} {
 			seq++
 			m.mu.Lock()

@@ -98,7 +98,9 @@ func (s *stream) submit(commands *wire.CommandReader) error {
 		case err == nil:
 			s.conn.Submit(c)
 		case errors.Is(err, api.ErrLevel):
-			s.Respond(c.Key(), api.Result{Status: api.StatusLevel, Body: notUnderstood}, nil)
+			refusal := api.Result{Status: api.StatusLevel}
+			refusal.SetAdvice(notUnderstood)
+			s.Respond(c.Key(), refusal, nil)
 		default:
 			return status.Error(codes.InvalidArgument, err.Error())
 		}

@@ -86,8 +86,8 @@ func newResultMessage(id api.Seq, r *api.Result) streamMessage {
 		m.Error = backend.ErrorOf(api.Result{Status: status}).Error()
 	case api.StatusUnconfirmed:
 		m.Error = backend.ErrorOf(*r).Error()
-		if r.Body != "" { // from a bridge, whose store was unable to hand the lock over
-			m.Status, m.Error = defaultCode(http.StatusServiceUnavailable), r.Body
+		if r.Advice() != "" { // from a bridge, whose store was unable to hand the lock over
+			m.Status, m.Error = defaultCode(http.StatusServiceUnavailable), r.Advice()
 		}
 	default:
 		m.Error = backend.ErrorOf(*r).Error()

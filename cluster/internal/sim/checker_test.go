@@ -126,13 +126,12 @@ func (h *historyChecker) checkAnswer(s *fsm.State, c *api.Command, o *api.Outcom
 func (h *historyChecker) checkNumbered(c *api.Command, r *api.Result) {
 	if r.Status == api.StatusDeadlock {
 		kept := *r
-		kept.Body, r = "", &kept
+		kept.DropCycle()
+		r = &kept
 	}
 	n := commandID{c.Session, c.Seq}
 	before, known := h.answers[n]
-	if before.Status == api.StatusDeadlock { // the first one can be an event
-		before.Body = ""
-	}
+	before.DropCycle() // the first one can be an event
 	switch {
 	case r.Status == api.StatusOldSeq:
 	case h.abandoned[n]:

@@ -102,7 +102,9 @@ func TestUnknownStatusOfARenewalStartsNoOther(t *testing.T) {
 		var renewals atomic.Int32
 		l.Behave(func(_ context.Context, _ api.Command, pass sessiontest.Pass) (api.Result, error) {
 			if renewals.Add(1) == 1 {
-				return api.Result{Status: laterStatus, Value: 99}, nil
+				r := api.Renewed(0, 99)
+				r.Status = laterStatus
+				return r, nil
 			}
 			time.Sleep(ttl / 100)
 			return pass()

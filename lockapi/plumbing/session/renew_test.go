@@ -40,7 +40,7 @@ type renewing struct {
 	silent
 	delay     time.Duration
 	status    api.Status
-	lastEvent uint64
+	lastEvent api.EventID
 	start     time.Time
 	mu        sync.Mutex // guards sent
 	sent      []time.Duration
@@ -54,7 +54,9 @@ func (b *renewing) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	b.mu.Unlock()
 	select {
 	case <-time.After(b.delay):
-		return api.Result{Status: b.status, Value: b.lastEvent}, nil
+		r := api.Renewed(0, b.lastEvent)
+		r.Status = b.status
+		return r, nil
 	case <-ctx.Done():
 		return api.Result{}, backend.ErrUnknown
 	}
@@ -66,7 +68,7 @@ func TestRequestedRenewals(t *testing.T) {
 	const ms, hedge = time.Millisecond, backend.DefaultTTL / hedgeDivisor
 	for _, test := range []struct {
 		delay           time.Duration
-		lastEvent       uint64
+		lastEvent       api.EventID
 		requested, sent []time.Duration
 	}{
 		{10 * ms, 0, []time.Duration{0, 20 * ms}, []time.Duration{0, 20 * ms}},

@@ -39,5 +39,5 @@ func (w *Waiting) Position(ctx context.Context) (int, error) {
 	case r.Status != api.StatusQueued:
 		return 0, nil
 	}
-	return int(r.Position), nil
+	return int(r.QueuePosition()), nil
 }

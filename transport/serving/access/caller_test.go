@@ -110,12 +110,13 @@ func TestRedact(t *testing.T) {
 	app, _, _, _ := sampleCallers(t)
 	links := []api.Link{{Name: "app/x", Has: api.Shared}, {Name: "secret", Blocker: api.Party{Owner: "o"}, Waits: true}}
 	want := []api.Link{links[0], {Waits: true}}
-	body := api.EncodeLinks(links)
-	if got := app.Redact(api.Result{Status: api.StatusDeadlock, Body: body}); got.Body != api.EncodeLinks(want) {
-		t.Errorf("cycle: %q", got.Body)
+	deadlock := api.Deadlocked(links, api.NoSpec)
+	if got, want := app.Redact(deadlock), api.Deadlocked(want, api.NoSpec); got != want {
+		t.Errorf("got %+v; want %+v", got, want)
 	}
-	if got := app.Redact(api.Result{Status: api.StatusOK, Body: body}); got.Body != body {
-		t.Errorf("another result was changed to %q", got.Body)
+	other := api.KeyspaceResult(deadlock.Raw().Body)
+	if got := app.Redact(other); got != other {
+		t.Errorf("got %+v; want the unchanged %+v", got, other)
 	}
 	app.RedactLocks([]api.LockView{{WaitChain: links}})
 	if !reflect.DeepEqual(links, want) {

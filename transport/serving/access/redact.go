@@ -10,9 +10,9 @@ import (
 // cycle can include other clients' locks.
 func (c *Caller) Redact(r api.Result) api.Result {
 	if r.Status == api.StatusDeadlock {
-		links, _ := api.DecodeLinks(r.Body)
+		links, _ := r.Cycle()
 		c.hide(links)
-		r.Body = api.EncodeLinks(links)
+		r.SetCycle(links)
 	}
 	return r
 }

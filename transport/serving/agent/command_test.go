@@ -118,17 +118,21 @@ func TestOnlyHarmlessCommandsAreRepeatedInTheNextSession(t *testing.T) {
 }
 
 func TestRecallSucceedsIfTheRemainingHoldsEnd(t *testing.T) {
+	unfinished := api.Result{Status: api.StatusOK}
+	unfinished.MarkUnfinished()
 	sent := script(t, api.OpRecall, func(ctx context.Context, a *agent.Agent) {
 		if r, err := a.Recall(ctx, "x", false); err != nil || r.Status != api.StatusOK {
 			t.Errorf("got %v, %v; want %v", r.Status, err, api.StatusOK)
 		}
-	}, api.Result{Status: api.StatusOK, Position: 1}, api.Result{Status: api.StatusNotHeld})
+	}, unfinished, api.Result{Status: api.StatusNotHeld})
 	require.Len(t, sent, 2, "the remaining holds are not recalled")
 }
 
 // The later commands of a forced release are limited by a token instead of the expiry.
 func TestForceContinues(t *testing.T) {
-	for _, last := range []api.Result{{Status: api.StatusNotHeld}, {Status: api.StatusOK, Value: 1, Token: 1}} {
+	one := api.ForcedOut(1)
+	one.Token = 1
+	for _, last := range []api.Result{{Status: api.StatusNotHeld}, one} {
 		inWorld(t, func(t *testing.T, w *world) {
 			a, line := w.Agent()
 			reader := sessiontest.Request(sessiontest.NoSession, "x", 0)
@@ -144,7 +148,7 @@ func TestForceContinues(t *testing.T) {
 			}, nil)
 			r, err := a.Force(w.Ctx, "x", 0, 0, api.Instant(api.Hour))
 			first := line.Executed(api.OpForce)[0].Result
-			if err != nil || r.Status != api.StatusOK || r.Value != first.Value+last.Value || r.Token != first.Token {
+			if err != nil || r.Status != api.StatusOK || r.Forced() != first.Forced()+last.Forced() || r.Token != first.Token {
 				t.Errorf("%+v, %v after %+v", r, err, first)
 			}
 		})

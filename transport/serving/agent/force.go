@@ -24,7 +24,7 @@ func (a *Agent) EndWait(ctx context.Context, w fsm.SessionlessWait) (api.Result,
 
 // Force ends a lock's holds at an operator's request: all of them, or only the holds of the given
 // session or with the given token, if nonzero. Their holders get ErrLost, and the next waiter gets
-// the lock. The result has the number of ended grants (Value) and their highest token. The status
+// the lock. The result has the number of ended grants (Forced) and their highest token. The status
 // is StatusNotHeld if there were none.
 //
 // Force takes effect at most once, and not after machine time expires, if nonzero (StatusLate), so
@@ -39,12 +39,12 @@ func (a *Agent) Force(
 		if all.Forced() > 0 && err == nil && r.Status == api.StatusNotHeld { // the rest ended on their own
 			return all, nil
 		}
-		r.Value += all.Value
+		r.AddForced(all.Forced())
 		r.Token = max(r.Token, all.Token)
 		all = r
-		if err != nil || r.Status != api.StatusOK || r.Position == 0 { // one command ends only a few hundred grants
+		if err != nil || !r.Unfinished() { // one command ends only a few hundred grants
 			return all, wrapError("force release of", name, err)
 		}
-		c.LastToken, c.Expires = r.Rest.All()[0], 0 // however late it is, it cannot end the next hold
+		c.LastToken, c.Expires = r.UnfinishedUpTo(), 0 // however late it is, it cannot end the next hold
 	}
 }

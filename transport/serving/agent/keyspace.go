@@ -36,5 +36,5 @@ func (a *Agent) Keyspace(
 	if err != nil {
 		return nil, fmt.Errorf("keyspace: %w", err)
 	}
-	return fsm.DecodeKeyspaceResponse(result.Body)
+	return fsm.DecodeKeyspaceResponse(result.KeyspaceResponse())
 }

@@ -100,7 +100,7 @@ func TestForceSparesTheNextHolder(t *testing.T) {
 		writer := w.Asks(w.Ctx, a, sessiontest.Request(sessiontest.NoSession, "x", time.Minute))
 		synctest.Wait()
 		r, err := a.Force(w.Ctx, "x", 0, 0, 0)
-		if err != nil || r.Value != readers {
+		if err != nil || r.Forced() != readers {
 			t.Errorf("got %+v, %v; want all %d readers ended", r, err, readers)
 		}
 		next := <-writer

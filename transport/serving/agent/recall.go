@@ -19,7 +19,7 @@ func (a *Agent) Recall(ctx context.Context, name string, notify bool) (api.Resul
 		if !first && err == nil && r.Status == api.StatusNotHeld { // the rest ended on their own
 			return api.Result{Status: api.StatusOK}, nil
 		}
-		if err != nil || r.Status != api.StatusOK || r.Position == 0 {
+		if err != nil || !r.Unfinished() {
 			return r, wrapError("recall", name, err)
 		}
 	}

@@ -18,8 +18,8 @@ type Deadlock struct {
 }
 
 // addDeadlock merges cycles on the same locks, so that a client that retries evicts no others.
-func (r *Recorder) addDeadlock(body string, now api.Instant) {
-	links, ok := api.DecodeLinks(body)
+func (r *Recorder) addDeadlock(refusal *api.Result, now api.Instant) {
+	links, ok := refusal.Cycle()
 	if !ok {
 		return // the response to a duplicate has no cycle
 	}

@@ -30,7 +30,7 @@ func (r *Recorder) Add(s *fsm.State, now api.Instant, outcomes []api.Outcome) {
 			continue
 		}
 		if resent := o.Event != 0 && (o.Result.Index != s.Applied() || int(o.Result.Order) != i+1); !resent {
-			r.addDeadlock(o.Result.Body, now)
+			r.addDeadlock(&o.Result, now)
 		}
 	}
 }

@@ -61,15 +61,15 @@ func TestAttachKeepsEveryField(t *testing.T) {
 
 func TestDeadlocksAreRedactedInResponsesAndEvents(t *testing.T) {
 	conn, b, l := scriptedConn(t)
-	b.result = api.Result{Status: api.StatusDeadlock, Body: api.EncodeLinks([]api.Link{{Name: "n1"}, {Name: "secret"}})}
-	want := api.EncodeLinks([]api.Link{{Name: "n1"}, {}})
+	b.result = api.Deadlocked([]api.Link{{Name: "n1"}, {Name: "secret"}}, api.NoSpec)
+	want := api.Deadlocked([]api.Link{{Name: "n1"}, {}}, api.NoSpec)
 	conn.Submit(acquireCommand(1, 1))
-	require.Equal(t, want, l.lastResult.Body, "the response is not redacted")
+	require.Equal(t, want, l.lastResult, "the response is not redacted")
 	shared := &api.Outcome{Result: b.result}
 	b.onEvent(shared)
 	require.Len(t, l.log, 3, "the event is not redacted")
-	require.Equal(t, want, l.lastResult.Body, "the event is not redacted")
-	require.Equal(t, b.result.Body, shared.Result.Body, "other subscribers get the redacted event")
+	require.Equal(t, want, l.lastResult, "the event is not redacted")
+	require.Equal(t, b.result, shared.Result, "other subscribers get the redacted event")
 }
 
 func TestCommandsThatAConnRejects(t *testing.T) {

@@ -27,7 +27,7 @@ func cacheAndDie(t *testing.T, b backend.Backend, names ...string) {
 			Specs: []api.LockSpec{backend.Exclusive(name)}, Cache: api.BlockMin,
 		})
 		require.NoError(t, err)
-		require.Positive(t, r.Value)
+		require.Positive(t, r.BlockSize())
 	}
 }
 

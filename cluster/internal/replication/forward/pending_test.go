@@ -15,6 +15,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 )
 
+// queuedIn returns the first outcome of an entry, which queues an acquire at a position.
+func queuedIn(entry api.Index, position uint32) api.Result {
+	r := api.Queued(position)
+	r.Index = entry
+	r.Order = 1
+	return r
+}
+
 // A receivedResponse is a response that a caller got.
 type receivedResponse struct {
 	result api.Result
@@ -133,8 +141,8 @@ func TestRetryIgnoresEarlierAttempt(t *testing.T) {
 	}{
 		{
 			"another has left the queue", api.Command{Op: api.OpAcquire, Session: 1, Seq: 1},
-			api.Result{Status: api.StatusQueued, Index: 7, Order: 1, Position: 2},
-			api.Result{Status: api.StatusQueued, Index: 9, Order: 1, Position: 1},
+			queuedIn(7, 2),
+			queuedIn(9, 1),
 		},
 		{
 			"the session has ended", api.Command{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Second},
@@ -198,9 +206,9 @@ func TestResultsOfDifferentEntriesAreNotCompared(t *testing.T) {
 // result names the first response's entry, but differs slightly from it.
 func TestDuplicatesAreNotDivergence(t *testing.T) {
 	c := clustertest.Release(1, 1)
-	first := api.Result{Status: api.StatusQueued, Index: 25, Order: 1, Position: 2}
-	repeat := first
-	repeat.Order, repeat.Position = 0, 1
+	first := queuedIn(25, 2)
+	repeat := queuedIn(25, 1)
+	repeat.Order = 0
 	for name, leader := range map[string]struct {
 		at  api.Index
 		pos int
@@ -222,8 +230,7 @@ func TestDuplicatesAreNotDivergence(t *testing.T) {
 // response to the first attempt arrive. It would give a queued acquire its earlier position.
 func TestLeaderResponseAfterLocalApply(t *testing.T) {
 	b, c := newTestPending(t), clustertest.Release(1, 1)
-	first, then := api.Result{Status: api.StatusQueued, Index: 7, Order: 1, Position: 2},
-		api.Result{Status: api.StatusQueued, Index: 9, Order: 1, Position: 1}
+	first, then := queuedIn(7, 2), queuedIn(9, 1)
 	l, _ := b.ask(c)
 	require.NoError(t, b.apply(c, first))
 	b.want(l, first)

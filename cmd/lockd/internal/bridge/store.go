@@ -38,7 +38,7 @@ func (s *store) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	c.Identity = "" // or all bridges of a directory would share the quota of 127.0.0.1
 	if s.ledger != nil && c.Op == api.OpAcquire {
 		if cycle := s.ledger.begin(&c); cycle != nil {
-			return api.Result{Status: api.StatusDeadlock, Body: api.EncodeLinks(cycle)}, nil
+			return api.Deadlocked(cycle, api.NoSpec), nil
 		}
 		c.Salt, c.Within, c.Detect = 0, nil, false
 	}
@@ -154,7 +154,8 @@ func (s *store) checkStalled(wants []api.LockSpec, r *api.Result) {
 	}
 	for i := range wants {
 		if why := external.Stalled(wants[i].Name); why != nil {
-			r.Status, r.Body = api.StatusUnconfirmed, "the lock was not acquired, and might be free: "+why.Error()
+			r.Status = api.StatusUnconfirmed
+			r.SetAdvice("the lock was not acquired, and might be free: " + why.Error())
 			return
 		}
 	}

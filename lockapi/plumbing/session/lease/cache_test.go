@@ -17,7 +17,8 @@ func TestCacheAwaitsEvents(t *testing.T) {
 	l, cache := newLease(time.Hour), new(Cache)
 	credit(l, 100*s, s)
 	cache.Admit(l, api.Instant(s), 0)
-	renewal := api.Result{Status: api.StatusOK, At: api.Instant(3 * s), Value: 2}
+	renewal := api.Renewed(0, 2)
+	renewal.At = api.Instant(3 * s)
 	l.Credit(102*s, &renewal)
 	cache.Renewed(&renewal, 0)
 	for seen, want := range []time.Duration{100 * s, 100 * s, 102 * s} {

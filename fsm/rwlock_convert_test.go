@@ -56,7 +56,7 @@ func TestPermitsAreNotConverted(t *testing.T) {
 	c := acquireOf(1, api.Counted, 0)
 	c.Specs[0] = api.LockSpec{Name: "x", Kind: api.KindSemaphore, Mode: api.Counted, Permits: 1, Limit: 3}
 	r.do(c)
-	if got := r.do(acquireOf(1, api.Exclusive, 1)); got.Status != api.StatusKindConflict || got.Position != 1 {
+	if got := r.do(acquireOf(1, api.Exclusive, 1)); got.Status != api.StatusKindConflict || got.Raw().Position != 1 {
 		t.Errorf("got %+v; want StatusKindConflict for the first name", got)
 	}
 }

@@ -46,13 +46,13 @@ func (s *State) convertible(r *request, c *api.Command) api.Result {
 		at := slices.IndexFunc(rows, func(g *grant) bool { return g.name == spec.Name })
 		switch {
 		case at < 0:
-			return api.Result{Status: api.StatusInvalid, Position: uint32(i + 1)}
+			return api.Refused(api.StatusInvalid, i)
 		case s.lock(spec.Name).kindOf(rows[at].mode) != api.KindLock:
-			return api.Result{Status: api.StatusKindConflict, Position: uint32(i + 1)}
+			return api.Refused(api.StatusKindConflict, i)
 		case rows[at].mode != spec.Mode && rows[at].depth() > 1: // the hold's other grants would change mode too
-			return api.Result{Status: api.StatusModeConflict, Position: uint32(i + 1)}
+			return api.Refused(api.StatusModeConflict, i)
 		case rows[at].mode != spec.Mode && s.hasGuest(spec.Name): // a guest is exclusive, like its host
-			return api.Result{Status: api.StatusModeConflict, Position: uint32(i + 1)}
+			return api.Refused(api.StatusModeConflict, i)
 		}
 	}
 	r.owner, r.converts = rows[0].owner, c.Converts
