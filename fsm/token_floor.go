@@ -27,7 +27,7 @@ import (
 //   - The leader's readings of other clocks are recent. Enforced by
 //     cluster/internal/links/peers/stamp.go and cluster/internal/membership/autopilot/clocks.go.
 //   - A clock that no other can outvote does not step the floor during a term. Enforced by
-//     cluster/floor.go.
+//     cluster/token_floor.go.
 //   - That median is about right, before and after the loss. Left to the user: "If all disks are
 //     lost" in docs/reference/guarantees.md.
 

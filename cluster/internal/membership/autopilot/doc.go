@@ -41,11 +41,11 @@
 //     replicas that discovery lists. Otherwise left to the user: "Two clusters", "A full restart"
 //     and "waits for no lease" in docs/reference/fleet.md.
 //   - A founder with a kept log serves no client, and adds no member, until it has restored that.
-//     Enforced by cluster/upgrade.go, cluster/ready.go and cluster/autopilot.go.
+//     Enforced by cluster/upgrade.go, cluster/ready.go and cluster/fleet_autopilot.go.
 //   - The wait outlasts elections, restarts and a second loss. Enforced by [State.Suspension],
 //     [State.Awaiting] and cluster/internal/disk/datadir/retire.go.
 //   - A kept log outlasts a brief leader, but not a restore that its replica has applied. Enforced
-//     by [State.updateKept] and cluster/recover.go.
+//     by [State.updateKept] and cluster/fleet_recover.go.
 //   - The survivors know of the longest lease, and the best log is listed and intact. Left to
 //     the user: "A fleet knows only what its survivors know" in docs/reference/guarantees.md.
 //   - Tokens exceed those that the survivors know. Enforced by [State.Floor]. The others depend on

@@ -18,11 +18,11 @@ import (
 // Assumptions:
 //
 //   - The Ending's level covers the kept log, even the entries that its replica never applied.
-//     Enforced by cluster/recover.go, which reads that log before the Pilot starts.
+//     Enforced by cluster/fleet_recover.go, which reads that log before the Pilot starts.
 //   - A build that cannot apply the best log forms no cluster, with or without it. Enforced by
 //     [State.tooOld].
 //   - The founder commits the level before it restores the log or adds a member. Enforced by
-//     cluster/upgrade.go and cluster/recover.go.
+//     cluster/upgrade.go and cluster/fleet_recover.go.
 
 // clusterLevel returns the highest feature level that this replica knows its cluster to have.
 func (s *State) clusterLevel() api.Level {
