@@ -37,19 +37,13 @@ func (n *Node) receive(raw net.Conn) {
 	case transport.KindRaft:
 		n.raftTransport.Offer(conn)
 	case transport.KindControl:
-		n.driver.Serve(n.ctx, conn)
-	case transport.KindFleet:
-		n.serveFleet(conn)
-	case transport.KindGossip:
-		if n.gossip == nil {
-			conn.Close()
-		} else if err := n.gossip.Serve(conn); err != nil && n.ctx.Err() == nil {
-			n.cfg.Logger.Debug("gossip stream ended", "peer", conn.Peer.ID, "error", err)
-		}
+		n.driver.Serve(n.ctx, conn, n.respond)
+	case transport.KindFleet, transport.KindGossip:
+		n.discovery.serve(conn)
 	case transport.KindProbe:
 		n.prober.Serve(n.ctx, conn)
 	case transport.KindForward:
-		if err := n.server.Serve(n.ctx, conn); err != nil && n.ctx.Err() == nil {
+		if err := n.server.Serve(n.ctx, conn, n.readIndex); err != nil && n.ctx.Err() == nil {
 			n.cfg.Logger.Debug("forward stream ended", "peer", conn.Peer.ID, "error", err)
 		}
 	default:

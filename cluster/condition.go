@@ -2,15 +2,10 @@ package cluster
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/version"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -50,16 +45,7 @@ func (n *Node) mirroring() (report admin.Mirroring, problem string) {
 // CheckDataDir returns an error if the data directory has been emptied or removed. The node keeps
 // working with its open files, but would restart without its state. With Config.Voters that is no
 // error, because the node would join as a new one.
-func (n internalNode) CheckDataDir() error {
-	if n.pilot != nil {
-		return nil
-	}
-	if _, err := os.Stat(filepath.Join(n.cfg.DataDir, datadir.IdentityFile)); errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("the data directory %s was emptied while the node was running, so it will need "+
-			"lockd members replace %s %s %s after its next start", n.cfg.DataDir, n.cfg.ID, n.cfg.ID, n.address)
-	}
-	return nil
-}
+func (n internalNode) CheckDataDir() error { return n.reporter.checkDataDir() }
 
 // problemSizeMax keeps the errors of a large file from overflowing a health report.
 const problemSizeMax = 1000

@@ -296,7 +296,7 @@ func (c *Config) Validate() error {
 	refuse(c.BootstrapExpect < 0 || c.BootstrapExpect > bootstrapExpectMax && c.Voters == 0, "BootstrapExpect",
 		fmt.Sprint(c.BootstrapExpect), "not in 0..%d", bootstrapExpectMax)
 	wrong = append(wrong, c.conflicts()...)
-	wrong = append(wrong, c.invalidForAutopilot()...)
+	wrong = append(wrong, c.invalidForFleet()...)
 	for _, prefix := range c.Guard {
 		refuse(!api.ValidName(prefix), "Guard", strconv.Quote(prefix), "must be a valid name prefix (%s)", api.LimitName)
 	}

@@ -63,7 +63,7 @@ func (n *Node) warnOfDirectory() {
 		n.warn("await-backup has no effect, because this node is already a member: remove the setting. " +
 			"To replace a lost cluster, start with empty data directories")
 	}
-	if n.cfg.Moved && !isMember && n.pilot == nil {
+	if n.cfg.Moved && !isMember && n.cfg.Voters == 0 {
 		n.warn("moved has no effect, because the data directory belongs to no cluster: " +
 			"use the member's directory, or remove the setting")
 	}

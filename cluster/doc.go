@@ -24,6 +24,12 @@
 // [Node.Close] transfers leadership and waits for commands in flight; [Node.Abort] does neither.
 // Either way the node remains a member, and rejoins when its data directory is opened again.
 //
+// # Fixed members or a fleet
+//
+// By default the members are fixed: only an operator changes them. With [Config.Voters] the nodes
+// are a fleet, and add and replace members themselves. [Open] makes that choice once. In the
+// source, membership.go lists what differs, and fixed.go and fleet*.go implement it.
+//
 // # Operating a node
 //
 // node.Admin() has what the lockd command does over HTTP: status, metrics, membership changes,

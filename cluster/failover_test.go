@@ -107,7 +107,7 @@ func testCandidateConfirmsLeaderExit(t *testing.T) {
 			if candidate.leadership.Current().ID == "" {
 				return true
 			}
-			candidate.members.StreamLost(server) // its streams ended before the exit
+			candidate.streamWatch.Lost(server) // its streams ended before the exit
 		}
 		return false
 	})

@@ -4,151 +4,19 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"log/slog"
 	"strconv"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/autopilot"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
-	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport"
 )
 
-// This file connects the node to package autopilot, which implements Config.Voters.
-
-// votersMax is the largest practical number, since every write waits for a quorum.
-const votersMax = 7
-
-func (c *Config) invalidForAutopilot() (wrong []FieldError) {
-	refuse := func(bad bool, field string, value any, format string, args ...any) {
-		if bad {
-			wrong = append(wrong, FieldError{field, fmt.Sprint(value), fmt.Sprintf(format, args...)})
-		}
-	}
-	refuse(c.Voters != 0 && (c.Voters%2 != 1 || c.Voters > votersMax), "Voters", c.Voters, "must be 1, 3, 5 or 7")
-	refuse(c.StandbysMax < 0, "StandbysMax", c.StandbysMax, "negative")
-	refuse(!api.ValidText(c.Zone, autopilot.ZoneSizeMax), "Zone", "", "must be at most %d bytes of UTF-8",
-		autopilot.ZoneSizeMax)
-	// Otherwise one missing variable would leave every node alone, each granting every lock.
-	refuse(c.Voters > 0 && c.isAlone() && !c.BootstrapAlone, "Join", "",
-		"required with Voters, to list every running node (or set Discover; or BootstrapAlone, if there is no other)")
-	refuse(c.Voters > 0 && c.isAlone() && c.BootstrapExpect > 1, "BootstrapExpect", c.BootstrapExpect,
-		"more than this node, which has no way to find others")
-	return wrong
-}
-
-func (c *Config) isAlone() bool { return len(c.Join) == 0 && c.Discover == nil }
-
-// seeds returns Config.Join, unless the autopilot uses it.
-func (n *Node) seeds() []string {
-	if n.cfg.Voters > 0 {
-		return nil
-	}
-	return n.cfg.Join
-}
-
-func (n *Node) newPilot() *autopilot.Pilot {
-	discover := n.cfg.discover
-	if n.cfg.isAlone() {
-		discover = func(context.Context) ([]string, error) { return []string{n.address}, nil }
-	}
-	return autopilot.New(autopilot.Options{
-		Config: autopilot.Config{
-			Address: n.address, Zone: n.cfg.Zone,
-			Build:       autopilot.Build{Level: n.peers.MaxLevel},
-			Goal:        autopilot.Goal{Voters: n.cfg.Voters, Standbys: cmp.Or(n.cfg.StandbysMax, member.Max)},
-			MinReplicas: max(1, n.cfg.BootstrapExpect),
-			Interval:    n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
-			Unconfirmed: n.dir.unconfirmed(),
-		},
-		Node: pilotedNode{n}, Discover: discover, Locate: n.ownAddresses, Dial: n.peers.DialFleet,
-		Elapsed: n.unslewed, WallClock: n.peers.WallClock, Logger: n.cfg.Logger, Alarm: n.alarm, Warn: n.warn,
-	})
-}
-
-// alarm and warn log even if the node has no logger.
-func (n *Node) alarm(message string, args ...any) { n.mustLog(slog.LevelError, message, args) }
-func (n *Node) warn(message string, args ...any)  { n.mustLog(slog.LevelWarn, message, args) }
-
-func (n *Node) mustLog(level slog.Level, message string, args []any) {
-	if n.cfg.withoutLogger {
-		slog.Log(context.Background(), level, "lockd: "+message, append(args, "node", n.cfg.ID)...)
-		return
-	}
-	n.cfg.Logger.Log(context.Background(), level, message, args...)
-}
-
-func (n *Node) serveFleet(conn *transport.Conn) {
-	if n.pilot == nil {
-		n.peers.LogRefusal(conn.Peer.ID, errors.New("it manages its own membership (Voters), and this node does not"))
-		conn.Close()
-		return
-	}
-	n.pilot.Serve(n.ctx, conn)
-}
-
-// steer is the leader.Dependent that runs the planner while this node leads.
-func (n *Node) steer(ctx context.Context, current *leader.Leader) {
-	if n.pilot == nil {
-		return
-	}
-	n.pilot.Wake()
-	if current.Proposer == nil {
-		return
-	}
-	// The log must begin with the feature level, and this node must have applied it.
-	for !n.identity.Record().Formed() || n.members.Barrier(ctx) != nil {
-		if !wait.For(ctx, nil, readyMin) {
-			return
-		}
-	}
-	if n.machine.View().Unrestored() && n.identity.Record().Previous.Lost {
-		n.restoreRetired(ctx)
-	}
-	// Only this node has the old log, so it stays the only member until that is restored.
-	for n.machine.View().Unrestored() {
-		if !wait.For(ctx, nil, n.cfg.HeartbeatTimeout) {
-			return
-		}
-	}
-	n.pilot.Lead(ctx)
-}
-
-// suspended reports whether this node leads, but must neither grant nor renew.
-func (n *Node) suspended() bool {
-	return n.pilot != nil && n.pilot.Suspended() && n.raft.State() == raft.Leader
-}
-
-// pausesTime reports whether machine time must stop for a suspension. It keeps running during a
-// grace period, in which no lock can change hands, or a recovery would wait for the lost cluster's
-// leases twice.
-func (n *Node) pausesTime() bool { return n.suspended() && !n.machine.InGracePeriod() }
-
-// refused stops a node that the cluster has permanently refused. With the autopilot, one that was
-// merely removed starts over, and so does a copy of a default directory.
-func (n *Node) refused(why error) {
-	refusal, _ := errors.AsType[*peers.RefusedError](why)
-	if refusal != nil && refusal.AsCopy() && n.cfg.hasDefaultDir() {
-		pilotedNode{n}.SetAside(why)
-		return
-	}
-	if n.pilot == nil || refusal == nil || refusal.Code != peers.RefusedRemoved {
-		n.fail(why)
-		return
-	}
-	go n.pilot.Removed() // the caller might hold the driver's lock
-}
-
-// A pilotedNode implements autopilot.Node.
+// A pilotedNode is what the autopilot acts on. It implements autopilot.Node.
 type pilotedNode struct{ *Node }
 
 func (n pilotedNode) Facts() autopilot.Facts {

@@ -35,18 +35,8 @@ func (d *defaultDir) unconfirmed() bool {
 	}
 }
 
-// openIdentity locks the data directory, and finishes its retirement.
-func (n *Node) openIdentity() (err error) {
-	if !n.cfg.hasDefaultDir() {
-		if n.identity, err = datadir.Open(n.cfg.DataDir, n.cfg.ID); err != nil {
-			return err
-		}
-		n.closers = append(n.closers, n.identity.Close)
-		if err := n.identity.StartOver(); err != nil {
-			return err
-		}
-		return n.recordGuess()
-	}
+// openDefaultDir is openIdentity for a default directory.
+func (n *Node) openDefaultDir() (err error) {
 	if n.dir.Default, err = datadir.OpenDefault(n.cfg.DataDir); err != nil {
 		return err
 	}
@@ -93,15 +83,6 @@ func (n *Node) failedToOpen(err error) error {
 	}
 	n.dir.unusable.Store(&err)
 	return fmt.Errorf("cluster: %w: its default data directory was damaged", ErrRetired)
-}
-
-// hasLeft makes the node delete its default directory when it closes.
-func (n *Node) hasLeft() {
-	var endings []member.Ending
-	if !n.cfg.defaults.dirIsRandom { // otherwise no later process would find the record
-		endings = n.pilot.Endings()
-	}
-	n.dir.left.Store(&endings)
 }
 
 // awaitConfirmed blocks while the node must take no part in Raft, and reports whether that is over.

@@ -4,34 +4,70 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/membership/autopilot"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// handOverTimeout fits in the 30 s that Kubernetes, ECS and systemd allow after SIGTERM.
-const handOverTimeout = 20 * time.Second
-
-// HandOver is the first step of Close, in which a node with Config.Voters gives up its vote.
-// Further calls only wait for the first, and return no error.
-func (n internalNode) HandOver(ctx context.Context) (err error) {
-	n.handOverOnce.Do(func() {
-		ctx, done := wait.Until(ctx, n.done)
-		defer done()
-		ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
-		defer cancel()
-		if n.cfg.LeaveOnClose {
-			err = n.leave(ctx)
-		} else if n.pilot != nil {
-			n.pilot.Stop(ctx)
-		}
-	})
-	return err
+// A fleetLifecycle leaves every change to the autopilot, except for declaring a cluster lost.
+type fleetLifecycle struct {
+	node    *Node
+	pilot   *autopilot.Pilot
+	removed <-chan struct{} // see fleetMode
 }
 
-func (n *Node) leave(ctx context.Context) error {
+func (l fleetLifecycle) start() {
+	n := l.node
+	n.background.Go(func() { l.pilot.Run(n.ctx) })
+	n.background.Go(func() {
+		select {
+		case <-l.removed:
+			l.pilot.Removed()
+		case <-n.ctx.Done():
+		}
+	})
+}
+
+// lead runs the planner while this node leads.
+func (l fleetLifecycle) lead(ctx context.Context, current *leader.Leader) {
+	n := l.node
+	l.pilot.Wake()
+	if current.Proposer == nil {
+		return
+	}
+	// The log must begin with the feature level, and this node must have applied it.
+	for !n.identity.Record().Formed() || n.members.Barrier(ctx) != nil {
+		if !wait.For(ctx, nil, readyMin) {
+			return
+		}
+	}
+	if n.machine.View().Unrestored() && n.identity.Record().Previous.Lost {
+		pilotedNode{n}.restoreRetired(ctx)
+	}
+	// Only this node has the old log, so it stays the only member until that is restored.
+	for n.machine.View().Unrestored() {
+		if !wait.For(ctx, nil, n.cfg.HeartbeatTimeout) {
+			return
+		}
+	}
+	l.pilot.Lead(ctx)
+}
+
+func (l fleetLifecycle) handOver(ctx context.Context) error {
+	if l.node.cfg.LeaveOnClose {
+		return l.leave(ctx)
+	}
+	l.pilot.Stop(ctx)
+	return nil
+}
+
+func (l fleetLifecycle) leave(ctx context.Context) error {
+	n := l.node
 	n.leaving.Store(true)
-	err := n.pilot.Leave(ctx)
+	err := l.pilot.Leave(ctx)
 	switch failure := n.Err(); {
 	case failure != nil && !errors.Is(failure, ErrRetired):
 		return failure
@@ -40,6 +76,27 @@ func (n *Node) leave(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("cluster: leave: %w", err)
 	}
-	n.hasLeft()
+	l.hasLeft()
 	return nil
+}
+
+// hasLeft makes the node delete its default directory when it closes.
+func (l fleetLifecycle) hasLeft() {
+	var endings []member.Ending
+	if !l.node.cfg.defaults.dirIsRandom { // otherwise no later process would find the record
+		endings = l.pilot.Endings()
+	}
+	l.node.dir.left.Store(&endings)
+}
+
+func (l fleetLifecycle) declareLost() (cluster string, err error) {
+	n := l.node
+	lost := l.pilot.Status().Cluster // a node that has never joined has no ID of its own for it
+	if err := l.pilot.DeclareLost(max(n.machine.LongestLease(), backend.DefaultTTL)); err != nil {
+		return "", fmt.Errorf("cluster: %w: %w", backend.ErrRefused, err)
+	}
+	if !lost.Known() {
+		n.warn("an operator has declared the silent addresses dead: forming a cluster without them")
+	}
+	return lost.String(), nil
 }

@@ -45,7 +45,7 @@ func (c *Config) chooseAdvertise(ctx context.Context) error {
 // correctGuess restarts the node if discovery first lists it at another address than its guess. It
 // cannot have formed a cluster yet, because that needs the listing. A member keeps an address at
 // which other voters have reached it, or discovery could take a vote.
-func (n *Node) correctGuess(listed []string) {
+func (n pilotedNode) correctGuess(listed []string) {
 	g := n.cfg.defaults.guess
 	if g == nil || g.address != n.address || g.confirmed.Load() || len(listed) == 0 || n.leaving.Load() {
 		return
@@ -126,7 +126,7 @@ func interfaceAddresses() (own []netip.Addr, err error) {
 
 // ownAddresses says which addresses are this node's own. That a call reaches the node is no
 // evidence, because a load balancer might send the next one elsewhere.
-func (n *Node) ownAddresses(ctx context.Context, addresses []string) map[string]autopilot.Ownership {
+func (n pilotedNode) ownAddresses(ctx context.Context, addresses []string) map[string]autopilot.Ownership {
 	bound, _ := netip.ParseAddrPort(n.port.Addr().String())
 	interfaces, _ := interfaceAddresses() // without them, the advertised address is still its own
 	advertised := append(member.Resolve(ctx, n.address), n.address)

@@ -67,7 +67,7 @@ func TestOnlyVoterCorrectsItsGuess(t *testing.T) {
 	defer n.Abort()
 	require.NoError(t, n.WaitHealthy(t.Context()))
 
-	n.correctGuess([]string{listed})
+	pilotedNode{n}.correctGuess([]string{listed})
 	require.NoError(t, c.SetDefaults(t.Context(), ""))
 	assert.Equal(t, listed, c.Advertise, "the corrected address")
 }
@@ -90,7 +90,7 @@ func TestListedGuessIsKept(t *testing.T) {
 	defer n.Abort()
 	require.NoError(t, n.WaitHealthy(t.Context()))
 
-	n.correctGuess([]string{net.JoinHostPort("127.0.0.2", port)})
+	pilotedNode{n}.correctGuess([]string{net.JoinHostPort("127.0.0.2", port)})
 	require.NoError(t, c.SetDefaults(t.Context(), ""))
 	require.Equal(t, own, c.Advertise)
 }

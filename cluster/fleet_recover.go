@@ -10,32 +10,10 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/plumbing/backup"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// DeclareLost ends a cluster with Config.Voters after quorum loss. The surviving nodes then start
-// over, and form a new cluster that keeps the stored values, jobs and sessionless holds from the
-// best of their logs. It returns the lost cluster's ID once this node has begun that.
-//
-// A node that knows of no cluster forms one without the listed addresses that are silent, and
-// returns "".
-//
-// The caller asserts that most voters are permanently gone. If they are only partitioned, they keep
-// granting locks next to the new cluster. The error is ErrRefused if this node has recently had a
-// leader.
-func (n internalNode) DeclareLost() (cluster string, err error) {
-	if n.pilot == nil {
-		return "", fmt.Errorf("cluster: %w: membership is manual, because Voters is not set", backend.ErrUnsupported)
-	}
-	lost := n.pilot.Status().Cluster // a node that has never joined has no ID of its own for it
-	if err := n.pilot.DeclareLost(max(n.machine.LongestLease(), backend.DefaultTTL)); err != nil {
-		return "", fmt.Errorf("cluster: %w: %w", backend.ErrRefused, err)
-	}
-	if !lost.Known() {
-		n.warn("an operator has declared the silent addresses dead: forming a cluster without them")
-	}
-	return lost.String(), nil
-}
+// A node whose cluster was declared lost keeps its log. The node that forms the next cluster
+// restores the stored values, jobs and sessionless holds from its own.
 
 // keptDir returns where this node keeps the log of its previous cluster.
 func (n *Node) keptDir() string {
@@ -59,7 +37,7 @@ func (n *Node) recordKeptLevel() error {
 
 // restoreRetired restores the state of a lost cluster from the log that this node has kept. If that
 // fails, the cluster grants nothing, and the node keeps the log.
-func (n *Node) restoreRetired(ctx context.Context) {
+func (n pilotedNode) restoreRetired(ctx context.Context) {
 	dir := n.keptDir()
 	if err := n.restoreFrom(ctx, dir); err != nil && ctx.Err() == nil {
 		failure := fmt.Errorf("node %s cannot restore the lost cluster's state from %s: %w", n.cfg.ID, dir, err)
@@ -70,7 +48,7 @@ func (n *Node) restoreRetired(ctx context.Context) {
 
 // restoreFrom restores a kept log. If part of that is damaged or triggers a bug, it restores
 // everything before.
-func (n *Node) restoreFrom(ctx context.Context, dir string) error {
+func (n pilotedNode) restoreFrom(ctx context.Context, dir string) error {
 	// The founder might have restarted with an older build since it formed the cluster. That build
 	// cannot read the log, and might have begun the cluster at its own level.
 	if previous := n.identity.Record().Previous; previous.Kept().Exists() {

@@ -2,78 +2,64 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"slices"
+	"sync/atomic"
 
+	"github.com/lockd-io/lockd/cluster/internal/membership/autopilot"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// With Config.Voters, a node that is not a member still knows its cluster from the leader's roster.
-// It reports that as its status, so that its clients find the members.
-
-// isSpare reports whether the node has an autopilot but no log.
-func (n *Node) isSpare() bool { return n.pilot != nil && n.raft.LastIndex() == 0 }
-
-// isConnectedSpare reports whether the node is ready without a log. One that is being made a
-// standby stays ready meanwhile.
-func (n *Node) isConnectedSpare() bool {
-	if n.cfg.StandbysMax == 0 || n.caughtUp.Load() != nil || n.leadership.Current().Proposer != nil {
-		return false
-	}
-	return n.pilot.Status().Connected
+// A fleetReporter describes the node as the autopilot sees it.
+type fleetReporter struct {
+	node     *Node
+	pilot    *autopilot.Pilot
+	wasReady *atomic.Bool // see wiring.Extras.WasReady
 }
 
-// outdatedSpares returns a spare that runs an older version than the leader, if there is one.
-func (n *Node) outdatedSpares() []admin.NodeLevel {
-	if n.pilot == nil {
+func (r fleetReporter) ready() error {
+	n := r.node
+	switch {
+	case n.stopping.Load():
+		return n.Health()
+	case r.wasReady.Load():
 		return nil
+	case n.Err() != nil:
+		return n.Err()
 	}
-	roster := n.pilot.Status().Roster
-	if roster == nil || roster.Outdated.ID == "" {
-		return nil
+	if why := r.pilot.Status().Unready; why != "" {
+		return errors.New("cluster: " + why)
 	}
-	return []admin.NodeLevel{{ID: roster.Outdated.ID, Latest: roster.Outdated.Level}}
-}
-
-// fleetHints returns the leader's address, if the autopilot knows it. A member that has moved
-// otherwise needs every listed address, because all the other members might have moved too.
-func (n *Node) fleetHints() []string {
-	status := n.pilot.Status()
-	if status.Leader != "" {
-		return []string{status.Leader}
-	}
-	if at, known := n.members.Member(n.cfg.ID); known && at.Address != n.address {
-		return status.Listed
-	}
+	r.wasReady.Store(true)
 	return nil
 }
 
-// suspension says why this node's leader grants nothing, or returns "".
-func (n *Node) suspension() string {
-	switch {
-	case n.pilot == nil:
-		return ""
-	case n.suspended():
-		return cmp.Or(n.pilot.Status().Suspended, "the cluster is suspended") + countdown(n.graceLeft())
+func (r fleetReporter) leaderChanges() <-chan struct{} {
+	if r.node.spares.includeSelf() {
+		return r.pilot.Status().Changed
 	}
-	if why := n.pilot.LeaderSuspended(); why != "" {
-		return why + countdown(n.graceLeft())
-	}
-	return ""
+	return r.node.leadership.Current().Changed
 }
 
-func (n *Node) fleetWaitReason() string {
-	status := n.pilot.Status()
-	if status.Waiting == "" && n.isSpare() && n.cfg.StandbysMax == 0 {
+// checkDataDir finds no problem: without its directory, the node would join as a new one.
+func (fleetReporter) checkDataDir() error { return nil }
+
+func (r fleetReporter) waitReason() string {
+	n, status := r.node, r.pilot.Status()
+	if status.Waiting == "" && n.spares.includeSelf() && n.cfg.StandbysMax == 0 {
 		status.Waiting = "waiting for the leader to add this node"
 	}
-	return cmp.Or(n.suspension(), status.Waiting)
+	return cmp.Or(n.describeSuspension(), status.Waiting)
 }
 
-// addFleet adds what the autopilot knows to a status.
-func (n *Node) addFleet(s *admin.Status) {
-	known := n.pilot.Status()
-	s.Fleet = &admin.FleetStatus{Spare: n.isSpare(), Unconfirmed: n.dir.unconfirmed(), Problems: known.Problems}
+func (fleetReporter) addMetrics(*admin.Metrics) {}
+
+// addStatus adds what the autopilot knows. A node that is not a member still knows its cluster from
+// the leader's roster. It reports that as its status, so that its clients find the members.
+func (r fleetReporter) addStatus(s *admin.Status) {
+	n, known := r.node, r.pilot.Status()
+	s.Fleet = &admin.FleetStatus{Spare: n.spares.includeSelf(), Unconfirmed: n.dir.unconfirmed(), Problems: known.Problems}
 	if s.Leader == "" && (known.Leader == "" || !s.Fleet.Spare) {
 		s.Fleet.Listed = slices.Clone(known.Listed)
 		s.Fleet.LastTerm, s.Fleet.LastIndex = api.Term(pilotedNode{n}.lastTerm()), api.Index(n.lastIndex())

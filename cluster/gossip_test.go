@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
+	"github.com/lockd-io/lockd/cluster/internal/membership/gossip"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport"
@@ -68,7 +69,7 @@ func testLateJoinerFindsTheCluster(t *testing.T) {
 			return strings.Contains(late.driver.Status(), "waits to be added to it")
 		})
 		clustertest.Eventually(t, late.cfg.ID+" to hear of all members", func() bool {
-			heard := late.gossip.Addresses()
+			heard := gossipOf(late).Addresses()
 			return slices.Contains(heard, addresses[0]) && slices.Contains(heard, addresses[1]) &&
 				slices.Contains(heard, addresses[2])
 		})
@@ -99,11 +100,13 @@ func testGossipMembers(t *testing.T) {
 	a := h.openJoining(t, nil, "a", first, 1)
 	h.openJoining(t, nil, "b", second, 0, first)
 	stranger := h.openJoining(t, []byte("another key of theirs"), "s", third, 0, first)
-	clustertest.Eventually(t, "b to be heard", func() bool { return slices.Equal(a.gossip.Addresses(), []string{second}) })
+	clustertest.Eventually(t, "b to be heard", func() bool {
+		return slices.Equal(gossipOf(a).Addresses(), []string{second})
+	})
 	clustertest.Eventually(t, "the stranger to have tried", func() bool {
 		return strings.Contains(stranger.driver.Status(), "no response from")
 	})
-	if got := stranger.gossip.Addresses(); len(got) != 0 {
+	if got := gossipOf(stranger).Addresses(); len(got) != 0 {
 		t.Errorf("the stranger hears of %v", got)
 	}
 }
@@ -172,5 +175,7 @@ func testOtherClusterIsReported(t *testing.T) {
 	require.NoError(t, err)
 	defer a.Abort()
 	clustertest.Eventually(t, "an error", func() bool { return strings.Contains(log.String(), "found another cluster") })
-	require.Empty(t, a.gossip.Addresses())
+	require.Empty(t, gossipOf(a).Addresses())
 }
+
+func gossipOf(n *Node) *gossip.Gossip { return n.discovery.(fixedDiscovery).gossip }

@@ -19,7 +19,7 @@ func (n internalNode) MembersHealth(ctx context.Context) []admin.NodeHealth {
 	var polls sync.WaitGroup
 	for i, m := range status.Nodes {
 		all[i].ID = m.ID
-		if m.ID == n.cfg.ID || n.isSpare() { // members respond only to members
+		if m.ID == n.cfg.ID || n.spares.includeSelf() { // members respond only to members
 			continue
 		}
 		polls.Go(func() {
@@ -72,10 +72,7 @@ func (n *Node) ownHealth() *admin.NodeHealth {
 }
 
 func (n *Node) rivalProblem() string {
-	rival := n.peers.Rival()
-	if rival == nil && n.pilot != nil {
-		rival = n.pilot.Status().Rival
-	}
+	rival := n.discovery.rival()
 	if rival == nil {
 		return ""
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -37,5 +38,7 @@ func (n *Node) followProbes(who member.Ref, term uint64) {
 
 // waitsForDisk reports whether Raft might be waiting for a write, or is between two slow ones.
 func (n *Node) waitsForDisk() bool {
-	return n.storage.Writing() || n.prober.Reports()[n.cfg.ID].Write > wait.Beat
+	var own placement.Report // as the prober would send it
+	n.completeReport(&own)
+	return n.storage.Writing() || own.Write > wait.Beat
 }

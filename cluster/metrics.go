@@ -30,9 +30,7 @@ func (n internalNode) Metrics() admin.Metrics {
 		InboxRefused: n.counters.inboxRefused.Load(), ProposalsRefused: n.counters.proposalsRetried.Load(),
 		Streams: n.server.Count(), Voters: len(n.members.Voters()),
 	}
-	if n.gossip != nil {
-		m.GossipMembers = 1 + len(n.gossip.Addresses())
-	}
+	n.reporter.addMetrics(&m)
 	if current.Proposer != nil {
 		m.InboxBytes = current.Proposer.Inbox.Size()
 	}

@@ -17,9 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/links/probe"
 	"github.com/lockd-io/lockd/cluster/internal/links/raftpatch"
 	"github.com/lockd-io/lockd/cluster/internal/membership"
-	"github.com/lockd-io/lockd/cluster/internal/membership/autopilot"
 	"github.com/lockd-io/lockd/cluster/internal/membership/bootstrap"
-	"github.com/lockd-io/lockd/cluster/internal/membership/gossip"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/cluster/internal/replication/clock"
@@ -41,36 +39,43 @@ import (
 // A Node is one cluster member, running in this process. lockapi.New(node.Backend(), ...) returns
 // an in-process client. Only Open creates a valid Node. All methods are safe for concurrent use.
 type Node struct {
-	cfg           Config
-	hooks         testHooks
-	address       string // as advertised to other nodes
-	startedAt     time.Time
-	unslewed      func() time.Duration // the clock from which a leader counts machine time
-	identity      *datadir.Identity
-	dir           defaultDir
-	storage       *storage.Storage
+	cfg       Config
+	hooks     testHooks
+	address   string // as advertised to other nodes
+	startedAt time.Time
+	unslewed  func() time.Duration // the clock from which a leader counts machine time
+	mode      mode                 // fixed members, or a fleet
+
+	// The parts, in the order in which open creates them.
 	port          *transport.Port
-	closers       []func() error // in the order of opening
+	dir           defaultDir
+	identity      *datadir.Identity
+	storage       *storage.Storage
+	pending       *forward.PendingCommands
+	subs          *machine.Subscriptions
+	machine       *machine.Machine
+	leadership    *leader.Leadership
+	streamWatch   *membership.StreamWatch
+	sightings     *bootstrap.Sightings
 	peers         *peers.Peers
 	raftTransport *raftpatch.Transport
 	raft          *raft.Raft
-	table         member.Table // also has raft, for callbacks made during its startup
-	members       *membership.Manager
+	server        *forward.Server
+	link          *forward.Link
 	prober        *probe.Prober
+	members       *membership.Manager
 	driver        *bootstrap.Driver
-	gossip        *gossip.Gossip   // nil in a fleet
-	pilot         *autopilot.Pilot // nil without Config.Voters
-	wasReady      *atomic.Bool     // likewise; see Ready
+	discovery     discovery // this and the next four depend on the mode; see membership.go
+	lifecycle     lifecycle
+	spares        spares
+	suspension    suspension
+	reporter      reporter
 	listener      net.Listener
 
-	pending              *forward.PendingCommands
-	subs                 *machine.Subscriptions
-	machine              *machine.Machine
-	leadership           *leader.Leadership
-	leadershipChanges    chan bool // from Raft: true on gaining leadership, false on losing it
-	server               *forward.Server
-	link                 *forward.Link
-	arrivals             arrivals
+	closers              []func() error // in the order of opening
+	table                member.Table   // also has raft, for the parts that precede it
+	leadershipChanges    chan bool      // from Raft: true on gaining leadership, false on losing it
+	deadlines            requestDeadlines
 	probedLeader         atomic.Pointer[member.ServerAddress] // see followProbes
 	reading              atomic.Pointer[clock.Reading]        // see recordReading
 	logReads, stateReads reads                                // through the log; from confirmed local state
@@ -162,6 +167,7 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 		done: make(chan struct{}), firstCaughtUp: make(chan struct{}), incarnation: newIncarnation(cfg.ID),
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n.mode = chooseMode(n)
 	err := n.open()
 	// The storage may have failed already. Raft does not say why a restore has failed.
 	if failure := n.Err(); failure != nil {

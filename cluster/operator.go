@@ -22,6 +22,18 @@ func (n internalNode) ChangeMembers(ctx context.Context, c admin.MemberChange, p
 	return n.members.Change(ctx, c, progress)
 }
 
+// DeclareLost ends a cluster with Config.Voters after quorum loss. The surviving nodes then start
+// over, and form a new cluster that keeps the stored values, jobs and sessionless holds from the
+// best of their logs. It returns the lost cluster's ID once this node has begun that.
+//
+// A node that knows of no cluster forms one without the listed addresses that are silent, and
+// returns "".
+//
+// The caller asserts that most voters are permanently gone. If they are only partitioned, they keep
+// granting locks next to the new cluster. The error is ErrRefused if this node has recently had a
+// leader.
+func (n internalNode) DeclareLost() (cluster string, err error) { return n.lifecycle.declareLost() }
+
 // Transfer transfers leadership to the best-placed other voter if this node leads, which spares the
 // cluster an election timeout. It returns nil once another node leads, or immediately if this node
 // is a follower or the only voter. After an error this node might still be the leader.

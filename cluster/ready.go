@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
@@ -77,6 +79,9 @@ func (n *Node) forming() bool {
 	return !n.formed.Load() || n.machine.InGracePeriod() || n.suspended()
 }
 
+// suspended reports whether this node leads, but must neither grant nor renew.
+func (n *Node) suspended() bool { return n.suspension.active() && n.raft.State() == raft.Leader }
+
 // awaitFormed waits up to formingRead for forming to end. After that the caller must read again,
 // because the grace period is measured against the last entry's time.
 func (n *Node) awaitFormed(ctx context.Context) bool {
@@ -95,7 +100,7 @@ func (n *Node) Health() error {
 	current := n.leadership.Current()
 	mismatch := n.machine.Mismatch()
 	backup := n.lacksBackup()
-	suspension := n.suspension()
+	suspended := n.describeSuspension()
 	switch {
 	case n.Err() != nil:
 		return n.Err()
@@ -107,14 +112,14 @@ func (n *Node) Health() error {
 		return errMismatch(mismatch)
 	case backup != nil:
 		return fmt.Errorf("cluster: %w", backup)
-	case suspension != "":
-		return fmt.Errorf("cluster: %s", suspension)
-	case current == n.caughtUp.Load(), n.isConnectedSpare():
+	case suspended != "":
+		return fmt.Errorf("cluster: %s", suspended)
+	case current == n.caughtUp.Load(), n.spares.selfConnected():
 		return nil
 	case current.ID != "":
 		return fmt.Errorf("cluster: node %s is catching up with its leader %s", n.cfg.ID, current.ID)
 	}
-	if why := n.waitReason(); why != "" {
+	if why := n.reporter.waitReason(); why != "" {
 		return fmt.Errorf("cluster: %w: %s", leader.ErrNoLeader, why)
 	}
 	return fmt.Errorf("cluster: %w", leader.ErrNoLeader)
@@ -122,21 +127,7 @@ func (n *Node) Health() error {
 
 // Ready is for a readiness probe, and is what /readyz reports. For a fixed node, it equals Health.
 // In a fleet it only paces deployments, so that the application stays in service without a quorum.
-func (n *Node) Ready() error {
-	switch {
-	case n.pilot == nil, n.stopping.Load():
-		return n.Health()
-	case n.wasReady.Load():
-		return nil
-	case n.Err() != nil:
-		return n.Err()
-	}
-	if why := n.pilot.Status().Unready; why != "" {
-		return errors.New("cluster: " + why)
-	}
-	n.wasReady.Store(true)
-	return nil
-}
+func (n *Node) Ready() error { return n.reporter.ready() }
 
 // lacksBackup returns the reason why a replacement cluster grants nothing yet, or nil.
 func (n *Node) lacksBackup() error {
@@ -161,10 +152,15 @@ func (n *Node) graceLeft() (left time.Duration) {
 	if facts.GracePeriodEnd > facts.Now { // it lasts until an entry ends it
 		left = max(1, time.Duration(facts.GracePeriodEnd.Sub(max(facts.Now, n.lastReading().Time))))
 	}
-	if n.pilot != nil {
-		left = max(left, n.pilot.QuietFor())
+	return max(left, n.suspension.quietFor())
+}
+
+// describeSuspension says why this node's leader grants nothing and for how long, or returns "".
+func (n *Node) describeSuspension() string {
+	if why := n.suspension.reason(); why != "" {
+		return why + countdown(n.graceLeft())
 	}
-	return left
+	return ""
 }
 
 // countdown completes the description of a wait.
@@ -173,18 +169,6 @@ func countdown(left time.Duration) string {
 		return ""
 	}
 	return fmt.Sprintf(" (%v left)", (left + time.Second - 1).Truncate(time.Second))
-}
-
-// waitReason explains why this node is not yet a member or has no leader. It returns "" if the
-// reason is unknown.
-func (n *Node) waitReason() string {
-	if n.pilot != nil {
-		return n.fleetWaitReason()
-	}
-	if waits := n.driver.Status(); waits != "" {
-		return waits
-	}
-	return n.members.NoLeaderReason()
 }
 
 // WaitHealthy blocks until Health returns nil. If the node stops first, it returns Err or
@@ -221,12 +205,7 @@ func (n *Node) Leader() (id, address string) {
 
 // LeaderChanges returns a channel that is closed when the leader changes. Call it before Leader to
 // avoid missing a change.
-func (n internalNode) LeaderChanges() <-chan struct{} {
-	if n.isSpare() {
-		return n.pilot.Status().Changed
-	}
-	return n.leadership.Current().Changed
-}
+func (n internalNode) LeaderChanges() <-chan struct{} { return n.reporter.leaderChanges() }
 
 // Status returns this node's view of the cluster. Only the leader and the nodes it reaches know
 // which other nodes are alive.
@@ -239,7 +218,7 @@ func (n internalNode) Status(context.Context) (admin.Status, error) {
 		GraceMS: (n.graceLeft() + time.Millisecond - 1).Milliseconds(),
 	}
 	d := n.machine.Mismatch()
-	why := n.waitReason()
+	why := n.reporter.waitReason()
 	backup := n.lacksBackup()
 	if d != nil {
 		s.Waiting = mismatchPrefix + d.Why.Error()
@@ -258,9 +237,7 @@ func (n internalNode) Status(context.Context) (admin.Status, error) {
 		s.Discovered = append(s.Discovered, admin.DiscoveredNode{ID: r.ID, Address: r.Address})
 	}
 	s.Discovered = slices.Compact(s.Discovered) // a node that was emptied again has two reports
-	if n.pilot != nil {
-		n.addFleet(&s)
-	}
+	n.reporter.addStatus(&s)
 	slices.SortFunc(s.Nodes, func(a, b admin.NodeStatus) int { return strings.Compare(a.ID, b.ID) })
 	return s, nil
 }

@@ -25,7 +25,7 @@ import (
 //
 //   - A request's age is not underestimated. A node can learn the time before it has drained its
 //     sockets, so it counts from an earlier sample, and after a pause it treats the first requests
-//     as expired. Enforced by [arrivals.expiry].
+//     as expired. Enforced by [requestDeadlines.expiry].
 //   - A request does not outwait its client while machine time is stopped. Enforced by package
 //     caller and [internalNode.LastTokenAt].
 //   - A stalled stream to the leader delivers nothing, whatever the deadline. Enforced by
@@ -53,8 +53,9 @@ const (
 	tooOld = api.Instant(1)
 )
 
-// arrivals tracks a lower bound, in machine time, on the arrival of any request that is read now.
-type arrivals struct {
+// requestDeadlines tracks a lower bound, in machine time, on the arrival of any request that is
+// read now. Its deadline counts from there.
+type requestDeadlines struct {
 	mu      sync.Mutex    // guards the fields below
 	sampled time.Duration // when sample was last called
 	known   api.Instant   // the leader's machine time at that sample; 0 if unknown
@@ -69,19 +70,19 @@ type tokenSample struct {
 	at    time.Duration
 }
 
-func (a *arrivals) sampleToken(token api.Token, now time.Duration) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if len(a.tokens) == tokenSamplesMax {
-		a.tokens = slices.Delete(a.tokens, 0, 1)
+func (d *requestDeadlines) sampleToken(token api.Token, now time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.tokens) == tokenSamplesMax {
+		d.tokens = slices.Delete(d.tokens, 0, 1)
 	}
-	a.tokens = append(a.tokens, tokenSample{token, now})
+	d.tokens = append(d.tokens, tokenSample{token, now})
 }
 
-func (a *arrivals) lastTokenAt(at time.Duration) api.Token {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, s := range slices.Backward(a.tokens) {
+func (d *requestDeadlines) lastTokenAt(at time.Duration) api.Token {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, s := range slices.Backward(d.tokens) {
 		if s.at <= at {
 			return s.token
 		}
@@ -92,60 +93,60 @@ func (a *arrivals) lastTokenAt(at time.Duration) api.Token {
 // LastTokenAt returns the highest token or etcd revision that this node knows to have been issued
 // by t, or 0. t must be within the last 10 s.
 func (n internalNode) LastTokenAt(t time.Time) api.Token {
-	return n.arrivals.lastTokenAt(t.Sub(n.startedAt))
+	return n.deadlines.lastTokenAt(t.Sub(n.startedAt))
 }
 
 // sample records the latest machine time reported by the leader. A single goroutine calls it,
 // sleeping for at least settleTime between calls.
-func (a *arrivals) sample(now time.Duration, reported api.Instant) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.sampled > 0 && now-a.sampled > pauseMin {
-		a.paused = now + backlogTime
+func (d *requestDeadlines) sample(now time.Duration, reported api.Instant) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.sampled > 0 && now-d.sampled > pauseMin {
+		d.paused = now + backlogTime
 	}
-	a.settled = min(a.known, reported) // a new leader's time may lag
-	a.known = reported
-	a.sampled = now
+	d.settled = min(d.known, reported) // a new leader's time may lag
+	d.known = reported
+	d.sampled = now
 }
 
 // expiry returns the deadline for a request that is read now, or 0 if this node has just started
 // and does not know the time.
-func (a *arrivals) expiry(now time.Duration) api.Instant {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (d *requestDeadlines) expiry(now time.Duration) api.Instant {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	switch {
-	case a.sampled == 0:
+	case d.sampled == 0:
 		return 0
-	case now-a.sampled > pauseMin || now < a.paused:
+	case now-d.sampled > pauseMin || now < d.paused:
 		return tooOld
-	case a.known == 0:
+	case d.known == 0:
 		return 0
-	case a.settled == 0: // no request can have waited long
-		return a.known.Add(requestTTL)
+	case d.settled == 0: // no request can have waited long
+		return d.known.Add(requestTTL)
 	}
-	return a.settled.Add(requestTTL)
+	return d.settled.Add(requestTTL)
 }
 
 // Expiry returns the Command.Expires for a request that a sessionless client has just sent.
-func (n internalNode) Expiry() api.Instant { return n.arrivals.expiry(n.now()) }
+func (n internalNode) Expiry() api.Instant { return n.deadlines.expiry(n.now()) }
 
-// watchArrivals keeps arrivals up to date until ctx ends.
-func (n *Node) watchArrivals(ctx context.Context) {
+// sampleTime keeps the request deadlines up to date until ctx ends.
+func (n *Node) sampleTime(ctx context.Context) {
 	for ctx.Err() == nil {
 		if r := n.ownReading(); r.Time > 0 {
 			n.recordReading(r)
 		}
-		n.arrivals.sample(n.now(), n.lastReading().Time)
+		n.deadlines.sample(n.now(), n.lastReading().Time)
 		wait.For(ctx, nil, wait.Tick(sampleInterval))
 	}
 }
 
-// watchTokens samples the last token until ctx ends. It can block behind a long entry, which
-// watchArrivals would take for a pause.
-func (n *Node) watchTokens(ctx context.Context) {
+// sampleTokens samples the last token until ctx ends. It can block behind a long entry, which
+// sampleTime would take for a pause.
+func (n *Node) sampleTokens(ctx context.Context) {
 	for ctx.Err() == nil {
 		token := api.Token(n.machine.KeyspaceRevision()) // before the clock is read
-		n.arrivals.sampleToken(token, n.now())
+		n.deadlines.sampleToken(token, n.now())
 		wait.For(ctx, nil, wait.Tick(sampleInterval))
 	}
 }

@@ -11,10 +11,10 @@ import (
 
 // A request's age is never underestimated, whatever the node learns before it has drained its
 // sockets.
-func TestArrivals(t *testing.T) {
+func TestRequestDeadlines(t *testing.T) {
 	const s = api.Instant(api.Second)
 	var (
-		a    arrivals
+		a    requestDeadlines
 		told api.Instant
 	)
 	for i, step := range []struct {
@@ -50,9 +50,9 @@ func TestArrivals(t *testing.T) {
 
 // The new leader has no reading from the previous one, and resumes from the last entry. By its
 // clock, a request must not stay valid for an hour.
-func TestArrivalsWhenTimeGoesBack(t *testing.T) {
+func TestRequestDeadlinesWhenTimeGoesBack(t *testing.T) {
 	const old, next = api.Instant(api.Hour), api.Instant(api.Second)
-	var a arrivals
+	var a requestDeadlines
 	for i, told := range []api.Instant{old, old, next, next} {
 		a.sample(time.Duration(i+1)*settleTime, told)
 		if got := a.expiry(time.Duration(i+1) * settleTime); got != told.Add(requestTTL) {
@@ -84,8 +84,8 @@ func testTimeAdvancesInAnIdleCluster(t *testing.T) {
 }
 
 // A node is paused right after starting, before it knows the time.
-func TestArrivalsOfANewNode(t *testing.T) {
-	var a arrivals
+func TestRequestDeadlinesOfANewNode(t *testing.T) {
+	var a requestDeadlines
 	a.sample(1, 0)
 	a.sample(5*time.Second, 0)
 	a.sample(5*time.Second+settleTime, 0)

@@ -118,7 +118,7 @@ func testNewerDataDirIsNotDamaged(t *testing.T) {
 	dir := lost.image(a)
 
 	require.Equal(t, api.LevelLatest+1, backup.LevelOfDataDir(dir))
-	err := newTestCluster(t, 1, nil).leader().restoreFrom(t.Context(), dir)
+	err := pilotedNode{newTestCluster(t, 1, nil).leader().Node}.restoreFrom(t.Context(), dir)
 	require.ErrorIs(t, err, ErrLevel)
 	require.NotContains(t, err.Error(), "--no-backup")
 }

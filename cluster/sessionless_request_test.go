@@ -52,7 +52,7 @@ func testKeyedAcquireEndsWithItsCaller(t *testing.T) {
 
 // A node that was paused does not take the tokens that it learns afterwards for older ones.
 func TestLastTokenAt(t *testing.T) {
-	var a arrivals
+	var a requestDeadlines
 	a.sampleToken(10, time.Second)
 	a.sampleToken(20, 9*time.Second)
 	for at, want := range map[time.Duration]api.Token{0: 0, time.Second: 10, 8 * time.Second: 10, time.Minute: 20} {

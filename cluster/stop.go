@@ -16,6 +16,8 @@ import (
 )
 
 const (
+	// handOverTimeout fits in the 30 s that Kubernetes, ECS and systemd allow after SIGTERM.
+	handOverTimeout = 20 * time.Second
 	// drainTimeout is how long Close waits for a new leader and for commands in flight. It allows
 	// for a failover.
 	drainTimeout = 5 * time.Second
@@ -94,6 +96,19 @@ func (n *Node) Close(ctx context.Context) error {
 	return errors.Join(n.leaveErr, n.Abort())
 }
 
+// HandOver is the first step of Close, in which a node with Config.Voters gives up its vote.
+// Further calls only wait for the first, and return no error.
+func (n internalNode) HandOver(ctx context.Context) (err error) {
+	n.handOverOnce.Do(func() {
+		ctx, done := wait.Until(ctx, n.done)
+		defer done()
+		ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+		defer cancel()
+		err = n.lifecycle.handOver(ctx)
+	})
+	return err
+}
+
 // drain ends the node's leadership and completes its commands.
 func (n *Node) drain(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
@@ -105,7 +120,7 @@ func (n *Node) drain(ctx context.Context) {
 		n.cfg.Logger.Warn("leadership transfer failed; the other nodes must elect a leader", "error", err)
 	}
 	// A spare can send no command. Any that it accepted while it started was retried at a member.
-	if !n.isSpare() {
+	if !n.spares.includeSelf() {
 		if pending := n.pending.Drain(ctx, errStopping, n.done); pending > 0 {
 			n.cfg.Logger.Warn("stopping with commands still pending", "commands", pending)
 		}

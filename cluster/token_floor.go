@@ -35,10 +35,8 @@ func (n *Node) clocks() (all map[string]api.WallTime, voters int) {
 			all[id] = clock
 		}
 	}
-	//fault:founder-sets-floor false
-	if n.pilot != nil {
-		maps.Copy(all, n.pilot.Clocks()) // they are more recent
-	}
+	//fault:founder-sets-floor skip
+	maps.Copy(all, n.discovery.clocks()) // they are more recent
 	return all, len(ids)
 }
 
@@ -56,7 +54,7 @@ func (n *Node) leaderFloor() func() api.Token {
 		reported = true
 		// An only voter that has restarted grants nothing until the others have had time to report.
 		//fault:restarted-voter-sets-floor false
-		if len(clocks) == 1 && n.pilot != nil && n.pilot.Suspended() && len(n.members.Members()) > 1 {
+		if len(clocks) == 1 && n.suspension.active() && len(n.members.Members()) > 1 {
 			return 0
 		}
 		floor, behind := pace.next(slices.Collect(maps.Values(clocks)), voters, n.now())

@@ -315,7 +315,7 @@ func testRestartedVoterWaitsForClocks(t *testing.T) {
 	defer voter.Abort()
 	kit.WaitFor(t, "a takeover", func() bool { return voter.machine.Facts().Term > all[0].machine.Facts().Term })
 	token := voter.machine.View().LastToken()
-	if voter.pilot.Suspended() { // afterwards, one clock is all that there is
+	if voter.suspension.active() { // afterwards, one clock is all that there is
 		wantOf2031(t, token)
 	}
 }

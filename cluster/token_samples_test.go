@@ -11,7 +11,7 @@ import (
 
 // A node that has run for longer than its samples reach keeps the latest ones.
 func TestTokenSamplesWrapAround(t *testing.T) {
-	var a arrivals
+	var a requestDeadlines
 	const last = 3 * tokenSamplesMax
 	for i := range last + 1 {
 		a.sampleToken(api.Token(i), time.Duration(i)*settleTime)

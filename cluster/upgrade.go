@@ -21,12 +21,8 @@ import (
 // feature level (package fsm). Once all nodes run the new build, an operator or Config.AutoFinalize
 // raises the level. From then on, package peers rejects older builds, which could not read the log.
 
-const (
-	// upgradeCheckInterval is how often the leader checks whether an upgrade is complete.
-	upgradeCheckInterval = 5 * time.Second
-	// sparesReportWithin is how many heartbeat timeouts a fleet's spares need to find a new leader.
-	sparesReportWithin = 4
-)
+// upgradeCheckInterval is how often the leader checks whether an upgrade is complete.
+const upgradeCheckInterval = 5 * time.Second
 
 // Finalize implements admin.Operator. It works on any node. It polls every member instead of
 // trusting earlier reports, because a member may have been rolled back since.
@@ -74,7 +70,7 @@ func (n *Node) upgrade(ctx context.Context) admin.Upgrade {
 		})
 	}
 	asked.Wait()
-	u.Nodes = append(u.Nodes, n.outdatedSpares()...)
+	u.Nodes = append(u.Nodes, n.spares.outdated()...)
 	for _, known := range u.Nodes {
 		u.Latest = max(u.Latest, known.Latest)
 	}
@@ -146,10 +142,7 @@ func (n *Node) guard(ctx context.Context) error {
 // It then finalizes the upgrade, or says once that an operator can. A program that embeds a node
 // would otherwise never learn that a fix of the state machine is not in effect.
 func (n *Node) watchUpgrade(ctx context.Context, current *leader.Leader) {
-	interval := upgradeCheckInterval
-	if n.pilot != nil {
-		interval = max(interval, sparesReportWithin*n.cfg.HeartbeatTimeout)
-	}
+	interval := max(upgradeCheckInterval, n.spares.reportWithin())
 	for current.Proposer != nil && n.machine.Level() < n.peers.MaxLevel && wait.For(ctx, nil, interval) {
 		if n.caughtUp.Load() != current { // the cluster might be forming, and lack its other nodes
 			continue

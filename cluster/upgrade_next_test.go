@@ -211,7 +211,7 @@ func testUpgradeWaitsForSpares(t *testing.T) {
 	standby := h.startReplica(t, "standby", testHooks{}, next)
 	kit.WaitFor(t, "only new members", func() bool {
 		_, stays := next.members.Member("old")
-		return !stays && !standby.isSpare()
+		return !stays && !standby.spares.includeSelf()
 	})
 	spare := h.startReplica(t, "spare", testHooks{knows: api.LevelFirst}, next)
 	kit.WaitFor(t, "the spare to be in the way", func() bool {
@@ -243,7 +243,7 @@ func testUpgradeLeavesOldReplicaUnready(t *testing.T) {
 		return strings.Contains(err.Error(), why) &&
 			strings.Contains(current.log.String(), why) && strings.Contains(old.log.String(), why)
 	})
-	require.Equal(t, current.identity.ClusterID(), old.pilot.Status().Cluster)
+	require.Equal(t, current.identity.ClusterID(), old.discovery.(fleetDiscovery).pilot.Status().Cluster)
 	require.NoError(t, current.Close(t.Context()))
 	require.NotContains(t, current.log.String(), "old joins", "the leader tried to add it")
 }

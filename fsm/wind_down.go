@@ -27,7 +27,8 @@ import (
 //     which has no other; TestWindDownGrantsNothing checks that.
 //   - No waiter is granted. Enforced by [State.handOver], which postpones all wakeups, and by
 //     [State.Apply], which postpones the search for cycles.
-//   - The leader repeats OpWindDown until no grant remains. Enforced by cluster/fleet_autopilot.go.
+//   - The leader repeats OpWindDown until no grant remains. Enforced by
+//     cluster/fleet_autopilot.go.
 
 // windDownGrantsMax is how many held names one OpWindDown visits, within a command's budget.
 const windDownGrantsMax = 1000

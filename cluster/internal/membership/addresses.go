@@ -100,29 +100,11 @@ func (m *Manager) reportMove(ctx context.Context, current *leader.Leader, at mem
 func (m *Manager) otherAddresses(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(ctx, peers.ControlTimeout)
 	defer cancel()
-	all := slices.Concat(m.Addresses(), m.Hints())
+	all := slices.Concat(m.Peers.MemberAddresses(), m.Hints())
 	for _, address := range m.Join {
 		all = append(all, member.Resolve(ctx, address)...)
 	}
 	slices.Sort(all)
 	all = slices.Compact(all)
 	return slices.DeleteFunc(all, func(a string) bool { return a == m.Address })
-}
-
-// Addresses returns the addresses of the other members.
-func (m *Manager) Addresses() (all []string) {
-	for _, node := range m.Members() {
-		if node.ID != m.ID {
-			at, _ := m.Peers.Locate(node.ID)
-			all = append(all, at.Address)
-		}
-	}
-	return all
-}
-
-// Misplaced reports whether this node's address differs from the one in the configuration, without
-// the operator's confirmation. It might be running on a copy of a member's data directory.
-func (m *Manager) Misplaced() bool {
-	at, known := m.Member(m.ID)
-	return !m.Moved && known && at.Ref == m.Self() && at.Address != m.Address
 }

@@ -23,17 +23,17 @@ func TestOtherAddresses(t *testing.T) {
 // Once the configuration has its address, a node no longer blames an outage on its move.
 func TestCompletedMoveIsNotReported(t *testing.T) {
 	m := newTestManager(t, "C")
-	m.Moved = true
+	m.Moved, m.Peers.Moved = true, true
 	configured := m.Address
 	for _, address := range []string{"moved:1", configured} {
-		m.Address = address
+		m.Address, m.Peers.Address = address, address
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 			defer cancel()
 			m.CheckAddresses(ctx, new(leader.Leader))
 		})
-		if why := m.NoLeaderReason(); (why == "") != (address == configured) || m.Misplaced() {
-			t.Errorf("at %s: %q, misplaced: %t", address, why, m.Misplaced())
+		if why := m.NoLeaderReason(); (why == "") != (address == configured) || m.Peers.Misplaced() {
+			t.Errorf("at %s: %q, misplaced: %t", address, why, m.Peers.Misplaced())
 		}
 	}
 }

@@ -56,10 +56,22 @@ const (
 	slotsPerTimeout = 8
 )
 
-// StreamLost is called when a Raft stream with another node ends. It does not block.
-func (m *Manager) StreamLost(with raft.ServerID) {
-	if current := m.Leadership.Current(); current.ID != "" && current.ID == member.ParseRef(string(with)).ID {
-		wait.Wake(m.streamLost)
+// A StreamWatch tells a Manager that a Raft stream with the leader has ended. It exists before the
+// transport that reports this, which the Manager needs in turn.
+type StreamWatch struct {
+	leadership *leader.Leadership
+	lost       chan struct{} // capacity 1
+}
+
+// NewStreamWatch returns a StreamWatch for the streams with whichever node leads.
+func NewStreamWatch(leadership *leader.Leadership) *StreamWatch {
+	return &StreamWatch{leadership: leadership, lost: make(chan struct{}, 1)}
+}
+
+// Lost is called when a Raft stream with another node ends. It does not block.
+func (w *StreamWatch) Lost(with raft.ServerID) {
+	if current := w.leadership.Current(); current.ID != "" && current.ID == member.ParseRef(string(with)).ID {
+		wait.Wake(w.lost)
 	}
 }
 
@@ -90,7 +102,7 @@ func (m *Manager) awaitSymptom(ctx context.Context) (*leader.Leader, Symptom) {
 		pause = min(pause, max(left, silencePauseMin))
 	}
 	select {
-	case <-m.streamLost:
+	case <-m.StreamWatch.lost:
 		if current := m.Leadership.Current(); m.hasExited(ctx, current) {
 			return current, Exited
 		}

@@ -25,7 +25,7 @@ func TestExitIsNotSilence(t *testing.T) {
 	m := newTestManager(t, "A -B C")
 	m.follow("b")
 	m.silentFor(0)
-	m.streamLost <- struct{}{}
+	m.StreamWatch.lost <- struct{}{}
 	_, symptom := m.awaitSymptom(t.Context())
 	assert.Equal(t, Exited, symptom)
 	assert.NotZero(t, m.ConfirmLeaderDown(silencePoll(1)).Refusal)

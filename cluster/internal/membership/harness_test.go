@@ -74,6 +74,7 @@ func newTestManager(t *testing.T, members string) *testManager {
 			return m.leaderID, at.Address
 		}),
 	})
+	m.StreamWatch = NewStreamWatch(m.Leadership)
 	return m
 }
 
@@ -134,10 +135,10 @@ func (m *testManager) follow(id string) *leader.Leader {
 
 // lead makes the manager consider itself the leader, although its Raft does not.
 func (m *testManager) lead() {
-	m.Leadership.NewProposer = func() *leader.Proposer { return new(leader.Proposer) }
+	proposers := leader.Proposers{New: func() *leader.Proposer { return new(leader.Proposer) }}
 	gains := make(chan bool, 1)
 	gains <- true
-	m.Leadership.Watch(gains, nil, m.Leadership.Current().Changed)
+	m.Leadership.Watch(proposers, gains, nil, m.Leadership.Current().Changed)
 }
 
 // elect is lead for the only voter, whose Raft then leads too.
@@ -158,6 +159,7 @@ func (m *testManager) inBubble(t *testing.T, d time.Duration, f func(ctx context
 		defer cancel()
 		start, o := time.Now().Add(-time.Hour), m.Options
 		o.Now = func() time.Duration { return time.Since(start) }
+		o.StreamWatch = NewStreamWatch(o.Leadership) // its channel must belong to the bubble
 		f(ctx, New(ctx, o))
 	})
 }

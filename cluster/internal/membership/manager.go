@@ -30,16 +30,17 @@ type Options struct {
 	HeartbeatTimeout time.Duration
 
 	*member.Table
-	Identity   *datadir.Identity
-	Peers      *peers.Peers
-	Machine    *machine.Machine
-	Transport  *raftpatch.Transport
-	Prober     *probe.Prober
-	Leadership *leader.Leadership
-	Server     *forward.Server // on the leader, knows which nodes are alive
-	Link       *forward.Link   // on a follower, has the liveness that the leader reported
+	Identity    *datadir.Identity
+	Peers       *peers.Peers
+	Machine     *machine.Machine
+	Transport   *raftpatch.Transport
+	StreamWatch *StreamWatch
+	Prober      *probe.Prober
+	Leadership  *leader.Leadership
+	Server      *forward.Server // on the leader, knows which nodes are alive
+	Link        *forward.Link   // on a follower, has the liveness that the leader reported
 
-	Hints func() []string // addresses learned by gossip
+	Hints func() []string // addresses learned by gossip or the autopilot
 	// Barrier commits an entry and waits until this node has applied it. After it succeeds, every
 	// earlier configuration change is committed and in the Table.
 	Barrier func(context.Context) error
@@ -55,7 +56,6 @@ type Manager struct {
 	Lock ChangeLock // used while this node leads
 
 	ctx         context.Context            // the node's
-	streamLost  chan struct{}              // capacity 1; see StreamLost
 	campaignEnd atomic.Int64               // a value of Now; see ConfirmLeaderDown
 	lastPoll    atomic.Pointer[memberPoll] // see quorumLoss
 	mismatch    atomic.Pointer[string]     // non-nil while this node's address differs from the cluster configuration
@@ -71,7 +71,7 @@ type Manager struct {
 
 // New returns a Manager for a node that runs until ctx is canceled.
 func New(ctx context.Context, o Options) *Manager {
-	return &Manager{Options: o, ctx: ctx, streamLost: make(chan struct{}, 1), raftBusy: make(chan struct{}, 1)}
+	return &Manager{Options: o, ctx: ctx, raftBusy: make(chan struct{}, 1)}
 }
 
 // Self identifies this node and its data directory.

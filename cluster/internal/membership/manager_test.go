@@ -75,8 +75,8 @@ func TestLeaderExit(t *testing.T) {
 		exited         bool
 	}{{"", "", false}, {"b", "a", true}, {"b", "b", true}} {
 		m.follow(test.leader)
-		m.StreamLost(member.Ref{ID: test.stream}.Server())
-		if probes := len(m.streamLost) > 0; probes != (test.stream == "b") {
+		m.StreamWatch.Lost(member.Ref{ID: test.stream}.Server())
+		if probes := len(m.StreamWatch.lost) > 0; probes != (test.stream == "b") {
 			t.Errorf("%+v: probes: %t", test, probes)
 		}
 		r := m.ConfirmLeaderDown(peers.Request{})
@@ -126,15 +126,17 @@ func TestCheckAddressesInterval(t *testing.T) {
 		want            int32
 	}{{m.Address, "c", 0}, {m.Address, "", 6}, {"moved:1", "c", 0}, {"moved:1", "", 120}} {
 		var polls atomic.Int32
-		m.Address, m.Hints = test.address, func() []string { polls.Add(1); return nil }
+		m.Address, m.Peers.Address = test.address, test.address
+		m.Hints = func() []string { polls.Add(1); return nil }
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute-1)
 			defer cancel()
 			m.CheckAddresses(ctx, &leader.Leader{ID: test.leader})
 		})
 		moved := test.address == "moved:1"
-		if polls.Load() != test.want || m.Misplaced() != moved || strings.Contains(m.NoLeaderReason(), "--moved") != moved {
-			t.Errorf("%+v: %d polls, misplaced: %t, %q", test, polls.Load(), m.Misplaced(), m.NoLeaderReason())
+		misplaced := m.Peers.Misplaced()
+		if polls.Load() != test.want || misplaced != moved || strings.Contains(m.NoLeaderReason(), "--moved") != moved {
+			t.Errorf("%+v: %d polls, misplaced: %t, %q", test, polls.Load(), misplaced, m.NoLeaderReason())
 		}
 	}
 }

@@ -69,11 +69,10 @@ func newCluster(t *testing.T) system {
 		c.nodes[n].gains = make(chan bool)
 		c.nodes[n].heard.Store(new(clock.Reading))
 		l := leader.NewLeadership(t.Context(), "self", "", func() (id, address string) { return "", "" })
-		l.NewProposer = func() *leader.Proposer { return c.newProposer(n) }
-		l.OnEnd = func() {}
+		proposers := leader.Proposers{New: func() *leader.Proposer { return c.newProposer(n) }, OnEnd: func() {}}
 		c.nodes[n].Leadership = l
-		tasks.Go(func() { l.Watch(c.nodes[n].gains, nil, t.Context().Done()) })
-		tasks.Go(func() { l.Run() })
+		tasks.Go(func() { l.Watch(proposers, c.nodes[n].gains, nil, t.Context().Done()) })
+		tasks.Go(func() { l.Run(proposers) })
 		context.AfterFunc(t.Context(), l.Stop)
 	}
 	return c

@@ -37,7 +37,12 @@ type RaftOptions struct {
 	// Notify receives true when this node gains leadership, and false when it loses it. A dedicated
 	// goroutine must receive from it, because Raft's main loop blocks on the send.
 	Notify chan<- bool
-	Logger *slog.Logger
+	// OnWrite is called with the duration of each log write, including the fsync. It may be nil.
+	OnWrite func(time.Duration)
+	// OnAppend is called by Raft's main loop before each log write, with the index of its last
+	// entry. It may be nil, and must not block.
+	OnAppend func(last uint64)
+	Logger   *slog.Logger
 	// Dispensable, if not nil, reports whether a peer can be unreachable without a warning.
 	Dispensable func(member.Ref) bool
 }

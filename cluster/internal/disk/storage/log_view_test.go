@@ -160,10 +160,16 @@ func TestWritesAreReported(t *testing.T) {
 	var written, stored int
 	s, err := Open(dir, Options{
 		WriteTimeout: time.Hour, Logger: slog.New(slog.DiscardHandler),
-		OnWrite: func(time.Duration) { written++ }, OnStored: func() { stored++ },
+		OnStored: func() { stored++ },
 	})
 	require.NoError(t, err)
 	defer s.Close()
+	options := testRaft()
+	options.OnWrite = func(time.Duration) { written++ }
+	_, own := raft.NewInmemTransport("n1")
+	r, err := s.StartRaft(options, noopFSM{}, testTransport{own})
+	require.NoError(t, err)
+	require.NoError(t, r.Shutdown().Error())
 	if err := s.failStop.StoreLogs(testLogs(1, 2)); err != nil || written != 1 || stored != 1 {
 		t.Errorf("%d writes and %d appends reported, %v", written, stored, err)
 	}

@@ -66,11 +66,6 @@ type Options struct {
 	// Fail is called once, from any goroutine, when the storage fails. From then on
 	// every read and write returns an error.
 	Fail func(error)
-	// OnWrite is called with the duration of each log write, including the fsync. It may be nil.
-	OnWrite func(time.Duration)
-	// OnAppend is called by Raft's main loop before each log write, with the index of its last
-	// entry. It may be nil, and must not block.
-	OnAppend func(last uint64)
 	// OnStored is called by Raft's main loop after each log write, which might not be fsynced yet.
 	// It may be nil.
 	OnStored func()
@@ -94,8 +89,7 @@ func Open(dir string, o Options) (*Storage, error) {
 		return nil, err
 	}
 	s := &Storage{space: &space{dir: dir, crowding: make(chan struct{}, 1)}, stopReclaiming: func() {}}
-	s.failStop = &failStop{role: s.role, writeTimeout: o.WriteTimeout, onFail: o.Fail, onWrite: o.OnWrite,
-		onAppend: o.OnAppend,
+	s.failStop = &failStop{role: s.role, writeTimeout: o.WriteTimeout, onFail: o.Fail,
 		onStored: func(err error) {
 			s.space.stored(err)
 			if o.OnStored != nil {
@@ -162,6 +156,7 @@ func (s *Storage) Space() Space { return s.space.read() }
 // StartRaft calls raft.NewRaft on this storage. Raft panics on corrupt data; StartRaft returns an
 // error instead.
 func (s *Storage) StartRaft(o RaftOptions, machine raft.FSM, trans orderedTransport) (r *raft.Raft, err error) {
+	s.failStop.onWrite, s.failStop.onAppend = o.OnWrite, o.OnAppend // only Raft appends to the log
 	err = s.failStop.withRecover("start", func() (err error) {
 		log := logView{s.failStop, s.log.MakeRoom, s.SnapshotIndex}
 		r, err = raft.NewRaft(o.config(), storedFSM{machine, &s.failStop.unsynced}, log, s.failStop, s.snaps, trans)

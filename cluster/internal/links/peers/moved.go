@@ -98,6 +98,14 @@ func (p *Peers) MoveState() MoveState {
 	}
 }
 
+// Misplaced reports whether this node's address differs from the one in the configuration, without
+// the operator's confirmation. It might be running on a copy of a member's data directory.
+func (p *Peers) Misplaced() bool {
+	own := p.Identity.Record().Ref
+	at, known := p.configured(own.ID)
+	return !p.Moved && known && at.Ref == own && at.Address != p.Address
+}
+
 // configured returns a member's address in Raft's latest configuration.
 func (p *Peers) configured(id string) (at member.ServerAddress, known bool) {
 	m, known := p.Members.Member(id)
@@ -116,6 +124,18 @@ func (p *Peers) Locate(id string) (at member.ServerAddress, known bool) {
 		delete(p.moves, id)
 	}
 	return at, known
+}
+
+// MemberAddresses returns the current addresses of the other members.
+func (p *Peers) MemberAddresses() (all []string) {
+	own := p.Identity.Record().ID
+	for _, node := range p.Members.Members() {
+		if node.ID != own {
+			at, _ := p.Locate(node.ID)
+			all = append(all, at.Address)
+		}
+	}
+	return all
 }
 
 // checkMove decides whether to accept a member that announces an address other than at.

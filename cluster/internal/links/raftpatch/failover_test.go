@@ -133,7 +133,7 @@ func TestLeaderReconnectsWithinItsLease(t *testing.T) {
 		term := leader.CurrentTerm()
 		for range 20 {
 			for _, follower := range w.but(leader) {
-				follower.trans.layer.closeStreams(func(*raftStream) bool { return true })
+				follower.trans.layer.Streams.closeIf(func(*raftStream) bool { return true })
 			}
 			require.NoError(t, leader.Apply(nil, 0).Error())
 		}

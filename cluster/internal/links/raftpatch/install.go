@@ -197,7 +197,7 @@ type timeoutReader struct {
 
 func (r timeoutReader) Read(b []byte) (int, error) {
 	late := time.AfterFunc(r.layer.Timeout, func() {
-		r.layer.closeStreams(func(s *raftStream) bool { return s.peer == r.leader })
+		r.layer.Streams.closeIf(func(s *raftStream) bool { return s.peer == r.leader })
 	})
 	defer late.Stop()
 	return r.Reader.Read(b)

@@ -110,7 +110,7 @@ func startMembers(
 		diskOf(trans).hasEntry = func(index, term uint64) bool { return n.termAt(index) == term }
 		o.CommitIndex, o.LastIndex = n.read((*raft.Raft).CommitIndex), n.read((*raft.Raft).LastIndex)
 		diskOf(trans).entry = n.log.GetLog
-		o.Leads = func(term uint64) bool { // as in cluster/parts.go
+		o.Leads = func(term uint64) bool { // as in cluster/raft_state.go
 			r := n.started.Load()
 			return r != nil && r.State() == raft.Leader && r.CurrentTerm() == term
 		}
@@ -150,7 +150,7 @@ func (w *testRafts) connect(cut func(from, to *testRaft) bool) {
 	w.cut = cut
 	w.mu.Unlock()
 	for _, n := range w.all {
-		n.trans.layer.closeStreams(func(s *raftStream) bool {
+		n.trans.layer.Streams.closeIf(func(s *raftStream) bool {
 			peer := w.find(member.ParseRef(string(s.peer)).ID)
 			return cut(n, peer) && !before(n, peer) || cut(peer, n) && !before(peer, n)
 		})

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"os"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -75,12 +73,13 @@ type Storage interface {
 	SetElectionTimeout(time.Duration) error
 }
 
-// Options configure a Transport. All fields are required. Most functions lead to parts that need
-// the transport in turn: Raft, the peers and the membership.
+// Options configure a Transport. All fields but Streams are required. The functions that ask Raft
+// must work before it has started, because it needs the transport in turn.
 type Options struct {
 	Self    member.ServerAddress // this node's Raft address
 	Members *member.Table
 	Storage Storage
+	Streams *Streams // nil if nothing else closes them
 	// Dial opens a Raft stream to a member.
 	Dial func(ctx context.Context, to member.ServerAddress) (*transport.Conn, error)
 	// Locate returns a member's current address. It must not block.
@@ -144,13 +143,8 @@ func (*Transport) Ordered() {}
 // stream.
 func (t *Transport) Offer(c *transport.Conn) { t.layer.offer(c) }
 
-// CloseStreams closes the streams to and from a member. If except is not zero, it keeps those of
-// the process with that boot ID.
-func (t *Transport) CloseStreams(of member.Ref, except api.Nonce) {
-	t.layer.closeStreams(func(s *raftStream) bool {
-		return s.peer == of.Server() && (except == api.Nonce{} || s.boot != except)
-	})
-}
+// CloseStreams is [Streams.Close].
+func (t *Transport) CloseStreams(of member.Ref, except api.Nonce) { t.layer.Streams.Close(of, except) }
 
 // Close closes all streams in both directions without waiting. Afterwards this node sends no Raft
 // messages.
@@ -196,7 +190,6 @@ type streamLayer struct {
 	stalled atomic.Int64 // when the disk last stalled, in nanoseconds since start
 
 	mu        sync.Mutex // guards the fields below
-	open      map[*raftStream]struct{}
 	followers map[raft.ServerID]followerState
 	resting   map[raft.ServerID]chan struct{} // closed to end a pipeline's rest; see rest.go
 	appending uint64                          // the last entry that this node has begun to append
@@ -205,8 +198,11 @@ type streamLayer struct {
 var _ raft.StreamLayer = (*streamLayer)(nil)
 
 func newStreamLayer(o Options) *streamLayer {
+	if o.Streams == nil {
+		o.Streams = new(Streams)
+	}
 	l := &streamLayer{
-		Options: o, start: time.Now(), incoming: make(chan net.Conn, raftBacklog), open: make(map[*raftStream]struct{}),
+		Options: o, start: time.Now(), incoming: make(chan net.Conn, raftBacklog),
 		followers: make(map[raft.ServerID]followerState), resting: make(map[raft.ServerID]chan struct{}),
 	}
 	l.elections = newElections(o.HeartbeatTimeout, o.VoteTimeout, l.setElectionTimeout)
@@ -261,9 +257,7 @@ func (l *streamLayer) offer(c *transport.Conn) {
 // add registers a stream. If the layer is closed, it closes the stream and returns nil.
 func (l *streamLayer) add(c *transport.Conn) *raftStream {
 	s := &raftStream{Conn: c, peer: member.RefOf(c.Peer).Server(), boot: c.Boot, layer: l}
-	l.mu.Lock()
-	l.open[s] = struct{}{}
-	l.mu.Unlock()
+	l.Streams.add(s)
 	if l.ctx.Err() != nil { // Close might have missed this stream
 		s.Close()
 		return nil
@@ -287,20 +281,8 @@ func (l *streamLayer) Accept() (net.Conn, error) {
 // Close implements net.Listener. It also closes all streams.
 func (l *streamLayer) Close() error {
 	l.cancel()
-	l.closeStreams(func(*raftStream) bool { return true })
+	l.Streams.closeIf(func(*raftStream) bool { return true })
 	return nil
-}
-
-// closeStreams closes the streams for which match returns true.
-func (l *streamLayer) closeStreams(match func(*raftStream) bool) {
-	l.mu.Lock()
-	open := slices.Collect(maps.Keys(l.open))
-	l.mu.Unlock()
-	for _, s := range open {
-		if match(s) {
-			s.Close()
-		}
-	}
 }
 
 // Addr implements net.Listener. It returns this node's Raft address.
@@ -355,8 +337,6 @@ func (s *raftStream) Read(b []byte) (int, error) {
 
 // Close closes and unregisters the stream.
 func (s *raftStream) Close() error {
-	s.layer.mu.Lock()
-	delete(s.layer.open, s)
-	s.layer.mu.Unlock()
+	s.layer.Streams.remove(s)
 	return s.Conn.Close()
 }

@@ -159,14 +159,14 @@ func TestAllStreamsOfAMemberClose(t *testing.T) {
 		dial(a, three[2])
 	}
 	open := make(map[raft.ServerID][]*raftStream)
-	for s := range a.layer.open {
+	for s := range a.layer.Streams.open {
 		open[s.peer] = append(open[s.peer], s)
 	}
 	moved, other := testAddress("b").Ref, testAddress("c").Ref
 	if len(open[moved.Server()]) != 2*raftPool || len(open[other.Server()]) != raftPool {
 		t.Fatalf("got %v; want both directions for the moved member, and one for the other", open)
 	}
-	for s := range a.layer.open {
+	for s := range a.layer.Streams.open {
 		s.boot = api.Nonce{Hi: 1}
 	}
 	a.CloseStreams(moved, api.Nonce{Hi: 1})
@@ -195,8 +195,8 @@ func TestRaftTransportIsFull(t *testing.T) {
 	if _, err := refused.Read(make([]byte, 1)); err == nil {
 		t.Fatal("left open")
 	}
-	if len(layer.open) != raftBacklog {
-		t.Fatalf("got %v; want %v", len(layer.open), raftBacklog)
+	if len(layer.Streams.open) != raftBacklog {
+		t.Fatalf("got %v; want %v", len(layer.Streams.open), raftBacklog)
 	}
 	layer.Close()
 }

@@ -41,7 +41,7 @@
 //     replicas that discovery lists. Otherwise left to the user: "Two clusters", "A full restart"
 //     and "waits for no lease" in docs/reference/fleet.md.
 //   - A founder with a kept log serves no client, and adds no member, until it has restored that.
-//     Enforced by cluster/upgrade.go, cluster/ready.go and cluster/fleet_autopilot.go.
+//     Enforced by cluster/upgrade.go, cluster/ready.go and cluster/fleet_lifecycle.go.
 //   - The wait outlasts elections, restarts and a second loss. Enforced by [State.Suspension],
 //     [State.Awaiting] and cluster/internal/disk/datadir/retire.go.
 //   - A kept log outlasts a brief leader, but not a restore that its replica has applied. Enforced

@@ -58,6 +58,8 @@ type Node interface {
 type Options struct {
 	Config
 	Node Node
+	// Hints, if not nil, are kept up to date.
+	Hints *Hints
 	// Discover lists the replicas' addresses. With an error, it may return some of them.
 	Discover func(context.Context) ([]string, error)
 	// Locate says which of these addresses are this replica's own. It may resolve names.
@@ -155,6 +157,9 @@ func (p *Pilot) with(f func(*State)) {
 	leader := ""
 	if p.state.Attached() != nil {
 		leader = p.state.leader
+	}
+	if hints := p.options.Hints; hints != nil {
+		hints.publish(leader, p.state.discovery.view)
 	}
 	if leader != p.leader {
 		p.leader = leader

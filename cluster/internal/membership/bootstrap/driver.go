@@ -41,9 +41,6 @@ type Hooks struct {
 	// Member reports whether a node, with its data directory, is in this node's latest
 	// configuration.
 	Member func(who member.Ref) bool
-	// Respond handles the requests that the driver does not: membership changes, state queries, and
-	// whether the leader is down.
-	Respond func(ctx context.Context, who member.Ref, q peers.Request) peers.Reply
 }
 
 type Options struct {
@@ -55,12 +52,13 @@ type Options struct {
 	Bare   bool     // no server shares the port, so lockd commands cannot reach the node
 	// Passive means that the driver neither probes nor proposes. It waits until the node is
 	// admitted, or until Amend has given it initial members.
-	Passive  bool
-	Identity *datadir.Identity
-	Peers    *peers.Peers
-	Hooks    Hooks
-	Hints    func() []string // returns addresses learned from gossip; may be nil
-	Logger   *slog.Logger
+	Passive   bool
+	Identity  *datadir.Identity
+	Peers     *peers.Peers
+	Sightings *Sightings // what Peers reports to; may be nil
+	Hooks     Hooks
+	Hints     func() []string // returns addresses learned from gossip; may be nil
+	Logger    *slog.Logger
 }
 
 // A Driver turns an empty node into a member. It runs a formation over control streams, and serves
@@ -70,7 +68,7 @@ type Driver struct {
 	startedAt time.Time
 	changed   chan struct{} // capacity 1; signals that a decision might have changed
 
-	mu         sync.Mutex // guards the fields below; held while the identity is written
+	mu         sync.Mutex // guards the fields below; held while the identity is written; see lock
 	formation  *formation
 	calls      map[string]bool  // addresses with a call in flight
 	callErrors map[string]error // the last call's error, by address
@@ -81,8 +79,11 @@ type Driver struct {
 func New(o Options) *Driver {
 	var clusterID member.ClusterID
 	rand.Read(clusterID[:]) // never fails
+	if o.Sightings == nil {
+		o.Sightings = NewSightings()
+	}
 	return &Driver{
-		Options: o, startedAt: time.Now(), changed: make(chan struct{}, 1),
+		Options: o, startedAt: time.Now(), changed: o.Sightings.changed,
 		calls: make(map[string]bool), callErrors: make(map[string]error),
 		formation: newFormation(o.Identity.Record(), formationOptions{
 			boot: o.Peers.Boot, address: o.Peers.Address, level: o.Peers.MaxLevel, expect: o.Expect, newClusterID: clusterID,
@@ -123,7 +124,7 @@ func (d *Driver) Status() string {
 	if d.Hooks.Member(d.Identity.Record().Ref) && len(d.Identity.Record().InitialMembers) == 0 {
 		return ""
 	}
-	d.mu.Lock()
+	d.lock()
 	defer d.mu.Unlock()
 	return d.waitingFor()
 }
@@ -134,7 +135,7 @@ func (d *Driver) Discovered() (waiting []peers.Report) {
 	if d.Passive || d.Status() != "" {
 		return nil
 	}
-	d.mu.Lock()
+	d.lock()
 	defer d.mu.Unlock()
 	for _, s := range d.formation.contacted(d.now()) {
 		if s.Empty() && !d.Hooks.Member(s.Ref) {
@@ -180,7 +181,7 @@ func withoutPorts(err error) error {
 
 // logStatus logs what this node is waiting for, if that has changed.
 func (d *Driver) logStatus(text string) {
-	d.mu.Lock()
+	d.lock()
 	changed := d.lastStatus != text
 	d.lastStatus = text
 	d.mu.Unlock()
@@ -233,7 +234,7 @@ func (d *Driver) wake() {
 // decide steps the formation until it makes no more progress by itself. It returns the addresses to
 // ask for a promise.
 func (d *Driver) decide() (ask []string, changed bool, err error) {
-	d.mu.Lock()
+	d.lock()
 	defer d.mu.Unlock()
 	for {
 		next, ask := d.formation.step(d.now())
@@ -250,7 +251,7 @@ func (d *Driver) decide() (ask []string, changed bool, err error) {
 // Amend durably changes the node's identity, atomically with respect to the driver's decisions.
 func (d *Driver) Amend(change func(*datadir.Record)) error {
 	defer d.wake()
-	d.mu.Lock()
+	d.lock()
 	defer d.mu.Unlock()
 	next := d.formation.self
 	change(&next)

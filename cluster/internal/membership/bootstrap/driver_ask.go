@@ -16,7 +16,7 @@ import (
 
 // probeAll calls every known address, and returns the delay until the next round.
 func (d *Driver) probeAll(ctx context.Context, calls *sync.WaitGroup, ask []string) time.Duration {
-	d.mu.Lock()
+	d.lock()
 	defer d.mu.Unlock()
 	if d.Hints != nil {
 		d.formation.addHints(d.now(), d.Hints())
@@ -75,7 +75,7 @@ func (d *Driver) call(ctx context.Context, address string, q peers.Request) {
 	if ctx.Err() != nil && !slices.ContainsFunc(heard, func(s callResult) bool { return s.err == nil }) {
 		return
 	}
-	d.mu.Lock()
+	d.lock()
 	delete(d.calls, address)
 	delete(d.callErrors, address)
 	at := seedState{size: countNodes(resolved)}

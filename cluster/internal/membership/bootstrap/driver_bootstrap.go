@@ -51,7 +51,7 @@ func (d *Driver) bootstrapCluster(ctx context.Context) error {
 			return err
 		}
 	}
-	d.mu.Lock()
+	d.lock()
 	defer d.mu.Unlock()
 	next := d.formation.self
 	next.InitialMembers, next.AwaitBackup = nil, false
@@ -75,7 +75,7 @@ func (d *Driver) addInitialMembers(ctx context.Context) (why string, err error) 
 				d.Identity.ClusterID(), p.ID, withoutPorts(err)))
 			continue
 		}
-		d.mu.Lock()
+		d.lock()
 		next := d.formation.self
 		next.InitialMembers = slices.Clone(next.InitialMembers)
 		next.InitialMembers[i].Added = true
@@ -90,7 +90,7 @@ func (d *Driver) addInitialMembers(ctx context.Context) (why string, err error) 
 
 // setAddStatus sets and logs what the bootstrap node is doing.
 func (d *Driver) setAddStatus(why string) {
-	d.mu.Lock()
+	d.lock()
 	d.addStatus = why
 	d.mu.Unlock()
 	d.logStatus(why)
@@ -109,7 +109,7 @@ func (d *Driver) AddInitialMember(ctx context.Context, p datadir.InitialMember) 
 			return nil
 		}
 	}
-	d.mu.Lock()
+	d.lock()
 	self := d.report()
 	p.Address = cmp.Or(d.formation.last(p.Ref).Address, p.Address)
 	d.mu.Unlock()

@@ -11,26 +11,30 @@ import (
 	"github.com/lockd-io/lockd/transport"
 )
 
+// A Responder handles the requests that the driver does not: membership changes, state queries, and
+// whether the leader is down. It can be called from any goroutine.
+type Responder func(ctx context.Context, who member.Ref, q peers.Request) peers.Reply
+
 // Serve handles the single request on a control stream, and closes the stream.
-func (d *Driver) Serve(ctx context.Context, c *transport.Conn) {
+func (d *Driver) Serve(ctx context.Context, c *transport.Conn, respond Responder) {
 	ctx, cancel := context.WithTimeout(ctx, peers.AddMemberTimeout+peers.ControlTimeout)
 	defer cancel()
-	err := d.Peers.Respond(ctx, c, func(q peers.Request) peers.Reply { return d.handle(ctx, c.Peer, q) })
+	err := d.Peers.Respond(ctx, c, func(q peers.Request) peers.Reply { return d.handle(ctx, c.Peer, q, respond) })
 	if err != nil && ctx.Err() == nil {
 		d.Logger.Debug("control stream ended", "peer", c.Peer.ID, "error", err)
 	}
 }
 
-func (d *Driver) handle(ctx context.Context, peer transport.Identity, q peers.Request) peers.Reply {
+func (d *Driver) handle(ctx context.Context, peer transport.Identity, q peers.Request, respond Responder) peers.Reply {
 	var r peers.Reply
 	membersOnly, refusal := d.check(ctx, peer, q)
 	switch {
 	case refusal != (peers.Refusal{}):
 		r.Refusal = refusal
 	case membersOnly:
-		r = d.Hooks.Respond(ctx, member.RefOf(peer), q)
+		r = respond(ctx, member.RefOf(peer), q)
 	}
-	d.mu.Lock()
+	d.lock()
 	defer d.mu.Unlock()
 	if !membersOnly && refusal == (peers.Refusal{}) {
 		r.Refusal = d.respond(q)

@@ -172,17 +172,17 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 				}
 				return r.Refusal
 			},
-			Respond: func(_ context.Context, _ member.Ref, q peers.Request) peers.Reply {
-				if q.Kind == peers.RequestChange {
-					return peers.Reply{Refusal: n.found(tweaks, q)}
-				}
-				return peers.Reply{}
-			},
 			Member: func(who member.Ref) bool {
 				at, known := n.member(who.ID)
 				return known && at.Ref == who || tweaks.member != nil && tweaks.member(who.ID)
 			},
 		}})
+	respond := func(_ context.Context, _ member.Ref, q peers.Request) peers.Reply {
+		if q.Kind == peers.RequestChange {
+			return peers.Reply{Refusal: n.found(tweaks, q)}
+		}
+		return peers.Reply{}
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	n.cancel = cancel
 	listener := n.port.NodeListener()
@@ -199,7 +199,7 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 				case c.Kind == transport.KindRaft:
 					n.transport.Offer(c)
 				default:
-					n.driver.Serve(ctx, c)
+					n.driver.Serve(ctx, c, respond)
 				}
 			})
 		}

@@ -19,7 +19,7 @@
 //   - A promise or an abdication is durable before it is revealed. Enforced by [Driver.save].
 //   - A member that loses its disk, with its promise, forms no second cluster with new nodes.
 //     Enforced by [formation.silentSeeds] (F7) if Join lists the other members, and otherwise by
-//     [Driver.Sighted] (F6) once they have dialed it.
+//     [Sightings] (F6) once they have dialed it.
 //   - The nodes know of each other. Left to the user: "Neither knows of the other" in
 //     docs/reference/limits.md.
 package bootstrap

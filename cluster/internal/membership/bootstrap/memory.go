@@ -19,19 +19,6 @@ import (
 // A node also defers to other empty nodes that have met a cluster. It neither saves that nor passes
 // it on, or nodes that are emptied one at a time would keep reminding each other.
 
-// Sighted records that a member of a cluster has made contact with this empty node, even if its
-// stream is refused. The leader's attempts to replicate might be all that a wiped member sees.
-func (d *Driver) Sighted(c member.ClusterID) {
-	if d.Passive {
-		return // the autopilot decides what a fleet's node remembers
-	}
-	defer d.wake()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.formation.sight(datadir.Sighting{Cluster: c})
-	d.formation.sightedUntil = d.now() + recentFor
-}
-
 // sight keeps the first cluster, and the first address that is known for it.
 func (f *formation) sight(s datadir.Sighting) {
 	if !f.sighting.Cluster.Known() || f.sighting.Address == "" && f.sighting.Cluster == s.Cluster {

@@ -28,9 +28,6 @@ type ServerOptions struct {
 	// not be proposed.
 	Propose func(from *Stream, commands []fsm.Encoded) bool
 	Reading func() clock.Reading // zero if this node is not the leader
-	// Read returns an entry that covers everything acknowledged before the call, or zero if this
-	// node is not the leader.
-	Read func() Committed
 }
 
 // A Server accepts commands from other nodes while this node is the leader. Otherwise their streams
@@ -49,12 +46,14 @@ func NewServer(o ServerOptions) *Server {
 	return &Server{ServerOptions: o, streams: make(map[*Stream]string), contacts: make(map[member.Ref]contact)}
 }
 
-// Serve handles another node's frames until the connection breaks or ctx ends.
+// Serve handles another node's frames until the connection breaks or ctx ends. readIndex returns an
+// entry that covers everything acknowledged before its call, or zero if this node is not the
+// leader.
 //
 // Nodes ping several times a second, so the frames after a long silence have been delayed, by the
 // network or by a pause that machine time has not counted. Their clients might have retried them
 // since. The stream then ends, and its node resends what is still wanted (S28).
-func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
+func (f *Server) Serve(ctx context.Context, conn *transport.Conn, readIndex func() Committed) error {
 	s := newStream(conn, f.Now)
 	defer context.AfterFunc(ctx, s.close)()
 	var reads sync.WaitGroup
@@ -88,7 +87,7 @@ func (f *Server) Serve(ctx context.Context, conn *transport.Conn) error {
 			if !ok {
 				return errMalformed(kind, conn.Peer.ID)
 			}
-			reads.Go(func() { s.sendFrame(frameCommitted, appendCommitted(nil, f.Read(), id)) })
+			reads.Go(func() { s.sendFrame(frameCommitted, appendCommitted(nil, readIndex(), id)) })
 		case frameCommands:
 			if err := in.decode(body); err != nil {
 				return fmt.Errorf("commands from node %s: %w", conn.Peer.ID, err)

@@ -91,13 +91,13 @@ func serving(
 		Self: "self", Now: clustertest.Clock(), HeartbeatTimeout: time.Second, Members: new(member.Table),
 		Propose: propose,
 		Machine: appliedUpTo(7), Reading: func() clock.Reading { return clock.Reading{Index: 3, Time: 7} },
-		Read: func() Committed { return Committed{Index: 9, Term: 3, Now: 7} },
 	})
+	readIndex := func() Committed { return Committed{Index: 9, Term: 3, Now: 7} }
 	f.Members.SetRaft(clustertest.StoppedRaft(t, raft.Server{ID: member.Ref{ID: "peer"}.Server()}))
 	here, there := net.Pipe()
 	over := make(chan error, 1)
 	go func() {
-		over <- f.Serve(t.Context(), &transport.Conn{Conn: here, Peer: transport.Identity{ID: "peer"}})
+		over <- f.Serve(t.Context(), &transport.Conn{Conn: here, Peer: transport.Identity{ID: "peer"}}, readIndex)
 	}()
 	return f, transport.NewFrameWriter(there), transport.NewFrameReader(there), func() error {
 		there.Close()
@@ -171,7 +171,8 @@ func TestServerRefusesWithoutLeadership(t *testing.T) {
 		_ = end()
 		over, stop := context.WithCancel(t.Context())
 		stop()
-		if err := f.Serve(over, &transport.Conn{Conn: func() net.Conn { c, _ := net.Pipe(); return c }()}); err == nil {
+		late, _ := net.Pipe()
+		if err := f.Serve(over, &transport.Conn{Conn: late}, nil); err == nil {
 			t.Error("serves after the close")
 		}
 	})

@@ -38,6 +38,19 @@ func (l *Leader) Context() context.Context { return l.ctx }
 // return once ctx, the Leader's context, is canceled, and may return earlier.
 type Dependent func(ctx context.Context, current *Leader)
 
+// Proposers creates the proposers of a Leadership. A proposer uses most parts of its node, and they
+// need the Leadership in turn, so only [Leadership.Watch] and [Leadership.Run] get this.
+type Proposers struct {
+	New   func() *Proposer
+	OnEnd func() // called after a proposer has ended and its inbox is discarded
+}
+
+// end closes a proposer's inbox, discarding its commands.
+func (ps Proposers) end(p *Proposer) {
+	p.Inbox.close()
+	ps.OnEnd()
+}
+
 // A Leadership is the node's only source of who leads. On each change it
 //
 //  1. stops the old proposer, and creates a new one if this node now leads;
@@ -53,8 +66,6 @@ type Leadership struct {
 	ctx           context.Context // the node's
 	self, address string
 	leader        func() (id, address string) // Raft's view, or a later one
-	NewProposer   func() *Proposer
-	OnEnd         func() // called after a proposer has ended and its inbox is discarded
 
 	mu              sync.Mutex      // guards the fields below
 	current         *Leader         // has a proposer while Raft reports that this node leads
@@ -91,11 +102,13 @@ func (l *Leadership) Current() *Leader {
 
 // Watch receives from Raft's channels until done is closed, which must not happen before Raft has
 // shut down. moved signals that Raft's view of the leader may have changed.
-func (l *Leadership) Watch(gains <-chan bool, moved <-chan raft.Observation, done <-chan struct{}) {
+func (l *Leadership) Watch(
+	proposers Proposers, gains <-chan bool, moved <-chan raft.Observation, done <-chan struct{},
+) {
 	for {
 		select {
 		case gained := <-gains:
-			l.setLeading(gained)
+			l.setLeading(proposers, gained)
 		case <-moved:
 			l.Publish()
 		case <-done:
@@ -105,27 +118,41 @@ func (l *Leadership) Watch(gains <-chan bool, moved <-chan raft.Observation, don
 }
 
 // setLeading stops the old proposer, and starts a new one if this node has gained leadership.
-func (l *Leadership) setLeading(gained bool) {
+func (l *Leadership) setLeading(proposers Proposers, gained bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.setLeadingLocked(gained)
+	if gained {
+		l.gainLocked(proposers)
+	} else {
+		l.loseLocked()
+	}
 }
 
-func (l *Leadership) setLeadingLocked(gained bool) {
+func (l *Leadership) gainLocked(proposers Proposers) {
+	if l.stopped {
+		l.loseLocked()
+		return
+	}
+	l.stopProposerLocked()
+	proposer := proposers.New()
+	select {
+	case missed := <-l.next: // never run
+		proposers.end(missed)
+	default:
+	}
+	l.next <- proposer
+	l.publishLocked(proposer)
+}
+
+func (l *Leadership) loseLocked() {
+	l.stopProposerLocked()
+	l.publishLocked(nil)
+}
+
+func (l *Leadership) stopProposerLocked() {
 	if old := l.current.Proposer; old != nil {
 		old.stop()
 	}
-	var proposer *Proposer
-	if gained && !l.stopped {
-		proposer = l.NewProposer()
-		select {
-		case missed := <-l.next: // never run
-			l.endProposer(missed)
-		default:
-		}
-		l.next <- proposer
-	}
-	l.publishLocked(proposer)
 }
 
 // Stop stops the current proposer and prevents new ones.
@@ -133,7 +160,7 @@ func (l *Leadership) Stop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.stopped = true
-	l.setLeadingLocked(false)
+	l.loseLocked()
 }
 
 // Yield ends this node's leadership before Raft reports the loss, and updates Current. It does
@@ -143,7 +170,7 @@ func (l *Leadership) Yield(superseded func() bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if superseded() {
-		l.setLeadingLocked(false)
+		l.loseLocked()
 	}
 }
 
@@ -178,15 +205,9 @@ func (l *Leadership) publishLocked(proposer *Proposer) {
 	close(old.Changed)
 }
 
-// endProposer closes a proposer's inbox, discarding its commands.
-func (l *Leadership) endProposer(p *Proposer) {
-	p.Inbox.close()
-	l.OnEnd()
-}
-
 // Run runs the proposers, one at a time (T8), and the dependents until the node's context is
 // canceled.
-func (l *Leadership) Run(dependents ...Dependent) {
+func (l *Leadership) Run(proposers Proposers, dependents ...Dependent) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	for _, d := range dependents {
@@ -200,7 +221,7 @@ func (l *Leadership) Run(dependents ...Dependent) {
 		select {
 		case p := <-l.next:
 			//fault:proposers-overlap l. -> go l.
-			l.runProposer(p)
+			l.runProposer(proposers, p)
 		case <-l.ctx.Done():
 			return
 		}
@@ -245,11 +266,11 @@ func (l *Leadership) setRunning(p *Proposer) {
 	l.running = p
 }
 
-func (l *Leadership) runProposer(p *Proposer) {
+func (l *Leadership) runProposer(proposers Proposers, p *Proposer) {
 	l.setRunning(p)
 	err := p.run()
 	l.setRunning(nil)
-	l.endProposer(p)
+	proposers.end(p)
 	p.Logger.Info("no longer the leader", "term", p.Term(), "uncounted", p.uncounted(), "why", err)
 	if !wait.For(p.ctx, nil, takeoverRetryAfter) {
 		return
@@ -259,6 +280,6 @@ func (l *Leadership) runProposer(p *Proposer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.current.Proposer == p {
-		l.setLeadingLocked(true)
+		l.gainLocked(proposers)
 	}
 }

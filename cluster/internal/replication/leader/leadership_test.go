@@ -21,16 +21,17 @@ import (
 // A testLeadership is a Leadership that is driven by a test instead of Raft.
 type testLeadership struct {
 	*Leadership
-	t         *testing.T
-	proposers []*testProposer
-	leader    string
-	refuse    atomic.Pointer[error] // error that raft returns for proposals
-	ends      atomic.Int32
-	gains     chan bool
-	moved     chan raft.Observation
-	over      chan struct{}
-	parts     sync.WaitGroup
-	cancel    context.CancelFunc
+	t           *testing.T
+	newProposer func() *Proposer
+	proposers   []*testProposer
+	leader      string
+	refuse      atomic.Pointer[error] // error that raft returns for proposals
+	ends        atomic.Int32
+	gains       chan bool
+	moved       chan raft.Observation
+	over        chan struct{}
+	parts       sync.WaitGroup
+	cancel      context.CancelFunc
 }
 
 func newTestLeadership(t *testing.T, dependents ...Dependent) *testLeadership {
@@ -43,17 +44,21 @@ func newTestLeadership(t *testing.T, dependents ...Dependent) *testLeadership {
 		}
 		return c.leader, c.leader + ":1"
 	})
-	c.OnEnd = func() { c.ends.Add(1) }
 	c.refuse.Store(new(error))
-	c.NewProposer = func() *Proposer {
+	c.newProposer = func() *Proposer {
 		r := newTestProposer(t, clustertest.Clock())
 		r.gate = func() error { return *c.refuse.Load() }
 		c.proposers = append(c.proposers, r)
 		return r.Proposer
 	}
-	c.parts.Go(func() { c.Watch(c.gains, c.moved, c.over) })
-	c.parts.Go(func() { c.Run(dependents...) })
+	c.parts.Go(func() { c.Watch(c.source(), c.gains, c.moved, c.over) })
+	c.parts.Go(func() { c.Run(c.source(), dependents...) })
 	return c
+}
+
+// source follows c.newProposer, which a test can replace.
+func (c *testLeadership) source() Proposers {
+	return Proposers{New: func() *Proposer { return c.newProposer() }, OnEnd: func() { c.ends.Add(1) }}
 }
 
 func (c *testLeadership) close() {
@@ -130,7 +135,7 @@ func TestGainsAreReceivedWhileAProposerHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestLeadership(t)
 		hold := make(chan struct{})
-		c.NewProposer = func() *Proposer {
+		c.newProposer = func() *Proposer {
 			r := newTestProposer(t, clustertest.Clock())
 			r.gate = func() error { <-hold; return raft.ErrLeadershipLost }
 			c.proposers = append(c.proposers, r)
@@ -213,7 +218,7 @@ func TestCurrentLeaderFollowsRaft(t *testing.T) {
 			t.Errorf("got %+v; want no leader", at)
 		}
 		c.close()
-		c.setLeading(true)
+		c.setLeading(c.source(), true)
 		if c.Current().Proposer != nil {
 			t.Error("a proposer after the end")
 		}

@@ -1,0 +1,129 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/membership/bootstrap"
+	"github.com/lockd-io/lockd/cluster/internal/membership/gossip"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/transport"
+)
+
+// fixedMode is the mode without Config.Voters. membership.go compares it with a fleet.
+type fixedMode struct{ node *Node }
+
+func (m fixedMode) refused(why error) { m.node.fail(why) }
+
+func (fixedMode) dispensable(member.Ref) bool { return false }
+
+func (m fixedMode) createParts() {
+	n := m.node
+	g := gossip.New(gossip.Options{
+		Address: n.address, Join: n.cfg.Join, Members: n.peers.MemberAddresses, Logger: n.cfg.Logger,
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			return n.peers.Dial(ctx, transport.KindGossip, address)
+		},
+	})
+	n.members = n.newManager(n.cfg.Join, g.Addresses)
+	n.driver = bootstrap.New(n.bootstrapOptions(n.cfg.Join, g.Addresses))
+	n.discovery = fixedDiscovery{n, g}
+	n.lifecycle = fixedLifecycle{n, g}
+	n.spares = noSpares{}
+	n.suspension = noSuspension{}
+	n.reporter = fixedReporter{n, g}
+}
+
+type fixedDiscovery struct {
+	node   *Node
+	gossip *gossip.Gossip
+}
+
+func (d fixedDiscovery) serve(conn *transport.Conn) {
+	n := d.node
+	if conn.Kind == transport.KindFleet {
+		n.peers.LogRefusal(conn.Peer.ID, errors.New("it manages its own membership (Voters), and this node does not"))
+		conn.Close()
+		return
+	}
+	if err := d.gossip.Serve(conn); err != nil && n.ctx.Err() == nil {
+		n.cfg.Logger.Debug("gossip stream ended", "peer", conn.Peer.ID, "error", err)
+	}
+}
+
+func (fixedDiscovery) clocks() map[string]api.WallTime { return nil }
+
+func (d fixedDiscovery) rival() *member.Rival { return d.node.peers.Rival() }
+
+// A fixedLifecycle leaves every change to the operator. A node that closes remains a voter.
+type fixedLifecycle struct {
+	node   *Node
+	gossip *gossip.Gossip
+}
+
+func (l fixedLifecycle) start() {
+	n := l.node
+	n.background.Go(func() { l.gossip.Run(n.ctx) })
+	n.background.Go(func() { n.peers.WatchRivals(n.ctx) })
+}
+
+func (fixedLifecycle) lead(context.Context, *leader.Leader) {}
+
+func (fixedLifecycle) handOver(context.Context) error { return nil }
+
+func (fixedLifecycle) declareLost() (cluster string, err error) {
+	return "", fmt.Errorf("cluster: %w: membership is manual, because Voters is not set", backend.ErrUnsupported)
+}
+
+type noSpares struct{}
+
+func (noSpares) includeSelf() bool           { return false }
+func (noSpares) selfConnected() bool         { return false }
+func (noSpares) outdated() []admin.NodeLevel { return nil }
+func (noSpares) reportWithin() time.Duration { return 0 }
+
+type noSuspension struct{}
+
+func (noSuspension) active() bool            { return false }
+func (noSuspension) reason() string          { return "" }
+func (noSuspension) quietFor() time.Duration { return 0 }
+
+type fixedReporter struct {
+	node   *Node
+	gossip *gossip.Gossip
+}
+
+func (r fixedReporter) ready() error { return r.node.Health() }
+
+func (r fixedReporter) leaderChanges() <-chan struct{} { return r.node.leadership.Current().Changed }
+
+func (r fixedReporter) checkDataDir() error {
+	n := r.node
+	if _, err := os.Stat(filepath.Join(n.cfg.DataDir, datadir.IdentityFile)); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("the data directory %s was emptied while the node was running, so it will need "+
+			"lockd members replace %s %s %s after its next start", n.cfg.DataDir, n.cfg.ID, n.cfg.ID, n.address)
+	}
+	return nil
+}
+
+func (r fixedReporter) waitReason() string {
+	if waits := r.node.driver.Status(); waits != "" {
+		return waits
+	}
+	return r.node.members.NoLeaderReason()
+}
+
+func (fixedReporter) addStatus(*admin.Status) {}
+
+func (r fixedReporter) addMetrics(m *admin.Metrics) { m.GossipMembers = 1 + len(r.gossip.Addresses()) }

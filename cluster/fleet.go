@@ -1,0 +1,93 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/autopilot"
+	"github.com/lockd-io/lockd/cluster/internal/membership/bootstrap"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/internal/wait"
+)
+
+// fleetMode is the mode with Config.Voters, which package autopilot implements. membership.go
+// compares it with fixed members.
+type fleetMode struct {
+	node *Node
+	// The autopilot is created last. These two connect the earlier parts to it.
+	hints   *autopilot.Hints
+	removed chan struct{} // capacity 1; the leader has said that this node is no member
+}
+
+func newFleetMode(n *Node) fleetMode {
+	return fleetMode{node: n, hints: new(autopilot.Hints), removed: make(chan struct{}, 1)}
+}
+
+// refused stops the node. One that was merely removed starts over, and so does a copy of a default
+// directory.
+func (m fleetMode) refused(why error) {
+	refusal, _ := errors.AsType[*peers.RefusedError](why)
+	switch {
+	case refusal != nil && refusal.AsCopy() && m.node.cfg.hasDefaultDir():
+		pilotedNode{m.node}.SetAside(why)
+	case refusal != nil && refusal.Code == peers.RefusedRemoved:
+		wait.Wake(m.removed)
+	default:
+		m.node.fail(why)
+	}
+}
+
+// dispensable is true of non-voters. A replica that leaves exits once it has no vote, which is
+// before the leader removes it.
+func (m fleetMode) dispensable(peer member.Ref) bool { return !m.node.table.IsVoter(peer) }
+
+func (m fleetMode) createParts() {
+	n := m.node
+	n.members = n.newManager(nil, m.addresses) // only the autopilot uses Config.Join
+	options := n.bootstrapOptions(nil, m.addresses)
+	options.Passive = true
+	n.driver = bootstrap.New(options)
+	pilot := m.newPilot()
+	n.discovery = fleetDiscovery{n, pilot}
+	n.lifecycle = fleetLifecycle{n, pilot, m.removed}
+	n.spares = fleetSpares{n, pilot}
+	n.suspension = fleetSuspension{n, pilot}
+	n.reporter = fleetReporter{n, pilot, cmp.Or(n.cfg.Wiring.WasReady, new(atomic.Bool))}
+}
+
+// addresses returns the leader's address, if the autopilot knows it. A member that has moved
+// otherwise needs every listed address, because all the other members might have moved too.
+func (m fleetMode) addresses() []string {
+	leader, listed := m.hints.Addresses()
+	if leader != "" {
+		return []string{leader}
+	}
+	n := m.node
+	if at, known := n.table.Member(n.cfg.ID); known && at.Address != n.address {
+		return listed
+	}
+	return nil
+}
+
+func (m fleetMode) newPilot() *autopilot.Pilot {
+	n, piloted := m.node, pilotedNode{m.node}
+	discover := n.cfg.discover
+	if n.cfg.isAlone() {
+		discover = func(context.Context) ([]string, error) { return []string{n.address}, nil }
+	}
+	return autopilot.New(autopilot.Options{
+		Config: autopilot.Config{
+			Address: n.address, Zone: n.cfg.Zone,
+			Build:       autopilot.Build{Level: n.peers.MaxLevel},
+			Goal:        autopilot.Goal{Voters: n.cfg.Voters, Standbys: cmp.Or(n.cfg.StandbysMax, member.Max)},
+			MinReplicas: max(1, n.cfg.BootstrapExpect),
+			Interval:    n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
+			Unconfirmed: n.dir.unconfirmed(),
+		},
+		Node: piloted, Hints: m.hints, Discover: discover, Locate: piloted.ownAddresses, Dial: n.peers.DialFleet,
+		Elapsed: n.unslewed, WallClock: n.peers.WallClock, Logger: n.cfg.Logger, Alarm: n.alarm, Warn: n.warn,
+	})
+}
