@@ -23,9 +23,15 @@ const (
 	briefMax = 100 * time.Millisecond
 	// shareWait is how long other scripts wait for one that is slow because the host is busy.
 	shareWait = 500 * time.Millisecond
+	// holdUpMin is the CPU time that such a script must have used to lose its shared worker. It is
+	// above shortMax, so that an ordinary lock script keeps it.
+	holdUpMin = shareMax / 10
 	// wallFactor is the ratio of the wall-clock limit to the CPU limit, which allows for a busy
 	// host.
 	wallFactor = 8
+	// A script that has had at most 1/starvedDivisor of its CPU limit is exempt from the wall-clock
+	// limit: it has been waiting for a CPU, and might well finish within its own.
+	starvedDivisor = 2
 	// memoryMax limits a worker's memory, including its initial 34 MB and earlier scripts' garbage.
 	memoryMax = 128 << 20
 	// shortMax is more than a lock script takes, even with a garbage collection.

@@ -2,6 +2,11 @@ package script
 
 import "time"
 
+// The node cannot see inside a worker, so it judges a script by the worker's silence and by what
+// the kernel reports. Elapsed time alone proves little: on a busy host, an innocent script can wait
+// seconds for a CPU. So a script is blamed (tooLong, tooLarge) only for resources that it has used.
+// Otherwise its worker is replaced without blame (hangs), and the script runs again.
+
 // dozeAfter is how long a worker must be idle before the node stops polling it.
 const dozeAfter = time.Second
 
@@ -9,52 +14,56 @@ const dozeAfter = time.Second
 type stall struct {
 	received uint64 // worker.received at its start
 	since    time.Time
-	usage    Usage // at the first check
+	cpu      time.Duration // the worker's total CPU time at the first measurement
 	measured bool
 }
+
+func newStall(received uint64) stall { return stall{received: received, since: time.Now()} }
 
 // watch stops the worker if a script exceeds a limit or the worker is idle for idleMax. It returns
 // once the worker is stopped or has exited.
 func (w *worker) watch() {
 	timer := time.NewTimer(checkInterval)
 	defer timer.Stop()
-	busy := time.Now()
-	now := stall{since: busy}
+	lastBusy := time.Now()
+	current := newStall(0)
 	for {
 		select {
 		case <-w.ended:
 			return
 		case <-timer.C:
 		}
-		interval := checkInterval
-		switch received, has := w.progress(); {
-		case !has && time.Since(busy) > dozeAfter:
-			if !w.doze() {
-				return
+		interval, exceeded := checkInterval, none
+		switch received, hasScript := w.progress(); {
+		case !hasScript:
+			if time.Since(lastBusy) > dozeAfter {
+				if !w.doze() {
+					return
+				}
+				lastBusy = time.Now()
 			}
-			busy = time.Now()
-			fallthrough
-		case !has:
-			now = stall{received: received, since: time.Now()}
-		case received != now.received:
-			busy, now = time.Now(), stall{received: received, since: time.Now()}
+			current = newStall(received)
+		case received != current.received:
+			lastBusy = time.Now()
+			current = newStall(received)
 			if w.Usage().Memory > memoryMax { // a script that keeps making requests can exhaust it too
-				w.stop(tooLarge)
-				return
+				exceeded = tooLarge
 			}
 		default:
-			busy, interval = time.Now(), slowInterval
-			if why := w.check(&now); why != none {
-				w.stop(why)
-				return
-			}
+			lastBusy = time.Now()
+			interval = slowInterval
+			exceeded = w.judge(current.measure(w.Usage()))
+		}
+		if exceeded != none {
+			w.stop(exceeded)
+			return
 		}
 		timer.Reset(interval)
 	}
 }
 
 // progress returns the number of messages received and whether the worker has a runnable script.
-func (w *worker) progress() (received uint64, has bool) {
+func (w *worker) progress() (received uint64, hasScript bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	j := w.running()
@@ -80,10 +89,10 @@ func (w *worker) doze() bool {
 	case <-idle.C:
 	}
 	w.mu.Lock()
-	late := !w.dozing
-	w.broken = !late
+	scriptArrived := !w.dozing // just as the timer fired
+	w.broken = !scriptArrived
 	w.mu.Unlock()
-	if late { // a script has just arrived
+	if scriptArrived {
 		<-w.wake
 		return true
 	}
@@ -91,28 +100,59 @@ func (w *worker) doze() bool {
 	return false
 }
 
-// check measures a worker that has sent nothing since the last check, and returns the limit that
-// its script exceeds, if any.
-func (w *worker) check(s *stall) cause {
-	usage := w.Usage()
+// A stallCost is what a worker has consumed since it last sent a message.
+type stallCost struct {
+	elapsed  time.Duration
+	cpu      time.Duration
+	cpuKnown bool  // false where the node cannot read a worker's CPU time
+	memory   int64 // all of the worker's, in bytes
+}
+
+// measure returns the cost of the stall so far, given the worker's total usage.
+func (s *stall) measure(total Usage) stallCost {
 	if !s.measured {
-		s.usage, s.measured = usage, true
+		s.cpu, s.measured = total.CPU, true
 	}
-	limit := shareMax
+	return stallCost{elapsed: time.Since(s.since), cpu: total.CPU - s.cpu, cpuKnown: total.CPU != 0, memory: total.Memory}
+}
+
+// judge returns why the worker must be stopped after a stall with this cost, or none.
+func (w *worker) judge(cost stallCost) cause {
+	limit := w.cpuLimit()
 	switch {
-	case w.brief:
-		limit = briefMax
-	case w.alone:
-		limit = timeMax
-	}
-	used, took := usage.CPU-s.usage.CPU, time.Since(s.since)
-	switch {
-	case usage.Memory > memoryMax:
+	case cost.memory > memoryMax:
 		return tooLarge
-	case used > limit, took > limit*wallFactor && (usage.CPU == 0 || used > limit/2): // otherwise it is starved of CPU
+	case cost.cpu > limit:
 		return tooLong
-	case took > hangMax, !w.alone && took > shareWait && used > shareMax/10: // in the latter case the script reruns solo
+	case cost.elapsed > limit*wallFactor && !cost.isStarved(limit):
+		return tooLong
+	case cost.elapsed > hangMax:
 		return hangs
+	case !w.alone && cost.holdsUpOthers():
+		return hangs // the script reruns solo
 	}
 	return none
+}
+
+// cpuLimit returns the CPU time that a script can use in this worker without sending a message.
+func (w *worker) cpuLimit() time.Duration {
+	switch {
+	case w.brief:
+		return briefMax
+	case w.alone:
+		return timeMax
+	}
+	return shareMax
+}
+
+// isStarved reports whether the script has had too little of its CPU limit to be blamed for the
+// elapsed time. Where CPU time is unknown, elapsed time is the only way to stop an endless loop.
+func (c stallCost) isStarved(cpuLimit time.Duration) bool {
+	return c.cpuKnown && c.cpu <= cpuLimit/starvedDivisor
+}
+
+// holdsUpOthers reports whether a script in a shared worker has made the scripts behind it wait too
+// long. If it has hardly run, the host is the cause, and a new worker would be just as slow.
+func (c stallCost) holdsUpOthers() bool {
+	return c.elapsed > shareWait && c.cpu > holdUpMin
 }
