@@ -37,7 +37,7 @@ func (x *execution) isObstructed(o *Op) bool {
 	if old == nil || old.Use != Plain {
 		return false
 	}
-	use, name := x.use(o)
+	use, name := x.txn.useOf(o)
 	if use != Queued {
 		return false
 	}
@@ -164,7 +164,7 @@ func (x *execution) checkPut(o *Op) (Code, string) {
 	case old != nil:
 		return OK, ""
 	}
-	use, name := x.use(o)
+	use, name := x.txn.useOf(o)
 	switch {
 	case use == Plain:
 		return OK, ""
@@ -183,10 +183,10 @@ func (x *execution) checkPut(o *Op) (Code, string) {
 		return OK, ""
 	}
 	// Two keys created at the same revision would both be first in the queue.
-	if slices.ContainsFunc(x.enters, func(e entry) bool { return e.name == name }) {
+	if slices.ContainsFunc(x.enters, func(e newLockKey) bool { return e.name == name }) {
 		return Duplicate, name
 	}
-	x.enters = append(x.enters, entry{name: name, key: o.Key, use: use, heldBack: heldBack})
+	x.enters = append(x.enters, newLockKey{name: name, key: o.Key, use: use, heldBack: heldBack})
 	return OK, ""
 }
 

@@ -177,7 +177,7 @@ func (s *State) revoke(by Identity, id LeaseID, locks Locks) Response {
 		s.remove(p, at)
 	}
 	for _, p := range keys { // placeholder changes must get later revisions
-		leave(p, locks)
+		p.leaveLock(locks)
 	}
 	return Response{Revision: at}
 }

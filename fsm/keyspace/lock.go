@@ -5,103 +5,72 @@ import (
 	"strings"
 )
 
-// An entry is a new key that joins a lock's queue.
-type entry struct {
-	name, key string
+// etcd has no request that means "lock", so a lock key is recognized by how it is created. Only a
+// key with a lease qualifies. With lease 0x2a:
+//
+//	put jobs/2a                             Queued: holds or waits for the lock "jobs"
+//	if jobs does not exist, then put jobs   Single: holds the lock "jobs"
+//	put jobs                                Plain: an ordinary key
+
+// A newLockKey is a key that a transaction creates, and that will hold or wait for a lock.
+type newLockKey struct {
+	name, key string // the lock's, and its own
 	use       Use
 	heldBack  bool // see Locks.HoldBack
 }
 
-// show creates the placeholders that the transaction might read, or that its new keys will wait
-// behind. It returns a lock's name if that would take more than ShownMax.
-func (x *execution) show() (tooMany string) {
-	left := ShownMax
-	show := func(name string) {
-		if name != "" && tooMany == "" {
-			left -= x.locks.ShowQueue(name, left)
-			if left < 0 {
-				tooMany = name
-			}
-		}
+// useOf returns the role of the key that a put in t would create, and the name of its lock.
+func (t *Txn) useOf(put *Op) (Use, string) {
+	if name := put.joinedQueue(); name != "" {
+		return Queued, name
 	}
-	for i := range x.txn.If {
-		show(x.txn.If[i].queue())
+	if t.isConditionalPut(put) {
+		return Single, put.Key
 	}
-	for _, ops := range [][]Op{x.txn.Then, x.txn.Else} {
-		for i := range ops {
-			o := &ops[i]
-			show(o.queue())
-			if o.Kind == Put {
-				if use, name := x.use(o); use == Queued {
-					show(name)
-				}
-			}
-			if x.isConditional(o) && !isPlaceholder(o.Key) {
-				x.locks.ShowHeld(o.Key)
-			}
-		}
-	}
-	return tooMany
+	return Plain, ""
 }
 
-// queue returns the name of the lock whose queue, the keys under NAME/, contains the range, or "".
-// A single key never counts: no client knows a placeholder's key before it exists, and any other
-// key there might be unrelated to the lock.
-func (i *Interval) queue() string {
-	slash := strings.LastIndexByte(i.Key, '/')
-	if slash <= 0 || i.End == "" {
+// joinedQueue returns NAME if the operation's key is NAME/ID and ID is its lease, or "".
+func (o *Op) joinedQueue() string {
+	slash := strings.LastIndexByte(o.Key, '/')
+	if o.Lease == 0 || slash <= 0 {
 		return ""
 	}
-	// '0' follows '/', so "NAME0" is the end of the keys under NAME/.
-	if name := i.Key[:slash]; strings.HasPrefix(i.End, name) && i.End[slash:] <= "0" {
+	name, id := o.Key[:slash], o.Key[slash+1:]
+	if spellsLease(id, o.Lease, 16) || spellsLease(id, o.Lease, 10) {
 		return name
 	}
 	return ""
 }
 
-// isConditional reports whether an operation puts a leased key in a transaction that compares that
-// key, which is how clients acquire a single-key lock. Any comparison counts: clients test for
-// existence in many ways, and some put the key in the Else branch.
-func (x *execution) isConditional(o *Op) bool {
+// spellsLease reports whether s is the lease's ID in that base. It does not allocate.
+func spellsLease(s string, lease LeaseID, base int) bool {
+	var digits [20]byte
+	return s == string(strconv.AppendInt(digits[:0], int64(lease), base))
+}
+
+// isConditionalPut reports whether an operation puts a leased key that t compares. Any comparison
+// counts: clients test for existence in many ways, and some put the key in the Else branch.
+func (t *Txn) isConditionalPut(o *Op) bool {
 	if o.Kind != Put || o.Lease == 0 {
 		return false
 	}
-	for i := range x.txn.If {
-		if x.txn.If[i].Has(o.Key) {
+	for i := range t.If {
+		if t.If[i].Has(o.Key) {
 			return true
 		}
 	}
 	return false
 }
 
-// use returns a new key's role, and the name of its lock.
-func (x *execution) use(o *Op) (Use, string) {
-	if o.Lease == 0 {
-		return Plain, ""
-	}
-	var number [20]byte
-	if slash := strings.LastIndexByte(o.Key, '/'); slash > 0 {
-		id := o.Key[slash+1:]
-		if id == string(strconv.AppendInt(number[:0], int64(o.Lease), 16)) ||
-			id == string(strconv.AppendInt(number[:0], int64(o.Lease), 10)) {
-			return Queued, o.Key[:slash]
-		}
-	}
-	if x.isConditional(o) {
-		return Single, o.Key
-	}
-	return Plain, ""
-}
-
 // Locks visits the name of each lock for which the transaction might create a lock key.
 func (t *Txn) Locks(visit func(name string) bool) {
-	x := execution{txn: t}
 	for _, ops := range [][]Op{t.Then, t.Else} {
 		for i := range ops {
 			if ops[i].Kind != Put {
 				continue
 			}
-			if use, name := x.use(&ops[i]); use != Plain && !visit(name) {
+			if use, name := t.useOf(&ops[i]); use != Plain && !visit(name) {
 				return
 			}
 		}
@@ -120,7 +89,8 @@ func (p *Pair) Lock() string {
 	}
 }
 
-func leave(p *Pair, locks Locks) {
+// leaveLock ends the hold or wait of a key that was deleted, if it is a lock key.
+func (p *Pair) leaveLock(locks Locks) {
 	if name := p.Lock(); name != "" {
 		locks.Leave(name, p.Key)
 	}

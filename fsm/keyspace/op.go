@@ -80,7 +80,7 @@ func (x *execution) put(o *Op) Result {
 		return result
 	}
 	p.Key = strings.Clone(o.Key)
-	if i := slices.IndexFunc(x.enters, func(e entry) bool { return e.key == o.Key }); i >= 0 {
+	if i := slices.IndexFunc(x.enters, func(e newLockKey) bool { return e.key == o.Key }); i >= 0 {
 		x.enters[i].key, p.Use = p.Key, x.enters[i].use // package fsm shares the string
 	}
 	x.State.put(p, nil)

@@ -7,6 +7,10 @@ import (
 
 // Placeholders are keys that the state machine creates for holders and waiters that have none.
 // Requests cannot change them.
+//
+// A Go client holds "jobs". An etcd client puts jobs/2a, lists jobs/, and considers itself the
+// holder if its key is the oldest. So before that transaction runs, the Go client's hold must be
+// shown as an older key under jobs/.
 
 // placeholderMark starts a placeholder's ID under NAME/. A letter and a number follow.
 const placeholderMark = "lockd-"
@@ -34,4 +38,60 @@ func (s *State) Remove(key string, at Revision) {
 	if p := s.get(key); p != nil {
 		s.remove(p, at)
 	}
+}
+
+// showLocks creates the placeholders that the transaction might read, or that its new keys will
+// wait behind. It covers both branches, because the comparisons must see the placeholders too. If
+// the queues need more than ShownMax, it returns the name of the first that did not fit.
+func (x *execution) showLocks() (tooLong string) {
+	budget := placeholderBudget{left: ShownMax}
+	for i := range x.txn.If {
+		budget.showQueue(x.locks, x.txn.If[i].listedQueue())
+	}
+	for _, ops := range [][]Op{x.txn.Then, x.txn.Else} {
+		for i := range ops {
+			o := &ops[i]
+			budget.showQueue(x.locks, o.listedQueue())
+			if o.Kind == Put {
+				budget.showQueue(x.locks, o.joinedQueue())
+			}
+			if x.txn.isConditionalPut(o) && !isPlaceholder(o.Key) {
+				x.locks.ShowHeld(o.Key)
+			}
+		}
+	}
+	return budget.exceededBy
+}
+
+// A placeholderBudget counts the placeholders that one transaction creates in queues.
+type placeholderBudget struct {
+	left       int
+	exceededBy string // the lock whose queue did not fit, if any
+}
+
+// showQueue creates the placeholders of a lock's queue, unless name is "" or the budget is
+// exceeded.
+func (b *placeholderBudget) showQueue(locks Locks, name string) {
+	if name == "" || b.exceededBy != "" {
+		return
+	}
+	b.left -= locks.ShowQueue(name, b.left)
+	if b.left < 0 {
+		b.exceededBy = name
+	}
+}
+
+// listedQueue returns NAME if the range lies within that lock's queue, the keys under NAME/, or "".
+// A single key never counts: no client knows a placeholder's key before it exists, and any other
+// key there might be unrelated to the lock.
+func (i *Interval) listedQueue() string {
+	slash := strings.LastIndexByte(i.Key, '/')
+	if slash <= 0 || i.End == "" {
+		return ""
+	}
+	// '0' follows '/', so "NAME0" is the end of the keys under NAME/.
+	if name := i.Key[:slash]; strings.HasPrefix(i.End, name) && i.End[slash:] <= "0" {
+		return name
+	}
+	return ""
 }

@@ -43,7 +43,7 @@ func (v *View) Read(t *Txn, pause func() error) (r Response, err error) {
 // them.
 func (v *View) HiddenQueue(t *Txn) Interval {
 	hides := func(i *Interval) bool {
-		name := i.queue()
+		name := i.listedQueue()
 		return name != "" && v.Hides != nil && v.Hides(name)
 	}
 	for i := range t.If {

@@ -21,7 +21,7 @@ type execution struct {
 
 	// The lock table learns of these keys after all operations, so that its placeholder changes get
 	// later revisions.
-	enters []entry
+	enters []newLockKey
 	leaves []*Pair
 }
 
@@ -36,7 +36,7 @@ func (s *State) transact(asked *Request, locks Locks) Response {
 	if x.visitsTooMany() {
 		return Response{Code: TooLarge}
 	}
-	if name := x.show(); name != "" {
+	if name := x.showLocks(); name != "" {
 		return Response{
 			Code: Full, Name: "holders and waiters of " + strconv.QuoteToASCII(name) + " that need a key each: " +
 				strconv.Itoa(ShownMax),
@@ -64,7 +64,7 @@ func (s *State) transact(asked *Request, locks Locks) Response {
 	}
 	r.Revision = x.at
 	for _, p := range x.leaves {
-		leave(p, locks)
+		p.leaveLock(locks)
 	}
 	for i, e := range x.enters {
 		locks.Enter(e.name, e.key, x.at, i > 0)
