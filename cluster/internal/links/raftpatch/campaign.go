@@ -141,7 +141,7 @@ const (
 // blocked on a slow disk. This node would vote for itself first, and both candidates would lose, at
 // the cost of one fsync each. It reports whether Raft has received the request.
 func (t *Transport) Campaign(supporters ...raft.ServerID) bool {
-	if t.asked.Load() {
+	if t.voteDeferred.Load() {
 		return false
 	}
 	err := t.takeOver(t.layer.HeartbeatTimeout/campaignDivisor, supporters, raft.RPC{

@@ -30,7 +30,7 @@ func (t *Transport) dispatch() {
 	var waiting []raft.RPC // requests that arrived while Raft was busy
 	for {
 		var rpc raft.RPC
-		waiting, t.arrived = append(waiting, t.arrived...), nil
+		waiting, t.deferred = append(waiting, t.deferred...), nil
 		if len(waiting) > 0 {
 			rpc, waiting = waiting[0], waiting[1:]
 		} else {
@@ -62,11 +62,11 @@ func (t *Transport) dispatch() {
 			skipSnapshot(q, t.layer.Storage.SnapshotIndex())
 			t.writing = t.writing || len(q.Entries) > 0
 		}
-		if !t.forwardOrRespond(rpc, true) {
+		if !t.forwardOrRespond(rpc) {
 			return
 		}
 		if _, vote := rpc.Command.(*raft.RequestVoteRequest); vote {
-			t.asked.Store(false)
+			t.voteDeferred.Store(false)
 		}
 	}
 }
@@ -114,12 +114,12 @@ func (t *Transport) awaitWritten() bool {
 func (t *Transport) respondToHeartbeats(
 	snapshot *raft.InstallSnapshotRequest, installed <-chan raft.RPCResponse, reply chan<- raft.RPCResponse,
 ) (waiting []raft.RPC) {
-	leader := writer{snapshot.Term, snapshot.ID}
-	waiting, t.arrived = t.arrived, nil
+	leader := termLeader{snapshot.Term, snapshot.ID}
+	waiting, t.deferred = t.deferred, nil
 	for {
 		select {
 		case rpc := <-t.incoming:
-			if !leader.respond(rpc) {
+			if !leader.respondToHeartbeat(rpc) {
 				waiting = append(waiting, rpc)
 			}
 		case response := <-installed:

@@ -118,7 +118,7 @@ func TestWhichHeartbeatsGetResponses(t *testing.T) {
 		{"a question for the log", follows, false},
 		{"a vote", &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ID: []byte("a")}, Term: 7}, false},
 	} {
-		if got := isHeartbeatFrom(writer{7, []byte(testAddress("a").Server())}, c.request); got != c.want {
+		if got := isHeartbeatFrom(termLeader{7, []byte(testAddress("a").Server())}, c.request); got != c.want {
 			t.Errorf("%s: got %v; want %v", c.what, got, c.want)
 		}
 	}

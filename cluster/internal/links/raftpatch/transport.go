@@ -49,11 +49,14 @@ type Transport struct {
 	confirms confirms
 	learned  learned
 	silence  silence
-	writing  bool // Raft might still be writing forwarded entries; owned by dispatch
-	writer   writer
-	busy     *time.Timer
-	arrived  []raft.RPC  // see writing.go; dispatch also owns these three
-	asked    atomic.Bool // a vote request is waiting for Raft's write
+
+	voteDeferred atomic.Bool // a vote request is waiting for Raft's write; see Campaign
+
+	// The goroutine of dispatch owns the fields below. See writing.go.
+	writing    bool        // Raft has accepted entries since the last awaitWritten
+	writingFor termLeader  // the sender of the last request that Raft accepted, if it had entries
+	busyTimer  *time.Timer // reused by forwardUnlessBusy
+	deferred   []raft.RPC  // arrived while Raft was busy writing
 }
 
 var (

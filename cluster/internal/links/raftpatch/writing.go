@@ -8,10 +8,13 @@ import (
 )
 
 // A follower writes entries in Raft's main loop, which handles nothing else until they are durable.
-// On a slow disk that takes longer than the leader's lease, so a leader that needs this follower
-// for its quorum would step down on every entry, even though the follower stores them all. So the
-// transport itself responds to that leader's heartbeats, as it does during a snapshot installation
-// (install.go explains why this is safe).
+// Suppose that the leader needs this follower for its quorum, and that an fsync here takes longer
+// than the leader's lease. The leader sends an entry, its heartbeats queue behind the fsync, and it
+// steps down, even though the follower stores every entry.
+//
+// So while the main loop is busy with a leader's entries, the transport itself responds to that
+// leader's heartbeats, as it does during a snapshot installation (install.go explains why this is
+// safe). All other requests wait for the main loop, in order.
 //
 // A disk that hangs completely stops this node, and with it these responses; see package storage.
 
@@ -19,74 +22,101 @@ import (
 // heartbeats wait for it, so that they can confirm reads.
 const busyDivisor = 4
 
-// A writer is the leader whose entries Raft might be writing. The zero value means none.
-type writer struct {
+// A termLeader is the leader of one term. The zero value means none.
+type termLeader struct {
 	term uint64
 	id   []byte
 }
 
-// requestWriter returns the writer while Raft handles the given request.
-func requestWriter(request any) writer {
+// senderOfEntries returns the leader that sent a request with entries, or none for other requests.
+func senderOfEntries(request any) termLeader {
 	if q, ok := request.(*raft.AppendEntriesRequest); ok && len(q.Entries) > 0 {
-		return writer{q.Term, q.ID}
+		return termLeader{q.Term, q.ID}
 	}
-	return writer{}
+	return termLeader{}
 }
 
-// respond responds to rpc if it is a heartbeat from this leader, and reports whether it did.
-func (w writer) respond(rpc raft.RPC) bool {
-	if !isHeartbeatFrom(w, rpc.Command) {
+// respondToHeartbeat responds to rpc if it is a heartbeat from l, and reports whether it did.
+func (l termLeader) respondToHeartbeat(rpc raft.RPC) bool {
+	if !isHeartbeatFrom(l, rpc.Command) {
 		return false
 	}
-	rpc.Respond(&raft.AppendEntriesResponse{Term: w.term}, nil)
+	rpc.Respond(&raft.AppendEntriesResponse{Term: l.term}, nil)
 	return true
 }
 
 // isHeartbeatFrom reports whether a request is a heartbeat from that leader, in the same term.
-func isHeartbeatFrom(w writer, request any) bool {
+func isHeartbeatFrom(l termLeader, request any) bool {
 	q, ok := request.(*raft.AppendEntriesRequest)
-	return ok && isHeartbeat(q) && q.Term == w.term && bytes.Equal(q.ID, w.id)
+	return ok && isHeartbeat(q) && q.Term == l.term && bytes.Equal(q.ID, l.id)
 }
 
 // forward returns once the main loop has accepted a request, or false if the transport was closed.
-// While the loop is busy writing, forward responds to heartbeats itself, and queues other requests
-// in arrived.
-func (t *Transport) forward(rpc raft.RPC) bool { return t.forwardOrRespond(rpc, false) }
-
-// forwardOrRespond is forward for a peer's request. If that is itself such a heartbeat, it need not
-// reach the main loop.
-func (t *Transport) forwardOrRespond(rpc raft.RPC, fromPeer bool) bool {
-	w := t.writer
-	t.writer = requestWriter(rpc.Command)
-	var busy <-chan time.Time // nil unless Raft is writing
-	if w.term > 0 {
-		if t.busy == nil {
-			t.busy = time.NewTimer(0)
-		}
-		t.busy.Reset(t.layer.HeartbeatTimeout / busyDivisor)
-		defer t.busy.Stop()
-		busy = t.busy.C
+func (t *Transport) forward(rpc raft.RPC) bool {
+	accepted, busy := t.forwardUnlessBusy(rpc)
+	if busy {
+		return t.forwardWhileBusy(rpc)
 	}
-	var incoming <-chan raft.RPC // nil until Raft is busy
+	return accepted
+}
+
+// forwardOrRespond is forward for a peer's request. If that is itself a heartbeat that the
+// transport can respond to, it need not reach a busy main loop.
+func (t *Transport) forwardOrRespond(rpc raft.RPC) bool {
+	accepted, busy := t.forwardUnlessBusy(rpc)
+	if busy {
+		return t.writingFor.respondToHeartbeat(rpc) || t.forwardWhileBusy(rpc)
+	}
+	return accepted
+}
+
+// forwardUnlessBusy waits until the main loop accepts a request or is considered busy. Both results
+// are false if the transport was closed.
+func (t *Transport) forwardUnlessBusy(rpc raft.RPC) (accepted, busy bool) {
+	var timeout <-chan time.Time // nil unless Raft might be writing
+	if t.writingFor.term > 0 {
+		if t.busyTimer == nil {
+			t.busyTimer = time.NewTimer(0)
+		}
+		t.busyTimer.Reset(t.layer.HeartbeatTimeout / busyDivisor)
+		defer t.busyTimer.Stop()
+		timeout = t.busyTimer.C
+	}
+	sender := senderOfEntries(rpc.Command) // read before Raft owns the request
+	select {
+	case t.requests <- rpc:
+		t.writingFor = sender
+		return true, false
+	case <-timeout:
+		return false, true
+	case <-t.layer.ctx.Done():
+		return false, false
+	}
+}
+
+// forwardWhileBusy is forward for a busy main loop. Meanwhile it responds to the leader's
+// heartbeats, and defers other incoming requests.
+func (t *Transport) forwardWhileBusy(rpc raft.RPC) bool {
+	sender := senderOfEntries(rpc.Command)
 	for {
 		select {
 		case t.requests <- rpc:
+			t.writingFor = sender
 			return true
-		case <-busy:
-			if fromPeer && w.respond(rpc) {
-				t.writer = w
-				return true
-			}
-			incoming = t.incoming
-		case next := <-incoming:
-			if !w.respond(next) {
-				t.arrived = append(t.arrived, next)
-				if _, vote := next.Command.(*raft.RequestVoteRequest); vote {
-					t.asked.Store(true)
-				}
+		case next := <-t.incoming:
+			if !t.writingFor.respondToHeartbeat(next) {
+				t.deferRequest(next)
 			}
 		case <-t.layer.ctx.Done():
 			return false
 		}
+	}
+}
+
+// deferRequest keeps a request for dispatch, which forwards it after the current one.
+func (t *Transport) deferRequest(rpc raft.RPC) {
+	t.deferred = append(t.deferred, rpc)
+	if _, vote := rpc.Command.(*raft.RequestVoteRequest); vote {
+		t.voteDeferred.Store(true)
 	}
 }
