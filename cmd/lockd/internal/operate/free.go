@@ -37,7 +37,7 @@ In both cases nothing changes.`,
   lockd free deploy --force   # another user's hold, or yours from another host`,
 		ValidArgsFunction: f.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
-			return f.use(command.Context(), args[0], 0, func(ctx context.Context, cluster *operator.Client) error {
+			return f.withCluster(command.Context(), args[0], 0, func(ctx context.Context, cluster *operator.Client) error {
 				return f.free(ctx, cluster, admin.Free{Name: args[0], Force: force}, command.OutOrStdout())
 			})
 		},

@@ -18,78 +18,13 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
-	"github.com/lockd-io/lockd/lockapi/remote"
 )
-
-// holdFlags are the flags of hold and free.
-type holdFlags struct {
-	cli.Service
-	by     cli.Requester
-	asJSON bool
-}
-
-func (f *holdFlags) add(command *cobra.Command) {
-	f.AddFlags(command)
-	f.AddConnectTimeout(command)
-	f.by.AddFlags(command)
-	command.Flags().BoolVar(&f.asJSON, "json", false, "print one JSON object, as from lockd show")
-}
 
 // A manualHolder is what hold needs of an *operator.Client.
 type manualHolder interface {
 	Lock(ctx context.Context, name string) (jsondoc.Lock, error)
 	Hold(context.Context, admin.Hold) (held bool, lock jsondoc.Lock, err error)
 }
-
-// use waits for the cluster, and calls do with a client and a timeout that outlasts an election.
-func (f *holdFlags) use(
-	ctx context.Context, name string, wait time.Duration, do func(context.Context, *operator.Client) error,
-) error {
-	if err := cmp.Or(f.by.Check(), f.CheckConnectTimeout()); err != nil {
-		return err
-	}
-	if !f.IsCluster() {
-		return f.Use(ctx, func(_ context.Context, b backend.Backend) error { return f.needsCluster(b) })
-	}
-	cluster, err := f.Operator()
-	if err != nil {
-		return err
-	}
-	defer cluster.Close()
-	if err := f.Contact(ctx, func(ctx context.Context) error { return probeLeader(ctx, cluster, name) }); err != nil {
-		return cli.WithExitCode(err)
-	}
-	ctx, cancel := context.WithTimeoutCause(ctx, wait+revokeTimeout, errors.New("the cluster did not respond in time"))
-	defer cancel()
-	return cli.WithExitCode(do(ctx, cluster))
-}
-
-// probeLeader is the probe for Service.Contact. The client needs a node's status anyway, so it
-// reads the lock only if that shows no leader.
-func probeLeader(ctx context.Context, cluster *operator.Client, name string) error {
-	status, err := cluster.Status(ctx)
-	if status.Leader != "" || errors.As(err, new(*remote.UnreachedError)) {
-		return err
-	}
-	if _, err := cluster.Lock(ctx, name); !errors.Is(err, lockapi.ErrOverloaded) {
-		return err
-	}
-	return nil // free works beyond the quotas
-}
-
-// needsCluster returns the error for a backend without manual holds, with what it offers instead.
-func (f *holdFlags) needsCluster(b backend.Backend) error {
-	instead := "lockd run NAME -- sleep 2h holds a lock while it runs"
-	if b.Capabilities().MinHold {
-		instead += ", and lockd run --min-hold 2h NAME -- true holds it for exactly two hours"
-	}
-	return cli.Usagef("%s: locks there end with their process; manual holds need a cluster (--endpoints). Instead, %s",
-		f, instead)
-}
-
-// holdMin is the shortest manual hold. A shorter one would expire before the command could report
-// it.
-const holdMin = time.Second
 
 const holdHelp = `Hold the lock NAME until you run "lockd free NAME", or until the time that --for
 or --until sets. No process needs to keep running. Clients that want the lock
@@ -115,9 +50,9 @@ to the same unique value in each. All three commands then treat it as yours.`
 type holdCommand struct {
 	holdFlags
 	admin.Hold
-	life  time.Duration
-	until string
-	end   time.Time // of --until
+	life  time.Duration // --for
+	until string        // --until
+	end   time.Time     // --until, parsed; zero without it
 }
 
 func newHold() *cobra.Command {
@@ -133,23 +68,7 @@ func newHold() *cobra.Command {
   lockd hold deploy --wait 30m              # after running and queued ones
   lockd hold --prefix deploy/ --wait 1h  # deploy/web, deploy/api, ...`,
 		ValidArgsFunction: h.CompleteNames,
-		RunE: func(command *cobra.Command, args []string) error {
-			h.Name = args[0]
-			if h.Prefix {
-				if err := cli.CheckPrefix(h.Name); err != nil {
-					return err
-				}
-			}
-			if err := h.setExpiry(command.Flags().Changed("for")); err != nil {
-				return err
-			}
-			return h.use(command.Context(), h.Name, h.Wait, func(ctx context.Context, cluster *operator.Client) error {
-				if err := h.shortenToEnd(); err != nil {
-					return err
-				}
-				return h.hold(ctx, cluster, command.OutOrStdout(), command.ErrOrStderr())
-			})
-		},
+		RunE:              h.run,
 	}
 	h.add(command)
 	h.by.AddAcquireFlags(command, "change the hold that you took earlier, with its saved key")
@@ -161,60 +80,37 @@ func newHold() *cobra.Command {
 	return command
 }
 
-// setExpiry validates --for, --until and --wait.
-func (h *holdCommand) setExpiry(hasLife bool) (err error) {
-	switch {
-	case h.life < 0 || h.Wait < 0:
-		return cli.Usagef("--for and --wait must not be negative")
-	case h.life > 0 && h.life < holdMin:
-		return cli.Usagef("--for %v: must be at least %v, or 0 to hold the lock until you free it", h.life, holdMin)
-	case hasLife && h.until != "":
-		return cli.Usagef("--for and --until both set the expiry: use one or the other")
-	case hasLife:
-		h.Life = api.Duration(h.life)
-	case h.until == "":
-		h.Life = api.KeepTTL
-	default:
-		if h.end, err = cli.ParseUntil(h.until, time.Now()); err != nil {
-			return cli.Usagef("--until %s: %w", h.until, err)
+func (h *holdCommand) run(command *cobra.Command, args []string) error {
+	h.Name = args[0]
+	if h.Prefix {
+		if err := cli.CheckPrefix(h.Name); err != nil {
+			return err
 		}
-		h.Life, h.Wait = h.lifeLeft(), min(h.Wait, time.Until(h.end))
 	}
-	return nil
+	if err := h.setExpiry(command.Flags().Changed("for")); err != nil {
+		return err
+	}
+	return h.withCluster(command.Context(), h.Name, h.Wait, func(ctx context.Context, cluster *operator.Client) error {
+		if err := h.shortenToEnd(); err != nil {
+			return err
+		}
+		return h.hold(ctx, cluster, command.OutOrStdout(), command.ErrOrStderr())
+	})
 }
 
-// shortenToEnd takes the wait for the cluster off the time that --until leaves.
-func (h *holdCommand) shortenToEnd() error {
-	if h.end.IsZero() {
-		return nil
-	}
-	left := time.Until(h.end)
-	if left <= 0 {
-		return cli.Error(cli.ExitUnavailable, fmt.Errorf("--until %s passed before the cluster was available", h.until))
-	}
-	h.Life, h.Wait = h.lifeLeft(), min(h.Wait, left)
-	return nil
-}
-
-func (h *holdCommand) lifeLeft() api.Duration { return api.Duration(max(time.Until(h.end), holdMin)) }
-
+// hold acquires or updates the hold, and prints the result.
 func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stderr io.Writer) error {
-	saves, err := h.chooseKey(ctx, cluster)
+	mustSave, err := h.chooseKey(ctx, cluster)
 	if err != nil {
 		return err
 	}
-	var unsaved error
-	if saves { // before the request, whose outcome can be unknown
-		unsaved = h.by.SaveKey(h.Name, h.By.Key)
+	var saveErr error
+	if mustSave { // before the request, whose outcome can be unknown
+		saveErr = h.by.SaveKey(h.Name, h.By.Key)
 	}
 	held, document, err := cluster.Hold(ctx, h.Hold)
-	if held && err == nil && !h.end.IsZero() && h.Life-h.lifeLeft() > api.Duration(holdMin) {
-		h.Life, h.Wait = h.lifeLeft(), 0 // the life counts from the grant, so the wait has moved the expiry
-		if still, updated, failed := cluster.Hold(ctx, h.Hold); failed == nil {
-			held, document = still, updated
-		} else { // the lock is held all the same
-			fmt.Fprintf(stderr, "lockd: warning: the hold might outlast --until %s: %v\n", h.until, failed)
-		}
+	if held && err == nil && h.outlastsUntil() {
+		held, document = h.correctExpiry(ctx, cluster, document, stderr)
 	}
 	lock := document.View()
 	switch {
@@ -223,28 +119,35 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 	case err != nil:
 		return err
 	case !held:
-		if saves {
+		if mustSave {
 			h.by.RemoveKey(h.Name, h.By.Key)
 		}
 		return notMine(&lock, h.spec(), h.hint(&lock))
-	case unsaved != nil:
-		fmt.Fprintf(stderr, "lockd: warning: cannot save the hold's key (%v): pass --hold-key %s to hold, run and free\n",
-			unsaved, h.By.Key)
 	}
-	if lock.Kind != api.KindPrefix && len(lock.Holders) > 0 && api.ValidPrefix(h.Name) {
-		fmt.Fprintf(stderr,
-			"lockd: warning: this holds only %q itself: for the names below it, free it and use --prefix\n", h.Name)
-	}
+	h.warn(stderr, &lock, saveErr)
 	if h.asJSON {
 		return cli.PrintJSON(out, document)
 	}
 	return printHeld(out, &lock)
 }
 
+// warn prints what might surprise the user about a successful hold.
+func (h *holdCommand) warn(stderr io.Writer, lock *api.LockView, saveErr error) {
+	if saveErr != nil {
+		fmt.Fprintf(stderr, "lockd: warning: cannot save the hold's key (%v): pass --hold-key %s to hold, run and free\n",
+			saveErr, h.By.Key)
+	}
+	if lock.Kind != api.KindPrefix && len(lock.Holders) > 0 && api.ValidPrefix(h.Name) {
+		fmt.Fprintf(stderr,
+			"lockd: warning: this holds only %q itself: for the names below it, free it and use --prefix\n", h.Name)
+	}
+}
+
 // chooseKey sets the request's holder and reason, and reports whether the key must be saved:
 // the hold is a new one, and the user has not supplied the key.
-func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (saves bool, err error) {
-	if !h.by.Mine && h.by.Key == "" {
+func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (mustSave bool, err error) {
+	keyGiven := h.by.Key != ""
+	if !h.by.Mine && !keyGiven {
 		h.By, h.Why = h.by.Person(rand.Text()), h.by.Why()
 		return true, nil
 	}
@@ -252,18 +155,20 @@ func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (save
 	if err != nil {
 		return false, err
 	}
-	switch lock := new(document.View()); {
-	case h.by.KeyOf(lock) != "":
-		h.By, h.Why = h.by.Person(h.by.KeyOf(lock)), h.by.GivenWhy() // a default would replace the reason
-		return h.by.Key == "" && len(lock.Holders) == 0, nil
-	case !h.by.Mine:
+	lock := document.View()
+	isFree := len(lock.Holders) == 0
+	switch key := h.by.KeyOf(&lock); {
+	case key != "": // the user holds the name, or a prefix above it
+		h.By, h.Why = h.by.Person(key), h.by.GivenWhy() // a default would replace the reason
+		return isFree && !keyGiven, nil
+	case !h.by.Mine: // a new hold with the given key
 		h.By, h.Why = h.by.Person(h.by.Key), h.by.Why()
-	case len(lock.Holders) == 0: // holding it again would hide that others could get in
-		return false, notHeld(lock)
+		return false, nil
+	case isFree: // holding it again would hide that others could get in
+		return false, notHeld(&lock)
 	default:
-		return false, notMine(lock, h.spec(), "; "+h.by.MissingKey(""))
+		return false, notMine(&lock, h.spec(), "; "+h.by.MissingKey(""))
 	}
-	return false, nil
 }
 
 func (h *holdCommand) spec() api.LockSpec {
@@ -275,10 +180,11 @@ func (h *holdCommand) spec() api.LockSpec {
 
 // hint says what to do about a lock that is held by another holder.
 func (h *holdCommand) hint(lock *api.LockView) string {
+	hasSavedKey := h.by.Key == "" && h.by.KeyOf(lock) != ""
 	switch {
-	case h.by.Key == "" && h.by.KeyOf(lock) != "" && len(lock.Holders) > 0:
+	case hasSavedKey && len(lock.Holders) > 0:
 		return "; if that is your hold, use --mine to change it"
-	case h.by.Key == "" && h.by.KeyOf(lock) != "" && !h.by.Mine:
+	case hasSavedKey && !h.by.Mine: // of a prefix above it
 		return "; if that is your hold, use --mine"
 	case h.Wait > 0:
 		return fmt.Sprintf(" (--wait %v)", h.Wait)
@@ -297,10 +203,10 @@ func printHeld(out io.Writer, lock *api.LockView) error {
 		return cli.Error(cli.ExitFailure, fmt.Errorf("%s was acquired but is already free again: "+
 			"another user freed it, or --for has elapsed", cli.Printable(lock.Name)))
 	}
-	h, more := &lock.Holders[0], ""
-	if !h.Ends() {
-		more = fmt.Sprintf("It does not expire; end it with lockd free %s\n", cli.Printable(lock.Name))
+	holder, advice := &lock.Holders[0], ""
+	if !holder.Ends() {
+		advice = fmt.Sprintf("It does not expire; end it with lockd free %s\n", cli.Printable(lock.Name))
 	}
-	_, err := fmt.Fprintf(out, "%s is held by %s\n%s", cli.Printable(lock.Name), cli.Holding(h, time.Now()), more)
+	_, err := fmt.Fprintf(out, "%s is held by %s\n%s", cli.Printable(lock.Name), cli.Holding(holder, time.Now()), advice)
 	return err
 }
