@@ -190,17 +190,19 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 func (n *Node) now() time.Duration { return time.Since(n.startedAt) }
 
 // Capabilities returns what a cluster guarantees. A node with Config.Voters and BootstrapAlone
-// shares its locks with no other node, so they survive only the end of a client.
+// shares its locks with no other node, so they survive only the end of a client, and a copy of its
+// process has locks of its own.
 func (n *Node) Capabilities() capability.Set {
+	alone := n.cfg.Voters > 0 && n.cfg.BootstrapAlone
 	survives := capability.SurvivesMinority
-	if n.cfg.Voters > 0 && n.cfg.BootstrapAlone {
+	if alone {
 		survives = capability.SurvivesClient
 	}
 	return capability.Set{
 		Backend: "cluster", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
 		MinHold: true, Deadlocks: true,
 		Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true, Events: true,
-		Recalls: true, Caching: true, Tokens: capability.TokensInSequence,
+		Recalls: true, Caching: true, Copies: !alone, Tokens: capability.TokensInSequence,
 		Survives: survives,
 	}
 }

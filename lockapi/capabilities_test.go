@@ -20,7 +20,7 @@ import (
 func TestRequiredCapabilities(t *testing.T) {
 	all := capability.Set{
 		Backend: "most", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
-		Tokens: capability.TokensInSequence, Survives: capability.SurvivesProcess,
+		Copies: true, Tokens: capability.TokensInSequence, Survives: capability.SurvivesProcess,
 	}
 	machine := mem.New()
 	defer machine.Close()
@@ -34,6 +34,7 @@ func TestRequiredCapabilities(t *testing.T) {
 		{capability.Set{Semaphores: true}, "semaphores"},
 		{capability.Set{Atomic: true}, "several names"},
 		{capability.Set{Expiry: true}, "lease expiry"},
+		{capability.Set{Copies: true}, "copied processes"},
 		{capability.Set{Survives: capability.SurvivesProcess}, "survive the end of a process"},
 		{capability.Set{Tokens: capability.TokensAcrossNames}, "tokens that increase across names"},
 		{capability.Set{Backend: "most"}, `being "most"`},
@@ -52,8 +53,8 @@ func TestRequiredCapabilities(t *testing.T) {
 	}
 	_, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: capability.Set{}},
 		lockapi.Options{Require: all})
-	if err == nil || strings.Count(err.Error(), ", ") != 8 {
-		t.Errorf("not all that is missing: %v", err)
+	if err == nil || strings.Count(err.Error(), ", ") != 9 {
+		t.Errorf("got %v; want all ten that are missing", err)
 	}
 	if _, err := lockapi.New(&sessiontest.Limited{Backend: machine, Has: capability.Set{}},
 		lockapi.Options{}); err != nil {

@@ -48,10 +48,21 @@ func TestRequireRefusesAlone(t *testing.T) {
 	require.Empty(t, left, "the replica has left its directory behind")
 }
 
+// A copy of a lone replica has its own node, and so shares no session.
+func TestAloneDetectsNoCopies(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	c := Config{Alone: true}
+	c.Client.Require.Copies = true
+	_, err := Open(t.Context(), c)
+	require.ErrorIs(t, err, lockapi.ErrUnsupported)
+}
+
 func TestRequireAcceptsJoin(t *testing.T) { bubble.Test(t, testRequireAcceptsJoin) }
 
 func testRequireAcceptsJoin(t *testing.T) {
-	f := newTestFleet(t, func(c *Config) { c.Client.Require.Survives = capability.SurvivesMinority })
+	f := newTestFleet(t, func(c *Config) {
+		c.Client.Require = capability.Set{Survives: capability.SurvivesMinority, Copies: true}
+	})
 	f.launch(f.list())
 }
 

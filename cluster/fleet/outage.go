@@ -40,8 +40,8 @@ func (c *connection) endCluster() {
 
 // Capabilities implements backend.Backend. A remote backend assumes a cluster of several nodes.
 func (c *connection) Capabilities() capability.Set {
-	has := c.Backend.Capabilities()
-	has.Survives = c.node.Server().Node().Capabilities().Survives
+	has, ofNode := c.Backend.Capabilities(), c.node.Server().Node().Capabilities()
+	has.Survives, has.Copies = ofNode.Survives, ofNode.Copies
 	return has
 }
 

@@ -32,6 +32,7 @@ func CheckCapabilities(c, required capability.Set) error {
 		{"recalls", required.Recalls, c.Recalls},
 		{"cached locks", required.Caching, c.Caching},
 		{"watches", required.Events, c.Events},
+		{"detection of copied processes", required.Copies, c.Copies},
 		{"tokens that increase " + required.Tokens.String(), required.Tokens > c.Tokens, false},
 		{"grants that survive " + required.Survives.String(), required.Survives > c.Survives, false},
 	} {

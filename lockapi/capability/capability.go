@@ -42,6 +42,11 @@ type Set struct {
 	Caching bool
 	// Events: Client.Watch is supported.
 	Events bool
+	// Copies: two copies of a process, such as those restored from one snapshot of a virtual
+	// machine, can both reach the service, and it never gives one the other's grant.
+	//
+	// Experimental: it can change or be removed in a minor release.
+	Copies bool
 	// Tokens says which other tokens a fencing token exceeds.
 	Tokens TokenOrder
 	// Survives is the worst failure that grants survive.

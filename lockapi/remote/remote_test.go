@@ -47,8 +47,8 @@ func TestAcquireAndRelease(t *testing.T) {
 	if r := two.do(two.acquire("x")); r.Status != api.StatusSessionGone {
 		t.Errorf("after the end: %+v", r)
 	}
-	if c := b.Capabilities(); c.Survives != capability.SurvivesMinority || c.Backend != "lockd" {
-		t.Errorf("got %+v; want the backend lockd, which survives a minority", c)
+	if c := b.Capabilities(); c.Survives != capability.SurvivesMinority || c.Backend != "lockd" || !c.Copies {
+		t.Errorf("got %+v; want the backend lockd, which survives a minority and detects copies", c)
 	}
 }
 
@@ -506,7 +506,7 @@ func TestOtherCluster(t *testing.T) {
 		}
 	}
 	if n := other.nodes[0].commands(); n != 0 {
-		t.Errorf("the other cluster got %d commands", n)
+		t.Errorf("the other cluster got %d commands; want none", n)
 	}
 }
 

@@ -55,7 +55,9 @@ func TestBackends(t *testing.T) {
 		}
 		backend, err := backend.Open(t.Context(), url)
 		require.NoError(t, err)
-		table += row(url, backend.Capabilities())
+		has := backend.Capabilities()
+		table += row(url, has)
+		assert.Equal(t, strings.HasPrefix(url, "lockd://"), has.Copies, "whether %s detects copied processes", url)
 		assert.NoError(t, backend.Close())
 	}
 	markdown.Read(t, "../../docs/reference/go-packages.md").Table("URL", "fair queues").Check(table, *rewrite)

@@ -149,7 +149,7 @@ func (s *Session) mayHaveLeftMinHold(a *pendingAcquire, err error) bool {
 // submit sends the acquire until there is a response. It returns neither a grant nor an error if
 // the acquire is queued or its grant is not valid yet: see awaitGrant.
 func (s *Session) submit(ctx context.Context, a *pendingAcquire, retry retryPolicy) (*Grant, error) {
-	salted := a.cmd.Behalf == api.BehalfSelf && s.client.saltsAcquires()
+	salted := a.cmd.Behalf == api.BehalfSelf && s.client.capabilities.Copies
 	a.awaitsResponse = salted
 	if _, err := s.issue(ctx, &a.cmd, a, Ordinary); err != nil {
 		if ended := ctx.Err(); ended != nil && errors.Is(err, ended) {

@@ -2,10 +2,10 @@ package session
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/capability"
 )
 
 // errCopied ends a session that a copy of this process uses too: see fsm/session_copy.go. The
@@ -13,12 +13,10 @@ import (
 // copy's locks.
 var errCopied = fmt.Errorf("%w: a copy of this process uses the same session", backend.ErrSessionGone)
 
-// saltsAcquires reports whether the backend is a cluster, which two copies of a process can share.
-// The salt is the clock reading that an acquire needs anyway, in nanoseconds. It costs nothing,
-// unlike the kernel's random numbers, and a generator in memory would be copied too.
-func (c *Client) saltsAcquires() bool {
-	return c.capabilities.Survives == capability.SurvivesMinority && c.capabilities.Deadlocks
-}
+// saltOf returns the salt of an acquire that is issued at now, for a backend with
+// capability.Set.Copies. The acquire needs that clock reading anyway, so it costs nothing, unlike
+// the kernel's random numbers. A generator in memory would be copied with the process.
+func saltOf(now time.Duration) uint32 { return max(uint32(now), 1) } // 0 means no salt
 
 // endIfCopied checks the response to a command whose seq this process has not settled. If the state
 // machine considers it settled, or has another command with it, there is a second sender.

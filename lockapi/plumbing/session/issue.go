@@ -65,7 +65,7 @@ func (s *Session) issue(ctx context.Context, c *api.Command, a *pendingAcquire, 
 			c.Owner = admin.NotedOwner(c.Owner, a.who, a.why)
 		}
 		if a.awaitsResponse {
-			c.Salt = max(uint32(now), 1) // see Client.saltsAcquires
+			c.Salt = saltOf(now)
 		}
 		s.acquires[c.Seq] = a
 		a.within.markEnclosing(s)

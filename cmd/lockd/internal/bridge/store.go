@@ -20,10 +20,18 @@ type store struct {
 	has    capability.Set
 	stop   context.CancelCauseFunc // ends the bridge
 	ledger *ledger                 // nil if the backend detects deadlocks
+
+	external externalStore // nil if the backend is none
+}
+
+// An externalStore is a backend that keeps its locks in another service: Redis or etcd.
+type externalStore interface {
+	Stalled(name string) error
 }
 
 func newStore(b backend.Backend, stop context.CancelCauseFunc) *store {
 	s := &store{Backend: b, has: b.Capabilities(), stop: stop}
+	s.external, _ = b.(externalStore)
 	if !s.has.Deadlocks {
 		s.ledger = &ledger{sessions: map[api.SessionID]*account{}}
 	}
@@ -40,7 +48,10 @@ func (s *store) Do(ctx context.Context, c api.Command) (api.Result, error) {
 		if cycle := s.ledger.begin(&c); cycle != nil {
 			return api.Deadlocked(cycle, api.NoSpec), nil
 		}
-		c.Salt, c.Within, c.Detect = 0, nil, false
+		c.Within, c.Detect = nil, false
+	}
+	if s.external != nil {
+		c.Salt = 0 // see api.Command.FitsExternalStore
 	}
 	r, err := s.Backend.Do(ctx, c)
 	if err != nil {
@@ -148,12 +159,11 @@ func (s *store) pass(ctx context.Context, events <-chan api.Outcome, to chan<- a
 // checkStalled replaces the timeout of a wait whose lock the store was unable to hand over. There
 // might be no holder to which the application could leave its work.
 func (s *store) checkStalled(wants []api.LockSpec, r *api.Result) {
-	external, ok := s.Backend.(interface{ Stalled(name string) error })
-	if !ok || r.Status != api.StatusTimeout {
+	if s.external == nil || r.Status != api.StatusTimeout {
 		return
 	}
 	for i := range wants {
-		if why := external.Stalled(wants[i].Name); why != nil {
+		if why := s.external.Stalled(wants[i].Name); why != nil {
 			r.Status = api.StatusUnconfirmed
 			r.SetAdvice("the lock was not acquired, and might be free: " + why.Error())
 			return
