@@ -77,6 +77,8 @@ type client struct {
 	output  string
 	// For a library: what the table calls each kind of ending, as far as that differs between them.
 	words map[string]string
+	// namesVerdict means that the message of an ending is the name of its verdict.
+	namesVerdict bool
 }
 
 func clients(t *testing.T) []client {
@@ -87,10 +89,15 @@ func clients(t *testing.T) []client {
 	return []client{
 		{name: "run", program: self(run...), command: run, output: "output"},
 		{name: "quiet", program: self(quiet...), command: quiet, output: "with `--quiet`"},
-		{name: "Go", program: clientdriver.Options{Command: []string{servers.GoDriver(t)}}, words: map[string]string{
-			notDue: "`false, nil`", notAcquired: "`ErrNotRun`", "bad_tick": "`ErrInvalid`", "lost": "`ErrLost`",
-			"unavailable": "`ErrUnavailable`",
-		}},
+		{
+			name:    "Go",
+			program: clientdriver.Options{Command: []string{servers.GoDriver(t)}},
+			words: map[string]string{
+				notDue: "`false, nil`", notAcquired: "`ErrNotRun`", "bad_tick": "`ErrInvalid`", "lost": "`ErrLost`",
+				"unavailable": "`ErrUnavailable`",
+			},
+			namesVerdict: true,
+		},
 		{
 			name:    "Python",
 			program: clientdriver.Options{Command: []string{"python3", "-B", "../../clients/python/tests/driver.py"}},
@@ -155,7 +162,7 @@ func (c client) checkEnding(t *testing.T, r row, e ending) {
 		if got, want := c.word(e.kind), r[c.name]; got != want {
 			t.Errorf("got %s (%s); the table wants %s", got, e.message, want)
 		}
-		if isVerdict := r["end"] != r.name(); c.name == "Go" && isVerdict && e.message != r.name() {
+		if isVerdict := r["end"] != r.name(); c.namesVerdict && isVerdict && e.message != r.name() {
 			t.Errorf("got the verdict %q; want %s", e.message, r.name())
 		}
 		return

@@ -27,31 +27,36 @@ type intruder struct {
 	identity transport.Identity
 	address  string // its claimed address
 	boot     string // its claimed boot ID
+	// isMember means that it lacks nothing.
+	isMember bool
 	// client means that its certificate is also valid for clients.
 	client bool
 	// notClient means that client protocols do not apply to it.
 	notClient bool
 }
 
-// A way is a protocol on which an intruder tries to get in. try returns the error, or "" on
-// success.
+// A way is a protocol on which an intruder tries to get in.
 type way struct {
-	name string
-	// ofClients means that it is a client protocol.
-	ofClients bool
-	try       func(i *intruder, at string) (what string)
+	name      string
+	ofClients bool // it is a client protocol
+	onlyHints bool // nodes do not act on what it says, so getting in is harmless
+	// try returns the error, or "" on success.
+	try func(i *intruder, at string) (refusal string)
+	// openSession is nil unless the protocol has sessions with a secret. It returns a function that
+	// uses the session, like try.
+	openSession func(owner *intruder, t *testing.T, at string) (use func(by *intruder) string)
 }
 
 var ways = []way{
-	{"raft", false, func(i *intruder, at string) string { return i.stream(at, transport.KindRaft) }},
-	{"forward", false, func(i *intruder, at string) string { return i.stream(at, transport.KindForward) }},
-	{"control", false, (*intruder).control},
-	{"gossip", false, (*intruder).gossip},
-	{"gRPC", true, (*intruder).grpc},
-	{"HTTP", true, (*intruder).http},
-	{"Redis", true, (*intruder).redis},
-	{"etcd", true, (*intruder).etcd},
-	{"etcd's JSON", true, (*intruder).etcdJSON},
+	{name: "raft", try: func(i *intruder, at string) string { return i.stream(at, transport.KindRaft) }},
+	{name: "forward", try: func(i *intruder, at string) string { return i.stream(at, transport.KindForward) }},
+	{name: "control", try: (*intruder).control},
+	{name: "gossip", onlyHints: true, try: (*intruder).gossip},
+	{name: "gRPC", ofClients: true, try: (*intruder).grpc, openSession: (*intruder).openSession},
+	{name: "HTTP", ofClients: true, try: (*intruder).http, openSession: (*intruder).openSessionHTTP},
+	{name: "Redis", ofClients: true, try: (*intruder).redis},
+	{name: "etcd", ofClients: true, try: (*intruder).etcd},
+	{name: "etcd's JSON", ofClients: true, try: (*intruder).etcdJSON},
 }
 
 const (
@@ -63,7 +68,7 @@ const (
 )
 
 // refusals maps an intruder's error to its word in the table. The page explains the words.
-var refusals = []struct{ told, word string }{
+var refusals = []struct{ refusal, word string }{
 	{"certificate required", "certificate"},
 	{"bad certificate", "certificate"},
 	{"unknown certificate authority", "authority"},
@@ -118,7 +123,7 @@ func TestIntruders(t *testing.T) {
 	markdown.Read(t, matrixPage).Table(matrixHeading).Check(table, *rewrite)
 	s := statusOf(t, c.endpoints(), clientArgs(c.client)...)
 	if len(s.Nodes) != 3 {
-		t.Errorf("the members: %v", s.Nodes)
+		t.Errorf("got the members %v; want 3", s.Nodes)
 	}
 }
 
@@ -130,12 +135,12 @@ func intrudersOf(t *testing.T, c *secureCluster, target, third *node) []intruder
 	fourth := c.issueNode(t, c.authority, "n4", pki.Days(1))
 	member := intruder{
 		who: "a member, with all that it has", files: c.files[third.ID], key: clusterKey,
-		identity: identityIn(t, third.DataDir()), address: third.Address, client: true,
+		identity: identityIn(t, third.DataDir()), address: third.Address, isMember: true, client: true,
 	}
 	member.boot = member.bootOf(t, third, c.files[target.ID], identityIn(t, target.DataDir()), target.Address)
 	with := func(who string, change func(*intruder)) intruder {
 		i := member
-		i.who = who
+		i.who, i.isMember = who, false
 		change(&i)
 		return i
 	}
@@ -164,32 +169,31 @@ func (i *intruder) cell(t *testing.T, w *way, at string) string {
 	if w.ofClients && i.notClient {
 		return doesNotApply
 	}
-	told := w.try(i, at)
-	member := i.who == "a member, with all that it has"
+	refusal := w.try(i, at)
 	switch {
-	case told == "" && w.name == "gossip":
+	case refusal == "" && w.onlyHints:
 		return onlyHint
-	case told == "" && (member || w.ofClients && i.client):
+	case refusal == "" && (i.isMember || w.ofClients && i.client):
 		return letIn
-	case told == "":
+	case refusal == "":
 		t.Errorf("%s gets in by %s", i.who, w.name)
 		return letIn
 	}
-	word := wordFor(told)
-	if word == told {
-		t.Errorf("%s, by %s: %s", i.who, w.name, told)
+	word := wordFor(refusal)
+	if word == refusal {
+		t.Errorf("%s, by %s: got %s; want a refusal that the table knows", i.who, w.name, refusal)
 	}
 	return word
 }
 
 // wordFor returns the word for an intruder's error, or the whole error if there is none.
-func wordFor(told string) string {
+func wordFor(refusal string) string {
 	for _, r := range refusals {
-		if strings.Contains(told, r.told) {
+		if strings.Contains(refusal, r.refusal) {
 			return r.word
 		}
 	}
-	return told
+	return refusal
 }
 
 // stolenSession has another client use a session whose ID and secret it knows.
@@ -200,22 +204,17 @@ func stolenSession(t *testing.T, c *secureCluster, at string) []string {
 		intruder{who: "the thief", files: savePair(t, c.authority, p, err)}
 	cells := make([]string, len(ways))
 	for k, w := range ways {
-		var steal func(by *intruder) string
-		switch w.name {
-		case "gRPC":
-			steal = owner.openSession(t, at)
-		case "HTTP":
-			steal = owner.openSessionHTTP(t, at)
-		default:
+		if w.openSession == nil {
 			cells[k] = doesNotApply
 			continue
 		}
+		steal := w.openSession(&owner, t, at)
 		cells[k] = wordFor(steal(&thief))
 		if cells[k] != "secret" {
-			t.Errorf("the thief of a session, by %s: %s", w.name, cells[k])
+			t.Errorf("the thief of a session, by %s: got %s; want secret", w.name, cells[k])
 		}
-		if told := steal(&owner); told != "" {
-			t.Errorf("the owner of a session, by %s: %s", w.name, told)
+		if refusal := steal(&owner); refusal != "" {
+			t.Errorf("the owner of a session, by %s: got %s; want success", w.name, refusal)
 		}
 	}
 	return cells

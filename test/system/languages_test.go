@@ -31,19 +31,22 @@ func TestLanguages(t *testing.T) {
 	cases := slices.DeleteFunc(conformance.Cases(nil), func(name string) bool {
 		return testing.Short() && strings.HasPrefix(name, "grace-") // they wait for 30 s
 	})
-	for _, run := range []struct{ name, dir, command string }{
-		{"Go conforms", "", runCases + `'exec "$GO_DRIVER"'`},
-		{"Python conforms", "python/tests", runCases + python + "'"},
-		{"asyncio conforms", "python/tests", runCases + python + " --asyncio'"},
-		{"JavaScript conforms", "javascript", runCases + "'node test/driver.js'"},
-		{"Python's fake conforms", "python/tests", runCases + python + "' --fake"},
-		{"asyncio's fake conforms", "python/tests", runCases + python + " --asyncio' --fake"},
-		{"JavaScript's fake conforms", "javascript", runCases + "'node test/driver.js' --fake"},
+	for _, run := range []struct {
+		name, dir, command string
+		alone              bool // never next to another driver
+	}{
+		{"Go conforms", "", runCases + `'exec "$GO_DRIVER"'`, true},
+		{"Python conforms", "python/tests", runCases + python + "'", false},
+		{"asyncio conforms", "python/tests", runCases + python + " --asyncio'", false},
+		{"JavaScript conforms", "javascript", runCases + "'node test/driver.js'", false},
+		{"Python's fake conforms", "python/tests", runCases + python + "' --fake", false},
+		{"asyncio's fake conforms", "python/tests", runCases + python + " --asyncio' --fake", false},
+		{"JavaScript's fake conforms", "javascript", runCases + "'node test/driver.js' --fake", false},
 	} {
 		t.Run(run.name, func(t *testing.T) {
 			// Once its context has ended, a Go call waits only 100 ms for the node. Next to the
 			// other drivers, every timeout would have an unknown outcome.
-			if testing.Short() && run.name != "Go conforms" {
+			if testing.Short() && !run.alone {
 				t.Parallel() // only with each other
 			}
 			// After a hang, timeout ends the nodes too, and the output shows how far the run got.

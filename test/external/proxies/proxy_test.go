@@ -39,6 +39,8 @@ type product struct {
 	args     string
 	reload   syscall.Signal // 0 if it watches the file
 	reloaded string         // what it then logs
+
+	guideHasArgs bool // the guide also shows its command line, whose arguments follow args
 }
 
 var products = []product{
@@ -78,7 +80,7 @@ var products = []product{
 		name: "Traefik", language: "yaml", file: "lockd.yaml", program: "proxies/bin/traefik", frame: "%s",
 		args: "--global.checkNewVersion=false --entryPoints.locks.transport.respondingTimeouts.idleTimeout=5s " +
 			"--log.level=DEBUG",
-		reloaded: "grpc2",
+		guideHasArgs: true, reloaded: "grpc2",
 	},
 }
 
@@ -118,8 +120,8 @@ func (p *proxy) start() {
 	program, err := installed.Cached(p.program)
 	require.NoError(p.t, err)
 	args := p.args
-	if p.name == "Traefik" {
-		args += strings.NewReplacer("traefik", "", "\\\n", "").Replace(fromGuide(p.t, "sh"))
+	if p.guideHasArgs {
+		args += strings.NewReplacer(filepath.Base(p.program), "", "\\\n", "").Replace(fromGuide(p.t, "sh"))
 	}
 	command := exec.Command(program, strings.Fields(p.local.Replace(args))...)
 	command.Env = append(os.Environ(), "XDG_CONFIG_HOME="+p.dir, "XDG_DATA_HOME="+p.dir)

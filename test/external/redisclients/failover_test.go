@@ -12,27 +12,27 @@ import (
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
-// goesOnWithin is how long a killed node stays down if a client does not fail over. It is far above
-// what other clients need.
-const goesOnWithin = 15 * time.Second
+// failoverTimeout is how long a killed node stays down if a client does not fail over. It is far
+// above what other clients need.
+const failoverTimeout = 15 * time.Second
 
-// aWhile is how long after each event a lock must be taken to count, so that the programs have also
-// taken some before it.
-const aWhile = time.Second
+// settleTime is how long after a start, a kill or a restart a lock must be acquired to count. The
+// programs have then run for that long before the next kill.
+const settleTime = time.Second
 
 // TestFailover kills successive leaders while multi-node clients lock and release, and prints the
 // results as the table in the documentation. With -update it rewrites that table.
 func TestFailover(t *testing.T) {
 	cluster := servers.StartLockd(t, 3)
 	var rows []string
-	for _, c := range severalNodes(t) {
-		row := rowOf(t, c)
+	for _, c := range failoverClients(t) {
+		row := documentedRow(t, c)
 		t.Run(c.name, func(t *testing.T) {
 			o := failOver(t, c, cluster)
-			if !*update && strings.Contains(row, "| "+yes+" |") && o.goesOn != yes {
-				t.Errorf("%s: it does not go on at another node, and the manual says that it does", c.by)
+			if !*update && strings.Contains(row, "| "+yes+" |") && o.failsOver != yes {
+				t.Errorf("%s: fails over: got %q; want %q, as documented", c.constructor, o.failsOver, yes)
 			}
-			row = o.row(c.title(t), c.by, c.why)
+			row = o.row(c.title(t), c.constructor, c.caveat)
 		})
 		rows = append(rows, row)
 	}
@@ -45,7 +45,7 @@ func TestFailover(t *testing.T) {
 }
 
 // failOver runs several processes of a client.
-func failOver(t *testing.T, c knowing, cluster *servers.Lockd) outcome {
+func failOver(t *testing.T, c failoverClient, cluster *servers.Lockd) outcome {
 	var programs []*servers.Process
 	for range lockers {
 		programs = append(programs,
@@ -53,7 +53,7 @@ func failOver(t *testing.T, c knowing, cluster *servers.Lockd) outcome {
 	}
 	// allLock reports whether every process has locked and released since then.
 	allLock := func(since time.Time) bool {
-		for end := time.Now().Add(goesOnWithin); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		for end := time.Now().Add(failoverTimeout); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 			isStuck := func(p *servers.Process) bool { return !locksSince(p.Stdout.String(), since) }
 			if !slices.ContainsFunc(programs, isStuck) {
 				return true
@@ -61,10 +61,11 @@ func failOver(t *testing.T, c knowing, cluster *servers.Lockd) outcome {
 		}
 		return false
 	}
-	if !allLock(time.Now().Add(aWhile)) {
-		t.Fatalf("it does not lock:\n%s", programs[0].Output())
+	if !allLock(time.Now().Add(settleTime)) {
+		t.Fatalf("not every program acquired a lock within %v; the first printed:\n%s",
+			failoverTimeout, programs[0].Output())
 	}
-	o := outcome{goesOn: yes}
+	o := outcome{failsOver: yes}
 	var leaderless []span
 	for range kills {
 		_, leader := cluster.Roles(t)
@@ -73,12 +74,12 @@ func failOver(t *testing.T, c knowing, cluster *servers.Lockd) outcome {
 		killed := time.Now()
 		cluster.Roles(t)
 		leaderless = append(leaderless, span{began.UnixMilli(), time.Now().UnixMilli()})
-		if !allLock(killed.Add(aWhile)) {
-			o.goesOn = later
+		if !allLock(killed.Add(settleTime)) {
+			o.failsOver = later
 		}
 		cluster.Restart(t, leader)
-		if !allLock(time.Now().Add(aWhile)) {
-			o.goesOn = never
+		if !allLock(time.Now().Add(settleTime)) {
+			o.failsOver = never
 			break
 		}
 	}

@@ -22,7 +22,7 @@ const (
 
 // An outcome is what a client's programs observed while leaders were killed.
 type outcome struct {
-	goesOn         string
+	failsOver      string
 	cycles, errors int
 	gap            time.Duration // longest time in which one of them released no lock
 	last           string        // the last error
@@ -53,17 +53,17 @@ func (o *outcome) add(cycles []cycle, ended int64) {
 const failoverHead = "| library | constructor | fails over to another node | cycles | errors | longest gap | last " +
 	"error | why |\n|---|---|---|---|---|---|---|---|\n"
 
-func (o outcome) row(title, by, why string) string {
+func (o outcome) row(title, constructor, caveat string) string {
 	last := regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllString(strings.NewReplacer("|", "/", "`",
 		"'").Replace(o.last), "NODE")
 	return fmt.Sprintf("| %s | %s | %s | %d | %d | %.1f s | %.70s | %s |\n",
-		title, by, o.goesOn, o.cycles, o.errors, o.gap.Seconds(), last, why)
+		title, constructor, o.failsOver, o.cycles, o.errors, o.gap.Seconds(), last, caveat)
 }
 
-// rowOf returns the client's row in the documentation, ignoring its version.
-func rowOf(t *testing.T, c knowing) string {
+// documentedRow returns the client's row in the documentation, ignoring its version.
+func documentedRow(t *testing.T, c failoverClient) string {
 	text, err := os.ReadFile(manual)
 	require.NoError(t, err)
-	return regexp.MustCompile(`(?m)^\| ` + c.libraries[0].name + ` [0-9.]+ \| ` + regexp.QuoteMeta(c.by) +
+	return regexp.MustCompile(`(?m)^\| ` + c.libraries[0].name + ` [0-9.]+ \| ` + regexp.QuoteMeta(c.constructor) +
 		` \| .*\n`).FindString(string(text))
 }

@@ -47,7 +47,7 @@ func TestRunnerKilled(t *testing.T) {
 		t.Run(shape.name, func(t *testing.T) {
 			runner, out := startRunner(t, shape.script)
 			pids := strings.Fields(readLine(t, out))
-			if shape.name == "with a group of its own" {
+			if shape.ownGroup {
 				awaitOwnGroup(t, pids[1])
 			}
 			killer := killerOf(t, runner)

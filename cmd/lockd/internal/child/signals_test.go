@@ -44,12 +44,17 @@ var endingSignals = []syscall.Signal{
 
 // commandShapes are commands with different process trees. Each prints the pids of all
 // processes that must not outlive the lock.
-var commandShapes = []struct{ name, script string }{
-	{"plain", `ulimit -c 0; echo $$; exec sleep 60`},
+var commandShapes = []struct {
+	name, script string
+	ownGroup     bool // its second process moves to a process group of its own
+	stops        bool // it stops itself
+}{
+	{name: "plain", script: `ulimit -c 0; echo $$; exec sleep 60`},
 	// Shells make background commands ignore INT and QUIT.
-	{"with a background child", `ulimit -c 0; sleep 60 >&- 2>&- & echo $$ $!; wait`},
-	{"with a group of its own", `ulimit -c 0; timeout 60 sleep 60 >&- 2>&- & echo $$ $!; wait`},
-	{"stopped", `ulimit -c 0; sleep 60 >&- 2>&- & echo $$ $!; kill -STOP $$; wait`},
+	{name: "with a background child", script: `ulimit -c 0; sleep 60 >&- 2>&- & echo $$ $!; wait`},
+	{name: "with a group of its own", script: `ulimit -c 0; timeout 60 sleep 60 >&- 2>&- & echo $$ $!; wait`,
+		ownGroup: true},
+	{name: "stopped", script: `ulimit -c 0; sleep 60 >&- 2>&- & echo $$ $!; kill -STOP $$; wait`, stops: true},
 }
 
 // Every terminating signal reaches the command, and all of the command's processes are dead when
@@ -65,14 +70,14 @@ func TestSignalsEndAllProcesses(t *testing.T) {
 				}
 				runner, out := startRunner(t, shape.script)
 				pids := strings.Fields(readLine(t, out))
-				switch shape.name {
-				case "stopped":
+				switch {
+				case shape.stops:
 					awaitState(t, pids[0], 'T')
-				case "with a group of its own":
+				case shape.ownGroup:
 					awaitOwnGroup(t, pids[1]) // until then it gets the group's signals
 				}
 				_ = runner.Process.Signal(sig)
-				if shape.name == "stopped" && !needsContinue(sig) {
+				if shape.stops && !needsContinue(sig) {
 					// As without a runner, the signal is pending until the command is
 					// continued.
 					awaitPending(t, pids[0], sig)

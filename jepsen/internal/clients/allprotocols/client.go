@@ -34,6 +34,7 @@ type way struct {
 	lock locker
 	ttl  time.Duration // of its lockapi session; 0 for the usual one
 	on   scope
+	off  bool // this run lacks what it needs
 	// begin, if not nil, prepares the client to request a lock.
 	begin func(ctx context.Context, c *client) error
 }

@@ -239,9 +239,8 @@ func (w *world) addFlags() {
 
 // namesFor returns the locks that a way can use in this run.
 func (w *world) namesFor(of way) (all []string) {
-	switch missing := of.name == "lockapi, in a node" && w.embedding.address == "" || of.name == "HTTP, as a guest" &&
-		w.guest.authToken == ""; {
-	case missing, of.name == "lockapi, partitioned" && !w.partitionGo:
+	switch {
+	case of.off:
 		return nil
 	case of.on == languagesOnly && w.sources == "":
 		return nil
@@ -272,14 +271,14 @@ func (w *world) ways() []way {
 		{name: "lockapi, any of two", lock: anyOf},
 		{name: "lockapi, nested", lock: nested},
 		{name: "lockapi, nested, too", lock: nested},
-		{name: "lockapi, in a node", begin: beNode, lock: inNode, on: everything},
+		{name: "lockapi, in a node", begin: beNode, lock: inNode, on: everything, off: w.embedding.address == ""},
 		{name: "lockd run", lock: runner(false), on: everything},
 		{name: "lockd run, its log blocks", lock: runner(true), on: everything},
 		{name: "Redis, beside lockd", lock: directInRedis, on: guardedOnly},
 		{name: "HTTP", lock: webTimed},
 		{name: "HTTP, with a key", lock: webKeyed},
 		{name: "HTTP, with a session", lock: webSession},
-		{name: "HTTP, as a guest", lock: asGuest},
+		{name: "HTTP, as a guest", lock: asGuest, off: w.guest.authToken == ""},
 		{name: "Redis", lock: redisLock{px: true, release: deleteOwn}.lock},
 		{name: "Redis, its value again", lock: redisLock{px: true, same: true, release: deleteOwn}.lock},
 		{name: "Redis, without an expiry", lock: redisLock{release: deleteOwn}.lock},
@@ -302,6 +301,6 @@ func (w *world) ways() []way {
 		{name: "lockapi, a job", lock: scheduled, on: busyAndQuiet},
 		{name: "lockapi, a job, too", lock: scheduled, on: busyAndQuiet},
 		{name: "Redis, fenced", lock: fencedRedis},
-		{name: "lockapi, partitioned", lock: partitioned},
+		{name: "lockapi, partitioned", lock: partitioned, off: !w.partitionGo},
 	}
 }
