@@ -47,7 +47,8 @@ func TestInspectHidesUnreadableNames(t *testing.T) {
 func TestInspectIsChargedAndRefunded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := usage.New()
-		_, conn := serveOn(t, newMachine(), service.Options{Usage: table},
+		b := linkedMachine{newMachine()} // it responds even if the name is too long
+		_, conn := serveOn(t, b, service.Options{Usage: table},
 			func(l net.Listener) net.Listener { return countedListener{l, table, new(sync.Mutex)} })
 		inspect := func(size int) codes.Code {
 			_, err := lockdv1.NewLockdClient(conn).Inspect(t.Context(), &lockdv1.InspectRequest{Name: strings.Repeat("n", size)})

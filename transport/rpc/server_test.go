@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -134,7 +136,7 @@ func (c *client) do(command api.Command) wire.Outcome {
 	c.send(command)
 	o := c.next()
 	if o.Kind != api.OutcomeResponse || o.Key != command.Key() {
-		c.t.Fatalf("expected the answer to %v, got %+v", command.Key(), o)
+		c.t.Fatalf("got %+v; want the response to %v", o, command.Key())
 	}
 	return o
 }
@@ -147,7 +149,7 @@ func (c *client) open(n byte) api.SessionID {
 		Op: api.OpOpen, Nonce: api.Nonce{Hi: 77, Lo: uint64(n)}, Secret: secretOf(n), TTL: api.Hour, Label: "test",
 	})
 	if o.Result.Status != api.StatusOK || o.Result.Session == 0 {
-		c.t.Fatalf("open: %+v", o)
+		c.t.Fatalf("open: got %+v; want StatusOK and a session", o)
 	}
 	return o.Result.Session
 }
@@ -173,32 +175,33 @@ func TestLockCycle(t *testing.T) {
 		one, two := dial(t, conn), dial(t, conn)
 		s1, s2 := one.open(1), two.open(2)
 		if o := two.do(attach(s2, 1, secretOf(2))); o.Result.Status != api.StatusOK || o.Refusal != 0 {
-			t.Fatalf("attach: %+v", o)
+			t.Fatalf("attach: got %+v; want StatusOK", o)
 		}
 		held := one.do(acquire(s1, 1, "x")).Result
 		if held.Status != api.StatusOK || held.Token == 0 || held.Index == 0 || held.Order != 1 || held.Count != 1 ||
 			held.At == 0 {
-			t.Fatalf("acquire: %+v", held)
+			t.Fatalf("acquire: got %+v; want a first hold, with a token, an index and a time", held)
 		}
 		second := acquire(s2, 1, "x")
 		second.MaxHold = api.Hour
 		if o := two.do(second); o.Result.Status != api.StatusQueued || o.Result.QueuePosition() != 1 {
-			t.Fatalf("second acquire: %+v", o)
+			t.Fatalf("second acquire: got %+v; want StatusQueued at position 1", o)
 		}
 		released := one.do(api.Command{Op: api.OpRelease, Session: s1, Seq: 2, Mark: 1, Grant: held.Grant})
 		if released.Result.Status != api.StatusOK {
-			t.Fatalf("release: %+v", released)
+			t.Fatalf("release: got %+v; want StatusOK", released)
 		}
 		granted := two.next()
 		if granted.Kind != api.OutcomeGranted || granted.Event != 1 || granted.Key.Seq != 1 ||
 			granted.Result.Token <= held.Token ||
 			granted.Result.Index != released.Result.Index || granted.Result.Order != 2 {
-			t.Fatalf("hand-over: %+v", granted)
+			t.Fatalf("handoff: got %+v; want the first event, in entry %d, with a token above %d",
+				granted, released.Result.Index, held.Token)
 		}
 		if o := two.do(api.Command{
 			Op: api.OpExtend, Session: s2, Seq: 2, Mark: 1, Grant: granted.Result.Grant, MaxHold: 2 * api.Hour,
 		}); o.Result.Until <= granted.Result.Until {
-			t.Fatalf("extend: %+v", o)
+			t.Fatalf("extend: got %+v; want an end after %v", o, granted.Result.Until)
 		}
 		two.send(api.Command{Op: api.OpRenew, Session: s2, Seq: 1})
 		answers, repeated := 0, 0
@@ -209,17 +212,17 @@ func TestLockCycle(t *testing.T) {
 			case o.Kind == api.OutcomeGranted && o.Event == 1:
 				repeated++
 			default:
-				t.Fatalf("after a renewal: %+v", o)
+				t.Fatalf("after a renewal: got %+v; want its response, or the grant again", o)
 			}
 		}
 		two.send(api.Command{Op: api.OpClose, Session: s2, Seq: 3, Mark: 1, Seen: 1})
 		kinds := []api.OutcomeKind{two.next().Kind, two.next().Kind}
 		slices.Sort(kinds)
 		if !slices.Equal(kinds, []api.OutcomeKind{api.OutcomeResponse, api.OutcomeEnded}) {
-			t.Errorf("a close gave %v", kinds)
+			t.Errorf("close: got %v; want a response and the end of the session", kinds)
 		}
 		if o := two.do(acquire(s2, 4, "x")); o.Refusal != lockdv1.Refusal_REFUSAL_NOT_ATTACHED {
-			t.Errorf("a command after the session's end: %+v", o)
+			t.Errorf("a command after the session's end: got %+v; want NOT_ATTACHED", o)
 		}
 	})
 }
@@ -240,34 +243,34 @@ func TestCommandsWithoutSecret(t *testing.T) {
 			{Op: api.OpClose, Session: id, Seq: 2},
 		} {
 			if o := two.do(c); o.Refusal != lockdv1.Refusal_REFUSAL_NOT_ATTACHED || o.Result != (api.Result{}) {
-				t.Errorf("op %d: %+v", c.Op, o)
+				t.Errorf("op %d: got %+v; want NOT_ATTACHED and no result", c.Op, o)
 			}
 			if n := m.reached(c.Op); c.Op != api.OpAcquire && n != 0 || n > 1 {
 				t.Errorf("op %d reached the machine", c.Op)
 			}
 		}
 		if o := two.do(attach(id, 1, secretOf(9))); o.Result.Status != api.StatusBadSecret {
-			t.Errorf("a wrong secret: %+v", o)
+			t.Errorf("a wrong secret: got %+v; want StatusBadSecret", o)
 		}
 		if o := two.do(acquire(id, 2, "y")); o.Refusal != lockdv1.Refusal_REFUSAL_NOT_ATTACHED {
-			t.Errorf("after a wrong secret: %+v", o)
+			t.Errorf("after a wrong secret: got %+v; want NOT_ATTACHED", o)
 		}
 		if o := two.do(attach(id+5, 2, secretOf(1))); o.Result.Status != api.StatusSessionGone {
-			t.Errorf("a session that does not exist: %+v", o)
+			t.Errorf("a session that does not exist: got %+v; want StatusSessionGone", o)
 		}
 		// Commands that are reserved for nodes, and one of a later version.
 		for _, op := range []api.Op{api.OpRead, api.OpTakeover, api.OpLevel, api.OpWrite, 200} {
 			if o := two.do(api.Command{Op: op, Session: id}); o.Result.Status != api.StatusLevel ||
 				m.reached(op) != 0 {
-				t.Errorf("op %d: %+v", op, o)
+				t.Errorf("op %d: got %+v; want StatusLevel, without reaching the state machine", op, o)
 			}
 		}
 		// With the right secret the session can be used.
 		if o := two.do(attach(id, 3, secretOf(1))); o.Result.Status != api.StatusOK {
-			t.Fatalf("attach: %+v", o)
+			t.Fatalf("attach: got %+v; want StatusOK", o)
 		}
 		if o := two.do(acquire(id, 2, "y")); o.Result.Status != api.StatusOK {
-			t.Errorf("after an attach: %+v", o)
+			t.Errorf("after an attach: got %+v; want StatusOK", o)
 		}
 		// The same holds after the open is resent with the same secret.
 		three := dial(t, conn)
@@ -277,7 +280,7 @@ func TestCommandsWithoutSecret(t *testing.T) {
 		if o := three.do(api.Command{
 			Op: api.OpRelease, Session: id, Seq: 3, Mark: 1, Grant: held.Grant,
 		}); o.Result.Status != api.StatusOK {
-			t.Errorf("after an open that was sent again: %+v", o)
+			t.Errorf("after an open that was sent again: got %+v; want StatusOK", o)
 		}
 	})
 }
@@ -293,7 +296,7 @@ func TestReattach(t *testing.T) {
 		held := other.do(acquire(holder, 1, "x")).Result
 		for n := range uint64(3) {
 			if o := c.do(attach(id, n, secretOf(1))); o.Result.Status != api.StatusOK {
-				t.Fatalf("attach: %+v", o)
+				t.Fatalf("attach: got %+v; want StatusOK", o)
 			}
 		}
 		for m.subscriptions(id) != 1 {
@@ -414,7 +417,7 @@ func TestBackpressure(t *testing.T) {
 			runtime.Gosched() // until the node stops reading
 		}
 		if n := m.reached(api.OpRenew); n > InFlightMax {
-			t.Errorf("%d commands in flight", n)
+			t.Errorf("got %d commands in flight; want at most %d", n, InFlightMax)
 		}
 		m.release()
 		answered := map[api.Seq]bool{}
@@ -489,13 +492,16 @@ func TestMalformedStreams(t *testing.T) {
 		}
 		if code := status.Code(err); code != codes.Internal && code != codes.InvalidArgument &&
 			code != codes.ResourceExhausted {
-			t.Errorf("%d malformed bytes: %v", len(data), err)
+			t.Errorf("%d malformed bytes: got %v; want Internal, InvalidArgument or ResourceExhausted", len(data), err)
 		}
 	}
 	good.open(1)
 }
 
-func TestInspectAndStatus(t *testing.T) {
+// In a bubble no time passes between two reads, so they report the same durations.
+func TestInspectAndStatus(t *testing.T) { synctest.Test(t, testInspectAndStatus) }
+
+func testInspectAndStatus(t *testing.T) {
 	m := newMachine()
 	now := admin.Status{ClusterID: "c1", Node: "n1", Leader: "n2", Term: 3, AppliedIndex: 9, Level: 1,
 		Nodes: []admin.NodeStatus{
@@ -505,11 +511,12 @@ func TestInspectAndStatus(t *testing.T) {
 	c := dial(t, conn)
 	if h := c.hello; h.GetNode() != "n1" || h.GetLeader() != "n2" || h.GetLeaderAddress() != "b:2" ||
 		h.GetClusterId() != "c1" || len(h.GetAddresses()) != 2 {
-		t.Errorf("hello %v", h)
+		t.Errorf("got the hello %v; want n1 of c1, led by n2 at b:2, with two addresses", h)
 	}
 	s1 := c.open(1)
 	for i, name := range []string{"a/1", "a/2", "b"} {
 		c.do(acquire(s1, api.Seq(i+1), name))
+		time.Sleep(time.Second) // so that the durations are not zero
 	}
 	ctx := context.Background()
 	stub := lockdv1.NewLockdClient(conn)
@@ -520,13 +527,14 @@ func TestInspectAndStatus(t *testing.T) {
 		require.NoError(t, err)
 		got := wire.ViewOf(reply)
 		got.At, want.At = 0, 0
+		want.Index++ // each read is an entry
 		if fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%+v: got %+v, want %+v", q, got, want)
 		}
 	}
 	reply, err := stub.Status(ctx, &lockdv1.StatusRequest{})
 	if got := wire.StatusOf(reply); err != nil || fmt.Sprint(got) != fmt.Sprint(now) {
-		t.Errorf("status %+v, %v", got, err)
+		t.Errorf("got the status %+v, %v; want %+v", got, err, now)
 	}
 	for failure, kind := range map[error]error{
 		lockapi.ErrInvalid: lockapi.ErrInvalid, lockapi.ErrUnsupported: lockapi.ErrUnsupported,
@@ -539,7 +547,7 @@ func TestInspectAndStatus(t *testing.T) {
 		m.mu.Unlock()
 		_, err := stub.Inspect(ctx, wire.QueryRequest(backend.Query{}))
 		if err := wire.ErrorOf(err); !errors.Is(err, kind) || !strings.Contains(err.Error(), "node n1") {
-			t.Errorf("%v arrived as %v", failure, err)
+			t.Errorf("%v arrived as %v; want %v, with the node's name", failure, err, kind)
 		}
 	}
 	if wire.ErrorOf(nil) != nil || wire.StatusError(nil) != nil {
@@ -556,7 +564,7 @@ func TestLongPages(t *testing.T) {
 	}
 	m := wire.ViewResponse(backend.View{Locks: []api.LockView{big, {Name: "next"}}})
 	if len(m.GetLocks()) != 1 || !m.GetMore() {
-		t.Errorf("%d locks, more: %v", len(m.GetLocks()), m.GetMore())
+		t.Errorf("got %d locks, more: %v; want 1, and more", len(m.GetLocks()), m.GetMore())
 	}
 }
 
@@ -584,17 +592,17 @@ func TestLeaderInHelloAndHealth(t *testing.T) {
 		return r.GetStatus() == grpc_health_v1.HealthCheckResponse_SERVING
 	}
 	if c.hello.GetLeader() != "" || serving() {
-		t.Errorf("hello %v, serving %v", c.hello, serving())
+		t.Errorf("got the hello %v, serving %v; want no leader, and not serving", c.hello, serving())
 	}
 	change("n1", nil)
 	c.receive()
 	if c.hello.GetLeader() != "n1" || c.hello.GetLeaderAddress() != "a:1" || !serving() {
-		t.Errorf("hello %v, serving %v", c.hello, serving())
+		t.Errorf("got the hello %v, serving %v; want the leader n1 at a:1, and serving", c.hello, serving())
 	}
 	change("n1", errors.New("not known"))
 	c.receive()
 	if c.hello.GetLeader() != "" || c.hello.GetNode() != "n1" || serving() {
-		t.Errorf("hello %v, serving %v", c.hello, serving())
+		t.Errorf("got the hello %v, serving %v; want n1 without a leader, and not serving", c.hello, serving())
 	}
 
 	// Shutdown asks clients to leave, and waits for them.
@@ -654,7 +662,7 @@ func TestShutdownTimeout(t *testing.T) {
 		err = late.RecvMsg(&lockdv1.ServerFrame{})
 	}
 	if status.Code(err) != codes.Unavailable {
-		t.Errorf("new stream during shutdown: %v", err)
+		t.Errorf("new stream during shutdown: got %v; want Unavailable", err)
 	}
 	cancel()
 	assert.ErrorIs(t, <-stopped, context.Canceled)
@@ -715,7 +723,7 @@ func TestFailedOpenGivesNoAccess(t *testing.T) {
 			}
 			for _, of := range []api.SessionID{id, api.ReservedSession} {
 				if o := c.do(acquire(of, 1, "x")); o.Refusal != lockdv1.Refusal_REFUSAL_NOT_ATTACHED {
-					t.Errorf("a command for session %v: %+v", of, o)
+					t.Errorf("a command for session %v: got %+v; want NOT_ATTACHED", of, o)
 				}
 			}
 		}
