@@ -67,29 +67,38 @@ func reconcileLog(log raft.LogStore, snaps raft.SnapshotStore, list []*raft.Snap
 	if len(list) == 0 {
 		return checkNoGap(first, 0)
 	}
-	snapshot := list[0]
-	if first > 0 && first <= snapshot.Index && snapshot.Index <= last {
-		var entry raft.Log
-		if err := log.GetLog(snapshot.Index, &entry); err != nil {
-			return err
-		}
-		if entry.Term == snapshot.Term {
-			if first <= fallbackIndex(list)+1 {
-				return nil // Raft either uses the snapshot or does not need it
-			}
-			return checkSnapshot(snaps, snapshot.ID)
-		}
-	}
-	if err := checkNoGap(first, snapshot.Index); err != nil {
+	newest := list[0]
+	overlaps, err := containsEndOf(log, first, last, newest)
+	if err != nil {
 		return err
 	}
-	if err := checkSnapshot(snaps, snapshot.ID); err != nil {
+	if overlaps && first <= fallbackIndex(list)+1 {
+		return nil // if the newest snapshot is corrupt, the log can replace it
+	}
+	if err := checkNoGap(first, newest.Index); err != nil {
 		return err
 	}
-	if first > snapshot.Index || last == 0 {
+	if err := checkSnapshot(snaps, newest.ID); err != nil {
+		return err
+	}
+	isEmpty, beginsAfter := last == 0, first > newest.Index
+	if overlaps || isEmpty || beginsAfter {
 		return nil
 	}
-	return log.DeleteRange(first, last)
+	return log.DeleteRange(first, last) // it conflicts with the snapshot, or ends before it
+}
+
+// containsEndOf reports whether the log, which has the entries from first to last, contains the
+// snapshot's last entry.
+func containsEndOf(log raft.LogStore, first, last uint64, snapshot *raft.SnapshotMeta) (bool, error) {
+	if first == 0 || snapshot.Index < first || snapshot.Index > last {
+		return false, nil
+	}
+	var entry raft.Log
+	if err := log.GetLog(snapshot.Index, &entry); err != nil {
+		return false, err
+	}
+	return entry.Term == snapshot.Term, nil
 }
 
 // fallbackIndex returns the last index of the second-newest snapshot, or 0.
