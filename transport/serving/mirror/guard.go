@@ -285,7 +285,7 @@ func (g *guard) recordInUse(t *task) {
 	g.set(t.name, Foreign)
 	//fault:gap-costs-the-position skip
 	g.gaps.forget(t.name) // a gap would give up the cluster's position
-	g.guarded.addLater(t.name, mark{turn: t.turn}, between(pollMin, pollMax))
+	g.guarded.addLater(t.name, mark{turn: t.turn}, pollPause())
 }
 
 // recordTaken records that a task's key is set.
@@ -316,7 +316,7 @@ func (g *guard) confirm(ctx context.Context, t *task, since api.Instant) {
 	case r.Status == api.StatusOK:
 		g.set(t.name, Held)
 	default:
-		g.guarded.addLater(t.name, mark{turn: t.turn}, between(pollMin, pollMax))
+		g.guarded.addLater(t.name, mark{turn: t.turn}, pollPause())
 	}
 }
 

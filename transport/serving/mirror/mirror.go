@@ -187,8 +187,8 @@ func (m *Mirror) lead(ctx context.Context, changed <-chan struct{}) {
 	p := &publisher{Mirror: m, cluster: cluster}
 	var all sync.WaitGroup
 	all.Go(func() { m.complete(ctx, complete) })
-	all.Go(func() { work(ctx, m.guarded, func() { m.markGuarded(ctx) }, g.reconcile) })
-	all.Go(func() { work(ctx, m.published, p.check, p.publish) })
+	all.Go(func() { m.guarded.run(ctx, func() { m.markGuarded(ctx) }, g.reconcile) })
+	all.Go(func() { m.published.run(ctx, p.check, p.publish) })
 	all.Go(func() { m.listen(ctx) })
 	all.Go(func() { g.awaitHandoffs(ctx) })
 	<-ctx.Done() // even if no task has anything to do: run would start the term again

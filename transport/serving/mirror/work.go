@@ -10,6 +10,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
+// The mirror works in two steps. A change of a lock only marks its name in a worklist. A loop then
+// takes the marked names in batches and reconciles them with Redis, from the current state. So a
+// name that changes many times is reconciled once, and a batch that fails is simply marked again.
+
 // follow marks the names that change, on every node.
 func (m *Mirror) follow(ctx context.Context) {
 	buffer := make([]api.Change, 0, batchMax)
@@ -18,12 +22,12 @@ func (m *Mirror) follow(ctx context.Context) {
 		if err != nil {
 			return // the node is stopping
 		}
-		m.published.missed.Store(true)
+		m.published.missed.Store(true) // the subscription lacks what came before it
 		for err == nil {
 			var all []api.Change
 			all, err = changes.Next(ctx, buffer)
 			for i := range all {
-				m.note(&all[i])
+				m.markChanged(&all[i])
 				failures = 0
 			}
 		}
@@ -34,7 +38,8 @@ func (m *Mirror) follow(ctx context.Context) {
 	}
 }
 
-func (m *Mirror) note(c *api.Change) {
+// markChanged marks a change's name in each worklist that the change concerns.
+func (m *Mirror) markChanged(c *api.Change) {
 	if m.guarded.covers(c.Name) {
 		m.guarded.add(c.Name, mark{turn: c.Turn})
 	}
@@ -43,8 +48,8 @@ func (m *Mirror) note(c *api.Change) {
 	}
 }
 
-// work reconciles marked names until ctx is done. It calls check first, and then every checkPeriod.
-func work(ctx context.Context, w *worklist, check func(), reconcile func(context.Context, map[string]mark) error) {
+// run reconciles marked names until ctx is done. It calls check first, and then every checkPeriod.
+func (w *worklist) run(ctx context.Context, check func(), reconcile func(context.Context, map[string]mark) error) {
 	if len(w.prefixes) == 0 {
 		return
 	}
@@ -57,22 +62,24 @@ func work(ctx context.Context, w *worklist, check func(), reconcile func(context
 		if reconcile(ctx, names) == nil {
 			failures = 0
 		} else {
-			for name, mark := range names {
-				w.add(name, mark)
-			}
+			w.addAll(names)
 			wait.For(ctx, nil, wait.Backoff(failures, retryMin, retryMax))
 			failures++
 		}
 		select {
 		case <-checks.C:
-			for name, mark := range w.troubles.due() {
-				w.add(name, mark)
-			}
+			w.addAll(w.troubles.due())
 			check()
 		case <-w.wake:
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+func (w *worklist) addAll(names map[string]mark) {
+	for name, mark := range names {
+		w.add(name, mark)
 	}
 }
 
@@ -110,4 +117,5 @@ func (s *sweep) next(ctx context.Context, node Node) (backend.View, error) {
 	return page, err
 }
 
-func between(least, most time.Duration) time.Duration { return least + rand.N(most-least) }
+// pollPause returns a random time from pollMin to pollMax.
+func pollPause() time.Duration { return pollMin + rand.N(pollMax-pollMin) }
