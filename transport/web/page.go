@@ -19,9 +19,7 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, file string) error
 	if s.board == nil {
 		return noRoute(r.Method, r.URL.Path)
 	}
-	// The files are public. This keeps users from typing an auth token into an unencrypted page, so
-	// it can believe a proxy that claims to terminate TLS.
-	if !isEncrypted(r) && !fromLoopback(r) && !isPublic(r) && r.Header.Get("X-Forwarded-Proto") != "https" {
+	if exposesAuthToken(r) {
 		return &httpError{http.StatusForbidden, "forbidden",
 			"the dashboard needs TLS, or a browser on this machine: start the nodes with certificates, or use an SSH tunnel"}
 	}
@@ -43,6 +41,14 @@ func (s *Server) page(w http.ResponseWriter, r *http.Request, file string) error
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	_, _ = w.Write(body)
 	return nil
+}
+
+// exposesAuthToken reports whether the user would type an auth token into a page that reached them
+// unencrypted over a network. The files themselves are public, so a proxy that claims to terminate
+// TLS can be believed.
+func exposesAuthToken(r *http.Request) bool {
+	protected := isEncrypted(r) || fromLoopback(r) || r.Header.Get("X-Forwarded-Proto") == "https"
+	return !protected && !isPublic(r)
 }
 
 // fromLoopback reports whether the client is on this machine.
