@@ -56,17 +56,19 @@ func (c *Client) Hold(ctx context.Context, h admin.Hold) (held bool, lock jsondo
 		body.MaxHoldMS = new(millis(time.Duration(h.Life)))
 	}
 	uncertain := false // an attempt might have taken effect, or still be waiting
-	for end, n := time.Now().Add(h.Wait), 0; ; n++ {
-		body.WaitMS = millis(max(0, time.Until(end)))
+	waitEnds := time.Now().Add(h.Wait)
+	for failures := 0; ; failures++ {
+		body.WaitMS = millis(max(0, time.Until(waitEnds)))
 		q := post(lockPath(h.Name, "/hold"), body)
 		q.header.Set("Idempotency-Key", strconv.FormatUint(h.Request, 16))
-		held, lock, err = verdict(call[jsondoc.Lock](ctx, c, "hold "+h.Name, q))
+		held, lock, err = unlessRefused(call[jsondoc.Lock](ctx, c, "hold "+h.Name, q))
 		if err == nil { // a refusal ends the earlier attempts too
 			return held, lock, nil
 		}
-		again := isTransient(err) || uncertain && errors.As(err, new(*remote.UnreachedError))
+		// While an attempt is uncertain, it is worth waiting even for an unreachable cluster.
+		retry := isTransient(err) || uncertain && errors.As(err, new(*remote.UnreachedError))
 		uncertain = uncertain || errors.Is(err, backend.ErrUnknown)
-		if again && wait.For(ctx, nil, backend.PauseAfter(err, n)) {
+		if retry && wait.For(ctx, nil, backend.PauseAfter(err, failures)) {
 			continue
 		}
 		if uncertain && !errors.Is(err, backend.ErrUnknown) {
@@ -81,11 +83,12 @@ func (c *Client) Hold(ctx context.Context, h admin.Hold) (held bool, lock jsondo
 // holder. After ErrUnknown, inspect the lock.
 func (c *Client) Free(ctx context.Context, f admin.Free) (freed bool, lock jsondoc.Lock, err error) {
 	q := post(lockPath(f.Name, "/free"), jsondoc.Free{Person: jsondoc.Person(f.By), Force: f.Force})
-	return verdict(call[jsondoc.Lock](ctx, c, "free "+f.Name, q))
+	return unlessRefused(call[jsondoc.Lock](ctx, c, "free "+f.Name, q))
 }
 
-// verdict turns an error that only describes the lock into a result.
-func verdict(lock jsondoc.Lock, err error) (bool, jsondoc.Lock, error) {
+// unlessRefused reports whether a request succeeded. A refusal that describes the lock is a result,
+// not an error.
+func unlessRefused(lock jsondoc.Lock, err error) (bool, jsondoc.Lock, error) {
 	if refusal, is := errors.AsType[*nodeError](err); is && refusal.Lock != nil {
 		return false, *refusal.Lock, nil
 	}
