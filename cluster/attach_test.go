@@ -41,7 +41,7 @@ func (w *testCluster) closed(events <-chan api.Outcome) {
 	select {
 	case o, open := <-events:
 		if open {
-			w.t.Fatalf("got %+v", o)
+			w.t.Fatalf("got %+v; want a closed channel", o)
 		}
 	case <-time.After(testTimeout):
 		w.t.Fatal("the channel stays open")

@@ -46,7 +46,7 @@ func testKeyedAcquireEndsWithItsCaller(t *testing.T) {
 	_, _ = a.Acquire(ctx, keyed)
 	w.blockStreams(transport.KindForward, false)
 	if r, err := a.Acquire(w.ctx(), sessionless("n", 0)); r.Status != api.StatusOK {
-		t.Errorf("the next acquire got %v, %v", r.Status, err)
+		t.Errorf("the next acquire got %v, %v; want StatusOK", r.Status, err)
 	}
 }
 

@@ -133,7 +133,7 @@ func TestClientsLeaveDescriptors(t *testing.T) {
 			t.Cleanup(func() { _ = nc.Close() })
 		case text := <-answer:
 			if !strings.HasPrefix(text, "-LOADING") {
-				t.Fatalf("the client got %q", text)
+				t.Fatalf("the client got %q; want -LOADING", text)
 			}
 		}
 	}

@@ -209,10 +209,10 @@ func TestRefused(t *testing.T) {
 		}
 		var refused *RefusedError
 		if !errors.As(e.dialErr, &refused) || refused.Peer != nodeB || !strings.Contains(refused.Error(), c.reason) {
-			t.Errorf("%s: dialer got %v", name, e.dialErr)
+			t.Errorf("%s: dialer got %v; want a refusal by %v with %q", name, e.dialErr, nodeB, c.reason)
 		}
 		if !errors.Is(e.acceptErr, c.kind) {
-			t.Errorf("%s: acceptor got %v", name, e.acceptErr)
+			t.Errorf("%s: acceptor got %v; want %v", name, e.acceptErr, c.kind)
 		}
 	}
 }

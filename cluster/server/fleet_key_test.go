@@ -176,7 +176,7 @@ func TestPublicClusterKeyAdmitsNoNode(t *testing.T) {
 		_, err = transport.Connect(t.Context(), nc, transport.KindControl, transport.Identity{ID: "n2"}, key, nil)
 		_ = nc.Close()
 		if (err == nil) != (who == "a member") {
-			t.Errorf("%s: got %v", who, err)
+			t.Errorf("%s: got %v; want success only for a member", who, err)
 		}
 	}
 }

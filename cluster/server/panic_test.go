@@ -135,7 +135,7 @@ func TestPanicEndsOnlyItsConnection(t *testing.T) {
 		}
 		_, _ = io.WriteString(bystander, "PING\r\n")
 		if got, err := replies.ReadString('\n'); got != "+PONG\r\n" {
-			t.Fatalf("%s: another connection got %q, %v", p.name, got, err)
+			t.Fatalf("%s: another connection got %q, %v; want +PONG", p.name, got, err)
 		}
 	}
 }

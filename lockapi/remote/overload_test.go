@@ -40,7 +40,7 @@ func TestOverloadIsReported(t *testing.T) {
 	}
 	select {
 	case o, open := <-events:
-		t.Errorf("the session got event %+v, %v", o, open)
+		t.Errorf("the session got event %+v, %v; want none", o, open)
 	default:
 	}
 	w.nodes[0].setFault(healthy, full)

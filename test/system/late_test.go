@@ -104,7 +104,7 @@ func TestStoppedNodeExecutesNothingLate(t *testing.T) {
 			for what, answer := range late {
 				if a := answer(); !strings.HasPrefix(a, "-TRYAGAIN ") && !strings.HasPrefix(a, "HTTP/1.1 503 ") &&
 					!isLate(a) {
-					t.Errorf("the late %s got %q", what, a)
+					t.Errorf("the late %s got %q; want a refusal as too late", what, a)
 				}
 			}
 			if s := c.show("k"); len(s.Holders) != 1 {

@@ -176,7 +176,7 @@ func TestSlowReader(t *testing.T) {
 		messages++
 	}
 	if messages >= 200*256 {
-		t.Errorf("it got %d messages", messages)
+		t.Errorf("got %d messages; want fewer than %d", messages, 200*256)
 	}
 }
 

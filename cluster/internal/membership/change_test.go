@@ -94,6 +94,6 @@ func TestStepReachesAnotherNode(t *testing.T) {
 	m.Leadership.Publish()
 	m.script(func(string, peers.Request) peers.Reply { return peers.Reply{Refusal: refusedStep("is in no cluster")} })
 	if got := m.AskLeader(t.Context(), peers.Request{}); got.Code != peers.RefusedUnknown {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v; want RefusedUnknown", got)
 	}
 }

@@ -81,7 +81,7 @@ func TestVersionsOfMissingServersStay(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	recorded := []string{"etcd 3.0.1", "Consul 1.0.2"}
 	if got := serverVersions(t.Context(), "/unused", recorded); !slices.Equal(got, recorded) {
-		t.Errorf("got %q", got)
+		t.Errorf("got %q; want %q", got, recorded)
 	}
 }
 
@@ -141,7 +141,7 @@ func TestIgnoredClockIsUnsupported(t *testing.T) {
 	const idle = `jq --unbuffered -c '{id, ok: true, service: {name: "idle", servers: 1, start: "exec sleep 3600"}}'`
 	r := runBriefly(t, blackbox.Trial{Program: adapter{command: idle}.program("/unused")}, "all-clocks")
 	if r.Verdict != verdict.Unsupported || !strings.Contains(r.Reason, "no process read it") {
-		t.Errorf("got %s: %s", r.Verdict, r.Reason)
+		t.Errorf("got %s: %s; want unsupported, because no process read it", r.Verdict, r.Reason)
 	}
 }
 

@@ -101,7 +101,8 @@ func TestJudge(t *testing.T) {
 		h := record{holds: c.holds, stalled: c.stalled, doubt: c.doubt}
 		h.judge(&r, workload.Tally{Written: c.lost}, time.Second, !c.fault)
 		if r.Verdict != c.verdict || r.Reason != c.reason || r.Notice() != c.notice || r.Fenced != c.fenced {
-			t.Errorf("%s: got %s (%s), %s, fenced %v", c.name, r.Verdict, r.Reason, r.Notice(), r.Fenced)
+			t.Errorf("%s: got %s (%s), %s, fenced %v; want %s (%s), %s, fenced %v", c.name,
+				r.Verdict, r.Reason, r.Notice(), r.Fenced, c.verdict, c.reason, c.notice, c.fenced)
 		}
 	}
 }

@@ -103,7 +103,7 @@ func TestOutcomesRoundTrip(t *testing.T) {
 		{Outcome: event},
 	}
 	if got, err := AppendOutcomes(nil, &frame); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }
 
@@ -134,12 +134,12 @@ func TestMalformedFrames(t *testing.T) {
 		"no key":          pack([]byte{100, 0, 1}),
 	} {
 		if c, err := newReader(data).Next(); err == nil || errors.Is(err, api.ErrLevel) {
-			t.Errorf("%s: got %+v, %v", name, c, err)
+			t.Errorf("%s: got %+v, %v; want an error other than ErrLevel", name, c, err)
 		}
 	}
 	for _, frame := range []*lockdv1.ServerFrame{{Outcomes: []byte{1}}, {Refused: []*lockdv1.Refused{{Seq: 1}}}} {
 		if got, err := AppendOutcomes(nil, frame); err == nil {
-			t.Errorf("%v: got %+v", frame, got)
+			t.Errorf("%v: got %+v; want an error", frame, got)
 		}
 	}
 }

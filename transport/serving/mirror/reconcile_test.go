@@ -147,7 +147,7 @@ func TestReconcile(t *testing.T) {
 			require.NoError(t, g.reconcile(t.Context(), map[string]mark{"lock:a": {turn: 6, check: true}}))
 			slices.SortFunc(s.told, func(a, b told) int { return cmp.Compare(a.turn, b.turn) })
 			if s.asked != c.asked || !slices.Equal(s.told, c.told) {
-				t.Errorf("Redis got %q, and the state machine got %+v", s.asked, s.told)
+				t.Errorf("Redis got %q, and the state machine got %+v; want %q and %+v", s.asked, s.told, c.asked, c.told)
 			}
 		})
 	}

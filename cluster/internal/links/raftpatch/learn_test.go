@@ -36,7 +36,7 @@ func TestLearn(t *testing.T) {
 					told = q.LeaderCommitIndex
 					if q.Term != 4 || q.PrevLogEntry != told || q.PrevLogTerm != 3 ||
 						string(q.ID) != "l" || string(q.Addr) != "l:1" {
-						t.Errorf("Raft got %+v", q)
+						t.Errorf("Raft got %+v; want term 4 from l at l:1, after entry %d of term 3", q, told)
 					}
 				default:
 				}

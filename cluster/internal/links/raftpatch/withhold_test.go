@@ -73,7 +73,8 @@ func TestLostVoteIsWithheld(t *testing.T) {
 			if !a.withholds(to, q) {
 				t.Errorf("%s: it is sent before the leader's configuration has that", c.what)
 			} else if !errors.Is(single, errWithheld) || !errors.Is(piped, errWithheld) || len(received) > 0 {
-				t.Errorf("%s: %v, %v, and it has got %d", c.what, single, piped, len(received))
+				t.Errorf("%s: got %v, %v, and %d sent; want errWithheld twice, and none",
+					c.what, single, piped, len(received))
 			}
 		}
 		p.Close()

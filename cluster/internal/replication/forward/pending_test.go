@@ -321,7 +321,7 @@ func TestNewRouteResendsEverything(t *testing.T) {
 	b.ask(clustertest.Release(1, 4))
 	b.SetRoute(second)
 	if len(first.sent) != 3 {
-		t.Errorf("the first leader got %v", first.sent)
+		t.Errorf("the first leader got %v; want 3 commands", first.sent)
 	}
 	if len(second.sent) != 3 {
 		t.Errorf("the second leader got %v; want 1, 2 and 4", second.sent)
@@ -485,7 +485,7 @@ func TestTooManyPendingCommands(t *testing.T) {
 	}
 	_, err := b.Submit(nil, clustertest.Release(1, 1), nil, func(api.Key, api.Result, error) {})
 	if !errors.Is(err, lockapi.ErrOverloaded) || errors.Is(err, lockapi.ErrUnknown) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v; want ErrOverloaded, and not ErrUnknown", err)
 	}
 }
 

@@ -465,16 +465,16 @@ func TestOutcomesReachTheirNode(t *testing.T) {
 		synctest.Wait()
 		first := a.received()
 		if len(first) != 1 || first[0].Result.Status != api.StatusOK {
-			t.Fatalf("a got %+v", first)
+			t.Fatalf("a got %+v; want only StatusOK", first)
 		}
 		if got := b.received(); len(got) != 1 || got[0].Result.Status != api.StatusQueued {
-			t.Fatalf("b got %+v", got)
+			t.Fatalf("b got %+v; want only StatusQueued", got)
 		}
 		release := api.Command{Op: api.OpRelease, Session: 1, Seq: 2, Grant: first[0].Result.Grant}
 		r.Inbox.PutAll(a, encoded(release))
 		synctest.Wait()
 		if got := a.received(); len(got) != 2 || got[1].Key != release.Key() {
-			t.Errorf("a got %+v", got)
+			t.Errorf("a got %+v; want a second response, to its release", got)
 		}
 		if got := b.received(); len(got) != 2 || got[1].Kind != api.OutcomeGranted || got[1].Event != 1 {
 			t.Errorf("b got %+v; want its grant", got)
@@ -575,7 +575,7 @@ func TestRefusedByRaft(t *testing.T) {
 		time.Sleep(4 * retryAfter)
 		synctest.Wait()
 		if got := s.received(); len(got) != 1 || got[0].Result.Status != api.StatusOK {
-			t.Errorf("got %+v", got)
+			t.Errorf("got %+v; want only StatusOK", got)
 		}
 		if n := len(r.committed()) - before; n != 1 {
 			t.Errorf("%d entries", n)

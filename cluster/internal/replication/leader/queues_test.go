@@ -202,7 +202,7 @@ func TestIdentitiesShareEntries(t *testing.T) {
 	}
 	for _, identity := range []string{"cheap", "medium", "costly", "large"} {
 		if part := used[identity]; part < entries*entrySteps/6 || part > entries*entrySteps/3 {
-			t.Errorf("%s got %d steps of %d: %v", identity, part, entries*entrySteps, used)
+			t.Errorf("%s got %d steps of %d; want a sixth to a third: %v", identity, part, entries*entrySteps, used)
 		}
 	}
 }

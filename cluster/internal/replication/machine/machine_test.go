@@ -74,7 +74,7 @@ func TestMachineRespondsToCallers(t *testing.T) {
 		t.Errorf("outcomes %v, though this node does not propose", out)
 	}
 	if len(m.outcomes) != 1 || m.outcomes[0].Result.Session != 1 || len(m.responded) != 1 || m.responded[0] != nil {
-		t.Errorf("got %+v, answered %v", m.outcomes, m.responded)
+		t.Errorf("got %+v, responded %v; want session 1, and one response without an error", m.outcomes, m.responded)
 	}
 	m.SetProposing(true)
 	out, ok := m.run(fsm.Check{}, openCommand(2), openCommand(3)).(*Applied)

@@ -19,7 +19,7 @@ func TestResponsesReachEveryCaller(t *testing.T) {
 			c, _, _ := add(&table, command, func(k api.Key, r api.Result, err error) {
 				delivered++
 				if k != command.Key() || r.Status != status || !errors.Is(err, failure) {
-					t.Errorf("%+v got status %v, %v", k, r.Status, err)
+					t.Errorf("%+v got status %v, %v; want %+v, %v, %v", k, r.Status, err, command.Key(), status, failure)
 				}
 			})
 			require.Equal(t, api.OpRelease, c.Op, "the op is missing")
