@@ -62,7 +62,7 @@ func TestTimeOfEarlierReply(t *testing.T) {
 		in = frame.Append(in, 1, &frame.Script{Sum: text, Text: text})
 	}
 	out := new(costlyPipe)
-	serve(bytes.NewReader(in), out, "", func() time.Duration { return time.Duration(out.spent.Load()) })
+	Serve(bytes.NewReader(in), out, "", func() time.Duration { return time.Duration(out.spent.Load()) })
 	from := bufio.NewReader(&out.written)
 	var last frame.Message
 	for range 3 { // Ready and two results
