@@ -23,7 +23,6 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/installed"
 )
 
