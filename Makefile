@@ -122,7 +122,7 @@ deps: ## install what test-redis, test-system, jepsen, spec and release need (De
 	.ci/deps spin
 	.ci/deps etcd
 
-package: ## package both programs for this host in bin/package
+package: needs-clone ## package both programs for this host in bin/package
 	packaging/release host
 
 release: needs-clone ## build the archives and packages for all platforms in bin/release
