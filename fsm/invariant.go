@@ -210,7 +210,7 @@ func (c *checker) parked(w *waiter) bool {
 		(c.s.grant(old.Session, old.Grant) == nil || len(w.within) == 0 || w.within[0] != old) {
 		return c.broken("I5: waiter %d converts grant %d, which has ended", w.turn, w.converts)
 	}
-	if w.try && w.deadline == 0 || c.s.guardConflict(w.specs, w.mayHaveKey()) > 0 {
+	if w.try && w.deadline == 0 || c.s.guardConflict(w.specs, w.mayHaveKey()) != api.NoSpec {
 		return c.broken("I2: waiter %d can never be granted, or waits without a deadline", w.turn)
 	}
 	if c.s.backlog.Len() == 0 && c.s.grantable(w) {

@@ -275,7 +275,7 @@ func (s *State) setGuarded(c *api.Command) api.Result {
 		for i := 0; s.isAbsent(w) && i < len(w.entries); i++ {
 			s.updateLine(&w.entries[i])
 		}
-		if s.guardConflict(w.specs, w.mayHaveKey()) > 0 {
+		if s.guardConflict(w.specs, w.mayHaveKey()) != api.NoSpec {
 			refused = append(refused, w)
 		} else {
 			s.wakeQueues(w) // its name might no longer be guarded

@@ -153,7 +153,8 @@ func changeEachField(name string, v reflect.Value, visit func(field string)) {
 	switch {
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
-			changeEachField(name+"."+v.Type().Field(i).Name, v.Field(i), visit)
+			field := reflect.NewAt(v.Field(i).Type(), v.Field(i).Addr().UnsafePointer()) // it can be private
+			changeEachField(name+"."+v.Type().Field(i).Name, field, visit)
 		}
 		return
 	case v.Kind() == reflect.Pointer:
