@@ -88,8 +88,8 @@ func (fixedLifecycle) declareLost() (cluster string, err error) {
 
 type noSpares struct{}
 
-func (noSpares) includeSelf() bool           { return false }
-func (noSpares) selfConnected() bool         { return false }
+func (noSpares) selfIsSpare() bool           { return false }
+func (noSpares) selfIsConnected() bool       { return false }
 func (noSpares) outdated() []admin.NodeLevel { return nil }
 func (noSpares) reportWithin() time.Duration { return 0 }
 

@@ -16,10 +16,10 @@ type fleetSpares struct {
 	pilot *autopilot.Pilot
 }
 
-func (s fleetSpares) includeSelf() bool { return s.node.raft.LastIndex() == 0 }
+func (s fleetSpares) selfIsSpare() bool { return s.node.raft.LastIndex() == 0 }
 
-// selfConnected stays true while a spare is being made a standby.
-func (s fleetSpares) selfConnected() bool {
+// selfIsConnected stays true while a spare is being made a standby.
+func (s fleetSpares) selfIsConnected() bool {
 	n := s.node
 	if n.cfg.StandbysMax == 0 || n.caughtUp.Load() != nil || n.leadership.Current().Proposer != nil {
 		return false

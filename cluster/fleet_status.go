@@ -36,7 +36,7 @@ func (r fleetReporter) ready() error {
 }
 
 func (r fleetReporter) leaderChanges() <-chan struct{} {
-	if r.node.spares.includeSelf() {
+	if r.node.spares.selfIsSpare() {
 		return r.pilot.Status().Changed
 	}
 	return r.node.leadership.Current().Changed
@@ -47,7 +47,7 @@ func (fleetReporter) checkDataDir() error { return nil }
 
 func (r fleetReporter) waitReason() string {
 	n, status := r.node, r.pilot.Status()
-	if status.Waiting == "" && n.spares.includeSelf() && n.cfg.StandbysMax == 0 {
+	if status.Waiting == "" && n.spares.selfIsSpare() && n.cfg.StandbysMax == 0 {
 		status.Waiting = "waiting for the leader to add this node"
 	}
 	return cmp.Or(n.describeSuspension(), status.Waiting)
@@ -59,7 +59,7 @@ func (fleetReporter) addMetrics(*admin.Metrics) {}
 // the leader's roster. It reports that as its status, so that its clients find the members.
 func (r fleetReporter) addStatus(s *admin.Status) {
 	n, known := r.node, r.pilot.Status()
-	s.Fleet = &admin.FleetStatus{Spare: n.spares.includeSelf(), Unconfirmed: n.dir.unconfirmed(), Problems: known.Problems}
+	s.Fleet = &admin.FleetStatus{Spare: n.spares.selfIsSpare(), Unconfirmed: n.dir.unconfirmed(), Problems: known.Problems}
 	if s.Leader == "" && (known.Leader == "" || !s.Fleet.Spare) {
 		s.Fleet.Listed = slices.Clone(known.Listed)
 		s.Fleet.LastTerm, s.Fleet.LastIndex = api.Term(pilotedNode{n}.lastTerm()), api.Index(n.lastIndex())

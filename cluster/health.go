@@ -19,7 +19,7 @@ func (n internalNode) MembersHealth(ctx context.Context) []admin.NodeHealth {
 	var polls sync.WaitGroup
 	for i, m := range status.Nodes {
 		all[i].ID = m.ID
-		if m.ID == n.cfg.ID || n.spares.includeSelf() { // members respond only to members
+		if m.ID == n.cfg.ID || n.spares.selfIsSpare() { // members respond only to members
 			continue
 		}
 		polls.Go(func() {

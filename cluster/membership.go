@@ -70,10 +70,10 @@ type lifecycle interface {
 
 // spares are the nodes that belong to the cluster without having its log.
 type spares interface {
-	// includeSelf reports whether this node is a spare.
-	includeSelf() bool
-	// selfConnected reports whether this node is healthy without a log.
-	selfConnected() bool
+	// selfIsSpare reports whether this node is a spare.
+	selfIsSpare() bool
+	// selfIsConnected reports whether this node is healthy without a log.
+	selfIsConnected() bool
 	// outdated returns a spare that runs an older version than the leader, if there is one.
 	outdated() []admin.NodeLevel
 	// reportWithin returns how long the spares need to find a new leader.

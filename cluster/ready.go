@@ -114,7 +114,7 @@ func (n *Node) Health() error {
 		return fmt.Errorf("cluster: %w", backup)
 	case suspended != "":
 		return fmt.Errorf("cluster: %s", suspended)
-	case current == n.caughtUp.Load(), n.spares.selfConnected():
+	case current == n.caughtUp.Load(), n.spares.selfIsConnected():
 		return nil
 	case current.ID != "":
 		return fmt.Errorf("cluster: node %s is catching up with its leader %s", n.cfg.ID, current.ID)

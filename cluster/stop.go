@@ -120,7 +120,7 @@ func (n *Node) drain(ctx context.Context) {
 		n.cfg.Logger.Warn("leadership transfer failed; the other nodes must elect a leader", "error", err)
 	}
 	// A spare can send no command. Any that it accepted while it started was retried at a member.
-	if !n.spares.includeSelf() {
+	if !n.spares.selfIsSpare() {
 		if pending := n.pending.Drain(ctx, errStopping, n.done); pending > 0 {
 			n.cfg.Logger.Warn("stopping with commands still pending", "commands", pending)
 		}

@@ -211,7 +211,7 @@ func testUpgradeWaitsForSpares(t *testing.T) {
 	standby := h.startReplica(t, "standby", testHooks{}, next)
 	kit.WaitFor(t, "only new members", func() bool {
 		_, stays := next.members.Member("old")
-		return !stays && !standby.spares.includeSelf()
+		return !stays && !standby.spares.selfIsSpare()
 	})
 	spare := h.startReplica(t, "spare", testHooks{knows: api.LevelFirst}, next)
 	kit.WaitFor(t, "the spare to be in the way", func() bool {

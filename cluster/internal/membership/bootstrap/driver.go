@@ -55,7 +55,7 @@ type Options struct {
 	Passive   bool
 	Identity  *datadir.Identity
 	Peers     *peers.Peers
-	Sightings *Sightings // what Peers reports to; may be nil
+	Sightings *Sightings // what Peers reports to
 	Hooks     Hooks
 	Hints     func() []string // returns addresses learned from gossip; may be nil
 	Logger    *slog.Logger
@@ -79,9 +79,6 @@ type Driver struct {
 func New(o Options) *Driver {
 	var clusterID member.ClusterID
 	rand.Read(clusterID[:]) // never fails
-	if o.Sightings == nil {
-		o.Sightings = NewSightings()
-	}
 	return &Driver{
 		Options: o, startedAt: time.Now(), changed: o.Sightings.changed,
 		calls: make(map[string]bool), callErrors: make(map[string]error),

@@ -147,7 +147,7 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 	must(err)
 	n.table.SetRaft(r)
 	n.driver = New(Options{ID: cfg.ID, Seeds: cfg.Join, Expect: cfg.BootstrapExpect, Alone: cfg.BootstrapAlone,
-		Identity: n.me, Peers: n.peers, Hints: tweaks.hints, Logger: logger, Hooks: Hooks{
+		Identity: n.me, Peers: n.peers, Sightings: NewSightings(), Hints: tweaks.hints, Logger: logger, Hooks: Hooks{
 			Bootstrap: func() error {
 				if tweaks.bootstrap != nil {
 					if err := tweaks.bootstrap(n); err != nil {

@@ -9,6 +9,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
+	"github.com/lockd-io/lockd/lockapi/etcd"
+	"github.com/lockd-io/lockd/lockapi/redis"
 )
 
 const featureValues = "lock values"
@@ -28,6 +30,8 @@ type store struct {
 type externalStore interface {
 	Stalled(name string) error
 }
+
+var _, _ externalStore = (*redis.Backend)(nil), (*etcd.Backend)(nil)
 
 func newStore(b backend.Backend, stop context.CancelCauseFunc) *store {
 	s := &store{Backend: b, has: b.Capabilities(), stop: stop}
