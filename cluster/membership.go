@@ -27,7 +27,8 @@ import (
 //	reporter    ready means healthy                  a node stays ready, even without a quorum
 //
 // A fleet's node can also choose its own ID, address and directory (fleet_defaults.go), and recover
-// a lost cluster's state from its own log (fleet_recover.go).
+// a lost cluster's state from its own log (fleet_recover.go). Which settings each mode accepts is
+// in fleet_config.go and config_effect.go.
 
 // A mode is a kind of membership. It exists before any part of the node does.
 type mode interface {
