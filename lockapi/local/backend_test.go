@@ -23,9 +23,9 @@ import (
 
 func TestCapabilities(t *testing.T) {
 	c := (&Backend{caveat: "private"}).Capabilities()
-	if c.Expiry || c.Events || strings.Count(fmt.Sprint(c), "false") != 2 || c.Caveat != "private" ||
+	if c.Expiry || c.Events || c.Copies || strings.Count(fmt.Sprint(c), "false") != 3 || c.Caveat != "private" ||
 		c.Survives != capability.SurvivesProcess {
-		t.Errorf("got %+v; want all but expiry and events, and the caveat", c)
+		t.Errorf("got %+v; want all but expiry, events and copies, and the caveat", c)
 	}
 }
 
