@@ -212,7 +212,7 @@ const (
 // Defaults and bounds of Config.
 const (
 	// heartbeatTimeoutDefault keeps a failover within 3.5 s, even with a second round. If only
-	// the packets to the leader are lost, it takes longer; see docs/reference/guarantees.md.
+	// the packets to the leader are lost, it takes longer; see docs/reference/time.md.
 	heartbeatTimeoutDefault = 700 * time.Millisecond
 	// heartbeatTimeoutMin is for loopback tests. Below it, scheduling delays on a busy host depose
 	// leaders.

@@ -32,7 +32,7 @@ import (
 //     [forward.Server.Serve].
 //   - The client waits 3 s before it retries. Its request is not delayed on its way to the node,
 //     or by a stream that lags without stalling while the node does not know the leader's time.
-//     Left to the user: "Delayed duplicates" in docs/reference/guarantees.md.
+//     Left to the user: "Delayed duplicates" in docs/reference/conditions.md.
 
 const (
 	// requestTTL is the longest time from a request's arrival to its execution, excluding

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A recallChecker checks what docs/reference/guarantees.md says about recalls and blocks of tokens,
+// A recallChecker checks what docs/reference/cached-locks.md says about recalls and blocks of tokens,
 // from the commands, the outcomes and the changes.
 type recallChecker struct {
 	acquires  map[commandID]api.Command

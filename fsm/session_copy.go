@@ -19,7 +19,7 @@ import "github.com/lockd-io/lockd/fsm/api"
 //   - The first copy's grants outlast its local lease. Enforced by [State.endCopied].
 //   - The process held no grant when it was copied, and neither copy closes the session or
 //     withdraws the other's acquire. Left to the user: "Copied processes" in
-//     docs/reference/guarantees.md.
+//     docs/reference/conditions.md.
 
 // endCopied ends a session that has used one seq for two commands. One with grants is only fenced:
 // no command renews it again, its waiters are skipped, and it expires after every local lease has.

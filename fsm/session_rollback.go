@@ -22,7 +22,7 @@ import (
 //     lockapi/remote, and by the packages in clients.
 //   - The check precedes the renewal. Enforced by [State.sender], which [State.renewSender] calls.
 //   - The client has a session of lockd's own, unlike an etcd client. Left to the user: "If all
-//     disks are lost" in docs/reference/guarantees.md.
+//     disks are lost" in docs/reference/disasters.md.
 
 // isBehind reports whether the session has no record of a result that its client has observed.
 // Every response renews the session, and so does the acknowledgment of an event. A later result

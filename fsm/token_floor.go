@@ -29,7 +29,7 @@ import (
 //   - A clock that no other can outvote does not step the floor during a term. Enforced by
 //     cluster/token_floor.go.
 //   - That median is about right, before and after the loss. Left to the user: "If all disks are
-//     lost" in docs/reference/guarantees.md.
+//     lost" in docs/reference/disasters.md.
 
 // tokenStart is the token counter of a new state.
 const tokenStart api.Token = 1 << 48

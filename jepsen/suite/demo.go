@@ -30,7 +30,7 @@ const demoExplanation = `This demo breaks the lock on purpose. It copies every n
 take a lock, and restarts all nodes from the copies. The cluster has then
 forgotten that grant, and gives the lock to client 2 as well.
 lockd's guarantees exclude this fault: see "If all disks are lost" in
-docs/reference/guarantees.md.`
+docs/reference/disasters.md.`
 
 // Demo returns a workload that causes a real violation, and checks its history like any other. It
 // ignores Time, Seed and Only, and has no verdict if it is interrupted.

@@ -48,8 +48,8 @@
 //   - No other client deletes a key or revokes a lease, and etcd is not restored from a backup.
 //     Left to the user: "Deleting lockd's keys" and "Stop all clients before a restore" in
 //     docs/guide/backends.md.
-//   - A paused holder does no harm. Left to the user: "Protect the resource" in
-//     docs/reference/guarantees.md.
+//   - A paused holder does no harm. Left to the user: "Protect a resource" in
+//     docs/guide/fencing.md.
 //
 // # Limitations
 //

@@ -30,5 +30,5 @@
 //   - A writer that has lost its file lock cannot rename. Enforced by access.run and access.write,
 //     provided that it can no longer write the token file either.
 //   - That proviso holds, every writer uses the fence, and stored tokens are kept. Left to the
-//     user: "Protect the resource" in docs/reference/guarantees.md.
+//     user: "Protect a resource" in docs/guide/fencing.md.
 package fence

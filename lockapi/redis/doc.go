@@ -65,8 +65,8 @@
 //     does not hold if" in docs/guide/backends.md.
 //   - A server that has lost its counter has a clock that is ahead of all earlier tokens. Left to
 //     the user: "After a loss, tokens come from the clock" in docs/guide/backends.md.
-//   - A paused holder does no harm. Left to the user: "Protect the resource" in
-//     docs/reference/guarantees.md.
+//   - A paused holder does no harm. Left to the user: "Protect a resource" in
+//     docs/guide/fencing.md.
 //
 // # Limitations
 //

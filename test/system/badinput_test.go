@@ -259,7 +259,7 @@ func (c *cluster) releaseTwice(t *testing.T) (string, string) {
 }
 
 // resource is a script that remembers the highest token it has seen, as in
-// docs/reference/guarantees.md.
+// docs/guide/fencing.md.
 const resource = `seen=$(cat "$SEEN" 2>/dev/null || echo 0)
 if [ "$LOCKD_TOKEN" -lt "$seen" ]; then echo "resource: token $LOCKD_TOKEN is older than $seen: not written" >&2; exit 1; fi
 echo "$LOCKD_TOKEN" > "$SEEN"`

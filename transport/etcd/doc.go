@@ -26,9 +26,9 @@
 //   - A write takes effect at most once. Enforced by package agent.
 //   - A write that waited in a node changes no key that was written after its client's retry.
 //     Enforced by [server.send] and [server.nested]. Other delays are left to the user: "Delayed
-//     duplicates" in docs/reference/guarantees.md.
+//     duplicates" in docs/reference/conditions.md.
 //   - A client that counts the TTL from a renewal's response gets that within the grace. Left to
-//     the user: "Clock errors" in docs/reference/guarantees.md.
+//     the user: "Clock errors" in docs/reference/time.md.
 package etcd
 
 // The keys live in package keyspace, a small store alongside the locks in the state machine; its

@@ -32,9 +32,9 @@
 //     Enforced by package agent and [entry.unwritten].
 //   - A command that waited in a node changes no value that was set after its client's retry.
 //     Enforced by overdue.go. Other delays are left to the user: "Delayed duplicates" in
-//     docs/reference/guarantees.md.
+//     docs/reference/conditions.md.
 //   - Where a client uses TIME or an absolute expiry, the nodes' wall clocks agree. Left to the
-//     user: "Clock errors" in docs/reference/guarantees.md.
+//     user: "Clock errors" in docs/reference/time.md.
 package resp
 
 // The design, for contributors.

@@ -14,7 +14,7 @@
 //   - A request has one ID and one line, in one session. Enforced by RequestWindow.
 //   - A rolled-back cluster renews nothing. Enforced by the stamp in openLine.
 //   - The process held no grant when it was copied. Left to the user: "Copied processes" in
-//     docs/reference/guarantees.md.
+//     docs/reference/conditions.md.
 'use strict';
 
 const { Calls } = require('./calls.js');

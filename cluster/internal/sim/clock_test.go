@@ -12,7 +12,7 @@ type rate int64
 // A leader whose clock is slewed forward is one whose clients are all slow.
 const (
 	realRate    rate = 60
-	slowestRate      = realRate * 9 / 10 // the limit in docs/reference/guarantees.md
+	slowestRate      = realRate * 9 / 10 // the limit in docs/reference/time.md
 )
 
 // A hostClock has its own start, and a rate that changes from time to time.

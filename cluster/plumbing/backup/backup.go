@@ -24,10 +24,10 @@
 //   - Each hold in the backup ends within the grace period or is carried. Enforced by [PlanOf].
 //   - The lost cluster has stopped, the new one has granted nothing, and what was acquired or
 //     extended after the backup ends within the grace period. Left to the user: "After a restore"
-//     in docs/reference/guarantees.md.
+//     in docs/reference/disasters.md.
 //   - The new cluster's clocks are not behind the lost one's, or the minimum token covers the
 //     difference. Left to the user: "The tokens that were issued after the backup" in
-//     docs/reference/guarantees.md.
+//     docs/reference/disasters.md.
 package backup
 
 import (

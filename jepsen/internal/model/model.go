@@ -1,5 +1,5 @@
 // Package model defines the responses that a lock service is allowed to give. It is derived from
-// docs/reference/guarantees.md and is independent of lockd's implementation: it tracks holders, but
+// docs/reference/conditions.md and is independent of lockd's implementation: it tracks holders, but
 // has no queue and no log.
 //
 // One model covers every kind of lock. A mutex is a name that is acquired exclusively, a read-write

@@ -24,8 +24,8 @@
 //   - Deleted entries that are still in the file stay outside the stored bounds. Enforced by
 //     [Log.Reclaim] and [Log.Append].
 //   - An fsync is durable. Left to the user: "disks that honor fsync" in
-//     docs/reference/guarantees.md.
+//     docs/reference/conditions.md.
 //   - The whole tree does not revert to an older version, as it does when bbolt takes a corrupt
 //     meta page for a torn write. Left to the user: "damage can shorten the log's end unnoticed" in
-//     docs/reference/guarantees.md.
+//     docs/reference/conditions.md.
 package boltlog

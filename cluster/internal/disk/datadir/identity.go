@@ -13,7 +13,7 @@
 //   - An empty directory is a new member. Enforced by [newRecord].
 //   - A directory that is in use has lost no file. Enforced by [Open] and package storage.
 //   - It is not an old copy. Left to the user: "A node cannot detect that its data directory was
-//     rolled back" in docs/reference/guarantees.md.
+//     rolled back" in docs/reference/conditions.md.
 package datadir
 
 import (

@@ -25,8 +25,8 @@
 //   - Deleted entries that reappear after a restart are harmless: Raft acknowledges nothing between
 //     a deletion and the next append, and they leave no gap. Enforced by [Log.DeleteRange].
 //   - An fsync is durable. Left to the user: "disks that honor fsync" in
-//     docs/reference/guarantees.md.
+//     docs/reference/conditions.md.
 //   - Corruption does not extend to the end of the log, where it looks like a torn write (Alagappan
 //     et al., Protocol-Aware Recovery for Consensus-Based Storage, FAST 2018, section 3.3). Left to
-//     the user: "Corruption in the last block" in docs/reference/guarantees.md.
+//     the user: "Corruption in the last block" in docs/reference/conditions.md.
 package raftlog

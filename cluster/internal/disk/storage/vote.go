@@ -45,7 +45,7 @@ type hardState struct {
 //     has every committed entry: only a leader of an earlier term can have changed its log.
 //     Enforced by [failStop.saveTerm]. TestRaftModel checks this assumption and the previous one.
 //   - The two files do not both revert to older contents. Left to the user: "The term and vote are
-//     stored twice" in docs/reference/guarantees.md.
+//     stored twice" in docs/reference/conditions.md.
 type voteStore struct {
 	primary *voteFile
 	mirror  *boltMirror

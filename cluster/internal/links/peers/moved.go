@@ -47,7 +47,7 @@ import (
 //     program that sets Config.Moved, as a fleet does, confirms any address.
 //   - The old process has stopped: M3 misses one that is paused or partitioned. Left to the user:
 //     "`--moved` and `--bootstrap-alone` are assertions by the operator" in
-//     docs/reference/guarantees.md.
+//     docs/reference/conditions.md.
 type move struct {
 	from string // the configured address at the time of the check
 	to   member.ServerAddress

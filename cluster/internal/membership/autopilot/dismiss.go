@@ -27,7 +27,7 @@ import (
 //     is past the old cluster's creation. Until they meet, left to the user: "Delete a dead host's
 //     directory" in docs/reference/fleet.md.
 //   - No cluster runs at the silent addresses. Left to the user: "After a restore" in
-//     docs/reference/guarantees.md.
+//     docs/reference/disasters.md.
 
 // A dismissal is an operator's word that some listed addresses are dead.
 type dismissal struct {

@@ -36,7 +36,7 @@
 //   - A cluster that ends itself never grants again. Enforced by [Pilot.end]: its only voter stops
 //     granting, and records the end before it tells any replica.
 //   - A cluster that is declared lost has stopped. Left to the user: "After a restore" in
-//     docs/reference/guarantees.md.
+//     docs/reference/disasters.md.
 //   - Only one successor forms, and it has heard of the end. Enforced by [State.MayForm] among the
 //     replicas that discovery lists. Otherwise left to the user: "Two clusters", "A full restart"
 //     and "waits for no lease" in docs/reference/fleet.md.
@@ -47,7 +47,7 @@
 //   - A kept log outlasts a brief leader, but not a restore that its replica has applied. Enforced
 //     by [State.updateKept] and cluster/fleet_recover.go.
 //   - The survivors know of the longest lease, and the best log is listed and intact. Left to
-//     the user: "A fleet knows only what its survivors know" in docs/reference/guarantees.md.
+//     the user: "A fleet knows only what its survivors know" in docs/reference/disasters.md.
 //   - Tokens exceed those that the survivors know. Enforced by [State.Floor]. The others depend on
 //     the clocks: see fsm/token_floor.go.
 //

@@ -35,7 +35,7 @@
 //   - A difference that affects no outcome yet is found too. Enforced by digest.go.
 //   - A quorum has not diverged alike, and responses are right until another voter has checked
 //     them. Left to the user: "lockd does not tolerate Byzantine faults" in
-//     docs/reference/guarantees.md.
+//     docs/reference/conditions.md.
 package machine
 
 import (

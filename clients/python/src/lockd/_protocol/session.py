@@ -13,7 +13,7 @@ Safety:
     - A request has one id and one line, in one session. Enforced by `Window` and `end`.
     - A rolled-back cluster renews nothing. Enforced by the stamp in `connected`.
     - A forked child uses neither the session nor its grants. Enforced by comparing PIDs.
-      Other copies are left to the user: "Copied processes" in docs/reference/guarantees.md.
+      Other copies are left to the user: "Copied processes" in docs/reference/conditions.md.
 """
 
 from __future__ import annotations
