@@ -261,6 +261,10 @@ class SecurityTest(Case):
     def test_unreachable_cluster(self):
         nodes = sorted([free_address(), free_address()])
         lock = self.client(nodes, timeout=0.1).lock(self.name)
-        self.assertRaisesRegex(
-            lockd.Unavailable, f"{nodes[0]}: .*refused.*{nodes[1]}", lock.acquire, 0
-        )
+
+        def names_both():  # on a busy host, a try can end before the second node was dialed
+            with self.assertRaises(lockd.Unavailable) as caught:
+                lock.acquire(0)
+            return re.search(f"{nodes[0]}: .*refused.*{nodes[1]}", str(caught.exception))
+
+        until(names_both)
