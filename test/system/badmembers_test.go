@@ -26,7 +26,7 @@ func badMembers(t *testing.T, c *cluster, key string) []refusal {
 		{"adding a member", members("add", "n1", others[2]), "exit 1", "is already a member"},
 		{"adding a member's address", members("add", "n4", follower.Address), "exit 1", "cannot share an address"},
 		{"replacing a node by itself while it lives", members("replace", "n1", "n1", c.nodes[0].Address), "exit 1",
-			"is alive: stop it"},
+			"is alive, so it needs no replacement"},
 		{"adding a node of another cluster", members("add", "n1x", others[0]), "exit 1", "belongs to another cluster"},
 		{"adding a node with another key", members("add", "n1x", others[1]), "exit 1", "--cluster-key-file"},
 		{"an address without a port", members("add", "n4", "10.0.0.4"), "exit 64", "not HOST:PORT"},

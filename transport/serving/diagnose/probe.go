@@ -83,7 +83,7 @@ func emptied(p *Probe) (problem, remedy string) {
 	}
 	return "running with an empty data directory, so it is not part of the cluster",
 		fmt.Sprintf("if --data-dir is wrong or its disk is not mounted, fix that and restart the node; if the data is "+
-			"lost, run lockd members replace %s %s %s", p.ID, p.ID, p.Address)
+			"lost, and the other nodes have a quorum, run lockd members replace %s %s %s", p.ID, p.ID, p.Address)
 }
 
 func accessDenied(p *Probe) (problem, remedy string) {

@@ -130,8 +130,8 @@ func planReplace(now Nodes, c admin.MemberChange, known bool, away func(string, 
 		return nil, fmt.Errorf("%w. If an interrupted change removed it, add %s to complete the change",
 			now.unknown(c.Old), c.ID)
 	case c.ID == c.Old && old.Alive:
-		return nil, refuseTransient("node %s is alive: stop it, and restart it with an empty data directory at %s",
-			c.ID, c.Address)
+		return nil, refuseTransient("node %s is alive, so it needs no replacement; "+
+			"to discard its data anyway, restart it with an empty data directory at %s", c.ID, c.Address)
 	case c.ID == c.Old:
 		return append([]Step{remove}, joinSteps(c, false)...), nil
 	case old.Alive:

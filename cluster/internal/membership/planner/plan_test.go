@@ -74,7 +74,7 @@ func TestPlan(t *testing.T) {
 		{"n1* n2 n3!", replace("n3", "n4"), "join n4, catch_up n4, remove n3, promote n4"},
 		{"n1* n2 n3! n4-", replace("n3", "n4"), "catch_up n4, remove n3, promote n4"},
 		{"n1* n2 n3!", replace("n3", "n3"), "remove n3, join n3, catch_up n3, promote n3"},
-		{"n1* n2 n3", replace("n3", "n3"), "is alive: stop it"},
+		{"n1* n2 n3", replace("n3", "n3"), "is alive, so it needs no replacement"},
 		{"n1* n2 n3", replace("n1", "n4"), "join n4, catch_up n4, promote n4, transfer , remove n1"},
 		{"n1* n2 n3-", replace("n3", "n4"), "join n4, remove n3"},
 		{"n1* n2 n3!- n4-", replace("n3", "n4"), "remove n3"}, // it was interrupted
