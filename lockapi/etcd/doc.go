@@ -44,10 +44,10 @@
 //   - The remaining keys of a lost session or grant outlast its local lease. Enforced by lose and
 //     miss.
 //   - etcd ends no lease early. Left to the user: "etcd can revoke a lease that was renewed in
-//     time" in docs/guide/backends.md.
+//     time" in docs/reference/backends.md.
 //   - No other client deletes a key or revokes a lease, and etcd is not restored from a backup.
 //     Left to the user: "Deleting lockd's keys" and "Stop all clients before a restore" in
-//     docs/guide/backends.md.
+//     docs/reference/backends.md.
 //   - A paused holder does no harm. Left to the user: "Protect a resource" in
 //     docs/guide/fencing.md.
 //

@@ -59,12 +59,12 @@
 //     renewScript.
 //   - The remaining keys of a lost grant outlast its local lease. Enforced by lose.
 //   - A client learns of a loss before it counts the response that follows. Left to the user: "A
-//     ValidUntil that was read at that very moment" in docs/guide/backends.md.
+//     ValidUntil that was read at that very moment" in docs/reference/backends.md.
 //   - Redlock writes a token to a quorum before any of its keys can expire. Enforced by request.
 //   - No restart, failover, eviction, DEL or clock jump ends a key early. Left to the user: "It
-//     does not hold if" in docs/guide/backends.md.
+//     does not hold if" in docs/reference/backends.md.
 //   - A server that has lost its counter has a clock that is ahead of all earlier tokens. Left to
-//     the user: "After a loss, tokens come from the clock" in docs/guide/backends.md.
+//     the user: "After a loss, tokens come from the clock" in docs/reference/backends.md.
 //   - A paused holder does no harm. Left to the user: "Protect a resource" in
 //     docs/guide/fencing.md.
 //

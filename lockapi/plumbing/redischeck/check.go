@@ -17,7 +17,7 @@
 //
 //   - A key that is missing for another reason is no proof. Enforced by examine.
 //   - The user can run the check, and the store stays the same. Left to the user: "It cannot check"
-//     in docs/guide/backends.md.
+//     in docs/reference/backends.md.
 package redischeck
 
 import (

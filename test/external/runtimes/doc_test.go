@@ -27,6 +27,7 @@
 // javascript_test.go, and run TestGuides with -update.
 //
 // TestPythonGuide copies samples from the Python guide into python/guide, and runs the tests there.
+// TestFencingDrill, TestFencingScript and TestWorkerGuide run the samples of two other guides.
 //
 // # Schedulers
 //
