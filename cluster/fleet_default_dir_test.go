@@ -137,7 +137,7 @@ func testOnlyDamageIsSetAside(t *testing.T) {
 	changeFormat(t, c.DataDir)
 	check("another format", c, "install the build")
 	makeUnrestorable(t, inDir(t, c, "snapshots/*"), "poison")
-	check("a bug", c, "Recover from a bug")
+	check("a bug", c, "#recover-from-a-bug")
 	for _, file := range essentialFiles() {
 		path := inDir(t, c, file)
 		require.NoError(t, errors.Join(os.Remove(path), os.Symlink(path, path))) // even root cannot open that

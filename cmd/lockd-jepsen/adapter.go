@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen"
 )
@@ -38,7 +39,8 @@ root, it also injects server crashes, packet loss, clock jumps and disk faults.
 A lock that is not granted again after a fault is stalled, which exits with 1.
 
 PROGRAM is a shell command that wraps the service's client, in any language.
-docs/reference/jepsen-adapters.md shows how to write one.
+To write one, see
+` + docs.At + `docs/reference/jepsen-adapters.md
 
 ` + exitCodesHelp,
 		RunE: func(command *cobra.Command, args []string) error { return f.runProgram(command, args[0], f.run) },

@@ -21,6 +21,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
@@ -53,7 +54,8 @@ locks. A failure names the broken rule, and shows the exchange. Without
 --endpoints, it starts a cluster with the lockd next to this program or in PATH.
 
 PROGRAM is a shell command that drives the library, in any language.
-docs/reference/client-protocol.md has the rules, and shows how to write one.
+For the rules, and to write one, see
+` + docs.At + `docs/reference/client-protocol.md
 
 ` + exitCodesHelp,
 		RunE: func(command *cobra.Command, args []string) error { return f.runProgram(command, args[0], f.run) },
@@ -259,8 +261,8 @@ func (f *clientFlags) report(w io.Writer, cases []conformance.Result) error {
 	for _, r := range cases {
 		count[r.Verdict]++
 		if r.Verdict == verdict.Violated || r.Verdict == verdict.Undecided {
-			fmt.Fprint(w, cli.PrintableLines(fmt.Sprintf("\n%s: %s\n  docs/reference/client-protocol.md, %s\n  %s\n",
-				r.Case, r.Detail, r.Rule, strings.Join(r.Exchange, "\n  "))))
+			fmt.Fprint(w, cli.PrintableLines(fmt.Sprintf("\n%s: %s\n  %s (%s)\n  %s\n", r.Case, r.Detail,
+				r.Rule, docs.At+"docs/reference/client-protocol.md", strings.Join(r.Exchange, "\n  "))))
 		}
 	}
 	summary := fmt.Sprintf("%s: %d passed, %d violated, %d undecided, %d not supported", result.Verdict,

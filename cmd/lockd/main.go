@@ -38,6 +38,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/lockd/internal/serve"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/top"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/watch"
+	"github.com/lockd-io/lockd/internal/docs"
 	_ "github.com/lockd-io/lockd/lockapi/etcd"  // for --backend etcd://
 	_ "github.com/lockd-io/lockd/lockapi/redis" // for --backend redis://
 	"github.com/lockd-io/lockd/transport/resp/worker"
@@ -90,7 +91,11 @@ of --config, LOCKD_CONFIG, ~/.config/lockd/client.json and
 /etc/lockd/client.json, unless flags or variables override them.
 "lockd cert client --endpoints" writes such a file.
 
-A second program, lockd-jepsen, tests whether a cluster keeps its guarantees.`,
+A second program, lockd-jepsen, tests whether a cluster keeps its guarantees.
+
+The documentation starts at
+` + docs.At + `docs/README.md
+Packages install a copy in /usr/share/doc/lockd/docs, and archives have one too.`,
 		Example: `  lockd dev                        # a cluster in this terminal
   lockd run demo -- sleep 10       # in another: hold "demo" for ten seconds
   lockd ls                         # who holds what

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
@@ -29,8 +30,8 @@ const (
 const demoExplanation = `This demo breaks the lock on purpose. It copies every node's disk, lets client 1
 take a lock, and restarts all nodes from the copies. The cluster has then
 forgotten that grant, and gives the lock to client 2 as well.
-lockd's guarantees exclude this fault: see "If all disks are lost" in
-docs/reference/disasters.md.`
+lockd's guarantees exclude this fault: see
+` + docs.At + `docs/reference/disasters.md#if-all-disks-are-lost`
 
 // Demo returns a workload that causes a real violation, and checks its history like any other. It
 // ignores Time, Seed and Only, and has no verdict if it is interrupted.

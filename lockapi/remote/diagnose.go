@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -145,7 +146,7 @@ func (e *UnreachedError) responder() string {
 	return e.connected
 }
 
-const proxyAdvice = "a proxy must pass gRPC (docs/operate/proxies.md)"
+const proxyAdvice = "a proxy must pass gRPC (" + docs.At + "docs/operate/proxies.md)"
 
 // isWebServer reports whether err comes from a server that speaks HTTP, but not gRPC.
 func isWebServer(err error) bool {

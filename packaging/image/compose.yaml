@@ -5,7 +5,7 @@
 #
 # Services in this Compose project use n1:7600,n2:7600,n3:7600. The nodes are reachable only from
 # this host, so they run without TLS. In production, give each node its own host and a certificate:
-# see docs/operate/install.md.
+# see https://github.com/lockd-io/lockd/blob/main/docs/operate/install.md#containers
 name: lockd
 
 x-node: &node

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
@@ -38,8 +39,8 @@ func config(x *call) {
 
 // failSubcommand replies that the command's first argument is not supported.
 func (x *call) failSubcommand() {
-	x.fail(fmt.Sprintf("LOCKD unknown subcommand '%.64s', or unsupported arguments: see docs/reference/redis-protocol.md",
-		x.args[1]))
+	x.fail(fmt.Sprintf("LOCKD unknown subcommand '%.64s', or unsupported arguments: see %s",
+		x.args[1], docs.At+"docs/reference/redis-protocol.md"))
 }
 
 func ping(x *call) {

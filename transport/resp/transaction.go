@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
@@ -61,7 +62,7 @@ func (c *conn) inTransaction(x *call, name string, k command) bool {
 	case k.plan == nil && !k.early:
 		x.reject(fmt.Sprintf("LOCKD '%s' is not supported between MULTI and EXEC: send it before MULTI", name))
 	case len(t.steps) == argsMax, len(t.keys) > transactionKeysMax, t.size > commandSizeMax:
-		x.reject("LOCKD the transaction is too large: see the limits in docs/reference/redis-protocol.md")
+		x.reject("LOCKD the transaction is too large: see " + docs.At + "docs/reference/redis-protocol.md#limits")
 	case !x.allowed(actionOther), !x.retain(&t.kept, sizeOf(x.args)), !t.add(x, k):
 		t.broken = true
 	default:

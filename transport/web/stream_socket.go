@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/lockd-io/lockd/internal/docs"
 )
 
 // A lineSocket is a WebSocket (RFC 6455) whose messages consist of whole lines. One goroutine can
@@ -35,7 +37,7 @@ type lineQuota interface {
 
 var (
 	errNotWebSocket = &httpError{http.StatusUpgradeRequired, "upgrade", "this path is a WebSocket; " +
-		"a proxy must forward the headers Connection and Upgrade (docs/operate/proxies.md)"}
+		"a proxy must forward the headers Connection and Upgrade (" + docs.At + "docs/operate/proxies.md)"}
 	errPageSocket = newHTTPError(http.StatusForbidden,
 		"a web page cannot open a session; other clients must send neither Origin nor a browser's User-Agent")
 )

@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -137,8 +138,8 @@ func (m *Manager) quorumLoss() string {
 		return ""
 	}
 	slices.Sort(missing)
-	return fmt.Sprintf(
-		`no quorum since %s: no response from %s. Restart these nodes; if they are permanently lost, see "Recover from quorum loss" in docs/operate/runbook.md`,
+	return fmt.Sprintf("no quorum since %s: no response from %s. Restart these nodes; if they are permanently lost, "+
+		"see "+docs.At+"docs/operate/runbook.md#recover-from-quorum-loss",
 		current.Since.UTC().Format(time.RFC3339), strings.Join(missing, ", "))
 }
 

@@ -13,6 +13,8 @@ import (
 	"os"
 	"strconv"
 	"strings"
+
+	"github.com/lockd-io/lockd/internal/docs"
 )
 
 // EndpointDefault is the endpoint if none is configured: the first node of lockd dev.
@@ -150,7 +152,7 @@ func (c *Config) Source() string {
 	switch {
 	case c.isDefault:
 		return "No address is configured: set --endpoints or LOCKD_ENDPOINTS, " +
-			"or install a client.json (docs/operate/install.md)"
+			"or install a client.json (" + docs.At + "docs/operate/install.md#configure-clients)"
 	case c.File != "":
 		return "The client configuration is " + c.File
 	}

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/lockd-io/lockd/internal/docs"
 )
 
 // FileName is the name of a client configuration file within a directory.
@@ -65,7 +67,7 @@ func read(path string) (s Settings, name string, err error) {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return s, "", fmt.Errorf("client configuration: %w: run as its owner, or install your own in "+
-			"~/.config/lockd (docs/operate/install.md)", err)
+			"~/.config/lockd ("+docs.At+"docs/operate/install.md#configure-clients)", err)
 	case err != nil:
 		return s, "", fmt.Errorf("client configuration: %w", err)
 	}

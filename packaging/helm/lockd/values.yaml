@@ -1,4 +1,5 @@
-# README.md describes every value. The guide is docs/operate/kubernetes.md in lockd's repository.
+# README.md describes every value. The guide is
+# https://github.com/lockd-io/lockd/blob/main/docs/operate/kubernetes.md
 
 global:
   imageRegistry: ""
@@ -71,7 +72,8 @@ backup:
   podAnnotations: {}
   podLabels: {}
 
-# For the nodes. The requests cover about 200 clients: see "Sizing" in docs/operate/install.md.
+# For the nodes. The requests cover about 200 clients: see
+# https://github.com/lockd-io/lockd/blob/main/docs/operate/install.md#sizing
 resources:
   requests: {cpu: 250m, memory: 256Mi}
   limits: {memory: 2Gi} # no CPU limit: a throttled leader loses leadership

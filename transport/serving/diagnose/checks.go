@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/docs"
 )
 
 // A Check detects one kind of problem.
@@ -80,7 +82,8 @@ func noQuorum(s *Survey) (problem, remedy string) {
 	switch voters, alive := s.voters(); {
 	case voters == 0: // not in a cluster yet; notReady reports why
 	case alive <= voters/2:
-		remedy = "restart " + s.down() + "; if that is impossible, recover from quorum loss (docs/operate/runbook.md)"
+		remedy = "restart " + s.down() + "; if that is impossible, see " +
+			docs.At + "docs/operate/runbook.md#recover-from-quorum-loss"
 		if s.isFleet() {
 			remedy = "bring back " + s.down() + "; if the voters are gone for good, see lockd fleet recover --help"
 		}
@@ -96,10 +99,10 @@ func noQuorum(s *Survey) (problem, remedy string) {
 func rival(s *Survey, m *Member) (problem, remedy string) {
 	if s.isFleet() {
 		return m.Health.Rival, "the fleet ends one of them by itself; find out why discovery did not list all replicas " +
-			"(docs/reference/fleet.md)"
+			"(" + docs.At + "docs/reference/fleet.md#two-clusters)"
 	}
 	return m.Health.Rival, "stop one cluster and its clients, and empty its data directories; if both are intended, " +
-		"separate them (docs/operate/runbook.md)"
+		"separate them (" + docs.At + "docs/operate/runbook.md#stop-a-second-cluster)"
 }
 
 func notReady(s *Survey, m *Member) (problem, remedy string) {
@@ -116,7 +119,7 @@ func diskFull(_ *Survey, m *Member) (problem, remedy string) {
 
 func unrestorable(_ *Survey, m *Member) (problem, remedy string) {
 	return m.Health.Condition.Snapshot, "the node has kept its log, which grows, and backups fail; keep every data " +
-		"directory, report this message, and recover from a bug (docs/operate/runbook.md)"
+		"directory, report this message, and see " + docs.At + "docs/operate/runbook.md#recover-from-a-bug"
 }
 
 func slowDisk(s *Survey, m *Member) (problem, remedy string) {
@@ -136,7 +139,7 @@ func slowDisk(s *Survey, m *Member) (problem, remedy string) {
 
 func overloaded(_ *Survey, m *Member) (problem, remedy string) {
 	return m.Health.Overload, "if another node had just stopped, give the nodes more CPU; otherwise find the clients " +
-		"that keep connecting (docs/operate/runbook.md)"
+		"that keep connecting (" + docs.At + "docs/operate/runbook.md#a-node-is-flooded-with-connections)"
 }
 
 func expiringCertificate(_ *Survey, m *Member) (problem, remedy string) {

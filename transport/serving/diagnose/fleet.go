@@ -3,6 +3,7 @@ package diagnose
 import (
 	"fmt"
 
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -64,7 +65,9 @@ func fleetProblems(s *Survey) (all []Finding) {
 		return nil
 	}
 	for _, problem := range s.status.Fleet.Problems {
-		all = append(all, Finding{Problem: problem, Remedy: "see what a fleet needs in docs/guide/embedding.md"})
+		all = append(all, Finding{
+			Problem: problem, Remedy: "see what a fleet needs in " + docs.At + "docs/guide/embedding.md",
+		})
 	}
 	return all
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/lockd-io/lockd/internal/docs"
 )
 
 func mirrorProblems(s *Survey) []Finding {
@@ -18,12 +20,12 @@ func guardsDiffer(s *Survey) (problem, remedy string) {
 	}
 	return "the guards differ, so after an election lockd and Redis clients might hold the same lock: " + groups,
 		"give all nodes the same --mirror, --guard and --guard-hold, and restart those that you change " +
-			"(docs/operate/redis-mirror.md)"
+			"(" + docs.At + "docs/operate/redis-mirror.md)"
 }
 
 func brokenMirror(_ *Survey, m *Member) (problem, remedy string) {
-	return m.Health.Mirror, "check that server and --mirror (docs/operate/redis-mirror.md); while this node leads, " +
-		"locks might not be published, and guarded ones not granted"
+	return m.Health.Mirror, "check that server and --mirror (" + docs.At + "docs/operate/redis-mirror.md); " +
+		"while this node leads, locks might not be published, and guarded ones not granted"
 }
 
 // unmirroredNames has a finding for each name, so that only its readers see it.
@@ -32,7 +34,8 @@ func unmirroredNames(s *Survey) (all []Finding) {
 		for _, t := range m.Health.Mirroring.Troubles {
 			all = append(all, Finding{
 				Node: m.ID, Locks: []string{t.Name}, Problem: fmt.Sprintf("%q %s", t.Name, t.Problem),
-				Remedy: "check this name's keys in Redis, and the mirror's rights to them (docs/operate/redis-mirror.md)",
+				Remedy: "check this name's keys in Redis, and the mirror's rights to them " +
+					"(" + docs.At + "docs/operate/redis-mirror.md)",
 			})
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
+	"github.com/lockd-io/lockd/internal/docs"
 )
 
 // Errors with which a node stops itself. Package cluster re-exports them.
@@ -33,7 +34,7 @@ const AdviceDamaged = "keep a copy of the directory for a bug report: this node 
 
 // AdviceBug is the advice for a node that a bug in the state machine has stopped.
 const AdviceBug = "keep the data directory of every node, and replace none: a fixed build recovers everything from " +
-	"them; report this message, and see \"Recover from a bug\" in docs/operate/runbook.md"
+	"them; report this message, and see " + docs.At + "docs/operate/runbook.md#recover-from-a-bug"
 
 // ErrDamaged means that a part of a data directory is missing, or was read and is invalid. A read
 // that fails proves neither.

@@ -8,6 +8,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/boltlog"
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
+	"github.com/lockd-io/lockd/internal/docs"
 )
 
 // A LogKind names a log store. Empty means WAL.
@@ -51,7 +52,7 @@ func (k LogKind) Check(dir string) error {
 		return nil
 	}
 	return fmt.Errorf("its log store is %s, not %s (nothing was changed): set log-store to %s, "+
-		`or see "Change the log store" in docs/operate/runbook.md`, stored, wanted, stored)
+		"or see "+docs.At+"docs/operate/runbook.md#change-the-log-store", stored, wanted, stored)
 }
 
 func (k LogKind) create(path string, owner raftlog.Owner) error {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -30,7 +31,8 @@ the next check sends the message again. A crash can cause a duplicate.
 
 Finding no job is a problem too. The first check always sends a message, and so
 does the first after the cluster has lost all its data. A problem that ends
-between two checks is not reported. See docs/guide/cron.md.
+between two checks is not reported. See
+` + docs.At + `docs/guide/cron.md
 
 Exit codes:
   0    there was no news, or it was sent

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -27,7 +28,8 @@ and the output of its last failures.
 Jobs are runs with --schedule, --every or --job, and names with an expectation.
 Every other lockd run is recorded under its first lock, but raises no alarm, and
 is listed only with --all. To pause a job, use lockd hold. For one that is named
-like a subcommand, write lockd jobs -- NAME. See docs/guide/cron.md.
+like a subcommand, write lockd jobs -- NAME. See
+` + docs.At + `docs/guide/cron.md
 
 Exits with 65 if --check is set and a job needs attention, and with 66 if there
 is no job NAME, or if --check finds no job to check.`

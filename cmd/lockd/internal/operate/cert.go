@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
@@ -22,7 +23,7 @@ const (
 const caUsage = "`DIR` of the CA, from lockd cert ca"
 
 const certHelp = `Issue TLS certificates for nodes and clients. To use your own CA instead, see
-docs/operate/access.md.
+` + docs.At + `docs/operate/access.md
 
 1. Create a CA, once, on a host that is not a node. Keep ca/ca-key.pem secret.
      lockd cert ca --out ca

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -36,7 +37,8 @@ If the lock is held, even by the same user, hold names the holder and exits with
 With --prefix, NAME is a prefix that ends with / or :, and the hold excludes
 every lock that begins with it. With --wait, their current holders finish, and
 no new ones start. Requests that were already queued wait too, and keep their
-order. For the exceptions, see docs/reference/prefix-locks.md.
+order. For the exceptions, see
+` + docs.At + `docs/reference/prefix-locks.md
 
 A hold is identified by its key. hold generates the key and saves it for
 your account, separately for each CI job and each --who. "lockd free" uses

@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/internal/durable"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
@@ -32,7 +33,8 @@ func newSnapshot() *cobra.Command {
 		Short: "Save, inspect and restore backups of the cluster",
 		Long: `Backups are for recovering from the loss of a majority of the disks. A restore
 keeps values, jobs, etcd keys and holds without a session, and lets running
-clients move to the new cluster. See docs/operate/runbook.md.`,
+clients move to the new cluster. See
+` + docs.At + `docs/operate/runbook.md#back-up`,
 	}
 	command.AddCommand(newSnapshotSave(), newSnapshotInspect(), newSnapshotRestore())
 	return command

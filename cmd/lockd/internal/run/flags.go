@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -58,8 +59,10 @@ Examples:
 COMMAND gets the lock's name in LOCKD_NAME and its fencing token in LOCKD_TOKEN.
 If the lock is lost, COMMAND is terminated before another client can acquire it.
 Signals are forwarded to COMMAND alone; INT and QUIT go to its process group.
-The run is recorded for lockd jobs. For crontab lines, see docs/guide/cron.md; for
-signals, job control and setuid programs, docs/reference/lockd-run.md.
+The run is recorded for lockd jobs. For crontab lines, see
+` + docs.At + `docs/guide/cron.md
+For signals, job control and setuid programs, see
+` + docs.At + `docs/reference/lockd-run.md
 
 Exit codes: COMMAND's own, 128+n if signal n killed it, or
   0    the job's slot has succeeded, is running elsewhere, or needs no run

@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/plumbing/supervisor"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
@@ -93,7 +94,7 @@ func (f *serveFlags) breakingChange(next *serveFlags) string {
 		return fmt.Sprintf("advertise %s instead of %s, which needs --moved", next.advertised(), f.advertised())
 	case !trusts(f.fleetKeys, next.fleetKeys), !trusts(next.fleetKeys, f.fleetKeys):
 		return "use a fleet key or name that cannot connect to nodes with the current one: " +
-			"rotate the key in steps (docs/operate/access.md)"
+			"rotate the key in steps (" + docs.At + "docs/operate/access.md#rotate-a-fleet-key)"
 	case !bytes.Equal(now.ClusterKey, was.ClusterKey):
 		return "use another cluster key (--cluster-key-file), which nodes with the current key reject"
 	case next.tls.Given() != f.tls.Given():

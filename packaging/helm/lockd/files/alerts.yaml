@@ -1,6 +1,7 @@
 # Prometheus rules for any number of lockd clusters. Scrape each node once, and give each cluster its
-# own label `job` or `namespace`. See docs/reference/metrics.md for the metrics, and
-# docs/operate/runbook.md for what to do. The rules suit scrape intervals from 15 s to a minute.
+# own label `job` or `namespace`. The rules suit scrape intervals from 15 s to a minute.
+# The metrics: https://github.com/lockd-io/lockd/blob/main/docs/reference/metrics.md
+# What to do: https://github.com/lockd-io/lockd/blob/main/docs/operate/runbook.md
 #
 # `for` starts over whenever a fault pauses. So where a fault can come and go, a rule adds up its
 # seconds within a window instead: 15 * count_over_time((FAULT)[WINDOW:15s]). One scrape can stand

@@ -70,7 +70,7 @@
   {{- $source := dig "metadata" "annotations" "lockd.io/certificates" "" . }}
   {{- if and $source (ne $source (include "lockd.certificateSource" $)) }}
     {{- fail (print "the running nodes would reject certificates from another source (now: " $source "): "
-      "see \"Change the source of certificates\" in docs/operate/kubernetes.md") }}
+      "see https://github.com/lockd-io/lockd/blob/main/docs/operate/kubernetes.md#change-the-source-of-certificates") }}
   {{- end }}
   {{- $running := int .spec.replicas }}
   {{- if and (gt $running $replicas) (ne $running (int $.Values.scaleDownFrom)) }}

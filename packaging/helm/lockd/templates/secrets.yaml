@@ -29,7 +29,7 @@ data:
     {{- $data = dict "ca.crt" (b64enc $ca.Cert) "tls.crt" (b64enc $new.Cert) "tls.key" (b64enc $new.Key) }}
   {{- else if ne (get $data "ca.crt") (b64enc $ca.Cert) }}
     {{- fail (print "the Secret " $name " is not from the CA in " (include "lockd.name" $) "-helm-ca: restore that "
-      "Secret, or see \"Change the source of certificates\" in docs/operate/kubernetes.md") }}
+      "Secret, or see https://github.com/lockd-io/lockd/blob/main/docs/operate/kubernetes.md#change-the-source-of-certificates") }}
   {{- end }}
   {{- include "lockd.secret" (list $ (index . 1) (index . 2) $data) }}
 {{- end }}
@@ -49,7 +49,7 @@ data:
   {{- $key := (lookup "v1" "Secret" .Release.Namespace (print $name "-cluster-key")).data }}
   {{- if and (not $key) (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) }}
     {{- fail (print "the Secret " $name "-cluster-key is missing, and a new key would split the nodes: restore it, or "
-      "see \"Change the source of certificates\" in docs/operate/kubernetes.md") }}
+      "see https://github.com/lockd-io/lockd/blob/main/docs/operate/kubernetes.md#change-the-source-of-certificates") }}
   {{- end }}
   {{- $key = $key | default (dict "tls.key" (randBytes 32 | b64enc)) }}
   {{- include "lockd.secret" (list . "-cluster-key" $keep $key) }}

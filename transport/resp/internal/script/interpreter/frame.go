@@ -6,6 +6,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
@@ -23,7 +24,7 @@ type frame struct {
 // must not come from the script.
 func refusal(what string) data.Error {
 	return data.Error("LOCKD the script had no effect: lockd's Lua does not support " + what +
-		"; see docs/reference/redis-protocol.md")
+		"; see " + docs.At + "docs/reference/redis-protocol.md#lua")
 }
 
 // refuse ends the script.
