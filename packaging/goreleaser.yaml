@@ -30,9 +30,12 @@ archives:
     wrap_in_directory: true
     builds_info: {owner: root, group: root, mode: 0755, mtime: "{{ .CommitDate }}"}
     files:
-      - src: "{LICENSE,README.md,CHANGELOG.md,packaging/lockd.{yaml,service},bin/texts/{LICENSES,lockd.1,lockd-jepsen.1}}"
+      - src: "{LICENSE,packaging/lockd.{yaml,service},bin/texts/{LICENSES,lockd.1,lockd-jepsen.1}}"
         strip_parent: true
         info: &text {owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}"}
+      - src: bin/texts/pages
+        dst: .
+        info: *text
       - src: bin/texts/completion/*
         dst: completion
         strip_parent: true
@@ -67,7 +70,7 @@ nfpms:
       - {src: packaging/systemd/myapp.service, dst: /usr/share/doc/lockd/examples/myapp.service}
       - {src: packaging/systemd/nightly.service, dst: /usr/share/doc/lockd/examples/nightly.service}
       - {src: packaging/systemd/nightly.timer, dst: /usr/share/doc/lockd/examples/nightly.timer}
-      - {src: bin/texts/CHANGELOG.md.gz, dst: /usr/share/doc/lockd/CHANGELOG.md.gz}
+      - {src: bin/texts/pages, dst: /usr/share/doc/lockd, file_info: {mode: 0644}}
       - {src: bin/texts/LICENSES.gz, dst: /usr/share/doc/lockd/LICENSES.gz}
       - {src: bin/texts/lockd.1.gz, dst: /usr/share/man/man1/lockd.1.gz}
       - {src: bin/texts/completion/lockd.bash, dst: /usr/share/bash-completion/completions/lockd}
