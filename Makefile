@@ -19,7 +19,7 @@ PREVIOUS = $(if $(TEST_PREVIOUS),,needs-clone)
 
 .PHONY: build run install test test-full test-race test-upgrade test-redis test-system jepsen spec faults fuzz
 .PHONY: bench nightly coverage compile-race lint lint-adapters apidiff fmt proto deps package release clean help
-.PHONY: needs-clone
+.PHONY: docs needs-clone
 
 build: ## build bin/lockd and bin/lockd-jepsen
 	@.ci/build ./cmd/lockd ./cmd/lockd-jepsen
@@ -113,6 +113,9 @@ apidiff: ## check that no stable name has changed; ARGS=-rewrite lists new ones 
 fmt: ## format the Go, Python and JavaScript source
 	gofmt -w .
 	.ci/clients format
+
+docs: ## build the documentation's site in bin/site, and check its links; needs npm
+	@tools/site/build
 
 proto: ## regenerate the protobuf code
 	go generate ./...

@@ -76,7 +76,7 @@ func TestDocumentsNameFiles(t *testing.T) {
 	t.Chdir(treeRoot)
 	var there []string
 	err := filepath.WalkDir(".", func(path string, entry os.DirEntry, err error) error {
-		if err == nil && entry.IsDir() && (entry.Name() == ".git" || entry.Name() == "node_modules") {
+		if err == nil && entry.IsDir() && (entry.Name() == ".git" || entry.Name() == "node_modules" || path == "bin") {
 			return filepath.SkipDir
 		}
 		there = append(there, "/"+path)
