@@ -28,14 +28,15 @@ type recipe struct {
 }
 
 // newRecipe creates the scripts that the samples call. Each appends "$ID" to the file log, and then
-// runs until the file go exists.
+// runs until the file go or go-$ID exists.
 func newRecipe(t *testing.T, title string, scripts ...string) *recipe {
 	t.Parallel()
 	r := &recipe{t: t, node: startNode(t), dir: t.TempDir()}
 	r.samples = markdown.Read(t, "../../docs/guide/recipes.md").Section(title).Samples("sh")
 	writeFile(t, filepath.Join(r.dir, "log"), "")
 	for _, script := range scripts {
-		writeScript(t, filepath.Join(r.dir, script), `echo "$ID$1" >>log; until [ -e go ]; do sleep 0.1; done`)
+		writeScript(t, filepath.Join(r.dir, script),
+			`echo "$ID$1" >>log; until [ -e go ] || [ -e "go-$ID" ]; do sleep 0.1; done`)
 	}
 	return r
 }
@@ -143,6 +144,44 @@ func TestRecipeTenants(t *testing.T) {
 	r.awaitWaiters("tasks", 2)
 	r.awaitWaiters("tenants/f", 1)
 	assert.ElementsMatch(t, strings.Split("aabbccddee", ""), r.started())
+	r.finish(all...)
+}
+
+// Tasks end only when the test lets them, and it counts the running ones only once all others are
+// in a queue.
+func TestRecipeLowerLimit(t *testing.T) {
+	r := newRecipe(t, "Lower a limit during a backlog", "task.sh")
+	const task, throttle, restore = 0, 1, 2 // the samples
+	awaitBacklog := func(n int) {
+		poll(t, fmt.Sprint(n, " waiters in all"), func() bool {
+			return len(r.show("queue/api").Waiters)+len(r.show("api").Waiters) == n
+		})
+	}
+	var all []*process
+	for i := range 22 {
+		all = append(all, r.start(task, "", fmt.Sprint("ID=", i)))
+	}
+	r.awaitStarted(10)
+	awaitBacklog(12)
+	first := r.started()
+	require.Len(t, first, 10, "the running tasks at first")
+
+	operator := r.start(throttle, "")
+	awaitBacklog(13)
+	for _, id := range first {
+		writeFile(t, filepath.Join(r.dir, "go-"+id), "")
+	}
+	r.awaitStarted(12)
+	poll(t, "two tasks to run, and ten to wait", func() bool {
+		require.LessOrEqual(t, len(r.started())-len(first), 2, "the running tasks after the operator's request")
+		return len(r.show("api").Waiters) == 8 && len(r.show("queue/api").Waiters) == 2
+	})
+	operator.requireExit(t, 0)
+
+	r.start(restore, "").requireExit(t, 0)
+	r.awaitStarted(20)
+	awaitBacklog(2)
+	assert.Len(t, r.started()[len(first):], 10, "the running tasks after the release")
 	r.finish(all...)
 }
 
