@@ -68,7 +68,8 @@ function diagram(source, escape) {
     const config = { ...DIAGRAMS, theme, themeVariables: COLORS[mode] };
     const { svg, width, height } = mermaid.renderSync(source, { config });
     const src = `data:image/svg+xml;base64,${Buffer.from(svg).toString('base64')}`;
-    const size = `width="${width}" height="${height}" style="min-width: ${Math.round(width * 0.55)}px"`;
+    const legible = Math.round(width * 0.55);
+    const size = `width="${width}" height="${height}" style="min-width: ${legible}px"`;
     return `<img class="in-${mode}" alt="${alt}" ${size} src="${src}">`;
   };
   const pictures = picture('light', 'default') + picture('dark', 'dark');
