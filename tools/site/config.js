@@ -84,8 +84,10 @@ export default {
           searchOptions: {
             combineWith: 'AND',
             fuzzy: false, // "stuck" would find "stack"
-            // Most readers use lockd rather than change it. The browser runs this function.
-            boostDocument: id => (/internals|ARCHITECTURE|CONTRIBUTING/.test(id) ? 0.3 : 1),
+            // A whole page on the subject comes first, and pages for contributors come last. The
+            // browser runs this function, so it cannot use this file's names.
+            boostDocument: (id, term, { titles }) =>
+              /internals|ARCHITECTURE|CONTRIBUTING/.test(id) ? 0.3 : titles.length > 0 ? 1 : 2,
           },
         },
       },
