@@ -33,7 +33,7 @@ func PrintMembers(w io.Writer, s admin.Status) {
 		fmt.Fprintln(w, "\nDISCOVERED\tADDRESS\tWAITS FOR")
 	}
 	for _, d := range s.Discovered {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", Printable(d.ID), Printable(d.Address), Printable(waitsFor(d, s.Nodes)))
+		fmt.Fprintf(w, "%s\t%s\t%s\n", Printable(d.ID), Printable(d.Address), Printable(waitsFor(d, &s)))
 	}
 	if fleet := diagnose.FleetOf(&s); fleet != nil {
 		fmt.Fprintf(w, "\n%s\n", fleet.Summary)
@@ -41,8 +41,11 @@ func PrintMembers(w io.Writer, s admin.Status) {
 }
 
 // waitsFor returns what an operator must do about a discovered node.
-func waitsFor(d admin.DiscoveredNode, members []admin.NodeStatus) string {
+func waitsFor(d admin.DiscoveredNode, s *admin.Status) string {
+	members := s.Nodes
 	switch i := slices.IndexFunc(members, func(n admin.NodeStatus) bool { return n.ID == d.ID }); {
+	case s.Leader == "": // only a leader can change the members
+		return "a leader: see lockd doctor"
 	case i < 0:
 		return fmt.Sprintf("lockd members add %s %s", d.ID, d.Address)
 	case members[i].Alive && members[i].Address != d.Address:

@@ -16,6 +16,9 @@ func TestAdviceForDiscoveredNodes(t *testing.T) {
 		"down": "lockd members replace down down c:1",
 		"up":   "an ID that no running member has",
 	} {
-		require.Equal(t, want, waitsFor(admin.DiscoveredNode{ID: id, Address: "c:1"}, members))
+		status := &admin.Status{Leader: "up", Nodes: members}
+		require.Equal(t, want, waitsFor(admin.DiscoveredNode{ID: id, Address: "c:1"}, status))
 	}
+	leaderless := &admin.Status{Nodes: members}
+	require.Equal(t, "a leader: see lockd doctor", waitsFor(admin.DiscoveredNode{ID: "down"}, leaderless))
 }
