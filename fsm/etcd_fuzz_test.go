@@ -49,7 +49,8 @@ func FuzzKeyspaceRequest(f *testing.F) {
 		out := s.Apply(s.Applied()+1, 1, &Entry{Term: 1, Commands: []api.Command{
 			{Op: api.OpKeyspace, Session: 4, Seq: 20, Body: body},
 		}})
-		if _, err := DecodeKeyspaceResponse(out[0].Result.KeyspaceResponse()); out[0].Result.Status == api.StatusOK && err != nil {
+		result := &out[0].Result
+		if _, err := DecodeKeyspaceResponse(result.KeyspaceResponse()); result.Status == api.StatusOK && err != nil {
 			t.Fatalf("the answer to %+v: %v", r, err)
 		}
 		require.NoError(t, s.Check())

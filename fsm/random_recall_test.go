@@ -9,8 +9,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A recallChecker checks what docs/reference/cached-locks.md says about recalls and blocks of tokens,
-// from the commands, the outcomes and the changes.
+// A recallChecker checks what docs/reference/cached-locks.md says about recalls and blocks of
+// tokens, from the commands, the outcomes and the changes.
 type recallChecker struct {
 	acquires  map[commandID]api.Command
 	results   map[commandID]api.Result // the last one of each acquire

@@ -86,8 +86,8 @@ func OverQuota(limit LimitID, requested uint64, exceeded Allowance) Result {
 	return r
 }
 
-// Allowance returns, for StatusLimit, the share that was exceeded. Its Identity is "" if the limit is
-// not per identity, or if all identities together have reached it.
+// Allowance returns, for StatusLimit, the share that was exceeded. Its Identity is "" if the limit
+// is not per identity, or if all identities together have reached it.
 func (r *Result) Allowance() Allowance { return Allowance{Identity: r.body, Allowed: r.Count} }
 
 // LimitConflict returns the StatusLimitConflict of an acquire of a semaphore that is in use with

@@ -52,7 +52,7 @@ func explain(err error) error {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return problem(err, "use the ca.pem of the CA that issued the other side's certificate")
 	case errors.As(err, &name):
-		return problem(err, "connect to a name that is in the certificate, or issue one for " + name.Host)
+		return problem(err, "connect to a name that is in the certificate, or issue one for "+name.Host)
 	case errors.As(err, &invalid):
 		return problem(err, "issue a new certificate for the other side")
 	case errors.As(err, new(tls.RecordHeaderError)):

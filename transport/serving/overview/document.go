@@ -23,8 +23,8 @@ type Page struct {
 
 	Findings []diagnose.Finding `json:"findings"` // the most severe ones
 
-	// These are the applications' problems, not the cluster's, so they are not findings: lockd doctor
-	// and the alerts ignore them.
+	// These are the applications' problems, not the cluster's, so they are not findings: lockd
+	// doctor and the alerts ignore them.
 	Deadlocks []Contention `json:"deadlocks"`  // newest first
 	LongWaits []Contention `json:"long_waits"` // longest first
 }

@@ -77,7 +77,9 @@ func TestReasonsForWaits(t *testing.T) {
 
 func TestWaitForAPrefixHidesTheHolderBelow(t *testing.T) {
 	var w longWait
-	w.Availability = api.Availability{Reason: api.ReasonUsedBelow, Name: "secret", Holder: &api.HolderView{Label: "secret"}}
+	w.Availability = api.Availability{
+		Reason: api.ReasonUsedBelow, Name: "secret", Holder: &api.HolderView{Label: "secret"},
+	}
 	problem, _ := w.explain()
 	require.NotContains(t, problem, "secret")
 }

@@ -40,8 +40,8 @@ func (s *Sightings) read() (first member.ClusterID, last time.Time) {
 	return s.first, s.last
 }
 
-// lock locks d.mu, and passes the sightings to the formation. So the caller knows of every handshake
-// that has preceded the lock. A later one wakes the driver.
+// lock locks d.mu, and passes the sightings to the formation. So the caller knows of every
+// handshake that has preceded the lock. A later one wakes the driver.
 func (d *Driver) lock() {
 	d.mu.Lock()
 	if d.Passive {
