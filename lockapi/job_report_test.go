@@ -88,15 +88,18 @@ func TestFinishAndCloseWaitsForOtherWork(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
 		run := w.Take(sessiontest.RunOf(c.Job("j", job.Spec{})))
+		rival, _ := w.Client(lockapi.Options{})
 		result := make(chan error, 1)
 		go func() {
 			result <- c.Mutex("x").Do(w.Ctx, func(context.Context, lockapi.Token) error {
 				time.Sleep(time.Second)
+				_, err := rival.Mutex("x").TryAcquire(w.Ctx)
+				assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "the lock was released under its function")
 				return nil
 			})
 		}()
 		synctest.Wait()
 		assert.NoError(t, run.FinishAndClose(w.Ctx, job.EndOf(nil)))
-		assert.NoError(t, <-result, "the lock was released under its function")
+		assert.NoError(t, <-result)
 	})
 }

@@ -153,9 +153,11 @@ func testDefaultDirectoryOfAnotherCluster(t *testing.T) {
 	c, image := f.listDefault()
 	require.NoError(t, os.Rename(dir, image))
 	booted := f.launch(c)
+	first := booted.backend.Membership()
 	f.token(booted)
 	f.requireTaken(booted, "x")
 	require.NotContains(t, f.log.String(), "two clusters", "the image counts as a second cluster")
+	require.NoError(t, first.Err(), "the client had adopted the image's cluster, and had to move")
 }
 
 // If its default directory is damaged, the replica starts. A DataDir is refused instead.
