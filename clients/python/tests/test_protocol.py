@@ -84,7 +84,9 @@ class ProtocolTest(unittest.TestCase):
         self.receive(event="done", seen=seen, id=request.id, **result)
 
     def answer(self, op):
-        [line] = self.sent(op)
+        lines = self.sent(op)
+        self.assertEqual(len(lines), 1, f"want one {op}, got {lines}")
+        line = lines[0]
         self.receive(id=line["id"], status="ok", at_ms=self.ms())
         return line
 
