@@ -195,7 +195,7 @@ class BridgeDialer(Dialer):
             headers = yield from upgrade(connection, _LOOPBACK, Credentials(hello["auth_token"]))
         except Error:  # not final, because the next dial finds another bridge
             headers = {}
-        # fault:python-trusts-any-bridge hello["proof"] -> None
+        # fault:python-trusts-any-bridge headers.get("lockd-bridge") -> hello["proof"]
         if headers.get("lockd-bridge") != hello["proof"]:
             raise Unavailable("the program at its port is not this client's bridge")
 
