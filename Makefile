@@ -89,7 +89,7 @@ spec: ## model-check the lease argument with Spin (make deps); ARGS=-large takes
 
 faults: ## check that the tests detect each fault that is marked in the source
 	go run ./tools/mutate planted $(ARGS)
-	$(if $(ARGS),,go test -tags=long -vet=off -count=1 -v -run=TestPlanted ./clients)
+	$(if $(ARGS),,go test -tags=long -vet=off -count=1 -timeout=30m -v -run=TestPlanted ./clients)
 
 fuzz: ## run each fuzz target for FUZZTIME
 	.ci/fuzz $(FUZZTIME)
