@@ -36,8 +36,8 @@ type tally struct {
 	taken   api.Permits // held permits of a semaphore
 }
 
-// fits reports whether another hold is compatible with the existing ones (I1). This is the only
-// step of an acquire in which a mutex, a read-write lock and a semaphore differ.
+// fits reports whether another hold is compatible with the existing ones (I1). This is the main
+// difference between a mutex, a read-write lock and a semaphore.
 func (l *lock) fits(mode api.Mode, permits, limit api.Permits) bool {
 	switch mode {
 	case api.Counted:

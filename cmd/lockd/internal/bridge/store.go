@@ -23,7 +23,7 @@ type store struct {
 	stop   context.CancelCauseFunc // ends the bridge
 	ledger *ledger                 // nil if the backend detects deadlocks
 
-	external externalStore // nil if the backend is none
+	external externalStore // nil unless the backend is Redis or etcd
 }
 
 // An externalStore is a backend that keeps its locks in another service: Redis or etcd.
