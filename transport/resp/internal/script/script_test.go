@@ -294,31 +294,37 @@ func TestPanicAtEnd(t *testing.T) {
 }
 
 // A script that needs more than its share reruns solo.
+//
+// No real script takes between the two limits on every host, so the first worker never receives the
+// script, and only reports that it uses CPU time.
 func TestLongScript(t *testing.T) {
 	var processes, checks atomic.Int64
 	r := start(t, func(p *script.Process) {
-		first := processes.Add(1) == 1
+		if processes.Add(1) > 1 {
+			p.Usage = func() script.Usage { return script.Usage{CPU: 1} }
+			return
+		}
+		p.In = discarder{p.In}
 		p.Usage = func() script.Usage {
-			if first {
-				return script.Usage{CPU: time.Duration(checks.Add(1)) * 100 * time.Millisecond}
-			}
-			return script.Usage{CPU: 1}
+			return script.Usage{CPU: time.Duration(checks.Add(1)) * 100 * time.Millisecond}
 		}
 	})
 	c := newClient(r)
-	got := any(nil)
-	for busy := true; busy; { // while the host is too busy for any script
-		got = c.eval(context.Background(), "local n = 0 for i = 1, 1000000 do n = n + 1 end return n", nil)
-		err, failed := got.(error)
-		busy = failed && strings.HasPrefix(err.Error(), "TRYAGAIN")
+	if got := c.eval(t.Context(), increment, []string{"k"}); got != int64(1) {
+		t.Errorf("got %v; want 1", got)
 	}
-	if got != int64(1000000) {
-		t.Errorf("got %v; want 1000000", got)
+	if !c.IsSlow() {
+		t.Error("the client's next scripts would share a worker again")
 	}
 	if n := r.Counts().TooLong; n != 1 {
-		t.Errorf("%d workers were stopped because of their time", n)
+		t.Errorf("%d workers were stopped because of their time; want 1", n)
 	}
 }
+
+// A discarder drops what is written.
+type discarder struct{ io.Closer }
+
+func (discarder) Write(b []byte) (int, error) { return len(b), nil }
 
 // A script can use undeclared keys, more keys than are sent with it, and key listings.
 func TestRequests(t *testing.T) {
