@@ -7,9 +7,9 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit"
@@ -76,9 +76,10 @@ func TestDamagedNode(t *testing.T) {
 			}
 			bad.boot()
 			code := bad.wait(t)
-			if said := bad.Stderr.String(); code != 1 || !strings.Contains(said, "lockd members replace") {
-				t.Errorf("exit %d:\n%s", code, tail(said, 5))
-			}
+			said := tail(bad.Stderr.String(), 5)
+			assert.Equal(t, 1, code, said)
+			assert.Contains(t, said, "lockd members replace")
+			assert.Contains(t, said, "without a quorum, erase nothing", "this might be the last copy of the data")
 			lock()
 			for path, content := range sound {
 				require.NoError(t, os.WriteFile(path, content, 0o600))

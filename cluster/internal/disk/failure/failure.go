@@ -24,13 +24,14 @@ var (
 	ErrStuck = errors.New("stuck: Raft is not making progress")
 )
 
-// AdviceReplace is the advice for a node whose data is lost or stale.
-const AdviceReplace = "rejoin it as a new node: empty its data directory, start it, and run lockd members replace ID " +
-	"ID HOST:PORT with its id and address"
+// AdviceReplace is the advice for a node whose data is lost or stale. A node that cannot start does
+// not know whether the others have a quorum. If they have none, its data might be the last copy.
+const AdviceReplace = "rejoin it as a new node, but only if the other nodes have a quorum (lockd status): empty its " +
+	"data directory, start it, and run lockd members replace ID ID HOST:PORT with its id and address; without a " +
+	"quorum, erase nothing, and see " + docs.At + "docs/operate/runbook.md#recover-from-quorum-loss"
 
 // AdviceDamaged is the advice for a node whose data is corrupt.
-const AdviceDamaged = "keep a copy of the directory for a bug report: this node cannot start from it, but the other " +
-	"nodes have everything it acknowledged; " + AdviceReplace
+const AdviceDamaged = "this node cannot start from the directory; keep a copy for a bug report; " + AdviceReplace
 
 // AdviceBug is the advice for a node that a bug in the state machine has stopped.
 const AdviceBug = "keep the data directory of every node, and replace none: a fixed build recovers everything from " +
