@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -34,18 +33,12 @@ func TestMain(m *testing.M) {
 	})
 }
 
-// foregroundTests runs the tests as if from a terminal. Under nohup or in a background job, the
-// signals that the tests use to stop lockd are ignored, and lockd would inherit that. Catching them
-// here restores their default action in child processes.
+// foregroundTests runs the tests as if from a terminal.
 type foregroundTests struct{ *testing.M }
 
 func (a foregroundTests) Run() int {
 	_ = os.Setenv("LOCKD_CONFIG", os.DevNull) // ignore this host's client configuration
-	for _, s := range []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT} {
-		if signal.Ignored(s) {
-			signal.Notify(make(chan os.Signal, 1), s)
-		}
-	}
+	kit.RestoreSignals()
 	return a.M.Run()
 }
 

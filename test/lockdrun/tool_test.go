@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // toolArgument makes the test binary act as the table's tool.
@@ -28,12 +30,7 @@ wait`
 
 func TestMain(m *testing.M) {
 	if len(os.Args) < 2 || os.Args[1] != toolArgument {
-		// Under nohup or in a background job, children would inherit that these are ignored.
-		for _, sig := range []os.Signal{unix.SIGHUP, unix.SIGINT} {
-			if signal.Ignored(sig) {
-				signal.Notify(make(chan os.Signal, 1), sig)
-			}
-		}
+		kit.RestoreSignals()
 		os.Exit(m.Run())
 	}
 	if err := tool(); err != nil {

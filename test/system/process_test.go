@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -27,11 +26,7 @@ var binary string
 
 func TestMain(m *testing.M) {
 	_ = os.Setenv("LOCKD_CONFIG", os.DevNull) // ignore this host's client configuration
-	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
-		if signal.Ignored(sig) { // under nohup or in a background job; lockd would inherit that
-			signal.Notify(make(chan os.Signal, 1), sig)
-		}
-	}
+	kit.RestoreSignals()
 	if os.Getenv(holderEnv) != "" { // a helper program, which needs no lockd build
 		os.Exit(m.Run())
 	}

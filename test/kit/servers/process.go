@@ -28,6 +28,7 @@ func Launch(t *testing.T, command ...string) *Process {
 // LaunchCmd is like Launch, for a command that needs more than arguments.
 func LaunchCmd(t *testing.T, cmd *exec.Cmd) *Process {
 	t.Helper()
+	kit.RestoreSignals()
 	p, err := launcher.Start(cmd)
 	if err != nil {
 		t.Fatalf("%v: .ci/deps installs the programs that tests need", err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 )
 
@@ -34,13 +34,7 @@ func TestMain(m *testing.M) {
 	if script := os.Getenv(runnerVar); script != "" {
 		os.Exit(runScript(script))
 	}
-	// A shell cannot trap signals that were ignored at startup, as under nohup or in a background
-	// job. Catching them here restores their default action in child processes.
-	for _, s := range []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT} {
-		if signal.Ignored(s) {
-			signal.Notify(make(chan os.Signal, 1), s)
-		}
-	}
+	kit.RestoreSignals()
 	leaktest.Main(m, goleak.IgnoreCurrent())
 }
 
