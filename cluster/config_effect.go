@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"slices"
+
+	"github.com/lockd-io/lockd/internal/docs"
 )
 
 // No field of Config is ignored silently. If another field would override it, Validate fails. If
@@ -61,7 +63,8 @@ func (n *Node) warnOfDirectory() {
 	isMember := n.identity.ClusterID().Known()
 	if n.cfg.AwaitBackup && isMember {
 		n.warn("await-backup has no effect, because this node is already a member: remove the setting. " +
-			"To replace a lost cluster, start with empty data directories")
+			"To replace a lost cluster, save this node's data first: see " +
+			docs.At + "docs/operate/runbook.md#recover-from-quorum-loss")
 	}
 	if n.cfg.Moved && !isMember && n.cfg.Voters == 0 {
 		n.warn("moved has no effect, because the data directory belongs to no cluster: " +

@@ -79,7 +79,8 @@ func (n *Node) failedToOpen(err error) error {
 	}
 	//fault:any-error-sets-directory-aside false
 	if !errors.Is(err, failure.ErrDamaged) {
-		return fmt.Errorf("%w; to give up this replica's log instead, delete %s", failure.Advise(err), n.cfg.DataDir)
+		return fmt.Errorf("%w; or, if the fleet can do without this replica's log, delete %s",
+			failure.Advise(err), n.cfg.DataDir)
 	}
 	n.dir.unusable.Store(&err)
 	return fmt.Errorf("cluster: %w: its default data directory was damaged", ErrRetired)

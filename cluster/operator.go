@@ -171,8 +171,8 @@ func (n *Node) awaitBackup(ctx context.Context) error {
 	})
 }
 
-const useNewCluster = "A restore needs a new cluster: check the endpoints, or stop all nodes, empty their data " +
-	"directories, start them with --await-backup, and retry"
+const useNewCluster = "A restore needs a new cluster: check the endpoints. To replace this one, save a backup of " +
+	"it, stop all nodes, empty their data directories, start them with --await-backup, and retry"
 
 // recoverPart retries one recovery command until it gets a response.
 func (n *Node) recoverPart(ctx context.Context, c api.Command) error {

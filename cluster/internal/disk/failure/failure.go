@@ -31,7 +31,7 @@ const AdviceReplace = "rejoin it as a new node, but only if the other nodes have
 	"quorum, erase nothing, and see " + docs.At + "docs/operate/runbook.md#recover-from-quorum-loss"
 
 // AdviceDamaged is the advice for a node whose data is corrupt.
-const AdviceDamaged = "this node cannot start from the directory; keep a copy for a bug report; " + AdviceReplace
+const AdviceDamaged = "keep a copy of the directory for a bug report; " + AdviceReplace
 
 // AdviceBug is the advice for a node that a bug in the state machine has stopped.
 const AdviceBug = "keep the data directory of every node, and replace none: a fixed build recovers everything from " +
