@@ -145,10 +145,10 @@ place, use lockd serve --leader-priority.`,
 		newMembersChange("replace OLD ID HOST:PORT", "Replace a node, even a dead one",
 			`Add the node ID and remove the node OLD. Start the new node as for "members add".
 
-To bring back a node whose disk was lost or corrupted, stop it, empty its data
-directory, start it, and pass its ID twice. First check with "lockd status" that
-the other nodes have a quorum. If they have none, erase nothing: that directory
-might be the last copy of the data (see lockd snapshot save --help).`,
+To bring back a node whose disk was lost or corrupted, first check with "lockd
+status" that the other nodes have a quorum. If they have none, erase nothing:
+its disk might have the last copy of the data (see lockd snapshot save --help).
+Otherwise stop it, empty its data directory, start it, and pass its ID twice.`,
 			`  lockd members replace n3 n4 10.0.0.4:7600   # with another host
   lockd members replace n3 n3 10.0.0.3:7600   # with itself, on an empty disk`),
 	}
