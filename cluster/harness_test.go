@@ -75,7 +75,7 @@ type testNode struct {
 
 // alterReport makes all nodes look alike but for writeTime, so that leadership moves
 // only if a test causes that.
-func (c *testNode) alterReport(r *placement.Report) {
+func (c *testNode) alterReport(r *placement.LatencyReport) {
 	r.Write, r.Delay = time.Duration(c.writeTime.Load()), 0
 	r.Uptime += time.Hour
 	for id := range r.Links {

@@ -38,7 +38,7 @@ func (n *Node) followProbes(who member.Ref, term uint64) {
 
 // waitsForDisk reports whether Raft might be waiting for a write, or is between two slow ones.
 func (n *Node) waitsForDisk() bool {
-	var own placement.Report // as the prober would send it
+	var own placement.LatencyReport // as the prober would send it
 	n.completeReport(&own)
 	return n.storage.Writing() || own.Write > wait.Beat
 }

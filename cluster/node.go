@@ -140,7 +140,7 @@ type testHooks struct {
 	// onLogWrite is called synchronously after each log write.
 	onLogWrite func()
 	// alterReport overrides what the node has measured about its placement.
-	alterReport func(*placement.Report)
+	alterReport func(*placement.LatencyReport)
 	// knows is the highest feature level that the node advertises. 0 is api.LevelLatest.
 	knows api.Level
 	// wallClock replaces the clock from which the token floor is derived.

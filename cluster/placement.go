@@ -22,7 +22,7 @@ func (n *Node) newProber() *probe.Prober {
 	})
 }
 
-func (n *Node) completeReport(r *placement.Report) {
+func (n *Node) completeReport(r *placement.LatencyReport) {
 	r.Priority = n.cfg.LeaderPriority
 	r.Uptime = n.now()
 	r.Unfit = n.stopping.Load() || n.leaving.Load() || n.diskLow.Load() || n.peers.Misplaced()

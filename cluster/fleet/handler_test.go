@@ -158,7 +158,7 @@ func (f *testFleet) requireManaged(spare *testReplica) {
 		return nodes
 	}
 	nodes := open(f.host.Dial)
-	held, _, err := nodes.Hold(f.context(), admin.Hold{Name: "deploy", By: admin.Person{Key: "key"}})
+	held, _, err := nodes.Hold(f.context(), admin.HoldRequest{Name: "deploy", By: admin.Person{Key: "key"}})
 	require.True(f.t, held, fmt.Sprint("want the hold: ", err))
 	ended, err := nodes.ForceRelease(f.context(), "deploy", 0, 0)
 	require.Equal(f.t, 1, ended.Grants, fmt.Sprint("want the hold to be revoked: ", err))

@@ -17,8 +17,8 @@ type Person struct {
 	Key string
 }
 
-// A Hold is a request to take or update a manual lock.
-type Hold struct {
+// A HoldRequest asks to take or update a manual lock.
+type HoldRequest struct {
 	Name string
 	By   Person
 	Why  string // "" keeps the previous reason, if any

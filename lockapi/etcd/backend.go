@@ -52,7 +52,7 @@ type Backend struct {
 	acquires map[acquireID]*acquire
 	waits    map[api.WaiterID]*acquire
 	grants   map[api.GrantID]*acquire
-	holds    map[holdID]*hold
+	holds    map[holdID]*heldKeys
 	leaving  []*queueKey // to be deleted by flush
 	ending   []*session  // to be ended by flush
 
@@ -72,7 +72,7 @@ func newBackend(client *clientv3.Client, prefix string) *Backend {
 		sessions: make(map[api.SessionID]*session), names: make(map[string]*name),
 		keys: make(map[string]*queueKey), revoking: make(map[api.SessionID]*session),
 		acquires: make(map[acquireID]*acquire), waits: make(map[api.WaiterID]*acquire),
-		grants: make(map[api.GrantID]*acquire), holds: make(map[holdID]*hold),
+		grants: make(map[api.GrantID]*acquire), holds: make(map[holdID]*heldKeys),
 	}
 	b.provisional.revisions = make(map[api.Token]api.Token)
 	b.machine = machine.New(&b.mu, b.now, b.expire)

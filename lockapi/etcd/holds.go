@@ -28,8 +28,8 @@ type holdID struct {
 	grant   api.GrantID
 }
 
-// A hold keeps its queue keys until its last grant ends.
-type hold struct {
+// heldKeys are the queue keys of a local hold, which keeps them until its last grant ends.
+type heldKeys struct {
 	mode   api.Mode
 	grants int
 	keys   []*queueKey
@@ -102,7 +102,7 @@ func (b *Backend) enter(a *acquire, c *api.Change) {
 	of := changedHold(c)
 	h := b.holds[of]
 	if h == nil {
-		h = &hold{mode: c.Mode}
+		h = &heldKeys{mode: c.Mode}
 		b.holds[of] = h
 		b.track(a.keyFor(c.Name), c.Token)
 		n := b.nameOf(c.Name)

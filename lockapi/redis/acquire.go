@@ -37,7 +37,7 @@ type acquire struct {
 	blocker  api.GrantID // this package's grant of the gate, while blocked
 	grant    api.GrantID
 	least    time.Duration  // when its MinHold expires; see also Backend.lose
-	entered  []*hold        // the hold for each of wants; nil if it holds nothing
+	entered  []*localHold   // the hold for each of wants; nil if it holds nothing
 	held     []api.HeldView // the holds it last entered
 	count    uint32         // reentry count of the first hold
 	release  confirmation   // of the end of its grant

@@ -42,8 +42,8 @@ type Backend struct {
 	gates     map[string]*acquire
 	positions map[string]*acquire // by ID, if it holds a name or can be handed one
 	grants    map[api.GrantID]*acquire
-	arrivals  uint64  // number of acquires that have had to wait
-	returning []*hold // to be released in Redis by flush
+	arrivals  uint64       // number of acquires that have had to wait
+	returning []*localHold // to be released in Redis by flush
 	returned  chan struct{}
 	endings   map[api.SessionID]*ending
 }

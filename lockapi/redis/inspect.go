@@ -93,7 +93,7 @@ func (b *Backend) view(of string, parts []holder) api.LockView {
 			v.Owner = p.id
 		}
 		if p.token != 0 && strings.HasPrefix(p.id, b.own()+":") {
-			at := slices.IndexFunc(n.holds, func(h *hold) bool { return h.id == p.id })
+			at := slices.IndexFunc(n.holds, func(h *localHold) bool { return h.id == p.id })
 			if at < 0 {
 				continue // released in the meantime
 			}

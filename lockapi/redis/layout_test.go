@@ -65,7 +65,7 @@ func (s sharedStore) ask(id string, w api.LockSpec, who string) acquireReply {
 // renews reports whether ownID still holds x with the token 7, and renews it for an hour.
 func (s sharedStore) renews() bool {
 	s.t.Helper()
-	lost, err := s.renew(s.t.Context(), []*hold{{want: backend.Exclusive("x"), id: ownID, token: 7}}, time.Hour)
+	lost, err := s.renew(s.t.Context(), []*localHold{{want: backend.Exclusive("x"), id: ownID, token: 7}}, time.Hour)
 	require.NoError(s.t, err)
 	return len(lost) == 0
 }
@@ -73,7 +73,7 @@ func (s sharedStore) renews() bool {
 // end releases ownID's hold of x and its position.
 func (s sharedStore) end(minHold time.Duration) {
 	s.t.Helper()
-	require.NoError(s.t, s.release([]*hold{{want: backend.Exclusive("x"), id: ownID, left: minHold}}))
+	require.NoError(s.t, s.release([]*localHold{{want: backend.Exclusive("x"), id: ownID, left: minHold}}))
 }
 
 func (s sharedStore) holders() []holder {

@@ -92,7 +92,7 @@ func (b *Backend) firstInLine(a *acquire) *acquire {
 // Redis, or its owner holds one of its locks.
 func (b *Backend) mustAsk(a *acquire) bool {
 	return a.position.id != "" || slices.ContainsFunc(a.wants, func(w api.LockSpec) bool {
-		return slices.ContainsFunc(b.names[w.Name].holds, func(h *hold) bool {
+		return slices.ContainsFunc(b.names[w.Name].holds, func(h *localHold) bool {
 			return h.want.Kind == api.KindLock && h.session == a.session && h.owner == a.owner
 		})
 	})
@@ -111,7 +111,7 @@ func (b *Backend) aheadOf(a *acquire) *acquire {
 }
 
 // addHold adds a hold, and wakes the waiters that can now reenter it.
-func (b *Backend) addHold(h *hold) {
+func (b *Backend) addHold(h *localHold) {
 	n := b.names[h.want.Name]
 	n.holds = append(n.holds, h)
 	if h.want.Kind != api.KindLock {

@@ -65,9 +65,9 @@ func (m masters) acquire(
 	}
 	// A server that lacks the holder's key grants every attempt. If it announced their releases,
 	// the waiters would keep waking each other. After a split vote, they retry and poll.
-	var some []*hold
+	var some []*localHold
 	for _, w := range wants {
-		some = append(some, &hold{want: w, id: id, silent: true})
+		some = append(some, &localHold{want: w, id: id, silent: true})
 	}
 	// Even after a denial, a server with other permissions might have set the keys.
 	if err := cmp.Or(err, m.release(ctx, some)); err != nil {
@@ -112,7 +112,7 @@ func (m masters) take(
 }
 
 // renew extends the holds and returns those that are no longer on a quorum.
-func (m masters) renew(ctx context.Context, holds []*hold, life time.Duration) (lost []*hold, err error) {
+func (m masters) renew(ctx context.Context, holds []*localHold, life time.Duration) (lost []*localHold, err error) {
 	lost, err = m.renewWithin(ctx, stragglerTimeout, holds, life)
 	if len(lost) > 0 && len(m) > 1 { // a slow server might complete their quorum
 		return m.renewWithin(ctx, max(stragglerTimeout, holds[0].session.spare/2), lost, life)
@@ -122,14 +122,14 @@ func (m masters) renew(ctx context.Context, holds []*hold, life time.Duration) (
 
 // renewWithin is one attempt of renew. A server that is later than grace counts as having no keys.
 func (m masters) renewWithin(
-	ctx context.Context, grace time.Duration, holds []*hold, life time.Duration,
-) (lost []*hold, err error) {
+	ctx context.Context, grace time.Duration, holds []*localHold, life time.Duration,
+) (lost []*localHold, err error) {
 	responses, err := broadcastWithin(ctx, m, grace,
-		func(ctx context.Context, s *server) ([]*hold, error) { return s.renew(ctx, holds, life) })
+		func(ctx context.Context, s *server) ([]*localHold, error) { return s.renew(ctx, holds, life) })
 	if err != nil {
 		return nil, err
 	}
-	missing := make(map[*hold]int)
+	missing := make(map[*localHold]int)
 	for _, some := range responses {
 		for _, h := range some {
 			missing[h]++
@@ -150,9 +150,11 @@ func (m masters) renewWithin(
 // restore recreates holds on the servers that lost them, so that they survive the next failure. A
 // quorum must have kept them throughout; otherwise another client may have held the name in
 // between.
-func (m masters) restore(ctx context.Context, responses map[*server][]*hold, holds map[*hold]int, life time.Duration) {
+func (m masters) restore(
+	ctx context.Context, responses map[*server][]*localHold, holds map[*localHold]int, life time.Duration,
+) {
 	_, _ = broadcast(ctx, m, func(ctx context.Context, s *server) (any, error) {
-		var missing []*hold
+		var missing []*localHold
 		for _, h := range responses[s] {
 			if holds[h] > 0 {
 				missing = append(missing, h)
@@ -163,7 +165,7 @@ func (m masters) restore(ctx context.Context, responses map[*server][]*hold, hol
 }
 
 // release ends the holds.
-func (m masters) release(ctx context.Context, holds []*hold) error {
+func (m masters) release(ctx context.Context, holds []*localHold) error {
 	_, err := broadcast(ctx, m, func(_ context.Context, s *server) (struct{}, error) {
 		return struct{}{}, s.release(holds)
 	})

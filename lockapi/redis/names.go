@@ -10,8 +10,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A hold is a local owner's hold of a name in Redis. Each semaphore acquire has its own.
-type hold struct {
+// A localHold is a local owner's hold of a name in Redis. Each semaphore acquire has its own.
+type localHold struct {
 	want    api.LockSpec
 	id      string   // in Redis
 	session *session // nil if a close need not wait for its release
@@ -31,7 +31,7 @@ type name struct {
 	// does. Other acquires wait for both, so that a release cannot race with the next acquire and
 	// hundreds of goroutines do not send the same request.
 	asking, returning chan struct{}
-	holds             []*hold
+	holds             []*localHold
 	refused           refused
 	queued            *acquire // represents this process in the Redis queue
 	waits             map[ownerID][]*acquire
@@ -64,7 +64,7 @@ func (b *Backend) tidy(of string) {
 
 // admits checks one of a's specs against local state. It returns the owner's existing hold, or a
 // refusal. If both are zero, Redis must decide.
-func (n *name) admits(a *acquire, w *api.LockSpec, began time.Duration) (own *hold, refusal api.Result) {
+func (n *name) admits(a *acquire, w *api.LockSpec, began time.Duration) (own *localHold, refusal api.Result) {
 	others := false
 	for _, h := range n.holds {
 		switch {
@@ -133,7 +133,7 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []api.LockSpec
 		a.refuse(0, api.Result{Status: api.StatusBusy})
 		return nil, nil
 	}
-	entered := make([]*hold, len(a.wants))
+	entered := make([]*localHold, len(a.wants))
 	for i := range a.wants {
 		w := &a.wants[i]
 		if n := b.names[w.Name]; n != nil {
@@ -239,9 +239,9 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 		b.recordPosition(a, id, sent, &taken)
 	} else {
 		b.clearPosition(a)
-		var got []*hold
+		var got []*localHold
 		for i := range missing {
-			got = append(got, &hold{
+			got = append(got, &localHold{
 				want: missing[i], id: id, owner: a.owner, count: 1, since: b.machine.State.Now(), renewed: sent,
 			})
 		}
@@ -274,7 +274,7 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 }
 
 // fill inserts the missing holds, in order, into the gaps of a.entered.
-func (a *acquire) fill(missing []*hold) {
+func (a *acquire) fill(missing []*localHold) {
 	for i := range a.entered {
 		if a.entered[i] == nil {
 			a.entered[i], missing = missing[0], missing[1:]

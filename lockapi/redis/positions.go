@@ -70,7 +70,7 @@ func (b *Backend) recordPosition(a *acquire, id string, sent time.Duration, t *a
 	case !a.queues:
 	case a.isOver(): // it ended before the response, perhaps before the request
 		b.clearPosition(a)
-		b.releaseLater([]*hold{{want: a.wants[0], id: id}})
+		b.releaseLater([]*localHold{{want: a.wants[0], id: id}})
 	default:
 		a.position.since, a.position.last = sent, t.last
 		a.position.shown = shown
@@ -135,7 +135,7 @@ func (b *Backend) clearPosition(a *acquire) {
 func (b *Backend) leaveQueue(a *acquire) {
 	if id := a.position.id; id != "" {
 		b.clearPosition(a)
-		b.releaseLater([]*hold{{want: a.wants[0], id: id, session: a.session}})
+		b.releaseLater([]*localHold{{want: a.wants[0], id: id, session: a.session}})
 	}
 }
 
@@ -169,7 +169,7 @@ func (b *Backend) accept(message string) bool {
 	}
 	a := b.positions[id]
 	if a == nil {
-		b.releaseLater([]*hold{{want: api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive}, id: id}})
+		b.releaseLater([]*localHold{{want: api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive}, id: id}})
 		b.flush()
 		return true
 	}

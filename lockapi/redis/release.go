@@ -9,7 +9,7 @@ import (
 // leave exits a's holds and releases in Redis those that no other acquire has entered. b.mu is
 // held.
 func (b *Backend) leave(a *acquire) {
-	var ended []*hold
+	var ended []*localHold
 	for _, h := range a.entered {
 		if h == nil {
 			continue // its request is still in flight
@@ -22,7 +22,7 @@ func (b *Backend) leave(a *acquire) {
 		ended = append(ended, h)
 		delete(a.session.holds, h)
 		n := b.names[h.want.Name]
-		n.holds = slices.DeleteFunc(n.holds, func(other *hold) bool { return other == h })
+		n.holds = slices.DeleteFunc(n.holds, func(other *localHold) bool { return other == h })
 	}
 	a.entered = nil
 	b.releaseLater(ended)
@@ -67,7 +67,7 @@ func (b *Backend) extendKeys(a *acquire) error {
 
 // releaseLater queues holds for release in Redis. Until that completes, this process does not
 // request their names. b.mu is held.
-func (b *Backend) releaseLater(holds []*hold) {
+func (b *Backend) releaseLater(holds []*localHold) {
 	for _, h := range holds {
 		if b.returned == nil {
 			b.returned = make(chan struct{})
@@ -119,7 +119,7 @@ func (b *Backend) flush() <-chan struct{} {
 // releaseAll retries a release until Redis confirms it. It returns false if the backend is closed
 // first. The keys may expire meanwhile and go to another holder, which is safe because a release
 // compares ids.
-func (b *Backend) releaseAll(holds []*hold) bool {
+func (b *Backend) releaseAll(holds []*localHold) bool {
 	for n := 0; ; n++ {
 		err := b.masters.release(b.ctx, holds)
 		for _, h := range holds {

@@ -46,7 +46,7 @@ func TestSlowRenewal(t *testing.T) {
 			return []any{}
 		})
 		s := newSession(1, &api.Command{TTL: 4 * api.Second})
-		s.add(&hold{want: api.LockSpec{Name: "x"}, renewed: -time.Minute})
+		s.add(&localHold{want: api.LockSpec{Name: "x"}, renewed: -time.Minute})
 		b := newUnconnected(t, slow, s)
 		require.NoError(t, b.lockFresh(t.Context(), 1))
 		b.mu.Unlock()
@@ -63,12 +63,12 @@ func TestKeySetDuringARenewal(t *testing.T) {
 		var b *Backend
 		renewals, old := 0, time.Duration(0)
 		s := newSession(1, &api.Command{TTL: 4 * api.Second})
-		s.add(&hold{want: api.LockSpec{Name: "x"}, renewed: old})
+		s.add(&localHold{want: api.LockSpec{Name: "x"}, renewed: old})
 		b = newUnconnected(t, newScripted(t, func(*redis.Script, []any, []any) any {
 			renewals++
 			if renewals == 1 {
 				b.mu.Lock()
-				s.add(&hold{want: api.LockSpec{Name: "y"}, renewed: old})
+				s.add(&localHold{want: api.LockSpec{Name: "y"}, renewed: old})
 				b.mu.Unlock()
 			}
 			return []any{}
@@ -84,8 +84,8 @@ func TestKeySetDuringARenewal(t *testing.T) {
 
 // A session is as fresh as its oldest key, regardless of the order in which it got them.
 func TestFreshness(t *testing.T) {
-	old, now := &hold{renewed: 0}, &hold{renewed: time.Hour}
-	for _, all := range [][]*hold{{old, now}, {now, old}} {
+	old, now := &localHold{renewed: 0}, &localHold{renewed: time.Hour}
+	for _, all := range [][]*localHold{{old, now}, {now, old}} {
 		s := newSession(1, &api.Command{TTL: 60 * api.Second})
 		for _, h := range all {
 			s.add(h)
@@ -102,7 +102,7 @@ func TestFreshness(t *testing.T) {
 func TestFreshKeysOutlastASlowClock(t *testing.T) {
 	for _, ttl := range []time.Duration{500 * time.Millisecond, 2 * time.Second, 10 * time.Second, time.Hour} {
 		s := newSession(1, &api.Command{TTL: api.Duration(ttl)})
-		s.add(&hold{})
+		s.add(&localHold{})
 		require.True(t, s.Fresh(ttl/5), "the keys are renewed too often")
 		for now := time.Duration(0); s.Fresh(now); now += ttl / 1000 {
 			if ends := (now + ttl - lease.Margin(ttl)) * 10 / 9; ends > s.life {

@@ -143,7 +143,7 @@ func TestRenewalPassesBacklog(t *testing.T) {
 		for i := range 2 * pipelineMax {
 			c.start(t.Context(), fmt.Sprint(i))
 		}
-		holds := []*hold{{want: backend.Exclusive("held"), token: 1}}
+		holds := []*localHold{{want: backend.Exclusive("held"), token: 1}}
 		_, err := c.renew(t.Context(), holds, time.Minute)
 		require.NoError(t, err)
 		require.NoError(t, c.restore(t.Context(), holds, time.Minute))
@@ -159,7 +159,7 @@ func TestStragglerGetsRelease(t *testing.T) {
 		for range 2 {
 			m = append(m, newHooked(t, func(redis.Cmder) any { return int64(0) }))
 		}
-		require.NoError(t, m.release(t.Context(), []*hold{{want: backend.Exclusive("x")}}))
+		require.NoError(t, m.release(t.Context(), []*localHold{{want: backend.Exclusive("x")}}))
 		close(c.resume)
 		synctest.Wait()
 		require.Equal(t, [][]string{{"x"}}, c.pipelines)

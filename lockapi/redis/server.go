@@ -217,7 +217,7 @@ func (s *server) tagFor(key string) string {
 
 // restore sets the keys of holds again, with their tokens, where they are free. It is part of a
 // renewal.
-func (s *server) restore(ctx context.Context, holds []*hold, life time.Duration) error {
+func (s *server) restore(ctx context.Context, holds []*localHold, life time.Duration) error {
 	var calls []call
 	for _, h := range holds {
 		if err := s.check(ctx, s.prefix+h.want.Name); err != nil {
@@ -231,7 +231,7 @@ func (s *server) restore(ctx context.Context, holds []*hold, life time.Duration)
 
 // renew extends the holds and returns those that are lost. It shares no pipeline, so that a backlog
 // of acquires cannot cost the session.
-func (s *server) renew(ctx context.Context, holds []*hold, life time.Duration) (lost []*hold, err error) {
+func (s *server) renew(ctx context.Context, holds []*localHold, life time.Duration) (lost []*localHold, err error) {
 	size := batchMax
 	if _, cluster := s.client.(*redis.ClusterClient); cluster {
 		size = 1 // while a slot moves, Redis refuses a script whose keys are on both sides
@@ -261,7 +261,7 @@ func (s *server) renew(ctx context.Context, holds []*hold, life time.Duration) (
 
 // release ends the holds and their queue positions. Each name goes to its waiters, or stays locked
 // for its remaining MinHold. Only close cancels it: a slow Redlock server would keep the keys.
-func (s *server) release(holds []*hold) error {
+func (s *server) release(holds []*localHold) error {
 	batches := s.batches(holds)
 	calls := batchCalls(s.prefix, batches)
 	for i := range calls {
@@ -283,11 +283,11 @@ func (s *server) release(holds []*hold) error {
 }
 
 // batches splits holds into groups that one script can handle.
-func (s *server) batches(holds []*hold) (all [][]*hold) {
+func (s *server) batches(holds []*localHold) (all [][]*localHold) {
 	if !s.spread {
 		return slices.Collect(slices.Chunk(holds, batchMax))
 	}
-	slots := make(map[int][]*hold)
+	slots := make(map[int][]*localHold)
 	for _, h := range holds {
 		slot := slotOf(s.prefix + h.want.Name)
 		slots[slot] = append(slots[slot], h)
@@ -300,7 +300,7 @@ func (s *server) batches(holds []*hold) (all [][]*hold) {
 
 // batchCalls returns a call per batch, with the holds' keys, and first followed by their ids as
 // arguments.
-func batchCalls(prefix string, batches [][]*hold, first ...any) []call {
+func batchCalls(prefix string, batches [][]*localHold, first ...any) []call {
 	calls := make([]call, len(batches))
 	for i, holds := range batches {
 		c := newCall(len(holds))

@@ -24,7 +24,7 @@ type session struct {
 
 	acquires map[api.Seq]*acquire
 	finished []*acquire // acquires that no longer wait or hold anything
-	holds    map[*hold]struct{}
+	holds    map[*localHold]struct{}
 
 	renewed   time.Duration // the earliest renewal among holds
 	returning int           // holds and queue positions whose release Redis has not confirmed
@@ -39,12 +39,12 @@ func newSession(id api.SessionID, c *api.Command) *session {
 	ttl := time.Duration(c.TTL)
 	return &session{
 		id: id, label: c.Label, life: ttl + ttl/4, spare: ttl / 4,
-		acquires: make(map[api.Seq]*acquire), holds: make(map[*hold]struct{}),
+		acquires: make(map[api.Seq]*acquire), holds: make(map[*localHold]struct{}),
 	}
 }
 
 // add adds a hold, whose key may have been set before the others were renewed.
-func (s *session) add(h *hold) {
+func (s *session) add(h *localHold) {
 	if len(s.holds) == 0 || h.renewed < s.renewed {
 		s.renewed = h.renewed
 	}
@@ -100,14 +100,14 @@ func (b *Backend) renew(s *session) error {
 // lose ends the grants that depend on holds whose keys are lost. Their holders might be in the
 // middle of a step, so the keys that remain, of other names or on other servers, stay locked as for
 // a MinHold until the local lease has ended.
-func (b *Backend) lose(s *session, lost []*hold) {
-	gone := make(map[*hold]bool)
+func (b *Backend) lose(s *session, lost []*localHold) {
+	gone := make(map[*localHold]bool)
 	for _, h := range lost {
 		gone[h] = true
 	}
 	for _, a := range s.acquires {
 		switch {
-		case !slices.ContainsFunc(a.entered, func(h *hold) bool { return gone[h] }):
+		case !slices.ContainsFunc(a.entered, func(h *localHold) bool { return gone[h] }):
 		case a.grant != 0:
 			a.lost = true
 			//fault:redis-frees-lost-hold skip

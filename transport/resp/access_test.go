@@ -141,7 +141,7 @@ func TestLockByHand(t *testing.T) {
 	authorizer := annaBenAndRoot(t)
 	s, address := serveWith(t, b, service.Options{Authorizer: authorizer}, options{})
 	anna := authorizer.Caller("gRPC", nil, nil).With("anna")
-	if held, _, err := s.service.Hold(t.Context(), anna, admin.Hold{Name: "x"}); err != nil || !held {
+	if held, _, err := s.service.Hold(t.Context(), anna, admin.HoldRequest{Name: "x"}); err != nil || !held {
 		t.Fatalf("got %v, %v; want the hold", held, err)
 	}
 	const free = `EVAL "if redis.call('get', 'x') == ARGV[1] then return redis.call('del', 'x') end" 0 `
@@ -160,7 +160,7 @@ func TestLockByHandWithGuest(t *testing.T) {
 	b := newBackend(t)
 	s, address := serveWith(t, b, service.Options{}, options{})
 	anna := s.service.Authorizer.Caller("gRPC", nil, nil)
-	hold := admin.Hold{Name: "x", By: admin.Person{Who: "anna", Key: "k"}}
+	hold := admin.HoldRequest{Name: "x", By: admin.Person{Who: "anna", Key: "k"}}
 	if held, _, err := s.service.Hold(t.Context(), anna, hold); err != nil || !held {
 		t.Fatalf("got %v, %v; want the hold", held, err)
 	}

@@ -38,15 +38,15 @@ func (s *Server) hold(w http.ResponseWriter, r *http.Request, name string) error
 	return respond(w, jsondoc.NewLock(lock))
 }
 
-func parseHold(r *http.Request, name string) (h admin.Hold, err error) {
-	var body jsondoc.Hold
+func parseHold(r *http.Request, name string) (h admin.HoldRequest, err error) {
+	var body jsondoc.HoldRequest
 	if err := decode(r, &body); err != nil {
 		return h, err
 	}
 	if body.Key == "" {
 		return h, invalid("hold_key is required: a unique string, which is needed again to change or free the hold")
 	}
-	h = admin.Hold{Name: name, By: personOf(r, body.Person), Why: body.Why, Life: api.KeepTTL, Prefix: body.Prefix}
+	h = admin.HoldRequest{Name: name, By: personOf(r, body.Person), Why: body.Why, Life: api.KeepTTL, Prefix: body.Prefix}
 	if body.MaxHoldMS != nil {
 		life, err := milliseconds(*body.MaxHoldMS, time.Duration(api.KeyTTLMax), "max_hold_ms is out of range")
 		if err != nil {
@@ -64,7 +64,7 @@ func parseHold(r *http.Request, name string) (h admin.Hold, err error) {
 
 // free is the equivalent of lockd free.
 func (s *Server) free(w http.ResponseWriter, r *http.Request, name string) error {
-	var body jsondoc.Free
+	var body jsondoc.FreeRequest
 	if err := decode(r, &body); err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func newTestManager(t *testing.T, members string) *testManager {
 		Table: own.Members, Logger: slog.New(slog.DiscardHandler),
 		Link: forward.NewLink(forward.Options{}), Server: forward.NewServer(forward.ServerOptions{Now: now}),
 		Hints: func() []string { return nil }, Machine: machine.New(machine.Options{}),
-		Prober:  probe.New(probe.Options{Now: now, Complete: func(*placement.Report) {}}),
+		Prober:  probe.New(probe.Options{Now: now, Complete: func(*placement.LatencyReport) {}}),
 		Barrier: func(context.Context) error { return nil },
 		Leadership: leader.NewLeadership(t.Context(), "c", own.Address, func() (id, address string) {
 			at, _ := m.Member(m.leaderID)

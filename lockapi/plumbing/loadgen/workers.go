@@ -19,9 +19,9 @@ type Worker struct {
 	Out io.Reader
 }
 
-// A report is a worker's message: an empty one when it is ready, then one with its result. An
-// error can replace either.
-type report struct {
+// A workerMessage is what a worker sends: an empty one when it is ready, then one with its result.
+// An error can replace either.
+type workerMessage struct {
 	Result *Result `json:",omitempty"`
 	Error  string  `json:",omitempty"`
 }
@@ -80,16 +80,16 @@ func (w Worker) run(p Plan, opened func(), start func() time.Time) (*Result, err
 	if err := in.Encode(p); err != nil {
 		return nil, err
 	}
-	if _, err := nextReport(out); err != nil {
+	if _, err := nextMessage(out); err != nil {
 		return nil, err
 	}
 	opened()
-	_ = in.Encode(start()) // a failure shows up in the report
-	return nextReport(out)
+	_ = in.Encode(start()) // a failure shows up in its message
+	return nextMessage(out)
 }
 
-func nextReport(out *json.Decoder) (*Result, error) {
-	var r report
+func nextMessage(out *json.Decoder) (*Result, error) {
+	var r workerMessage
 	switch err := out.Decode(&r); {
 	case errors.Is(err, io.EOF):
 		return nil, errors.New("exited without a result")
@@ -108,9 +108,9 @@ func Work(ctx context.Context, in io.Reader, out io.Writer, dial Dial) error {
 	encode := json.NewEncoder(out)
 	r, err := runPart(ctx, encode, json.NewDecoder(in), dial)
 	if err != nil {
-		return errors.Join(err, encode.Encode(report{Error: err.Error()}))
+		return errors.Join(err, encode.Encode(workerMessage{Error: err.Error()}))
 	}
-	return encode.Encode(report{Result: &r})
+	return encode.Encode(workerMessage{Result: &r})
 }
 
 func runPart(ctx context.Context, out *json.Encoder, in *json.Decoder, dial Dial) (Result, error) {
@@ -132,7 +132,7 @@ func runPart(ctx context.Context, out *json.Encoder, in *json.Decoder, dial Dial
 	if err != nil {
 		return Result{}, err
 	}
-	if err := out.Encode(report{}); err != nil {
+	if err := out.Encode(workerMessage{}); err != nil {
 		return Result{}, errors.Join(err, g.close(ctx))
 	}
 	return g.Run(ctx, <-starts)

@@ -47,11 +47,11 @@ func isTransient(err error) bool {
 // If the connection breaks, Hold retries, possibly at the back of the queue. After ErrUnknown the
 // caller might hold the lock, or get it later: call Hold again with the same key. After any other
 // failure, no attempt will get it.
-func (c *Client) Hold(ctx context.Context, h admin.Hold) (held bool, lock jsondoc.Lock, err error) {
+func (c *Client) Hold(ctx context.Context, h admin.HoldRequest) (held bool, lock jsondoc.Lock, err error) {
 	if h.Request == 0 {
 		h.Request = backend.NewNonce().Lo
 	}
-	body := jsondoc.Hold{Person: jsondoc.Person(h.By), Why: h.Why, Prefix: h.Prefix}
+	body := jsondoc.HoldRequest{Person: jsondoc.Person(h.By), Why: h.Why, Prefix: h.Prefix}
 	if h.Life != api.KeepTTL {
 		body.MaxHoldMS = new(millis(time.Duration(h.Life)))
 	}
@@ -82,7 +82,7 @@ func (c *Client) Hold(ctx context.Context, h admin.Hold) (held bool, lock jsondo
 // manually, or another person holds it. lock is its state beforehand. Free never affects the next
 // holder. After ErrUnknown, inspect the lock.
 func (c *Client) Free(ctx context.Context, f admin.Free) (freed bool, lock jsondoc.Lock, err error) {
-	q := post(lockPath(f.Name, "/free"), jsondoc.Free{Person: jsondoc.Person(f.By), Force: f.Force})
+	q := post(lockPath(f.Name, "/free"), jsondoc.FreeRequest{Person: jsondoc.Person(f.By), Force: f.Force})
 	return unlessRefused(call[jsondoc.Lock](ctx, c, "free "+f.Name, q))
 }
 

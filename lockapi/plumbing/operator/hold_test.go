@@ -22,12 +22,12 @@ func TestManualCallsKeepEveryField(t *testing.T) {
 		const person = `"who":"alice","user":"user","hold_key":"key"`
 		s.expect(`/v1/locks/a%2Fx/hold {`+person+`,"why":"why","max_hold_ms":1,"wait_ms":2,"prefix":true}`,
 			200, `{"name":"a/x"}`)
-		held, lock, err := c.Hold(t.Context(), admin.Hold{
+		held, lock, err := c.Hold(t.Context(), admin.HoldRequest{
 			Name: "a/x", By: alice, Why: "why", Life: 1, Wait: 2 * time.Millisecond, Prefix: true,
 		})
 		assert.Equal(t, []any{true, "a/x", nil}, []any{held, lock.Name, err})
 		s.expect(`/v1/locks/x/hold {`+person+`}`, 409, `{"code":"busy","lock":{"name":"x"}}`)
-		held, lock, err = c.Hold(t.Context(), admin.Hold{Name: "x", By: alice, Life: api.KeepTTL})
+		held, lock, err = c.Hold(t.Context(), admin.HoldRequest{Name: "x", By: alice, Life: api.KeepTTL})
 		assert.Equal(t, []any{false, "x", nil}, []any{held, lock.Name, err})
 		s.expect(`/v1/locks/x/free {`+person+`,"force":true}`, 200, `{"name":"x"}`)
 		freed, lock, err := c.Free(t.Context(), admin.Free{Name: "x", By: alice, Force: true})
@@ -43,14 +43,14 @@ func TestHoldRetriesWithSameRequestAndDeadline(t *testing.T) {
 		end, keys := time.Now().Add(time.Minute), make(chan string, 3)
 		for _, respond := range []http.HandlerFunc{disconnect, reply(503, `{"code":"unavailable"}`), reply(200, `{}`)} {
 			s.steps <- func(w http.ResponseWriter, r *http.Request) {
-				var body jsondoc.Hold
+				var body jsondoc.HoldRequest
 				assert.NoError(t, json.NewDecoder(r.Body).Decode(&body))
 				assert.Equal(t, millis(time.Until(end)), body.WaitMS)
 				keys <- r.Header.Get("Idempotency-Key")
 				respond(w, r)
 			}
 		}
-		held, _, err := c.Hold(t.Context(), admin.Hold{By: alice, Wait: time.Minute})
+		held, _, err := c.Hold(t.Context(), admin.HoldRequest{By: alice, Wait: time.Minute})
 		assert.Equal(t, []any{true, nil}, []any{held, err})
 		first := <-keys
 		require.NotEmpty(t, first, "want a request ID")
@@ -73,7 +73,7 @@ func TestHoldAfterFailedRetry(t *testing.T) {
 		} {
 			s.steps <- row.first
 			s.steps <- row.second
-			_, _, err := c.Hold(t.Context(), admin.Hold{By: alice})
+			_, _, err := c.Hold(t.Context(), admin.HoldRequest{By: alice})
 			wantOutcome(t, err, row.want)
 		}
 	})

@@ -44,8 +44,8 @@ func (f *Finding) Summary() string {
 	return f.Node + ": " + f.Problem
 }
 
-// A Report is the response to GET /v1/findings.
-type Report struct {
+// A FindingsResponse is the response to GET /v1/findings.
+type FindingsResponse struct {
 	Node     string    `json:"node"`     // the node that ran the checks
 	Findings []Finding `json:"findings"` // most severe first; never null
 }

@@ -139,8 +139,8 @@ func (s *Survey) Findings() (all []Finding) {
 }
 
 // Report returns the findings that the caller is allowed to see.
-func (s *Survey) Report(caller *access.Caller) Report {
-	return Report{Node: s.status.Node, Findings: Visible(s.Findings(), caller)}
+func (s *Survey) Report(caller *access.Caller) FindingsResponse {
+	return FindingsResponse{Node: s.status.Node, Findings: Visible(s.Findings(), caller)}
 }
 
 // Health returns a member's own report, or the zero value if it did not respond.

@@ -30,7 +30,7 @@ const (
 // effect. Two CI jobs with one hold key both read that the lock is free, and both acquire it. The
 // second then reads the lock again, finds a hold with its key, and updates that.
 func (s *Service) Hold(
-	ctx context.Context, who *access.Caller, h admin.Hold,
+	ctx context.Context, who *access.Caller, h admin.HoldRequest,
 ) (held bool, lock api.LockView, err error) {
 	by, err := noteOf(who, h.By)
 	if err != nil {
@@ -57,7 +57,7 @@ func (s *Service) Hold(
 type holdCall struct {
 	service  *Service
 	who      *access.Caller
-	hold     admin.Hold
+	hold     admin.HoldRequest
 	by       admin.Note // describes the caller
 	waitEnds time.Time
 	lock     api.LockView // as last read
@@ -151,7 +151,7 @@ func (c *holdCall) ownHold() (admin.Note, api.Token) {
 }
 
 // checkHold validates a request, and checks the rights to the names below a prefix.
-func checkHold(who *access.Caller, h *admin.Hold) error {
+func checkHold(who *access.Caller, h *admin.HoldRequest) error {
 	if !api.ValidText(h.Why, noteTextMax) || !api.ValidName(h.Name) {
 		return fmt.Errorf("%w: a name has 1 to %d bytes, and a reason at most %d",
 			backend.ErrInvalid, api.NameSizeMax, noteTextMax)

@@ -16,7 +16,7 @@ import (
 // wait must be below a session's TTL, because the agent does not renew in virtual time.
 func (p *people) attempt(request uint64, wait time.Duration, want bool) {
 	p.Helper()
-	held, _, err := p.Hold(p.Context(), p.as("anna"), admin.Hold{
+	held, _, err := p.Hold(p.Context(), p.as("anna"), admin.HoldRequest{
 		Name: "x", By: admin.Person{User: "anna", Key: "k"}, Wait: wait, Request: request,
 	})
 	if held != want || err != nil {
@@ -86,7 +86,8 @@ func TestCanceledHoldHasAnUnknownOutcome(t *testing.T) {
 		p.hold("ben", "", 0, 0)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, _, err := p.Hold(ctx, p.as("anna"), admin.Hold{Name: "x", By: admin.Person{User: "anna"}, Wait: 5 * time.Second})
+		_, _, err := p.Hold(ctx, p.as("anna"),
+			admin.HoldRequest{Name: "x", By: admin.Person{User: "anna"}, Wait: 5 * time.Second})
 		if !errors.Is(err, backend.ErrUnknown) {
 			t.Errorf("got %v; want ErrUnknown", err)
 		}

@@ -76,7 +76,7 @@ func (p *people) as(token string) *access.Caller {
 
 // hold returns the holder of x afterward.
 func (p *people) hold(who, why string, life api.Duration, wait time.Duration) string {
-	_, lock, err := p.Hold(p.Context(), p.as(who), admin.Hold{
+	_, lock, err := p.Hold(p.Context(), p.as(who), admin.HoldRequest{
 		Name: "x", By: admin.Person{User: who}, Why: why, Life: life, Wait: wait,
 	})
 	return p.say(&lock, err)
@@ -144,7 +144,7 @@ func TestHold(t *testing.T) {
 func TestHoldKey(t *testing.T) {
 	p := newPeople(t, nil)
 	holds := func(user, key string) bool {
-		held, _, err := p.Hold(t.Context(), p.as(""), admin.Hold{Name: "x", By: admin.Person{User: user, Key: key}})
+		held, _, err := p.Hold(t.Context(), p.as(""), admin.HoldRequest{Name: "x", By: admin.Person{User: user, Key: key}})
 		require.NoError(t, err)
 		return held
 	}
@@ -262,7 +262,7 @@ func TestRightsToHold(t *testing.T) {
 		t.Errorf("ben calls himself anna, and frees the lock: %t, %v", freed, err)
 	}
 	p.want(p.free("root", true), "true anna")
-	_, lock, err := p.Hold(t.Context(), p.as("ben"), admin.Hold{Name: "x", By: admin.Person{Who: "anna"}})
+	_, lock, err := p.Hold(t.Context(), p.as("ben"), admin.HoldRequest{Name: "x", By: admin.Person{Who: "anna"}})
 	p.want(p.say(&lock, err), "anna (ben)")
 	p.want(p.free("anna", false), "false anna (ben)")
 	p.want(p.free("ben", false), "false anna (ben)") // under ben's current name
@@ -273,7 +273,7 @@ func TestRightsToHold(t *testing.T) {
 	p.want(p.hold("anna", "", 0, 0), "anna: ")
 	p.backend.interrupt(func() {
 		p.want(p.free("anna", false), "true anna: ")
-		_, lock, err := p.Hold(t.Context(), p.as("ben"), admin.Hold{Name: "x", By: admin.Person{Who: "anna"}})
+		_, lock, err := p.Hold(t.Context(), p.as("ben"), admin.HoldRequest{Name: "x", By: admin.Person{Who: "anna"}})
 		p.want(p.say(&lock, err), "anna (ben)")
 	})
 	p.want(p.free("root", true), "false anna (ben)")
@@ -287,7 +287,7 @@ func TestHoldOfASemaphore(t *testing.T) {
 	defer client.Close(t.Context())
 	_, err = client.Semaphore("x", 3).Acquire(t.Context(), 1)
 	require.NoError(t, err)
-	held, lock, err := p.Hold(t.Context(), p.as(""), admin.Hold{Name: "x", By: admin.Person{User: "anna"}})
+	held, lock, err := p.Hold(t.Context(), p.as(""), admin.HoldRequest{Name: "x", By: admin.Person{User: "anna"}})
 	require.NoError(t, err)
 	require.False(t, held)
 	require.Len(t, lock.Holders, 1)
@@ -326,7 +326,7 @@ func TestHoldShowsNoOtherNames(t *testing.T) {
 		first.Mutex("secret").AcquireAsync(kit.GrantContext(has))
 		synctest.Wait()
 		_, lock, err := p.Hold(t.Context(), p.as("ben"),
-			admin.Hold{Name: "x", By: admin.Person{User: "ben"}, Life: api.KeepTTL})
+			admin.HoldRequest{Name: "x", By: admin.Person{User: "ben"}, Life: api.KeepTTL})
 		if err != nil || len(lock.WaitChain) == 0 || strings.Contains(fmt.Sprint(lock.WaitChain), "secret") {
 			t.Errorf("got %+v, %v; want a wait chain without the secret name", lock.WaitChain, err)
 		}

@@ -102,7 +102,7 @@ func TestForwardedRequestKeepsItsArrival(t *testing.T) {
 func TestPrefixHoldNeedsTheWholePrefix(t *testing.T) {
 	authorizer := accesstest.Open(t, "identities: []\nanyone: [{prefix: a//, rights: [acquire]}]\n")
 	withLog(t, func(p *people, _ *loggingBackend) {
-		h := admin.Hold{Name: "a/", By: admin.Person{User: "anna", Key: "k"}, Prefix: true}
+		h := admin.HoldRequest{Name: "a/", By: admin.Person{User: "anna", Key: "k"}, Prefix: true}
 		_, _, err := p.Hold(p.Context(), authorizer.Anonymous("test"), h)
 		require.ErrorIs(p, err, backend.ErrForbidden)
 		_, lock, err := p.Hold(p.Context(), p.as(""), h)

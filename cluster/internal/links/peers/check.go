@@ -13,7 +13,7 @@ import (
 // An announcement opens a Raft or forward stream.
 type announcement struct {
 	stamp
-	Report
+	NodeReport
 }
 
 // A welcome is the response to an announcement.
@@ -79,7 +79,7 @@ func (p *Peers) checkAnnouncement(ctx context.Context, c *transport.Conn) error 
 		announced.Ref = member.RefOf(c.Peer)
 		c.Boot = api.Nonce(announced.Boot)
 		p.NoteClock(c.Peer.ID, announced.Clock)
-		refusal = p.Check(ctx, announced.Report)
+		refusal = p.Check(ctx, announced.NodeReport)
 		return writePreamble(c, welcome{p.stamp(), refusal, p.MaxLevel, p.Boot})
 	})
 	if err == nil && refusal != (Refusal{}) {
@@ -140,7 +140,7 @@ func (p *Peers) Changed(peer string, why error) bool {
 // accepted, because this node might be the one that is behind: it was down when the peer joined. A
 // removed server is harmless: no candidate requests its vote, and it cannot be elected because it
 // lacks the entry that removed it, which a quorum has (Ongaro's thesis, 4.2.2 and 4.2.3).
-func (p *Peers) Check(ctx context.Context, announced Report) Refusal {
+func (p *Peers) Check(ctx context.Context, announced NodeReport) Refusal {
 	if older := p.CheckLevel(announced.Level); older != (Refusal{}) {
 		return older
 	}

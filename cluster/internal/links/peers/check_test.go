@@ -28,7 +28,7 @@ func TestCheckMove(t *testing.T) {
 	old := porttest.Address(t)
 	at := member.ServerAddress{Ref: b.serverAddress().Ref, Move: 4, Address: old}
 	known.set(at)
-	announce := func(s MoveState) Report {
+	announce := func(s MoveState) NodeReport {
 		said := b.SelfReport()
 		said.MoveState = s
 		return said
@@ -241,7 +241,7 @@ func TestStateAboutPeersIsBounded(t *testing.T) {
 	for i := range rememberedMax + 1 {
 		id := fmt.Sprint(i)
 		p.Changed(id, transport.ErrKey)
-		p.rememberPeer(Report{Ref: member.Ref{ID: id}})
+		p.rememberPeer(NodeReport{Ref: member.Ref{ID: id}})
 		p.NoteClock(id, 1)
 	}
 	if max(len(p.lastRefusals), len(p.verified), len(p.clocks)) > rememberedMax {

@@ -39,7 +39,7 @@ const (
 type Request struct {
 	stamp
 	Kind   RequestKind `json:"kind"`
-	From   Report      `json:"from"`
+	From   NodeReport  `json:"from"`
 	Member member.Ref  `json:"member,omitzero"` // the node to admit
 	// Step is part of the membership change identified by Change. MoreSteps blocks other changes
 	// until this change's next step.
@@ -54,8 +54,8 @@ type Request struct {
 // A Reply is the response to a Request.
 type Reply struct {
 	stamp
-	From    Report  `json:"from"`
-	Refusal Refusal `json:"refusal,omitzero"`
+	From    NodeReport `json:"from"`
+	Refusal Refusal    `json:"refusal,omitzero"`
 	// Check is the responder's outcome hash (RequestCompare), state digest (RequestDigest) or last
 	// log index (RequestLeaderDown).
 	Check   fsm.Check         `json:"check,omitzero"`
@@ -128,14 +128,14 @@ const (
 	// AddMemberTimeout limits a membership change request. It covers a commit, which might need the
 	// new member.
 	AddMemberTimeout = 10 * time.Second
-	// KnownMax limits the length of each list in a Report.
+	// KnownMax limits the length of each list in a NodeReport.
 	KnownMax = 64
 )
 
 var errBadMessage = errors.New("bad control message")
 
 // check validates a report received on c.
-func (r *Report) check(c *transport.Conn) error {
+func (r *NodeReport) check(c *transport.Conn) error {
 	switch peer := c.Peer; {
 	case r.ID != peer.ID || r.Instance != member.Instance(peer.Instance):
 		return fmt.Errorf("%w: from %q, but the handshake was from %q", errBadMessage, r.ID, peer.ID)
@@ -217,8 +217,8 @@ func readJSON(c *transport.Conn, t transport.FrameType, v any) error {
 	return nil
 }
 
-// A Report describes a node. It is part of every control message, and opens every other stream.
-type Report struct {
+// A NodeReport describes a node. It is part of every control message, and opens every other stream.
+type NodeReport struct {
 	member.Ref
 	Boot    member.Instance `json:"boot_id"` // random per process; distinguishes copies of a data directory
 	Address string          `json:"address"`
@@ -244,10 +244,10 @@ type process struct {
 	address        string
 }
 
-func (r Report) process() process { return process{r.Instance, r.Boot, r.Address} }
+func (r NodeReport) process() process { return process{r.Instance, r.Boot, r.Address} }
 
-func (r Report) Empty() bool     { return !r.Cluster.Known() }
-func (r Report) Proposing() bool { return r.Empty() && r.Promised == r.Ref }
+func (r NodeReport) Empty() bool     { return !r.Cluster.Known() }
+func (r NodeReport) Proposing() bool { return r.Empty() && r.Promised == r.Ref }
 
 // A preamble is a short message at the start of a Raft or forward stream: a u16 length and JSON.
 // Unlike frames, preambles are read unbuffered, because the bytes after them belong to another

@@ -139,7 +139,7 @@ func (p *Peers) MemberAddresses() (all []string) {
 }
 
 // checkMove decides whether to accept a member that announces an address other than at.
-func (p *Peers) checkMove(ctx context.Context, at member.ServerAddress, announced Report) Refusal {
+func (p *Peers) checkMove(ctx context.Context, at member.ServerAddress, announced NodeReport) Refusal {
 	committed, _ := p.configured(announced.ID)
 	if !announced.Moved && announced.Move <= at.Move && !(announced.MovedBack && committed.Address == announced.Address) {
 		code := refusedMoved
@@ -195,14 +195,14 @@ func (p *Peers) cancelOnMove(address string, cancel context.CancelFunc) (stop fu
 }
 
 // closeOthers closes the streams to all of a member's processes except the accepted one.
-func (p *Peers) closeOthers(accepted Report) {
+func (p *Peers) closeOthers(accepted NodeReport) {
 	if p.CloseStreams != nil {
 		p.CloseStreams(accepted.Ref, api.Nonce(accepted.Boot))
 	}
 }
 
 // rememberPeer records an accepted peer's process, and reports whether it was already known.
-func (p *Peers) rememberPeer(announced Report) (before bool) {
+func (p *Peers) rememberPeer(announced NodeReport) (before bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	before = p.verified[announced.ID] == announced.process()
@@ -214,7 +214,7 @@ func (p *Peers) rememberPeer(announced Report) (before bool) {
 }
 
 // checkOldAddress implements M3.
-func (p *Peers) checkOldAddress(ctx context.Context, at member.ServerAddress, announced Report) Refusal {
+func (p *Peers) checkOldAddress(ctx context.Context, at member.ServerAddress, announced NodeReport) Refusal {
 	r, err := p.AskOldAddress(ctx, at.Address)
 	if err != nil && ctx.Err() != nil { // the old address did not get its full time to respond
 		return Refusal{RefusedUnavailable, fmt.Sprintf("was interrupted while checking the old address %s", at.Address)}
@@ -233,7 +233,7 @@ func (p *Peers) checkOldAddress(ctx context.Context, at member.ServerAddress, an
 // Only a response from another process with the same data directory proves that there is a copy. If
 // a different node responds, even this one, the address is a DNS name that resolves to the wrong
 // host. That is common for a few seconds after a restart, so the refusal is not final.
-func (p *Peers) dialBack(ctx context.Context, announced Report) Refusal {
+func (p *Peers) dialBack(ctx context.Context, announced NodeReport) Refusal {
 	p.mu.Lock()
 	verified := p.verified[announced.ID] == announced.process()
 	p.mu.Unlock()

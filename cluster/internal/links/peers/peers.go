@@ -275,9 +275,9 @@ func (p *Peers) checkAcceptor(kind transport.Kind, peer transport.Identity, addr
 }
 
 // SelfReport returns the report fields that every request must carry.
-func (p *Peers) SelfReport() Report {
+func (p *Peers) SelfReport() NodeReport {
 	s := p.Identity.Record()
-	return Report{
+	return NodeReport{
 		Ref: s.Ref, Boot: p.Boot, Address: p.Address, Level: p.MaxLevel, MoveState: p.MoveState(), Promised: s.Promised,
 		Cluster: s.Cluster,
 	}

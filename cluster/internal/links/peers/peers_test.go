@@ -270,12 +270,12 @@ func TestPeerThatStops(t *testing.T) {
 
 func TestPreambles(t *testing.T) {
 	var buf bytes.Buffer
-	said := Report{
+	said := NodeReport{
 		Boot: member.Instance{Hi: 3, Lo: 4}, Address: "127.0.0.1:1", Level: 2, MoveState: MoveState{5, true, false, 0},
 	}
 	require.NoError(t, writePreamble(&buf, said))
 	buf.WriteString("what follows")
-	var got Report
+	var got NodeReport
 	if err := readPreamble(&buf, &got); err != nil || !reflect.DeepEqual(got, said) {
 		t.Fatalf("got %v, %v; want %v", got, err, said)
 	}

@@ -29,7 +29,7 @@ type Options struct {
 	Members *member.Table
 	Peers   *peers.Peers
 	// Complete fills in the fields of this node's report that the Prober does not measure.
-	Complete func(*placement.Report)
+	Complete func(*placement.LatencyReport)
 	Now      func() time.Duration // monotonic
 	// Active reports whether the cluster is committing entries, beyond occasional renewals.
 	Active func() bool
@@ -57,7 +57,7 @@ type peer struct {
 	due  chan struct{} // capacity 1: it is time for a probe
 	stop context.CancelFunc
 
-	report     placement.Report
+	report     placement.LatencyReport
 	link       *placement.Link // nil until this node has measured it
 	leads      uint64          // a term, or 0
 	freshUntil time.Duration
@@ -126,8 +126,8 @@ func (p *Prober) Reports() placement.Reports {
 	return all
 }
 
-func (p *Prober) report() placement.Report {
-	r := placement.Report{Links: make(map[string]placement.Link)}
+func (p *Prober) report() placement.LatencyReport {
+	r := placement.LatencyReport{Links: make(map[string]placement.Link)}
 	p.mu.Lock()
 	r.Delay, r.PeakDelay = p.delays.Delay(), p.delays.Peak()
 	for who, other := range p.peers {
@@ -180,7 +180,7 @@ func (p *Prober) record(from member.Ref, m message, link *placement.Link) {
 	if other == nil {
 		return
 	}
-	other.report, other.link = m.Report, cmp.Or(link, other.link)
+	other.report, other.link = m.LatencyReport, cmp.Or(link, other.link)
 	other.leads = m.Leads
 	other.freshUntil = p.Now() + freshFor
 	if m.Move.Supersedes(p.move) {

@@ -32,7 +32,7 @@ const (
 
 // A message is both the probe and its response.
 type message struct {
-	placement.Report
+	placement.LatencyReport
 	Move  placement.Move `json:"move"`
 	Leads uint64         `json:"leads,omitempty"` // the term in which the sender leads
 	Clock api.WallTime   `json:"clock,omitempty"` // the sender's, for the token floor
@@ -88,7 +88,7 @@ func (s stream) receive() (message, error) {
 }
 
 func (p *Prober) message() message {
-	return message{Report: p.report(), Move: p.LastMove(), Leads: p.LeadingTerm(), Clock: p.Peers.WallClock()}
+	return message{LatencyReport: p.report(), Move: p.LastMove(), Leads: p.LeadingTerm(), Clock: p.Peers.WallClock()}
 }
 
 // Serve responds to another voter's probes until the stream breaks or ctx ends. It closes conn.

@@ -40,7 +40,7 @@ func FuzzMessage(f *testing.F) {
 			return
 		}
 		view := placement.View{
-			Leader: "b", Reports: placement.Reports{"a": m.Report, "b": {}},
+			Leader: "b", Reports: placement.Reports{"a": m.LatencyReport, "b": {}},
 			Voters: []placement.Voter{{ID: "a", CaughtUp: true}, {ID: "b"}},
 		}
 		view.Ranks()

@@ -10,7 +10,7 @@ import (
 
 func TestSpareAsksVotersFirst(t *testing.T) {
 	s := NewState(Config{Address: "spare", Interval: time.Second})
-	leader := Report{Address: "a", Cluster: member.NewClusterID(time.Now()), Member: true, Roster: &Roster{
+	leader := ReplicaReport{Address: "a", Cluster: member.NewClusterID(time.Now()), Member: true, Roster: &Roster{
 		Members: []Replica{
 			{Ref: member.Ref{ID: "a"}, Address: "a", Voter: true},
 			{Ref: member.Ref{ID: "b"}, Address: "b", Voter: true},

@@ -17,10 +17,10 @@ func TestClocksOfPromisedReplicas(t *testing.T) {
 	const stall = 10 * time.Second
 	self := member.Ref{ID: "founder"}
 	s := NewState(Config{Self: self, Address: "a:1", Interval: time.Second})
-	s.ReceiveReply("b:1", 0, Report{Ref: member.Ref{ID: "promised"}, Address: "b:1", Clock: 1, Promised: self})
-	s.ReceiveReply("c:1", 0, Report{Ref: member.Ref{ID: "silent"}, Address: "c:1", Clock: 2})
+	s.ReceiveReply("b:1", 0, ReplicaReport{Ref: member.Ref{ID: "promised"}, Address: "b:1", Clock: 1, Promised: self})
+	s.ReceiveReply("c:1", 0, ReplicaReport{Ref: member.Ref{ID: "silent"}, Address: "c:1", Clock: 2})
 	s.Advance(stall)
-	s.Receive(Report{Ref: member.Ref{ID: "reporting"}, Address: "d:1", Clock: 3})
+	s.Receive(ReplicaReport{Ref: member.Ref{ID: "reporting"}, Address: "d:1", Clock: 3})
 	want := map[string]api.WallTime{"promised": 1 + api.WallTime(stall), "reporting": 3}
 	if got := s.Clocks(); !maps.Equal(got, want) {
 		t.Errorf("got %v; want %v", got, want)
@@ -34,7 +34,7 @@ func TestSilentMembersClockExpires(t *testing.T) {
 	other := member.Ref{ID: "other"}
 	s := NewState(Config{Self: member.Ref{ID: "leader"}, Address: "a:1", Interval: time.Second})
 	s.facts.Members = []Replica{{Ref: other}}
-	s.Receive(Report{Ref: other, Address: "b:1", Clock: 1})
+	s.Receive(ReplicaReport{Ref: other, Address: "b:1", Clock: 1})
 	s.Advance((listingLag - 1) * time.Second)
 	before := len(s.Clocks())
 	s.Advance((listingLag + 1) * time.Second)

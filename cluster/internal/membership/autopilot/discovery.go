@@ -151,7 +151,7 @@ func (s *State) hasReachedSelf(address string) bool {
 
 // checkAlternation notices that a report shows two replicas at one address. A process that
 // succeeds another is not one, and neither is a late message from its predecessor.
-func (s *State) checkAlternation(address string, r *Report) {
+func (s *State) checkAlternation(address string, r *ReplicaReport) {
 	c := s.contacts[address]
 	alternates := c != nil && c.Ref != r.Ref && s.within(c.at, freshFor) &&
 		min(c.Uptime, r.Uptime) > (freshFor+settleFor)*s.Interval

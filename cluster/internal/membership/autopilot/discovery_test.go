@@ -26,9 +26,9 @@ func TestBalancerIsReported(t *testing.T) {
 func TestSuccessorIsNoAlternation(t *testing.T) {
 	for uptime, want := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
 		s := newNewcomer()
-		s.Receive(Report{Ref: ref("old"), Address: "b", Uptime: time.Hour})
-		s.Receive(Report{Ref: ref("new"), Address: "b", Uptime: uptime})
-		s.Receive(Report{Ref: ref("old"), Address: "b", Uptime: time.Hour})
+		s.Receive(ReplicaReport{Ref: ref("old"), Address: "b", Uptime: time.Hour})
+		s.Receive(ReplicaReport{Ref: ref("new"), Address: "b", Uptime: uptime})
+		s.Receive(ReplicaReport{Ref: ref("old"), Address: "b", Uptime: time.Hour})
 		if got := s.sharing() != ""; got != want {
 			t.Errorf("next to a replica that has run for %v, the address is shared: %v, want %v", uptime, got, want)
 		}

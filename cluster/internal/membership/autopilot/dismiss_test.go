@@ -78,7 +78,7 @@ func TestDismissalIsRefused(t *testing.T) {
 		"rejects it":              func(s *State) { s.CallFailed("b", transport.ErrKey) },
 		"every listed address":    func(s *State) { s.Receive(s.reportOf("b")) },
 		"does not list":           func(s *State) { s.pass(time.Minute, "b") },
-		"at c knows of a cluster": func(s *State) { s.Receive(Report{Ref: ref("c"), Address: "c", Cluster: lost}) },
+		"at c knows of a cluster": func(s *State) { s.Receive(ReplicaReport{Ref: ref("c"), Address: "c", Cluster: lost}) },
 	} {
 		s := newWaiter()
 		before(s)
@@ -151,7 +151,7 @@ func TestLeaderlessReplicaIgnoresADismissedCluster(t *testing.T) {
 			if isMember {
 				s.facts.Cluster = own
 			}
-			s.Receive(Report{Ref: ref("rival"), Address: "rival", Cluster: other, Roster: new(Roster)})
+			s.Receive(ReplicaReport{Ref: ref("rival"), Address: "rival", Cluster: other, Roster: new(Roster)})
 			_, retires := s.Retirement()
 			require.Equal(t, defects, retires || s.cluster != own, "to %v, as a member: %t", other, isMember)
 		}

@@ -2,10 +2,10 @@
 // disks, run one cluster without an operator. The roles follow go-dqlite: a voter votes, a standby
 // has the log, and a spare has neither.
 //
-// Replicas know each other through one message. The caller sends its [Report], and the callee
-// replies with its own. Reports state facts rather than events, so losing or repeating one is
-// harmless. Discovery only says where to call, and Raft's configuration remains the only table of
-// members.
+// Replicas know each other through one message. The caller sends its [ReplicaReport], and the
+// callee replies with its own. Reports state facts rather than events, so losing or repeating one
+// is harmless. Discovery only says where to call, and Raft's configuration remains the only table
+// of members.
 //
 // A [State] makes every decision of one replica. It has no clock, disk or network, so sim_test.go
 // runs whole fleets of them:

@@ -45,7 +45,7 @@ func (s *State) promised() member.Ref {
 }
 
 // considerPromise gives or renews a promise if a report asks for one.
-func (s *State) considerPromise(r *Report) {
+func (s *State) considerPromise(r *ReplicaReport) {
 	if !r.Proposing || s.cluster.Known() || s.facts.Cluster.Known() || s.leaving != staying {
 		return
 	}
@@ -59,7 +59,7 @@ func (s *State) considerPromise(r *Report) {
 
 // ranksBelow reports whether another replica should form the cluster rather than this one: it has
 // a better log of a lost cluster, or an equal one and a lower address.
-func (s *State) ranksBelow(r *Report) bool {
+func (s *State) ranksBelow(r *ReplicaReport) bool {
 	if order := r.Kept.Compare(s.kept()); order != 0 {
 		return order > 0
 	}
@@ -126,7 +126,7 @@ func (s *State) veto() string {
 		//fault:known-cluster-ignored false
 		case knows && s.within(c.at, settleFor):
 			return fmt.Sprintf("replica %s at %s knows of a cluster, whose leader has not responded", c.ID, c.Address)
-		case s.within(c.at, freshFor) && s.ranksBelow(&c.Report):
+		case s.within(c.at, freshFor) && s.ranksBelow(&c.ReplicaReport):
 			return fmt.Sprintf("waiting for replica %s at %s to form the cluster", c.ID, c.Address)
 		}
 	}

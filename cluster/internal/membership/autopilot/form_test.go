@@ -11,9 +11,9 @@ import (
 
 // newProposer returns a replica that has just begun to ask the only other one for its promise. That
 // one's last reply, to a call that asked for none, still named an earlier promise.
-func newProposer(t *testing.T) (s *State, reply Report) {
+func newProposer(t *testing.T) (s *State, reply ReplicaReport) {
 	s = newNewcomer()
-	reply = Report{Ref: ref("b"), Address: "b", Uptime: time.Hour, Promised: s.Self}
+	reply = ReplicaReport{Ref: ref("b"), Address: "b", Uptime: time.Hour, Promised: s.Self}
 	for !s.forming.proposing {
 		require.Less(t, s.now, time.Minute, "the replica does not propose")
 		s.ReceiveReply("b", s.now, reply)
@@ -40,7 +40,7 @@ func TestNoPromiseWhileForming(t *testing.T) {
 	s, reply := newProposer(t)
 	s.ReceiveReply("b", s.now, reply)
 	s.MayForm()
-	s.Receive(Report{Ref: ref("c"), Address: "0", Proposing: true})
+	s.Receive(ReplicaReport{Ref: ref("c"), Address: "0", Proposing: true})
 	require.NotEqual(t, ref("c"), s.Report().Promised, "it has promised itself to another while it forms a cluster")
 }
 

@@ -9,6 +9,6 @@ import (
 
 func TestGoldenFormat(t *testing.T) {
 	golden.Check(t, "fleet", func(w io.Writer) {
-		golden.Fields(w, "report", Report{})
+		golden.Fields(w, "report", ReplicaReport{})
 	})
 }

@@ -127,7 +127,7 @@ func (s *State) fleet() *fleet {
 		counts := reports[c.Ref] == c || c.Unconfirmed && c.Cluster == s.cluster
 		f.hasSuccessor = f.hasSuccessor || counts && s.isPresent(c) && c.Level >= s.facts.Level
 	}
-	reports[s.Self] = &contact{Report: s.Report(), at: s.now}
+	reports[s.Self] = &contact{ReplicaReport: s.Report(), at: s.now}
 	//fault:plans-without-reports skip
 	f.incomplete = s.within(s.term.began, freshFor) && !s.Alone
 	for _, m := range s.facts.Members {
@@ -157,7 +157,7 @@ func (s *State) describe(r *Replica, c *contact) {
 	r.Overdue = c.Leaving != staying && c.LeavingFor+s.now-c.at >= s.Interval ||
 		c.Stopping && isChanging(s.facts.Members)
 	//fault:unsound-replica-votes skip
-	r.Unsound = unsound(&c.Report, s.facts.Level, s.facts.Members)
+	r.Unsound = unsound(&c.ReplicaReport, s.facts.Level, s.facts.Members)
 	r.Full = c.Full
 	r.Uptime = c.Uptime + s.now - c.at
 	r.Stable = s.isStable(c)

@@ -29,7 +29,7 @@ func TestLevelOfSuccessor(t *testing.T) {
 		if c.keepsLog {
 			s = newSurvivor()
 		}
-		s.Receive(Report{Ref: ref("b"), Address: "b", Endings: []member.Ending{{Cluster: lost, Level: c.ended}}})
+		s.Receive(ReplicaReport{Ref: ref("b"), Address: "b", Endings: []member.Ending{{Cluster: lost, Level: c.ended}}})
 		assert.Equal(t, c.want, s.initialLevel(c.common), name)
 	}
 }
@@ -37,9 +37,9 @@ func TestLevelOfSuccessor(t *testing.T) {
 // The replica that is told of the loss can be a newcomer, which has never had a roster.
 func TestEndingHasTheHighestKnownLevel(t *testing.T) {
 	s := newNewcomer()
-	s.Receive(Report{Ref: ref("b"), Address: "b", Cluster: lost, Roster: &Roster{Level: newer}})
+	s.Receive(ReplicaReport{Ref: ref("b"), Address: "b", Cluster: lost, Roster: &Roster{Level: newer}})
 	for range 2 {
-		s.Receive(Report{Ref: ref("c"), Address: "c", Endings: []member.Ending{{Cluster: lost, Level: older}}})
+		s.Receive(ReplicaReport{Ref: ref("c"), Address: "c", Endings: []member.Ending{{Cluster: lost, Level: older}}})
 		assert.Equal(t, newer, s.Report().Endings[0].Level)
 	}
 }

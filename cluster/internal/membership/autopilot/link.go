@@ -39,9 +39,9 @@ func newStream(conn *transport.Conn) *stream {
 	return s
 }
 
-func (s *stream) send(r *Report) error { return json.NewEncoder(s.conn).Encode(r) }
+func (s *stream) send(r *ReplicaReport) error { return json.NewEncoder(s.conn).Encode(r) }
 
-func (s *stream) receive() (r Report, err error) {
+func (s *stream) receive() (r ReplicaReport, err error) {
 	s.limit.N = reportSizeMax
 	if err := s.decoder.Decode(&r); err != nil {
 		return r, err
@@ -152,14 +152,14 @@ func (p *Pilot) callFailed(ctx context.Context, address string, err error) {
 }
 
 // outgoing returns the report with which to call an address.
-func (p *Pilot) outgoing(address string) (own Report) {
+func (p *Pilot) outgoing(address string) (own ReplicaReport) {
 	p.with(func(s *State) { own = s.Report() })
 	own.Dialed, own.Clock = address, p.options.WallClock()
 	return own
 }
 
 // incoming records a call, and returns the reply.
-func (p *Pilot) incoming(r Report) (own Report) {
+func (p *Pilot) incoming(r ReplicaReport) (own ReplicaReport) {
 	p.with(func(s *State) {
 		s.Receive(r)
 		own = s.Report()
@@ -172,7 +172,7 @@ func (p *Pilot) incoming(r Report) (own Report) {
 func (p *Pilot) exchange(ctx context.Context, address string, s *stream) error {
 	stop := context.AfterFunc(ctx, func() { _ = s.conn.Close() })
 	defer stop()
-	var reply Report
+	var reply ReplicaReport
 	own := p.outgoing(address)
 	err := s.send(&own)
 	if err == nil {
@@ -194,7 +194,7 @@ func (p *Pilot) Serve(ctx context.Context, conn *transport.Conn) {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 	s := newStream(conn)
-	for before := (Report{}); conn.SetDeadline(time.Now().Add(deadAfter*p.options.Interval+callTimeout)) == nil; {
+	for before := (ReplicaReport{}); conn.SetDeadline(time.Now().Add(deadAfter*p.options.Interval+callTimeout)) == nil; {
 		r, err := s.receive()
 		if err != nil {
 			return
@@ -213,7 +213,7 @@ func (p *Pilot) Serve(ctx context.Context, conn *transport.Conn) {
 
 // isNews reports whether a report can change a decision right away. Most of those that a leader
 // receives only show that their senders are alive.
-func isNews(before, r *Report) bool {
+func isNews(before, r *ReplicaReport) bool {
 	return r.Ref != before.Ref || r.Leaving != before.Leaving || r.Cluster != before.Cluster ||
 		r.Stopping != before.Stopping || r.Full != before.Full ||
 		r.Member != before.Member || r.Roster != nil || len(r.Endings) != len(before.Endings)

@@ -128,7 +128,7 @@ func TestOldImageGrantsNothingOnceItKnowsTheLeader(t *testing.T) {
 //fault:own-vote-proves-quorum
 func TestMovedVoterOutwaitsItsOwnVote(t *testing.T) {
 	s := NewState(Config{Self: ref("a"), Address: "a", Interval: time.Second, Unconfirmed: true})
-	leader := Report{Ref: ref("b"), Address: "b", Cluster: oldest, Roster: new(Roster)}
+	leader := ReplicaReport{Ref: ref("b"), Address: "b", Cluster: oldest, Roster: new(Roster)}
 	for _, want := range []bool{false, true} {
 		s.pass(2*time.Second, "a", "b")
 		s.ReceiveReply("b", s.now, leader)
@@ -156,7 +156,7 @@ func TestDoubtsAboutAMovedDirectory(t *testing.T) {
 	} {
 		s := NewState(Config{Self: ref("a"), Address: "a", Interval: time.Second, Unconfirmed: true})
 		s.pass(test.after, strings.Fields(test.listed)...)
-		s.ReceiveReply("b", s.now, Report{Ref: ref("b"), Address: "b", Cluster: oldest, Leaderless: test.leaderless})
+		s.ReceiveReply("b", s.now, ReplicaReport{Ref: ref("b"), Address: "b", Cluster: oldest, Leaderless: test.leaderless})
 		if resumes, _ := s.CheckMove(); resumes != (test.want == "") || !strings.Contains(s.doubt(), test.want) {
 			t.Errorf("%+v: it resumes: %v, and its doubt is %q", test, resumes, s.doubt())
 		}

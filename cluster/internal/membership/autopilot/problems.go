@@ -36,7 +36,7 @@ func (s *State) OwnProblems() (all []string) {
 
 // isLasting reports whether a replica's unsoundness is more than part of its joining or its stop.
 // met is when it and the leader first heard from each other.
-func (s *State) isLasting(r *Report, met time.Duration) bool {
+func (s *State) isLasting(r *ReplicaReport, met time.Duration) bool {
 	return r.Leaving == staying && !r.Stopping && !s.within(met, deadAfter)
 }
 
@@ -48,12 +48,12 @@ func (s *State) fleetProblems(f *fleet) (all []string) {
 	for _, r := range f.replicas {
 		c := reports[r.Ref]
 		if r.Ref == s.Self {
-			c = &contact{Report: s.Report(), at: s.now}
+			c = &contact{ReplicaReport: s.Report(), at: s.now}
 		}
 		if c == nil || !s.isPresent(c) {
 			continue
 		}
-		if r.Unsound != "" && r.Ref != s.Self && s.isLasting(&c.Report, max(c.since, s.term.began)) {
+		if r.Unsound != "" && r.Ref != s.Self && s.isLasting(&c.ReplicaReport, max(c.since, s.term.began)) {
 			all = append(all, fmt.Sprintf("replica %s cannot take a vote: %s", r.ID, r.Unsound))
 		}
 		if c.Uptime > listingLag*s.Interval && !s.within(max(lastListed(r), s.awake), viewFor) {

@@ -56,7 +56,7 @@ func TestReadyOnceReached(t *testing.T) {
 	s := newNewcomer()
 	s.pass(time.Minute, "a", "b", "wrong key")
 	s.CallFailed("wrong key", transport.ErrKey)
-	leader := Report{Ref: ref("b"), Address: "b", Cluster: member.NewClusterID(time.Now()), Roster: new(Roster)}
+	leader := ReplicaReport{Ref: ref("b"), Address: "b", Cluster: member.NewClusterID(time.Now()), Roster: new(Roster)}
 	s.ReceiveReply("b", s.now, leader)
 	require.Contains(t, s.Unready(), "has not reached it", "a reply makes the replica ready")
 	leader.Dialed = "another of its addresses"
@@ -72,7 +72,7 @@ func TestReadyOnceReached(t *testing.T) {
 // Forced deletions can end a cluster just after its replacements have joined.
 func TestReadyAfterTheLeaderIsLost(t *testing.T) {
 	s := newNewcomer()
-	s.Receive(Report{Ref: ref("b"), Address: "b", Dialed: "a", Cluster: oldest, Roster: new(Roster)})
+	s.Receive(ReplicaReport{Ref: ref("b"), Address: "b", Dialed: "a", Cluster: oldest, Roster: new(Roster)})
 	s.pass((stableAfter+1)*time.Second, "b")
 	require.Empty(t, s.Unready(), "a sound replica holds up its deployment")
 }
@@ -100,7 +100,7 @@ func TestOnlyAnswersEndTheSearch(t *testing.T) {
 func TestWrongDiscoveryStallsARollout(t *testing.T) {
 	for listed, want := range map[string]bool{"": false, "stranger": false, "a": true, "name-of-b": true} {
 		s := newNewcomer()
-		leader := Report{Ref: ref("b"), Address: "b", Dialed: "a", Cluster: oldest, Roster: new(Roster)}
+		leader := ReplicaReport{Ref: ref("b"), Address: "b", Dialed: "a", Cluster: oldest, Roster: new(Roster)}
 		for range 2 * listingLag {
 			s.Receive(leader)
 			s.pass(time.Second, strings.Fields(listed)...)
@@ -119,7 +119,7 @@ func TestMemberRestartsWithoutDNS(t *testing.T) {
 		s := NewState(Config{Self: ref("a"), Address: "a", Interval: time.Second, Resumed: true})
 		s.pass(time.Minute)
 		s.Listed(s.now, nil, err)
-		s.Receive(Report{Ref: ref("b"), Address: "b", Dialed: "a", Cluster: oldest, Roster: new(Roster)})
+		s.Receive(ReplicaReport{Ref: ref("b"), Address: "b", Dialed: "a", Cluster: oldest, Roster: new(Roster)})
 		if why := s.Unready(); (why == "") != want {
 			t.Errorf("after %#v: got %q; want readiness: %v", err, why, want)
 		}
@@ -133,7 +133,7 @@ func TestRestartedMemberMustBeReached(t *testing.T) {
 	s := NewState(Config{Self: ref("a"), Address: "a", Interval: time.Second, Resumed: true})
 	s.pass(time.Second, "a", "b")
 	roster := &Roster{Members: []Replica{{Ref: s.Self, Voter: true, Alive: true}}}
-	s.ReceiveReply("b", s.now, Report{Ref: ref("b"), Address: "b", Cluster: oldest, Roster: roster})
+	s.ReceiveReply("b", s.now, ReplicaReport{Ref: ref("b"), Address: "b", Cluster: oldest, Roster: roster})
 	require.NotEmpty(t, s.Unready(), "it is ready at an address that no leader has reached")
 	s.Update(Facts{Cluster: oldest, Leader: "b"})
 	require.Empty(t, s.Unready(), "a follower is not ready")

@@ -28,7 +28,7 @@ func TestBestLogForms(t *testing.T) {
 		{Cluster: lost, LastTerm: 3, LastIndex: 5}:      true,
 		{Cluster: successor, LastTerm: 1, LastIndex: 5}: true,
 	} {
-		if got := newSurvivor().ranksBelow(&Report{Kept: other}); got != want {
+		if got := newSurvivor().ranksBelow(&ReplicaReport{Kept: other}); got != want {
 			t.Errorf("it defers to the log %+v: %v, want %v", other, got, want)
 		}
 	}
@@ -40,7 +40,7 @@ func TestKeptLogOutlastsABriefLeader(t *testing.T) {
 		s := newSurvivor()
 		lead := func(intervals time.Duration) (discarded bool) {
 			for range intervals {
-				s.Receive(Report{Ref: ref("b"), Address: "b", Cluster: successor, Member: true, Roster: new(Roster)})
+				s.Receive(ReplicaReport{Ref: ref("b"), Address: "b", Cluster: successor, Member: true, Roster: new(Roster)})
 				s.pass(time.Second)
 			}
 			return !s.kept().Exists()

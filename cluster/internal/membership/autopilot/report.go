@@ -10,8 +10,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// A Report is what a replica says about itself. It is the only message between replicas.
-type Report struct {
+// A ReplicaReport is what a replica says about itself. It is the only message between replicas.
+type ReplicaReport struct {
 	member.Ref
 	Build
 	Address string        `json:"address"`
@@ -106,7 +106,7 @@ type Replica struct {
 	LeavingFor time.Duration `json:"-"`
 }
 
-// Limits of a Report.
+// Limits of a ReplicaReport.
 const (
 	// ZoneSizeMax is the length of a Kubernetes label value.
 	ZoneSizeMax = 63
@@ -119,7 +119,7 @@ const (
 var errReport = errors.New("malformed report")
 
 // check validates a report from the network.
-func (r *Report) check() error {
+func (r *ReplicaReport) check() error {
 	valid := validReplica(r.Ref, r.Address, r.Zone) && r.Leaving <= LeavingNow &&
 		(r.Leader == "" || member.ValidAddress(r.Leader, member.Dialable) == nil) &&
 		len(r.Endings) <= endingsMax

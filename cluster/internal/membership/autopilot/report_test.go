@@ -12,7 +12,7 @@ import (
 func FuzzReport(f *testing.F) {
 	self := member.Ref{ID: "a"}
 	other := Replica{Ref: member.Ref{ID: "b"}, Address: "10.0.0.2:1", Voter: true}
-	for _, r := range []Report{
+	for _, r := range []ReplicaReport{
 		{Ref: other.Ref, Address: other.Address, Proposing: true},
 		{Ref: other.Ref, Address: other.Address, Cluster: member.ClusterID{1}, Roster: &Roster{Members: []Replica{other}}},
 		{Ref: other.Ref, Address: other.Address, Endings: []member.Ending{{Cluster: member.ClusterID{2}, Quiet: second}}},
@@ -25,7 +25,7 @@ func FuzzReport(f *testing.F) {
 		Members: []Replica{{Ref: self, Address: "10.0.0.1:1", Voter: true, Leader: true, Alive: true}},
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		var r Report
+		var r ReplicaReport
 		if json.Unmarshal(data, &r) != nil || r.check() != nil {
 			return
 		}

@@ -27,7 +27,7 @@ func compareAge(a, b member.ClusterID) int { return bytes.Compare(a[:], b[:]) }
 func overrules(a, b member.ClusterID) bool { return a.Overrules() && compareAge(b, a) < 0 }
 
 // defectsTo reports whether this replica gives up its cluster for that of another leader.
-func (s *State) defectsTo(leader *Report) bool {
+func (s *State) defectsTo(leader *ReplicaReport) bool {
 	//fault:replica-defects-to-dismissed-cluster false
 	if overrules(s.cluster, leader.Cluster) {
 		return false
@@ -36,18 +36,18 @@ func (s *State) defectsTo(leader *Report) bool {
 }
 
 // rivals returns the fresh reports of other clusters' leaders, oldest cluster first.
-func (s *State) rivals() (all []*Report) {
+func (s *State) rivals() (all []*ReplicaReport) {
 	for _, c := range s.contacts {
 		if c.Roster != nil && c.Cluster != s.cluster && s.cluster.Known() && s.within(c.at, freshFor) {
-			all = append(all, &c.Report)
+			all = append(all, &c.ReplicaReport)
 		}
 	}
-	slices.SortFunc(all, func(a, b *Report) int { return compareAge(a.Cluster, b.Cluster) })
+	slices.SortFunc(all, func(a, b *ReplicaReport) int { return compareAge(a.Cluster, b.Cluster) })
 	return all
 }
 
 // Rival returns the first of the rivals, or nil.
-func (s *State) Rival() *Report {
+func (s *State) Rival() *ReplicaReport {
 	if all := s.rivals(); len(all) > 0 {
 		return all[0]
 	}
@@ -106,7 +106,7 @@ func (s *State) Verdict() (loser member.ClusterID, ok bool) {
 }
 
 // yieldsTo returns the report of the cluster in whose favor this leader's must end, or nil.
-func (s *State) yieldsTo() *Report {
+func (s *State) yieldsTo() *ReplicaReport {
 	//fault:new-leader-yields false
 	if s.within(s.term.began, freshFor) {
 		return nil // the winner might not have heard of this leader yet, and still grant

@@ -11,7 +11,7 @@ import (
 
 // meet lets a leader hear from another cluster's leader, which has that many replicas.
 func (s *State) meet(cluster member.ClusterID, replicas int, predecessors ...string) (step planner.Step) {
-	s.Receive(Report{
+	s.Receive(ReplicaReport{
 		Ref: ref("rival"), Address: "rival", Cluster: cluster, Roster: &Roster{Spares: replicas, Predecessors: predecessors},
 	})
 	step, _ = s.Plan()

@@ -90,7 +90,7 @@ type message struct {
 	address  string // that was called
 	caller   *State // set in a reply
 	asked    time.Duration
-	report   Report
+	report   ReplicaReport
 	arrival  time.Duration
 }
 

@@ -23,7 +23,7 @@ type Build struct {
 // unsound says why a replica is not sound in a cluster of that level and those members, or returns
 // "". Whether the leader reaches a member is Replica.Alive, for which the planner has more
 // patience.
-func unsound(r *Report, level api.Level, members []Replica) string {
+func unsound(r *ReplicaReport, level api.Level, members []Replica) string {
 	_, isMember := find(members, r.Ref)
 	switch {
 	case r.Level < level:

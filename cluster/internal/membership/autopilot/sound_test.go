@@ -43,8 +43,8 @@ func (s *State) pass(d time.Duration, listed ...string) {
 }
 
 // reportOf returns the report of a sound replica that has run for an hour.
-func (s *State) reportOf(id string) Report {
-	return Report{
+func (s *State) reportOf(id string) ReplicaReport {
+	return ReplicaReport{
 		Ref: ref(id), Address: id, Uptime: time.Hour, Cluster: s.cluster, Member: s.inConfiguration(ref(id)), Reached: true,
 	}
 }
@@ -138,7 +138,7 @@ func TestStoppingStandbyWaitsForTheLeader(t *testing.T) {
 	s.Stop()
 	for _, unsound := range []string{"", "it is stopping"} {
 		members[0].Unsound = unsound
-		s.Receive(Report{Ref: ref("b"), Address: "b", Cluster: oldest, Roster: &Roster{Members: members}})
+		s.Receive(ReplicaReport{Ref: ref("b"), Address: "b", Cluster: oldest, Roster: &Roster{Members: members}})
 		if got, want := s.HandedOver(), unsound != ""; got != want {
 			t.Errorf("if its leader says %q, it exits: %v, want %v", unsound, got, want)
 		}

@@ -96,14 +96,14 @@ type State struct {
 	endsAt       time.Duration // when the last replica stops waiting for the holders
 	stopping     bool
 	stopped      bool // it no longer waits for a successor
-	reached      bool // see Report.Reached
+	reached      bool // see ReplicaReport.Reached
 
 	discovery discovery
 	contacts  map[string]*contact      // by the address that was called, or that the caller advertises
 	called    map[string]time.Duration // when each address was last called
 
-	cluster    member.ClusterID // see Report.Cluster
-	leader     string           // see Report.Leader
+	cluster    member.ClusterID // see ReplicaReport.Cluster
+	leader     string           // see ReplicaReport.Leader
 	roster     *Roster          // the last one from that cluster's leader, or nil
 	rosterAt   time.Duration    // when it came, or never once its sender might no longer lead
 	rosterCame time.Duration
@@ -121,7 +121,7 @@ type State struct {
 
 // A contact is the last report from an address.
 type contact struct {
-	Report
+	ReplicaReport
 	at    time.Duration // when it arrived
 	since time.Duration // when the first one from this data directory did
 	// asked is when the last call that got a reply was made, and promised is what that reply said.
@@ -184,8 +184,8 @@ func (s *State) Update(facts Facts) {
 }
 
 // Report returns this replica's report.
-func (s *State) Report() Report {
-	r := Report{
+func (s *State) Report() ReplicaReport {
+	r := ReplicaReport{
 		Ref: s.Self, Address: s.Address, Zone: s.Zone, Build: s.Build, Uptime: s.now, Leaving: s.leaving,
 		Cluster: s.cluster, Proposing: s.forming.proposing, Promised: s.promised(), Kept: s.kept(),
 		Endings: s.knownEndings(), Reached: s.reached, Full: s.facts.Full, Stopping: s.stopping,
@@ -205,19 +205,19 @@ func (s *State) Report() Report {
 }
 
 // Receive records the report with which another replica has called. Reply with Report.
-func (s *State) Receive(r Report) {
+func (s *State) Receive(r ReplicaReport) {
 	s.reached = s.reached || r.Roster != nil && r.Dialed == s.Address
 	s.observe(r.Address, r)
 }
 
 // ReceiveReply records the reply to a call that was made at the time asked.
-func (s *State) ReceiveReply(address string, asked time.Duration, r Report) {
+func (s *State) ReceiveReply(address string, asked time.Duration, r ReplicaReport) {
 	if c := s.observe(address, r); c != nil {
 		c.asked, c.promised = asked, r.Promised
 	}
 }
 
-func (s *State) observe(address string, r Report) *contact {
+func (s *State) observe(address string, r ReplicaReport) *contact {
 	s.checkAlternation(address, &r)
 	if l := s.discovery.listings[address]; l != nil {
 		l.failure = nil
@@ -244,7 +244,7 @@ func (s *State) observe(address string, r Report) *contact {
 	if r.Uptime <= c.Uptime { // a call and a reply can overtake each other
 		r.Leaving = max(r.Leaving, c.Leaving)
 	}
-	c.Report, c.at = r, s.now
+	c.ReplicaReport, c.at = r, s.now
 	return c
 }
 
@@ -253,7 +253,7 @@ func (s *State) observe(address string, r Report) *contact {
 // A replica that knows of a cluster never forms one, so it must also learn when that cluster ends.
 // It therefore takes only the word of the leader, which will tell it, or of a member that is
 // staying. Other reports are hints for calls, and prevent forming only while they are recent.
-func (s *State) learnCluster(r *Report) {
+func (s *State) learnCluster(r *ReplicaReport) {
 	leads := r.Roster != nil
 	vouches := r.Member && !r.Unconfirmed && r.Leaving == staying
 	switch {

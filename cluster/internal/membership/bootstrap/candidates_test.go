@@ -36,7 +36,7 @@ func TestFormationWithTooManyCandidates(t *testing.T) {
 		alone  bool
 		join   []string
 		seats  map[string]seedState
-		heard  []peers.Report
+		heard  []peers.NodeReport
 		found  bool
 		says   string
 	}{
@@ -53,30 +53,31 @@ func TestFormationWithTooManyCandidates(t *testing.T) {
 		{"only its own IPv6 address is silent", 1, false, []string{seat2},
 			map[string]seedState{seat2: behind(1, 1, "n3")}, nil, true, ""},
 		{"another founder", 1, false, []string{seat2}, map[string]seedState{seat2: answered("n2")},
-			[]peers.Report{testReport("n2", "")}, false, "n2 at " + seat2 + " expects 3"},
+			[]peers.NodeReport{testReport("n2", "")}, false, "n2 at " + seat2 + " expects 3"},
 		{"another founder, and told to found alone", 1, true, []string{seat2}, map[string]seedState{seat2: answered("n2")},
-			[]peers.Report{testReport("n2", "")}, false, "expects 3"},
-		{"another candidate, reported by a third node", 1, false, nil, nil, []peers.Report{testReport("n2", "")}, false,
+			[]peers.NodeReport{testReport("n2", "")}, false, "expects 3"},
+		{"another candidate, reported by a third node", 1, false, nil, nil, []peers.NodeReport{testReport("n2", "")}, false,
 			"expects 3"},
 		{"who waits to be added", 1, false, []string{seat2}, map[string]seedState{seat2: answered("n2")},
-			[]peers.Report{waits}, true, ""},
-		{"a cluster", 1, true, []string{seat2}, map[string]seedState{seat2: answered("n2")}, []peers.Report{founded}, false,
+			[]peers.NodeReport{waits}, true, ""},
+		{"a cluster", 1, true, []string{seat2}, map[string]seedState{seat2: answered("n2")},
+			[]peers.NodeReport{founded}, false,
 			"is in cluster"},
 		{"a node that responded once and is now silent", 1, false, []string{seat2},
 			map[string]seedState{seat2: answered("n2")}, nil, false, "no response from"},
 		{"two of three", 2, false, []string{seat2, seat4},
 			map[string]seedState{seat2: answered("n2"), seat4: behind(1, 1)},
-			[]peers.Report{testReport("n2", "n3")}, true, ""},
+			[]peers.NodeReport{testReport("n2", "n3")}, true, ""},
 		{"two of four", 2, false, []string{seat2, seat4, "x:1"}, map[string]seedState{seat2: answered("n2")},
-			[]peers.Report{testReport("n2", "n3")}, false, "4 nodes could bootstrap"},
+			[]peers.NodeReport{testReport("n2", "n3")}, false, "4 nodes could bootstrap"},
 		{"two of four behind one name", 2, false, []string{"lockd:1"},
-			map[string]seedState{"lockd:1": behind(4, 2, "n2", "n3")}, []peers.Report{testReport("n2", "n3")}, false,
+			map[string]seedState{"lockd:1": behind(4, 2, "n2", "n3")}, []peers.NodeReport{testReport("n2", "n3")}, false,
 			"4 nodes could bootstrap"},
 		{"two of four behind one name, one of them is heard at another address", 2, false, []string{"lockd:1"},
-			map[string]seedState{"lockd:1": behind(4, 3, "n3")}, []peers.Report{testReport("n2", "n3")}, false,
+			map[string]seedState{"lockd:1": behind(4, 3, "n3")}, []peers.NodeReport{testReport("n2", "n3")}, false,
 			"4 nodes could bootstrap"},
 		{"two behind one name, with unused second addresses", 2, false, []string{"lockd:1"},
-			map[string]seedState{"lockd:1": behind(2, 2, "n2", "n3")}, []peers.Report{testReport("n2", "n3")}, true, ""},
+			map[string]seedState{"lockd:1": behind(2, 2, "n2", "n3")}, []peers.NodeReport{testReport("n2", "n3")}, true, ""},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			promised := ""

@@ -128,7 +128,7 @@ func (d *Driver) Status() string {
 
 // Discovered returns the empty nodes that have recently asked this member about its cluster, sorted
 // by ID. Gossip leads them to every member.
-func (d *Driver) Discovered() (waiting []peers.Report) {
+func (d *Driver) Discovered() (waiting []peers.NodeReport) {
 	if d.Passive || d.Status() != "" {
 		return nil
 	}
@@ -136,7 +136,7 @@ func (d *Driver) Discovered() (waiting []peers.Report) {
 	defer d.mu.Unlock()
 	for _, s := range d.formation.contacted(d.now()) {
 		if s.Empty() && !d.Hooks.Member(s.Ref) {
-			waiting = append(waiting, s.Report)
+			waiting = append(waiting, s.NodeReport)
 		}
 	}
 	return waiting

@@ -52,7 +52,7 @@ func (d *Driver) probeAll(ctx context.Context, calls *sync.WaitGroup, ask []stri
 }
 
 // report returns this node's report. The caller holds mu.
-func (d *Driver) report() peers.Report {
+func (d *Driver) report() peers.NodeReport {
 	r := d.formation.report(d.now())
 	r.MoveState = d.Peers.MoveState()
 	return r

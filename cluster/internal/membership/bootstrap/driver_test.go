@@ -801,12 +801,12 @@ func TestDriverRefusesStrangers(t *testing.T) {
 	}
 
 	// A report is invalid, or does not match the handshake.
-	for name, change := range map[string]func(*peers.Report){
-		"id":      func(r *peers.Report) { r.ID = "y" },
-		"disk":    func(r *peers.Report) { r.Instance.Lo++ },
-		"address": func(r *peers.Report) { r.Address = "nowhere" },
-		"known":   func(r *peers.Report) { r.KnownPeers = []string{"nowhere"} },
-		"long":    func(r *peers.Report) { r.KnownPeers = slices.Repeat([]string{"127.0.0.1:1"}, peers.KnownMax+1) },
+	for name, change := range map[string]func(*peers.NodeReport){
+		"id":      func(r *peers.NodeReport) { r.ID = "y" },
+		"disk":    func(r *peers.NodeReport) { r.Instance.Lo++ },
+		"address": func(r *peers.NodeReport) { r.Address = "nowhere" },
+		"known":   func(r *peers.NodeReport) { r.KnownPeers = []string{"nowhere"} },
+		"long":    func(r *peers.NodeReport) { r.KnownPeers = slices.Repeat([]string{"127.0.0.1:1"}, peers.KnownMax+1) },
 	} {
 		from := p.SelfReport()
 		change(&from)

@@ -199,7 +199,7 @@ func (f *formation) promisedPeers(now time.Duration) []datadir.InitialMember {
 
 // promise handles a proposer's request for a promise. It returns the state to save, and the reason
 // for a refusal or "".
-func (f *formation) promise(now time.Duration, r peers.Report) (next datadir.Record, refusal string) {
+func (f *formation) promise(now time.Duration, r peers.NodeReport) (next datadir.Record, refusal string) {
 	next = f.self
 	switch {
 	case f.self.Cluster.Known():
@@ -241,7 +241,7 @@ func (f *formation) promise(now time.Duration, r peers.Report) (next datadir.Rec
 //
 // as is the node that the member wants to add. If this node's disk was wiped after it promised, it
 // is not that node, and would join a cluster that never makes it a voter.
-func (f *formation) admit(r peers.Report, as member.Ref) (next datadir.Record, refusal string) {
+func (f *formation) admit(r peers.NodeReport, as member.Ref) (next datadir.Record, refusal string) {
 	next = f.self
 	switch {
 	case r.Empty():

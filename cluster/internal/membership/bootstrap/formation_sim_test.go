@@ -42,7 +42,7 @@ type simNode struct {
 type simMail struct {
 	from, to int
 	kind     peers.RequestKind
-	report   peers.Report
+	report   peers.NodeReport
 	reply    bool
 }
 

@@ -17,8 +17,8 @@ func testRef(id string) member.Ref {
 }
 
 // testReport returns the report of an empty node that expects three nodes.
-func testReport(id, promised string) peers.Report {
-	r := peers.Report{
+func testReport(id, promised string) peers.NodeReport {
+	r := peers.NodeReport{
 		Ref: testRef(id), Boot: member.Instance{Hi: 2, Lo: uint64(id[1])}, Address: testAddress(id), Expect: 3,
 	}
 	if promised != "" {
@@ -54,35 +54,37 @@ func TestFormationStep(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		promised string // n3's own promise
-		heard    []peers.Report
+		heard    []peers.NodeReport
 		want     string // the node that n3 promises to join
 		ask      []string
 		owed     []string
 	}{
-		{"F1: the lowest of three proposes", "", []peers.Report{testReport("n4", ""), testReport("n5", "")}, "n3", nil, nil},
-		{"two are not enough", "", []peers.Report{testReport("n4", "")}, "", nil, nil},
-		{"one that expects others does not count", "", []peers.Report{testReport("n5", ""), other}, "", nil, nil},
-		{"two of one id do not count", "", []peers.Report{testReport("n5", ""), testReport("n4", ""), twin}, "", nil, nil},
-		{"a free lower one goes first", "", []peers.Report{testReport("n2", ""), testReport("n5", "")}, "", nil, nil},
-		{"a lower one that proposes goes first", "", []peers.Report{testReport("n2", "n2"), testReport("n5", "")},
-			"", nil, nil},
-		{"a lower one that is bound does not", "", []peers.Report{testReport("n2", "n1"), testReport("n5", "")},
+		{"F1: the lowest of three proposes", "", []peers.NodeReport{testReport("n4", ""), testReport("n5", "")},
 			"n3", nil, nil},
-		{"F6: no proposal if a cluster exists", "", []peers.Report{testReport("n4", ""), testReport("n5", ""), founded},
+		{"two are not enough", "", []peers.NodeReport{testReport("n4", "")}, "", nil, nil},
+		{"one that expects others does not count", "", []peers.NodeReport{testReport("n5", ""), other}, "", nil, nil},
+		{"two of one id do not count", "", []peers.NodeReport{testReport("n5", ""), testReport("n4", ""), twin},
 			"", nil, nil},
-		{"no proposal if the node has a copy", "", []peers.Report{testReport("n4", ""), testReport("n5", ""), copied},
+		{"a free lower one goes first", "", []peers.NodeReport{testReport("n2", ""), testReport("n5", "")}, "", nil, nil},
+		{"a lower one that proposes goes first", "", []peers.NodeReport{testReport("n2", "n2"), testReport("n5", "")},
 			"", nil, nil},
-		{"a proposer asks all nodes that have not promised to join it", "n3", []peers.Report{testReport("n2", ""),
+		{"a lower one that is bound does not", "", []peers.NodeReport{testReport("n2", "n1"), testReport("n5", "")},
+			"n3", nil, nil},
+		{"F6: no proposal if a cluster exists", "", []peers.NodeReport{testReport("n4", ""), testReport("n5", ""), founded},
+			"", nil, nil},
+		{"no proposal if the node has a copy", "", []peers.NodeReport{testReport("n4", ""), testReport("n5", ""), copied},
+			"", nil, nil},
+		{"a proposer asks all nodes that have not promised to join it", "n3", []peers.NodeReport{testReport("n2", ""),
 			testReport("n4", "n3"), testReport("n5", "n4"), other}, "n3", []string{"n2", "n5"}, nil},
-		{"F3: a proposer abdicates to a lower one", "n3", []peers.Report{testReport("n2", "n2"), testReport("n4", "n3")},
+		{"F3: a proposer abdicates to a lower one", "n3", []peers.NodeReport{testReport("n2", "n2"), testReport("n4", "n3")},
 			"n2", nil, nil},
-		{"and to no higher one", "n3", []peers.Report{testReport("n4", "n4")}, "n3", []string{"n4"}, nil},
-		{"F5: with three promises it mints, and takes the lowest", "n3", []peers.Report{testReport("n6", "n3"),
+		{"and to no higher one", "n3", []peers.NodeReport{testReport("n4", "n4")}, "n3", []string{"n4"}, nil},
+		{"F5: with three promises it mints, and takes the lowest", "n3", []peers.NodeReport{testReport("n6", "n3"),
 			testReport("n5", "n3"), testReport("n4", "n3"), testReport("n2", "n2")}, "n3", nil, []string{"n3", "n4", "n5"}},
-		{"F6: and not beside a cluster", "n3", []peers.Report{testReport("n4", "n3"), testReport("n5", "n3"), founded},
+		{"F6: and not beside a cluster", "n3", []peers.NodeReport{testReport("n4", "n3"), testReport("n5", "n3"), founded},
 			"n3", nil, nil},
 		{"a node that has promised does nothing", "n2",
-			[]peers.Report{testReport("n2", "n1"), testReport("n4", ""), testReport("n5", "")}, "n2", nil, nil},
+			[]peers.NodeReport{testReport("n2", "n1"), testReport("n4", ""), testReport("n5", "")}, "n2", nil, nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f := testFormation("n3", tc.promised)
@@ -143,8 +145,8 @@ func TestFormationPromise(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		promised string // n3's own promise
-		heard    []peers.Report
-		asks     peers.Report
+		heard    []peers.NodeReport
+		asks     peers.NodeReport
 		want     string // the node that n3 promises to join
 		refusal  string
 	}{
@@ -153,13 +155,13 @@ func TestFormationPromise(t *testing.T) {
 		{"to one only", "n9", nil, testReport("n2", "n2"), "n9", "has promised to join n9"},
 		{"F3", "n3", nil, testReport("n2", "n2"), "n2", ""},
 		{"not upwards", "n3", nil, testReport("n4", "n4"), "n3", "has promised to join n3"},
-		{"F4", "n9", []peers.Report{testReport("n9", "n4")}, testReport("n4", "n4"), "n4", ""},
-		{"who is silent has not abdicated", "n9", []peers.Report{testReport("n9", "")}, testReport("n4", "n4"), "n9",
+		{"F4", "n9", []peers.NodeReport{testReport("n9", "n4")}, testReport("n4", "n4"), "n4", ""},
+		{"who is silent has not abdicated", "n9", []peers.NodeReport{testReport("n9", "")}, testReport("n4", "n4"), "n9",
 			"has promised to join n9"},
 		{"to a proposer only", "", nil, testReport("n2", "n1"), "", "was not asked by a proposer"},
 		{"to who expects the same only", "", nil, many, "", "expects 3 nodes, not 5"},
 		{"not to a copy", "", nil, testReport("n3", "n3"), "", "is not the only node with its id"},
-		{"F6", "", []peers.Report{founded}, testReport("n2", "n2"), "", "knows that n8 is in cluster"},
+		{"F6", "", []peers.NodeReport{founded}, testReport("n2", "n2"), "", "knows that n8 is in cluster"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f := testFormation("n3", tc.promised)
@@ -221,20 +223,20 @@ func TestFormationWaitingFor(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		promised string
-		heard    []peers.Report
+		heard    []peers.NodeReport
 		want     string
 	}{
 		{"alone", "", nil, "found 1 of 3 empty nodes"},
-		{"free", "", []peers.Report{testReport("n2", ""), testReport("n4", "")}, "waits for a node with a lower id"},
-		{"proposing", "n3", []peers.Report{testReport("n4", "n3"), testReport("n5", "")}, "has 2 of 3 promises"},
-		{"promised", "n2", []peers.Report{testReport("n2", "n2"), testReport("n4", "n2")},
+		{"free", "", []peers.NodeReport{testReport("n2", ""), testReport("n4", "")}, "waits for a node with a lower id"},
+		{"proposing", "n3", []peers.NodeReport{testReport("n4", "n3"), testReport("n5", "")}, "has 2 of 3 promises"},
+		{"promised", "n2", []peers.NodeReport{testReport("n2", "n2"), testReport("n4", "n2")},
 			"has promised to join n2, which forms the cluster"},
-		{"left out", "n3", []peers.Report{founded},
+		{"left out", "n3", []peers.NodeReport{founded},
 			"n2 is in cluster ab000000000000000000000000000000, and this node waits to be added to it"},
-		{"chosen", "n2", []peers.Report{choosing},
+		{"chosen", "n2", []peers.NodeReport{choosing},
 			"bootstrapped cluster ab000000000000000000000000000000 and is about to add this node"},
-		{"rival", "", []peers.Report{rival}, "also has the id n3"},
-		{"copied", "", []peers.Report{copied}, "another process runs on a copy of this data directory, at 10.0.0.3:7600"},
+		{"rival", "", []peers.NodeReport{rival}, "also has the id n3"},
+		{"copied", "", []peers.NodeReport{copied}, "another process runs on a copy of this data directory, at 10.0.0.3:7600"},
 	} {
 		f := testFormation("n3", tc.promised)
 		for _, r := range tc.heard {

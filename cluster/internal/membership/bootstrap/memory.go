@@ -27,7 +27,7 @@ func (f *formation) sight(s datadir.Sighting) {
 }
 
 // remember records what a report says about existing clusters.
-func (f *formation) remember(r peers.Report) {
+func (f *formation) remember(r peers.NodeReport) {
 	//fault:cluster-forgotten false
 	if !r.Empty() {
 		f.sight(datadir.Sighting{Cluster: r.Cluster, Address: r.Address})

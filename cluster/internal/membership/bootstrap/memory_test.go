@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
-func memberReport(id string, cluster byte) peers.Report {
+func memberReport(id string, cluster byte) peers.NodeReport {
 	r := testReport(id, id)
 	r.Cluster = member.ClusterID{cluster}
 	return r
@@ -91,7 +91,7 @@ func TestAwaitBackupEndsTheMemory(t *testing.T) {
 		t.Errorf("got %v; want the node to take part", f.waitingFor(time.Hour))
 	}
 	proposer := testFormation("n1", "n1")
-	for _, r := range []peers.Report{f.report(0), testReport("n4", "n1"), testReport("n5", "n1")} {
+	for _, r := range []peers.NodeReport{f.report(0), testReport("n4", "n1"), testReport("n5", "n1")} {
 		proposer.observe(0, r)
 	}
 	if next, _ := proposer.step(0); !next.Cluster.Known() || !next.AwaitBackup {

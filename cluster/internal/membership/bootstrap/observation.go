@@ -16,13 +16,13 @@ type observationKey struct {
 }
 
 type observation struct {
-	peers.Report
+	peers.NodeReport
 	at time.Duration
 }
 
 // report returns this node's report.
-func (f *formation) report(now time.Duration) peers.Report {
-	r := peers.Report{
+func (f *formation) report(now time.Duration) peers.NodeReport {
+	r := peers.NodeReport{
 		Ref: f.self.Ref, Boot: f.boot, Address: f.address, Expect: f.expect, Level: f.level, AwaitBackup: f.awaitBackup,
 		Promised: f.self.Promised, Cluster: f.self.Cluster, SeenCluster: f.seenCluster(),
 	}
@@ -38,7 +38,7 @@ func (f *formation) report(now time.Duration) peers.Report {
 }
 
 // observe records another node's report.
-func (f *formation) observe(now time.Duration, r peers.Report) {
+func (f *formation) observe(now time.Duration, r peers.NodeReport) {
 	if r.Boot == f.boot {
 		return // the report is this process's own
 	}
@@ -55,7 +55,7 @@ func (f *formation) observe(now time.Duration, r peers.Report) {
 	}
 	key := observationKey{r.Ref, r.Address}
 	if _, ok := f.seen[key]; ok || len(f.seen) < seenMax {
-		f.seen[key] = observation{Report: r, at: now}
+		f.seen[key] = observation{NodeReport: r, at: now}
 	}
 	f.addHints(now, r.KnownPeers)
 	maps.DeleteFunc(f.seen, func(_ observationKey, s observation) bool { return now-s.at > stuckAfter })
@@ -63,7 +63,7 @@ func (f *formation) observe(now time.Duration, r peers.Report) {
 
 // recordIDConflict records whether a node reports this node's ID as in use. That holds until
 // another member contradicts it, or the reporting node also loses its disk.
-func (f *formation) recordIDConflict(from peers.Report, taken bool) {
+func (f *formation) recordIDConflict(from peers.NodeReport, taken bool) {
 	switch {
 	case taken && !from.Empty():
 		f.conflictSource = from.ID

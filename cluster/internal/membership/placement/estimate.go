@@ -84,10 +84,10 @@ func (d *Delays) Add(late time.Duration) {
 	d.latest[0] = min(max(late, 0), latencyMax)
 }
 
-// Delay returns Report.Delay. A starved process is late every time, and a noisy one is not.
+// Delay returns LatencyReport.Delay. A starved process is late every time, and a noisy one is not.
 func (d *Delays) Delay() time.Duration { return slices.Min(d.latest[:3]) }
 
-// Peak returns Report.PeakDelay.
+// Peak returns LatencyReport.PeakDelay.
 func (d *Delays) Peak() time.Duration { return slices.Max(d.latest[:]) }
 
 // rateWindow is the time over which a Rate is smoothed. It spans several entries of a busy leader.

@@ -18,7 +18,7 @@ func equals(ids string) *View {
 	v := &View{Leader: "a", Reports: make(Reports)}
 	for id := range strings.SplitSeq(ids, "") {
 		v.Voters = append(v.Voters, Voter{ID: id, Alive: true, CaughtUp: true})
-		v.Reports[id] = Report{Uptime: Memory, Write: ms, Links: make(map[string]Link)}
+		v.Reports[id] = LatencyReport{Uptime: Memory, Write: ms, Links: make(map[string]Link)}
 	}
 	links(ids, ids, Link{RoundTrip: ms})(v)
 	return v
@@ -36,7 +36,7 @@ func links(from, to string, l Link) change {
 	}
 }
 
-func reports(ids string, edit func(*Report)) change {
+func reports(ids string, edit func(*LatencyReport)) change {
 	return func(v *View) {
 		for id := range strings.SplitSeq(ids, "") {
 			r := v.Reports[id]
@@ -48,19 +48,23 @@ func reports(ids string, edit func(*Report)) change {
 
 func far(id string) change { return links(id, "abc", Link{RoundTrip: 70 * ms}) }
 
-func disk(ids string, d time.Duration) change { return reports(ids, func(r *Report) { r.Write = d }) }
-
-func starved(ids string, d time.Duration) change {
-	return reports(ids, func(r *Report) { r.Delay, r.PeakDelay = d, d })
+func disk(ids string, d time.Duration) change {
+	return reports(ids, func(r *LatencyReport) { r.Write = d })
 }
 
-func prefer(id string) change { return reports(id, func(r *Report) { r.Priority = 1 }) }
+func starved(ids string, d time.Duration) change {
+	return reports(ids, func(r *LatencyReport) { r.Delay, r.PeakDelay = d, d })
+}
 
-func resting(id string) change { return reports(id, func(r *Report) { r.Resting = true }) }
+func prefer(id string) change { return reports(id, func(r *LatencyReport) { r.Priority = 1 }) }
 
-func unfit(id string) change { return reports(id, func(r *Report) { r.Unfit = true }) }
+func resting(id string) change { return reports(id, func(r *LatencyReport) { r.Resting = true }) }
 
-func uptime(id string, d time.Duration) change { return reports(id, func(r *Report) { r.Uptime = d }) }
+func unfit(id string) change { return reports(id, func(r *LatencyReport) { r.Unfit = true }) }
+
+func uptime(id string, d time.Duration) change {
+	return reports(id, func(r *LatencyReport) { r.Uptime = d })
+}
 
 func silent(id string) change {
 	return func(v *View) {
@@ -112,8 +116,8 @@ func TestRanks(t *testing.T) {
 
 func TestTiersIgnoreSmallDifferences(t *testing.T) {
 	v := equals("abcde")
-	reports("b", func(r *Report) { r.Write = gainMin })(v)
-	reports("c", func(r *Report) { r.Write = 5 * gainMin })(v)
+	reports("b", func(r *LatencyReport) { r.Write = gainMin })(v)
+	reports("c", func(r *LatencyReport) { r.Write = 5 * gainMin })(v)
 	if ranks, tiers := v.Ranks(), v.Tiers(); ranks["b"] == 0 || tiers["b"] != 0 || tiers["c"] == 0 {
 		t.Errorf("got the ranks %v and the tiers %v; want only c in a lower tier", ranks, tiers)
 	}

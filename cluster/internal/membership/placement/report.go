@@ -1,8 +1,9 @@
 // Package placement decides which voter should lead.
 //
 // Distance, packet loss, a slow disk and a starved process all show as one quantity: how long a
-// commit would take under each voter. Every voter sends the others a [Report]. A [View] ranks the
-// voters by those reports, and the leader's [Judge] decides when a difference is worth a transfer.
+// commit would take under each voter. Every voter sends the others a [LatencyReport]. A [View]
+// ranks the voters by those reports, and the leader's [Judge] decides when a difference is worth a
+// transfer.
 //
 // Load follows leadership, and makes any idle follower look better. Three things keep that from
 // moving leadership in circles: estimators that ignore queueing (estimate.go), a ranking that
@@ -18,8 +19,8 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
-// A Report is what a voter has measured. It is immutable once it has been shared.
-type Report struct {
+// A LatencyReport is what a voter has measured. It is immutable once it has been shared.
+type LatencyReport struct {
 	Priority int           `json:"priority,omitempty"`
 	Uptime   time.Duration `json:"uptime_ns"`
 	// Unfit means that the voter is stopping, leaving, misplaced or short of disk space.
@@ -51,7 +52,7 @@ const (
 )
 
 // Valid reports whether a report from the network is within its bounds.
-func (r *Report) Valid() bool {
+func (r *LatencyReport) Valid() bool {
 	for id, l := range r.Links {
 		if member.ValidID(id) != nil || !isLatency(l.RoundTrip) || l.Loss < 0 || l.Loss > 1 {
 			return false
@@ -65,7 +66,7 @@ func isLatency(d time.Duration) bool { return d >= 0 && d <= latencyMax }
 
 // Reports holds the recent reports, by voter ID. It lacks voters that are down or run an older
 // build.
-type Reports map[string]Report
+type Reports map[string]LatencyReport
 
 // Between returns the link between two voters, without the time that their scheduling delays can
 // explain. It takes the worse of their measurements, since a proxy can slow the streams that one of
@@ -83,6 +84,6 @@ func (r Reports) Between(a, b string) (_ Link, known bool) {
 const wakeupMax = 2 * time.Millisecond
 
 // withoutDelay corrects a measurement during which the voter's process had to be scheduled twice.
-func (r Report) withoutDelay(d time.Duration) time.Duration {
+func (r LatencyReport) withoutDelay(d time.Duration) time.Duration {
 	return max(0, d-2*max(0, r.Delay-wakeupMax))
 }

@@ -85,7 +85,7 @@ func (w *world) view() *View {
 	for i := range w.hosts {
 		h := &w.hosts[i]
 		h.delays.Add(w.delay(i))
-		r := Report{Write: h.write + w.delay(i), Delay: h.delays.Delay(), PeakDelay: h.delays.Peak()}
+		r := LatencyReport{Write: h.write + w.delay(i), Delay: h.delays.Delay(), PeakDelay: h.delays.Peak()}
 		if i == w.leader {
 			r.Write += w.loadWrite
 		}

@@ -45,7 +45,7 @@ func (f *alertFlags) run(ctx context.Context, b backend.Backend, stderr io.Write
 	} else if err != nil {
 		return err
 	}
-	return f.check(ctx, client, grant, func(r *report) error { return f.send(grant, r, stderr) })
+	return f.check(ctx, client, grant, func(r *jobsReport) error { return f.send(grant, r, stderr) })
 }
 
 func inTime(ctx context.Context, do func(context.Context) error) error {
@@ -56,7 +56,7 @@ func inTime(ctx context.Context, do func(context.Context) error) error {
 
 // check compares the jobs with the last message, and sends the news.
 func (f *alertFlags) check(
-	ctx context.Context, client *lockapi.Client, grant *lockapi.Grant, send func(*report) error,
+	ctx context.Context, client *lockapi.Client, grant *lockapi.Grant, send func(*jobsReport) error,
 ) error {
 	last, r, err := f.read(ctx, client)
 	if err != nil {
@@ -88,7 +88,7 @@ func (f *alertFlags) check(
 }
 
 // read returns the record of the last message, and a report on the jobs.
-func (f *alertFlags) read(ctx context.Context, client *lockapi.Client) (record, *report, error) {
+func (f *alertFlags) read(ctx context.Context, client *lockapi.Client) (record, *jobsReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
 	defer cancel()
 	stored, err := client.Load(ctx, f.name)
@@ -99,11 +99,11 @@ func (f *alertFlags) read(ctx context.Context, client *lockapi.Client) (record, 
 	if !ours {
 		return record{}, nil, cli.Usagef("%q has another program's value: choose a NAME for this alert alone", f.name)
 	}
-	r, err := newReport(client.ListJobs(ctx, f.prefix), f.failures, last)
+	r, err := newJobsReport(client.ListJobs(ctx, f.prefix), f.failures, last)
 	return last, r, err
 }
 
-func (f *alertFlags) reasonToSend(last record, r *report) reason {
+func (f *alertFlags) reasonToSend(last record, r *jobsReport) reason {
 	switch {
 	case last.Sent == 0:
 		return firstCheck

@@ -72,7 +72,7 @@ func (r record) recovering(j *job.Info) (since int64, listed bool) {
 func (r record) isNew(p problem) bool { return !slices.Contains(r.Named, hash(p.Name)) }
 
 // afterCheck returns the record that follows r once a check has made this report.
-func (r record) afterCheck(checked *report) record {
+func (r record) afterCheck(checked *jobsReport) record {
 	r.Digest = checked.digest()
 	r.Sent = min(r.Sent, checked.now.Unix())
 	r.Watched = map[string]int64{}

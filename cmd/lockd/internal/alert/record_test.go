@@ -56,7 +56,7 @@ func (s *site) checkWith(result error) (message string) {
 	grant, err := s.client.Mutex(s.flags.name).Acquire(s.t.Context())
 	require.NoError(s.t, err)
 	s.age(grant, time.Minute)
-	err = s.flags.check(s.t.Context(), s.client, grant, func(r *report) error {
+	err = s.flags.check(s.t.Context(), s.client, grant, func(r *jobsReport) error {
 		message = r.Text
 		return result
 	})
@@ -216,8 +216,8 @@ func TestFastHostSendsNothingEarly(t *testing.T) {
 	assert.Equal(t, noNews, f.reasonToSend(last, reportAfter(t, last, j)), "a recovery")
 }
 
-func reportAfter(t *testing.T, last record, j job.Info) *report {
-	r, err := newReport(func(yield func(job.Info, error) bool) { yield(j, nil) }, 1, last)
+func reportAfter(t *testing.T, last record, j job.Info) *jobsReport {
+	r, err := newJobsReport(func(yield func(job.Info, error) bool) { yield(j, nil) }, 1, last)
 	require.NoError(t, err)
 	return r
 }
@@ -270,7 +270,7 @@ func TestReminder(t *testing.T) {
 
 func TestRecordOfManyJobsFitsAValue(t *testing.T) {
 	now := time.Now().Unix()
-	recovering := &report{now: time.Now()}
+	recovering := &jobsReport{now: time.Now()}
 	for i := range 1000 {
 		name := fmt.Sprint("job/", i)
 		recovering.Problems = append(recovering.Problems, problem{Name: name, wellSince: now})

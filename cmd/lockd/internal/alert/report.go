@@ -20,8 +20,8 @@ const (
 	lineLengthMax = 240
 )
 
-// A report is the result of one check, and the document of --json.
-type report struct {
+// A jobsReport is the result of one check, and the document of --json.
+type jobsReport struct {
 	Text     string    `json:"text"`
 	OK       bool      `json:"ok"`
 	Jobs     int       `json:"jobs"` // how many were checked
@@ -51,9 +51,9 @@ func unstable(j *job.Info, wellSince int64) problem {
 	return problem{Name: j.Name, State: "unstable", Summary: summary, wellSince: wellSince}
 }
 
-// newReport checks jobs, which are sorted by name. It leaves Text to describe.
-func newReport(jobs iter.Seq2[job.Info, error], failures int, last record) (*report, error) {
-	r := &report{Problems: []problem{}, now: time.Now()}
+// newJobsReport checks jobs, which are sorted by name. It leaves Text to describe.
+func newJobsReport(jobs iter.Seq2[job.Info, error], failures int, last record) (*jobsReport, error) {
+	r := &jobsReport{Problems: []problem{}, now: time.Now()}
 	for j, err := range jobs {
 		if err != nil {
 			return nil, err
@@ -98,7 +98,7 @@ func awaitsSuccess(j *job.Info) bool {
 
 // digest identifies the set of jobs that need attention. It omits their states: one cause can make
 // a job hung, late and failed in turn.
-func (r *report) digest() string {
+func (r *jobsReport) digest() string {
 	sum := sha256.New()
 	fmt.Fprintln(sum, r.Jobs > 0)
 	for _, p := range r.Problems {
@@ -108,7 +108,7 @@ func (r *report) digest() string {
 }
 
 // newFirst returns the problems, beginning with those that the last message did not name.
-func (r *report) newFirst(last record) []problem {
+func (r *jobsReport) newFirst(last record) []problem {
 	var first, rest []problem
 	for _, p := range r.Problems {
 		if last.isNew(p) {
@@ -123,7 +123,7 @@ func (r *report) newFirst(last record) []problem {
 // describe sets Text. Other clients choose the names, so no line begins with one, or has a control
 // character: some versions of mail execute a line that begins with a tilde. In a chat, they must
 // not become links or mentions either.
-func (r *report) describe(prefix string, why reason, last record, forChat bool) {
+func (r *jobsReport) describe(prefix string, why reason, last record, forChat bool) {
 	lines := []string{r.headline(prefix)}
 	if why == reminder {
 		lines[0] = "Reminder: " + lines[0]
@@ -150,7 +150,7 @@ func (r *report) describe(prefix string, why reason, last record, forChat bool) 
 	r.Text = strings.Join(lines, "\n")
 }
 
-func (r *report) headline(prefix string) string {
+func (r *jobsReport) headline(prefix string) string {
 	var scope string
 	if prefix != "" {
 		scope = fmt.Sprintf(" below %q", prefix)

@@ -12,8 +12,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 )
 
-func reportOf(t *testing.T, failures int, all ...job.Info) *report {
-	r, err := newReport(func(yield func(job.Info, error) bool) {
+func reportOf(t *testing.T, failures int, all ...job.Info) *jobsReport {
+	r, err := newJobsReport(func(yield func(job.Info, error) bool) {
 		for _, j := range all {
 			j.Judged = true
 			yield(j, nil)

@@ -23,7 +23,7 @@ const (
 
 // send runs COMMAND with the report on its standard input. After an error, the message might or
 // might not have arrived.
-func (f *alertFlags) send(grant *lockapi.Grant, r *report, stderr io.Writer) error {
+func (f *alertFlags) send(grant *lockapi.Grant, r *jobsReport, stderr io.Writer) error {
 	path, err := exec.LookPath(f.args[0])
 	if err != nil {
 		return err

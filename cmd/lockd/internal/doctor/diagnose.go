@@ -39,7 +39,7 @@ type fetcher func(preferred ...string) ([]diagnose.Finding, error)
 
 // examine probes every member, and merges the results with one node's findings. It needs neither
 // a leader nor a quorum, and fails only if no node responds.
-func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
+func examine(ctx context.Context, c cluster, fetch fetcher) (*diagnosis, error) {
 	status, err := c.Status(ctx)
 	if err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*report, error) {
 		return nil, err
 	}
 	all := append([]diagnose.Finding{}, diagnose.AddProbes(fromNode, probes)...) // never null
-	r := &report{
+	r := &diagnosis{
 		Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, Indirect: indirect, status: status,
 		whyIndirect: reason,
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
 )
 
-// A report is the output of lockd doctor --json.
-type report struct {
+// A diagnosis is the output of lockd doctor --json.
+type diagnosis struct {
 	Healthy  bool               `json:"healthy"`
 	Nodes    int                `json:"nodes"`    // how many responded
 	Findings []diagnose.Finding `json:"findings"` // most severe first; never null
@@ -44,7 +44,7 @@ type member struct {
 	Role string `json:"role"`
 }
 
-func (r *report) addFleet(probes []diagnose.Probe) {
+func (r *diagnosis) addFleet(probes []diagnose.Probe) {
 	summary := diagnose.FleetOf(&r.status)
 	if summary == nil {
 		return
@@ -63,7 +63,7 @@ func (r *report) addFleet(probes []diagnose.Probe) {
 
 // addOwnCertificate does not rely on the nodes' finding, which this client might lack the right to
 // see.
-func (r *report) addOwnCertificate(problem string) {
+func (r *diagnosis) addOwnCertificate(problem string) {
 	own := diagnose.Finding{
 		Check: diagnose.ClientCertificate, Severity: diagnose.Warning, Problem: problem, Remedy: expiry.Remedy,
 	}
@@ -121,7 +121,7 @@ if no node responds.`,
 
 func fetchFrom(ctx context.Context, nodes *operator.Client) fetcher {
 	return func(preferred ...string) ([]diagnose.Finding, error) {
-		r, _, err := operator.Fetch[diagnose.Report](ctx, nodes, "/v1/findings", "findings", preferred...)
+		r, _, err := operator.Fetch[diagnose.FindingsResponse](ctx, nodes, "/v1/findings", "findings", preferred...)
 		return r.Findings, err
 	}
 }
@@ -134,7 +134,7 @@ func checksHelp() string {
 	return text.String()
 }
 
-func (r *report) print(out io.Writer, asJSON bool) (err error) {
+func (r *diagnosis) print(out io.Writer, asJSON bool) (err error) {
 	if asJSON {
 		err = cli.PrintJSON(out, r)
 	} else {
@@ -146,7 +146,7 @@ func (r *report) print(out io.Writer, asJSON bool) (err error) {
 	return err
 }
 
-func (r *report) printText(out io.Writer) error {
+func (r *diagnosis) printText(out io.Writer) error {
 	if r.Fleet != nil {
 		table := cli.Table(out)
 		cli.PrintMembers(table, r.status)

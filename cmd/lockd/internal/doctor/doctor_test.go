@@ -171,7 +171,7 @@ func (w *fakeCluster) expectJobs(n api.Seq) {
 }
 
 // examine runs the doctor against a real monitor on n1.
-func (w *fakeCluster) examine(t *testing.T) *report {
+func (w *fakeCluster) examine(t *testing.T) *diagnosis {
 	c := fakeBackend{w}
 	problems := func(context.Context) jobs.Problems { return w.jobs }
 	polled := diagnose.Node{Status: c.Status, Health: c.Health, Look: c.Look, Jobs: problems}

@@ -34,7 +34,7 @@ func TestReportSources(t *testing.T) {
 
 func TestFindingsArePrintable(t *testing.T) {
 	var out strings.Builder
-	r := report{Findings: []diagnose.Finding{{Problem: "P\x1b", Remedy: "R\x1b"}}}
+	r := diagnosis{Findings: []diagnose.Finding{{Problem: "P\x1b", Remedy: "R\x1b"}}}
 	require.NoError(t, r.printText(&out))
 	require.Equal(t, "1. P\ufffd\n   R\ufffd\n", out.String())
 }

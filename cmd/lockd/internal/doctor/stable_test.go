@@ -9,6 +9,6 @@ import (
 
 func TestStableJSON(t *testing.T) {
 	golden.Names(t, "json-doctor", func(w io.Writer) {
-		golden.Fields(w, "report", report{})
+		golden.Fields(w, "report", diagnosis{})
 	})
 }

@@ -24,7 +24,7 @@ import (
 // A manualHolder is what hold needs of an *operator.Client.
 type manualHolder interface {
 	Lock(ctx context.Context, name string) (jsondoc.Lock, error)
-	Hold(context.Context, admin.Hold) (held bool, lock jsondoc.Lock, err error)
+	Hold(context.Context, admin.HoldRequest) (held bool, lock jsondoc.Lock, err error)
 }
 
 const holdHelp = `Hold the lock NAME until you run "lockd free NAME", or until the time that --for
@@ -51,7 +51,7 @@ to the same unique value in each. All three commands then treat it as yours.`
 // A holdCommand is an invocation of hold.
 type holdCommand struct {
 	holdFlags
-	admin.Hold
+	admin.HoldRequest
 	life  time.Duration // --for
 	until string        // --until
 	end   time.Time     // --until, parsed; zero without it
@@ -110,7 +110,7 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 	if mustSave { // before the request, whose outcome can be unknown
 		saveErr = h.by.SaveKey(h.Name, h.By.Key)
 	}
-	held, document, err := cluster.Hold(ctx, h.Hold)
+	held, document, err := cluster.Hold(ctx, h.HoldRequest)
 	if held && err == nil && h.outlastsUntil() {
 		held, document = h.correctExpiry(ctx, cluster, document, stderr)
 	}

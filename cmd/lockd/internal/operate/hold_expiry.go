@@ -71,7 +71,7 @@ func (h *holdCommand) correctExpiry(
 ) (held bool, lock jsondoc.Lock) {
 	h.Life = h.lifeLeft()
 	h.Wait = 0
-	held, lock, err := cluster.Hold(ctx, h.Hold)
+	held, lock, err := cluster.Hold(ctx, h.HoldRequest)
 	if err != nil {
 		fmt.Fprintf(stderr, "lockd: warning: the hold might outlast --until %s: %v\n", h.until, err)
 		return true, granted

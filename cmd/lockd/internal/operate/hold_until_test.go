@@ -24,7 +24,7 @@ type slowHolder struct {
 	err      error
 }
 
-func (s *slowHolder) Hold(_ context.Context, h admin.Hold) (bool, jsondoc.Lock, error) {
+func (s *slowHolder) Hold(_ context.Context, h admin.HoldRequest) (bool, jsondoc.Lock, error) {
 	s.requests = append(s.requests, fmt.Sprint(time.Duration(h.Life), h.Wait))
 	if len(s.requests) == 1 {
 		time.Sleep(10 * time.Minute)
@@ -39,7 +39,7 @@ func TestHoldUntilAfterWaiting(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", os.DevNull)
 	for failure, want := range map[error]string{nil: "x is held", io.EOF: "might outlast --until"} {
 		synctest.Test(t, func(t *testing.T) {
-			h := holdCommand{Hold: admin.Hold{Wait: 2 * time.Hour}, until: time.Now().Add(time.Hour).Format(time.RFC3339)}
+			h := holdCommand{HoldRequest: admin.HoldRequest{Wait: 2 * time.Hour}, until: time.Now().Add(time.Hour).Format(time.RFC3339)}
 			require.NoError(t, h.setExpiry(false))
 			s, out := &slowHolder{err: failure}, new(strings.Builder)
 			err := h.hold(t.Context(), s, out, out)

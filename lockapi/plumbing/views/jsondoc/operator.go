@@ -38,8 +38,8 @@ type Person struct {
 	Key  string `json:"hold_key,omitempty"`
 }
 
-// Hold is the request of POST /v1/locks/{name}/hold.
-type Hold struct {
+// HoldRequest is the request of POST /v1/locks/{name}/hold.
+type HoldRequest struct {
 	Person
 	Why       string `json:"why,omitempty"`
 	MaxHoldMS *int64 `json:"max_hold_ms,omitempty"` // 0 means no expiry; nil keeps the current one
@@ -47,8 +47,8 @@ type Hold struct {
 	Prefix    bool   `json:"prefix,omitempty"`
 }
 
-// Free is the request of POST /v1/locks/{name}/free.
-type Free struct {
+// FreeRequest is the request of POST /v1/locks/{name}/free.
+type FreeRequest struct {
 	Person
 	Force bool `json:"force,omitempty"`
 }
