@@ -24,8 +24,7 @@ type DryRunResult struct {
 
 // DryRun reports whether a.Acquire would wait, and for what, without acquiring anything. The result
 // can be stale by the time it arrives: to take the locks if they are free, use TryAcquire. A
-// guarded name counts as free if no lockd client holds it, and so does a cached lock. The errors
-// are ErrConflict and those of Client.Inspect.
+// cached lock counts as free. The errors are ErrConflict and those of Client.Inspect.
 //
 // Experimental: it can change or be removed in a minor release.
 func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {

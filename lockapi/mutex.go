@@ -37,8 +37,8 @@ func (c *Client) Prefix(prefix string) *Mutex { return &Mutex{c.request(Prefix(p
 // error may also match one of these:
 //
 //   - ErrNotAcquired: the acquire was queued, and another owner holds the lock.
-//   - ErrUnavailable: the acquire was not sent, or the Redis server that guards the name did not
-//     set its key. If a node was overloaded, the error also matches ErrOverloaded.
+//   - ErrUnavailable: the acquire was not sent. If a node was overloaded, the error also matches
+//     ErrOverloaded.
 //   - ErrUnknown: the service has not yet confirmed that the acquire is withdrawn. The client keeps
 //     trying in the background; if it dies, the acquire ends with the session.
 //

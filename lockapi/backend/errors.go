@@ -85,19 +85,6 @@ func (e *LimitError) Result() api.Result {
 // Is matches ErrLimit.
 func (e *LimitError) Is(target error) bool { return target == ErrLimit }
 
-// ErrUnconfirmed is the ErrUnavailable of an acquire that waited in vain for the key of a guarded
-// name.
-var ErrUnconfirmed error = unconfirmedError{}
-
-type unconfirmedError struct{}
-
-func (unconfirmedError) Error() string {
-	return "unavailable: the Redis server that guards this name did not set its key in time (see lockd doctor); " +
-		"the lock was not acquired, and its holder is unknown"
-}
-
-func (unconfirmedError) Is(target error) bool { return target == ErrUnavailable }
-
 // A lateError is the ErrUnavailable of a request that expired before it was executed.
 type lateError struct{}
 
@@ -142,11 +129,6 @@ func ErrorOf(r api.Result) error {
 		return &ConflictError{}
 	case api.StatusLimitConflict:
 		return &ConflictError{Kind: api.KindSemaphore, Limit: r.SemaphoreLimit()}
-	case api.StatusGuarded:
-		return fmt.Errorf("%w: this name also excludes Redis clients (--guard), so it can only be acquired exclusively, "+
-			"alone, and with lockapi or lockd run", ErrUnsupported)
-	case api.StatusUnconfirmed:
-		return unconfirmedError{}
 	case api.StatusLate:
 		return lateError{}
 	case api.StatusLevel:

@@ -43,7 +43,7 @@
 // request y behind an AcquireAll of both, which waits for x. A cluster resolves that by letting the
 // nested request pass, and so do local:// and mem://. These cases differ:
 //
-//   - On a guarded name, or one whose queue etcd clients see, the nested request fails with
+//   - On a name whose queue etcd clients see, the nested request fails with
 //     lockapi.ErrDeadlock instead. Python's manager then releases its locks, and starts over.
 //   - redis:// and etcd:// neither detect that cycle nor let a request pass. Managers of this
 //     package still cannot deadlock there, but a caller that takes x and then y needs a deadline.

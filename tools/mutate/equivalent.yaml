@@ -193,6 +193,11 @@ lockapi/plumbing/session/expire.go:
     operator: '<='
     reason: equal deadlines expire together
 
+lockapi/plumbing/session/extend.go:
+  - line: 'if g.heapIndex >= 0 && until > g.until {'
+    operator: '>='
+    reason: it would store the same deadline
+
 lockapi/plumbing/session/finish.go:
   - line: 'if s.validUntil(g) < s.renewals.nextCheck {'
     operator: '<='
@@ -202,17 +207,6 @@ lockapi/plumbing/session/grant.go:
   - line: 'if len(specs) > 1 {'
     operator: '>='
     reason: rest would be empty instead of nil
-
-lockapi/plumbing/session/guard.go:
-  - line: 'func (h guardHeap) Less(i, k int) bool { return h.grantHeap[i].ends < h.grantHeap[k].ends }'
-    operator: '<='
-    reason: equal deadlines expire together
-  - line: 'if g.heapIndex < 0 || until <= g.until {'
-    operator: '<'
-    reason: it would store the same deadline
-  - line: 'case !known || ends <= g.ends:'
-    operator: '<'
-    reason: it would store the same deadline
 
 lockapi/plumbing/session/pending/table.go:
   - line: 't.lastID++'

@@ -150,15 +150,12 @@ func (s *Session) withdrawUnanswered(ctx context.Context) {
 
 // withdrawnError returns the error of an acquire that was withdrawn because of cause. It is
 // ErrNotAcquired only if the service responded that another owner holds the lock: the acquire was
-// rejected, or was queued for more than the key of a guarded name. Otherwise there might be no
-// holder to which the application could leave its work.
+// queued or rejected. Otherwise there might be no holder to which the application could leave its
+// work.
 func (s *Session) withdrawnError(a *pendingAcquire, cause error) error {
 	s.mu.Lock()
 	defer s.unlock()
 	rejected := a.settled && a.grant == nil
-	if a.uncertain || rejected && a.result.Status == api.StatusUnconfirmed {
-		return fmt.Errorf("%w: %w", backend.ErrUnconfirmed, cause)
-	}
 	if a.queued || rejected && errors.Is(backend.ErrorOf(*a.result), backend.ErrNotAcquired) {
 		return fmt.Errorf("%w: %w", backend.ErrNotAcquired, cause)
 	}
@@ -207,12 +204,10 @@ func (s *Session) abandon(a *pendingAcquire) {
 			s.settleCommand(&a.cmd)
 		}
 	}
-	r, err := s.complete(&c, sent)
-	if err != nil {
+	if _, err := s.complete(&c, sent); err != nil {
 		return // the acquire ends with the session
 	}
 	s.mu.Lock()
-	a.uncertain = r.Status == api.StatusUnconfirmed
 	delete(s.acquires, a.cmd.Seq)
 	s.settleSeq(a.cmd.Seq)
 	s.unlock()

@@ -37,7 +37,6 @@ type pendingAcquire struct {
 
 	recalled  bool // a recall has overtaken its grant
 	abandoned bool
-	uncertain bool // withdrawn while the lock possibly had no holder
 
 	done   chan struct{} // closed when settled; nil until a caller waits
 	grant  *Grant        // set if granted to this session
@@ -191,9 +190,6 @@ func (s *Session) handleResponse(a *pendingAcquire, r *api.Result) *Grant {
 	s.credit(a.sent, now, r)
 	s.stopAwaitingResponse(a)
 	s.settle(a, r)
-	if r.Status == api.StatusQueued {
-		s.renewWhileWaiting(now)
-	}
 	g := a.grant
 	if g != nil && (g.cause != nil || s.needsRenewal(g, now) || !s.hold(g, now)) {
 		g = nil
@@ -342,7 +338,7 @@ var errReclaimed = fmt.Errorf("%w: this process did not collect the grant within
 // rejection returns the error of an acquire that ended without a grant.
 func rejection(a *pendingAcquire) error {
 	err := backend.Refusal(a.cmd.Specs, *a.result)
-	if a.result.Status == api.StatusTimeout || a.result.Status == api.StatusUnconfirmed && a.cmd.Wait != 0 {
+	if a.result.Status == api.StatusTimeout {
 		return fmt.Errorf("%w: %w", err, context.DeadlineExceeded)
 	}
 	if err == nil {

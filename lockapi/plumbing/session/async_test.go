@@ -180,7 +180,7 @@ func TestAsyncPendingRelease(t *testing.T) {
 		withAsync(t, func(t *testing.T, s *Session, b *scriptedAsync, renewal firstAttempt) {
 			renewal.respond(renewal.Key(), api.Result{Status: api.StatusOK}, nil)
 			s.client.config.BackgroundRelease = true
-			g := s.allocGrant(1, api.LockSpec{Name: "x"}, 1, 0, 0)
+			g := s.allocGrant(1, api.LockSpec{Name: "x"}, 1, 0)
 			g.owner = s.generatedOwner(&api.Command{})
 			if err := g.Release(t.Context()); err != nil || len(b.first) != 1 {
 				t.Fatalf("got %v and %d commands; want the release to be sent", err, len(b.first))

@@ -19,18 +19,15 @@ func TestAllGrantsExpireTogether(t *testing.T) {
 	s.ttl, s.retained = time.Hour, make(map[api.GrantID]*retention)
 	s.now = func() time.Duration { return 5 * time.Second }
 	const seconds = api.Instant(api.Second)
-	var held, guarded []*Grant
+	var held []*Grant
 	for _, ends := range []api.Instant{1, 2, 9} {
-		h, g := &Grant{session: s, until: ends * seconds}, &Grant{session: s, since: 1, ends: time.Duration(ends * seconds)}
-		heap.Push(&s.maxHolds, h)
-		heap.Push(&s.guards, g)
-		held, guarded = append(held, h), append(guarded, g)
+		g := &Grant{session: s, until: ends * seconds}
+		heap.Push(&s.maxHolds, g)
+		held = append(held, g)
 	}
 	s.expire(s.now())
-	for what, all := range map[string][]*Grant{"with a MaxHold": held, "of guarded names": guarded} {
-		if all[0].cause == nil || all[1].cause == nil || all[2].cause != nil {
-			t.Errorf("grants %s, of which two are over: %v, %v, %v", what, all[0].cause, all[1].cause, all[2].cause)
-		}
+	if held[0].cause == nil || held[1].cause == nil || held[2].cause != nil {
+		t.Errorf("grants of which two are over: %v, %v, %v", held[0].cause, held[1].cause, held[2].cause)
 	}
 }
 
@@ -70,7 +67,7 @@ func TestExtendedGrantExpiresLast(t *testing.T) {
 	first, second := &Grant{until: 1}, &Grant{until: 2}
 	heap.Push(&s.maxHolds, first)
 	heap.Push(&s.maxHolds, second)
-	s.updateDeadline(first, 3, 0)
+	s.postpone(first, 3)
 	if s.maxHolds[0] != second {
 		t.Error("the extended grant still expires first")
 	}
@@ -90,7 +87,6 @@ func TestDeadlinePassed(t *testing.T) {
 		{&Grant{until: deadline}, deadline, deadline, false, true},
 		{&Grant{until: deadline}, deadline, deadline - 1, false, false},
 		{&Grant{until: 9 * deadline}, 2 * deadline, deadline, false, false}, // only the session's lease has ended
-		{&Grant{since: 1, ends: deadline}, deadline, 0, false, true},
 	} {
 		s := &Session{lease: leaseUntil(2*deadline, test.credited)}
 		if passed, valid := s.deadlinePassed(test.g, test.now, deadline), s.hold(test.g, test.now); valid != test.valid ||

@@ -26,10 +26,6 @@ func (s *Session) expire(now time.Duration) {
 	for len(s.maxHolds) > 0 && now >= s.holdDeadline(s.maxHolds[0]) {
 		s.expireGrant(s.maxHolds[0], fmt.Errorf("%w: its max hold expired", backend.ErrLost))
 	}
-	for len(s.guards.grantHeap) > 0 && now >= s.guards.grantHeap[0].ends {
-		s.expireGrant(s.guards.grantHeap[0], fmt.Errorf("%w: its key in the other lock service was not confirmed in time",
-			backend.ErrLost))
-	}
 }
 
 // expireGrant ends a grant that the service might still have, because machine time stops while
@@ -65,9 +61,6 @@ func (s *Session) nextExpiry() (at time.Duration, ok bool) {
 	}
 	if len(s.maxHolds) > 0 {
 		at = min(at, s.holdDeadline(s.maxHolds[0]))
-	}
-	if len(s.guards.grantHeap) > 0 {
-		at = min(at, s.guards.grantHeap[0].ends)
 	}
 	return at, true
 }

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"container/heap"
 	"context"
 	"fmt"
 	"time"
@@ -14,10 +15,6 @@ func (g *Grant) Extend(ctx context.Context, d time.Duration) error {
 	if err := checkMaxHold(d); err != nil {
 		return err
 	}
-	return g.extend(ctx, d)
-}
-
-func (g *Grant) extend(ctx context.Context, d time.Duration) error {
 	s := g.session
 	if err := g.awaitDecided(ctx); err != nil {
 		return err
@@ -65,11 +62,20 @@ func (g *Grant) extended(c *api.Command, sent time.Duration, r api.Result) error
 	case g.provesLoss(c, r):
 		s.finish(g, fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost))
 	case r.Status == api.StatusOK:
-		s.updateDeadline(g, r.Until, r.Since)
+		s.postpone(g, r.Until)
 	}
 	s.unlock()
 	if gone := g.endedError(); gone != nil {
 		return gone
 	}
 	return backend.ErrorOf(r)
+}
+
+// postpone moves the end of a held grant's MaxHold to until, unless a response that arrived earlier
+// has moved it further. mu must be held.
+func (s *Session) postpone(g *Grant, until api.Instant) {
+	if g.heapIndex >= 0 && until > g.until {
+		g.until = until
+		heap.Fix(&s.maxHolds, g.heapIndex)
+	}
 }

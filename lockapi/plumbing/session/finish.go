@@ -26,10 +26,7 @@ func (s *Session) finish(g *Grant, cause error) {
 		}
 	}
 	if g.heapIndex >= 0 {
-		heap.Remove(s.heapOf(g), g.heapIndex)
-	}
-	if g.over != nil {
-		close(g.over)
+		heap.Remove(&s.maxHolds, g.heapIndex)
 	}
 	lost := g.confirmed && errors.Is(cause, backend.ErrLost)
 	if lost {
@@ -53,12 +50,8 @@ func (s *Session) hold(g *Grant, now time.Duration) bool {
 	if g.cached != nil {
 		s.admit(g, now)
 	}
-	if g.since != 0 {
-		g.over = make(chan struct{})
-		s.spawn(g.pollDeadline)
-	}
 	if g.until != 0 {
-		heap.Push(s.heapOf(g), g)
+		heap.Push(&s.maxHolds, g)
 	}
 	if s.validUntil(g) < s.renewals.nextCheck {
 		s.wakeRenewals() // otherwise the grant's context would be canceled late
@@ -68,13 +61,13 @@ func (s *Session) hold(g *Grant, now time.Duration) bool {
 
 // needsRenewal reports whether a new grant would lose much of its MaxHold to an old sample.
 func (s *Session) needsRenewal(g *Grant, now time.Duration) bool {
-	return g.until != 0 && g.since == 0 && s.lease.IsStale(g.until, now)
+	return g.until != 0 && s.lease.IsStale(g.until, now)
 }
 
 func (s *Session) validUntil(g *Grant) time.Duration {
 	until := s.lease.Deadline()
-	if own, ok := s.ownDeadline(g); ok {
-		until = min(until, own)
+	if g.until != 0 {
+		until = min(until, s.holdDeadline(g))
 	}
 	if s.isCached(g) {
 		until = min(until, s.cache.ends())
@@ -83,12 +76,8 @@ func (s *Session) validUntil(g *Grant) time.Duration {
 }
 
 // deadlinePassed reports whether the grant's MaxHold has expired beyond what a renewal could
-// change, as shown by a command that was sent after asked. A guarded grant's deadline does not
-// move.
+// change, as shown by a command that was sent after asked.
 func (s *Session) deadlinePassed(g *Grant, now, asked time.Duration) bool {
-	if g.since != 0 {
-		return now >= g.ends
-	}
 	if g.until == 0 || s.lease.LastSent() < asked {
 		return false
 	}

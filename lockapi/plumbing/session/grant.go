@@ -36,10 +36,8 @@ type Grant struct {
 	wanted    bool          // it has been recalled
 	recall    *recallState  // nil until it is needed
 	until     api.Instant   // end of its MaxHold, or 0
-	since     api.Instant   // guarded names only: see api.Result
 	ends      time.Duration // until on the local clock; it never decreases
-	over      chan struct{} // guarded names only: closed when it has ended
-	heapIndex int           // index in Session.maxHolds or Session.guards, or -1
+	heapIndex int           // index in Session.maxHolds, or -1
 	cause     error         // why it ended; context.Canceled after Release
 	contexts  *holdContexts // of the current hold; nil until they are needed
 	watch     *lossWatch    // nil without a hook
@@ -55,7 +53,7 @@ func newGrant(s *Session, c *api.Command, r *api.Result) *Grant {
 			return !r.Includes(place)
 		})
 	}
-	g := s.allocGrant(r.Grant, specs[0], r.Token, r.Since, r.Until)
+	g := s.allocGrant(r.Grant, specs[0], r.Token, r.Until)
 	g.owner, g.count = c.Owner, r.Count
 	if len(specs) > 1 {
 		tokens := r.Rest.All()
@@ -70,16 +68,14 @@ func newGrant(s *Session, c *api.Command, r *api.Result) *Grant {
 	return g
 }
 
-func (s *Session) allocGrant(id api.GrantID, first api.LockSpec, token api.Token, since, until api.Instant) *Grant {
+func (s *Session) allocGrant(id api.GrantID, first api.LockSpec, token api.Token, until api.Instant) *Grant {
 	g := s.client.config.NewGrant(first.Name, token)
 	g.session = s
 	g.id = id
 	g.spec = first
 	g.token = token
-	g.since = since
 	g.until = until
 	g.heapIndex = -1
-	g.ends, _ = s.lease.GuardDeadline(since, until)
 	return g
 }
 

@@ -16,6 +16,9 @@ import (
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
+// long is the TTL of sessions that do not end in these tests.
+const long = 20 * time.Minute
+
 // A max hold within the safety margin is rejected before anything is sent.
 func TestMaxHoldWithinTheMargin(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
@@ -139,5 +142,21 @@ func TestExtendThatIsNeverSent(t *testing.T) {
 		if err := g.Extend(w.Timeout(time.Second), time.Hour); !errors.Is(err, context.DeadlineExceeded) || !g.Valid() {
 			t.Errorf("%v, valid: %t", err, g.Valid())
 		}
+	})
+}
+
+// The end of a MaxHold is paused with machine time, once a later command has shown that it stopped.
+func TestClockStopsWhileHeld(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{TTL: long})
+		g := w.Take(c.Mutex("x").WithMaxHold(30 * time.Second).Acquire)
+		w.Stall(20 * time.Second)
+		time.Sleep(3 * time.Second)
+		w.Release(w.Acquire(c.Mutex("other")))
+		time.Sleep(10 * time.Second)
+		if !g.Valid() {
+			t.Errorf("the grant has ended: %v", g.Err())
+		}
+		w.Release(g)
 	})
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/lockapi/plumbing/session/lease"
 )
 
 const (
@@ -92,7 +91,7 @@ func (s *Session) maintain() {
 // maintainAt returns when maintain must run next. mu must be held.
 func (s *Session) maintainAt(now time.Duration) time.Duration {
 	next := now + s.life/hedgeDivisor // timers can stop while the host sleeps
-	if len(s.maxHolds)+s.guards.Len() > 0 {
+	if len(s.maxHolds) > 0 {
 		next = min(next, now+s.ttl/hedgeDivisor)
 	}
 	//fault:sleep-delays-notice false
@@ -128,18 +127,6 @@ func (s *Session) renewIfDue(now time.Duration) {
 	if now >= r.next || r.wanted && !busy {
 		s.startRenewal(now)
 		r.next = renewAt(now, s.life)
-		if len(s.acquires) > 0 {
-			s.renewWhileWaiting(now)
-		}
-	}
-}
-
-// renewWhileWaiting brings the next renewal forward, if the TTL is so long that an acquire of a
-// guarded name would lack a recent sample. mu must be held.
-func (s *Session) renewWhileWaiting(now time.Duration) {
-	if at := now + lease.GuardRenewal; at < s.renewals.next && s.client.capabilities.Expiry {
-		s.renewals.next = at
-		s.wakeRenewals()
 	}
 }
 

@@ -98,18 +98,16 @@ func TestRequestedRenewals(t *testing.T) {
 
 // A session that never expires checks the clock often only while a grant has a deadline.
 func TestClockChecksWithoutExpiry(t *testing.T) {
-	for _, grants := range [][2]int{{0, 0}, {1, 0}, {0, 1}, {1, 1}} {
+	for grants := range 2 {
 		synctest.Test(t, func(t *testing.T) {
 			s := testSession(t, silent{})
 			s.life = time.Duration(api.TTLMax)
-			for i, h := range []heap.Interface{&s.maxHolds, &s.guards} {
-				for range grants[i] {
-					heap.Push(h, &Grant{until: api.Instant(9 * api.Hour), ends: 9 * time.Hour})
-				}
+			for range grants {
+				heap.Push(&s.maxHolds, &Grant{until: api.Instant(9 * api.Hour), ends: 9 * time.Hour})
 			}
 			s.beginRenewals()
 			synctest.Wait()
-			if d := s.renewals.nextCheck - s.now(); (d <= s.ttl/hedgeDivisor) != (grants != [2]int{}) {
+			if d := s.renewals.nextCheck - s.now(); (d <= s.ttl/hedgeDivisor) != (grants > 0) {
 				t.Errorf("%v grants: the next check is in %v", grants, d)
 			}
 		})

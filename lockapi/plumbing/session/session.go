@@ -66,7 +66,6 @@ type Session struct {
 	held     int                         // grants that the application holds, or has left in the cache
 	warned   bool                        // OnWarning was called with WarnEndangered
 	maxHolds grantHeap                   // held grants with a MaxHold
-	guards   guardHeap                   // held grants of guarded names
 	cache    cache
 
 	releases  []orphanRelease // grants to release in the background

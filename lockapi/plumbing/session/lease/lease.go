@@ -38,8 +38,8 @@ type sample struct {
 type Lease struct {
 	ttl, margin time.Duration
 
-	newest sample   // the last one sent
-	past   []sample // for guarded names: see remember
+	credited bool
+	newest   sample // the last one sent
 }
 
 // New returns the lease of a session that lasts for ttl after each command. margin is Margin(ttl),
@@ -54,7 +54,7 @@ func New(ttl, margin time.Duration) Lease { return Lease{ttl: ttl, margin: margi
 // consider its locks valid for 8 s after the session has expired.
 func (l *Lease) Credit(sent time.Duration, r *api.Result) bool {
 	switch r.Status {
-	case api.StatusOK, api.StatusQueued, api.StatusBusy, api.StatusNotHeld, api.StatusUnconfirmed:
+	case api.StatusOK, api.StatusQueued, api.StatusBusy, api.StatusNotHeld:
 	default:
 		//fault:rejection-renews skip
 		return false
@@ -63,12 +63,12 @@ func (l *Lease) Credit(sent time.Duration, r *api.Result) bool {
 	if !l.Credited() || s.sent > l.newest.sent || s.sent == l.newest.sent && s.at < l.newest.at {
 		l.newest = s
 	}
-	l.remember(s)
+	l.credited = true
 	return true
 }
 
 // Credited reports whether any command has renewed the session. Until then, no deadline is valid.
-func (l *Lease) Credited() bool { return len(l.past) > 0 }
+func (l *Lease) Credited() bool { return l.credited }
 
 // LastSent returns the latest time at which a credited command was first sent.
 func (l *Lease) LastSent() time.Duration { return l.newest.sent }

@@ -21,19 +21,17 @@ func newLease(ttl time.Duration) *Lease {
 	return &l
 }
 
-// A history is a client's clock, machine time, and the real time in which a guarded name's key
-// expires. Unless it is wrong, the client's clock counts at least 9/10 of real time. Machine time
-// can stop.
+// A history is a client's clock and machine time. Unless it is wrong, the client's clock counts at
+// least 9/10 of real time. Machine time can stop.
 type history struct {
 	*rapid.T
-	lease                *Lease
-	real, local, machine time.Duration
-	wrong                bool // the client's clock can stop too
+	lease          *Lease
+	local, machine time.Duration
+	wrong          bool // the client's clock can stop too
 }
 
 func (h *history) pass(most time.Duration) {
 	d := time.Duration(rapid.Int64Range(0, int64(most)).Draw(h.T, "time"))
-	h.real += d
 	if rapid.IntRange(0, 3).Draw(h.T, "leader") > 0 {
 		h.machine += d
 	}
@@ -119,58 +117,6 @@ func TestMaxHoldAfterAWait(t *testing.T) {
 			require.GreaterOrEqual(t, deadline-now, hold-Margin(2*hold))
 		}
 	})
-}
-
-// A key in another lock service expires in real time, even while machine time is stopped. The
-// client learns only the machine time just before the key was written and the key's TTL, after
-// other responses.
-//
-//fault:guard-counts-later-sample
-func TestGuardEndsBeforeTheKey(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		h := newHistory(t, 10*s)
-		h.real, h.machine, h.local = h.real+2*s, h.machine+2*s, h.local+2*s // so that the acquire is remembered
-		h.command(5 * s)
-		h.real, h.machine, h.local = h.real+s, h.machine+s, h.local+s
-		lasts := time.Duration(rapid.Int64Range(int64(s), int64(api.GuardHoldMax)).Draw(t, "lasts"))
-		since, expires := api.Instant(h.machine), h.real+lasts
-		for range rapid.IntRange(0, 10).Draw(t, "later commands") {
-			h.command(10 * s)
-		}
-		deadline, known := h.lease.GuardDeadline(since, since.Add(api.Duration(lasts)))
-		if latest := h.localAt(h.real, expires); known && deadline > latest {
-			t.Fatalf("the lease ends at %v, the key at %v", deadline, latest)
-		}
-	})
-}
-
-// A command applied at the very machine time from which a key counts might have been sent much
-// later, so it says nothing about the key's deadline.
-func TestGuardIgnoresSampleAtSameTime(t *testing.T) {
-	l := newLease(10 * s)
-	credit(l, time.Hour, 5*s)
-	if deadline, known := l.GuardDeadline(api.Instant(5*s), api.Instant(35*s)); known {
-		t.Errorf("the lease ends at %v", deadline)
-	}
-}
-
-// A bounded number of samples reaches back as far as any key can. A slow one does not hide the one
-// before it.
-func TestGuardSamples(t *testing.T) {
-	l := newLease(10 * s)
-	const last = 200 * s
-	for at := s; at <= last; at += s {
-		credit(l, at, at)
-	}
-	since := api.Instant(last).Add(-api.GuardHoldMax)
-	deadline, _ := l.GuardDeadline(since, api.Instant(last))
-	if len(l.past) != samplesMax || deadline != last-6100*time.Millisecond {
-		t.Errorf("%d samples, and the lease ends at %v", len(l.past), deadline)
-	}
-	credit(l, 0, last+s)
-	if deadline, _ := l.GuardDeadline(api.Instant(last+2*s), api.Instant(last+10*s)); deadline != last+9*s {
-		t.Errorf("the lease ends at %v", deadline)
-	}
 }
 
 // Neither a slow command nor a late response moves a deadline backward.
