@@ -3,8 +3,12 @@
 package redis_test
 
 import (
+	"context"
 	"errors"
+	"math/rand/v2"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,7 +19,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit/storetest"
 )
 
-// lockd and a client that locks with SET NX exclude each other.
+// The backend and a client that locks with SET NX exclude each other, in both directions.
 func TestNativeClients(t *testing.T) {
 	s := startServer(t)
 	u, ctx := storetest.User(t, s.url(), lockapi.Options{}), storetest.Context(t)
@@ -36,12 +40,55 @@ func TestNativeClients(t *testing.T) {
 	if place, err := waiting.Position(ctx); place != 1 || err != nil {
 		t.Errorf("place %d, %v", place, err)
 	}
+	assert.Equal(t, "theirs", s.client.Get(ctx, "x").Val(), "the key, while lockd waits")
 	s.client.Del(ctx, "x") // without a message
 	g, err := waiting.Result()
 	require.NoError(t, err)
 	set(false)
 	assert.NoError(t, g.Release(ctx))
 	set(true)
+}
+
+// Under contention, clients of the backend and clients that lock with SET NX never hold a key at
+// the same time, even while it is handed from one waiter to the next. The URL has a prefix.
+func TestNativeClientsUnderContention(t *testing.T) {
+	const (
+		clientsOfEachKind, rounds = 3, 30
+		deleteOwn                 = `return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1]) or 0`
+	)
+	s, ctx := startServer(t), storetest.Context(t)
+	var holders atomic.Int32
+	work := func() {
+		assert.EqualValues(t, 1, holders.Add(1), "holders")
+		time.Sleep(time.Millisecond)
+		holders.Add(-1)
+	}
+	var all sync.WaitGroup
+	for i := range clientsOfEachKind {
+		lock := storetest.User(t, "redis://"+s.address+"/0?prefix=locks:", lockapi.Options{TTL: time.Minute}).Mutex("x")
+		all.Go(func() {
+			for range rounds {
+				assert.NoError(t, lock.Do(ctx, func(context.Context, lockapi.Token) error { work(); return nil }))
+				time.Sleep(rand.N(10 * time.Millisecond)) // otherwise the queue never leaves the key free
+			}
+		})
+		all.Go(func() {
+			for done := 0; done < rounds; time.Sleep(rand.N(5 * time.Millisecond)) {
+				set, err := s.client.SetNX(ctx, "locks:x", i, time.Minute).Result()
+				if !assert.NoError(t, err) {
+					return
+				}
+				if set {
+					work()
+					deleted, err := s.client.Eval(ctx, deleteOwn, []string{"locks:x"}, i).Int()
+					assert.NoError(t, err)
+					assert.Equal(t, 1, deleted, "the key was replaced while SET NX held it")
+					done++
+				}
+			}
+		})
+	}
+	all.Wait()
 }
 
 // A key of another type counts as another library's lock.
