@@ -59,7 +59,7 @@ type Result struct {
 // A violation always wins. Otherwise the verdict is Undecided if no lock was granted, or if a
 // history with 100 operations, or 10 unanswered acquires or opens, ends with a long time in which
 // every acquire failed: a third of its length, from 5 to 30 s, and at least three TTLs. An invalid
-// history is Undecided too, and so is one of guarded names.
+// history is Undecided too.
 func Check(h history.History, searchTime time.Duration) *Result {
 	if err := h.Validate(); err != nil {
 		return &Result{
@@ -87,14 +87,7 @@ func (r *Result) requireProgress(p checker.Progress) {
 
 // findViolations checks a history from a correct recorder, so an invalid one is a violation.
 func findViolations(h history.History, searchTime time.Duration) *Result {
-	var search checker.Linear
-	var witness checker.Witness
-	guarded := checker.IsGuarded(h)
-	if guarded {
-		search = checker.Linearizable(checker.WithoutGuard(h), searchTime)
-	} else {
-		search, witness = checker.Linearizable(h, searchTime), checker.Witnessed(h)
-	}
+	search, witness := checker.Linearizable(h, searchTime), checker.Witnessed(h)
 	if search.Verdict == verdict.Violated {
 		witness.Findings = nil // it would repeat the violation, and list all its consequences
 	}
@@ -111,11 +104,7 @@ func findViolations(h history.History, searchTime time.Duration) *Result {
 		r.Verdict = Violated
 		r.Findings = append(r.Findings, describe(witness.Findings)...)
 	}
-	if guarded && r.Verdict == Pass {
-		r.Verdict, r.Linearizability = Undecided, Undecided
-		r.Findings = append(r.Findings, guardFinding)
-	}
-	r.describeChecks(h, guarded)
+	r.describeChecks(h)
 	return r
 }
 

@@ -6,13 +6,9 @@ import (
 	"github.com/lockd-io/lockd/jepsen/history"
 )
 
-// guardFinding says why a history of guarded names is at best undecided.
-const guardFinding = "These names are guarded (lockd serve --guard), and a history does not show what Redis did. " +
-	"No lock had two holders. To test all guarantees, choose a prefix that is not guarded."
-
 // describeChecks lists what a history could be checked for. It depends on nothing else, so a saved
 // history gets the same lists.
-func (r *Result) describeChecks(h history.History, guarded bool) {
+func (r *Result) describeChecks(h history.History) {
 	has := func(matches func(history.Op) bool) bool { return slices.ContainsFunc(h, matches) }
 	r.Checked = []string{"mutual exclusion, and one order of calls that explains the responses"}
 	r.describeTokens(h)
@@ -22,16 +18,13 @@ func (r *Result) describeChecks(h history.History, guarded bool) {
 		r.NotChecked = append(r.NotChecked, "expiry: no session has a TTL")
 	}
 	const queues = "FIFO order, and that a free lock is granted"
-	switch {
-	case guarded:
-		r.NotChecked = append(r.NotChecked, "FIFO order, refusals and reads: they depend on the guard")
-	case r.Witnessed == 0:
+	if r.Witnessed == 0 {
 		r.NotChecked = append(r.NotChecked, queues+": the service reports no log positions")
-	default:
-		r.Checked = append(r.Checked, queues)
-		if has(func(o history.Op) bool { return o.Kind == history.Store && o.Status == history.OK }) {
-			r.Checked = append(r.Checked, "a lock's value is the last one stored")
-		}
+		return
+	}
+	r.Checked = append(r.Checked, queues)
+	if has(func(o history.Op) bool { return o.Kind == history.Store && o.Status == history.OK }) {
+		r.Checked = append(r.Checked, "a lock's value is the last one stored")
 	}
 }
 

@@ -77,31 +77,3 @@ func raiseTokens(h history.History, name string) {
 		}
 	}
 }
-
-func TestGuardedNames(t *testing.T) {
-	const (
-		x       = `"kind":"acquire","wants":[{"name":"x","mode":"exclusive"}],`
-		refused = `{"client":1,"session":1,` + x + `"call":1,"return":2,"status":"fail","code":"busy","at":{"index":1}}`
-		granted = `{"client":2,"session":2,` + x + `"grant":2,"guard":100,"call":10,"return":11,"status":"ok"}`
-		revoked = `{"client":2,"session":2,"kind":"release","grant":2,"call":20,"return":21,"status":"fail","code":"not_held"}`
-		early   = `{"client":3,"session":3,` + x + `"grant":3,"guard":100,"call":100,"return":101,"status":"ok"}`
-		late    = `{"client":3,"session":3,` + x + `"grant":3,"guard":100,"call":120,"return":121,"status":"ok"}`
-	)
-	for name, c := range map[string]struct {
-		lines []string
-		want  Verdict
-		says  string
-	}{
-		"refused while free": {[]string{refused, granted}, Undecided, "--guard"},
-		"revoked":            {[]string{granted, revoked, late}, Undecided, "--guard"},
-		"two holders":        {[]string{granted, early}, Violated, "two holders"},
-		"forgotten":          {[]string{granted, revoked, early}, Violated, "two holders"},
-		"not guarded":        {[]string{refused, strings.Replace(granted, `"guard":100,`, "", 1)}, Violated, "free"},
-	} {
-		h, err := history.Load(strings.NewReader(strings.Join(c.lines, "\n")))
-		require.NoError(t, err, name)
-		r := Check(h, time.Minute)
-		assert.Equal(t, c.want, r.Verdict, name)
-		assert.Contains(t, r.String(), c.says, name)
-	}
-}

@@ -135,7 +135,7 @@ func TestRunNamesWhatIsMissing(t *testing.T) {
 	require.Zero(t, list.exitCode(), list.Output())
 	assert.Contains(t, list.Output(), "redis-server (missing)")
 
-	r := startRun(t, "--workload", "mixed,together")
+	r := startRun(t, "--workload", "mixed,outage")
 	assert.Equal(t, cli.ExitUnavailable, r.exitCode(), r.Output())
 	assert.Contains(t, r.Output(), "redis-server (not in PATH): make deps installs it")
 	assert.NotContains(t, r.Output(), "starting")

@@ -304,8 +304,7 @@ func code(value any) string {
 	}
 	code := strings.ReplaceAll(strings.ToLower(wordOf(value)), "-", "_")
 	allowsEffect := code == NoSession || code == Abandoned // which :fail rules out
-	meansGuard := code == Guarded || code == Unconfirmed   // only to lockd
-	if code == "" || strings.Contains(code, " ") || allowsEffect || meansGuard {
+	if code == "" || strings.Contains(code, " ") || allowsEffect {
 		return refused
 	}
 	return code

@@ -159,12 +159,3 @@ func FuzzFromJepsen(f *testing.F) {
 		require.NoError(t, Save(&bytes.Buffer{}, h))
 	})
 }
-
-// Another service's error must not make a history look like one of guarded names.
-func TestForeignErrorsAreNoGuard(t *testing.T) {
-	for _, word := range []keyword{Guarded, Unconfirmed} {
-		if got := code(word); got != refused {
-			t.Errorf(":%s gives the code %q; want %q", word, got, refused)
-		}
-	}
-}

@@ -55,9 +55,6 @@ const (
 	// NoSession means that the session has ended. The operation might have taken effect earlier: a
 	// retry gets this code either way.
 	NoSession = "no_session"
-	// Guarded and Unconfirmed are lockd's rejections for a guarded name: see Op.Guard.
-	Guarded     = "guarded"
-	Unconfirmed = "unconfirmed"
 )
 
 // checkedCodes are the codes that the checkers verify.
@@ -152,9 +149,6 @@ type Op struct {
 	Disconnected bool `json:"disconnected,omitempty"`
 	// TokenOrder is the promise about Tokens. It must be the same in all acquires with tokens.
 	TokenOrder TokenOrder `json:"token_order,omitempty"`
-	// Guard is set if the name is guarded: a second service must confirm the grant, which can end
-	// without notice after this many nanoseconds.
-	Guard int64 `json:"guard,omitempty"`
 }
 
 // End returns the time by which the operation has taken effect, or MaxInt64 if it is

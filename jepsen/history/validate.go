@@ -173,7 +173,6 @@ func (o *Op) validateFields() error {
 		{"ttl", o.TTL != 0, o.Kind == Open, "set it on the open, and use one session per lock if locks have TTLs"},
 		{"tokens", len(o.Tokens) > 0, granted || o.Kind == Store, "set it on a successful acquire"},
 		{"token_order", o.TokenOrder != "", granted && len(o.Tokens) > 0, `set it on each acquire with "tokens"`},
-		{"guard", o.Guard != 0, granted, "set it on a successful acquire"},
 		{"count", o.Count != 0, granted, "set it on a successful acquire"},
 		{"holders", len(o.Holders) > 0, o.Kind == Inspect && o.Status == OK, "set it on a successful inspect"},
 		{"value", o.Value != "", o.Kind == Inspect || o.Kind == Store, "set it on a store or an inspect"},
@@ -221,9 +220,6 @@ func (o *Op) validate() error {
 	}
 	if o.TTL < 0 {
 		return errors.New(`negative "ttl": omit it if the session never expires`)
-	}
-	if o.Guard < 0 {
-		return errors.New(`negative "guard": omit it if the name is not guarded`)
 	}
 	switch o.Status {
 	case OK, Fail:

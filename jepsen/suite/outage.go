@@ -6,12 +6,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/checker"
@@ -128,4 +130,27 @@ func (w *slowWorker) judge(t *trial, works []history.Work) {
 	if r.Verdict == jepsen.Undecided || w.hasOutages() && t.Time >= graceRunMin && r.AfterGrace == 0 {
 		t.Doubt("this run tested too little of %s", w.by)
 	}
+}
+
+// redisPort is free, because the clients' host is a namespace.
+const redisPort = "6379"
+
+func (t *trial) redisAddress() string { return net.JoinHostPort(t.Rig.ClientsHost(), redisPort) }
+func (t *trial) redisURL() string     { return "redis://" + t.redisAddress() + "/0" }
+
+// startRedis starts a server on the clients' host, and waits until it listens.
+func (t *trial) startRedis(ctx context.Context) error {
+	server, err := t.startProgram("redis-server", t.Rig.Command(context.Background(), "redis-server",
+		"--port", redisPort, "--bind", t.Rig.ClientsHost(), "--protected-mode", "no", "--save", "", "--dir", t.Scratch))
+	if err != nil {
+		return err
+	}
+	for server.Running() && wait.For(ctx, nil, 20*time.Millisecond) {
+		if conn, err := t.Rig.Dial(ctx, t.redisAddress()); err == nil {
+			return conn.Close()
+		}
+	}
+	server.Kill()
+	log, _ := os.ReadFile(server.records)
+	return fmt.Errorf("redis-server did not start: %s%s", log, &server.Stderr)
 }

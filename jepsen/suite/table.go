@@ -16,7 +16,6 @@ func Workloads() []Workload {
 	source := []Need{needSource}
 	rootAndSource := []Need{needRoot, needSource}
 	languages := []Need{needRoot, needSource, needPython, needNode}
-	everything := []Need{needRoot, needSource, needPython, needNode, needRedis}
 	return []Workload{
 		{DefaultName, "mutexes, read-write locks and semaphores, through the native protocol", nil, mixed()},
 		{"mutex", "only mutexes", nil, native("mutex")},
@@ -30,11 +29,12 @@ func Workloads() []Workload {
 			[]Need{needSource, needHistory}, versions()},
 		{"resp", "Redis clients, with SET NX PX, scripts and LOCKD.FENCE", rootAndSource, resp()},
 		{"etcd", "etcd's Go library, against native clients", rootAndSource, etcd()},
-		{"together", "clients of all protocols, operators and an intruder", everything, together()},
+		{"together", "clients of all protocols, operators and an intruder", languages, together()},
 		{"loss", "clients of all protocols, while all nodes start from empty or old disks", languages, loss()},
 		{"background", "Go, Python and JavaScript clients that release in the background", languages, background()},
 		{"dns-name", "Python and JavaScript clients with one name for all nodes", languages, dnsName()},
-		{"outage", "work that is slow to stop, while the cluster is down for 5 to 30 s", everything, outage()},
+		{"outage", "work that is slow to stop, while the cluster is down for 5 to 30 s",
+			append(slices.Clip(languages), needRedis), outage()},
 		{"slew/daemon", "clients of all protocols, while time daemons slew all clocks",
 			append(slices.Clip(languages), needAMD64), slewDaemon()},
 		{"slew/oscillator", "lockd's own clients, while the nodes' raw clocks are fast",

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,7 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/testbed"
 	"github.com/lockd-io/lockd/test/kit/launcher"
@@ -27,9 +25,6 @@ const (
 	guestAuthToken    = "guest.token"
 	policyFile        = "policy.yaml" // the active policy; .with and .without are variants for the guest
 )
-
-// guardedName is a lock that also excludes the clients of a Redis server.
-const guardedName = "guarded"
 
 func together() cluster {
 	return cluster{
@@ -47,9 +42,8 @@ func together() cluster {
 
 func prepareTogether(ctx context.Context, t *trial) error {
 	t.Rig.AllowRestore()
-	t.Rig.AddFlags("--policy", filepath.Join(t.Scratch, policyFile),
-		"--mirror", t.redisURL(), "--guard", guardedName, "--guard-hold", "5s")
-	return errors.Join(t.Rig.Encrypt(), writePolicy(ctx, t), t.startRedis(ctx))
+	t.Rig.AddFlags("--policy", filepath.Join(t.Scratch, policyFile))
+	return errors.Join(t.Rig.Encrypt(), writePolicy(ctx, t))
 }
 
 // writePolicy grants the clients all rights, by certificate, and the intruder rights on other
@@ -85,30 +79,7 @@ func writePolicy(ctx context.Context, t *trial) error {
 	return nil
 }
 
-// redisPort is free, because the clients' host is a namespace.
-const redisPort = "6379"
-
-func (t *trial) redisAddress() string { return net.JoinHostPort(t.Rig.ClientsHost(), redisPort) }
-func (t *trial) redisURL() string     { return "redis://" + t.redisAddress() + "/0" }
-
-// startRedis starts a server on the clients' host, and waits until it listens.
-func (t *trial) startRedis(ctx context.Context) error {
-	server, err := t.startProgram("redis-server", t.Rig.Command(context.Background(), "redis-server",
-		"--port", redisPort, "--bind", t.Rig.ClientsHost(), "--protected-mode", "no", "--save", "", "--dir", t.Scratch))
-	if err != nil {
-		return err
-	}
-	for server.Running() && wait.For(ctx, nil, 20*time.Millisecond) {
-		if conn, err := t.Rig.Dial(ctx, t.redisAddress()); err == nil {
-			return conn.Close()
-		}
-	}
-	server.Kill()
-	log, _ := os.ReadFile(server.records)
-	return fmt.Errorf("redis-server did not start: %s%s", log, &server.Stderr)
-}
-
-// addParties adds the intruder, the guest, the clients of the guarded lock and an embedded node.
+// addParties adds the intruder, the guest and an embedded node.
 func addParties(t *trial, clients *exec.Cmd) error {
 	address, key, files, err := t.Rig.Embedding("embedded")
 	if err != nil {
@@ -116,7 +87,7 @@ func addParties(t *trial, clients *exec.Cmd) error {
 	}
 	clients.Args = append(clients.Args,
 		"-intruder", filepath.Join(t.Scratch, intruderAuthToken), "-guest", filepath.Join(t.Scratch, guestAuthToken),
-		"-policy", filepath.Join(t.Scratch, policyFile), "-guarded", guardedName, "-redis", t.redisAddress(),
+		"-policy", filepath.Join(t.Scratch, policyFile),
 		"-embed", address, "-embed-key", key, "-embed-cert", files.Cert, "-embed-cert-key", files.Key)
 	// The embedded node would prevent the other nodes from bootstrapping a new cluster.
 	t.Rig.OnLost = func() {

@@ -62,9 +62,6 @@ func Position(r api.Result) *history.Position {
 // SetGrant records an acquire's grant in o.
 func SetGrant(o *history.Op, r api.Result) {
 	o.Grant, o.Count = uint64(r.Grant), r.Count
-	if r.Since != 0 {
-		o.Guard = int64(r.Until.Sub(r.Since))
-	}
 	o.Tokens = []uint64{uint64(r.Token)}
 	for _, token := range r.Rest.All() {
 		o.Tokens = append(o.Tokens, uint64(token))

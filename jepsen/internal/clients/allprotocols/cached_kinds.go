@@ -79,7 +79,7 @@ func (w *world) runCachers(ctx context.Context, service target, seed uint64) err
 			continue
 		}
 		if service.dir == "" { // only a cluster has the other protocols' clients
-			first.busy = w.namesFor(way{on: everything})
+			first.busy = w.names
 		}
 		working.Go(func() { runEach(ctx, &first, seed) })
 	}

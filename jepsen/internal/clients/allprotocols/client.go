@@ -39,17 +39,15 @@ type way struct {
 	begin func(ctx context.Context, c *client) error
 }
 
-// A scope says which locks a way can use. Only lockapi sessions can acquire guarded names.
+// A scope says which locks a way can use.
 type scope int
 
 const (
-	ordinary scope = iota // names that are not guarded
-	everything
-	guardedOnly
-	languagesOnly // only languagesLock
-	busyAndQuiet  // the quiet names as often as the others
-	prefixesOnly  // the prefixes above the busy and the quiet names
-	pairOnly      // a lock that is named after the way
+	ordinary      scope = iota // the busy names
+	languagesOnly              // only languagesLock
+	busyAndQuiet               // the quiet names as often as the others
+	prefixesOnly               // the prefixes above the busy and the quiet names
+	pairOnly                   // a lock that is named after the way
 )
 
 // A hold is a client's view of a lock that it was granted.
@@ -124,7 +122,7 @@ const visitEvery = 4 * time.Second
 
 // nextName returns the lock to request next: one of names, or now and then a quiet one.
 func (c *client) nextName(names []string) string {
-	visits := c.way.on != guardedOnly && c.way.on != prefixesOnly && c.way.on != pairOnly
+	visits := c.way.on != prefixesOnly && c.way.on != pairOnly
 	if now := history.HostClock(); now > c.nextVisit && len(c.quiet) > 0 && visits {
 		due := c.nextVisit > 0
 		c.nextVisit = now + c.rng.Int64N(2*int64(visitEvery))

@@ -30,7 +30,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -72,21 +71,18 @@ type world struct {
 	dir   string   // a lock directory to use instead of the nodes
 	// sources is the directory of the packages in other languages, or "". calm is the mean time
 	// between two faults of one of their processes.
-	sources string
-	calm    time.Duration
-	dnsName string // if set, their only endpoint
-	// guarded is a lock that also excludes clients of the Redis server at server; "" if there is
-	// none.
-	guarded, server string
-	embedding       embedding
-	embedded        atomic.Pointer[cluster.Node] // nil until the embedded node starts
-	guest           guest
-	match           *regexp.Regexp // selects clients, "operator" and "intruder PATH"
-	losses          bool           // the cluster can lose its state
-	background      bool           // lockd's client libraries release in the background
-	partitionGo     bool           // the way partitioned takes part
-	lostAt          atomic.Int64   // when it last did
-	wipedAt         atomic.Int64   // when it last lost all disks
+	sources     string
+	calm        time.Duration
+	dnsName     string // if set, their only endpoint
+	embedding   embedding
+	embedded    atomic.Pointer[cluster.Node] // nil until the embedded node starts
+	guest       guest
+	match       *regexp.Regexp // selects clients, "operator" and "intruder PATH"
+	losses      bool           // the cluster can lose its state
+	background  bool           // lockd's client libraries release in the background
+	partitionGo bool           // the way partitioned takes part
+	lostAt      atomic.Int64   // when it last did
+	wipedAt     atomic.Int64   // when it last lost all disks
 
 	mu    sync.Mutex // guards the fields below
 	trace history.Trace
@@ -140,10 +136,6 @@ func run() error {
 		return w.save(w.runThroughLosses(ctx, os.Stdin, *seed))
 	}
 	w.embedding.files.CA = files.CA
-	if w.server != "" {
-		w.nodes.idle[w.server] = make(chan net.Conn, 1)
-		w.nodes.plain = w.server
-	}
 	if w.guest.authToken, err = authTokenIn(*guestAuthToken); err != nil {
 		return err
 	}
@@ -228,8 +220,6 @@ func (w *world) addFlags() {
 	flag.DurationVar(&w.calm, "calm", 8*time.Second, "mean time between two faults of one client")
 	flag.StringVar(&w.guest.policy, "policy", "",
 		"the policy of the nodes, to be replaced by `FILE`.with and FILE.without")
-	flag.StringVar(&w.guarded, "guarded", "", "a name that lockd guards in the server of -redis")
-	flag.StringVar(&w.server, "redis", "", "`address` of a Redis server")
 	flag.StringVar(&w.embedding.address, "embed", "", "`address` for a node in this process")
 	flag.StringVar(&w.embedding.key, "embed-key", "", "cluster key file")
 	flag.StringVar(&w.embedding.files.Cert, "embed-cert", "", "certificate of the embedded node")
@@ -238,7 +228,7 @@ func (w *world) addFlags() {
 }
 
 // namesFor returns the locks that a way can use in this run.
-func (w *world) namesFor(of way) (all []string) {
+func (w *world) namesFor(of way) []string {
 	switch {
 	case of.off:
 		return nil
@@ -252,29 +242,23 @@ func (w *world) namesFor(of way) (all []string) {
 		return prefixesOf(slices.Concat(w.names, w.quiet))
 	case of.on == pairOnly:
 		return []string{of.name}
-	case of.on != guardedOnly:
-		all = w.names
 	}
-	if of.on != ordinary && w.guarded != "" {
-		all = append(slices.Clone(all), w.guarded)
-	}
-	return all
+	return w.names
 }
 
 // ways returns all ways to lock.
 func (w *world) ways() []way {
 	return []way{
-		{name: "lockapi", lock: native, on: everything},
-		{name: "lockapi, its log blocks", lock: nativeBlocked, on: everything},
+		{name: "lockapi", lock: native},
+		{name: "lockapi, its log blocks", lock: nativeBlocked},
 		{name: "lockapi, upgraded", lock: upgraded},
 		{name: "lockapi, upgraded, too", lock: upgraded},
 		{name: "lockapi, any of two", lock: anyOf},
 		{name: "lockapi, nested", lock: nested},
 		{name: "lockapi, nested, too", lock: nested},
-		{name: "lockapi, in a node", begin: beNode, lock: inNode, on: everything, off: w.embedding.address == ""},
-		{name: "lockd run", lock: runner(false), on: everything},
-		{name: "lockd run, its log blocks", lock: runner(true), on: everything},
-		{name: "Redis, beside lockd", lock: directInRedis, on: guardedOnly},
+		{name: "lockapi, in a node", begin: beNode, lock: inNode, off: w.embedding.address == ""},
+		{name: "lockd run", lock: runner(false)},
+		{name: "lockd run, its log blocks", lock: runner(true)},
 		{name: "HTTP", lock: webTimed},
 		{name: "HTTP, with a key", lock: webKeyed},
 		{name: "HTTP, with a session", lock: webSession},

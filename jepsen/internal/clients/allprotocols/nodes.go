@@ -25,7 +25,6 @@ type nodes struct {
 	files     certs.Files
 	web       http.Client
 	idle      map[string]chan net.Conn // idle Redis connections, by address
-	plain     string                   // the address of a server without TLS
 }
 
 func reach(addresses []string, files certs.Files) (*nodes, error) {
@@ -61,7 +60,7 @@ func (n *nodes) dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if config != nil && address != n.plain {
+	if config != nil {
 		return (&tls.Dialer{NetDialer: &d, Config: config}).DialContext(ctx, "tcp", address)
 	}
 	return d.DialContext(ctx, "tcp", address)
