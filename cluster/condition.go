@@ -34,12 +34,12 @@ func (n *Node) condition() admin.Condition {
 	return c
 }
 
-func (n *Node) mirroring() (report admin.Mirroring, problem string) {
+func (n *Node) mirroring() (troubles []admin.MirrorTrouble, problem string) {
 	if n.cfg.Wiring.Mirror == nil {
-		return admin.Mirroring{}, ""
+		return nil, ""
 	}
-	report, err := n.cfg.Wiring.Mirror()
-	return report, oneLine(err)
+	troubles, err := n.cfg.Wiring.Mirror()
+	return troubles, oneLine(err)
 }
 
 // CheckDataDir returns an error if the data directory has been emptied or removed. The node keeps

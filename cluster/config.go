@@ -13,7 +13,6 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
@@ -86,14 +85,6 @@ type Config struct {
 	// node that has met the lost cluster takes part only if it is set there. It requires
 	// BootstrapExpect. A node that is already a member logs a warning.
 	AwaitBackup bool
-
-	// Guard selects the names that the Redis mirror guards, for nodes that bootstrap a mirrored
-	// cluster. Without it, until the first mirror runs, clients could acquire guarded names that a
-	// Redis client holds. server.Open takes it from its mirror. A node logs a warning if its
-	// cluster does not guard these names.
-	//
-	// Experimental: it can change or be removed in a minor release.
-	Guard []string
 
 	// Voters, if not 0, makes the nodes manage their own membership, and is how many of them vote:
 	// 1, 3, 5 or 7. All nodes must have the same. They form a cluster, add every node that they
@@ -297,9 +288,6 @@ func (c *Config) Validate() error {
 		fmt.Sprint(c.BootstrapExpect), "not in 0..%d", bootstrapExpectMax)
 	wrong = append(wrong, c.conflicts()...)
 	wrong = append(wrong, c.invalidForFleet()...)
-	for _, prefix := range c.Guard {
-		refuse(!api.ValidName(prefix), "Guard", strconv.Quote(prefix), "must be a valid name prefix (%s)", api.LimitName)
-	}
 	key := len(c.ClusterKey)
 	refuse(key == 0 && !c.onLoopback(), "ClusterKey", "", "required for non-loopback addresses")
 	refuse(key > 0 && key < clusterKeySizeMin, "ClusterKey", "", "%d bytes, at least %d are needed",

@@ -1,16 +1,14 @@
 package cluster
 
 import (
-	"context"
 	"net"
-	"slices"
 
 	"github.com/lockd-io/lockd/internal/docs"
 )
 
 // No field of Config is ignored silently. If another field would override it, Validate fails. If
-// that depends on the data directory or on the cluster, the node logs a warning instead, since it
-// must be able to restart with the configuration of its first start.
+// that depends on the data directory, the node logs a warning instead, since it must be able to
+// restart with the configuration of its first start.
 
 // conflicts returns the fields that would have no effect because of other fields.
 func (c *Config) conflicts() (wrong []FieldError) {
@@ -25,7 +23,6 @@ func (c *Config) conflicts() (wrong []FieldError) {
 	refuse(c.Voters > 0 && c.BootstrapAlone && !c.isAlone(), "BootstrapAlone",
 		"cannot be used with Voters on a node that looks for others")
 	refuse(c.Voters > 0 && c.AwaitBackup, "AwaitBackup", "cannot be used with Voters")
-	refuse(c.Voters > 0 && len(c.Guard) > 0, "Guard", "cannot be used with Voters")
 	refuse(c.Voters > 0 && c.LogStore == LogStoreBoltDB, "LogStore", "cannot be used with Voters")
 	refuse(c.Voters == 0 && c.StandbysMax != 0, "StandbysMax", "requires Voters")
 	refuse(c.Voters == 0 && c.LeaveOnClose, "LeaveOnClose", "requires Voters")
@@ -69,13 +66,5 @@ func (n *Node) warnOfDirectory() {
 	if n.cfg.Moved && !isMember && n.cfg.Voters == 0 {
 		n.warn("moved has no effect, because the data directory belongs to no cluster: " +
 			"use the member's directory, or remove the setting")
-	}
-}
-
-// warnOfGuard reports a Config.Guard that the cluster was not bootstrapped with.
-func (n *Node) warnOfGuard(ctx context.Context) {
-	unguarded := func(prefix string) bool { return !slices.Contains(n.internal().Guarded(), prefix) }
-	if len(n.cfg.Guard) > 0 && n.awaitCaughtUp(ctx) && slices.ContainsFunc(n.cfg.Guard, unguarded) {
-		n.warn("guard has no effect until the leader runs a mirror with the same prefixes")
 	}
 }

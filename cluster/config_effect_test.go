@@ -48,9 +48,9 @@ func testIneffectiveFieldsAreLogged(t *testing.T) {
 	w := newTestCluster(t, 1, func(c *Config) { c.Logger, c.Moved = logger, true })
 	only := w.leader()
 	w.kill(only)
-	w.tune = func(c *Config) { c.Logger, c.AwaitBackup, c.Guard = logger, true, []string{"g/"} }
+	w.tune = func(c *Config) { c.Logger, c.AwaitBackup = logger, true }
 	w.restart(only)
-	for _, setting := range []string{"moved", "await-backup", "guard"} {
+	for _, setting := range []string{"moved", "await-backup"} {
 		w.until("a warning about "+setting, func() bool {
 			text, _ := os.ReadFile(log.Name())
 			return strings.Contains(string(text), setting+" has no effect")

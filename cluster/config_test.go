@@ -66,7 +66,6 @@ func TestConfigFields(t *testing.T) {
 		{"negative expect", func(c *Config) { c.BootstrapExpect = -1 }, "BootstrapExpect -1"},
 		{"heartbeat", func(c *Config) { c.HeartbeatTimeout = heartbeatTimeoutMin }, ""},
 		{"short heartbeat", func(c *Config) { c.HeartbeatTimeout = time.Millisecond }, "HeartbeatTimeout 1ms"},
-		{"guard", func(c *Config) { c.Guard = []string{"a/", "\x00"} }, "valid name prefix"},
 		{"voters without peers", func(c *Config) { c.Voters = 3 }, "Join: required with Voters"},
 		{"voters, alone", func(c *Config) { c.Voters, c.BootstrapAlone = 3, true }, ""},
 		{"voters, alone with peers", func(c *Config) {

@@ -60,13 +60,13 @@ func (n *Node) ownHealth() *admin.NodeHealth {
 	status, _ := n.internal().Status(n.ctx) // never fails
 	space := n.storage.Space()
 	links, _ := n.links()
-	mirroring, mirrorProblem := n.mirroring()
+	troubles, mirrorProblem := n.mirroring()
 	return &admin.NodeHealth{
 		ID: status.Node, Responded: true, Term: status.Term, Applied: status.AppliedIndex,
 		DiskFree: space.Free, DiskSize: space.Size, DiskLow: space.Low,
 		Waiting: status.Waiting, Condition: status.Condition, Links: links, Join: join,
 		Commits: n.machine.History.Commits(), ClientCertificates: n.port.ClientCertificates(),
-		Quotas: n.port.Usage().NearQuotas(), Mirror: mirrorProblem, Mirroring: mirroring, Rival: n.rivalProblem(),
+		Quotas: n.port.Usage().NearQuotas(), Mirror: mirrorProblem, MirrorTroubles: troubles, Rival: n.rivalProblem(),
 		Overload: n.port.Overload(),
 	}
 }

@@ -87,6 +87,6 @@ func testHealthHasTheNodesProblem(t *testing.T) {
 	w.until("the problem to be reported", func() bool { return n.ownHealth().Waiting == "bad file" })
 	n.port.Usage().Of("greedy").Add(usage.Followers, usage.FollowersMax)
 	wantAllSet(t, n.internal().MembersHealth(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates", "Join", "Mirror",
-		"Mirroring", "Rival", "Overload")
+		"MirrorTroubles", "Rival", "Overload")
 	require.Positive(t, n.Metrics().DiskFree, "the metrics lack the free space")
 }

@@ -291,11 +291,6 @@ func (n *Node) sendRead() (view *fsm.View, err error) {
 	return view, err
 }
 
-// Guarded returns the name prefixes that are also locked in another lock service, according to the
-// local state. Such names are granted only while a mirror runs on the leader. The caller must not
-// modify the slice.
-func (n internalNode) Guarded() []string { return n.machine.View().Guarded() }
-
 // ReadKeyspace returns the etcd keyspace, reflecting everything acknowledged before the call. If
 // stale is set, it returns the local state without contacting other nodes. If ctx ends first, the
 // error wraps ErrUnavailable.

@@ -252,7 +252,6 @@ func (n *Node) start() {
 	n.background.Go(func() { n.outages.Run(n.ctx, n.internal().Diagnose) })
 	n.background.Go(func() { n.members.WatchLeader(n.ctx) })
 	n.background.Go(func() { n.reportEarlierIncarnations(n.ctx) })
-	n.background.Go(func() { n.warnOfGuard(n.ctx) })
 	n.lifecycle.start()
 	n.background.Go(n.accept)
 	n.background.Go(func() {

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/plumbing/backup"
 	"github.com/lockd-io/lockd/fsm"
@@ -129,26 +128,6 @@ func testRestoreWithALongLease(t *testing.T) {
 	require.NoError(t, err)
 	_, done := backup.Recovery("old", state, admin.Restore{})
 	assert.Equal(t, lockapi.DefaultTTL, done.Quiet, "the grace period")
-}
-
-// A new cluster has its guarded names before its first client, which then waits for the Redis key.
-func TestBootstrapWithGuardedNames(t *testing.T) { bubble.Test(t, testBootstrapWithGuardedNames) }
-
-func testBootstrapWithGuardedNames(t *testing.T) {
-	w := newTestCluster(t, 1, func(c *Config) { c.Guard = []string{"g/"} })
-	a := w.leader()
-	p := w.open(a, lockapi.DefaultTTL)
-	w.want(a, p.acquire("g/x", api.Forever), api.StatusQueued)
-	w.want(a, p.acquire("x", 0), api.StatusOK)
-	// An initial member is still missing when this node restarts with different flags from the
-	// leader's.
-	w.tune = func(c *Config) { c.Guard = []string{"before/"} }
-	w.kill(a)
-	w.restart(a)
-	w.ready(a)
-	if err := a.begin(t.Context(), datadir.Record{}); err != nil || !slices.Equal(a.internal().Guarded(), []string{"g/"}) {
-		t.Errorf("it guards %q, %v", a.internal().Guarded(), err)
-	}
 }
 
 // A client with a long TTL may have connected after the backup was saved. The operator passes that

@@ -112,15 +112,11 @@ func (n *Node) raise(ctx context.Context, to api.Level) error {
 	return nil
 }
 
-// begin commits a new cluster's initial settings: the feature level, the guarded names, and whether
-// it awaits a backup. It may be called again, even when the cluster has clients and only lacks an
-// initial member. It then leaves the guarded names to the leader, which may have been started with
-// different ones.
+// begin commits a new cluster's initial settings: the feature level, and whether it awaits a
+// backup. It may be called again, even when the cluster has clients and only lacks an initial
+// member.
 func (n *Node) begin(ctx context.Context, record datadir.Record) error {
 	err := n.raise(ctx, record.InitialLevel())
-	if err == nil && len(n.cfg.Guard) > 0 && !record.Formed() {
-		err = n.guard(ctx)
-	}
 	if err != nil || !record.AwaitBackup {
 		return err
 	}
@@ -128,14 +124,6 @@ func (n *Node) begin(ctx context.Context, record datadir.Record) error {
 		return nil // already restored
 	}
 	return err
-}
-
-func (n *Node) guard(ctx context.Context) error {
-	c := api.Command{Op: api.OpGuard}
-	for _, prefix := range n.cfg.Guard {
-		c.Specs = append(c.Specs, api.LockSpec{Name: prefix})
-	}
-	return n.commit(ctx, c)
 }
 
 // watchUpgrade is the leader.Dependent that waits until all nodes support a higher feature level.

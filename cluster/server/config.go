@@ -82,11 +82,8 @@ type Protocol interface {
 	Start(*transport.Port, *host.Host) (host.Extension, error)
 }
 
-// A mirroring protocol has settings that a new cluster needs before it serves its first client.
-type mirroring interface {
-	Validate() error
-	Guarded() []string
-}
+// A validator is a protocol with fields that can be invalid.
+type validator interface{ Validate() error }
 
 // Validate returns a *cluster.ConfigError for invalid fields, or nil. It opens nothing, so Open can
 // still reject a file, Client, or an address that needs TLS.
@@ -97,8 +94,7 @@ func (c Config) Validate() error {
 	return c.Node.Validate()
 }
 
-// prepare checks the server's own fields, and applies Key and the guarded names. The error is a
-// *cluster.ConfigError.
+// prepare checks the server's own fields, and applies Key. The error is a *cluster.ConfigError.
 func (c *Config) prepare() error {
 	var wrong []cluster.FieldError
 	refuse := func(bad bool, field, problem string) {
@@ -122,10 +118,9 @@ func (c *Config) prepare() error {
 		refuse(p == nil, "Protocols", "contains nil")
 		refuse(listed[name], "Protocols", "contains "+name+" twice")
 		listed[name] = true
-		if m, ok := p.(mirroring); ok {
-			err := m.Validate()
+		if v, ok := p.(validator); ok {
+			err := v.Validate()
 			refuse(err != nil, "Protocols", fmt.Sprint(name, ": ", err))
-			c.Node.Guard = m.Guarded()
 		}
 	}
 	if wrong == nil {

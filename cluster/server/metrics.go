@@ -91,17 +91,12 @@ type series struct {
 	value []string             // of the label; nil for an array, or without a label
 }
 
-// element returns the label value of an array's element. Unless the array is indexed by op or
-// status, its type must have a method Label.
-func (s *series) element(array reflect.Value, i int) string {
-	switch s.label {
-	case "op":
+// element returns the label value of an element of an array, which is indexed by op or by status.
+func (s *series) element(i int) string {
+	if s.label == "op" {
 		return api.Op(i).String()
-	case "status":
-		return api.Status(i).String()
-	default:
-		return array.Interface().(interface{ Label(int) string }).Label(i)
 	}
+	return api.Status(i).String()
 }
 
 // seriesOf lists the series of t, the struct at index at in counts, recursively. A metric takes its
@@ -157,7 +152,7 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 		case reflect.Array:
 			for i := range v.Len() {
 				if n := number(v.Index(i)); n > 0 {
-					to <- prometheus.MustNewConstMetric(s.desc, s.kind, n, s.element(v, i))
+					to <- prometheus.MustNewConstMetric(s.desc, s.kind, n, s.element(i))
 				}
 			}
 		case reflect.Map:

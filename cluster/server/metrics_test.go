@@ -33,8 +33,7 @@ func fullCounts(t *testing.T) []any {
 	m.LogWrites.Buckets[len(m.LogWrites.Buckets)-1] = 1
 	m.Waits.Buckets[1], m.Holds.SumSeconds = 4, 1e12
 	m.Peers = map[string]admin.PeerMetrics{"n2": {RoundTrip: time.Second / 8, Loss: 0.5}}
-	mirrored := mirror.Metrics{Up: true, Lost: 6}
-	mirrored.Names[mirror.Held] = 8
+	mirrored := mirror.Metrics{Up: true, Published: 6}
 	s := start(t, Config{Protocols: []Protocol{resp.Protocol{}, etcd.Protocol{}}})
 	served := s.counts(s.authorizer.Anonymous("test").Context(t.Context()))
 	scripts := reflect.New(reflect.TypeOf(served[1])).Elem() // the type is internal to resp
@@ -147,7 +146,7 @@ func TestMetricsAreAsCounted(t *testing.T) {
 		`lockd_connections_closed_total{reason="unknown"} 2`, `lockd_connections_closed_total{reason="refused"} 3`,
 		`lockd_findings{check="disk",severity="critical"} 2`, `lockd_findings{check="lag",severity="warning"} 0`,
 		`lockd_script_workers_ended_total{reason="time"} 3`, "lockd_certificate_expiry_timestamp_seconds 1.8e+09",
-		"lockd_mirror_redis_up 1", `lockd_mirror_names{state="held"} 8`, `lockd_mirror_keys_total{what="lost"} 6`,
+		"lockd_mirror_redis_up 1", "lockd_mirror_published_total 6",
 		`lockd_log_write_seconds_bucket{le="4.096"} 0`, `lockd_log_write_seconds_bucket{le="+Inf"} 1`,
 		`lockd_peer_round_trip_seconds{peer="n2"} 0.125`, `lockd_peer_loss_ratio{peer="n2"} 0.5`,
 		`lockd_build_info{version="v1.2.3"} 1`, `lockd_wait_seconds_bucket{le="0.004"} 4`, "lockd_hold_seconds_sum 1e+12",

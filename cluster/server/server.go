@@ -42,7 +42,7 @@ type Server struct {
 	handler    http.Handler
 	running    sync.WaitGroup // the calls of host.Server.Serve
 
-	mirror atomic.Pointer[func() (admin.Mirroring, error)] // set once a mirror has started
+	mirror atomic.Pointer[func() ([]admin.MirrorTrouble, error)] // set once a mirror has started
 
 	clientOptions lockapi.Options
 	clientOnce    sync.Once       // guards client
@@ -151,11 +151,11 @@ func (s *Server) openNode(c *Config) (err error) {
 	}
 	c.Node.Wiring.Port = s.port
 	c.Node.Wiring.Policy = func() (string, error) { return s.authorizer.PolicyHash(), s.authorizer.Failure() }
-	c.Node.Wiring.Mirror = func() (admin.Mirroring, error) {
+	c.Node.Wiring.Mirror = func() ([]admin.MirrorTrouble, error) {
 		if report := s.mirror.Load(); report != nil {
 			return (*report)()
 		}
-		return admin.Mirroring{}, nil
+		return nil, nil
 	}
 	s.node, err = cluster.Open(c.Node)
 	return err

@@ -121,8 +121,8 @@ type NodeHealth struct {
 	Rival string `json:"rival,omitempty"`
 	// Mirror describes why the node cannot mirror locks to its Redis server, or is empty.
 	Mirror string `json:"mirror,omitempty"`
-	// Mirroring is zero if the node has no mirror.
-	Mirroring Mirroring `json:"mirroring,omitzero"`
+	// MirrorTroubles lists some of the names that the leader cannot publish although Redis responds.
+	MirrorTroubles []MirrorTrouble `json:"mirror_troubles,omitempty"`
 	// Overload describes a flood of connections within the last minutes, or is empty.
 	Overload string `json:"overload,omitempty"`
 	// WallClock is the member's wall clock at the end of the poll, or 0 if that is unknown.
@@ -138,18 +138,10 @@ type NodeHealth struct {
 	Quotas []QuotaUse `json:"quotas,omitempty"`
 }
 
-// Mirroring is a node's report on its Redis mirror.
-type Mirroring struct {
-	// Guard describes the settings that all nodes must share. It is empty without a guard.
-	Guard string `json:"guard,omitempty"`
-	// Troubles lists some of the names that the leader cannot mirror although Redis responds.
-	Troubles []MirrorTrouble `json:"troubles,omitempty"`
-}
-
-// A MirrorTrouble is a name that cannot be guarded or published.
+// A MirrorTrouble is a name that cannot be published.
 type MirrorTrouble struct {
 	Name    string `json:"name"`
-	Problem string `json:"problem"` // which of the two, and why
+	Problem string `json:"problem"`
 }
 
 // A QuotaUse is one identity's usage of a resource.

@@ -89,7 +89,7 @@ func TestNoBehalf(t *testing.T) {
 	c.Behalf, c.MaxHold = api.BehalfNobody, api.Hour
 	_, err := b.Do(context.Background(), c)
 	assert.ErrorIs(t, err, lockapi.ErrUnsupported)
-	for _, op := range []api.Op{api.OpRead, api.OpTakeover, api.OpLevel, api.OpGuard} {
+	for _, op := range []api.Op{api.OpRead, api.OpTakeover, api.OpLevel} {
 		if _, err := b.Do(context.Background(), api.Command{Op: op}); !errors.Is(err, lockapi.ErrUnsupported) {
 			t.Errorf("op %d: %v", op, err)
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/conformance"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
-	"github.com/lockd-io/lockd/test/kit/redistest"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -87,21 +86,15 @@ func acquireIn(t *testing.T, p *clientdriver.Process, name string, waitMillis in
 	return p.Acquire(t.Context(), clientdriver.Request{Locks: []clientdriver.Lock{{Name: name}}, WaitMillis: waitMillis})
 }
 
-// A try gets a lock that a Go client has only cached. A guarded name is rejected and left free,
-// because these clients would not notice when its key expires.
+// A try gets a lock that a Go client has only cached.
 func TestLanguagesAndOtherLocks(t *testing.T) {
 	t.Parallel()
-	c := startGuarded(t, redistest.Start(t, false))
+	c := startCluster(t)
 	rival := c.client(t, lockapi.Options{TTL: time.Minute})
 	for language, p := range startLanguages(t, c.nodes[0].Address) {
 		cacheLocks(t, rival, language)
 		g, err := acquireIn(t, p, language, 0)
 		require.NoError(t, err, language)
 		require.NotNil(t, g, language+": the cached lock is busy")
-		_, err = acquireIn(t, p, "lock:"+language, clientdriver.Forever)
-		if err == nil || !strings.Contains(err.Error(), "--guard") {
-			t.Errorf("%s acquires a guarded name: %v", language, err)
-		}
-		c.awaitHolders("lock:"+language, 0)
 	}
 }

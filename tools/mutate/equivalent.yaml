@@ -130,11 +130,6 @@ fsm/queue_absence.go:
     operator: '>='
     reason: only a shortcut
 
-fsm/redis_guard.go:
-  - line: 'if key == nil && len(s.guarded) > 0 && len(specs) == 1 {'
-    operator: '>='
-    reason: only a shortcut
-
 fsm/redis_quota.go:
   - line: 'if len(c.Writes) > 1 {'
     operator: '>='

@@ -53,9 +53,6 @@ func refusal(code keyspace.Code, name string) error {
 	case keyspace.BelowPrefix:
 		return status.Errorf(codes.FailedPrecondition,
 			"lockd: %q is below a prefix lock: retry later, or run lockd show to see who holds it", name)
-	case keyspace.Guarded:
-		return status.Errorf(codes.FailedPrecondition,
-			"lockd: %q also excludes Redis clients (--guard), so only lockapi or lockd run can hold it", name)
 	case keyspace.Duplicate:
 		return rpctypes.ErrGRPCDuplicateKey
 	case keyspace.TooLarge:

@@ -2,15 +2,12 @@
 // --mirror" does. Add a [Protocol] to server.Config.Protocols, with the same fields on every node.
 //
 // The locks stay in the cluster. The leader writes a hash that describes each published lock, and
-// sets the key of each guarded lock, so that it also excludes that server's own lock clients. No
-// other lock ever waits for Redis. docs/operate/redis-mirror.md has the fields and the risks.
+// no lock ever waits for Redis. docs/operate/redis-mirror.md shows the hash.
 //
 // To serve Redis clients from the node instead, use package transport/resp.
 package mirror
 
 import (
-	"time"
-
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/host"
@@ -23,29 +20,14 @@ type Protocol struct {
 	// URL is the Redis server: redis://[USER:PASSWORD@]HOST:PORT/DB. It is required. TLS and
 	// Sentinel are as in package lockapi/redis. Redis Cluster and Redlock are not supported.
 	URL string
-	// Publish lists the prefixes of the names that get the hash lockd:held:NAME. "*" means all.
+	// Publish lists the prefixes of the names that get the hash lockd:held:NAME. "*" means all. It
+	// must not be empty.
 	Publish []string
-
-	// Guard lists the prefixes of the names that also exclude clients that lock with SET NX PX. It
-	// replaces cluster.Config.Guard.
-	//
-	// Experimental: it can change or be removed in a minor release.
-	Guard []string
-	// GuardHold is how long clients keep guarded locks while Redis is unreachable: 3s to 1m, or 0
-	// for 30s.
-	//
-	// Experimental: it can change or be removed in a minor release.
-	GuardHold time.Duration
 }
 
 // Validate returns an error for invalid fields. It reads the URL's certificate files, but does not
 // connect. server.Open calls it.
 func (p Protocol) Validate() error { return p.options().Check() }
-
-// Guarded returns Guard. server.Open calls it, so that a new cluster guards its very first lock.
-//
-// Experimental: it can change or be removed in a minor release.
-func (p Protocol) Guarded() []string { return p.Guard }
 
 // Start implements server.Protocol.
 func (p Protocol) Start(_ *transport.Port, h *host.Host) (host.Extension, error) {
@@ -58,11 +40,11 @@ func (p Protocol) Start(_ *transport.Port, h *host.Host) (host.Extension, error)
 	}
 	return host.Extension{
 		Metrics: func() any { return m.Metrics() },
-		Mirror:  func() (admin.Mirroring, error) { return m.Report(), m.Problem() },
+		Mirror:  func() ([]admin.MirrorTrouble, error) { return m.Troubles(), m.Problem() },
 		Close:   m.Close,
 	}, nil
 }
 
 func (p Protocol) options() *mirror.Options {
-	return &mirror.Options{URL: p.URL, Publish: p.Publish, Guard: p.Guard, Hold: p.GuardHold}
+	return &mirror.Options{URL: p.URL, Publish: p.Publish}
 }

@@ -23,7 +23,7 @@ func configWith(t *testing.T, p mirror.Protocol) server.Config {
 
 func TestInvalidFields(t *testing.T) {
 	for _, url := range []string{"", "redis://:secret@host:port", "redis://:secret@host?mode=cluster"} {
-		err := configWith(t, mirror.Protocol{URL: url}).Validate()
+		err := configWith(t, mirror.Protocol{URL: url, Publish: []string{"*"}}).Validate()
 		require.ErrorAs(t, err, new(*cluster.ConfigError), url)
 		require.NotContains(t, err.Error(), "secret")
 	}
@@ -31,24 +31,19 @@ func TestInvalidFields(t *testing.T) {
 
 func TestMistypedPrefixes(t *testing.T) {
 	for _, prefix := range []string{"lock:*", "*:lock", " lock:"} {
-		for _, p := range []mirror.Protocol{{Guard: []string{prefix}}, {Publish: []string{prefix}}} {
-			p.URL = "redis://host"
-			require.ErrorContains(t, p.Validate(), "only the start of the names", prefix)
-		}
+		p := mirror.Protocol{URL: "redis://host", Publish: []string{prefix}}
+		require.ErrorContains(t, p.Validate(), "only the start of the names", prefix)
 	}
 }
 
-// Without Redis, a server grants the names that are not guarded, and reports the problem.
+// Without Redis, a server grants locks, and reports the problem.
 func TestUnreachableRedis(t *testing.T) {
-	s, err := server.Open(configWith(t, mirror.Protocol{
-		URL: "redis://:secret@127.0.0.1:1", Publish: []string{"*"}, Guard: []string{"lock:"},
-	}))
+	s, err := server.Open(configWith(t, mirror.Protocol{URL: "redis://:secret@127.0.0.1:1", Publish: []string{"*"}}))
 	require.NoError(t, err)
 	defer s.Abort()
 	require.NoError(t, s.Node().WaitHealthy(t.Context()))
-	_, err = s.Client().Mutex("other").Acquire(t.Context())
+	_, err = s.Client().Mutex("x").Acquire(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []string{"lock:"}, s.Node().Serving().Guarded())
 	kit.WaitFor(t, "there is a finding", func() bool {
 		page := httptest.NewRecorder()
 		s.Handler().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "http://localhost/v1/findings", nil))

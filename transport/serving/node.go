@@ -53,7 +53,6 @@ type Node interface {
 	LookAtCopy(func(fsm.BriefView)) error
 	MembersHealth(context.Context) []admin.NodeHealth
 	CheckDataDir() error
-	Guarded() []string
 }
 
 // A Keyspace provides access to etcd's keys.

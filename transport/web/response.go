@@ -203,7 +203,7 @@ func httpStatus(status api.Status) int {
 		return http.StatusTooManyRequests
 	case api.StatusLevel:
 		return http.StatusNotImplemented
-	case api.StatusUnconfirmed, api.StatusLate:
+	case api.StatusLate:
 		return http.StatusServiceUnavailable
 	default: // busy, timeout and conflicts
 		return http.StatusConflict

@@ -66,13 +66,8 @@ func (m *streamMessage) size() int { return 256 + len(m.Error) + len(m.Lock) + 3
 
 // newResultMessage describes the result of request id.
 func newResultMessage(id api.Seq, r *api.Result) streamMessage {
-	status := r.Status
-	if status == api.StatusOK && r.Since != 0 {
-		// Such a grant expires unless its client polls for confirmations. The client abandons it.
-		status = api.StatusGuarded
-	}
-	m := streamMessage{ID: id, Status: status.String(), Tick: newStreamTick(r)}
-	switch status {
+	m := streamMessage{ID: id, Status: r.Status.String(), Tick: newStreamTick(r)}
+	switch r.Status {
 	case api.StatusQueued:
 	case api.StatusOK:
 		m.Until = int64(r.Until) / int64(api.Millisecond)
@@ -82,9 +77,7 @@ func newResultMessage(id api.Seq, r *api.Result) streamMessage {
 				m.Tokens = append(m.Tokens, strconv.FormatUint(uint64(token), 10))
 			}
 		}
-	case api.StatusGuarded:
-		m.Error = backend.ErrorOf(api.Result{Status: status}).Error()
-	case api.StatusUnconfirmed:
+	case api.StatusLate:
 		m.Error = backend.ErrorOf(*r).Error()
 		if r.Advice() != "" { // from a bridge, whose store was unable to hand the lock over
 			m.Status, m.Error = defaultCode(http.StatusServiceUnavailable), r.Advice()

@@ -291,9 +291,6 @@ func TestStreamTranslatesFailures(t *testing.T) {
 		m := c.call(1, waitForA, "retry")
 		c.check(m["retry_ms"] != nil && m["at_ms"] == nil, "after %v: %v", err, m)
 	}
-	// The client would hold a guarded lock without knowing when its key expires.
-	next(func(r *api.Result) error { r.Since = 1; return nil })
-	c.check(c.call(1, waitForA, "guarded")["grant"] == nil, "a guarded grant was delivered")
 	next(func(r *api.Result) error { r.Status = api.StatusLimit; return nil })
 	c.check(c.call(2, `"op":"renew"`, "limit")["at_ms"] == nil, "a rejection extends the lease")
 }

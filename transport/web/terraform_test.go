@@ -16,7 +16,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -243,9 +242,12 @@ func TestTerraformRecallsCachedLock(t *testing.T) {
 func TestTerraformShowsWhyItIsRefused(t *testing.T) {
 	b := newBackend(t)
 	ts := newTestServer(t, b)
-	guard := api.Command{Op: api.OpGuard, Nonce: backend.NewNonce(), Specs: []api.LockSpec{{Name: "prod"}}}
-	_, err := b.Do(t.Context(), guard)
+	client, err := lockapi.New(b, lockapi.Options{})
 	require.NoError(t, err)
+	defer client.Close(t.Context())
+	permit, err := client.All(lockapi.Permits("prod", 1, 2)).Acquire(t.Context())
+	require.NoError(t, err)
+	defer permit.Release(t.Context())
 
 	r := httptest.NewRequest("LOCK", "http://127.0.0.1/v1/terraform/prod", strings.NewReader(`{"ID":"1"}`))
 	r.Header.Set("Content-Type", "application/json")
@@ -254,7 +256,7 @@ func TestTerraformShowsWhyItIsRefused(t *testing.T) {
 	var shown struct{ ID, Info string }
 	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &shown))
 	require.Equal(t, http.StatusConflict, w.Code)
-	require.Contains(t, shown.Info, "--guard")
+	require.Contains(t, shown.Info, "semaphore")
 	require.Empty(t, shown.ID, "with an ID, -lock-timeout would retry")
 }
 

@@ -252,7 +252,7 @@ func TestCodesAreDocumented(t *testing.T) {
 	codes["internal"] = 500
 	for _, status := range []api.Status{
 		api.StatusInvalid, api.StatusNotHeld, api.StatusBusy, api.StatusTimeout, api.StatusLimit, api.StatusLevel,
-		api.StatusKindConflict, api.StatusLimitConflict, api.StatusModeConflict, api.StatusGuarded, api.StatusUnconfirmed,
+		api.StatusKindConflict, api.StatusLimitConflict, api.StatusModeConflict, api.StatusLate,
 	} {
 		codes[status.String()] = httpStatus(status)
 	}

@@ -12,7 +12,6 @@ const ERROR_CLASSES = new Map([
   ['closed', errors.ClosedError],
   ['deadlock', errors.DeadlockError],
   ['forbidden', errors.ForbiddenError],
-  ['guarded', errors.UnsupportedError],
   ['invalid', errors.InvalidError],
   ['kind_conflict', errors.ConflictError],
   ['level', errors.UnsupportedError],

@@ -34,9 +34,9 @@ type Extras struct {
 	// configuration file, or nil. It must not block. The node only reports the error, likewise.
 	NextStart func() error
 
-	// Mirror returns the Redis mirror's report, and why it cannot use Redis, or nil. It must not
-	// block. The node only reports them, likewise.
-	Mirror func() (admin.Mirroring, error)
+	// Mirror returns the names that the Redis mirror cannot publish, and why it cannot use Redis,
+	// or nil. It must not block. The node only reports them, likewise.
+	Mirror func() ([]admin.MirrorTrouble, error)
 
 	// WasReady is set once a node with Voters has been ready. It is shared by the nodes that
 	// succeed each other in one process.

@@ -18,9 +18,9 @@ import (
 )
 
 // notSent lists the fields that the protocol omits.
-var notSent = strings.Fields(`Query.Optimistic Query.Brief Condition.Stalled LockView.NextTurn
-	HolderView.ByValue HolderView.Value HolderView.Turn HolderView.Since
-	WaiterView.Within WaiterView.Turn WaiterView.Denied Change.Prefix Change.Unheld
+var notSent = strings.Fields(`Query.Optimistic Query.Brief Condition.Stalled
+	HolderView.ByValue HolderView.Value
+	WaiterView.Within WaiterView.Turn Change.Prefix Change.Unheld
 	Change.Identity Change.Alias`)
 
 // fill sets all transmitted fields to random values. Only booleans can be zero.

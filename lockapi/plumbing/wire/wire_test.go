@@ -178,11 +178,9 @@ func FuzzFrames(f *testing.F) {
 // The enumerations in fsm and lockdv1 must have equal values, because the code casts between them.
 func TestEnumerationsAgree(t *testing.T) {
 	statuses := map[lockdv1.Status]api.Status{
-		lockdv1.Status_STATUS_GUARDED:        api.StatusGuarded,
 		lockdv1.Status_STATUS_DEADLOCK:       api.StatusDeadlock,
 		lockdv1.Status_STATUS_RECALL_TIMEOUT: api.StatusRecallTimeout,
 		lockdv1.Status_STATUS_ENDING:         api.StatusEnding,
-		lockdv1.Status_STATUS_UNCONFIRMED:    api.StatusUnconfirmed,
 		lockdv1.Status_STATUS_LIMIT_CONFLICT: api.StatusLimitConflict, lockdv1.Status_STATUS_NOBODY: api.StatusBadBeneficiary,
 		lockdv1.Status_STATUS_OK: api.StatusOK, lockdv1.Status_STATUS_QUEUED: api.StatusQueued,
 		lockdv1.Status_STATUS_BUSY:    api.StatusBusy,

@@ -20,7 +20,6 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/porttest"
-	"github.com/lockd-io/lockd/test/kit/redistest"
 	"github.com/lockd-io/lockd/test/kit/servers"
 	"github.com/lockd-io/lockd/transport/etcd"
 	"github.com/lockd-io/lockd/transport/resp"
@@ -46,7 +45,6 @@ var deployments = map[string]func(*testing.T) *deployment{
 	"a key":         withKey,
 	"`server.Open`": embeddedNode,
 	"`fleet.Open`":  embeddedFleet,
-	"guarded names": withGuard,
 }
 
 func serve(t *testing.T, files string, flags ...string) *deployment {
@@ -91,12 +89,6 @@ func embeddedFleet(t *testing.T) *deployment {
 	return &deployment{
 		address: address, files: files, handler: publish(t, replica.Handler()), reason: "a fleet.Replica never does",
 	}
-}
-
-func withGuard(t *testing.T) *deployment {
-	d := serve(t, "", "--mirror", redistest.Start(t, false).URL(), "--guard", prefix)
-	d.reason = `--guard`
-	return d
 }
 
 // newKey returns a new fleet key, its file, and a worker's files with the default rights.

@@ -20,7 +20,6 @@ const (
 	works     = "yes"
 	byHandler = "`Handler`"
 	isRefused = "refused"
-	undecided = "undecided"
 )
 
 func TestMain(m *testing.M) { servers.MainOrReplica(m, lockOnce) }
@@ -36,7 +35,7 @@ func lockOnce(args []string) error {
 	return client.Mutex(args[0]).Do(ctx, func(context.Context, lockapi.Token) error { return nil })
 }
 
-// A refused or undecided client must exit by itself, and print the reason.
+// A refused client must exit by itself, and print the reason.
 func TestMatrix(t *testing.T) {
 	table := markdown.Read(t, "../../../docs/reference/combinations.md").Table("client")
 	require.Len(t, table.Columns[1:], len(deployments), "want a column for each deployment")
@@ -49,7 +48,7 @@ func TestMatrix(t *testing.T) {
 				t.Run(row[0], func(t *testing.T) {
 					require.Contains(t, clients, row[0])
 					cell := row[i+1]
-					require.True(t, slices.Contains([]string{works, byHandler, isRefused, undecided}, cell), cell)
+					require.True(t, slices.Contains([]string{works, byHandler, isRefused}, cell), cell)
 					output, err := clients[row[0]](t, d.attempt(t, cell == byHandler))
 					if cell == works || cell == byHandler {
 						require.NoError(t, err, output)

@@ -22,8 +22,8 @@ const (
 	// ttl is long enough for a restart on an overloaded host.
 	ttl           = 30 * time.Second
 	renewalPeriod = ttl / 3
-	// The mirror's flags cover one of these prefixes each.
-	guarded, published = "guarded/", "published/"
+	// The mirror publishes only one of these prefixes.
+	unpublished, published = "unpublished/", "published/"
 )
 
 // A contest is a lock with a holder and a waiter.
@@ -79,7 +79,7 @@ func (s *scene) count() counts {
 
 // contend starts a contest for a new name under each prefix.
 func (s *scene) contend() (started []contest) {
-	for _, prefix := range []string{guarded, published} {
+	for _, prefix := range []string{unpublished, published} {
 		s.names++
 		name := fmt.Sprint(prefix, s.names)
 		c := contest{storetest.Hold(s.t, s.holder.Mutex(name)), s.waiter.Mutex(name).AcquireAsync(s.t.Context())}

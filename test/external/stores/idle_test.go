@@ -22,10 +22,9 @@ type chore struct {
 	times  func(*scene) int // per period
 }
 
-func once(*scene) int         { return 1 }
-func perClient(s *scene) int  { return len(s.pulses) }
-func perWaiter(s *scene) int  { return len(s.contests) }
-func perGuarded(s *scene) int { return len(s.contests) / 2 }
+func once(*scene) int        { return 1 }
+func perClient(s *scene) int { return len(s.pulses) }
+func perWaiter(s *scene) int { return len(s.contests) }
 
 // An idle system does nothing but its chores: at first, once credentials have expired, and after a
 // crash of the servers.
@@ -45,16 +44,13 @@ func TestIdle(t *testing.T) {
 		etcd = []chore{{renewalPeriod, counts{requests: 4}, perClient}}
 		// Each renewal finds its token expired: it is refused, and logs in.
 		expiring = slices.Concat(etcd, []chore{{renewalPeriod, counts{requests: 2, logins: 1}, perClient}})
-		mirror   = slices.Concat(renewals, []chore{{time.Second, request, once}, growth})
-		guard    = []chore{
-			{time.Second, counts{entries: 1, commands: 1, requests: 1}, once},
-			{20 * time.Second, counts{entries: 2, commands: 2}, perGuarded},
-		}
-		publish = []chore{{time.Second, request, once}, {20 * time.Second, request, once}}
+		mirror   = slices.Concat(renewals, []chore{
+			{time.Second, request, once},      // the probe
+			{time.Second, request, once},      // the check for lost data
+			{20 * time.Second, request, once}, // the refresh
+			growth,
+		})
 	)
-	guarding := func(flags ...string) setup {
-		return mirrorSetup(1, append(flags, "--guard", guarded, "--guard-hold", "1m")...)
-	}
 	for _, row := range []struct {
 		name   string
 		start  setup
@@ -67,12 +63,8 @@ func TestIdle(t *testing.T) {
 		{"etcd", etcdSetup(1, defaultTokens), etcd},
 		{"etcd-simple", etcdSetup(1, shortSimpleTokens), expiring},
 		{"etcd-jwt", etcdSetup(1, shortJWTs), expiring},
-		{"mirror", mirrorSetup(1), mirror},
-		{"mirror-guard", guarding(), slices.Concat(mirror, guard)},
-		{"mirror-publish", mirrorSetup(1, "--publish", published), slices.Concat(mirror, publish)},
-		{"mirror-publish-all", mirrorSetup(1, "--publish", "*"), slices.Concat(mirror, publish)},
-		{"mirror-both", guarding("--publish", published), slices.Concat(mirror, guard, publish)},
-		{"mirror-both-all", guarding("--publish", "*"), slices.Concat(mirror, guard, publish)},
+		{"mirror-publish", mirrorSetup(1, "--publish", published), mirror},
+		{"mirror-publish-all", mirrorSetup(1, "--publish", "*"), mirror},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()

@@ -17,8 +17,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
-
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/launcher"
@@ -169,16 +167,7 @@ func (s mirrorStore) reload(change func()) { s.redis.reload(func() { s.lockdStor
 // checkMirrored checks that Redis shows a held lock as the flags demand.
 func (s mirrorStore) checkMirrored(g *lockapi.Grant) {
 	ctx, client := s.t.Context(), s.redis.servers[0].Client
-	covers := func(flag string) bool {
-		prefix := s.cluster.Nodes[0].Flag(flag)
-		return prefix == "*" || prefix != "" && strings.HasPrefix(g.Name, prefix)
-	}
-	if covers("--guard") {
-		taken, err := client.SetNX(ctx, g.Name, "rival", time.Second).Result()
-		assert.NoError(s.t, err)
-		assert.False(s.t, taken && g.Valid(), "two holders: a Redis client has acquired %s", g.Name)
-	}
-	if covers("--publish") {
+	if prefix := s.cluster.Nodes[0].Flag("--publish"); prefix == "*" || strings.HasPrefix(g.Name, prefix) {
 		kit.WaitFor(s.t, g.Name+" is published", func() bool {
 			return !g.Valid() || client.HGet(ctx, "lockd:held:"+g.Name, "token").Val() == g.Token.String()
 		})

@@ -22,7 +22,7 @@ func TestMaintenance(t *testing.T) {
 		start setup
 	}{
 		{"lockd", lockdSetup(3)},
-		{"mirror", mirrorSetup(3, "--guard", guarded, "--publish", published)},
+		{"mirror", mirrorSetup(3, "--publish", published)},
 		{"etcd-simple", etcdSetup(3, shortSimpleTokens)},
 		{"etcd-jwt", etcdSetup(3, shortJWTs)},
 		{"redis", redisSetup(redisProgram, "")},

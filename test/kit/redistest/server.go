@@ -1,6 +1,6 @@
 //go:build unix
 
-// Package redistest runs a redis-server that tests can kill and pause.
+// Package redistest runs a redis-server that tests can kill and restart.
 package redistest
 
 import (
@@ -10,15 +10,12 @@ import (
 	"os"
 	"os/exec"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
-	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/test/kit/pause"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 )
 
@@ -102,13 +99,3 @@ func (s *Server) Stop(signal os.Signal) {
 	_ = s.process.Process.Signal(signal)
 	_ = s.process.Wait() // an error only reports the signal
 }
-
-// Pause suspends the process until Continue, and waits until it has stopped. To clients this looks
-// like a network partition.
-func (s *Server) Pause() {
-	s.t.Helper()
-	require.NoError(s.t, pause.Processes(s.process.Process))
-}
-
-// Continue resumes the process after Pause.
-func (s *Server) Continue() { _ = s.process.Process.Signal(syscall.SIGCONT) }

@@ -37,7 +37,7 @@ func Checks() []Check {
 		{"invalid-file", Warning, "a file that a node reads at its next start is invalid", ofNodes(invalidFile), nil},
 		{"data-dir", Warning, "a member has restarted with an empty data directory", nil, emptied},
 		{"join", Warning, "a node that loses its disk could form a second cluster", ofNodes(fewSeeds), nil},
-		{"mirror", Warning, "the nodes' guards differ, or locks cannot be mirrored to Redis", mirrorProblems, nil},
+		{"mirror", Warning, "locks cannot be mirrored to Redis", mirrorProblems, nil},
 		{"down", Warning, "a node is down", ofCluster(nodesDown), nil},
 		{"redundancy", Warning, "the cluster cannot tolerate any node failure", ofCluster(noRedundancy), nil},
 		{"fleet", Warning, "a replica cannot vote, or discovery does not match the replicas", fleetProblems, nil},

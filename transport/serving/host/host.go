@@ -59,9 +59,9 @@ type Extension struct {
 	Handler SubHandler
 	// Metrics returns a struct whose tags name metrics, like those of admin.Metrics.
 	Metrics func() any
-	// Mirror returns the Redis mirror's report, and why it cannot use Redis, or nil. It must not
-	// block.
-	Mirror func() (admin.Mirroring, error)
+	// Mirror returns the names that the Redis mirror cannot publish, and why it cannot use Redis,
+	// or nil. It must not block.
+	Mirror func() ([]admin.MirrorTrouble, error)
 
 	// Interrupt ends the requests that need the service to clean up. It is called before the
 	// service closes, and must return when ctx ends.

@@ -29,20 +29,19 @@ type result struct {
 	err   error // concerns only this name; its step may be partly done
 }
 
-// runEach runs a script that uses eachName. It returns a result for each name, followed by any that
-// the script adds. An error concerns the server, and any of the steps may have been taken.
+// runEach runs publishScript. It returns a result for each name, followed by the counter. An error
+// concerns the server, and any of the steps may have been taken.
 //
 // The script contains a failure within a name's step. But if an ACL denies one key, Redis refuses
 // the whole call before it starts. Then, unless it also refuses the call without names, each name
 // gets a call of its own. That costs two more round trips, however many names are denied.
-func (s *server) runEach(ctx context.Context, script *redis.Script, shared part, names []part) ([]result, error) {
+func (s *server) runEach(ctx context.Context, shared part, names []part) ([]result, error) {
 	all := shared.join(names...)
-	results, err := resultsOf(s.run(ctx, script, all.keys, all.arguments), len(names))
-	if !redis.IsPermissionError(err) {
-		return results, err
-	}
-	if err = s.call(ctx, script, shared.keys, shared.arguments).Err(); err == nil {
-		results, err = s.runApart(ctx, script, shared, names)
+	results, err := resultsOf(s.call(ctx, s.publishing, all.keys, all.arguments), len(names))
+	if redis.IsPermissionError(err) {
+		if err = s.call(ctx, s.publishing, shared.keys, shared.arguments).Err(); err == nil {
+			results, err = s.runApart(ctx, shared, names)
+		}
 	}
 	if err != nil && ctx.Err() == nil {
 		s.contact.fail(err, failureLife)
@@ -51,14 +50,14 @@ func (s *server) runEach(ctx context.Context, script *redis.Script, shared part,
 }
 
 // runApart is runEach with a pipeline of one call for each name. Redis must have the script.
-func (s *server) runApart(ctx context.Context, script *redis.Script, shared part, names []part) ([]result, error) {
+func (s *server) runApart(ctx context.Context, shared part, names []part) ([]result, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	pipeline := s.client.Pipeline()
 	var responses []*redis.Cmd
 	for _, name := range names {
 		one := shared.join(name)
-		responses = append(responses, script.EvalSha(ctx, pipeline, one.keys, one.arguments...))
+		responses = append(responses, s.publishing.EvalSha(ctx, pipeline, one.keys, one.arguments...))
 	}
 	_, _ = pipeline.Exec(ctx) // each response has its error
 	var results, added []result

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"time"
 
@@ -26,21 +25,29 @@ func (m *Mirror) Problem() error {
 	return nil
 }
 
-// Report returns this node's guard, and some of the names that it cannot mirror while it leads.
-func (m *Mirror) Report() admin.Mirroring {
-	r := admin.Mirroring{Troubles: append(m.guarded.troubles.report(), m.published.troubles.report()...)}
-	if len(m.server.guarded) > 0 {
-		r.Guard = fmt.Sprintf("--guard %s --guard-hold %v in %s",
-			strings.Join(m.server.guarded, ","), m.options.Hold, m.server.database)
-	}
-	return r
+// Troubles returns some of the names that this node cannot publish while it leads.
+func (m *Mirror) Troubles() []admin.MirrorTrouble { return m.troubles.report() }
+
+// Metrics count a mirror's activity since Start. The field tags give the type and name in
+// GET /metrics.
+type Metrics struct {
+	Up        bool   `gauge:"lockd_mirror_redis_up" help:"1 if the --mirror Redis server accepts the mirror's calls."`
+	Published uint64 `counter:"lockd_mirror_published_total" help:"Hashes of published names written to Redis."`
+	Errors    uint64 `counter:"lockd_mirror_errors_total" help:"Failed requests to Redis."`
+}
+
+// Metrics returns the counters of m.
+func (m *Mirror) Metrics() Metrics {
+	all := Metrics{Published: m.published.Load()}
+	all.Up, all.Errors = m.server.contact.read()
+	return all
 }
 
 // watch probes Redis every second until ctx is done, so that its health is known before a name is
 // in use, and before this node leads.
 func (m *Mirror) watch(ctx context.Context) {
 	for {
-		switch err := m.server.probe(ctx, m.guarded.prefixes, m.published.prefixes); {
+		switch err := m.server.probe(ctx); {
 		case ctx.Err() != nil:
 		case err != nil:
 			m.server.contact.fail(err, 0)
@@ -53,20 +60,14 @@ func (m *Mirror) watch(ctx context.Context) {
 	}
 }
 
-// probe makes the calls that these prefixes need. PING would also succeed on a replica, on a full
+// probe makes the calls that publishing needs. PING would also succeed on a replica, on a full
 // server, in a Redis Cluster, and for a user that must not write.
-func (s *server) probe(ctx context.Context, guarded, published []string) error {
-	var keys []string
-	for _, prefix := range guarded {
-		for _, name := range []string{prefix + probeSuffix + "1", prefix + probeSuffix + "2"} { // a script has many
-			keys = append(keys, name, queueMark+name)
-		}
+func (s *server) probe(ctx context.Context) error {
+	keys := []string{counterMark + probeSuffix}
+	for _, prefix := range s.keyPrefixes {
+		keys = append(keys, prefix+probeSuffix)
 	}
-	arguments := []any{len(keys) / 2}
-	for _, prefix := range published {
-		keys = append(keys, counterMark+probeSuffix, publishedMark+prefix+probeSuffix)
-	}
-	return s.call(ctx, s.probing, keys, arguments).Err()
+	return s.call(ctx, s.probing, keys, nil).Err()
 }
 
 // A contact tracks whether Redis accepts the mirror's calls, and logs changes.
@@ -85,8 +86,7 @@ func (c *contact) fail(err error, life time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err == nil {
-		c.log.Error("cannot mirror to Redis: while this node leads, locks might not be published, "+
-			"and guarded ones not granted or kept", "error", err)
+		c.log.Error("cannot mirror to Redis: while this node leads, locks might not be published", "error", err)
 	}
 	c.errors++
 	c.up, c.err = false, err

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -29,7 +28,6 @@ func TestLayoutGolden(t *testing.T) {
 			return c.HGet(w.ctx, publishedMark+name, "holders").Val() == holders
 		})
 	}
-	w.acquire("lock:x")
 	for _, spec := range []lockapi.LockSpec{
 		lockapi.Exclusive("shown/exclusive"), lockapi.Shared("shown/shared"), lockapi.Permits("shown/semaphore", 2, 3),
 	} {
@@ -41,26 +39,8 @@ func TestLayoutGolden(t *testing.T) {
 	w.release(released)
 	await("shown/released", "0")
 
-	// A position expires by itself, so record it together with its key's TTL.
-	require.True(t, w.setNX("lock:y"))
-	w.client.Mutex("lock:y").AcquireAsync(t.Context())
 	var lines []string
-	for _, queue := range []string{"lockd:queue:lock:y", "lock:lockd:queue:y"} {
-		var found []string
-		kit.WaitFor(t, "the cluster has a position", func() bool {
-			const read = `local all = redis.call('HGETALL', KEYS[1])
-				return {tostring(redis.call('PTTL', KEYS[1]) > 0), all[1], all[2]}`
-			found, _ = c.Eval(w.ctx, read, []string{queue}).StringSlice()
-			return len(found) == 3
-		})
-		value := regexp.MustCompile(`^\d+ \d+`).ReplaceAllString(found[2], "SINCE ENDS")
-		lines = append(lines, normalize(fmt.Sprintf("hash %s expires=%s %s %q", queue, found[0], found[1], value)))
-	}
-
 	for _, key := range c.Keys(w.ctx, "*").Val() {
-		if strings.HasSuffix(key, ":y") {
-			continue
-		}
 		kind := c.Type(w.ctx, key).Val()
 		head := fmt.Sprintf("%s %s expires=%t", kind, key, c.PTTL(w.ctx, key).Val() > 0)
 		if kind != "hash" {
@@ -77,21 +57,15 @@ func TestLayoutGolden(t *testing.T) {
 // normalize replaces what differs between runs.
 func normalize(line string) string {
 	line = regexp.MustCompile(`\b[0-9a-f]{32}\b`).ReplaceAllString(line, "CLUSTER")
-	return regexp.MustCompile(`(CLUSTER:|(?:index|token|true) ")\d+"`).ReplaceAllString(line, `${1}NUMBER"`)
+	return regexp.MustCompile(`((?:index|token|true) ")\d+"`).ReplaceAllString(line, `${1}NUMBER"`)
 }
 
-// After a later release has led, this one keeps the holder's key and the fields that it added.
+// After a later release has led, this one keeps the fields that it added.
 func TestLayoutAppended(t *testing.T) {
 	s, r := newTestServer(t)
 	ctx := t.Context()
-	require.NoError(t, r.Client.Set(ctx, "k", "lockd:c1:7 more fields", time.Hour).Err())
-	responses, err := s.take(ctx, "lockd:c1:", time.Minute, []key{{"k", 7}})
-	require.NoError(t, err)
-	assert.Equal(t, []result{{value: keyKept}}, responses)
-	assert.Equal(t, "lockd:c1:7 more fields", r.Client.Get(ctx, "k").Val())
-
 	require.NoError(t, r.Client.HSet(ctx, "lockd:held:x", "cluster", "c1", "index", 1, "more", "fields").Err())
-	_, _, err = s.publish(ctx, "c1", "n1", []notice{{name: "x", index: 2}})
+	_, _, err := s.publish(ctx, "c1", "n1", []notice{{name: "x", index: 2}})
 	require.NoError(t, err)
 	assert.Equal(t, []any{"2", "fields"}, r.Client.HMGet(ctx, "lockd:held:x", "index", "more").Val())
 }

@@ -3,75 +3,90 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// A countingLeader is a node that always leads, and counts its commands.
-type countingLeader struct {
-	Node      // the rest is not used
-	statusErr error
-	commands  atomic.Int64
+// A failingLeader is a node that always leads, and has no status.
+type failingLeader struct {
+	Node  // the rest is not used
+	calls int
 }
 
-func (*countingLeader) Leader() (id, address string)   { return "n1", "" }
-func (*countingLeader) LeaderChanges() <-chan struct{} { return nil }
+func (*failingLeader) Leader() (id, address string)   { return "n1", "" }
+func (*failingLeader) LeaderChanges() <-chan struct{} { return nil }
 
-func (n *countingLeader) Status(context.Context) (admin.Status, error) {
-	return admin.Status{}, n.statusErr
-}
-
-func (n *countingLeader) Do(context.Context, api.Command) (api.Result, error) {
-	n.commands.Add(1)
+func (n *failingLeader) Status(context.Context) (admin.Status, error) {
+	n.calls++
 	time.Sleep(time.Millisecond) // otherwise a busy loop would stop virtual time
-	return api.Result{Status: api.StatusOK}, nil
+	return admin.Status{}, errors.New("no status")
 }
 
-// A mirror without prefixes commits one command per term, and backs off if it cannot start.
-func TestLeaderWithNothingToDo(t *testing.T) {
-	for statusErr, most := range map[error]int64{nil: 1, errors.New("no status"): 130} {
-		synctest.Test(t, func(t *testing.T) {
-			server, err := newServer("redis://127.0.0.1:1/0", slog.New(slog.DiscardHandler))
-			assert.NoError(t, err)
-			defer server.close()
-			node := &countingLeader{statusErr: statusErr}
-			m := &Mirror{
-				node: node, self: "n1", server: server, log: slog.New(slog.DiscardHandler),
-				guarded: newWorklist(nil), published: newWorklist(nil),
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			m.run(ctx)
-			assert.Positive(t, node.commands.Load())
-			assert.LessOrEqual(t, node.commands.Load(), most)
-		})
-	}
+// A mirror backs off if it cannot start.
+func TestLeaderWithoutStatus(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := &failingLeader{}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		(&Mirror{node: node, self: "n1"}).run(ctx)
+		assert.InDelta(t, int(time.Minute/retryMax), node.calls, 1)
+	})
 }
 
-// Nodes report the same guard exactly if their settings have the same effect.
-func TestReportedGuard(t *testing.T) {
-	report := func(url string, hold time.Duration, prefixes ...string) string {
-		server, err := newServer(url, slog.New(slog.DiscardHandler), prefixes...)
-		assert.NoError(t, err)
-		defer server.close()
-		m := &Mirror{server: server, options: Options{Hold: hold}, guarded: newWorklist(nil), published: newWorklist(nil)}
-		return m.Report().Guard
+// A failed name is retried until its hash has expired, which its use postpones.
+func TestTroublesEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ts troubles
+		fail := func(name string, inUse bool) {
+			ts.add(slog.New(slog.DiscardHandler), name, inUse, errors.New("denied"))
+		}
+		for i := range troublesMax + 1 {
+			fail(fmt.Sprint(i), false)
+		}
+		require.Len(t, ts.due(), troublesMax)
+		require.Len(t, ts.report(), reportedMax)
+		time.Sleep(publishedLife / 2)
+		fail("0", true)
+		fail("1", false)
+		time.Sleep(publishedLife / 2)
+		require.Equal(t, []string{"0"}, ts.due())
+	})
+}
+
+// A follower forgets old names, and keeps each recent one once.
+func TestWorklistAges(t *testing.T) {
+	w := newWorklist()
+	w.add("old")
+	w.age()
+	w.add("recent", "twice")
+	w.age()
+	w.add("twice", "new")
+	require.ElementsMatch(t, []string{"recent", "twice", "new"}, w.take())
+	require.Empty(t, w.take())
+}
+
+// A full list drops names, and asks for a sweep instead.
+func TestFullWorklist(t *testing.T) {
+	w := newWorklist()
+	for i := range unpublishedMax {
+		w.add(fmt.Sprint(i))
 	}
-	want := "--guard a:,b: --guard-hold 30s in database 0 of r:1"
-	assert.Equal(t, want, report("redis://user:secret@r:1", holdDefault, "b:", "a:", "b:"))
-	assert.Empty(t, report("redis://r:1", holdDefault))
-	assert.NotEqual(t, want, report("redis://r:1/1", holdDefault, "a:", "b:"))
-	assert.NotEqual(t, want, report("redis://r:1", holdMax, "a:", "b:"))
-	assert.Equal(t, "--guard a: --guard-hold 30s in database 0 of m at s:1,s:2",
-		report("redis://s:2,s:1?mode=sentinel&master_name=m", holdDefault, "a:"))
+	require.False(t, w.missed.Load())
+	w.add("one more")
+	require.True(t, w.missed.Load())
+	<-w.wake
+	require.Len(t, w.take(), batchMax)
+	require.Len(t, w.wake, 1, "more names remain")
+	require.Len(t, w.names, unpublishedMax-batchMax)
 }
 
 // A notice shows neither an encoded owner nor a value that would release the lock.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
@@ -27,13 +28,38 @@ type publisher struct {
 	swept    time.Time // when the last sweep began
 }
 
-func (p *publisher) check() { p.checkDue = true }
+// run publishes the marked names until ctx is done. It checks the counter first, and then every
+// checkPeriod.
+func (p *publisher) run(ctx context.Context) {
+	checks := time.NewTicker(checkPeriod)
+	defer checks.Stop()
+	defer p.troubles.clear()
+	p.checkDue = true
+	for failures := 0; ; {
+		names := p.changed.take()
+		if p.publish(ctx, names) == nil {
+			failures = 0
+		} else {
+			p.changed.add(names...)
+			wait.For(ctx, nil, wait.Backoff(failures, retryMin, retryMax))
+			failures++
+		}
+		select {
+		case <-checks.C:
+			p.changed.add(p.troubles.due()...)
+			p.checkDue = true
+		case <-p.changed.wake:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
 
 // publish writes the holders of the names, and a page of the sweep. After an error it can be
 // retried with the same names.
-func (p *publisher) publish(ctx context.Context, names map[string]mark) error {
+func (p *publisher) publish(ctx context.Context, names []string) error {
 	notices := make([]notice, 0, len(names))
-	for name := range names {
+	for _, name := range names {
 		v, err := p.node.Inspect(ctx, backend.Query{Name: name, Stale: true})
 		if err != nil {
 			return err
@@ -43,8 +69,8 @@ func (p *publisher) publish(ctx context.Context, names map[string]mark) error {
 	if err := p.write(ctx, notices); err != nil {
 		return err
 	}
-	if p.sweep.done() && (p.published.missed.Swap(false) || time.Since(p.swept) >= publishedLife/3) {
-		p.sweep, p.swept = sweep{prefixes: p.published.prefixes}, time.Now()
+	if p.sweep.done() && (p.changed.missed.Swap(false) || time.Since(p.swept) >= publishedLife/3) {
+		p.sweep, p.swept = sweep{prefixes: p.prefixes}, time.Now()
 	}
 	if p.sweep.done() {
 		return nil
@@ -66,7 +92,7 @@ func (p *publisher) publishPage(ctx context.Context) error {
 		return err
 	}
 	p.sweep = rest
-	p.published.signal()
+	p.changed.signal()
 	return nil
 }
 
@@ -80,17 +106,38 @@ func (p *publisher) write(ctx context.Context, notices []notice) error {
 	}
 	for i, r := range results {
 		if n := &notices[i]; r.err != nil {
-			p.published.troubles.add(p.log, n.name, mark{}, n.holders > 0, fmt.Errorf("cannot be published: %w", r.err))
+			p.troubles.add(p.log, n.name, n.holders > 0, fmt.Errorf("cannot be published: %w", r.err))
 		} else {
-			p.published.troubles.remove(n.name)
-			p.counters.published.Add(uint64(r.value))
+			p.troubles.remove(n.name)
+			p.published.Add(uint64(r.value))
 		}
 	}
 	if count != 0 && count <= p.count { // without a counter, only the periodic sweep repairs a loss
-		p.published.missed.Store(true)
+		p.changed.missed.Store(true)
 	}
 	p.count, p.checkDue = cmp.Or(count, p.count), false
 	return nil
+}
+
+// A sweep is a position in the list of the names in use under some prefixes.
+type sweep struct {
+	prefixes []string // those that remain
+	after    string   // within the first
+}
+
+func (s *sweep) done() bool { return len(s.prefixes) == 0 }
+
+// next returns at most batchMax locks, and advances past them.
+func (s *sweep) next(ctx context.Context, node Node) (backend.View, error) {
+	page, err := node.Inspect(ctx, backend.Query{Prefix: s.prefixes[0], After: s.after, Limit: batchMax, Stale: true})
+	switch {
+	case err != nil:
+	case page.More:
+		s.after = page.Locks[len(page.Locks)-1].Name
+	default:
+		*s = sweep{prefixes: s.prefixes[1:]}
+	}
+	return page, err
 }
 
 // A notice is what is published about a name.

@@ -18,14 +18,14 @@ func TestPublishedAgain(t *testing.T) {
 		w.acquire(fmt.Sprint("n", i))
 	}
 	s, r := newTestServer(t)
-	p := &publisher{Mirror: &Mirror{node: w.node, server: s, published: newWorklist([]string{""})}}
+	p := &publisher{Mirror: &Mirror{node: w.node, server: s, prefixes: []string{""}, changed: newWorklist()}}
 	written := func() int {
-		p.check()
+		p.checkDue = true
 		for p.publish(w.ctx, nil) != nil || !p.sweep.done() {
 			require.NoError(t, w.ctx.Err())
 		}
 		p.swept = time.Now().Add(time.Hour) // no periodic sweep
-		return int(p.counters.published.Swap(0))
+		return int(p.published.Swap(0))
 	}
 	require.Equal(t, names, written())
 	require.Zero(t, written())

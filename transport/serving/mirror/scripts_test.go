@@ -6,7 +6,6 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -19,69 +18,6 @@ func newTestServer(t *testing.T) (*server, *redistest.Server) {
 	t.Helper()
 	r := redistest.Start(t, false)
 	return openServer(t, r.URL()), r
-}
-
-// A key may be replaced or deleted only if it belongs to an ended turn of this cluster.
-func TestKeys(t *testing.T) {
-	s, r := newTestServer(t)
-	ctx := context.Background()
-	for _, c := range []struct {
-		before  string
-		answer  int64
-		dropped bool
-	}{
-		{"", keyTaken, false},
-		{"lockd:c1:6", keyPassed, true},
-		{"lockd:c1:7", keyKept, true},
-		{"lockd:c1:10", keyInUse, false}, // a later turn, from a more up-to-date mirror
-		{"lockd:c1:6:x", keyInUse, false},
-		{"lockd:c1:0x6", keyInUse, false},
-		{"lockd:c1:-6", keyInUse, false},
-		{"lockd:c1:6 appended", keyPassed, true},
-		{"lockd:c1:0:mirror:99", keyTaken, true}, // a handoff
-		{"lockd:c2:0:mirror:99", keyInUse, false},
-		{"lockd:c2:6", keyInUse, false},
-		{"6", keyInUse, false},
-		{"theirs", keyInUse, false},
-	} {
-		prepare := func() {
-			r.Client.Del(ctx, "k")
-			if c.before != "" {
-				r.Client.Set(ctx, "k", c.before, time.Hour)
-			}
-		}
-		prepare()
-		answers, err := s.take(ctx, "lockd:c1:", time.Minute, []key{{"k", 7}})
-		if err != nil || answers[0] != (result{value: c.answer}) {
-			t.Errorf("%q: taken for turn 7: %v, %v", c.before, answers, err)
-		}
-		value, life := r.Client.Get(ctx, "k").Val(), r.Client.PTTL(ctx, "k").Val()
-		if ours := value == "lockd:c1:7" && (life <= time.Minute) == (c.answer != keyKept); ours != (c.answer != keyInUse) ||
-			!ours && value != c.before {
-			t.Errorf("%q is %q after an attempt for turn 7, and lives for %v", c.before, value, life)
-		}
-		prepare()
-		dropped, err := s.drop(ctx, "lockd:c1:", []key{{"k", 7}})
-		if err != nil || dropped[0].value == 1 != c.dropped ||
-			r.Client.Exists(ctx, "k").Val() == 1 != (c.before != "" && !c.dropped) {
-			t.Errorf("%q: dropped up to turn 7: %v, %v", c.before, dropped, err)
-		}
-	}
-}
-
-// Redis still extends keys when it is out of memory, so held locks survive that.
-func TestKeptWhileRedisIsFull(t *testing.T) {
-	s, r := newTestServer(t)
-	ctx := context.Background()
-	take := func(life time.Duration) ([]result, error) { return s.take(ctx, "lockd:c1:", life, []key{{"k", 7}}) }
-	_, err := take(time.Minute)
-	require.NoError(t, err)
-	require.NoError(t, r.Client.ConfigSet(ctx, "maxmemory", "1").Err())
-	answers, err := take(time.Hour)
-	if life := r.Client.PTTL(ctx, "k").Val(); err != nil || answers[0].value != keyKept ||
-		life <= time.Minute {
-		t.Errorf("%v, %v, and the key lives for %v", answers, err, life)
-	}
 }
 
 // The notice of a later entry wins, regardless of arrival order.

@@ -1,19 +1,14 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strconv"
-	"strings"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/urlquery"
 	"github.com/lockd-io/lockd/lockapi/plumbing/redischeck"
 	"github.com/lockd-io/lockd/lockapi/plumbing/redisurl"
@@ -26,20 +21,19 @@ const (
 
 // A server is the Redis server, with the scripts.
 type server struct {
-	opened                                *redisurl.Servers
-	address                               string
-	database                              string   // names the keyspace, without credentials
-	guarded                               []string // the prefixes, sorted and without duplicates
-	client                                *redis.Client
-	taking, dropping, publishing, probing *redis.Script
-	contact                               contact
+	opened              *redisurl.Servers
+	address             string
+	client              *redis.Client
+	publishing, probing *redis.Script
+	contact             contact
 
 	check       redischeck.Check
-	keyPrefixes []string // of the keys that the mirror writes
+	keyPrefixes []string // of the hashes that the mirror writes
 }
 
-// newServer does not connect. The caller must close the server.
-func newServer(address string, log *slog.Logger, guarded ...string) (*server, error) {
+// newServer returns the server for the names with these prefixes. It does not connect. The caller
+// must close the server.
+func newServer(address string, log *slog.Logger, prefixes ...string) (*server, error) {
 	u, err := urlquery.Parse(address)
 	if err != nil {
 		return nil, err
@@ -51,7 +45,7 @@ func newServer(address string, log *slog.Logger, guarded ...string) (*server, er
 	err = errors.Join(
 		urlquery.Check(u),
 		urlquery.Forbid(query, "the mirror sets it, so remove it", "pool_size", "max_retries"),
-		urlquery.Forbid(query, "a guarded lock has its name as its key, so put the prefix in the names", "prefix"),
+		urlquery.Forbid(query, "the mirror's keys always begin with lockd:, so remove it", "prefix"),
 	)
 	if err != nil {
 		return nil, err
@@ -67,34 +61,17 @@ func newServer(address string, log *slog.Logger, guarded ...string) (*server, er
 	if err != nil {
 		return nil, err
 	}
-	client := opened.All[0].Client.(*redis.Client)
-	hosts := strings.Join(slices.Sorted(strings.SplitSeq(opened.All[0].Address, ",")), ",")
-	if master := query.Get("master_name"); master != "" {
-		hosts = master + " at " + hosts
+	s := &server{
+		opened: opened, address: opened.All[0].Address, client: opened.All[0].Client.(*redis.Client),
+		publishing: redis.NewScript(publishScript), probing: redis.NewScript(probeScript), contact: contact{log: log},
 	}
-	return &server{
-		opened: opened, address: opened.All[0].Address, client: client,
-		database: fmt.Sprintf("database %d of %s", client.Options().DB, cmp.Or(hosts, client.Options().Addr)),
-		taking:   redis.NewScript(takeScript), dropping: redis.NewScript(dropScript),
-		publishing: redis.NewScript(publishScript), probing: redis.NewScript(probeScript),
-		contact: contact{log: log}, guarded: slices.Compact(slices.Sorted(slices.Values(guarded))),
-	}, nil
+	for _, prefix := range prefixes {
+		s.keyPrefixes = append(s.keyPrefixes, publishedMark+prefix)
+	}
+	return s, nil
 }
 
 func (s *server) close() error { return s.opened.Close() }
-
-// run runs one of the scripts that do the work. It records any failure but a denial: see runEach.
-func (s *server) run(ctx context.Context, script *redis.Script, keys []string, arguments []any) *redis.Cmd {
-	// A Redis Cluster would accept the first guarded lock, and the second would cost both.
-	if err := s.contact.problem(); errors.Is(err, errCluster) {
-		return redis.NewCmdResult(nil, err)
-	}
-	response := s.call(ctx, script, keys, arguments)
-	if err := response.Err(); err != nil && ctx.Err() == nil && !redis.IsPermissionError(err) {
-		s.contact.fail(err, failureLife)
-	}
-	return response
-}
 
 // call runs a script, if the server has passed its check.
 func (s *server) call(ctx context.Context, script *redis.Script, keys []string, arguments []any) *redis.Cmd {
@@ -114,40 +91,6 @@ func (s *server) call(ctx context.Context, script *redis.Script, keys []string, 
 	return response
 }
 
-// A key is a guarded name and a turn.
-type key struct {
-	name string
-	turn api.WaiterID
-}
-
-// take sets keys for the turns of waiters and then of holders, and returns takeScript's results in
-// that order. own is the prefix of the cluster's values. After an error, any of the keys may have
-// been set, or may be set later.
-func (s *server) take(
-	ctx context.Context, own string, life time.Duration, waiters []key, holders ...key,
-) ([]result, error) {
-	var names []part
-	for _, k := range waiters {
-		names = append(names, s.withQueues(k))
-	}
-	for _, k := range holders {
-		names = append(names, part{[]string{k.name}, []any{uint64(k.turn), ""}})
-	}
-	return s.runEach(ctx, s.taking, part{arguments: []any{own, life.Milliseconds(), positionLife.Milliseconds()}}, names)
-}
-
-// drop deletes the keys of turns that have ended, and returns dropScript's results.
-func (s *server) drop(ctx context.Context, own string, keys []key) ([]result, error) {
-	if len(keys) == 0 {
-		return nil, nil
-	}
-	var names []part
-	for _, k := range keys {
-		names = append(names, s.withQueues(k))
-	}
-	return s.runEach(ctx, s.dropping, part{arguments: []any{own, 0, 0}}, names)
-}
-
 // publish writes notices, skipping those that are outdated, and returns publishScript's results. It
 // also increments the node's counter, and returns its new value as count, or 0 if that is unknown.
 func (s *server) publish(ctx context.Context, cluster, node string, all []notice) (_ []result, count int64, _ error) {
@@ -160,7 +103,7 @@ func (s *server) publish(ctx context.Context, cluster, node string, all []notice
 			[]any{uint64(n.index), n.token.String(), n.holders, n.label, n.owner, n.mode, n.permits, uint64(n.limit)},
 		}
 	}
-	results, err := s.runEach(ctx, s.publishing, shared, names)
+	results, err := s.runEach(ctx, shared, names)
 	if len(results) <= len(all) {
 		return results, 0, err
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
-// troubles are the names whose last step failed although Redis responded. Unlike after the server's
-// failure, nothing backs off: other names continue, and these are retried at each periodic check.
+// troubles are the names whose last write failed although Redis responded. Unlike after the
+// server's failure, nothing backs off: other names continue, and these are retried at each check.
 //
 // The table is bounded. A name that does not fit is still retried by the sweeps while it is in use,
-// and its key expires afterwards.
+// and its hash expires afterwards.
 type troubles struct {
 	mu     sync.Mutex // guards the fields below
 	names  map[string]trouble
@@ -23,12 +23,11 @@ type troubles struct {
 
 type trouble struct {
 	err   error
-	retry mark
-	until time.Time // by when the name's key has expired, unless the name is used again
+	until time.Time // by when the name's hash has expired, unless the name is used again
 }
 
 // add records a failure, and logs it if it is new. It logs at most once per checkPeriod.
-func (ts *troubles) add(log *slog.Logger, name string, retry mark, inUse bool, err error) {
+func (ts *troubles) add(log *slog.Logger, name string, inUse bool, err error) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	t, known := ts.names[name]
@@ -37,19 +36,19 @@ func (ts *troubles) add(log *slog.Logger, name string, retry mark, inUse bool, e
 	}
 	now := time.Now()
 	if !known || inUse {
-		t.until = now.Add(troubleLife)
+		t.until = now.Add(publishedLife)
 	}
 	if ts.names == nil {
 		ts.names = make(map[string]trouble)
 	}
-	ts.names[name] = trouble{err: err, retry: t.retry.and(retry), until: t.until}
+	ts.names[name] = trouble{err: err, until: t.until}
 	if !known && now.Sub(ts.logged) >= checkPeriod {
 		ts.logged = now
 		log.Error("cannot mirror a name to Redis", "name", name, "error", err, "names", len(ts.names))
 	}
 }
 
-// remove records that a name's step has succeeded.
+// remove records that a name's write has succeeded.
 func (ts *troubles) remove(name string) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -63,19 +62,18 @@ func (ts *troubles) clear() {
 	ts.names = nil
 }
 
-// due returns the names to retry, and forgets those whose keys have expired.
-func (ts *troubles) due() map[string]mark {
+// due returns the names to retry, and forgets those whose hashes have expired.
+func (ts *troubles) due() (names []string) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	marks := make(map[string]mark)
 	for name, t := range ts.names {
 		if time.Now().Before(t.until) {
-			marks[name] = t.retry
+			names = append(names, name)
 		} else {
 			delete(ts.names, name)
 		}
 	}
-	return marks
+	return names
 }
 
 // report returns the first reportedMax names.

@@ -78,9 +78,6 @@ func (w *longWait) explain() (problem, remedy string) {
 		}
 		return fmt.Sprintf("%s, and %s has held it for %s", waited, display.Holder(a.Holder), duration(a.Holder.Held)),
 			remedy
-	case w.Guarded:
-		return waited + "; the lock is guarded, and its key in Redis has not been acquired",
-			"check who holds that key, and that the mirror can reach Redis"
 	default:
 		return waited + "; the lock is free, but the request needs other locks too",
 			"check who holds those: the request blocks later waiters meanwhile"

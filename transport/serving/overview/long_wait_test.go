@@ -53,14 +53,12 @@ func TestReasonsForWaits(t *testing.T) {
 	who := unrestricted(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
 		anna, ben := m.open("anna"), m.open("ben")
-		m.apply(api.Command{Op: api.OpGuard, Nonce: backend.NewNonce(), Specs: []api.LockSpec{{Name: "guarded"}}})
 		m.request(ben, "1", api.Hour, backend.Exclusive("other"))
 		m.request(ben, "2", api.Hour, backend.Exclusive("awaited/earlier"), backend.Exclusive("other"))
 		for _, name := range []string{"held/", "awaited/"} {
 			m.request(anna, "", api.Forever, api.LockSpec{Name: name, Kind: api.KindPrefix, Mode: api.Exclusive})
 			m.request(ben, name, api.Hour, backend.Exclusive(name+"x"))
 		}
-		m.request(ben, "3", api.Hour, backend.Exclusive("guarded"))
 		time.Sleep(80 * time.Second)
 		problems := problemsOf(pageFor(t, b, who).LongWaits)
 		for name, want := range map[string]string{
@@ -68,7 +66,6 @@ func TestReasonsForWaits(t *testing.T) {
 			"awaited/x":       `below "awaited/", which is requested by anna`,
 			"awaited/":        "a name below that prefix is still in use",
 			"awaited/earlier": "needs other locks too",
-			"guarded":         "the lock is guarded",
 		} {
 			assert.Contains(t, problems[name], want, name)
 		}

@@ -293,17 +293,6 @@ func TestHoldOfASemaphore(t *testing.T) {
 	require.Len(t, lock.Holders, 1)
 }
 
-// A name that is also locked in Redis needs a process to renew the key there.
-func TestHoldOfAGuardedName(t *testing.T) {
-	p := newPeople(t, nil)
-	guard := api.Command{Op: api.OpGuard, Nonce: backend.NewNonce(), Specs: []api.LockSpec{{Name: "x"}}}
-	if r, err := p.backend.Do(t.Context(), guard); err != nil || r.Status != api.StatusOK {
-		t.Fatalf("got %v, %v; want %v", r.Status, err, api.StatusOK)
-	}
-	p.want(p.hold("anna", "", 0, 0), "lockd run")
-	p.want(p.free("anna", false), "false no holder")
-}
-
 // A person who may hold a lock does not learn the other names that its holder is waiting for.
 func TestHoldShowsNoOtherNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

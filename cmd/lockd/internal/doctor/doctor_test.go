@@ -33,7 +33,7 @@ type fakeCluster struct {
 	clients  []admin.ClientCertificate      // of n2
 	quotas   []admin.QuotaUse               // of n2
 	mirror   string                         // of n2
-	guard    admin.Mirroring                // of n2
+	troubles []admin.MirrorTrouble          // of n2
 	rival    string                         // of n2
 	overload string                         // of n2
 	join     string                         // of n2
@@ -132,7 +132,7 @@ func (a fakeBackend) Health(context.Context) (all []admin.NodeHealth) {
 			h.ClientCertificates, h.Quotas, h.Join = a.clients, a.quotas, a.join
 			h.Rival = a.rival
 			h.Overload = a.overload
-			h.Mirror, h.Mirroring = a.mirror, a.guard
+			h.Mirror, h.MirrorTroubles = a.mirror, a.troubles
 		}
 		all = append(all, h)
 	}
@@ -241,10 +241,8 @@ func TestChecks(t *testing.T) {
 			w.says["n2"] = func(s *admin.Status) { s.Condition.Snapshot = "it cannot be restored" }
 		}, "snapshot n2: it cannot be restored"},
 		{"Redis is a replica", func(w *fakeCluster) { w.mirror = "READONLY" }, "mirror n2: READONLY"},
-		{"only one node guards", func(w *fakeCluster) { w.guard.Guard = "--guard a" },
-			"mirror : n1, n3 with no --guard; n2 with --guard a"},
 		{"Redis denies a key", func(w *fakeCluster) {
-			w.guard.Troubles = []admin.MirrorTrouble{{Name: "a", Problem: "is denied"}}
+			w.troubles = []admin.MirrorTrouble{{Name: "a", Problem: "is denied"}}
 		}, `mirror n2: "a" is denied`},
 		{"a second cluster", func(w *fakeCluster) { w.rival = "x is in another" }, "rival n2: x is in another"},
 		{"a flood", func(w *fakeCluster) { w.overload = "handshakes delayed" }, "overload n2: handshakes delayed"},

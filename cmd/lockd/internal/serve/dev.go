@@ -67,7 +67,6 @@ When a leader is elected, it prints "ready endpoints=...". Ctrl-C stops it.`,
 		{Title: "The cluster", Flags: "dir listen"},
 		{Title: "Logging", Flags: "log-level log-format"},
 		{Title: "Mirroring to Redis", Flags: "mirror publish"},
-		{Title: "Guarded Redis names" + cli.Experimental, Flags: "guard guard-hold"},
 	}...)
 	completeLogFlags(command)
 	return command

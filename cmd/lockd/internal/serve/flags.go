@@ -123,7 +123,6 @@ func Command() *cobra.Command {
 		{Title: "Access control", Flags: "policy redis-password-file audit-log"},
 		{Title: "Logging", Flags: "log-level log-format"},
 		{Title: "Mirroring to Redis", Flags: "mirror publish"},
-		{Title: "Guarded Redis names" + cli.Experimental, Flags: "guard guard-hold"},
 		{
 			Title: "Tuning and debugging" + cli.Experimental,
 			Flags: "snapshot-bytes snapshot-interval trailing-logs journal pprof",
@@ -199,7 +198,6 @@ func (f *serveFlags) check() error {
 	if err := cmp.Or(f.checkMoved(), f.checkVoters(), f.mirror.check(), checkProfileAddress(f.pprof)); err != nil {
 		return err
 	}
-	f.config.Guard = f.mirror.options.Guard
 	if f.access.policy != "" && f.passwordFile != "" {
 		return cli.Usagef("--redis-password-file cannot be used with --policy; add the password to the policy "+
 			"as an auth token: lockd auth-token %s prints its hash", f.passwordFile)

@@ -14,16 +14,15 @@ func TestIneffectiveFlagsAreRejected(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "lockd.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("insecure: true\n---\npolicy: policy.yaml\n"), 0o600))
 	for flags, want := range map[string]string{
-		"--await-backup":                      "bootstrap-expect",
-		"--probe":                             "one at a time",
-		"--config " + file:                    "first YAML document",
-		"--mirror redis://x --guard-hold 5s":  "without prefixes",
-		"--mirror redis://x?db=1&db=2":        "repeated",
-		"--mirror redis://x?mode=cluster":     "one master",
-		"--mirror redis://x,y,z?mode=redlock": "one master",
-		"--mirror redis://x?prefix=a":         "its name as its key",
-		"--mirror redis://x --guard *":        "cannot guard all names",
-		"--mirror redis://x?pool_size=1":      "the mirror sets it",
+		"--await-backup":     "bootstrap-expect",
+		"--probe":            "one at a time",
+		"--config " + file:   "first YAML document",
+		"--mirror redis://x": "needs --publish",
+		"--publish a --mirror redis://x?db=1&db=2":        "repeated",
+		"--publish a --mirror redis://x?mode=cluster":     "one master",
+		"--publish a --mirror redis://x,y,z?mode=redlock": "one master",
+		"--publish a --mirror redis://x?prefix=a":         "always begin with lockd:",
+		"--publish a --mirror redis://x?pool_size=1":      "the mirror sets it",
 	} {
 		command := Command()
 		command.SetOut(io.Discard)

@@ -30,7 +30,11 @@ const stopTimeout = 5 * time.Second
 
 // protocols returns what the lockd command serves in addition to gRPC and HTTP.
 func protocols(redisPassword string, mirror *mirrorFlags) []server.Protocol {
-	return []server.Protocol{resp.Protocol{Password: redisPassword, Scripts: true}, etcd.Protocol{}, mirror.protocol()}
+	all := []server.Protocol{resp.Protocol{Password: redisPassword, Scripts: true}, etcd.Protocol{}}
+	if mirror.options.URL != "" {
+		all = append(all, mirror.options)
+	}
+	return all
 }
 
 // serve runs a node until a signal arrives or the node fails.

@@ -50,13 +50,13 @@ func TestFlagsReachTheNode(t *testing.T) {
 	require.NoError(t, os.WriteFile("yaml", []byte("join: [a:1, b:1]\nnode-id: other"), 0o600))
 	f := parsed(t, `--config yaml --cluster-key-file key --advertise localhost:2 --bootstrap-expect 3 --bootstrap-alone
 		--await-backup --auto-finalize --moved localhost:2 --heartbeat-timeout 5ns
-		--snapshot-bytes 6 --snapshot-interval 7ns --trailing-logs 8 --mirror redis://r --guard g/ --publish p/`)
+		--snapshot-bytes 6 --snapshot-interval 7ns --trailing-logs 8 --mirror redis://r --publish p/`)
 	require.NoError(t, f.check())
 	want := cluster.Config{
 		ID: "n1", DataDir: "d", Listen: "127.0.0.1:1", Advertise: "localhost:2", Join: []string{"a:1", "b:1"},
 		BootstrapExpect: 3, BootstrapAlone: true, AwaitBackup: true, AutoFinalize: true, Moved: true,
 		HeartbeatTimeout: 5, SnapshotBytes: 6, SnapshotInterval: 7, TrailingLogs: 8,
-		Guard: []string{"g/"}, ClusterKey: []byte("secret"),
+		ClusterKey: []byte("secret"),
 	}
 	if !reflect.DeepEqual(f.config, want) {
 		t.Errorf("%+v, want %+v", f.config, want)
@@ -77,9 +77,7 @@ func TestInvalidSettings(t *testing.T) {
 		"--journal d/j":                      "outside --data-dir",
 		"--journal missing/j":                "--journal",
 		"--audit-log .":                      "is a directory",
-		"--guard g/":                         "need --mirror",
-		"--publish p/":                       "need --mirror",
-		"--guard-hold 1s":                    "need --mirror",
+		"--publish p/":                       "needs --mirror",
 		"--voters 3":                         "--voters requires --join",
 		"--voters 2 --join a:1":              "--voters 2: must be",
 		"--leave-on-close":                   "requires --voters",

@@ -161,8 +161,6 @@ const (
 	Status_STATUS_LEVEL          Status = 17 // the cluster does not support this (yet)
 	Status_STATUS_LIMIT_CONFLICT Status = 18 // the semaphore has a different limit
 	Status_STATUS_NOBODY         Status = 19 // the beneficiary session does not exist, or its secret is wrong
-	Status_STATUS_GUARDED        Status = 20 // a guarded name can only be acquired alone, exclusively, by a session for itself
-	Status_STATUS_UNCONFIRMED    Status = 21 // the wait for a guarded name ended without confirmation from the mirror
 	Status_STATUS_DEADLOCK       Status = 23 // the acquire would wait forever
 	Status_STATUS_RECALL_TIMEOUT Status = 25 // a loss: the holder of a cached grant did not respond to its recall
 	Status_STATUS_ENDING         Status = 27 // a loss: the cluster is about to end, and waits for the grant's release
@@ -191,8 +189,6 @@ var (
 		17: "STATUS_LEVEL",
 		18: "STATUS_LIMIT_CONFLICT",
 		19: "STATUS_NOBODY",
-		20: "STATUS_GUARDED",
-		21: "STATUS_UNCONFIRMED",
 		23: "STATUS_DEADLOCK",
 		25: "STATUS_RECALL_TIMEOUT",
 		27: "STATUS_ENDING",
@@ -218,8 +214,6 @@ var (
 		"STATUS_LEVEL":          17,
 		"STATUS_LIMIT_CONFLICT": 18,
 		"STATUS_NOBODY":         19,
-		"STATUS_GUARDED":        20,
-		"STATUS_UNCONFIRMED":    21,
 		"STATUS_DEADLOCK":       23,
 		"STATUS_RECALL_TIMEOUT": 25,
 		"STATUS_ENDING":         27,
@@ -3098,7 +3092,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eMODE_EXCLUSIVE\x10\x01\x12\x0f\n" +
 	"\vMODE_SHARED\x10\x02\x12\x10\n" +
-	"\fMODE_COUNTED\x10\x03*\x9e\x04\n" +
+	"\fMODE_COUNTED\x10\x03*\xf2\x03\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSTATUS_OK\x10\x01\x12\x11\n" +
@@ -3120,9 +3114,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x14STATUS_MODE_CONFLICT\x10\x10\x12\x10\n" +
 	"\fSTATUS_LEVEL\x10\x11\x12\x19\n" +
 	"\x15STATUS_LIMIT_CONFLICT\x10\x12\x12\x11\n" +
-	"\rSTATUS_NOBODY\x10\x13\x12\x12\n" +
-	"\x0eSTATUS_GUARDED\x10\x14\x12\x16\n" +
-	"\x12STATUS_UNCONFIRMED\x10\x15\x12\x13\n" +
+	"\rSTATUS_NOBODY\x10\x13\x12\x13\n" +
 	"\x0fSTATUS_DEADLOCK\x10\x17\x12\x19\n" +
 	"\x15STATUS_RECALL_TIMEOUT\x10\x19\x12\x11\n" +
 	"\rSTATUS_ENDING\x10\x1b*\x99\x01\n" +

@@ -91,7 +91,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The leader of {{ $labels.job }} could not use Redis for {{ $value | humanizeDuration }} of the last 10 minutes"
-          description: "`lockd doctor` says why, while it lasts. With --guard, guarded locks are not granted, and held ones can be lost. With --publish, the holders in Redis are out of date."
+          description: "`lockd doctor` says why, while it lasts. The holders in Redis are out of date."
   # Every node reports the findings of its whole cluster. A partitioned node would blame the others,
   # so only ready nodes and the leader count. A fixed threshold for certificates would always fire for
   # short-lived ones.

@@ -89,7 +89,6 @@ _ERRORS: dict[str, type[Error]] = {
     "bad_tick": BadTick,
     "deadlock": Deadlock,
     "forbidden": Forbidden,
-    "guarded": Unsupported,
     "invalid": Invalid,
     "kind_conflict": Conflict,
     "level": Unsupported,
