@@ -24,8 +24,8 @@ func TestPlantedPython(t *testing.T) {
 
 func TestPlantedJavaScript(t *testing.T) {
 	checkFaults(t, "javascript/test", needNode(t), "--test",
-		"bridge.test.js", "fleet.test.js", "holds.test.js", "link.test.js", "nesting.test.js", "protocol.test.js",
-		"work.test.js")
+		"bridge.test.js", "connector.test.js", "fleet.test.js", "holds.test.js", "nesting.test.js",
+		"protocol.test.js", "work.test.js")
 }
 
 // checkFaults runs a package's tests in a copy of their directory. They must pass without a fault,

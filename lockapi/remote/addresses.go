@@ -34,7 +34,7 @@ type addressBook struct {
 	conflict     atomic.Pointer[error]  // the *ClustersError for new sessions and reads; see checkClusters
 }
 
-// An avoidance is a period during which a failed address is tried last.
+// An avoidance is a period during which the client does not move to a leader at a failed address.
 type avoidance struct {
 	until    time.Time
 	duration time.Duration
@@ -66,8 +66,8 @@ func (b *addressBook) isMember(address string) bool {
 	return slices.Contains(b.members, address)
 }
 
-// avoid records a failure, so that the address is tried last for a while. It also forgets which
-// node was there, because the node may have moved.
+// avoid starts or doubles an address's avoidance. It also forgets which node was there, because the
+// node may have moved.
 func (b *addressBook) avoid(address string, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

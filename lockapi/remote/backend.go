@@ -193,7 +193,7 @@ func (b *Backend) callNode(
 		if err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
-		within, cancel := context.WithTimeout(ctx, inspectTimeout<<min(n, inspectDoublings))
+		within, cancel := context.WithTimeout(ctx, inspectTimeout<<min(n, inspectBackoffMax))
 		err = ask(within, l.node)
 		silent := within.Err() != nil && ctx.Err() == nil
 		cancel()
@@ -210,7 +210,7 @@ func (b *Backend) callNode(
 			return fmt.Errorf("%s: %w", what, definite)
 		}
 		if silent {
-			l.markSuspect()
+			l.markFailed()
 		}
 		if !wait.For(ctx, nil, max(wait.Backoff(n, backoffMin, backoffMax), backend.PauseAfter(definite, n))) {
 			return fmt.Errorf("%s: %w", what, b.unreachedError(ctx.Err()))

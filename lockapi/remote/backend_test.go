@@ -71,7 +71,7 @@ func TestLaterHellosUpdateDiagnosis(t *testing.T) {
 	})
 }
 
-// The link is closed, and its address is tried last until the next link has proved stable.
+// The link is closed, and its address is avoided until the next link has proved stable.
 func TestConnectedNodeJoinsAnotherCluster(t *testing.T) {
 	scripted(t, func(t *testing.T, s *script, b *Backend) {
 		for links := int32(2); links < 4; links++ {

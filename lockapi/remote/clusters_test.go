@@ -32,7 +32,7 @@ func (w *world) otherCluster(t *testing.T) *world {
 }
 
 // patient is for tests in which every node must report its cluster, however slow it is.
-var patient = Options{surveyWait: time.Minute}
+var patient = Options{clusterWait: time.Minute}
 
 // openCommand opens session n of a test.
 func openCommand(n uint64) api.Command {

@@ -25,17 +25,17 @@ type connector struct {
 	b      *Backend
 	dialer *dialer
 	search search
-	// giveUps counts the consecutive links that were replaced because their node did not respond.
-	giveUps  int
+	// timeouts counts the consecutive links that were replaced because their node did not respond.
+	timeouts int
 	slowness slowness
 
-	link    *link // nil while there is none; the fields below describe it
-	rank    rank
-	health  linkHealth
-	doubt   doubt          // since it became overdue
-	learned *lockdv1.Hello // the last one passed to the address book
-	move    move
-	found   findings // since it ended or went silent
+	link           *link // nil while there is none; the fields below describe it
+	rank           rank
+	health         linkHealth
+	unhealthySince *checkpoint    // nil while it is healthy
+	learned        *lockdv1.Hello // the last one passed to the address book
+	move           move
+	memberships    memberships // since it ended or went silent
 }
 
 // run keeps the backend connected until it is closed.
@@ -49,7 +49,7 @@ func (b *Backend) run() {
 	defer c.closeLink()
 	check, poll, pollPause := time.NewTimer(wait.Tick(checkInterval)), time.NewTimer(pollMin), pollMin
 	for b.ctx.Err() == nil {
-		c.assess()
+		c.updateRank()
 		var nextDial <-chan time.Time
 		if !c.rank.canServe() {
 			nextDial = c.continueSearch()
@@ -87,7 +87,7 @@ func (c *connector) check() {
 		return
 	}
 	wasSilent := c.health.silent >= silentChecks
-	c.health.doublings = c.slowDoublings()
+	c.health.slowBackoff = c.slowBackoff()
 	c.b.check(l, &c.health)
 	if wasSilent && c.health.silent == 0 {
 		c.slowness.record()
@@ -96,77 +96,75 @@ func (c *connector) check() {
 		return
 	}
 	if l.responded.Load() {
-		c.giveUps = c.health.giveUps()
+		c.timeouts = c.health.backoffAfterResponse()
 	}
 	if c.health.silent == 0 && time.Since(l.established) > stableAfter {
 		c.b.book.stopAvoiding(l.address)
 	}
 }
 
-// assess updates the link's rank, and drops the link if it has ended.
-func (c *connector) assess() {
-	l, before := c.link, c.rank
+// updateRank updates the link's rank, and drops the link if it has ended.
+func (c *connector) updateRank() {
+	l := c.link
 	if l == nil {
 		return
 	}
 	h := l.hello.Load()
 	// A node without a cluster can join another than the client's.
 	if l.ctx.Err() != nil || h != c.learned && !c.b.book.learn(l.address, h) {
-		if before != rankOverdue {
-			c.blame(l)
+		if c.unhealthySince == nil {
+			c.recordFailure()
 		}
 		c.closeLink()
 		return
 	}
-	if isLeaderless(c.learned) && !isLeaderless(h) || before == rankOverdue && c.b.hasCaughtUp(l, c.doubt) {
-		c.b.acquit(l)
+	electionEnded := isLeaderless(c.learned) && !isLeaderless(h)
+	if electionEnded || c.unhealthySince != nil && c.b.hasCaughtUp(l, *c.unhealthySince) {
+		c.b.clearStuck(l)
 	}
 	c.learned = h
-	reason := l.overdueReason(&c.health, c.giveUps)
-	c.rank = c.rankOf(l)
-	if reason != "" {
-		c.rank = rankOverdue
-	}
-	if c.rank != before {
-		c.rankChanged(before, reason)
+	if reason := l.unhealthyReason(&c.health, c.timeouts); reason != "" {
+		c.markUnhealthy(reason)
+	} else if now := c.rankOf(l); now != c.rank || c.unhealthySince != nil {
+		c.setRank(now)
 	}
 }
 
-// rankChanged reacts to a new rank of the link. reason says why it is overdue, if it is.
-func (c *connector) rankChanged(before rank, reason string) {
-	l := c.link
-	switch c.rank {
-	case rankOverdue:
-		c.doubt = c.b.doubt(l)
-		if !l.outdated.Load() { // which is not the node's fault
-			c.blame(l)
-		}
-	case rankLeaderless:
-		reason = "the node has no leader"
-		c.awaitElection(electionWait << c.slowDoublings())
-	case rankStopping, rankDraining:
-		reason = "the node is shutting down, or its disk has stalled"
-		c.search.electionUntil, c.search.pausedUntil = time.Time{}, time.Time{}
-	case rankNone, rankSuspect, rankFollower, rankLeader:
-		if before == rankOverdue {
-			c.b.book.stopAvoiding(l.address)
-		}
+// markUnhealthy gives the link the lowest rank. It stays in use until there is a better one.
+func (c *connector) markUnhealthy(reason string) {
+	if c.unhealthySince != nil {
 		return
 	}
-	l.responded.Store(false)
-	c.b.log.Info("remote: looking for another node", "address", l.address, "node", c.learned.GetNode(), "reason", reason)
+	c.rank, c.unhealthySince = rankUnusable, new(c.b.checkpoint(c.link))
+	c.recordFailure()
+	c.beginSearch(reason)
 }
 
-// blame makes l's address a suspect.
-func (c *connector) blame(l *link) {
+// setRank sets the rank of a healthy link.
+func (c *connector) setRank(r rank) {
+	c.rank, c.unhealthySince = r, nil
+	switch {
+	case r == rankLeaderless:
+		c.awaitElection(electionWait << c.slowBackoff())
+		c.beginSearch("the node has no leader")
+	case !r.canServe():
+		c.search.electionUntil, c.search.pausedUntil = time.Time{}, time.Time{}
+		c.beginSearch("the node is shutting down, or its disk has stalled")
+	}
+}
+
+// recordFailure records that the link has failed. A search dials its address last, and a move to
+// the leader waits before it returns there.
+func (c *connector) recordFailure() {
+	l := c.link
 	c.b.book.avoid(l.address, time.Now())
 	t := c.dialer.target(l.endpoint, l.address)
-	t.suspect = true
+	t.failed = true
 	if c.health.silent > 0 && l.ctx.Err() == nil {
 		t.timeout = max(silentAddressTimeout, 2*l.handshakeTook)
 	}
 	if !l.responded.Load() {
-		t.pause(backoffMin, backoffMax, nil)
+		t.pause(nil)
 	}
 }
 
@@ -185,7 +183,7 @@ func (c *connector) handle(result dialResult) {
 	l := c.admit(result)
 	c.followFleet(result)
 	_ = c.b.checkClusters() // existing sessions continue in their cluster
-	c.assess()
+	c.updateRank()
 	if l != nil {
 		c.offer(t, l)
 	}
@@ -199,7 +197,7 @@ func (c *connector) handle(result dialResult) {
 // descriptors.
 func (c *connector) freeDescriptors(t *target) {
 	freed := c.dialer.expire(onlyAddressTimeout)
-	if c.link != nil && (c.link.silent.Load() || c.link.suspect.Load()) {
+	if c.link != nil && (c.link.silent.Load() || c.link.isFaulty()) {
 		c.link.close()
 		freed = true
 	}
@@ -221,7 +219,7 @@ func (c *connector) admit(result dialResult) *link {
 		case h.GetNode() != "" && clusterOf(h) == "" && book.hasCluster():
 			// It might form another cluster and execute our commands there.
 		case book.learnCluster(l.endpoint, l.address, h):
-			l.atSuspect = t.suspect || book.avoids(l.address, time.Now())
+			l.addressFailed = t.failed
 			return l
 		case membershipOf(h).replaces(book.own()): // the outage's log reports it
 		default:
@@ -231,19 +229,15 @@ func (c *connector) admit(result dialResult) *link {
 		t.err = errOtherCluster
 	}
 	c.b.log.Debug("remote: cannot connect", "endpoint", t.endpoint, "address", t.address, "error", t.err)
-	if c.isAtUnfitNode() {
-		t.pause(searchPauseMin, searchPauseMax, t.err)
-	} else {
-		t.pause(backoffMin, backoffMax, t.err)
-	}
+	t.pause(t.err)
 	c.b.lookUp(t.endpoint)
 	return nil
 }
 
-// offer uses the link from t if it ranks above the current link, and closes it otherwise.
+// offer uses the link from t if it is the only one or the better one, and closes it otherwise.
 func (c *connector) offer(t *target, l *link) {
 	offered := c.rankOf(l)
-	if offered > c.rank {
+	if c.link == nil || offered > c.rank {
 		c.use(l)
 		if offered == rankLeaderless {
 			c.awaitElection(max(searchPauseMin, l.handshakeTook))
@@ -258,8 +252,8 @@ func (c *connector) offer(t *target, l *link) {
 
 // use replaces the current link with l.
 func (c *connector) use(l *link) {
-	if c.rank == rankOverdue && (c.health.silent > 0 || c.health.waited > 0) {
-		c.giveUps++
+	if c.unhealthySince != nil && (c.health.silent > 0 || c.health.waited > 0) {
+		c.timeouts++
 	}
 	if l.handshakeTook >= slowHandshake {
 		c.slowness.record()
@@ -276,7 +270,7 @@ func (c *connector) closeLink() {
 	if c.link != nil {
 		c.link.close()
 	}
-	*c = connector{b: c.b, dialer: c.dialer, search: c.search, giveUps: c.giveUps, slowness: c.slowness}
+	*c = connector{b: c.b, dialer: c.dialer, search: c.search, timeouts: c.timeouts, slowness: c.slowness}
 }
 
 // poll dials all addresses of these endpoints, to learn their cluster.

@@ -33,14 +33,14 @@ func TestLinkThatCatchesUpIsKept(t *testing.T) {
 		require.NoError(t, err)
 		gate.Lock()
 		if failed {
-			l.markSuspect()
+			l.markFailed()
 		} else {
 			l.markStuck()
 		}
 		<-dialing
 		w.user(b, 1)
 		gate.Unlock()
-		until(t, "kept or replaced", func() bool { return !l.suspect.Load() || l.ctx.Err() != nil })
+		until(t, "kept or replaced", func() bool { return !l.isFaulty() || l.ctx.Err() != nil })
 		require.NotEqual(t, failed, l.ctx.Err() == nil, "a slow link was replaced, or a failed one kept")
 	}
 }

@@ -28,13 +28,13 @@ type dialer struct {
 // A target is an address, and what has happened there since a node last served the client.
 type target struct {
 	endpoint, address string
-	lot               uint32 // random, to break ties
+	tiebreak          uint32 // random, to break ties
 
 	attempt     *attempt // the dial in progress, or nil
 	dials       int
 	dialedAt    time.Time
 	err         error         // of the last dial
-	suspect     bool          // a link has failed here
+	failed      bool          // a link has failed here
 	timeout     time.Duration // for the next handshake; 0 is the default
 	pauses      int
 	pausedUntil time.Time
@@ -74,7 +74,7 @@ func newDialer(b *Backend) *dialer {
 // target returns the target for one of an endpoint's addresses.
 func (d *dialer) target(endpoint, address string) *target {
 	if d.targets[address] == nil {
-		d.targets[address] = &target{endpoint: endpoint, address: address, lot: rand.Uint32()}
+		d.targets[address] = &target{endpoint: endpoint, address: address, tiebreak: rand.Uint32()}
 	}
 	return d.targets[address]
 }
@@ -158,7 +158,7 @@ func (b *Backend) dial(ctx context.Context, endpoint, address string, a *attempt
 // advance notes that a dial is about to connect, or has. The rest takes three more round trips,
 // each as slow as the network and this process have been so far. That says nothing about the node.
 func (a *attempt) advance(began time.Time) {
-	a.expected.Store(new(time.Now().Add(min(3*time.Since(began), hedgeAfterHandshakes))))
+	a.expected.Store(new(time.Now().Add(min(3*time.Since(began), staggerAfterHandshakes))))
 }
 
 // finish ends a dial. It reports false if the dial failed only because it was canceled.
@@ -190,16 +190,16 @@ func (d *dialer) inProgress() (dials, handshakes int) {
 	return dials, handshakes
 }
 
-// hedgeDelay returns how much longer a search waits for its dials before it dials next.
-func (d *dialer) hedgeDelay(next *target, now time.Time) time.Duration {
+// staggerDelay returns how much longer a search waits for its dials before it dials next.
+func (d *dialer) staggerDelay(next *target, now time.Time) time.Duration {
 	var interval time.Duration
 	switch dials, handshakes := d.inProgress(); {
 	case handshakes > 1:
-		interval = hedgeAfterHandshakes
+		interval = staggerAfterHandshakes
 	case handshakes == 1:
-		interval = hedgeAfterHandshake
+		interval = staggerAfterHandshake
 	case dials > 0:
-		interval = hedgeAfterConnect
+		interval = staggerAfterConnect
 	}
 	waited := min(interval, now.Sub(next.dialedAt))
 	for _, t := range d.targets {
@@ -239,9 +239,10 @@ func (d *dialer) forgetIdle() {
 	maps.DeleteFunc(d.targets, func(_ string, t *target) bool { return t.attempt == nil })
 }
 
-// pause delays the next dial of t after a failure. An overloaded node can ask for more than most.
-func (t *target) pause(least, most time.Duration, failure error) {
-	t.pausedUntil = time.Now().Add(max(wait.Backoff(t.pauses, least, most), backend.PauseAfter(failure, 0)))
+// pause delays the next dial of t after a failure. An overloaded node can ask for a longer delay.
+func (t *target) pause(failure error) {
+	backoff := wait.Backoff(t.pauses, backoffMin, backoffMax)
+	t.pausedUntil = time.Now().Add(max(backoff, backend.PauseAfter(failure, 0)))
 	t.pauses++
 }
 

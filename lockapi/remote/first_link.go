@@ -13,7 +13,7 @@ func (c *connector) firstLink() *link {
 	for failures := 0; ; failures++ {
 		c.b.lookUp(c.b.book.given...)
 		retryAt := time.Now().Add(wait.Backoff(failures, backoffMin, backoffMax))
-		best := c.survey(retryAt)
+		best := c.dialAll(retryAt)
 		conflict := c.b.checkClusters()
 		if best != nil && conflict == nil {
 			return best
@@ -30,11 +30,11 @@ func (c *connector) firstLink() *link {
 	}
 }
 
-// survey dials all endpoints at once, so that each reports its cluster, and returns the best link
+// dialAll dials all endpoints at once, so that each reports its cluster, and returns the best link
 // or nil. It waits for a first response until retryAt, and then briefly for the others. Unfinished
 // dials continue.
-func (c *connector) survey(retryAt time.Time) (best *link) {
-	var bestLot uint32
+func (c *connector) dialAll(retryAt time.Time) (best *link) {
+	var bestTiebreak uint32
 	dialed := make(map[*target]bool)
 	end, responded := time.After(time.Until(retryAt)), false
 	for {
@@ -56,12 +56,12 @@ func (c *connector) survey(retryAt time.Time) (best *link) {
 		case <-c.b.resolved:
 		case result := <-c.dialer.results:
 			if result.link != nil && !responded {
-				end, responded = time.After(cmp.Or(c.b.options.surveyWait, surveyWait)), true
+				end, responded = time.After(cmp.Or(c.b.options.clusterWait, clusterWait)), true
 			}
 			l := c.admit(result)
-			if l != nil && c.outranks(l, best, result.target.lot < bestLot) {
+			if l != nil && c.outranks(l, best, result.target.tiebreak < bestTiebreak) {
 				best, l = l, best
-				bestLot = result.target.lot
+				bestTiebreak = result.target.tiebreak
 			}
 			if l != nil {
 				l.close()
@@ -70,7 +70,7 @@ func (c *connector) survey(retryAt time.Time) (best *link) {
 	}
 }
 
-// outranks reports whether l is better than other, which can be nil. Ties are broken by lot, or
+// outranks reports whether l is better than other, which can be nil. Ties are broken randomly, or
 // all clients would pick the node that responds fastest.
 func (c *connector) outranks(l, other *link, winsTie bool) bool {
 	if other == nil || c.b.book.isOutside(other.hello.Load()) {

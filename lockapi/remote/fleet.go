@@ -24,7 +24,7 @@ import (
 //
 //   - No session has a valid lease or a lost grant within its grace period. Enforced by
 //     [Backend.reliance]. None gets one afterwards, because [Backend.joinFleet] ends them all.
-//   - No known address leads to the old cluster. Enforced by [findings.obstacle].
+//   - No known address leads to the old cluster. Enforced by [memberships.obstacle].
 //   - A cluster that responds nowhere has ended. Left to the user: "Two clusters" in
 //     docs/reference/fleet.md.
 
@@ -33,8 +33,8 @@ type membership struct{ cluster, fleet string }
 
 func membershipOf(h *lockdv1.Hello) membership { return membership{clusterOf(h), h.GetFleet()} }
 
-// findings are the last result at each address, since a node last served the client.
-type findings map[string]membership
+// memberships are the last dial's result at each address, since a node last served the client.
+type memberships map[string]membership
 
 // A dialPlan lists the addresses that a search dials.
 type dialPlan struct {
@@ -45,7 +45,7 @@ type dialPlan struct {
 
 // record adds the result of a dial. When an endpoint first leads to a successor, the other
 // addresses must be dialed again: their failures might have been the client's own outage.
-func (s findings) record(address string, found, own membership, plan dialPlan) {
+func (s memberships) record(address string, found, own membership, plan dialPlan) {
 	hadSuccessor := s.successor(own, plan) != ""
 	s[address] = found
 	//fault:joins-on-old-failures false
@@ -56,7 +56,7 @@ func (s findings) record(address string, found, own membership, plan dialPlan) {
 }
 
 // successor returns another cluster of the client's fleet that an endpoint leads to, or "".
-func (s findings) successor(own membership, plan dialPlan) string {
+func (s memberships) successor(own membership, plan dialPlan) string {
 	for _, address := range slices.Concat(plan.addresses...) {
 		if m := s[address]; m.replaces(own) {
 			return m.cluster
@@ -74,7 +74,7 @@ func (m membership) replaces(own membership) bool {
 // obstacle returns why the addresses do not agree on a cluster, or nil. A name can list dead
 // addresses, so one response per endpoint is enough. And a learned address might have passed to
 // another service, so only the client's own fleet counts there.
-func (s findings) obstacle(next membership, plan dialPlan) error {
+func (s memberships) obstacle(next membership, plan dialPlan) error {
 	configured := slices.Concat(plan.addresses...)
 	for i, address := range slices.Concat(configured, plan.learned) {
 		switch m, tried := s[address]; {
@@ -99,25 +99,25 @@ func (c *connector) followFleet(result dialResult) {
 	b := c.b
 	//fault:joins-despite-cluster-option b.options.Cluster != "" -> false
 	if b.options.Cluster != "" || b.responsiveLink() != nil {
-		c.found = nil
+		c.memberships = nil
 		b.book.noteNewFleet(false, nil)
 		return
 	}
-	if c.found == nil {
-		c.found = make(findings)
+	if c.memberships == nil {
+		c.memberships = make(memberships)
 	}
 	var found membership
 	if result.link != nil {
 		found = membershipOf(result.link.hello.Load())
 	}
 	own, plan := b.book.own(), b.dialPlan()
-	c.found.record(result.target.address, found, own, plan)
-	next := membership{c.found.successor(own, plan), own.fleet}
+	c.memberships.record(result.target.address, found, own, plan)
+	next := membership{c.memberships.successor(own, plan), own.fleet}
 	if next.cluster == "" {
 		b.book.noteNewFleet(true, nil)
 		return
 	}
-	why := c.found.obstacle(next, plan)
+	why := c.memberships.obstacle(next, plan)
 	if why == nil {
 		//fault:joins-under-own-grants skip
 		why = b.reliance()

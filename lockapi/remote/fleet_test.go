@@ -10,7 +10,7 @@ import (
 //fault:joins-another-fleet
 //fault:joins-without-all-endpoints
 //fault:joins-on-old-failures
-func TestFindingsOfANewFleet(t *testing.T) {
+func TestMembershipsOfANewFleet(t *testing.T) {
 	type dial struct {
 		address string
 		found   membership
@@ -26,7 +26,7 @@ func TestFindingsOfANewFleet(t *testing.T) {
 		"new: m has yet to respond":         {{"m", dead}, {"a", next}, {"b", next}, {"c", next}},
 		"none":                              {{"a", stranger}, {"b", stranger}, {"c", stranger}, {"m", next}},
 	} {
-		found := make(findings)
+		found := make(memberships)
 		for _, d := range dials {
 			found.record(d.address, d.found, own, plan)
 		}

@@ -16,14 +16,14 @@ import (
 // It does the same while a command is pending, which can take seconds on slow disks. Abandoning the
 // link and resending everything through another node would only add writes.
 type linkHealth struct {
-	received  uint64 // link.received at the last check
-	pongs     uint64 // link.pongs at the last check
-	silent    int    // consecutive checks with nothing received while a response was due
-	idle      int    // consecutive checks with nothing received and no response due
-	waited    int    // consecutive checks with only pongs received while a response was due
-	took      int    // the value of waited before the last response
-	doublings int    // see slowDoublings
-	sessions  int    // at the last check
+	received    uint64 // link.received at the last check
+	pongs       uint64 // link.pongs at the last check
+	silent      int    // consecutive checks with nothing received while a response was due
+	idle        int    // consecutive checks with nothing received and no response due
+	waited      int    // consecutive checks with only pongs received while a response was due
+	took        int    // the value of waited before the last response
+	slowBackoff int    // see connector.slowBackoff
+	sessions    int    // at the last check
 }
 
 // check updates h. It runs every checkInterval.
@@ -37,7 +37,7 @@ func (b *Backend) check(l *link, h *linkHealth) {
 	} else if waiting && !isLeaderless(l.hello.Load()) {
 		h.waited++
 	}
-	pingAfter := silentChecks << h.doublings / 2
+	pingAfter := silentChecks << h.slowBackoff / 2
 	switch {
 	case received != h.received:
 		h.received = received
@@ -51,7 +51,7 @@ func (b *Backend) check(l *link, h *linkHealth) {
 		}
 	case sessions > 0:
 		h.silent, h.idle = 0, h.idle+1
-		if h.idle >= idleChecks<<h.doublings {
+		if h.idle >= idleChecks<<h.slowBackoff {
 			h.idle = 0
 			b.ping(l)
 		}
@@ -61,11 +61,11 @@ func (b *Backend) check(l *link, h *linkHealth) {
 	l.silent.Store(h.silent > pingAfter) // a node that only withholds a response has answered the ping by then
 }
 
-// overdueReason returns why a link with an open stream should be replaced, or "". Its timeouts
-// double with each of the connector's giveUps.
-func (l *link) overdueReason(h *linkHealth, giveUps int) string {
-	doublings := min(giveUps, silenceDoublings)
-	silentMax := silentChecks<<max(doublings, h.doublings) + int(extraSilence(h.sessions)/checkInterval)
+// unhealthyReason returns why a link with an open stream should be replaced, or "". Its timeouts
+// double for each link that has timed out before it.
+func (l *link) unhealthyReason(h *linkHealth, timeouts int) string {
+	backoff := min(timeouts, timeoutBackoffMax)
+	silentMax := silentChecks<<max(backoff, h.slowBackoff) + int(extraSilence(h.sessions)/checkInterval)
 	switch {
 	case l.outdated.Load() || l.kept.Load():
 		return "the client has a new auth token or certificate"
@@ -73,9 +73,9 @@ func (l *link) overdueReason(h *linkHealth, giveUps int) string {
 		return "the node is silent"
 	case isLeaderless(l.hello.Load()) && !l.failed.Load():
 		return "" // another node without a leader would only get every command again
-	case l.suspect.Load() && time.Since(l.established) >= suspectAfter:
+	case l.isFaulty() && time.Since(l.established) >= stuckAfter:
 		return "a command is stuck"
-	case h.waited >= responseChecks<<doublings:
+	case h.waited >= responseChecks<<backoff:
 		return "the node does not respond to commands"
 	default:
 		return ""
@@ -95,10 +95,10 @@ func (b *Backend) waiting(l *link) (waiting bool, sessions int) {
 	return b.pending.Len() > 0 || len(l.attaches) > 0, len(b.sessions)
 }
 
-// giveUps returns the backoff level to keep after a response, so that the next response may take
-// twice as long.
-func (h *linkHealth) giveUps() (n int) {
-	for responseChecks<<n < 2*h.took && n < silenceDoublings {
+// backoffAfterResponse returns the backoff exponent to keep after a response, so that the next
+// response may take twice as long.
+func (h *linkHealth) backoffAfterResponse() (n int) {
+	for responseChecks<<n < 2*h.took && n < timeoutBackoffMax {
 		n++
 	}
 	return n

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -47,14 +48,28 @@ func TestGrantWhenNodeHangs(t *testing.T) {
 	wantGrant(t, events)
 }
 
-// After a slow response, the next one may take twice as long before the link is abandoned. A fast
-// response resets that.
-func TestTimeoutAfterSlowResponse(t *testing.T) {
-	for took, want := range map[int]int{0: 0, 8: 0, 9: 1, 16: 1, 17: 2, 500: silenceDoublings} {
-		if got := (&linkHealth{took: took}).giveUps(); got != want {
-			t.Errorf("after %d checks: %d, want %d", took, got, want)
+// On a slow disk, each copy of a command is one more fsync, which delays the next response.
+func TestSlowResponsesCauseNoResends(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, b := standaloneNode(t)
+		n.setFault(late, nil)
+		copiesOf := func(commands int) int {
+			before := n.commands()
+			for range commands {
+				_, err := b.Do(t.Context(), openCommand(1))
+				require.NoError(t, err)
+				pass(time.Second)
+			}
+			return n.commands() - before
 		}
-	}
+		require.Greater(t, copiesOf(1), 1)
+		require.Equal(t, 5, copiesOf(5))
+
+		n.setFault(healthy, nil)
+		copiesOf(1)
+		n.setFault(late, nil)
+		require.Greater(t, copiesOf(1), 1, "the timeout stays long after a fast response")
+	})
 }
 
 // A node responds but has lost the leader, so it gets no events. A client that is waiting for
@@ -86,10 +101,10 @@ func TestUnresponsiveLinksAreReplaced(t *testing.T) {
 		scripted(t, func(t *testing.T, s *script, b *Backend) {
 			s.hung.Store(hung)
 			go func() { _, _ = b.Do(t.Context(), openCommand(1)) }()
-			for doublings := range 3 {
+			for backoff := range 3 {
 				l, err := b.currentLink(t.Context())
 				require.NoError(t, err)
-				pass(time.Until(l.established.Add(checks*checkInterval<<doublings - 1)))
+				pass(time.Until(l.established.Add(checks*checkInterval<<backoff - 1)))
 				require.NoError(t, l.ctx.Err(), "replaced too early")
 				assert.Equal(t, hung, b.Diagnose() != nil)
 				pass(2 * checkInterval)
@@ -125,9 +140,9 @@ func TestResponseResetsHealth(t *testing.T) {
 
 func TestManySessionsAllowLongerSilence(t *testing.T) {
 	for sessions, extra := range map[int]int{1: 0, sessionsPerCheck: 1, 1 << 20: extraChecksMax} {
-		assert.Empty(t, new(link).overdueReason(&linkHealth{silent: silentChecks + extra - 1, sessions: sessions}, 0))
+		assert.Empty(t, new(link).unhealthyReason(&linkHealth{silent: silentChecks + extra - 1, sessions: sessions}, 0))
 		assert.Equal(t, "the node is silent",
-			new(link).overdueReason(&linkHealth{silent: silentChecks + extra, sessions: sessions}, 0))
+			new(link).unhealthyReason(&linkHealth{silent: silentChecks + extra, sessions: sessions}, 0))
 	}
 }
 
@@ -172,6 +187,46 @@ func TestNewLeaderEndsThePause(t *testing.T) {
 		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1", Leader: "n2", Draining: true}
 		pass(backoffMin)
 		require.Error(t, first.ctx.Err(), "the client waits out its pause")
+	})
+}
+
+// All of a node's clients have stuck commands during an election. They must not all leave it then.
+func TestLinkOutlastsAnElection(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		l := b.responsiveLink()
+		s.leaderless.Store(true)
+		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1"}
+		pass(electionWait)
+		l.markStuck()
+		pass(electionWait)
+		s.leaderless.Store(false)
+		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1", Leader: "n1"}
+		pass(time.Minute)
+		require.NoError(t, l.ctx.Err())
+	})
+}
+
+// The client's node is partitioned, and its lease is so short that it retries a command early.
+func TestShortLeaseDoesNotAwaitAnElection(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		l := b.responsiveLink()
+		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1"}
+		for range 2 {
+			go func() { _, _ = b.Do(t.Context(), openCommand(1)) }()
+			pass(stuckAfter)
+		}
+		require.Error(t, l.ctx.Err(), "the client still waits for its node")
+	})
+}
+
+// A node that is shutting down waits for its clients, even if no node has a leader.
+func TestDrainingNodeIsLeftDuringAnElection(t *testing.T) {
+	scripted(t, func(t *testing.T, s *script, b *Backend) {
+		l := b.responsiveLink()
+		s.leaderless.Store(true)
+		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1", Draining: true}
+		pass(backoffMin)
+		require.Error(t, l.ctx.Err())
 	})
 }
 

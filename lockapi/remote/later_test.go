@@ -30,5 +30,5 @@ func TestRefusalOfALaterBuildFailsOnlyItsCall(t *testing.T) {
 	b.deliver(l, wire.Outcome{Refusal: 99, Reason: "why", Outcome: response})
 	assert.ErrorIs(t, p.err, backend.ErrUnknown)
 	assert.ErrorContains(t, p.err, "why")
-	assert.False(t, l.suspect.Load(), "the link is replaced")
+	assert.False(t, l.isFaulty(), "the link is replaced")
 }

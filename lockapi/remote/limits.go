@@ -25,9 +25,9 @@ const (
 	silentAddressTimeout = 500 * time.Millisecond
 	// A search dials another address this long after the last, depending on the dials in progress.
 	// One unfinished handshake suggests a hung node, and several suggest busy ones.
-	hedgeAfterConnect    = 50 * time.Millisecond
-	hedgeAfterHandshake  = 250 * time.Millisecond
-	hedgeAfterHandshakes = 1500 * time.Millisecond
+	staggerAfterConnect    = 50 * time.Millisecond
+	staggerAfterHandshake  = 250 * time.Millisecond
+	staggerAfterHandshakes = 1500 * time.Millisecond
 	// searchPauseMin and searchPauseMax bound the pause after a handshake with a node that cannot
 	// serve.
 	searchPauseMin = 250 * time.Millisecond
@@ -35,14 +35,14 @@ const (
 	// electionWait is how long the client's node may go without a leader before the client looks
 	// for one that has. If it is partitioned, a lease has only a few seconds left.
 	electionWait = time.Second
-	// A handshake that takes slowHandshake is a sign of slowness. Up to slowSignsMax signs count,
-	// until there has been none for slowMemory.
+	// A handshake that takes slowHandshake is slow. Up to slowEventsMax slow handshakes or
+	// responses count, until there has been none for slowMemory.
 	slowHandshake = time.Second
 	slowMemory    = 20 * time.Second
-	slowSignsMax  = 2
-	// surveyWait is how long a new client waits for the other endpoints to report their cluster,
+	slowEventsMax = 2
+	// clusterWait is how long a new client waits for the other endpoints to report their cluster,
 	// after the first has.
-	surveyWait = 500 * time.Millisecond
+	clusterWait = 500 * time.Millisecond
 	// A follower's client moves to the leader after a random time, or after enough responses to
 	// make up for the handshake.
 	moveAfterMin       = 10 * time.Second
@@ -53,10 +53,10 @@ const (
 	// checkInterval is the period of the link checks.
 	checkInterval = 250 * time.Millisecond
 	// silentChecks is how many checks (one second) may pass with nothing received while a response
-	// is due. It doubles with each consecutive abandoned link, at most silenceDoublings times;
+	// is due. It doubles with each consecutive abandoned link, at most timeoutBackoffMax times;
 	// otherwise a leaderless cluster would receive every command again each second.
-	silentChecks     = 4
-	silenceDoublings = 4
+	silentChecks      = 4
+	timeoutBackoffMax = 4
 	// responseChecks is how many checks (four seconds) may pass with only pongs received while a
 	// response is due. It doubles like silentChecks.
 	responseChecks = 16
@@ -67,10 +67,10 @@ const (
 	// idleChecks is how many checks (two seconds) a link with sessions may stay quiet, with no
 	// response due, before the client sends a heartbeat.
 	idleChecks = 8
-	// suspectAfter is the minimum age at which a link is abandoned because of a stuck command.
-	suspectAfter = 250 * time.Millisecond
-	// avoidMin and avoidMax bound how long a failed address is tried last. The period doubles with
-	// each failure.
+	// stuckAfter is the minimum age at which a link is abandoned because of a stuck command.
+	stuckAfter = 250 * time.Millisecond
+	// avoidMin and avoidMax bound how long the client does not move to a leader whose address has
+	// failed. The period doubles with each failure.
 	avoidMin = time.Second
 	avoidMax = 30 * time.Second
 	// stableAfter is how long a link must work before its address is no longer avoided.
@@ -79,10 +79,10 @@ const (
 	backoffMin = 50 * time.Millisecond
 	backoffMax = time.Second
 	// inspectTimeout is how long one node may take to respond to Inspect or Status. It doubles with
-	// each attempt, at most inspectDoublings times, because on slow disks every node may need
+	// each attempt, at most inspectBackoffMax times, because on slow disks every node may need
 	// longer.
-	inspectTimeout   = 3 * time.Second
-	inspectDoublings = 2
+	inspectTimeout    = 3 * time.Second
+	inspectBackoffMax = 2
 	// watchSilence is how long a watch may stay silent. Nodes send a message every ten seconds.
 	watchSilence = 15 * time.Second
 	// windowSize is gRPC's flow-control window, in bytes.

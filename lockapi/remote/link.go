@@ -34,7 +34,7 @@ type link struct {
 	cancel   context.CancelFunc
 
 	handshakeTook time.Duration // without connecting, which can span a partition
-	atSuspect     bool          // its address had failed recently
+	addressFailed bool          // see target.failed
 
 	established time.Time                     // when useLink was called
 	hello       atomic.Pointer[lockdv1.Hello] // the latest from the node
@@ -42,8 +42,8 @@ type link struct {
 	received    atomic.Uint64                 // frames, including pongs
 	responded   atomic.Bool                   // by the state machine, since the last search began
 	responses   atomic.Uint64                 // frames with responses or events
-	suspect     atomic.Bool                   // see markSuspect and markStuck
-	failed      atomic.Bool                   // it is suspect, and not just because of markStuck
+	failed      atomic.Bool                   // see markFailed
+	stuck       atomic.Bool                   // see markStuck
 	outdated    atomic.Bool                   // see checkRotation
 	kept        atomic.Bool                   // see keep
 	silent      atomic.Bool                   // a heartbeat is overdue; see check
@@ -223,18 +223,21 @@ func (b *Backend) linkLost(l *link, err error) {
 	l.signalChange()
 }
 
-// markSuspect records that the node failed a call or did not respond in time. The connector
-// then replaces the link, unless it is very new.
-func (l *link) markSuspect() {
+// markFailed records that the node failed a call. Only another link can retry that call.
+func (l *link) markFailed() {
 	l.failed.Store(true)
-	l.markStuck()
-}
-
-// markStuck is markSuspect for a command whose response might still arrive; see acquit.
-func (l *link) markStuck() {
-	l.suspect.Store(true)
 	l.signalChange()
 }
+
+// markStuck records that a command is stuck. Its response might still arrive; see clearStuck.
+func (l *link) markStuck() {
+	l.stuck.Store(true)
+	l.signalChange()
+}
+
+// isFaulty reports whether l has failed or is stuck. The connector then replaces it, unless it is
+// very new.
+func (l *link) isFaulty() bool { return l.failed.Load() || l.stuck.Load() }
 
 // markResponded records that the state machine has responded on l.
 func (l *link) markResponded() {

@@ -54,8 +54,8 @@ type Options struct {
 	source string
 	// lookup resolves a host name. If nil, Dial resolves it.
 	lookup func(ctx context.Context, host string) ([]string, error)
-	// surveyWait overrides the constant of the same name, unless it is 0.
-	surveyWait time.Duration
+	// clusterWait overrides the constant of the same name, unless it is 0.
+	clusterWait time.Duration
 }
 
 func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {

@@ -6,32 +6,27 @@ import "github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 type rank int
 
 const (
-	rankNone       rank = iota // no link
-	rankOverdue                // see overdueReason
-	rankStopping               // both draining and leaderless
+	rankUnusable   rank = iota // missing, unhealthy, or both draining and leaderless
 	rankLeaderless             // it might be partitioned
 	rankDraining               // it still serves, but is shutting down or its disk has stalled
-	rankSuspect                // a deposed leader can still call itself the leader
+	rankUnverified             // its address has failed, and a deposed leader still calls itself the leader
 	rankFollower
 	rankLeader // or a standalone server
 )
 
-func (r rank) canServe() bool { return r >= rankSuspect }
+func (r rank) canServe() bool { return r >= rankUnverified }
 
-// rankOf ranks a link that is not overdue. l can be nil.
+// rankOf ranks a link by what its node reports, regardless of its health.
 func (c *connector) rankOf(l *link) rank {
-	if l == nil {
-		return rankNone
-	}
 	switch h := l.hello.Load(); {
 	case h.GetDraining() && isLeaderless(h):
-		return rankStopping
+		return rankUnusable
 	case isLeaderless(h):
 		return rankLeaderless
 	case h.GetDraining():
 		return rankDraining
-	case l.atSuspect && !l.responded.Load():
-		return rankSuspect
+	case l.addressFailed && !l.responded.Load():
+		return rankUnverified
 	case h.GetLeader() != h.GetNode() && !c.b.options.Spread:
 		return rankFollower
 	}

@@ -94,7 +94,7 @@ func (b *Backend) handleReattach(l *link, sent pendingAttach, o *wire.Outcome, o
 			b.fail(s.calls, forbidden(o), out)
 		}
 	case o.Refusal != 0:
-		l.markSuspect()
+		l.markFailed()
 	case status == api.StatusOK:
 		l.markResponded()
 		b.markAttached(s, l)
@@ -106,7 +106,7 @@ func (b *Backend) handleReattach(l *link, sent pendingAttach, o *wire.Outcome, o
 	default: // perhaps a limit on this node
 		b.log.Warn("remote: the node cannot attach a session",
 			"session", s.id.String(), "address", l.address, "status", status.String())
-		l.markSuspect()
+		l.markFailed()
 	}
 }
 
@@ -137,10 +137,10 @@ func (b *Backend) handleRefusal(l *link, a *call, o *wire.Outcome, out *pending.
 	case lockdv1.Refusal_REFUSAL_OVERLOADED:
 		b.fail(a, o.Overload, out) // keep the link: every node forwards to the same leader
 	case lockdv1.Refusal_REFUSAL_UNAVAILABLE:
-		l.markSuspect()
+		l.markFailed()
 	case lockdv1.Refusal_REFUSAL_UNKNOWN:
 		a.State.unknown = true
-		l.markSuspect()
+		l.markFailed()
 	default: // from a newer node, which is no reason to leave it
 		a.State.unknown = true
 		b.fail(a, fmt.Errorf("the node refused it with the unknown code %d: %s", o.Refusal, o.Reason), out)

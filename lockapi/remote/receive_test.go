@@ -75,14 +75,14 @@ func TestAttachesReportObservedTime(t *testing.T) {
 }
 
 func TestFailedReattach(t *testing.T) {
-	type effect struct{ retried, suspect, failed bool }
+	type effect struct{ retried, linkFailed, callFailed bool }
 	for o, want := range map[*wire.Outcome]effect{
 		{Refusal: lockdv1.Refusal_REFUSAL_OVERLOADED, Overload: &backend.OverloadError{RetryAfter: time.Second}}: {
 			retried: true,
 		},
-		{Refusal: lockdv1.Refusal_REFUSAL_UNAVAILABLE}:                      {suspect: true},
-		{Refusal: lockdv1.Refusal_REFUSAL_FORBIDDEN, Reason: "no right"}:    {failed: true},
-		{Outcome: api.Outcome{Result: api.Result{Status: api.StatusLimit}}}: {suspect: true},
+		{Refusal: lockdv1.Refusal_REFUSAL_UNAVAILABLE}:                      {linkFailed: true},
+		{Refusal: lockdv1.Refusal_REFUSAL_FORBIDDEN, Reason: "no right"}:    {callFailed: true},
+		{Outcome: api.Outcome{Result: api.Result{Status: api.StatusLimit}}}: {linkFailed: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b, l := idleBackend()
@@ -97,7 +97,7 @@ func TestFailedReattach(t *testing.T) {
 			require.Nil(t, b.takeSent(t), "retried too early")
 			pass(time.Second)
 			failed := strings.Contains(fmt.Sprint(first.err), "no right")
-			assert.Equal(t, want, effect{b.takeSent(t) != nil, l.suspect.Load(), failed})
+			assert.Equal(t, want, effect{b.takeSent(t) != nil, l.failed.Load(), failed})
 		})
 	}
 }
@@ -111,7 +111,7 @@ func TestRefusalsThatReplaceTheLink(t *testing.T) {
 		c := openCommand(1)
 		_, _ = b.start(&c)
 		b.deliver(l, wire.Outcome{Refusal: refusal, Outcome: api.Outcome{Kind: api.OutcomeResponse, Key: c.Key()}})
-		assert.Equal(t, want, l.suspect.Load() && len(l.changed) == 1)
+		assert.Equal(t, want, l.failed.Load() && len(l.changed) == 1)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 type search struct {
 	lookedUp time.Time
 	pauses   int
-	// While isAtUnfitNode, these delay all dials, and those to an address that has been dialed.
+	// While nodeIsNotReady, these delay all dials, and those to an address that has been dialed.
 	electionUntil, pausedUntil time.Time
 }
 
@@ -27,16 +27,23 @@ func (s *search) pause(t *target, handshakeTook time.Duration) {
 	}
 }
 
+// beginSearch is called when the link stops serving. Only a later response ends the search.
+func (c *connector) beginSearch(reason string) {
+	l := c.link
+	l.responded.Store(false)
+	c.b.log.Info("remote: looking for another node", "address", l.address, "node", c.learned.GetNode(), "reason", reason)
+}
+
 // awaitElection delays all dials for up to d. A partitioned node has already used part of the lease
 // to notice that it has no leader.
 func (c *connector) awaitElection(d time.Duration) {
 	c.search.electionUntil = time.Now().Add(min(d, max(electionWait, c.b.leaseLimit()/2)))
 }
 
-// isAtUnfitNode reports whether the client's node is alive, but leaderless or draining. That can
+// nodeIsNotReady reports whether the client's node is alive, but leaderless or draining. That can
 // last for long, and the node reports when it ends, so the client dials less often.
-func (c *connector) isAtUnfitNode() bool {
-	if c.link == nil || c.rank == rankOverdue && c.link.silent.Load() {
+func (c *connector) nodeIsNotReady() bool {
+	if c.link == nil || c.unhealthySince != nil && c.link.silent.Load() {
 		return false
 	}
 	return !c.rankOf(c.link).canServe()
@@ -75,13 +82,13 @@ func (c *connector) continueSearch() <-chan time.Time {
 		return cmp.Or(
 			cmp.Compare(pauseLeft(x), pauseLeft(y)),
 			x.dialedAt.Compare(y.dialedAt),
-			cmp.Compare(c.handicap(x, now), c.handicap(y, now)),
-			cmp.Compare(x.lot, y.lot),
+			cmp.Compare(c.dialOrder(x), c.dialOrder(y)),
+			cmp.Compare(x.tiebreak, y.tiebreak),
 		)
 	})
-	delay := max(pauseLeft(next), c.dialer.hedgeDelay(next, now))
-	if c.isAtUnfitNode() {
-		if !c.link.suspect.Load() { // a short lease cannot wait
+	delay := max(pauseLeft(next), c.dialer.staggerDelay(next, now))
+	if c.nodeIsNotReady() {
+		if !c.link.isFaulty() { // a short lease cannot wait
 			delay = max(delay, c.search.electionUntil.Sub(now))
 		}
 		if next.dials > 0 {
@@ -96,11 +103,11 @@ func (c *connector) continueSearch() <-chan time.Time {
 
 func isOverloaded(t *target) bool { return errors.Is(t.err, backend.ErrOverloaded) }
 
-// handicap orders the addresses: members among the endpoints, other endpoints, learned addresses,
-// and suspects.
-func (c *connector) handicap(t *target, now time.Time) int {
+// dialOrder orders the addresses: members among the endpoints, other endpoints, learned addresses,
+// and last the failed ones and the link's own.
+func (c *connector) dialOrder(t *target) int {
 	switch {
-	case t.suspect, c.b.book.avoids(t.address, now), c.link != nil && t.address == c.link.address:
+	case t.failed, c.link != nil && t.address == c.link.address:
 		return 3
 	case !slices.Contains(c.b.book.given, t.endpoint):
 		return 2

@@ -20,7 +20,7 @@ import (
 // A route is what happens to one connection.
 type route struct {
 	err                error
-	draining           bool
+	draining, deposed  bool
 	connect, handshake time.Duration // how long each takes
 }
 
@@ -29,8 +29,8 @@ const never = 1000 * time.Hour
 // A switchboard connects several addresses to real servers, in virtual time. It fails the test
 // if an address has two handshakes.
 type switchboard struct {
-	t                 *testing.T
-	healthy, draining *bufconn.Listener
+	t                          *testing.T
+	healthy, draining, deposed *bufconn.Listener
 
 	mu    sync.Mutex
 	route func(address string, nth int) route // nth counts from 0, since reroute
@@ -50,6 +50,8 @@ type routedConn struct {
 func newSwitchboard(t *testing.T) *switchboard {
 	s := &switchboard{t: t, conns: make(map[*routedConn]bool)}
 	s.healthy, s.draining = bufconn.Listen(1<<16), bufconn.Listen(1<<16)
+	s.deposed = bufconn.Listen(1 << 16)
+	serveAlone(t, s.deposed).setFault(ignoring, nil)
 	serveAlone(t, s.healthy)
 	serveAlone(t, s.draining).stall(true)
 	pass(time.Second)
@@ -103,6 +105,8 @@ func (s *switchboard) dial(ctx context.Context, address string) (net.Conn, error
 	listener := s.healthy
 	if r.draining {
 		listener = s.draining
+	} else if r.deposed {
+		listener = s.deposed
 	}
 	conn, err := listener.DialContext(ctx)
 	if err != nil {
@@ -164,7 +168,7 @@ func TestHealthyNodeGetsTheOnlyDial(t *testing.T) {
 		s := newSwitchboard(t)
 		b := s.open("a:1", "b:1", "c:1")
 		for range 10 {
-			s.reroute(func(string, int) route { return route{handshake: hedgeAfterHandshake / 2} })
+			s.reroute(func(string, int) route { return route{handshake: staggerAfterHandshake / 2} })
 			before := b.responsiveLink()
 			before.close()
 			pass(time.Minute)
@@ -177,7 +181,7 @@ func TestHealthyNodeGetsTheOnlyDial(t *testing.T) {
 
 func TestSearchPassesADeadAddress(t *testing.T) {
 	for delay, dead := range map[time.Duration]route{
-		0: {err: syscall.ECONNREFUSED}, hedgeAfterConnect: {connect: never}, hedgeAfterHandshake: {handshake: never},
+		0: {err: syscall.ECONNREFUSED}, staggerAfterConnect: {connect: never}, staggerAfterHandshake: {handshake: never},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSwitchboard(t)
@@ -224,6 +228,26 @@ func TestSearchPassesAHungNodeAtItsAddress(t *testing.T) {
 			pass(3 * time.Second)
 			require.Error(t, before.ctx.Err(), "the client still waits for the hung node")
 		}
+	})
+}
+
+// A deposed leader greets the client long before the busy node that could serve it.
+func TestDeposedLeaderDoesNotHideASlowNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwitchboard(t)
+		b := s.open("a:1", "b:1")
+		deposed := b.responsiveLink()
+		s.reroute(func(address string, _ int) route {
+			if address == deposed.address {
+				return route{deposed: true}
+			}
+			return route{handshake: 2 * time.Second}
+		})
+		deposed.close()
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		_, err := b.Do(ctx, openCommand(2))
+		require.NoError(t, err)
 	})
 }
 

@@ -7,29 +7,29 @@ import "time"
 // longer and sends fewer heartbeats. Otherwise the clients of an overloaded cluster would take each
 // delay for a failure, and their dials would cause the next.
 type slowness struct {
-	signs int // at most slowSignsMax
-	last  time.Time
+	events int // at most slowEventsMax
+	last   time.Time
 }
 
-// record notes a sign of slowness.
+// record notes a slow response or handshake.
 func (s *slowness) record() {
-	s.signs = min(s.recentSigns()+1, slowSignsMax)
+	s.events = min(s.recentEvents()+1, slowEventsMax)
 	s.last = time.Now()
 }
 
-func (s *slowness) recentSigns() int {
+func (s *slowness) recentEvents() int {
 	if time.Since(s.last) >= slowMemory {
 		return 0
 	}
-	return s.signs
+	return s.events
 }
 
 // lasts reports whether the cluster has been slow repeatedly.
-func (s *slowness) lasts() bool { return s.recentSigns() == slowSignsMax }
+func (s *slowness) lasts() bool { return s.recentEvents() == slowEventsMax }
 
-// slowDoublings returns how often to double the waits for a silent or leaderless node.
-func (c *connector) slowDoublings() int {
-	n := c.slowness.recentSigns()
+// slowBackoff returns the backoff exponent of the waits for a silent or leaderless node.
+func (c *connector) slowBackoff() int {
+	n := c.slowness.recentEvents()
 	for n > 0 && silentChecks*checkInterval<<n > c.b.leaseLimit() {
 		n--
 	}

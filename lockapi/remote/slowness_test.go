@@ -21,7 +21,7 @@ func TestSlownessDoesNotOutlastALease(t *testing.T) {
 			open := openCommand(2)
 			open.TTL = api.Duration(ttl)
 			s.reroute(func(string, int) route { return route{handshake: 2 * slowHandshake} })
-			for range 2 * slowSignsMax {
+			for range 2 * slowEventsMax {
 				b.responsiveLink().close()
 				_, err := b.Do(t.Context(), open)
 				require.NoError(t, err)
@@ -46,9 +46,9 @@ func TestLatePongsCauseNoHandshakes(t *testing.T) {
 		pass(time.Minute)
 		c := &connector{b: b, link: b.responsiveLink(), rank: rankLeaderless}
 		c.link.silent.Store(true)
-		require.True(t, c.isAtUnfitNode())
-		c.rank = rankOverdue
-		require.False(t, c.isAtUnfitNode(), "a hung node will report no leader")
+		require.True(t, c.nodeIsNotReady())
+		c.unhealthySince = new(checkpoint)
+		require.False(t, c.nodeIsNotReady(), "a hung node will report no leader")
 	})
 }
 
@@ -73,10 +73,25 @@ func TestSlowClusterGetsNoMoreDials(t *testing.T) {
 			return dials
 		}
 		for range 2 {
-			require.NotEmpty(t, dialsDuringDelays(slowSignsMax))
+			require.NotEmpty(t, dialsDuringDelays(slowEventsMax))
 			require.Empty(t, dialsDuringDelays(30))
 			pass(slowMemory)
 		}
+	})
+}
+
+// The node at which a client has queued for its handshake is still busy with the other clients.
+func TestSlowHandshakeLengthensTheTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSwitchboard(t)
+		s.reroute(func(string, int) route { return route{handshake: 2 * slowHandshake} })
+		b := s.open("a:1", "b:1")
+		s.reroute(func(string, int) route { return route{} })
+		s.silence(silentChecks * checkInterval * 3 / 2)
+		_, err := b.Do(t.Context(), openCommand(2))
+		require.NoError(t, err)
+		dials, _ := s.counts()
+		require.Empty(t, dials)
 	})
 }
 

@@ -57,7 +57,7 @@ func (l *link) noteResponse(a *call) {
 func (b *Backend) isStuck(l *link, a *call, urgent bool) bool {
 	now := l.now()
 	return l.progress.respondedUpTo-a.State.sentAt.at > overtakenBy+extraSilence(len(b.sessions)) ||
-		urgent && now.received == a.State.sentAt.received && now.at-a.State.sentAt.at >= suspectAfter
+		urgent && now.received == a.State.sentAt.received && now.at-a.State.sentAt.at >= stuckAfter
 }
 
 // noteRetry records that a caller has retried a, which was sent on the current link.
@@ -75,13 +75,13 @@ func (b *Backend) addOverdue(l *link, d overdueCommand) {
 	b.checkOverdueLater(l)
 }
 
-// checkOverdueLater runs checkOverdue after suspectAfter.
+// checkOverdueLater runs checkOverdue after stuckAfter.
 func (b *Backend) checkOverdueLater(l *link) {
 	if l.progress.checkScheduled {
 		return
 	}
 	l.progress.checkScheduled = true
-	time.AfterFunc(suspectAfter, func() {
+	time.AfterFunc(stuckAfter, func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		l.progress.checkScheduled = false
@@ -89,8 +89,8 @@ func (b *Backend) checkOverdueLater(l *link) {
 	})
 }
 
-// checkOverdue drops completed commands from overdue, and marks the link suspect if any of the rest
-// is stuck.
+// checkOverdue drops completed commands from overdue, and marks the link if any of the rest is
+// stuck.
 func (b *Backend) checkOverdue(l *link) {
 	still := l.progress.overdue[:0]
 	for _, d := range l.progress.overdue {
@@ -104,48 +104,44 @@ func (b *Backend) checkOverdue(l *link) {
 		}
 	}
 	l.progress.overdue = still
-	if len(still) > 0 && !l.suspect.Load() && l == b.link {
+	if len(still) > 0 && !l.isFaulty() && l == b.link {
 		b.checkOverdueLater(l)
 	}
 }
 
-// A doubt is the state of a link when it became overdue.
-type doubt struct {
-	since         time.Duration // by clock
+// A checkpoint is a link's progress at one time.
+type checkpoint struct {
+	at            time.Duration // by clock
 	respondedUpTo time.Duration
 }
 
-func (b *Backend) doubt(l *link) doubt {
+func (b *Backend) checkpoint(l *link) checkpoint {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return doubt{clock(), l.progress.respondedUpTo}
+	return checkpoint{clock(), l.progress.respondedUpTo}
 }
 
-// hasCaughtUp reports whether l has responded to the commands that were pending at d, and so was
-// only slow. A new link would be no faster, and would hold back every renewal until its session was
-// attached.
-func (b *Backend) hasCaughtUp(l *link, d doubt) bool {
+// hasCaughtUp reports whether l has responded to the commands that were pending at a checkpoint,
+// and so was only slow. A new link would be no faster, and would hold back every renewal until its
+// session was attached.
+func (b *Backend) hasCaughtUp(l *link, since checkpoint) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if l.progress.respondedUpTo == d.respondedUpTo {
+	if l.progress.respondedUpTo == since.respondedUpTo {
 		return false
 	}
 	for a := range b.pending.All() {
-		if a.State.started <= d.since {
+		if a.State.started <= since.at {
 			return false
 		}
 	}
 	return true
 }
 
-// acquit undoes markStuck, unless l has also failed a call.
-func (b *Backend) acquit(l *link) {
+// clearStuck undoes markStuck.
+func (b *Backend) clearStuck(l *link) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	l.suspect.Store(false)
-	if l.failed.Load() { // read last, because markSuspect needs no mutex
-		l.suspect.Store(true)
-		return
-	}
-	b.checkOverdueLater(l) // it stops while the link is suspect
+	l.stuck.Store(false)
+	b.checkOverdueLater(l) // it stops while the link is faulty
 }

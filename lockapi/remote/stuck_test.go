@@ -41,7 +41,7 @@ func TestQueuedIsNotStuck(t *testing.T) {
 		answered.Go(func() { u.do(c) })
 	}
 	answered.Wait()
-	if l.suspect.Load() {
+	if l.isFaulty() {
 		t.Error("the node is given up because of commands in its queue")
 	}
 }

@@ -41,7 +41,7 @@ func (b *Backend) watch(
 	within, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	silence := time.AfterFunc(watchSilence, func() {
-		l.markSuspect()
+		l.markFailed()
 		end(errNoEvents)
 	})
 	defer silence.Stop()

@@ -116,6 +116,7 @@ const (
 	refusingAcquires       // refuses only acquires with its failure
 	ignoringAcquires       // ignores only acquires
 	slow                   // executes one command every 10 ms
+	late                   // executes each command after the client's first timeout
 )
 
 func (n *node) setFault(f fault, failure error) {
@@ -151,6 +152,8 @@ func (n *node) Submit(c api.Command, answer func(api.Key, api.Result, error)) {
 		answer(c.Key(), api.Result{}, failure)
 	case f == slow:
 		n.runSlowly(func() { n.Backend.Submit(c, answer) })
+	case f == late:
+		time.AfterFunc(responseChecks*checkInterval*3/2, func() { n.Backend.Submit(c, answer) })
 	case f == notResponding:
 		n.Backend.Submit(c, func(api.Key, api.Result, error) {})
 	case f == healthy, f == refusingAcquires, f == ignoringAcquires && c.Op != api.OpAcquire:

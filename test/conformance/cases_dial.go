@@ -35,10 +35,10 @@ func dialCases() []testCase {
 	}
 }
 
-// settledClient returns a client without a reason to dial or a suspect, and the endpoint in use.
+// settledClient returns a client without a reason to dial, and the endpoint in use.
 //
-// On a busy host, even the first response can be overdue. The client then suspects that node, and
-// rightly gives its next handshake little time. Such a client is replaced.
+// On a busy host, even the first response can time out. The client then marks that address as
+// failed, and rightly gives its next handshake little time. Such a client is replaced.
 func (t *trial) settledClient() (c *client, inUse int) {
 	leader := disguise{role: "leader"}
 	for number := 1; ; number++ {

@@ -199,7 +199,7 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"forgets addresses", "^lookup-fails$", "an earlier lookup"},
 		{"ignores roles", "^draining-node$", "timed out"},
 		{"ignores roles", "^best-role$", "did not start at the leader"},
-		{"suspects no node", "^mute-leader$", "two followers work"},
+		{"forgets failures", "^mute-leader$", "two followers work"},
 		{"leaves at a timeout", "^catches-up$", "before it had another"},
 		{"switches to any node", "^all-draining$", "replaced a working connection"},
 		{"leaves for a search", "^search-fails$", "replaced a working connection"},

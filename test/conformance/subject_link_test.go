@@ -36,12 +36,12 @@ type link struct {
 	targets   map[string]*target // by address
 	last      *target            // of the latest connection
 
-	dials       []*socket // in progress, oldest first
-	first101s   []*socket // the results so far, while it knows no cluster
-	spare       *socket
-	searchPause backoff
-	overdues    int       // since the last fast response
-	accepted    time.Time // when an address last did not refuse a connection
+	dials        []*socket // in progress, oldest first
+	first101s    []*socket // the results so far, while it knows no cluster
+	spare        *socket
+	searchPause  backoff
+	connTimeouts int       // since the last fast response
+	accepted     time.Time // when an address last did not refuse a connection
 }
 
 // A socket is a dial, and then its connection.
@@ -60,7 +60,7 @@ type socket struct {
 	leaderless       time.Time // when it last had that role
 	sought           time.Time // when the subject began to look for the leader
 	responses        int
-	overdue          bool
+	unhealthy        bool
 }
 
 func (c *socket) close() {
@@ -80,7 +80,7 @@ func (s *subject) waitingSince() time.Time {
 	return oldest
 }
 
-// checkConn pings a quiet connection, and decides whether it is overdue.
+// checkConn pings a quiet connection, and decides whether it is unhealthy.
 func (s *subject) checkConn() {
 	c := s.conn
 	if c == nil {
@@ -89,8 +89,8 @@ func (s *subject) checkConn() {
 	if c.role == "leaderless" {
 		c.leaderless = time.Now()
 	}
-	since, doublings := s.waitingSince(), min(max(s.overdues-1, 0), 4)
-	if c.opening.IsZero() && c.pinged.IsZero() && min(time.Since(since), time.Since(c.received)) > pingAfter<<doublings {
+	since, exponent := s.waitingSince(), min(max(s.connTimeouts-1, 0), 4)
+	if c.opening.IsZero() && c.pinged.IsZero() && min(time.Since(since), time.Since(c.received)) > pingAfter<<exponent {
 		c.pinged = time.Now()
 		go func() {
 			if c.ws.Ping(context.Background()) == nil && s.bug != "ignores pongs" {
@@ -98,15 +98,15 @@ func (s *subject) checkConn() {
 			}
 		}()
 	}
-	if c.overdue {
-		c.overdue = since.Before(c.failed) // until the overdue requests have their responses
+	if c.unhealthy {
+		c.unhealthy = since.Before(c.failed) // until the late requests have their responses
 		return
 	}
-	timeout := min(min(max(s.ttl/6, time.Second/4), 2*time.Second)<<doublings, max(s.ttl/3, 4*time.Second))
-	unanswered := !c.pinged.IsZero() && time.Since(c.pinged) > pingAfter<<doublings
+	timeout := min(min(max(s.ttl/6, time.Second/4), 2*time.Second)<<exponent, max(s.ttl/3, 4*time.Second))
+	unanswered := !c.pinged.IsZero() && time.Since(c.pinged) > pingAfter<<exponent
 	if unanswered || min(time.Since(since), time.Since(c.leaderless)) > timeout {
-		c.overdue, c.failed, c.silent = true, time.Now(), unanswered || c.received.Before(since)
-		s.overdues++
+		c.unhealthy, c.failed, c.silent = true, time.Now(), unanswered || c.received.Before(since)
+		s.connTimeouts++
 		if s.bug == "leaves at a timeout" {
 			s.disconnect()
 		}

@@ -13,11 +13,10 @@ import (
 
 // The ranks of connections, from worst to best.
 const (
-	rankNone = iota
-	rankOverdue
+	rankUnusable = iota
 	rankLeaderless
 	rankDraining
-	rankSuspect // the lowest that can serve
+	rankUnverified // the lowest that can serve
 	rankFollower
 	rankLeader
 )
@@ -32,7 +31,7 @@ type target struct {
 	learned           bool
 }
 
-func (a *target) isSuspect() bool { return time.Since(a.failed) < 10*time.Second }
+func (a *target) hasFailed() bool { return time.Since(a.failed) < 10*time.Second }
 
 // A backoff is a pause that doubles each time that it starts.
 type backoff struct {
@@ -49,18 +48,16 @@ func (p *backoff) isOver() bool { return time.Now().After(p.until) }
 
 func (s *subject) rank(c *socket) int {
 	switch {
-	case c == nil:
-		return rankNone
-	case c.overdue:
-		return rankOverdue
+	case c == nil, c.unhealthy:
+		return rankUnusable
 	case s.bug == "ignores roles":
 		return rankLeader
 	case c.role == "leaderless":
 		return rankLeaderless
 	case c.role == "draining":
 		return rankDraining
-	case c.isSuspect():
-		return rankSuspect
+	case c.hasFailed():
+		return rankUnverified
 	case c.role == "leader":
 		return rankLeader
 	}
@@ -78,7 +75,7 @@ func (s *subject) maintain() {
 		s.disconnect()
 	}
 	switch rank := s.rank(s.conn); {
-	case rank < rankSuspect:
+	case rank < rankUnverified:
 		s.search()
 	case rank == rankFollower && s.bug != "stays on a follower":
 		s.seekLeader()
@@ -93,12 +90,12 @@ func (s *subject) search() {
 	if len(all) == 0 || len(s.resolving) > 0 && s.bug == "waits for lookups" {
 		return
 	}
-	if s.rank(s.conn) <= rankOverdue {
+	if s.rank(s.conn) == rankUnusable {
 		s.failAcquires(all)
 	} else if !s.searchPause.isOver() {
 		return
 	}
-	if s.last != nil && s.bug == "suspects no node" {
+	if s.last != nil && s.bug == "forgets failures" {
 		all = []*target{s.last}
 	}
 	s.dialNext(all)
@@ -141,7 +138,7 @@ func (s *subject) seekLeader() {
 			all = append(all, s.learned()...)
 		}
 		s.dialNext(slices.DeleteFunc(all, func(a *target) bool {
-			return a == c.target || a.isSuspect() || a.dialed.After(c.sought)
+			return a == c.target || a.hasFailed() || a.dialed.After(c.sought)
 		}))
 	}
 }
@@ -178,7 +175,7 @@ func (s *subject) dialNext(candidates []*target) {
 		}
 		a.dialed = time.Now()
 		ctx, cancel := context.WithTimeout(context.Background(), s.dialTimeout(a))
-		c := &socket{target: a, began: a.dialed, cancel: cancel, forMove: s.rank(s.conn) >= rankSuspect}
+		c := &socket{target: a, began: a.dialed, cancel: cancel, forMove: s.rank(s.conn) >= rankUnverified}
 		s.dials = append(s.dials, c)
 		go func() {
 			defer cancel()
@@ -228,7 +225,7 @@ func (s *subject) finishDial(c *socket, refused, timedOut bool) {
 		c.received = time.Now()
 		s.first101s = append(s.first101s, c)
 	case c.cluster != s.cluster && c.learned && s.bug != "trusts any member",
-		c.cluster != s.cluster && (s.rank(s.conn) > rankOverdue || s.bug == "trusts the handshake's cluster"):
+		c.cluster != s.cluster && (s.rank(s.conn) > rankUnusable || s.bug == "trusts the handshake's cluster"):
 		c.close()
 		c.fail()
 	default:
@@ -246,7 +243,7 @@ func (s *subject) offer(c *socket) {
 	if s.leavesSpare(c) {
 		return
 	}
-	if s.rank(c) < rankSuspect {
+	if s.rank(c) < rankUnverified {
 		s.searchPause.start(time.Second/4, 4*time.Second)
 	}
 	if s.bug == "ends its dials at any node" && s.searchPause.length < 2*time.Second {
@@ -301,13 +298,13 @@ func (s *subject) noteResponse(took time.Duration) {
 	c := s.conn
 	c.responses++
 	if took < min(pingAfter, s.ttl/12) {
-		s.overdues = 0
+		s.connTimeouts = 0
 	}
-	if c.overdue {
+	if c.unhealthy {
 		return
 	}
 	c.failed = time.Time{}
-	if s.rank(c) < rankSuspect {
+	if s.rank(c) < rankUnverified {
 		return
 	}
 	s.searchPause, s.served = backoff{}, time.Now()

@@ -81,18 +81,15 @@ class Attempts {
   }
 
   /**
-   * The length follows the current connection, so a long pause shrinks if that breaks.
    * @param {Address} address
    * @param {number} time
    * @param {boolean} isRepeat
    * @param {boolean} isQueued Whether several handshakes are in progress.
-   * @param {string} [role] The current connection's.
    */
-  isPaused({ label }, time, isRepeat, isQueued, role) {
+  isPaused({ label }, time, isRepeat, isQueued) {
     const { since = 0, factor = 0, jitter = 1, isRefusal } = this.#pauses.get(label) ?? {};
-    const { max } = role === 'leaderless' || role === 'draining' ? REPEAT_PAUSE : ADDRESS_PAUSE;
-    const pause =
-      isQueued && isRefusal ? REPEAT_PAUSE.max : Math.min(ADDRESS_PAUSE.min * factor, max);
+    const { min, max } = ADDRESS_PAUSE;
+    const pause = isQueued && isRefusal ? REPEAT_PAUSE.max : Math.min(min * factor, max);
     return (
       time < Math.max(since + pause * jitter, this.#electionEnd, isRepeat ? this.#repeatAt : 0)
     );

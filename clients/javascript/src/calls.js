@@ -7,7 +7,7 @@ const { warn } = require('./runtime.js');
 
 /** @import { Cluster } from './cluster.js' */
 /** @import { Hold } from './hold.js' */
-/** @import { Link } from './link.js' */
+/** @import { Connector } from './connector.js' */
 /** @import { Nesting } from './nesting.js' */
 /** @import { LockSpec, Result } from './protocol.js' */
 /** @import { Request } from './requests.js' */
@@ -50,7 +50,7 @@ class Calls {
   waiting = new Map();
 
   #cluster;
-  #link;
+  #connector;
   #timeout;
   /** How long no acquire has had a response or a result. */
   #silence = Infinity;
@@ -62,12 +62,12 @@ class Calls {
 
   /**
    * @param {Cluster} cluster
-   * @param {Link} link
+   * @param {Connector} connector
    * @param {number} timeout The client's.
    */
-  constructor(cluster, link, timeout) {
+  constructor(cluster, connector, timeout) {
     this.#cluster = cluster;
-    this.#link = link;
+    this.#connector = connector;
     this.#timeout = timeout;
   }
 
@@ -96,8 +96,8 @@ class Calls {
    */
   *tick(time, step) {
     this.#silence += step;
-    this.#outage = this.#link.isServed ? 0 : this.#outage + step;
-    this.#refusal = this.#link.isRefused ? this.#refusal + step : 0;
+    this.#outage = this.#connector.isServed ? 0 : this.#outage + step;
+    this.#refusal = this.#connector.isRefused ? this.#refusal + step : 0;
     this.#hasWarned &&= this.#outage > 0;
     for (const [request, call] of this.waiting) {
       const { deadline = -Infinity } = call.options;
@@ -108,7 +108,7 @@ class Calls {
       } else if (deadline === Infinity && !call.options.isTick) {
         this.#warnOfOutage(request);
       } else if (call.options.isTry && this.#refusalOf(call) >= OUTAGE_MIN - LAST_DIAL) {
-        this.#link.endPauses();
+        this.#connector.endPauses();
       }
     }
   }
@@ -118,7 +118,7 @@ class Calls {
    * @returns {Result}
    */
   unavailable() {
-    const { error, cause } = this.#link.describeFailures();
+    const { error, cause } = this.#connector.describeFailures();
     const { diagnosis } = this.#cluster.network;
     if (diagnosis) {
       return { status: 'unavailable', error: diagnosis };

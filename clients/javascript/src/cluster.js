@@ -73,10 +73,10 @@ const { warn } = require('./runtime.js');
  * @property {(message: Message) => void} receive A broken connection is an `error` event too.
  */
 
-/** How long an address is a suspect after a failure, in milliseconds. */
-const SUSPICION = 10_000;
+/** How long an address counts as failed, in milliseconds. */
+const FAILURE_MEMORY = 10_000;
 /** In milliseconds. An address can be a load balancer, so another dial might get past a hung node. */
-const HANDSHAKE_TIMEOUT = { afterOverdue: 500, onlyDial: 2000, max: 16_000 };
+const HANDSHAKE_TIMEOUT = { afterSilence: 500, onlyDial: 2000, max: 16_000 };
 const HANDSHAKE_GROWTH = 1.5;
 const SPARE = 'the node is a spare, which has no log: add a member to the endpoints';
 
@@ -93,20 +93,20 @@ class Cluster {
   /** Whether a node has ever served this client. Until then, the endpoints might be wrong. */
   wasReached = false;
   /**
-   * How many connections have become overdue since the cluster was last fast. On a slow network, a
+   * How many connections have timed out since the cluster was last fast. On a slow network, a
    * session can end before its timeouts are long enough, so the next one continues from them.
    */
-  overdues = 0;
-  /** The local time of the last overdue connection or slow response. */
+  timeouts = 0;
+  /** The local time of the last timeout or slow response. */
   slowAt = 0;
-  /** Whether responses arrive in time again, so that `overdues` is only a memory. */
+  /** Whether responses arrive in time again, so that `timeouts` is only a memory. */
   hasRecovered = true;
 
   /**
-   * The local time of each suspect's last failure, by label.
+   * The local time of each failed address's last failure, by label.
    * @type {Map<string, number>}
    */
-  #suspects = new Map();
+  #failedAt = new Map();
   /**
    * The addresses that might be hung, by label: the first timeout for a handshake, if it is not the
    * usual one, and how many have timed out since.
@@ -163,21 +163,21 @@ class Cluster {
   }
 
   /** @param {Address} address */
-  suspect({ label }) {
+  recordFailure({ label }) {
     const time = now();
-    for (const [other, failed] of this.#suspects) {
-      if (time - failed >= SUSPICION) {
-        this.#suspects.delete(other);
+    for (const [other, failed] of this.#failedAt) {
+      if (time - failed >= FAILURE_MEMORY) {
+        this.#failedAt.delete(other);
       }
     }
-    this.#suspects.set(label, time);
+    this.#failedAt.set(label, time);
     const known = this.addresses().map(address => address.label);
     this.#hung = new Map([...this.#hung].filter(([other]) => known.includes(other)));
   }
 
   /** @param {Address} address */
-  acquit({ label }) {
-    this.#suspects.delete(label);
+  clearFailure({ label }) {
+    this.#failedAt.delete(label);
     this.#hung.delete(label);
   }
 
@@ -187,7 +187,7 @@ class Cluster {
    * @param {number} took How long its dial took.
    */
   recordSilence({ label }, took) {
-    const first = Math.max(HANDSHAKE_TIMEOUT.afterOverdue, 2 * took);
+    const first = Math.max(HANDSHAKE_TIMEOUT.afterSilence, 2 * took);
     this.#hung.set(label, { first, timeouts: 0 });
   }
 
@@ -213,11 +213,11 @@ class Cluster {
   }
 
   /**
-   * Returns 0 unless the address is a suspect, and more the later it has failed.
+   * Reports whether the address has failed recently, and has not responded since.
    * @param {Address} address
    */
-  suspicion({ label }) {
-    return Math.max(0, (this.#suspects.get(label) ?? -Infinity) + SUSPICION - now());
+  hasFailed({ label }) {
+    return now() - (this.#failedAt.get(label) ?? -Infinity) < FAILURE_MEMORY;
   }
 
   /**

@@ -6,15 +6,12 @@
 
 /** From worst to best. The last three can serve. */
 const RANK = {
-  none: 0,
-  overdue: 1,
-  foreign: 2,
-  spare: 3,
-  leaderless: 3,
-  draining: 4,
-  suspect: 5,
-  follower: 6,
-  leader: 7,
+  unusable: 0, // missing, unhealthy, or of another cluster
+  leaderless: 1,
+  draining: 2,
+  unverified: 3,
+  follower: 4,
+  leader: 5,
 };
 const ROLES = /** @type {const} */ (['leader', 'follower', 'draining', 'leaderless', 'spare']);
 
@@ -30,17 +27,18 @@ class Dial {
   since;
   /** How long the dial took, once it is upgraded. */
   took = 0;
-  /** Whether any bytes have arrived since the link last cleared this. */
+  /** Whether any bytes have arrived since the connector last cleared this. */
   hasInput = false;
   /** Whether the search had already dialed the address, or was connected to it. */
   isRepeat = false;
-  isOverdue = false;
+  /** Whether a request or a ping has timed out, and still has no response. */
+  isUnhealthy = false;
   /** Whether the node names another cluster, or none, and has not accepted the session. */
   isForeign = false;
   /** Whether the address has failed recently, and has not responded to a request since. */
-  isSuspect = false;
+  isUnverified = false;
   /**
-   * The search sets this, and then the link.
+   * The search sets this, and then the connector.
    * @type {(message: Message) => void}
    */
   receive = () => {};
@@ -81,15 +79,13 @@ class Dial {
     return ROLES.find(role => role === this.greeting.role) ?? 'follower';
   }
 
-  /** A deposed, partitioned leader still calls itself the leader, so suspicion outweighs that. */
+  /** A deposed, partitioned leader still calls itself the leader, so a failure outweighs that. */
   get rank() {
-    if (this.isOverdue) {
-      return RANK.overdue;
+    if (this.isUnhealthy || this.isForeign) {
+      return RANK.unusable;
     }
-    if (this.isForeign) {
-      return RANK.foreign;
-    }
-    return Math.min(RANK[this.role], this.isSuspect ? RANK.suspect : RANK.leader);
+    const rank = RANK[this.role === 'spare' ? 'leaderless' : this.role];
+    return this.isUnverified ? Math.min(rank, RANK.unverified) : rank;
   }
 
   end() {

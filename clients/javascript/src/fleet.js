@@ -18,7 +18,7 @@
 const { warn } = require('./runtime.js');
 
 /** @import { Address, Cluster, Greeting } from './cluster.js' */
-/** @import { LinkOwner } from './link.js' */
+/** @import { ConnectorOwner } from './connector.js' */
 /** @import { Result } from './protocol.js' */
 
 const PENDING = 'an address has yet to respond';
@@ -27,7 +27,7 @@ class Fleet {
   /**
    * The client's sessions, until they end.
    * @readonly
-   * @type {Set<LinkOwner>}
+   * @type {Set<ConnectorOwner>}
    */
   sessions = new Set();
   /** How often the client has joined another cluster. */

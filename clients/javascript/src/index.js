@@ -11,7 +11,7 @@
 //   holds, lease, clock            decide locally whether a grant is still valid
 //   nesting, retention             stop what a lost grant encloses, and keep its lock meanwhile
 //   requests                       numbers requests, so that a retry executes only once
-//   link, cluster                  notice an overdue connection, and stay with one cluster
+//   connector, cluster             notice an unhealthy connection, and stay with one cluster
 //   search, dial, attempts         find a better node, with at most one dial per address
 //   network, resolver, credentials look up addresses and read files, off the event loop
 //   connection, upgrade, frames    JSON lines in a WebSocket, over TCP or TLS

@@ -5,7 +5,7 @@ const { now } = require('./clock.js');
 const { LIMITS } = require('./protocol.js');
 
 /** @import { CallOptions } from './calls.js' */
-/** @import { Link } from './link.js' */
+/** @import { Connector } from './connector.js' */
 /** @import { Command, Result } from './protocol.js' */
 /** @import { PendingReleases } from './releases.js' */
 
@@ -91,7 +91,7 @@ class RequestWindow {
   /** The last event that the session has handled. */
   seen = 0;
 
-  #link;
+  #connector;
   #clock;
   #releases;
   #nextId = 1;
@@ -105,12 +105,12 @@ class RequestWindow {
   #inFlight = new Map();
 
   /**
-   * @param {Link} link
+   * @param {Connector} connector
    * @param {{ awakeTime: number }} clock
    * @param {PendingReleases} releases
    */
-  constructor(link, clock, releases) {
-    this.#link = link;
+  constructor(connector, clock, releases) {
+    this.#connector = connector;
     this.#clock = clock;
     this.#releases = releases;
   }
@@ -229,7 +229,7 @@ class RequestWindow {
   }
 
   #hasRoom() {
-    return this.#link.isReady && this.#nextId < this.#mark + LIMITS.window;
+    return this.#connector.isReady && this.#nextId < this.#mark + LIMITS.window;
   }
 
   #issueBacklog() {
@@ -253,7 +253,7 @@ class RequestWindow {
   #attempt(request) {
     request.attempts++;
     request.retryAt = Infinity;
-    this.#link.write(request.line);
+    this.#connector.write(request.line);
   }
 }
 

@@ -12,7 +12,7 @@ const { countHandshakes, dialsAhead, inTurn, isStaggered } = require('./turns.js
 /** @import { Result } from './protocol.js' */
 
 /**
- * What a search needs from its link.
+ * What a search needs from its connector.
  * @typedef {object} SearchOwner
  * @property {Dial | undefined} current
  * @property {boolean} needsNode Without that, no dial starts.
@@ -21,7 +21,7 @@ const { countHandshakes, dialsAhead, inTurn, isStaggered } = require('./turns.js
  */
 
 const CONNECT_TIMEOUT = 2000;
-/** How long a connection is overdue before a node of another cluster ID can replace it. */
+/** How long a connection is unhealthy before a node of another cluster ID can replace it. */
 const LAST_RESORT = 2000;
 
 /** @type {Result} */
@@ -32,7 +32,7 @@ class Search {
   attempts;
 
   #cluster;
-  #link;
+  #connector;
   #linger;
   /** @type {'nothing' | 'node' | 'leader'} */
   #goal = 'nothing';
@@ -58,12 +58,12 @@ class Search {
 
   /**
    * @param {Cluster} cluster
-   * @param {SearchOwner} link
+   * @param {SearchOwner} connector
    * @param {number} linger How long to wait for the other addresses, or for a lookup.
    */
-  constructor(cluster, link, linger) {
+  constructor(cluster, connector, linger) {
     this.#cluster = cluster;
-    this.#link = link;
+    this.#connector = connector;
     this.#linger = linger;
     this.attempts = new Attempts(cluster);
   }
@@ -78,7 +78,7 @@ class Search {
 
   describeFailures() {
     const dials = this.#goal === 'node' ? [...this.#dials.values()] : [];
-    return this.attempts.describe(dials, this.#link.current);
+    return this.attempts.describe(dials, this.#connector.current);
   }
 
   /** Starts or continues the search. Call it after each change of the connection's rank. */
@@ -88,14 +88,14 @@ class Search {
       this.#aimAt('node');
     }
     const isWanted = this.#goal === 'leader' ? this.#rank < RANK.leader : !this.#canServe;
-    if (isWanted && this.#link.needsNode) {
+    if (isWanted && this.#connector.needsNode) {
       this.#dialNext();
     }
   }
 
   /** Records a response. A role alone ends no search: a follower's leader might be dead. */
   responded() {
-    if (this.isActive && this.#rank >= (this.#goal === 'leader' ? RANK.leader : RANK.suspect)) {
+    if (this.isActive && this.#rank >= (this.#goal === 'leader' ? RANK.leader : RANK.unverified)) {
       this.stop();
     }
     if (this.#goal !== 'node') {
@@ -103,7 +103,7 @@ class Search {
     }
   }
 
-  /** Dials each address that is no suspect once, and moves only to a leader. */
+  /** Dials each address once, except the failed ones, and moves only to a leader. */
   seekLeader() {
     this.#aimAt('leader');
     this.update();
@@ -115,13 +115,13 @@ class Search {
   }
 
   /**
-   * Records that the current connection has broken, or is overdue.
+   * Records that the current connection has broken, or is unhealthy.
    * @param {Address} address
    * @param {Result} failure
    */
   failed(address, failure) {
     this.attempts.failures.set(address.label, failure);
-    this.#cluster.suspect(address);
+    this.#cluster.recordFailure(address);
     this.#failedAt = this.#time;
     this.attempts.resumeAll();
     this.#lookUp();
@@ -142,7 +142,7 @@ class Search {
         this.#lookUp();
       }
     }
-    if (!this.#canServe && this.#link.needsNode && this.#needsMembers) {
+    if (!this.#canServe && this.#connector.needsNode && this.#needsMembers) {
       this.#cluster.members.lookUp();
     }
     this.update();
@@ -157,11 +157,11 @@ class Search {
   }
 
   get #rank() {
-    return this.#link.current?.rank ?? RANK.none;
+    return this.#connector.current?.rank ?? RANK.unusable;
   }
 
   get #canServe() {
-    return this.#rank >= RANK.suspect;
+    return this.#rank >= RANK.unverified;
   }
 
   /** @param {'node' | 'leader'} goal */
@@ -200,15 +200,15 @@ class Search {
   #candidates() {
     const cluster = this.#cluster;
     const addresses = this.#needsMembers ? cluster.addresses() : cluster.network.addresses();
-    return inTurn(addresses, cluster, this.#latest, this.#link.current)
-      .filter(({ dialed, suspicion }) => this.#goal === 'node' || (dialed < 0 && suspicion === 0))
+    return inTurn(addresses, cluster, this.#latest, this.#connector.current)
+      .filter(turn => this.#goal === 'node' || (turn.dialed < 0 && !turn.isOwn && !turn.hasFailed))
       .map(({ address }) => address);
   }
 
   /** A learned address waits until each endpoint has had its turn, so a proxy stays in use. */
   get #needsMembers() {
     if (this.#goal === 'leader') {
-      return Boolean(this.#link.current?.address.isLearned);
+      return Boolean(this.#connector.current?.address.isLearned);
     }
     const endpoints = this.#cluster.network.addresses();
     return endpoints.every(({ label, unresolved }) => unresolved || this.#latest.has(label));
@@ -222,16 +222,15 @@ class Search {
 
   /** @param {Address} address */
   #isRepeat({ label }) {
-    return this.#latest.has(label) || label === this.#link.current?.address.label;
+    return this.#latest.has(label) || label === this.#connector.current?.address.label;
   }
 
   /** @param {Address} address */
   #isPaused(address) {
     const isQueued = countHandshakes(dialsAhead(address, this.#dials)) > 1;
-    const role = this.#link.current?.role;
     return (
       (this.#awaitsGap && this.attempts.failures.get(address.label) === NO_CONNECTION) ||
-      this.attempts.isPaused(address, this.#time, this.#isRepeat(address), isQueued, role)
+      this.attempts.isPaused(address, this.#time, this.#isRepeat(address), isQueued)
     );
   }
 
@@ -268,9 +267,9 @@ class Search {
   #onError(dial, failure) {
     if (!lacksDescriptor(failure)) {
       this.#cluster.resetHandshakeTimeout(dial.address);
-    } else if (this.#rank === RANK.overdue) {
+    } else if (this.#connector.current?.isUnhealthy) {
       dial.end();
-      this.#link.use(undefined); // which frees a descriptor
+      this.#connector.use(undefined); // which frees a descriptor
       this.#dial(dial.address);
       return;
     }
@@ -285,7 +284,7 @@ class Search {
   #checkTimeout(dial) {
     const { address, state } = dial;
     const age = this.#time - dial.since;
-    if (state === 'connecting' && (age > CONNECT_TIMEOUT || !this.#link.needsNode)) {
+    if (state === 'connecting' && (age > CONNECT_TIMEOUT || !this.#connector.needsNode)) {
       this.#awaitsGap = true;
       this.#fail(dial, NO_CONNECTION);
     } else if (state === 'handshake' && age > this.#handshakeTimeout(address)) {
@@ -313,7 +312,7 @@ class Search {
       if (lacksDescriptor(failure)) {
         this.#latest.delete(dial.address.label); // it keeps its turn, ahead of a hung node
       } else {
-        this.#cluster.suspect(dial.address);
+        this.#cluster.recordFailure(dial.address);
       }
     }
     dial.end();
@@ -333,7 +332,7 @@ class Search {
     for (const dial of upgraded) {
       this.#cluster.learn(dial);
       dial.isForeign = !this.#cluster.includes(dial.greeting);
-      dial.isSuspect = this.#cluster.suspicion(dial.address) > 0;
+      dial.isUnverified = this.#cluster.hasFailed(dial.address);
     }
     for (const dial of upgraded.sort((a, b) => b.rank - a.rank)) {
       this.#useOrClose(dial);
@@ -360,19 +359,20 @@ class Search {
   #useOrClose(dial) {
     // A cluster that was restored from a backup of this one has another ID, but accepts the `open`.
     // Only the node can tell.
-    const isEarly =
-      dial.isForeign && this.#link.current && this.#time - this.#failedAt < LAST_RESORT;
+    const { current } = this.#connector;
+    const needsLastResort =
+      !current || (current.isUnhealthy && this.#time - this.#failedAt >= LAST_RESORT);
     const failure = this.#cluster.whyUseless(dial);
     if (failure) {
       return this.#fail(dial, failure);
     }
-    const isUsed = dial.rank > this.#rank && !isEarly;
+    const isUsed = dial.isForeign ? needsLastResort : dial.rank > this.#rank;
     this.#dials.delete(dial.address.label);
     if (isUsed || dial.isForeign) {
       this.attempts.pause(dial.address, this.#time); // in case it ends without a response
     }
     if (isUsed) {
-      this.#link.use(dial);
+      this.#connector.use(dial);
       return;
     }
     dial.end();
@@ -384,9 +384,9 @@ class Search {
   #checkRejection() {
     const awaitsLookup =
       this.#cluster.network.isResolving && this.#time - this.#began < this.#linger;
-    const rejection = !this.#link.current && !awaitsLookup && this.attempts.rejection();
+    const rejection = !this.#connector.current && !awaitsLookup && this.attempts.rejection();
     if (rejection) {
-      this.#link.rejected(rejection);
+      this.#connector.rejected(rejection);
     }
   }
 

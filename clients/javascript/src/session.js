@@ -21,7 +21,7 @@ const { Calls } = require('./calls.js');
 const { TICK, now } = require('./clock.js');
 const { cancelCloseAtExit, closeAtExit } = require('./exit.js');
 const { Holds } = require('./holds.js');
-const { Link } = require('./link.js');
+const { Connector } = require('./connector.js');
 const { PendingReleases } = require('./releases.js');
 const { Request, RequestWindow } = require('./requests.js');
 const { isFromNode, isRefusal, lost } = require('./results.js');
@@ -54,7 +54,7 @@ class Session {
   awakeTime = 0;
 
   #cluster;
-  #link;
+  #connector;
   #window;
   #timer;
   #isBackground;
@@ -85,9 +85,9 @@ class Session {
     this.settings = settings;
     this.#cluster = cluster;
     this.holds = new Holds(settings.ttl, hold => this.#release(hold));
-    this.#link = new Link(cluster, settings.ttl, this);
-    this.#calls = new Calls(cluster, this.#link, settings.timeout);
-    this.#window = new RequestWindow(this.#link, this, this.releases);
+    this.#connector = new Connector(cluster, settings.ttl, this);
+    this.#calls = new Calls(cluster, this.#connector, settings.timeout);
+    this.#window = new RequestWindow(this.#connector, this, this.releases);
     this.#timer = timers.setInterval(() => this.#tick(), TICK).unref();
     this.#isBackground = isBackground;
     if (!isBackground) {
@@ -247,7 +247,7 @@ class Session {
       this.#end(lost('a copy of this process uses the same session'));
       return;
     }
-    this.#link.responded(request.written, id === this.#window.mark);
+    this.#connector.responded(request.written, id === this.#window.mark);
     this.#calls.responded(request);
     if (response.at_ms !== undefined) {
       this.holds.credit(request.sent, response.at_ms);
@@ -348,13 +348,13 @@ class Session {
     this.holds.leaks.tick();
     this.holds.forgetLosses(this.#window.mark);
     this.#window.retry(time);
-    this.#link.tick(this.#window.oldestWritten());
+    this.#connector.tick(this.#window.oldestWritten());
     for (const request of this.#calls.tick(time, step)) {
       this.#finish(request, this.unavailable());
     }
     // A handshake outlives its caller, or calls with a short timeout would each start another.
-    this.#link.needsNode = Boolean(this.#id) || this.#calls.waiting.size > 0;
-    if (this.#link.needsNode || this.#link.hasProgress) {
+    this.#connector.needsNode = Boolean(this.#id) || this.#calls.waiting.size > 0;
+    if (this.#connector.needsNode || this.#connector.hasProgress) {
       this.#renewIfDue();
     } else {
       this.#end(lost('no node was reachable'));
@@ -364,7 +364,7 @@ class Session {
   #renewIfDue() {
     const interval = Math.min(this.settings.ttl / 3, RENEWAL_INTERVAL_MAX);
     const isDue = now() + TICK >= this.#renewed + interval;
-    if (isDue && this.#link.isReady && !this.ended && !this.#window.get(this.#renewalId)) {
+    if (isDue && this.#connector.isReady && !this.ended && !this.#window.get(this.#renewalId)) {
       const renewal = new Request({ op: 'renew' });
       this.#window.issue(renewal);
       this.#renewalId = renewal.id;
@@ -385,7 +385,7 @@ class Session {
   /** @param {Result} reason */
   #end(reason) {
     this.#isDisconnected = true;
-    this.#link.close();
+    this.#connector.close();
     timers.clearInterval(this.#timer);
     cancelCloseAtExit(this);
     this.#failAll(reason);

@@ -8,7 +8,7 @@
 const STAGGERS = [50, 250, 1500];
 
 /**
- * Orders addresses by their latest dial. At first, the suspects come last, and the members come
+ * Orders addresses by their latest dial. At first, the failed ones come last, and the members come
  * first, because a name can list many spares.
  * @param {Address[]} addresses
  * @param {Cluster} cluster
@@ -23,10 +23,17 @@ function inTurn(addresses, cluster, latest, current) {
     .map(address => ({
       address,
       dialed: latest.get(address.label)?.since ?? -1,
-      suspicion: address.label === own ? Number.MAX_VALUE : cluster.suspicion(address),
-      lot: Math.random() + (members.has(address) ? 0 : 1),
+      isOwn: Number(address.label === own),
+      hasFailed: Number(cluster.hasFailed(address)),
+      tiebreak: Math.random() + (members.has(address) ? 0 : 1),
     }))
-    .sort((a, b) => a.dialed - b.dialed || a.suspicion - b.suspicion || a.lot - b.lot);
+    .sort(
+      (a, b) =>
+        a.dialed - b.dialed ||
+        a.isOwn - b.isOwn ||
+        a.hasFailed - b.hasFailed ||
+        a.tiebreak - b.tiebreak,
+    );
 }
 
 /**

@@ -83,7 +83,7 @@ class BridgeTest(unittest.TestCase):
         client.lock("a").is_locked()
         impostor = self.enter(socket.create_server(("127.0.0.1", 0)))
         bridge_of(client).hello["port"] = impostor.getsockname()[1]
-        client._engine._link.connection.socket.shutdown(socket.SHUT_RDWR)
+        client._engine._connector.connection.socket.shutdown(socket.SHUT_RDWR)
         connection = self.enter(impostor.accept()[0])
         key = re.search(rb"Key: (\S+)", connection.recv(4096))[1]
         accept = base64.b64encode(hashlib.sha1(key + _ACCEPT_SUFFIX).digest())

@@ -158,7 +158,7 @@ class DialingTest(unittest.TestCase):
 
     @property
     def connection(self):
-        return self.engine._link.connection
+        return self.engine._connector.connection
 
     def assert_at(self, ip):
         self.assertEqual(self.connection and self.connection.address.ip, ip)
@@ -331,13 +331,13 @@ class DialingTest(unittest.TestCase):
         self.wait(TIMEOUT + 2.1)
         self.assert_intervals(TIMEOUT, 2 + 0.05)
 
-    def test_stalled_client_reads_before_it_blames_the_node(self):
+    def test_stalled_client_reads_before_it_times_out(self):
         self.start(a=Role.LEADER, b=Role.FOLLOWER)
         self.request()
         self.wait(TIMEOUT - 0.1)
         self.time += 5
         self.engine._maintain_connection([])
-        self.assertFalse(self.engine.failover.suspicion(self.connection.address))
+        self.assertFalse(self.engine.failover.has_failed(self.connection.address))
 
     def test_slow_handshakes_are_awaited_until_a_node_has_served(self):
         self.start(a=Role.LEADER, b=Role.FOLLOWER, c=Role.FOLLOWER)
@@ -369,7 +369,7 @@ class DialingTest(unittest.TestCase):
         self.assert_at("a")
         self.assertEqual(self.dialed(), "ab")
 
-    def test_slow_suspects_do_not_replace_each_other(self):
+    def test_slow_unverified_connections_do_not_replace_each_other(self):
         self.start(a=Role.LEADER, b=Role.FOLLOWER)
         self.network.nodes = {"a": REFUSED, "b": REFUSED}
         self.break_connection()
@@ -410,7 +410,7 @@ class DialingTest(unittest.TestCase):
         self.wait(2.5)
         self.assert_at("c")
 
-    def test_suspects_take_turns(self):
+    def test_failed_addresses_take_turns(self):
         self.start(a=Role.LEADER, b=Role.FOLLOWER, c=Role.FOLLOWER)
         visited = []
         for _ in range(6):
@@ -419,7 +419,7 @@ class DialingTest(unittest.TestCase):
             self.wait(0.7)
         self.assertEqual((sorted(visited[:3]), visited[3:]), (["a", "b", "c"], visited[:3]))
 
-    def test_slow_connection_stays_only_if_the_overdue_response_arrives_first(self):
+    def test_slow_connection_stays_only_if_the_late_response_arrives_first(self):
         self.start(a=Role.LEADER, b=HUNG)
         slow = self.connection
         request = self.request()
@@ -467,6 +467,17 @@ class DialingTest(unittest.TestCase):
             self.wait(0.2)
             self.assertEqual(len(self.dialed()), 1)
 
+    def test_client_with_a_short_ttl_connects_although_opening_is_slow(self):
+        """Opening takes two commits, so it can exceed the lease limit although renewals do not."""
+        self.create(ttl=3, a=Role.LEADER, b=Role.LEADER)
+        self.wait(5)
+        connections = []
+        for _ in range(100):
+            self.wait(0.1)
+            connections.append(self.connection)
+        longest = max(map(connections.count, connections))
+        self.assertGreater(longest * 0.1, 2, "no connection lasts until its open has finished")
+
     def test_slowness_postpones_the_move(self):
         self.start(a=Role.FOLLOWER, b=Role.FOLLOWER)
         self.slow_down(4)
@@ -507,13 +518,13 @@ class DialingTest(unittest.TestCase):
         self.wait(0.7)
         self.assert_intervals(0.25, 0, 0.25, 0)
 
-    def test_overdue_response_acquits_its_node(self):
+    def test_late_response_clears_the_failure(self):
         self.start(a=Role.LEADER, b=HUNG)
         request = self.request()
         self.wait(TIMEOUT + 0.1)
-        self.assertTrue(self.engine.failover.suspicion(self.connection.address))
+        self.assertTrue(self.engine.failover.has_failed(self.connection.address))
         self.respond(request)
-        self.assertFalse(self.engine.failover.suspicion(self.connection.address))
+        self.assertFalse(self.engine.failover.has_failed(self.connection.address))
 
     def test_forked_child_closes_each_socket_once(self):
         self.start(a=Role.LEADER, b=HUNG)
@@ -521,7 +532,7 @@ class DialingTest(unittest.TestCase):
         self.request()
         self.wait(SILENCE + 0.4)
         connections = [c for c in [self.connection, *self.network.dialed] if not c.close.called]
-        self.engine._link.disown()
+        self.engine._connector.disown()
         self.assertEqual([each.socket.close.call_count for each in connections], [1, 1, 1])
 
     def test_address_of_a_silent_node_gets_short_dials_that_grow(self):
@@ -593,7 +604,7 @@ class DialingTest(unittest.TestCase):
         self.wait(1.5)
         self.assert_at("b")
 
-    def test_leaderless_node_is_left_for_a_suspect_at_the_same_address(self):
+    def test_leaderless_node_is_left_for_another_at_the_same_address(self):
         self.start(a=Role.LEADER)
         self.network.nodes["a"] = Role.LEADERLESS
         self.break_connection()

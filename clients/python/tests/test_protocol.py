@@ -49,7 +49,7 @@ class ProtocolTest(unittest.TestCase):
         return round((self.time + ahead) * 1000)
 
     def connect(self, address=ADDRESSES[0]):
-        self.engine._link.connect(mock.Mock(address=address, role=Role.LEADER))
+        self.engine._connector.connect(mock.Mock(address=address, role=Role.LEADER))
         self.session.connected(self.engine.cluster)
         return self.sent()
 

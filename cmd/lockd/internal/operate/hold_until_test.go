@@ -39,7 +39,8 @@ func TestHoldUntilAfterWaiting(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", os.DevNull)
 	for failure, want := range map[error]string{nil: "x is held", io.EOF: "might outlast --until"} {
 		synctest.Test(t, func(t *testing.T) {
-			h := holdCommand{HoldRequest: admin.HoldRequest{Wait: 2 * time.Hour}, until: time.Now().Add(time.Hour).Format(time.RFC3339)}
+			h := holdCommand{until: time.Now().Add(time.Hour).Format(time.RFC3339)}
+			h.HoldRequest = admin.HoldRequest{Wait: 2 * time.Hour}
 			require.NoError(t, h.setExpiry(false))
 			s, out := &slowHolder{err: failure}, new(strings.Builder)
 			err := h.hold(t.Context(), s, out, out)

@@ -66,7 +66,7 @@ class Connection:
         self.role = Role.FOLLOWER
         self.members: Sequence[str] = ()  # of that cluster, each as HOST:PORT
         self.is_upgraded = False  # from HTTP
-        self.is_suspect = False  # until it responds to a request
+        self.is_unverified = False  # until it responds to a request
         self.dial_seconds = 0.0
         self.unsent = bytearray()  # what the kernel has not accepted yet
         self.decoder = Decoder()

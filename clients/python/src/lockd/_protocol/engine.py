@@ -24,8 +24,8 @@ from .._native import (
 )
 from ..errors import Closed, Error, LockLost, Unavailable
 from .connection import Connection, Role
+from .connector import Connector
 from .lease import Hold
-from .link import Link
 from .messages import Message
 from .notices import Notice, add_notice, log_soon
 from .options import EngineOptions
@@ -34,7 +34,7 @@ from .relay import Relay
 from .releases import PENDING_MAX, PendingReleases, is_forked_worker
 from .requests import Acquire, Release, Request
 from .running import RunningWork
-from .search import Standing
+from .search import Rank
 from .session import Session
 from .spec import Spec
 
@@ -74,9 +74,9 @@ class Engine:
         log = partial(add_notice, self.notices)  # a method would create a reference cycle
 
         # Only the engine's thread changes the fields below.
-        self._link = Link(options.dialer, options.session.ttl, cluster, log)
-        self.failover = self._link.failover
-        self.fleet = self._link.fleet
+        self._connector = Connector(options.dialer, options.session.ttl, cluster, log)
+        self.failover = self._connector.failover
+        self.fleet = self._connector.fleet
         self._session = Session(options.session, partial(log_soon, self.notices))
         self._releases = PendingReleases(partial(log, logging.WARNING))
         self._close_timeout: float | None = None  # set while `close` waits for work
@@ -84,7 +84,7 @@ class Engine:
 
     @property
     def cluster(self) -> str:
-        return self._link.search.cluster
+        return self._connector.search.cluster
 
     @property
     def is_running(self) -> bool:
@@ -151,7 +151,7 @@ class Engine:
         """In a forked child, closes the parent's sockets, so that nodes see the parent exit."""
         self.pid = 0  # in a new PID namespace, the child can have its parent's PID
         self._session.lease.pid = 0
-        self._link.disown()
+        self._connector.disown()
         self._close_wakeup()
 
     def _post(self, item: Request | Callable[[], None]) -> None:
@@ -184,7 +184,7 @@ class Engine:
             try:
                 self._drain_inbox()
                 due = min(self._session.advance(), self._maintain_connection(ready), self._stop_at)
-                self._link.send(self._session.window.output)
+                self._connector.send(self._session.window.output)
                 ready = () if self.relay.run() else self._wait_and_read(wakeup[0], due)
             except (OSError, ValueError) as error:
                 self._disconnect(Unavailable(str(error)))
@@ -194,8 +194,8 @@ class Engine:
         self._stop()
 
     def _stop(self) -> None:
-        self._link.close_connection()
-        self._link.search.stop()
+        self._connector.close_connection()
+        self._connector.search.stop()
         self.failover.dialer.close()
         self._close_wakeup()
         self.stopped.settle()
@@ -233,10 +233,10 @@ class Engine:
 
     def _wait_and_read(self, wakeup: Socket, due: float) -> list[int]:
         """Returns the descriptors that were ready."""
-        connection = self._link.connection
+        connection = self._connector.connection
         reading = [wakeup.fileno()]
         writing = []
-        for other in self._link.watched:
+        for other in self._connector.watched:
             descriptor = other.socket.fileno()
             reading.append(descriptor)
             if other.unsent:
@@ -258,7 +258,7 @@ class Engine:
         return ready
 
     def _receive(self, connection: Connection) -> None:
-        self._link.received_at = now()
+        self._connector.received_at = now()
         for message in connection.receive():
             if not self._handle(message):
                 return
@@ -271,7 +271,7 @@ class Engine:
         status = message.get("status")
         request = self._session.window.unanswered.get(message.get("id", 0))
         if event == "error":
-            if error := self._link.handle_error(message, self._session):
+            if error := self._connector.handle_error(message, self._session):
                 self._disconnect(error)
             else:
                 self._replace_session(LockLost("its cluster has ended"))
@@ -286,38 +286,39 @@ class Engine:
             return False
         if event == "opened":
             self.has_connected = True
-            self._link.record_opened(message.get("cluster", self.cluster))
+            self._connector.record_opened(message.get("cluster", self.cluster))
             if self.on_open and (notify := self.on_open()):
                 notify(self.cluster)
         elif event == "members":
-            self._link.change_members(message.get("cluster", ""), message.get("members"))
+            self._connector.change_members(message.get("cluster", ""), message.get("members"))
         elif event == "role":
-            self._link.change_role(Role.parse(message["role"]))
+            self._connector.change_role(Role.parse(message["role"]))
         elif request is not None and status != "retry":
-            self._link.record_response(request, self._session.window)
+            self._connector.record_response(request, self._session.window)
         self._session.receive(message)
         return True
 
     def _maintain_connection(self, ready: Sequence[int]) -> float:
         """Replaces a missing, silent or inferior connection, and returns when to call it again."""
-        link = self._link
+        connector = self._connector
         window = self._session.window
-        due = link.check_silence(window) if window.unanswered else inf
-        search_at = link.search_at
+        due = connector.check_silence(window) if window.unanswered else inf
+        search_at = connector.search_at
         if search_at == inf or now() < search_at:
             return min(due, search_at)
-        if link.improve(ready, self._wake):
+        if connector.improve(ready, self._wake):
             self._session.connected(self.cluster)
             due = 0
-        elif not self.failover.has_new_setback:
-            due = min(due, link.dial_next(self._wake) if self._needs_node() else link.search.due)
-        if self.failover.has_new_setback:
-            self._handle_setback()
+        elif not self.failover.has_outage_report:
+            search = connector.search
+            due = min(due, connector.dial_next(self._wake) if self._needs_node() else search.due)
+        if self.failover.has_outage_report:
+            self._handle_outage()
             return 0
         return due
 
     def _needs_node(self) -> bool:
-        if self._link.standing is not Standing.FAILED or self._must_close():
+        if self._connector.rank is not Rank.UNUSABLE or self._must_close():
             return True
         return bool(self._session.window.unanswered) and not self.is_ending
 
@@ -326,21 +327,21 @@ class Engine:
         return bool(self._session.id) or self._session.window.has_results
 
     def _disconnect(self, error: Error) -> None:
-        self._link.disconnect(error)
-        self._handle_setback()
+        self._connector.disconnect(error)
+        self._handle_outage()
 
-    def _handle_setback(self) -> None:
+    def _handle_outage(self) -> None:
         failover = self.failover
-        failover.has_new_setback = False
-        is_overdue = now() - failover.failing_since >= self.options.timeout
+        failover.has_outage_report = False
+        has_timed_out = now() - failover.failing_since >= self.options.timeout
         if failover.should_warn():
             text = f"lockd is unavailable; waiting and retrying: {failover.describe()}"
             self.notices.append(Notice(logging.WARNING, text))
-        rejection = self._link.rejection(has_connected=self.has_connected)
+        rejection = self._connector.rejection(has_connected=self.has_connected)
         if rejection and now() >= self._session.lease.deadline():
-            self._link.search.stop()  # the next call reads the credentials again
+            self._connector.search.stop()  # the next call reads the credentials again
             self._give_up(rejection)
-        elif is_overdue and not self.has_connected:
+        elif has_timed_out and not self.has_connected:
             self._give_up(Unavailable(failover.describe()), spares_waits=True)
         elif failover.is_down:
             self._fail_acquires(lambda a: a.deadline is None, Unavailable(failover.describe()))
@@ -371,7 +372,7 @@ class Engine:
     def _end_session(self, loss: Error) -> list[Request]:
         unfinished = self._session.end(loss)
         self._session = Session(self.options.session, partial(log_soon, self.notices))
-        self._link.close_connection()
+        self._connector.close_connection()
         self.failover.start_over()
         return unfinished
 
@@ -390,7 +391,7 @@ class Engine:
         self.is_ending = True
         if self._session.closing is None:
             self._session.close(keeps_locks=keeps_locks)
-        if not self._must_close() and self._link.connection is None:
+        if not self._must_close() and self._connector.connection is None:
             timeout = 0
         self._stop_at = min(self._stop_at, now() + timeout)
 

@@ -19,10 +19,10 @@ _HUNG_ADDRESS_TIMEOUT = 0.5
 _ONLY_ADDRESS_TIMEOUT = 2.0
 _DIAL_TIMEOUT_MAX = 16.0
 _ADDRESS_PAUSE = 0.05
+_ADDRESS_PAUSE_MAX = 1.0
 SEARCH_PAUSE = 0.25
-_URGENT_PAUSE_MAX = 1.0
-_PAUSE_MAX = 4.0  # at a leaderless or draining node, or during several handshakes
-_SUSPICION = 10.0
+_PAUSE_MAX = 4.0  # after a node that cannot serve, or during several handshakes
+_FAILURE_MEMORY = 10.0
 _QUIET_OUTAGE = 1.0  # a failover is shorter, and is not worth a warning
 _RESTART_MAX = 2.5  # a try outlasts a quick restart, and fails within another pause
 
@@ -34,7 +34,7 @@ random = SystemRandom()
 
 
 class Failover:
-    """A setback is a failed connection, a late response or dial, or a failure at each address."""
+    """An outage lasts from its first report until a response."""
 
     def __init__(self, dialer: Dialer, ttl: float) -> None:
         self.dialer = dialer
@@ -44,12 +44,12 @@ class Failover:
         self.failing_since = inf
         self.search_paused_until = 0.0
         self.repeats_paused_until = 0.0  # for the addresses that a search has already dialed
-        self.has_new_setback = False  # until the engine has handled it
-        self._has_setback = False  # since the last response
+        self.has_outage_report = False  # until the engine has handled it
+        self._in_outage = False  # since the last response
         self._refused_since = inf  # by every address
         self._warn_at = inf
         self._errors: dict[Address, Error] = {}  # since the last response
-        self._suspects: dict[Address, float] = {}  # each until a time
+        self._failed: dict[Address, float] = {}  # each until a time
         self._paused: dict[Address, float] = {}  # likewise
         self._refusals: dict[Address, float] = {}  # likewise, but only during several handshakes
         self._pause_counts: dict[Address, int] = {}
@@ -68,25 +68,23 @@ class Failover:
         self.failing_since = inf
         self._errors = {a: error for a, error in self._errors.items() if not a.is_learned}
 
-    def acquit(self, address: Address) -> None:
-        self._suspects.pop(address, None)
+    def clear_failure(self, address: Address) -> None:
+        self._failed.pop(address, None)
         self._hung.pop(address, None)
 
-    def suspicion(self, address: Address) -> float:
-        """Returns 0 unless the address has failed recently, and more for a later failure."""
-        end = self._suspects.get(address, 0)
-        return end if now() < end else 0
+    def has_failed(self, address: Address) -> bool:
+        """Whether the address has failed recently, and has not responded since."""
+        return now() < self._failed.get(address, 0)
 
     def paused_until(self, address: Address, handshakes: int) -> float:
         """A client that is queued at several nodes gains little by redialing a dead one."""
         refusal = self._refusals.get(address, 0) if handshakes > 1 else 0
         return max(self._paused.get(address, 0), refusal)
 
-    def pause(self, address: Address, current: Connection | None) -> None:
-        longest = _URGENT_PAUSE_MAX if current is None or current.role.can_serve else _PAUSE_MAX
+    def pause(self, address: Address) -> None:
         count = self._pause_counts.get(address, 0)
         self._pause_counts[address] = count + 1
-        self._paused[address] = now() + _backoff(_ADDRESS_PAUSE, count, longest)
+        self._paused[address] = now() + _backoff(_ADDRESS_PAUSE, count, _ADDRESS_PAUSE_MAX)
 
     def pause_search(self, seconds: float = SEARCH_PAUSE) -> None:
         self.search_paused_until = now() + _jitter(seconds)
@@ -130,37 +128,38 @@ class Failover:
             self._timeout_counts[address] = min(count + 1, _GROWTH_STEPS_MAX)
 
     def record_response(self) -> None:
-        if self._has_setback or self._errors:
-            self._has_setback = False
+        if self._in_outage or self._errors:
+            self._in_outage = False
             self._errors = {}
             self._refused_since = inf
 
-    def record_overdue(self, connection: Connection, *, is_silent: bool) -> None:
+    def record_timeout(self, connection: Connection, *, is_silent: bool) -> None:
         if is_silent:
             self._hung[connection.address] = max(_HUNG_ADDRESS_TIMEOUT, 2 * connection.dial_seconds)
         self.record_failure(connection.address, TimedOut("timed out"))
-        self.record_setback()
+        self.report_outage()
 
     def record_failure(self, address: Address, error: Error) -> None:
-        self._suspects = {other: end for other, end in self._suspects.items() if now() < end}
-        self._suspects[address] = now() + _SUSPICION
+        self._failed = {other: end for other, end in self._failed.items() if now() < end}
+        self._failed[address] = now() + _FAILURE_MEMORY
         self.record_error(address, error)
 
     def record_error(self, address: Address, error: Error) -> None:
-        """Keeps an error for callers, without making its address a suspect."""
+        """Keeps an error for callers, without marking its address as failed."""
         self._errors[address] = error
 
-    def record_setback(self) -> None:
-        if not self._has_setback:
+    def report_outage(self) -> None:
+        """Follows a failed connection, a late response or dial, or a failure at each address."""
+        if not self._in_outage:
             self._warn_at = now() + _QUIET_OUTAGE
-        self._has_setback = True
-        self.has_new_setback = True
+        self._in_outage = True
+        self.has_outage_report = True
         addresses = self.directory.addresses + self.members.learned
         kinds = {type(self._errors.get(address)) for address in addresses}
         self._refused_since = min(self._refused_since, now()) if kinds == {Refused} else inf
 
     def should_warn(self) -> bool:
-        """Returns True after one of the setbacks of an outage."""
+        """Returns True after one of the reports of an outage."""
         if now() < self._warn_at:
             return False
         self._warn_at = inf

@@ -25,24 +25,24 @@ _LOOKUP_PAUSE = 0.4
 _SPARE = "the node is a spare, which has no log: add a member to the endpoints"
 
 
-class Standing(IntEnum):
-    """How good a connection is. Lower is better."""
+class Rank(IntEnum):
+    """How good a connection is. Higher is better."""
 
-    LEADER = 0
-    FOLLOWER = 1
-    SUSPECT = 2  # it claims that it can serve, as a deposed leader would
-    DRAINING = 3
-    LEADERLESS = 4
-    FAILED = 5  # missing or overdue
+    UNUSABLE = 0  # missing or unhealthy
+    LEADERLESS = 1
+    DRAINING = 2
+    UNVERIFIED = 3  # its address has failed, and a deposed leader still calls itself the leader
+    FOLLOWER = 4
+    LEADER = 5
 
     @property
     def can_serve(self) -> bool:
-        return self <= Standing.SUSPECT
+        return self >= Rank.UNVERIFIED
 
     @classmethod
-    def of(cls, connection: Connection) -> Standing:
-        if connection.is_suspect and connection.role.can_serve:
-            return cls.SUSPECT
+    def of(cls, connection: Connection) -> Rank:
+        if connection.is_unverified and connection.role.can_serve:
+            return cls.UNVERIFIED
         if connection.role is Role.SPARE:
             return cls.LEADERLESS
         return cls[connection.role.name]
@@ -69,7 +69,7 @@ class Search:
         self._log = log
         self._has_begun = False
         self._current: Connection | None = None
-        self._standing = Standing.FAILED  # of `_current`
+        self._rank = Rank.UNUSABLE  # of `_current`
         self._upgraded: dict[Address, Connection] = {}  # until the cluster can be chosen
         self._attempts: Counter[Address] = Counter()
         self._dialed_at: dict[Address, float] = {}
@@ -93,13 +93,13 @@ class Search:
     def advance(
         self,
         current: Connection | None,
-        standing: Standing,
+        rank: Rank,
         ready: Sequence[int],
         wake: Callable[[], None],
     ) -> Connection | None:
         """Continues the dials, and returns a connection that is better than `current`, if any."""
         self._current = current
-        self._standing = standing
+        self._rank = rank
         for dial in list(self.dials.values()):
             self._continue(dial, ready, wake)
         return self._choose(wake)
@@ -119,7 +119,7 @@ class Search:
         random.shuffle(due)
         members = self._failover.members.targets  # a name can list many spares
         due.sort(key=lambda a: a.target not in members)
-        address = min(due, key=lambda a: (self._dialed_at.get(a, 0), self._suspicion(a)))
+        address = min(due, key=self._dial_order)
         if address in self._dialed_since_refresh:
             self._refresh(wake)
         ready_at = self._credentials.ready_at(self._refreshed_at + self._failover.first_timeout)
@@ -166,7 +166,7 @@ class Search:
         failover = self._failover
         pause = failover.first_timeout if failover.directory.is_incomplete else _LOOKUP_PAUSE
         if now() >= self._refreshed_at + pause:
-            self._record_setback()
+            self._report_outage()
             self._refresh(wake)
         return self._refreshed_at + pause
 
@@ -182,7 +182,8 @@ class Search:
             addresses = addresses + self._failover.members.learned
         idle = [a for a in addresses if a not in self.dials and a not in self._upgraded]
         if self.is_optional:
-            return [a for a in idle if not self._attempts[a] and not self._suspicion(a)]
+            undialed = [a for a in idle if not self._attempts[a] and not self._is_own(a)]
+            return [a for a in undialed if not self._failover.has_failed(a)]
         return idle
 
     def _dial_at(self, address: Address) -> float:
@@ -204,8 +205,9 @@ class Search:
     def _is_own(self, address: Address) -> bool:
         return self._current is not None and self._current.address == address
 
-    def _suspicion(self, address: Address) -> float:
-        return inf if self._is_own(address) else self._failover.suspicion(address)
+    def _dial_order(self, address: Address) -> tuple[float, bool, bool]:
+        dialed_at = self._dialed_at.get(address, 0)
+        return dialed_at, self._is_own(address), self._failover.has_failed(address)
 
     def _deadline(self, dial: Dial) -> float:
         is_endpoint = not dial.connection.address.is_learned
@@ -221,7 +223,7 @@ class Search:
                 # The address keeps its turn, or a hung node would get the next free descriptor.
                 self.lacks_descriptor = True
                 self._failover.record_error(address, error)
-                self._record_setback()
+                self._report_outage()
                 self._failover.pause_search()
                 return
             self._fail_dial(address, error, wake)
@@ -248,11 +250,11 @@ class Search:
             self._failover.record_dial(dial, has_timed_out=False)
         elif now() >= dial.late_at:  # the dial continues, but callers must learn of an outage
             dial.late_at = now() + self._failover.first_timeout
-            if self._standing is Standing.FAILED:
+            if self._rank is Rank.UNUSABLE:
                 self._outcomes.add(address)
                 self._failover.record_error(address, TimedOut("timed out"))
                 self._failover.directory.refresh(wake)
-                self._record_setback()
+                self._report_outage()
 
     def _fail_dial(self, address: Address, error: Error, wake: Callable[[], None]) -> None:
         self.fleet.record(address, Membership(), self.cluster)
@@ -267,13 +269,13 @@ class Search:
         self._failover.record_failure(address, error)
         if not isinstance(error, TimedOut):
             self._failover.record_refusal(address)
-        self._failover.pause(address, self._current)
+        self._failover.pause(address)
         self._failover.directory.refresh(wake)
 
     def _admit(self, connection: Connection) -> None:
         address = connection.address
-        has_failed = bool(self._failover.suspicion(address))
-        connection.is_suspect = has_failed or self._is_foreign(connection)
+        has_failed = self._failover.has_failed(address)
+        connection.is_unverified = has_failed or self._is_foreign(connection)
         self._upgraded[address] = connection
         self._outcomes.add(address)
         if connection.cluster and not address.is_learned:
@@ -290,7 +292,7 @@ class Search:
         if not self._upgraded:
             if has_all:
                 self._outcomes.clear()
-                self._record_setback()
+                self._report_outage()
             return None
         if not self.cluster and (is_incomplete or not has_all) and now() < self._choose_at:
             return None
@@ -301,15 +303,15 @@ class Search:
             self._drop_if_useless(connection, wake)
         if not self._upgraded:
             return self._choose(wake)
-        best = min(self._upgraded.values(), key=self._rank)
-        if self._is_foreign(best) and self._standing is Standing.FAILED and not has_all:
+        best = max(self._upgraded.values(), key=lambda c: (not self._is_foreign(c), Rank.of(c)))
+        if self._is_foreign(best) and self._rank is Rank.UNUSABLE and not has_all:
             return None  # a last resort: only the node knows whether it was restored from ours
 
-        is_usable = self._standing is Standing.FAILED or not self._is_foreign(best)
-        chosen = best if is_usable and Standing.of(best) < self._standing else None
+        is_usable = self._rank is Rank.UNUSABLE or not self._is_foreign(best)
+        chosen = best if is_usable and Rank.of(best) > self._rank else None
         for address, connection in self._upgraded.items():
             if self._is_foreign(connection):
-                self._failover.pause(address, self._current)
+                self._failover.pause(address)
             if connection is not chosen:
                 connection.close()
         self._upgraded.clear()
@@ -341,13 +343,9 @@ class Search:
     def _is_foreign(self, connection: Connection) -> bool:
         return bool(self.cluster) and connection.cluster != self.cluster
 
-    def _rank(self, connection: Connection) -> tuple[bool, Standing, float, Role]:
-        suspicion = self._suspicion(connection.address)
-        return self._is_foreign(connection), Standing.of(connection), suspicion, connection.role
-
-    def _record_setback(self) -> None:
-        if self._standing is Standing.FAILED and self._choose_at == inf:
-            self._failover.record_setback()
+    def _report_outage(self) -> None:
+        if self._rank is Rank.UNUSABLE and self._choose_at == inf:
+            self._failover.report_outage()
 
     def _compare_clusters(self) -> None:
         """A new client takes the lowest address's cluster, as all with these endpoints do."""

@@ -1,7 +1,7 @@
-// Which node a link uses, in virtual time, on a network whose nodes the test describes.
+// Which node a connector uses, in virtual time, on a network whose nodes the test describes.
 import assert from 'node:assert/strict';
 import { Cluster } from '../src/cluster.js';
-import { Link } from '../src/link.js';
+import { Connector } from '../src/connector.js';
 import { SocketNetwork } from '../src/network.js';
 import { Resolver } from '../src/resolver.js';
 import { dns } from '../src/runtime.js';
@@ -13,7 +13,7 @@ const EXHAUSTED = { status: 'retry', error: 'too many open files', cause: { code
 const UNREACHABLE = { isUnreachable: true };
 const FORBIDDEN = { status: 'forbidden', error: 'denied' };
 
-/** A link with a timeout of 1 s. Its endpoint is one name, which has an address for each node. */
+/** A connector with a timeout of 1 s. Its endpoint is one name, with an address for each node. */
 class World {
   /** By address: a role, a greeting with a delay, a failure, or nothing for a silent node. */
   nodes;
@@ -78,10 +78,10 @@ class World {
       connect: (address, handler) => this.#dial(address, handler),
     };
     this.cluster = new Cluster(network, cluster);
-    this.link = new Link(this.cluster, 6000, this);
+    this.connector = new Connector(this.cluster, 6000, this);
     this.time.every(50, () => {
       this.awakeTime += 50;
-      this.link.tick(this.oldest);
+      this.connector.tick(this.oldest);
     });
   }
 
@@ -99,7 +99,7 @@ class World {
     return this.dials.filter(({ isOpen }) => isOpen).map(({ ip }) => ip);
   }
 
-  /** Leaves a request without a response until the link has noticed. */
+  /** Leaves a request without a response until the connector has noticed. */
   async hang(ms = 1100) {
     const written = this.awakeTime;
     this.oldest = written;
@@ -110,8 +110,8 @@ class World {
 
   /** Delivers a fast response, if a node has opened the session. */
   respond() {
-    if (this.link.isReady) {
-      this.link.responded(this.awakeTime, true);
+    if (this.connector.isReady) {
+      this.connector.responded(this.awakeTime, true);
     }
   }
 
@@ -229,7 +229,7 @@ test('the timeout grows until a slow cluster causes no dial', async t => {
   const world = await World.start(t, { a: 'leader', b: 'leader' });
   const slowRequests = async () => {
     for (let i = 0; i < 20; i++) {
-      world.link.responded(await world.hang(), true);
+      world.connector.responded(await world.hang(), true);
     }
   };
   for (let i = 0; i < 2; i++) {
@@ -247,14 +247,14 @@ for (const role of ['leader', 'leaderless']) {
     const world = await World.start(t, { a: 'leader', b: 'leader' });
     await world.hang(9000);
     world.respond();
-    const { current } = world.link;
+    const { current } = world.connector;
     world.nodes = { a: undefined, b: undefined };
     world.current.receive({ event: 'role', role });
     world.oldest = world.awakeTime;
     await world.pass(2300);
-    assert.equal(current.isOverdue, false);
+    assert.equal(current.isUnhealthy, false);
     await world.pass(200);
-    assert.equal(current.isOverdue, true);
+    assert.equal(current.isUnhealthy, true);
   });
 }
 
@@ -275,7 +275,7 @@ for (const [hang, took, wait] of [
     const world = await World.start(t, { a: 'leader', b: 'leader' });
     await world.hang(hang);
     world.respond();
-    world.link.current.took = took;
+    world.connector.current.took = took;
     world.current.receive({ event: 'role', role: 'leaderless' });
     assert.deepEqual([await world.dialed(wait - 50), await world.dialed(100)], ['', 'b']);
   });
@@ -290,7 +290,7 @@ test('a dead address is rarely dialed during several handshakes', async t => {
 test('a finished dial delays only its own address', async t => {
   const world = await World.start(t, { a: 'leader', b: undefined, c: REFUSED });
   world.nodes.a = REFUSED;
-  assert.equal(await world.dialed(800, () => world.cut()), 'bcaca');
+  assert.equal(await world.dialed(800, () => world.cut()), 'bacac');
 });
 
 test('the time until the next dial starts over when a dial connects', async t => {
@@ -338,12 +338,12 @@ test('connects that overlap leave a moment in which the process can exit', async
 
 test('a pending handshake is named in errors, and is no refusal', async t => {
   const world = await World.start(t, { a: REFUSED, b: REFUSED });
-  assert.equal(world.link.isRefused, true);
+  assert.equal(world.connector.isRefused, true);
   world.nodes.b = undefined;
   await world.pass(1500);
-  assert.equal(world.link.isRefused, false);
+  assert.equal(world.connector.isRefused, false);
   assert.equal(
-    world.link.describeFailures().error,
+    world.connector.describeFailures().error,
     'lockd:1 (a): refused; lockd:1 (b): no response',
   );
 });
@@ -354,7 +354,7 @@ test('a node that rejects each open is dialed less and less often', async t => {
   assert.equal(await world.dialed(5000), 'aaaaa');
 });
 
-test('if all nodes are suspects, each gets its turn', async t => {
+test('if all addresses have failed, each gets its turn', async t => {
   const world = await World.start(t, { a: 'leader', b: 'follower' });
   const visited = [];
   for (let i = 0; i < 4; i++) {
@@ -369,8 +369,8 @@ test('a slow connection stays if it responds before the next is established', as
   const world = await World.start(t, { a: 'leader', b: { role: 'follower', delay: 900 } });
   world.nodes.a = undefined;
   const written = await world.hang();
-  world.link.write('during');
-  world.link.responded(written);
+  world.connector.write('during');
+  world.connector.responded(written);
   await world.pass(2000);
   assert.deepEqual([world.open, world.current.lines], [['a'], ['open', 'during']]);
 });
@@ -383,7 +383,7 @@ test('an address in front of a silent node is soon dialed again', async t => {
     await world.hang();
     world.nodes.a = 'leader';
     await world.pass(500);
-    assert.deepEqual([hung.isOpen, world.open, world.link.isServed], [false, ['a'], true]);
+    assert.deepEqual([hung.isOpen, world.open, world.connector.isServed], [false, ['a'], true]);
     world.respond();
   }
 });
@@ -397,7 +397,7 @@ test('a node that is only slow keeps its time for a handshake', async t => {
 test('the timeout for the only address grows until a slow node connects', async t => {
   const world = await World.start(t, { a: { role: 'leader', delay: 4000 } });
   assert.equal(await world.dialed(9000), 'aa');
-  assert.deepEqual([world.open, world.link.isReady], [['a'], true]);
+  assert.deepEqual([world.open, world.connector.isReady], [['a'], true]);
 });
 
 test('a new session keeps the deadline that its predecessor has reached', async t => {
@@ -405,10 +405,10 @@ test('a new session keeps the deadline that its predecessor has reached', async 
   world.nodes.a = { role: 'leader', delay: 3000 };
   world.cut();
   await world.pass(3700);
-  world.link.close();
-  world.link = new Link(world.cluster, 6000, world);
+  world.connector.close();
+  world.connector = new Connector(world.cluster, 6000, world);
   await world.pass(3500);
-  assert.equal(world.link.isReady, true);
+  assert.equal(world.connector.isReady, true);
 });
 
 test('a follower works while it looks for the leader', async t => {
@@ -436,7 +436,7 @@ test('a client leaves a draining node, but only for one that knows a leader', as
   assert.deepEqual([first.isOpen, world.open], [false, ['a']]);
 });
 
-test('a client leaves a leaderless node for a suspect at the same address', async t => {
+test('a client leaves a leaderless node for another at the same address', async t => {
   const world = await World.start(t, { a: 'leader' });
   world.nodes.a = { role: 'leaderless', isMute: true };
   world.cut();
@@ -446,7 +446,7 @@ test('a client leaves a leaderless node for a suspect at the same address', asyn
   assert.equal(world.current, leaderless);
   world.nodes.a = 'follower';
   await world.pass(400);
-  assert.deepEqual([world.open, world.link.isReady], [['a'], true]);
+  assert.deepEqual([world.open, world.connector.isReady], [['a'], true]);
 });
 
 test('without a quorum, a client stays on its node, and the whole search backs off', async t => {
@@ -459,8 +459,8 @@ test('without a quorum, a client stays on its node, and the whole search backs o
     assert.equal(await world.dialed(200, announce('leaderless')), '');
     assert.equal(await world.dialed(1500), 'bcab');
     assert.equal((await world.dialed(20_000)).length, 6);
-    assert.equal(world.link.isServed, false);
-    assert.match(world.link.describeFailures().error, /\(a\): the node has no leader/);
+    assert.equal(world.connector.isServed, false);
+    assert.match(world.connector.describeFailures().error, /\(a\): the node has no leader/);
     assert.equal(await world.dialed(900, announce('follower')), '');
     assert.equal(world.current, current);
     world.respond();
@@ -484,13 +484,13 @@ test('a leaderless node is not silent while it opens the session', async t => {
   assert.equal(world.current, world.dials[0]);
 });
 
-test('a busy client looks for the leader once, dials no suspect, and adds none', async t => {
+test('a busy client looks for the leader once, dials no failed address, and adds none', async t => {
   const world = await World.start(t, { a: 'follower', b: REFUSED, c: 'follower' });
   const work = () => Array.from({ length: 100 }, () => world.respond());
   world.nodes.c = REFUSED;
   assert.equal(await world.dialed(500, work), 'c');
   assert.equal(await world.dialed(500, work), '');
-  assert.equal(world.cluster.suspicion({ label: 'lockd:1 (c)' }), 0);
+  assert.equal(world.cluster.hasFailed({ label: 'lockd:1 (c)' }), false);
 });
 
 test('a slow lookup has no deadline, and a later one delays no dial', async t => {
@@ -498,11 +498,11 @@ test('a slow lookup has no deadline, and a later one delays no dial', async t =>
   world.lookupDelay = 20_000;
   world.connect();
   await world.pass(19_000);
-  assert.match(world.link.describeFailures().error, /^lockd:1: no response from the DNS/);
+  assert.match(world.connector.describeFailures().error, /^lockd:1: no response from the DNS/);
   await world.pass(2000);
   world.cut();
   await world.pass(100);
-  assert.deepEqual([world.link.isReady, world.lookups], [true, 2]);
+  assert.deepEqual([world.connector.isReady, world.lookups], [true, 2]);
 });
 
 test('a failed lookup keeps the last answer, and a new answer replaces it', async t => {
@@ -537,7 +537,7 @@ test('a refusal is final only if every address refuses', async t => {
   const world = await World.start(t, nodes);
   assert.deepEqual(world.rejections, []);
   assert.equal(
-    world.link.describeFailures().error,
+    world.connector.describeFailures().error,
     'lockd:1 (a): denied; lockd:1 (b): denied; lockd:1 (c): refused',
   );
   nodes.c = FORBIDDEN;
@@ -628,7 +628,7 @@ test('a rejection is final only once the members have failed too', async t => {
   world.nodes.x = { status: 'tls', error: 'wrong' };
   await world.dialed(2000, () => world.cut());
   assert.deepEqual(new Set(world.rejections), new Set(['forbidden']));
-  const { error } = world.link.describeFailures();
+  const { error } = world.connector.describeFailures();
   assert.equal(error, 'lockd:1 (a): denied; member member-x:1 (x): wrong');
 });
 
@@ -670,7 +670,7 @@ for (const endpointsOnly of [false, true]) {
     Object.assign(world, { members: 'x', unlisted: 'x', endpointsOnly });
     const dialed = await world.dialed(20_000, () => world.connect());
     assert.match(dialed, endpointsOnly ? /^a{2,11}$/ : /^ax$/);
-    assert.match(world.link.describeFailures().error, /a spare.* such as member-x:1$/);
+    assert.match(world.connector.describeFailures().error, /a spare.* such as member-x:1$/);
   });
 }
 

@@ -18,7 +18,7 @@ from .failover import SEARCH_PAUSE, Failover, random
 from .fleet import Membership
 from .messages import Message, error_for
 from .requests import Request
-from .search import Search, Standing
+from .search import Rank, Search
 from .session import Session
 from .window import Window
 
@@ -29,12 +29,12 @@ _SLOW_MEMORY = 20.0  # even an overloaded node responds promptly now and then
 _MOVE_DELAYS = (10.0, 60.0)  # at a follower; they spread the handshakes that a new leader gets
 
 _BUSY_RESPONSES = 100  # forwarding this many costs more than a handshake
-# The factor of the timeouts, by the number of overdue connections since the cluster was last fast.
+# The factor of the timeouts, by how many connections have timed out since the cluster was fast.
 # One can be a hung node, but more suggest that the whole cluster is slow.
-_SLOWDOWNS = (1, 1, 2, 4, 8, 16)
+_BACKOFF_FACTORS = (1, 1, 2, 4, 8, 16)
 
 
-class Link:
+class Connector:
     """Only the engine's thread changes it."""
 
     def __init__(
@@ -56,14 +56,14 @@ class Link:
         self._request_limit = max(ttl / 3, _REQUEST_LIMIT_MIN)
         self._lease_limit = min(ttl * 2 / 5, self._request_limit)  # the lease outlasts a hung node
         self._limit = self._lease_limit  # of the doubled times
-        self._overdue_count = 0
+        self._timeouts = 0
         self._slow_at = 0.0
         self._passed_deadline = 0.0
         self._timed_from = 0.0  # no request's timeout starts earlier
         self._is_open = False  # a node reads no ping while it executes `open`
         self._pinged_at = 0.0
         self._reported_at = 0.0  # that the node has no leader
-        self._overdue = 0  # the id of the request for which the connection is being replaced
+        self._timed_out_id = 0  # the id of the request for which the connection is being replaced
         self._responses_until_move = 0
 
     @property
@@ -75,10 +75,10 @@ class Link:
         return watched
 
     @property
-    def standing(self) -> Standing:
-        if self.connection is None or self._overdue:
-            return Standing.FAILED
-        return Standing.of(self.connection)
+    def rank(self) -> Rank:
+        if self.connection is None or self._timed_out_id:
+            return Rank.UNUSABLE
+        return Rank.of(self.connection)
 
     def send(self, output: bytearray) -> None:
         """Moves a window's output to the connection, if there is one."""
@@ -92,15 +92,15 @@ class Link:
         self._certificate.poll(connection.address)
 
     def check_silence(self, window: Window) -> float:
-        """Pings, or finds the window's oldest request overdue. Returns when to call it again."""
+        """Pings, or times out the window's oldest request. Returns when to call it again."""
         connection = self.connection
-        if connection is None or self._overdue or not self._can_hang:
+        if connection is None or self._timed_out_id or not self._can_hang:
             return inf
         waiting_since = max(next(iter(window.unanswered.values())).sent, self._timed_from)
         quiet_since = max(waiting_since, self.received_at)
-        silence = self._stretch(_SILENCE, self._limit / 2)
+        silence = self._with_backoff(_SILENCE, self._limit / 2)
         silence_end = max(quiet_since, self._pinged_at) + silence if self._is_open else inf
-        timeout = self._stretch(self.failover.first_timeout, self._limit)
+        timeout = self._with_backoff(self.failover.first_timeout, self._limit)
         due = min(silence_end, max(waiting_since, self._reported_at) + timeout)
         if now() < due:
             return due
@@ -113,15 +113,15 @@ class Link:
             # An outage, but no reason to move to a node that has no leader either.
             self._reported_at = now()
             self.failover.record_error(connection.address, Unavailable("the node has no leader"))
-            self.failover.record_setback()
+            self.failover.report_outage()
         else:  # it stays in use until there is another, because the network might be slow
-            self._overdue = window.mark
-            self._overdue_count = min(self._overdue_count + 1, len(_SLOWDOWNS) - 1)
+            self._timed_out_id = window.mark
+            self._timeouts = min(self._timeouts + 1, len(_BACKOFF_FACTORS) - 1)
             self._slow_at = now()
             self._limit = self._request_limit
             is_silent = due == silence_end or self.received_at <= waiting_since
-            self.failover.record_overdue(connection, is_silent=is_silent and self._is_open)
-            self._unsettle()
+            self.failover.record_timeout(connection, is_silent=is_silent and self._is_open)
+            self._begin_search()
         return 0
 
     def improve(self, ready: Sequence[int], wake: Callable[[], None]) -> bool:
@@ -129,9 +129,9 @@ class Link:
 
         Helper threads call `wake` once they have addresses or credentials.
         """
-        if self._overdue and self.search.lacks_descriptor:
+        if self._timed_out_id and self.search.lacks_descriptor:
             self.close_connection()
-        better = self.search.advance(self.connection, self.standing, ready, wake)
+        better = self.search.advance(self.connection, self.rank, ready, wake)
         if better is not None:
             self.connect(better)
         return better is not None
@@ -139,13 +139,13 @@ class Link:
     def dial_next(self, wake: Callable[[], None]) -> float:
         """Follows `improve`, and returns when to call both again."""
         search = self.search
-        if self.standing.can_serve and not search.is_optional:
+        if self.rank.can_serve and not search.is_optional:
             return search.due  # the dials continue until the node has responded
         self.failover.failing_since = min(self.failover.failing_since, now())
-        is_postponed = search.is_optional and _SLOWDOWNS[self._overdue_count] > 1
+        is_postponed = search.is_optional and _BACKOFF_FACTORS[self._timeouts] > 1
         due = inf if is_postponed else min(search.dial_next(wake), search.due)
         if due == inf and search.is_optional:  # the move must wait, or has found no leader
-            self._settle()
+            self._end_search()
             self._responses_until_move = 0
         return due
 
@@ -171,17 +171,17 @@ class Link:
 
     def record_response(self, request: Request, window: Window) -> None:
         self.failover.record_response()
-        if self._overdue_count and request.id == window.mark:  # or an older one is still slow
+        if self._timeouts and request.id == window.mark:  # or an older one is still slow
             took = now() - request.sent
-            if took < self._lease_limit:  # otherwise every request would become overdue
+            if took < self._lease_limit:  # otherwise every request would time out
                 self._limit = self._lease_limit
             if took >= min(_SILENCE, self.failover.first_timeout / 2):
                 self._slow_at = now()
             elif now() - self._slow_at >= _SLOW_MEMORY:
-                self._overdue_count = 0
+                self._timeouts = 0
         if not self.search.is_optional:
-            if request.id == self._overdue or self._overdue not in window.unanswered:
-                self._acquit()
+            if request.id == self._timed_out_id or self._timed_out_id not in window.unanswered:
+                self._mark_healthy()
         elif self._responses_until_move:
             self._responses_until_move -= 1
             if not self._responses_until_move:
@@ -203,14 +203,14 @@ class Link:
         if self.connection is None:
             return
         if Role.LEADERLESS in (role, self.connection.role):  # which explains a missing response
-            self._overdue = 0
+            self._timed_out_id = 0
             self._timed_from = now()
         self.connection.role = role
         self._await_election(self.connection)
         if not role.can_serve or not self.search.is_optional:
-            self._unsettle()
+            self._begin_search()
         elif role is Role.LEADER or not self.search.dials:  # otherwise a move continues
-            self._settle()
+            self._end_search()
 
     def connect(self, connection: Connection) -> None:
         self._replace(connection)
@@ -222,12 +222,12 @@ class Link:
             self.search.stop()
             self.failover.pause_search()
         else:
-            if not self._overdue:
+            if not self._timed_out_id:
                 self.failover.record_failure(self.connection.address, error)
             if not self.search.is_optional:
-                self.failover.pause(self.connection.address, None)
+                self.failover.pause(self.connection.address)
             self.close_connection()
-        self.failover.record_setback()
+        self.failover.report_outage()
 
     def close_connection(self) -> None:
         """The dials continue."""
@@ -243,13 +243,13 @@ class Link:
         self.search.forget()
         self.failover.dialer.disown()
 
-    def _stretch(self, first: float, limit: float, at_least: float = 0) -> float:
+    def _with_backoff(self, first: float, limit: float, at_least: float = 0) -> float:
         """Lengthens a time for a slow cluster. The limit never shortens it."""
-        return max(first, min(max(first * _SLOWDOWNS[self._overdue_count], at_least), limit))
+        return max(first, min(max(first * _BACKOFF_FACTORS[self._timeouts], at_least), limit))
 
     def _await_election(self, connection: Connection) -> None:
         if connection.role is Role.LEADERLESS:  # an election might end before another dial would
-            wait = self._stretch(SEARCH_PAUSE, self._lease_limit / 2, connection.dial_seconds)
+            wait = self._with_backoff(SEARCH_PAUSE, self._lease_limit / 2, connection.dial_seconds)
             self.failover.pause_search(wait)
 
     def _replace(self, connection: Connection | None) -> None:
@@ -257,31 +257,31 @@ class Link:
             self.connection.close()
         self.connection = connection
         self._is_open = False
-        self._overdue = 0
-        self._unsettle()
+        self._timed_out_id = 0
+        self._begin_search()
 
-    def _acquit(self) -> None:
-        """Keeps a connection that was only slow, or whose node was suspected wrongly."""
-        if self._overdue:
-            self._overdue = 0
+    def _mark_healthy(self) -> None:
+        """Keeps a connection that was only slow, or whose address had failed before."""
+        if self._timed_out_id:
+            self._timed_out_id = 0
             self._timed_from = now()  # later requests are as slow
         if self.connection is not None:
-            self.connection.is_suspect = False
-            self.failover.acquit(self.connection.address)
-        if self.standing.can_serve:
-            self._settle()
+            self.connection.is_unverified = False
+            self.failover.clear_failure(self.connection.address)
+        if self.rank.can_serve:
+            self._end_search()
 
-    def _settle(self) -> None:
+    def _end_search(self) -> None:
         """Ends the search, because a node serves the client."""
         self.search.stop()
         self.search.is_optional = True
         self.failover.reset_pauses()
-        is_follower = self.standing is Standing.FOLLOWER
+        is_follower = self.rank is Rank.FOLLOWER
         self.search_at = now() + random.uniform(*_MOVE_DELAYS) if is_follower else inf
         self._responses_until_move = _BUSY_RESPONSES if is_follower else 0
 
-    def _unsettle(self) -> None:
+    def _begin_search(self) -> None:
         self.search.is_optional = False
         self.search_at = 0
-        if self.standing is Standing.FAILED:
+        if self.rank is Rank.UNUSABLE:
             self.failover.resume_search()

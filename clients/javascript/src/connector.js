@@ -1,4 +1,4 @@
-// A session's connection, and when it is overdue: see "Reconnect" in
+// A session's connection, and when it is unhealthy: see "Reconnect" in
 // docs/reference/client-protocol.md. Times are in milliseconds, on the session's awake clock.
 'use strict';
 
@@ -12,8 +12,8 @@ const { Search } = require('./search.js');
 /** @import { Message, Result } from './protocol.js' */
 
 /**
- * What a link needs from its session.
- * @typedef {object} LinkOwner
+ * What a connector needs from its session.
+ * @typedef {object} ConnectorOwner
  * @property {number} awakeTime A clock that stops while the event loop is blocked.
  * @property {Holds} holds
  * @property {() => string} openLine Returns the first line for a connection.
@@ -35,7 +35,7 @@ const MOVE_DELAY = { min: 10_000, max: 60_000 };
 const BUSY_RESPONSES = 100;
 
 /** Keeps a session connected to a node that can serve it. */
-class Link {
+class Connector {
   /** Whether the current node serves the session, so that requests can be written. */
   isReady = false;
   /** Whether new dials may start. */
@@ -55,8 +55,8 @@ class Link {
   #leaseLimit;
   /** When the current node's timeout last started. */
   #since = 0;
-  /** When the request that the current node has left overdue was written. */
-  #overdue = 0;
+  /** When the request that has timed out on the current connection was written. */
+  #timedOutWrittenAt = 0;
   #tickedAt = 0;
   #inputAt = 0;
   /** Infinity unless a ping is unanswered. */
@@ -68,7 +68,7 @@ class Link {
    * Starts to connect.
    * @param {Cluster} cluster
    * @param {number} ttl
-   * @param {LinkOwner} owner
+   * @param {ConnectorOwner} owner
    */
   constructor(cluster, ttl, owner) {
     this.#cluster = cluster;
@@ -84,7 +84,7 @@ class Link {
 
   /** Whether a node serves the session, and responds in time. */
   get isServed() {
-    return this.isReady && (this.current?.rank ?? RANK.none) > RANK.leaderless;
+    return this.isReady && (this.current?.rank ?? RANK.unusable) > RANK.leaderless;
   }
 
   /** Whether every address refuses connections. */
@@ -92,9 +92,9 @@ class Link {
     return !this.current && this.#search.attempts.isRefused;
   }
 
-  /** Whether closing the link would waste a node's work. */
+  /** Whether closing the connector would waste a node's work. */
   get hasProgress() {
-    return this.current?.isOverdue === false || this.#search.hasHandshake;
+    return this.current?.isUnhealthy === false || this.#search.hasHandshake;
   }
 
   /**
@@ -114,18 +114,21 @@ class Link {
    */
   responded(written, isOldest) {
     const { current } = this;
-    if (current && (current.isOverdue ? written <= this.#overdue : current.isSuspect)) {
-      this.#acquit(current);
+    if (
+      current &&
+      (current.isUnhealthy ? written <= this.#timedOutWrittenAt : current.isUnverified)
+    ) {
+      this.#markHealthy(current);
     }
     this.#search.responded();
     const cluster = this.#cluster;
-    if (isOldest && cluster.overdues > 0) {
+    if (isOldest && cluster.timeouts > 0) {
       const took = this.#owner.awakeTime - written;
-      cluster.hasRecovered ||= took < this.#leaseLimit; // or every request would become overdue
+      cluster.hasRecovered ||= took < this.#leaseLimit; // or every request would time out
       if (took >= Math.min(SILENCE, this.#timeoutMin / 2)) {
         cluster.slowAt = now();
       } else if (now() - cluster.slowAt >= SLOW_MEMORY) {
-        cluster.overdues = 0;
+        cluster.timeouts = 0;
       }
     }
     this.#responsesUntilMove--;
@@ -137,14 +140,14 @@ class Link {
    */
   tick(oldest) {
     this.#search.tick();
-    if (this.current && !this.current.isOverdue) {
+    if (this.current && !this.current.isUnhealthy) {
       this.#checkDeadlines(this.current, oldest);
     }
     this.#tickedAt = this.#owner.awakeTime;
     const isDue = this.#owner.awakeTime >= this.#moveAt || this.#responsesUntilMove <= 0;
     if (isDue && this.current?.role === 'follower' && !this.#search.isActive) {
       this.#planMove(Infinity); // no endpoint might lead to the leader
-      if (this.#slowness === 1) {
+      if (this.#backoffFactor === 1) {
         this.#search.seekLeader();
       }
     }
@@ -192,9 +195,9 @@ class Link {
     this.#owner.rejected(failure);
   }
 
-  /** One overdue connection can be a hung node, but more suggest that the cluster is slow. */
-  get #slowness() {
-    return 2 ** Math.max(this.#cluster.overdues - 1, 0);
+  /** One timeout can be a hung node, but more suggest that the cluster is slow. */
+  get #backoffFactor() {
+    return 2 ** Math.max(this.#cluster.timeouts - 1, 0);
   }
 
   /**
@@ -202,13 +205,13 @@ class Link {
    * @param {number} first
    * @param {number} limit
    */
-  #stretch(first, limit, atLeast = 0) {
-    return Math.max(first, clamp(first * this.#slowness, { min: atLeast, max: limit }));
+  #withBackoff(first, limit, atLeast = 0) {
+    return Math.max(first, clamp(first * this.#backoffFactor, { min: atLeast, max: limit }));
   }
 
   /** @param {Dial} dial */
   #awaitElection({ took }) {
-    this.#search.awaitElection(this.#stretch(ELECTION, this.#leaseLimit / 2, took));
+    this.#search.awaitElection(this.#withBackoff(ELECTION, this.#leaseLimit / 2, took));
   }
 
   /**
@@ -224,20 +227,20 @@ class Link {
       this.#pingedAt = Infinity;
     }
     const since = this.isReady ? Math.max(oldest, this.#since) : this.#since;
-    const timeout = this.#stretch(this.#timeoutMin, limit);
+    const timeout = this.#withBackoff(this.#timeoutMin, limit);
     // Without a leader, no other node would respond either.
     const isLate = awakeTime - since > timeout && current.role !== 'leaderless';
     // A node answers no ping while it opens the session.
     const isSilentSince = (/** @type {number} */ time) =>
-      this.isReady && awakeTime - Math.max(since, time) >= this.#stretch(SILENCE, limit / 2);
+      this.isReady && awakeTime - Math.max(since, time) >= this.#withBackoff(SILENCE, limit / 2);
     if (isLate || isSilentSince(this.#pingedAt)) {
       if (!isLate || (this.isReady && this.#inputAt <= since)) {
         this.#cluster.recordSilence(current.address, current.took);
       }
-      current.isOverdue = true;
-      current.isSuspect = true;
-      this.#overdue = oldest;
-      this.#cluster.overdues++;
+      current.isUnhealthy = true;
+      current.isUnverified = true;
+      this.#timedOutWrittenAt = oldest;
+      this.#cluster.timeouts++;
       this.#cluster.slowAt = now();
       this.#cluster.hasRecovered = false;
       this.#search.failed(current.address, NO_RESPONSE);
@@ -285,8 +288,8 @@ class Link {
     this.#cluster.fleet.startOver();
     this.isReady = true;
     current.isForeign = false;
-    if (current.isOverdue) {
-      this.#acquit(current);
+    if (current.isUnhealthy) {
+      this.#markHealthy(current);
     }
   }
 
@@ -301,18 +304,18 @@ class Link {
     current.greeting.role = role;
     this.#planMove(BUSY_RESPONSES);
     if (role === 'leaderless') {
-      current.isOverdue = false;
+      current.isUnhealthy = false;
       this.#awaitElection(current);
     }
     this.#search.update();
   }
 
   /** @param {Dial} current */
-  #acquit(current) {
-    current.isOverdue = false;
-    current.isSuspect = false;
+  #markHealthy(current) {
+    current.isUnhealthy = false;
+    current.isUnverified = false;
     this.#since = this.#owner.awakeTime; // later requests are as slow
-    this.#cluster.acquit(current.address);
+    this.#cluster.clearFailure(current.address);
   }
 
   /** @param {number} responses After how many the client moves earlier. */
@@ -331,4 +334,4 @@ function clamp(value, { min, max }) {
   return Math.min(Math.max(value, min), max);
 }
 
-module.exports = { Link };
+module.exports = { Connector };
