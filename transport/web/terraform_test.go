@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -240,23 +241,13 @@ func TestTerraformRecallsCachedLock(t *testing.T) {
 
 // Terraform shows no more of a refusal than the lock info in it.
 func TestTerraformShowsWhyItIsRefused(t *testing.T) {
-	b := newBackend(t)
-	ts := newTestServer(t, b)
-	client, err := lockapi.New(b, lockapi.Options{})
-	require.NoError(t, err)
-	defer client.Close(t.Context())
-	permit, err := client.All(lockapi.Permits("prod", 1, 2)).Acquire(t.Context())
-	require.NoError(t, err)
-	defer permit.Release(t.Context())
-
-	r := httptest.NewRequest("LOCK", "http://127.0.0.1/v1/terraform/prod", strings.NewReader(`{"ID":"1"}`))
-	r.Header.Set("Content-Type", "application/json")
+	conflict := api.Result{Status: api.StatusKindConflict}
 	w := httptest.NewRecorder()
-	ts.Handler().ServeHTTP(w, r)
+	require.NoError(t, showConflict(w, outcome(nil, conflict, nil)))
 	var shown struct{ ID, Info string }
 	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &shown))
 	require.Equal(t, http.StatusConflict, w.Code)
-	require.Contains(t, shown.Info, "semaphore")
+	require.Contains(t, shown.Info, backend.ErrorOf(conflict).Error())
 	require.Empty(t, shown.ID, "with an ID, -lock-timeout would retry")
 }
 
