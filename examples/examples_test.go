@@ -47,7 +47,7 @@ func buildAndRun(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", dir, // links faster without symbols
-		"./twobackends", "./nightly", "./caching", "./printer", "./embed", "./fleet", "../cmd/lockd", "../cmd/lockd-jepsen")
+		"./twobackends", "./nightly", "./printer", "./embed", "./fleet", "../cmd/lockd", "../cmd/lockd-jepsen")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "%v\n%s", err, out)
 		return 1
@@ -245,24 +245,6 @@ func TestNightly(t *testing.T) {
 			t.Errorf("got %q; want %q", lines, want)
 		}
 		wantFile(t, file, "42 orders\n")
-	})
-}
-
-// Another client can lock a worker's cached customers, and a second worker takes over its
-// partition.
-func TestCaching(t *testing.T) {
-	kit.Large(t)
-	everywhere(t, func(t *testing.T, url string) {
-		first := start(t, "caching", url, "3")
-		for strings.Contains(first.await("events: "), "locally: 0,") {
-		}
-		freeze, err := open(t, url).Prefix("customers/3/").Acquire(t.Context())
-		require.NoError(t, err)
-		release(t, freeze)
-		second := start(t, "caching", url, "3")
-		first.await("handing over partition 3")
-		first.success()
-		second.await("consuming partition 3")
 	})
 }
 

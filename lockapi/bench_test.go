@@ -4,7 +4,6 @@ import (
 	"context"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -63,28 +62,6 @@ func BenchmarkHeld(b *testing.B) {
 			b.Fatal(err)
 		}
 		if err := g.Release(ctx); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
-// BenchmarkCachedCycle reacquires and releases a cached lock. It avoids package require, whose
-// calls would take a good part of the time.
-func BenchmarkCachedCycle(b *testing.B) {
-	backend := mem.New()
-	defer backend.Close()
-	c, err := lockapi.New(backend, lockapi.Options{})
-	require.NoError(b, err)
-	ctx := context.Background()
-	defer c.Close(ctx)
-	m := c.Mutex("name of one's own").WithCache(time.Minute)
-	b.ReportAllocs()
-	for b.Loop() {
-		g, err := m.Acquire(ctx)
-		if err == nil {
-			err = g.Release(ctx)
-		}
-		if err != nil {
 			b.Fatal(err)
 		}
 	}

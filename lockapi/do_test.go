@@ -120,22 +120,19 @@ func cancelAndSucceed(cancel func()) error {
 
 //fault:do-ignores-loss
 func TestDoReportsALoss(t *testing.T) {
-	for _, cache := range []time.Duration{0, time.Minute} {
-		for _, result := range []error{nil, errWork} {
-			inWorld(t, func(t *testing.T, w *world) {
-				c, line := w.Client(lockapi.Options{})
-				m := c.Mutex("a").WithCache(cache)
-				require.NoError(t, m.Do(w.Ctx, func(context.Context, lockapi.Token) error { return nil }))
-				err := m.Do(w.Ctx, func(ctx context.Context, _ lockapi.Token) error {
-					line.Cut()
-					<-ctx.Done()
-					assert.ErrorIs(t, context.Cause(ctx), lockapi.ErrLost, "the context's cause")
-					return result
-				})
-				assert.ErrorIs(t, err, lockapi.ErrLost)
-				require.Equal(t, result != nil, errors.Is(err, errWork), "the function's error is not inspectable")
+	for _, result := range []error{nil, errWork} {
+		inWorld(t, func(t *testing.T, w *world) {
+			c, line := w.Client(lockapi.Options{})
+			m := c.Mutex("a")
+			err := m.Do(w.Ctx, func(ctx context.Context, _ lockapi.Token) error {
+				line.Cut()
+				<-ctx.Done()
+				assert.ErrorIs(t, context.Cause(ctx), lockapi.ErrLost, "the context's cause")
+				return result
 			})
-		}
+			assert.ErrorIs(t, err, lockapi.ErrLost)
+			require.Equal(t, result != nil, errors.Is(err, errWork), "the function's error is not inspectable")
+		})
 	}
 }
 
@@ -237,13 +234,6 @@ func TestDoRejectsAnEndedGrant(t *testing.T) {
 		released := w.Acquire(c.Mutex("a"))
 		w.Release(released)
 		assert.ErrorIs(t, released.Do(w.Ctx, uncalled(t)), lockapi.ErrNotHeld)
-
-		cached := c.Mutex("cached").WithCache(time.Minute)
-		earlier := w.Acquire(cached)
-		w.Release(earlier)
-		current := w.Acquire(cached)
-		assert.ErrorIs(t, earlier.Do(w.Ctx, uncalled(t)), lockapi.ErrNotHeld)
-		require.True(t, current.Valid(), "an earlier hold ended the current one")
 
 		forced := w.Acquire(c.Mutex("a"))
 		w.forceRelease("a")

@@ -30,8 +30,7 @@
 //   - While [Grant.Valid] is true, the service has granted no conflicting lock, unless an operator
 //     forced a release. This holds for any network delay, if the client's clock counts at least
 //     nine tenths of what the service's does.
-//   - Each holder gets a higher token than every earlier holder (but see [Mutex.WithCache]).
-//     Waiters are served in FIFO order.
+//   - Each holder gets a higher token than every earlier holder. Waiters are served in FIFO order.
 //   - A grant that has ended never becomes valid again.
 //   - A failed or canceled acquire leaves neither a hold nor a position in the queue. If the
 //     service is unreachable, the client withdraws it in the background.

@@ -17,14 +17,11 @@ type DryRunResult struct {
 	Free     bool     // the acquire would have been granted immediately
 	Position int      // otherwise, its position in the longest queue, from 1
 	Lock     LockInfo // and the first lock that it would have waited for
-	// Cached means that it is free only if cached locks are returned, which are possibly in use.
-	// The acquire would have waited for their recall: see Mutex.WithCache.
-	Cached bool
 }
 
 // DryRun reports whether a.Acquire would wait, and for what, without acquiring anything. The result
-// can be stale by the time it arrives: to take the locks if they are free, use TryAcquire. A
-// cached lock counts as free. The errors are ErrConflict and those of Client.Inspect.
+// can be stale by the time it arrives: to take the locks if they are free, use TryAcquire. The
+// errors are ErrConflict and those of Client.Inspect.
 //
 // Experimental: it can change or be removed in a minor release.
 func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
@@ -33,7 +30,6 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 		return DryRunResult{}, err
 	}
 	result, free := DryRunResult{Free: true}, 0
-	cached := 0 // the names that are free once cached locks are returned
 	need := cmp.Or(q.Need, len(q.Specs))
 	usable := len(q.Specs)
 	var cannotQueue error
@@ -64,19 +60,13 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 			free++
 			continue
 		}
-		if only, err := q.isOnlyCached(ctx, s, &v); err != nil {
-			return DryRunResult{}, err
-		} else if only {
-			cached++
-			continue
-		}
 		if result.Free {
 			result.Free, result.Lock = false, l
 		}
 		result.Position = max(result.Position, l.WaiterCount+1)
 	}
-	if free+cached >= need {
-		return DryRunResult{Free: true, Cached: free < need}, nil
+	if free >= need {
+		return DryRunResult{Free: true}, nil
 	}
 	if cannotQueue != nil {
 		return DryRunResult{}, cannotQueue
@@ -102,34 +92,6 @@ func otherKind(l *api.LockView, wanted api.Kind) api.Kind {
 		return api.KindSemaphore
 	default:
 		return api.KindLock
-	}
-}
-
-// isOnlyCached reports whether nothing but cached grants holds l or, for a prefix lock, the names
-// below it, and neither a waiter nor a prefix lock above it is in the way.
-func (q *request) isOnlyCached(ctx context.Context, s api.LockSpec, l *api.LockView) (bool, error) {
-	returned := api.LockView{Name: l.Name, Waiters: l.Waiters, Overlaps: l.Overlaps}
-	if l.Holds > l.Cached || returned.Availability().Taken() {
-		return false, nil
-	}
-	if s.Kind != api.KindPrefix {
-		return l.Cached > 0, nil
-	}
-	inUse := func(below api.LockView) bool { return below.Holds > below.Cached || below.Waits > 0 }
-	if len(l.Overlaps) == 0 || inUse(l.Overlaps[len(l.Overlaps)-1]) {
-		return false, nil
-	}
-	for page := (backend.Query{Prefix: s.Name, Limit: backend.PageMax}); ; { // Overlaps has only the first
-		v, err := q.engine.Inspect(ctx, page)
-		switch {
-		case err != nil:
-			return false, wrapError("inspect", s.Name, q.engine.Explain(err))
-		case slices.ContainsFunc(v.Locks, inUse):
-			return false, nil
-		case !v.More || len(v.Locks) == 0:
-			return true, nil
-		}
-		page.After = v.Locks[len(v.Locks)-1].Name
 	}
 }
 

@@ -2,38 +2,13 @@ package lockapi_test
 
 import (
 	"testing"
-	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
-
-func TestDryRunReadsEveryPageBelowAPrefix(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		pages := 0
-		c := w.clientOf(&canned{Backend: w.Machine, view: func(q backend.Query) backend.View {
-			pages++
-			require.Less(t, pages, 20, "the listing does not advance")
-			q.Limit = 1
-			v, err := w.Machine.Inspect(w.Ctx, q)
-			require.NoError(t, err)
-			return v
-		}}, lockapi.Options{})
-		w.Release(w.Acquire(c.Mutex("p/a").WithCache(time.Hour)))
-		w.Release(w.Acquire(c.Mutex("p/b").WithCache(time.Hour)))
-		for _, held := range []string{"elsewhere", "p/c"} {
-			w.Acquire(c.Mutex(held))
-			got, err := c.All(lockapi.Prefix("p/")).DryRun(w.Ctx)
-			require.NoError(t, err)
-			assert.Equal(t, held == "elsewhere", got.Free)
-		}
-	})
-}
 
 func TestDryRunPassesOnlyItsOwnHolds(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {

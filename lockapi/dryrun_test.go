@@ -4,7 +4,6 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -87,41 +86,5 @@ func TestDryRunPassesSkippedWaiter(t *testing.T) {
 		}
 		w.Release(held)
 		w.Release(<-old)
-	})
-}
-
-// A cached lock counts as free, but not together with an ordinary one.
-func TestDryRunCountsCachedLocksAsFree(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		c, _ := w.Client(lockapi.Options{})
-		other, _ := w.Client(lockapi.Options{})
-		for _, name := range []string{"idle/a", "idle/b", "busy/a"} {
-			w.Release(w.Acquire(other.Mutex(name).WithCache(time.Hour)))
-		}
-		for _, name := range []string{"read", "mixed"} {
-			w.Release(w.Take(other.RWMutex(name).WithCache(time.Hour).RAcquire))
-		}
-		defer w.Release(w.Acquire(other.Mutex("busy/b")))
-		defer w.Release(w.Take(other.RWMutex("mixed").RAcquire))
-		x := lockapi.Exclusive
-		for name, test := range map[string]struct {
-			locks        *lockapi.All
-			free, cached bool
-		}{
-			"cached":                {c.All(x("idle/a")), true, true},
-			"cached and unused":     {c.All(x("idle/a"), x("unused")), true, true},
-			"cached and held":       {c.All(x("idle/a"), x("busy/b")), false, false},
-			"cached or unused":      {c.All(x("idle/a"), x("unused")).WithNeed(1), true, false},
-			"cached or held":        {c.All(x("idle/a"), x("busy/b")).WithNeed(1), true, true},
-			"with a cached reader":  {c.All(lockapi.Shared("read")), true, false},
-			"after a cached reader": {c.All(x("read")), true, true},
-			"after a real reader":   {c.All(x("mixed")), false, false},
-			"above cached locks":    {c.All(lockapi.Prefix("idle/")), true, true},
-			"above a held lock":     {c.All(lockapi.Prefix("busy/")), false, false},
-		} {
-			if p, err := test.locks.DryRun(w.Ctx); err != nil || p.Free != test.free || p.Cached != test.cached {
-				t.Errorf("%s: got %+v, %v; want free: %t, cached: %t", name, p, err, test.free, test.cached)
-			}
-		}
 	})
 }

@@ -59,7 +59,6 @@ var optionEffects = map[string]struct {
 	"WithHoldKey":        {"key", func(c *api.Command) bool { return c.HoldKey != "" }},
 	"WithNote":           {"me", func(c *api.Command) bool { return strings.HasSuffix(c.Owner, " for me: me") }},
 	"WithNeed":           {1, func(c *api.Command) bool { return c.Need == 1 }},
-	"WithCache":          {time.Minute, func(c *api.Command) bool { return c.Cache > 0 }},
 	// It sends nothing.
 	"WithReport": {func(context.Context, lockapi.Report) {}, func(*api.Command) bool { return true }},
 }

@@ -10,9 +10,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/token"
 )
 
-// A Token is a fencing token: a number that increases with every new hold of any lock, except that
-// it does so only per name for Mutex.WithCache. It fits in a signed 64-bit integer. It can exceed
-// 2^53, so pass it to JavaScript as a string.
+// A Token is a fencing token: a number that increases with every new hold of any lock. It fits in
+// a signed 64-bit integer. It can exceed 2^53, so pass it to JavaScript as a string.
 //
 // Its underlying type is uint64, and its String method returns it in decimal.
 type Token = token.Token
@@ -42,7 +41,7 @@ type Grant struct {
 	// which must reject tokens lower than the highest that it has seen.
 	Token Token
 
-	state session.Hold
+	state *session.Grant
 }
 
 // A HeldLock is one lock of a grant.
@@ -57,13 +56,10 @@ func newGrant(name string, token api.Token) *session.Grant {
 		public Grant
 		engine session.Grant
 	})
-	both.public = Grant{name, Token(token), session.FirstHold(&both.engine, token)}
+	both.public = Grant{name, Token(token), &both.engine}
 	both.engine.Public = &both.public
 	return &both.engine
 }
-
-// newHold returns the grant for a cached lock's next hold.
-func newHold(name string, h session.Hold) any { return &Grant{name, Token(h.Token()), h} }
 
 func publicGrant(g *session.Grant) *Grant {
 	if g == nil {
@@ -74,10 +70,10 @@ func publicGrant(g *session.Grant) *Grant {
 
 func publicGrants(all []*session.Grant) []*Grant { return convertAll(all, publicGrant) }
 
-// Release ends the grant. The lock is free once every grant of the hold has ended, or stays in the
-// client's cache (see Mutex.WithCache). Whatever Release returns, the grant is no longer valid, and
-// the client retries in the background until the service responds or the session ends. It is safe
-// to call Release late, twice, or with an ended context.
+// Release ends the grant. The lock is free once every grant of the hold has ended. Whatever
+// Release returns, the grant is no longer valid, and the client retries in the background until the
+// service responds or the session ends. It is safe to call Release late, twice, or with an ended
+// context.
 //
 // The error is nil if this call, an earlier one or Client.Close released the grant; for a job's
 // run, the last gives ErrClosed. ErrLost means that the grant had already ended, so the next holder
@@ -122,9 +118,8 @@ func (g *Grant) ValidUntil() time.Time { return g.state.ValidUntil() }
 
 // Wanted returns a channel that is closed once another request waits for one of the grant's locks,
 // or an operator asks for it ("lockd ask"). A holder can then release at a convenient point, but
-// need not. A failed TryAcquire does not count, unless the lock is cached. The channel is not
-// closed when the grant ends: select on Done too. A semaphore asks only as many holders as its
-// waiters need.
+// need not. A failed TryAcquire does not count. The channel is not closed when the grant ends:
+// select on Done too. A semaphore asks only as many holders as its waiters need.
 //
 // The first call subscribes in the background, and also reports a request that is already waiting.
 // Without capability.Set.Recalls, the channel is never closed.

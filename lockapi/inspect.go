@@ -52,12 +52,7 @@ type Holder struct {
 	Token    Token
 	Held     time.Duration // time since the first grant; 0 for other clients' holds in Redis or etcd
 	Expires  time.Duration // time left without a renewal; math.MaxInt64 if it never expires
-	// Cached means that its client reacquires the lock without the service, and might not be using
-	// it: see Mutex.WithCache. Token is then the first of its block.
-	//
-	// Experimental: it can change or be removed in a minor release.
-	Cached bool
-	Wanted bool // its client has been notified that the lock is wanted: see Grant.Wanted
+	Wanted   bool          // its client has been notified that the lock is wanted: see Grant.Wanted
 }
 
 // A Waiter describes one acquire in a lock's queue.

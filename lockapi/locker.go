@@ -50,7 +50,7 @@ type locker struct {
 type lockerHold struct {
 	grant    *Grant
 	work     context.Context
-	end      func()      // see session.Hold.Begin
+	end      func()      // see session.Grant.Begin
 	notified sync.Once   // reports the loss
 	unwatch  func() bool // stops the goroutine that waits for a loss
 }

@@ -56,9 +56,6 @@ func (m *Mutex) Acquire(ctx context.Context) (*Grant, error) { return m.q.acquir
 // all nodes of a cluster have refused connections for 3 s. Without a response the error is never
 // ErrNotAcquired, because the lock might be free.
 //
-// If another client has cached the lock, TryAcquire recalls it, and fails only if it is in use.
-// That takes a round trip to the client, or 5 s if it does not respond.
-//
 // If ctx is nested in a grant of the same lock (see Within), the holder is not another client, and
 // the error is ErrDeadlock, as for Acquire. With redis:// and etcd://, that grant must be this
 // Client's.
@@ -120,7 +117,7 @@ func (m *Mutex) WithHoldKey(key string) *Mutex { return &Mutex{m.q.withHoldKey(k
 // decide whether to work without the lock. The errors are those of Client.Inspect.
 func (m *Mutex) Holders(ctx context.Context) ([]Holder, error) { return m.q.holders(ctx) }
 
-// IsLocked reports whether any client, including this one, holds the lock or has cached it, or
+// IsLocked reports whether any client, including this one, holds the lock, or
 // whether a prefix lock or an earlier waiter keeps new requests out. The result can be stale by the
 // time it arrives: to take the lock if it is free, use TryAcquire.
 func (m *Mutex) IsLocked(ctx context.Context) (bool, error) { return m.q.isTaken(ctx) }

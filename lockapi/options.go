@@ -51,15 +51,14 @@ type Options struct {
 	// upgrades and reads of that lock wait for it. If their context ends first, the error matches
 	// ErrUnavailable. Close waits for pending releases, for at most a TTL.
 	//
-	// A release still waits for its response if 256 are pending, or if its grant is a job's run, is
-	// cached, has a reentrant owner (as in an election), or has an unfinished acquire nested in it.
+	// A release still waits for its response if 256 are pending, or if its grant is a job's run, has
+	// a reentrant owner (as in an election), or has an unfinished acquire nested in it.
 	// On local://, where a release takes microseconds, the option has no effect.
 	BackgroundRelease bool
 
 	// OnWarning, if set, is called when the client will lose all its grants within WarnBefore
 	// unless the service responds, and again when the service has responded or the grants are lost.
-	// The end of a max hold causes no warning (see Grant.ValidUntil), and neither does Close, or
-	// the end of a cached lock's shorter lease (see Mutex.WithCache).
+	// The end of a max hold causes no warning (see Grant.ValidUntil), and neither does Close.
 	//
 	// Calls are made in order, one at a time, on another goroutine. The function may use this
 	// package and may block, which delays only later warnings. A call might still be running when
@@ -103,7 +102,7 @@ func (o *Options) config() session.Config {
 	c := session.Config{
 		TTL: o.TTL, Label: o.Label, Require: o.Require,
 		WaitInDeadlocks: o.WaitInDeadlocks, WarnBefore: o.WarnBefore, Logger: o.Logger,
-		OutageLogger: cmp.Or(o.Logger, slog.Default()), NewGrant: newGrant, NewHold: newHold,
+		OutageLogger: cmp.Or(o.Logger, slog.Default()), NewGrant: newGrant,
 		OnReport: engineHook(o.OnReport), BackgroundRelease: o.BackgroundRelease,
 		Within: backend.ParseChain(os.Getenv(session.WithinVariable)),
 	}

@@ -49,10 +49,10 @@ func engineHook(f func(context.Context, Report)) session.Hook {
 	if f == nil {
 		return nil
 	}
-	return func(ctx context.Context, r session.Report) { f(ctx, publicReport(r)) }
+	return func(ctx context.Context, r session.HookEvent) { f(ctx, publicReport(r)) }
 }
 
-func publicReport(r session.Report) Report {
+func publicReport(r session.HookEvent) Report {
 	outcome, op := OutcomeFailed, "acquire "
 	switch {
 	case r.Lost:

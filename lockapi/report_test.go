@@ -141,26 +141,22 @@ func TestEachLossIsReportedOnce(t *testing.T) {
 	})
 }
 
-func TestOnlyTheCurrentHoldOfACachedLockIsLost(t *testing.T) {
+func TestLossDuringTheReportOfItsAcquire(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		var got reports
 		c, _ := w.Client(lockapi.Options{OnReport: func(ctx context.Context, r lockapi.Report) {
 			if r.Outcome == lockapi.OutcomeAcquired && ctx.Value(traceKey{}) != nil {
-				w.forceRelease("a") // before the new hold is watched
+				w.forceRelease("a") // before the new grant is watched
 				synctest.Wait()
 			}
 			got.add(ctx, r)
 		}})
-		m := c.Mutex("a").WithCache(time.Minute)
+		m := c.Mutex("a")
 		w.Release(w.Acquire(m))
 		g, err := m.Acquire(context.WithValue(w.Ctx, traceKey{}, "second"))
 		require.NoError(t, err)
 		r := got.want(t, "acquired a", "acquired a in second", "lost a in second")
-		require.Equal(t, g.Token, r.Token, "the token is an earlier hold's")
-
-		w.Release(w.Acquire(m))
-		w.forceRelease("a")
-		got.want(t, "acquired a")
+		require.Equal(t, g.Token, r.Token, "the token is an earlier grant's")
 	})
 }
 

@@ -3,7 +3,6 @@ package lockapi_test
 import (
 	"math"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -18,14 +17,12 @@ func TestOptionIsHonoredOrRefused(t *testing.T) {
 		a, b := lockapi.Exclusive("a"), lockapi.Exclusive("b")
 		weighted := lockapi.LockSpec{Name: "a", Mode: lockapi.ModeShared, Permits: 2}
 		foreign := lockapi.StartOptions{Locks: other.All(lockapi.Exclusive("j"))}
-		w.Release(w.Acquire(c.Mutex("cached").WithCache(time.Minute)))
 		for want, err := range map[string]error{
 			"1 to 4294967295, not -1":    c.All(lockapi.Permits("a", 1, -1)).Validate(),
 			"more than the limit of 3":   c.All(lockapi.Permits("a", math.MaxInt, 3)).Validate(),
 			"need ModePermits":           c.All(weighted).Validate(),
 			"max hold: 0..8760h":         c.All(a).WithMaxHold(math.MaxInt64).Validate(),
 			"min hold: 0..8760h":         c.All(a).WithMinHold(math.MaxInt64).Validate(),
-			"to a year":                  errorOf(c.Mutex("cached").WithCache(math.MaxInt64).Acquire(w.Ctx)),
 			"the job's client":           errorOf(c.Job("j", job.Spec{}).Start(w.Ctx, foreign)),
 			"name one with Client.Store": w.Take(c.All(a, b).Acquire).Store(w.Ctx, "v"),
 		} {

@@ -57,7 +57,7 @@ func publicHolder(v api.HolderView) Holder {
 	h := Holder{
 		Party: publicParty(v.Session, v.Label, v.Owner, v.Mode), Identity: v.Identity,
 		Permits: int(v.Permits), Count: int(v.Count), Token: Token(v.Token),
-		Held: time.Duration(max(v.Held, 0)), Expires: math.MaxInt64, Cached: v.Cached, Wanted: v.Recalled,
+		Held: time.Duration(max(v.Held, 0)), Expires: math.MaxInt64, Wanted: v.Recalled,
 	}
 	if v.Ends() {
 		h.Expires = time.Duration(v.Expires)

@@ -48,7 +48,7 @@ func TestInspectTranslatesEveryField(t *testing.T) {
 		Name: "a/b", Kind: api.KindSemaphore, Limit: 3, Holds: 4, Waits: 5,
 		Holders: []api.HolderView{{
 			Session: 1, Label: "one", Owner: "anna", Mode: api.Shared, Identity: "ci",
-			Permits: 6, Count: 7, Token: 8, Held: 9, Expires: 10, Cached: true,
+			Permits: 6, Count: 7, Token: 8, Held: 9, Expires: 10,
 		}, {Owner: "~1.1", Mode: api.Counted, Held: api.NotRecorded, Expires: api.KeyTTLMax, Recalled: true}},
 		Waiters: []api.WaiterView{
 			{Session: 2, Label: "two", Owner: "ben", Mode: api.Exclusive, Permits: 11, Waiting: 12, Disconnected: true},
@@ -73,7 +73,7 @@ func TestInspectTranslatesEveryField(t *testing.T) {
 		assert.Equal(t, lockapi.LockInfo{
 			Name: "a/b", Limit: 3, HolderCount: 4, WaiterCount: 5,
 			Holders: []lockapi.Holder{
-				{Party: anna, Identity: "ci", Permits: 6, Count: 7, Token: 8, Held: 9, Expires: 10, Cached: true},
+				{Party: anna, Identity: "ci", Permits: 6, Count: 7, Token: 8, Held: 9, Expires: 10},
 				{Party: unnamed, Expires: math.MaxInt64, Wanted: true},
 			},
 			Waiters: []lockapi.Waiter{

@@ -47,10 +47,8 @@ type Metrics struct {
 	Keys     int `gauge:"lockd_etcd_keys" help:"Keys in the etcd keyspace, including placeholders."`
 	Leases   int `gauge:"lockd_etcd_leases" help:"Leases in the etcd keyspace."`
 
-	Cached         int           `gauge:"lockd_cached_grants" help:"Grants that clients have cached, in use or not."`
-	Recalls        uint64        `counter:"lockd_recalls_total" help:"Grants that were recalled."`
-	RecallTimeouts uint64        `counter:"lockd_recall_timeouts_total" help:"Cached grants lost to a recall timeout."`
-	TokenLead      time.Duration `gauge:"lockd_token_lead_seconds" help:"How far tokens are ahead of the clock."`
+	Recalls   uint64        `counter:"lockd_recalls_total" help:"Grants that were recalled."`
+	TokenLead time.Duration `gauge:"lockd_token_lead_seconds" help:"How far tokens are ahead of the clock."`
 
 	// Only the leader counts waits and holds, so add up all nodes.
 	Waits LockHistogram `histogram:"lockd_wait_seconds" help:"Time that granted acquires were queued, on the leader."`

@@ -111,7 +111,7 @@ func ErrorOf(r api.Result) error {
 		return tickErrorOr(ErrInvalid, &r)
 	case api.StatusNotHeld:
 		return ErrNotHeld
-	case api.StatusMaxHold, api.StatusForced, api.StatusRecallTimeout, api.StatusEnding:
+	case api.StatusMaxHold, api.StatusForced, api.StatusEnding:
 		return ErrLost
 	case api.StatusSessionGone, api.StatusSeqReused:
 		return ErrSessionGone

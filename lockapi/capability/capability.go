@@ -38,8 +38,6 @@ type Set struct {
 	Jobs bool
 	// Recalls: Grant.Wanted is supported.
 	Recalls bool
-	// Caching: Mutex.WithCache is supported.
-	Caching bool
 	// Events: Client.Watch is supported.
 	Events bool
 	// Copies: two copies of a process, such as those restored from one snapshot of a virtual

@@ -12,9 +12,6 @@
 // In a read-modify-write, present the token on the read as well. Otherwise an earlier holder can
 // write after your read, and you overwrite that with a result based on stale data.
 //
-// If you use Mutex.WithCache, keep one fence for each lock name: a cached lock's tokens increase
-// only within its name.
-//
 // Use this package only with exclusive locks. Concurrent holders of a shared lock or a semaphore
 // have different tokens and would fence each other.
 //

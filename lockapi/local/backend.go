@@ -274,7 +274,7 @@ func (b *Backend) Capabilities() capability.Set {
 		Backend: "local", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, MinHold: true,
 		Survives:  capability.SurvivesProcess,
 		Deadlocks: true, Conversions: true, Choice: true, Resizing: true, Prefixes: true, Values: true, Jobs: true,
-		Recalls: true, Caching: true, Tokens: capability.TokensInSequence, Expiry: b.leased,
+		Recalls: true, Tokens: capability.TokensInSequence, Expiry: b.leased,
 		Caveat: b.caveat,
 	}
 }

@@ -35,7 +35,7 @@
 //     Restored processes are left to the user: "Do not checkpoint" in docs/reference/backends.md.
 //   - Another boot ID means a reboot. Enforced by thisBoot, which ignores a container's own ID.
 //   - A reset knows the highest token, even after a power failure. Enforced by floorAt and
-//     keepReserving, unless the disk stalls for seconds while cached locks draw millions of tokens.
+//     keepReserving.
 //   - If the control file is lost too, the wall clock has passed that token. Left to the user:
 //     "unless the clock has gone back" in docs/reference/backends.md.
 //   - No holder's files are deleted. Left to the user: "Do not delete the directory while it is in

@@ -30,7 +30,7 @@ const (
 	reserveLow   = 6 * time.Second
 	reserveCheck = 2 * time.Second
 	// reserveUnused is the end of a reservation that no floor enters. It is left for the grants
-	// that follow the floor, including a second's worth of cached blocks.
+	// that follow the floor.
 	reserveUnused = 2 * time.Second
 	// tokensNotedAhead spares most grants a write to shared memory. The clock passes that many in
 	// 16 microseconds.

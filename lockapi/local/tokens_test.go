@@ -46,14 +46,14 @@ func TestTokensAfterAPowerFailure(t *testing.T) {
 			require.NoError(t, b.control.reserveTokens(tomorrow))
 			require.EqualValues(t, tokenAt(tomorrow), b.control.floorAt(tomorrow))
 		}
-		last := b.control.floorAt(tomorrow) + api.Token(tokensIn(time.Second)) // with cached blocks
+		last := b.control.floorAt(tomorrow) + api.Token(tokensIn(time.Second)) // with the grants that follow
 		b.control.boot[0]++
 		require.NoError(t, b.Close())
 		assert.Greater(t, take(t, mustOpen(t, dir), "x", 1).Token, last)
 	}
 }
 
-// A cached block leads the clock, and is the last thing that its process appends.
+// The token leads the clock, and its grant is the last thing that its process appends.
 //
 //fault:token-not-recorded
 func TestTokensAfterALostLog(t *testing.T) {
@@ -63,12 +63,10 @@ func TestTokensAfterALostLog(t *testing.T) {
 	b.control.boot[0]++
 	require.NoError(t, b.Close())
 	b = mustOpen(t, dir)
-	block := ask(t, b, api.Command{
-		Op: api.OpAcquire, Session: newSession(t, b, 1), Seq: 1, Specs: onlyX, Cache: api.BlockMax,
-	})
+	last := take(t, b, "x", 1).Token
 	require.NoError(t, b.Close())
 	removePart(t, dir, "log.*")
-	assert.GreaterOrEqual(t, take(t, mustOpen(t, dir), "x", 1).Token, block.Token+api.Token(block.BlockSize()))
+	assert.Greater(t, take(t, mustOpen(t, dir), "x", 1).Token, last)
 }
 
 // Tokens do not run ahead of the clock with each reset. Otherwise a recreated directory would start

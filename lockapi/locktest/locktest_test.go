@@ -37,7 +37,6 @@ func TestALossIsVisibleWhenLoseReturns(t *testing.T) {
 		for range 100 {
 			for name, m := range map[string]*lockapi.Mutex{
 				"plain":   c.Mutex("plain"),
-				"cached":  c.Mutex("cached").WithCache(time.Minute),
 				"minimum": c.Mutex("minimum").WithMinHold(time.Hour),
 				"prefix/": c.Prefix("prefix/"),
 			} {

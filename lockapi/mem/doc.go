@@ -11,8 +11,7 @@
 // testing/synctest bubble, use New: bubbles must not share a state machine.
 //
 // A new state machine's tokens are higher than all that the process has issued, and follow the wall
-// clock, as a cluster's do. They therefore also rise from one run of a program to the next, unless
-// it used cached locks less than a second earlier.
+// clock, as a cluster's do. They therefore also rise from one run of a program to the next.
 //
 // Sessions and waits expire by the runtime's monotonic clock, so a test in a bubble can wait out a
 // TTL without delay. To lose a lock or partition a client in a test, use package locktest.

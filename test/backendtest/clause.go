@@ -37,7 +37,6 @@ const (
 	streams
 	prefixes
 	recalls
-	caches
 )
 
 func (n need) capabilities() capability.Set {
@@ -46,7 +45,7 @@ func (n need) capabilities() capability.Set {
 		Semaphores: n&semaphores != 0, Atomic: n&atomically != 0, Expiry: n&expires != 0, MinHold: n&keeps != 0,
 		Deadlocks:   n&detects != 0,
 		Conversions: n&converts != 0, Choice: n&chooses != 0, Values: n&stores != 0, Events: n&streams != 0,
-		Prefixes: n&prefixes != 0, Recalls: n&recalls != 0, Caching: n&caches != 0,
+		Prefixes: n&prefixes != 0, Recalls: n&recalls != 0,
 	}
 }
 
@@ -82,9 +81,6 @@ func refuses(t *testing.T, b backend.Backend, needs need) {
 	}
 	if needs&keeps != 0 {
 		u.refused(u.Mutex(n).WithMinHold(time.Second), lockapi.ErrUnsupported)
-	}
-	if needs&caches != 0 && !has.Caching {
-		u.refused(u.Mutex(n).WithCache(time.Second), lockapi.ErrUnsupported)
 	}
 	if needs&detects != 0 { // an external store supports neither
 		u.refused(u.Mutex(n).WithMaxWaiters(1), lockapi.ErrUnsupported)

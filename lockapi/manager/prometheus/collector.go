@@ -1,10 +1,10 @@
-// Package prometheus exports the statistics of a manager.Manager, and of a client's cached locks,
-// as metrics. It is a separate package so that other programs do not depend on Prometheus.
+// Package prometheus exports the statistics of a manager.Manager as metrics. It is a separate
+// package so that other programs do not depend on Prometheus.
 //
-//	registry.MustRegister(prometheus.NewCollector(locks), prometheus.NewCacheCollector(client))
+//	registry.MustRegister(prometheus.NewCollector(locks))
 //
 // A manager's metrics have a lock label with the lock's registered name; use sum() for totals. With
-// several managers or clients, give each a distinct label through Prometheus's WrapRegistererWith.
+// several managers, give each a distinct label through Prometheus's WrapRegistererWith.
 package prometheus
 
 import (

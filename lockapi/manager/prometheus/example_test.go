@@ -6,7 +6,6 @@ import (
 	"log"
 	"net/http/httptest"
 	"strings"
-	"time"
 
 	client "github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -58,37 +57,4 @@ func ExampleNewCollector() {
 	// lockd_manager_wait_seconds_bucket{lock="nightly",le="4194.304"} 1
 	// lockd_manager_wait_seconds_count{lock="nightly"} 1
 	// lockd_manager_waiting{lock="nightly"} 0
-}
-
-func ExampleNewCacheCollector() {
-	ctx := context.Background()
-	service, err := lockapi.Open(ctx, "mem://cache-metrics", lockapi.Options{})
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer service.Close(ctx)
-	registry := client.NewRegistry()
-	registry.MustRegister(prometheus.NewCacheCollector(service))
-
-	for range 3 { // only the first acquire goes to the service
-		grant, err := service.Mutex("report").WithCache(time.Hour).Acquire(ctx)
-		if err != nil {
-			log.Fatal(err)
-		}
-		if err := grant.Release(ctx); err != nil {
-			log.Fatal(err)
-		}
-	}
-
-	response := httptest.NewRecorder()
-	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(response, httptest.NewRequest("GET", "/metrics", nil))
-	for line := range strings.Lines(response.Body.String()) {
-		if !strings.HasPrefix(line, "#") {
-			fmt.Print(line)
-		}
-	}
-	// Output:
-	// lockd_client_cached_grants 1
-	// lockd_client_local_acquires_total 2
-	// lockd_client_recalls_total 0
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -17,17 +16,6 @@ type Dial func(ctx context.Context) (Conn, error)
 type Conn struct {
 	Mutex func(name string) Mutex // returns one client's handle on a lock
 	Close func(ctx context.Context) error
-	// CachedMutex is Mutex for a lock that the client keeps for d after each release. It is nil if
-	// the library cannot do that.
-	CachedMutex func(name string, d time.Duration) Mutex
-}
-
-// mutex returns one client's handle on a lock, for a plan.
-func (c *Conn) mutex(p *Plan, name string) Mutex {
-	if p.Cache > 0 {
-		return c.CachedMutex(name, p.Cache)
-	}
-	return c.Mutex(name)
 }
 
 // A Mutex acquires one lock. Only one goroutine uses it, and only for one grant at a time.
@@ -83,11 +71,11 @@ func BackendWith(o lockapi.Options, open func() (backend.Backend, error)) Dial {
 }
 
 func connOf(client *lockapi.Client, close func(context.Context) error) Conn {
-	cached := func(name string, d time.Duration) Mutex {
-		mutex := client.Mutex(name).WithCache(d)
+	handle := func(name string) Mutex {
+		mutex := client.Mutex(name)
 		return func(ctx context.Context) (Grant, error) { return FromLockapi(mutex.Acquire(ctx)) }
 	}
-	return Conn{Mutex: func(name string) Mutex { return cached(name, 0) }, CachedMutex: cached, Close: close}
+	return Conn{Mutex: handle, Close: close}
 }
 
 // FromLockapi converts the result of a lockapi acquire.

@@ -84,7 +84,7 @@ func Measure(ctx context.Context, p Plan, dial Dial) (Summary, error) {
 func Open(ctx context.Context, p Plan, dial Dial) (*Generator, error) {
 	g := &Generator{plan: p, conns: make([]Conn, p.streams()), drain: drainTimeout, opened: time.Now()}
 	g.Result = Result{
-		Streams: p.streams(), Processes: 1, Contended: p.Contended, Cached: p.Cache > 0,
+		Streams: p.streams(), Processes: 1, Contended: p.Contended,
 		Acquire: new(histogram), Cycle: new(histogram), Ends: newTimeline(p.Duration),
 	}
 	err := Parallel(len(g.conns), func(i int) error {
@@ -93,7 +93,7 @@ func Open(ctx context.Context, p Plan, dial Dial) (*Generator, error) {
 			return err
 		}
 		g.conns[i] = conn
-		return conn.mutex(&p, p.Prefix+"open"+strconv.Itoa(p.First+i)).Cycle(ctx)
+		return conn.Mutex(p.Prefix + "open" + strconv.Itoa(p.First+i)).Cycle(ctx)
 	})
 	if err != nil {
 		return nil, errors.Join(err, g.close(ctx))
@@ -103,7 +103,7 @@ func Open(ctx context.Context, p Plan, dial Dial) (*Generator, error) {
 		if i == 0 || !p.Contended {
 			checker = &grantChecker{name: p.name(i)}
 		}
-		g.clients = append(g.clients, &client{mutex: g.conns[i%len(g.conns)].mutex(&p, p.name(i)), checker: checker})
+		g.clients = append(g.clients, &client{mutex: g.conns[i%len(g.conns)].Mutex(p.name(i)), checker: checker})
 	}
 	return g, nil
 }

@@ -32,7 +32,6 @@ type Plan struct {
 	Duration  time.Duration // time in which cycles count
 	Prefix    string        // prepended to lock names
 	Hold      time.Duration // how long a client holds the lock, and then pauses
-	Cache     time.Duration // see lockapi.Mutex.WithCache; needs Conn.CachedMutex
 
 	// Counter, if set, reads a server statistic. It is sampled before and after Duration.
 	Counter func() float64 `json:"-"`

@@ -12,7 +12,6 @@ type Result struct {
 	Streams   int
 	Processes int
 	Contended bool
-	Cached    bool
 	Elapsed   time.Duration // of the counting phase; shorter than planned if interrupted
 	Acquire   *histogram
 	Cycle     *histogram
@@ -45,7 +44,6 @@ type Summary struct {
 	Streams         int         `json:"streams"`
 	Processes       int         `json:"processes"`
 	Contended       bool        `json:"contended"`
-	Cached          bool        `json:"cached"`
 	Seconds         float64     `json:"seconds"`
 	Cycles          uint64      `json:"cycles"`
 	CyclesPerSecond float64     `json:"cycles_per_second"`
@@ -75,7 +73,7 @@ type Fairness struct {
 // Summary computes the rates and percentiles.
 func (r *Result) Summary() Summary {
 	s := Summary{
-		Clients: len(r.Cycles), Streams: r.Streams, Processes: r.Processes, Contended: r.Contended, Cached: r.Cached,
+		Clients: len(r.Cycles), Streams: r.Streams, Processes: r.Processes, Contended: r.Contended,
 		Seconds: r.Elapsed.Seconds(), Cycles: r.Cycle.Count(),
 		Acquire: r.Acquire.percentiles(), Cycle: r.Cycle.percentiles(),
 		LongestGap: r.Ends.longestGap(r.Elapsed).Milliseconds(),

@@ -21,8 +21,6 @@ type pendingAcquire struct {
 	within chain
 	// observer is Request.Observer.
 	observer Observer
-	// keepFor is Request.Cache.
-	keepFor time.Duration
 	// who and why are the request's note.
 	who, why string
 
@@ -35,7 +33,6 @@ type pendingAcquire struct {
 	awaitsResponse bool // is salted, and its first response is outstanding
 	endedByEvent   bool // so it was queued, even if the event overtook the response that says so
 
-	recalled  bool // a recall has overtaken its grant
 	abandoned bool
 
 	done   chan struct{} // closed when settled; nil until a caller waits
@@ -94,15 +91,11 @@ func waitLimit(ctx context.Context, wait bool) api.Duration {
 }
 
 // acquire runs one attempt in this session. After ErrSessionGone, retry in the next. It returns
-// neither a grant nor an error if the grant was reclaimed, or was cached and recalled, before it
-// arrived.
+// neither a grant nor an error if the grant was reclaimed before it arrived.
 func (s *Session) acquire(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
 	a := newPendingAcquire(ctx, s.client, q, wait)
 	if err := s.checkNesting(a); err != nil {
 		return nil, err
-	}
-	if q.Cache > 0 {
-		a.cmd.Cache, a.keepFor = s.blockFor(q.Spec.Name), q.Cache
 	}
 	g, err := s.send(ctx, a)
 	if queued != nil {
@@ -110,9 +103,7 @@ func (s *Session) acquire(ctx context.Context, q *Request, wait bool, queued *bo
 		*queued = *queued || a.queued || a.endedByEvent
 		s.unlock()
 	}
-	if err == nil && g.cached != nil {
-		g, err = s.secure(ctx, g)
-	} else if err != nil && a.cmd.Cache > 0 && errors.Is(err, backend.ErrLost) || errors.Is(err, errReclaimed) {
+	if errors.Is(err, errReclaimed) {
 		return nil, nil
 	}
 	if err == nil && a.observer == nil {
@@ -245,14 +236,8 @@ func (s *Session) granted(a *pendingAcquire, r *api.Result) {
 		tick, _ := r.Tick()
 		g.run = &jobRun{name: a.cmd.Job.Name, token: r.Token, slot: tick.Slot, began: s.now()}
 	}
-	if a.cmd.Cache > 0 && r.BlockSize() > 0 {
-		g.cached = s.newCachedGrant(a, r)
-	}
 	a.grant = g
 	s.grants[g.id] = g
-	if a.recalled {
-		s.recalled(g, r.At)
-	}
 	switch early, lost := s.lostEarly[g.id]; {
 	case lost:
 		s.finish(g, early.cause)

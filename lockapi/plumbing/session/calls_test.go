@@ -120,8 +120,8 @@ func TestEveryCallChecksTheClock(t *testing.T) {
 		require.NoError(t, call())
 		require.False(t, h.grant.Valid(), "the response has revived an expired grant")
 	})
-	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
-		g := w.Acquire(w.plain)
+	inPairWorld(t, func(t *testing.T, w pairWorld) {
+		g := w.Acquire(w.theirs)
 		synctest.Wait()
 		w.Stall(time.Minute)
 		require.True(t, g.ValidUntil().IsZero(), "an expired grant has a deadline")

@@ -37,7 +37,7 @@ func (c *Client) Validate(q *Request) error {
 		return fmt.Errorf("%w: a hold key has at most %d bytes", backend.ErrInvalid, api.HoldKeySizeMax)
 	case q.Need < 0 || q.Need > len(q.Specs):
 		return fmt.Errorf("%w: the number of locks needed must be 1 to %d", backend.ErrInvalid, len(q.Specs))
-	case !q.hasValidMaxWaiters():
+	case q.MaxWaiters < 0 || int64(q.MaxWaiters) > waitersMax:
 		return fmt.Errorf("%w: max waiters must be 0 to %d, not %d", backend.ErrInvalid, waitersMax, q.MaxWaiters)
 	case q.MaxHold != 0:
 		if err := checkMaxHold(q.MaxHold); err != nil {
@@ -55,55 +55,11 @@ func (c *Client) Validate(q *Request) error {
 	if q.Need != 0 && !c.capabilities.Choice {
 		return c.unsupported("acquiring only some of several locks")
 	}
-	if q.Cache != 0 {
-		return c.checkCache(q)
-	}
 	return c.checkMinHold(q)
 }
 
 // waitersMax is the highest limit on waiters that a command can carry.
 const waitersMax int64 = math.MaxUint32
-
-func (q *Request) hasValidMaxWaiters() bool {
-	return q.MaxWaiters >= 0 && int64(q.MaxWaiters) <= waitersMax
-}
-
-func (q *Request) hasValidCacheTime() bool {
-	return q.Cache >= cacheTimeMin && api.Duration(q.Cache) <= api.MaxHoldMax
-}
-
-// cacheConflict names what keeps a request's holds from beginning and ending without the service,
-// or returns "".
-func (q *Request) cacheConflict() string {
-	switch {
-	case q.Spec.Kind != api.KindLock:
-		return "names below it"
-	case q.Owner != "":
-		return "an owner"
-	case q.HoldKey != "":
-		return "a hold key"
-	case q.MaxHold != 0:
-		return "a max hold"
-	case q.MinHold != 0:
-		return "a min hold"
-	case q.Job != nil:
-		return "a job"
-	}
-	return ""
-}
-
-func (c *Client) checkCache(q *Request) error {
-	switch {
-	case !q.hasValidCacheTime():
-		return fmt.Errorf("%w: a cache time must be 0, or %v to a year; it is %v", backend.ErrInvalid, cacheTimeMin, q.Cache)
-	case q.cacheConflict() != "":
-		return fmt.Errorf("%w: a lock with %s cannot be cached, because the service must see each of its holds",
-			backend.ErrInvalid, q.cacheConflict())
-	case !c.capabilities.Caching:
-		return c.unsupported("cached locks")
-	}
-	return nil
-}
 
 func isPrefix(w api.LockSpec) bool { return w.Kind == api.KindPrefix }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -44,10 +43,6 @@ type Client struct {
 
 	// spareAcquires holds zeroed *pendingAcquire values, the largest allocation of a lock cycle.
 	spareAcquires sync.Pool
-
-	caching       atomic.Pointer[Session] // the latest session that has cached a grant
-	localAcquires atomic.Uint64           // of the grants that have left the cache
-	recalls       atomic.Uint64
 
 	mu      sync.Mutex // guards the fields below; never held across a backend call
 	current *Session   // nil before the first acquire

@@ -40,8 +40,6 @@ type Config struct {
 	// in its own type, which saves an allocation per acquire. It is called with a mutex held. A
 	// client that acquires only on behalf of others does not need it.
 	NewGrant func(name string, token api.Token) *Grant
-	// NewHold returns Grant.Public for a cached grant's next hold. It is called with a mutex held.
-	NewHold func(name string, h Hold) any
 }
 
 // Clocked is a backend together with the clock for local leases, which replaces the system's boot

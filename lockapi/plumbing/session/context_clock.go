@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// noticeInterval is how often a session whose holds have contexts reads the clock. Timers stop
+// noticeInterval is how often a session whose grants have contexts reads the clock. Timers stop
 // while the host sleeps, and a goroutine that is blocked on a context checks nothing.
 const noticeInterval = time.Second
 
-// A clockedContext is a hold's context whose Done and Err read the clock (R5). After a pause, the
+// A clockedContext is a grant's context whose Done and Err read the clock (R5). After a pause, the
 // work often runs before the timer that would cancel it.
 type clockedContext struct {
 	context.Context
 	self      link
-	enclosing chain           // the other holds whose loss ends a function's context
+	enclosing chain           // the other grants whose loss ends a function's context
 	outer     *clockedContext // from which this one derives, or nil
 }
 
@@ -47,7 +47,7 @@ func (c *clockedContext) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// check ends the expired ones among the hold and those that enclose it.
+// check ends the expired ones among the grant and those that enclose it.
 func (c *clockedContext) check() {
 	for ; c != nil && c.Context.Err() == nil; c = c.outer {
 		_ = c.self.cause()

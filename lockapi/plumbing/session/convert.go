@@ -30,6 +30,20 @@ func (g *Grant) conversion(to api.Mode) (*pendingAcquire, error) {
 
 // Upgrade converts g to an exclusive grant. On error g is unaffected, unless it was lost.
 func (g *Grant) Upgrade(ctx context.Context, wait bool) (*Grant, error) {
+	enclosing := chainOf(ctx).open()
+	if err := enclosing.loss(); err != nil {
+		return nil, g.seen(err)
+	}
+	ctx, cancel := enclosing.untilLoss(ctx)
+	defer cancel(nil)
+	next, err := g.upgrade(ctx, wait)
+	if err != nil {
+		err = enclosing.explain(ctx, err)
+	}
+	return next, g.seen(err)
+}
+
+func (g *Grant) upgrade(ctx context.Context, wait bool) (*Grant, error) {
 	a, err := g.conversion(api.Exclusive)
 	if err == nil {
 		err = g.awaitDecided(ctx)
@@ -116,10 +130,7 @@ func (g *Grant) upgradeAbandoned(withdrawn <-chan struct{}) {
 		if ended && !g.release.waits && s.retained[g.id] == nil {
 			s.releaseLater(orphanRelease{grant: g.id, used: true})
 		}
-		if r := g.recall; !ended && !g.wanted && r != nil && r.kept != nil { // a recall might have named the upgrade
-			r.kept = nil
-			s.keep(g)
-		}
+		g.acceptRecalls() // a recall might have named the upgrade
 		s.unlock()
 		if !ended {
 			c := api.Command{Op: api.OpExtend, Grant: g.id, MaxHold: 1} // only probes whether the grant exists
@@ -154,6 +165,8 @@ func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := g.outlast(ctx)
+	defer cancel()
 	s := g.session
 	_ = g.awaitDecided(ctx) // if ctx ends, so does g
 	s.mu.Lock()

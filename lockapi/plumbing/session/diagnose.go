@@ -25,7 +25,7 @@ func (c *Client) Explain(err error) error {
 }
 
 // Explain is Client.Explain for the grant's client.
-func (h Hold) Explain(err error) error { return h.grant.session.client.Explain(err) }
+func (g *Grant) Explain(err error) error { return g.session.client.Explain(err) }
 
 // expiryError returns the cause of grants whose local lease has run out.
 func (c *Client) expiryError() error {

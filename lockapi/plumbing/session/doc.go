@@ -18,7 +18,6 @@
 //	seen.go      notes that the program has seen a loss, which limits that time
 //	enclosing.go stops what is nested (nesting.go) in a lost grant
 //	recall.go    notifies holders that their lock is wanted
-//	cache.go     reuses released grants (cache_slot.go, cache_lease.go), one hold.go at a time
 //	delegate.go  sends commands on behalf of clients that have no session engine
 //
 // The engine never waits for a backend under a mutex, and never has more commands in flight

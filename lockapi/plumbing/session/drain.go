@@ -27,15 +27,15 @@ type running struct {
 	draining context.Context // ends when Close is called; canceled with mu held
 	drain    context.CancelFunc
 	lingers  chan struct{} // closed if Close finds a function, so that the session does not end yet
-	drained  chan struct{} // closed once the client is draining, and holds is empty
+	drained  chan struct{} // closed once the client is draining, and grants is empty
 
-	mu    sync.Mutex // guards holds
-	holds map[*context.CancelCauseFunc]Hold
+	mu     sync.Mutex // guards grants
+	grants map[*context.CancelCauseFunc]*Grant
 }
 
 func newRunning() *running {
 	r := &running{
-		lingers: make(chan struct{}), drained: make(chan struct{}), holds: make(map[*context.CancelCauseFunc]Hold),
+		lingers: make(chan struct{}), drained: make(chan struct{}), grants: make(map[*context.CancelCauseFunc]*Grant),
 	}
 	r.draining, r.drain = context.WithCancel(context.Background())
 	return r
@@ -44,34 +44,34 @@ func newRunning() *running {
 // Draining returns a context that ends when Close is called.
 func (c *Client) Draining() context.Context { return c.running.draining }
 
-// Begin registers a function that is about to run under the hold. It returns the function's
+// Begin registers a function that is about to run under the grant. It returns the function's
 // context, which is like that of Context, but which Close cancels. The caller must release the
-// hold, even if it is lost, and then call end. The error is that of derive, or ErrClosed.
-func (h Hold) Begin(parent context.Context) (_ context.Context, end func(), _ error) {
-	ctx, cancel, err := h.derive(parent, true)
+// grant, even if it is lost, and then call end. The error is that of derive, or ErrClosed.
+func (g *Grant) Begin(parent context.Context) (_ context.Context, end func(), _ error) {
+	ctx, cancel, err := g.derive(parent, true)
 	if err != nil {
 		cancel(nil)
 		return nil, nil, err
 	}
-	r := h.grant.session.client.running
-	if !r.add(&cancel, h, chainOf(parent)) {
+	r := g.session.client.running
+	if !r.add(&cancel, g, chainOf(parent)) {
 		cancel(nil)
 		return nil, nil, backend.ErrClosed
 	}
-	h.grant.functions.Add(1)
+	g.functions.Add(1)
 	return ctx, func() {
-		h.grant.functions.Add(-1)
+		g.functions.Add(-1)
 		r.end(&cancel)
 	}, nil
 }
 
-func (r *running) add(cancel *context.CancelCauseFunc, h Hold, within chain) bool {
+func (r *running) add(cancel *context.CancelCauseFunc, g *Grant, within chain) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.draining.Err() != nil && !r.enclosesLocked(within) {
 		return false
 	}
-	r.holds[cancel] = h
+	r.grants[cancel] = g
 	return true
 }
 
@@ -79,8 +79,8 @@ func (r *running) end(cancel *context.CancelCauseFunc) {
 	(*cancel)(nil)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.holds, cancel)
-	if r.draining.Err() != nil && len(r.holds) == 0 {
+	delete(r.grants, cancel)
+	if r.draining.Err() != nil && len(r.grants) == 0 {
 		close(r.drained)
 	}
 }
@@ -89,7 +89,7 @@ func (r *running) end(cancel *context.CancelCauseFunc) {
 // further locks to finish.
 func (r *running) admits(ctx context.Context) bool { return r.draining.Err() == nil || r.encloses(ctx) }
 
-// encloses reports whether ctx is nested in a running function's hold.
+// encloses reports whether ctx is nested in a running function's grant.
 func (r *running) encloses(ctx context.Context) bool {
 	within := chainOf(ctx)
 	r.mu.Lock()
@@ -98,8 +98,8 @@ func (r *running) encloses(ctx context.Context) bool {
 }
 
 func (r *running) enclosesLocked(within chain) bool {
-	for _, h := range r.holds {
-		if within.has(h) {
+	for _, g := range r.grants {
+		if within.has(g) {
 			return true
 		}
 	}
@@ -129,8 +129,8 @@ func (r *running) cancelAndWait(ctx context.Context) error {
 func (r *running) allReturned() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, h := range r.holds {
-		if h.grant.finishing.Load() < h.grant.functions.Load() {
+	for _, g := range r.grants {
+		if g.finishing.Load() < g.functions.Load() {
 			return false
 		}
 	}
@@ -158,12 +158,12 @@ func (r *running) beginDraining() (cancels []context.CancelCauseFunc) {
 		return nil
 	}
 	r.drain()
-	if len(r.holds) == 0 {
+	if len(r.grants) == 0 {
 		close(r.drained)
 		return nil
 	}
 	close(r.lingers)
-	for cancel := range r.holds {
+	for cancel := range r.grants {
 		cancels = append(cancels, *cancel)
 	}
 	return cancels

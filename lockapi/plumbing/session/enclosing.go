@@ -42,25 +42,25 @@ func (g *Grant) stopEnclosing() {
 	}
 }
 
-// cause is Hold.Cause for a link of this process. It needs no mutex while the hold is valid.
+// cause is Grant.Cause for a link of this process. It needs no mutex while the grant is valid.
 func (l link) cause() error {
-	if l.hold.grant.session.now() < time.Duration(l.contexts.until.Load()) {
+	if l.grant.session.now() < time.Duration(l.contexts.until.Load()) {
 		return nil
 	}
-	return l.hold.Cause()
+	return l.grant.Cause()
 }
 
-// loss checks the clock, and returns an error if a hold is lost. c must be a result of open.
+// loss checks the clock, and returns an error if a grant is lost. c must be a result of open.
 func (c chain) loss() error {
 	for _, l := range c {
 		if cause := l.cause(); errors.Is(cause, backend.ErrLost) {
-			return fmt.Errorf("%w: %q: %w", ErrEnclosingLost, l.hold.grant.spec.Name, cause)
+			return fmt.Errorf("%w: %q: %w", ErrEnclosingLost, l.grant.spec.Name, cause)
 		}
 	}
 	return nil
 }
 
-// cancelOnLoss arranges for cancel to be called when a hold is lost. It returns a replacement for
+// cancelOnLoss arranges for cancel to be called when a grant is lost. It returns a replacement for
 // cancel, which the caller must call. c must be a result of open.
 func (c chain) cancelOnLoss(cancel context.CancelCauseFunc) context.CancelCauseFunc {
 	if len(c) == 0 {
@@ -72,7 +72,7 @@ func (c chain) cancelOnLoss(cancel context.CancelCauseFunc) context.CancelCauseF
 		}
 	})
 	for _, l := range c {
-		s := l.hold.grant.session
+		s := l.grant.session
 		s.mu.Lock()
 		ended := l.contexts.add(&ifLost)
 		s.unlock()
@@ -81,7 +81,7 @@ func (c chain) cancelOnLoss(cancel context.CancelCauseFunc) context.CancelCauseF
 	return func(cause error) {
 		cancel(cause)
 		for _, l := range c {
-			s := l.hold.grant.session
+			s := l.grant.session
 			s.mu.Lock()
 			l.contexts.remove(&ifLost)
 			s.unlock()
@@ -98,7 +98,7 @@ func (c chain) untilLoss(ctx context.Context) (context.Context, context.CancelCa
 	return ctx, c.cancelOnLoss(cancel)
 }
 
-// LossOf returns ctx's cause if that is the loss of a hold in which it is nested, and otherwise
+// LossOf returns ctx's cause if that is the loss of a grant in which it is nested, and otherwise
 // nil. An errgroup's context, for one, can have the loss of an unrelated lock as its cause.
 func LossOf(ctx context.Context) error {
 	cause := context.Cause(ctx)
@@ -109,7 +109,7 @@ func LossOf(ctx context.Context) error {
 	return nil
 }
 
-// explain replaces the error of an acquire under untilLoss if a hold is lost. Callers take a
+// explain replaces the error of an acquire under untilLoss if a grant is lost. Callers take a
 // cancellation for a shutdown, and ErrNotAcquired to mean that another client does the work.
 func (c chain) explain(ctx context.Context, err error) error {
 	lost := c.loss()

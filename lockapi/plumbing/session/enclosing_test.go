@@ -60,10 +60,7 @@ func TestNothingStartsInsideALostLock(t *testing.T) {
 	inNests(t, func(t *testing.T, n nest) {
 		c := n.client
 		early, reader := n.Acquire(c.Mutex("early")), n.Take(c.RWMutex("shared").RAcquire)
-		cached := c.Mutex("cached").WithCache(time.Minute)
 		n.Stall(ttl)
-		n.Release(n.Acquire(cached))
-		wantOuterLoss(t, errorOf(cached.Acquire(n.ctx)))
 		wantOuterLoss(t, errorOf(c.Mutex("x").Acquire(n.ctx)))
 		wantOuterLoss(t, errorOf(c.Mutex("x").TryAcquire(n.ctx)))
 		wantOuterLoss(t, errorOf(reader.Upgrade(n.ctx)))

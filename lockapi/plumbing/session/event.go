@@ -131,7 +131,7 @@ func (s *Session) handleEvent(o *api.Outcome) {
 			s.handleRecall(o)
 		default: // from a newer node: it counts as seen, so that later events can be acknowledged
 		}
-		s.handledEvents()
+		s.watermark.Seen(s.seen)
 	}
 	s.unlock()
 	if gap {
@@ -178,8 +178,6 @@ func (s *Session) handleLoss(o *api.Outcome) {
 		if g == nil || g.until != 0 { // a key that an external store has lost has this status, too
 			why = "its max hold expired"
 		}
-	case api.StatusRecallTimeout:
-		why = "it was cached, and this client did not respond to its recall in time"
 	default:
 		if !o.Result.Status.Known() {
 			why = fmt.Sprintf("a newer node ended it with %v", o.Result.Status)

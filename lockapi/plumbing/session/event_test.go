@@ -54,8 +54,8 @@ func TestCauseOfALoss(t *testing.T) {
 		g := newGrant(s, &c, &api.Result{Grant: 1})
 		s.grants[1], g.until = g, test.until
 		s.handleLoss(&api.Outcome{Result: api.Result{Status: test.status, Grant: 1}})
-		if !strings.Contains(g.cause.Error(), want) || FirstHold(g, g.token).TokenOf("b") != 0 {
-			t.Errorf("%v: %v, token %d", test.status, g.cause, FirstHold(g, g.token).TokenOf("b"))
+		if !strings.Contains(g.cause.Error(), want) || g.TokenOf("b") != 0 {
+			t.Errorf("%v: %v, token %d", test.status, g.cause, g.TokenOf("b"))
 		}
 	}
 }

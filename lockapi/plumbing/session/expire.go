@@ -2,7 +2,6 @@ package session
 
 import (
 	"container/heap"
-	"errors"
 	"fmt"
 	"time"
 
@@ -22,7 +21,6 @@ func (s *Session) expire(now time.Duration) {
 			}
 		}
 	}
-	s.expireCache(now)
 	for len(s.maxHolds) > 0 && now >= s.holdDeadline(s.maxHolds[0]) {
 		s.expireGrant(s.maxHolds[0], fmt.Errorf("%w: its max hold expired", backend.ErrLost))
 	}
@@ -32,12 +30,8 @@ func (s *Session) expire(now time.Duration) {
 // there is no leader. Only a release would then free its lock.
 func (s *Session) expireGrant(g *Grant, cause error) {
 	s.finish(g, cause)
-	//fault:release-under-work false
-	if errors.Is(g.cause, backend.ErrLost) {
-		s.retain(g)
-	} else { // it was idle in the cache
-		s.releaseExpired(g)
-	}
+	//fault:release-under-work s.retain -> s.releaseExpired
+	s.retain(g)
 }
 
 // holdDeadline returns the local time at which a grant's MaxHold ends. mu must be held.
@@ -56,9 +50,6 @@ func (s *Session) nextExpiry() (at time.Duration, ok bool) {
 		return 0, false
 	}
 	at = s.lease.Deadline()
-	if len(s.cache.grants) > 0 {
-		at = min(at, s.cache.ends())
-	}
 	if len(s.maxHolds) > 0 {
 		at = min(at, s.holdDeadline(s.maxHolds[0]))
 	}

@@ -15,6 +15,10 @@ func (g *Grant) Extend(ctx context.Context, d time.Duration) error {
 	if err := checkMaxHold(d); err != nil {
 		return err
 	}
+	return g.seen(g.extend(ctx, d))
+}
+
+func (g *Grant) extend(ctx context.Context, d time.Duration) error {
 	s := g.session
 	if err := g.awaitDecided(ctx); err != nil {
 		return err

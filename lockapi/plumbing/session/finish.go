@@ -2,7 +2,6 @@ package session
 
 import (
 	"container/heap"
-	"context"
 	"errors"
 	"time"
 
@@ -13,9 +12,6 @@ import (
 func (s *Session) finish(g *Grant, cause error) {
 	if g.cause != nil {
 		return
-	}
-	if g.cached != nil && s.endCached(g) {
-		cause = context.Canceled // the application has lost nothing
 	}
 	g.cause = cause
 	delete(s.grants, g.id)
@@ -47,9 +43,6 @@ func (s *Session) hold(g *Grant, now time.Duration) bool {
 	}
 	g.confirmed = true
 	s.held++
-	if g.cached != nil {
-		s.admit(g, now)
-	}
 	if g.until != 0 {
 		heap.Push(&s.maxHolds, g)
 	}
@@ -68,9 +61,6 @@ func (s *Session) validUntil(g *Grant) time.Duration {
 	until := s.lease.Deadline()
 	if g.until != 0 {
 		until = min(until, s.holdDeadline(g))
-	}
-	if s.isCached(g) {
-		until = min(until, s.cache.ends())
 	}
 	return until
 }

@@ -2,17 +2,19 @@ package session
 
 import (
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
 // A Grant is the state of one successful acquire. See lockapi.Grant.
 type Grant struct {
-	// Public is the application's value for the current hold: see Config.NewGrant. The engine only
-	// carries it, so that a Warning has the same pointers as the acquires returned. Its type is
-	// declared in lockapi, which imports this package.
+	// Public is the application's value: see Config.NewGrant. The engine only carries it, so that a
+	// Warning has the same pointers as the acquires returned. Its type is declared in lockapi, which
+	// imports this package.
 	Public any
 
 	token   api.Token // of the first lock
@@ -21,26 +23,25 @@ type Grant struct {
 	spec    api.LockSpec   // the first lock
 	rest    []api.HeldView // the other locks
 	owner   string
-	within  chain        // the grants in which it is nested
-	run     *jobRun      // nil unless it is for a job
-	cached  *cachedGrant // nil unless it was granted as cached
-	count   uint32       // next to the booleans, which keeps the allocation in its size class
-	isTerm  bool         // it is a leadership
+	within  chain   // the grants in which it is nested
+	run     *jobRun // nil unless it is for a job
+	count   uint32  // next to the booleans, which keeps the allocation in its size class
+	isTerm  bool    // it is a leadership
 
-	functions atomic.Int32 // that run under it: see Hold.Begin
-	finishing atomic.Int32 // how many of them have returned, and are in Hold.Finish
+	functions atomic.Int32 // that run under it: see Begin
+	finishing atomic.Int32 // how many of them have returned, and are in Finish
 
 	// Guarded by Session.mu.
-	confirmed bool          // handed to the application
-	unused    bool          // discarded before the application saw it
-	wanted    bool          // it has been recalled
-	recall    *recallState  // nil until it is needed
-	until     api.Instant   // end of its MaxHold, or 0
-	ends      time.Duration // until on the local clock; it never decreases
-	heapIndex int           // index in Session.maxHolds, or -1
-	cause     error         // why it ended; context.Canceled after Release
-	contexts  *holdContexts // of the current hold; nil until they are needed
-	watch     *lossWatch    // nil without a hook
+	confirmed bool           // handed to the application
+	unused    bool           // discarded before the application saw it
+	recalled  bool           // wanted is closed
+	wanted    chan struct{}  // nil until Wanted is called
+	until     api.Instant    // end of its MaxHold, or 0
+	ends      time.Duration  // until on the local clock; it never decreases
+	heapIndex int            // index in Session.maxHolds, or -1
+	cause     error          // why it ended; context.Canceled after Release
+	contexts  *grantContexts // nil until they are needed
+	watch     *lossWatch     // nil without a hook
 	release   releaseState
 	upgrades  upgradeState
 }
@@ -112,3 +113,35 @@ func (g *Grant) specs() []api.LockSpec {
 	}
 	return all
 }
+
+// Held returns the grant's locks with their tokens.
+func (g *Grant) Held() []api.HeldView {
+	return append([]api.HeldView{{LockSpec: g.spec, Token: g.token}}, g.rest...)
+}
+
+// TokenOf returns the token for one of the grant's locks, or 0 for any other name.
+func (g *Grant) TokenOf(name string) api.Token {
+	if name == g.spec.Name {
+		return g.token
+	}
+	for _, other := range g.rest {
+		if other.Name == name {
+			return other.Token
+		}
+	}
+	return 0
+}
+
+// Owner returns the explicit owner, if any.
+func (g *Grant) Owner() string {
+	if strings.HasPrefix(g.owner, admin.OwnerPrefix) {
+		return ""
+	}
+	return g.owner
+}
+
+// Count returns how many grants the owner had for the first lock when this one was acquired.
+func (g *Grant) Count() int { return int(g.count) }
+
+// TTL returns the TTL of the grant's session.
+func (g *Grant) TTL() time.Duration { return g.session.ttl }

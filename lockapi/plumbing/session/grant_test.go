@@ -1,10 +1,8 @@
 package session_test
 
 import (
-	"context"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -16,16 +14,15 @@ import (
 )
 
 func TestGrantKeepsItsEnclosingGrants(t *testing.T) {
-	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+	inPairWorld(t, func(t *testing.T, w pairWorld) {
 		outer := w.Acquire(w.client.Mutex("outer"))
-		w.cycle(w.cached, 2)
-		g, err := w.cached.Acquire(kit.GrantContext(outer))
+		g, err := w.mine.Acquire(kit.GrantContext(outer))
 		require.NoError(t, err)
 		wantNested := func(what string) {
 			assert.NoError(t, w.client.StoreWithin(kit.GrantContext(g), "outer", "v"), "the context after "+what)
 			assert.NoError(t, w.other.StoreWithin(lockapi.Within(w.Ctx, g.Chain()), "outer", "v"), "the chain after "+what)
 		}
-		wantNested("a local acquire")
+		wantNested("the acquire")
 		g = w.Take(g.Downgrade)
 		wantNested("a downgrade")
 		g = w.Take(g.Upgrade)
@@ -34,7 +31,7 @@ func TestGrantKeepsItsEnclosingGrants(t *testing.T) {
 }
 
 func TestDeepNestingKeepsTheInnermostGrants(t *testing.T) {
-	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+	inPairWorld(t, func(t *testing.T, w pairWorld) {
 		ctx := w.Ctx
 		for i := range api.WithinMax + 2 {
 			g, err := w.client.Mutex(fmt.Sprint(i)).Acquire(ctx)
@@ -46,7 +43,7 @@ func TestDeepNestingKeepsTheInnermostGrants(t *testing.T) {
 }
 
 func TestConversionReplacesTheWholeGrant(t *testing.T) {
-	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+	inPairWorld(t, func(t *testing.T, w pairWorld) {
 		reader := w.Take(w.client.All(lockapi.Shared("x"), lockapi.Shared("y")).WithReentrantOwner("me").Acquire)
 		other := w.Take(w.other.RWMutex("y").RAcquire)
 		began := w.Now()
@@ -60,38 +57,5 @@ func TestConversionReplacesTheWholeGrant(t *testing.T) {
 		w.Release(reader)
 		w.wantSent(api.OpRelease, 0)
 		require.Equal(t, api.Exclusive, w.Show("y").Holders[0].Mode, "the second lock was not upgraded")
-	})
-}
-
-func TestRefusedKeepEndsACachedHold(t *testing.T) {
-	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
-		g := w.Acquire(w.cached)
-		synctest.Wait()
-		respondOnce(w.line, api.StatusNotHeld, nil)
-		require.ErrorIs(t, g.Store(w.Ctx, "v"), lockapi.ErrLost)
-		w.wantSent(api.OpStore, 0)
-	})
-}
-
-func TestCacheRejectsWhatTheServiceWould(t *testing.T) {
-	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
-		w.cycle(w.cached, 2)
-		assert.ErrorIs(t, errorOf(w.cached.Acquire(w.Timeout(0))), context.DeadlineExceeded)
-		assert.ErrorIs(t, errorOf(w.cached.WithMaxWaiters(-1).Acquire(w.Ctx)), lockapi.ErrInvalid)
-		assert.ErrorIs(t, errorOf(w.plain.WithCache(9000*time.Hour).Acquire(w.Ctx)), lockapi.ErrInvalid)
-	})
-}
-
-// A hold's length counts from its acquire, and the idle time from its release.
-func TestCacheTimesRestart(t *testing.T) {
-	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
-		m := w.client.Mutex("x").WithCache(4 * time.Second)
-		for range 10 {
-			g := w.Acquire(m)
-			time.Sleep(1900 * time.Millisecond)
-			w.Release(g)
-			time.Sleep(3 * time.Second)
-		}
-		w.wantSent(api.OpAcquire, 1)
 	})
 }

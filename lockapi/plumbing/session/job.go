@@ -63,12 +63,12 @@ func (c *Client) warnOfLaterSlot(j *api.JobReport, began time.Time, g *Grant, er
 	}
 }
 
-// Slot returns the slot of the hold's run, or the zero value.
-func (h Hold) Slot() api.Slot {
-	if h.grant.run == nil {
+// Slot returns the slot of the grant's run, or the zero value.
+func (g *Grant) Slot() api.Slot {
+	if g.run == nil {
 		return api.Slot{}
 	}
-	return h.grant.run.slot
+	return g.run.slot
 }
 
 // ChangeJob sends an OpJob, opening sessions as needed. Executing one twice is harmless.

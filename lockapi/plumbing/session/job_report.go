@@ -69,9 +69,13 @@ func (g *Grant) endRun(end api.RunEnd) *api.JobReport {
 
 // Finish is Release with the result of the grant's run. See lockapi.Grant.Finish.
 func (g *Grant) Finish(ctx context.Context, end api.RunEnd) error {
+	g.finishing.Add(1)
+	defer g.finishing.Add(-1)
 	if g.run == nil {
 		return g.Release(ctx)
 	}
+	ctx, cancel := g.outlast(ctx)
+	defer cancel()
 	unreported := &g.session.client.unreported
 	unreported.add()
 	defer unreported.done()
@@ -82,6 +86,18 @@ func (g *Grant) Finish(ctx context.Context, end api.RunEnd) error {
 		g.reportInBackground(report)
 	}
 	return err
+}
+
+// FinishLost is Finish for a lost grant whose result is not worth waiting for. It leaves one under
+// which a function runs to that function.
+func (g *Grant) FinishLost(end api.RunEnd) {
+	if g.functions.Load() > 0 {
+		return
+	}
+	if g.run != nil {
+		g.endRun(end)
+	}
+	g.releaseRetained()
 }
 
 // reportInBackground releases the grant and reports its run, until the client is closed.
@@ -105,13 +121,13 @@ func (g *Grant) releaseAndReport(ctx context.Context, report *api.JobReport) err
 	return err
 }
 
-// FinishAndClose is Client.Close with the result of the hold's run. See
+// FinishAndClose is Client.Close with the result of the grant's run. See
 // lockapi.Grant.FinishAndClose.
-func (h Hold) FinishAndClose(ctx context.Context, end api.RunEnd) error {
-	g, c := h.grant, h.grant.session.client
+func (g *Grant) FinishAndClose(ctx context.Context, end api.RunEnd) error {
+	c := g.session.client
 	//fault:finish-closes-under-work false
 	if !c.running.cancel() {
-		return errors.Join(h.Finish(ctx, end), c.Close(ctx))
+		return errors.Join(g.Finish(ctx, end), c.Close(ctx))
 	}
 	if g.run == nil {
 		return c.Close(ctx)

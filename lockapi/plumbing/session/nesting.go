@@ -33,11 +33,11 @@ func isCampaign(ctx context.Context) bool { return ctx.Value(campaignKey{}) != n
 // A chain lists the grants in which work is nested, outermost first. It is immutable.
 type chain []link
 
-// A link is one grant of a chain. hold and contexts are set if that is a grant of this process.
+// A link is one grant of a chain. grant and contexts are set if that is a grant of this process.
 type link struct {
 	ref      api.GrantRef
-	hold     Hold
-	contexts *holdContexts
+	grant    *Grant
+	contexts *grantContexts
 }
 
 // Within returns a context whose acquires are nested in these grants, and in no others.
@@ -56,8 +56,8 @@ func (c chain) in(ctx context.Context) context.Context {
 	return context.WithValue(ctx, withinKey{}, c[max(0, len(c)-api.WithinMax):])
 }
 
-func (c chain) has(h Hold) bool {
-	return slices.ContainsFunc(c, func(l link) bool { return l.hold == h })
+func (c chain) has(g *Grant) bool {
+	return slices.ContainsFunc(c, func(l link) bool { return l.grant == g })
 }
 
 // union returns the chain followed by the other's links that it lacks.
@@ -71,18 +71,14 @@ func (c chain) union(other chain) chain {
 	return c
 }
 
-// refs returns the chain for a client's service or, if that is nil, for another process. To them, a
-// cached grant's next hold would look like the one in the chain. So refs omits holds that have
-// ended, and pins the others.
+// refs returns the chain for a client's service or, if that is nil, for another process.
 func (c chain) refs(to *Client) (all []api.GrantRef) {
 	for _, l := range c {
-		switch g := l.hold.grant; {
+		switch g := l.grant; {
 		case g == nil:
 			all = append(all, l.ref)
 		//fault:pending-release-encloses false
 		case g.release.background.Load(): // the service might still have it
-		//fault:ended-hold-encloses false
-		case !l.hold.pin():
 		case g.session.client == to:
 			all = append(all, l.ref)
 		default:
@@ -95,7 +91,7 @@ func (c chain) refs(to *Client) (all []api.GrantRef) {
 // markEnclosing records that an acquire of s is nested in the chain. s.mu must be held.
 func (c chain) markEnclosing(s *Session) {
 	for _, l := range c {
-		if g := l.hold.grant; g != nil && g.session == s {
+		if g := l.grant; g != nil && g.session == s {
 			g.release.enclosed = true
 		}
 	}

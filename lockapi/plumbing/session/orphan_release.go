@@ -2,19 +2,13 @@ package session
 
 import "github.com/lockd-io/lockd/fsm/api"
 
-const (
-	// orphanReleasesMax limits how many orphan releases a session has in flight.
-	orphanReleasesMax = 32
-	// awaitedReleasesMax is the limit if an acquire waits for them: a writer for a thousand cached
-	// readers, or any of the session's own after its whole cache has expired.
-	awaitedReleasesMax = api.WindowSize / 2
-)
+// orphanReleasesMax limits how many orphan releases a session has in flight.
+const orphanReleasesMax = 32
 
 // An orphanRelease ends a grant that the session holds but the application does not.
 type orphanRelease struct {
 	grant     api.GrantID
 	expired   bool
-	awaited   bool            // it was recalled, or has expired in the cache
 	used      bool            // the application held it, so its MinHold applies
 	job       *api.JobReport  // the result of its run, if any
 	withdraws *pendingAcquire // the acquire that it withdraws, if any
@@ -66,15 +60,7 @@ func (s *Session) releaseLater(d orphanRelease) {
 		s.expired++
 	}
 	s.releases = append(s.releases, d)
-	if s.releasers < orphanReleasesMax || d.awaited && s.releasers < awaitedReleasesMax {
-		s.releasers++
-		s.spawn(s.runOrphanReleases)
-	}
-}
-
-// hurryReleases treats all queued orphan releases as awaited. mu must be held.
-func (s *Session) hurryReleases() {
-	for range min(len(s.releases), awaitedReleasesMax-s.releasers) {
+	if s.releasers < orphanReleasesMax {
 		s.releasers++
 		s.spawn(s.runOrphanReleases)
 	}

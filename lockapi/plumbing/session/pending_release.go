@@ -35,8 +35,6 @@ func (s *Session) mayLeavePending(g *Grant) bool {
 		return false
 	case g.unused: // a close that overtook it would leave a min hold
 		return false
-	case g.cached != nil:
-		return false
 	}
 	// Deadlock detection would count the hold against its owner's acquires, and those nested in it.
 	return strings.HasPrefix(g.owner, admin.OwnerPrefix) && g.upgrades.running == 0 && !s.encloses(g)
@@ -48,7 +46,7 @@ func (s *Session) encloses(g *Grant) bool {
 		return false
 	}
 	for _, a := range s.acquires {
-		if slices.ContainsFunc(a.within, func(l link) bool { return l.hold.grant == g }) {
+		if slices.ContainsFunc(a.within, func(l link) bool { return l.grant == g }) {
 			return true
 		}
 	}

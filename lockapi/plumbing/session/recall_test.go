@@ -12,28 +12,30 @@ import (
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
-func TestOrdinaryHolderLearnsThatItIsWanted(t *testing.T) {
-	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
-		g := w.Acquire(w.client.Mutex("x"))
+//fault:recall-ignored
+//fault:recall-not-sent
+func TestHolderLearnsThatItIsWanted(t *testing.T) {
+	inPairWorld(t, func(t *testing.T, w pairWorld) {
+		g := w.Acquire(w.mine)
 		wanted := g.Wanted()
-		_, err := w.plain.TryAcquire(w.Ctx)
+		_, err := w.theirs.TryAcquire(w.Ctx)
 		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
 		require.False(t, isClosed(wanted), "a try counts as waiting")
-		next := w.Taking(w.plain.Acquire)
+		next := w.Taking(w.theirs.Acquire)
 		require.True(t, isClosed(wanted), "not wanted")
 		require.Equal(t, wanted, g.Wanted(), "the channel has changed")
 		w.wantSent(api.OpKeep, 1)
-		time.Sleep(10 * recallTimeout)
-		require.True(t, g.Valid(), "an ordinary holder had to respond")
+		time.Sleep(time.Hour)
+		require.True(t, g.Valid(), "the holder had to respond")
 		w.Release(g)
 		w.Release(<-next)
 	})
 }
 
 func TestWantedReportsAnEarlierWaiter(t *testing.T) {
-	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+	inPairWorld(t, func(t *testing.T, w pairWorld) {
 		g := w.Take(w.client.All(lockapi.Exclusive("y"), lockapi.Shared("x")).Acquire)
-		next := w.Taking(w.plain.Acquire)
+		next := w.Taking(w.theirs.Acquire)
 		require.True(t, isClosed(g.Wanted()), "not wanted")
 		w.Release(g)
 		w.Release(<-next)
@@ -41,9 +43,9 @@ func TestWantedReportsAnEarlierWaiter(t *testing.T) {
 }
 
 func TestConvertedGrantIsStillWanted(t *testing.T) {
-	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
-		g := w.Acquire(w.client.Mutex("x"))
-		next := w.Taking(w.plain.Acquire)
+	inPairWorld(t, func(t *testing.T, w pairWorld) {
+		g := w.Acquire(w.mine)
+		next := w.Taking(w.theirs.Acquire)
 		require.True(t, isClosed(g.Wanted()), "not wanted")
 		reader := w.Take(g.Downgrade)
 		require.True(t, isClosed(reader.Wanted()), "no longer wanted")
@@ -54,7 +56,7 @@ func TestConvertedGrantIsStillWanted(t *testing.T) {
 
 // The recall names the upgrade, which the client never sees.
 func TestGrantIsWantedAfterAnAbandonedUpgrade(t *testing.T) {
-	inCacheWorld(t, func(t *testing.T, w cacheWorld) {
+	inPairWorld(t, func(t *testing.T, w pairWorld) {
 		g := w.Take(w.client.RWMutex("x").RAcquire)
 		require.False(t, isClosed(g.Wanted()), "wanted without a waiter")
 		var next <-chan *lockapi.Grant
@@ -64,7 +66,7 @@ func TestGrantIsWantedAfterAnAbandonedUpgrade(t *testing.T) {
 			if c.Op != api.OpAcquire {
 				return r, err
 			}
-			next = w.Taking(w.plain.Acquire)
+			next = w.Taking(w.theirs.Acquire)
 			giveUp()
 			return sessiontest.Hang(ctx)
 		}, nil)
@@ -74,5 +76,33 @@ func TestGrantIsWantedAfterAnAbandonedUpgrade(t *testing.T) {
 		require.True(t, g.Valid(), "not wanted")
 		w.Release(g)
 		w.Release(<-next)
+	})
+}
+
+func TestRecallThatOvertakesAConvertedGrant(t *testing.T) {
+	inPairWorld(t, func(t *testing.T, w pairWorld) {
+		g := w.Acquire(w.mine)
+		require.False(t, isClosed(g.Wanted()), "wanted without a waiter")
+		var next <-chan *lockapi.Grant
+		w.line.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			r, err := pass()
+			if c.Op == api.OpAcquire {
+				next = w.Taking(w.theirs.Acquire)
+			}
+			return r, err
+		}, nil)
+		reader := w.Take(g.Downgrade)
+		require.True(t, isClosed(reader.Wanted()), "not wanted")
+		w.Release(reader)
+		w.Release(<-next)
+	})
+}
+
+func TestWantedWithoutRecalls(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		line := &sessiontest.Line{Backend: w.Machine.Another()}
+		g := w.Acquire(w.clientOf(&sessiontest.Limited{Backend: line}, lockapi.Options{}).Mutex("x"))
+		require.False(t, isClosed(g.Wanted()), "wanted without a waiter")
+		require.Empty(t, line.Sent(api.OpKeep))
 	})
 }

@@ -36,6 +36,8 @@ func (r *releaseState) await() <-chan struct{} {
 // Release ends the grant, and retries in the background if ctx ends before the response. See
 // lockapi.Grant.Release.
 func (g *Grant) Release(ctx context.Context) error {
+	ctx, cancel := g.outlast(ctx)
+	defer cancel()
 	s := g.session
 	s.mu.Lock()
 	now := s.now()

@@ -78,8 +78,6 @@ func (s *Session) maintain() {
 	now := s.now()
 	s.expire(now)
 	s.warnIfDue(now)
-	s.keepRecalled(now)
-	s.sweepCache(now)
 	s.hedgeIfDue(now)
 	s.renewIfDue(now)
 	s.renewals.nextCheck = s.maintainAt(now)
@@ -105,9 +103,6 @@ func (s *Session) maintainAt(now time.Duration) time.Duration {
 	if at, ok := s.nextExpiry(); ok {
 		next = min(next, at)
 	}
-	if at, ok := s.cacheDueAt(); ok {
-		next = min(next, at)
-	}
 	if at, ok := s.warnAt(); ok {
 		next = min(next, at)
 	}
@@ -117,9 +112,6 @@ func (s *Session) maintainAt(now time.Duration) time.Duration {
 // renewIfDue sends a renewal if one is due or was requested. mu must be held.
 func (s *Session) renewIfDue(now time.Duration) {
 	r := &s.renewals
-	if len(s.cache.grants) > 0 {
-		r.next = min(r.next, s.renewCacheAt())
-	}
 	if r.lastEvent > s.seen && r.inFlight == 0 {
 		r.next = min(r.next, r.sent+missedAfter)
 	}
@@ -176,8 +168,7 @@ func (s *Session) creditRenewal(r *renewal, result *api.Result) {
 	s.credit(r.sent, s.now(), result)
 	if result.Status == api.StatusOK {
 		s.renewals.lastEvent = max(s.renewals.lastEvent, result.LastEvent())
-		s.cache.lease.Renewed(result, s.seen)
-		s.publishCacheLease()
+		s.watermark.Renewed(result, s.seen)
 	}
 }
 

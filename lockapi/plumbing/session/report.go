@@ -9,8 +9,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A Report describes the end of an acquire or the loss of a grant: see lockapi.Report.
-type Report struct {
+// A HookEvent describes the end of an acquire or the loss of a grant: see lockapi.Report.
+type HookEvent struct {
 	Lost   bool
 	Specs  []api.LockSpec
 	Token  api.Token
@@ -20,8 +20,8 @@ type Report struct {
 	Err    error
 }
 
-// A Hook receives reports: see lockapi.Options.OnReport.
-type Hook func(context.Context, Report)
+// A Hook receives those events: see lockapi.Options.OnReport.
+type Hook func(context.Context, HookEvent)
 
 // And returns a hook that calls h and then next. Either can be nil.
 func (h Hook) And(next Hook) Hook {
@@ -31,7 +31,7 @@ func (h Hook) And(next Hook) Hook {
 	case next == nil:
 		return h
 	}
-	return func(ctx context.Context, r Report) {
+	return func(ctx context.Context, r HookEvent) {
 		h(ctx, r)
 		next(ctx, r)
 	}
@@ -39,7 +39,7 @@ func (h Hook) And(next Hook) Hook {
 
 // acquireAndReport is Acquire with a hook.
 func (c *Client) acquireAndReport(ctx context.Context, q *Request, wait bool, hook Hook) (*Grant, error) {
-	r := Report{Specs: q.Specs}
+	r := HookEvent{Specs: q.Specs}
 	if q.Specs == nil {
 		r.Specs = []api.LockSpec{q.Spec}
 	}
@@ -55,7 +55,7 @@ func (c *Client) acquireAndReport(ctx context.Context, q *Request, wait bool, ho
 	returned := false
 	defer func() {
 		if !returned { // the hook has panicked, so the caller cannot release the grant
-			c.Go(Hold{g, r.Token}.Discard)
+			c.Go(g.Discard)
 		}
 	}()
 	hook(ctx, r)
@@ -64,11 +64,10 @@ func (c *Client) acquireAndReport(ctx context.Context, q *Request, wait bool, ho
 	return g, nil
 }
 
-// A lossWatch reports the loss of one hold. It is immutable.
+// A lossWatch reports the loss of one grant. It is immutable.
 type lossWatch struct {
 	ctx   context.Context
 	hook  Hook
-	token api.Token // the hold's, because a cached grant's next hold gets its own watch only later
 	since time.Duration
 }
 
@@ -80,9 +79,9 @@ func (g *Grant) ReportLoss(ctx context.Context) {
 	}
 }
 
-// watchLoss reports the loss of the grant's current hold, even if it has already happened.
+// watchLoss reports the loss of the grant, even if it has already happened.
 func (g *Grant) watchLoss(ctx context.Context, hook Hook, since time.Duration) {
-	w := &lossWatch{context.WithoutCancel(ctx), hook, g.token, since}
+	w := &lossWatch{context.WithoutCancel(ctx), hook, since}
 	g.session.mu.Lock()
 	defer g.session.unlock()
 	g.watch = w
@@ -92,9 +91,10 @@ func (g *Grant) watchLoss(ctx context.Context, hook Hook, since time.Duration) {
 }
 
 // lost reports a loss on a new goroutine, so that the hook cannot delay the session. Session.mu
-// must be held, and a cached grant must be pinned.
+// must be held.
 func (g *Grant) lost(cause error) {
-	if w := g.watch; w != nil && w.token == g.token {
-		go w.hook(w.ctx, Report{Lost: true, Specs: g.specs(), Token: w.token, Held: g.session.now() - w.since, Err: cause})
+	if w := g.watch; w != nil {
+		held := g.session.now() - w.since
+		go w.hook(w.ctx, HookEvent{Lost: true, Specs: g.specs(), Token: g.token, Held: held, Err: cause})
 	}
 }

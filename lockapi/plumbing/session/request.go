@@ -24,7 +24,6 @@ type Request struct {
 	MinHold    time.Duration
 	MaxWaiters int // 0 means no limit
 	HoldKey    string
-	Cache      time.Duration // how long the lock is kept after its release; 0 means not at all
 	// Invalid, if set, is the error for arguments that the other fields cannot represent.
 	Invalid error
 	// ReentersLost lets the owner re-enter its retained grant, for a caller that cannot fail, and
@@ -66,7 +65,7 @@ func (c *Client) acquire(ctx context.Context, q *Request, wait bool, queued *boo
 	return nil, c.explainInherited(within, err)
 }
 
-// acquireWithin is acquire for an open client. It fails once a hold of the chain is lost.
+// acquireWithin is acquire for an open client. It fails once a grant of the chain is lost.
 func (c *Client) acquireWithin(
 	ctx context.Context, q *Request, within chain, wait bool, queued *bool,
 ) (g *Grant, err error) {
@@ -74,11 +73,6 @@ func (c *Client) acquireWithin(
 	enclosing := within.open()
 	if err := enclosing.loss(); err != nil {
 		return nil, err
-	}
-	if q.Cache > 0 {
-		if g := c.acquireLocally(ctx, q, within); g != nil {
-			return g, nil
-		}
 	}
 	if err := c.Validate(q); err != nil {
 		return nil, err
@@ -88,7 +82,7 @@ func (c *Client) acquireWithin(
 	if !wait && c.dialer != nil {
 		g, err = c.try(ctx, q, queued)
 	} else {
-		g, err = c.acquireRemotely(ctx, q, wait, queued)
+		g, err = c.acquireInSessions(ctx, q, wait, queued)
 	}
 	if err == nil {
 		//fault:grant-delivered-after-outer-loss skip
@@ -121,8 +115,8 @@ func (g *Grant) checkDelivery(q *Request, enclosing chain) error {
 	return err
 }
 
-// acquireRemotely is acquire for a valid request that the cache cannot serve.
-func (c *Client) acquireRemotely(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
+// acquireInSessions sends a valid request in one session after another, until it has an outcome.
+func (c *Client) acquireInSessions(ctx context.Context, q *Request, wait bool, queued *bool) (*Grant, error) {
 	var membership context.Context // of a tick
 	var began time.Time            // likewise
 	if q.Job != nil && q.Job.Tick != nil {

@@ -59,10 +59,6 @@ func (s *Session) retain(g *Grant) {
 	if g.contexts != nil && g.contexts.notifications > 0 {
 		s.beginGrace(g, notified)
 	}
-	if g.cached != nil {
-		//fault:retained-grant-stays-cached skip
-		s.keep(g) // otherwise a recall would end it
-	}
 }
 
 func (g *Grant) warnRetained() {
@@ -140,7 +136,7 @@ func (s *Session) releaseIfRetained(g *Grant) bool {
 
 // releaseExpired releases an expired grant ahead of the session's later acquires. mu must be held.
 func (s *Session) releaseExpired(g *Grant) {
-	release := orphanRelease{grant: g.id, expired: true, used: !g.unused, awaited: g.cached != nil}
+	release := orphanRelease{grant: g.id, expired: true, used: !g.unused}
 	if g.run != nil {
 		// A separate report would come after a waiting tick has got the slot (R3).
 		//fault:release-precedes-result skip

@@ -32,24 +32,21 @@ func (w *world) releaseLost(g *lockapi.Grant) {
 }
 
 //fault:release-under-work
-//fault:retained-grant-stays-cached
 func TestLockOutlastsTheWork(t *testing.T) {
-	for _, cacheTime := range []time.Duration{0, time.Minute} {
-		inWorld(t, func(t *testing.T, w *world) {
-			c, _ := w.Client(lockapi.Options{})
-			err := c.Mutex("x").WithCache(cacheTime).Do(w.Ctx, func(ctx context.Context, _ lockapi.Token) error {
-				w.Stall(ttl)
-				require.ErrorIs(t, context.Cause(ctx), lockapi.ErrLost)
-				w.wantRetained(c, 5*ttl)
-				w.Release(w.Acquire(c.Mutex("other")))
-				require.ErrorIs(t, errorOf(c.Mutex("x").Acquire(context.WithoutCancel(ctx))), lockapi.ErrLost)
-				w.wantRetained(c, 5*ttl) // a background task has seen the loss, but the work has not
-				return nil
-			})
-			require.ErrorIs(t, err, lockapi.ErrLost)
-			w.WantIdle("x")
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		err := c.Mutex("x").Do(w.Ctx, func(ctx context.Context, _ lockapi.Token) error {
+			w.Stall(ttl)
+			require.ErrorIs(t, context.Cause(ctx), lockapi.ErrLost)
+			w.wantRetained(c, 5*ttl)
+			w.Release(w.Acquire(c.Mutex("other")))
+			require.ErrorIs(t, errorOf(c.Mutex("x").Acquire(context.WithoutCancel(ctx))), lockapi.ErrLost)
+			w.wantRetained(c, 5*ttl) // a background task has seen the loss, but the work has not
+			return nil
 		})
-	}
+		require.ErrorIs(t, err, lockapi.ErrLost)
+		w.WantIdle("x")
+	})
 }
 
 func TestLockOutlastsALocker(t *testing.T) {

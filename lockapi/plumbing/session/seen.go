@@ -9,7 +9,7 @@ import (
 )
 
 // The calls in this file start a grace period (retain.go), so make them only for a program that
-// gets their result. A library that watches a grant for its own purposes uses Hold.Cause or
+// gets their result. A library that watches a grant for its own purposes uses Grant.Cause or
 // Unnoticed. Otherwise it would free a lock under work that knows of no loss.
 
 // A lossError is the error of an acquire that would re-enter its owner's lost grants.
@@ -36,18 +36,18 @@ func (g *Grant) see() {
 	g.session.beginGrace(g, checked)
 }
 
-// seen returns the result of the program's call on the hold. It does not count for enclosing holds:
+// seen returns the result of the program's call on the grant. It does not count for enclosing grants:
 // the caller might be a background goroutine, whose error their work never gets.
-func (h Hold) seen(err error) error {
+func (g *Grant) seen(err error) error {
 	if errors.Is(err, backend.ErrLost) {
-		h.grant.see()
+		g.see()
 	}
 	return err
 }
 
-// check returns the hold's deadline, or why its work must stop.
-func (h Hold) check() (until time.Duration, err error) {
-	g, s := h.grant, h.grant.session
+// check returns the grant's deadline, or why its work must stop.
+func (g *Grant) check() (until time.Duration, err error) {
+	s := g.session
 	var enclosing chain
 	s.mu.Lock()
 	s.expire(s.now())
@@ -59,33 +59,33 @@ func (h Hold) check() (until time.Duration, err error) {
 		enclosing = g.contexts.enclosing
 	}
 	s.unlock()
-	if !valid || !h.ifCurrent(nil) {
-		return 0, h.seen(h.Cause())
+	if !valid {
+		return 0, g.seen(g.Cause())
 	}
 	return until, enclosing.loss()
 }
 
-// Err is Cause for the program. Under a function, it also reports the loss of an enclosing hold.
-func (h Hold) Err() error {
-	_, err := h.check()
+// Err is Cause for the program. Under a function, it also reports the loss of an enclosing grant.
+func (g *Grant) Err() error {
+	_, err := g.check()
 	return err
 }
 
-// ValidUntil returns when the hold ends without a further renewal, or the zero time if Err fails.
-func (h Hold) ValidUntil() time.Time {
-	until, err := h.check()
+// ValidUntil returns when the grant ends without a further renewal, or the zero time if Err fails.
+func (g *Grant) ValidUntil() time.Time {
+	until, err := g.check()
 	if err != nil {
 		return time.Time{}
 	}
-	return h.grant.session.wallTime(until)
+	return g.session.wallTime(until)
 }
 
-// Done returns a channel that is closed when the hold ends.
-func (h Hold) Done() <-chan struct{} {
-	s := h.grant.session
+// Done returns a channel that is closed when the grant ends.
+func (g *Grant) Done() <-chan struct{} {
+	s := g.session
 	s.mu.Lock()
-	c, _ := h.contextsLocked()
-	h.addNotification(c)
+	c := g.contextsLocked()
+	g.addNotification(c)
 	ended := c.cause != nil
 	s.unlock()
 	if ended {
@@ -94,17 +94,17 @@ func (h Hold) Done() <-chan struct{} {
 	return c.done
 }
 
-// addNotification records that the program has asked to be notified of the hold's end. Session.mu
+// addNotification records that the program has asked to be notified of the grant's end. Session.mu
 // must be held.
-func (h Hold) addNotification(c *holdContexts) {
+func (g *Grant) addNotification(c *grantContexts) {
 	c.notifications++
 	if errors.Is(c.cause, backend.ErrLost) {
-		h.grant.session.beginGrace(h.grant, notified)
+		g.session.beginGrace(g, notified)
 	}
 }
 
 type unnoticed struct{ context.Context }
 
-// Unnoticed returns an empty context. If it is the direct parent of a hold's Context, that does not
+// Unnoticed returns an empty context. If it is the direct parent of a grant's Context, that does not
 // count as notifying the program.
 func Unnoticed() context.Context { return unnoticed{context.Background()} }

@@ -130,23 +130,21 @@ func TestGracePeriodStartsAtTheFirstCall(t *testing.T) {
 			"Upgrade":     func() { _, _ = g.Upgrade(w.Ctx) },
 			"StoreWithin": func() { assert.ErrorIs(t, c.StoreWithin(nested, g.Name, "v"), lockapi.ErrLost) },
 		} {
-			for _, cacheTime := range []time.Duration{0, time.Minute} {
-				m := c.Mutex(name).WithCache(cacheTime)
-				earlier := w.Acquire(m)
-				w.Release(earlier)
-				g = w.Acquire(m)
-				ctx, cancel := g.Context(w.Ctx)
-				cancel() // so it notifies nobody
-				nested = context.WithoutCancel(ctx)
-				w.outage()
-				<-earlier.Done()
-				require.ErrorIs(t, earlier.Err(), lockapi.ErrNotHeld)
-				w.wantHeldAfter(2*gracePeriod, name, true)
-				call()
-				w.wantHeldAfter(gracePeriod-1, name, true)
-				call()
-				w.wantHeldAfter(1, name, false)
-			}
+			m := c.Mutex(name)
+			earlier := w.Acquire(m)
+			w.Release(earlier)
+			g = w.Acquire(m)
+			ctx, cancel := g.Context(w.Ctx)
+			cancel() // so it notifies nobody
+			nested = context.WithoutCancel(ctx)
+			w.outage()
+			<-earlier.Done()
+			require.ErrorIs(t, earlier.Err(), lockapi.ErrNotHeld)
+			w.wantHeldAfter(2*gracePeriod, name, true)
+			call()
+			w.wantHeldAfter(gracePeriod-1, name, true)
+			call()
+			w.wantHeldAfter(1, name, false)
 		}
 	})
 }

@@ -108,7 +108,7 @@ func (s *Session) doHedged(ctx context.Context, c *api.Command) (api.Result, err
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	hedged := make(chan response, 1)
-	hedge := time.AfterFunc(s.hedgeDelay(c), func() {
+	hedge := time.AfterFunc(s.ttl/hedgeDivisor, func() {
 		r, err := s.do(ctx, c, retryAlways)
 		if err == nil {
 			cancel() // do not wait for the first attempt
@@ -124,15 +124,6 @@ func (s *Session) doHedged(ctx context.Context, c *api.Command) (api.Result, err
 		return second.r, second.err
 	}
 	return r, err
-}
-
-// hedgeDelay returns when to send c a second time. An OpKeep must beat the deadline of a recall,
-// however long the TTL is.
-func (s *Session) hedgeDelay(c *api.Command) time.Duration {
-	if c.Op == api.OpKeep {
-		return min(s.ttl, time.Duration(api.RecallTimeout)) / hedgeDivisor
-	}
-	return s.ttl / hedgeDivisor
 }
 
 // complete numbers an urgent command if necessary, and sends it until there is a response. The
@@ -187,7 +178,6 @@ func (s *Session) credit(sent, now time.Duration, r *api.Result) {
 	if !s.lease.Credit(sent, r) {
 		return
 	}
-	s.publishCacheLease()
 	s.deniedSince = 0
 	s.checkAverted(now)
 	if s.credited != nil {

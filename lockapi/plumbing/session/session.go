@@ -51,7 +51,7 @@ type Session struct {
 	closing bool          // set by Client.Close
 	lease   lease.Lease
 	ended   []ending // unlock cancels their contexts
-	// hasContexts says that one of its holds has had a context or a Done channel.
+	// hasContexts says that one of its grants has had a context or a Done channel.
 	hasContexts bool
 
 	window   window
@@ -63,10 +63,9 @@ type Session struct {
 	grants   map[api.GrantID]*Grant      // those that have not ended
 	retained map[api.GrantID]*retention  // those that have expired, and are not released yet
 	storing  map[string]chan struct{}    // names with a Store in flight; closed when it finishes
-	held     int                         // grants that the application holds, or has left in the cache
+	held     int                         // grants that the application holds
 	warned   bool                        // OnWarning was called with WarnEndangered
 	maxHolds grantHeap                   // held grants with a MaxHold
-	cache    cache
 
 	releases  []orphanRelease // grants to release in the background
 	releasers int             // goroutines that release them
@@ -76,6 +75,7 @@ type Session struct {
 
 	seen      api.EventID               // every event up to this one has arrived
 	ahead     map[api.EventID]struct{}  // later events that have arrived
+	watermark lease.Watermark           // a renewal before which all events have been handled
 	lostEarly map[api.GrantID]earlyLoss // losses that overtook their grant
 	renewals  renewals
 	credited  chan struct{} // closed at the next credit; nil until a caller waits
@@ -214,7 +214,7 @@ func (s *Session) cause() error {
 // An ending is an ended grant whose context must still be canceled.
 type ending struct {
 	grant    *Grant
-	contexts *holdContexts // can be nil
+	contexts *grantContexts // can be nil
 }
 
 // unlock releases mu and then cancels the contexts of ended grants, which can run application code.

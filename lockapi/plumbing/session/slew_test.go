@@ -24,7 +24,6 @@ func TestSlewedClock(t *testing.T) {
 		}{
 			"session":  {ttl, func(m *lockapi.Mutex) *lockapi.Mutex { return m }},
 			"max hold": {ttl, func(m *lockapi.Mutex) *lockapi.Mutex { return m.WithMaxHold(5 * time.Second) }},
-			"cached":   {time.Hour, func(m *lockapi.Mutex) *lockapi.Mutex { return m.WithCache(time.Hour) }},
 		} {
 			t.Run(name+"/"+kind, func(t *testing.T) {
 				inWorld(t, func(t *testing.T, w *world) {
@@ -82,7 +81,6 @@ func TestSamplesNeverLowerADeadline(t *testing.T) {
 			c, l := w.Client(lockapi.Options{})
 			promised := map[*lockapi.Grant]time.Time{
 				w.Acquire(c.Mutex("plain")):                              {},
-				w.Acquire(c.Mutex("cached").WithCache(time.Hour)):        {},
 				w.Acquire(c.Mutex("short").WithMaxHold(6 * time.Second)): {},
 				w.Acquire(c.Mutex("long").WithMaxHold(11 * time.Second)): {},
 			}

@@ -12,7 +12,9 @@ import (
 )
 
 // Store stores the value of the grant's only lock.
-func (g *Grant) Store(ctx context.Context, value string) error {
+func (g *Grant) Store(ctx context.Context, value string) error { return g.seen(g.store(ctx, value)) }
+
+func (g *Grant) store(ctx context.Context, value string) error {
 	s := g.session
 	if len(g.rest) > 0 {
 		return fmt.Errorf("%w: the grant has several locks: name one with Client.StoreWithin", backend.ErrInvalid)
@@ -59,13 +61,13 @@ func (c *Client) Store(ctx context.Context, name, value string) error {
 	return storeError(r, sent, err)
 }
 
-// seeLossOf returns the error for the program if a hold of this name is lost. c must be a result of
+// seeLossOf returns the error for the program if a grant of this name is lost. c must be a result of
 // open.
 func (c chain) seeLossOf(name string) error {
 	hasName := func(spec api.LockSpec) bool { return spec.Name == name }
 	for _, l := range c {
-		if err := l.cause(); errors.Is(err, backend.ErrLost) && slices.ContainsFunc(l.hold.grant.specs(), hasName) {
-			return l.hold.seen(err)
+		if err := l.cause(); errors.Is(err, backend.ErrLost) && slices.ContainsFunc(l.grant.specs(), hasName) {
+			return l.grant.seen(err)
 		}
 	}
 	return nil

@@ -31,8 +31,8 @@ type refusal interface {
 	Refused() bool
 }
 
-// try is acquireRemotely for a caller that would rather go on without the lock. It outlasts an
-// election, but not a cluster in which no node runs.
+// try is acquireInSessions for a caller that would rather go on without the lock. It outlasts
+// an election, but not a cluster in which no node runs.
 func (c *Client) try(ctx context.Context, q *Request, queued *bool) (*Grant, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -42,7 +42,7 @@ func (c *Client) try(ctx context.Context, q *Request, queued *bool) (*Grant, err
 		}
 	})
 	defer overdue.Stop()
-	g, err := c.acquireRemotely(ctx, q, false, queued)
+	g, err := c.acquireInSessions(ctx, q, false, queued)
 	switch {
 	case !errors.Is(err, context.Canceled) || !errors.Is(context.Cause(ctx), errRefused):
 		return g, err

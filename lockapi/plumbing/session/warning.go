@@ -89,12 +89,11 @@ func (s *Session) warnLost(cause error) {
 	}
 }
 
-// heldGrants returns the grants that the application holds. It retires the cached ones, so that
-// none changes hands before the callback sees it.
+// heldGrants returns the grants that the application holds.
 func (s *Session) heldGrants() []*Grant {
 	all := make([]*Grant, 0, s.held)
 	for _, g := range s.grants {
-		if g.confirmed && (g.cached == nil || !s.retire(g)) {
+		if g.confirmed {
 			all = append(all, g)
 		}
 	}

@@ -2,7 +2,10 @@ package session_test
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
@@ -31,3 +34,40 @@ func (w *world) clientOf(b backend.Backend, o lockapi.Options) *lockapi.Client {
 }
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
+
+// A pairWorld has two clients, and a handle on "x" from each.
+type pairWorld struct {
+	*sessiontest.World
+	client, other *lockapi.Client
+	line          *sessiontest.Line // the client's
+	mine, theirs  *lockapi.Mutex
+}
+
+func inPairWorld(t *testing.T, f func(t *testing.T, w pairWorld)) {
+	t.Helper()
+	sessiontest.InWorld(t, func(t *testing.T, world *sessiontest.World) {
+		w := pairWorld{World: world}
+		w.client, w.line = w.Client(lockapi.Options{TTL: time.Minute})
+		w.other, _ = w.Client(lockapi.Options{TTL: time.Minute})
+		w.mine, w.theirs = w.client.Mutex("x"), w.other.Mutex("x")
+		f(t, w)
+	})
+}
+
+func (w pairWorld) wantSent(op api.Op, want int) {
+	w.T.Helper()
+	synctest.Wait()
+	if got := len(w.line.Sent(op)); got != want {
+		w.T.Fatalf("sent %s %d times, want %d", op, got, want)
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	synctest.Wait()
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

@@ -46,7 +46,6 @@ func ViewResponse(v backend.View) *lockdv1.InspectResponse {
 func LockMessage(l *api.LockView) *lockdv1.Lock {
 	m := &lockdv1.Lock{
 		Name: l.Name, Kind: lockdv1.Kind(l.Kind), Limit: uint32(l.Limit), Holds: l.Holds, Waits: l.Waits,
-		Cached: l.Cached,
 	}
 	for i := range l.Holders {
 		h := &l.Holders[i]
@@ -54,7 +53,7 @@ func LockMessage(l *api.LockView) *lockdv1.Lock {
 			Session: uint64(h.Session), Label: h.Label, Identity: h.Identity, Owner: h.Owner, Mode: lockdv1.Mode(h.Mode),
 			Permits: uint32(h.Permits), Count: h.Count, Token: uint64(h.Token),
 			HeldNanos: int64(h.Held), ExpiresNanos: int64(h.Expires),
-			Cached: h.Cached, Listens: h.Listens, Recalled: h.Recalled,
+			Listens: h.Listens, Recalled: h.Recalled,
 		})
 	}
 	for i := range l.Waiters {
@@ -94,14 +93,14 @@ func ViewOf(m *lockdv1.InspectResponse) backend.View {
 func LockOf(m *lockdv1.Lock) api.LockView {
 	l := api.LockView{
 		Name: m.GetName(), Kind: api.Kind(m.GetKind()), Limit: api.Permits(m.GetLimit()),
-		Holds: m.GetHolds(), Waits: m.GetWaits(), Cached: m.GetCached(),
+		Holds: m.GetHolds(), Waits: m.GetWaits(),
 	}
 	for _, h := range m.GetHolders() {
 		l.Holders = append(l.Holders, api.HolderView{
 			Session: api.SessionID(h.GetSession()), Label: h.GetLabel(), Owner: h.GetOwner(), Mode: api.Mode(h.GetMode()),
 			Permits: api.Permits(h.GetPermits()), Count: h.GetCount(), Token: api.Token(h.GetToken()),
 			Held: api.Duration(h.GetHeldNanos()), Expires: api.Duration(h.GetExpiresNanos()), Identity: h.GetIdentity(),
-			Cached: h.GetCached(), Listens: h.GetListens(), Recalled: h.GetRecalled(),
+			Listens: h.GetListens(), Recalled: h.GetRecalled(),
 		})
 	}
 	for _, w := range m.GetWaiters() {

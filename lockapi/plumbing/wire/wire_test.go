@@ -179,7 +179,6 @@ func FuzzFrames(f *testing.F) {
 func TestEnumerationsAgree(t *testing.T) {
 	statuses := map[lockdv1.Status]api.Status{
 		lockdv1.Status_STATUS_DEADLOCK:       api.StatusDeadlock,
-		lockdv1.Status_STATUS_RECALL_TIMEOUT: api.StatusRecallTimeout,
 		lockdv1.Status_STATUS_ENDING:         api.StatusEnding,
 		lockdv1.Status_STATUS_LIMIT_CONFLICT: api.StatusLimitConflict, lockdv1.Status_STATUS_NOBODY: api.StatusBadBeneficiary,
 		lockdv1.Status_STATUS_OK: api.StatusOK, lockdv1.Status_STATUS_QUEUED: api.StatusQueued,

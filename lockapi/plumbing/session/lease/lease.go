@@ -1,6 +1,6 @@
 // Package lease computes how long a client may rely on its grants, by its own clock. It is the
 // client's half of the lease argument: docs/internals/leases.md defines the rules L1 to L6 and
-// C1 to C4 that are cited here.
+// C2 that are cited here.
 //
 // Its types are plain values that never read a clock. A local time is a time.Duration on the
 // client's clock, since any fixed moment. A grant is valid while the local time is before its
@@ -85,8 +85,8 @@ func (l *Lease) Deadline() time.Duration {
 // promised is its previous deadline, or 0. A slow command must not move that backward (L6): the
 // work is canceled at the deadline, and might have planned by the earlier promise.
 func (l *Lease) HoldDeadline(until api.Instant, promised time.Duration) time.Duration {
-	//fault:max-hold-ignored l.spanTo(until, l.ttl) -> l.ttl
-	span := l.spanTo(until, l.ttl)
+	//fault:max-hold-ignored l.spanTo(until) -> l.ttl
+	span := l.spanTo(until)
 	deadline := l.newest.sent + span
 	// The clocks drift from the sample on, which can be long before the grant. l.margin is the
 	// lesser only if both are the same clock: see New.
@@ -105,11 +105,11 @@ func (l *Lease) IsStale(until api.Instant, now time.Duration) bool {
 	return Margin(span) > MarginMin && now-l.newest.sent > span/2
 }
 
-// spanTo returns the machine time from the newest sample to u, but at most horizon (L2). That
+// spanTo returns the machine time from the newest sample to u, but at most the TTL (L2). That
 // limits how long a clock error has an effect.
-func (l *Lease) spanTo(u api.Instant, horizon time.Duration) time.Duration {
+func (l *Lease) spanTo(u api.Instant) time.Duration {
 	span := time.Duration(u.Sub(l.newest.at))
 	//fault:old-sample-counts skip
-	span = min(span, horizon)
+	span = min(span, l.ttl)
 	return span
 }

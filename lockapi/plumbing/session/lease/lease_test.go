@@ -80,15 +80,12 @@ func TestDeadlinesComeFirst(t *testing.T) {
 		h := newHistory(t, ttl)
 		granted := h.command(ttl / 2)
 		until := granted + time.Duration(rapid.Int64Range(0, int64(20*ttl)).Draw(t, "max hold"))
-		var cache Cache
-		cache.Admit(h.lease, api.Instant(granted), 0)
 		var hold time.Duration
 		for renewed := granted; h.machine < until && rapid.IntRange(0, 30).Draw(t, "renews") > 0; {
 			hold = h.lease.HoldDeadline(api.Instant(until), hold)
 			for what, d := range map[string]struct{ own, service time.Duration }{
 				"session":  {h.lease.Deadline(), renewed + ttl},
 				"max hold": {hold, until},
-				"cache":    {cache.Deadline(h.lease), granted + recallTimeout},
 			} {
 				if latest := h.localAt(h.machine, d.service); d.own > latest {
 					t.Fatalf("the lease on the %s ends at %v, the service's at %v", what, d.own, latest)
@@ -125,14 +122,12 @@ func TestMaxHoldAfterAWait(t *testing.T) {
 func TestDeadlinesDoNotMoveBack(t *testing.T) {
 	l := newLease(10 * s)
 	credit(l, 100*s, 5*s)
-	var cache Cache
-	cache.Admit(l, api.Instant(5*s), 0)
 	hold := l.HoldDeadline(api.Instant(11*s), 0)
 	credit(l, 101*s, 8*s)
 	credit(l, 96*s, s)
 	hold = l.HoldDeadline(api.Instant(11*s), hold)
-	if hold != 105400*time.Millisecond || cache.Deadline(l) != 100*s+CacheTerm || l.Deadline() != 110*s {
-		t.Errorf("the max hold ends at %v, the cache at %v, the session at %v", hold, cache.Deadline(l), l.Deadline())
+	if hold != 105400*time.Millisecond || l.Deadline() != 110*s {
+		t.Errorf("the max hold ends at %v, the session at %v", hold, l.Deadline())
 	}
 }
 

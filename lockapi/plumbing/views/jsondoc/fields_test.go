@@ -44,13 +44,13 @@ func TestEventJSON(t *testing.T) {
 
 func TestAskedJSON(t *testing.T) {
 	d := jsondoc.NewAsked(api.LockView{Name: "x", Holds: 2, Holders: []api.HolderView{
-		{Owner: note.String(), Held: api.Second}, {Session: 1, Identity: "i", Cached: true, Listens: true, Recalled: true},
+		{Owner: note.String(), Held: api.Second}, {Session: 1, Identity: "i", Listens: true, Recalled: true},
 	}})
 	h := d.NotListening[0]
 	wantJSON(t, []any{h.Who, h.Why, h.HeldMS}, `["anna","freeze",2000]`)
 	d.NotListening = d.NotListening[1:]
 	wantJSON(t, d, `{"name":"x","holder_count":2,"asked":[{"session":"1","label":"","identity":"i","owner":"","mode":"",
-		"permits":0,"count":0,"token":"0","held_ms":0,"expires_in_ms":0,"cached":true,"listens":true,"wanted":true}],
+		"permits":0,"count":0,"token":"0","held_ms":0,"expires_in_ms":0,"listens":true,"wanted":true}],
 		"not_listening":[]}`)
 }
 

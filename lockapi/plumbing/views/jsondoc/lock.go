@@ -88,7 +88,6 @@ type Holder struct {
 	Manual      bool          `json:"manual,omitempty"`   // it is a manual hold
 	KeyHash     string        `json:"key_hash,omitempty"` // by which a client recognizes its own manual hold
 
-	Cached  bool `json:"cached,omitempty"`  // its client keeps it for reuse, and might not be using it
 	Listens bool `json:"listens,omitempty"` // it accepts recalls
 	Wanted  bool `json:"wanted,omitempty"`  // it has been recalled
 }
@@ -147,7 +146,7 @@ func NewLock(v api.LockView) Lock {
 			Mode:    backend.ModeName(h.Mode),
 			Permits: h.Permits,
 			Count:   h.Count, Token: h.Token, HeldMS: millis(h.Held + api.Duration(n.Before)), ExpiresInMS: expiry(h),
-			Who: n.Holder(), Why: n.Why(), Cached: h.Cached, Listens: h.Listens, Wanted: h.Recalled,
+			Who: n.Holder(), Why: n.Why(), Listens: h.Listens, Wanted: h.Recalled,
 			Manual: n.Operation == admin.NoteByHand, KeyHash: n.KeyHash,
 		})
 	}

@@ -70,11 +70,11 @@ func TestViewKeepsWhatTheDocumentShows(t *testing.T) {
 	const ms = api.Millisecond
 	note := admin.Note{Who: "anna", Identity: "ops", Operation: admin.NoteByHand, KeyHash: api.HashHoldKey("k")}
 	want := api.LockView{
-		Name: "a/x", Kind: api.KindSemaphore, Limit: 9, Holds: 3, Cached: 1, Waits: 2,
+		Name: "a/x", Kind: api.KindSemaphore, Limit: 9, Holds: 3, Waits: 2,
 		Holders: []api.HolderView{
 			{
 				Session: 1, Label: "l", Identity: "i", Owner: "o", Mode: api.Counted, Permits: 2, Count: 3, Token: 4,
-				Held: 5 * ms, Expires: 6 * ms, Cached: true, Listens: true, Recalled: true,
+				Held: 5 * ms, Expires: 6 * ms, Listens: true, Recalled: true,
 			},
 			{Owner: note.String(), Identity: "ops", Mode: api.Exclusive, Held: 7 * ms, Expires: api.KeyTTLMax},
 		},

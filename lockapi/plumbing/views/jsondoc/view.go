@@ -17,9 +17,6 @@ func (d *Lock) View() api.LockView {
 	}
 	for i := range d.Holders {
 		v.Holders = append(v.Holders, d.Holders[i].View())
-		if d.Holders[i].Cached {
-			v.Cached++
-		}
 	}
 	for _, w := range d.Waiters {
 		v.Waiters = append(v.Waiters, api.WaiterView{
@@ -47,7 +44,7 @@ func (d *Holder) View() api.HolderView {
 		Session: d.Session, Label: d.Label, Identity: d.Identity, Owner: encodeOwner(d.Owner, d.Label, n),
 		Mode: modeOf(d.Mode), Held: duration(d.HeldMS),
 		Permits: d.Permits, Count: d.Count, Token: d.Token, Expires: api.KeyTTLMax,
-		Cached: d.Cached, Listens: d.Listens, Recalled: d.Wanted,
+		Listens: d.Listens, Recalled: d.Wanted,
 	}
 	if d.ExpiresInMS != nil {
 		h.Expires = duration(*d.ExpiresInMS)

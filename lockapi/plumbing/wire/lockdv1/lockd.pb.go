@@ -162,7 +162,6 @@ const (
 	Status_STATUS_LIMIT_CONFLICT Status = 18 // the semaphore has a different limit
 	Status_STATUS_NOBODY         Status = 19 // the beneficiary session does not exist, or its secret is wrong
 	Status_STATUS_DEADLOCK       Status = 23 // the acquire would wait forever
-	Status_STATUS_RECALL_TIMEOUT Status = 25 // a loss: the holder of a cached grant did not respond to its recall
 	Status_STATUS_ENDING         Status = 27 // a loss: the cluster is about to end, and waits for the grant's release
 )
 
@@ -190,7 +189,6 @@ var (
 		18: "STATUS_LIMIT_CONFLICT",
 		19: "STATUS_NOBODY",
 		23: "STATUS_DEADLOCK",
-		25: "STATUS_RECALL_TIMEOUT",
 		27: "STATUS_ENDING",
 	}
 	Status_value = map[string]int32{
@@ -215,7 +213,6 @@ var (
 		"STATUS_LIMIT_CONFLICT": 18,
 		"STATUS_NOBODY":         19,
 		"STATUS_DEADLOCK":       23,
-		"STATUS_RECALL_TIMEOUT": 25,
 		"STATUS_ENDING":         27,
 	}
 )
@@ -1912,7 +1909,6 @@ type Lock struct {
 	// The prefix locks above this name, outermost first, and, if it can be a prefix, one lock below
 	// it. Each has only its first holder and waiter. Only set for a query by name.
 	Overlaps      []*Lock `protobuf:"bytes,10,rep,name=overlaps,proto3" json:"overlaps,omitempty"`
-	Cached        uint32  `protobuf:"varint,11,opt,name=cached,proto3" json:"cached,omitempty"` // how many of holds are cached
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2017,13 +2013,6 @@ func (x *Lock) GetOverlaps() []*Lock {
 	return nil
 }
 
-func (x *Lock) GetCached() uint32 {
-	if x != nil {
-		return x.Cached
-	}
-	return 0
-}
-
 // Stored is the value that a holder has stored with a lock.
 type Stored struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2087,22 +2076,19 @@ func (x *Stored) GetAgeNanos() int64 {
 
 // Holder is one hold of a name.
 type Holder struct {
-	state        protoimpl.MessageState `protogen:"open.v1"`
-	Session      uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
-	Label        string                 `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
-	Owner        string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
-	Mode         Mode                   `protobuf:"varint,4,opt,name=mode,proto3,enum=lockd.v1.Mode" json:"mode,omitempty"`
-	Permits      uint32                 `protobuf:"varint,5,opt,name=permits,proto3" json:"permits,omitempty"`
-	Count        uint32                 `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"` // number of grants
-	Token        uint64                 `protobuf:"varint,7,opt,name=token,proto3" json:"token,omitempty"`
-	HeldNanos    int64                  `protobuf:"varint,8,opt,name=held_nanos,json=heldNanos,proto3" json:"held_nanos,omitempty"`          // time since the first grant
-	ExpiresNanos int64                  `protobuf:"varint,9,opt,name=expires_nanos,json=expiresNanos,proto3" json:"expires_nanos,omitempty"` // remaining time until the session or max_hold ends it
-	Identity     string                 `protobuf:"bytes,10,opt,name=identity,proto3" json:"identity,omitempty"`                             // whose quotas it counts against: a name in the policy, or a client address
-	// Its client reuses it without telling the service, and might not be using it. The token is then
-	// the first of its block.
-	Cached        bool `protobuf:"varint,11,opt,name=cached,proto3" json:"cached,omitempty"`
-	Listens       bool `protobuf:"varint,12,opt,name=listens,proto3" json:"listens,omitempty"`   // it accepts recalls
-	Recalled      bool `protobuf:"varint,13,opt,name=recalled,proto3" json:"recalled,omitempty"` // it has been notified that the lock is wanted
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
+	Label         string                 `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
+	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	Mode          Mode                   `protobuf:"varint,4,opt,name=mode,proto3,enum=lockd.v1.Mode" json:"mode,omitempty"`
+	Permits       uint32                 `protobuf:"varint,5,opt,name=permits,proto3" json:"permits,omitempty"`
+	Count         uint32                 `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"` // number of grants
+	Token         uint64                 `protobuf:"varint,7,opt,name=token,proto3" json:"token,omitempty"`
+	HeldNanos     int64                  `protobuf:"varint,8,opt,name=held_nanos,json=heldNanos,proto3" json:"held_nanos,omitempty"`          // time since the first grant
+	ExpiresNanos  int64                  `protobuf:"varint,9,opt,name=expires_nanos,json=expiresNanos,proto3" json:"expires_nanos,omitempty"` // remaining time until the session or max_hold ends it
+	Identity      string                 `protobuf:"bytes,10,opt,name=identity,proto3" json:"identity,omitempty"`                             // whose quotas it counts against: a name in the policy, or a client address
+	Listens       bool                   `protobuf:"varint,12,opt,name=listens,proto3" json:"listens,omitempty"`                              // it accepts recalls
+	Recalled      bool                   `protobuf:"varint,13,opt,name=recalled,proto3" json:"recalled,omitempty"`                            // it has been notified that the lock is wanted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2205,13 +2191,6 @@ func (x *Holder) GetIdentity() string {
 		return x.Identity
 	}
 	return ""
-}
-
-func (x *Holder) GetCached() bool {
-	if x != nil {
-		return x.Cached
-	}
-	return false
 }
 
 func (x *Holder) GetListens() bool {
@@ -2984,7 +2963,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05Stamp\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x19\n" +
-	"\bat_nanos\x18\x02 \x01(\x03R\aatNanos\"\xe8\x02\n" +
+	"\bat_nanos\x18\x02 \x01(\x03R\aatNanos\"\xd0\x02\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x0e.lockd.v1.KindR\x04kind\x12\x14\n" +
@@ -2996,12 +2975,11 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x03why\x18\b \x03(\v2\x0e.lockd.v1.LinkR\x03why\x12(\n" +
 	"\x06stored\x18\t \x01(\v2\x10.lockd.v1.StoredR\x06stored\x12*\n" +
 	"\boverlaps\x18\n" +
-	" \x03(\v2\x0e.lockd.v1.LockR\boverlaps\x12\x16\n" +
-	"\x06cached\x18\v \x01(\rR\x06cached\"V\n" +
+	" \x03(\v2\x0e.lockd.v1.LockR\boverlaps\"V\n" +
 	"\x06Stored\x12\x19\n" +
 	"\x05value\x18\x01 \x01(\fB\x03\x80\x01\x01R\x05value\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x1b\n" +
-	"\tage_nanos\x18\x03 \x01(\x03R\bageNanos\"\xe6\x02\n" +
+	"\tage_nanos\x18\x03 \x01(\x03R\bageNanos\"\xce\x02\n" +
 	"\x06Holder\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x14\n" +
@@ -3014,8 +2992,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"held_nanos\x18\b \x01(\x03R\theldNanos\x12#\n" +
 	"\rexpires_nanos\x18\t \x01(\x03R\fexpiresNanos\x12\x1a\n" +
 	"\bidentity\x18\n" +
-	" \x01(\tR\bidentity\x12\x16\n" +
-	"\x06cached\x18\v \x01(\bR\x06cached\x12\x18\n" +
+	" \x01(\tR\bidentity\x12\x18\n" +
 	"\alistens\x18\f \x01(\bR\alistens\x12\x1a\n" +
 	"\brecalled\x18\r \x01(\bR\brecalled\"\x8b\x02\n" +
 	"\x06Waiter\x12\x18\n" +
@@ -3092,7 +3069,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eMODE_EXCLUSIVE\x10\x01\x12\x0f\n" +
 	"\vMODE_SHARED\x10\x02\x12\x10\n" +
-	"\fMODE_COUNTED\x10\x03*\xf2\x03\n" +
+	"\fMODE_COUNTED\x10\x03*\xd7\x03\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSTATUS_OK\x10\x01\x12\x11\n" +
@@ -3115,8 +3092,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\fSTATUS_LEVEL\x10\x11\x12\x19\n" +
 	"\x15STATUS_LIMIT_CONFLICT\x10\x12\x12\x11\n" +
 	"\rSTATUS_NOBODY\x10\x13\x12\x13\n" +
-	"\x0fSTATUS_DEADLOCK\x10\x17\x12\x19\n" +
-	"\x15STATUS_RECALL_TIMEOUT\x10\x19\x12\x11\n" +
+	"\x0fSTATUS_DEADLOCK\x10\x17\x12\x11\n" +
 	"\rSTATUS_ENDING\x10\x1b*\x99\x01\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x18\n" +

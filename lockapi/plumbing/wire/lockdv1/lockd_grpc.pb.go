@@ -53,7 +53,7 @@ type LockdClient interface {
 	// To learn that a lock is wanted, set the field notify of its acquire, or send keep for its
 	// grant. Once another request waits for the lock, the session gets one event of the kind recall,
 	// with the grant's ID. Like a loss, it is redelivered until a renewal acknowledges it. The holder
-	// can ignore it, unless the grant is cached: then it must send release or keep within 5 seconds.
+	// can ignore it.
 	Stream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ClientFrame, ServerFrame], error)
 	// Inspect reads one lock or job, or a page of them.
 	Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error)
@@ -145,7 +145,7 @@ type LockdServer interface {
 	// To learn that a lock is wanted, set the field notify of its acquire, or send keep for its
 	// grant. Once another request waits for the lock, the session gets one event of the kind recall,
 	// with the grant's ID. Like a loss, it is redelivered until a renewal acknowledges it. The holder
-	// can ignore it, unless the grant is cached: then it must send release or keep within 5 seconds.
+	// can ignore it.
 	Stream(grpc.BidiStreamingServer[ClientFrame, ServerFrame]) error
 	// Inspect reads one lock or job, or a page of them.
 	Inspect(context.Context, *InspectRequest) (*InspectResponse, error)
