@@ -104,10 +104,6 @@ func (n internalNode) LookAtCopy(f func(fsm.BriefView)) error {
 	return nil
 }
 
-// HasCached reports whether the local state has any cached grant. Unlike Look, it does not wait for
-// the entry that is being applied.
-func (n internalNode) HasCached() bool { return n.machine.HasCached() }
-
 // readState returns a state that reflects everything acknowledged before the call. If stale is set,
 // it returns the local state without contacting other nodes.
 func (n *Node) readState(ctx context.Context, stale bool) (*fsm.View, error) {

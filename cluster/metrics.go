@@ -56,9 +56,7 @@ func (n internalNode) Metrics() admin.Metrics {
 	m.Grants = machine.Grants
 	m.Waiters = machine.Waiters
 	m.Keys, m.Leases = machine.Keys, machine.Leases
-	m.Cached = machine.Cached
 	m.Recalls = machine.Recalls
-	m.RecallTimeouts = machine.RecallTimeouts
 	m.TokenLead = tokenLead(machine.LastToken, n.peers.WallClock())
 	space := n.storage.Space()
 	m.DiskFree, m.DiskLow = space.Free, space.Low

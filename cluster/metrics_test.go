@@ -110,16 +110,14 @@ func testRecallMetrics(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	n := w.leader()
 	holder, waiter := w.open(n, time.Minute), w.open(n, time.Minute)
-	for name, cache := range map[string]uint32{"cached": api.BlockMin, "wanted": 0} {
-		c := holder.acquire(name, 0)
-		c.Notify, c.Cache = true, cache
-		w.do(n, c)
-	}
+	c := holder.acquire("wanted", 0)
+	c.Notify = true
+	w.do(n, c)
 	w.do(n, waiter.acquire("wanted", api.Forever))
 	w.do(n, api.Command{Op: api.OpRenew, Session: holder.id, Seq: 1})
 	m := n.Metrics()
-	if m.Cached != 1 || m.Recalls != 1 || m.RecallTimeouts != 0 || m.TokenLead > leadTolerated {
-		t.Errorf("%d cached, %d recalls, %d timeouts, %v ahead", m.Cached, m.Recalls, m.RecallTimeouts, m.TokenLead)
+	if m.Recalls != 1 || m.TokenLead > leadTolerated {
+		t.Errorf("%d recalls, %v ahead", m.Recalls, m.TokenLead)
 	}
 }
 

@@ -1,16 +1,13 @@
 package cluster
 
 import (
-	"context"
-	"errors"
-	"fmt"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
@@ -24,40 +21,23 @@ func testBurstOfRecallsIsNotDropped(t *testing.T) {
 	client, err := lockapi.New(node.Backend(), lockapi.Options{})
 	require.NoError(t, err)
 	defer client.Close(ctx)
-	// On a starved host, the cache's lease of 4.5 s can run out before the writer arrives.
-	for round := 0; ; round++ {
-		lock := client.RWMutex(fmt.Sprint("x", round))
-		cacheReaders(ctx, t, lock.WithCache(time.Hour))
-		before, began := client.CacheStats().Recalls, time.Now()
-		_, err = lock.Acquire(ctx)
-		require.NoError(t, err)
-		recalls := client.CacheStats().Recalls - before
-		t.Logf("the writer waited %v for %d recalls", time.Since(began), recalls)
-		if recalls >= 200 {
-			break
-		}
-	}
-	if n := node.Metrics().EventsDropped; n > 0 {
-		t.Errorf("%d events dropped", n)
-	}
-}
-
-// cacheReaders takes 1,000 read locks at once, and releases them into the cache.
-func cacheReaders(ctx context.Context, t *testing.T, lock *lockapi.RWMutex) {
-	t.Helper()
-	pending, grants := make([]*lockapi.Pending, 1000), make([]*lockapi.Grant, 1000)
+	lock := client.RWMutex("x")
+	pending := make([]*lockapi.Pending, 1000)
 	for i := range pending {
 		pending[i] = lock.RAcquireAsync(ctx)
 	}
-	for i, p := range pending {
+	var wanted []<-chan struct{}
+	for _, p := range pending {
 		grant, err := p.Result()
 		require.NoError(t, err)
-		grants[i] = grant
+		wanted = append(wanted, grant.Wanted())
 	}
-	for _, g := range grants {
-		err := g.Release(ctx)
-		if !errors.Is(err, lockapi.ErrLost) || !strings.Contains(err.Error(), "it was cached") {
-			require.NoError(t, err)
-		}
+	kit.WaitFor(t, "all readers listen", func() bool { return node.Metrics().Commands[api.OpKeep] >= uint64(len(wanted)) })
+	defer lock.AcquireAsync(ctx).Cancel()
+	for _, c := range wanted {
+		<-c
+	}
+	if n := node.Metrics().EventsDropped; n > 0 {
+		t.Errorf("%d events dropped", n)
 	}
 }

@@ -261,26 +261,3 @@ func testNestedWorkerJoins(t *testing.T) {
 	require.NoError(t, err)
 	require.ErrorIs(t, outer.Release(f.context()), lockapi.ErrLost)
 }
-
-// A cached grant that is not in use has no work to stop.
-func TestCachedGrantsAreReturned(t *testing.T) { bubble.Test(t, testCachedGrantsAreReturned) }
-
-func testCachedGrantsAreReturned(t *testing.T) {
-	f := newTestFleet(t, nil)
-	last := f.start(1)[0]
-	worker := f.worker(last)
-	var grants []*lockapi.Grant
-	for _, name := range []string{"idle", "busy"} {
-		grant, err := worker.Mutex(name).WithCache(time.Hour).Acquire(f.context())
-		require.NoError(t, err)
-		grants = append(grants, grant)
-	}
-	require.NoError(t, grants[0].Release(f.context()))
-	results := f.closeLater(last)
-	kit.WaitFor(t, "the holder to be told", func() bool { return !grants[1].Valid() })
-	time.Sleep(time.Second)
-	require.Empty(t, results, "the replica has not waited")
-	require.ErrorIs(t, grants[1].Release(f.context()), lockapi.ErrLost)
-	require.NoError(t, <-results)
-	require.NotContains(t, f.log.String(), impatient)
-}

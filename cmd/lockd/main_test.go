@@ -29,7 +29,7 @@ import (
 // TestMain makes the test binary behave as lockd if it is called by that name.
 func TestMain(m *testing.M) {
 	testscript.Main(foregroundTests{m}, map[string]func(){
-		"lockd": main, "lockd-killer": main, "lockd-output": main, "lockd-script": main, "again": again, "cache": cache,
+		"lockd": main, "lockd-killer": main, "lockd-output": main, "lockd-script": main, "again": again,
 	})
 }
 

@@ -38,8 +38,7 @@ func (c *clients) nested(ctx context.Context, name string) error {
 	return outer.Do(ctx, func(ctx context.Context, _ []lockapi.HeldLock) error { return c.mutex(ctx, name) })
 }
 
-// handoff passes a lock to a new session that waits for it, and then recalls a lock that the old
-// session has cached.
+// handoff passes a lock to a new session that waits for it.
 func (c *clients) handoff(ctx context.Context, name string) (err error) {
 	other, err := open(ctx, c.nodes.Endpoints(), c.issuer.latest.Load().dir, name)
 	if err != nil {
@@ -63,10 +62,7 @@ func (c *clients) handoff(ctx context.Context, name string) (err error) {
 	if second.Token <= first.Token {
 		return fmt.Errorf("token %v follows %v", second.Token, first.Token)
 	}
-	if err := c.lockd.Mutex(name+"-cached").WithCache(timeout).Do(ctx, nothing); err != nil {
-		return err
-	}
-	return other.Mutex(name+"-cached").Do(ctx, nothing)
+	return nil
 }
 
 // job runs a job that is never forgotten. Its output fills the history sooner.

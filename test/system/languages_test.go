@@ -8,13 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/stretchr/testify/require"
-
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/conformance"
-	"github.com/lockd-io/lockd/test/kit/clientdriver"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -60,41 +55,5 @@ func TestLanguages(t *testing.T) {
 			lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 			t.Log(lines[len(lines)-1])
 		})
-	}
-}
-
-// startLanguages starts a Python and a JavaScript client.
-func startLanguages(t *testing.T, endpoint string) map[string]*clientdriver.Process {
-	t.Helper()
-	all := make(map[string]*clientdriver.Process)
-	for language, command := range map[string]string{
-		"python":     debianPython + "../../clients/python/tests/driver.py",
-		"javascript": "node ../../clients/javascript/test/driver.js",
-	} {
-		p, err := clientdriver.Start(clientdriver.Options{Command: strings.Fields(command)})
-		require.NoError(t, err)
-		t.Cleanup(p.Kill)
-		_, err = p.Connect(t.Context(), []string{endpoint}, 10*time.Minute)
-		require.NoError(t, err)
-		all[language] = p
-	}
-	return all
-}
-
-// acquireIn acquires one lock.
-func acquireIn(t *testing.T, p *clientdriver.Process, name string, waitMillis int64) (*clientdriver.Grant, error) {
-	return p.Acquire(t.Context(), clientdriver.Request{Locks: []clientdriver.Lock{{Name: name}}, WaitMillis: waitMillis})
-}
-
-// A try gets a lock that a Go client has only cached.
-func TestLanguagesAndOtherLocks(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t)
-	rival := c.client(t, lockapi.Options{TTL: time.Minute})
-	for language, p := range startLanguages(t, c.nodes[0].Address) {
-		cacheLocks(t, rival, language)
-		g, err := acquireIn(t, p, language, 0)
-		require.NoError(t, err, language)
-		require.NotNil(t, g, language+": the cached lock is busy")
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 )
 
-// holderEnv turns the test binary into an application that holds or caches locks.
+// holderEnv turns the test binary into an application that holds locks.
 const holderEnv = "LOCKD_SYSTEMTEST_HOLDER"
 
 // TestHolderProgram is that program. Other tests run it.

@@ -3,7 +3,6 @@
 package system
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit/redistest"
 )
 
@@ -28,7 +26,7 @@ func TestMoveBetweenBackends(t *testing.T) {
 	}
 	old := make(map[string]lockapi.Token)
 	for _, url := range urls {
-		old[url] = max(drawToken(t, url), drawBlocks(t, url))
+		old[url] = drawToken(t, url)
 	}
 	time.Sleep(pause)
 	for _, to := range urls {
@@ -47,29 +45,4 @@ func drawToken(t *testing.T, url string) lockapi.Token {
 	require.NoError(t, err)
 	require.NoError(t, client.Close(t.Context()))
 	return grant.Token
-}
-
-// drawBlocks takes the counter as far ahead of the clock as cached locks can, and returns the last
-// token. It returns 0 for a backend without caching.
-func drawBlocks(t *testing.T, url string) (last lockapi.Token) {
-	b, err := backend.Open(t.Context(), url)
-	require.NoError(t, err)
-	defer b.Close()
-	if !b.Capabilities().Caching {
-		return 0
-	}
-	opened, err := b.Do(t.Context(), api.Command{
-		Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.Hour,
-	})
-	require.NoError(t, err)
-	for seq := api.Seq(1); seq <= 64; seq++ {
-		block, err := b.Do(t.Context(), api.Command{
-			Op: api.OpAcquire, Session: opened.Session, Seq: seq, Mark: seq, Cache: api.BlockMax,
-			Specs: []api.LockSpec{backend.Exclusive(fmt.Sprint("cached/", seq))},
-		})
-		require.NoError(t, err)
-		require.NotZero(t, block.BlockSize(), "%s: %+v", url, block)
-		last = lockapi.Token(block.Token) + lockapi.Token(block.BlockSize()) - 1
-	}
-	return last
 }

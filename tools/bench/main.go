@@ -25,7 +25,6 @@ var benchmarks = []struct {
 	summary string
 }{
 	{"before", before, "this tree against an earlier commit; fails on a regression"},
-	{"cached", cached, "cached locks against ordinary ones"},
 	{"etcd", etcd, "lockd against etcd, and lockapi/etcd against etcd's client (needs .ci/deps etcd)"},
 	{"failover", failover, "a silent leader, against an earlier commit and etcd (needs .ci/deps clients)"},
 	{"idle", idle, "the cost of idle nodes"},

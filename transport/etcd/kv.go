@@ -92,9 +92,6 @@ func (s *server) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, er
 	if nests(r) {
 		return s.nested(ctx, r)
 	}
-	if err := s.recallFor(ctx, txn); err != nil {
-		return nil, err
-	}
 	a, err := s.do(ctx, &keyspace.Request{Kind: keyspace.Transact, Txn: *txn})
 	if err != nil {
 		return nil, err

@@ -9,7 +9,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
-	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
 // A name is blocked if the state machine says that a prefix lock or a waiter has taken it. To a
@@ -68,7 +67,6 @@ func keyIn(v *backend.View) (k seenKey) {
 	k.Value = h.Value
 	k.token = h.Token
 	k.identity = h.Identity
-	k.cached = service.OnlyCached(l)
 	k.Foreign = !h.ByValue || l.Holds > 1
 	if k.Foreign { // a process runs under a manual hold
 		k.Value = fmt.Sprintf("lockd session=%d token=%d", h.Session, h.Token)

@@ -137,11 +137,11 @@ var reasons = map[string]func(n *twoNodes) (end func()){
 		n.request(api.Command{MinHold: 5 * api.Second}, backend.Exclusive("lock:a:k")).close()
 		return func() {}
 	},
-	"cached grant in use": func(n *twoNodes) func() {
+	"client's grant": func(n *twoNodes) func() {
 		client, err := lockapi.New(n.state, lockapi.Options{})
 		require.NoError(n.t, err)
 		n.t.Cleanup(func() { _ = client.Close(context.Background()) })
-		grant, err := client.Mutex("lock:a:k").WithCache(time.Hour).Acquire(n.t.Context())
+		grant, err := client.Mutex("lock:a:k").Acquire(n.t.Context())
 		require.NoError(n.t, err)
 		return func() { require.NoError(n.t, grant.Release(n.t.Context())) }
 	},

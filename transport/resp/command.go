@@ -85,8 +85,7 @@ type call struct {
 	before           []chan struct{} // closed when earlier commands on the same keys finish
 	done             chan struct{}   // nil, or closed when this call finishes; guarded by conn.mu
 
-	denied   map[keyAction]error // denials already in the audit log
-	recalled *recalled           // nil unless it has met a cached lock
+	denied map[keyAction]error // denials already in the audit log
 }
 
 // servedCommands returns the supported commands by lowercase name.

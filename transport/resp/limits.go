@@ -120,9 +120,9 @@ const (
 	// clients handle a late reply better than an error. Clients should use at least this timeout.
 	// An older command is presumed abandoned, and might have been retried.
 	commandMax = 10 * time.Second
-	// postponeMax limits how far all waits for recalls and for earlier commands of the same
-	// connection can postpone a command's expiry. Together with the 2.5 s that a cluster allows
-	// each command, it equals commandMax (S28).
+	// postponeMax limits how far all waits for earlier commands of the same connection can postpone
+	// a command's expiry. Together with the 2.5 s that a cluster allows each command, it equals
+	// commandMax (S28).
 	postponeMax = api.Duration(commandMax - 2500*time.Millisecond)
 	// Commands that arrive within deadlineWindow share one deadline.
 	deadlineWindow = 100 * time.Millisecond

@@ -1,8 +1,6 @@
 package resp
 
 import (
-	"cmp"
-
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
@@ -72,7 +70,7 @@ func (r *round) add(m *entry) {
 
 // write appends a key's change to the writes. The first write to each key carries its precondition.
 func (r *round) write(m *entry, k *roundKey, c *data.Change) {
-	w := api.Write{Name: k.name, Token: cmp.Or(k.token, k.claim)}
+	w := api.Write{Name: k.name, Token: k.token}
 	from := origin{entry: m, created: !k.Held}
 	switch c.Effect {
 	case data.Puts:

@@ -59,8 +59,8 @@ func (c *conn) begin(x *call) {
 // tooLate is the expiry of a command that must not write. No machine time precedes it.
 const tooLate = api.Instant(1)
 
-// resume is called after a command has waited for earlier commands of its connection, or for a
-// recall. It reports whether the command can run.
+// resume is called after a command has waited for earlier commands of its connection. It reports
+// whether the command can run.
 //
 // If the client is still connected, the command counts as newly arrived, so a renewal behind a slow
 // script still takes effect. The node would know of a disconnect, because it reads EOF as promptly

@@ -56,9 +56,8 @@ type turn struct {
 type outcome struct {
 	result any
 	ok     bool
-	again  bool        // it must reenter the queues and rerun
-	taken  []string    // locks that it acquired
-	cached *cachedKeys // locks that it must recall before it reruns, or nil
+	again  bool     // it must reenter the queues and rerun
+	taken  []string // locks that it acquired
 }
 
 // queueNames returns the keys that the call queues for.

@@ -54,7 +54,6 @@ type roundKey struct {
 	// awaited is set if native lockd clients wait for the lock. Deleting the key grants it to them,
 	// so its state after a change is unknown.
 	awaited bool
-	claim   api.Token // of the hold that keeps the key free for the round's only member, or 0
 }
 
 // An origin records where a write came from.
@@ -214,10 +213,6 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	if errors.Is(err, errUnsettled) || errors.Is(err, script.ErrQueued) || a.queued && errors.Is(err, data.ErrCostly) {
 		return false
 	}
-	m.cached = a.cachedKeys()
-	if m.cached != nil {
-		return false
-	}
 	m.attempt = a
 	m.didRead = a.tx.DidRead
 	a.changes = a.tx.Changes()
@@ -241,8 +236,8 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	return true
 }
 
-// stepAside reruns a slow script, or a command that needs a recall, outside its key queues. Later
-// commands of its connection reenter the queues after it.
+// stepAside reruns a slow script outside its key queues. Later commands of its connection
+// reenter the queues after it.
 func (e *entry) stepAside() {
 	e.finished, e.again = true, true
 	e.apart = e.conn.stepAside(e.call)

@@ -30,7 +30,7 @@ func (w *signalWait) isDue(s *server) bool {
 		return false
 	}
 	k := s.localKey(w.lock)
-	if k.isTaken() && !k.cached { // the retry recalls a cached lock
+	if k.isTaken() {
 		w.promised = k.Held && !k.Foreign
 		return false
 	}

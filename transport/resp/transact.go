@@ -19,7 +19,6 @@ type seenKey struct {
 	identity string      // the writer, or "" if unknown
 	blocked  *blockage   // nil unless a prefix lock or a waiter has taken the name
 	watched  bool        // its expiry must also be unchanged
-	cached   bool        // its holders have cached it, and might not be using it
 }
 
 // unsettled stands in for the token and expiry of a key that an earlier command in the round has
@@ -62,7 +61,6 @@ func (x *call) transact(latest bool, f step) (reply any, ok bool) {
 			q.add(e, x.queueNames())
 		}
 	}
-	defer x.endRecalls()
 	for {
 		if members := e.await(); members != nil {
 			x.conn.server.lead(members)
@@ -73,12 +71,6 @@ func (x *call) transact(latest bool, f step) (reply any, ok bool) {
 		e.finished = false
 		if e.apart {
 			e.keys = nil
-		}
-		if cached := e.cached; cached != nil && e.apart {
-			e.cached, e.latest = nil, true
-			if !x.recall(cached) {
-				return nil, false
-			}
 		}
 		for earlier := x.conn.behind(x); earlier != nil; earlier = x.conn.behind(x) {
 			x.leave()
@@ -146,7 +138,6 @@ func (a *attempt) find(name string) (*seenKey, error) {
 			k.Left = time.Duration(max(k.until.Sub(a.round.now), 1))
 		}
 		k.name = name
-		a.applyClaim(k)
 		a.round.keep(k)
 	}
 	if err := a.mayRead(&k.seenKey); err != nil {
@@ -155,14 +146,8 @@ func (a *attempt) find(name string) (*seenKey, error) {
 	if k.awaited && k.changed != nil {
 		return nil, errUnsettled
 	}
-	if a.mustRecall(&k.seenKey) {
-		return &seenKey{name: name, cached: true}, nil
-	}
 	if k.blocked != nil {
 		return a.throughGates(k.seenKey), nil
-	}
-	if k.cached { // it was released and cached again during the recall, and nothing announces its disuse
-		a.validUntil(1)
 	}
 	return &k.seenKey, nil
 }

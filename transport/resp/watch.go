@@ -53,9 +53,6 @@ func watch(x *call) ([]string, step) {
 				return nil, err
 			}
 			k := keyIn(&v)
-			if a.mustRecall(&k) { // EXEC recalls it, and finds it changed if it is in use
-				k = seenKey{}
-			}
 			*w = watchedKey{token: k.token, until: k.until, taken: k.isTaken(), at: v.Index}
 		}
 		return data.Status("OK"), nil
@@ -141,7 +138,7 @@ func (keys watchedKeys) haveNoChanges(a *attempt, after api.Index) (bool, error)
 			return err == done.Err(), nil
 		}
 		for i := range batch {
-			if c := &batch[i]; keys.areWrittenBy(c) && !a.hasClaimed(c.Token) {
+			if c := &batch[i]; keys.areWrittenBy(c) {
 				return false, nil
 			}
 		}
@@ -159,8 +156,7 @@ const (
 )
 
 // areWrittenBy reports whether a change is a write to one of the keys after its WATCH. The end of a
-// hold need not count: either the key's token differs, or the hold began after WATCH, or it was an
-// unused cached lock.
+// hold need not count: either the key's token differs, or the hold began after WATCH.
 func (keys watchedKeys) areWrittenBy(c *api.Change) bool {
 	var w *watchedKey
 	switch {

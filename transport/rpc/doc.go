@@ -32,8 +32,6 @@ package rpc
 //
 // An Acquire with Notify, or a later Keep, makes a grant accept recalls. Once another request waits
 // for its lock, the session gets one Recall event, and acknowledges it with seen like any other.
-// The holder of a cached grant must also respond, with a Release or a Keep, within
-// api.RecallTimeout.
 //
 // # Session access
 //

@@ -33,7 +33,6 @@ type Node interface {
 	Subscribe(a backend.Attachment, onEvent func(*api.Outcome) bool, respond func(error)) (cancel func())
 	Expiry() api.Instant
 	LastTokenAt(time.Time) api.Token
-	HasCached() bool
 
 	// The node's view of the cluster.
 	Health() error

@@ -222,7 +222,6 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	} else {
 		leave := s.run(&w, &r)
 		defer leave()
-		s.service.YieldIfCached(r.Context(), name)
 	}
 	allowWait(w, wait)
 	ctx, cancel := context.WithTimeout(r.Context(), wait+changeTimeout)

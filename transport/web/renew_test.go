@@ -63,8 +63,8 @@ func TestNotify(t *testing.T) {
 				t.Errorf("%v, not %s", got, want)
 			}
 		}
-		if h := ts.show("x").Holders[0]; !h.Listens || !h.Wanted || h.Cached {
-			t.Errorf("got %+v; want a wanted holder that listens, without a cache", h)
+		if h := ts.show("x").Holders[0]; !h.Listens || !h.Wanted {
+			t.Errorf("got %+v; want a wanted holder that listens", h)
 		}
 		began := time.Now()
 		if got := <-s.renew(`{"seen":"1","wait_ms":20000}`); fmt.Sprint(got["wanted"]) != "[]" ||

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -214,29 +213,6 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 	ask(after, "anna", "UNLOCK", "terraform/x", `{"ID":"2"}`, http.StatusForbidden) // would reveal the holder
 	ask(after, "anna", "UNLOCK", "terraform/x", state, http.StatusOK)
 	ask(after, "anna", "UNLOCK", "terraform/x", state, http.StatusForbidden)
-}
-
-// A cached lock excludes Terraform only while it is in use.
-func TestTerraformRecallsCachedLock(t *testing.T) {
-	b := newBackend(t)
-	ts := newTestServer(t, b)
-	client, err := lockapi.New(b.Another(), lockapi.Options{})
-	require.NoError(t, err)
-	defer client.Close(t.Context())
-	for name, want := range map[string]int{"used": http.StatusLocked, "unused": http.StatusOK} {
-		grant, err := client.Mutex(name).WithCache(time.Hour).Acquire(t.Context())
-		require.NoError(t, err)
-		if name == "unused" {
-			require.NoError(t, grant.Release(t.Context()))
-		}
-		w, r := httptest.NewRecorder(), httptest.NewRequest("LOCK", "http://127.0.0.1/v1/terraform/"+name,
-			strings.NewReader(`{"ID":"1"}`))
-		r.Header.Set("Content-Type", "application/json")
-		ts.Handler().ServeHTTP(w, r)
-		if w.Code != want {
-			t.Errorf("%s: got %d %s; want %d", name, w.Code, w.Body, want)
-		}
-	}
 }
 
 // Terraform shows no more of a refusal than the lock info in it.

@@ -32,10 +32,6 @@ func (p *process) scheduleAction() {
 // holds nothing, its clock can do anything.
 func (p *process) randomAction() {
 	sim := p.sim
-	if p.caches && !sim.chance(3) {
-		p.cachingAction()
-		return
-	}
 	switch sim.rng.IntN(30) {
 	case 0: // it crashes, and another process replaces it
 		p.alive = false
@@ -145,14 +141,8 @@ func (sim *simulation) randomWant(name string) api.LockSpec {
 
 // release stops relying on the grant, and then releases it.
 func (p *process) release(a *acquire) {
-	p.end(a)
-	p.releaseGrant(a, a.grant)
-}
-
-// end stops relying on the grant.
-func (p *process) end(a *acquire) {
 	a.done = true
-	p.uncache(a)
+	p.releaseGrant(a, a.grant)
 }
 
 func (p *process) releaseGrant(a *acquire, g api.GrantID) {
@@ -168,7 +158,7 @@ func (p *process) releaseGrant(a *acquire, g api.GrantID) {
 // close stops relying on all grants, and then closes the session.
 func (p *process) close() {
 	for _, a := range p.acquires {
-		p.end(a)
+		a.done = true
 	}
 	p.closing = true
 	p.send(api.Command{Op: api.OpClose})

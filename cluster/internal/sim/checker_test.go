@@ -265,9 +265,6 @@ func (h *historyChecker) checkGrant(n commandID, c *api.Command, r *api.Result) 
 			h.sim.fail("token %d belongs to %s and %q; the last token was %d", t, hold, known, h.lastToken)
 		}
 	}
-	if c.Cache > 0 && r.BlockSize() > 0 {
-		h.lastToken += api.Token(r.BlockSize() - 1)
-	}
 }
 
 func holdText(name string, by api.SessionID, owner string) string {

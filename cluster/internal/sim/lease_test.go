@@ -21,8 +21,7 @@ func (p *process) believes(a *acquire) bool {
 	if a.until != 0 {
 		a.promised = p.lease.HoldDeadline(a.until, a.promised)
 	}
-	now := p.clock.read()
-	return (a.until == 0 || now < a.promised) && (a.block == nil || now < p.cache.Deadline(&p.lease))
+	return a.until == 0 || p.clock.read() < a.promised
 }
 
 // deadline returns the local time until which a client without a session relies on what lasts for
@@ -130,4 +129,21 @@ func (sim *simulation) checkLocalLeases() {
 			sim.fail("%q: processes believe they hold %d permits of %d", a.want.Name, taken, a.want.Limit)
 		}
 	}
+}
+
+// A fence holds the highest tokens that were used for a name.
+type fence struct{ writer, any api.Token }
+
+// useToken fails if a hold begins with a lower token than an earlier one that it conflicts with. A
+// re-entry has the same token.
+func (sim *simulation) useToken(want api.LockSpec, token api.Token) {
+	f := sim.fences[want.Name]
+	if token < f.writer || want.Mode == api.Exclusive && token < f.any {
+		sim.fail("%+v is held with token %d after %+v", want, token, f)
+	}
+	f.any = max(f.any, token)
+	if want.Mode == api.Exclusive {
+		f.writer = token
+	}
+	sim.fences[want.Name] = f
 }

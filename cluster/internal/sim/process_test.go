@@ -34,11 +34,6 @@ type process struct {
 	renewalSent map[api.Seq]time.Duration // local time of the first sending
 
 	lease lease.Lease
-
-	caches    bool
-	cache     lease.Cache
-	recalled  map[api.GrantID]bool // a recall can overtake its grant
-	deafUntil time.Duration        // in simulated time; until then all of its events are lost
 }
 
 // An outgoing command is resent until it gets a response.
@@ -58,7 +53,6 @@ type acquire struct {
 	done       bool          // not held, or its local lease has expired
 	released   api.GrantID   // released after the abandon
 	httpClient *httpClient   // that the acquire is for, if any
-	block      *block        // while the grant is cached
 	forProcess *process      // that the acquire is for, if for another
 }
 
@@ -69,11 +63,6 @@ func (sim *simulation) startProcess() *process {
 		ttl:         api.Duration(pick(sim, 1, 2, 3, 5)) * api.Second,
 		eventsAhead: map[api.EventID]bool{}, lost: map[api.GrantID]bool{}, knownGrants: map[api.GrantID]bool{},
 		renewalSent: map[api.Seq]time.Duration{},
-	}
-	if sim.caching && !sim.chance(3) { // its session must outlast a recall
-		p.caches = true
-		p.recalled = map[api.GrantID]bool{}
-		p.ttl = 2 * api.RecallTimeout
 	}
 	sim.processes = append(sim.processes, p)
 	p.secret = api.Secret{byte(p.id), 1}
@@ -160,7 +149,7 @@ func (p *process) scheduleRenewal() {
 		}
 		p.sim.send(func() { n.submit(c, p) })
 	}
-	third := time.Duration(min(p.ttl, api.RecallTimeout)) / 3
+	third := time.Duration(p.ttl) / 3
 	p.sim.after(p.sim.between(third*9/10, third*11/10), p.scheduleRenewal)
 }
 
@@ -180,14 +169,12 @@ func (p *process) receive(o api.Outcome) {
 			p.stop(o.Result.Status)
 		}
 	case o.Event != 0:
-		if p.deafUntil <= p.sim.now {
-			p.receiveEvent(&o)
-		}
+		p.receiveEvent(&o)
 	case o.Key.Class == api.ClassNonce:
 		p.receiveSession(&o)
 	case o.Key.Class == api.ClassRenewal:
 		if sent, asked := p.renewalSent[o.Key.Seq]; asked && p.accepted(&o.Result) {
-			p.renewed(sent, &o.Result)
+			p.lease.Credit(sent, &o.Result)
 		}
 	default:
 		p.receiveResponse(&o)
@@ -208,20 +195,17 @@ func (p *process) receiveEvent(o *api.Outcome) {
 	switch o.Kind {
 	case api.OutcomeLoss:
 		p.loseGrant(o.Result.Grant)
-	case api.OutcomeRecall:
-		p.receiveRecall(&o.Result)
 	default:
 		p.takeOutstanding(o.Key.Seq)
 		p.acquireEnded(o.Key.Seq, &o.Result)
 	}
-	p.cache.Seen(p.seen)
 }
 
 func (p *process) loseGrant(g api.GrantID) {
 	p.lost[g] = true
 	for _, a := range p.acquires {
 		if a.grant == g {
-			p.end(a)
+			a.done = true
 		}
 	}
 }

@@ -7,7 +7,7 @@ func (p *process) receiveSession(o *api.Outcome) {
 	r := &o.Result
 	if uint64(o.Key.Session) != p.nonce.Hi { // an attach; its nonce has the number of the renewal
 		if sent, asked := p.renewalSent[o.Key.Seq]; asked && p.active() && p.accepted(r) {
-			p.renewed(sent, r)
+			p.lease.Credit(sent, r)
 		}
 		return
 	}
@@ -49,12 +49,6 @@ func (p *process) receiveResponse(o *api.Outcome) {
 				a.until = max(a.until, r.Until)
 			}
 		}
-	case api.OpKeep:
-		for _, a := range p.acquires {
-			if a.grant == c.Grant && r.Status == api.StatusOK {
-				p.uncache(a)
-			}
-		}
 	case api.OpAbandon:
 		for _, a := range p.acquires {
 			if a.command.Seq == c.Target {
@@ -89,7 +83,9 @@ func (p *process) acquireEnded(seq api.Seq, r *api.Result) {
 		a.until = r.Until
 		a.done = p.lost[r.Grant]
 		p.knownGrants[r.Grant] = true
-		p.beginHold(a, r)
+		if p.believes(a) {
+			p.sim.useToken(a.command.Specs[0], r.Token)
+		}
 		p.deliverGrant(a, r)
 	case api.StatusBusy, api.StatusTimeout, api.StatusDeadlock, api.StatusModeConflict, api.StatusBadBeneficiary:
 		a.done = true

@@ -28,9 +28,9 @@ var (
 // TestSimulation runs one simulation for each seed. It checks that all replicas have equal
 // snapshots and hash chains at equal indexes; that the invariants hold after every entry; what
 // historyChecker checks of every outcome; and that no two processes believe at the same time, by
-// their own clocks, that they hold locks which exclude each other, cached or not, or anything that
-// has ended. When the network is repaired and everything is released, nothing may be held and no
-// waiter may remain. When all processes have closed, there may be no session.
+// their own clocks, that they hold locks which exclude each other, or anything that has ended. When
+// the network is repaired and everything is released, nothing may be held and no waiter may remain.
+// When all processes have closed, there may be no session.
 //
 //fault:second-holder
 //fault:repeated-token
@@ -89,7 +89,7 @@ func progress(n uint64) {
 // simulate runs one simulation. It returns why it failed, or "".
 func simulate(seed uint64, tracing bool) (why string, trace []string) {
 	sim := &simulation{rng: rand.New(rand.NewPCG(seed, 0)), tracing: tracing, fences: map[string]fence{}}
-	sim.caching, sim.calm = seed%3 == 0, seed%4 == 0
+	sim.calm = seed%4 == 0
 	sim.checker = newHistoryChecker(sim)
 	defer func() {
 		switch v := recover().(type) {

@@ -26,7 +26,6 @@ type simulation struct {
 	programs    []*program
 	checker     *historyChecker
 	fences      map[string]fence
-	caching     bool     // most processes cache their grants
 	calm        bool     // nodes and the network seldom fail, so machine time keeps up with real time
 	idle        bool     // no command reaches a node, so that only Readings carry the time
 	quiescing   bool     // there are no more faults, and processes only release

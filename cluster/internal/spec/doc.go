@@ -3,7 +3,6 @@
 //
 //	takeover.pml  machine time across elections, takeovers and Readings
 //	session.pml   renewals, max holds and drifting clocks
-//	cache.pml     the recall of cached grants
 //	restore.pml   the wait after a restore
 //
 // testdata has traces of each model: random walks, and a counterexample for each rule that can be

@@ -24,7 +24,6 @@ type system interface {
 var systems = map[string]func(*testing.T) system{
 	"takeover": newCluster,
 	"session":  newSession,
-	"cache":    newCache,
 	"restore":  newRestore,
 }
 
@@ -92,8 +91,6 @@ func withstand(t *testing.T, s system, counterexample trace) {
 //fault:fast-clock
 //fault:old-sample-counts
 //fault:deadline-moves-back
-//fault:missed-recall-extends-lease
-//fault:unanswered-recall-extends-lease
 //fault:clock-starts-early
 //fault:old-term-advances-time
 //fault:no-margin

@@ -26,8 +26,7 @@ type service struct {
 	host  time.Duration // the leader's time
 	local time.Duration // the client's
 
-	commands uint64                          // makes nonces and sequence numbers unique
-	events   map[api.SessionID][]api.Outcome // by ID, from 1
+	commands uint64 // makes nonces and sequence numbers unique
 }
 
 func newService(t *testing.T) *service {
@@ -38,7 +37,7 @@ func newService(t *testing.T) *service {
 
 // reset replaces the cluster with an empty one.
 func (s *service) reset() {
-	s.fsm, s.events = fsm.New(), make(map[api.SessionID][]api.Outcome)
+	s.fsm = fsm.New()
 	s.clock = clock.Start(clock.Takeover{Term: 1}, clock.Reading{}, s.host, time.Second)
 }
 
@@ -62,8 +61,6 @@ func (s *service) apply(commands ...api.Command) (response api.Result) {
 	for _, o := range s.fsm.Apply(s.fsm.Applied()+1, entry.Term, &entry) {
 		if o.Kind == api.OutcomeResponse {
 			response = o.Result
-		} else if int(o.Event) == len(s.events[o.Key.Session])+1 {
-			s.events[o.Key.Session] = append(s.events[o.Key.Session], o)
 		}
 	}
 	require.NoError(s.t, s.fsm.Check())

@@ -26,7 +26,6 @@ var large = flag.Bool("large", false, "also check the larger bounds, for minutes
 var bounds = map[string][]string{
 	"takeover": {"", "-DTAKEOVERS=4 -DENTRIES=1", "-DENTRIES=3 -DTICKS=3"},
 	"session":  {"", "-DRENEWALS=2", "-DTTL=1500"},
-	"cache":    {"", "-DRENEWALS=2"},
 	"restore":  {"", "-DLONG_TTL=6000"},
 }
 
@@ -35,7 +34,6 @@ var bounds = map[string][]string{
 var walkings = map[string]struct{ bounds, pattern string }{
 	"takeover": {"-DTAKEOVERS=4 -DENTRIES=8 -DTERMS=5 -DTICKS=10", `now=[1-9].*start.*commit`},
 	"session":  {"-DRENEWALS=3", `grant=[1-9].*respond`},
-	"cache":    {"-DRENEWALS=2", `lease=[1-9].*respond.*lease=[1-9]`},
 	"restore":  {"", `restore`},
 }
 

@@ -26,7 +26,7 @@ func HeldFor(h *api.HolderView) api.Duration {
 // Holding describes who holds a lock, since and until when (if known), and why: "anna since 14:02
 // until 16:02: release freeze". Times are computed from now.
 func Holding(h *api.HolderView, now time.Time) string {
-	return Holder(h) + RecallMark(h.Cached, false) + since(HeldFor(h), now) + untilAndWhy(h, now, -1)
+	return Holder(h) + since(HeldFor(h), now) + untilAndWhy(h, now, -1)
 }
 
 // since returns " since 14:02" for something that has lasted for d, or "" if that is not recorded.
@@ -35,19 +35,6 @@ func since(d api.Duration, now time.Time) string {
 		return ""
 	}
 	return " since " + clock(now.Add(-time.Duration(d)), now)
-}
-
-// RecallMark returns what follows the name of a holder that is cached, or has been recalled.
-func RecallMark(cached, wanted bool) string {
-	switch {
-	case cached && wanted:
-		return " (cached, wanted)"
-	case cached:
-		return " (cached)"
-	case wanted:
-		return " (wanted)"
-	}
-	return ""
 }
 
 // Blocker says why a request cannot have a lock now, as in "held by anna since 14:02". A holder
@@ -70,9 +57,17 @@ func Blocker(lock *api.LockView, want api.LockSpec, key string, now time.Time) s
 	}
 }
 
+// RecallMark returns what follows the name of a holder, to show whether it has been recalled.
+func RecallMark(recalled bool) string {
+	if recalled {
+		return " (wanted)"
+	}
+	return ""
+}
+
 // HolderInList is like Holding, for a list that shows the duration in its own column.
 func HolderInList(h *api.HolderView, now time.Time) string {
-	return Holder(h) + RecallMark(h.Cached, h.Recalled) + untilAndWhy(h, now, whyInListMax)
+	return Holder(h) + RecallMark(h.Recalled) + untilAndWhy(h, now, whyInListMax)
 }
 
 // untilAndWhy omits the end of a session's hold, which moves with every renewal.

@@ -80,7 +80,7 @@ func TestEveryArgumentReachesTheCommand(t *testing.T) {
 		_, _ = a.EndWait(ctx, fsm.SessionlessWait{Session: 4, Seq: 6})
 	},
 		api.Command{Op: api.OpForce, For: 4, Target: 6})
-	check(func(ctx context.Context, a *agent.Agent) { _, _ = a.Recall(ctx, "x", true) },
+	check(func(ctx context.Context, a *agent.Agent) { _, _ = a.Recall(ctx, "x") },
 		api.Command{Op: api.OpRecall, Specs: x, Notify: true})
 	for _, q := range []agent.Request{
 		{MaxHold: 2, MinHold: 1, MaxWaiters: 6, Within: []api.GrantRef{{Grant: 7}}, HoldKey: "k", Notify: true, Expires: 9},
@@ -111,7 +111,7 @@ func TestOnlyHarmlessCommandsAreRepeatedInTheNextSession(t *testing.T) {
 		require.Len(t, sent, want, fmt.Sprint(len(sent), " attempts of kind ", kind))
 	}
 	script(t, api.OpRecall, func(ctx context.Context, a *agent.Agent) {
-		if r, err := a.Recall(ctx, "x", false); err != nil || r.Status != api.StatusNotHeld {
+		if r, err := a.Recall(ctx, "x"); err != nil || r.Status != api.StatusNotHeld {
 			t.Errorf("recall: %v, %v", r.Status, err)
 		}
 	}, results...)
@@ -121,7 +121,7 @@ func TestRecallSucceedsIfTheRemainingHoldsEnd(t *testing.T) {
 	unfinished := api.Result{Status: api.StatusOK}
 	unfinished.MarkUnfinished()
 	sent := script(t, api.OpRecall, func(ctx context.Context, a *agent.Agent) {
-		if r, err := a.Recall(ctx, "x", false); err != nil || r.Status != api.StatusOK {
+		if r, err := a.Recall(ctx, "x"); err != nil || r.Status != api.StatusOK {
 			t.Errorf("got %v, %v; want %v", r.Status, err, api.StatusOK)
 		}
 	}, unfinished, api.Result{Status: api.StatusNotHeld})

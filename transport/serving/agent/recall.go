@@ -7,13 +7,12 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
-// Recall recalls a lock's cached grants without joining its queue. With notify, it also notifies
-// the other holders that accept recalls. It does not wait for their responses. The status is
+// Recall notifies a lock's holders that accept recalls, without joining its queue. The status is
 // StatusNotHeld if the lock has no holders.
 //
 // It is safe to retry after any error: no grant is recalled twice.
-func (a *Agent) Recall(ctx context.Context, name string, notify bool) (api.Result, error) {
-	c := api.Command{Op: api.OpRecall, Specs: []api.LockSpec{{Name: name}}, Notify: notify}
+func (a *Agent) Recall(ctx context.Context, name string) (api.Result, error) {
+	c := api.Command{Op: api.OpRecall, Specs: []api.LockSpec{{Name: name}}, Notify: true}
 	for first := true; ; first = false {
 		r, err := a.do(ctx, c, session.Ordinary)
 		if !first && err == nil && r.Status == api.StatusNotHeld { // the rest ended on their own

@@ -58,7 +58,7 @@ func TestAgentCreatesAKeyAtMostOnce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		a, l := w.Agent()
 		b, _ := w.Agent()
-		_, err := a.Recall(w.Ctx, "x", false) // opens its session
+		_, err := a.Recall(w.Ctx, "x") // opens its session
 		assert.NoError(t, err)
 		l.Behave(sessiontest.LostAnswer(api.OpWrite), func(api.Outcome) bool { return false })
 		done := make(chan error, 1)

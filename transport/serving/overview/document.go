@@ -108,7 +108,6 @@ type Holder struct {
 	Token api.Token `json:"token,string"`
 	Ends  *int64    `json:"ends_ms"` // only in a Detail, and only if the hold expires
 
-	Cached bool `json:"cached,omitempty"` // its client keeps it for reuse, and might not be using it
 	Wanted bool `json:"wanted,omitempty"` // it has been recalled
 }
 

@@ -187,7 +187,7 @@ func (row *lockRow) holder(h *api.HolderView) Holder {
 	who := whoIs(h)
 	who.Mode, who.Permits = backend.ModeName(h.Mode), h.Permits
 	who.Since = millis(row.at - api.Instant(h.Held) - api.Instant(note.Before))
-	return Holder{Who: who, Token: h.Token, Cached: h.Cached, Wanted: h.Recalled}
+	return Holder{Who: who, Token: h.Token, Wanted: h.Recalled}
 }
 
 func (row *lockRow) waiter(w *api.WaiterView) Who {

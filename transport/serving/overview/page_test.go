@@ -30,12 +30,12 @@ func TestDetailHasEveryField(t *testing.T) {
 			Name: "x", Kind: api.KindSemaphore, Limit: 5, Holds: 1, Waits: 7, Waiters: []api.WaiterView{waiter},
 			Holders: []api.HolderView{{
 				Session: 1, Label: "h", Owner: "o", Mode: api.Counted, Permits: 5, Token: 9, Held: 10 * ms, Expires: 20 * ms,
-				Cached: true, Recalled: true,
+				Recalled: true,
 			}},
 		},
 	}
 	who := Who{"w", 2, "w", "p", "permits", 1, 70, nil}
-	holder := Holder{Who{"h", 1, "h", "o", "permits", 5, 90, nil}, 9, new(int64(120)), true, true}
+	holder := Holder{Who{"h", 1, "h", "o", "permits", 5, 90, nil}, 9, new(int64(120)), true}
 	want := &Detail{
 		Lock:     Lock{"x", "semaphore", 5, 2, 1, 7, []Holder{holder}, []Who{who}, nil},
 		Recent:   []Event{{1, "left", "timeout", "l", 3, "l", "q", 4}},

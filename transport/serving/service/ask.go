@@ -10,9 +10,8 @@ import (
 )
 
 // Ask notifies a lock's holders that it is wanted, without joining its queue. It returns the lock
-// as it was just before, because a cached one is returned within a round trip. The holders that
-// listen have then been asked. The caller must have checked the client's right. Ask is safe to
-// retry.
+// as it was just before. The holders that listen have then been asked. The caller must have checked
+// the client's right. Ask is safe to retry.
 func (s *Service) Ask(ctx context.Context, who *access.Caller, name string) (api.LockView, error) {
 	if !api.ValidName(name) {
 		return api.LockView{}, fmt.Errorf("%w: %s", backend.ErrInvalid, api.LimitName)
@@ -22,14 +21,13 @@ func (s *Service) Ask(ctx context.Context, who *access.Caller, name string) (api
 		if err != nil {
 			return lock, err
 		}
-		r, err := s.Agent.Recall(ctx, name, true)
+		r, err := s.Agent.Recall(ctx, name)
 		switch {
 		case err != nil:
 			return lock, err
 		case r.Status == api.StatusNotHeld:
 			lock.Holders = nil
 			lock.Holds = 0
-			lock.Cached = 0
 		case r.Status != api.StatusOK:
 			return lock, backend.ErrorOf(r)
 		case lock.Holds == 0: // it was acquired in between

@@ -12,8 +12,7 @@ import (
 )
 
 // LockState tries to take a lock as a key without an expiry, for a client that repeats one request
-// until it succeeds, as Terraform does. id identifies the holder, and info is the key's value. A
-// cached lock is recalled first.
+// until it succeeds, as Terraform does. id identifies the holder, and info is the key's value.
 //
 // The status is StatusOK if the holder has the lock, StatusBusy if the name is taken, and
 // StatusNotHeld if this request's hold has already ended. If ctx ends first, the attempt is
@@ -21,7 +20,6 @@ import (
 func (s *Service) LockState(
 	ctx context.Context, who *access.Caller, name, id, info string, expires api.Instant,
 ) (api.Result, error) {
-	Yield(ctx)                                   // a recall can take seconds
 	holder := []string{"state", id, who.Owner()} // every rejected client learns the ID
 	request := sha256.Sum256([]byte(info))
 	return s.Agent.Acquire(ctx, agent.Request{

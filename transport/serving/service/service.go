@@ -107,8 +107,6 @@ type (
 	expirer interface{ Expiry() api.Instant }
 	// A tokenHistory knows which tokens had been issued at a recent time; see serving.Node.
 	tokenHistory interface{ LastTokenAt(time.Time) api.Token }
-	// A cacheCounter knows without blocking whether any lock is cached.
-	cacheCounter interface{ HasCached() bool }
 )
 
 // agentLabel precedes the node ID in the label of the session that a node uses for sessionless
@@ -237,7 +235,6 @@ type request struct {
 	arrived   time.Time
 	endsHolds atomic.Bool // see SetEndsHolds
 	expires   api.Instant
-	postponed api.Duration // how far recalls have moved expires
 
 	mu      sync.Mutex  // guards the fields below; a gateway's request can outlive its client
 	gate    *usage.Gate // that Run has entered; nil after Yield

@@ -49,11 +49,7 @@ func TestSessionlessCommandsHaveAnIdentityAndAnExpiry(t *testing.T) {
 		p.want(p.free("anna", false), "true anna")
 
 		ctx, identity := p.Context(), p.as("").IdentityOrAddress()
-		claim, err := p.ClaimCached(ctx, identity, "x", b.Expiry())
-		require.NoError(p, err)
-		require.NotZero(p, claim.Token)
-		p.Unclaim(ctx, claim)
-		_, err = p.LockState(ctx, p.as(""), "x", "id", "value", b.Expiry())
+		_, err := p.LockState(ctx, p.as(""), "x", "id", "value", b.Expiry())
 		require.NoError(p, err)
 		p.want(p.free("anna", false), "value")
 		for i, c := range b.sent {
@@ -61,17 +57,6 @@ func TestSessionlessCommandsHaveAnIdentityAndAnExpiry(t *testing.T) {
 				p.Errorf("command %d is for %q, and expires at %v", i, c.Identity, c.Expires)
 			}
 		}
-	})
-}
-
-func TestTakingACachedLockYieldsAndPostpones(t *testing.T) {
-	withLog(t, func(p *people, b *loggingBackend) {
-		ctx, _ := p.Arrived(p.Context())
-		p.Service.Run(ctx, p.as(""))
-		p.expiry = func() api.Instant { return b.Expiry() + 1 }
-		_, _ = p.ClaimCached(ctx, "i", "x", 0)
-		require.Nil(p, requestOf(ctx).gate, "the request keeps its turn")
-		require.Equal(p, b.Expiry()+1, p.Expiry(ctx), "the expiry is not postponed")
 	})
 }
 
@@ -121,9 +106,17 @@ func TestPrefixHoldNeedsTheWholePrefix(t *testing.T) {
 
 func TestAskRecordsItsEffect(t *testing.T) {
 	withLog(t, func(p *people, b *loggingBackend) {
-		cacheAndDie(p.T, b, "cached")
+		opened, err := b.Do(p.Context(), api.Command{
+			Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.Hour,
+		})
+		require.NoError(p, err)
+		_, err = b.Do(p.Context(), api.Command{
+			Op: api.OpAcquire, Session: opened.Session, Seq: 1, Owner: "listener", Notify: true,
+			Specs: []api.LockSpec{backend.Exclusive("listens")},
+		})
+		require.NoError(p, err)
 		p.hold("anna", "", 0, 0)
-		for name, want := range map[string]string{"cached": "1 of 1", "x": "0 of 1", "free": "0 of 0"} {
+		for name, want := range map[string]string{"listens": "1 of 1", "x": "0 of 1", "free": "0 of 0"} {
 			ctx, effect := access.WithEffect(p.Context())
 			_, err := p.Ask(ctx, p.as(""), name)
 			require.NoError(p, err)

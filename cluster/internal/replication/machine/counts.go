@@ -13,7 +13,7 @@ type Counts struct {
 	Commands                                     [admin.OpsCounted]uint64      // by op
 	Responses                                    [admin.StatusesCounted]uint64 // by status
 	ExpiredSessions, ExpiredGrants, ExpiredWaits uint64
-	Recalls, RecallTimeouts                      uint64
+	Recalls                                      uint64
 	Unchecked                                    uint64 // see fsm.State.Unchecked
 	StepsMax                                     int    // of the most expensive entry; see fsm.State.Steps
 
@@ -21,7 +21,6 @@ type Counts struct {
 	ApplyPauseMax                      time.Duration // longest delay that a snapshot caused for the next entry
 
 	Sessions, Grants, Waiters int
-	Cached                    int // grants
 	LastToken                 api.Token
 	Keys, Leases              int // in the etcd keyspace
 }
@@ -45,12 +44,8 @@ func (t *Counts) count(index api.Index, bytes int, commands []api.Command, outco
 				t.ExpiredWaits++
 			}
 		case api.OutcomeLoss:
-			switch o.Result.Status {
-			case api.StatusMaxHold:
+			if o.Result.Status == api.StatusMaxHold {
 				t.ExpiredGrants++
-			case api.StatusRecallTimeout:
-				t.RecallTimeouts++
-			default: // other losses have no counter here
 			}
 		case api.OutcomeRecall:
 			t.Recalls++

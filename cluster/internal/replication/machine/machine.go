@@ -96,7 +96,6 @@ type Machine struct {
 	level          atomic.Uint32 // copy of facts.Level, readable without the lock
 	index          atomic.Uint64 // copy of facts.Applied, likewise
 	gracePeriod    atomic.Bool   // see Quiet
-	hasCached      atomic.Bool   // see HasCached
 	gaps           atomic.Pointer[publishedGaps]
 	proposing      atomic.Bool   // this node is the leader, so Apply returns outcomes
 	outcomeBuffers sync.Pool     // of *[]api.Outcome; see Applied.Recycle
@@ -185,7 +184,6 @@ func (m *Machine) publishLocked() {
 	m.facts.GracePeriodEnd = m.state.GracePeriodEnd()
 	m.level.Store(uint32(m.facts.Level))
 	m.index.Store(uint64(m.facts.Applied))
-	m.hasCached.Store(m.state.Cached() > 0)
 	m.gracePeriod.Store(m.facts.GracePeriodEnd > m.facts.Now)
 }
 
@@ -194,9 +192,6 @@ func (m *Machine) Level() api.Level { return api.Level(m.level.Load()) }
 
 // AppliedIndex returns the index of the last applied entry. It does not block.
 func (m *Machine) AppliedIndex() api.Index { return api.Index(m.index.Load()) }
-
-// HasCached reports whether any grant is cached. It does not block.
-func (m *Machine) HasCached() bool { return m.hasCached.Load() }
 
 // InGracePeriod reports whether grants are suspended because a backup was recently restored.
 func (m *Machine) InGracePeriod() bool { return m.gracePeriod.Load() }
@@ -293,7 +288,7 @@ func (m *Machine) Counts() Counts {
 	defer m.mu.Unlock()
 	c := m.counts
 	c.Sessions, c.Grants, c.Waiters = m.state.Sizes()
-	c.Cached, c.LastToken = m.state.Cached(), m.state.LastToken()
+	c.LastToken = m.state.LastToken()
 	c.Keys, c.Leases = m.state.Keyspace().Sizes()
 	return c
 }

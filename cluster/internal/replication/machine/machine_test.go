@@ -309,11 +309,11 @@ func TestCounts(t *testing.T) {
 		ok := api.Outcome{Kind: kind, Result: api.Result{Status: api.StatusOK}}
 		got.count(1, 10, []api.Command{{Op: 255}}, []api.Outcome{ok, ok, {Kind: kind, Result: api.Result{Status: expired}}})
 	}
-	timeout := api.Result{Status: api.StatusRecallTimeout, Index: 2, Order: 1}
-	loss := api.Outcome{Kind: api.OutcomeLoss, Event: 1, Result: timeout}
+	maxHold := api.Result{Status: api.StatusMaxHold, Index: 2, Order: 1}
+	loss := api.Outcome{Kind: api.OutcomeLoss, Event: 1, Result: maxHold}
 	got.count(2, 0, nil, []api.Outcome{loss, loss}) // resent in the same entry
 	got.count(3, 0, nil, []api.Outcome{loss})
-	want := Counts{Entries: 6, EntryBytes: 40, ExpiredSessions: 1, ExpiredGrants: 1, ExpiredWaits: 1, RecallTimeouts: 1}
+	want := Counts{Entries: 6, EntryBytes: 40, ExpiredSessions: 1, ExpiredGrants: 2, ExpiredWaits: 1}
 	want.Commands[admin.OpsCounted-1], want.Responses[api.StatusOK], want.Responses[admin.StatusesCounted-1] = 4, 2, 1
 	if got != want {
 		t.Errorf("got %+v\nwant %+v", got, want)

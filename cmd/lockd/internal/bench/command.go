@@ -21,19 +21,14 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 )
 
-const (
-	// openTimeout bounds the search for a node that has a leader.
-	openTimeout = 30 * time.Second
-	// cacheTime is longer than any pause between two cycles.
-	cacheTime = time.Minute
-)
+// openTimeout bounds the search for a node that has a leader.
+const openTimeout = 30 * time.Second
 
 type benchFlags struct {
 	cli.Service
 	clients   []int
 	processes int
 	plan      loadgen.Plan
-	cached    bool
 	options   lockapi.Options
 	asJSON    bool
 	profile   string
@@ -50,9 +45,8 @@ func Command() *cobra.Command {
 acquire and its release) per second and their latencies. A client is a
 goroutine that runs cycles back to back; the clients of a stream share a session
 and a connection. Each client has its own lock. With --contended they all share
-one, so cycles per second are handoffs per second. With --cached, a client
-reacquires its lock locally for as long as no other wants it. With
---background-release, a release returns before the service has confirmed it.
+one, so cycles per second are handoffs per second. With --background-release, a
+release returns before the service has confirmed it.
 
 A cycle counts if its acquire and release both complete within --duration. P50
 and P99 are accurate to 1%; measuring adds about 0.15 microseconds per cycle.
@@ -66,7 +60,6 @@ On a violation it exits with 1. Ctrl-C prints the results so far and exits with
 		Example: `  lockd bench
   lockd bench --clients 1,16,64,256,1024 --duration 5s --json
   lockd bench --contended --clients 16
-  lockd bench --cached --clients 1,64
   lockd bench --background-release --clients 1,64
   lockd bench --clients 1024 --processes 2     # when one process is too slow
   lockd bench --backend local:///dev/shm/locks --clients 1  # host-local`,
@@ -84,7 +77,6 @@ On a violation it exits with 1. Ctrl-C prints the results so far and exits with
 		"sessions that the clients share, each with a connection (default: one per 512 clients)")
 	flags.IntVar(&f.processes, "processes", 1, "number of processes to spread clients and streams over")
 	flags.BoolVar(&f.plan.Contended, "contended", false, "all clients use the same lock")
-	flags.BoolVar(&f.cached, "cached", false, "keep each lock in the client between cycles, until it is wanted")
 	flags.BoolVar(&f.options.BackgroundRelease, "background-release", false, "do not wait for the response to a release")
 	flags.DurationVar(&f.plan.Duration, "duration", 10*time.Second, "how long to measure")
 	flags.DurationVar(&f.plan.Warmup, "warmup", time.Second, "how long to run before measuring")
@@ -100,9 +92,6 @@ On a violation it exits with 1. Ctrl-C prints the results so far and exits with
 func (f *benchFlags) check() error {
 	if f.plan.Prefix == "" {
 		f.plan.Prefix = "bench/" + strings.ToLower(rand.Text()[:8]) + "/"
-	}
-	if f.cached {
-		f.plan.Cache = cacheTime
 	}
 	if len(f.clients) == 0 {
 		return cli.Usagef("--clients: must have at least one number")

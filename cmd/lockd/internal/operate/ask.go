@@ -29,8 +29,7 @@ to the holder. It does not wait for the release.
 
 Only a holder that listens can be asked: "lockd run --on-wanted SIGNAL", a Go
 program that calls Grant.Wanted, or an HTTP acquire with "notify". It is
-notified once per hold, and can ignore that. A cached lock is returned as soon
-as it is unused, or revoked after 5 s if its client does not respond.
+notified once per hold, and can ignore that.
 
 Exits with 0 if every holder has been asked, with 1 if one does not listen, and
 with 66 if the lock is not held. With a policy, ask needs the right to acquire

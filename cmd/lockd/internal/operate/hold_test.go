@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -139,12 +138,20 @@ func TestJobsCommand(t *testing.T) {
 }
 
 func TestAsk(t *testing.T) {
-	term := serveBackend(t, mem.New())
+	b := mem.New()
+	term := serveBackend(t, b)
 	term.run("ask x", cli.ExitNotHeld, "not held")
 	term.acquire(term.client.Mutex("x"))
 	term.run("ask x", cli.ExitFailure, "^does not listen: worker")
-	term.acquire(term.client.Mutex("cached").WithCache(time.Hour))
-	term.run("ask cached", 0, "^asked: worker")
+	grant, err := term.client.Mutex("y").Acquire(t.Context())
+	require.NoError(t, err)
+	wanted := grant.Wanted()
+	kit.WaitFor(t, "the holder listens", func() bool {
+		v, err := b.Inspect(t.Context(), backend.Query{Name: "y"})
+		return err == nil && v.Locks[0].Holders[0].Listens
+	})
+	term.run("ask y", 0, "^asked: worker")
+	<-wanted
 }
 
 // A failingReads backend fails reads as scripted, and records the identities of manual holds.

@@ -122,8 +122,7 @@ time left unless the session or etcd lease is renewed; - means never. Further
 lines describe a manual hold, a stored value, and the chain of locks that the
 holder is itself waiting for. --why prints only that chain.
 
-"(cached)" marks a lock that its client keeps for reuse, and returns on demand
-if it is unused. "(wanted)" marks a holder that has been asked to release it.
+"(wanted)" marks a holder that has been asked to release it.
 
 A free lock is not an error: the exit code is 0, and its JSON kind is "".` + cli.ReadHelp + cli.ReadLocalHelp,
 		Example: `  lockd show deploy
@@ -218,7 +217,7 @@ func show(out io.Writer, lock api.LockView) error {
 		if h.IsMinHold() {
 			owner = ""
 		}
-		label += cli.RecallMark(h.Cached, h.Recalled)
+		label += cli.RecallMark(h.Recalled)
 		fmt.Fprintf(w, "held by\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", label, cli.Printable(owner), h.Session,
 			mode(h.Mode, h.Permits, lock.Limit), h.Token, formatDuration(cli.HeldFor(&h)), expiry(&h))
 	}

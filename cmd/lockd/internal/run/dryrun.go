@@ -30,18 +30,14 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	p, err := f.request.lock(client).DryRun(ctx)
-	cached := ""
-	if p.Cached {
-		cached = ", but cached: another client must return it first, and might be using it"
-	}
 	switch {
 	case err != nil:
 		return f.acquireError(b, err, f.ConnectTimeout())
 	case p.Free && f.request.need > 0 && int(f.request.need) < len(f.request.names): // the other names might be held
-		_, err := fmt.Fprintf(out, "%s: enough of them are free (--need %d)%s\n", f.request, f.request.need, cached)
+		_, err := fmt.Fprintf(out, "%s: enough of them are free (--need %d)\n", f.request, f.request.need)
 		return err
 	case p.Free:
-		_, err := fmt.Fprintf(out, "%s: free%s\n", f.request, cached)
+		_, err := fmt.Fprintf(out, "%s: free\n", f.request)
 		return err
 	}
 	// The backend's view has what lockapi leaves out, such as the notes of manual holds.

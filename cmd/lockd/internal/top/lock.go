@@ -108,7 +108,7 @@ func (m *model) recent(l *overview.Detail, now int64) *table {
 	return t
 }
 
-func holder(h overview.Holder) string { return who(h.Who) + cli.RecallMark(h.Cached, h.Wanted) }
+func holder(h overview.Holder) string { return who(h.Who) + cli.RecallMark(h.Wanted) }
 
 func mode(w overview.Who) string {
 	if w.Mode == "permits" {
@@ -137,8 +137,6 @@ func reason(why string) string {
 		return "expired"
 	case api.StatusForced.String():
 		return "released by force"
-	case api.StatusRecallTimeout.String():
-		return "recall timed out"
 	case api.StatusSessionGone.String():
 		return "session ended"
 	case api.StatusTimeout.String():

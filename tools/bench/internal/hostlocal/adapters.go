@@ -16,7 +16,6 @@ import (
 // adapters are the locks that are used from Go. Each keeps its state in a directory.
 var adapters = map[string]func(dir string) loadgen.Dial{
 	"lockd":      lockapiMutex,
-	"cached":     cachedMutex,
 	"backend":    bareCommands,
 	"gofrs":      gofrsFlock,
 	"sqlite":     func(dir string) loadgen.Dial { return sqliteRow(dir, "") },

@@ -17,7 +17,6 @@ var locks = []struct {
 	shareable  bool // by several processes
 }{
 	{"lockd", "lockd, lockapi.Mutex", true},
-	{"cached", "lockd, with WithCache", true},
 	{"backend", "lockd, commands without a client", false},
 	{"flock", "flock(2), from C", true},
 	{"gofrs", "gofrs/flock, polling every ms", true},

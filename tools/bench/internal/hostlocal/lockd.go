@@ -3,7 +3,6 @@ package hostlocal
 import (
 	"context"
 	"path/filepath"
-	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -15,15 +14,6 @@ func lockDir(dir string) string { return filepath.Join(dir, "locks") }
 
 // lockapiMutex uses lockd as applications do.
 func lockapiMutex(dir string) loadgen.Dial { return loadgen.URL("local://" + lockDir(dir)) }
-
-// cachedMutex keeps the lock in the client between cycles.
-func cachedMutex(dir string) loadgen.Dial {
-	return func(ctx context.Context) (loadgen.Conn, error) {
-		conn, err := lockapiMutex(dir)(ctx)
-		conn.Mutex = func(name string) loadgen.Mutex { return conn.CachedMutex(name, time.Minute) }
-		return conn, err
-	}
-}
 
 // bareCommands sends the same commands without a client. It cannot wait for a held lock.
 func bareCommands(dir string) loadgen.Dial {

@@ -46,10 +46,9 @@ export function size(bytes) {
 /** who names a holder, a waiter or a session. The node chooses the name, as for lockd ls. */
 export const who = (w) => w.client;
 
-/** holder is like who, and adds whether the hold is cached or has been recalled. */
+/** holder is like who, and adds whether the hold has been recalled. */
 export function holder(h) {
-  const marks = ['cached', 'wanted'].filter((mark) => h[mark]);
-  return who(h) + (marks.length ? ` (${marks.join(', ')})` : '');
+  return who(h) + (h.wanted ? ' (wanted)' : '');
 }
 
 /** firstOf returns the first of count names, and says how many more there are. */
@@ -62,7 +61,7 @@ export const plural = (n, noun, more = `${noun}s`) => `${number(n)} ${n === 1 ? 
 
 const reasons = {
   ok: 'released', max_hold: 'expired', forced: 'released by force', session_gone: 'session ended', timeout: 'timed out',
-  abandoned: 'canceled', recall_timeout: 'recall timed out',
+  abandoned: 'canceled',
 };
 
 /** reason says why a hold or a wait ended. */
