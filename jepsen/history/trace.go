@@ -31,14 +31,6 @@ type Attempt struct {
 	Lost bool `json:"lost,omitempty"`
 	// Revision means that Token is an etcd revision, which is not unique across names.
 	Revision bool `json:"revision,omitempty"`
-	// Refused means that it was a TryAcquire, which the service rejected because the lock was busy.
-	Refused bool `json:"refused,omitempty"`
-	// Local means that the client reused a cached grant, without the service. Fetched is then when
-	// it requested that grant, or 0 if it does not know.
-	Local   bool  `json:"local,omitempty"`
-	Fetched int64 `json:"fetched,omitempty"`
-	// Recalls is how many of the client's grants were recalled since its previous attempt.
-	Recalls int `json:"recalls,omitempty"`
 	// TTL is the longest that the client can rely on the lock without a response. It matters only
 	// after a StateLoss.
 	TTL int64 `json:"ttl,omitempty"`
@@ -55,14 +47,6 @@ type Attempt struct {
 	// the service had refused or freed that hold by Left.
 	Person  string `json:"person,omitempty"`
 	Settled bool   `json:"settled,omitempty"`
-}
-
-// GrantRequested returns the earliest time at which the service can have made the attempt's grant.
-func (t *Attempt) GrantRequested() int64 {
-	if t.Local {
-		return t.Fetched
-	}
-	return t.Requested
 }
 
 // Covers reports whether an event on the lock name, or on all locks if that is "", affects the
@@ -92,16 +76,13 @@ const (
 	Killed    EventKind = "killed"    // a client process is dead, but its sessions might not have expired
 	// Partitioned means that a client process reaches no node. Its requests can arrive later.
 	Partitioned EventKind = "partitioned"
-	// Unanswered means that a client kept a cached grant that was wanted, although it was running
-	// and the service executed its commands promptly.
-	Unanswered EventKind = "unanswered"
 	// OwnReleaseSeen means that a client released a lock that no other client uses, and then found
 	// it held, in the same session.
 	OwnReleaseSeen EventKind = "own release seen"
 )
 
 var eventKinds = []EventKind{
-	Forced, Forbidden, Healthy, Restored, Paused, Killed, Partitioned, Unanswered, OwnReleaseSeen,
+	Forced, Forbidden, Healthy, Restored, Paused, Killed, Partitioned, OwnReleaseSeen,
 }
 
 // A Listed is a person's hold that a linearizable read returned between From and To.
@@ -115,7 +96,7 @@ type Listed struct {
 type Trace struct {
 	Attempts []Attempt `json:"turns"`
 	Events   []Event   `json:"acts"`
-	// Quiet lists the locks that are requested only now and then, so that they can be cached.
+	// Quiet lists the locks that are requested only now and then.
 	Quiet  []string    `json:"quiet,omitempty"`
 	Listed []Listed    `json:"listed,omitempty"`
 	IDs    []ID        `json:"ids,omitempty"`

@@ -30,7 +30,7 @@ type Use struct {
 
 // Use returns a request on behalf of the attempt's hold that has not been sent yet.
 func (t *Attempt) Use() Use {
-	return Use{By: t.By, Name: t.Name, Token: t.Token, Requested: t.GrantRequested(), From: t.From}
+	return Use{By: t.By, Name: t.Name, Token: t.Token, Requested: t.Requested, From: t.From}
 }
 
 // Follows reports whether the request was sent after l had erased its hold.

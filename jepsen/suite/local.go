@@ -7,16 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
-	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/jepsen"
-	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/internal/localbed"
 	"github.com/lockd-io/lockd/jepsen/internal/report"
 	"github.com/lockd-io/lockd/test/kit/overlay"
@@ -141,63 +136,4 @@ func reportLocal(r *Run, t *localbed.Trial, result *jepsen.Result) {
 		page.Faults = t.Injected
 		page.Glossary = localbed.Faults()
 	})
-}
-
-// localCached is the bed of the caching clients of the workload together, on a lock directory. They
-// pause and kill their own processes, at the moments that matter.
-type localCached struct{}
-
-// cachingTimeMin is long enough for most runs to pause a process until it loses a cached lock.
-const cachingTimeMin = 12 * time.Second
-
-func (localCached) check(*Options) error { return nil }
-
-func (localCached) run(ctx context.Context, r *Run) (*jepsen.Result, error) {
-	path, err := r.Build(ctx, allProtocols)
-	if err != nil {
-		return nil, err
-	}
-	reportNoNodes(r)
-	if r.Only != nil {
-		r.NotTried("--only, because these clients always pause and kill their own processes")
-	}
-	lasts := max(r.Time, cachingTimeMin)
-	r.Logf("the workload %s runs for %v (seed %d)", r.name, lasts, r.Seed)
-	cmd := exec.Command(path, "-dir", filepath.Join(r.Scratch, "locks"), "-quiet", quietNames,
-		"-time", (lasts + exitTimeout).String(), "-seed", fmt.Sprint(r.Seed))
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must not reach its children
-	healthy := history.Event{What: "the service works", Kind: history.Healthy, From: history.HostClock()}
-	p, err := r.startProgram("the clients", cmd)
-	if err != nil {
-		return nil, err
-	}
-	wait.For(ctx, p.Exited(), lasts)
-	lasts = min(lasts, time.Duration(history.HostClock()-healthy.From))
-	records, err := p.stop()
-	if err != nil {
-		return nil, err
-	}
-	trace, err := history.LoadTrace(records)
-	if err != nil {
-		r.Doubt("the clients' trace is invalid: %v", err)
-	}
-	healthy.To = history.HostClock()
-	trace.Events = append(trace.Events, healthy)
-	result := jepsen.CheckTrace(&trace)
-	result.Began = hostClockZero()
-	judgeCaching(r, &trace, lasts)
-	reportCachingFaults(r, &trace)
-	return result, nil
-}
-
-func reportCachingFaults(r *Run, trace *history.Trace) {
-	zero := hostClockZero()
-	for _, e := range trace.Events {
-		from := zero.Add(time.Duration(e.From))
-		if e.Kind == history.Paused {
-			r.Fault(clientPause, e.By, from, zero.Add(time.Duration(e.To)))
-		} else if e.Kind == history.Killed {
-			r.Fault(clientKill, e.By, from, from)
-		}
-	}
 }

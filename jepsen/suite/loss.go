@@ -15,7 +15,7 @@ import (
 
 func loss() cluster {
 	return cluster{
-		clients: traced{flags: []string{"-losses"}, adjust: announceLosses, caching: true, tallies: lossTallies},
+		clients: traced{flags: []string{"-losses"}, adjust: announceLosses, tallies: lossTallies},
 		prepare: func(_ context.Context, t *trial) error {
 			t.Rig.AllowStateLoss()
 			return nil

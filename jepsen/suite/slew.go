@@ -20,7 +20,7 @@ import (
 func slewDaemon() cluster {
 	return cluster{
 		clients: traced{
-			flags: []string{"-partition-go"}, clock: slew.Slow, adjust: slowScripts, caching: true, tallies: expiryTallies,
+			flags: []string{"-partition-go"}, clock: slew.Slow, adjust: slowScripts, tallies: expiryTallies,
 		},
 		prepare: slewNodes(slew.Fast, slew.Slow), faults: commonFaults, nodeSessions: true,
 	}
@@ -32,7 +32,7 @@ func slewOscillator() cluster {
 	return cluster{
 		clients: traced{
 			only:  "^lockapi|^lockd run|Python|JavaScript|operator",
-			flags: []string{"-partition-go"}, caching: true, tallies: expiryTallies,
+			flags: []string{"-partition-go"}, tallies: expiryTallies,
 		},
 		prepare: slewNodes(slew.FastOscillator), faults: commonFaults,
 	}

@@ -45,7 +45,6 @@ func Workloads() []Workload {
 		{"local/rwlock", "only read-write locks, in a lock directory", source, local{"rwlock"}},
 		{"local/semaphore", "only semaphores, in a lock directory", source, local{"semaphore"}},
 		{"local/all", "atomic acquires of several locks, in a lock directory", source, local{"all"}},
-		{"local/cached", "clients that cache their locks, in a lock directory", source, localCached{}},
 	}
 }
 

@@ -28,7 +28,7 @@ const (
 
 func together() cluster {
 	return cluster{
-		clients:  traced{adjust: addParties, caching: true, tallies: featureTallies},
+		clients:  traced{adjust: addParties, tallies: featureTallies},
 		prepare:  prepareTogether,
 		wholeLog: true, // some faults need a leader that still has it
 		faults: []string{

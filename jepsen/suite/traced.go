@@ -21,6 +21,9 @@ const allProtocols = "jepsen/internal/clients/allprotocols"
 // contendedNames are the locks that all clients contend for: below no, one and two prefixes.
 var contendedNames = []string{"a", "p/b", "p/q/c"}
 
+// quietNames are the locks that clients request only now and then.
+const quietNames = "q1,q2,q3,r/q4,r/q5"
+
 // traced is clients of many protocols that write a history.Trace: the command allprotocols.
 type traced struct {
 	only  string     // a regexp that selects clients by name
@@ -29,7 +32,6 @@ type traced struct {
 	// adjust, if not nil, completes the command before it starts.
 	adjust func(t *trial, cmd *exec.Cmd) error
 
-	caching bool                         // the caching clients take part, and must cache enough
 	tallies func(*history.Trace) []tally // what a long run must have tested
 	// check, if not nil, checks more than jepsen.CheckTrace does.
 	check func(t *trial, trace *history.Trace)
@@ -94,9 +96,6 @@ const talliedAfter = 105 * time.Second
 // reportTested reports how much a trace has tested, and doubts a run that has omitted something.
 func (c traced) reportTested(t *trial, trace *history.Trace, lasts time.Duration) {
 	t.Fact("%s", holdsByClient(trace))
-	if c.caching {
-		judgeCaching(t.Run, trace, lasts)
-	}
 	for _, language := range languagesOf(trace, c.only) {
 		language.judge(t.Run, lasts)
 	}

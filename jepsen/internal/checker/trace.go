@@ -15,13 +15,10 @@ import (
 //
 //   - No two consider a lock held at the same time, unless both hold it shared or it was
 //     force-released.
-//   - No token is used twice, and each exceeds the tokens of earlier conflicting holds. Unless a
-//     hold is local, its token also exceeds the earlier tokens of other names and other readers.
+//   - No token is used twice, and each exceeds the tokens of all earlier holds, of any name.
 //   - Unauthorized requests are rejected.
 //   - While the cluster is healthy, a requested lock is granted within timeout, and no waiter is
 //     passed over for longer than that.
-//   - While it is healthy, a responsive client responds to a recall, and an unused cached lock
-//     fails no try.
 //   - A client never sees its own pending release.
 //   - A prefix counts as a hold of every name below it.
 //   - A job has one run at a time, and none too soon after a success.
@@ -46,8 +43,6 @@ func CrossProtocol(s *history.Trace, timeout time.Duration) (found []Finding) {
 		}
 		j.passedOver()
 		j.exclusion()
-		j.unansweredRecalls()
-		j.refusedTries()
 		found = append(found, j.found...)
 	}
 	found = slices.Concat(found, tokenFindings(s), jobFindings(s), orphanFindings(s), repeatedIDs(s), matchedReplays(s),
@@ -94,7 +89,7 @@ func excused(s *history.Trace, t history.Attempt) history.Attempt {
 		if a.Kind != history.Forced && a.Kind != history.Restored || !t.Covers(a.Name) {
 			continue
 		}
-		taken := a.Kind == history.Forced && t.GrantRequested() < a.To
+		taken := a.Kind == history.Forced && t.Requested < a.To
 		// A restored cluster cannot know of a non-expiring lock granted after the backup.
 		unknown := a.Kind == history.Restored && t.NoExpiry && t.From > a.From && t.Requested < a.To
 		if taken || unknown {
@@ -249,9 +244,6 @@ func (j *lockChecker) timeline(from, to int64, a, b *history.Attempt) (text stri
 		}
 		lines = append(lines, line{t.Requested, who + " requests it"})
 		token := fmt.Sprintf("token %d", t.Token)
-		if t.Local {
-			token += ", from its cache"
-		}
 		if t.From > 0 {
 			lines = append(lines, line{t.From, who + " holds it, " + token}, line{t.To, who + " stops relying on it"})
 		} else if t.Token != 0 {
@@ -275,4 +267,12 @@ func (j *lockChecker) timeline(from, to int64, a, b *history.Attempt) (text stri
 		text += fmt.Sprintf("\n  %9.3f s  %s", seconds(l.at), l.text)
 	}
 	return text
+}
+
+// wasAbsent reports whether an attempt's process was paused or partitioned during it.
+func (j *lockChecker) wasAbsent(t *history.Attempt) bool {
+	return slices.ContainsFunc(j.trace.Events, func(e history.Event) bool {
+		absent := e.Kind == history.Paused || e.Kind == history.Partitioned
+		return absent && e.By == t.By && e.From < t.Left && t.Requested < e.To
+	})
 }

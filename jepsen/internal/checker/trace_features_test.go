@@ -23,11 +23,6 @@ func waitFor(name string, from, to int64) history.Attempt {
 	}
 }
 
-func cachedSince(fetched int64, t history.Attempt) history.Attempt {
-	t.Local, t.Fetched = true, fetched
-	return t
-}
-
 // expectFinding checks a trace with these attempts, and a timeout of 100. want is part of a
 // finding, or "" if there must be none.
 func expectFinding(t *testing.T, want string, s history.Trace, attempts ...history.Attempt) {
@@ -46,8 +41,6 @@ func TestPrefixExcludesNamesBelow(t *testing.T) {
 	expectFinding(t, "two clients hold", s, holdOf("p/a", 1, 2, 20), holdOf("p/", 2, 10, 30))
 	expectFinding(t, "two clients hold", s, holdOf("p/q/", 1, 2, 20), holdOf("p/", 2, 10, 30))
 	expectFinding(t, "", s, holdOf("p/q/", 1, 2, 20), holdOf("p/a", 2, 10, 30), holdOf("p/q", 3, 12, 30))
-	expectFinding(t, "does not increase", s, holdOf("p/", 5, 4, 8), cachedSince(1, holdOf("p/a", 2, 10, 30)))
-	expectFinding(t, "", s, holdOf("p/", 5, 4, 8), cachedSince(1, holdOf("r/a", 2, 10, 30)))
 
 	s.Events = []history.Event{{Kind: history.Forced, Name: "p/a", From: 5, To: 6}}
 	expectFinding(t, "", s, holdOf("p/a", 1, 2, 20), holdOf("p/", 2, 10, 30))

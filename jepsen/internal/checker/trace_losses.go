@@ -12,17 +12,12 @@ func lostBetween(s *history.Trace, from, to int64) bool {
 	return slices.ContainsFunc(s.Losses, func(l history.StateLoss) bool { return from < l.At && l.At < to })
 }
 
-// onOldLease reports whether an attempt might have relied on a lease that a lost state had granted.
-func onOldLease(s *history.Trace, t *history.Attempt) bool {
-	return lostBetween(s, max(t.GrantRequested(), t.Requested-t.TTL), t.Left)
-}
-
 // protectedParts returns the parts of a hold in which it must exclude other holds. A service that
 // has lost its state cannot honor the leases that it had granted, so one TTL after each loss is
 // left out. A client that still relies on its lock after that must be the only holder again.
 func protectedParts(s *history.Trace, t history.Attempt) (parts []history.Attempt) {
 	for _, l := range s.Losses {
-		if l.At < t.GrantRequested() || t.To < l.At {
+		if l.At < t.Requested || t.To < l.At {
 			continue
 		}
 		if t.From < l.At {

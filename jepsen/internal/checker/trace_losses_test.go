@@ -16,15 +16,12 @@ func TestHoldsOverlapOnlyUntilTheLostLeaseEnds(t *testing.T) {
 	// A hold that the old disks have can continue, unless another client has held the lock since.
 	expectFinding(t, "", s, holdOf("a", 1, 40, 200), holdOf("a", 2, 210, 220))
 	expectFinding(t, "does not increase", s, holdOf("a", 1, 40, 200), holdOf("a", 2, 60, 70))
-	expectFinding(t, "", s, holdOf("a", 9, 55, 60), cachedSince(40, holdOf("a", 2, 70, 75)))
-	expectFinding(t, "a local acquire", s, holdOf("a", 9, 55, 60), cachedSince(40, holdOf("a", 2, 85, 90)))
 }
 
 func TestTokensRiseAcrossALoss(t *testing.T) {
 	s := history.Trace{Losses: []history.StateLoss{{At: 50}}}
 	expectFinding(t, "used twice", s, holdOf("a", 5, 40, 70), holdOf("b", 5, 60, 70))
 	expectFinding(t, "not above an earlier", s, holdOf("a", 5, 40, 70), holdOf("b", 4, 60, 70))
-	expectFinding(t, "not above an earlier", s, cachedSince(40, holdOf("a", 5, 55, 56)), holdOf("a", 4, 60, 70))
 }
 
 func TestClientsRecoverFromALoss(t *testing.T) {

@@ -117,7 +117,7 @@ type client struct {
 }
 
 // visitEvery is the mean interval at which a client requests a quiet lock, unless it is waiting
-// for a busy one. That leaves caching clients time for their bursts.
+// for a busy one. That usually leaves a quiet lock free.
 const visitEvery = 4 * time.Second
 
 // nextName returns the lock to request next: one of names, or now and then a quiet one.

@@ -4,9 +4,8 @@
 // one operator force-releases locks, another grants and revokes a guest's right, and an intruder
 // tries to end other clients' locks.
 //
-// A lock that is always awaited is never cached, so there are also quiet locks. Caching clients
-// take them in bursts, and every other client requests one now and then. With -dir, only the
-// caching clients run, on a lock directory.
+// A try rarely gets a lock that is always awaited, so there are also quiet locks. Jobs and manual
+// holds use them, and every other client requests one now and then.
 //
 // Some clients hold the prefixes above those names, run a scheduled job, or take manual holds.
 //
@@ -48,12 +47,9 @@ import (
 
 func main() {
 	var err error
-	switch {
-	case len(os.Args) > 1 && os.Args[1] == "hold":
+	if len(os.Args) > 1 && os.Args[1] == "hold" {
 		err = holdAsCommand(os.Args[2:])
-	case len(os.Args) > 1 && os.Args[1] == "cache":
-		err = cacheAsChild(os.Args[2:])
-	default:
+	} else {
 		err = run()
 	}
 	if err != nil {
@@ -67,8 +63,7 @@ type world struct {
 	nodes *nodes
 	lockd string // the binary, for `lockd run` and operators
 	names []string
-	quiet []string // locks that are mostly used by caching clients
-	dir   string   // a lock directory to use instead of the nodes
+	quiet []string // locks that are usually free
 	// sources is the directory of the packages in other languages, or "". calm is the mean time
 	// between two faults of one of their processes.
 	sources     string
@@ -120,9 +115,6 @@ func run() error {
 	defer done()
 	ctx, cancel := context.WithTimeout(ctx, *lasts)
 	defer cancel()
-	if w.dir != "" {
-		return w.save(w.runCachers(ctx, target{dir: w.dir}, *seed))
-	}
 	if w.dnsName != "" {
 		return w.save(w.runByName(ctx, *seed))
 	}
@@ -168,7 +160,7 @@ func (w *world) runAll(ctx context.Context, intruder string, seed uint64) error 
 	return errors.Join(failed...)
 }
 
-// runClients runs the selected ways, languages and caching clients until ctx ends.
+// runClients runs the selected ways and languages until ctx ends.
 func (w *world) runClients(ctx context.Context, ways []way, seed uint64) error {
 	languages, err := w.languages()
 	if err != nil {
@@ -183,9 +175,8 @@ func (w *world) runClients(ctx context.Context, ways []way, seed uint64) error {
 		c := &client{world: w, number: i + 1, way: way, rng: rand.New(rand.NewPCG(seed, uint64(i)))}
 		working.Go(func() { c.run(ctx) })
 	}
-	failed := w.runCachers(ctx, target{endpoints: w.nodes.addresses, files: w.nodes.files}, seed)
 	working.Wait()
-	return errors.Join(failed, err)
+	return err
 }
 
 // save writes the trace to standard output, even if the clients have failed.
@@ -207,14 +198,13 @@ func authTokenIn(path string) (string, error) {
 
 // addFlags registers the flags for w's fields.
 func (w *world) addFlags() {
-	flag.Func("quiet", "comma-separated `names` of the locks that caching clients use", func(names string) error {
+	flag.Func("quiet", "comma-separated `names` of the locks that are requested only now and then", func(names string) error {
 		w.quiet = strings.Split(names, ",")
 		return nil
 	})
 	flag.BoolVar(&w.losses, "losses", false, "expect the cluster to lose its state, as announced on standard input")
 	flag.BoolVar(&w.background, "background-release", false, "turn on the background releases of lockd's libraries")
 	flag.BoolVar(&w.partitionGo, "partition-go", false, "add a Go client that is partitioned while it holds a lock")
-	flag.StringVar(&w.dir, "dir", "", "run only the caching clients, on this lock `directory`")
 	flag.StringVar(&w.sources, "clients", "", "`directory` of the Python and JavaScript packages")
 	flag.StringVar(&w.dnsName, "dns-name", "", "run only those packages, with this `endpoint` and without their faults")
 	flag.DurationVar(&w.calm, "calm", 8*time.Second, "mean time between two faults of one client")

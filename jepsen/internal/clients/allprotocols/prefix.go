@@ -8,7 +8,7 @@ import (
 )
 
 // prefixRestMax is how long a client rests after it has requested a prefix. The names below a
-// prefix that is always awaited would never be cached, or granted to a try.
+// prefix that is always awaited would never be granted to a try.
 const prefixRestMax = 4 * ttl
 
 // isPrefix reports whether clients request a name as a prefix lock.
