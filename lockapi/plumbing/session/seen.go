@@ -36,8 +36,8 @@ func (g *Grant) see() {
 	g.session.beginGrace(g, checked)
 }
 
-// seen returns the result of the program's call on the grant. It does not count for enclosing grants:
-// the caller might be a background goroutine, whose error their work never gets.
+// seen returns the result of the program's call on the grant. It does not count for enclosing
+// grants: the caller might be a background goroutine, whose error their work never gets.
 func (g *Grant) seen(err error) error {
 	if errors.Is(err, backend.ErrLost) {
 		g.see()
@@ -105,6 +105,6 @@ func (g *Grant) addNotification(c *grantContexts) {
 
 type unnoticed struct{ context.Context }
 
-// Unnoticed returns an empty context. If it is the direct parent of a grant's Context, that does not
-// count as notifying the program.
+// Unnoticed returns an empty context. If it is the direct parent of a grant's Context, that does
+// not count as notifying the program.
 func Unnoticed() context.Context { return unnoticed{context.Background()} }

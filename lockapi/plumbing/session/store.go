@@ -61,8 +61,8 @@ func (c *Client) Store(ctx context.Context, name, value string) error {
 	return storeError(r, sent, err)
 }
 
-// seeLossOf returns the error for the program if a grant of this name is lost. c must be a result of
-// open.
+// seeLossOf returns the error for the program if a grant of this name is lost. c must be a result
+// of open.
 func (c chain) seeLossOf(name string) error {
 	hasName := func(spec api.LockSpec) bool { return spec.Name == name }
 	for _, l := range c {

@@ -198,7 +198,7 @@ func authTokenIn(path string) (string, error) {
 
 // addFlags registers the flags for w's fields.
 func (w *world) addFlags() {
-	flag.Func("quiet", "comma-separated `names` of the locks that are requested only now and then", func(names string) error {
+	flag.Func("quiet", "comma-separated `names` of the locks that are usually free", func(names string) error {
 		w.quiet = strings.Split(names, ",")
 		return nil
 	})
