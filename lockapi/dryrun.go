@@ -32,31 +32,21 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 	result, free := DryRunResult{Free: true}, 0
 	need := cmp.Or(q.Need, len(q.Specs))
 	usable := len(q.Specs)
-	var cannotQueue error
 	for _, s := range q.Specs {
 		v, err := inspect(ctx, q.engine, s.Name)
 		switch other := otherKind(&v, s.Kind); {
 		case err != nil:
 			return DryRunResult{}, err
 		case other != 0:
-			conflict := q.wrapError(&backend.ConflictError{Spec: s, Kind: other})
 			usable--
 			if usable < need {
-				return DryRunResult{}, conflict
-			}
-			if other == api.KindPrefix || s.Kind == api.KindPrefix {
-				cannotQueue = conflict
-				continue
+				return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: other})
 			}
 		case v.Kind == api.KindSemaphore && v.Limit != s.Limit && !q.engine.Capabilities().Resizing:
 			return DryRunResult{}, q.wrapError(&backend.ConflictError{Spec: s, Kind: v.Kind, Limit: v.Limit})
 		}
 		l, spec := publicLock(v), publicSpec(s)
-		if q.passOwnPrefixes(ctx, &v) {
-			v.Waiters = nil // they are stopped by that prefix
-		}
-		mayBeGuest := s.Kind != api.KindPrefix && s.Mode != api.Shared
-		if !v.AvailabilityFor(s).Taken() || q.reenters(&l, spec) || mayBeGuest && q.isOnlyGuest(&v) {
+		if !v.AvailabilityFor(s).Taken() || q.reenters(&l, spec) || s.Mode != api.Shared && q.isOnlyGuest(&v) {
 			free++
 			continue
 		}
@@ -68,18 +58,12 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 	if free >= need {
 		return DryRunResult{Free: true}, nil
 	}
-	if cannotQueue != nil {
-		return DryRunResult{}, cannotQueue
-	}
 	return result, nil
 }
 
 // otherKind returns the kind that a name is in use as if that conflicts with the wanted one, or 0.
 // See fsm/lock_kind.go.
 func otherKind(l *api.LockView, wanted api.Kind) api.Kind {
-	if (l.Kind == api.KindPrefix) != (wanted == api.KindPrefix) {
-		return l.Kind
-	}
 	if len(l.Holders) == 0 {
 		return 0
 	}
@@ -109,23 +93,4 @@ func (q *request) isOnlyGuest(l *api.LockView) bool {
 	}
 	n, _ := admin.NoteOf(&l.Holders[0])
 	return n.KeyHash == api.HashHoldKey(q.HoldKey)
-}
-
-// passOwnPrefixes removes from l.Overlaps the innermost prefix above it that the request's holder
-// holds, and the outer ones. It reports whether there was one. A listing shows no grants, so a
-// request counts as nested in a hold if it is nested in any grant of that session.
-func (q *request) passOwnPrefixes(ctx context.Context, l *api.LockView) bool {
-	for i, other := range slices.Backward(l.Overlaps) {
-		if !api.IsBelow(l.Name, other.Name) || len(other.Holders) == 0 {
-			continue
-		}
-		prefix := publicLock(other)
-		encloses := func(ref api.GrantRef) bool { return ref.Session == other.Holders[0].Session }
-		if q.reenters(&prefix, Prefix(other.Name)) || q.isOnlyGuest(&other) ||
-			slices.ContainsFunc(q.engine.ChainOf(ctx), encloses) {
-			l.Overlaps = l.Overlaps[i+1:]
-			return true
-		}
-	}
-	return false
 }

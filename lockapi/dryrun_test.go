@@ -7,7 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
@@ -86,5 +88,32 @@ func TestDryRunPassesSkippedWaiter(t *testing.T) {
 		}
 		w.Release(held)
 		w.Release(<-old)
+	})
+}
+
+func TestDryRunPassesOnlyItsOwnHolds(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		operator, _ := w.Agent()
+		note := admin.Note{KeyHash: api.HashHoldKey("key"), Who: "anna"}
+		_, err := operator.Write(w.Ctx, "", []api.Write{{Name: "manual", Kind: api.WritePut, Value: note.String()}}, 0)
+		require.NoError(t, err)
+		permit := c.All(lockapi.Permits("s", 1, 1)).WithReentrantOwner("me")
+		w.Take(permit.Acquire)
+		w.Take(c.RWMutex("read").WithReentrantOwner("me").RAcquire)
+		for name, test := range map[string]struct {
+			locks *lockapi.All
+			free  bool
+		}{
+			"the hold's key": {c.All(lockapi.Exclusive("manual")).WithHoldKey("key"), true},
+			"another key":    {c.All(lockapi.Exclusive("manual")).WithHoldKey("other"), false},
+			"a shared guest": {c.All(lockapi.Shared("manual")).WithHoldKey("key"), false},
+			"another mode":   {c.All(lockapi.Exclusive("read")).WithReentrantOwner("me"), false},
+			"another permit": {permit, false},
+		} {
+			if got, err := test.locks.DryRun(w.Ctx); err != nil || got.Free != test.free {
+				t.Errorf("%s: got %+v, %v; want free: %t", name, got, err, test.free)
+			}
+		}
 	})
 }

@@ -102,7 +102,6 @@ func TestMissingCapabilitiesAreErrors(t *testing.T) {
 			"min hold":  all.WithMinHold(time.Second).Validate(),
 			"job":       errorOf(c.Job("x", job.Spec{}).Tick(w.Ctx, nil)),
 			"choice":    c.All(lockapi.Shared("y"), lockapi.Shared("z")).WithNeed(1).Validate(),
-			"prefix":    c.All(lockapi.Shared("y"), lockapi.Prefix("z/")).Validate(),
 			"expect":    c.ExpectJob(w.Ctx, "j", time.Hour),
 			"store":     g.Store(w.Ctx, "v"),
 			"load":      errorOf(c.Load(w.Ctx, "x")),

@@ -18,20 +18,10 @@ type LockInfo struct {
 	Waiters     []Waiter // the first 1,000, in queue order
 	HolderCount int
 	WaiterCount int
-	// IsPrefix means that the name is in use as a prefix lock: see Client.Prefix.
-	//
-	// Experimental: it can change or be removed in a minor release.
-	IsPrefix bool
 
 	// Client.List omits these fields.
 	Blocked []Dependency // what the holders are waiting for, if anything
 	Stored  Stored       // the lock's value, even while the lock is free
-	// Overlaps lists the prefix locks that the name is below, outermost first. For a name that can
-	// be a prefix, one lock below it follows, if any is in use. Each lists only its first holder
-	// and its first waiter.
-	//
-	// Experimental: it can change or be removed in a minor release.
-	Overlaps []LockInfo
 }
 
 // A Party is a client that holds a lock or waits for one.

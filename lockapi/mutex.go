@@ -17,19 +17,6 @@ type Mutex struct{ q request }
 // validated, and the service contacted, only when the lock is used.
 func (c *Client) Mutex(name string) *Mutex { return &Mutex{c.request(Exclusive(name))} }
 
-// Prefix returns the lock on all names that begin with prefix, such as "deploy/". The prefix must
-// end with a slash or a colon, and contain at most eight of them. Without capability.Set.Prefixes,
-// acquires return ErrUnsupported. With an access policy, they need the right to acquire all those
-// names.
-//
-// The lock is granted once no name below the prefix is held, in any mode and through any protocol.
-// Requests for those names that arrive later wait behind it, and while it is held. Two kinds do
-// not: its own owner's, and those that are nested (see Within) in its grant or in a grant below
-// it. They exclude each other as usual. Acquiring a prefix above a lock that one holds deadlocks.
-//
-// Experimental: it can change or be removed in a minor release.
-func (c *Client) Prefix(prefix string) *Mutex { return &Mutex{c.request(Prefix(prefix))} }
-
 // Acquire waits in the lock's FIFO queue until the lock is granted or ctx ends. On success the
 // grant is valid. If the session ends while Acquire waits, it queues again in the next session.
 //
@@ -107,8 +94,7 @@ func (m *Mutex) WithMaxWaiters(n int) *Mutex { return &Mutex{m.q.withMaxWaiters(
 // WithHoldKey returns a copy of m that is not blocked by a manual hold ("lockd hold") with this
 // key, or by the clients that wait for that hold. Its grants are ordinary ones: they exclude each
 // other, and keep the lock if the manual hold ends first. They cannot be downgraded while it lasts.
-// If the hold is a prefix lock, the key opens the names below it, in any mode. Without such a hold,
-// the key has no effect. The empty string restores the default.
+// Without such a hold, the key has no effect. The empty string restores the default.
 //
 // Acquires return ErrUnsupported with redis:// and etcd://.
 func (m *Mutex) WithHoldKey(key string) *Mutex { return &Mutex{m.q.withHoldKey(key)} }
@@ -117,7 +103,7 @@ func (m *Mutex) WithHoldKey(key string) *Mutex { return &Mutex{m.q.withHoldKey(k
 // decide whether to work without the lock. The errors are those of Client.Inspect.
 func (m *Mutex) Holders(ctx context.Context) ([]Holder, error) { return m.q.holders(ctx) }
 
-// IsLocked reports whether any client, including this one, holds the lock, or
-// whether a prefix lock or an earlier waiter keeps new requests out. The result can be stale by the
-// time it arrives: to take the lock if it is free, use TryAcquire.
+// IsLocked reports whether any client, including this one, holds the lock, or whether an earlier
+// waiter keeps new requests out. The result can be stale by the time it arrives: to take the lock
+// if it is free, use TryAcquire.
 func (m *Mutex) IsLocked(ctx context.Context) (bool, error) { return m.q.isTaken(ctx) }

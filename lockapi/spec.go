@@ -16,11 +16,6 @@ const (
 	ModeExclusive Mode = "exclusive"
 	ModeShared    Mode = "shared"
 	ModePermits   Mode = "permits" // of a semaphore
-
-	// ModePrefix occurs only in a LockSpec: the holder of a prefix has ModeExclusive.
-	//
-	// Experimental: it can change or be removed in a minor release.
-	ModePrefix Mode = "prefix"
 )
 
 // A LockSpec names a lock and the mode in which to acquire it, for Client.All and Job.WithLocks.
@@ -39,11 +34,6 @@ func Shared(name string) LockSpec { return LockSpec{Name: name, Mode: ModeShared
 
 // Permits specifies n permits of a semaphore with the given limit.
 func Permits(name string, n, limit int) LockSpec { return LockSpec{name, ModePermits, n, limit} }
-
-// Prefix specifies a prefix lock as Client.Prefix describes it.
-//
-// Experimental: it can change or be removed in a minor release.
-func Prefix(prefix string) LockSpec { return LockSpec{Name: prefix, Mode: ModePrefix} }
 
 // checkPermits rejects the numbers that internal would clamp or drop.
 func (s LockSpec) checkPermits() error {
@@ -64,8 +54,6 @@ func (s LockSpec) internal() api.LockSpec {
 		return backend.Exclusive(s.Name)
 	case ModeShared:
 		return backend.Shared(s.Name)
-	case ModePrefix:
-		return backend.Prefix(s.Name)
 	case ModePermits:
 		return backend.Permits(s.Name, s.Permits, s.Limit)
 	}

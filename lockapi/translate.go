@@ -24,9 +24,6 @@ func convertAll[From, To any](from []From, convert func(From) To) []To {
 func publicMode(m api.Mode) Mode { return Mode(backend.ModeName(m)) }
 
 func publicSpec(s api.LockSpec) LockSpec {
-	if s.Kind == api.KindPrefix {
-		return Prefix(s.Name)
-	}
 	return LockSpec{s.Name, publicMode(s.Mode), int(s.Permits), int(s.Limit)}
 }
 
@@ -47,9 +44,8 @@ func publicLock(v api.LockView) LockInfo {
 	return LockInfo{
 		Name: v.Name, Limit: int(v.Limit), HolderCount: int(v.Holds), WaiterCount: int(v.Waits),
 		Holders: convertAll(v.Holders, publicHolder), Waiters: convertAll(v.Waiters, publicWaiter),
-		Blocked:  convertAll(v.WaitChain, publicDependency),
-		IsPrefix: v.Kind == api.KindPrefix, Overlaps: convertAll(v.Overlaps, publicLock),
-		Stored: Stored{v.Stored.Value, Token(v.Stored.Token), time.Duration(v.Stored.Age)},
+		Blocked: convertAll(v.WaitChain, publicDependency),
+		Stored:  Stored{v.Stored.Value, Token(v.Stored.Token), time.Duration(v.Stored.Age)},
 	}
 }
 

@@ -58,8 +58,7 @@ func TestInspectTranslatesEveryField(t *testing.T) {
 			Name: "c", Waiter: api.Party{Session: 1, Label: "one", Owner: "anna"}, Mode: api.Shared,
 			Blocker: api.Party{Session: 2, Label: "two", Owner: "ben"}, Has: api.Exclusive, Waits: true,
 		}},
-		Stored:   api.Stored{Value: "v", Token: 13, Age: 14},
-		Overlaps: []api.LockView{{Name: "a/", Kind: api.KindPrefix}},
+		Stored: api.Stored{Value: "v", Token: 13, Age: 14},
 	}
 	anna := lockapi.Party{Session: 1, Label: "one", Owner: "anna", Mode: lockapi.ModeShared}
 	ben := lockapi.Party{Session: 2, Label: "two", Owner: "ben", Mode: lockapi.ModeExclusive}
@@ -79,9 +78,8 @@ func TestInspectTranslatesEveryField(t *testing.T) {
 			Waiters: []lockapi.Waiter{
 				{Party: ben, Permits: 11, Waiting: 12, Disconnected: true}, {Party: unnamed, Skipped: true},
 			},
-			Blocked:  []lockapi.Dependency{{Name: "c", Waiter: anna, Blocker: ben, Queued: true}},
-			Stored:   lockapi.Stored{Value: "v", Token: 13, Age: 14},
-			Overlaps: []lockapi.LockInfo{{Name: "a/", IsPrefix: true}},
+			Blocked: []lockapi.Dependency{{Name: "c", Waiter: anna, Blocker: ben, Queued: true}},
+			Stored:  lockapi.Stored{Value: "v", Token: 13, Age: 14},
 		}, got)
 	})
 }

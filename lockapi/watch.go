@@ -40,9 +40,8 @@ type Events struct {
 	All   []Event // in order; empty if nothing happened to the watched locks
 }
 
-// Watch yields, in order, the changes that any client makes to locks whose names start with prefix,
-// and to the prefix locks above them. It starts after an Events.Index, which may come from another
-// client, or now if after is 0.
+// Watch yields, in order, the changes that any client makes to locks whose names start with prefix.
+// It starts after an Events.Index, which may come from another client, or now if after is 0.
 //
 //	for events, err := range client.Watch(ctx, "jobs/", last) {
 //		if err != nil {

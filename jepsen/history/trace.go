@@ -34,10 +34,6 @@ type Attempt struct {
 	// TTL is the longest that the client can rely on the lock without a response. It matters only
 	// after a StateLoss.
 	TTL int64 `json:"ttl,omitempty"`
-	// Prefix means that the lock also excludes every name that begins with Name.
-	Prefix bool `json:"prefix,omitempty"`
-	// Within is the lock in which the acquire is nested.
-	Within string `json:"within,omitempty"`
 	// Job names the job that the hold is a run of, and Slot is its slot, in nanoseconds since 1970.
 	// Succeeded means that the service acknowledged the run's success.
 	Job       string `json:"job,omitempty"`

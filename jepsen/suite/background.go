@@ -17,7 +17,7 @@ var commonFaults = []string{
 func background() cluster {
 	return cluster{
 		clients: traced{
-			only:  "^lockapi(, (upgraded|nested|any|next|a prefix|a job).*)?$|Python|JavaScript|operator",
+			only:  "^lockapi(, (upgraded|nested|any|next|a job).*)?$|Python|JavaScript|operator",
 			flags: []string{"-background-release"}, tallies: probeTallies,
 		},
 		faults: commonFaults, nodeSessions: true,

@@ -53,8 +53,6 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "non-voter-leads", workload: "mutex", faults: "member-race", rare: true},
 		{name: "unknown-reported-as-failure", workload: "mutex", clients: true, timeout: 5 * time.Millisecond},
 		{name: "local-lease-never-expires", workload: "pauses", clients: true},
-		{name: "prefix-ignores-holders", workload: "together", only: "prefix|^lockapi$|^HTTP$|fenced"},
-		{name: "gate-ignores-holder", workload: "together", only: "prefix|^lockapi$|^HTTP$|fenced"},
 		{name: "job-runs-twice", workload: "together", only: "job"},
 		{name: "job-runs-overlap", workload: "together", only: "job"},
 		{name: "pending-release-visible", workload: "background", clients: true, only: "^lockapi$"},

@@ -100,10 +100,9 @@ func addParties(t *trial, clients *exec.Cmd) error {
 	return nil
 }
 
-// featureTallies measures how much a trace has tested prefixes, jobs and manual holds.
+// featureTallies measures how much a trace has tested jobs and manual holds.
 func featureTallies(trace *history.Trace) []tally {
 	return []tally{
-		tallyOf("prefix holds", trace.Attempts, func(t history.Attempt) bool { return t.Prefix && t.From > 0 }),
 		tallyOf("successful runs of a job", trace.Attempts, func(t history.Attempt) bool { return t.Succeeded }),
 		tallyOf("manual holds", trace.Attempts, func(t history.Attempt) bool { return t.Person != "" && t.Token != 0 }),
 		tallyOf("listings of manual holds", trace.Listed, func(l history.Listed) bool {

@@ -18,11 +18,11 @@ import (
 
 const allProtocols = "jepsen/internal/clients/allprotocols"
 
-// contendedNames are the locks that all clients contend for: below no, one and two prefixes.
-var contendedNames = []string{"a", "p/b", "p/q/c"}
+// contendedNames are the locks that all clients contend for.
+var contendedNames = []string{"a", "b", "c"}
 
 // quietNames are the locks that clients request only now and then.
-const quietNames = "q1,q2,q3,r/q4,r/q5"
+const quietNames = "q1,q2,q3,q4,q5"
 
 // traced is clients of many protocols that write a history.Trace: the command allprotocols.
 type traced struct {

@@ -26,9 +26,6 @@ type HoldRequest struct {
 	// the person already holds the lock, and otherwise means 0.
 	Life api.Duration
 	Wait time.Duration // how long to wait for holders and earlier waiters; 0 does not wait
-	// Prefix makes the hold a prefix lock, which excludes all names that begin with Name. An
-	// existing hold stays what it is.
-	Prefix bool
 	// Request is a random number that all attempts of one request share, so that they have one
 	// outcome. With 0, each call is a new request.
 	Request uint64

@@ -26,7 +26,6 @@ func CheckCapabilities(c, required capability.Set) error {
 		{"upgrades and downgrades", required.Conversions, c.Conversions},
 		{"acquires of only some of several locks", required.Choice, c.Choice},
 		{"resizable semaphores", required.Resizing, c.Resizing},
-		{"prefix locks", required.Prefixes, c.Prefixes},
 		{"lock values", required.Values, c.Values},
 		{"jobs", required.Jobs, c.Jobs},
 		{"recalls", required.Recalls, c.Recalls},

@@ -30,9 +30,6 @@ func (e *ConflictError) Error() string {
 		return fmt.Sprintf("conflict: the owner holds %s in %s mode, and requested it in %s mode: use Grant.Upgrade or "+
 			"Downgrade, which require a single grant, or use another owner",
 			name, ModeName(e.Mode), ModeName(e.Spec.Mode))
-	case e.Kind == 0 && e.Spec.Kind != 0:
-		return fmt.Sprintf("conflict: %s was requested as a %s, and is currently in use as another kind of lock: "+
-			"use another name, or wait until it is idle", name, KindName(e.Spec.Kind))
 	case e.Kind != 0:
 		return fmt.Sprintf("conflict: %s is currently a %s, and was requested as a %s: use another name, or "+
 			"wait until it is idle",
@@ -59,10 +56,7 @@ func Refusal(specs []api.LockSpec, r api.Result) error {
 	switch r.Status {
 	case api.StatusKindConflict:
 		other := api.KindLock
-		switch {
-		case api.ValidPrefix(w.Name):
-			other = 0 // either of the other two
-		case w.Kind == api.KindLock:
+		if w.Kind == api.KindLock {
 			other = api.KindSemaphore
 		}
 		return &ConflictError{Spec: w, Kind: other}

@@ -1,7 +1,6 @@
 package backend
 
 import (
-	"fmt"
 	"math"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -20,22 +19,6 @@ func Shared(name string) api.LockSpec {
 	return api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Shared}
 }
 
-// Prefix returns the specification of a prefix lock.
-func Prefix(prefix string) api.LockSpec {
-	return api.LockSpec{Name: prefix, Kind: api.KindPrefix, Mode: api.Exclusive}
-}
-
-// CheckPrefix returns an ErrInvalid that says why a name is not a valid prefix, or nil.
-func CheckPrefix(name string) error {
-	switch {
-	case api.ValidPrefix(name):
-		return nil
-	case api.ValidPrefix(name + "/"):
-		return fmt.Errorf("%w: a prefix must end with / or :, as in %q", ErrInvalid, name+"/")
-	}
-	return fmt.Errorf("%w: %q (%s)", ErrInvalid, name, api.LimitPrefix)
-}
-
 // Permits returns the specification of n permits of a semaphore with the given limit.
 func Permits(name string, n, limit int) api.LockSpec {
 	return api.LockSpec{Name: name, Kind: api.KindSemaphore, Mode: api.Counted, Permits: permits(n), Limit: permits(limit)}
@@ -51,8 +34,6 @@ func KindName(k api.Kind) string {
 		return "lock"
 	case api.KindSemaphore:
 		return "semaphore"
-	case api.KindPrefix:
-		return "prefix"
 	}
 	return ""
 }

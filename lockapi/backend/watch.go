@@ -35,7 +35,6 @@ type Watcher interface {
 	// Watch yields the changes to names with the prefix after the given entry, or from now on if
 	// that is 0. The first batch is empty and arrives as soon as the watch has started; later ones
 	// arrive at least every 10 seconds. The last pair carries an error: ErrUnavailable if a new
-	// watch can continue after the last Index, ErrCompacted, ErrClosed, or ctx's cause. The prefix
-	// locks above those names are included.
+	// watch can continue after the last Index, ErrCompacted, ErrClosed, or ctx's cause.
 	Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[Events, error]
 }

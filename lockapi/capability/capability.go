@@ -28,10 +28,6 @@ type Set struct {
 	Choice bool
 	// Resizing: a semaphore's users can state different limits at the same time.
 	Resizing bool
-	// Prefixes: Client.Prefix is supported.
-	//
-	// Experimental: it can change or be removed in a minor release.
-	Prefixes bool
 	// Values: Grant.Store and Client.Load are supported.
 	Values bool
 	// Jobs: Client.Job and Client.ListJobs are supported.

@@ -38,7 +38,6 @@ func TestALossIsVisibleWhenLoseReturns(t *testing.T) {
 			for name, m := range map[string]*lockapi.Mutex{
 				"plain":   c.Mutex("plain"),
 				"minimum": c.Mutex("minimum").WithMinHold(time.Hour),
-				"prefix/": c.Prefix("prefix/"),
 			} {
 				err := m.Do(t.Context(), func(ctx context.Context, _ lockapi.Token) error {
 					derived, cancel := context.WithCancel(ctx)

@@ -45,7 +45,7 @@ func (n need) capabilities() capability.Set {
 		Semaphores: n&semaphores != 0, Atomic: n&atomically != 0, Expiry: n&expires != 0, MinHold: n&keeps != 0,
 		Deadlocks:   n&detects != 0,
 		Conversions: n&converts != 0, Choice: n&chooses != 0, Values: n&stores != 0, Events: n&streams != 0,
-		Prefixes: n&prefixes != 0, Recalls: n&recalls != 0,
+		Recalls: n&recalls != 0,
 	}
 }
 
@@ -72,7 +72,6 @@ func refuses(t *testing.T, b backend.Backend, needs need) {
 	}{
 		{shared, has.Shared, []lockapi.LockSpec{lockapi.Shared(n)}},
 		{semaphores, has.Semaphores, []lockapi.LockSpec{lockapi.Permits(n, 1, 2)}},
-		{prefixes, has.Prefixes, []lockapi.LockSpec{lockapi.Prefix(n + "/")}},
 		{atomically, has.Atomic, []lockapi.LockSpec{lockapi.Exclusive(n), lockapi.Exclusive(n + "/b")}},
 	} {
 		if needs&kind.needed != 0 && !kind.here {

@@ -56,8 +56,6 @@ func (p *play) checkBackend(s clientdriver.Step) {
 		p.endUnsupported("an operator")
 	case s.Verb == "outage":
 		p.endUnsupported("a lease clock that stops during an outage")
-	case s.Caller == "" && len(s.Locks) > 0 && strings.HasSuffix(s.Locks[0].Name, "/") && !p.has().Prefixes:
-		p.endUnsupported("prefix locks")
 	}
 }
 

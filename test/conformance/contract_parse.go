@@ -57,8 +57,8 @@ var (
 	exceptPattern   = regexp.MustCompile(`^except ([a-z ]+) -> (.+?) \((?:idiom|lacks): \S.*\)$`)
 	withoutPattern  = regexp.MustCompile(`^without (\w+)((?: [a-z]+)*) -> (.+)$`)
 	variablePattern = regexp.MustCompile(`\$\w+`)
-	lockPattern     = regexp.MustCompile(`^([a-z/]+|"")(?::(read|write|reentrant|leader|custom)|:(\d+)/(\d+))?$`)
-	stepPattern     = regexp.MustCompile(`^(outage|(pause|state|revoke|freeze|under) \S+|[ABCX] (close|stats|resume)|` +
+	lockPattern     = regexp.MustCompile(`^([a-z]+|"")(?::(read|write|reentrant|leader|custom)|:(\d+)/(\d+))?$`)
+	stepPattern     = regexp.MustCompile(`^(outage|(pause|state|revoke|under) \S+|[ABCX] (close|stats|resume)|` +
 		`[ABCX] (` + strings.Join(forms, "|") +
 		`|end|fail|release|check|token|extend|store|listen|await|wanted|status|register|free) .+)$`)
 )

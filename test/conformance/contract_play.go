@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/verdict"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
@@ -94,9 +93,6 @@ func (p *play) perform(s clientdriver.Step, want string) string {
 		return p.call(clientdriver.Step{
 			Caller: helper, Verb: "acquire", Form: "plain", Hold: helper, Locks: []clientdriver.Lock{{Name: helper}},
 		}, want)
-	case "freeze":
-		t.real.client.All(lockapi.Prefix(s.Locks[0].Name)).AcquireAsync(t.ctx)
-		t.poll("the prefix lock's request", func() bool { return p.waiters(s.Locks) > 0 })
 	case "under":
 		p.startUnder(s.Locks[0].Name)
 	case "resume":
@@ -167,13 +163,9 @@ func (p *play) clientOf(caller string) *client {
 
 // startUnder gives the scenario a process of its own, as lockd run would start it under a lock.
 func (p *play) startUnder(name string) {
-	spec := lockapi.Exclusive(name)
-	if strings.HasSuffix(name, "/") {
-		spec = lockapi.Prefix(name)
-	}
 	ctx, cancel := p.t.step()
 	defer cancel()
-	g, err := p.t.real.client.All(spec).Acquire(ctx)
+	g, err := p.t.real.client.Mutex(name).Acquire(ctx)
 	p.t.must(err)
 	program := p.t.suite.Program
 	program.Env = append(slices.Clip(program.Env), "LOCKD_WITHIN=malformed "+g.Chain())

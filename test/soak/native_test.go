@@ -33,8 +33,7 @@ func (c *clients) mutex(ctx context.Context, name string) error {
 
 // nested acquires one lock within others of every mode.
 func (c *clients) nested(ctx context.Context, name string) error {
-	outer := c.lockd.All(lockapi.Exclusive(name+"-a"), lockapi.Shared(name+"-b"),
-		lockapi.Permits(name+"-c", 1, 2), lockapi.Prefix(name+"/"))
+	outer := c.lockd.All(lockapi.Exclusive(name+"-a"), lockapi.Shared(name+"-b"), lockapi.Permits(name+"-c", 1, 2))
 	return outer.Do(ctx, func(ctx context.Context, _ []lockapi.HeldLock) error { return c.mutex(ctx, name) })
 }
 

@@ -128,7 +128,7 @@ func (w *week) operate(day int) {
 		leader.start()
 	case 6:
 		pastMorning := time.Until(w.startOf(day + 1).Add(morningAt / 3)).Round(time.Second)
-		w.ctl("hold", "deploy/", "--prefix", "--for", pastMorning.String(), "--who", "anna", "--why", "release",
+		w.ctl("hold", "deploy/site", "--for", pastMorning.String(), "--who", "anna", "--why", "release",
 			"--hold-key", "week")
 	case 7: // all nodes are down until the first ticks have given up
 		w.sleepUntil(day, -time.Second)

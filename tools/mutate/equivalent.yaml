@@ -91,9 +91,6 @@ fsm/hooks.go:
   - line: 'if s.placeholders.Len() > 0 {'
     operator: '>='
     reason: only a shortcut
-  - line: 'if s.prefixes > 0 { // otherwise there is no gate'
-    operator: '>='
-    reason: only a shortcut
   - line: 'if len(s.running) > 0 {'
     operator: '>='
     reason: only a shortcut

@@ -112,7 +112,6 @@ func TestErrorsAreEtcds(t *testing.T) {
 	}
 	for _, code := range []keyspace.Code{
 		keyspace.ReadOnly, keyspace.Ordinary, keyspace.Semaphore,
-		keyspace.Prefix, keyspace.BelowPrefix,
 	} {
 		assert.Equal(t, codes.FailedPrecondition, status.Code(refusal(code, "k")))
 	}

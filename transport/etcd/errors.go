@@ -48,11 +48,6 @@ func refusal(code keyspace.Code, name string) error {
 			"lockd: %q exists as an ordinary key and cannot join the queue: delete it", name)
 	case keyspace.Semaphore:
 		return status.Errorf(codes.FailedPrecondition, "lockd: %q is currently a semaphore", name)
-	case keyspace.Prefix:
-		return status.Errorf(codes.FailedPrecondition, "lockd: %q is currently a prefix lock", name)
-	case keyspace.BelowPrefix:
-		return status.Errorf(codes.FailedPrecondition,
-			"lockd: %q is below a prefix lock: retry later, or run lockd show to see who holds it", name)
 	case keyspace.Duplicate:
 		return rpctypes.ErrGRPCDuplicateKey
 	case keyspace.TooLarge:

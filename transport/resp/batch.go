@@ -94,7 +94,7 @@ func (b *batch) runScripts() {
 			return false
 		}
 		m.attempt, r.progress = a, started
-		return !a.metGate // it might run more than once
+		return true
 	})
 	scripts.Send(batchWait(len(b.members)))
 	b.retain(func(m *entry) bool { return m.lua == nil || scripts.Await(m.lua) })
@@ -130,8 +130,7 @@ func (e *entry) scriptTime() time.Duration {
 }
 
 // isIndependent reports whether the round is ready to commit, and other keys' writes cannot affect
-// it. Keys that share a waiter or a prefix lock can affect each other, and any key can affect a
-// listing.
+// it. Keys that share a waiter can affect each other, and any key can affect a listing.
 func (r *round) isIndependent() bool {
 	return r.changes && !r.needsLatest && !slices.ContainsFunc(r.keys, func(k *roundKey) bool { return k.awaited }) &&
 		!slices.ContainsFunc(r.writes, func(w api.Write) bool { return w.Kind == api.WriteListing })

@@ -37,7 +37,7 @@ func (s *blockedTable) refresh(name string, read func(name string) seenKey) (k s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	k, wasBlocked = read(name), s.blocked[name]
-	if wasBlocked && k.blocked == nil {
+	if wasBlocked && !k.blocked {
 		delete(s.blocked, name)
 		s.follower.release()
 	}

@@ -70,11 +70,7 @@ func (n *twoNodes) request(c api.Command, specs ...api.LockSpec) nativeRequest {
 func (n *twoNodes) acquire(names ...string) nativeRequest {
 	var specs []api.LockSpec
 	for _, name := range names {
-		spec := backend.Exclusive(name)
-		if api.ValidPrefix(name) {
-			spec.Kind = api.KindPrefix
-		}
-		specs = append(specs, spec)
+		specs = append(specs, backend.Exclusive(name))
 	}
 	return n.request(api.Command{}, specs...)
 }
@@ -92,26 +88,7 @@ func (r nativeRequest) disconnect() {
 // reasons are the ways to take the name lock:a:k. Each returns what makes it available, at the
 // latest after some seconds.
 var reasons = map[string]func(n *twoNodes) (end func()){
-	"holder":      func(n *twoNodes) func() { return n.acquire("lock:a:k").close },
-	"held prefix": func(n *twoNodes) func() { return n.acquire("lock:a:").close },
-	"two prefixes": func(n *twoNodes) func() {
-		inner, outer := n.acquire("lock:a:"), n.acquire("lock:")
-		inner.close()
-		return outer.close
-	},
-	"expiring prefix": func(n *twoNodes) func() {
-		prefix := api.LockSpec{Name: "lock:", Kind: api.KindPrefix, Mode: api.Exclusive}
-		n.request(api.Command{MaxHold: 5 * api.Second}, prefix)
-		return func() {}
-	},
-	"waiting prefix": func(n *twoNodes) func() {
-		n.acquire("lock:b")
-		return n.acquire("lock:").close
-	},
-	"disconnected prefix": func(n *twoNodes) func() {
-		n.acquire("lock:b")
-		return n.acquire("lock:").disconnect
-	},
+	"holder": func(n *twoNodes) func() { return n.acquire("lock:a:k").close },
 	"multi-lock waiter": func(n *twoNodes) func() {
 		n.acquire("other")
 		return n.acquire("lock:a:k", "other").close
@@ -215,9 +192,10 @@ func TestFlipsWithoutARefusal(t *testing.T) {
 		events := listen(n.here(), "SUBSCRIBE __keyspace@1__:b")
 		pattern := listen(n.here(), "PSUBSCRIBE __keyspace*:c")
 		channel := listen(n.here(), "SUBSCRIBE redisson_rwlock:{d}")
-		freeze := n.acquire("redis/1/")
+		n.acquire("other")
+		waiter := n.acquire("redis/1/a", "redis/1/b", "redis/1/c", "redis/1/d", "other")
 		tracker.wantReplies(`>["invalidate" *["a"]]`)
-		freeze.close()
+		waiter.close()
 		for _, event := range []string{`"set"]`, `"del"]`} {
 			events.wantReplies(`*["message" "__keyspace@1__:b" ` + event)
 			pattern.wantReplies(`*["pmessage" "__keyspace*:c" "__keyspace@1__:c" ` + event)
@@ -246,76 +224,14 @@ func TestTakenNameHasEveryType(t *testing.T) {
 	}
 }
 
-// A waiting prefix refuses no release, whatever keys that reads and creates.
-func TestReleaseBelowAWaitingPrefix(t *testing.T) {
-	const unlock = ` return redis.call('del', KEYS[1])" 2 a:lock `
-	for name, release := range map[string]string{
-		"signal list": `EVAL "redis.call('del', KEYS[2]) redis.call('lpush', KEYS[2], 1) redis.call('pexpire', KEYS[2], 9)` +
-			unlock + "a:signal",
-		"retry marker": `EVAL "if redis.call('get', KEYS[2]) then return 0 end redis.call('psetex', KEYS[2], 9, 1)` +
-			unlock + "a:done",
-		"undeclared key": `EVAL "redis.call('psetex', 'a:last', 9, 1)` + unlock + "unused",
-		"another prefix": `EVAL "redis.call('psetex', KEYS[2], 9, 1)` + unlock + "b:last",
-		"transaction":    "WATCH a:lock a:last; MULTI; PSETEX a:last 9 me; DEL a:lock; EXEC",
-		"rename":         "RENAME a:lock a:trash; DEL a:trash",
-	} {
-		t.Run(name, func(t *testing.T) {
-			withTwoNodes(t, func(n *twoNodes) {
-				c := listen(n.here(), "SET a:lock me NX; SET b:lock another NX")
-				n.acquire("a:")
-				n.acquire("b:")
-				listen(c, release)
-				time.Sleep(time.Second)
-				if v, err := n.state.Inspect(n.t.Context(), backend.Query{Name: "a:"}); err != nil || v.Locks[0].Holds != 1 {
-					n.t.Errorf("the prefix is not held: %+v, %v", v.Locks, err)
-				}
-			})
-		})
-	}
-}
-
-// Neither a shared counter nor a lock elsewhere lets an acquire overtake a waiting prefix.
-func TestAcquireBelowAWaitingPrefix(t *testing.T) {
+// A blocked name refuses writes, and has a TTL that makes clients retry.
+func TestBlockedNameIsReadOnly(t *testing.T) {
 	withTwoNodes(t, func(n *twoNodes) {
-		c := listen(n.here(), "SET a:fence 77; SET elsewhere me")
-		n.acquire("a:")
-		c.want(`EVAL "redis.call('incr', KEYS[2]) return redis.call('setnx', KEYS[1], 'me')" 2 a:lock a:fence`, ":0")
-		c.want(`EVAL "redis.call('del', KEYS[2]) return redis.call('setnx', KEYS[1], 'me')" 2 a:lock elsewhere`, ":0")
-		c.wantRefused("SET a:lock me", "HSET a:lock me 1", "INCR a:lock")
-	})
-}
-
-func (c *testClient) wantRefused(lines ...string) {
-	c.t.Helper()
-	for _, line := range lines {
-		if got := c.ask(line); !strings.HasPrefix(got, "-LOCKD") {
-			c.t.Errorf("%s: got %s; want a text that starts with %q", line, got, "-LOCKD")
-		}
-	}
-}
-
-// A semaphore's last token returns to a list that does not exist. While the prefix is held, no
-// client can take it again, or use a list as a lock.
-//
-//fault:token-popped-below-held-prefix
-func TestTokenReturnsBelowAPrefix(t *testing.T) {
-	withTwoNodes(t, func(n *twoNodes) {
+		reasons["multi-lock waiter"](n)
 		c := n.here()
-		running, freeze := n.acquire("a:running"), n.acquire("a:")
-		c.want("RPUSH a:tokens one", ":1")
-		c.want("LPOP a:tokens", `"one"`)
-		running.close()
-
-		waiter := listen(n.there(), "BLPOP a:tokens 0")
-		c.want("RPUSH a:tokens one", ":2")
-		c.want(`EVAL "return redis.call('rpush', KEYS[1], 'two', 'three')" 1 a:tokens`, ":4")
-		c.want("LREM a:tokens 0 three", ":1")
-		c.want("LPOP a:tokens", "null")
-		c.want("LINDEX a:tokens 0", `"lockd prefix=a:"`)
-		c.wantRefused("SET a:tokens me", "SET a:lock me",
-			`EVAL "redis.call('rpush', KEYS[1], 'me') return redis.call('lindex', KEYS[1], 0)" 1 a:queue`)
-		freeze.close()
-		waiter.wantReplies(`*["a:tokens" "one"]`)
-		c.want("LRANGE a:tokens 0 -1", `*["two"]`)
+		c.want("PTTL lock:a:k", ":1000")
+		for _, line := range []string{"SET lock:a:k me", "HSET lock:a:k me 1", "RPUSH lock:a:k me"} {
+			require.Regexp(n.t, "^-LOCKD", c.ask(line), line)
+		}
 	})
 }

@@ -55,7 +55,7 @@ package resp
 //	order.go     it might depend on an earlier command of its connection
 //	queue.go     another command is using its keys; the next round takes all that wait for them
 //	settle.go    it changes nothing, and so needs the latest keys, or its writes were rejected
-//	blocked.go   a prefix lock or a waiter has taken its name
+//	blocked.go   a waiter has taken its name
 //
 // Every command is checked for rights (access.go), and withdrawn if its client might have given up
 // (overdue.go). Replies are sent in command order (slot.go), and limited while they are unread

@@ -53,10 +53,13 @@ func (h *hub) deliver(ctx context.Context, changes []api.Change) {
 	defer h.panics.Contain(protocolName, h.missed)
 	h.announcing.Lock()
 	defer h.announcing.Unlock()
-	var flipped flips
+	var flipped []string
+	var flippedAt api.Index
 	for i := 0; i < len(changes) && ctx.Err() == nil; i++ {
 		change := &changes[i]
-		h.collectFlips(&flipped, change)
+		if name, found := h.flippedBy(change); found {
+			flipped, flippedAt = append(flipped, name), change.Index
+		}
 		switch change.Kind {
 		case api.ChangeGranted, api.ChangeEnded, api.ChangeExtended:
 			h.announceHold(change, changes[i+1:])
@@ -68,9 +71,8 @@ func (h *hub) deliver(ctx context.Context, changes []api.Change) {
 			// Redis clients notice a queue only if it blocks the name.
 		}
 	}
-	if flipped.names != nil {
-		h.reviewFlips(&flipped)
-	}
+	slices.Sort(flipped)
+	h.review(slices.Compact(flipped), flippedAt)
 }
 
 // announceHold announces that a hold has begun, ended or been extended. later is the rest of the

@@ -39,7 +39,7 @@ func (r *round) add(m *entry) {
 	a := m.attempt
 	for i := range a.changes {
 		c, k := &a.changes[i], r.find(a.changes[i].Name)
-		if a.keys[i].isHidden() {
+		if a.keys[i].blocked {
 			r.needsLatest = true
 			continue // no write can require that a name is blocked
 		}
@@ -80,9 +80,6 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 		w.Kind = api.WritePut
 		w.Value = c.Value
 		w.TTL = api.Duration(c.TTL)
-		if k.blocked != nil {
-			w.Pass = k.blocked.pass
-		}
 		from.fresh = !k.Held || k.Value != c.Value
 	case data.Deletes:
 		w.Kind = api.WriteDelete

@@ -167,7 +167,7 @@ func (r *round) run(m *entry) bool {
 }
 
 func (r *round) newAttempt(m *entry, workMax int) *attempt {
-	a := &attempt{call: m.call, round: r, queued: len(m.keys) > 0, alone: workMax == 0, mode: asHolder}
+	a := &attempt{call: m.call, round: r, queued: len(m.keys) > 0, alone: workMax == 0}
 	a.tx.WorkMax = workMax
 	a.tx.Prefix = m.prefix()
 	return a
@@ -179,9 +179,7 @@ func (r *round) attempt(m *entry, workMax int) (a *attempt, reply any, err error
 	} else {
 		a = r.newAttempt(m, workMax)
 	}
-	if reply, err = a.execute(m); a.metGate {
-		return a.reconsider(m, reply, err)
-	}
+	reply, err = a.execute(m)
 	return a, reply, err
 }
 

@@ -3,8 +3,8 @@ package resp
 import "strings"
 
 // python-redis-lock and its ports wait for lock:NAME with BLPOP lock-signal:NAME, to which the
-// releasing client pushes. A native holder, a prefix lock or a waiter pushes nothing, so the node
-// stands in for them, as it does on channels (channel.go). A signal only makes the client retry.
+// releasing client pushes. A native holder or waiter pushes nothing, so the node stands in for
+// it, as it does on channels (channel.go). A signal only makes the client retry.
 
 // A signalWait is a blocking pop of such a list. It is zero for any other command.
 type signalWait struct {

@@ -17,7 +17,8 @@ type seenKey struct {
 	token    api.Token   // 0 if there is none
 	until    api.Instant // 0 if it never expires
 	identity string      // the writer, or "" if unknown
-	blocked  *blockage   // nil unless a prefix lock or a waiter has taken the name
+	blocked  bool        // a waiter has taken the name
+	readAt   api.Index   // of the state in which it was blocked
 	watched  bool        // its expiry must also be unchanged
 }
 
@@ -30,11 +31,8 @@ type attempt struct {
 	*call
 	tx         data.Tx
 	round      *round
-	queued     bool // other commands might be waiting for its keys
-	alone      bool // it holds Server.costly
-	mode       gateMode
-	metGate    bool                // another mode might change its result
-	passedGate bool                // it has ignored an awaited prefix
+	queued     bool                // other commands might be waiting for its keys
+	alone      bool                // it holds Server.costly
 	keys       []seenKey           // the keys that tx has read
 	keyRoom    [1]seenKey          // backing array for the first key
 	changes    []data.Change       // tx's changes to keys, in the same order
@@ -133,7 +131,7 @@ func (a *attempt) find(name string) (*seenKey, error) {
 		if len(a.round.keys) > 0 {
 			k = new(roundKey)
 		}
-		k.seenKey, k.awaited = keyIn(&v), v.Locks[0].Waits > 0 || len(v.Locks[0].Overlaps) > 0
+		k.seenKey, k.awaited = keyIn(&v), v.Locks[0].Waits > 0
 		if k.until != 0 && v.At < a.round.now {
 			k.Left = time.Duration(max(k.until.Sub(a.round.now), 1))
 		}
@@ -146,8 +144,8 @@ func (a *attempt) find(name string) (*seenKey, error) {
 	if k.awaited && k.changed != nil {
 		return nil, errUnsettled
 	}
-	if k.blocked != nil {
-		return a.throughGates(k.seenKey), nil
+	if k.blocked {
+		return a.showBlocked(k.seenKey), nil
 	}
 	return &k.seenKey, nil
 }

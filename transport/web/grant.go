@@ -141,15 +141,13 @@ func (q *modeRequest) lockSpec(name string) (api.LockSpec, error) {
 		return backend.Exclusive(name), nil
 	case "shared":
 		return backend.Shared(name), nil
-	case "prefix":
-		return backend.Prefix(name), backend.CheckPrefix(name)
 	case "permits":
 		if q.Permits < 1 || q.Permits > q.Limit {
 			return api.LockSpec{}, invalid(api.LimitPermits.String())
 		}
 		return backend.Permits(name, int(q.Permits), int(q.Limit)), nil
 	}
-	return api.LockSpec{}, invalid("mode must be exclusive, shared, permits or prefix")
+	return api.LockSpec{}, invalid("mode must be exclusive, shared or permits")
 }
 
 // agentRequest converts the request for the agent, or returns a human-readable error.
@@ -211,9 +209,6 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	request.Key, request.Expires = key, expires
 	wait := request.Wait
 	who := access.From(r.Context())
-	if err := who.CheckPrefixes(acquireLock, request.Specs); err != nil {
-		return err
-	}
 	if wait > 0 {
 		// dispatch admitted the request as a short one.
 		if err := s.service.Usage.Of(who.IdentityOrAddress()).Check(usage.Requests, usage.Ordinary); err != nil {

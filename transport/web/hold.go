@@ -31,7 +31,7 @@ func (s *Server) hold(w http.ResponseWriter, r *http.Request, name string) error
 		return operatorError(err)
 	case !held && lock.Holds+lock.Waits == 0 && r.Header.Get("Idempotency-Key") != "":
 		return newLockError(http.StatusConflict, api.StatusBusy, lock,
-			"not held: a prefix lock blocks the name, or this Idempotency-Key's hold has ended and a new hold needs a new one")
+			"not held: this Idempotency-Key's hold has ended, and a new hold needs a new one")
 	case !held:
 		return newLockError(http.StatusConflict, api.StatusBusy, lock, "the lock is held, or an earlier request waits for it")
 	}
@@ -46,7 +46,7 @@ func parseHold(r *http.Request, name string) (h admin.HoldRequest, err error) {
 	if body.Key == "" {
 		return h, invalid("hold_key is required: a unique string, which is needed again to change or free the hold")
 	}
-	h = admin.HoldRequest{Name: name, By: personOf(r, body.Person), Why: body.Why, Life: api.KeepTTL, Prefix: body.Prefix}
+	h = admin.HoldRequest{Name: name, By: personOf(r, body.Person), Why: body.Why, Life: api.KeepTTL}
 	if body.MaxHoldMS != nil {
 		life, err := milliseconds(*body.MaxHoldMS, time.Duration(api.KeyTTLMax), "max_hold_ms is out of range")
 		if err != nil {

@@ -194,11 +194,11 @@ func TestManualHoldsKeepTheirFields(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts := newTestServer(t, newBackend(t))
 		const hold, free = "/v1/locks/a%2Fx/hold", "/v1/locks/a%2Fx/free"
-		lock := fmt.Sprint(ts.expect(200, "", "POST", "/v1/locks/a%2F/hold",
-			`{"hold_key":"k","who":"anna","why":"repairs","prefix":true,"max_hold_ms":60000}`))
+		lock := fmt.Sprint(ts.expect(200, "", "POST", hold,
+			`{"hold_key":"k","who":"anna","why":"repairs","max_hold_ms":60000}`))
 		require.Contains(t, lock, "who:anna why:repairs")
 		busy := fmt.Sprint(ts.expect(409, "busy", "POST", hold, `{"hold_key":"ben's"}`)["lock"])
-		require.Contains(t, busy, "prefix_held")
+		require.Contains(t, busy, "who:anna")
 		const waits = `{"hold_key":"ben's","user":"ben","wait_ms":3600000}`
 		ts.expect(200, "", "POST", hold, waits, headerKey+": request")
 		ts.expect(409, "busy", "POST", free, `{"user":"ben"}`)

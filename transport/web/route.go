@@ -95,7 +95,7 @@ func routes() []route {
 		{overview.Revoke, `for operators: {"session","token"}`, changeTimeout, (*Server).revoke},
 		{"POST /v1/locks/{name}/ask", "asks the holders to release the lock", changeTimeout, (*Server).ask},
 		{"POST /v1/locks/{name}/hold",
-			`a manual hold: {"hold_key","who","user","why","max_hold_ms","wait_ms","prefix"}`,
+			`a manual hold: {"hold_key","who","user","why","max_hold_ms","wait_ms"}`,
 			actionTimeoutMax + changeTimeout, (*Server).hold},
 		{"POST /v1/locks/{name}/free", `ends a manual hold: {"hold_key","force"}`, changeTimeout, (*Server).free},
 		{overview.ChangeMembers, `for operators: {"action","id","address","old","non_voter","dry_run"}`, copyTimeout,

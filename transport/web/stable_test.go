@@ -69,7 +69,7 @@ func findInSource(t *testing.T, glob, pattern string) (found []string) {
 
 // Most commands print these documents too.
 func TestStableJSON(t *testing.T) {
-	unstable := []string{"condition", "lock.overlaps", "hold-request.prefix"}
+	unstable := []string{"condition"}
 	var fields strings.Builder
 	for name, document := range map[string]any{
 		"acquire request": acquireRequest{}, "grant request": grantRequest{}, "grant": grantResponse{},

@@ -2,14 +2,10 @@ package web
 
 import (
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-
-	"github.com/lockd-io/lockd/test/kit"
 )
 
 const tryA = `"op":"acquire","locks":[{"name":"a"}]`
@@ -108,32 +104,6 @@ func TestStreamStoresValues(t *testing.T) {
 	c.call(13, releaseOf(grant), "ok")
 	c.call(14, store(`"name":"a","value":"v"`), "not_held")
 	wantStored(15, "value", "last")
-}
-
-// Both owners ask for deploy/api and db in that order, which cannot deadlock. But the freeze holds
-// back anna's first request, and lets ben's pass, because ben has a deployment to finish.
-func TestStreamReportsADeadlockThatAFreezeCauses(t *testing.T) {
-	s, address := serveStreams(t, newBackend(t))
-	c, _ := openStreamAs(t, address, 1, "")
-	acquire := func(name, owner string) string {
-		return fmt.Sprintf(`"op":"acquire","wait_ms":-1,"locks":[{"name":%q}],"owner":%q`, name, owner)
-	}
-	api, db := c.call(1, acquire("deploy/api", "first"), "ok"), c.call(2, acquire("db", "first"), "ok")
-	c.call(3, acquire("deploy/web", "ben"), "ok")
-	c.call(4, acquire("deploy/api", "anna"), "queued")
-	c.call(5, acquire("db", "anna"), "queued")
-	c.call(6, acquire("deploy/api", "ben"), "queued")
-	c.call(7, acquire("db", "ben"), "queued")
-	freeze := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost/v1/locks/deploy%2F/hold",
-		strings.NewReader(`{"who":"operator","hold_key":"k","prefix":true,"wait_ms":600000}`))
-	freeze.Header.Set("Content-Type", typeJSON)
-	go s.Handler().ServeHTTP(httptest.NewRecorder(), freeze)
-	kit.WaitFor(t, "the freeze waits", func() bool {
-		return strings.Contains(get(s.Handler(), "/v1/locks/deploy%2F").Body.String(), "operator")
-	})
-	c.call(8, releaseOf(api), "ok")
-	c.call(9, releaseOf(db), "ok")
-	c.expect(`{"event":"done","status":"deadlock"}`)
 }
 
 // A candidate gives up one leadership whether or not it gets another.

@@ -72,8 +72,8 @@ func (s *Server) lockState(w http.ResponseWriter, r *http.Request, name string) 
 			seen = k.token
 		case k.held:
 			return respondLocked(w, k.info)
-		case k.blocker.Taken():
-			return respondLocked(w, blockerInfo(k.blocker))
+		case k.waiter != nil:
+			return respondLocked(w, waiterInfo(name, k.waiter))
 		case ended:
 			return errStateLockEnded
 		case !wait.For(r.Context(), nil, lockRetryDelay): // just released
@@ -162,7 +162,7 @@ type stateKey struct {
 	shownID string
 	// identity is the holder's identity, or "" if it is unknown.
 	identity string
-	blocker  api.Availability // a prefix lock or a waiter, if the state is not held
+	waiter   *api.WaiterView // the waiter that has taken the name, if the state is not held
 }
 
 // isOwn reports whether the lock can belong to this client and ID. The ID alone proves nothing,
@@ -177,10 +177,10 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 		return k, err
 	}
 	a := view.Locks[0].AvailabilityFor(backend.Exclusive(name))
-	if a.Reason != api.ReasonHeld {
-		return stateKey{blocker: a}, nil
-	}
 	h := a.Holder
+	if h == nil {
+		return stateKey{waiter: a.Waiter}, nil
+	}
 	k.held = true
 	k.identity = h.Identity
 	info := map[string]any{
@@ -203,19 +203,9 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 	return k, err
 }
 
-// blockerInfo describes a prefix lock or a waiter as the lock info of a state that it blocks.
-func blockerInfo(a api.Availability) string {
-	n, hasNote := admin.Note{}, false
-	if a.Holder != nil {
-		n, hasNote = admin.NoteOf(a.Holder)
-	}
-	if !hasNote {
-		n.Who, _ = backend.BlockerOf(a)
-	}
-	n.ID, n.Operation = "lockd-prefix", "a lock on all of "+a.Name
-	if a.Reason == api.ReasonAwaited {
-		n.ID, n.Operation = "lockd-waiter", "an earlier request for "+a.Name
-	}
+// waiterInfo describes a waiter as the lock info of the state that it blocks.
+func waiterInfo(name string, w *api.WaiterView) string {
+	n := admin.Note{ID: "lockd-waiter", Operation: "an earlier request for " + name, Who: backend.WaiterName(w)}
 	return n.String()
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 )
 
@@ -42,19 +43,33 @@ func since(d api.Duration, now time.Time) string {
 // by the other readers. key is the request's hold key, if any. The result is "" if nothing blocks
 // the request.
 func Blocker(lock *api.LockView, want api.LockSpec, key string, now time.Time) string {
-	lock = withoutOwnHolds(*lock, want, key)
-	switch a, other := lock.AvailabilityFor(want), lock.Obstacle(want.Kind); {
-	case !a.Taken():
+	switch a := withoutOwnHold(*lock, want, key).AvailabilityFor(want); {
+	case a.Holder != nil:
+		return "held by " + Holding(a.Holder, now)
+	case a.Waiter == nil:
 		return ""
-	case a.Reason == api.ReasonAwaited && want.Mode == api.Shared && a.Waiter.Mode == api.Exclusive:
-		return "a writer is ahead in the queue: " + waiting(a, now)
-	case a.Reason == api.ReasonAwaited:
-		return "another client is ahead in the queue: " + waiting(a, now)
-	case a.Reason == api.ReasonHeld && other.Taken():
-		return Taken(a, now) + "; also " + Taken(other, now)
+	case want.Mode == api.Shared && a.Waiter.Mode == api.Exclusive:
+		return "a writer is ahead in the queue: " + Waiting(a.Waiter, now)
 	default:
-		return Taken(a, now)
+		return "another client is ahead in the queue: " + Waiting(a.Waiter, now)
 	}
+}
+
+// withoutOwnHold returns a lock without the manual hold that a request's hold key opens.
+func withoutOwnHold(lock api.LockView, want api.LockSpec, key string) *api.LockView {
+	if key == "" || want.Mode == api.Shared || len(lock.Holders) == 0 {
+		return &lock
+	}
+	if n, _ := admin.NoteOf(&lock.Holders[0]); n.KeyHash == api.HashHoldKey(key) {
+		lock.Holders, lock.Waiters = lock.Holders[1:], nil // the others wait for that hold
+		lock.Limit = 1                                     // guests exclude each other, even with permits
+	}
+	return &lock
+}
+
+// Waiting describes who waits for a lock, and since when (if known): "anna, waiting since 14:02".
+func Waiting(w *api.WaiterView, now time.Time) string {
+	return Printable(backend.WaiterName(w)) + ", waiting" + since(w.Waiting, now)
 }
 
 // RecallMark returns what follows the name of a holder, to show whether it has been recalled.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/user"
-	"slices"
 	"strconv"
 	"time"
 	"unicode/utf8"
@@ -110,8 +109,8 @@ func (r *Requester) SaveKey(name, key string) error { return r.keyring().save(na
 // RemoveKey removes the saved key of a lock's hold, if there is one.
 func (r *Requester) RemoveKey(name, key string) { r.keyring().remove(name, key) }
 
-// KeyOf returns the key of a lock's manual hold, or else of the innermost prefix above it, if the
-// requester has it, and otherwise "". With --hold-key, saved keys do not count.
+// KeyOf returns the key of a lock's manual hold if the requester has it, and otherwise "". With
+// --hold-key, saved keys do not count.
 func (r *Requester) KeyOf(lock *api.LockView) string {
 	for i := range lock.Holders {
 		n, _ := admin.NoteOf(&lock.Holders[i])
@@ -119,11 +118,6 @@ func (r *Requester) KeyOf(lock *api.LockView) string {
 			continue
 		}
 		if key := cmp.Or(r.Key, r.keyring().find(lock.Name, n.KeyHash)); api.HashHoldKey(key) == n.KeyHash {
-			return key
-		}
-	}
-	for _, other := range slices.Backward(lock.Overlaps) {
-		if key := r.KeyOf(&other); key != "" && api.IsBelow(lock.Name, other.Name) {
 			return key
 		}
 	}
@@ -146,8 +140,8 @@ func (r *Requester) FindKey(ctx context.Context, b backend.Backend, need int, na
 			if key := r.KeyOf(&lock); key != "" {
 				return key, nil
 			}
-			if a := manualHoldOf(&lock); a.Taken() {
-				held = append(held, fmt.Sprintf("%q is %s", name, Taken(a, time.Now())))
+			if h := lock.Availability().Holder; h != nil && hasHoldKey(h) {
+				held = append(held, fmt.Sprintf("%q is held by %s", name, Holding(h, time.Now())))
 			}
 		}
 	}
@@ -157,15 +151,7 @@ func (r *Requester) FindKey(ctx context.Context, b backend.Backend, need int, na
 	return "", nil
 }
 
-// manualHoldOf returns the manual hold of a lock or of a prefix above it, or zero.
-func manualHoldOf(lock *api.LockView) api.Availability {
-	for _, a := range []api.Availability{lock.Availability(), lock.Obstacle(api.KindLock)} {
-		if a.Holder == nil {
-			continue
-		}
-		if n, _ := admin.NoteOf(a.Holder); n.KeyHash != "" {
-			return a
-		}
-	}
-	return api.Availability{}
+func hasHoldKey(h *api.HolderView) bool {
+	n, _ := admin.NoteOf(h)
+	return n.KeyHash != ""
 }

@@ -106,8 +106,6 @@ func TestRequesterInPipeline(t *testing.T) {
 	note := admin.Note{KeyHash: api.HashHoldKey("k"), Operation: admin.NoteByHand, Who: "anna"}
 	lock := api.LockView{Name: "a/x", Holders: []api.HolderView{{Owner: note.String()}}}
 	require.Equal(t, "k", r.KeyOf(&lock), "the saved key is not found")
-	above := api.LockView{Name: "a/", Overlaps: []api.LockView{lock}}
-	require.Empty(t, r.KeyOf(&above), "a hold's key applies to the prefix above it")
 	t.Setenv("GITHUB_RUN_ID", "8")
 	require.Empty(t, r.KeyOf(&lock), "another pipeline finds the key")
 }

@@ -20,7 +20,6 @@ import (
 //   - While the cluster is healthy, a requested lock is granted within timeout, and no waiter is
 //     passed over for longer than that.
 //   - A client never sees its own pending release.
-//   - A prefix counts as a hold of every name below it.
 //   - A job has one run at a time, and none too soon after a success.
 //   - A manual hold that was refused or freed does not exist, unless a restore has revived it.
 //   - No ID is issued twice, no request for a lost hold is accepted, and neither is a stale write.
@@ -34,7 +33,10 @@ func CrossProtocol(s *history.Trace, timeout time.Duration) (found []Finding) {
 	extended := *s
 	s = &extended
 	s.Events = slices.Concat(s.Events, staleReleases(s))
-	names := attemptsByLock(s)
+	names := make(map[string][]history.Attempt)
+	for _, t := range s.Attempts {
+		names[t.Name] = append(names[t.Name], t)
+	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		j := lockChecker{trace: s, name: name, attempts: names[name], timeout: int64(timeout), seen: make(map[string]bool)}
 		slices.SortFunc(j.attempts, byFrom)
@@ -102,6 +104,8 @@ func excused(s *history.Trace, t history.Attempt) history.Attempt {
 	return t
 }
 
+func byFrom(a, b history.Attempt) int { return cmp.Compare(a.From, b.From) }
+
 // A lockChecker checks one lock.
 type lockChecker struct {
 	trace    *history.Trace
@@ -152,7 +156,6 @@ func claimOf(t *history.Attempt) overlap.Hold[history.Attempt] {
 
 // idle finds periods in which a requested lock stays free although the cluster is healthy.
 func (j *lockChecker) idle() {
-	blockers := j.blockers()
 	for _, healthy := range j.trace.Events {
 		if healthy.Kind != history.Healthy {
 			continue
@@ -176,7 +179,7 @@ func (j *lockChecker) idle() {
 						j.name, seconds(free), seconds(until), j.timeline(free, until, nil, nil))})
 			}
 		}
-		for _, t := range blockers {
+		for _, t := range j.holders() {
 			if t.To < healthy.From || t.From > healthy.To {
 				continue
 			}
@@ -201,8 +204,7 @@ func (j *lockChecker) passedOver() {
 			}
 			for _, t := range j.holders() {
 				later := t.Requested > since && !t.Converted // a conversion arrived with the hold that it converts
-				overtakes := later && t.From < min(waits.Left, healthy.To) && (waits.From == 0 || waits.From > t.From)
-				if overtakes && !j.passesGate(&t) && !j.freezes(&t, waits) && !j.isSpared(&t, waits) {
+				if later && t.From < min(waits.Left, healthy.To) && (waits.From == 0 || waits.From > t.From) {
 					j.add(waits, &t, fmt.Sprintf("%q goes to a client that came %.3f s after one that is still waiting",
 						j.name, seconds(t.Requested-waits.Requested)))
 					break

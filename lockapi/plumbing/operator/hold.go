@@ -51,7 +51,7 @@ func (c *Client) Hold(ctx context.Context, h admin.HoldRequest) (held bool, lock
 	if h.Request == 0 {
 		h.Request = backend.NewNonce().Lo
 	}
-	body := jsondoc.HoldRequest{Person: jsondoc.Person(h.By), Why: h.Why, Prefix: h.Prefix}
+	body := jsondoc.HoldRequest{Person: jsondoc.Person(h.By), Why: h.Why}
 	if h.Life != api.KeepTTL {
 		body.MaxHoldMS = new(millis(time.Duration(h.Life)))
 	}

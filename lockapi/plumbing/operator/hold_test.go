@@ -20,10 +20,10 @@ var alice = admin.Person{Who: "alice", User: "user", Key: "key"}
 func TestManualCallsKeepEveryField(t *testing.T) {
 	scripted(t, func(t *testing.T, s *script, c *Client) {
 		const person = `"who":"alice","user":"user","hold_key":"key"`
-		s.expect(`/v1/locks/a%2Fx/hold {`+person+`,"why":"why","max_hold_ms":1,"wait_ms":2,"prefix":true}`,
+		s.expect(`/v1/locks/a%2Fx/hold {`+person+`,"why":"why","max_hold_ms":1,"wait_ms":2}`,
 			200, `{"name":"a/x"}`)
 		held, lock, err := c.Hold(t.Context(), admin.HoldRequest{
-			Name: "a/x", By: alice, Why: "why", Life: 1, Wait: 2 * time.Millisecond, Prefix: true,
+			Name: "a/x", By: alice, Why: "why", Life: 1, Wait: 2 * time.Millisecond,
 		})
 		assert.Equal(t, []any{true, "a/x", nil}, []any{held, lock.Name, err})
 		s.expect(`/v1/locks/x/hold {`+person+`}`, 409, `{"code":"busy","lock":{"name":"x"}}`)

@@ -3,7 +3,6 @@ package session
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -44,9 +43,6 @@ func (c *Client) Validate(q *Request) error {
 			return err
 		}
 	}
-	if !c.capabilities.Prefixes && (isPrefix(q.Spec) || slices.ContainsFunc(q.Specs, isPrefix)) {
-		return c.unsupported("a prefix lock")
-	}
 	if q.Job != nil {
 		if err := c.checkJob(q.Job); err != nil {
 			return err
@@ -60,8 +56,6 @@ func (c *Client) Validate(q *Request) error {
 
 // waitersMax is the highest limit on waiters that a command can carry.
 const waitersMax int64 = math.MaxUint32
-
-func isPrefix(w api.LockSpec) bool { return w.Kind == api.KindPrefix }
 
 func (c *Client) checkMinHold(q *Request) error {
 	if q.MinHold == 0 {
@@ -103,9 +97,6 @@ func checkSpec(w api.LockSpec) error {
 	}
 	if w.Kind == api.KindSemaphore {
 		return CheckPermits(int64(w.Permits), int64(w.Limit))
-	}
-	if w.Kind == api.KindPrefix {
-		return backend.CheckPrefix(w.Name)
 	}
 	if w.Mode == 0 {
 		return fmt.Errorf("%w: lock %q has no valid mode", backend.ErrInvalid, w.Name)

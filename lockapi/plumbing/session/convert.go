@@ -16,9 +16,6 @@ func (g *Grant) conversion(to api.Mode) (*pendingAcquire, error) {
 	}
 	a := &pendingAcquire{cmd: api.Command{Op: api.OpAcquire, Owner: g.owner, Converts: g.id}, within: g.within}
 	for _, held := range g.specs() {
-		if isPrefix(held) {
-			return nil, fmt.Errorf("%w: %q is a prefix lock, which is always exclusive", backend.ErrInvalid, held.Name)
-		}
 		if held.Kind != api.KindLock {
 			return nil, fmt.Errorf("%w: %q has permits, which are neither shared nor exclusive", backend.ErrInvalid, held.Name)
 		}

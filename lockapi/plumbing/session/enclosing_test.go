@@ -154,10 +154,10 @@ func TestOuterReleaseIsNoLoss(t *testing.T) {
 func TestInheritedChain(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		parent, _ := w.Client(lockapi.Options{})
-		run := w.Take(parent.All(lockapi.Exclusive("x"), lockapi.Prefix("deploy/")).Acquire)
+		run := w.Take(parent.Mutex("x").Acquire)
 		t.Setenv(session.WithinVariable, "malformed "+run.Chain())
 		c, _ := w.Client(lockapi.Options{})
-		for _, ctx := range []context.Context{w.Ctx, kit.GrantContext(w.Take(c.Mutex("deploy/web").TryAcquire))} {
+		for _, ctx := range []context.Context{w.Ctx, kit.GrantContext(w.Take(c.Mutex("inner").TryAcquire))} {
 			_, err := c.Mutex("x").TryAcquire(ctx)
 			assert.ErrorIs(t, err, lockapi.ErrDeadlock)
 			assert.ErrorContains(t, err, session.WithinVariable)

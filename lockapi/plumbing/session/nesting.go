@@ -110,9 +110,6 @@ func (c *Client) chainOf(ctx context.Context) chain {
 	return c.inherited
 }
 
-// ChainOf returns the grants in which the client's acquires under ctx are nested.
-func (c *Client) ChainOf(ctx context.Context) []api.GrantRef { return c.chainOf(ctx).refs(nil) }
-
 // explainInherited names the source of a nesting that the program has not declared itself.
 func (c *Client) explainInherited(within chain, err error) error {
 	n := len(c.inherited)

@@ -181,24 +181,16 @@ func (c *Client) awaitAllReleases(ctx context.Context) error {
 	return nil
 }
 
-// overlap reports whether two names are equal, or a prefix lock on one would cover the other.
-func overlap(a, b string) bool {
-	if len(a) > len(b) {
-		a, b = b, a
-	}
-	return a == b || strings.HasPrefix(b, a) && api.ValidPrefix(a)
-}
-
 // isAffectedBy reports whether the outcome of an acquire could show that a released lock is still
 // held. A plain waiting acquire of the same lock only queues behind it.
 func (q *Request) isAffectedBy(released *api.LockSpec, wait bool) bool {
 	plain := wait && q.Owner == "" && q.HoldKey == "" && q.MaxWaiters == 0 && q.Need == 0 && q.Job == nil
 	affected := func(w api.LockSpec) bool {
 		//fault:every-acquire-overtakes-release true
-		if plain && w.Name == released.Name && w.Kind == released.Kind && w.Limit == released.Limit {
+		if plain && w.Kind == released.Kind && w.Limit == released.Limit {
 			return false
 		}
-		return overlap(w.Name, released.Name)
+		return w.Name == released.Name
 	}
 	if q.Specs == nil {
 		return affected(q.Spec)
@@ -209,7 +201,7 @@ func (q *Request) isAffectedBy(released *api.LockSpec, wait bool) bool {
 // shows reports whether a query's result can include a lock.
 func shows(q *backend.Query, name string) bool {
 	if q.Name != "" {
-		return overlap(q.Name, name)
+		return q.Name == name
 	}
-	return strings.HasPrefix(name, q.Prefix) || overlap(q.Prefix, name)
+	return strings.HasPrefix(name, q.Prefix)
 }

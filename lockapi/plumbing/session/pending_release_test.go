@@ -75,7 +75,7 @@ func TestClientNeverSeesItsPendingRelease(t *testing.T) {
 	isFree := func(name string) call {
 		return func(ctx context.Context, c *lockapi.Client) error {
 			info, err := c.Inspect(ctx, name)
-			if info.HolderCount > 0 || len(info.Overlaps) > 0 {
+			if info.HolderCount > 0 {
 				return fmt.Errorf("got %+v; want a free lock", info)
 			}
 			return err
@@ -90,17 +90,13 @@ func TestClientNeverSeesItsPendingRelease(t *testing.T) {
 	}
 	for name, next := range map[string]call{
 		"try": func(ctx context.Context, c *lockapi.Client) error { return errorOf(c.Mutex("p/x").TryAcquire(ctx)) },
-		"try of its prefix": func(ctx context.Context, c *lockapi.Client) error {
-			return errorOf(c.Prefix("p/").TryAcquire(ctx))
-		},
 		"try of several": func(ctx context.Context, c *lockapi.Client) error {
 			return errorOf(c.All(lockapi.Exclusive("free"), lockapi.Exclusive("p/x")).TryAcquire(ctx))
 		},
 		"another kind": func(ctx context.Context, c *lockapi.Client) error {
 			return errorOf(c.Semaphore("p/x", 2).Acquire(ctx, 1))
 		},
-		"read":               isFree("p/x"),
-		"read of its prefix": isFree("p/"),
+		"read": isFree("p/x"),
 		"listing": func(ctx context.Context, c *lockapi.Client) error {
 			for info, err := range c.List(ctx, "p") {
 				return errors.Join(err, fmt.Errorf("%q is listed; want no lock", info.Name))
@@ -139,11 +135,9 @@ func releaseTwoReaders(w *world, c *lockapi.Client) {
 }
 
 //fault:pending-release-visible
-func TestPendingReleaseOfAPrefixOrAReader(t *testing.T) {
+func TestPendingReleaseOfAReader(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.slowReleaser(lockapi.Options{})
-		w.Release(w.Acquire(c.Prefix("p/")))
-		assert.NoError(t, errorOf(c.Mutex("p/x").TryAcquire(w.Ctx)), "a try below the prefix")
 		stays, err := c.RWMutex("rw").RAcquire(w.Ctx)
 		require.NoError(t, err)
 		leaves, err := c.RWMutex("rw").RAcquire(w.Ctx)

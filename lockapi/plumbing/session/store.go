@@ -48,7 +48,7 @@ func (c *Client) Store(ctx context.Context, name, value string) error {
 	if lost := enclosing.seeLossOf(name); lost != nil {
 		return lost
 	}
-	within := c.ChainOf(ctx)
+	within := c.chainOf(ctx).refs(nil)
 	s, err := c.Session(ctx)
 	var r api.Result
 	var sent bool

@@ -67,9 +67,6 @@ func LockMessage(l *api.LockView) *lockdv1.Lock {
 	for _, link := range l.WaitChain {
 		m.Why = append(m.Why, linkMessage(link))
 	}
-	for i := range l.Overlaps {
-		m.Overlaps = append(m.Overlaps, LockMessage(&l.Overlaps[i]))
-	}
 	if v := &l.Stored; v.Value != "" {
 		m.Stored = &lockdv1.Stored{Value: []byte(v.Value), Token: uint64(v.Token), AgeNanos: int64(v.Age)}
 	}
@@ -112,9 +109,6 @@ func LockOf(m *lockdv1.Lock) api.LockView {
 	}
 	for _, link := range m.GetWhy() {
 		l.WaitChain = append(l.WaitChain, linkOf(link))
-	}
-	for _, o := range m.GetOverlaps() {
-		l.Overlaps = append(l.Overlaps, LockOf(o))
 	}
 	if v := m.GetStored(); v != nil {
 		l.Stored = api.Stored{Value: string(v.GetValue()), Token: api.Token(v.GetToken()), Age: api.Duration(v.GetAgeNanos())}

@@ -228,19 +228,6 @@ func (c *Caller) CheckRange(action, from, to string) error {
 	return c.deny(d, need, names, []string{names})
 }
 
-// CheckPrefixes is CheckPrefix for each prefix lock among specs.
-func (c *Caller) CheckPrefixes(action string, specs []api.LockSpec) error {
-	for i := range specs {
-		if specs[i].Kind != api.KindPrefix {
-			continue
-		}
-		if err := c.CheckPrefix(action, specs[i].Name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // CheckCommand is like Check for a session command.
 func (c *Caller) CheckCommand(command *api.Command) error {
 	action := command.Op.String()
@@ -250,9 +237,6 @@ func (c *Caller) CheckCommand(command *api.Command) error {
 		}
 	}
 	need, identity := c.authorizer.needs[action], c.decide().identity
-	if err := c.CheckPrefixes(action, command.Specs); err != nil {
-		return err
-	}
 	may := need != nil && need.Scope == Named && len(command.Specs) > 0
 	for i := 0; may && i < len(command.Specs); i++ {
 		may = identity.May(need.Rights, command.Specs[i].Name)

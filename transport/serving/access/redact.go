@@ -1,8 +1,6 @@
 package access
 
 import (
-	"slices"
-
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
@@ -17,15 +15,10 @@ func (c *Caller) Redact(r api.Result) api.Result {
 	return r
 }
 
-// RedactLocks redacts the wait chains of locks whose own names the client may read. The prefix
-// locks above them remain: a client that is locked out needs to know who to ask.
+// RedactLocks redacts the wait chains of locks whose own names the client may read.
 func (c *Caller) RedactLocks(all []api.LockView) {
 	for i := range all {
-		l := &all[i]
-		c.hide(l.WaitChain)
-		l.Overlaps = slices.DeleteFunc(l.Overlaps, func(o api.LockView) bool {
-			return api.IsBelow(o.Name, l.Name) && !c.May(Read, o.Name)
-		})
+		c.hide(all[i].WaitChain)
 	}
 }
 

@@ -68,8 +68,6 @@ type Request struct {
 	// Within are grants that stay held until this request ends. If it would wait forever because of
 	// them, the status is StatusDeadlock.
 	Within []api.GrantRef
-	// HoldKey lets the request through a prefix that is held manually with this key.
-	HoldKey string
 	// Manual makes the grant a key, and requires a ManualKey. Unlike other keyed requests, it
 	// is withdrawn when ctx ends. The error is then ErrUnknown.
 	Manual *api.ManualHold
@@ -177,7 +175,7 @@ func (q *Request) command(wait api.Duration) api.Command {
 		Op: api.OpAcquire, Specs: q.Specs, Owner: q.Owner, Wait: wait, MaxHold: api.Duration(q.MaxHold),
 		MinHold: api.Duration(q.MinHold), Nonce: q.Key, Expires: q.Expires,
 		Within: q.Within, Detect: q.Within != nil || q.Converts != 0 && wait != 0, MaxWaiters: q.MaxWaiters,
-		Converts: q.Converts, HoldKey: q.HoldKey, Notify: q.Notify, Manual: q.Manual,
+		Converts: q.Converts, Notify: q.Notify, Manual: q.Manual,
 	}
 	q.For.apply(&c)
 	return c

@@ -83,7 +83,7 @@ func TestEveryArgumentReachesTheCommand(t *testing.T) {
 	check(func(ctx context.Context, a *agent.Agent) { _, _ = a.Recall(ctx, "x") },
 		api.Command{Op: api.OpRecall, Specs: x, Notify: true})
 	for _, q := range []agent.Request{
-		{MaxHold: 2, MinHold: 1, MaxWaiters: 6, Within: []api.GrantRef{{Grant: 7}}, HoldKey: "k", Notify: true, Expires: 9},
+		{MaxHold: 2, MinHold: 1, MaxWaiters: 6, Within: []api.GrantRef{{Grant: 7}}, Notify: true, Expires: 9},
 		{Converts: 7, Wait: time.Second},
 	} {
 		q.Specs, q.Owner = x, "o"
@@ -91,7 +91,7 @@ func TestEveryArgumentReachesTheCommand(t *testing.T) {
 		check(func(ctx context.Context, a *agent.Agent) { _, _ = a.Acquire(ctx, q) }, api.Command{
 			Op: api.OpAcquire, Specs: x, Owner: "o", Nonce: q.Key, Behalf: api.BehalfNobody, Identity: "i", Proof: 3,
 			MaxHold: api.Duration(q.MaxHold), MinHold: api.Duration(q.MinHold), MaxWaiters: q.MaxWaiters, Within: q.Within,
-			HoldKey: q.HoldKey, Notify: q.Notify, Expires: q.Expires, Converts: q.Converts, Wait: api.Duration(q.Wait),
+			Notify: q.Notify, Expires: q.Expires, Converts: q.Converts, Wait: api.Duration(q.Wait),
 			Detect: true,
 		})
 	}

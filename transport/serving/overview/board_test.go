@@ -372,7 +372,7 @@ func TestPageHasNotes(t *testing.T) {
 			Name: "x", Kind: api.KindLock, Holds: 1, Holders: []api.HolderView{{Owner: note.String(), Held: api.Second}},
 		},
 	}
-	if h := row.document(1, nil).Holders[0]; h.Client != "anna" || h.Owner != "release freeze" || h.Since != 59_000 {
+	if h := row.document(1).Holders[0]; h.Client != "anna" || h.Owner != "release freeze" || h.Since != 59_000 {
 		t.Errorf("got %+v; want anna, her reason and the hold's age", h)
 	}
 	var p past

@@ -121,22 +121,8 @@ type Lock struct {
 	WaiterCount uint32      `json:"waiter_count"`
 	Holders     []Holder    `json:"holders"`
 	Waiters     []Who       `json:"waiters"`
-	Blocker     *Blocker    `json:"blocker,omitempty"` // if it is taken, but not because of its holders
-}
-
-// A Blocker is the holder or waiter that a new request for a lock would wait for.
-type Blocker struct {
-	Who
-	Reason string `json:"reason"`  // see api.Reason
-	Lock   string `json:"lock"`    // the name that it holds or waits for
-	Text   string `json:"text"`    // completes the sentence "NAME is ..."
-	Ends   *int64 `json:"ends_ms"` // only if it is a hold that expires and has no session
-}
-
-// A Stopped is a waiter for a name below a prefix lock.
-type Stopped struct {
-	Who
-	Lock string `json:"lock"`
+	// Blocker completes the sentence "NAME is ..." if a waiter has taken an unheld name.
+	Blocker string `json:"blocker,omitempty"`
 }
 
 // A Detail is the lock that a viewer has chosen.
@@ -146,8 +132,6 @@ type Detail struct {
 	Timeline   []Span  `json:"timeline"`    // in the order in which they began
 	Since      int64   `json:"since_ms"`    // the timeline lacks spans that ended earlier
 	MayRelease bool    `json:"may_release"` // the viewer can revoke it
-
-	Stopped []Stopped `json:"stopped,omitempty"` // the first waiters that a prefix lock keeps out
 }
 
 // A Span is a hold or a wait.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 )
 
@@ -58,20 +57,12 @@ func (w *longWait) explain() (problem, remedy string) {
 	waiter := display.Holder(display.OfWaiter(&w.Waiter))
 	waited := fmt.Sprintf("%s has waited for %q for %s", waiter, w.name, duration(w.waits))
 	switch a := w.Availability; {
-	case a.Reason == api.ReasonPrefixHeld:
-		return waited + "; it is " + backend.ExplainTaken(a), "ask that holder when the prefix will be released"
-	case a.Reason == api.ReasonPrefixAwaited:
-		return waited + "; it is " + backend.ExplainTaken(a),
-			"run lockd show on that prefix to see what it waits for, or give its wait a timeout"
-	case a.Reason == api.ReasonUsedBelow: // the viewer might have no right to that name, or its holder
-		return waited + "; a name below that prefix is still in use",
-			"run lockd show on the prefix to see which: new requests below it wait meanwhile"
 	case w.Waiter.Disconnected:
 		return waited + ", and has disconnected", "check that client: its wait ends with its session"
-	case a.Reason == api.ReasonHeld && a.Holder.Held < longWaitMin: // it was granted during the wait
+	case a.Holder != nil && a.Holder.Held < longWaitMin: // it was granted during the wait
 		return waited + ", while it went to other clients",
 			"hold the lock for less time, or spread the work over several locks"
-	case a.Reason == api.ReasonHeld:
+	case a.Holder != nil:
 		remedy = "check that the holder is making progress"
 		if w.Patient {
 			remedy += ", unless the waiter is its standby"

@@ -52,31 +52,10 @@ func TestPageHasLongWaits(t *testing.T) {
 func TestReasonsForWaits(t *testing.T) {
 	who := unrestricted(t)
 	bubble(t, func(t *testing.T, m *machine, b *Board) {
-		anna, ben := m.open("anna"), m.open("ben")
+		ben := m.open("ben")
 		m.request(ben, "1", api.Hour, backend.Exclusive("other"))
-		m.request(ben, "2", api.Hour, backend.Exclusive("awaited/earlier"), backend.Exclusive("other"))
-		for _, name := range []string{"held/", "awaited/"} {
-			m.request(anna, "", api.Forever, api.LockSpec{Name: name, Kind: api.KindPrefix, Mode: api.Exclusive})
-			m.request(ben, name, api.Hour, backend.Exclusive(name+"x"))
-		}
+		m.request(ben, "2", api.Hour, backend.Exclusive("awaited"), backend.Exclusive("other"))
 		time.Sleep(80 * time.Second)
-		problems := problemsOf(pageFor(t, b, who).LongWaits)
-		for name, want := range map[string]string{
-			"held/x":          `below "held/", which is held by anna`,
-			"awaited/x":       `below "awaited/", which is requested by anna`,
-			"awaited/":        "a name below that prefix is still in use",
-			"awaited/earlier": "needs other locks too",
-		} {
-			assert.Contains(t, problems[name], want, name)
-		}
+		assert.Contains(t, problemsOf(pageFor(t, b, who).LongWaits)["awaited"], "needs other locks too")
 	})
-}
-
-func TestWaitForAPrefixHidesTheHolderBelow(t *testing.T) {
-	var w longWait
-	w.Availability = api.Availability{
-		Reason: api.ReasonUsedBelow, Name: "secret", Holder: &api.HolderView{Label: "secret"},
-	}
-	problem, _ := w.explain()
-	require.NotContains(t, problem, "secret")
 }

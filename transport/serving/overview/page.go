@@ -42,7 +42,7 @@ func (s *summary) page(v *Viewer) *Page {
 	p.Locks, p.Sessions = s.lists(may), s.loads(p.May.All, may)
 	p.Deadlocks, p.LongWaits = readable(s.deadlocks, may), readable(s.longWaits, may)
 	if row := s.locks[v.chosen]; v.chosen != "" && row != nil && may(v.chosen) {
-		p.Chosen = row.detail(may)
+		p.Chosen = row.detail()
 		p.Chosen.MayRelease = v.caller.MayDo(Revoke, v.chosen)
 	}
 	return p
@@ -114,7 +114,7 @@ func (s *summary) lists(may func(string) bool) []Lock {
 	chosen = slices.Compact(chosen)
 	listed := make([]Lock, 0, len(chosen))
 	for _, row := range chosen {
-		listed = append(listed, row.document(listedMax, may))
+		listed = append(listed, row.document(listedMax))
 	}
 	return listed
 }
@@ -152,11 +152,14 @@ func (s *summary) loads(all bool, may func(string) bool) []Session {
 }
 
 // document describes a lock with its first holders and waiters.
-func (row *lockRow) document(listed int, may func(string) bool) Lock {
+func (row *lockRow) document(listed int) Lock {
 	l := Lock{
 		Name: row.Name, Kind: backend.KindName(row.Kind), Limit: row.Limit, Grants: row.rate,
-		HolderCount: row.Holds, WaiterCount: row.Waits, Blocker: row.blocker(may),
+		HolderCount: row.Holds, WaiterCount: row.Waits,
 		Holders: make([]Holder, min(len(row.Holders), listed)), Waiters: make([]Who, min(len(row.Waiters), listed)),
+	}
+	if w := row.Availability().Waiter; w != nil {
+		l.Blocker = "requested by " + backend.WaiterName(w)
 	}
 	for i := range l.Holders {
 		l.Holders[i] = row.holder(&row.Holders[i])
@@ -200,34 +203,9 @@ func (row *lockRow) waiter(w *api.WaiterView) Who {
 	return who
 }
 
-// blocker returns Lock.Blocker. A viewer sees the prefix locks above a name that it can read, but
-// not necessarily the names below.
-func (row *lockRow) blocker(may func(string) bool) *Blocker {
-	a := row.Availability()
-	if !a.Taken() || a.Reason == api.ReasonHeld || a.Reason == api.ReasonUsedBelow && !may(a.Name) {
-		return nil
-	}
-	b := &Blocker{Reason: a.Reason.String(), Lock: a.Name, Text: backend.ExplainTaken(a)}
-	if a.Waiter != nil {
-		b.Who = row.waiter(a.Waiter)
-		return b
-	}
-	b.Who = row.holder(a.Holder).Who
-	if left, ends := a.Expires(); ends && b.Session == api.ReservedSession {
-		at := millis(row.at + api.Instant(left))
-		b.Ends = &at
-	}
-	return b
-}
-
 // detail describes a chosen lock.
-func (row *lockRow) detail(may func(string) bool) *Detail {
-	d := &Detail{Lock: row.document(detailMax, may)}
-	for i := range row.stopped {
-		if w := &row.stopped[i]; may(w.Name) {
-			d.Stopped = append(d.Stopped, Stopped{row.waiter(&w.WaiterView), w.Name})
-		}
-	}
+func (row *lockRow) detail() *Detail {
+	d := &Detail{Lock: row.document(detailMax)}
 	for i := range d.Holders {
 		if h := &row.Holders[i]; h.Ends() {
 			ends := millis(row.at + api.Instant(h.Expires))

@@ -25,7 +25,6 @@ func TestDetailHasEveryField(t *testing.T) {
 	})
 	row := lockRow{
 		at: api.Instant(100 * ms), rate: 2, past: p,
-		stopped: []fsm.StoppedWaiter{{WaiterView: waiter, Name: "x/a"}, {WaiterView: waiter, Name: "secret"}},
 		LockView: api.LockView{
 			Name: "x", Kind: api.KindSemaphore, Limit: 5, Holds: 1, Waits: 7, Waiters: []api.WaiterView{waiter},
 			Holders: []api.HolderView{{
@@ -37,13 +36,12 @@ func TestDetailHasEveryField(t *testing.T) {
 	who := Who{"w", 2, "w", "p", "permits", 1, 70, nil}
 	holder := Holder{Who{"h", 1, "h", "o", "permits", 5, 90, nil}, 9, new(int64(120)), true}
 	want := &Detail{
-		Lock:     Lock{"x", "semaphore", 5, 2, 1, 7, []Holder{holder}, []Who{who}, nil},
+		Lock:     Lock{"x", "semaphore", 5, 2, 1, 7, []Holder{holder}, []Who{who}, ""},
 		Recent:   []Event{{1, "left", "timeout", "l", 3, "l", "q", 4}},
 		Since:    1,
 		Timeline: []Span{{"l", false, 1, new(int64(1)), "timeout"}, {"w", false, 70, nil, ""}, {"h", true, 90, nil, ""}},
-		Stopped:  []Stopped{{who, "x/a"}},
 	}
-	if diff := cmp.Diff(want, row.detail(func(name string) bool { return name != "secret" })); diff != "" {
+	if diff := cmp.Diff(want, row.detail()); diff != "" {
 		t.Errorf("want no difference, got:\n%s", diff)
 	}
 }

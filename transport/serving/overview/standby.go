@@ -24,7 +24,7 @@ func (w *longWait) isCampaign() bool {
 // isBehindLeader reports whether the obstacle is another candidate's exclusive hold.
 func (w *longWait) isBehindLeader() bool {
 	holder := w.Availability.Holder
-	return w.Availability.Reason == api.ReasonHeld && holder.Mode == api.Exclusive && isCandidate(holder)
+	return holder != nil && holder.Mode == api.Exclusive && isCandidate(holder)
 }
 
 // isCandidate reports whether a session's application has chosen the owner. An election puts the

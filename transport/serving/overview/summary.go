@@ -36,10 +36,9 @@ type summary struct {
 // A lockRow is a snapshot of one lock.
 type lockRow struct {
 	api.LockView
-	at      api.Instant         // when it was read
-	rate    float64             // grants per second
-	past    past                // if it is chosen
-	stopped []fsm.StoppedWaiter // if it is chosen
+	at   api.Instant // when it was read
+	rate float64     // grants per second
+	past past        // if it is chosen
 }
 
 // A sessionRow is a snapshot of one session.
@@ -124,7 +123,7 @@ func (w *summarizer) readLocks(v fsm.BriefView, s *summary, names []string) {
 		}
 		row, listed := &lockRow{at: v.Now()}, listedMax
 		if slices.Contains(s.chosen, name) {
-			row.stopped, listed = v.Stopped(name, detailMax), detailMax
+			listed = detailMax
 		}
 		row.LockView = v.Summary(name, listed)
 		s.locks[name] = row

@@ -36,8 +36,9 @@ func (s *Service) Hold(
 	if err != nil {
 		return false, lock, err
 	}
-	if err := checkHold(who, &h); err != nil {
-		return false, lock, err
+	if !api.ValidText(h.Why, noteTextMax) || !api.ValidName(h.Name) {
+		return false, lock, fmt.Errorf("%w: a name has 1 to %d bytes, and a reason at most %d",
+			backend.ErrInvalid, api.NameSizeMax, noteTextMax)
 	}
 	call := holdCall{service: s, who: who, hold: h, by: by, waitEnds: time.Now().Add(h.Wait)}
 	expires := s.Expiry(ctx)
@@ -77,11 +78,6 @@ const (
 func (c *holdCall) attempt(ctx context.Context, expires api.Instant) (holdOutcome, error) {
 	s := c.service
 	q := c.request(expires)
-	if q.Manual.Replaces != 0 {
-		if err := c.checkScope(); err != nil {
-			return 0, err
-		}
-	}
 	r, err := s.sendHold(ctx, q)
 	if err != nil {
 		return 0, err
@@ -106,9 +102,6 @@ func (c *holdCall) outcome(q *agent.Request, r *api.Result) (holdOutcome, error)
 	case succeeded && !keyHolds: // it has already expired or been freed
 		return holdTaken, nil
 	case succeeded && token == r.Token:
-		if err := c.checkScope(); err != nil { // another request with this key might have taken it
-			return 0, err
-		}
 		return holdTaken, nil
 	case succeeded:
 		// This is another request's hold, which can be withdrawn until a retry has found it.
@@ -133,14 +126,6 @@ func (s *Service) sendHold(ctx context.Context, q agent.Request) (api.Result, er
 	return r, backend.Refusal(q.Specs, r)
 }
 
-// checkScope rejects a prefix request for the caller's hold of only the name itself.
-func (c *holdCall) checkScope() error {
-	if c.hold.Prefix && c.lock.Kind != api.KindPrefix {
-		return &backend.ConflictError{Spec: backend.Prefix(c.hold.Name), Kind: c.lock.Kind}
-	}
-	return nil
-}
-
 // ownHold is manualHold for a hold that has the caller's key and identity.
 func (c *holdCall) ownHold() (admin.Note, api.Token) {
 	note, token := manualHold(&c.lock)
@@ -148,21 +133,6 @@ func (c *holdCall) ownHold() (admin.Note, api.Token) {
 		return note, token
 	}
 	return admin.Note{}, 0
-}
-
-// checkHold validates a request, and checks the rights to the names below a prefix.
-func checkHold(who *access.Caller, h *admin.HoldRequest) error {
-	if !api.ValidText(h.Why, noteTextMax) || !api.ValidName(h.Name) {
-		return fmt.Errorf("%w: a name has 1 to %d bytes, and a reason at most %d",
-			backend.ErrInvalid, api.NameSizeMax, noteTextMax)
-	}
-	if !h.Prefix {
-		return nil
-	}
-	if err := backend.CheckPrefix(h.Name); err != nil {
-		return err
-	}
-	return who.CheckPrefix(holdByHand, h.Name)
 }
 
 // request returns the request that acquires the lock, or updates the caller's hold of it.
@@ -179,18 +149,13 @@ func (c *holdCall) request(expires api.Instant) agent.Request {
 		note.Info = h.Why
 		note.Before += time.Duration(c.lock.Holders[0].Held)
 	}
-	spec := backend.Exclusive(h.Name)
-	if h.Prefix {
-		spec = backend.Prefix(h.Name)
-	}
 	// The owner is unique, or a claim would re-enter.
 	owner := fmt.Sprintf("%s, by hand ~%x", c.by.Who, uint32(backend.NewNonce().Lo))
 	return agent.Request{
 		For:     agent.Beneficiary{Identity: c.who.IdentityOrAddress()},
-		Specs:   []api.LockSpec{spec},
+		Specs:   []api.LockSpec{backend.Exclusive(h.Name)},
 		Owner:   owner,
 		Key:     agent.ManualKey(h.Name, h.Request, c.holder()...),
-		HoldKey: h.By.Key,
 		Manual:  &api.ManualHold{Value: note.String(), TTL: h.Life, Replaces: token},
 		Wait:    wait,
 		Expires: expires,

@@ -10,7 +10,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
-	"github.com/lockd-io/lockd/test/kit/accesstest"
 )
 
 // Only commands that could undo what a client did after a retry are withdrawn, and only once the
@@ -42,15 +41,5 @@ func TestEveryLargeFieldIsCharged(t *testing.T) {
 		if sizeOf(&c) <= smallCommand {
 			t.Errorf("command %d counts as small", i)
 		}
-	}
-}
-
-// A client learns which prefix blocks it, but no name below a prefix that it must not read.
-func TestOverlapsAreRedacted(t *testing.T) {
-	who := accesstest.Open(t, "identities: []\nanyone: [{prefix: a/b/mine, rights: [read]}]\n").Anonymous("test")
-	locks := []api.LockView{{Name: "a/b/", Overlaps: []api.LockView{{Name: "a/"}, {Name: "a/b/min"}, {Name: "a/b/mine"}}}}
-	who.RedactLocks(locks)
-	if got := locks[0].Overlaps; len(got) != 2 || got[0].Name != "a/" || got[1].Name != "a/b/mine" {
-		t.Errorf("the client sees %+v", got)
 	}
 }

@@ -9,11 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
-	"github.com/lockd-io/lockd/test/kit/accesstest"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
@@ -81,26 +78,6 @@ func TestForwardedRequestKeepsItsArrival(t *testing.T) {
 		ctx = Forward(p.Context(), ctx)
 		require.Equal(p, want, p.LastTokenBeforeRetry(SetEndsHolds(ctx, true)), "the token is from another time")
 		require.False(p, caller.Of(ctx).Wants(api.OpKeyspace, caller.Unsent), "an overdue command is sent")
-	})
-}
-
-func TestPrefixHoldNeedsTheWholePrefix(t *testing.T) {
-	authorizer := accesstest.Open(t, "identities: []\nanyone: [{prefix: a//, rights: [acquire]}]\n")
-	withLog(t, func(p *people, _ *loggingBackend) {
-		h := admin.HoldRequest{Name: "a/", By: admin.Person{User: "anna", Key: "k"}, Prefix: true}
-		_, _, err := p.Hold(p.Context(), authorizer.Anonymous("test"), h)
-		require.ErrorIs(p, err, backend.ErrForbidden)
-		_, lock, err := p.Hold(p.Context(), p.as(""), h)
-		require.NoError(p, err)
-		require.Equal(p, api.KindPrefix, lock.Kind)
-
-		h.Name, h.Prefix = "a/b/", false
-		held, _, err := p.Hold(p.Context(), p.as(""), h)
-		require.True(p, held, "the key does not pass its own prefix")
-		require.NoError(p, err)
-		h.Prefix = true
-		_, _, err = p.Hold(p.Context(), p.as(""), h)
-		require.ErrorIs(p, err, backend.ErrConflict)
 	})
 }
 

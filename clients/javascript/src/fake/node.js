@@ -233,7 +233,7 @@ class FakeSession {
     return {
       holders,
       limit: lock.limit,
-      blocker: lock.waiters.size > 0 ? { reason: 'awaited' } : undefined,
+      blocker: lock.waiters.size > 0 ? { who: 'an earlier waiter' } : undefined,
       stored: this.#values.load(name),
     };
   }

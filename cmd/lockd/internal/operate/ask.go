@@ -47,9 +47,7 @@ NAME. It is recorded in the audit log.`,
 				if err != nil || asked.HolderCount > 0 {
 					return err
 				}
-				lock, _ := cluster.Lock(ctx, asked.Name) // only to name a prefix lock above it
-				lock.Name = asked.Name
-				return notHeld(new(lock.View()))
+				return notHeld(asked.Name)
 			})
 		},
 	}

@@ -59,7 +59,6 @@ func TestFlagsThatIgnoreVariables(t *testing.T) {
 	t.Setenv("LOCKD_CONFIG", os.DevNull)
 	for flag, command := range map[string]*cobra.Command{
 		"token": newRevoke(), "why": newShow(), "set": newValue(), "from": newValue(), "data-dir": newSnapshotSave(),
-		"prefix": newHold(),
 	} {
 		t.Setenv(cli.Variable(flag), "1")
 		require.NoError(t, cli.Configure(command.Flags()))

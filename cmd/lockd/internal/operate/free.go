@@ -14,7 +14,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 )
 
@@ -44,7 +43,6 @@ In both cases nothing changes.`,
 	}
 	f.add(command)
 	command.Flags().BoolVar(&force, "force", false, "free it without its key")
-	cli.AddPrefixFlag(command.Flags(), new(bool), "has no effect: the name identifies a prefix hold too")
 	return command
 }
 
@@ -67,9 +65,9 @@ func (f *holdFlags) free(ctx context.Context, cluster *operator.Client, q admin.
 	case err != nil:
 		return err
 	case !freed && len(lock.Holders) == 0:
-		return notHeld(&lock)
+		return notHeld(lock.Name)
 	case !freed:
-		return notMine(&lock, backend.Exclusive(lock.Name), f.instead(&lock))
+		return notMine(&lock, f.instead(&lock))
 	}
 	f.by.RemoveKey(q.Name, key)
 	if f.asJSON {
@@ -84,12 +82,8 @@ func (f *holdFlags) free(ctx context.Context, cluster *operator.Client, q admin.
 	return err
 }
 
-func notHeld(lock *api.LockView) error {
-	but := ""
-	if above := lock.Obstacle(api.KindLock); above.Taken() {
-		but = ". It is " + cli.Taken(above, time.Now())
-	}
-	return cli.Error(cli.ExitNotHeld, fmt.Errorf("%q is not held, so nothing was changed%s", lock.Name, but))
+func notHeld(name string) error {
+	return cli.Error(cli.ExitNotHeld, fmt.Errorf("%q is not held, so nothing was changed", name))
 }
 
 // instead suggests how to free another holder's lock.

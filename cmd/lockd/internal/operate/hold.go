@@ -13,7 +13,6 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -33,12 +32,6 @@ wait, and see who holds it, until when, and why.
 
 If the lock is held, even by the same user, hold names the holder and exits with
 75. With --wait, it joins the queue instead, behind those already waiting.
-
-With --prefix, NAME is a prefix that ends with / or :, and the hold excludes
-every lock that begins with it. With --wait, their current holders finish, and
-no new ones start. Requests that were already queued wait too, and keep their
-order. For the exceptions, see
-` + docs.At + `docs/reference/prefix-locks.md
 
 A hold is identified by its key. hold generates the key and saves it for
 your account, separately for each CI job and each --who. "lockd free" uses
@@ -67,8 +60,7 @@ func newHold() *cobra.Command {
   lockd hold deploy --mine --for 2d         # extend it
   lockd run --mine deploy -- ./hotfix.sh    # everyone else stays out
   lockd free deploy
-  lockd hold deploy --wait 30m              # after running and queued ones
-  lockd hold --prefix deploy/ --wait 1h  # deploy/web, deploy/api, ...`,
+  lockd hold deploy --wait 30m              # after running and queued ones`,
 		ValidArgsFunction: h.CompleteNames,
 		RunE:              h.run,
 	}
@@ -77,18 +69,12 @@ func newHold() *cobra.Command {
 	flags := command.Flags()
 	flags.Var((*cli.Duration)(&h.life), "for", "free the lock after this time, such as 90m or 2d; 0 removes the expiry")
 	flags.StringVar(&h.until, "until", "", `free the lock at this local `+"`time`"+`, such as 16:00 or "2031-12-24 16:00"`)
-	cli.AddPrefixFlag(flags, &h.Prefix, "hold every lock whose name begins with NAME")
 	flags.Var((*cli.Duration)(&h.Wait), "wait", "how long to wait if another client holds the lock")
 	return command
 }
 
 func (h *holdCommand) run(command *cobra.Command, args []string) error {
 	h.Name = args[0]
-	if h.Prefix {
-		if err := cli.CheckPrefix(h.Name); err != nil {
-			return err
-		}
-	}
 	if err := h.setExpiry(command.Flags().Changed("for")); err != nil {
 		return err
 	}
@@ -124,32 +110,22 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 		if mustSave {
 			h.by.RemoveKey(h.Name, h.By.Key)
 		}
-		return notMine(&lock, h.spec(), h.hint(&lock))
+		return notMine(&lock, h.hint(&lock))
 	}
-	h.warn(stderr, &lock, saveErr)
+	if saveErr != nil {
+		fmt.Fprintf(stderr, "lockd: warning: cannot save the hold's key (%v): pass --hold-key %s to hold, run and free\n",
+			saveErr, h.By.Key)
+	}
 	if h.asJSON {
 		return cli.PrintJSON(out, document)
 	}
 	return printHeld(out, &lock)
 }
 
-// warn prints what might surprise the user about a successful hold.
-func (h *holdCommand) warn(stderr io.Writer, lock *api.LockView, saveErr error) {
-	if saveErr != nil {
-		fmt.Fprintf(stderr, "lockd: warning: cannot save the hold's key (%v): pass --hold-key %s to hold, run and free\n",
-			saveErr, h.By.Key)
-	}
-	if lock.Kind != api.KindPrefix && len(lock.Holders) > 0 && api.ValidPrefix(h.Name) {
-		fmt.Fprintf(stderr,
-			"lockd: warning: this holds only %q itself: for the names below it, free it and use --prefix\n", h.Name)
-	}
-}
-
 // chooseKey sets the request's holder and reason, and reports whether the key must be saved:
 // the hold is a new one, and the user has not supplied the key.
 func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (mustSave bool, err error) {
-	keyGiven := h.by.Key != ""
-	if !h.by.Mine && !keyGiven {
+	if !h.by.Mine && h.by.Key == "" {
 		h.By, h.Why = h.by.Person(rand.Text()), h.by.Why()
 		return true, nil
 	}
@@ -158,36 +134,25 @@ func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (must
 		return false, err
 	}
 	lock := document.View()
-	isFree := len(lock.Holders) == 0
 	switch key := h.by.KeyOf(&lock); {
-	case key != "": // the user holds the name, or a prefix above it
+	case key != "":
 		h.By, h.Why = h.by.Person(key), h.by.GivenWhy() // a default would replace the reason
-		return isFree && !keyGiven, nil
+		return false, nil
 	case !h.by.Mine: // a new hold with the given key
 		h.By, h.Why = h.by.Person(h.by.Key), h.by.Why()
 		return false, nil
-	case isFree: // holding it again would hide that others could get in
-		return false, notHeld(&lock)
+	case len(lock.Holders) == 0: // holding it again would hide that others could get in
+		return false, notHeld(lock.Name)
 	default:
-		return false, notMine(&lock, h.spec(), "; "+h.by.MissingKey(""))
+		return false, notMine(&lock, "; "+h.by.MissingKey(""))
 	}
-}
-
-func (h *holdCommand) spec() api.LockSpec {
-	if h.Prefix {
-		return backend.Prefix(h.Name)
-	}
-	return backend.Exclusive(h.Name)
 }
 
 // hint says what to do about a lock that is held by another holder.
 func (h *holdCommand) hint(lock *api.LockView) string {
-	hasSavedKey := h.by.Key == "" && h.by.KeyOf(lock) != ""
 	switch {
-	case hasSavedKey && len(lock.Holders) > 0:
+	case h.by.Key == "" && h.by.KeyOf(lock) != "":
 		return "; if that is your hold, use --mine to change it"
-	case hasSavedKey && !h.by.Mine: // of a prefix above it
-		return "; if that is your hold, use --mine"
 	case h.Wait > 0:
 		return fmt.Sprintf(" (--wait %v)", h.Wait)
 	}
@@ -195,8 +160,8 @@ func (h *holdCommand) hint(lock *api.LockView) string {
 }
 
 // notMine returns the error for a lock that is not the caller's manual hold.
-func notMine(lock *api.LockView, want api.LockSpec, hint string) error {
-	who := cmp.Or(cli.Blocker(lock, want, "", time.Now()), "other clients are waiting for it")
+func notMine(lock *api.LockView, hint string) error {
+	who := cmp.Or(cli.Blocker(lock, backend.Exclusive(lock.Name), "", time.Now()), "other clients are waiting for it")
 	return cli.Error(cli.ExitNotAcquired, fmt.Errorf("%s: %s%s", cli.Printable(lock.Name), who, hint))
 }
 

@@ -59,24 +59,10 @@ func TestHoldWaitsInTheQueue(t *testing.T) {
 	holding.Wait()
 }
 
-func TestPrefixHold(t *testing.T) {
-	term := serveBackend(t, mem.New())
-	term.run("hold a/", 0, `warning: this holds only "a/" itself`)
-	term.run("hold a/ --mine --prefix", cli.ExitFailure, "requested as a prefix")
-	term.run("hold a/x", 0, "")
-	term.run("hold --prefix b/", 0, "^b/ is held")
-	term.run("hold b", 0, "")
-	term.run("hold b/x", cli.ExitNotAcquired, "use --mine$")
-	term.run("free b/x", cli.ExitNotHeld, "It is .*b/")
-	term.run("hold b/x --mine", 0, "")
-	term.run("free b/x", 0, "")
-	term.run("free b/", 0, "") // its key has survived the inner hold's
-}
-
 func TestFlagNearMisses(t *testing.T) {
 	term := serveBackend(t, mem.New())
 	for _, line := range []string{
-		"hold x --for 999ms", "hold x --wait -1s", "hold x --for 0 --until 16:00", "hold --prefix x",
+		"hold x --for 999ms", "hold x --wait -1s", "hold x --for 0 --until 16:00",
 		"revoke x", "revoke x --force --session 0", "revoke x --force --token 0",
 		"value x --set v --from -", "value x --set v --json", "jobs x --prefix x", "jobs expect x 401d",
 		"sessions end", "sessions end 7 --label x", "sessions end --label= --identity x --yes",

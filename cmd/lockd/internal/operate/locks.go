@@ -49,7 +49,6 @@ func list(ctx context.Context, b backend.Backend, q backend.Query, asJSON bool, 
 	w := cli.Table(out)
 	if !asJSON {
 		fmt.Fprintln(w, "NAME\tHOLDER\tTOKEN\tHELD\tWAITING")
-		listAbove(ctx, b, q.Prefix, w)
 	}
 	for {
 		view, err := b.Inspect(ctx, q)
@@ -72,22 +71,6 @@ func list(ctx context.Context, b backend.Backend, q backend.Query, asJSON bool, 
 	}
 }
 
-// listAbove prints the prefix locks that cover all names with a prefix. It prints nothing after an
-// error, which the listing itself reports.
-func listAbove(ctx context.Context, b backend.Backend, prefix string, w io.Writer) {
-	if prefix == "" || !b.Capabilities().Prefixes {
-		return
-	}
-	view, _ := b.Inspect(ctx, backend.Query{Name: prefix})
-	for _, lock := range view.Locks {
-		for _, other := range lock.Overlaps {
-			if api.IsBelow(prefix, other.Name) {
-				printLock(w, other)
-			}
-		}
-	}
-}
-
 // printLock prints a lock's first holder and the number of other holders. Holds and Waits are
 // totals; the lists are capped at api.ListedMax.
 func printLock(w io.Writer, lock api.LockView) {
@@ -99,9 +82,6 @@ func printLock(w io.Writer, lock api.LockView) {
 		holder = cli.HolderInList(&h, time.Now())
 		token = h.Token.String()
 		held = formatDuration(cli.HeldFor(&h))
-	}
-	if lock.Kind == api.KindPrefix {
-		holder = "(prefix) " + holder
 	}
 	if lock.Holds > 1 {
 		holder += fmt.Sprintf(" and %d more", lock.Holds-1)
@@ -161,30 +141,13 @@ func showWhy(out io.Writer, lock *api.LockView) error {
 	switch a := lock.Availability(); {
 	case len(lock.Holders) > 0:
 		state = "held by " + cli.Holding(&lock.Holders[0], time.Now())
-	case a.Reason == api.ReasonAwaited:
-		state = cli.Taken(a, time.Now())
-	case a.Taken():
-		return printOverlaps(out, lock)
+	case a.Waiter != nil:
+		state = "requested by " + cli.Waiting(a.Waiter, time.Now())
 	}
 	if _, err := fmt.Fprintf(out, "%s is %s\n", cli.Printable(lock.Name), state); err != nil || len(lock.Holders) == 0 {
 		return err
 	}
-	return errors.Join(printOverlaps(out, lock), printBlocked(out, lock))
-}
-
-// printOverlaps prints how prefix locks tie a lock to other names.
-func printOverlaps(out io.Writer, lock *api.LockView) error {
-	name, text := cli.Printable(lock.Name), ""
-	if lock.Kind == api.KindPrefix {
-		text = name + " is a prefix lock: it excludes every name that begins with it\n"
-	}
-	for i := range lock.Overlaps {
-		if a := lock.Overlaps[i].Excludes(lock.Name); a.Taken() {
-			text += name + " is " + cli.Taken(a, time.Now()) + "\n"
-		}
-	}
-	_, err := io.WriteString(out, text)
-	return err
+	return printBlocked(out, lock)
 }
 
 // printBlocked prints what a lock's holders are waiting for.
@@ -198,13 +161,11 @@ func printBlocked(out io.Writer, lock *api.LockView) error {
 }
 
 func show(out io.Writer, lock api.LockView) error {
-	w := cli.Table(out)
 	if len(lock.Holders)+len(lock.Waiters) == 0 {
-		if !lock.Availability().Taken() {
-			fmt.Fprintf(w, "%q is free\n", lock.Name)
-		}
-		return errors.Join(w.Flush(), printOverlaps(out, &lock), printStored(out, &lock))
+		_, err := fmt.Fprintf(out, "%q is free\n", lock.Name)
+		return errors.Join(err, printStored(out, &lock))
 	}
+	w := cli.Table(out)
 	fmt.Fprintln(w, "\tLABEL\tOWNER\tSESSION\tMODE\tTOKEN\tFOR\tEXPIRES IN")
 	note := ""
 	for _, h := range lock.Holders {
@@ -234,7 +195,7 @@ func show(out io.Writer, lock api.LockView) error {
 	if _, err := io.WriteString(out, note); err != nil {
 		return err
 	}
-	if err := errors.Join(printOverlaps(out, &lock), printStored(out, &lock)); err != nil {
+	if err := printStored(out, &lock); err != nil {
 		return err
 	}
 	return printBlocked(out, &lock)

@@ -155,20 +155,20 @@ func TestRestoreShowsItsPlan(t *testing.T) {
 	lost, successor := serveNode(t), serveNode(t)
 	file := filepath.Join(t.TempDir(), "backup")
 	lost.run("hold deploy --for 2h --who anna --why freeze --hold-key k", 0, "")
-	lost.run("hold --prefix cron/ --who anna --hold-key k", 0, "")
+	lost.run("hold cron --who anna --hold-key k", 0, "")
 	lost.run("snapshot save "+file, 0, "")
 	const plan = `(?s)2 holds without a session\nnothing is granted for \d+s,.*` +
-		`\ncron/ \(and all below\) +no expiry .*\ndeploy +2h0m0s +\d+ +anna +freeze\n.*revoke --force`
+		`\ncron +no expiry .*\ndeploy +2h0m0s +\d+ +anna +freeze\n.*revoke --force`
 	nowhere := newTerminal(t, "127.0.0.1:1")
 	nowhere.run("snapshot inspect "+file, 0, plan)
 	nowhere.run("snapshot restore --dry-run "+file, 0, plan)
 	nowhere.run("snapshot restore --dry-run --json --longest-ttl 1h "+file, 0,
-		`(?s)"dry_run": true.*"grace_ms": 3600000.*"name": "cron/".*"name": "deploy".*"lasts_ms": 7200000`)
+		`(?s)"dry_run": true.*"grace_ms": 3600000.*"name": "cron".*"name": "deploy".*"lasts_ms": 7200000`)
 	nowhere.run("snapshot restore --dry-run --longest-ttl 25h "+file, cli.ExitUsage, "at most 24h")
 	successor.run("snapshot restore --dry-run "+file, 0, "nothing was changed")
-	successor.run("snapshot restore --clients-stopped "+file, 0, `cron/ \(and all below\) +no expiry`)
+	successor.run("snapshot restore --clients-stopped "+file, 0, `cron +no expiry`)
 	successor.run("hold other --for 1m --hold-key k", 0, "")
-	successor.run("show cron/report", 0, "anna")
+	successor.run("show cron", 0, "anna")
 	successor.run("free deploy --hold-key other", 75, "do not have its key")
 	successor.run("free deploy --hold-key k", 0, "")
 	successor.run("revoke deploy --force", cli.ExitFailure, "not held")

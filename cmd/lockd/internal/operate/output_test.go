@@ -33,7 +33,7 @@ func TestLockOutput(t *testing.T) {
 	const s = api.Duration(time.Second)
 	out := new(strings.Builder)
 	lock := api.LockView{
-		Name: "a\x1b/", Kind: api.KindPrefix, Holds: 2, Waits: 1, Stored: api.Stored{Value: "abc", Token: 6, Age: 4 * s},
+		Name: "a\x1b/", Kind: api.KindLock, Holds: 2, Waits: 1, Stored: api.Stored{Value: "abc", Token: 6, Age: 4 * s},
 		Holders: []api.HolderView{{
 			Session: 3, Label: "h\x1b", Owner: "o\x1b", Mode: api.Exclusive, Token: 7,
 			Held: s, Expires: 2 * s, Recalled: true,
@@ -43,13 +43,13 @@ func TestLockOutput(t *testing.T) {
 		},
 	}
 	wantPrinted(t, out, show(out, lock), "h? (wanted) o? 3 exclusive 7 1s 2s", "1. waits w? p? 4 shared 3s",
-		"is a prefix lock", "3 bytes, stored 4s ago with token 6")
+		"3 bytes, stored 4s ago with token 6")
 	wantPrinted(t, out, show(out, api.LockView{Name: "a", Stored: lock.Stored}), "is free has a value")
-	wantPrinted(t, out, showWhy(out, &lock), "a?/ is held by h?", "is a prefix lock")
+	wantPrinted(t, out, showWhy(out, &lock), "a?/ is held by h?")
 	wantPrinted(t, out, printHeld(out, &lock), "a?/ is held by h?")
 	printLock(out, lock)
 	out.WriteString(describeAsked(new(jsondoc.NewAsked(lock)), time.Now()))
-	wantPrinted(t, out, nil, "a?/ (prefix) h? (wanted) and 1 more 7 1s 1", "already asked: h?", "1 more, which")
+	wantPrinted(t, out, nil, "a?/ h? (wanted) and 1 more 7 1s 1", "already asked: h?", "1 more, which")
 }
 
 func TestClusterOutput(t *testing.T) {
@@ -72,13 +72,10 @@ func TestListingsOfService(t *testing.T) {
 	term := serveBackend(t, b)
 	grant := term.acquire(term.client.Mutex("x"))
 	require.NoError(t, grant.Store(t.Context(), "v"))
-	term.run("hold --prefix a/ --who anna --why freeze --json", 0, `"name": "a/"`)
-	wantPrinted(t, out, list(t.Context(), b, backend.Query{Limit: 1}, false, out), "a/ (prefix) anna", "x worker")
-	term.run("ls a/b", 0, `\na/ .*anna`)
+	term.run("hold a/ --who anna --why freeze --json", 0, `"name": "a/"`)
+	wantPrinted(t, out, list(t.Context(), b, backend.Query{Limit: 1}, false, out), "a/ anna", "x worker")
 	term.run("ls --json", 0, `^{.*\n{.*\n$`)
 	term.run("show a/", 0, "\na/ is held by anna.*freeze")
-	term.run("show a/b", 0, `^a/b is below "a/"`)
-	term.run("show a/b --why", 0, `^a/b is below "a/"`)
 	term.run("show x --why", 0, "^x is held by worker")
 	term.run("show x --json", 0, `"label": "worker"`)
 	term.run("show", cli.ExitUsage, "NAME is missing")

@@ -196,7 +196,6 @@ type plan struct {
 // A keptHold is a name that stays held after a restore.
 type keptHold struct {
 	Name   string    `json:"name"`
-	Prefix bool      `json:"prefix,omitempty"`
 	Holder string    `json:"holder"`
 	Detail string    `json:"detail,omitempty"`
 	Token  api.Token `json:"token,string"`
@@ -212,7 +211,7 @@ func planOf(state *fsm.State, o admin.Restore) plan {
 	})
 	for _, h := range from.Holds {
 		p.Holds = append(p.Holds, keptHold{
-			Name: h.Name, Prefix: h.Prefix, Holder: display.Holder(&h.Holder), Detail: display.Detail(&h.Holder),
+			Name: h.Name, Holder: display.Holder(&h.Holder), Detail: display.Detail(&h.Holder),
 			Token: h.Holder.Token, LastsMS: millisUp(time.Duration(h.Lasts)),
 		})
 	}
@@ -240,9 +239,6 @@ note: if clients hold locks that are not in the backup and last longer than that
 	fmt.Fprintln(w, "\nSTAYS HELD\tFOR\tTOKEN\tHOLDER\tDETAIL")
 	for _, h := range p.Holds[:min(len(p.Holds), listedHolds)] {
 		name, lasts := cli.Printable(h.Name), "no expiry"
-		if h.Prefix {
-			name += " (and all below)"
-		}
 		if h.LastsMS > 0 {
 			lasts = (time.Duration(h.LastsMS) * time.Millisecond).String()
 		}

@@ -104,7 +104,7 @@ func Command() *cobra.Command {
 	f.addFlags(command)
 	command.SetFlagErrorFunc(flagError)
 	cli.GroupFlags(command, []cli.FlagGroup{
-		{Title: "What to acquire", Flags: "shared permits limit prefix need"},
+		{Title: "What to acquire", Flags: "shared permits limit need"},
 		{Title: "Waiting", Flags: "wait max-waiters on-deadlock busy-exit quiet dry-run"},
 		{Title: "Holding", Flags: "ttl min-hold max-run grace on-wanted"},
 		{Title: "Who holds it", Flags: "who why mine hold-key"},
@@ -135,7 +135,6 @@ func (f *runFlags) addFlags(command *cobra.Command) {
 	_ = command.RegisterFlagCompletionFunc("on-wanted", // fails only for an unknown flag
 		cobra.FixedCompletions([]string{"HUP", "INT", "TERM", "USR1", "USR2"}, cobra.ShellCompDirectiveNoFileComp))
 	flags.BoolVar(&f.request.shared, "shared", false, "acquire in shared mode, as a reader")
-	cli.AddPrefixFlag(flags, &f.request.prefix, "acquire every lock whose name begins with NAME")
 	flags.Uint32Var(&f.request.permits, "permits", 0, "number of semaphore permits to acquire; needs --limit")
 	flags.Uint32Var(&f.request.limit, "limit", 0, "total number of permits of the semaphore")
 	flags.DurationVar(&f.ttl, "ttl", lockapi.DefaultTTL, "how long the lock outlives a crash of this host, 500ms to "+

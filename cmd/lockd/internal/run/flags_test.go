@@ -59,10 +59,10 @@ func TestFlagsAgainstReader(t *testing.T) {
 	require.NoError(t, err)
 	s.run("--wait 0 --shared a/x", "echo $LOCKD_BACKEND", 0, "^fake://\n$")
 	for _, flags := range []string{"--wait 0", "--wait 0 --quiet", "--dry-run"} {
-		s.run(flags+" --busy-exit 9 --prefix a/", "true", 9, "")
+		s.run(flags+" --busy-exit 9 a/x", "true", 9, "")
 	}
 	for _, flags := range []string{
-		"--prefix b", "--prefix --shared b/", "--ttl 1ms b", "--connect-timeout 0 b", "--why \xff b", "--job \xff b",
+		"--ttl 1ms b", "--connect-timeout 0 b", "--why \xff b", "--job \xff b",
 	} {
 		s.run(flags, "true", cli.ExitUsage, "^"+strings.Fields(flags)[0])
 	}

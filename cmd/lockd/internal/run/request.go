@@ -19,7 +19,7 @@ import (
 type lockRequest struct {
 	names             []string
 	need              uint32 // how many of the names to acquire; 0 means all
-	shared, prefix    bool
+	shared            bool
 	permits, limit    uint32
 	who, why, holdKey string
 }
@@ -30,8 +30,6 @@ func (r *lockRequest) check(permits, limit bool) error {
 	switch {
 	case r.shared && (permits || limit):
 		return cli.Usagef("--shared is for locks, --permits and --limit are for semaphores: use one or the other")
-	case r.prefix && (r.shared || permits || limit):
-		return cli.Usagef("--prefix is always exclusive: omit --shared, --permits and --limit")
 	case permits && !limit:
 		return cli.Usagef("--permits %d needs --limit, the semaphore's total number of permits", r.permits)
 	case limit && !permits:
@@ -51,8 +49,6 @@ func (r *lockRequest) check(permits, limit bool) error {
 			return cli.Usagef("%q is not a valid name (%s)", name, api.LimitName)
 		case slices.Contains(r.names[:i], name):
 			return cli.Usagef("%q is given twice", name)
-		case r.prefix && !api.ValidPrefix(name):
-			return cli.CheckPrefix(name)
 		}
 	}
 	return nil
@@ -65,8 +61,6 @@ func (r *lockRequest) specs() []lockapi.LockSpec {
 		switch {
 		case r.permits > 0:
 			specs = append(specs, lockapi.Permits(name, int(r.permits), int(r.limit)))
-		case r.prefix:
-			specs = append(specs, lockapi.Prefix(name))
 		case r.shared:
 			specs = append(specs, lockapi.Shared(name))
 		default:
@@ -94,8 +88,6 @@ func (r *lockRequest) blocker(lock *api.LockView) string {
 		want.Permits, want.Limit = api.Permits(r.permits), api.Permits(r.limit)
 	case r.shared:
 		want.Mode = api.Shared
-	case r.prefix:
-		want.Kind = api.KindPrefix
 	}
 	return cli.Blocker(lock, want, r.holdKey, time.Now())
 }

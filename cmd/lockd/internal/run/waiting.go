@@ -74,7 +74,7 @@ func (f *runFlags) heldBy(ctx context.Context, b backend.Backend) (name, by stri
 		}
 		for _, lock := range view.Locks {
 			// A free name's first waiter might be this run, unless that name would be enough.
-			isTaken := len(lock.Holders)+len(lock.Overlaps) > 0 || f.request.need == 1
+			isTaken := len(lock.Holders) > 0 || f.request.need == 1
 			switch reason := f.request.blocker(&lock); {
 			case reason == "" || !isTaken:
 				queued = queued || len(lock.Waiters) > 0

@@ -13,8 +13,6 @@ func (m *model) drawClients(limit int) []line {
 	for _, l := range m.page.Locks {
 		if len(l.Holders) > 0 {
 			holder[l.Name] = who(l.Holders[0].Who)
-		} else if l.Blocker != nil && l.Blocker.Lock != l.Name {
-			holder[l.Name] = who(l.Blocker.Who)
 		}
 	}
 	t := table{columns: []column{{title: "CLIENT"}, {title: "HOLDS", rank: 3}, {title: "WAITS FOR", rank: 1},

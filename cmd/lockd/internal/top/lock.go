@@ -28,19 +28,15 @@ func (m *model) drawLock(at time.Time, limit int) []line {
 		return append(lines, wrap(span{"You are not allowed to read this lock.", bad}, m.width, 2)...)
 	}
 	kind := map[string]string{
-		"lock": "lock", "prefix": "prefix lock", "semaphore": "semaphore of " + plural(l.Limit, "permit"),
+		"lock": "lock", "semaphore": "semaphore of " + plural(l.Limit, "permit"),
 	}[l.Kind]
-	switch {
-	case l.Kind != "":
-	case l.Blocker != nil:
-		kind = "blocked"
-	default:
+	if l.Kind == "" {
 		kind = "free"
 	}
 	lines = append(lines, flow(m.width, span{kind, plain}, span{plural(l.HolderCount, "holder"), plain},
 		span{number(l.WaiterCount) + " waiting", plain}, span{rate(l.Grants) + " grants/s", plain})...)
-	if l.Blocker != nil {
-		lines = append(lines, wrap(span{cli.Printable(l.Blocker.Text), plain}, m.width, 2)...)
+	if l.Blocker != "" {
+		lines = append(lines, wrap(span{cli.Printable(l.Blocker), plain}, m.width, 2)...)
 	}
 	now, room := m.now(at), limit-len(lines)
 	add := func(part []line) {
@@ -88,11 +84,7 @@ func (m *model) queue(l *overview.Detail, now int64) *table {
 	for i, w := range l.Waiters {
 		t.rows = append(t.rows, row{cells: []string{number(i + 1), who(w) + detail(w), mode(w), duration(now - w.Since)}})
 	}
-	for _, w := range l.Stopped {
-		waiter := who(w.Who) + " for " + cli.Printable(w.Lock)
-		t.rows = append(t.rows, row{cells: []string{"-", waiter, mode(w.Who), duration(now - w.Since)}})
-	}
-	if l.WaiterCount == 0 && len(l.Stopped) == 0 {
+	if l.WaiterCount == 0 {
 		t.rows = []row{{cells: []string{"-", "none", "-", "-"}}}
 	}
 	t.missing = int(l.WaiterCount) - len(l.Waiters)

@@ -84,8 +84,7 @@ func Command() *cobra.Command {
 		Use:   "watch [PREFIX]",
 		Short: "Print lock events as they happen",
 		Long: `watch prints a line whenever a lock whose name starts with PREFIX is granted or
-released, or a wait for it begins or ends. That includes the prefix locks above
-those names. Press Ctrl-C to stop.
+released, or a wait for it begins or ends. Press Ctrl-C to stop.
 
 If the node fails, watch resumes at the next one. --after INDEX replays earlier
 events; --json shows each event's index, which is the same on all nodes. A node

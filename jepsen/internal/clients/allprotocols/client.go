@@ -46,7 +46,6 @@ const (
 	ordinary      scope = iota // the busy names
 	languagesOnly              // only languagesLock
 	busyAndQuiet               // the quiet names as often as the others
-	prefixesOnly               // the prefixes above the busy and the quiet names
 	pairOnly                   // a lock that is named after the way
 )
 
@@ -122,8 +121,7 @@ const visitEvery = 4 * time.Second
 
 // nextName returns the lock to request next: one of names, or now and then a quiet one.
 func (c *client) nextName(names []string) string {
-	visits := c.way.on != prefixesOnly && c.way.on != pairOnly
-	if now := history.HostClock(); now > c.nextVisit && len(c.quiet) > 0 && visits {
+	if now := history.HostClock(); now > c.nextVisit && len(c.quiet) > 0 && c.way.on != pairOnly {
 		due := c.nextVisit > 0
 		c.nextVisit = now + c.rng.Int64N(2*int64(visitEvery))
 		if due {
@@ -160,7 +158,7 @@ func (c *client) run(ctx context.Context) {
 func (c *client) request(name string) int64 {
 	c.current = history.Attempt{
 		Hold: history.Hold{Client: c.number, Name: name},
-		By:   c.way.name, Prefix: isPrefix(name), TTL: int64(cmp.Or(c.way.ttl, ttl)), Requested: history.HostClock(),
+		By:   c.way.name, TTL: int64(cmp.Or(c.way.ttl, ttl)), Requested: history.HostClock(),
 	}
 	return c.current.Requested
 }

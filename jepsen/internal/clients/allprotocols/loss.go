@@ -29,7 +29,6 @@ func lossWays() []way {
 	all := []way{
 		{name: "lockapi", lock: native},
 		{name: "lockapi, with a long TTL", lock: native, ttl: survivorTTL},
-		{name: "lockapi, a prefix", lock: seldom(native), on: prefixesOnly},
 		{name: "lockapi, a job", lock: scheduled, on: busyAndQuiet},
 		{name: "lockapi, a job, too", lock: scheduled, on: busyAndQuiet},
 		{name: "lockd run", lock: runner(false)},

@@ -7,7 +7,7 @@
 // A try rarely gets a lock that is always awaited, so there are also quiet locks. Jobs and manual
 // holds use them, and every other client requests one now and then.
 //
-// Some clients hold the prefixes above those names, run a scheduled job, or take manual holds.
+// Some clients run a scheduled job, or take manual holds.
 //
 // With -losses, the cluster can lose its state. Holders then write to fenced resources, and their
 // requests are replayed later.
@@ -183,7 +183,7 @@ func (w *world) runClients(ctx context.Context, ways []way, seed uint64) error {
 func (w *world) save(failed error) error {
 	w.mu.Lock() // late responses can still arrive
 	defer w.mu.Unlock()
-	w.trace.Quiet = slices.Concat(w.quiet, prefixesOf(w.quiet))
+	w.trace.Quiet = w.quiet
 	return errors.Join(failed, history.SaveTrace(os.Stdout, &w.trace))
 }
 
@@ -228,8 +228,6 @@ func (w *world) namesFor(of way) []string {
 		return []string{languagesLock}
 	case of.on == busyAndQuiet:
 		return slices.Concat(w.names, w.quiet)
-	case of.on == prefixesOnly:
-		return prefixesOf(slices.Concat(w.names, w.quiet))
 	case of.on == pairOnly:
 		return []string{of.name}
 	}
@@ -267,9 +265,6 @@ func (w *world) ways() []way {
 		{name: "etcd version < 1", lock: absent("VERSION", "LESS", "1", true)},
 		{name: "etcd unless version > 0", lock: absent("VERSION", "GREATER", "0", false)},
 		{name: "lockapi, next to other languages", lock: native, on: languagesOnly},
-		{name: "lockapi, a prefix", lock: seldom(native), on: prefixesOnly},
-		{name: "HTTP, a prefix", lock: seldom(webTimed), on: prefixesOnly},
-		{name: "manual hold, a prefix", lock: seldom(manually(0)), on: prefixesOnly},
 		{name: "manual hold", lock: manually(0), on: busyAndQuiet},
 		{name: "manual hold, with an expiry", lock: manually(2 * ttl), on: busyAndQuiet},
 		{name: "lockapi, a job", lock: scheduled, on: busyAndQuiet},

@@ -29,7 +29,7 @@ const (
 func manually(life time.Duration) locker {
 	return func(ctx context.Context, c *client, name string) (*hold, error) {
 		request := admin.HoldRequest{
-			Name: name, Prefix: isPrefix(name), Life: api.Duration(life), Request: c.rng.Uint64(),
+			Name: name, Life: api.Duration(life), Request: c.rng.Uint64(),
 			By:   admin.Person{Who: fmt.Sprintf("person-%x", c.rng.Uint64()), Key: rand.Text()},
 			Wait: time.Duration(c.rng.Int64N(int64(manualWaitMax))),
 		}

@@ -49,11 +49,7 @@ func (c *client) native() (*lockapi.Client, error) {
 }
 
 func (c *client) acquire(ctx context.Context, client *lockapi.Client, name string) (*hold, error) {
-	lock := client.Mutex(name)
-	if isPrefix(name) {
-		lock = client.Prefix(name)
-	}
-	grant, err := lock.Acquire(ctx) // no timeout
+	grant, err := client.Mutex(name).Acquire(ctx) // no timeout
 	if err != nil {
 		return nil, err
 	}
@@ -95,8 +91,7 @@ func nativeBlocked(ctx context.Context, c *client, name string) (*hold, error) {
 	}
 	waiting, done := context.WithTimeout(ctx, ttl)
 	defer done()
-	// Real programs hold several locks, and each loss is logged. This one is not in the trace, so
-	// it must not be below a prefix.
+	// Real programs hold several locks, and each loss is logged. This one is not in the trace.
 	_, err = client.Mutex(fmt.Sprintf("client %d, with %s", c.number, name)).Acquire(waiting)
 	if err != nil {
 		over(ctx)

@@ -117,7 +117,6 @@ func nested(ctx context.Context, c *client, name string) (*hold, error) {
 	defer done()
 	defer context.AfterFunc(ctx, done)()
 	c.request(name)
-	c.current.Within = first
 	inner, err := client.Mutex(name).Acquire(waiting)
 	if err != nil {
 		c.releaseAside(ctx, outer)

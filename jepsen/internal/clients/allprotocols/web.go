@@ -26,9 +26,6 @@ func webTimed(ctx context.Context, c *client, name string) (*hold, error) {
 	ctx, done := context.WithTimeout(ctx, 2*webWait)
 	defer done()
 	body := fields{"max_hold_ms": ttl.Milliseconds(), "wait_ms": webWait.Milliseconds()}
-	if isPrefix(name) {
-		body["mode"] = "prefix"
-	}
 	got, err := c.nodes.request(ctx, "POST", c.anyNode(), pathOf(name, "acquire"), body)
 	return c.webHold(name, got, sent, err, nil)
 }

@@ -37,7 +37,6 @@ func (c *chunk) add(x *api.Change) {
 	e.number(uint64(x.Until ^ base.Until))
 	e.number(uint64(x.Turn ^ base.Turn))
 	e.flag(x.ByValue != base.ByValue)
-	e.flag(x.Prefix != base.Prefix)
 	e.flag(x.Unheld != base.Unheld)
 	e.text(x.Name, base.Name)
 	e.text(x.Label, base.Label)
@@ -65,7 +64,6 @@ func (c *chunk) change(i uint64) api.Change {
 	x.Until ^= api.Instant(d.number())
 	x.Turn ^= api.WaiterID(d.number())
 	x.ByValue = x.ByValue != d.flag()
-	x.Prefix = x.Prefix != d.flag()
 	x.Unheld = x.Unheld != d.flag()
 	d.texts(&x.Name, &x.Label, &x.Owner, &x.Identity, &x.Alias, &x.Message)
 	return x

@@ -41,7 +41,7 @@ func (f *Feed) watch(
 		told.All = nil // the reader can keep the last batch
 		for i := range all {
 			c := &all[i]
-			if c.Kind.HasParty() && (strings.HasPrefix(c.Name, prefix) || c.Prefix && api.IsBelow(prefix, c.Name)) {
+			if c.Kind.HasParty() && strings.HasPrefix(c.Name, prefix) {
 				told.All = append(told.All, *c)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A watch includes the prefix locks above its names, and its reader can keep every batch.
+// A watch has only the names with its prefix, and its reader can keep every batch.
 func TestWatchBatches(t *testing.T) {
 	var f Feed
 	var batches [][]api.Change
@@ -21,10 +21,8 @@ func TestWatchBatches(t *testing.T) {
 			break
 		}
 		at := events.Index + 1
-		f.Add(at, []api.Change{
-			{Index: at, Name: "a/", Prefix: true}, {Index: at, Name: "a/"}, {Index: at, Name: "b/", Prefix: true},
-		})
+		f.Add(at, []api.Change{{Index: at, Name: "a/b"}, {Index: at, Name: "a/"}, {Index: at, Name: "b/"}})
 	}
-	want := []api.Change{{Index: 1, Name: "a/", Prefix: true}, {Index: 2, Name: "a/", Prefix: true}}
+	want := []api.Change{{Index: 1, Name: "a/b"}, {Index: 2, Name: "a/b"}}
 	require.Equal(t, want, slices.Concat(batches...), fmt.Sprint(batches))
 }

@@ -57,15 +57,11 @@ func TestAskedJSON(t *testing.T) {
 func TestBlockedLockJSON(t *testing.T) {
 	d := jsondoc.NewLock(api.LockView{
 		Name: "a/b", Stored: api.Stored{Value: "\xff", Token: 3, Age: api.Second}, WaitChain: []api.Link{{Name: "c"}},
-		Overlaps: []api.LockView{{Name: "a/", Kind: api.KindPrefix, Holds: 1, Holders: []api.HolderView{
-			{Owner: note.String(), Mode: api.Exclusive, Expires: api.Second},
-		}}},
+		Waiters: []api.WaiterView{{Session: 1, Label: "anna", Mode: api.Exclusive}},
 	})
 	wantJSON(t, d.Stored, `{"value_base64":"/w==","token":"3","age_ms":1000}`)
-	wantJSON(t, d.Blocker, `{"reason":"prefix_held","lock":"a/","who":"anna","why":"freeze","expires_in_ms":1000,
-		"text":"below \"a/\", which is held by anna (freeze)"}`)
-	require.Len(t, d.Overlaps, 1, "the overlaps or the wait chain are missing")
-	require.Len(t, d.Blocked, 1, "the overlaps or the wait chain are missing")
+	wantJSON(t, d.Blocker, `{"who":"anna"}`)
+	require.Len(t, d.Blocked, 1, "the wait chain is missing")
 }
 
 func TestJobKeepsEveryField(t *testing.T) {

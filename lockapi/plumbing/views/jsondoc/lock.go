@@ -13,7 +13,7 @@ import (
 // Numbers that may exceed 2^53 are decimal strings. The lists are never null.
 type Lock struct {
 	Name  string      `json:"name"`
-	Kind  string      `json:"kind"`  // lock, semaphore, prefix; empty if it is free
+	Kind  string      `json:"kind"`  // lock, semaphore; empty if it is free
 	Limit api.Permits `json:"limit"` // 0 unless a semaphore
 	// HolderCount and WaiterCount are totals. Each list has at most 1,000 entries.
 	HolderCount uint32   `json:"holder_count"`
@@ -24,34 +24,21 @@ type Lock struct {
 	Blocker *Blocker `json:"blocker,omitempty"`
 	// Blocked has one sentence for each holder that is itself waiting for another lock.
 	Blocked []string `json:"blocked,omitempty"`
-	// Overlaps has the prefix locks above the name and, for a prefix, one lock below it.
-	Overlaps []Lock `json:"overlaps,omitempty"`
 	// Stored is the lock's value, if any, even while the lock is free.
 	Stored *Stored `json:"stored,omitempty"`
 }
 
-// A Blocker is the prefix lock, the earlier waiter or the name below that a new request would wait
-// for.
+// A Blocker is the earlier waiter that a new request would wait for.
 type Blocker struct {
-	Reason      string `json:"reason"` // awaited, prefix_held, prefix_awaited, used_below
-	Lock        string `json:"lock"`   // the name that Who holds or waits for
-	Who         string `json:"who"`
-	Why         string `json:"why,omitempty"`
-	ExpiresInMS *int64 `json:"expires_in_ms"` // unless renewed; null if no end is known
-	Text        string `json:"text"`          // completes the sentence "NAME is ..."
+	Who string `json:"who"`
 }
 
 // newBlocker returns Lock.Blocker.
 func newBlocker(a api.Availability) *Blocker {
-	if !a.Taken() || a.Reason == api.ReasonHeld {
+	if a.Waiter == nil {
 		return nil
 	}
-	b := &Blocker{Reason: a.Reason.String(), Lock: a.Name, Text: backend.ExplainTaken(a)}
-	b.Who, b.Why = backend.BlockerOf(a)
-	if a.Holder != nil {
-		b.ExpiresInMS = expiry(a.Holder)
-	}
-	return b
+	return &Blocker{Who: backend.WaiterName(a.Waiter)}
 }
 
 // Stored is the value of a lock: see Grant.Store. It is zero if there is none.
@@ -161,9 +148,6 @@ func NewLock(v api.LockView) Lock {
 	}
 	for _, link := range backend.ShownLinks(v.WaitChain) {
 		d.Blocked = append(d.Blocked, link.String())
-	}
-	for _, o := range v.Overlaps {
-		d.Overlaps = append(d.Overlaps, NewLock(o))
 	}
 	if v.Stored.Value != "" {
 		stored := NewStored(v.Stored)

@@ -82,7 +82,6 @@ func TestViewKeepsWhatTheDocumentShows(t *testing.T) {
 			Session: 2, Label: "w", Owner: "p", Mode: api.Shared, Permits: 1, Position: 1, Waiting: 8 * ms,
 			Disconnected: true, Skipped: true,
 		}},
-		Overlaps: []api.LockView{{Name: "a/", Kind: api.KindPrefix}, {Name: "b", Kind: api.KindLock}},
 	}
 	if got := new(jsondoc.NewLock(want)).View(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)

@@ -44,7 +44,6 @@ type HoldRequest struct {
 	Why       string `json:"why,omitempty"`
 	MaxHoldMS *int64 `json:"max_hold_ms,omitempty"` // 0 means no expiry; nil keeps the current one
 	WaitMS    int64  `json:"wait_ms,omitempty"`
-	Prefix    bool   `json:"prefix,omitempty"`
 }
 
 // FreeRequest is the request of POST /v1/locks/{name}/free.

@@ -12,7 +12,7 @@ import (
 // result has no wait chain and no stored value, and its times are whole milliseconds.
 func (d *Lock) View() api.LockView {
 	v := api.LockView{
-		Name: d.Name, Kind: named(d.Kind, backend.KindName, api.KindLock, api.KindSemaphore, api.KindPrefix),
+		Name: d.Name, Kind: named(d.Kind, backend.KindName, api.KindLock, api.KindSemaphore),
 		Limit: d.Limit, Holds: d.HolderCount, Waits: d.WaiterCount,
 	}
 	for i := range d.Holders {
@@ -24,9 +24,6 @@ func (d *Lock) View() api.LockView {
 			Owner:    encodeOwner(w.Owner, w.Label, admin.Note{Who: w.Who, Info: w.Why}),
 			Position: w.Position, Waiting: duration(w.WaitingMS), Disconnected: w.Disconnected, Skipped: w.Skipped,
 		})
-	}
-	for i := range d.Overlaps {
-		v.Overlaps = append(v.Overlaps, d.Overlaps[i].View())
 	}
 	return v
 }

@@ -38,7 +38,6 @@ const (
 	Kind_KIND_UNSPECIFIED Kind = 0
 	Kind_KIND_LOCK        Kind = 1
 	Kind_KIND_SEMAPHORE   Kind = 2
-	Kind_KIND_PREFIX      Kind = 3 // an exclusive lock on all names that begin with this one
 )
 
 // Enum value maps for Kind.
@@ -47,13 +46,11 @@ var (
 		0: "KIND_UNSPECIFIED",
 		1: "KIND_LOCK",
 		2: "KIND_SEMAPHORE",
-		3: "KIND_PREFIX",
 	}
 	Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
 		"KIND_LOCK":        1,
 		"KIND_SEMAPHORE":   2,
-		"KIND_PREFIX":      3,
 	}
 )
 
@@ -1904,11 +1901,8 @@ type Lock struct {
 	Waits   uint32                 `protobuf:"varint,7,opt,name=waits,proto3" json:"waits,omitempty"`                  // total
 	// The chain of waits that keeps the lock from being released, if a holder is waiting for
 	// something else. Only set for a query by name.
-	Why    []*Link `protobuf:"bytes,8,rep,name=why,proto3" json:"why,omitempty"`
-	Stored *Stored `protobuf:"bytes,9,opt,name=stored,proto3" json:"stored,omitempty"` // the lock's value, even while it is free; only set for a query by name
-	// The prefix locks above this name, outermost first, and, if it can be a prefix, one lock below
-	// it. Each has only its first holder and waiter. Only set for a query by name.
-	Overlaps      []*Lock `protobuf:"bytes,10,rep,name=overlaps,proto3" json:"overlaps,omitempty"`
+	Why           []*Link `protobuf:"bytes,8,rep,name=why,proto3" json:"why,omitempty"`
+	Stored        *Stored `protobuf:"bytes,9,opt,name=stored,proto3" json:"stored,omitempty"` // the lock's value, even while it is free; only set for a query by name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2002,13 +1996,6 @@ func (x *Lock) GetWhy() []*Link {
 func (x *Lock) GetStored() *Stored {
 	if x != nil {
 		return x.Stored
-	}
-	return nil
-}
-
-func (x *Lock) GetOverlaps() []*Lock {
-	if x != nil {
-		return x.Overlaps
 	}
 	return nil
 }
@@ -2963,7 +2950,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05Stamp\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x19\n" +
-	"\bat_nanos\x18\x02 \x01(\x03R\aatNanos\"\xd0\x02\n" +
+	"\bat_nanos\x18\x02 \x01(\x03R\aatNanos\"\xa4\x02\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x0e.lockd.v1.KindR\x04kind\x12\x14\n" +
@@ -2973,9 +2960,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05holds\x18\x06 \x01(\rR\x05holds\x12\x14\n" +
 	"\x05waits\x18\a \x01(\rR\x05waits\x12 \n" +
 	"\x03why\x18\b \x03(\v2\x0e.lockd.v1.LinkR\x03why\x12(\n" +
-	"\x06stored\x18\t \x01(\v2\x10.lockd.v1.StoredR\x06stored\x12*\n" +
-	"\boverlaps\x18\n" +
-	" \x03(\v2\x0e.lockd.v1.LockR\boverlaps\"V\n" +
+	"\x06stored\x18\t \x01(\v2\x10.lockd.v1.StoredR\x06stored\"V\n" +
 	"\x06Stored\x12\x19\n" +
 	"\x05value\x18\x01 \x01(\fB\x03\x80\x01\x01R\x05value\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x1b\n" +
@@ -3059,12 +3044,11 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05voter\x18\x03 \x01(\bR\x05voter\x12\x14\n" +
 	"\x05alive\x18\x04 \x01(\bR\x05alive\x12\x12\n" +
 	"\x04zone\x18\x05 \x01(\tR\x04zone\x12\x18\n" +
-	"\aleaving\x18\x06 \x01(\bR\aleaving*P\n" +
+	"\aleaving\x18\x06 \x01(\bR\aleaving*?\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tKIND_LOCK\x10\x01\x12\x12\n" +
-	"\x0eKIND_SEMAPHORE\x10\x02\x12\x0f\n" +
-	"\vKIND_PREFIX\x10\x03*S\n" +
+	"\x0eKIND_SEMAPHORE\x10\x02*S\n" +
 	"\x04Mode\x12\x14\n" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eMODE_EXCLUSIVE\x10\x01\x12\x0f\n" +
@@ -3205,26 +3189,25 @@ var file_lockd_v1_lockd_proto_depIdxs = []int32{
 	26, // 25: lockd.v1.Lock.waiters:type_name -> lockd.v1.Waiter
 	11, // 26: lockd.v1.Lock.why:type_name -> lockd.v1.Link
 	24, // 27: lockd.v1.Lock.stored:type_name -> lockd.v1.Stored
-	23, // 28: lockd.v1.Lock.overlaps:type_name -> lockd.v1.Lock
-	1,  // 29: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
-	1,  // 30: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
-	31, // 31: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
-	30, // 32: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
-	29, // 33: lockd.v1.StatusResponse.fleet:type_name -> lockd.v1.Fleet
-	31, // 34: lockd.v1.StatusResponse.discovered:type_name -> lockd.v1.Member
-	6,  // 35: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
-	16, // 36: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
-	13, // 37: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
-	27, // 38: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
-	7,  // 39: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
-	17, // 40: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
-	14, // 41: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
-	28, // 42: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
-	39, // [39:43] is the sub-list for method output_type
-	35, // [35:39] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	1,  // 28: lockd.v1.Holder.mode:type_name -> lockd.v1.Mode
+	1,  // 29: lockd.v1.Waiter.mode:type_name -> lockd.v1.Mode
+	31, // 30: lockd.v1.StatusResponse.members:type_name -> lockd.v1.Member
+	30, // 31: lockd.v1.StatusResponse.condition:type_name -> lockd.v1.Condition
+	29, // 32: lockd.v1.StatusResponse.fleet:type_name -> lockd.v1.Fleet
+	31, // 33: lockd.v1.StatusResponse.discovered:type_name -> lockd.v1.Member
+	6,  // 34: lockd.v1.Lockd.Stream:input_type -> lockd.v1.ClientFrame
+	16, // 35: lockd.v1.Lockd.Inspect:input_type -> lockd.v1.InspectRequest
+	13, // 36: lockd.v1.Lockd.Watch:input_type -> lockd.v1.WatchRequest
+	27, // 37: lockd.v1.Lockd.Status:input_type -> lockd.v1.StatusRequest
+	7,  // 38: lockd.v1.Lockd.Stream:output_type -> lockd.v1.ServerFrame
+	17, // 39: lockd.v1.Lockd.Inspect:output_type -> lockd.v1.InspectResponse
+	14, // 40: lockd.v1.Lockd.Watch:output_type -> lockd.v1.Events
+	28, // 41: lockd.v1.Lockd.Status:output_type -> lockd.v1.StatusResponse
+	38, // [38:42] is the sub-list for method output_type
+	34, // [34:38] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_lockd_v1_lockd_proto_init() }

@@ -2,7 +2,6 @@ package data
 
 import (
 	"math"
-	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -43,9 +42,6 @@ func (tx *Tx) isNote(k *key) bool {
 // isForeign reports whether a key that the current command has read is Foreign.
 func (tx *Tx) isForeign(name string) bool { return tx.anyForeign && tx.key(name).was.Foreign }
 
-// isFrozen is like isForeign for a Frozen key.
-func (tx *Tx) isFrozen(name string) bool { return tx.anyForeign && tx.key(name).was.Frozen }
-
 // cardinality returns the size of a set or sorted set with n members. Semaphores compare it with
 // their limit, and a foreign holder leaves no room under any limit.
 func (tx *Tx) cardinality(name string, n int) any {
@@ -53,19 +49,4 @@ func (tx *Tx) cardinality(name string, n int) any {
 		return count(math.MaxInt32)
 	}
 	return count(n)
-}
-
-// mayUseFrozen reports whether a command works on a Frozen list: it can return an item or tidy up,
-// but neither take an item nor learn that its own is the first.
-func mayUseFrozen(command string) bool {
-	switch command {
-	case "lpush", "rpush", "lpushx", "rpushx", "lrem", "ltrim", "del", "unlink", "expire", "pexpire":
-		return true
-	}
-	return false
-}
-
-// IsForeign reports whether a command or script has failed because it would change a Foreign key.
-func IsForeign(err error) bool {
-	return err != nil && strings.Contains(err.Error(), string(errForeign)) // a worker sends only text
 }

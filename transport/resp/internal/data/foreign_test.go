@@ -46,7 +46,8 @@ func TestIntersectionRefusesForeignKeys(t *testing.T) {
 	w := datatest.World{"k": {Held: true, Value: "lockd", Foreign: true}, "note": {Held: true, Value: note}}
 	w.Run(t, "zadd", "z", "1", "me")
 	for _, line := range []string{"zinterstore z 2 z k", "zinterstore k 1 z", "zinterstore note 1 z"} {
-		if _, err := w.Begin().Run(strings.Fields(line)...); !data.IsForeign(err) {
+		_, err := w.Begin().Run(strings.Fields(line)...)
+		if err == nil || !strings.Contains(err.Error(), "a native lockd client") {
 			t.Errorf("%s: got %v; want a refusal", line, err)
 		}
 	}

@@ -16,9 +16,6 @@ func push(left, mustExist bool) func(*Tx, []string) any {
 			l = l.with(item, left)
 		}
 		tx.put(a[0], l)
-		if tx.isFrozen(a[0]) { // count the prefix's holder: to some locks, a length of 1 means acquired
-			return count(len(l) + 1)
-		}
 		return count(len(l))
 	}
 }
@@ -104,7 +101,7 @@ func lrem(tx *Tx, a []string) any {
 	if !held {
 		return count(0)
 	}
-	if tx.isForeign(a[0]) { // the item can be in a Frozen list behind it
+	if tx.isForeign(a[0]) {
 		fail(errForeign)
 	}
 	if most < 0 { // from the end

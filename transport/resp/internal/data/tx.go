@@ -15,9 +15,7 @@ type Key struct {
 	// Foreign is set if the lock is taken through another protocol. The key then has a synthetic,
 	// read-only value: see foreign.go.
 	Foreign bool
-	// Frozen is set for a list, or a missing key, below a held prefix: see mayUseFrozen.
-	Frozen bool
-	Left   time.Duration // remaining TTL; 0 means no expiry
+	Left    time.Duration // remaining TTL; 0 means no expiry
 }
 
 // A Tx is a transaction. Commands read keys through it and buffer their changes in it until the
@@ -40,8 +38,7 @@ type Tx struct {
 	// exceed WorkMax fails with ErrCostly before it does the work. A WorkMax of 0 means no limit.
 	Work, WorkMax int
 
-	argc    int      // the current command's argument count
-	command *Command // the current command
+	argc int // the current command's argument count
 
 	keys   []*key          // in the order first read
 	byName map[string]*key // index of keys, if there are many
@@ -49,7 +46,7 @@ type Tx struct {
 	room   [1]*key
 	clocks bool
 
-	anyForeign bool // a key is Foreign or Frozen
+	anyForeign bool // a key is Foreign
 }
 
 // manyKeys is the number of keys at which a transaction indexes them by name.
@@ -96,13 +93,7 @@ func caught(thrown any) error {
 }
 
 // key returns a key, reading it on first use.
-func (tx *Tx) key(name string) *key {
-	k := tx.named(tx.Prefix + name)
-	if k.was.Frozen && !mayUseFrozen(tx.command.Name) {
-		fail(errForeign)
-	}
-	return k
-}
+func (tx *Tx) key(name string) *key { return tx.named(tx.Prefix + name) }
 
 // named is like key, but takes a lock name.
 func (tx *Tx) named(name string) *key {
@@ -120,7 +111,7 @@ func (tx *Tx) named(name string) *key {
 		k = new(key)
 	}
 	k.name, k.was = name, was
-	tx.anyForeign = tx.anyForeign || was.Foreign || was.Frozen
+	tx.anyForeign = tx.anyForeign || was.Foreign
 	if was.Held {
 		if k.value, err = decode(was.Value); err != nil {
 			fail(err)
@@ -263,7 +254,7 @@ func (tx *Tx) Run(args ...string) (reply any, err error) {
 	if !c.AcceptsArgs(len(args)) {
 		return Error(fmt.Sprintf("ERR wrong number of arguments for '%s' command", c.Name)), nil
 	}
-	tx.command, tx.argc = c, len(args)
+	tx.argc = len(args)
 	defer func() {
 		tx.argc = 0
 		if thrown := caught(recover()); thrown != nil {

@@ -17,7 +17,7 @@ export function draw(queues) {
     const held = queues.filter((queue) => queue.holders[0]?.key === holder.key);
     const boxes = [];
     const what = held.length === 1 ? held[0].lock : `${number(held.length)} of these`;
-    grow(queues, boxes, drawn, { ...holder, why: `${holder.verb} ${what}` }, []);
+    grow(queues, boxes, drawn, { ...holder, why: `holds ${what}` }, []);
     trees.push(drawTree(boxes));
   }
   return trees;

@@ -4,7 +4,6 @@ import { ask } from './ask.js';
 import { until } from './clock.js';
 import { find, text } from './dom.js';
 import { holder, number, plural, rate, reason, who } from './format.js';
-import { lockLinks } from './locks.js';
 import { showNames } from './names.js';
 import { REORDER_DELAY, Rows } from './rows.js';
 import { Timeline } from './timeline.js';
@@ -18,14 +17,14 @@ const holderColumns = [
       label: 'Revoke…',
       class: 'danger',
       describe: (h) => `Revoke the lock held by ${who(h)}`,
-      allowed: (h) => h.lock.may_release && !h.via,
+      allowed: (h) => h.lock.may_release,
       run: askToRevoke,
     },
   },
 ];
 
 const waiterColumns = [
-  { title: 'Position', class: 'number position', value: (w) => (w.lock ? '–' : number(w.position)) },
+  { title: 'Position', class: 'number position', value: (w) => number(w.position) },
   { title: 'Client', header: true, value: who, note: describeWait },
   { title: 'For', class: 'number', since: (w) => w.since_ms },
 ];
@@ -68,10 +67,8 @@ export class LockView {
       for (const rows of [this.holders, this.queue, this.recent]) rows.reorder();
     }
     this.#showBlocker(lock);
-    const above = lock.blocker?.reason === 'prefix_held' ? [{ ...lock.blocker, via: lock.blocker.lock }] : [];
-    this.holders.show([...lock.holders, ...above].map((h) => ({ key: `${h.session} ${h.owner} ${h.token}`, ...h, lock })));
-    const waiters = [...lock.waiters, ...(lock.stopped ?? [])];
-    this.queue.show(waiters.map((w, i) => ({ key: `${w.session} ${w.owner} ${w.since_ms} ${w.lock}`, position: i + 1, ...w })));
+    this.holders.show(lock.holders.map((h) => ({ key: `${h.session} ${h.owner} ${h.token}`, ...h, lock })));
+    this.queue.show(lock.waiters.map((w, i) => ({ key: `${w.session} ${w.owner} ${w.since_ms}`, position: i + 1, ...w })));
     this.#showRecent(lock);
     if (this.#name !== lock.name) {
       this.#name = lock.name;
@@ -83,10 +80,7 @@ export class LockView {
   #showBlocker({ name, blocker }) {
     const line = find('.blocker', this.#section);
     line.hidden = !blocker;
-    const sentence = blocker ? `${name} is ${blocker.text}.` : '';
-    if (line.firstChild?.data === sentence) return; // keep the focus on the link
-    const other = blocker && blocker.lock !== name ? [' See ', ...lockLinks([blocker.lock])] : [];
-    line.replaceChildren(sentence, ...other);
+    text(line, blocker ? `${name} is ${blocker}.` : '');
   }
 
   /** showRecent throttles updates, because a busy lock's history changes completely every second. */
@@ -99,11 +93,9 @@ export class LockView {
 }
 
 function facts(lock) {
-  const idle = lock.blocker ? 'Blocked' : 'Free';
-  const kind = lock.kind === 'semaphore' ? `Semaphore of ${plural(lock.limit, 'permit')}` : { lock: 'Lock', prefix: 'Prefix lock', '': idle }[lock.kind];
+  const kind = lock.kind === 'semaphore' ? `Semaphore of ${plural(lock.limit, 'permit')}` : { lock: 'Lock', '': 'Free' }[lock.kind];
   const shown = lock.waiters.length < lock.waiter_count ? ` (first ${number(lock.waiters.length)} shown)` : '';
-  const below = lock.stopped ? ' (others below it)' : '';
-  return `${kind}, ${plural(lock.holder_count, 'holder')}, ${number(lock.waiter_count)} waiting${shown}${below}, ${rate(lock.grants_per_s)} grants/s`;
+  return `${kind}, ${plural(lock.holder_count, 'holder')}, ${number(lock.waiter_count)} waiting${shown}, ${rate(lock.grants_per_s)} grants/s`;
 }
 
 /** mode describes the mode of a holder or waiter, unless it is exclusive. */
@@ -112,12 +104,12 @@ function mode(w) {
 }
 
 function describeWait(w) {
-  return [w.owner, w.lock && `for ${w.lock}`, mode(w)].filter(Boolean).join(', ');
+  return [w.owner, mode(w)].filter(Boolean).join(', ');
 }
 
 function describeHold(h) {
   const ends = h.session === '0' && h.ends_ms !== null && until(h.ends_ms); // sessions are renewed instead
-  return [h.owner, ends, mode(h), h.via ? `holds all of ${h.via}` : `token ${h.token}`].filter(Boolean).join(', ');
+  return [h.owner, ends, mode(h), `token ${h.token}`].filter(Boolean).join(', ');
 }
 
 function askToRevoke({ lock, session, token, ...hold }) {

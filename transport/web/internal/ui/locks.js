@@ -1,6 +1,6 @@
 // The locks with the most traffic, or with the longest queues.
 import { find } from './dom.js';
-import { firstOf, holder, number, rate, who } from './format.js';
+import { firstOf, holder, number, rate } from './format.js';
 import { link } from './names.js';
 import { REORDER_DELAY, Rows } from './rows.js';
 
@@ -8,17 +8,11 @@ const ROWS = 50;
 
 const columns = [
   { title: 'Lock', header: true, value: (l) => lockLinks([l.name]) },
-  { title: 'Held by', class: 'wide', value: heldBy },
+  { title: 'Held by', class: 'wide', value: (lock) => firstOf(lock.holders.map(holder), lock.holder_count) },
   { title: 'For', class: 'number', since: (l) => l.holders[0]?.since_ms ?? null },
   { title: 'Queue', class: 'number', value: (l) => number(l.waiter_count) },
   { title: 'Grants/s', class: 'number', value: (l) => rate(l.grants_per_s) },
 ];
-
-/** heldBy names a lock's holders or, if it has none, what else has taken it. */
-function heldBy({ name, kind, holders, holder_count: count, blocker }) {
-  if (count === 0 && blocker && blocker.lock !== name) return `blocked by ${who(blocker)}`;
-  return `${kind === 'prefix' ? '(prefix) ' : ''}${firstOf(holders.map(holder), count)}`;
-}
 
 const orders = {
   traffic: (a, b) => b.grants_per_s - a.grants_per_s || b.waiter_count - a.waiter_count,

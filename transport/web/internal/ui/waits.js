@@ -42,7 +42,7 @@ export class Waits {
  */
 function queuesOf({ locks, sessions, now_ms: now }) {
   const waited = locks.filter(({ waiter_count: n, waiters }) => n > SHORT || (n > 0 && now - waiters[0].since_ms >= MOMENT));
-  const holding = new Map(waited.flatMap((lock) => blockersOf(lock).map((h) => [keyOf(h), who(h)])));
+  const holding = new Map(waited.flatMap((lock) => lock.holders.map((h) => [keyOf(h), who(h)])));
   const queues = waited.map((lock) => {
     const [chained, known] = [new Map(), new Set()];
     const far = sessions.filter((s) => s.waits.includes(lock.name)); // the page lists only the first waiters
@@ -55,7 +55,7 @@ function queuesOf({ locks, sessions, now_ms: now }) {
     }
     return {
       lock: lock.name,
-      holders: blockersOf(lock).map((h) => ({ key: keyOf(h), name: who(h), verb: h.reason ? 'blocks' : 'holds' })),
+      holders: lock.holders.map((h) => ({ key: keyOf(h), name: who(h) })),
       chained: [...chained.values()],
       others: Math.max(0, lock.waiter_count - known.size),
       only: lock.waiter_count === 1 ? who(lock.waiters[0]) : '',
@@ -63,13 +63,6 @@ function queuesOf({ locks, sessions, now_ms: now }) {
   });
   const weight = (queue) => queue.chained.length * 1e6 + queue.others;
   return queues.sort((a, b) => weight(b) - weight(a)).slice(0, QUEUES).sort((a, b) => (a.lock < b.lock ? -1 : 1));
-}
-
-/** blockersOf returns a lock's holders or, if it has none, the client of another name that its queue waits for. */
-function blockersOf({ name, holders, waiters, blocker }) {
-  if (holders.length > 0 || !blocker || blocker.lock === name) return holders;
-  // A waiter that is older than the request for the prefix goes first. An edge would show a false cycle.
-  return blocker.reason === 'prefix_awaited' && waiters[0].since_ms <= blocker.since_ms ? [] : [blocker];
 }
 
 const keyOf = ({ session, owner, label }) => (session === '0' ? `${owner} ${label}` : session);

@@ -30,7 +30,6 @@ func (k *Known) fields(c *coder) {
 	c.bool(&k.Held)
 	c.string(&k.Value)
 	c.bool(&k.Foreign)
-	c.bool(&k.Frozen)
 	c.duration(&k.Left)
 	c.string(&k.Refusal)
 }

@@ -18,7 +18,7 @@ import (
 
 // messages returns one message of each type, with all fields set.
 func messages() []Message {
-	known := Known{Key: data.Key{Held: true, Value: "v", Foreign: true, Frozen: true, Left: 1}, Refusal: "NOPERM"}
+	known := Known{Key: data.Key{Held: true, Value: "v", Foreign: true, Left: 1}, Refusal: "NOPERM"}
 	return []Message{
 		&Ready{Warning: "no filter"},
 		&Script{
