@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +19,8 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/markdown"
 )
+
+const recipesPage = "../../docs/guide/recipes.md"
 
 // A recipe runs the samples of one section of docs/guide/recipes.md against a node of its own.
 type recipe struct {
@@ -32,7 +35,7 @@ type recipe struct {
 func newRecipe(t *testing.T, title string, scripts ...string) *recipe {
 	t.Parallel()
 	r := &recipe{t: t, node: startNode(t), dir: t.TempDir()}
-	r.samples = markdown.Read(t, "../../docs/guide/recipes.md").Section(title).Samples("sh")
+	r.samples = markdown.Read(t, recipesPage).Section(title).Samples("sh")
 	writeFile(t, filepath.Join(r.dir, "log"), "")
 	for _, script := range scripts {
 		writeScript(t, filepath.Join(r.dir, script),
@@ -104,6 +107,54 @@ func TestRecipeUrgentRun(t *testing.T) {
 	r.awaitWaiters("staging", 1)
 	r.finish(all...)
 	assert.Equal(t, []string{"test0", "hotfix", "test1", "test2", "test3"}, r.started())
+}
+
+func TestRecipeFreeze(t *testing.T) {
+	r := newRecipe(t, "Freeze all deployments", "deploy.sh", "hotfix.sh")
+	anna := []string{"LOCKD_WHO=anna", "XDG_STATE_HOME=" + r.dir, "ID=hotfix"}
+	deploy := func(service, id string) *process { return r.start(0, "", "SERVICE="+service, "ID="+id) }
+	end := func(id string, p *process) {
+		writeFile(t, filepath.Join(r.dir, "go-"+id), "")
+		p.requireExit(t, 0)
+	}
+	running := deploy("web", "running")
+	r.awaitStarted(1)
+	parallel := deploy("api", "parallel")
+	r.awaitStarted(2)
+	queued := deploy("web", "queued")
+	r.awaitWaiters("deploy/web", 1)
+
+	freeze := r.start(1, "", anna...)
+	r.awaitWaiters("deploy", 1)
+	early := deploy("db", "early")
+	requireShownInRecipe(t, early, "a writer is ahead in the queue: anna")
+	end("running", running)
+	end("parallel", parallel)
+	r.awaitStarted(3)
+	require.Len(t, r.show("deploy").Waiters, 2, "the freeze waits for the deployment that was queued")
+	end("queued", queued)
+	freeze.requireExit(t, 0)
+
+	late := deploy("web", "late")
+	requireShownInRecipe(t, late, "held by anna")
+	end("hotfix", r.start(2, "", anna...))
+	r.samples = append(r.samples, "lockd run deploy/web -- ./deploy.sh")
+	end("careless", r.start(len(r.samples)-1, "", "ID=careless"))
+	require.Equal(t, []string{"running", "parallel", "queued", "hotfix", "careless"}, r.started())
+
+	r.finish(r.start(3, "", anna...), early, late)
+	assert.ElementsMatch(t, []string{"early", "late"}, r.started()[5:])
+}
+
+// requireShownInRecipe waits until a process explains its wait with text. The recipes must show
+// that line, apart from its times and its random ID.
+func requireShownInRecipe(t *testing.T, p *process, text string) {
+	t.Helper()
+	line := regexp.MustCompile(`lockd: waiting for .*` + text + `.*\n`)
+	p.Await(t, "the log has "+text, func() bool { return line.MatchString(p.Stderr.String()) })
+	varying := regexp.MustCompile(`(\d+ \w+ (\d{4} )?)?\d\d:\d\d|~[0-9a-f]+`)
+	shown, printed := line.FindString(markdown.Read(t, recipesPage).Text()), line.FindString(p.Stderr.String())
+	require.Equal(t, varying.ReplaceAllString(shown, "_"), varying.ReplaceAllString(printed, "_"))
 }
 
 func TestRecipeWorkerReleases(t *testing.T) {
