@@ -67,9 +67,6 @@ func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 	if refusal := s.checkAcquireLimits(to, by, c); refusal.Status != 0 { // veto
 		return refusal
 	}
-	if i := s.guardConflict(c.Specs, mayHaveKey(c)); i != api.NoSpec { // veto
-		return api.Refused(api.StatusGuarded, i)
-	}
 	r := request{
 		holder: holder{session: to.id, owner: c.Owner}, identity: by, turn: turnLast,
 		sender: ss.id, seq: c.Seq, key: c.Nonce, maxHold: c.MaxHold, minHold: c.MinHold, proof: c.Proof, need: c.Need,
@@ -119,16 +116,16 @@ func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) 
 		}
 	}
 	switch {
-	case blocked == api.NoSpec && !s.needsKey(r, &c.Specs[0]): // veto
+	case blocked == api.NoSpec:
 		if why := s.mayRun(r.run); why != 0 { // veto
 			return api.Result{Status: why}
 		}
 		specs, which := s.choose(r, c.Specs)
-		given := s.grantAll(specs, r, nil, 0)
+		given := s.grantAll(specs, r, 0)
 		given.Include(which)
 		s.completeDuplicates(to, c.Nonce) // hook
 		return given
-	case blocked != api.NoSpec && c.Wait == 0:
+	case c.Wait == 0:
 		return s.tryBlocked(ss, r, c, hash, blocked) // veto
 	}
 	r.detect = c.Detect
@@ -141,7 +138,7 @@ func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) 
 
 // checkWait returns a nonzero refusal if a request must not wait: it exceeds a limit, the queue is
 // longer than it accepts, or it would deadlock. blocked is the index of the first unavailable
-// name, or api.NoSpec.
+// name.
 func (s *State) checkWait(ss *session, r *request, c *api.Command, blocked int) api.Result {
 	if refusal := s.checkWaitLimits(ss, r, c); refusal.Status != 0 {
 		return refusal
@@ -149,9 +146,9 @@ func (s *State) checkWait(ss *session, r *request, c *api.Command, blocked int) 
 	key := idempotencyKey{r.session, c.Nonce}
 	if position := s.longestQueue(c.Specs) + 1; c.MaxWaiters > 0 && position > c.MaxWaiters && !s.isDuplicate(key) {
 		s.refuseKey(r, api.StatusBusy)
-		return api.QueueTooLong(position, max(blocked, 0))
+		return api.QueueTooLong(position, blocked)
 	}
-	if cycle, closes := s.deadlock(r, c, blocked != api.NoSpec); closes {
+	if cycle, closes := s.deadlock(r, c); closes {
 		s.refuseKey(r, api.StatusDeadlock)
 		return api.Deadlocked(cycle, blocked)
 	}

@@ -14,15 +14,10 @@ import "github.com/lockd-io/lockd/fsm/api"
 //   - Its grant is found even if the response and the event have been acknowledged. Enforced by
 //     [State.acquired].
 
-// abandon withdraws the acquire whose seq is target, whatever its state. The status is StatusOK, or
-// StatusUnconfirmed if the guarded name it waited for might have been free.
+// abandon withdraws the acquire whose seq is target, whatever its state. It always succeeds.
 func (s *State) abandon(ss *session, target api.Seq) api.Result {
-	r := api.Result{Status: api.StatusOK}
-	burnt := api.Result{Status: api.StatusAbandoned, At: s.now, Index: s.applied}
+	abandoned := api.Result{Status: api.StatusAbandoned, At: s.now, Index: s.applied}
 	if w := s.waiter(ss.id, target); w != nil {
-		if s.isUnconfirmed(w) {
-			r.Status = api.StatusUnconfirmed
-		}
 		//fault:abandoned-waiter-stays skip
 		s.withdraw(w, api.StatusAbandoned)
 		s.wakeQueues(w)
@@ -32,18 +27,15 @@ func (s *State) abandon(ss *session, target api.Seq) api.Result {
 		s.undo(g)
 	}
 	if e := s.endOfWait(ss, target); e != nil {
-		if e.result.Status == api.StatusUnconfirmed { // it timed out just before
-			r.Status = api.StatusUnconfirmed
-		}
 		changed := *e // e might be in a View
-		changed.result = burnt
+		changed.result = abandoned
 		ss.events[e.id-ss.events[0].id] = &changed
 	}
 	//fault:acquire-after-abandon false
 	if !ss.isSettled(target) {
-		s.keep(ss, &storedResponse{seq: target, hash: hashAbandoned, result: burnt})
+		s.keep(ss, &storedResponse{seq: target, hash: hashAbandoned, result: abandoned})
 	}
-	return r
+	return api.Result{Status: api.StatusOK}
 }
 
 // reclaim executes OpReclaim. The status is StatusNotHeld, and nothing changes, unless the session

@@ -262,10 +262,6 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 		return s.keepGrant(ss, c)
 	case api.OpRecall:
 		return s.ask(c)
-	case api.OpGuard:
-		return s.setGuarded(c)
-	case api.OpConfirm:
-		return s.confirm(c)
 	case api.OpRecover:
 		return s.recover(c)
 	case api.OpSupersede:

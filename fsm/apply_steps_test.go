@@ -328,35 +328,6 @@ var costly = []struct {
 		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: api.Instant(900 * api.Second)})
 		return api.Command{Op: api.OpTakeover, Nonce: api.Nonce{Lo: 1}}
 	}},
-	{api.OpGuard, "guard of a prefix with 30,000 locks and 30,000 waiters", func(c *costs) api.Command {
-		for i := range 30_000 {
-			one := []api.LockSpec{{Name: fmt.Sprint(i), Kind: api.KindLock, Mode: api.Exclusive}}
-			c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: one}, api.Command{
-				Op: api.OpAcquire, Session: 2, Specs: one, Wait: api.Forever,
-			})
-		}
-		return api.Command{
-			Op: api.OpGuard, Nonce: api.Nonce{Lo: 1}, Specs: []api.LockSpec{{Name: "1"}, {Name: "2"}, {Name: "3"}},
-		}
-	}},
-	{api.OpConfirm, "key of a lock that was re-entered 1,000 times", func(c *costs) api.Command {
-		c.do(api.Command{Op: api.OpGuard, Nonce: api.Nonce{Lo: 1}, Specs: []api.LockSpec{{Name: "n"}}})
-		enter := api.Command{Op: api.OpAcquire, Session: 1, Owner: "me", Specs: names(1, api.Exclusive), Wait: api.Forever}
-		c.do(enter)
-		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: api.Instant(api.Second)})
-		confirm := api.Command{
-			Op: api.OpConfirm, Nonce: api.Nonce{Lo: 1}, Specs: names(1, api.Exclusive), Turn: c.s.lastWaiter,
-			Since:   api.Instant(api.Second),
-			MaxHold: 20 * api.Second,
-		}
-		c.do(confirm)
-		for range api.ReentryMax - 1 {
-			c.do(enter)
-		}
-		c.vary = func(n int, next *api.Command) { next.MaxHold = 30*api.Second + api.Duration(n) }
-		confirm.MaxHold = 30 * api.Second
-		return confirm
-	}},
 	{api.OpRecover, "part of a backup", func(c *costs) api.Command {
 		c.vary = func(n int, next *api.Command) {
 			var ops []keyspace.Op

@@ -60,8 +60,8 @@ func (s *State) reserveTokens(ref api.GrantRef, asked uint32) uint32 {
 }
 
 // isWatched reports whether clients outside the lock's queue might be waiting for it: etcd clients
-// that have found its key, or a guarded name's Redis clients.
-func (s *State) isWatched(l *lock) bool { return l.named || s.guards(l.name) }
+// that have found its key.
+func (s *State) isWatched(l *lock) bool { return l.named }
 
 // uncache makes a cached grant an ordinary one, with the token of its current hold, and returns
 // that token. It returns 0, and changes nothing, if the token is not in its block.
@@ -79,16 +79,6 @@ func (s *State) uncache(g *grant, old *listener, token api.Token) api.Token {
 	later.era, later.token = s.era, token
 	s.replaceGrant(&later)
 	return token
-}
-
-// wakeWatched makes handOver recall the cached grants of names that have become guarded.
-func (s *State) wakeWatched() {
-	s.steps += s.cached.Len()
-	for h := range s.cached.Ascend {
-		if s.guards(h.name) {
-			s.wakeQueue(h.name)
-		}
-	}
 }
 
 // isReturnedOnRecall reports whether a grant ends even while its owner waits for another lock. A

@@ -52,14 +52,14 @@ func nestedLess(a, b nestedWait) bool {
 
 // deadlock reports whether queuing a request would close a cycle. Without Command.Detect, it finds
 // only competing upgrades. cycle is nil if the budget ran out while tracing it.
-func (s *State) deadlock(r *request, c *api.Command, blocked bool) (cycle []api.Link, closes bool) {
+func (s *State) deadlock(r *request, c *api.Command) (cycle []api.Link, closes bool) {
 	if r.isConversion() {
 		cycle = s.upgradeCycle(r, c.Specs)
 		if cycle != nil {
 			return cycle, true
 		}
 	}
-	if c.Detect && blocked {
+	if c.Detect {
 		return s.closesCycle(*r, c.Specs)
 	}
 	return nil, false

@@ -82,7 +82,7 @@ func (s *State) auditFrom(graph *waitGraph, turn api.WaiterID) (next api.WaiterI
 	n := graph.search(w, auditSearchSteps)
 	if passer := graph.passerFor(n); passer != nil {
 		if !s.holdBack(passer) {
-			s.grantWaiter(passer, "", nil)
+			s.grantWaiter(passer, "")
 		}
 	} else if known := !graph.isSpent(); !known || n.cleared || !s.breakCycle(graph, n) {
 		return w.turn - 1, known

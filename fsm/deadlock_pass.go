@@ -28,7 +28,7 @@ func (s *State) isHeadedBySet(l *lock) bool {
 }
 
 // mayPass reports whether a waiter may be granted out of turn, if it is in a cycle. The queues that
-// etcd clients see (I11), and those of guarded names, are also ordered outside the state machine.
+// etcd clients see (I11) are also ordered outside the state machine.
 func (s *State) mayPass(w *waiter) bool {
 	isPlain := len(w.specs) == 1 && w.need == 0 && !w.isConversion() && w.manual == nil && w.keyHash == ""
 	if !w.detect || !isPlain {
@@ -36,7 +36,7 @@ func (s *State) mayPass(w *waiter) bool {
 	}
 	l := s.lock(w.specs[0].Name)
 	//fault:etcd-queue-is-passed l.shown -> false
-	if l == nil || l.shown || s.guards(l.name) {
+	if l == nil || l.shown {
 		return false
 	}
 	return l.kind != api.KindPrefix && s.gateOf(&w.request, l.name) == "" && !s.isInside(w, l)

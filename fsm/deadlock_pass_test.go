@@ -79,23 +79,6 @@ func TestRequestThatCannotPassIsRejected(t *testing.T) {
 	}
 }
 
-// Only OpConfirm may grant a guarded name. No set can wait for one, so there is nothing to pass.
-func TestGuardedNameIsNotGrantedByPassing(t *testing.T) {
-	const set = "s2# acquire a,b wait=forever"
-	for name, lines := range map[string][]string{
-		"guarded first": {"guard b", "s1# acquire a", set, "s1# acquire b" + declared},
-		"guarded last":  {"s3# acquire b", "s1# acquire a", set, "s1# acquire b" + declared, "guard b", "s3# release g1"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := newScript(t)
-			s.run(lines...)
-			require.Empty(t, s.waitersOf(2))
-			require.Len(t, s.waitersOf(1), 1)
-			wantPrinted(t, "[a:1]", s.holding())
-		})
-	}
-}
-
 // An orderlyProgram takes its locks at once, or one at a time in the order of their names.
 type orderlyProgram struct {
 	session  api.SessionID

@@ -64,7 +64,6 @@
 //	freeze       a waiter for a manual hold of a prefix
 //	guest        a hold acquired under a manual hold, by presenting that hold's key
 //	placeholder  an etcd key that shows etcd clients a holder or waiter without a key of its own
-//	guarded      a name that is also locked in a Redis server, which must confirm each grant
 //	step         the unit of work, counted alike on every node; each entry has a budget of them
 //
 // A release names a grant by its ID, which is never reused. A delayed release therefore cannot free
@@ -121,7 +120,7 @@
 //	recall     notifying holders that a request waits
 //	cache      grants that a client reuses, and the tries that meet them
 //	job        the history of jobs, and whether a scheduled one is due
-//	redis      Redis clients' keys, and names that are also locked in a Redis server
+//	redis      Redis clients' keys
 //	etcd       etcd clients' keys, with package keyspace
 //	quota      what each identity uses; limits.go has the bounds of the whole state
 //	token      the counter; the floor, which keeps tokens and IDs rising even if all disks are lost
@@ -142,8 +141,8 @@
 //	    semaphore's held permits never exceed the lowest limit among its holds. A
 //	    manual hold can have one guest alongside it, which is exclusive or has permits.
 //	I2  No waiter is grantable: each is disconnected, or needs a name that is held in a
-//	    conflicting mode, that an earlier waiter needs, that a prefix lock excludes, or that
-//	    is guarded. This holds once no handover is postponed and no session is ending.
+//	    conflicting mode, that an earlier waiter needs, or that a prefix lock excludes.
+//	    This holds once no handover is postponed and no session is ending.
 //	I3  Tokens never repeat and always increase, across all names. A cached grant's block counts
 //	    as issued with the grant.
 //	I4  Every grant belongs to one hold of an open session, and every hold has a grant.
@@ -156,7 +155,6 @@
 //	I7  Every deadline has a timer that is not late, and nothing else has a timer.
 //	I8  A session's responses are within its window, and only waiters have StatusQueued.
 //	I9  A session's unacknowledged events have no gaps.
-//	I10 A guarded name's hold has one key, and none of its grants outlasts that key.
 //	I11 The etcd keys under NAME/ are in the order in which their owners hold and wait for
 //	    NAME: see package keyspace.
 //	I12 A stored value was written by a then-current exclusive hold, no older than the hold

@@ -62,8 +62,6 @@ func (p *etcdLocks) Check(name string) (lockable bool, refusal keyspace.Code) {
 		return false, keyspace.Semaphore
 	case l != nil && !l.isIdle() && l.kind == api.KindPrefix:
 		return false, keyspace.Prefix
-	case s.guards(name):
-		return false, keyspace.Guarded
 	case l != nil && s.checkQueue(l, s.chargedTo).Status != 0,
 		s.checkQuota(s.chargedTo, quota.Waiters, 1).Status != 0,
 		s.checkQuota(s.chargedTo, quota.Grants, 1).Status != 0:
@@ -84,9 +82,9 @@ func (p *etcdLocks) Enter(name, key string, created keyspace.Revision, another b
 		s.park(r, s.etcdSpec[:], api.Forever, 0)
 		s.numberPlaceholder(name, r.holder, s.lastWaiter)
 	} else if another {
-		s.grantAll(s.etcdSpec[:], &r, nil, 0)
+		s.grantAll(s.etcdSpec[:], &r, 0)
 	} else {
-		s.grantAll(s.etcdSpec[:], &r, nil, api.Token(created))
+		s.grantAll(s.etcdSpec[:], &r, api.Token(created))
 	}
 	if key != name {
 		s.ownLock(s.lock(name)).shown = true

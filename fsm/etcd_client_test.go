@@ -312,7 +312,7 @@ func (c *etcdClient) lockTxn() *keyspace.Request {
 
 func (c *etcdClient) lock() {
 	c.do(c.lockTxn(), func(a *keyspace.Response) {
-		if a.Code != keyspace.OK { // the lease has ended, or the name is guarded or a semaphore
+		if a.Code != keyspace.OK { // the lease has ended, or the name is a semaphore
 			c.restart()
 			return
 		}

@@ -79,7 +79,7 @@ func (p *etcdLocks) ShowQueue(name string, most int) (needed int) {
 // A hold keeps its placeholder. Observers would take the deletion for a release, and so would a
 // candidate whose own key has just expired: it would consider itself elected alongside the holder.
 func (s *State) mayHide(l *lock) bool {
-	return l.shown && l.holds == 0 && l.waiting <= keyspace.ShownMax && s.maySkip(l.name)
+	return l.shown && l.holds == 0 && l.waiting <= keyspace.ShownMax
 }
 
 // hideQueue undoes ShowQueue if mayHide allows it and no etcd client waits.

@@ -81,7 +81,7 @@ func (n *numbering) take(of api.SessionID, name string) api.Token {
 // Lose makes the next entry end a grant, as if its MaxHold had expired.
 func (s *State) Lose(id api.SessionID, grant api.GrantID) {
 	if g := s.grant(id, grant); g != nil {
-		s.moveEnd(g, max(s.now, 1), nil)
+		s.moveEnd(g, max(s.now, 1))
 	}
 }
 

@@ -31,7 +31,6 @@ func TestExternalStoreRejects(t *testing.T) {
 		"s1#2 force x",
 		"s1#2 write y put=v",
 		"s1#2 keyspace grant 1 ttl=5",
-		"guard g/",
 		"recover r floor=t100",
 	} {
 		s := NewForExternalStore()

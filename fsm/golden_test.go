@@ -184,7 +184,7 @@ func TestGoldenLimits(t *testing.T) {
 			deadlockVisitsShare, forcedMax, api.LinksMax, SweepMax)
 		fmt.Fprint(w, "durations:")
 		for _, d := range []api.Duration{
-			api.Forever, ReservationTime, GuardWait, api.GuardHoldMax, TombstoneTTL, api.TTLMin, api.TTLMax,
+			api.Forever, ReservationTime, TombstoneTTL, api.TTLMin, api.TTLMax,
 			api.WaitMax, api.MaxHoldMax,
 		} {
 			fmt.Fprint(w, " ", instant(api.Instant(d)))

@@ -41,9 +41,9 @@ func grantLess(a, b *grant) bool {
 	return a.name < b.name
 }
 
-// grantAll grants all specs, which must be available (I1). key is nil unless the name is guarded.
-// token is 0, except for an etcd key that has just drawn its revision from the token counter.
-func (s *State) grantAll(specs []api.LockSpec, r *request, key *guard, token api.Token) api.Result {
+// grantAll grants all specs, which must be available (I1). token is 0, unless the caller has just
+// drawn it from the token counter.
+func (s *State) grantAll(specs []api.LockSpec, r *request, token api.Token) api.Result {
 	s.timings.Granted++
 	if r.isConversion() { // not plain
 		return s.convert(r, specs)
@@ -61,7 +61,7 @@ func (s *State) grantAll(specs []api.LockSpec, r *request, key *guard, token api
 	if r.maxHold > 0 {
 		result.Until = s.now.Add(r.maxHold)
 	}
-	kept := s.newTerms(specs, r, key, &result) // hook
+	kept := s.newTerms(r, result.Until)
 	var timer *timer
 	if result.Until > 0 {
 		timer = s.timers.add(result.Until, timerGrant, uint64(s.lastGrant), to.id)

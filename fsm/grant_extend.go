@@ -9,13 +9,10 @@ func (s *State) extend(ss *session, c *api.Command) api.Result {
 	if refusal != 0 {
 		return api.Result{Status: refusal}
 	}
-	r := api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token, Until: g.until, Since: g.basis()}
-	own := g.until
-	if g.guard != nil {
-		own = g.guard.own
-	}
-	if until := s.now.Add(c.MaxHold); own != 0 && until > own {
-		r.Until = s.moveEnd(g, until, g.guard)
+	r := api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token, Until: g.until}
+	if until := s.now.Add(c.MaxHold); g.until != 0 && until > g.until {
+		s.moveEnd(g, until)
+		r.Until = until
 	}
 	return r
 }
@@ -24,12 +21,8 @@ func (s *State) extend(ss *session, c *api.Command) api.Result {
 // overdue, because an entry expires only a limited number.
 func (s *State) spanTo(until api.Instant) api.Duration { return max(0, until.Sub(s.now)) }
 
-// moveEnd sets the deadline of all rows of g's grant; 0 means none. key is the guard of a guarded
-// name, or nil. It returns when the grant ends, which is earlier if the guard expires first.
-func (s *State) moveEnd(g *grant, until api.Instant, key *guard) api.Instant {
-	if key != nil {
-		key, until = key.join(until)
-	}
+// moveEnd sets the deadline of all rows of g's grant; 0 means none.
+func (s *State) moveEnd(g *grant, until api.Instant) {
 	t := g.timer
 	switch {
 	case until == 0:
@@ -42,7 +35,7 @@ func (s *State) moveEnd(g *grant, until api.Instant, key *guard) api.Instant {
 	}
 	for _, row := range s.namesOf(g.session, g.id) {
 		later, changed := *row, *row.terms // row might be in a View
-		changed.span, changed.guard = s.spanTo(until), key
+		changed.span = s.spanTo(until)
 		changed.doubt = doubtNone
 		later.era = s.era
 		later.until = until
@@ -51,5 +44,4 @@ func (s *State) moveEnd(g *grant, until api.Instant, key *guard) api.Instant {
 		s.replaceGrant(&later)
 		s.noteGrant(api.ChangeExtended, &later, api.StatusOK)
 	}
-	return until
 }

@@ -122,7 +122,7 @@ func (s *State) grantReentries(m wakeup) {
 	for e := s.ownersWaiter(&m, 0); e != nil; e = s.ownersWaiter(&m, e.waiter.turn) {
 		s.steps++
 		if s.reenters(s.lock(m.name), &m.holder, e.spec.Mode) && s.mayStart(e.waiter) {
-			s.grantWaiter(e.waiter, "", nil)
+			s.grantWaiter(e.waiter, "")
 		}
 	}
 }

@@ -60,10 +60,7 @@ func (s *State) notifyOfLoss(g *grant, why api.Status) {
 
 // endGrant ends all rows of g's grant. For a single-name grant, it returns how many grants remain
 // in the hold.
-func (s *State) endGrant(g *grant, why api.Status) (left uint32) { return s.endGrantKeeping(g, why, 0) }
-
-// endGrantKeeping is endGrant, but the names stay taken at least until kept, as with a MinHold.
-func (s *State) endGrantKeeping(g *grant, why api.Status, kept api.Instant) (left uint32) {
+func (s *State) endGrant(g *grant, why api.Status) (left uint32) {
 	rows := s.namesOf(g.session, g.id)
 	s.timers.remove(g.timer)
 	s.beforeGrantEnds(g, rows, why) // hook
@@ -73,7 +70,7 @@ func (s *State) endGrantKeeping(g *grant, why api.Status, kept api.Instant) (lef
 	s.steps += changeSteps * len(rows)
 	ref, name := g.ref(), g.name // endRow recycles g
 	for _, row := range rows {
-		left = s.endRow(row, why, kept)
+		left = s.endRow(row, why)
 	}
 	s.afterGrantEnds(ref, name) // hook
 	if len(rows) > 1 {
@@ -84,12 +81,12 @@ func (s *State) endGrantKeeping(g *grant, why api.Status, kept api.Instant) (lef
 
 // endRow ends a grant of one name, and returns how many grants remain in its hold. The hold ends
 // with its last grant.
-func (s *State) endRow(row *grant, why api.Status, kept api.Instant) (left uint32) {
+func (s *State) endRow(row *grant, why api.Status) (left uint32) {
 	s.noteGrant(api.ChangeEnded, row, why)
 	s.grants.Delete(row)
 	s.quotas.Add(row.identity, quota.Grants, -1)
 	s.quotas.Add(row.identity, quota.KeyBytes, -row.valueSize())
-	l, minHoldEnd := s.ownLock(s.lockOf(row)), max(kept, row.keptUntil(why))
+	l, minHoldEnd := s.ownLock(s.lockOf(row)), row.keptUntil(why)
 	l.holders.remove(row)
 	if row.count != nil {
 		*row.count--

@@ -10,7 +10,6 @@ type terms struct {
 	minUntil     api.Instant  // when its MinHold ends; 0 if it has none
 	inheritedMin api.Instant  // the latest MinHold end inherited from ended grants of its hold
 	span         api.Duration // the duration for which until was last set; the client can extend by as much again
-	guard        *guard       // nil unless the name is guarded
 	// former is the grant before an upgrade, or nil.
 	former *former
 	// identity is charged for the grant. Its plain grants share their terms.
@@ -30,11 +29,9 @@ const (
 
 var noTerms = &terms{}
 
-// newTerms returns the terms of a request's new grant. For a guarded name, it caps the deadline in
-// result: see joinGuard.
-func (s *State) newTerms(specs []api.LockSpec, r *request, key *guard, result *api.Result) *terms {
-	guard := s.joinGuard(specs, r, key, result)
-	t := terms{key: r.key, span: s.spanTo(result.Until), guard: guard, identity: r.identity}
+// newTerms returns the terms of a request's new grant, which has the deadline until.
+func (s *State) newTerms(r *request, until api.Instant) *terms {
+	t := terms{key: r.key, span: s.spanTo(until), identity: r.identity}
 	t.proof.value = r.proof
 	if r.manual != nil {
 		t.doubt = doubtOneAttempt

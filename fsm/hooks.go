@@ -124,12 +124,8 @@ func (s *State) afterGrantEnds(ref api.GrantRef, name string) {
 
 // timeoutStatus returns the result of a wait whose deadline has passed.
 func (s *State) timeoutStatus(w *waiter) api.Status {
-	switch {
-	case s.isUnconfirmed(w):
-		return api.StatusUnconfirmed
-	case w.awaitsRecall:
+	if w.awaitsRecall {
 		return api.StatusBusy
-	default:
-		return api.StatusTimeout
 	}
+	return api.StatusTimeout
 }

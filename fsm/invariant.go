@@ -135,8 +135,6 @@ func (c *checker) held(counted *lock, g, last *grant) bool {
 		return c.broken("I3: a hold of %q has tokens %d and %d", l.name, last.token, g.token)
 	case !again && (c.tokens[g.token] || g.token == 0 || g.token > c.s.lastToken):
 		return c.broken("I3: token %d of %q", g.token, l.name)
-	case !g.guardIsValid(c.s) || again && !sameKey(last, g):
-		return c.broken("I10: grant %d of %q ends at %d, and has the key %+v", g.id, l.name, g.until, g.guard)
 	case !again && !guest && !l.fits(g.mode, g.permits, g.limit):
 		return c.broken("I1: %q is held by more than it admits", l.name)
 	}
@@ -209,9 +207,6 @@ func (c *checker) parked(w *waiter) bool {
 	if old := (api.GrantRef{Session: w.session, Grant: w.converts}); old.Grant != 0 &&
 		(c.s.grant(old.Session, old.Grant) == nil || len(w.within) == 0 || w.within[0] != old) {
 		return c.broken("I5: waiter %d converts grant %d, which has ended", w.turn, w.converts)
-	}
-	if w.try && w.deadline == 0 || c.s.guardConflict(w.specs, w.mayHaveKey()) != api.NoSpec {
-		return c.broken("I2: waiter %d can never be granted, or waits without a deadline", w.turn)
 	}
 	if c.s.backlog.Len() == 0 && c.s.grantable(w) {
 		return c.broken("I2: waiter %d waits, but can be granted", w.turn)

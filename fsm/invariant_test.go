@@ -18,7 +18,7 @@ import (
 //     one grant with another name;
 //   - s4 waits for x on behalf of s1;
 //   - session 0 holds a name and waits for another, by two keys;
-//   - s3 holds the guarded name g twice, once with a deadline, and s2 waits for it;
+//   - s3 holds g twice, once with a deadline, and s2 waits for it;
 func exampleState(t testing.TB) *State {
 	t.Helper()
 	s := New()
@@ -30,8 +30,8 @@ func exampleState(t testing.TB) *State {
 		"s1#4 acquire sem permits=2 limit=4\ns2#2 acquire sem,z permits=2,0 limit=4,0",
 		"s4#1 acquire sem permits=1 limit=4 wait=forever\ns4#2 acquire x for=s1 secret=a owner=q wait=forever\n" +
 			"s4#3 acquire w for=none key=k max=60s\ns4#4 acquire x for=none key=j max=60s wait=forever",
-		"guard g\ns3#3 acquire g wait=forever",
-		"confirm g turn=6 since=7s max=60s\ns3#4 acquire g max=30s\ns2#3 acquire g wait=forever",
+		"s3#3 acquire g",
+		"s3#4 acquire g max=30s\ns2#3 acquire g wait=forever",
 	} {
 		e := Entry{Term: 1, Now: api.Instant(i) * api.Instant(api.Second)}
 		for _, line := range strings.Split(lines, "\n") {
@@ -58,7 +58,7 @@ func firstGrant(s *State, name string) *grant {
 // addSecondHold adds a hold of x by s2 to that of s1, with correct counters.
 func addSecondHold(s *State, mode api.Mode) {
 	s.grantAll([]api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: mode}},
-		&request{holder: holder{session: 2}, sender: 2, seq: 9}, nil, 0)
+		&request{holder: holder{session: 2}, sender: 2, seq: 9}, 0)
 }
 
 // TestCheck violates each invariant. Check must report the right one.
@@ -164,14 +164,6 @@ func TestCheck(t *testing.T) {
 		}},
 		{"a nonce with another session", "I9", func(s *State) { s.opens[s.session(1).nonce] = 2 }},
 		{"a nonce that no session has", "I9", func(s *State) { s.opens[api.Nonce{Hi: 9, Lo: 9}] = 1 }},
-		{"a guarded grant that outlives its key", "I10", func(s *State) {
-			firstGrant(s, "g").guard = &guard{turn: 6, since: 1, until: 2}
-		}},
-		{"a guarded grant of no turn", "I10", func(s *State) { firstGrant(s, "g").guard.turn = 0 }},
-		{"two keys of one hold", "I10", func(s *State) { firstGrant(s, "g").guard.turn = 5 }},
-		{"a key of a name that is not guarded", "I10", func(s *State) { s.guarded = nil }},
-		{"a waiter that wants a guarded name as it cannot be had", "I2",
-			func(s *State) { s.waiter(2, 3).specs[0].Mode = api.Shared }},
 	} {
 		t.Run(strings.ReplaceAll(c.name, " ", "_"), func(t *testing.T) {
 			s := exampleState(t)

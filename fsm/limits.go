@@ -106,8 +106,4 @@ const (
 	// blockTokensMax is the token from which no block is reserved until TokenExact. The tokens in
 	// between last for a decade of ordinary grants.
 	blockTokensMax = api.TokenExact - 1<<45
-
-	// GuardWait is how long a non-blocking acquire waits for a guarded name's key. It covers an
-	// election and a round trip.
-	GuardWait = 5 * api.Second
 )

@@ -50,9 +50,6 @@ func (s *State) holdManually(ss *session, c *api.Command, hash uint64) api.Resul
 
 // checkManualHold returns a rejection if a new manual hold must not be requested.
 func (s *State) checkManualHold(c *api.Command) api.Result {
-	if i := s.guardConflict(c.Specs, false); i != api.NoSpec {
-		return api.Refused(api.StatusGuarded, i)
-	}
 	if len(s.manualWaits(c.Nonce)) >= api.OwnerWaitersMax { // they end in one step
 		return api.OverLimit(api.LimitOwnerWaiters, api.OwnerWaitersMax+1)
 	}
@@ -87,7 +84,7 @@ func (s *State) joinManualHold(g *grant, key api.Nonce, ttl api.Duration) api.Re
 		s.remember(idempotencyKey{api.ReservedSession, key})
 	}
 	if ttl != api.KeepTTL && g.until != 0 && (ttl == 0 || s.now.Add(ttl) > g.until) {
-		s.moveEnd(g, s.endAfter(ttl), nil)
+		s.moveEnd(g, s.endAfter(ttl))
 	}
 	return result
 }

@@ -106,7 +106,6 @@ func (m *model) void(g *modelGrant) {
 	}
 	back := *g.former
 	back.former = nil
-	back.own = g.own
 	back.until = g.until
 	back.key = api.Nonce{}
 	back.names = slices.Clone(back.names)

@@ -119,7 +119,7 @@ func (m *model) canGrant(id api.SessionID, owner string, w *api.LockSpec, turn a
 
 // canGrantEnough reports whether as many names of a waiter can be granted as it needs.
 func (m *model) canGrantEnough(w *modelWaiter) bool {
-	return !m.sessions[w.sender].disconnected && !m.awaitsKey(w) && len(m.available(w)) >= w.needs()
+	return !m.sessions[w.sender].disconnected && len(m.available(w)) >= w.needs()
 }
 
 // available returns the indexes of a waiter's names that can be granted.
@@ -149,9 +149,6 @@ func (m *model) acquire(ss *modelSession, to api.SessionID, c *api.Command, cont
 			return r
 		}
 	}
-	if place := m.refusedPlace(c.Specs, c.Behalf == api.BehalfSelf && c.MinHold == 0 && c.Converts == 0); place > 0 {
-		return api.Refused(api.StatusGuarded, int(place)-1)
-	}
 	w := &modelWaiter{
 		sender: ss.id, seq: c.Seq, content: content, session: to, owner: c.Owner, key: c.Nonce, proof: c.Proof,
 		turn:  m.lastWaiter + 1,
@@ -176,7 +173,7 @@ func (m *model) acquire(ss *modelSession, to api.SessionID, c *api.Command, cont
 	case blocked > 0 && m.opposed(w):
 		return api.Refused(api.StatusDeadlock, blocked-1)
 	}
-	if blocked == 0 && !m.awaitsKey(w) {
+	if blocked == 0 {
 		r := m.grantAll(w)
 		m.completeDuplicates(w)
 		return r
@@ -184,8 +181,6 @@ func (m *model) acquire(ss *modelSession, to api.SessionID, c *api.Command, cont
 	m.lastWaiter = w.turn
 	if c.Wait > 0 {
 		w.deadline = m.now + api.Instant(c.Wait)
-	} else if c.Wait == 0 {
-		w.deadline, w.try = m.now+api.Instant(GuardWait), true
 	}
 	m.waiters = append(m.waiters, w)
 	for _, want := range w.wants {
@@ -233,7 +228,7 @@ func (m *model) grantAll(w *modelWaiter) api.Result {
 		return m.convert(w)
 	}
 	m.lastGrant++
-	g := &modelGrant{id: m.lastGrant, session: w.session, owner: w.owner, key: w.key, proof: w.proof, guard: w.guard}
+	g := &modelGrant{id: m.lastGrant, session: w.session, owner: w.owner, key: w.key, proof: w.proof}
 	r := api.Result{Status: api.StatusOK, Grant: g.id}
 	if w.session == w.sender {
 		g.seq = w.seq
@@ -241,7 +236,7 @@ func (m *model) grantAll(w *modelWaiter) api.Result {
 		r.Session = w.session
 	}
 	if w.maxHold > 0 {
-		g.own = m.now + api.Instant(w.maxHold)
+		g.until = m.now + api.Instant(w.maxHold)
 	}
 	places := []int{0} // of a key, which write has checked
 	if !g.byValue() {
@@ -259,9 +254,6 @@ func (m *model) grantAll(w *modelWaiter) api.Result {
 		m.inUse[want.Name] = true
 		if len(own) > 0 {
 			n.token = own[0].named(want.Name).token
-			if own[0].guard.turn != 0 {
-				g.guard = own[0].guard
-			}
 		} else {
 			m.lastToken++
 			n.token = m.lastToken
@@ -273,9 +265,7 @@ func (m *model) grantAll(w *modelWaiter) api.Result {
 		}
 	}
 	m.grants = append(m.grants, g)
-	g.setEnd()
 	r.Until = g.until
-	r.Since = g.guard.since
 	r.Rest = tokensOf(g.names[1:])
 	return r
 }
@@ -324,15 +314,20 @@ func (m *model) endWithMinHold(g *modelGrant) {
 			m.lastGrant++
 			m.lastToken++
 			kept := &modelGrant{
-				id: m.lastGrant, kept: true, owner: fmt.Sprint("min hold of grant ", g.id), own: until,
+				id: m.lastGrant, kept: true, owner: fmt.Sprint("min hold of grant ", g.id), until: until,
 				names: []grantedName{{LockSpec: n.LockSpec, token: m.lastToken}},
 			}
-			kept.setEnd()
 			m.grants = append(m.grants, kept)
 		} else {
 			m.wakeups = append(m.wakeups, modelWakeup{name: n.Name})
 		}
 	}
+}
+
+func (m *model) refuse(w *modelWaiter, why api.Status) {
+	m.withdraw(w)
+	m.wakeQueues(w.wants)
+	m.endWait(w, api.Result{Status: why})
 }
 
 func (m *model) withdraw(w *modelWaiter) {

@@ -160,7 +160,7 @@ func (m *model) sendBack(prefix string, first *modelWaiter) {
 // now, and that is opening for an earlier waiter. It reports whether there is one.
 func (m *model) holdBack(w *modelWaiter) (stopped bool) {
 	for _, want := range w.wants {
-		if !m.isInLine(w, want.Name) || m.guardsWant(&want) {
+		if !m.isInLine(w, want.Name) {
 			continue
 		}
 		gate := m.nextGate(w, want.Name, "")
@@ -191,15 +191,6 @@ func (m *model) pass(w *modelWaiter, want *api.LockSpec) {
 	w.gates[want.Name] = m.nextGate(w, want.Name, w.gates[want.Name])
 	if w.gates[want.Name] != "" {
 		return
-	}
-	if m.guardsWant(want) {
-		m.withdraw(w)
-		m.lastWaiter++
-		w.turn, w.since = m.lastWaiter, m.now
-		m.waiters = append(m.waiters, w)
-		for _, o := range m.waiters {
-			o.interrupted = o.interrupted || w.interrupted && o.sender == w.sender
-		}
 	}
 	m.inUse[want.Name] = true
 	m.wakeups = append(m.wakeups, modelWakeup{name: want.Name})

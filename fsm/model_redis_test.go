@@ -45,7 +45,7 @@ func (m *model) before(w *api.Write) *modelGrant {
 		return nil
 	}
 	g := all[0]
-	if g.session != 0 || g.kept || m.guardsWant(&g.names[0].LockSpec) || len(g.names) != 1 ||
+	if g.session != 0 || g.kept || len(g.names) != 1 ||
 		g.names[0].Mode != api.Exclusive || max(g.names[0].least, g.names[0].left) > m.now {
 		return nil
 	}
@@ -88,8 +88,6 @@ func (m *model) write(c *api.Command) api.Result {
 		case !w.Kind.HasKey(), w.Chained && w.Kind != api.WritePut:
 		case w.Chained && (len(m.queue(w.Name)) > 0 || m.isGated(w.Name)): // they precede a deleted key
 			return api.Refused(api.StatusBusy, i)
-		case w.Chained && m.guards(w.Name):
-			return api.Refused(api.StatusGuarded, i)
 		case w.Chained:
 		case w.Kind == api.WriteNothing && w.Token != 0:
 			first := m.firstHolder(w.Name)
@@ -103,8 +101,6 @@ func (m *model) write(c *api.Command) api.Result {
 		case !m.canGrant(0, ofValue(""), &want, m.lastWaiter+1), len(m.holders(w.Name)) > 0,
 			w.Kind == api.WritePut && (m.isGated(w.Name) || m.conflict(0, ofValue(""), &want).Status != 0):
 			return api.Refused(api.StatusBusy, i)
-		case w.Kind == api.WritePut && m.refusedPlace([]api.LockSpec{want}, false) > 0:
-			return api.Refused(api.StatusGuarded, i)
 		}
 	}
 	var put []grantedName
@@ -124,7 +120,7 @@ func (m *model) write(c *api.Command) api.Result {
 		case w.Kind == api.WriteDelete:
 			m.endGrant(key)
 		case w.Kind == api.WriteEnd, w.Kind == api.WritePut && key != nil && key.owner == ofValue(w.Value):
-			key.until, key.own = end, end
+			key.until = end
 		case w.Kind == api.WritePut:
 			want := []api.LockSpec{{Name: w.Name, Kind: api.KindLock, Mode: api.Exclusive}}
 			if key != nil {

@@ -101,24 +101,18 @@ func (m *model) endWait(w *modelWaiter, r api.Result) {
 // abandon withdraws an acquire that waits, releases one that was granted, and makes sure that one
 // that has not arrived will do nothing.
 func (m *model) abandon(ss *modelSession, target api.Seq) api.Result {
-	answer, abandoned := api.Result{Status: api.StatusOK}, api.Result{Status: api.StatusAbandoned}
+	abandoned := api.Result{Status: api.StatusAbandoned}
 	if w := m.waiter(ss.id, target); w != nil {
-		if m.mightBeFree(w) {
-			answer.Status = api.StatusUnconfirmed
-		}
 		m.withdraw(w)
 		m.wakeQueues(w.wants)
 	} else if g := m.grantOfAcquire(ss, target); g != nil {
 		m.void(g)
 	}
 	if e := ss.waitEvent(target); e != nil {
-		if e.Result.Status == api.StatusUnconfirmed {
-			answer.Status = api.StatusUnconfirmed
-		}
 		e.Result = abandoned
 	}
 	ss.answers[target], ss.done[target] = modelResponse{result: abandoned}, true
-	return answer
+	return api.Result{Status: api.StatusOK}
 }
 
 // grantOfAcquire returns the grant of an acquire, or nil. A grant on behalf of another session is

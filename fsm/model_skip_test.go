@@ -45,7 +45,7 @@ func (m *model) skippedWants() map[*api.LockSpec]bool {
 	all := make(map[*api.LockSpec]bool)
 	for _, w := range m.waiters {
 		for i := range w.wants {
-			all[&w.wants[i]] = m.isAbsent(w) && !m.guardsWant(&w.wants[i])
+			all[&w.wants[i]] = m.isAbsent(w)
 		}
 	}
 	return all
@@ -77,7 +77,7 @@ func (m *model) isAbsent(w *modelWaiter) bool {
 
 // isSkipped reports whether later requests for a name overtake a waiter.
 func (m *model) isSkipped(w *modelWaiter, want *api.LockSpec) bool {
-	return m.isAbsent(w) && !m.guardsWant(want) || m.rejoining[want] || m.yields(w, want)
+	return m.isAbsent(w) || m.rejoining[want] || m.yields(w, want)
 }
 
 // yields reports whether a waiter's limit is at most half of every holder's and is in its way,

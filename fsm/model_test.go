@@ -26,7 +26,6 @@ type model struct {
 	wakeups     []modelWakeup
 	outcomes    []api.Outcome
 	rejoining   map[*api.LockSpec]bool // still skipped while a session returns
-	guarded     []string               // prefixes
 	values      map[string]modelValue
 	inUse       map[string]bool // names that block the prefixes above them: see settle
 }
@@ -67,8 +66,6 @@ type modelGrant struct {
 	key     api.Nonce
 	proof   uint64
 	until   api.Instant
-	own     api.Instant // the end of its MaxHold
-	guard   modelKey
 	kept    bool          // the remainder of a MinHold
 	names   []grantedName // in the order of the acquire
 	former  *modelGrant   // which it has upgraded
@@ -99,10 +96,7 @@ type modelWaiter struct {
 	minHold     api.Duration
 	deadline    api.Instant
 	since       api.Instant
-	try         bool     // it only waits for the key of a guarded name
-	interrupted bool     // its session was disconnected meanwhile
-	denied      bool     // another client had the key
-	guard       modelKey // that was written for it
+	interrupted bool // its session was disconnected meanwhile
 	within      []api.GrantID
 	gates       map[string]string // by name: the prefix at which it is stopped
 }
@@ -182,13 +176,7 @@ func (m *model) expireOne() bool {
 		}
 	}
 	for _, w := range m.waiters {
-		offer(due{w.deadline, 1, uint64(w.turn)}, func() {
-			if m.mightBeFree(w) {
-				m.refuse(w, api.StatusUnconfirmed)
-			} else {
-				m.refuse(w, api.StatusTimeout)
-			}
-		})
+		offer(due{w.deadline, 1, uint64(w.turn)}, func() { m.refuse(w, api.StatusTimeout) })
 	}
 	for _, g := range m.grants {
 		offer(due{g.until, 2, uint64(g.id)}, func() {
@@ -225,17 +213,8 @@ func (m *model) applyCommand(c *api.Command, pos int) {
 	case api.OpOpen:
 		answer(m.open(c))
 		return
-	case api.OpGuard:
-		answer(api.Result{Status: api.StatusOK})
-		m.setGuarded(c)
-		return
 	case api.OpDisconnect:
 		answer(m.disconnect(c))
-		return
-	case api.OpConfirm:
-		slot := len(m.outcomes)
-		answer(api.Result{})
-		m.outcomes[slot].Result.Status = m.confirm(c)
 		return
 	default:
 	}
@@ -385,11 +364,10 @@ func (m *model) execute(ss *modelSession, c *api.Command, content string) api.Re
 	}
 	r := api.Result{Status: api.StatusOK, Grant: g.id, Token: g.first().token}
 	if c.Op == api.OpExtend {
-		if g.own != 0 {
-			g.own = max(g.own, m.now+api.Instant(c.MaxHold))
+		if g.until != 0 {
+			g.until = max(g.until, m.now+api.Instant(c.MaxHold))
 		}
-		g.setEnd()
-		r.Until, r.Since = g.until, g.guard.since
+		r.Until = g.until
 		return r
 	}
 	if c.Void {

@@ -44,9 +44,9 @@ func (m *model) printName(b *strings.Builder, name string) {
 			count = len(m.hold(name, g.session, g.owner))
 		}
 		n := g.named(name)
-		holds = append(holds, fmt.Sprintf(" s%d/%s %d:%d %d x%d turn %d %d",
+		holds = append(holds, fmt.Sprintf(" s%d/%s %d:%d %d x%d",
 			g.session, strings.TrimPrefix(g.owner, ofValue("")),
-			n.Mode, n.Permits, n.token, count, g.guard.turn, g.guard.since))
+			n.Mode, n.Permits, n.token, count))
 		i += count
 	}
 	limit := api.Permits(0) // without a hold, it is left from an earlier one
@@ -58,7 +58,7 @@ func (m *model) printName(b *strings.Builder, name string) {
 	fmt.Fprintf(b, "%s %d of %d, %d+%d:%s", name, declared.Kind, limit, len(holds), len(waiters), strings.Join(holds, ""))
 	for _, w := range waiters {
 		want := w.want(name)
-		fmt.Fprintf(b, " < s%d/%s %d:%d turn %d %v", w.session, w.owner, want.Mode, want.Permits, w.turn, w.denied)
+		fmt.Fprintf(b, " < s%d/%s %d:%d turn %d", w.session, w.owner, want.Mode, want.Permits, w.turn)
 	}
 	b.WriteByte('\n')
 }
@@ -72,11 +72,10 @@ func locksOf(v *View) string {
 		}
 		fmt.Fprintf(&b, "%s %d of %d, %d+%d:", l.Name, l.Kind, l.Limit, l.Holds, l.Waits)
 		for _, h := range l.Holders {
-			fmt.Fprintf(&b, " s%d/%s %d:%d %d x%d turn %d %d", h.Session, h.Owner, h.Mode, h.Permits, h.Token, h.Count,
-				h.Turn, h.Since)
+			fmt.Fprintf(&b, " s%d/%s %d:%d %d x%d", h.Session, h.Owner, h.Mode, h.Permits, h.Token, h.Count)
 		}
 		for _, w := range l.Waiters {
-			fmt.Fprintf(&b, " < s%d/%s %d:%d turn %d %v", w.Session, w.Owner, w.Mode, w.Permits, w.Turn, w.Denied)
+			fmt.Fprintf(&b, " < s%d/%s %d:%d turn %d", w.Session, w.Owner, w.Mode, w.Permits, w.Turn)
 		}
 		b.WriteByte('\n')
 	}
@@ -94,7 +93,7 @@ func (m *model) session(ss *modelSession) string {
 			for i := range names {
 				names[i].least, names[i].left = 0, 0 // which are not shown
 			}
-			fmt.Fprintf(&b, "g%d #%d/%s %d %d: %v\n", g.id, g.seq, g.owner, g.until, g.guard.since, names)
+			fmt.Fprintf(&b, "g%d #%d/%s %d: %v\n", g.id, g.seq, g.owner, g.until, names)
 		}
 	}
 	own := slices.SortedFunc(slices.Values(m.waiters), func(a, b *modelWaiter) int { return cmp.Compare(a.seq, b.seq) })
@@ -123,7 +122,7 @@ func sessionOf(s *State, id api.SessionID) string {
 			}
 			names = append(names, grantedName{LockSpec: spec, token: row.token})
 		}
-		fmt.Fprintf(&b, "g%d #%d/%s %d %d: %v\n", g.id, g.seq, g.owner, g.until, g.basis(), names)
+		fmt.Fprintf(&b, "g%d #%d/%s %d: %v\n", g.id, g.seq, g.owner, g.until, names)
 	}
 	for w := range from(s.parked, &waiter{request: request{sender: id}}) {
 		if w.sender == id && w.session == id {

@@ -38,11 +38,11 @@ package fsm
 //	hook       Keeps a feature's records: see hooks.go. It never begins or ends a hold, or lowers
 //	           the token counter. If it ends a wait, it wakes the queue.
 //	veto       A hook that can refuse or delay a request, but never grant one. The feature wakes
-//	           the queue when the delay ends, except that OpConfirm itself grants a guarded name.
+//	           the queue when the delay ends.
 //
 // Timings and the methods named note* only report. A quota can refuse a request or end a session.
 //
-// Other features also grant, and each has its own check for I1: convert, confirm, writeKey,
+// Other features also grant, and each has its own check for I1: convert, writeKey,
 // etcdLocks.Enter, keepHold, carry and passerFor. Their holds are counted like any other, so they
 // exclude a plain request.
 

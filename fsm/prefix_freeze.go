@@ -94,11 +94,11 @@ func (s *State) frozenGate(e *queueEntry) string {
 
 // followsStopped reports whether an entry must follow the earlier waiters at a gate, which a freeze
 // might have held back before it gave up. That applies while the gate opens, and always to an etcd
-// client (I11). A guarded name's waiters would circle forever, since passing gives them a new turn.
+// client (I11).
 func (s *State) followsStopped(gate string, e *queueEntry) bool {
 	first, found := s.firstStop(gate)
 	//fault:thaw-loses-order true
-	if !found || first.turn > e.waiter.turn || s.guardsSpec(e.spec) {
+	if !found || first.turn > e.waiter.turn {
 		return false
 	}
 	return e.waiter.isEtcdKey() || !s.isClosed(gate, s.prefixLock(gate), first.turn)

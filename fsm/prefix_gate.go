@@ -241,10 +241,7 @@ func (s *State) approach(w *waiter) {
 func (s *State) arrive(e *queueEntry) {
 	l := s.useLock(e.spec)
 	s.noteLine(l)
-	switch {
-	case s.guardsSpec(e.spec):
-		s.renumber(e.waiter)
-	case !s.reenters(l, &e.waiter.holder, e.spec.Mode) && !s.isSkipped(l, e.waiter):
+	if !s.reenters(l, &e.waiter.holder, e.spec.Mode) && !s.isSkipped(l, e.waiter) {
 		s.joinLine(e)
 	}
 	s.wakeQueue(l.name)
@@ -271,4 +268,16 @@ func codeStop(x *codec.Coder[[]byte], t *stop) {
 	if x.Reads && !x.Bad {
 		t.prefix = t.name[:size]
 	}
+}
+
+// renumbered withdraws a waiter, and returns a copy with the next turn that is in no queue yet.
+func (s *State) renumbered(w *waiter) *waiter {
+	s.withdraw(w, api.StatusQueued)
+	s.lastWaiter++
+	if ss := s.session(w.sender); ss != nil && w.turn <= ss.lastInterrupted {
+		s.own(ss).lastInterrupted = s.lastWaiter // this also marks its later waits, which is harmless
+	}
+	again := *w // w might be in a View
+	again.turn, again.since = s.lastWaiter, s.now
+	return &again
 }

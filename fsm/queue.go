@@ -18,8 +18,6 @@ type waiter struct {
 	since    api.Instant
 	deadline api.Instant // when the wait times out; 0 means never
 	timer    *timer      // derived
-	try      bool        // a non-blocking acquire, waiting only for a guarded name's key
-	denied   bool        // another client held its guarded name's key
 }
 
 // A queueEntry is a waiter's entry in one name's queue.
@@ -65,8 +63,7 @@ func (w *waiter) isEtcdKey() bool { return w.kind == holderKey }
 // ofSession reports whether w waits for the session that sent the acquire.
 func (w *waiter) ofSession() bool { return !w.onBehalf() && !w.isEtcdKey() }
 
-// park appends an acquire to the queues of its names. A non-blocking acquire is parked only to wait
-// for a guarded name's key.
+// park appends an acquire to the queues of its names.
 func (s *State) park(r request, specs []api.LockSpec, wait api.Duration, hash uint64) api.Result {
 	s.lastWaiter++
 	r.owner, r.turn = r.keptOwner(), s.lastWaiter
@@ -78,11 +75,8 @@ func (s *State) park(r request, specs []api.LockSpec, wait api.Duration, hash ui
 			s.stopAtGate(w, w.specs[i].Name, "") // veto
 		}
 	}
-	switch {
-	case wait > 0:
+	if wait > 0 {
 		w.deadline = s.now.Add(wait)
-	case wait == 0:
-		w.deadline, w.try = s.now.Add(GuardWait), true
 	}
 	return api.Queued(s.joinQueues(w))
 }

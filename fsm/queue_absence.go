@@ -17,8 +17,8 @@ import (
 // and only once. A lost report costs the idle time. A node that still serves the session undoes a
 // wrong one by attaching it again. If the node itself dies, the leader sends the reports.
 //
-// Two kinds of queue are also ordered outside the state machine, so their waiters are never
-// skipped: those that etcd clients see (I11), and those of guarded names.
+// A queue that is shown in the keyspace is also ordered there (I11), so its waiters are never
+// skipped.
 //
 // The deadlock search for a new request assumes that a disconnected waiter returns. The audit waits
 // until it has.
@@ -54,11 +54,8 @@ func (c *content) isSkipped(l *lock, w *waiter) bool {
 	if l.shown {
 		return false
 	}
-	return c.isAbsent(w) && (l.kind == api.KindPrefix || c.maySkip(l.name))
+	return c.isAbsent(w)
 }
-
-// maySkip reports whether a name's absent waiters are skipped while no etcd client sees them.
-func (c *content) maySkip(name string) bool { return !c.guards(name) }
 
 // updateSkipping updates a queue entry after its lock has been shown to etcd clients, or hidden.
 func (s *State) updateSkipping(e *queueEntry) {

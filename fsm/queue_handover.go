@@ -49,7 +49,7 @@ func (s *State) grantQueue(name string) {
 			break
 		}
 		if !s.holdBack(w) { // veto
-			s.grantWaiter(w, name, nil)
+			s.grantWaiter(w, name)
 		}
 		if s.isSpent() {
 			s.wakeQueue(name)
@@ -80,9 +80,7 @@ func (s *State) grantable(w *waiter) bool {
 	}
 	mayLack := len(w.specs) - w.needed(len(w.specs))
 	for i := range w.specs {
-		spec := &w.specs[i]
-		admitted, _ := s.checkSpec(&w.request, spec)
-		if !admitted || s.needsKey(&w.request, spec) { // veto
+		if admitted, _ := s.checkSpec(&w.request, &w.specs[i]); !admitted {
 			mayLack--
 			if mayLack < 0 {
 				return false
@@ -104,9 +102,8 @@ func (s *State) mayStart(w *waiter) bool {
 	return true
 }
 
-// grantWaiter grants w, and wakes its queues except checked, which the caller handles. key is the
-// guard of a guarded name, or nil if w re-enters it.
-func (s *State) grantWaiter(w *waiter, checked string, key *guard) {
+// grantWaiter grants w, and wakes its queues except checked, which the caller handles.
+func (s *State) grantWaiter(w *waiter, checked string) {
 	if why := s.mayRun(w.run); why != 0 { // veto
 		s.refuseWaiter(w, why)
 		return
@@ -123,7 +120,7 @@ func (s *State) grantWaiter(w *waiter, checked string, key *guard) {
 		}
 	}
 	s.timings.Waits = append(s.timings.Waits, s.now.Sub(w.since))
-	given := s.grantAll(specs, &w.request, key, 0)
+	given := s.grantAll(specs, &w.request, 0)
 	given.Include(which)
 	s.endWait(w, given)
 	s.completeDuplicates(s.session(w.session), w.key) // hook

@@ -328,8 +328,7 @@ func (h *history) drain() {
 	h.finishBacklog()
 	h.s.budget, h.ballast = standardSteps, quota.Use{}
 	h.apply(0, h.recovery...)
-	h.apply(h.s.spanTo(max(h.s.now, h.s.GracePeriodEnd())), h.node.open(h.nonce(), api.TTLMax),
-		api.Command{Op: api.OpGuard, Nonce: h.nonce()})
+	h.apply(h.s.spanTo(max(h.s.now, h.s.GracePeriodEnd())), h.node.open(h.nonce(), api.TTLMax))
 	force := func(session api.SessionID, specs ...api.LockSpec) {
 		c := h.node.command(api.OpForce)
 		c.For, c.Specs = session, specs

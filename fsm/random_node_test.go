@@ -87,41 +87,6 @@ func (g *generator) chainedWrite(before *api.Write) api.Write {
 	return w
 }
 
-// mirror adds commands about guarded names: mostly what a mirror would report for the current
-// holders and waiters, and sometimes a stale report or one for another turn.
-func (g *generator) mirror() {
-	if !g.has(withGuards) {
-		return
-	}
-	if g.oneIn(20) || len(g.s.guarded) == 0 && g.uses(withGuards, 6) {
-		c := api.Command{Op: api.OpGuard, Nonce: g.nonce()}
-		for _, prefix := range anyOf(g, []string{"a"}, []string{"ab", "a/b/"}, []string{"b"}, []string{"b", "y"}, nil) {
-			c.Specs = append(c.Specs, api.LockSpec{Name: prefix})
-		}
-		g.queue = append(g.queue, c)
-	}
-	for range g.intN(4) {
-		name := g.name("a", "b", "ab")
-		if !g.s.guards(name) && !g.oneIn(10) {
-			continue
-		}
-		c := api.Command{Op: api.OpConfirm, Nonce: g.nonce(), Specs: []api.LockSpec{{Name: name}}}
-		c.Turn = g.s.lastWaiter + 2 - min(g.s.lastWaiter+1, api.WaiterID(g.intN(20)))
-		if held := g.s.firstHold(name); held != nil && !g.oneIn(4) {
-			c.Turn = max(1, held.turn())
-		}
-		if !g.oneIn(3) {
-			g.s.walkQueue(new(queueProbe), name, func(e *queueEntry) bool {
-				c.Turn = e.waiter.turn
-				return g.oneIn(3)
-			})
-		}
-		c.Since = max(0, g.s.now.Add(anyOf(g, 0, 0, 0, -api.Second, -4*api.Second, 1)))
-		c.MaxHold = anyOf(g, 4*api.Second, 4*api.Second, 10*api.Second, api.Second, 0)
-		g.queue = append(g.queue, c)
-	}
-}
-
 func (g *generator) jobName() string { return anyOf(g, "job", "job", "job", "other", "third") }
 
 // tick returns a tick as a node has evaluated it. A few have another schedule, or are wrong.

@@ -139,7 +139,7 @@ func checkTries(s *State) error {
 		return nil
 	}
 	for w := range s.parked.Ascend {
-		waits := !w.awaitsRecall || s.disconnectionOf(w.sender) != nil || s.guards(w.specs[0].Name)
+		waits := !w.awaitsRecall || s.disconnectionOf(w.sender) != nil
 		for h := range s.cached.Ascend {
 			waits = waits || slices.ContainsFunc(w.specs, func(o api.LockSpec) bool {
 				return o.Name == h.name || o.Covers(h.name)

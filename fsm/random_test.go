@@ -29,7 +29,6 @@ const (
 	withRedisKeys
 	withValues
 	withForces
-	withGuards
 	withDisconnects
 	withFloors
 
@@ -119,8 +118,8 @@ func newGenerator(d dice, s *State, required, optional feature) *generator {
 		eighths /= 2
 	}
 	for f := feature(1); f < featuresEnd; f *= 2 {
-		const obstructive = withGuards | withTinyQuotas // they reject much of what other features need
-		if optional&f != 0 && g.intN(8) >= 8-eighths && (f&obstructive == 0 || g.oneIn(2)) {
+		// Tiny quotas reject much of what other features need.
+		if optional&f != 0 && g.intN(8) >= 8-eighths && (f != withTinyQuotas || g.oneIn(2)) {
 			g.on |= f
 			if g.oneIn(8) {
 				g.favored |= f
@@ -194,7 +193,6 @@ func (g *generator) entry() *Entry {
 		seq, _, _ := g.s.GrantedAfter(id, 0)
 		g.queue = append(g.queue, api.Command{Op: api.OpReclaim, Nonce: g.nonce(), For: id, Target: max(seq, 1)})
 	}
-	g.mirror()
 	g.connections()
 	g.etcd.act()
 	for range g.intN(g.batch + 1) {

@@ -85,7 +85,7 @@ func (s *State) holdBefore(w *api.Write) *grant {
 	}
 	g = l.holders.one
 	plain := g.kind == holderClient && g.session == api.ReservedSession && g.mode == api.Exclusive &&
-		g.keptUntil(api.StatusOK) <= s.now && (l.kind == api.KindPrefix || !s.guards(w.Name))
+		g.keptUntil(api.StatusOK) <= s.now
 	if !plain || len(s.namesOf(g.session, g.id)) > 1 {
 		return nil
 	}
@@ -135,8 +135,6 @@ func (s *State) checkWrite(w *api.Write) api.Result {
 		return api.Result{Status: api.StatusBusy}
 	case s.isGated(w.Name) && !s.passesGates(w, l):
 		return api.Result{Status: api.StatusBusy}
-	case s.guards(w.Name):
-		return api.Result{Status: api.StatusGuarded}
 	}
 	return api.Result{}
 }
@@ -167,9 +165,6 @@ func (s *State) checkChained(w *api.Write) api.Result {
 	if l := s.lock(w.Name); l != nil && (l.waiting > 0 || s.hasGuest(w.Name)) || s.isGated(w.Name) {
 		return api.Result{Status: api.StatusBusy}
 	}
-	if s.guards(w.Name) {
-		return api.Result{Status: api.StatusGuarded}
-	}
 	return api.Result{}
 }
 
@@ -192,7 +187,7 @@ func (s *State) writeKey(w *api.Write) api.Token {
 		s.endGrant(g, api.StatusOK)
 	case w.Kind == api.WriteEnd,
 		w.Kind == api.WritePut && !w.NewToken && g != nil && g.kind == holderValue && g.owner == w.Value:
-		s.moveEnd(g, s.endAfter(ttl), nil)
+		s.moveEnd(g, s.endAfter(ttl))
 	case w.Kind == api.WritePut:
 		next, kind := holder{api.ReservedSession, holderValue, w.Value}, api.KindLock
 		if g != nil {
@@ -200,7 +195,7 @@ func (s *State) writeKey(w *api.Write) api.Token {
 			s.endValue(g, next)
 		}
 		return s.grantAll([]api.LockSpec{{Name: w.Name, Kind: kind, Mode: api.Exclusive}},
-			&request{holder: next, identity: s.chargedTo, maxHold: ttl}, nil, 0).Token
+			&request{holder: next, identity: s.chargedTo, maxHold: ttl}, 0).Token
 	}
 	return 0
 }

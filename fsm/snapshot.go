@@ -185,7 +185,6 @@ func codeContent(x *codec.Coder[[]byte], c *content) {
 		codec.Number(x, &c.recent[i].Index)
 		codec.Fixed(x, &c.recent[i].Hash)
 	}
-	codec.Texts(x, &c.guarded, api.SpecsMax, api.NameSizeMax)
 	c.recovery.code(x)
 	codeReservations(x, &c.reservations)
 }
@@ -268,12 +267,6 @@ func (ids *identityTable) codeGrant(x *codec.Coder[[]byte], g *grant) {
 	codec.Number(x, &t.minUntil)
 	codec.Number(x, &t.inheritedMin)
 	codec.Number(x, &t.span)
-	if codec.Optional(x, &t.guard) {
-		codec.Number(x, &t.guard.turn)
-		codec.Number(x, &t.guard.since)
-		codec.Number(x, &t.guard.until)
-		codec.Number(x, &t.guard.own)
-	}
 	codec.Number(x, &g.limit)
 	if codec.Optional(x, &t.former) {
 		codec.Number(x, &t.former.id)
@@ -304,8 +297,6 @@ func (ids *identityTable) codeWaiter(x *codec.Coder[[]byte], w *waiter) {
 	for i := range codec.Length(x, &w.specs, api.SpecsMax) {
 		api.CodeSpec(x, &w.specs[i])
 	}
-	x.Flag(&w.try)
-	x.Flag(&w.denied)
 	codec.Number(x, &w.need)
 	codec.Number(x, &w.converts)
 	api.CodeRefs(x, &w.within)

@@ -289,8 +289,7 @@ func (s *State) loadWaiter(w *waiter) bool {
 			return false
 		}
 	}
-	if w.try && w.denied || (w.sender == api.ReservedSession) != (w.kind == holderKey) || !s.isKnown(w.sender) ||
-		!s.isKnown(w.session) ||
+	if (w.sender == api.ReservedSession) != (w.kind == holderKey) || !s.isKnown(w.sender) || !s.isKnown(w.session) ||
 		s.waiter(w.sender, w.seq) != nil || len(w.specs) == 0 {
 		return false
 	}

@@ -92,9 +92,8 @@ type content struct {
 	// reservedUntil is the time up to which blocks have used the rate of tokens: see reserveTokens.
 	reservedUntil api.Instant
 
-	guarded  []string // prefixes of guarded names; replaced, never modified
-	prefixes int      // derived: prefix locks plus stops
-	used     bool     // see acceptsRecovery
+	prefixes int  // derived: prefix locks plus stops
+	used     bool // see acceptsRecovery
 	recovery recovery
 	winding  windDown
 	audit    audit

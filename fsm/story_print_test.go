@@ -14,10 +14,6 @@ import (
 func printState(b *strings.Builder, s *State) {
 	fmt.Fprintf(b, "-- entry %d, term %d, time %s, last token %s\n",
 		s.applied, s.term, instant(s.now), token(s.lastToken))
-	printList(b, "guarded: ", " ", s.guarded)
-	if len(s.guarded) > 0 {
-		b.WriteByte('\n')
-	}
 	if s.AwaitsBackup() {
 		b.WriteString("awaits its backup\n")
 	}
@@ -129,20 +125,14 @@ func printHolders(b *strings.Builder, s *State, l *lock) {
 				b.WriteByte(';')
 			}
 			fmt.Fprintf(b, " s%d%s%s %s", g.session, g.holder().print(), mode(g.mode, g.permits), token(g.token))
-			if g.guard != nil {
-				fmt.Fprintf(b, " turn %d", g.turn())
-			}
 		}
-		grants = append(grants, "g"+g.id.String()+until(g.until)+since(g.basis())+s.listenerOf(g).print())
+		grants = append(grants, "g"+g.id.String()+until(g.until)+s.listenerOf(g).print())
 		last = g
 		return true
 	})
 	printList(b, " by ", ", ", grants)
 	s.walkQueue(new(queueProbe), l.name, func(e *queueEntry) bool {
 		w, turn := e.waiter, ""
-		if s.guardsSpec(e.spec) {
-			turn = fmt.Sprintf(" turn %d", w.turn)
-		}
 		if gate, _ := s.stoppedAt(l.name, w.turn); gate != "" {
 			turn += " stopped at " + gate
 		}
@@ -238,7 +228,6 @@ func printResult(b *strings.Builder, r *api.Result, applied api.Index) {
 		{r.Token != 0, "token", token(r.Token)},
 		{r.Rest != "", "and", tokens(r.Rest)},
 		{r.Until != 0, "until", instant(r.Until)},
-		{r.Since != 0, "since", instant(r.Since)},
 		{r.Count != 0, "count", strconv.Itoa(int(r.Count))},
 		{r.Raw().Position != 0, "place", strconv.Itoa(int(r.Raw().Position))},
 		{r.Raw().Value != 0, "value", strconv.FormatUint(r.Raw().Value, 10)},
@@ -373,13 +362,6 @@ func until(i api.Instant) string {
 		return ""
 	}
 	return " until " + instant(i)
-}
-
-func since(i api.Instant) string {
-	if i == 0 {
-		return ""
-	}
-	return " since " + instant(i)
 }
 
 func instant(i api.Instant) string { return time.Duration(i).String() }

@@ -72,7 +72,6 @@ func ParseWith(
 //fault:restore-drops-holds
 //fault:carried-hold-never-ends
 //fault:reported-hold-is-withdrawn
-//fault:revoked-name-is-freed-early
 func TestStories(t *testing.T) { runStories(t, false) }
 
 // TestStoriesAcrossRestore runs each storybook again. It encodes and decodes every entry, and

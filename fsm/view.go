@@ -84,18 +84,11 @@ func (v *View) Keyspace() *keyspace.View {
 	return &keys
 }
 
-// Guarded returns the prefixes of guarded names, as set by the last OpGuard. The caller must not
-// modify the slice.
-func (v *View) Guarded() []string { return v.guarded }
-
 // Lock returns the state of one name. If the name is idle, Kind is 0 and the lists are empty.
 func (v *View) Lock(name string) api.LockView {
 	l := v.show(name, api.ListedMax, math.MaxInt)
 	l.WaitChain, l.Stored = v.WaitChain(name), v.storedOf(name)
 	l.Overlaps = v.overlaps(name, l.Kind)
-	if first := v.headOfLine(name); first != nil && v.guardsSpec(first.spec) {
-		l.NextTurn = first.waiter.turn
-	}
 	return l
 }
 
@@ -174,7 +167,6 @@ func (v *View) holders(l *lock, listed, counted int) []api.HolderView {
 		shown := api.HolderView{
 			Session: g.session, Label: label, Identity: g.identity.Title(), Owner: by.shown(), Mode: g.mode, Permits: g.permits,
 			Count: 1, Token: g.token, Held: v.now.Sub(g.since), Expires: ends.Sub(v.now),
-			Turn: g.turn(), Since: g.basis(),
 		}
 		shown.ByValue = g.kind == holderValue
 		if shown.ByValue {
@@ -211,7 +203,7 @@ func (v *View) showWaiter(e *queueEntry, position uint32) api.WaiterView {
 	label, _ := v.client(&w.holder)
 	return api.WaiterView{
 		Session: w.session, Label: label, Owner: w.shown(), Mode: e.spec.Mode, Permits: e.spec.Permits,
-		Position: position, Waiting: v.now.Sub(w.since), Turn: w.turn, Denied: w.denied,
+		Position: position, Waiting: v.now.Sub(w.since), Turn: w.turn,
 		Disconnected: v.disconnectionOf(w.sender) != nil, Within: sessionsOf(w.within),
 	}
 }

@@ -32,9 +32,8 @@ func (v *View) listFirstInLine(l *lock, shown *api.LockView) {
 type Delay struct {
 	Waiter api.WaiterView
 	// Availability is the name's, for this waiter. If the name is not taken, the waiter is
-	// disconnected, lacks the key of a Guarded name, or needs other names too.
+	// disconnected, or needs other names too.
 	Availability api.Availability
-	Guarded      bool
 	// Patient means that the request is like a campaign in an election: it is for this one mutex,
 	// has no timeout, is not a job's run or a manual hold, and keeps no other lock held
 	// (Command.Within, Command.Detect).
@@ -52,7 +51,7 @@ func (b BriefView) FirstDelay(name string) (Delay, bool) {
 	l.Overlaps = slices.DeleteFunc(l.Overlaps, func(o api.LockView) bool {
 		return api.IsBelow(name, o.Name) && o.Name != gate
 	})
-	d := Delay{Waiter: b.of.showWaiter(e, 1), Availability: l.Obstacle(l.Kind), Guarded: b.of.guardsSpec(e.spec)}
+	d := Delay{Waiter: b.of.showWaiter(e, 1), Availability: l.Obstacle(l.Kind)}
 	w := e.waiter
 	d.Patient = len(w.specs) == 1 && e.spec.Kind == api.KindLock && e.spec.Mode == api.Exclusive &&
 		w.deadline == 0 && !w.run.isScheduled() && w.manual == nil && len(w.within) == 0 && !w.detect

@@ -29,7 +29,7 @@ func (s *State) noteGrant(kind api.ChangeKind, g *grant, why api.Status) {
 			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: g.name, Session: g.session, Label: s.labelOf(g.session),
 			Owner: g.holder().shown(), ByValue: g.kind == holderValue,
 			Mode: g.mode, Permits: g.permits, Grant: g.id, Token: g.token, Until: g.until,
-			Turn: g.turn(), Prefix: s.prefixes > 0 && s.holdsPrefix(g),
+			Prefix: s.prefixes > 0 && s.holdsPrefix(g),
 		})
 		if g.session == api.ReservedSession {
 			last := &s.changes[len(s.changes)-1]

@@ -63,7 +63,7 @@ func (f *follower) compare(s *State, keptWith map[api.GrantID]api.Token) error {
 		want.held[fmt.Sprintf("%d %q", g.id, g.name)] = api.Change{
 			Kind: api.ChangeGranted, Reason: api.StatusOK, Name: g.name, Session: g.session, Owner: owner,
 			ByValue: g.kind == holderValue,
-			Mode:    g.mode, Permits: g.permits, Grant: g.id, Token: g.token, Until: g.until, Turn: g.turn(),
+			Mode:    g.mode, Permits: g.permits, Grant: g.id, Token: g.token, Until: g.until,
 		}
 		return true
 	})

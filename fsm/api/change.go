@@ -14,7 +14,7 @@ const (
 	// ChangeQueued: a waiter has joined the queue.
 	ChangeQueued
 	// ChangeLeft: a waiter has left the queue; Reason is StatusOK if it was granted, and
-	// StatusQueued if it rejoins with a new turn (see fsm.State.renumber).
+	// StatusQueued if it rejoins with a new turn (see fsm.State.renumbered).
 	ChangeLeft
 	// ChangeMessage: a Redis client has published Message on the channel Name. No lock has changed.
 	ChangeMessage
@@ -63,7 +63,7 @@ type Change struct {
 	Grant GrantID  // of a grant
 	Token Token    // of a cached grant: the first of its block, until OpKeep replaces it
 	Until Instant  // when MaxHold ends it; 0 means never
-	Turn  WaiterID // of a wait: its arrival order; of a guarded grant: its former wait's
+	Turn  WaiterID // of a wait: its arrival order
 
 	Message string // of a ChangeMessage: any bytes, never truncated
 }

@@ -110,16 +110,11 @@ func (c *Command) codeOperands(x *codec.Coder[string]) {
 		c.codeBehalf(x)
 	case OpAbandon:
 		codec.Number(x, &c.Target)
-	case OpGuard, OpRecall:
+	case OpRecall:
 		c.codeNames(x)
 	case OpKeep:
 		codec.Number(x, &c.Grant)
 		codec.Number(x, &c.Token)
-	case OpConfirm:
-		c.codeNames(x)
-		codec.Number(x, &c.Turn)
-		codec.Number(x, &c.Since)
-		codec.Number(x, &c.MaxHold)
 	case OpKeyspace:
 		x.Text(&c.Body, KeyspaceSizeMax)
 		codec.Number(x, &c.Expires)

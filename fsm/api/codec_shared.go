@@ -98,7 +98,6 @@ func (r *Result) code(x *codec.Coder[[]byte]) uint64 {
 		codec.Number(x, &r.Limit)
 		codec.Number(x, &r.Term)
 		x.Flag(&r.Interrupted)
-		codec.Number(x, &r.Since)
 		x.Text((*string)(&r.Rest), (WritesMax-1)*binary.MaxVarintLen64) // an OpWrite has the most tokens
 		x.Text(&r.body, math.MaxInt32)
 	}

@@ -138,11 +138,9 @@ type Command struct {
 	// sets it, and never trusts the client's value. It never decides who holds a lock.
 	Clock WallTime
 
-	// Keys and values: OpStore, OpKeyspace, OpConfirm, OpWrite.
+	// Keys and values: OpStore, OpKeyspace, OpWrite.
 
 	Body   string
-	Turn   WaiterID // the waiter for a guarded name, or its hold's former waiter
-	Since  Instant
 	Writes []Write
 	// Reserve gives the sender's next write to a key priority over other sessions for
 	// fsm.ReservationTime, if that key is not as expected (StatusBusy).

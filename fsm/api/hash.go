@@ -148,7 +148,6 @@ func (r *Result) hash(h uint64) uint64 {
 		if r.Interrupted {
 			h = codec.Mix(h, 1)
 		}
-		h = codec.Mix(h, uint64(r.Since))
 		h = codec.MixString(h, string(r.Rest))
 		h = codec.MixString(h, r.body)
 	}

@@ -76,9 +76,6 @@ const (
 	// lasts for a tenth of a second of constant use, so the round trips for the next one cost
 	// little.
 	BlockMin, BlockMax = 16, 1 << 20
-	// GuardHoldMax bounds how long an OpConfirm is valid. Clients remember their send times for
-	// that long.
-	GuardHoldMax = 60 * Second
 	// TTLMin allows for three renewals over a network.
 	TTLMin = 500 * Millisecond
 	// TTLMax is the longest that a crashed client can hold its locks.
@@ -128,7 +125,6 @@ const (
 	LimitSecret
 	LimitKeyBytes
 	LimitValue
-	LimitGuardHold
 	LimitKeyspace
 	LimitMinHold
 	LimitWithin
@@ -164,7 +160,6 @@ var limitNames = [limitEnd]string{
 	LimitPermits:        "permits: 1..limit of a semaphore, 0 of a lock",
 	LimitKeyBytes:       "values of all keys: 256 MiB",
 	LimitValue:          "value of a key: at most 32 KiB",
-	LimitGuardHold:      "validity of a confirmation: at most 60s",
 	LimitKeyspace:       "writes per request: well formed, at most 128 KiB and 1024 keys",
 	LimitWithin:         "enclosing grants per acquire: 64",
 	LimitMinHold:        "min hold: 0..8760h, and not above max hold",

@@ -51,7 +51,7 @@ const (
 	//	options  MinHold, Within, Converts, HoldKey, Manual, Need, MaxWaiters, Cache, Salt, Detect,
 	//	         Notify, Job, Clock
 	//	behalf   Behalf, Nonce, Expires, Proof, For, Secret
-	//	result   Grant, Token, Rest, Until, Count, Since, Session, Includes, BlockSize, Tick
+	//	result   Grant, Token, Rest, Until, Count, Session, Includes, BlockSize, Tick
 	OpAcquire
 
 	// OpRelease ends a grant. On behalf of another, Specs has one of the grant's names.
@@ -67,7 +67,7 @@ const (
 	//
 	//	fields   Grant, MaxHold
 	//	behalf   Behalf, Specs, Proof, For, Secret
-	//	result   Grant, Token, Until, Since
+	//	result   Grant, Token, Until
 	OpExtend
 
 	// OpAbandon withdraws the acquire whose seq is Target. A waiting acquire leaves the queue, a
@@ -85,20 +85,6 @@ const (
 	//	fields   Floor
 	//	result   Term
 	OpTakeover
-
-	// OpGuard replaces the guarded prefixes with the names in Specs. A guarded name is held only
-	// while lockd owns its key in a Redis server, so an acquire waits until OpConfirm grants it. If
-	// an etcd client waits for such a name, the status is StatusBusy and nothing changes.
-	//
-	//	fields   Specs
-	OpGuard
-
-	// OpConfirm reports that the key of the one guarded name in Specs was written for Turn after
-	// machine time Since, with a TTL of MaxHold. A MaxHold of 0 means that another client holds the
-	// key.
-	//
-	//	fields   Specs, Turn, Since, MaxHold
-	OpConfirm
 
 	// OpKeyspace runs the etcd client's request that Body encodes.
 	//
@@ -219,8 +205,6 @@ var ops = [opEnd]opInfo{
 	OpAbandon:    {"abandon", ClassSeq, fromClients | bySession},
 	OpRead:       {"read", ClassNonce, inGracePeriod},
 	OpTakeover:   {"takeover", ClassNonce, inGracePeriod},
-	OpGuard:      {"guard", ClassNonce, inGracePeriod},
-	OpConfirm:    {"confirm", ClassNonce, 0},
 	OpKeyspace:   {"keyspace", ClassSeq, bySession},
 	OpForce:      {"force", ClassSeq, bySession},
 	OpRecover:    {"recover", ClassNonce, inGracePeriod},

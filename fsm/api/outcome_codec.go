@@ -78,7 +78,7 @@ func (r *Result) has() (has uint64) {
 	if r.Session != 0 || r.value != 0 || r.position != 0 {
 		has |= hasSession
 	}
-	if r.Limit != 0 || r.Term != 0 || r.Interrupted || r.Since != 0 || r.Rest != "" || r.body != "" {
+	if r.Limit != 0 || r.Term != 0 || r.Interrupted || r.Rest != "" || r.body != "" {
 		has |= hasRare
 	}
 	return has

@@ -50,11 +50,9 @@ const (
 	// StatusBadBeneficiary: session Command.For does not exist, or the secret is wrong. The
 	// response does not say which.
 	StatusBadBeneficiary
-	// StatusGuarded: a guarded name can only be acquired alone, exclusively, and by a session for
-	// itself.
-	StatusGuarded
-	// StatusUnconfirmed: the wait for a guarded name timed out or was abandoned. It was next in
-	// line, but the mirror never reported whether the name is free in the external service.
+	// StatusUnconfirmed: the wait timed out, but the name might be free: an external store was
+	// unable to hand it over. Only a backend reports that, instead of StatusTimeout. See
+	// Result.Advice.
 	StatusUnconfirmed
 	// StatusLate: the command arrived after its Expires; nothing was done.
 	StatusLate
@@ -106,7 +104,6 @@ var statusNames = [statusEnd]string{
 
 	StatusLimitConflict:  "limit_conflict",
 	StatusBadBeneficiary: "bad_beneficiary",
-	StatusGuarded:        "guarded",
 	StatusUnconfirmed:    "unconfirmed",
 	StatusLate:           "late",
 	StatusDeadlock:       "deadlock",
@@ -137,10 +134,7 @@ type Result struct {
 	Token Token
 	Rest  Tokens  // OpAcquire, OpWrite: the remaining names' tokens, in order
 	Until Instant // when MaxHold, or a cached grant's recall, ends the grant; 0 means never
-	// Since is 0 unless the name is guarded. The grant is then valid for Until-Since of real time
-	// after machine time Since: it expires even while machine time is stopped.
-	Since Instant
-	Count uint32 // StatusOK: the grants that the first name's hold has now
+	Count uint32  // StatusOK: the grants that the first name's hold has now
 
 	// No result has more than a few details, and every result is stored and copied often. So the
 	// methods share position, value and body, and two of them borrow Count and Rest.

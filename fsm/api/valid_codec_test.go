@@ -47,8 +47,7 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 			Behalf:     api.Behalf(r.IntN(int(api.BehalfEnd) + 1)),
 			For:        api.SessionID(pick(0, 0, 1, 3, -1)), Grant: api.GrantID(pick(0, 1, -1)), Target: api.Seq(pick(0, 1, 4)),
 			Expires: api.Instant(pick(0, 1, math.MaxInt64)), Reserve: r.IntN(2) == 0, Body: bodies[r.IntN(len(bodies))],
-			Level: api.Level(r.IntN(4)), Proof: uint64(pick(0, 0, -1)), Turn: api.WaiterID(pick(0, 1, -1)),
-			Since: api.Instant(pick(0, 1, -1)), Past: &api.Past{Clusters: texts[:r.IntN(3)]},
+			Level: api.Level(r.IntN(4)), Proof: uint64(pick(0, 0, -1)), Past: &api.Past{Clusters: texts[:r.IntN(3)]},
 		}
 		if c.Op == api.OpRecover || c.Op == api.OpSupersede {
 			c.Floor = api.Token(pick(0, 1, int64(api.FloorLimit), int64(api.FloorLimit)+1))

@@ -95,8 +95,6 @@ func (c *Command) validateOperands() flaw {
 		if c.MaxHold <= 0 || c.MaxHold > MaxHoldMax {
 			return invalid(LimitMaxHold)
 		}
-	case OpGuard, OpConfirm:
-		return c.validateGuard()
 	case OpForce:
 		switch {
 		case len(c.Specs) == 0 && (c.For == ReservedSession || c.For == c.Session || c.Token != 0 || c.LastToken != 0),
@@ -206,28 +204,6 @@ func (c *Command) validateBehalf() flaw {
 		return invalid(LimitName)
 	case acquire && c.Behalf == BehalfNobody && c.MaxHold == 0 && c.Converts == 0 && c.Manual == nil:
 		return invalid(LimitMaxHold)
-	}
-	return flaw{}
-}
-
-func (c *Command) validateGuard() flaw {
-	switch {
-	case len(c.Specs) > SpecsMax, c.Op == OpConfirm && len(c.Specs) != 1:
-		return invalid(LimitSpecs)
-	case c.Op == OpConfirm && (c.Turn == 0 || c.Since < 0):
-		return flaw{Status: StatusInvalid}
-	case c.MaxHold < 0 || c.MaxHold > GuardHoldMax:
-		return invalid(LimitGuardHold)
-	}
-	return c.validateNames()
-}
-
-// validateNames checks only the names of c.Specs.
-func (c *Command) validateNames() flaw {
-	for i := range c.Specs {
-		if !ValidName(c.Specs[i].Name) {
-			return flaw{Status: StatusInvalid, Limit: LimitName, Position: uint32(i + 1)}
-		}
 	}
 	return flaw{}
 }

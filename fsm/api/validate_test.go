@@ -51,13 +51,10 @@ func TestValidateAtLimits(t *testing.T) {
 		{"s1#1 store x", api.WithinMax, func(c *api.Command, n int) { c.Within = make([]api.GrantRef, n) }},
 		{"s1#1 extend g1", 0, func(c *api.Command, n int) { c.MaxHold = api.MaxHoldMax + api.Duration(n) }},
 		{"s1#1 keyspace look 1", api.KeyspaceSizeMax, func(c *api.Command, n int) { c.Body = text(n) }},
-		{"confirm x turn=1", 0, func(c *api.Command, n int) { c.MaxHold = api.GuardHoldMax + api.Duration(n) }},
-		{"confirm x turn=1", 0, func(c *api.Command, n int) { c.Since = api.Instant(-n) }},
 		{"recover r", 0, func(c *api.Command, n int) { c.Nonce.Lo = uint64(n) }},
 		{"recover r", 0, func(c *api.Command, n int) { c.MaxHold = api.Forever + api.Duration(n) }},
 		{"s1#1 store x", api.NameSizeMax, func(c *api.Command, n int) { c.Specs[0].Name = text(n) }},
 		{"s1#1 write x say=v y put=v", api.NameSizeMax, func(c *api.Command, n int) { c.Writes[1].Name = text(n) }},
-		{"guard x", api.SpecsMax, func(c *api.Command, n int) { c.Specs = names(n, 0) }},
 		{recover, int(api.FloorLimit), func(c *api.Command, n int) { c.Floor = api.Token(n) }},
 		{recover, codec.ClustersMax, func(c *api.Command, n int) { c.Past.Clusters = make([]string, n) }},
 		{recover, codec.ClusterSizeMax, func(c *api.Command, n int) { c.Past.Clusters = []string{text(n)} }},
@@ -91,7 +88,7 @@ func TestValidateAtLimits(t *testing.T) {
 // Only a Close encodes Orphaned, so any other command would differ from its copy in the log.
 func TestOnlyCloseIsOrphaned(t *testing.T) {
 	for text, want := range map[string]api.Status{
-		"s1#1 close": 0, "s1#1 acquire x": api.StatusInvalid, "guard x": api.StatusInvalid,
+		"s1#1 close": 0, "s1#1 acquire x": api.StatusInvalid, "read r": api.StatusInvalid,
 	} {
 		c := story.Command(t, text)
 		c.Orphaned = true

@@ -22,9 +22,6 @@ type LockView struct {
 	// first holder and waiter: the prefix locks above it, outermost first, and then, if the name
 	// is or could be a prefix lock, one name below it. See AvailabilityFor.
 	Overlaps []LockView
-	// NextTurn is the turn of a guarded name's first waiter that is not stopped at a gate, or 0. It
-	// is only in a node's own view.
-	NextTurn WaiterID
 }
 
 // NotRecorded is a view's Held or Waiting if the backend does not know when that began. Redis and
@@ -51,10 +48,6 @@ type HolderView struct {
 	Cached   bool
 	Listens  bool // it accepts recalls
 	Recalled bool // it has been recalled
-
-	// For a guarded name; only in a node's own view.
-	Turn  WaiterID // for which the key was written
-	Since Instant  // from the last OpConfirm
 }
 
 // Ends reports whether the hold expires unless it is renewed.
@@ -85,5 +78,4 @@ type WaiterView struct {
 	// Only in a node's own view.
 	Within []SessionID // sessions of the enclosing grants: see Command.Within
 	Turn   WaiterID
-	Denied bool // an OpConfirm reported that another client holds the guarded name's key
 }

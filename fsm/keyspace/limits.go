@@ -68,8 +68,6 @@ const (
 	ReadOnly
 	// Semaphore: Response.Name is a semaphore, which etcd clients cannot use.
 	Semaphore
-	// Guarded: Response.Name is also locked in a Redis server, and only sessions can hold it.
-	Guarded
 	// TooLarge: the response would exceed ResponseSizeMax, or the request VisitsMax.
 	TooLarge
 	// Full: Response.Name is a limit that would be exceeded.

@@ -33,8 +33,6 @@ func whyEnds(e *fsm.Entry) string {
 	switch {
 	case slices.ContainsFunc(e.Commands, func(c api.Command) bool { return c.Behalf != api.BehalfSelf }):
 		return "a command on behalf of another, which only nodes send"
-	case slices.ContainsFunc(e.Commands, func(c api.Command) bool { return c.Op == api.OpGuard }):
-		return "names are guarded, which only nodes do"
 	case slices.ContainsFunc(e.Commands, func(c api.Command) bool { return c.Op == api.OpForce || c.Op == api.OpRecover }):
 		return "a command of an operator, which only nodes send"
 	case slices.ContainsFunc(e.Commands, func(c api.Command) bool { return c.Op == api.OpWrite }):
@@ -51,7 +49,7 @@ func whyEnds(e *fsm.Entry) string {
 
 // withoutClients lists the books that have no client commands.
 var withoutClients = []string{"awaits_backup", "etcd_absent", "etcd_lease", "etcd_mutex", "etcd_refusals",
-	"etcd_rights", "etcd_single", "force", "guard", "recover", "sweep_limit"}
+	"etcd_rights", "etcd_single", "force", "recover", "sweep_limit"}
 
 // advancedBooks lists the storybooks whose features a backend supports all together or not at all.
 var advancedBooks = []string{"any_of", "convert", "deadlock", "max_waiters", "resize"}

@@ -161,15 +161,6 @@ func parseSubject(t testing.TB, c *api.Command, subject string) {
 		}
 	case api.OpForce, api.OpStore, api.OpRecall:
 		c.Specs = []api.LockSpec{{Name: parseText(t, subject)}}
-	case api.OpGuard:
-		if subject == "nothing" {
-			return
-		}
-		for prefix := range strings.SplitSeq(subject, ",") {
-			c.Specs = append(c.Specs, api.LockSpec{Name: parseText(t, prefix)})
-		}
-	case api.OpConfirm:
-		c.Specs = []api.LockSpec{{Name: parseText(t, subject)}}
 	case api.OpRenew:
 		c.Seq = api.Seq(Number(t, subject, ""))
 	case api.OpAcquire:
@@ -214,10 +205,6 @@ func parseOption(t testing.TB, c *api.Command, key, value string) {
 		c.Owner = parseText(t, value)
 	case "grant":
 		c.Grant = api.GrantID(Number(t, value, "g"))
-	case "turn":
-		c.Turn = api.WaiterID(Number(t, value, ""))
-	case "since":
-		c.Since = api.Instant(parseDuration(t, value))
 	case "kind":
 		c.Specs[0].Kind = api.Kind(Number(t, value, ""))
 	case "mode":

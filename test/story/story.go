@@ -61,8 +61,6 @@
 //	s1 disconnect NONCE (of an attach)
 //	read NONCE
 //	takeover NONCE [floor=TOKEN]
-//	guard nothing|PREFIX[,PREFIX...]
-//	confirm NAME turn=N since=INSTANT [max=D]
 //	recover NONCE[/CLUSTER,...] [part=N] [floor=TOKEN] [put=KEY[=VALUE]] [max=D] [force]
 //	supersede nothing|CLUSTER[,CLUSTER...] [floor=TOKEN]
 //
