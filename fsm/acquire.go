@@ -14,7 +14,6 @@ type request struct {
 	minHold  api.Duration
 	proof    uint64          // Command.Proof
 	need     uint32          // number of names required; 0 means all
-	cache    uint32          // Command.Cache
 	within   []api.GrantRef  // enclosing grants, held until the acquire ends
 	run      *runRequest     // nil unless it is for a job
 	manual   *api.ManualHold // nil unless its holder is a holderPending
@@ -24,8 +23,6 @@ type request struct {
 	notify   bool   // Command.Notify
 	detect   bool   // Command.Detect: see deadlock_audit.go
 	spared   bool   // no later freeze holds it back: see prefix_freeze.go
-	// awaitsRecall marks an acquire that waits only for the responses to recalls: see cache_try.go.
-	awaitsRecall bool
 }
 
 const turnLast = api.WaiterID(1<<64 - 1)
@@ -70,7 +67,7 @@ func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 	r := request{
 		holder: holder{session: to.id, owner: c.Owner}, identity: by, turn: turnLast,
 		sender: ss.id, seq: c.Seq, key: c.Nonce, maxHold: c.MaxHold, minHold: c.MinHold, proof: c.Proof, need: c.Need,
-		within: s.proven(c.Within), keyHash: presentedKeyHash(c), notify: c.Notify, cache: c.Cache,
+		within: s.proven(c.Within), keyHash: presentedKeyHash(c), notify: c.Notify,
 	}
 	if c.Converts != 0 { // not plain
 		if refusal := s.convertible(&r, c); refusal.Status != 0 {
@@ -126,7 +123,9 @@ func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) 
 		s.completeDuplicates(to, c.Nonce) // hook
 		return given
 	case c.Wait == 0:
-		return s.tryBlocked(ss, r, c, hash, blocked) // veto
+		refusal := s.refuseTry(r, c, blocked)
+		s.refuseKey(r, refusal.Status) // hook
+		return refusal
 	}
 	r.detect = c.Detect
 	if refusal := s.checkWait(ss, r, c, blocked); refusal.Status != 0 { // veto

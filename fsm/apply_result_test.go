@@ -11,12 +11,9 @@ func TestResultAccessors(t *testing.T) {
 	s := New()
 	play(t, s, "open a", "open b", "open c", "s1#1 acquire x", "s2#1 acquire x wait=forever")
 
-	r := play(t, s, "s1#2 acquire y cache=16")
-	wantPrinted(t, "ok 16", r.Status, r.BlockSize())
-
 	c := parseCommand(t, "s3#1 acquire x wait=forever")
 	c.MaxWaiters = 1
-	r = apply(s, c)
+	r := apply(s, c)
 	wantPrinted(t, "busy 2", r.Status, r.RejectedPosition())
 
 	c = parseCommand(t, "s3#2 acquire x")

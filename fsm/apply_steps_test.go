@@ -408,8 +408,8 @@ var costly = []struct {
 		c.vary = func(n int, next *api.Command) { next.Grant = grants[n%len(grants)] }
 		return api.Command{Op: api.OpKeep, Session: 1}
 	}},
-	{api.OpRecall, "recall of 10,000 cached readers", func(c *costs) api.Command {
-		c.cache(10_000, func(int) []api.LockSpec { return names(1, api.Shared) })
+	{api.OpRecall, "recall of 10,000 readers", func(c *costs) api.Command {
+		c.listeningReaders(10_000)
 		return api.Command{Op: api.OpRecall, Session: 3, Specs: names(1, api.Exclusive)}
 	}},
 }

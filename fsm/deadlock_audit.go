@@ -7,8 +7,8 @@ import (
 )
 
 // A cycle can also close long after its requests have arrived: a disconnected waiter returns, a
-// gate opens, an any-of request gets one name rather than another, a cached grant turns out to be
-// in use. Any list of such events would be incomplete. So every entry ends with an audit of the
+// gate opens, an any-of request gets one name rather than another.
+// Any list of such events would be incomplete. So every entry ends with an audit of the
 // freezes and the waiters with Command.Detect, which looks for cycles in a graph
 // (deadlock_graph.go). It also finds those for which the search on arrival had no budget.
 //

@@ -156,10 +156,6 @@ func TestCycleClosesLater(t *testing.T) {
 			"s1 attach a1 secret=a", "s1 disconnect a1", "", "s2# release g1", "s3# acquire z" + declared,
 			"s1 attach a2 secret=a",
 		}, "[z>a/]"},
-		"a cached grant is kept": {[]string{
-			"s1# acquire x cache=16", "s2# acquire y", "s1# acquire y" + declared, "s2# acquire x" + declared,
-			"s1# keep g1 token=t1",
-		}, "[x>y]"},
 		"an any-of request gets a name": {[]string{
 			"s3# acquire x", "s3# acquire v", "s2# acquire y", "s1# acquire x,v need=1" + declared,
 			"s1# acquire y" + declared, "s2# acquire x" + declared, "s3# release g1",
@@ -265,33 +261,6 @@ func TestWaiterIsSkippedAfterTheLastEtcdKey(t *testing.T) {
 		"s4# keyspace lock x/7", "s4# keyspace revoke 7", "s2 attach b1 secret=b", "s2 disconnect b1", "",
 		"s1# release g1")
 	wantPrinted(t, "[x:3] false 0", s.holding(), s.lock("x").shown, s.placeholders.Len())
-}
-
-// The try of s2 fails once s1 reports that it uses c/a. The try of s3 must not fail with it.
-func TestTryBehindAFailingTry(t *testing.T) {
-	for name, row := range map[string]struct{ first, second, want string }{
-		"at a gate":      {"c/ prefix", "c/b", "c/b"},
-		"inner prefix":   {"c/ prefix", "c/d/ prefix", "c/d/"},
-		"semaphore":      {"c/ prefix", "c/p permits=1 limit=1", "c/p"},
-		"below a prefix": {"c/a,d/x", "d/ prefix", "d/"},
-		"guest":          {"c/a,m holdkey=k", "m holdkey=k", "m"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := newScript(t)
-			s.run("s1# acquire c/a cache=16", "s4# write m freeze=k", "s2# acquire "+row.first, "s3# acquire "+row.second,
-				"s1# keep g1 token=t1")
-			wantPrinted(t, "[m:0 c/a:1 "+row.want+":3] 0", s.holding(), s.parked.Len())
-		})
-	}
-}
-
-// A try for a prefix does not wait for a paused client if another name is in use. Its gate would
-// keep out Redis clients, which cannot wait.
-func TestTryForAUsedPrefixFailsImmediately(t *testing.T) {
-	s := newScript(t)
-	s.run("s1# acquire c/z cache=16", "s2# acquire c/a cache=16", "s3# acquire c/ prefix", "s1# keep g1 token=t1",
-		"s3# acquire c/ prefix", "s4# write c/b put=v")
-	wantPrinted(t, "[c/b:0 c/z:1 c/a:2] 0", s.holding(), s.parked.Len())
 }
 
 // A client that closes cycles as fast as the audit breaks them must not keep it from earlier ones.

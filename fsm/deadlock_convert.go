@@ -20,9 +20,6 @@ func (d *deadlockSearch) firstConversion(name string) (first conversion) {
 		return conversion{d.asked.converts, d.asked.specs[i].Mode}
 	}
 	d.s.walkQueue(&d.s.probe.ahead, name, func(e *queueEntry) bool {
-		if e.waiter.isTryingConversion() {
-			return true
-		}
 		first = conversion{e.waiter.converts, e.spec.Mode}
 		return false
 	})
@@ -40,9 +37,6 @@ func (s *State) upgradeCycle(r *request, specs []api.LockSpec) (links []api.Link
 	for i := range specs {
 		spec := &specs[i]
 		s.walkQueue(&s.probe.outer, spec.Name, func(e *queueEntry) bool {
-			if e.waiter.isTryingConversion() {
-				return true
-			}
 			if o := e.waiter; o.isConversion() && o.converts != r.converts {
 				me, other := s.party(r.holder), s.party(o.holder)
 				links = []api.Link{

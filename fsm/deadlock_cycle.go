@@ -95,7 +95,6 @@ func (d *deadlockSearch) blockersIn(l *lock, w *waiter, spec *api.LockSpec, cons
 		switch {
 		case !e.waiter.before(&w.request) || d.s.visitsLeft <= 0:
 			return false
-		case e.waiter.awaitsRecall: // the search has passed it
 		case d.gateOf(e.waiter, spec.Name) != "" && (!stopped || ahead == nil):
 		case ahead == nil:
 			return false // the search stopped at an earlier waiter

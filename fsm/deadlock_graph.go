@@ -79,7 +79,7 @@ func (g *waitGraph) node(w *waiter) *waitNode {
 	g.s.steps++
 	n := g.nodes[w]
 	if n == nil {
-		n = &waitNode{waiter: w, cleared: g.s.isTransient(w) || g.s.disconnectionOf(w.sender) != nil}
+		n = &waitNode{waiter: w, cleared: g.s.isEnding(w) || g.s.disconnectionOf(w.sender) != nil}
 		g.nodes[w] = n
 		g.hasSet = g.hasSet || len(w.specs) > 1
 		g.schedule(n)
@@ -285,7 +285,7 @@ func (g *waitGraph) isKept(hold *grant) (kept bool) {
 	if !kept && hold.former != nil { // moveNested might have run out of budget
 		g.s.waitsWithin(api.GrantRef{Session: hold.session, Grant: hold.former.id}, visit)
 	}
-	if !kept && !g.s.isReturnedOnRecall(hold) {
+	if !kept {
 		owner := hold.holder()
 		g.s.waitsOf(&owner, visit)
 	}

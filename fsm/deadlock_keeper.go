@@ -21,9 +21,6 @@ func (d *deadlockSearch) keeperOf(g *grant, name string) *waiter {
 
 // ownKeeper returns a keeper with the same holder as the grant, or nil.
 func (d *deadlockSearch) ownKeeper(g *grant, name string) *waiter {
-	if d.s.isReturnedOnRecall(g) {
-		return nil
-	}
 	h := g.holder()
 	return d.blockedWaitOf(&h, name)
 }

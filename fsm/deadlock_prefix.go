@@ -117,7 +117,7 @@ func (d *deadlockSearch) anyObstacleIn(l *lock, precedes func(*waiter) bool, mat
 	d.s.walkQueue(new(queueProbe), l.name, func(e *queueEntry) bool {
 		d.s.visitsLeft--
 		found = found || d.s.visitsLeft <= 0 ||
-			!d.s.isTransient(e.waiter) && precedes(e.waiter) && match(obstacle{entry: e})
+			!d.s.isEnding(e.waiter) && precedes(e.waiter) && match(obstacle{entry: e})
 		return !found
 	})
 	return found

@@ -22,7 +22,7 @@ import (
 //
 // Other features answer these questions. Without them, each answer is no:
 //
-//	isTransient      does a waiter leave soon, whatever happens?   cache_try.go
+//	isEnding         does a waiter leave soon, whatever happens?   session_end.go
 //	isConversion     does a request join at the head of a queue?   rwlock_convert.go
 //	replaces         does the first waiter take over this hold?    deadlock_convert.go
 //	keepsConverted   does another wait keep the waiter's hold?     deadlock_convert.go
@@ -98,7 +98,7 @@ func (d *deadlockSearch) stateOf(w *waiter) *waiterState {
 	state = new(waiterState)
 	d.waiters[w] = state
 	d.met = append(d.met, w)
-	if d.s.isTransient(w) { // it blocks no other waiter
+	if d.s.isEnding(w) { // it blocks no other waiter
 		d.order++
 		state.granted = d.order
 		return state
@@ -225,7 +225,7 @@ func (d *deadlockSearch) serveAsked(scan *queueScan) (open bool) {
 
 // serve simulates one waiter, and reports whether the waiters behind it get their turn.
 func (d *deadlockSearch) serve(scan *queueScan, w *waiter, spec *api.LockSpec) (open bool) {
-	if d.s.isTransient(w) {
+	if d.s.isEnding(w) {
 		return true
 	}
 	if d.staysAtGate(scan, w) {

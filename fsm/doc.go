@@ -118,7 +118,6 @@
 //	prefix     prefix locks, the gates at which requests below them wait, and freezes
 //	manual     manual holds, and acquires under one's own
 //	recall     notifying holders that a request waits
-//	cache      grants that a client reuses, and the tries that meet them
 //	job        the history of jobs, and whether a scheduled one is due
 //	redis      Redis clients' keys
 //	etcd       etcd clients' keys, with package keyspace
@@ -143,8 +142,7 @@
 //	I2  No waiter is grantable: each is disconnected, or needs a name that is held in a
 //	    conflicting mode, that an earlier waiter needs, or that a prefix lock excludes.
 //	    This holds once no handover is postponed and no session is ending.
-//	I3  Tokens never repeat and always increase, across all names. A cached grant's block counts
-//	    as issued with the grant.
+//	I3  Tokens never repeat and always increase, across all names.
 //	I4  Every grant belongs to one hold of an open session, and every hold has a grant.
 //	I5  Every waiter belongs to open sessions, and is in the queue of each of its names.
 //	I6  Queues are ordered and served by arrival, except that conversions and freezes come first,
@@ -167,7 +165,6 @@
 //	    are granted only to requests that may pass its gate.
 //	I16 A grant that accepts recalls belongs to a session, and has been recalled, once, if a request
 //	    waits for it. A semaphore's waiters recall only enough grants to cover their permits.
-//	I17 A cached grant holds one lock, and has a deadline if and only if it has been recalled.
 //	I18 While a freeze is in line, its prefix's gate is closed to earlier requests too. Names below
 //	    it are granted only to requests that may pass, are spared, or are bound by I11.
 package fsm

@@ -111,7 +111,6 @@ func (p *etcdLocks) ShowHeld(name string) {
 	if l := s.lock(name); l != nil && l.kind == api.KindLock && !l.named && s.space.Pair(name) == nil {
 		s.ownLock(l).named = true
 		s.space.AddPlaceholder(l.name, "", p.Next()) // name might alias the entry
-		s.wakeListeners(l.name)
 	}
 }
 

@@ -87,24 +87,17 @@ func (s *State) expire(t *timer) {
 	case timerWait:
 		w := s.waiter(t.session, t.seq)
 		s.expiring.Name = w.specs[0].Name
-		why := s.timeoutStatus(w) // hook
-		s.refuseWaiter(w, why)
-		s.refuseKey(&w.request, why) // hook
+		s.refuseWaiter(w, api.StatusTimeout)
+		s.refuseKey(&w.request, api.StatusTimeout) // hook
 	case timerGrant:
-		s.expireGrant(t, api.StatusMaxHold)
-	case timerRecall: // not plain
-		s.expireGrant(t, api.StatusRecallTimeout)
+		g := s.grant(t.session, api.GrantID(t.number))
+		s.expiring.Name = g.name
+		s.loseGrant(g, api.StatusMaxHold)
 	case timerAbsence:
 		s.becomeAbsent(t.session) // veto
 	case timerSession:
 		s.endSession(s.session(t.session), api.StatusSessionGone)
 	}
-}
-
-func (s *State) expireGrant(t *timer, why api.Status) {
-	g := s.grant(t.session, api.GrantID(t.number))
-	s.expiring.Name = g.name
-	s.loseGrant(g, why)
 }
 
 // Kinds of deadlines, in the order in which simultaneous ones expire: a wait times out before its
@@ -114,7 +107,6 @@ const (
 	timerGrant
 	timerSession
 	timerAbsence // of a disconnected session
-	timerRecall  // of a cached grant
 )
 
 // A timer is a deadline in the heap. It is derived state, and not in snapshots.

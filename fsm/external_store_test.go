@@ -21,7 +21,6 @@ func TestExternalStoreRejects(t *testing.T) {
 		"s1#2 acquire y/ prefix",
 		"s1#2 acquire y holdkey=k",
 		"s1#2 acquire y notify",
-		"s1#2 acquire y cache=16",
 		"s1#2 acquire y job=j",
 		"s1#2 release g1 job=j result=failed",
 		"s1#2 job j expect=1h",

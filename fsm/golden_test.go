@@ -163,13 +163,11 @@ func TestGoldenLimits(t *testing.T) {
 			jobOverhead, runOverhead, slotOverhead, api.RunOutputSizeMax, api.RunWhySizeMax,
 			api.ExpressionSizeMax, api.ZoneSizeMax, api.SlotsKept)
 		fmt.Fprintln(w, "runs:", quota.RunsMax, evictedMin)
-		fmt.Fprintln(w, "tokens:", api.BlockMin, api.BlockMax, quota.CachedMax, gapsMax,
-			uint64(blockTokensMax), uint64(floorMax), uint64(tokensPerSession), uint64(tokensPerGrant))
+		fmt.Fprintln(w, "tokens:", gapsMax, uint64(floorMax), uint64(tokensPerSession), uint64(tokensPerGrant))
 		fmt.Fprintln(w, "work:", api.PrefixDepthMax, auditSteps, auditSearchSteps, auditScanMax, cyclesKept,
-			sendBackVisitsMax, tryScanMax, triesReviewedMax, disconnectedWaitsMax, yieldingMax)
+			sendBackVisitsMax, disconnectedWaitsMax, yieldingMax)
 		fmt.Fprintf(w, "time: %d\n", []api.Duration{
-			auditPeriod, DisconnectGrace, YieldMax, tryWait, tokenInterval,
-			api.RecallTimeout, api.JobIntervalMax, api.TickSkewMax, keyspace.LeaseGrace,
+			auditPeriod, DisconnectGrace, YieldMax, api.JobIntervalMax, api.TickSkewMax, keyspace.LeaseGrace,
 		})
 		fmt.Fprintf(w, "steps: %+v\n", nodeSteps)
 		fmt.Fprintln(w, "bytes:", api.NameSizeMax, api.ChannelSizeMax, api.OwnerSizeMax, api.ValueSizeMax,

@@ -53,9 +53,6 @@ func (s *State) indexWaiter(w *waiter) {
 	if w.run.isScheduled() {
 		s.waitingTicks.ReplaceOrInsert(w)
 	}
-	if w.awaitsRecall {
-		s.indexTry(w)
-	}
 }
 
 // unindexWaiter undoes indexWaiter.
@@ -73,9 +70,6 @@ func (s *State) unindexWaiter(w *waiter) {
 	if w.run.isScheduled() {
 		s.waitingTicks.Delete(w)
 	}
-	if w.awaitsRecall {
-		s.unindexTry(w)
-	}
 }
 
 // afterHandOver follows a wakeup that has granted all it can in a name's queue.
@@ -83,7 +77,7 @@ func (s *State) afterHandOver(name string) {
 	if s.prefixes > 0 || s.disconnections.Len() > 0 { // either can leave a lock dormant
 		s.reviewPrefixes(name)
 	}
-	if s.unrecalled.Len()+s.tries.Len() > 0 {
+	if s.unrecalled.Len() > 0 {
 		s.reviewRecalls(name)
 	}
 }
@@ -96,8 +90,8 @@ func (s *State) afterGrant(r *request, name string, result *api.Result) {
 	if r.run != nil {
 		s.startRun(r, name, result)
 	}
-	if r.notify || r.cache > 0 {
-		s.acceptRecalls(r, result)
+	if r.notify {
+		s.listen(api.GrantRef{Session: r.session, Grant: result.Grant})
 	}
 	if r.manual != nil {
 		s.completeManualWaits(name, r.key)
@@ -111,7 +105,7 @@ func (s *State) beforeGrantEnds(g *grant, rows []*grant, why api.Status) {
 		s.loseRun(g.id, why)
 	}
 	if s.listeners.Len() > 0 {
-		s.endListener(rows)
+		s.removeListener(rows)
 	}
 }
 
@@ -120,12 +114,4 @@ func (s *State) afterGrantEnds(ref api.GrantRef, name string) {
 	if s.nested.Len() > 0 {
 		s.endConversions(name, ref, api.Nonce{})
 	}
-}
-
-// timeoutStatus returns the result of a wait whose deadline has passed.
-func (s *State) timeoutStatus(w *waiter) api.Status {
-	if w.awaitsRecall {
-		return api.StatusBusy
-	}
-	return api.StatusTimeout
 }

@@ -146,9 +146,6 @@ func (c *checker) held(counted *lock, g, last *grant) bool {
 		l.take(g.mode, g.permits, g.limit)
 		c.tokens[g.token] = true
 	}
-	if c.s.listenerOf(g).isCached() {
-		l.cached++
-	}
 	l.grants++
 	c.grants++
 	return true

@@ -46,10 +46,6 @@ const (
 	// sendBackVisitsMax bounds the waiters that are checked for an etcd key behind one that returns
 	// to its gate. With more, there is assumed to be one.
 	sendBackVisitsMax = 1024
-	// tryScanMax bounds the names below a prefix that one review of a try visits, and
-	// triesReviewedMax the tries below it that one wakeup reviews. Beyond them, a try that must
-	// fail does so later.
-	tryScanMax, triesReviewedMax = 1024, 256
 	// waitChainHoldersMax bounds the holders of one lock that View.WaitChain examines. There can be
 	// a million readers, and Apply might be blocked meanwhile.
 	waitChainHoldersMax = 100
@@ -96,14 +92,4 @@ const (
 	// yieldingMax bounds the yielding waiters that a request passes. With more, a drain is
 	// worthwhile.
 	yieldingMax = 32
-
-	// tryWait bounds how long a try waits for recalls, which later entries might have to send.
-	tryWait = api.RecallTimeout + api.Second
-	// tokenInterval limits the tokens that all blocks reserve to one per interval, so that the
-	// counter rises more slowly than its floor. It leaves 1.75 million tokens a second for ordinary
-	// grants.
-	tokenInterval api.Duration = 160
-	// blockTokensMax is the token from which no block is reserved until TokenExact. The tokens in
-	// between last for a decade of ordinary grants.
-	blockTokensMax = api.TokenExact - 1<<45
 )

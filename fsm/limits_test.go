@@ -118,7 +118,6 @@ func TestRestoreAtLimits(t *testing.T) {
 		"kind of event": func(s *State, beyond uint8) {
 			s.addEvent(s.session(1), api.OutcomeRecall+api.OutcomeKind(beyond), 0, api.Result{Status: api.StatusOK})
 		},
-		"time of a block": func(s *State, beyond uint8) { s.reservedUntil = s.now + api.Instant(beyond) },
 		"time of a value": func(s *State, beyond uint8) {
 			s.putStored(&stored{name: "x", value: "v", token: 1, at: api.Instant(beyond)})
 		},

@@ -31,7 +31,6 @@ type tally struct {
 	mode    api.Mode    // of the holds that are not permits; 0 if there are none
 	holds   uint32      // one per owner; for a semaphore, one per grant
 	grants  uint32      // more than holds after a re-entry
-	cached  uint32      // holds whose grant is cached
 	waiting uint32      // length of the queue
 	taken   api.Permits // held permits of a semaphore
 }

@@ -21,7 +21,7 @@ import (
 
 // isFreeze reports whether a waiter is a freeze.
 func (w *waiter) isFreeze() bool {
-	return w.manual != nil && w.specs[0].Kind == api.KindPrefix && !w.awaitsRecall
+	return w.manual != nil && w.specs[0].Kind == api.KindPrefix
 }
 
 // prepareFreeze makes a request that is about to wait as a freeze audited and spared.

@@ -28,7 +28,7 @@ func TestFreezesWithOtherFeatures(t *testing.T) {
 					if i < 12 && c.Op == api.OpAcquire { // waiters without credentials, older than any freeze
 						c = api.Command{
 							Op: api.OpAcquire, Session: c.Session, Seq: c.Seq, Mark: c.Mark, Owner: fmt.Sprint(c.Seq),
-							Specs: []api.LockSpec{h.cacheableLock()}, Wait: api.Forever,
+							Specs: []api.LockSpec{{Name: h.lockName(), Kind: api.KindLock, Mode: api.Exclusive}}, Wait: api.Forever,
 						}
 					}
 					h.apply(anyOf(h, 0, 0, 0, 0, api.Second), c)

@@ -171,8 +171,6 @@ func (s *State) passGate(t stop) {
 	s.removeStop(t)
 	if e := s.entryOf(t.name, t.turn); !s.stopAtGate(e.waiter, t.name, t.prefix) {
 		s.arrive(e)
-	} else if e.waiter.awaitsRecall {
-		s.wakeQueue(t.name) // the next gate might decide the try
 	}
 }
 

@@ -82,9 +82,6 @@ func (c *checker) accounts() {
 	for g := range c.s.grants.Ascend {
 		count(g.identity, quota.Grants, 1)
 		count(g.identity, quota.KeyBytes, g.valueSize())
-		if c.s.listenerOf(g).isCached() {
-			count(g.identity, quota.Cached, 1)
-		}
 		if ss := c.s.session(g.session); ss == nil && !c.s.hasEnded(g.session) || ss != nil && ss.id != api.ReservedSession &&
 			g.identity != ss.identity {
 			c.broken("I13: grant %d belongs to %q, and its session to another identity", g.id, g.identity.Title())

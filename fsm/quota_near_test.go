@@ -26,10 +26,6 @@ func TestEveryQuotaWarnsBeforeItRefuses(t *testing.T) {
 		s.quotas.Add(s.quotas.Identify("another"), r, alone.Allowed/10) // which shrinks the quota
 		_, fits := s.quotas.Check(greedy, r, 1)
 		require.True(t, fits, r.Name())
-		if r == quota.Cached {
-			require.Empty(t, near())
-		} else {
-			require.Equal(t, []string{"greedy"}, near(), r.Name())
-		}
+		require.Equal(t, []string{"greedy"}, near(), r.Name())
 	}
 }

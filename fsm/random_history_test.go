@@ -159,7 +159,7 @@ func (h *history) begin() {
 		quota.Sessions: quota.SessionsMax, quota.Grants: quota.GrantsMax, quota.Waiters: quota.WaitersMax,
 		quota.KeyBytes: quota.KeyBytesMax, quota.StoredBytes: quota.StoredBytesMax, quota.Pairs: quota.PairsMax,
 		quota.PairBytes: quota.PairBytesMax, quota.Leases: quota.LeasesMax, quota.Responses: quota.ResponsesMax,
-		quota.Jobs: quota.JobsMax, quota.Cached: quota.CachedMax,
+		quota.Jobs: quota.JobsMax,
 	}) {
 		if h.uses(withTinyQuotas, 4) { // leave a little to each identity, or only to the reserved one
 			few, shared := 1+h.intN(anyOf(h, 3, 12)), limit-limit/64
@@ -238,7 +238,7 @@ func listed[T any](all []T) (text string) {
 func (h *history) check(e *Entry, out []api.Outcome) {
 	steps := h.s.Steps() // the checks add to them
 	err := errors.Join(h.s.Check(), h.recalls.check(h.s, e.Commands, out), h.follower.apply(h.s.Changes()),
-		h.follower.compare(h.s, h.recalls.keptWith))
+		h.follower.compare(h.s))
 	if err != nil {
 		h.fail("%v", err)
 	}

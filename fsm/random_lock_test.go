@@ -66,9 +66,6 @@ func clashes(others []api.LockSpec, w api.LockSpec) bool {
 }
 
 func (g *generator) wait() api.Duration {
-	if g.uses(withRecalls, 4) { // a try can wait for recalls
-		return 0
-	}
 	return anyOf(g, api.Forever, api.Forever, api.Forever, 4*api.Second, 4*api.Second, api.Second, 1, 0)
 }
 
@@ -319,28 +316,16 @@ func (g *generator) force(s *sender) api.Command {
 	return c
 }
 
-func (g *generator) cacheableLock() api.LockSpec {
-	return api.LockSpec{Name: g.lockName(), Kind: api.KindLock, Mode: anyOf(g, api.Shared, api.Exclusive)}
-}
-
-func (g *generator) cache(s *sender) api.Command {
-	c := api.Command{Op: api.OpAcquire, Specs: []api.LockSpec{g.cacheableLock()}, Owner: anyOf(g, "", "o", "c")}
-	c.Cache = anyOf[uint32](g, api.BlockMin, 100, api.BlockMax)
-	c.Wait, c.Notify = anyOf(g, 0, 0, 4*api.Second), g.oneIn(4)
-	g.nest(s, &c)
-	return c
-}
-
 func (g *generator) keep(s *sender) api.Command {
 	c := api.Command{Op: api.OpKeep, Grant: g.recentGrant(s)}
 	if held := g.grant(s); held != nil {
-		c.Grant, c.Token = held.id, held.token+anyOf[api.Token](g, 0, 1, api.BlockMin-1, api.BlockMin, 100)
+		c.Grant = held.id
 	}
 	return c
 }
 
 func (g *generator) recall(*sender) api.Command {
-	return api.Command{Op: api.OpRecall, Specs: []api.LockSpec{{Name: g.name()}}, Notify: g.oneIn(2)}
+	return api.Command{Op: api.OpRecall, Specs: []api.LockSpec{{Name: g.name()}}}
 }
 
 func (g *generator) holdKey() string { return api.HashHoldKey(anyOf(g, "k", "k", "l")) }

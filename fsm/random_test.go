@@ -70,7 +70,6 @@ var moves = []struct {
 	{withRedisKeys, 12, (*generator).write},
 	{withValues, 8, (*generator).store},
 	{withForces, 3, (*generator).force},
-	{withRecalls, 12, (*generator).cache},
 	{withRecalls, 5, (*generator).keep},
 	{withRecalls, 2, (*generator).recall},
 	{withJobs, 8, (*generator).changeJob},

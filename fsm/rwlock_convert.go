@@ -37,8 +37,8 @@ func (s *State) convertible(r *request, c *api.Command) api.Result {
 	if len(rows) == 0 || rows[0].kind != holderClient {
 		return api.Result{Status: api.StatusNotHeld}
 	}
-	// A run keeps its grant, and a cached grant needs an OpKeep first.
-	if _, runs := s.running[c.Converts]; runs || s.listenerOf(rows[0]).isCached() || len(rows) != len(c.Specs) {
+	// A run keeps its grant.
+	if _, runs := s.running[c.Converts]; runs || len(rows) != len(c.Specs) {
 		return api.Result{Status: api.StatusInvalid}
 	}
 	for i := range c.Specs {

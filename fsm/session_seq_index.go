@@ -9,7 +9,7 @@ import "github.com/lockd-io/lockd/fsm/api"
 // A seqIndex maps an acquire's seq to its grant and event, for one session.
 type seqIndex struct {
 	// grants is nil until it is needed. Every command that another has overtaken needs only events,
-	// and a session that returns a large cache sends thousands of those.
+	// and a session that releases many locks at a time sends thousands of those.
 	grants map[api.Seq]api.GrantID
 	events map[api.Seq]api.EventID
 }

@@ -53,7 +53,6 @@ const (
 	recordDisconnection
 	recordListener
 	recordListeningWaiter
-	recordReserved
 	recordManualWaiter
 	recordAuditedWaiter
 	recordAudit
@@ -98,11 +97,8 @@ func (v *View) write(w io.Writer, ids *identityTable, code secretCoders) (int64,
 	writeAll(sw, recordGuest, v.waitingGuests, codeGuest)
 	writeAll(sw, recordManualWaiter, v.manualWaiters, codeManualWaiter)
 	writeAll(sw, recordSparedWaiter, v.sparedWaiters, codeWaiterRef)
-	writeAll(sw, recordListeningWaiter, v.listeningWaiters, codeListeningWaiter)
+	writeAll(sw, recordListeningWaiter, v.listeningWaiters, codeWaiterRef)
 	writeAll(sw, recordListener, v.listeners.Ascend, codeListener)
-	if v.reservedUntil > 0 {
-		write(sw, recordReserved, &v.reservedUntil, codec.Number)
-	}
 	if v.audit.periodEnd > 0 {
 		writeAll(sw, recordAuditedWaiter, v.auditedWaiters, codeWaiterRef)
 		write(sw, recordAudit, &v.audit, codeAudit)

@@ -161,12 +161,9 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte], ids *identityTable) bool
 	case recordSparedWaiter:
 		return s.loadSparedWaiter(read(x, codeWaiterRef))
 	case recordListeningWaiter:
-		return s.loadListeningWaiter(read(x, codeListeningWaiter))
+		return s.loadListeningWaiter(read(x, codeWaiterRef))
 	case recordListener:
 		return s.loadListener(read(x, codeListener))
-	case recordReserved:
-		codec.Number(x, &s.reservedUntil)
-		return true
 	case recordAuditedWaiter:
 		return s.loadAuditedWaiter(read(x, codeWaiterRef))
 	case recordAudit:

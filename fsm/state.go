@@ -19,7 +19,6 @@ type State struct {
 	content
 	space *keyspace.State
 	jobIndex
-	recallIndex
 
 	// Derived: not in snapshots, rebuilt by Restore. Maps are never iterated.
 	era         uint64
@@ -35,6 +34,8 @@ type State struct {
 	guests      ordered.Tree[*queueEntry]      // waiters with a hold key, by name, key, turn
 	freezes     ordered.Tree[*queueEntry]      // freezes in line, by name, turn
 	audited     ordered.Tree[*waiter]          // waiters with Command.Detect, by turn
+	unrecalled  ordered.Tree[heldName]         // the names of the listeners that were not recalled
+	demands     demands                        // of the semaphores
 	spareLocks  spares[lock]
 	spareGrants spares[grant]
 	spareEvents spares[event]
@@ -89,8 +90,6 @@ type content struct {
 	lastToken   api.Token
 	floor       api.Token // see Floor
 	gaps        []Gap     // replaced, never modified
-	// reservedUntil is the time up to which blocks have used the rate of tokens: see reserveTokens.
-	reservedUntil api.Instant
 
 	prefixes int  // derived: prefix locks plus stops
 	used     bool // see acceptsRecovery
@@ -180,7 +179,6 @@ func NewAt(level api.Level) *State {
 			backlog:         ordered.New(postponedLess),
 		},
 		jobIndex:    newJobIndex(),
-		recallIndex: newRecallIndex(),
 		budget:      standardSteps,
 		quotas:      quota.New(),
 		terms:       make(termsCache),
@@ -193,6 +191,8 @@ func NewAt(level api.Level) *State {
 		guests:      ordered.New(guestLess),
 		freezes:     ordered.New(queueLess),
 		audited:     ordered.New(turnLess),
+		unrecalled:  ordered.New(heldNameLess),
+		demands:     make(demands),
 	}
 	s.space = keyspace.NewWith(s.quotas)
 	s.searched.by = make(map[*identity]int)

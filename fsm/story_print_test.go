@@ -148,10 +148,6 @@ func (n *listener) print() string {
 	switch {
 	case n == nil:
 		return ""
-	case n.isCached() && n.recalled:
-		return fmt.Sprintf(" (cached, %d tokens, recalled%s)", n.tokens, until(n.deadline))
-	case n.isCached():
-		return fmt.Sprintf(" (cached, %d tokens)", n.tokens)
 	case n.recalled:
 		return " (recalled)"
 	}
@@ -282,10 +278,10 @@ func printLock(b *strings.Builder, l api.LockView) {
 	}
 	b.WriteByte('\n')
 	for _, h := range l.Holders {
-		fmt.Fprintf(b, "  s%d %q%s%s mode %d count %d token %s held %s expires in %s%s%s\n",
+		fmt.Fprintf(b, "  s%d %q%s%s mode %d count %d token %s held %s expires in %s%s\n",
 			h.Session, h.Label, owner(h.Owner), permits(h.Permits), h.Mode, h.Count, token(h.Token),
 			time.Duration(h.Held), time.Duration(h.Expires),
-			map[bool]string{true: ", cached"}[h.Cached], map[bool]string{true: ", recalled"}[h.Recalled])
+			map[bool]string{true: ", recalled"}[h.Recalled])
 	}
 	for _, w := range l.Waiters {
 		fmt.Fprintf(b, "  %d. s%d %q%s%s mode %d waiting %s%s%s\n",

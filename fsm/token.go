@@ -3,7 +3,7 @@ package fsm
 import "github.com/lockd-io/lockd/fsm/api"
 
 // One counter, State.lastToken, issues the tokens of all names, and snapshots include it. Apply
-// changes it in only two other places, and both raise it: raiseCounters and reserveTokens.
+// changes it otherwise only to raise it to a floor: see token_floor.go.
 
 // newToken returns the token for a session's new hold.
 func (s *State) newToken(of api.SessionID, name string) api.Token {

@@ -20,8 +20,8 @@ import (
 //
 // Assumptions:
 //
-//   - The floor rises faster than the counters. Enforced for cached blocks by
-//     [State.reserveTokens]; other commands are far too slow: see tokensPerGrant.
+//   - The floor rises faster than the counters. Enforced by the speed of commands, which are far
+//     too slow: see FloorInterval and tokensPerGrant.
 //   - Clocks reach the counters only through the leader's median, which needs as many clocks as a
 //     quorum has voters. Enforced by [FloorOf], whose result a restore uses ([State.FloorAfter]).
 //   - The leader's readings of other clocks are recent. Enforced by

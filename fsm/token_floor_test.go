@@ -34,7 +34,7 @@ func TestImplausibleClocksHaveNoFloor(t *testing.T) {
 }
 
 // Each year's cluster starts empty. Its numbers exceed the previous one's, a float64 represents
-// them, and caching and snapshots work at every floor.
+// them, and snapshots work at every floor.
 //
 //fault:floor-ignored
 //fault:floor-spares-sessions
@@ -46,30 +46,15 @@ func TestFloorInEveryYear(t *testing.T) {
 		s := New()
 		takeOver(s, floorIn(year))
 		session := openSession(t, s)
-		r := play(t, s, session+"#1 acquire x cache=16")
+		r := play(t, s, session+"#1 acquire x")
 		play(t, s, session+"#2 acquire x owner=other wait=forever")
-		if r.Token <= old.lastToken || r.Token >= api.TokenExact || r.BlockSize() != 16 {
-			t.Errorf("%d: a block of %d from token %v, after %v", year, r.BlockSize(), r.Token, old.lastToken)
+		if r.Token <= old.lastToken || r.Token >= api.TokenExact {
+			t.Errorf("%d: token %v, after %v", year, r.Token, old.lastToken)
 		}
 		if s.lastSession <= old.lastSession || r.Grant <= old.lastGrant || s.lastWaiter <= old.lastWaiter {
 			t.Errorf("%d: session %s, grant %v or waiter %v repeats", year, session, r.Grant, s.lastWaiter)
 		}
 		old = restored(t, s)
-	}
-}
-
-// A client asks for the largest block every millisecond.
-func TestFloorOutrunsBlocks(t *testing.T) {
-	s, floor := New(), floorIn(2031)
-	takeOver(s, floor)
-	session := openSession(t, s)
-	for i := 1; i <= 1000; i++ {
-		s.now = s.now.Add(api.Millisecond)
-		r := play(t, s, fmt.Sprintf("%s#%d acquire x%d cache=%d", session, i, i, api.BlockMax))
-		floor += api.Token(api.Millisecond / FloorInterval)
-		if r.BlockSize() <= api.BlockMin || s.lastToken >= floor {
-			t.Fatalf("after %d ms: a block of %d up to %v, and the floor is %v", i, r.BlockSize(), s.lastToken, floor)
-		}
 	}
 }
 

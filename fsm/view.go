@@ -123,7 +123,7 @@ func (v *View) show(name string, listed, counted int) api.LockView {
 
 func (v *View) showLock(l *lock, listed, counted int) api.LockView {
 	shown := api.LockView{
-		Name: l.name, Kind: l.kind, Limit: l.limit, Holds: l.holds, Cached: l.cached, Waits: l.waiting,
+		Name: l.name, Kind: l.kind, Limit: l.limit, Holds: l.holds, Waits: l.waiting,
 		Holders: v.holders(l, listed, counted),
 	}
 	if l.waiting > 0 {
@@ -241,7 +241,6 @@ func etcdLabel(lease keyspace.LeaseID) string {
 // showListener adds the listener, which can be nil, of one of the hold's grants.
 func showListener(h *api.HolderView, n *listener) {
 	if n != nil {
-		h.Cached = h.Cached || n.isCached()
 		h.Listens = true
 		h.Recalled = h.Recalled || n.recalled
 	}

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,13 +49,8 @@ func (f *follower) apply(changes []api.Change) error {
 	return nil
 }
 
-// compare fails if the state's holders or waiters differ from what the changes say. No change
-// reports the token with which a cached grant was kept.
-func (f *follower) compare(s *State, keptWith map[api.GrantID]api.Token) error {
-	for key, c := range f.held {
-		c.Token = cmp.Or(keptWith[c.Grant], c.Token)
-		f.held[key] = c
-	}
+// compare fails if the state's holders or waiters differ from what the changes say.
+func (f *follower) compare(s *State) error {
 	want := newFollower()
 	s.grants.Ascend(func(g *grant) bool {
 		owner := g.holder().shown()

@@ -78,7 +78,7 @@ func (l *LockView) Availability() Availability {
 }
 
 // AvailabilityFor says what a new request would wait for, if it presents no holder's credential. It
-// ignores want.Name. A cached grant counts as a hold. In a listing, which has no Overlaps, only the
+// ignores want.Name. In a listing, which has no Overlaps, only the
 // lock's own holders and waiters count.
 func (l *LockView) AvailabilityFor(want LockSpec) Availability {
 	otherScope := l.Kind != 0 && (l.Kind == KindPrefix) != (want.Kind == KindPrefix)

@@ -61,7 +61,7 @@ type Change struct {
 	Identity, Alias string
 
 	Grant GrantID  // of a grant
-	Token Token    // of a cached grant: the first of its block, until OpKeep replaces it
+	Token Token    // of its hold
 	Until Instant  // when MaxHold ends it; 0 means never
 	Turn  WaiterID // of a wait: its arrival order
 

@@ -114,7 +114,6 @@ func (c *Command) codeOperands(x *codec.Coder[string]) {
 		c.codeNames(x)
 	case OpKeep:
 		codec.Number(x, &c.Grant)
-		codec.Number(x, &c.Token)
 	case OpKeyspace:
 		x.Text(&c.Body, KeyspaceSizeMax)
 		codec.Number(x, &c.Expires)

@@ -20,7 +20,6 @@ const (
 	withWithin
 	withVoid
 	withOwn
-	withCache
 	withMinHold
 	withMaxWaiters
 	withNeed
@@ -44,7 +43,7 @@ const clockSize = 8
 func (o Op) optional() fields {
 	switch o {
 	case OpAcquire:
-		return withSalt | withDetect | withNotify | withWithin | withCache | withMinHold | withMaxWaiters |
+		return withSalt | withDetect | withNotify | withWithin | withMinHold | withMaxWaiters |
 			withNeed | withConverts | withHoldKey | withManual | withJob
 	case OpRelease:
 		return withVoid | withOwn | withJob
@@ -54,8 +53,6 @@ func (o Op) optional() fields {
 		return withMinHold | withJob
 	case OpStore:
 		return withWithin
-	case OpRecall:
-		return withNotify
 	case OpAttach:
 		return withObserved
 	case OpTakeover, OpSupersede:
@@ -82,7 +79,6 @@ func (c *Command) optional() fields {
 		withWithin.when(len(c.Within) > 0) |
 		withVoid.when(c.Void) |
 		withOwn.when(c.Own) |
-		withCache.when(c.Cache != 0) |
 		withMinHold.when(c.MinHold != 0) |
 		withMaxWaiters.when(c.MaxWaiters != 0) |
 		withNeed.when(c.Need != 0) |
@@ -127,9 +123,6 @@ func (c *Command) codeOptional(x *codec.Coder[string], has fields) {
 func (c *Command) codeRare(x *codec.Coder[string], has fields) {
 	if has&withWithin != 0 {
 		c.codeWithin(x)
-	}
-	if has&withCache != 0 {
-		codec.Number(x, &c.Cache)
 	}
 	if has&withMinHold != 0 {
 		codec.Number(x, &c.MinHold)

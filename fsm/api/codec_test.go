@@ -119,7 +119,7 @@ func TestDecodeClientCommand(t *testing.T) {
 
 // An optional field that is zero must be absent, or one command would have two checksums.
 func TestCommandHasOneForm(t *testing.T) {
-	for _, c := range []api.Command{{Salt: 1}, {Need: 1}, {Converts: 1}, {MaxWaiters: 1}, {MinHold: 1}, {Cache: 1}} {
+	for _, c := range []api.Command{{Salt: 1}, {Need: 1}, {Converts: 1}, {MaxWaiters: 1}, {MinHold: 1}} {
 		c.Op = api.OpAcquire
 		b := api.AppendCommand(nil, &c)
 		assert.NoError(t, api.DecodeClientCommand(string(b), new(api.Command)))

@@ -79,9 +79,6 @@ type Command struct {
 	// MaxWaiters makes the acquire fail instead of wait if one of its queues would become longer
 	// than this. 0 means no limit.
 	MaxWaiters uint32
-	// Cache asks for the grant to be cached, with a block of this many tokens: BlockMin to
-	// BlockMax, or 0 for an ordinary grant. See fsm/cache.go.
-	Cache uint32
 	// Salt makes the acquire differ from the same acquire by a copy of its sender. A retry must
 	// have the same salt. 0 means none. See fsm/session_copy.go.
 	Salt uint32

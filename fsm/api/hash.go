@@ -83,9 +83,6 @@ func (c *Command) hashOptional(h uint64) uint64 {
 	if c.Notify {
 		h = codec.Mix(h, 4)
 	}
-	if c.Cache != 0 {
-		h = codec.Mix(h, uint64(c.Cache)<<32)
-	}
 	if m := c.Manual; m != nil {
 		h = codec.Mix(codec.Mix(codec.MixString(h, m.Value), uint64(m.TTL)), uint64(m.Replaces))
 		if m.Polls {

@@ -68,14 +68,6 @@ const (
 	// KeyspaceSizeMax bounds an encoded keyspace request or OpWrite, several of which must fit in
 	// an entry.
 	KeyspaceSizeMax = EntrySizeMax / 2
-	// RecallTimeout is how long a session has to respond to the recall of a cached grant. It bounds
-	// what a dead client's unused locks cost others, and must outlast an election plus a third of
-	// itself, the interval between renewals.
-	RecallTimeout = 5 * Second
-	// BlockMin and BlockMax bound the tokens that a cached grant reserves. A block of BlockMax
-	// lasts for a tenth of a second of constant use, so the round trips for the next one cost
-	// little.
-	BlockMin, BlockMax = 16, 1 << 20
 	// TTLMin allows for three renewals over a network.
 	TTLMin = 500 * Millisecond
 	// TTLMax is the longest that a crashed client can hold its locks.

@@ -48,10 +48,10 @@ const (
 	// grant (re-entry).
 	//
 	//	fields   Specs, Owner, Wait, MaxHold
-	//	options  MinHold, Within, Converts, HoldKey, Manual, Need, MaxWaiters, Cache, Salt, Detect,
-	//	         Notify, Job, Clock
+	//	options  MinHold, Within, Converts, HoldKey, Manual, Need, MaxWaiters, Salt, Detect, Notify,
+	//	         Job, Clock
 	//	behalf   Behalf, Nonce, Expires, Proof, For, Secret
-	//	result   Grant, Token, Rest, Until, Count, Session, Includes, BlockSize, Tick
+	//	result   Grant, Token, Rest, Until, Count, Session, Includes, Tick
 	OpAcquire
 
 	// OpRelease ends a grant. On behalf of another, Specs has one of the grant's names.
@@ -139,17 +139,16 @@ const (
 	//	fields   For, Proof
 	OpDisconnect
 
-	// OpKeep declares that the sender is using a grant, and accepts recalls for it. A cached grant
-	// becomes an ordinary one, with Token, which must be in its block.
+	// OpKeep makes one of the sender's grants accept recalls, as Notify does for a new one.
 	//
-	//	fields   Grant, Token
+	//	fields   Grant
 	//	result   Grant, Token, WasRecalled
 	OpKeep
 
-	// OpRecall recalls the cached grants of the one name in Specs without joining its queue and,
-	// with Notify, all that accept recalls. The status is StatusNotHeld if it has no holders.
+	// OpRecall recalls the grants of the one name in Specs that accept recalls, without joining its
+	// queue. The status is StatusNotHeld if it has no holders.
 	//
-	//	fields   Specs, Notify
+	//	fields   Specs
 	//	result   Unfinished
 	OpRecall
 

@@ -61,9 +61,6 @@ const (
 	StatusDeadlock
 	// StatusNotDue: the tick has nothing to do. Result.Tick says why.
 	StatusNotDue
-	// StatusRecallTimeout: the cached grant was lost because its session did not respond to its
-	// recall in time.
-	StatusRecallTimeout
 	// StatusBadTick: the tick's schedule or time is wrong. Result.Tick says how.
 	StatusBadTick
 	// StatusEnding: the grant is lost because the cluster is about to end. Unlike after other
@@ -108,7 +105,6 @@ var statusNames = [statusEnd]string{
 	StatusLate:           "late",
 	StatusDeadlock:       "deadlock",
 	StatusNotDue:         "not_due",
-	StatusRecallTimeout:  "recall_timeout",
 	StatusBadTick:        "bad_tick",
 	StatusEnding:         "ending",
 }
@@ -133,7 +129,7 @@ type Result struct {
 	// name order for OpExtend, OpRelease and a loss.
 	Token Token
 	Rest  Tokens  // OpAcquire, OpWrite: the remaining names' tokens, in order
-	Until Instant // when MaxHold, or a cached grant's recall, ends the grant; 0 means never
+	Until Instant // when MaxHold ends the grant; 0 means never
 	Count uint32  // StatusOK: the grants that the first name's hold has now
 
 	// No result has more than a few details, and every result is stored and copied often. So the

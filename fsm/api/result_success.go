@@ -24,25 +24,11 @@ func (r *Result) Include(specs SpecSet) { r.value |= uint64(specs) }
 // Includes reports whether a successful OpAcquire with Need was granted Command.Specs[i].
 func (r *Result) Includes(i int) bool { return r.value&(1<<i) != 0 }
 
-// SetBlockSize records how many tokens an OpAcquire with Cache has reserved.
-func (r *Result) SetBlockSize(tokens uint32) { r.value = uint64(tokens) }
-
-// BlockSize returns how many tokens, from Token on, a successful OpAcquire with Cache has reserved.
-// It is 0 if the grant is not cached.
-func (r *Result) BlockSize() uint32 { return uint32(r.value) }
-
 // MarkRecalled records that the grant of an OpKeep was already recalled.
 func (r *Result) MarkRecalled() { r.value = 1 }
 
 // WasRecalled reports whether the grant of a successful OpKeep was already recalled.
 func (r *Result) WasRecalled() bool { return r.value != 0 }
-
-// MarkUrgent makes the OutcomeRecall of a cached grant urgent.
-func (r *Result) MarkUrgent() { r.value = 1 }
-
-// Urgent reports, for the OutcomeRecall of a cached grant, whether a request needs to know now if
-// the grant is in use.
-func (r *Result) Urgent() bool { return r.value != 0 }
 
 // Renewed returns the result of a successful OpRenew or OpAttach.
 func Renewed(session SessionID, lastEvent EventID) Result {

@@ -77,7 +77,7 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 			}
 		}
 		if r.IntN(4) == 0 {
-			c.Notify, c.Cache = r.IntN(2) == 0, uint32(pick(0, 1, api.BlockMin, api.BlockMax, api.BlockMax+1))
+			c.Notify = r.IntN(2) == 0
 			c.Token = api.Token(pick(0, 1, -1))
 		}
 		if c.Validate(api.LevelLatest).Status != 0 {

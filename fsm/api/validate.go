@@ -72,10 +72,8 @@ func (c *Command) validate(level Level) flaw {
 			return r
 		}
 	}
-	if c.Notify || c.Cache != 0 || c.Op == OpRecall {
-		if r := c.validateRecalls(); r.Status != 0 {
-			return r
-		}
+	if c.Notify && !c.mayNotify() {
+		return flaw{Status: StatusInvalid}
 	}
 	if c.Manual != nil {
 		if r := c.validateManualHold(); r.Status != 0 {
@@ -101,6 +99,10 @@ func (c *Command) validateOperands() flaw {
 			len(c.Specs) > 0 && c.Target != 0:
 			return flaw{Status: StatusInvalid}
 		case len(c.Specs) > 1 || len(c.Specs) == 1 && !ValidName(c.Specs[0].Name):
+			return invalid(LimitName)
+		}
+	case OpRecall:
+		if len(c.Specs) != 1 || !ValidName(c.Specs[0].Name) {
 			return invalid(LimitName)
 		}
 	case OpRecover:
@@ -221,25 +223,12 @@ func (c *Command) validateRecover() flaw {
 	return flaw{}
 }
 
-// mayCache reports whether an acquire can be cached: it is for one lock, and nothing about its
-// holds depends on the state machine.
-func (c *Command) mayCache() bool {
-	return c.Cache >= BlockMin && c.Cache <= BlockMax && len(c.Specs) == 1 && c.Specs[0].Kind == KindLock &&
-		c.Behalf == BehalfSelf && c.MaxHold == 0 && c.MinHold == 0 && c.Need == 0 && c.Job == nil && c.HoldKey == ""
-}
-
 func (c *Command) mayHaveFloor() bool {
 	return (c.Op == OpTakeover || c.Op == OpRecover || c.Op == OpSupersede) && c.Floor <= FloorLimit
 }
 
-// validateRecalls checks the fields that concern recalls.
-func (c *Command) validateRecalls() flaw {
-	switch {
-	case c.Op == OpRecall && (len(c.Specs) != 1 || !ValidName(c.Specs[0].Name)):
-		return invalid(LimitName)
-	case c.Op == OpRecall && c.Cache == 0:
-	case c.Op != OpAcquire, c.Behalf == BehalfNobody, c.Converts != 0, c.Cache > 0 && !c.mayCache():
-		return flaw{Status: StatusInvalid}
-	}
-	return flaw{}
+// mayNotify reports whether the command creates a grant whose session can receive its recall. A
+// conversion inherits that from the grant that it replaces.
+func (c *Command) mayNotify() bool {
+	return c.Op == OpAcquire && c.Behalf != BehalfNobody && c.Converts == 0
 }

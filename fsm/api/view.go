@@ -8,7 +8,6 @@ type LockView struct {
 	Kind    Kind    // 0 if the name is idle; KindSemaphore while any permit is held or awaited
 	Limit   Permits // of a semaphore: the lowest that its holders stated; otherwise 0
 	Holds   uint32  // total; Holders lists the first ListedMax
-	Cached  uint32  // how many of Holds are cached
 	Waits   uint32  // total; Waiters lists the first ListedMax
 	Holders []HolderView
 	// Waiters includes the first that is not skipped. If that is beyond the end of a truncated
@@ -43,11 +42,8 @@ type HolderView struct {
 	Token    Token
 	Held     Duration // since the hold's first grant, or NotRecorded
 	Expires  Duration // until the session, lease or MaxHold ends, whichever is first
-	// Cached means that its client reuses it without telling the service, and might not be using
-	// it. Token is then the first of its block.
-	Cached   bool
-	Listens  bool // it accepts recalls
-	Recalled bool // it has been recalled
+	Listens  bool     // it accepts recalls
+	Recalled bool     // it has been recalled
 }
 
 // Ends reports whether the hold expires unless it is renewed.

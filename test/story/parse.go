@@ -289,8 +289,6 @@ func parseRareOption(t testing.TB, c *api.Command, key, value string) {
 		c.HoldKey = parseText(t, value)
 	case "notify":
 		c.Notify = true
-	case "cache":
-		c.Cache = uint32(Number(t, value, ""))
 	case "detect":
 		c.Detect = true
 	case "within":

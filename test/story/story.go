@@ -40,7 +40,7 @@
 //	s1#2 acquire NAME[,NAME...] [wait=0|D|forever] [owner=TEXT] [max=D]
 //	    [min=D] [waiters=N] [detect] [within=s1/g1/SECRET,...] [mode=shared,...]
 //	    [permits=N,... limit=N,...] [prefix] [for=s2|none key=NONCE secret=TEXT]
-//	    [holdkey=TEXT|rawkey=TEXT] [notify] [cache=TOKENS]
+//	    [holdkey=TEXT|rawkey=TEXT] [notify]
 //	s1#3 release g1 [void] [own] [for=s2|none name=NAME secret=TEXT]
 //	s1#4 extend g1 max=D
 //	s1#5 abandon #2
@@ -54,8 +54,8 @@
 //	s1#11 store NAME within=s1/g1/SECRET,... [value=TEXT] [expires=INSTANT]
 //	s1#12 job NAME expect=D | forget | run=TOKEN END | START result=not_started
 //	s1#12 job NAME TICK declare | TICK reschedule
-//	s1#13 keep g1 [token=TOKEN]
-//	s1#14 recall NAME [notify]
+//	s1#13 keep g1
+//	s1#14 recall NAME
 //	s1 renew NUMBER
 //	s1 attach NONCE [secret=TEXT] [observed=INSTANT]
 //	s1 disconnect NONCE (of an attach)

@@ -31,9 +31,6 @@ const (
 	// RunsMax bounds the recorded runs in progress, which are never evicted either, and take about
 	// 1 KiB each with their job. Further runs get their locks, but no record.
 	RunsMax = 1 << 14
-	// CachedMax bounds cached grants. They also count as grants, and unused ones must leave room
-	// for those in use.
-	CachedMax = GrantsMax / 4
 
 	// 1/reservePart of each resource is reserved for nodes and operators. Each node needs a
 	// session, and so does an operator who evicts a client that has exhausted them.
@@ -55,7 +52,6 @@ var limits = [resources]struct {
 	Responses:   {"responses kept for clients", ResponsesMax},
 	Jobs:        {"jobs with a schedule or an expectation", JobsMax},
 	Runs:        {"recorded runs in progress", RunsMax},
-	Cached:      {"cached grants", CachedMax},
 }
 
 // Name returns the resource's human-readable name.

@@ -41,7 +41,6 @@ const (
 	Responses
 	Jobs
 	Runs
-	Cached
 	resources
 )
 
@@ -225,11 +224,10 @@ func (a *Account) Quotas(total *Use) (all []Quota) {
 // IsNear reports whether usage has reached four fifths of an allowance, and deserves a warning.
 func IsNear(used, allowed int) bool { return used > 0 && 5*used >= 4*allowed }
 
-// Near returns the quotas that the account has nearly used up, given the total usage. It omits
-// Cached, whose exhaustion loses nothing.
+// Near returns the quotas that the account has nearly used up, given the total usage.
 func (a *Account) Near(total *Use) (near []Quota) {
 	for r, used := range a.Use {
-		if allowed := Share(total[r]-used, limits[r].max); IsNear(used, allowed) && Resource(r) != Cached {
+		if allowed := Share(total[r]-used, limits[r].max); IsNear(used, allowed) {
 			near = append(near, Quota{limits[r].name, used, allowed})
 		}
 	}
@@ -239,11 +237,10 @@ func (a *Account) Near(total *Use) (near []Quota) {
 // Total returns the usage of one resource by all identities, including the reserved one.
 func (t *Table) Total(r Resource) int { return t.total[r] }
 
-// Fullest returns the limit that is closest to exhaustion, and its usage in percent. It omits
-// Cached, whose exhaustion rejects nothing.
+// Fullest returns the limit that is closest to exhaustion, and its usage in percent.
 func (t *Table) Fullest() (percent int, limit string) {
 	for r, used := range t.total {
-		if p := used * 100 / limits[r].max; p > percent && Resource(r) != Cached {
+		if p := used * 100 / limits[r].max; p > percent {
 			percent, limit = p, fmt.Sprintf("%s: %d", limits[r].name, limits[r].max)
 		}
 	}
