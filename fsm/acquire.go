@@ -22,7 +22,6 @@ type request struct {
 	keyHash  string // see Command.HoldKey
 	notify   bool   // Command.Notify
 	detect   bool   // Command.Detect: see deadlock_audit.go
-	spared   bool   // no later freeze holds it back: see prefix_freeze.go
 }
 
 const turnLast = api.WaiterID(1<<64 - 1)
@@ -131,7 +130,6 @@ func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) 
 	if refusal := s.checkWait(ss, r, c, blocked); refusal.Status != 0 { // veto
 		return refusal
 	}
-	r.prepareFreeze(c.Specs) // hook
 	return s.park(*r, c.Specs, c.Wait, hash)
 }
 
@@ -159,7 +157,7 @@ func (s *State) checkWait(ss *session, r *request, c *api.Command, blocked int) 
 func (s *State) checkSpec(r *request, spec *api.LockSpec) (admitted bool, refusal api.Result) {
 	l := s.lock(spec.Name)
 	if l == nil {
-		return s.clearsPrefixes(r, spec), api.Result{} // veto
+		return true, api.Result{}
 	}
 	if refusal := l.conflict(spec, s.externalStore); refusal.Status != 0 {
 		return false, refusal
@@ -170,13 +168,10 @@ func (s *State) checkSpec(r *request, spec *api.LockSpec) (admitted bool, refusa
 	if g := s.ownHold(l, &r.holder); g != nil {
 		return s.checkReentry(l, g, r, spec)
 	}
-	if admitted, decided := s.checkOutOfTurn(l, r, spec); decided { // not plain
-		return admitted, api.Result{}
+	if r.isGuestOf(l, spec) { // not plain
+		return s.admitsGuest(l, r), api.Result{}
 	}
-	if !l.fits(spec.Mode, spec.Permits, spec.Limit) || s.overtakes(l, r) { // I1, I6
-		return false, api.Result{}
-	}
-	return s.clearsPrefixes(r, spec), api.Result{} // veto
+	return l.fits(spec.Mode, spec.Permits, spec.Limit) && !s.overtakes(l, r), api.Result{} // I1, I6
 }
 
 // needed returns how many of its names the request requires, given their total.

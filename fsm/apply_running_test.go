@@ -48,6 +48,6 @@ func TestExpiring(t *testing.T) {
 			t.Errorf("panicked: %t, in the expiry of %+v", panicked, got)
 		}
 	}()
-	s.locks = lockTable{}
+	s.locks = nil
 	s.Apply(3, 1, &Entry{Term: 1, Now: api.Instant(2 * api.Second)})
 }

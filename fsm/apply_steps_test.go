@@ -115,17 +115,6 @@ var costly = []struct {
 		}
 		return api.Command{Op: api.OpRelease, Session: 1, Grant: g}
 	}},
-	{api.OpRelease, "release after which a freeze holds back 10,000 waiters", func(c *costs) api.Command {
-		g := c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: nameBelow(0)}).Grant
-		for i := range 10_000 {
-			c.do(api.Command{Op: api.OpAcquire, Session: 2, Owner: fmt.Sprint(i), Specs: nameBelow(0), Wait: api.Forever})
-		}
-		c.do(api.Command{
-			Op: api.OpAcquire, Session: 3, Specs: prefixSpec("p/"), Wait: api.Forever, Behalf: api.BehalfNobody,
-			Owner: "anna", Nonce: api.Nonce{Hi: 1}.Remembered(), Manual: &api.ManualHold{Value: "why"},
-		})
-		return api.Command{Op: api.OpRelease, Session: 1, Grant: g}
-	}},
 	{api.OpAcquire, "acquire that recalls 10,000 holders of a semaphore", func(c *costs) api.Command {
 		spec := api.LockSpec{Name: "x", Kind: api.KindSemaphore, Mode: api.Counted, Permits: 1, Limit: 10_000}
 		for range spec.Limit {
@@ -373,30 +362,6 @@ var costly = []struct {
 		}
 		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: api.Instant(api.Second)})
 		return c.keyspace(r)
-	}},
-	{api.OpRelease, "release of a prefix behind which 30,000 names wait", func(c *costs) api.Command {
-		g := c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: prefixSpec("p/")}).Grant
-		for i := range 30_000 {
-			c.do(api.Command{Op: api.OpAcquire, Session: 2, Specs: nameBelow(i), Wait: api.Forever})
-		}
-		return api.Command{Op: api.OpRelease, Session: 1, Grant: g}
-	}},
-	{api.OpAcquire, "acquire of 64 names, each below 8 held prefixes, within 64 grants", func(c *costs) api.Command {
-		next := api.Command{
-			Op: api.OpAcquire, Session: 2, Specs: names(api.SpecsMax, api.Shared), Wait: api.Forever, Detect: true,
-		}
-		for i := range api.WithinMax {
-			g := c.do(api.Command{Op: api.OpAcquire, Session: 3, Specs: nameBelow(i)}).Grant
-			next.Within = append(next.Within, api.GrantRef{Session: 3, Grant: g, Proof: api.Secret{1}.Proof()})
-		}
-		for i := range next.Specs {
-			for range api.PrefixDepthMax {
-				next.Specs[i].Name += "/"
-				c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: prefixSpec(next.Specs[i].Name)})
-			}
-			next.Specs[i].Name += "x"
-		}
-		return next
 	}},
 	{api.OpKeep, "keep of 64 names that are wanted", func(c *costs) api.Command {
 		var grants []api.GrantID

@@ -32,8 +32,8 @@ func newWorkload(b testing.TB, sessions, names int) *workload {
 	for i := range 1024 {
 		w.wants = append(w.wants, []api.LockSpec{{Name: fmt.Sprintf("idle/%d", i), Kind: api.KindLock, Mode: api.Exclusive}})
 	}
-	if w.s.locks.len() != names {
-		b.Fatalf("%d names, not %d", w.s.locks.len(), names)
+	if w.s.locks.Len() != names {
+		b.Fatalf("%d names, not %d", w.s.locks.Len(), names)
 	}
 	return w
 }

@@ -23,9 +23,9 @@ import (
 // assumes that it keeps none: it can miss such a deadlock, but never reports a false one. A timeout
 // does not count as a way out, since a request that gives up has failed.
 //
-// For prefix locks, see deadlock_prefix.go. A cycle that this search misses, or that closes later,
-// is broken by the audit: see deadlock_audit.go. One that runs through the queue of a multi-name
-// request usually fails no request (deadlock_pass.go), so it is left to the audit too.
+// A cycle that this search misses, or that closes later, is broken by the audit: see
+// deadlock_audit.go. One that runs through the queue of a multi-name request usually fails no
+// request (deadlock_pass.go), so it is left to the audit too.
 //
 // A holder is an owner in a session. A client can also acquire as another owner or in another
 // session while it works under a grant. Command.Within lists such enclosing grants, which count as
@@ -78,8 +78,8 @@ func (s *State) refuseTry(r *request, c *api.Command, blocked int) api.Result {
 	return api.Refused(api.StatusBusy, blocked)
 }
 
-// encloses reports whether one of the grants holds one of the names, or a name below one of the
-// prefixes. It reports false if it exceeds the search budget.
+// encloses reports whether one of the grants holds one of the names. It reports false if it
+// exceeds the search budget.
 func (s *State) encloses(within []api.GrantRef, specs []api.LockSpec) bool {
 	for _, ref := range within {
 		if s.visitsLeft <= 0 {
@@ -87,13 +87,16 @@ func (s *State) encloses(within []api.GrantRef, specs []api.LockSpec) bool {
 		}
 		for _, g := range s.namesOf(ref.Session, ref.Grant) {
 			s.visitsLeft--
-			wants := func(spec api.LockSpec) bool { return spec.Name == g.name || spec.Covers(g.name) }
-			if slices.ContainsFunc(specs, wants) {
+			if hasName(specs, g.name) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+func hasName(specs []api.LockSpec, name string) bool {
+	return slices.ContainsFunc(specs, func(spec api.LockSpec) bool { return spec.Name == name })
 }
 
 // closesCycle reports whether queuing a request would close a cycle, and returns the cycle. It
@@ -176,9 +179,7 @@ func (s *State) mayCloseCycle(r *request, specs []api.LockSpec) bool {
 	s.waitsOf(&r.holder, func(*waiter) bool { may = true; return false })
 	check := func(g *grant) {
 		s.visitsLeft--
-		may = may || s.lock(g.name).waiting > 0 ||
-			slices.ContainsFunc(specs, func(spec api.LockSpec) bool { return spec.Name == g.name }) ||
-			s.mayObstruct(g.name, specs)
+		may = may || s.lock(g.name).waiting > 0 || hasName(specs, g.name)
 	}
 	for g := range from(s.grants, &grant{session: r.session}) {
 		seen++

@@ -7,10 +7,10 @@ import (
 )
 
 // A cycle can also close long after its requests have arrived: a disconnected waiter returns, a
-// gate opens, an any-of request gets one name rather than another.
-// Any list of such events would be incomplete. So every entry ends with an audit of the
-// freezes and the waiters with Command.Detect, which looks for cycles in a graph
-// (deadlock_graph.go). It also finds those for which the search on arrival had no budget.
+// guest overtakes, an any-of request gets one name rather than another. Any list of such events
+// would be incomplete. So every entry ends with an audit of the waiters with Command.Detect, which
+// looks for cycles in a graph (deadlock_graph.go). It also finds those for which the search on
+// arrival had no budget.
 //
 // The graph can overlook a cycle among many holds that are going to end. But each release is an
 // entry, and the last one leaves only the cycle.
@@ -81,10 +81,8 @@ func (s *State) auditFrom(graph *waitGraph, turn api.WaiterID) (next api.WaiterI
 	}
 	n := graph.search(w, auditSearchSteps)
 	if passer := graph.passerFor(n); passer != nil {
-		if !s.holdBack(passer) {
-			s.grantWaiter(passer, "")
-		}
-	} else if known := !graph.isSpent(); !known || n.cleared || !s.breakCycle(graph, n) {
+		s.grantWaiter(passer, "")
+	} else if known := !graph.isSpent(); !known || n.cleared || !s.breakCycle(n) {
 		return w.turn - 1, known
 	}
 	s.allow(s.budget.command)
@@ -96,17 +94,7 @@ func (s *State) auditFrom(graph *waitGraph, turn api.WaiterID) (next api.WaiterI
 }
 
 // breakCycle breaks the cycle that a stuck waiter is in or behind, and reports whether it did.
-// Restoring the order at a gate comes first, because it fails no request.
-func (s *State) breakCycle(graph *waitGraph, stuck *waitNode) bool {
-	if s.breakFreezeCycle(graph) {
-		return true
-	}
-	for _, e := range graph.overtakers {
-		if !graph.nodes[e.waiter].cleared {
-			return s.returnToGate(e)
-		}
-	}
-	graph.overtakers = nil
+func (s *State) breakCycle(stuck *waitNode) bool {
 	victim := victimOf(s.cycleOf(stuck))
 	if victim == nil || !victim.detect {
 		return false
@@ -146,9 +134,7 @@ func (s *State) cycleOf(n *waitNode) (cycle []*waitNode) {
 // queue would free nothing.
 func victimOf(cycle []*waitNode) (victim *waitNode) {
 	for _, n := range cycle {
-		// A later request is in the way only if it keeps a hold that has let it pass a gate.
-		keeps := n.obstacle.hold != nil || n.before(&n.blocker.request) && !n.blocker.isFreeze()
-		if keeps && (victim == nil || n.blocker.turn > victim.turn) {
+		if n.obstacle.hold != nil && (victim == nil || n.blocker.turn > victim.turn) {
 			victim = n.blocker
 		}
 	}

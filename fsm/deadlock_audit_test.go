@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 )
 
-// In random programs that declare every wait, with prefixes, any-of requests and disconnects, no
+// In random programs that declare every wait, with any-of requests and disconnects, no
 // waiter is left once all holders that do not wait have released their locks. And a waiter that is
 // rejected would never have been granted.
 //
@@ -21,10 +21,9 @@ func TestDeclaredDeadlocksEnd(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()
 	late := 0
-	for i := range uint64(*programsOfLocks) {
-		seed := 700 + i // program 707 has a cycle without a hold, which is rare
+	for seed := range uint64(*programsOfLocks) {
 		p := newLockers(t, seed)
-		p.nesting, p.choosy = seed%4 > 0, seed%3 == 0
+		p.choosy = seed%3 == 0
 		for range 30 {
 			late += p.audit(seed, p.disturb()...)
 			require.NoError(t, p.s.Check(), "program %d", seed)
@@ -152,10 +151,10 @@ func TestCycleClosesLater(t *testing.T) {
 		want  string
 	}{
 		"a waiter returns": {[]string{
-			"s2# acquire a/x", "s1# acquire z", "s1# acquire a/x" + declared, "s3# acquire a/ prefix" + declared,
-			"s1 attach a1 secret=a", "s1 disconnect a1", "", "s2# release g1", "s3# acquire z" + declared,
+			"s2# acquire x", "s1# acquire z", "s1# acquire x" + declared, "s3# acquire z" + declared,
+			"s3# acquire x" + declared, "s1 attach a1 secret=a", "s1 disconnect a1", "", "s2# release g1",
 			"s1 attach a2 secret=a",
-		}, "[z>a/]"},
+		}, "[z>x]"},
 		"an any-of request gets a name": {[]string{
 			"s3# acquire x", "s3# acquire v", "s2# acquire y", "s1# acquire x,v need=1" + declared,
 			"s1# acquire y" + declared, "s2# acquire x" + declared, "s3# release g1",
@@ -187,23 +186,22 @@ func TestCycleClosesLater(t *testing.T) {
 // then stops asking for entries.
 func TestUncheckedCycleIsBroken(t *testing.T) {
 	t.Parallel()
-	for name, row := range map[string]struct{ crowd, wanted string }{
-		"waiters": {"s3# acquire p/x owner=%d" + declared, "p/x"},
-		"readers": {"s3# acquire p/x owner=%d mode=shared", "p/x"},
-		"names":   {"s3# acquire p/%d", "p/ prefix"},
+	for name, crowd := range map[string]string{
+		"waiters": "s3# acquire x owner=%d" + declared,
+		"readers": "s3# acquire x owner=%d mode=shared",
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newScript(t)
-			s.run("s4# acquire p/x mode=shared", "s1# acquire mine", "s4# acquire mine within=s4/g1/d"+declared)
+			s.run("s4# acquire x mode=shared", "s1# acquire mine", "s4# acquire mine within=s4/g1/d"+declared)
 			for i := range deadlockVisitsMax {
-				s.run(fmt.Sprintf(row.crowd, i))
+				s.run(fmt.Sprintf(crowd, i))
 			}
-			s.run("s1# acquire " + row.wanted + declared)
+			s.run("s1# acquire x" + declared)
 			wantPrinted(t, "1", s.Unchecked())
 			for at, _ := s.NextDeadline(); at <= s.now.Add(api.Second); at, _ = s.NextDeadline() {
 				s.run("")
 			}
-			wantPrinted(t, "[p/x>mine] true", s.cycles, s.now < api.Instant(60*api.Second))
+			wantPrinted(t, "[x>mine] true", s.cycles, s.now < api.Instant(60*api.Second))
 		})
 	}
 }
@@ -219,40 +217,6 @@ func TestAuditOfReadersWhilePermitsAreAwaited(t *testing.T) {
 		"s5# acquire x,y permits=1,1 limit=1,1 need=1 wait=forever", "s1# acquire x"+declared)
 	s.run(make([]string, 60)...)
 	wantPrinted(t, "[x>mine]", s.cycles)
-}
-
-// s3 has passed the gate of a/, and is behind the prefix's waiter s2 in another queue.
-func TestWaitersThatHoldNothingAreServed(t *testing.T) {
-	for name, row := range map[string]struct {
-		lines []string
-		want  string
-	}{
-		"an etcd client has left": {
-			[]string{"s4# keyspace lock a/w/7", "s4# keyspace revoke 7", "s1# release g1"}, "[a/:2 y:2]",
-		},
-		"an etcd client is at the gate": {[]string{"s4# keyspace lock a/w/7", "s1# release g1"}, "[a/:2 y:2]"},
-		"an etcd client is past the gate": {[]string{
-			"s2 attach b1 secret=b", "s2 disconnect b1", "", "s4# keyspace lock a/w/7", "s2 attach b2 secret=b",
-			"s1# release g1",
-		}, "[a/w:0]"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := newScript(t)
-			s.run("s4# keyspace grant 7", "s1# acquire a/x,y", "s2# acquire a/,y prefix wait=forever",
-				"s3# acquire a/w,y within=s1/g1/a wait=forever")
-			s.run(row.lines...)
-			wantPrinted(t, row.want, s.holding())
-		})
-	}
-}
-
-// A cycle that exists only because s3 is past the gate without a right fails no request.
-func TestCycleIsBrokenAtTheGate(t *testing.T) {
-	s := newScript(t)
-	s.run("s1# acquire a/x", "s4# acquire a/a", "s2# acquire a/,y prefix wait=forever",
-		"s3# acquire a/w,y within=s1/g1/a wait=forever", "s1# release g1", "s4# acquire a/w within=s4/g2/d wait=forever",
-		"s5# acquire a/a"+declared)
-	wantPrinted(t, "[] [a/a:4 a/w:4]", s.cycles, s.holding())
 }
 
 func TestWaiterIsSkippedAfterTheLastEtcdKey(t *testing.T) {

@@ -12,6 +12,29 @@ func (c *content) party(h holder) api.Party {
 	return p
 }
 
+// An obstacle is a hold or an earlier waiter that keeps a waiter from one of its names.
+type obstacle struct {
+	hold  *grant      // or nil
+	entry *queueEntry // if hold is nil
+}
+
+// link describes how an obstacle blocks a waiter.
+func (o obstacle) link(c *content, w *waiter, mode api.Mode) api.Link {
+	l := api.Link{Mode: mode, Waiter: c.party(w.holder)}
+	if g := o.hold; g != nil {
+		l.Name = g.name
+		l.Blocker = c.party(g.holder())
+		l.Has = g.mode
+		return l
+	}
+	spec, ahead := o.entry.spec, o.entry.waiter
+	l.Name = spec.Name
+	l.Blocker = c.party(ahead.holder)
+	l.Has = spec.Mode
+	l.Waits = true
+	return l
+}
+
 // cycle returns the path from the new request back to itself. free is a search in which no holder
 // waits for that request, so every waiter in the cycle is granted, each because of an earlier one.
 // Following the grants backward therefore terminates.
@@ -59,12 +82,6 @@ func (d *deadlockSearch) blockerOf(w *waiter, free *deadlockSearch) (link api.Li
 				link = o.link(&d.s.content, w, spec.Mode)
 			}
 		}
-		considerKeeper := func(o obstacle) bool {
-			consider(d.keeper(o, spec.Name), o)
-			return false // visit all
-		}
-		d.anyObstacleAbove(w, spec.Name, considerKeeper)
-		d.anyObstacleBelow(w, spec, considerKeeper)
 		if l := d.s.lock(spec.Name); l != nil {
 			d.blockersIn(l, w, spec, consider)
 		}
@@ -79,7 +96,8 @@ func (d *deadlockSearch) blockersIn(l *lock, w *waiter, spec *api.LockSpec, cons
 	l.holders.each(nil, func(g *grant) bool {
 		d.s.visitsLeft--
 		if blocks(g.mode) && g.id != w.converts {
-			consider(d.ownKeeper(g, spec.Name), obstacle{hold: g})
+			by := g.holder()
+			consider(d.blockedWaitOf(&by, spec.Name), obstacle{hold: g})
 			consider(d.nestedKeeper(g.ref(), spec.Name), obstacle{hold: g})
 		}
 		return d.s.visitsLeft > 0
@@ -88,14 +106,12 @@ func (d *deadlockSearch) blockersIn(l *lock, w *waiter, spec *api.LockSpec, cons
 		upgrade := &queueEntry{waiter: d.asked, spec: &api.LockSpec{Name: spec.Name, Mode: api.Exclusive}}
 		consider(d.asked, obstacle{entry: upgrade}) // it would go to the head of the queue
 	}
-	stopped := d.gateOf(w, spec.Name) != ""
 	d.s.walkQueue(&d.s.probe.ahead, spec.Name, func(e *queueEntry) bool {
 		d.s.visitsLeft--
 		ahead, o := d.waiters[e.waiter], obstacle{entry: e}
 		switch {
 		case !e.waiter.before(&w.request) || d.s.visitsLeft <= 0:
 			return false
-		case d.gateOf(e.waiter, spec.Name) != "" && (!stopped || ahead == nil):
 		case ahead == nil:
 			return false // the search stopped at an earlier waiter
 		case ahead.granted == 0:

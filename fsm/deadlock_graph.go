@@ -20,11 +20,7 @@ type waitGraph struct {
 	limit   int       // the step count at which the search gives up
 	hasSet  bool      // one of its waiters wants several names
 
-	// Names whose holds all end, and prefixes below which everything does.
-	released, drained map[string]bool
-	// overtakers are the obstacles that have lost their right to be past a gate.
-	overtakers []*queueEntry
-	frozen     []freezeEdge
+	released map[string]bool // names whose holds all end
 }
 
 // A waitNode is what the graph knows about a waiter.
@@ -42,9 +38,7 @@ type waitNode struct {
 
 func newWaitGraph(s *State) *waitGraph {
 	s.steps += changeSteps
-	return &waitGraph{
-		s: s, nodes: make(map[*waiter]*waitNode), released: make(map[string]bool), drained: make(map[string]bool),
-	}
+	return &waitGraph{s: s, nodes: make(map[*waiter]*waitNode), released: make(map[string]bool)}
 }
 
 // search returns a waiter's node. If the budget is spent afterwards, the graph is useless.
@@ -160,48 +154,20 @@ func (g *waitGraph) isBlocked(w *waiter, spec *api.LockSpec) bool {
 		return false
 	case w.isConversion():
 		return g.isHeld(l, spec, w.converts)
-	case w.mayBeGuest(spec) && w.presents(l.value()):
+	case w.isGuestOf(l, spec):
 		first := g.s.firstGuest(l)
 		return g.isHeld(l, spec, 0) || first.before(&w.request) && !g.s.yields(l, first.entry(l.name)) &&
 			g.blame(first, obstacle{entry: first.entry(l.name)})
-	case g.s.firstFreeze(l.name) == w:
-		return g.isHeld(l, spec, 0) || g.isUsedBelow(spec)
 	case l.kind == api.KindSemaphore && !g.s.isHeadedBySet(l): // only the first waiter needs to count the permits
-		return g.isAwaited(l, w.turn) || g.isGated(w, l.name) || g.isHeld(l, spec, 0)
+		return g.isAwaited(l, w) || g.isHeld(l, spec, 0)
 	}
-	return g.isHeld(l, spec, 0) || g.isGated(w, l.name) || g.isAwaited(l, w.turn) ||
-		l.kind == api.KindPrefix && g.isUsedBelow(spec)
+	return g.isHeld(l, spec, 0) || g.isAwaited(l, w)
 }
 
-// isGated reports whether a stuck waiter keeps the gate closed at which w is stopped.
-func (g *waitGraph) isGated(w *waiter, name string) bool {
-	gate := g.s.gateOf(&w.request, name)
-	if gate == "" {
-		return false
-	}
-	l := g.s.prefixLock(gate)
-	return l != nil && (g.isHeld(l, &api.LockSpec{Name: gate, Mode: api.Exclusive}, 0) || g.isAwaited(l, w.turn) ||
-		g.isFrozen(l, name))
-}
-
-// isAwaited reports whether the first waiter in line for a lock is stuck, and precedes a turn.
-func (g *waitGraph) isAwaited(l *lock, turn api.WaiterID) bool {
+// isAwaited reports whether the first waiter in line for a lock precedes w, and is stuck.
+func (g *waitGraph) isAwaited(l *lock, w *waiter) bool {
 	first := g.s.firstInLine(l)
-	if first == nil || !first.before(&request{turn: turn}) {
-		return false
-	}
-	e := first.entry(l.name)
-	if g.s.prefixes > 0 && e.waitsElsewhere() {
-		keyless := first.request
-		keyless.keyHash = ""
-		switch {
-		case g.s.nextGate(&first.request, l.name, "") != "":
-			g.overtakers = append(g.overtakers, e)
-		case first.keyHash != "" && g.s.nextGate(&keyless, l.name, "") != "":
-			return false // it can be sent back when the manual hold ends
-		}
-	}
-	return g.blame(first, obstacle{entry: e})
+	return first != nil && first.before(&w.request) && g.blame(first, obstacle{entry: first.entry(l.name)})
 }
 
 // isHeld reports whether the holds that stuck waiters keep, apart from one grant, exclude a spec.
@@ -220,50 +186,26 @@ func (g *waitGraph) isHeld(l *lock, spec *api.LockSpec, except api.GrantID) (hel
 		return !held && ending < auditScanMax && !g.isSpent()
 	})
 	if ending == auditScanMax && l.mode == api.Shared {
-		held = g.isKeptByRecent(spec, except)
+		held = g.isKeptByRecent(l, except)
 	}
 	g.released[l.name] = !held && kept.holds == 0 && except == 0
 	return held
 }
 
-// isUsedBelow reports whether a stuck waiter keeps or awaits a name below a prefix.
-func (g *waitGraph) isUsedBelow(prefix *api.LockSpec) (used bool) {
-	if g.drained[prefix.Name] {
-		return false
-	}
-	left := auditScanMax
-	for l := range from(g.s.locks.active, &lock{name: prefix.Name + "\x00"}) {
-		if used || left <= 0 || !prefix.Covers(l.name) {
-			break
-		}
-		g.s.steps++
-		left--
-		l.holders.each(nil, func(hold *grant) bool {
-			left--
-			used = g.isKept(hold)
-			return !used && left > 0
-		})
-		used = used || g.isAwaited(l, turnLast)
-	}
-	used = used || left <= 0 && g.isKeptByRecent(prefix, 0)
-	g.drained[prefix.Name] = !used
-	return used
-}
-
-// isKeptByRecent starts from the other end if a lock or a prefix has too many holds to visit. It
-// reports whether one of the latest audited waiters is stuck, and keeps such a hold.
-func (g *waitGraph) isKeptByRecent(spec *api.LockSpec, except api.GrantID) (kept bool) {
+// isKeptByRecent starts from the other end if a lock has too many holds to visit. It reports
+// whether one of the latest audited waiters is stuck, and keeps such a hold.
+func (g *waitGraph) isKeptByRecent(l *lock, except api.GrantID) (kept bool) {
 	check := func(hold *grant) {
 		g.s.steps++
-		if !kept && hold != nil && hold.id != except && (hold.name == spec.Name || spec.Covers(hold.name)) {
+		if !kept && hold != nil && hold.id != except {
 			kept = g.isKept(hold)
 		}
 	}
 	enough := g.s.steps + auditScanMax*changeSteps
 	ordered.Descend(g.s.audited, func(w *waiter) bool {
-		check(g.s.ownHold(g.s.lock(spec.Name), &w.holder))
+		check(g.s.ownHold(l, &w.holder))
 		for _, ref := range w.within {
-			hold, _ := firstFrom(g.s.grants, &grant{session: ref.Session, id: ref.Grant, name: spec.Name})
+			hold, _ := g.s.grants.Get(&grant{session: ref.Session, id: ref.Grant, name: l.name})
 			check(hold)
 		}
 		return !kept && g.s.steps < enough

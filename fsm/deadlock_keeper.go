@@ -13,16 +13,11 @@ import (
 
 // keeperOf returns a keeper of a grant, or nil if the grant will be released.
 func (d *deadlockSearch) keeperOf(g *grant, name string) *waiter {
-	if w := d.ownKeeper(g, name); w != nil {
+	by := g.holder()
+	if w := d.blockedWaitOf(&by, name); w != nil {
 		return w
 	}
 	return d.nestedKeeper(g.ref(), name)
-}
-
-// ownKeeper returns a keeper with the same holder as the grant, or nil.
-func (d *deadlockSearch) ownKeeper(g *grant, name string) *waiter {
-	h := g.holder()
-	return d.blockedWaitOf(&h, name)
 }
 
 // blockedWaitOf returns one of a holder's blocked waiters, or nil.

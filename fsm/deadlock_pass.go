@@ -35,11 +35,8 @@ func (s *State) mayPass(w *waiter) bool {
 		return false
 	}
 	l := s.lock(w.specs[0].Name)
-	//fault:etcd-queue-is-passed l.shown -> false
-	if l == nil || l.shown {
-		return false
-	}
-	return l.kind != api.KindPrefix && s.gateOf(&w.request, l.name) == "" && !s.isInside(w, l)
+	//fault:etcd-queue-is-passed !l.shown -> true
+	return l != nil && !l.shown && !s.isInside(w, l)
 }
 
 // isInside reports whether a waiter is nested in a grant of the lock, or would join its owner's

@@ -26,8 +26,6 @@ import (
 //	isConversion     does a request join at the head of a queue?   rwlock_convert.go
 //	replaces         does the first waiter take over this hold?    deadlock_convert.go
 //	keepsConverted   does another wait keep the waiter's hold?     deadlock_convert.go
-//	staysAtGate      is a waiter out of line, blocking no other?   deadlock_prefix.go
-//	isBlockedBelow   is a waiter blocked by another name?          deadlock_prefix.go
 
 // A deadlockSearch determines which waiters are granted if every holder that is not waiting
 // releases its grants. It visits only the waiters on which the new request depends.
@@ -165,21 +163,11 @@ func (k *keptHolds) admits(spec *api.LockSpec) bool {
 type queueScan struct {
 	name string
 	kept keptHolds // by the holders, and by the waiters so far
-	// Waiters that are out of line block no others, so they join only in a second walk.
-	isSecond, needsSecond bool
 }
 
-// scanQueue simulates a name's queue.
+// scanQueue serves a queue from its head to the first blocked waiter, which cannot be overtaken.
 func (d *deadlockSearch) scanQueue(name string) {
-	first := queueScan{name: name}
-	d.walk(&first)
-	if first.needsSecond {
-		d.walk(&queueScan{name: name, isSecond: true})
-	}
-}
-
-// walk serves a queue from its head to the first blocked waiter, which cannot be overtaken.
-func (d *deadlockSearch) walk(scan *queueScan) {
+	scan := &queueScan{name: name}
 	open, askedIsFirst := true, d.asked.isConversion()
 	if l := d.s.lock(scan.name); l != nil {
 		scan.kept = d.keptHoldsOf(l)
@@ -228,17 +216,11 @@ func (d *deadlockSearch) serve(scan *queueScan, w *waiter, spec *api.LockSpec) (
 	if d.s.isEnding(w) {
 		return true
 	}
-	if d.staysAtGate(scan, w) {
-		scan.needsSecond = true
-		return true
-	}
 	state, i := d.stateOf(w), w.indexOf(scan.name)
 	if state.enters&(1<<i) != 0 {
 		return true // the existing hold determines whether others are blocked
 	}
-	// If the first walk admitted it, it is served before those that were out of line hold anything.
-	wentFirst := scan.isSecond && state.admitted&(1<<i) != 0
-	admitted := wentFirst || scan.kept.admits(spec) && !d.isBlockedBelow(w, spec)
+	admitted := scan.kept.admits(spec)
 	if admitted {
 		d.admit(w, state, i)
 	}

@@ -26,8 +26,6 @@ type lockers struct {
 	log []string
 	// choosy: requests need only some of their names.
 	choosy bool
-	// nesting: some names are prefix locks, and others are below them.
-	nesting bool
 }
 
 const lockerSessions = 4
@@ -68,15 +66,7 @@ func (p *lockers) acquire() api.Command {
 			w.Limit = api.Permits(n - p.r.IntN(2))
 			w.Permits = 1 + api.Permits(p.r.IntN(int(w.Limit)))
 		}
-		if p.nesting {
-			w.Name = []string{"a/", "a/x", "b", "a/p", "a/b/", "a/b/p"}[n]
-			if api.ValidPrefix(w.Name) {
-				w.Kind, w.Mode = api.KindPrefix, api.Exclusive
-			}
-		}
-		if !slices.ContainsFunc(c.Specs, func(o api.LockSpec) bool { return o.Covers(w.Name) || w.Covers(o.Name) }) {
-			c.Specs = append(c.Specs, w)
-		}
+		c.Specs = append(c.Specs, w)
 	}
 	if p.choosy {
 		c.Need = uint32(p.r.IntN(len(c.Specs) + 1))

@@ -58,10 +58,7 @@
 //	recall       an event that tells a holder that its lock is wanted
 //	event        an outcome that is resent until the session acknowledges it
 //	listener     a grant that accepts recalls
-//	gate         where requests for names below a prefix wait while the prefix is held or awaited
-//	stop         the record that a waiter waits at a gate
-//	line         the waiters in a queue that block later ones: not stopped, skipped or re-entering
-//	freeze       a waiter for a manual hold of a prefix
+//	line         the waiters in a queue that block later ones: not skipped or re-entering
 //	guest        a hold acquired under a manual hold, by presenting that hold's key
 //	placeholder  an etcd key that shows etcd clients a holder or waiter without a key of its own
 //	step         the unit of work, counted alike on every node; each entry has a budget of them
@@ -78,10 +75,9 @@
 //	session and owner   re-enter the hold, and change or release its grants (State.ownHold)
 //	the session secret  attach to the session, and acquire on its behalf (State.sender)
 //	Command.Proof       change or release a sessionless grant (State.entitled)
-//	Command.Within      store a value, pass a prefix's gate, and learn that it is blocked by
-//	                    its own hold (State.proven)
+//	Command.Within      store a value, and learn that it is blocked by its own hold (State.proven)
 //	JobReport.Proof     report a run whose grant was lost (State.reportLate)
-//	Command.HoldKey     acquire a name that is held manually, or below one (request.presents)
+//	Command.HoldKey     acquire a name that is held manually (request.isGuestOf)
 //
 // # Exactly-once execution
 //
@@ -115,7 +111,6 @@
 //	hooks      where acquires and releases notify the other features
 //	expiry     the deadlines of sessions, grants and waits
 //	deadlock   detection on arrival, an audit among waiters, and passing a multi-name waiter
-//	prefix     prefix locks, the gates at which requests below them wait, and freezes
 //	manual     manual holds, and acquires under one's own
 //	recall     notifying holders that a request waits
 //	job        the history of jobs, and whether a scheduled one is due
@@ -140,16 +135,14 @@
 //	    semaphore's held permits never exceed the lowest limit among its holds. A
 //	    manual hold can have one guest alongside it, which is exclusive or has permits.
 //	I2  No waiter is grantable: each is disconnected, or needs a name that is held in a
-//	    conflicting mode, that an earlier waiter needs, or that a prefix lock excludes.
-//	    This holds once no handover is postponed and no session is ending.
+//	    conflicting mode or that an earlier waiter needs. This holds once no handover is
+//	    postponed and no session is ending.
 //	I3  Tokens never repeat and always increase, across all names.
 //	I4  Every grant belongs to one hold of an open session, and every hold has a grant.
 //	I5  Every waiter belongs to open sessions, and is in the queue of each of its names.
-//	I6  Queues are ordered and served by arrival, except that conversions and freezes come first,
-//	    and that a waiter that is stopped at a gate is overtaken by requests that may pass it. An
-//	    absent or yielding waiter keeps its position, but blocks no other. For the one
-//	    case in which a gate costs a waiter its position, see State.returnToGate. A request
-//	    passes a multi-name waiter that waits for it: see deadlock_pass.go.
+//	I6  Queues are ordered and served by arrival, except that conversions come first. An absent
+//	    or yielding waiter keeps its position, but blocks no other. A request passes a
+//	    multi-name waiter that waits for it: see deadlock_pass.go.
 //	I7  Every deadline has a timer that is not late, and nothing else has a timer.
 //	I8  A session's responses are within its window, and only waiters have StatusQueued.
 //	I9  A session's unacknowledged events have no gaps.
@@ -161,10 +154,6 @@
 //	I14 A run is running only while its grant lasts. A job has one scheduled run at a time. Unless
 //	    it is forced, its slot is later than every successful one, and has attempts left. A slot
 //	    has at most one success.
-//	I15 A prefix is granted only while no name below it is held. While it is held, names below it
-//	    are granted only to requests that may pass its gate.
 //	I16 A grant that accepts recalls belongs to a session, and has been recalled, once, if a request
 //	    waits for it. A semaphore's waiters recall only enough grants to cover their permits.
-//	I18 While a freeze is in line, its prefix's gate is closed to earlier requests too. Names below
-//	    it are granted only to requests that may pass, are spared, or are bound by I11.
 package fsm

@@ -60,14 +60,10 @@ func (p *etcdLocks) Check(name string) (lockable bool, refusal keyspace.Code) {
 	switch {
 	case l != nil && !l.isIdle() && l.kind == api.KindSemaphore:
 		return false, keyspace.Semaphore
-	case l != nil && !l.isIdle() && l.kind == api.KindPrefix:
-		return false, keyspace.Prefix
 	case l != nil && s.checkQueue(l, s.chargedTo).Status != 0,
 		s.checkQuota(s.chargedTo, quota.Waiters, 1).Status != 0,
 		s.checkQuota(s.chargedTo, quota.Grants, 1).Status != 0:
 		return false, keyspace.Full
-	case s.isGated(name):
-		return true, keyspace.BelowPrefix
 	default:
 		return true, keyspace.OK
 	}
@@ -80,7 +76,6 @@ func (p *etcdLocks) Enter(name, key string, created keyspace.Revision, another b
 	if free, _ := s.checkSpec(&r, &s.etcdSpec[0]); !free {
 		r.seq = api.Seq(s.lastWaiter + 1)
 		s.park(r, s.etcdSpec[:], api.Forever, 0)
-		s.numberPlaceholder(name, r.holder, s.lastWaiter)
 	} else if another {
 		s.grantAll(s.etcdSpec[:], &r, 0)
 	} else {

@@ -157,8 +157,7 @@ func (m *etcdClients) checkHolders() {
 			}
 		}
 		for g := range m.s.grants.Ascend {
-			covers := m.s.lock(g.name).kind == api.KindPrefix && api.IsBelow(c.name, g.name)
-			if (g.name == c.name || covers) && g.owner != c.key {
+			if g.name == c.name && g.owner != c.key {
 				m.fail("both %q and session %d, owner %q, hold %q", c.key, g.session, g.owner, g.name)
 			}
 		}

@@ -23,10 +23,9 @@ import (
 // That suffices for a queue that is served in order. Each feature that lets a request overtake
 // another has its own way to keep the invariant:
 //
-//	isConversion        this waiter needs no key, since its hold has one     rwlock_convert.go
-//	isGuest             this hold shares the key of another, and inherits it manual_guest.go
-//	updateSkipping      no waiter is skipped while its lock is shown         queue_absence.go
-//	hasGatePlaceholder  this waiter has an extra key, until its wait ends    etcd_gate.go
+//	isConversion    this waiter needs no key, since its hold has one     rwlock_convert.go
+//	isGuest         this hold shares the key of another, and inherits it manual_guest.go
+//	updateSkipping  no waiter is skipped while its lock is shown         queue_absence.go
 
 // A placeholder is an etcd key that stands for a waiter or a hold.
 type placeholder struct {
@@ -149,7 +148,7 @@ func (s *State) movePlaceholder(name string, of holder, turn api.WaiterID, to ho
 // keepPlaceholders reassigns w's placeholders to its holds, just before w is granted. Those for
 // names that it re-enters or does not get are deleted with the wait.
 func (s *State) keepPlaceholders(w *waiter, granted []api.LockSpec) {
-	if s.placeholders.Len() == 0 || s.hasGatePlaceholder(w) {
+	if s.placeholders.Len() == 0 {
 		return
 	}
 	for i := range granted {

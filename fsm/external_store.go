@@ -17,7 +17,6 @@ import (
 //   - A semaphore has one limit at a time, as in the store.
 //   - A session that reuses a seq ends immediately. A copy of the process has a state of its own,
 //     so no copy relies on this one's grants.
-//   - A view of a name that ends in a slash shows no locks below it, since no prefix can be locked.
 func NewForExternalStore() *State {
 	s := New()
 	s.externalStore = true

@@ -18,7 +18,6 @@ func TestExternalStoreRejects(t *testing.T) {
 		"s1#2 acquire y waiters=1",
 		"s1#2 acquire y,z need=1",
 		"s1#2 acquire x converts=g1 mode=shared",
-		"s1#2 acquire y/ prefix",
 		"s1#2 acquire y holdkey=k",
 		"s1#2 acquire y notify",
 		"s1#2 acquire y job=j",
@@ -75,16 +74,6 @@ func TestExternalStoreBehavior(t *testing.T) {
 			if got := play(t, s, c.lines...).Status; got != want {
 				t.Errorf("%s: %v, want %v", rule, got, want)
 			}
-		}
-	}
-}
-
-// Without prefix locks, a name that ends in a slash is a name like any other.
-func TestExternalStoreShowsNoOverlaps(t *testing.T) {
-	for s, want := range map[*State]int{NewForExternalStore(): 0, New(): 1} {
-		play(t, s, "open a", "s1#1 acquire a/x")
-		if got := s.View().Lock("a/").Overlaps; len(got) != want {
-			t.Errorf("overlaps %v, want %d", got, want)
 		}
 	}
 }

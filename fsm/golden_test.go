@@ -164,8 +164,8 @@ func TestGoldenLimits(t *testing.T) {
 			api.ExpressionSizeMax, api.ZoneSizeMax, api.SlotsKept)
 		fmt.Fprintln(w, "runs:", quota.RunsMax, evictedMin)
 		fmt.Fprintln(w, "tokens:", gapsMax, uint64(floorMax), uint64(tokensPerSession), uint64(tokensPerGrant))
-		fmt.Fprintln(w, "work:", api.PrefixDepthMax, auditSteps, auditSearchSteps, auditScanMax, cyclesKept,
-			sendBackVisitsMax, disconnectedWaitsMax, yieldingMax)
+		fmt.Fprintln(w, "work:", auditSteps, auditSearchSteps, auditScanMax, cyclesKept,
+			disconnectedWaitsMax, yieldingMax)
 		fmt.Fprintf(w, "time: %d\n", []api.Duration{
 			auditPeriod, DisconnectGrace, YieldMax, api.JobIntervalMax, api.TickSkewMax, keyspace.LeaseGrace,
 		})

@@ -91,7 +91,7 @@ func (s *State) updateReentries(l *lock, h holder) (any bool) {
 		if s.reenters(l, &h, e.spec.Mode) {
 			any = true
 			s.leaveLine(e)
-		} else if !s.isKeptOutOfLine(l, e.waiter) {
+		} else if !s.isSkipped(l, e.waiter) {
 			s.joinLine(e)
 		}
 		return true
@@ -121,7 +121,7 @@ func (s *State) wakeOwner(g *grant) {
 func (s *State) grantReentries(m wakeup) {
 	for e := s.ownersWaiter(&m, 0); e != nil; e = s.ownersWaiter(&m, e.waiter.turn) {
 		s.steps++
-		if s.reenters(s.lock(m.name), &m.holder, e.spec.Mode) && s.mayStart(e.waiter) {
+		if s.reenters(s.lock(m.name), &m.holder, e.spec.Mode) && s.grantable(e.waiter) {
 			s.grantWaiter(e.waiter, "")
 		}
 	}

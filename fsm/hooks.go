@@ -18,13 +18,7 @@ func (s *State) afterJoiningQueues(w *waiter) {
 				s.wakeQueue(l.name)
 			}
 		}
-		if s.prefixes > 0 {
-			s.settle(l)
-		}
 		s.wakeListeners(l.name)
-	}
-	if w.isFreeze() { // it might be blocked only by waiters
-		s.wakeQueues(w)
 	}
 }
 
@@ -34,9 +28,6 @@ func (s *State) beforeLeavingQueues(w *waiter) {
 		for i := range w.specs {
 			s.removePlaceholder(w.specs[i].Name, w.holder, w.turn)
 		}
-	}
-	if s.prefixes > 0 { // otherwise there is no gate
-		s.leaveGates(w)
 	}
 }
 
@@ -69,16 +60,6 @@ func (s *State) unindexWaiter(w *waiter) {
 	s.unindexGuest(w)
 	if w.run.isScheduled() {
 		s.waitingTicks.Delete(w)
-	}
-}
-
-// afterHandOver follows a wakeup that has granted all it can in a name's queue.
-func (s *State) afterHandOver(name string) {
-	if s.prefixes > 0 || s.disconnections.Len() > 0 { // either can leave a lock dormant
-		s.reviewPrefixes(name)
-	}
-	if s.unrecalled.Len() > 0 {
-		s.reviewRecalls(name)
 	}
 }
 

@@ -16,8 +16,8 @@ func (s *State) Check() (err error) {
 		}
 		return false
 	}
-	c := &checker{s: s, broken: broken, tokens: make(map[api.Token]bool, s.locks.len())}
-	s.locks.from("")(c.lock)
+	c := &checker{s: s, broken: broken, tokens: make(map[api.Token]bool, s.locks.Len())}
+	s.locks.Ascend(c.lock)
 	s.grants.Ascend(c.grant)
 	s.queues.Ascend(c.entry)
 	c.endQueue()
@@ -35,8 +35,6 @@ func (s *State) Check() (err error) {
 	c.guests()
 	c.listeners()
 	c.demands()
-	c.prefixLocks()
-	c.freezes()
 	c.etcdKeys()
 	c.timers()
 	if len(s.opens) != s.sessions.Len()-1 {
@@ -84,7 +82,7 @@ type checker struct {
 
 // lock counts the holds of a name, and compares the result with its fields.
 func (c *checker) lock(l *lock) bool {
-	if !api.ValidName(l.name) || l.kind < api.KindLock || l.kind > api.KindPrefix {
+	if !api.ValidName(l.name) || l.kind < api.KindLock || l.kind > api.KindSemaphore {
 		return c.broken("I1: lock %q of kind %d", l.name, l.kind)
 	}
 	if l.isIdle() && !c.s.postponed[wakeup{name: l.name}] {
@@ -129,7 +127,7 @@ func (c *checker) held(counted *lock, g, last *grant) bool {
 	guest := last.keyHash() != "" && g.kind != holderValue && g.mode != api.Shared
 	spec := api.LockSpec{Name: g.name, Kind: l.kindOf(g.mode), Mode: g.mode, Permits: g.permits, Limit: g.limit}
 	switch {
-	case spec.Validate(nil).Status != 0 || g.name != l.name:
+	case spec.Validate().Status != 0 || g.name != l.name:
 		return c.broken("I1: grant %d of %q in mode %d", g.id, l.name, g.mode)
 	case again && (last.token != g.token || last.mode != g.mode):
 		return c.broken("I3: a hold of %q has tokens %d and %d", l.name, last.token, g.token)
@@ -170,8 +168,7 @@ func (c *checker) entry(e *queueEntry) bool {
 		return c.broken("I5: waiter %d is not in its session's waits", w.turn)
 	case c.s.lock(name) == nil:
 		return c.broken("I5: waiter %d waits for the idle name %q", w.turn, name)
-	case c.s.lines.Has(e) == (c.s.reenters(c.s.lock(name), &w.holder, e.spec.Mode) ||
-		c.s.gateOf(&w.request, name) != "" || c.s.isSkipped(c.s.lock(name), w)):
+	case c.s.lines.Has(e) == (c.s.reenters(c.s.lock(name), &w.holder, e.spec.Mode) || c.s.isSkipped(c.s.lock(name), w)):
 		return c.broken("I6: waiter %d is in line for %q but must not be, or the reverse", w.turn, name)
 	case w.turn > c.s.lastWaiter:
 		return c.broken("I6: waiter %d was never numbered", w.turn)

@@ -28,7 +28,7 @@ func (c *checker) etcdKeys() {
 	s.grants.Ascend(func(g *grant) bool { return count(g.holder(), g.name) })
 	s.queues.Ascend(func(e *queueEntry) bool { return count(e.waiter.holder, e.spec.Name) })
 	placeholders, named := 0, 0
-	s.locks.from("")(func(l *lock) bool {
+	s.locks.Ascend(func(l *lock) bool {
 		if l.named {
 			named++
 		}
@@ -78,12 +78,7 @@ func (c *checker) shownQueue(l *lock, placeholders *int) bool {
 			return true
 		}
 		at := created(e.waiter.holder, e.waiter.turn)
-		heldBack := s.hasGatePlaceholder(e.waiter)
-		if heldBack {
-			*placeholders++
-		}
-		ok = ok && at > last && (!placed && (e.waiter.kind != holderKey || heldBack) || at > held) &&
-			(heldBack || !e.waiter.isEtcdKey() || s.gateOf(&e.waiter.request, l.name) == "")
+		ok = ok && at > last && (!placed && !e.waiter.isEtcdKey() || at > held)
 		last = at
 		return ok
 	})

@@ -47,7 +47,7 @@ func (c *checker) demands() {
 			counted.add(g.name, demand{recalled: n.recalledPermits(g)})
 		}
 	}
-	for l := range c.s.locks.from("") {
+	for l := range c.s.locks.Ascend {
 		if d := c.s.demands[l.name]; d != counted[l.name] {
 			c.broken("I16: %q counts the permits %+v, and has %+v", l.name, d, counted[l.name])
 		}

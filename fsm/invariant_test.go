@@ -75,7 +75,7 @@ func TestCheck(t *testing.T) {
 		{"a wrong count of permits", "I1", func(s *State) { s.lock("sem").taken++ }},
 		{"a lock of another mode", "I1", func(s *State) { s.lock("x").mode = api.Shared }},
 		{"a semaphore that was a lock", "I1", func(s *State) { s.lock("x").kind = api.KindSemaphore }},
-		{"no name", "I1", func(s *State) { s.locks.active.ReplaceOrInsert(&lock{kind: api.KindLock}) }},
+		{"no name", "I1", func(s *State) { s.locks.ReplaceOrInsert(&lock{kind: api.KindLock}) }},
 		{"waiters and no holder", "I2", func(s *State) {
 			for _, name := range []string{"x", "x", "y"} {
 				s.endGrant(firstGrant(s, name), api.StatusOK)
@@ -87,14 +87,14 @@ func TestCheck(t *testing.T) {
 			s.wakeups = nil
 		}},
 		{"a wakeup that has not run", "I2", func(s *State) { s.wakeQueue("x") }},
-		{"an idle name", "I2", func(s *State) { s.locks.active.ReplaceOrInsert(&lock{name: "idle", kind: api.KindLock}) }},
+		{"an idle name", "I2", func(s *State) { s.locks.ReplaceOrInsert(&lock{name: "idle", kind: api.KindLock}) }},
 		{"one token for two holds", "I3", func(s *State) { firstGrant(s, "y").token = firstGrant(s, "x").token }},
 		{"a token above the last one", "I3", func(s *State) { firstGrant(s, "y").token += 20 }},
 		{"no token", "I3", func(s *State) { firstGrant(s, "y").token = 0 }},
 		{"two tokens of one hold", "I3", func(s *State) { firstGrant(s, "x").token = 1 }},
 		{"a grant without a hold", "I4", func(s *State) {
 			s.lock("z").holders.remove(firstGrant(s, "z"))
-			s.locks.active.Delete(s.lock("z"))
+			s.locks.Delete(s.lock("z"))
 		}},
 		{"a hold without a grant", "I4", func(s *State) { s.grants.Delete(firstGrant(s, "y")) }},
 		{"a grant of an ended session", "I4", func(s *State) {

@@ -8,13 +8,7 @@ import (
 )
 
 func (v *View) showJob(j *jobRecord) api.JobView {
-	l := v.show(j.Lock, 1, 1)
-	for _, above := range v.prefixesAbove(j.Lock) {
-		if l.Holds == 0 && above.Holds > 0 {
-			l = above
-		}
-	}
-	return api.JobView{Job: j.view(), LockNow: l}
+	return api.JobView{Job: j.view(), LockNow: v.show(j.Lock, 1, 1)}
 }
 
 // view returns the part of a job that readers may see.

@@ -38,14 +38,11 @@ const (
 	auditSearchSteps = StepsMax / 5
 	// passSearchSteps bounds the same search during a handover.
 	passSearchSteps = 256
-	// auditScanMax bounds the holds that the audit passes over at one lock, or below one prefix,
-	// because they are going to end.
+	// auditScanMax bounds the holds that the audit passes over at one lock because they are going
+	// to end.
 	auditScanMax = 64
 	// cyclesKept bounds a session's unacknowledged events that include a cycle, of up to 16 KB.
 	cyclesKept = 8
-	// sendBackVisitsMax bounds the waiters that are checked for an etcd key behind one that returns
-	// to its gate. With more, there is assumed to be one.
-	sendBackVisitsMax = 1024
 	// waitChainHoldersMax bounds the holders of one lock that View.WaitChain examines. There can be
 	// a million readers, and Apply might be blocked meanwhile.
 	waitChainHoldersMax = 100

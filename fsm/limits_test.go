@@ -162,7 +162,7 @@ func TestCycleAllocations(t *testing.T) {
 		acquire.Seq, acquire.Mark = release.Seq+1, release.Seq+1
 		release.Seq, release.Grant = release.Seq+2, s.lastGrant+1
 		s.Apply(s.Applied()+1, 1, e)
-	}); n > 1 || s.lastGrant < 100 || s.locks.len() > 0 {
+	}); n > 1 || s.lastGrant < 100 || s.locks.Len() > 0 {
 		t.Errorf("%v allocations for each of %d cycles", n, s.lastGrant)
 	}
 }

@@ -15,8 +15,6 @@ type lock struct {
 	kind  api.Kind    // see lock_kind.go
 	shown bool        // its holders and waiters have etcd keys under NAME/: see placeholder
 	named bool        // its name exists as an etcd key, created by ShowHeld
-	// dormant says in which tree of the lockTable it is.
-	dormant bool
 
 	// Derived.
 	tally
@@ -70,27 +68,21 @@ func (l *lock) leave(permits, limit api.Permits) {
 // command, or by a later entry if the budget is spent.
 func (l *lock) isIdle() bool { return l.holds == 0 && l.waiting == 0 }
 
-// useLock returns a name's active lock for modification, creating it if the name is idle.
+// useLock returns a name's lock for modification, creating it if the name is idle.
 func (s *State) useLock(spec *api.LockSpec) *lock {
 	if l := s.lock(spec.Name); l != nil {
 		l = s.ownLock(l)
 		if l.isIdle() && l.kind != spec.Kind {
-			s.countPrefix(l, -1) // hook
 			l.kind = spec.Kind
 			l.limit = spec.Limit
 			l.shown = false
-			s.countPrefix(l, 1) // hook
 		}
 		l.adoptKind(spec) // hook
-		if l.dormant {
-			s.setDormant(l, false) // hook
-		}
 		return l
 	}
 	l := s.spareLocks.take()
 	*l = lock{era: s.era, name: strings.Clone(spec.Name), kind: spec.Kind, limit: spec.Limit}
 	s.putLock(l)
-	s.countPrefix(l, 1) // hook
 	return l
 }
 
@@ -99,8 +91,7 @@ func (s *State) deleteLock(l *lock) {
 	if l.named {
 		s.space.Remove(l.name, (*etcdLocks)(s).Next()) // hook
 	}
-	s.locks.treeOf(l).Delete(l)
-	s.countPrefix(l, -1) // hook
+	s.locks.Delete(l)
 	s.found = found{name: l.name}
 	if l.era == s.era {
 		s.spareLocks.put(l)

@@ -19,15 +19,13 @@ func (l *lock) isHeldAsOtherKind(spec *api.LockSpec) bool {
 	return l.holds > 0 && (l.taken > 0) != (spec.Mode == api.Counted) && l.value() == nil
 }
 
-// conflict returns a rejection if a spec cannot join the name's queue. A name is a prefix for all
-// its users or for none, etcd's keys cannot stand for permits (I11), and an external store has one
-// kind and one limit for each name.
+// conflict returns a rejection if a spec cannot join the name's queue. The keyspace's keys cannot
+// stand for permits (I11), and an external store has one kind and one limit for each name.
 func (l *lock) conflict(spec *api.LockSpec, externalStore bool) api.Result {
 	switch {
 	case l.isIdle():
 		return api.Result{}
-	case l.kind != spec.Kind &&
-		(externalStore || l.kind == api.KindPrefix || spec.Kind == api.KindPrefix || l.hasEtcdKeys()):
+	case l.kind != spec.Kind && (externalStore || l.hasEtcdKeys()):
 		return api.Result{Status: api.StatusKindConflict}
 	case l.limit != spec.Limit && externalStore:
 		return api.LimitConflict(l.limit)

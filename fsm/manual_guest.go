@@ -23,7 +23,6 @@ import (
 // detection treats them as such from the start, since the host can end at any time.
 
 const (
-
 	// keyHashMark precedes the hash in a host's value, which is a JSON object: see admin.Note.
 	keyHashMark = `{"KeyHash":"`
 )
@@ -53,14 +52,15 @@ func presentedKeyHash(c *api.Command) string {
 	return strings.Clone(c.HoldKey)
 }
 
-// presents reports whether the request carries the hold key of g, which can be nil.
-func (r *request) presents(g *grant) bool { return r.keyHash != "" && r.keyHash == g.keyHash() }
+// isGuestOf reports whether a request for a spec is a guest of the lock's host.
+func (r *request) isGuestOf(l *lock, spec *api.LockSpec) bool {
+	return r.mayBeGuest(spec) && r.keyHash == l.value().keyHash()
+}
 
 // mayBeGuest reports whether a request has a hold key, and is a session's own for an exclusive
-// lock or for permits. A shared guest would turn the host's lock into a shared one, and the guest
-// of a prefix would close its gate to the key. For other requests, a key only opens gates.
+// lock or for permits. A shared guest would turn the host's lock into a shared one.
 func (r *request) mayBeGuest(spec *api.LockSpec) bool {
-	return r.keyHash != "" && spec.Kind != api.KindPrefix && spec.Mode != api.Shared && r.sender == r.session
+	return r.keyHash != "" && spec.Mode != api.Shared && r.sender == r.session
 }
 
 // value returns the lock's hold by value, or nil. It sorts before its guest.
@@ -89,6 +89,17 @@ func (s *State) hasGuest(name string) bool {
 func (s *State) admitsGuest(l *lock, r *request) bool {
 	first := s.firstGuest(l)
 	return l.holds == 1 && (first == nil || !first.before(r))
+}
+
+// nextGuest returns a guest that can be granted now, or nil.
+func (s *State) nextGuest(l *lock) *waiter {
+	if s.guests.Len() == 0 {
+		return nil
+	}
+	if guest := s.firstGuest(l); guest != nil && s.grantable(guest) {
+		return guest
+	}
+	return nil
 }
 
 // firstGuest returns the first waiter that presents the key of l's host, or nil.

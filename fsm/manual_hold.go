@@ -42,7 +42,7 @@ func (s *State) holdManually(ss *session, c *api.Command, hash uint64) api.Resul
 	}
 	r := request{
 		holder: holder{api.ReservedSession, holderPending, c.Owner}, identity: s.quotas.Identify(c.Identity),
-		turn: turnLast, sender: ss.id, seq: c.Seq, key: c.Nonce, keyHash: presentedKeyHash(c),
+		turn: turnLast, sender: ss.id, seq: c.Seq, key: c.Nonce,
 		manual: &api.ManualHold{Value: strings.Clone(c.Manual.Value), TTL: c.Manual.TTL, Polls: c.Manual.Polls},
 	}
 	return s.admit(ss, s.session(api.ReservedSession), &r, c, hash)
@@ -95,9 +95,6 @@ func (s *State) asKey(r *request, name string) *request {
 	granted.holder = holder{api.ReservedSession, holderValue, r.manual.Value}
 	granted.maxHold = max(0, r.manual.TTL)
 	s.movePlaceholder(name, r.holder, 0, granted.holder)
-	if s.guests.Len() > 0 { // waiters that it has overtaken at a gate might have its key
-		s.wakeQueue(name)
-	}
 	return &granted
 }
 
@@ -143,8 +140,5 @@ func (s *State) loadManualWaiter(record *waiter) bool {
 		return false
 	}
 	w.manual = record.manual
-	if w.isFreeze() && s.lines.Has(&w.entries[0]) {
-		s.freezes.ReplaceOrInsert(&w.entries[0])
-	}
 	return len(w.specs) == 1 && w.specs[0].Mode == api.Exclusive && w.key.Hi != 0
 }

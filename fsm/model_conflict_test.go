@@ -30,7 +30,7 @@ func (m *model) never(w *modelWaiter) api.Result {
 // mayQueue reports whether a want can share a queue with the name's other users.
 func (m *model) mayQueue(w *api.LockSpec) bool {
 	is := m.declaration(w.Name)
-	return is == nil || is.Kind == w.Kind || !m.external && is.Kind != api.KindPrefix && w.Kind != api.KindPrefix
+	return is == nil || is.Kind == w.Kind || !m.external
 }
 
 // conflict rejects a want whose kind or mode contradicts how the name is used.

@@ -88,13 +88,6 @@ func (m *model) exchange(old, by *modelGrant) {
 			modelWakeup{name: n.Name, entered: true, session: by.session, owner: by.owner})
 	}
 	m.endConversions(old, by.key)
-	for _, w := range m.waiters { // the hold goes on, so what was nested in it still is
-		for i := range w.within {
-			if w.within[i] == old.id {
-				w.within[i] = by.id
-			}
-		}
-	}
 }
 
 // void ends a grant that its client never received. Undoing an upgrade restores the previous grant,

@@ -102,6 +102,11 @@ func (m *model) canReenter(id api.SessionID, owner string, w *api.LockSpec) bool
 	return len(own) > 0 && own[0].named(w.Name).Mode == w.Mode && len(own) < api.ReentryMax
 }
 
+// isInLine reports whether a waiter blocks later requests for a name.
+func (m *model) isInLine(w *modelWaiter, name string) bool {
+	return !m.canReenter(w.session, w.owner, w.want(name)) && !m.isSkipped(w, w.want(name))
+}
+
 // canGrant reports whether one name can be granted to an owner with this turn: either as a
 // re-entry, or if w is compatible and first in line. Earlier waiters that can re-enter the name do
 // not count, since they wait only for another one.
@@ -129,7 +134,7 @@ func (m *model) available(w *modelWaiter) (places []int) {
 			continue
 		}
 		if w.converts != 0 && m.canConvert(w, &w.wants[i]) ||
-			w.converts == 0 && m.canGrant(w.session, w.owner, &w.wants[i], w.turn) && m.clearsPrefixes(w, &w.wants[i]) {
+			w.converts == 0 && m.canGrant(w.session, w.owner, &w.wants[i], w.turn) {
 			places = append(places, i)
 		}
 	}
@@ -153,10 +158,7 @@ func (m *model) acquire(ss *modelSession, to api.SessionID, c *api.Command, cont
 		sender: ss.id, seq: c.Seq, content: content, session: to, owner: c.Owner, key: c.Nonce, proof: c.Proof,
 		turn:  m.lastWaiter + 1,
 		wants: slices.Clone(c.Specs), need: c.Need, converts: c.Converts, maxHold: c.MaxHold, minHold: c.MinHold,
-		since: m.now, within: m.proven(c.Within), gates: map[string]string{},
-	}
-	for _, want := range w.wants {
-		w.gates[want.Name] = m.nextGate(w, want.Name, "")
+		since: m.now,
 	}
 	if r := m.never(w); r.Status != 0 {
 		return r
@@ -183,9 +185,6 @@ func (m *model) acquire(ss *modelSession, to api.SessionID, c *api.Command, cont
 		w.deadline = m.now + api.Instant(c.Wait)
 	}
 	m.waiters = append(m.waiters, w)
-	for _, want := range w.wants {
-		m.settle(want.Name)
-	}
 	return api.Queued(m.place(w))
 }
 
@@ -251,7 +250,6 @@ func (m *model) grantAll(w *modelWaiter) api.Result {
 		want := w.wants[i]
 		n := grantedName{LockSpec: want, least: m.now + api.Instant(w.minHold)}
 		own := m.hold(want.Name, w.session, w.owner)
-		m.inUse[want.Name] = true
 		if len(own) > 0 {
 			n.token = own[0].named(want.Name).token
 		} else {
@@ -390,9 +388,6 @@ func (m *model) handOver() {
 			m.endWait(w, m.grantAll(w))
 			m.completeDuplicates(w)
 		}
-		if !wakeup.entered {
-			m.reviewPrefixes(wakeup.name)
-		}
 	}
 }
 
@@ -403,8 +398,7 @@ func (m *model) next(wakeup modelWakeup, after api.WaiterID) *modelWaiter {
 	if wakeup.entered {
 		for _, w := range m.waiters {
 			if w.want(wakeup.name) != nil && w.session == wakeup.session && w.owner == wakeup.owner && w.turn > after &&
-				m.canReenter(w.session, w.owner, w.want(wakeup.name)) && m.canGrantEnough(w) &&
-				(!m.holdBack(w) || m.canGrantEnough(w)) {
+				m.canReenter(w.session, w.owner, w.want(wakeup.name)) && m.canGrantEnough(w) {
 				return w
 			}
 		}
@@ -415,8 +409,6 @@ func (m *model) next(wakeup modelWakeup, after api.WaiterID) *modelWaiter {
 		case !m.isInLine(w, wakeup.name):
 		case !m.canGrantEnough(w):
 			return nil
-		case m.holdBack(w):
-			return m.next(wakeup, after)
 		default:
 			return w
 		}

@@ -86,7 +86,7 @@ func (m *model) write(c *api.Command) api.Result {
 		case w.Kind == api.WriteListing && m.listing(w.Name) != w:
 			return api.Refused(api.StatusBusy, i)
 		case !w.Kind.HasKey(), w.Chained && w.Kind != api.WritePut:
-		case w.Chained && (len(m.queue(w.Name)) > 0 || m.isGated(w.Name)): // they precede a deleted key
+		case w.Chained && len(m.queue(w.Name)) > 0: // they precede a deleted key
 			return api.Refused(api.StatusBusy, i)
 		case w.Chained:
 		case w.Kind == api.WriteNothing && w.Token != 0:
@@ -99,7 +99,7 @@ func (m *model) write(c *api.Command) api.Result {
 				return api.Refused(api.StatusBusy, i)
 			}
 		case !m.canGrant(0, ofValue(""), &want, m.lastWaiter+1), len(m.holders(w.Name)) > 0,
-			w.Kind == api.WritePut && (m.isGated(w.Name) || m.conflict(0, ofValue(""), &want).Status != 0):
+			w.Kind == api.WritePut && m.conflict(0, ofValue(""), &want).Status != 0:
 			return api.Refused(api.StatusBusy, i)
 		}
 	}
@@ -124,7 +124,6 @@ func (m *model) write(c *api.Command) api.Result {
 		case w.Kind == api.WritePut:
 			want := []api.LockSpec{{Name: w.Name, Kind: api.KindLock, Mode: api.Exclusive}}
 			if key != nil {
-				want[0].Kind = key.names[0].Kind
 				m.endGrant(key)
 			}
 			r := m.grantAll(&modelWaiter{sender: c.Session, owner: ofValue(w.Value), wants: want, maxHold: life})

@@ -27,9 +27,7 @@ func (m *model) waitsOf(ss *modelSession) []*modelWaiter {
 
 // setPresence ends a disconnected session's grace period, because it is absent or has returned.
 func (m *model) setPresence(ss *modelSession, absent bool) {
-	skipped := m.skippedWants()
 	ss.disconnected, ss.graceEnd = absent, 0
-	m.rejoin(m.waitsOf(ss), skipped)
 	for _, w := range m.waitsOf(ss) {
 		for _, want := range w.wants {
 			m.wakeups = append(m.wakeups, modelWakeup{name: want.Name})
@@ -41,35 +39,6 @@ func (m *model) setPresence(ss *modelSession, absent bool) {
 	}
 }
 
-func (m *model) skippedWants() map[*api.LockSpec]bool {
-	all := make(map[*api.LockSpec]bool)
-	for _, w := range m.waiters {
-		for i := range w.wants {
-			all[&w.wants[i]] = m.isAbsent(w)
-		}
-	}
-	return all
-}
-
-// rejoin sends the wants that are no longer skipped through their gates, one at a time.
-func (m *model) rejoin(all []*modelWaiter, before map[*api.LockSpec]bool) {
-	now := m.skippedWants()
-	m.rejoining = before
-	for _, w := range all {
-		for i := range w.wants {
-			want := &w.wants[i]
-			if before[want] && !now[want] && w.gates[want.Name] == "" && !m.canReenter(w.session, w.owner, want) {
-				w.gates[want.Name] = m.nextGate(w, want.Name, "")
-				if w.gates[want.Name] == "" {
-					m.inUse[want.Name] = true
-				}
-			}
-			delete(m.rejoining, want)
-		}
-	}
-	m.rejoining = nil
-}
-
 func (m *model) isAbsent(w *modelWaiter) bool {
 	ss := m.sessions[w.sender]
 	return ss != nil && ss.disconnected && ss.graceEnd == 0
@@ -77,7 +46,7 @@ func (m *model) isAbsent(w *modelWaiter) bool {
 
 // isSkipped reports whether later requests for a name overtake a waiter.
 func (m *model) isSkipped(w *modelWaiter, want *api.LockSpec) bool {
-	return m.isAbsent(w) || m.rejoining[want] || m.yields(w, want)
+	return m.isAbsent(w) || m.yields(w, want)
 }
 
 // yields reports whether a waiter's limit is at most half of every holder's and is in its way,

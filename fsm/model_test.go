@@ -25,9 +25,7 @@ type model struct {
 	waiters     []*modelWaiter // in the order of arrival
 	wakeups     []modelWakeup
 	outcomes    []api.Outcome
-	rejoining   map[*api.LockSpec]bool // still skipped while a session returns
 	values      map[string]modelValue
-	inUse       map[string]bool // names that block the prefixes above them: see settle
 }
 
 type modelSession struct {
@@ -97,14 +95,12 @@ type modelWaiter struct {
 	deadline    api.Instant
 	since       api.Instant
 	interrupted bool // its session was disconnected meanwhile
-	within      []api.GrantID
-	gates       map[string]string // by name: the prefix at which it is stopped
 }
 
 func newModel(external bool) *model {
 	return &model{
 		external: external, sessions: map[api.SessionID]*modelSession{}, values: map[string]modelValue{},
-		lastToken: tokenStart, inUse: map[string]bool{},
+		lastToken: tokenStart,
 	}
 }
 
@@ -322,9 +318,6 @@ func malformed(c *api.Command) api.Result {
 	for i, w := range c.Specs {
 		if w.Permits > w.Limit {
 			return invalidSpec(i, api.LimitPermits)
-		}
-		if slices.ContainsFunc(c.Specs, func(o api.LockSpec) bool { return w.Covers(o.Name) }) {
-			return invalidSpec(i, api.LimitPrefix)
 		}
 		if slices.ContainsFunc(c.Specs[:i], func(other api.LockSpec) bool { return other.Name == w.Name }) {
 			return invalidSpec(i, api.LimitSpecs)

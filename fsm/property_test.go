@@ -39,7 +39,6 @@ func (h *harness) compare(e *Entry, out []api.Outcome) {
 	if got, want := locksOf(h.s.View()), h.model.locks(); got != want {
 		h.fail("locks of the machine:\n%sof the model:\n%s", got, want)
 	}
-	h.compareGates()
 	h.checkQueries(h.senders[int(h.s.applied)%len(h.senders)])
 }
 
@@ -52,19 +51,6 @@ func (h *harness) compareOutcomes(out, predicted []api.Outcome) {
 	}
 	if !same {
 		h.fail("outcomes of the machine:\n%sof the model:\n%s", listed(out), listed(predicted))
-	}
-}
-
-// compareGates compares where the waiters are stopped. A difference can take many entries to show
-// in an outcome, or never does.
-func (h *harness) compareGates() {
-	for _, w := range h.model.waiters {
-		for name, want := range w.gates {
-			if got, _ := h.s.stoppedAt(name, w.turn); got != want {
-				h.t.Fatalf("s%d#%d is stopped at %q on its way to %s, want %q\n%s", w.sender, w.seq, got, name, want,
-					printed(h.s))
-			}
-		}
 	}
 }
 

@@ -71,23 +71,15 @@ func (s *State) park(r request, specs []api.LockSpec, wait api.Duration, hash ui
 	w := &waiter{request: r, hash: hash, specs: slices.Clone(specs), since: s.now}
 	for i := range w.specs {
 		w.specs[i].Name = s.useLock(&w.specs[i]).name
-		if s.prefixes > 0 {
-			s.stopAtGate(w, w.specs[i].Name, "") // veto
-		}
 	}
 	if wait > 0 {
 		w.deadline = s.now.Add(wait)
 	}
-	return api.Queued(s.joinQueues(w))
-}
-
-// joinQueues announces a new waiter and enqueues it. It returns its position in the longest queue.
-func (s *State) joinQueues(w *waiter) (position uint32) {
 	s.noteWait(api.ChangeQueued, w, api.StatusOK)
 	s.noteUnheld(w)
-	position = s.enqueue(w)
+	position := s.enqueue(w)
 	s.afterJoiningQueues(w) // hook
-	return position
+	return api.Queued(position)
 }
 
 // enqueue adds w to its tables and returns its position in the longest queue.
@@ -108,7 +100,7 @@ func (s *State) enqueue(w *waiter) (position uint32) {
 		s.queues.ReplaceOrInsert(&w.entries[i])
 		s.ownerQueues.ReplaceOrInsert(&w.entries[i])
 		l := s.ownLock(s.lock(w.specs[i].Name))
-		if !s.reenters(l, &w.holder, w.specs[i].Mode) && !s.isKeptOutOfLine(l, w) {
+		if !s.reenters(l, &w.holder, w.specs[i].Mode) && !s.isSkipped(l, w) {
 			s.joinLine(&w.entries[i])
 		}
 		l.waiting++

@@ -127,18 +127,13 @@ func (s *State) updatePresence(id api.SessionID) {
 }
 
 // updateLine takes a queue entry out of line or puts it back, after isSkipped might have changed.
-// A prefix above the name can have been granted meanwhile, so the entry passes its gates again.
 func (s *State) updateLine(e *queueEntry) {
 	l, w := s.lock(e.spec.Name), e.waiter
 	s.steps += changeSteps
 	s.noteLine(l)
-	switch {
-	case s.isSkipped(l, w):
+	if s.isSkipped(l, w) {
 		s.leaveLine(e)
-	case s.lines.Has(e), s.reenters(l, &w.holder, e.spec.Mode), s.gateOf(&w.request, l.name) != "":
-	//fault:returning-waiter-ignores-gates true
-	case s.prefixes == 0 || !s.stopAtGate(w, l.name, ""):
-		s.useLock(e.spec)
+	} else if !s.lines.Has(e) && !s.reenters(l, &w.holder, e.spec.Mode) {
 		s.joinLine(e)
 	}
 }

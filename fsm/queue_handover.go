@@ -35,10 +35,6 @@ func (s *State) handOver() {
 // grantQueue grants waiters from the head of a queue.
 func (s *State) grantQueue(name string) {
 	for l := s.lock(name); l != nil; l = s.lock(name) {
-		if s.holdBackFirst(l) { // veto
-			s.wakeQueue(name)
-			return
-		}
 		w := s.next(l)
 		if w == nil {
 			if l.isIdle() {
@@ -48,21 +44,19 @@ func (s *State) grantQueue(name string) {
 			}
 			break
 		}
-		if !s.holdBack(w) { // veto
-			s.grantWaiter(w, name)
-		}
+		s.grantWaiter(w, name)
 		if s.isSpent() {
 			s.wakeQueue(name)
 			return
 		}
 	}
-	s.afterHandOver(name) // hook
+	s.reviewRecalls(name) // hook
 }
 
 // next returns the waiter to grant next, or nil. Waiters that re-enter the lock are found by
 // updateReentries instead.
 func (s *State) next(l *lock) *waiter {
-	if w := s.nextOutOfTurn(l); w != nil { // not plain
+	if w := s.nextGuest(l); w != nil { // not plain
 		return w
 	}
 	first := s.firstInLine(l)
@@ -86,18 +80,6 @@ func (s *State) grantable(w *waiter) bool {
 				return false
 			}
 		}
-	}
-	return true
-}
-
-// mayStart reports whether a waiter is grantable even after holdBack, as it can be if it needs only
-// some of its names.
-func (s *State) mayStart(w *waiter) bool {
-	if !s.grantable(w) {
-		return false
-	}
-	if s.holdBack(w) { // veto
-		return s.grantable(w)
 	}
 	return true
 }

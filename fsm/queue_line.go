@@ -2,14 +2,8 @@ package fsm
 
 import "github.com/lockd-io/lockd/fsm/internal/ordered"
 
-// A lock's line is the part of its queue that blocks later requests. Unless a waiter re-enters the
-// lock or another feature delays it, the two are the same.
-
-// isKeptOutOfLine reports whether a waiter is stopped at a prefix's gate, or skipped because its
-// client is absent. It is not granted meanwhile.
-func (s *State) isKeptOutOfLine(l *lock, w *waiter) bool {
-	return s.gateOf(&w.request, l.name) != "" || s.isSkipped(l, w) // veto
-}
+// A lock's line is the part of its queue that blocks later requests. It omits the waiters that
+// re-enter the lock (grant_reentry.go), and those whose clients are absent (queue_absence.go).
 
 // overtakes reports whether a request would overtake a waiter in the lock's queue.
 func (s *State) overtakes(l *lock, r *request) bool {
@@ -45,22 +39,14 @@ func (s *State) firstInLine(l *lock) (first *waiter) {
 
 // joinLine puts an entry in line, unless it already is.
 func (s *State) joinLine(e *queueEntry) {
-	if _, was := s.lines.ReplaceOrInsert(e); was {
-		return
-	}
-	s.demands.add(e.spec.Name, demand{awaited: int64(e.spec.Permits)}) // hook
-	if e.waiter.isFreeze() {                                           // not plain
-		s.freezes.ReplaceOrInsert(e)
+	if _, was := s.lines.ReplaceOrInsert(e); !was {
+		s.demands.add(e.spec.Name, demand{awaited: int64(e.spec.Permits)}) // hook
 	}
 }
 
 // leaveLine takes an entry out of line, if it is in line.
 func (s *State) leaveLine(e *queueEntry) {
-	if _, was := s.lines.Delete(e); !was {
-		return
-	}
-	s.demands.add(e.spec.Name, demand{awaited: -int64(e.spec.Permits)}) // hook
-	if e.waiter.isFreeze() {                                            // not plain
-		s.freezes.Delete(e)
+	if _, was := s.lines.Delete(e); was {
+		s.demands.add(e.spec.Name, demand{awaited: -int64(e.spec.Permits)}) // hook
 	}
 }

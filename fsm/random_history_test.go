@@ -28,31 +28,16 @@ var historySeeds = flag.Int("histories", 0, "the number of seeds for random hist
 func TestHistories(t *testing.T) {
 	t.Parallel()
 	focuses := []feature{ // half of the seeds concentrate on features that have much to do with each other
-		0, withCrowds | withDetection | withPrefixes, 0, withPrefixes | withManualHolds | withDetection,
-		0, withConversions | withDetection, 0, withRecalls | withPrefixes,
+		0, withCrowds | withDetection, 0, withManualHolds | withDetection,
+		0, withConversions | withDetection, 0, withRecalls | withSemaphores,
 		0, withJobs, 0, withEtcdClients | withEtcdKeys,
-		0, withSemaphores | withManualHolds | withAnyOf,
+		0, withSemaphores | withManualHolds | withAnyOf, 0, withCrowds | withEtcdKeys | withDisconnects,
 	}
 	for seed := range *historySeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			h := newHistory(t, seeded(seed), New, focuses[seed%len(focuses)], allFeatures)
-			h.checks = append(h.checks, h.availabilityCheck(), h.freezeCheck(),
-				func(*Entry, []api.Outcome) { backupOf(t, h.s) })
+			h.checks = append(h.checks, h.availabilityCheck(), func(*Entry, []api.Outcome) { backupOf(t, h.s) })
 			h.run(120)
-			h.drain()
-		})
-	}
-}
-
-// TestGatesWithEtcdClients concentrates on what is rare in TestHistories: multi-lock waiters that
-// pass gates and lose their right to, in queues that etcd clients see.
-func TestGatesWithEtcdClients(t *testing.T) {
-	t.Parallel()
-	for seed := range *historySeeds / 2 {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			h := newHistory(t, seeded(seed), New, withCrowds|withPrefixes|withEtcdKeys|withDisconnects,
-				withDetection|withTinyBudgets)
-			h.run(40)
 			h.drain()
 		})
 	}

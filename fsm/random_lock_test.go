@@ -8,41 +8,18 @@ import (
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
-// randomNames are the names of random histories. There are few, so that many requests conflict.
-// With prefixes, each stands for some names in a small tree.
-var randomNames = map[string][]string{
-	"a": {"a/x", "a/x", "a/"}, "ab": {"a/b/x", "a/b/x", "a/b/"}, "b": {"b", "b", "b", "b", "y/x", "y/"},
-	"p": {"a/p", "a/b/p"}, "q": {"a/"},
-}
+// name returns a lock's or a semaphore's name. There are few, so that many requests conflict.
+func (g *generator) name() string { return anyOf(g, "a", "b", "ab", "p") }
 
-// name returns one of the given names or, without any, a lock's or a semaphore's.
-func (g *generator) name(among ...string) string {
-	if among == nil {
-		among = []string{"a", "b", "ab", "p"}
-	}
-	name := anyOf(g, among...)
-	if g.has(withPrefixes) {
-		return anyOf(g, randomNames[name]...)
-	}
-	return name
-}
-
-// lockName returns a name that is not a prefix.
-func (g *generator) lockName() string {
-	name := anyOf(g, "a", "ab", "b")
-	if g.has(withPrefixes) {
-		return randomNames[name][0]
-	}
-	return name
-}
+func (g *generator) lockName() string { return anyOf(g, "a", "b", "ab") }
 
 func (g *generator) spec() api.LockSpec {
-	w := api.LockSpec{Name: g.name("a", "b", "ab"), Kind: api.KindLock, Mode: anyOf(g, api.Exclusive, api.Shared)}
+	w := api.LockSpec{Name: g.lockName(), Kind: api.KindLock, Mode: anyOf(g, api.Exclusive, api.Shared)}
 	if g.uses(withSemaphores, 3) {
-		w = api.LockSpec{Name: g.name("p"), Kind: api.KindSemaphore, Mode: api.Counted, Limit: 3}
+		w = api.LockSpec{Name: "p", Kind: api.KindSemaphore, Mode: api.Counted, Limit: 3}
 		w.Permits = anyOf[api.Permits](g, 1, 1, 2, 3)
 		if g.oneIn(3) {
-			w.Name, w.Permits, w.Limit = g.name("p", "q"), 1, 1
+			w.Name, w.Permits, w.Limit = anyOf(g, "p", "q"), 1, 1
 		}
 	}
 	if g.has(withSemaphores) && g.errs(30) {
@@ -52,17 +29,7 @@ func (g *generator) spec() api.LockSpec {
 	if g.has(withSemaphores) && g.uses(withAnyOf|withManualHolds, 5) { // both mix the kinds in a queue
 		w.Name = g.name()
 	}
-	if api.ValidPrefix(w.Name) && !g.errs(20) {
-		return prefixSpec(w.Name)[0]
-	}
 	return w
-}
-
-// clashes reports whether one acquire cannot have w along with the others.
-func clashes(others []api.LockSpec, w api.LockSpec) bool {
-	return slices.ContainsFunc(others, func(o api.LockSpec) bool {
-		return o.Name == w.Name || o.Covers(w.Name) || w.Covers(o.Name)
-	})
 }
 
 func (g *generator) wait() api.Duration {
@@ -72,7 +39,7 @@ func (g *generator) wait() api.Duration {
 func (g *generator) acquire(s *sender) api.Command {
 	c := api.Command{Op: api.OpAcquire, Owner: anyOf(g, "", "", "o", fmt.Sprint(s.seq)), Wait: g.wait()}
 	for range anyOf(g, 1, 1, 1, 1, 2, 2, 3, 4) {
-		if w := g.spec(); !clashes(c.Specs, w) || g.errs(30) {
+		if w := g.spec(); !hasName(c.Specs, w.Name) || g.errs(30) {
 			c.Specs = append(c.Specs, w)
 		}
 	}
@@ -105,12 +72,7 @@ func (g *generator) acquire(s *sender) api.Command {
 // join waits for a name, mostly along with a second one that keeps it in the first one's queue.
 func (g *generator) join(s *sender) api.Command {
 	c := api.Command{Op: api.OpAcquire, Owner: fmt.Sprint(s.seq), Wait: api.Forever}
-	c.Specs = []api.LockSpec{{Name: g.name("a", "ab"), Kind: api.KindLock, Mode: api.Exclusive}}
-	if api.ValidPrefix(c.Specs[0].Name) {
-		c.Specs[0].Kind = api.KindPrefix
-	} else if newest, held := g.s.grants.Max(); held && g.has(withPrefixes) {
-		c.Within = []api.GrantRef{g.refTo(newest)}
-	}
+	c.Specs = []api.LockSpec{{Name: anyOf(g, "a", "ab"), Kind: api.KindLock, Mode: api.Exclusive}}
 	if !g.oneIn(4) {
 		c.Specs = append(c.Specs, api.LockSpec{Name: "b", Kind: api.KindLock, Mode: api.Exclusive})
 	}
@@ -121,7 +83,7 @@ func (g *generator) join(s *sender) api.Command {
 // nest sometimes puts an acquire within other grants, and asks for the detection of deadlocks.
 func (g *generator) nest(s *sender, c *api.Command) {
 	for range 2 {
-		if g.uses(withPrefixes|withDetection, 4) {
+		if g.uses(withDetection, 4) {
 			if held := g.grant(s); held != nil {
 				c.Within = append(c.Within, g.refTo(held))
 			}
@@ -332,18 +294,15 @@ func (g *generator) holdKey() string { return api.HashHoldKey(anyOf(g, "k", "k",
 
 // holdManually takes or changes a manual hold, as one of a few requests of its holder.
 func (g *generator) holdManually(*sender) api.Command {
-	name, key := g.name("a", "b", "ab", "p", "q"), g.holdKey()
+	name, key := anyOf(g, "a", "b", "ab", "p", "q"), g.holdKey()
 	c := api.Command{
-		Op: api.OpAcquire, Behalf: api.BehalfNobody, Owner: fmt.Sprint(g.nonce().Lo), HoldKey: key,
+		Op: api.OpAcquire, Behalf: api.BehalfNobody, Owner: fmt.Sprint(g.nonce().Lo),
 		Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
 		Wait:  anyOf(g, 0, 4*api.Second, api.Forever),
 		Nonce: api.Nonce{Hi: codec.MixString(1, name+key), Lo: uint64(g.intN(6))}.Remembered(),
 	}
 	c.Manual = &api.ManualHold{Value: keyHashMark + key + anyOf(g, "", "why"), Polls: c.Nonce.Lo == 0}
 	c.Manual.TTL = anyOf(g, 0, api.KeepTTL, 3*api.Second, 3*api.Second)
-	if api.ValidPrefix(name) {
-		c.Specs = prefixSpec(name)
-	}
 	if held := g.s.keyHold(name); held != nil && g.oneIn(2) {
 		c.Manual.Replaces = held.token
 	}
@@ -352,13 +311,9 @@ func (g *generator) holdManually(*sender) api.Command {
 
 // writeManualHold starts, changes or ends a manual hold by writing its key.
 func (g *generator) writeManualHold(*sender) api.Command {
-	w := api.Write{Name: g.name("a", "b", "ab"), Kind: api.WritePut, TTL: anyOf(g, 0, 3*api.Second, 10*api.Second)}
+	w := api.Write{Name: g.lockName(), Kind: api.WritePut, TTL: anyOf(g, 0, 3*api.Second, 10*api.Second)}
 	w.Value = keyHashMark + g.holdKey() + anyOf(g, "", "why")
 	switch held := g.s.firstHold(w.Name); {
-	case held == nil && api.ValidPrefix(w.Name): // the key will replace a sessionless prefix lock
-		return api.Command{
-			Op: api.OpAcquire, Specs: prefixSpec(w.Name), Behalf: api.BehalfNobody, Wait: g.wait(), MaxHold: 10 * api.Second,
-		}
 	case held != nil && held.kind == holderValue && !g.oneIn(3):
 		w = api.Write{Name: w.Name, Token: held.token, Kind: api.WriteDelete}
 	case held != nil:

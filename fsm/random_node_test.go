@@ -15,7 +15,7 @@ func (g *generator) write(*sender) api.Command {
 	names := []string{"a", "b", "ab", "p"}
 	for range anyOf(g, 1, 1, 1, 2, 3) {
 		i := g.intN(len(names))
-		w := g.firstWrite(g.name(names[i]))
+		w := g.firstWrite(names[i])
 		c.Writes = append(c.Writes, w)
 		for w.Kind != api.WriteNothing && w.Kind != api.WriteMessage && g.oneIn(2) {
 			w = g.chainedWrite(&w)
@@ -24,7 +24,7 @@ func (g *generator) write(*sender) api.Command {
 		names = slices.Delete(names, i, i+1)
 	}
 	if g.oneIn(8) {
-		c.Writes = append(c.Writes, g.listing(g.name("a")))
+		c.Writes = append(c.Writes, g.listing("a"))
 	}
 	return c
 }
@@ -32,7 +32,7 @@ func (g *generator) write(*sender) api.Command {
 // listing mostly knows which names with the prefix were held before this entry.
 func (g *generator) listing(prefix string) api.Write {
 	var held []string
-	for l := range g.s.locks.from(prefix) {
+	for l := range from(g.s.locks, &lock{name: prefix}) {
 		if strings.HasPrefix(l.name, prefix) && l.holds > 0 && !g.oneIn(6) {
 			held = append(held, l.name)
 		}
@@ -58,9 +58,6 @@ func (g *generator) firstWrite(name string) api.Write {
 	}
 	if w.Kind == api.WritePut {
 		w.Identity = anyOf(g, "", g.identity())
-	}
-	if w.Kind == api.WritePut && g.uses(withNodes, 2) {
-		w.Pass = anyOf(g, api.PassAwaited, api.PassHeld)
 	}
 	if w.Kind == api.WritePut || w.Kind == api.WriteEnd {
 		w.TTL = anyOf(g, 4*api.Second, 4*api.Second, api.Second, 1, 0)

@@ -25,7 +25,6 @@ const (
 	withAnyOf
 	withMinHolds
 	withConversions
-	withPrefixes
 	withRedisKeys
 	withValues
 	withForces

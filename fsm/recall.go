@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"strings"
-
-	"github.com/lockd-io/lockd/fsm/api"
-)
+import "github.com/lockd-io/lockd/fsm/api"
 
 // A session's grant can accept recalls: it is then a listener. As soon as a request waits for one
 // of its names, the session gets one event (OutcomeRecall). The holder may ignore that.
@@ -45,8 +41,7 @@ func (s *State) ask(c *api.Command) api.Result {
 		return api.Result{Status: api.StatusNotHeld}
 	}
 	result := api.Result{Status: api.StatusOK}
-	asked := func(h heldName) bool { return h.name == name }
-	if !s.recallWhile(name, asked, 0) {
+	if !s.recallWhile(name, func() bool { return true }, 0) {
 		result.MarkUnfinished()
 	}
 	return result
@@ -55,44 +50,29 @@ func (s *State) ask(c *api.Command) api.Result {
 // reviewRecalls follows a wakeup that has granted all it can in a name's queue. It recalls the
 // listeners that the remaining waiters wait for.
 func (s *State) reviewRecalls(name string) {
-	l := s.lock(name)
-	if l == nil {
+	if s.unrecalled.Len() == 0 {
 		return
 	}
-	done := true
-	if first, found := firstFrom(s.unrecalled, heldName{name: name}); found && first.name == name {
-		wanted, converts := s.isWanted(l)
-		done = s.recallWhile(name, func(h heldName) bool {
-			if wanted && l.kind == api.KindSemaphore { // each recall lowers the need
-				wanted, _ = s.isWanted(l)
-			}
-			return h.name == name && wanted
-		}, converts)
+	if first, found := firstFrom(s.unrecalled, heldName{name: name}); !found || first.name != name {
+		return
 	}
-	if done && l.kind == api.KindPrefix && l.waiting > 0 {
-		below := func(h heldName) bool { return strings.HasPrefix(h.name, name) }
-		done = s.recallWhile(name+"\x00", below, 0)
-	}
+	l := s.lock(name)
+	wanted, converts := s.isWanted(l)
+	done := s.recallWhile(name, func() bool {
+		if wanted && l.kind == api.KindSemaphore { // each recall lowers the need
+			wanted, _ = s.isWanted(l)
+		}
+		return wanted
+	}, converts)
 	if !done {
 		s.wakeQueue(name)
 	}
 }
 
-// isWanted reports whether a request waits for a lock, for a prefix above it or, if it is a prefix
-// lock, for a name below it. If the only one is a conversion, converts is its grant, which it does
-// not wait for. A semaphore's own waiters count only while they lack permits: see
-// recall_permits.go.
+// isWanted reports whether a request waits for a lock. If the only one is a conversion, converts is
+// its grant, which it does not wait for. A semaphore's waiters count only while they lack permits:
+// see recall_permits.go.
 func (s *State) isWanted(l *lock) (wanted bool, converts api.GrantID) {
-	if s.prefixes > 0 {
-		if _, stopped := s.firstStop(l.name); stopped && l.kind == api.KindPrefix {
-			return true, 0
-		}
-		for prefix := range api.Prefixes(l.name) {
-			if above := s.prefixLock(prefix); above != nil && above.waiting > 0 {
-				return true, 0
-			}
-		}
-	}
 	if l.kind == api.KindSemaphore && l.mode == 0 {
 		return s.lacksPermits(l), 0
 	}
@@ -105,15 +85,15 @@ func (s *State) isWanted(l *lock) (wanted bool, converts api.GrantID) {
 	return l.waiting > 0, converts
 }
 
-// recallWhile recalls consecutive wanted listeners, starting at the name first, except for the
-// grant spared. It recalls at least one, and reports false if the budget was spent before the last.
-func (s *State) recallWhile(first string, wanted func(heldName) bool, spared api.GrantID) (done bool) {
+// recallWhile recalls a name's listeners for as long as they are wanted, except for the grant
+// spared. It recalls at least one, and reports false if the budget was spent before the last.
+func (s *State) recallWhile(name string, wanted func() bool, spared api.GrantID) (done bool) {
 	recalled := false
-	for at := (heldName{name: first}); ; at.Grant++ {
+	for at := (heldName{name: name}); ; at.Grant++ {
 		var found bool
 		at, found = firstFrom(s.unrecalled, at)
 		switch {
-		case !found || !wanted(at):
+		case !found || at.name != name || !wanted():
 			return true
 		case at.Grant == spared:
 		case recalled && s.isSpent():

@@ -125,15 +125,9 @@ func (s *State) checkWrite(w *api.Write) api.Result {
 		}
 		return api.Result{}
 	}
-	switch l := s.lock(w.Name); {
+	l := s.lock(w.Name)
 	//fault:set-nx-steals false
-	case l != nil && (l.holds > 0 || s.overtakes(l, &request{turn: turnLast})):
-		return api.Result{Status: api.StatusBusy}
-	case w.Kind == api.WriteNothing:
-		return api.Result{}
-	case l != nil && l.waiting > 0 && l.kind == api.KindPrefix: // even if its waiters are skipped
-		return api.Result{Status: api.StatusBusy}
-	case s.isGated(w.Name) && !s.passesGates(w, l):
+	if l != nil && (l.holds > 0 || s.overtakes(l, &request{turn: turnLast})) {
 		return api.Result{Status: api.StatusBusy}
 	}
 	return api.Result{}
@@ -143,7 +137,7 @@ func (s *State) checkWrite(w *api.Write) api.Result {
 // Conditions on single keys would miss one that has been created since.
 func (s *State) isAsListed(w *api.Write) bool {
 	var held []string
-	for l := range s.locks.from(w.Name) {
+	for l := range from(s.locks, &lock{name: w.Name}) {
 		if !strings.HasPrefix(l.name, w.Name) || len(held) > api.WritesMax {
 			break
 		}
@@ -157,12 +151,12 @@ func (s *State) isAsListed(w *api.Write) bool {
 
 // checkChained checks a Write to a key that the command has already changed. If that change deleted
 // the key, the next waiter is due to get the lock after the command, so the key can be set again
-// only if there are no waiters, no guest that would still hold the lock, and no closed gate.
+// only if there are no waiters, and no guest that would still hold the lock.
 func (s *State) checkChained(w *api.Write) api.Result {
 	if w.Kind != api.WritePut {
 		return api.Result{}
 	}
-	if l := s.lock(w.Name); l != nil && (l.waiting > 0 || s.hasGuest(w.Name)) || s.isGated(w.Name) {
+	if l := s.lock(w.Name); l != nil && (l.waiting > 0 || s.hasGuest(w.Name)) {
 		return api.Result{Status: api.StatusBusy}
 	}
 	return api.Result{}
@@ -189,12 +183,11 @@ func (s *State) writeKey(w *api.Write) api.Token {
 		w.Kind == api.WritePut && !w.NewToken && g != nil && g.kind == holderValue && g.owner == w.Value:
 		s.moveEnd(g, s.endAfter(ttl))
 	case w.Kind == api.WritePut:
-		next, kind := holder{api.ReservedSession, holderValue, w.Value}, api.KindLock
+		next := holder{api.ReservedSession, holderValue, w.Value}
 		if g != nil {
-			kind = s.lock(w.Name).kindOf(api.Exclusive) // a key that replaces a prefix lock is one too
 			s.endValue(g, next)
 		}
-		return s.grantAll([]api.LockSpec{{Name: w.Name, Kind: kind, Mode: api.Exclusive}},
+		return s.grantAll([]api.LockSpec{{Name: w.Name, Kind: api.KindLock, Mode: api.Exclusive}},
 			&request{holder: next, identity: s.chargedTo, maxHold: ttl}, 0).Token
 	}
 	return 0
@@ -213,25 +206,4 @@ func (s *State) endAfter(d api.Duration) api.Instant {
 		return 0
 	}
 	return s.now.Add(d)
-}
-
-// Some Redis clients create a key in order to release a lock: a signal for their waiters, or the
-// list to which a semaphore's token returns. If a gate refused that key, the lock would stay held,
-// and the prefix would wait for it forever. Only the node can recognize a release, so it marks the
-// Write. The new key is a hold like any other.
-
-// passesGates reports whether a Write may create its key below a closed gate. l is the key's lock,
-// or nil. It never overtakes the name's own waiters, whose order etcd clients might see (I11).
-func (s *State) passesGates(w *api.Write, l *lock) bool {
-	if w.Pass == 0 || l != nil && l.waiting > 0 {
-		return false
-	}
-	for prefix := range api.Prefixes(w.Name) {
-		above := s.prefixLock(prefix)
-		//fault:release-passes-held-prefix false
-		if above != nil && above.holds > 0 {
-			return w.Pass == api.PassHeld
-		}
-	}
-	return true
 }

@@ -77,7 +77,7 @@ func (s *State) acceptsRecovery(force bool) bool {
 // isEmpty reports whether nothing is held, awaited or stored.
 func (s *State) isEmpty() bool {
 	pairs, leases := s.space.Sizes()
-	return s.locks.len()+s.stored.Len()+s.jobs.Len()+pairs+leases == 0
+	return s.locks.Len()+s.stored.Len()+s.jobs.Len()+pairs+leases == 0
 }
 
 // recover runs one step of a recovery. It changes nothing and returns StatusBusy if the state does

@@ -148,8 +148,8 @@ func TestEtcdLockOfADay(t *testing.T) {
 	for ttl, want := range map[int]int{86400: 0, 86401: 1} {
 		s := New()
 		play(t, s, "open a", fmt.Sprint("s1#1 keyspace grant 1 ttl=", ttl), "s1#2 keyspace lock x/1")
-		if got := len(s.Carried()); s.locks.len() != 1 || got != want {
-			t.Errorf("a TTL of %d s: %d of %d locks are carried, want %d of 1", ttl, got, s.locks.len(), want)
+		if got := len(s.Carried()); s.locks.Len() != 1 || got != want {
+			t.Errorf("a TTL of %d s: %d of %d locks are carried, want %d of 1", ttl, got, s.locks.Len(), want)
 		}
 	}
 }

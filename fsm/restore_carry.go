@@ -70,7 +70,7 @@ func codeCarriedHold[T string | []byte](x *codec.Coder[T], h *carriedHold) {
 	api.CodeNonce(x, &h.key)
 	codeCredential(x, &h.proof)
 	codec.Number(x, &h.span)
-	x.Check(h.spec.Validate(nil).Status == 0 && (h.kind == holderClient || h.kind == holderValue) &&
+	x.Check(h.spec.Validate().Status == 0 && (h.kind == holderClient || h.kind == holderValue) &&
 		h.id > 0 && h.token > 0 && h.span >= 0 && h.span <= api.KeyTTLMax)
 }
 
@@ -114,8 +114,7 @@ func (s *State) timeCarriedHolds() {
 
 // A Carried describes one name of a hold that a recovery carries into the new cluster.
 type Carried struct {
-	Name   string
-	Prefix bool // it blocks the names below Name too
+	Name string
 	// Holder has the hold's identity, owner and token.
 	Holder api.HolderView
 	// Lasts counts from the end of the grace period. 0 means no expiry.
@@ -126,7 +125,7 @@ type Carried struct {
 func (s *State) Carried() (all []Carried) {
 	for h := range s.carriedHolds {
 		shown := api.HolderView{Identity: h.identity, Owner: holder{kind: h.kind, owner: h.owner}.shown(), Token: h.token}
-		all = append(all, Carried{Name: h.spec.Name, Prefix: h.spec.Kind == api.KindPrefix, Holder: shown, Lasts: h.span})
+		all = append(all, Carried{Name: h.spec.Name, Holder: shown, Lasts: h.span})
 	}
 	return all
 }
@@ -147,7 +146,7 @@ func (b BriefView) Unconfirmed(after api.GrantID, limit int, visit func(Carried)
 			return last
 		case g.doubt == doubtCarried && g.span == 0:
 			shown := api.HolderView{Identity: g.identity.Title(), Owner: g.holder().shown(), Token: g.token}
-			visit(Carried{Name: g.name, Prefix: v.locks.get(g.name).kind == api.KindPrefix, Holder: shown})
+			visit(Carried{Name: g.name, Holder: shown})
 		}
 		limit, last = limit-1, g.id
 	}

@@ -46,8 +46,6 @@ const (
 	recordPostponed
 	recordJob
 	recordWaitingRun
-	recordDormantLock
-	recordStop
 	recordGuest
 	recordAttachment
 	recordDisconnection
@@ -58,7 +56,6 @@ const (
 	recordAudit
 	recordGaps
 	recordCanceledLease
-	recordSparedWaiter
 	recordWindDown
 )
 
@@ -87,16 +84,13 @@ func (v *View) write(w io.Writer, ids *identityTable, code secretCoders) (int64,
 	writeAll(sw, recordEnded, v.ended.Ascend, codeEnded)
 	writeAll(sw, recordAttachment, v.attachedSessions, codeAttachment)
 	writeAll(sw, recordDisconnection, v.disconnections.Ascend, codeDisconnection)
-	writeAll(sw, recordLock, v.locks.active.Ascend, codeLock)
-	writeAll(sw, recordDormantLock, v.locks.dormant.Ascend, codeLock)
-	writeAll(sw, recordStop, v.allStops, codeStop)
+	writeAll(sw, recordLock, v.locks.Ascend, codeLock)
 	//fault:snapshot-drops-grants skip
 	writeAll(sw, recordGrant, v.grants.Ascend, code.grant)
 	//fault:snapshot-drops-waiters skip
 	writeAll(sw, recordWaiter, v.parked.Ascend, code.waiter)
 	writeAll(sw, recordGuest, v.waitingGuests, codeGuest)
 	writeAll(sw, recordManualWaiter, v.manualWaiters, codeManualWaiter)
-	writeAll(sw, recordSparedWaiter, v.sparedWaiters, codeWaiterRef)
 	writeAll(sw, recordListeningWaiter, v.listeningWaiters, codeWaiterRef)
 	writeAll(sw, recordListener, v.listeners.Ascend, codeListener)
 	if v.audit.periodEnd > 0 {
@@ -296,6 +290,12 @@ func (ids *identityTable) codeWaiter(x *codec.Coder[[]byte], w *waiter) {
 	codec.Number(x, &w.need)
 	codec.Number(x, &w.converts)
 	api.CodeRefs(x, &w.within)
+}
+
+// codeWaiterRef identifies a waiter with a flag that its record omits, since few need it.
+func codeWaiterRef(x *codec.Coder[[]byte], w *waiter) {
+	codec.Number(x, &w.sender)
+	codec.Number(x, &w.seq)
 }
 
 func codeHolder(x *codec.Coder[[]byte], session *api.SessionID, kind *holderKind, owner *string) {

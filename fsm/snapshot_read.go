@@ -144,10 +144,8 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte], ids *identityTable) bool
 	case recordAccount:
 		ids.listed = append(ids.listed, s.quotas.Identify(read(x, codeAccount).Identity.Title()))
 		return true
-	case recordLock, recordDormantLock:
-		return s.loadLock(read(x, codeLock), kind == recordDormantLock)
-	case recordStop:
-		return !s.addStop(*read(x, codeStop))
+	case recordLock:
+		return s.loadLock(read(x, codeLock))
 	case recordGrant:
 		g := &grant{terms: noTerms}
 		ids.codeGrant(x, g)
@@ -158,8 +156,6 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte], ids *identityTable) bool
 		return s.loadGuest(read(x, codeGuest))
 	case recordManualWaiter:
 		return s.loadManualWaiter(read(x, codeManualWaiter))
-	case recordSparedWaiter:
-		return s.loadSparedWaiter(read(x, codeWaiterRef))
 	case recordListeningWaiter:
 		return s.loadListeningWaiter(read(x, codeWaiterRef))
 	case recordListener:
@@ -238,13 +234,11 @@ func (s *State) loadSession(ss *session) bool {
 	return true
 }
 
-func (s *State) loadLock(l *lock, dormant bool) bool {
+func (s *State) loadLock(l *lock) bool {
 	if s.lock(l.name) != nil || (l.kind == api.KindSemaphore) != (l.limit > 0) {
 		return false
 	}
-	l.dormant = dormant
 	s.putLock(l)
-	s.countPrefix(l, 1)
 	return true
 }
 
@@ -282,7 +276,7 @@ func (s *State) loadGrant(g *grant) bool {
 func (s *State) loadWaiter(w *waiter) bool {
 	for i := range w.specs {
 		spec := &w.specs[i]
-		if l := s.lock(spec.Name); l == nil || l.kindOf(spec.Mode) != spec.Kind || spec.Validate(w.specs).Status != 0 {
+		if l := s.lock(spec.Name); l == nil || l.kindOf(spec.Mode) != spec.Kind || spec.Validate().Status != 0 {
 			return false
 		}
 	}

@@ -19,6 +19,7 @@ type State struct {
 	content
 	space *keyspace.State
 	jobIndex
+	externalStore bool // see NewForExternalStore; not in snapshots
 
 	// Derived: not in snapshots, rebuilt by Restore. Maps are never iterated.
 	era         uint64
@@ -32,7 +33,6 @@ type State struct {
 	tombstones  map[idempotencyKey]*tombstone  // index of tombstonesByEnd
 	onBehalf    ordered.Tree[*waiter]          // waiters on behalf of others, by session, key, turn
 	guests      ordered.Tree[*queueEntry]      // waiters with a hold key, by name, key, turn
-	freezes     ordered.Tree[*queueEntry]      // freezes in line, by name, turn
 	audited     ordered.Tree[*waiter]          // waiters with Command.Detect, by turn
 	unrecalled  ordered.Tree[heldName]         // the names of the listeners that were not recalled
 	demands     demands                        // of the semaphores
@@ -75,8 +75,6 @@ type State struct {
 
 // content is the part of a State that a View shares.
 type content struct {
-	externalStore bool // see NewForExternalStore; not in snapshots
-
 	level   api.Level
 	applied api.Index
 	term    api.Term
@@ -91,7 +89,6 @@ type content struct {
 	floor       api.Token // see Floor
 	gaps        []Gap     // replaced, never modified
 
-	prefixes int  // derived: prefix locks plus stops
 	used     bool // see acceptsRecovery
 	recovery recovery
 	winding  windDown
@@ -100,13 +97,12 @@ type content struct {
 	reservations []reservation
 
 	sessions        ordered.Tree[*session]     // by id
-	locks           lockTable                  // by name
+	locks           ordered.Tree[*lock]        // by name
 	grants          ordered.Tree[*grant]       // by session, id, name
 	parked          ordered.Tree[*waiter]      // by sender (the session that sent the acquire), seq
 	queues          ordered.Tree[*queueEntry]  // by name, turn
 	ownerQueues     ordered.Tree[*queueEntry]  // derived: queues by owner, name, turn
-	lines           ordered.Tree[*queueEntry]  // derived: queues without re-entering, stopped and skipped waiters
-	stops           ordered.Tree[stop]         // by prefix, turn, name
+	lines           ordered.Tree[*queueEntry]  // derived: queues without re-entering and skipped waiters
 	nested          ordered.Tree[nestedWait]   // derived: nested waits by grant, turn
 	placeholders    ordered.Tree[*placeholder] // by name, owner, turn
 	tombstonesByEnd ordered.Tree[*tombstone]   // by expiry
@@ -161,13 +157,12 @@ func NewAt(level api.Level) *State {
 			level:           level,
 			lastToken:       tokenStart,
 			sessions:        ordered.New(func(a, b *session) bool { return a.id < b.id }),
-			locks:           newLockTable(),
+			locks:           ordered.New(func(a, b *lock) bool { return a.name < b.name }),
 			grants:          ordered.New(grantLess),
 			parked:          ordered.New(parkedLess),
 			queues:          ordered.New(queueLess),
 			ownerQueues:     ordered.New(ownerQueueLess),
 			lines:           ordered.New(queueLess),
-			stops:           ordered.New(stopLess),
 			nested:          ordered.New(nestedLess),
 			placeholders:    ordered.New(placeholderLess),
 			tombstonesByEnd: ordered.New(tombstoneLess),
@@ -189,7 +184,6 @@ func NewAt(level api.Level) *State {
 		keys:        make(map[idempotencyKey]api.GrantID),
 		onBehalf:    ordered.New(onBehalfLess),
 		guests:      ordered.New(guestLess),
-		freezes:     ordered.New(queueLess),
 		audited:     ordered.New(turnLess),
 		unrecalled:  ordered.New(heldNameLess),
 		demands:     make(demands),
@@ -267,20 +261,16 @@ type found struct {
 func (s *State) lock(name string) *lock {
 	if s.found.name != name {
 		s.probe.lock.name = name
-		l, active := s.locks.active.Get(&s.probe.lock)
-		if !active && s.locks.dormant.Len() > 0 {
-			l, _ = s.locks.dormant.Get(&s.probe.lock)
-		}
+		l, _ := s.locks.Get(&s.probe.lock)
 		s.found = found{name, l}
 	}
 	return s.found.lock
 }
 
 // putLock adds a lock to the tree, or replaces an older copy of it.
-func (s *State) putLock(l *lock) (replaced bool) {
+func (s *State) putLock(l *lock) {
 	s.found = found{l.name, l}
-	_, replaced = s.locks.treeOf(l).ReplaceOrInsert(l)
-	return replaced
+	s.locks.ReplaceOrInsert(l)
 }
 
 func (s *State) waiter(id api.SessionID, seq api.Seq) *waiter {

@@ -41,7 +41,7 @@ func pair(p *keyspace.Pair) string {
 
 var codes = [...]string{
 	"", "lease not found", "lease exists", "key not found", "future revision", "compacted", "read-only",
-	"semaphore", "answer too large", "full", "duplicate", "ordinary key", "barred", "prefix", "below a prefix",
+	"semaphore", "answer too large", "full", "duplicate", "ordinary key", "barred",
 }
 
 // response is the response of the keyspace in short.

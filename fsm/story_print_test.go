@@ -36,7 +36,7 @@ func printState(b *strings.Builder, s *State) {
 		}
 		return true
 	})
-	s.locks.from("")(func(l *lock) bool {
+	s.locks.Ascend(func(l *lock) bool {
 		printHolders(b, s, l)
 		return true
 	})
@@ -112,9 +112,6 @@ func printHolders(b *strings.Builder, s *State, l *lock) {
 	if l.kind == api.KindSemaphore {
 		fmt.Fprintf(b, " %d of %d", l.taken, l.limit)
 	}
-	if l.kind == api.KindPrefix {
-		b.WriteString(" prefix")
-	}
 	var last *grant
 	var grants, waiters []string
 	l.holders.each(nil, func(g *grant) bool {
@@ -132,12 +129,9 @@ func printHolders(b *strings.Builder, s *State, l *lock) {
 	})
 	printList(b, " by ", ", ", grants)
 	s.walkQueue(new(queueProbe), l.name, func(e *queueEntry) bool {
-		w, turn := e.waiter, ""
-		if gate, _ := s.stoppedAt(l.name, w.turn); gate != "" {
-			turn += " stopped at " + gate
-		}
-		waiters = append(waiters, fmt.Sprintf("s%d%s%s#%d%s%s%s", w.sender, w.holder.print(),
-			mode(e.spec.Mode, e.spec.Permits), w.seq, behalf(w.session, w.sender), turn, until(w.deadline)))
+		w := e.waiter
+		waiters = append(waiters, fmt.Sprintf("s%d%s%s#%d%s%s", w.sender, w.holder.print(),
+			mode(e.spec.Mode, e.spec.Permits), w.seq, behalf(w.session, w.sender), until(w.deadline)))
 		return true
 	})
 	printList(b, " < ", " < ", waiters)
@@ -290,10 +284,6 @@ func printLock(b *strings.Builder, l api.LockView) {
 	}
 	for _, link := range l.WaitChain {
 		fmt.Fprintf(b, "  %v\n", link)
-	}
-	for _, o := range l.Overlaps {
-		b.WriteString("overlaps ")
-		printLock(b, o)
 	}
 	if l.Stored != (api.Stored{}) {
 		fmt.Fprintf(b, "  has %s\n", printStored(l.Stored))

@@ -59,14 +59,10 @@ func ParseWith(
 //fault:any-value-releases
 //fault:set-nx-steals
 //fault:etcd-queue-skips-waiter
-//fault:returning-waiter-ignores-gates
 //fault:slot-covers-only-itself
 //fault:other-work-is-skipped
 //fault:catch-up-repeats-work
 //fault:rejection-leaves-no-trace
-//fault:gate-ignores-holder
-//fault:freeze-lets-queued-start
-//fault:freeze-blocks-holder
 //fault:semaphore-recalls-all
 //fault:semaphore-recalls-too-few
 //fault:restore-drops-holds
@@ -278,8 +274,7 @@ func printCarried(b *strings.Builder, c Carried) {
 	if c.Lasts > 0 {
 		lasts = "for " + instant(api.Instant(c.Lasts))
 	}
-	fmt.Fprintf(b, "%s%s %s %q %s\n", c.Name, map[bool]string{true: " (prefix)"}[c.Prefix], token(c.Holder.Token),
-		c.Holder.Owner, lasts)
+	fmt.Fprintf(b, "%s %s %q %s\n", c.Name, token(c.Holder.Token), c.Holder.Owner, lasts)
 }
 
 // failer is what testing.TB and *rapid.T have in common.

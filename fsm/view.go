@@ -31,14 +31,14 @@ func (s *State) ViewAt(now api.Instant) *View {
 	v := &View{content: s.content}
 	v.now = max(now, s.now)
 	v.sessions = ordered.Clone(s.sessions)
-	v.locks = s.locks.clone()
+	v.locks = ordered.Clone(s.locks)
 	v.grants = ordered.Clone(s.grants)
 	v.parked, v.queues = ordered.Clone(s.parked), ordered.Clone(s.queues)
 	v.ownerQueues, v.nested = ordered.Clone(s.ownerQueues), ordered.Clone(s.nested)
 	v.placeholders = ordered.Clone(s.placeholders)
 	v.tombstonesByEnd = ordered.Clone(s.tombstonesByEnd)
 	v.stored = ordered.Clone(s.stored)
-	v.lines, v.stops = ordered.Clone(s.lines), ordered.Clone(s.stops)
+	v.lines = ordered.Clone(s.lines)
 	v.ended = ordered.Clone(s.ended)
 	v.backlog = ordered.Clone(s.backlog)
 	v.jobs = ordered.Clone(s.jobs)
@@ -78,17 +78,22 @@ func (v *View) Keyspace() *keyspace.View {
 	}
 	keys.Recovering = v.recovery.graceEnd > v.now
 	keys.Hides = func(name string) bool {
-		l := v.locks.get(name)
+		l := v.lock(name)
 		return l != nil && l.kind == api.KindLock && !l.shown
 	}
 	return &keys
+}
+
+// lock returns a name's lock, or nil if the name is idle.
+func (v *View) lock(name string) *lock {
+	l, _ := v.locks.Get(&lock{name: name})
+	return l
 }
 
 // Lock returns the state of one name. If the name is idle, Kind is 0 and the lists are empty.
 func (v *View) Lock(name string) api.LockView {
 	l := v.show(name, api.ListedMax, math.MaxInt)
 	l.WaitChain, l.Stored = v.WaitChain(name), v.storedOf(name)
-	l.Overlaps = v.overlaps(name, l.Kind)
 	return l
 }
 
@@ -96,7 +101,7 @@ func (v *View) Lock(name string) api.LockView {
 // more reports whether others follow. A page ends early at PageHoldsMax holders and waiters.
 func (v *View) Locks(prefix, after string, limit int) (page []api.LockView, more bool) {
 	listed := 0
-	for l := range v.locks.from(max(prefix, after)) {
+	for l := range from(v.locks, &lock{name: max(prefix, after)}) {
 		switch {
 		case l.name <= after && after != "":
 			continue
@@ -115,7 +120,7 @@ func (v *View) Locks(prefix, after string, limit int) (page []api.LockView, more
 // show returns a name with at most listed holders and as many waiters. It counts at most counted
 // grants per hold.
 func (v *View) show(name string, listed, counted int) api.LockView {
-	if l := v.locks.get(name); l != nil {
+	if l := v.lock(name); l != nil {
 		return v.showLock(l, listed, counted)
 	}
 	return api.LockView{Name: name}

@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"slices"
-
-	"github.com/lockd-io/lockd/fsm/api"
-)
+import "github.com/lockd-io/lockd/fsm/api"
 
 // api/availability.go tells readers whether a name is taken. This file adds what only the state
 // knows.
@@ -46,34 +42,12 @@ func (b BriefView) FirstDelay(name string) (Delay, bool) {
 	if !found || e.spec.Name != name {
 		return Delay{}, false
 	}
-	l, own := b.Summary(name, 1), b.of.locks.get(name)
-	gate, _ := b.of.stoppedAt(name, e.waiter.turn)
-	l.Overlaps = slices.DeleteFunc(l.Overlaps, func(o api.LockView) bool {
-		return api.IsBelow(name, o.Name) && o.Name != gate
-	})
-	d := Delay{Waiter: b.of.showWaiter(e, 1), Availability: l.Obstacle(l.Kind)}
+	d := Delay{Waiter: b.of.showWaiter(e, 1)}
 	w := e.waiter
 	d.Patient = len(w.specs) == 1 && e.spec.Kind == api.KindLock && e.spec.Mode == api.Exclusive &&
 		w.deadline == 0 && !w.run.isScheduled() && w.manual == nil && len(w.within) == 0 && !w.detect
-	if own.holds > 0 && !own.fits(e.spec.Mode, e.spec.Permits, e.spec.Limit) {
-		d.Availability = api.Availability{Reason: api.ReasonHeld, Name: name, Holder: &l.Holders[0]}
+	if l := b.of.lock(name); l.holds > 0 && !l.fits(e.spec.Mode, e.spec.Permits, e.spec.Limit) {
+		d.Availability = api.Availability{Reason: api.ReasonHeld, Holder: &b.of.holders(l, 1, briefGrants)[0]}
 	}
 	return d, true
-}
-
-// A StoppedWaiter waits at a prefix's gate for a name below it. Its Position is 0.
-type StoppedWaiter struct {
-	Name string
-	api.WaiterView
-}
-
-// Stopped returns the first waiters at a prefix's gate, up to limit.
-func (b BriefView) Stopped(prefix string, limit int) (all []StoppedWaiter) {
-	for t := range from(b.of.stops, stop{prefix: prefix}) {
-		if t.prefix != prefix || len(all) == limit {
-			break
-		}
-		all = append(all, StoppedWaiter{t.name, b.of.showWaiter(b.of.entryOf(t.name, t.turn), 0)})
-	}
-	return all
 }

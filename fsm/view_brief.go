@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"cmp"
-
-	"github.com/lockd-io/lockd/fsm/api"
-)
+import "github.com/lockd-io/lockd/fsm/api"
 
 // A BriefView is for readers that block Apply (see State.PeekAt), such as a dashboard. Each of its
 // methods visits a bounded number of objects, whatever clients have created. All other reads need a
@@ -33,11 +29,9 @@ const (
 
 // Summary is like View.Lock, but omits WaitChain and Stored, and lists at most listed holders and
 // as many waiters. Holds and Waits are still totals. A holder's Count and Expires reflect only its
-// first grants, and Overlaps has a name below it only if it is a prefix lock.
+// first grants.
 func (b BriefView) Summary(name string, listed int) api.LockView {
-	l := b.of.show(name, listed, briefGrants)
-	l.Overlaps = b.of.overlaps(name, cmp.Or(l.Kind, api.KindLock))
-	return l
+	return b.of.show(name, listed, briefGrants)
 }
 
 // Session returns the names of up to limit of a session's grants, and up to limit of its own waits.
@@ -75,7 +69,7 @@ func (b BriefView) Session(id api.SessionID, limit int) api.SessionView {
 // Names calls visit for up to limit names in use that sort above after. It returns the last one, or
 // "" if there are no more.
 func (b BriefView) Names(after string, limit int, visit func(name string, grants, waits uint32)) (last string) {
-	for l := range b.of.locks.from(after) {
+	for l := range from(b.of.locks, &lock{name: after}) {
 		if l.name == after {
 			continue
 		}

@@ -29,7 +29,6 @@ func (s *State) noteGrant(kind api.ChangeKind, g *grant, why api.Status) {
 			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: g.name, Session: g.session, Label: s.labelOf(g.session),
 			Owner: g.holder().shown(), ByValue: g.kind == holderValue,
 			Mode: g.mode, Permits: g.permits, Grant: g.id, Token: g.token, Until: g.until,
-			Prefix: s.prefixes > 0 && s.holdsPrefix(g),
 		})
 		if g.session == api.ReservedSession {
 			last := &s.changes[len(s.changes)-1]
@@ -50,17 +49,11 @@ func (s *State) aliasOf(h holder) string {
 	}
 }
 
-// holdsPrefix reports whether a grant is of a prefix lock. Like all that only watchers need, it
-// takes no steps.
-func (s *State) holdsPrefix(g *grant) bool {
-	return strings.IndexByte(api.PrefixSeparators, g.name[len(g.name)-1]) >= 0 && s.lock(g.name).kind == api.KindPrefix
-}
-
 // noteLine records that a waiter might have left or joined a lock's line.
 func (s *State) noteLine(l *lock) {
 	if s.watched && l.holds == 0 {
 		s.changes = append(s.changes, api.Change{
-			Index: s.applied, At: s.now, Kind: api.ChangeLine, Name: l.name, Prefix: l.kind == api.KindPrefix, Unheld: true,
+			Index: s.applied, At: s.now, Kind: api.ChangeLine, Name: l.name, Unheld: true,
 		})
 	}
 }
@@ -87,7 +80,6 @@ func (s *State) noteWait(kind api.ChangeKind, w *waiter, why api.Status) {
 			Index: s.applied, At: s.now, Kind: kind, Reason: why, Name: spec.Name, Session: w.session, Label: label,
 			Owner: w.shown(), Alias: s.aliasOf(w.holder),
 			Mode: spec.Mode, Permits: spec.Permits, Turn: w.turn,
-			Prefix: spec.Kind == api.KindPrefix,
 		})
 	}
 }

@@ -10,7 +10,7 @@ import (
 // WaitChain explains what keeps a lock held: what one of its holders waits for, who holds that, and
 // so on, up to a holder that is not waiting. It is empty if no holder is waiting.
 func (v *View) WaitChain(name string) (links []api.Link) {
-	l := v.locks.get(name)
+	l := v.lock(name)
 	if l == nil {
 		return nil
 	}
@@ -53,18 +53,12 @@ func (c *content) waitOf(g *grant) (blocked *waiter) {
 	return blocked
 }
 
-// reason returns why a waiter is not granted: an obstacle or a holder of one of its names or,
-// failing that, a waiter ahead of it. next is that party's own wait, or nil.
+// reason returns why a waiter is not granted: a holder of one of its names or, failing that, a
+// waiter ahead of it. next is that party's own wait, or nil.
 func (v *View) reason(w *waiter) (link api.Link, next *waiter) {
 	for i := range w.specs {
 		spec := &w.specs[i]
-		if o, found := v.firstObstacle(w, spec); found {
-			if o.hold != nil {
-				return o.link(&v.content, w, spec.Mode), v.waitOf(o.hold)
-			}
-			return o.link(&v.content, w, spec.Mode), o.entry.waiter
-		}
-		l := v.locks.get(spec.Name)
+		l := v.lock(spec.Name)
 		if l == nil || l.fits(spec.Mode, spec.Permits, spec.Limit) {
 			continue
 		}

@@ -1,41 +1,31 @@
 package api
 
-import (
-	"cmp"
-	"fmt"
-	"slices"
-)
+import "slices"
 
-// A name without a holder can still be taken: a prefix lock or an earlier waiter keeps requests
-// out. This file is the only place that says so to readers. It works on a LockView, so a remote
-// client gets the same answer as a node. The answer agrees with fsm.State.checkSpec, except while
-// wakeups are deferred (fsm/apply_steps.go).
+// A name without a holder can still be taken: an earlier waiter keeps requests out. This file is
+// the only place that says so to readers. It works on a LockView, so a remote client gets the same
+// answer as a node. The answer agrees with fsm.State.checkSpec, except while wakeups are deferred
+// (fsm/apply_steps.go).
 //
-// For an exclusive lock, the answer flips only with a Change: one of the name's own grants, one of
-// its waits with Change.Unheld, or any with Change.Prefix of a name above it.
+// For an exclusive lock, the answer flips only with a Change: one of the name's own grants, or one
+// of its waits with Change.Unheld.
 
 // A Reason says why a name is taken.
 type Reason uint8
 
 const (
-	_                   Reason = iota
-	ReasonHeld                 // its holders leave no room
-	ReasonAwaited              // an earlier request waits for it
-	ReasonPrefixHeld           // a prefix above it is held
-	ReasonPrefixAwaited        // a prefix above it is awaited, and none is held
-	ReasonUsedBelow            // it is wanted as a prefix, and a name below it is in use
+	_             Reason = iota
+	ReasonHeld           // its holders leave no room
+	ReasonAwaited        // an earlier request waits for it
 )
 
 // String returns the reason as one word, or "" if there is none.
-func (r Reason) String() string {
-	return [...]string{"", "held", "awaited", "prefix_held", "prefix_awaited", "used_below"}[r]
-}
+func (r Reason) String() string { return [...]string{"", "held", "awaited"}[r] }
 
 // Availability says whether a name is taken, why, by whom and until when. It is zero if the name is
 // available. Otherwise it has either a Holder or a Waiter, which point into the LockView.
 type Availability struct {
 	Reason Reason
-	Name   string // of the lock that Holder holds, or that Waiter waits for
 	Holder *HolderView
 	Waiter *WaiterView
 }
@@ -52,20 +42,12 @@ func (a Availability) Expires() (Duration, bool) {
 }
 
 // Describe completes the sentence "NAME is ..." for a taken name, given a description of its Holder
-// or Waiter: `below "deploy/", which is held by anna`.
+// or Waiter: "held by anna".
 func (a Availability) Describe(who string) string {
-	by := "held by " + who
 	if a.Holder == nil {
-		by = "requested by " + who
+		return "requested by " + who
 	}
-	switch a.Reason {
-	case ReasonPrefixHeld, ReasonPrefixAwaited:
-		return fmt.Sprintf("below %q, which is %s", a.Name, by)
-	case ReasonUsedBelow:
-		return fmt.Sprintf("above %q, which is %s", a.Name, by)
-	default:
-		return by
-	}
+	return "held by " + who
 }
 
 // Availability is AvailabilityFor an exclusive request of the kind that the name is in use as, or
@@ -74,56 +56,19 @@ func (l *LockView) Availability() Availability {
 	if l.Kind == KindSemaphore {
 		return l.AvailabilityFor(LockSpec{Kind: l.Kind, Mode: Counted, Permits: 1, Limit: l.Limit})
 	}
-	return l.AvailabilityFor(LockSpec{Kind: cmp.Or(l.Kind, KindLock), Mode: Exclusive})
+	return l.AvailabilityFor(LockSpec{Kind: KindLock, Mode: Exclusive})
 }
 
 // AvailabilityFor says what a new request would wait for, if it presents no holder's credential. It
-// ignores want.Name. In a listing, which has no Overlaps, only the
-// lock's own holders and waiters count.
+// ignores want.Name.
 func (l *LockView) AvailabilityFor(want LockSpec) Availability {
-	otherScope := l.Kind != 0 && (l.Kind == KindPrefix) != (want.Kind == KindPrefix)
-	if len(l.Holders) > 0 && (otherScope || !l.hasRoom(&want)) {
-		return Availability{Reason: ReasonHeld, Name: l.Name, Holder: &l.Holders[0]}
+	if len(l.Holders) > 0 && !l.hasRoom(&want) {
+		return Availability{Reason: ReasonHeld, Holder: &l.Holders[0]}
 	}
-	if a := l.Obstacle(want.Kind); a.Taken() { // its waiters are usually blocked for the same reason
-		return a
+	if w := l.FirstInLine(); w != nil {
+		return Availability{Reason: ReasonAwaited, Waiter: w}
 	}
-	w := l.FirstInLine()
-	if w == nil && otherScope && len(l.Waiters) > 0 { // skipped waiters still determine the scope
-		w = &l.Waiters[0]
-	}
-	if w == nil {
-		return Availability{}
-	}
-	return Availability{Reason: ReasonAwaited, Name: l.Name, Waiter: w}
-}
-
-// Obstacle is the part of AvailabilityFor that concerns other names: the first of l.Overlaps that
-// is held or, failing that, awaited.
-func (l *LockView) Obstacle(kind Kind) (first Availability) {
-	for i := range l.Overlaps {
-		switch a := l.Overlaps[i].Excludes(l.Name); {
-		case a.Reason == ReasonUsedBelow && kind != KindPrefix:
-		case a.Holder != nil:
-			return a
-		case !first.Taken():
-			first = a
-		}
-	}
-	return first
-}
-
-// Excludes says how l, which is among a name's Overlaps, keeps requests for that name out.
-func (l *LockView) Excludes(name string) (a Availability) {
-	if len(l.Holders) > 0 {
-		a = Availability{Reason: ReasonPrefixHeld, Name: l.Name, Holder: &l.Holders[0]}
-	} else if w := l.FirstInLine(); w != nil {
-		a = Availability{Reason: ReasonPrefixAwaited, Name: l.Name, Waiter: w}
-	}
-	if a.Taken() && IsBelow(l.Name, name) {
-		a.Reason = ReasonUsedBelow
-	}
-	return a
+	return Availability{}
 }
 
 // hasRoom is lock.fits for a view with holders. It counts one permit for each that is not listed.

@@ -13,13 +13,12 @@ const (
 	ChangeExtended
 	// ChangeQueued: a waiter has joined the queue.
 	ChangeQueued
-	// ChangeLeft: a waiter has left the queue; Reason is StatusOK if it was granted, and
-	// StatusQueued if it rejoins with a new turn (see fsm.State.renumbered).
+	// ChangeLeft: a waiter has left the queue; Reason is StatusOK if it was granted.
 	ChangeLeft
 	// ChangeMessage: a Redis client has published Message on the channel Name. No lock has changed.
 	ChangeMessage
 	// ChangeLine: a waiter might have begun or ceased to block later requests for the name,
-	// because it is absent, has returned or has passed a gate.
+	// because it is absent or has returned.
 	ChangeLine
 )
 
@@ -51,10 +50,9 @@ type Change struct {
 	ByValue bool      // the name is a Redis client's key
 	Mode    Mode
 	Permits Permits
-	// Prefix marks a change to a prefix lock, which can flip the Availability of every name below
-	// it. Unheld marks a change to the queue of a name that has no holder, other than a plain
-	// handoff, which can flip that name's. Remote clients do not receive these fields.
-	Prefix, Unheld bool
+	// Unheld marks a change to the queue of a name that has no holder, other than a plain handoff.
+	// That can flip the name's Availability. Remote clients do not receive this field.
+	Unheld bool
 	// Identity and Alias describe a party without a session. They are the Identity and the Label of
 	// its HolderView; an etcd client's lease is unknown once its key has been deleted. Remote
 	// clients do not receive these fields.

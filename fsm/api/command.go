@@ -68,9 +68,8 @@ type Command struct {
 	Within []GrantRef
 	// Converts is the grant, of the same names, that this one replaces: see fsm/rwlock_convert.go.
 	Converts GrantID
-	// HoldKey lets the acquire through the manual holds with this key: see fsm/manual_guest.go and
-	// fsm/prefix_gate.go. The hash is public, so a backend must replace what the client sent with
-	// its HashHoldKey.
+	// HoldKey lets the acquire through the manual holds with this key: see fsm/manual_guest.go.
+	// The hash is public, so a backend must replace what the client sent with its HashHoldKey.
 	HoldKey string
 	// Manual makes the acquire take or change a manual hold: see fsm/manual_hold.go.
 	Manual *ManualHold

@@ -10,7 +10,7 @@ import (
 func Example() {
 	encoded := api.AppendCommand(nil, &api.Command{
 		Op: api.OpAcquire, Session: 7, Seq: 1,
-		Specs: []api.LockSpec{{Name: "deploy/", Kind: api.KindPrefix, Mode: api.Exclusive}},
+		Specs: []api.LockSpec{{Name: "deploy", Kind: api.KindLock, Mode: api.Exclusive}},
 	})
 
 	var c api.Command
@@ -19,9 +19,9 @@ func Example() {
 		return
 	}
 	fmt.Println(c.Op, c.Specs[0].Name)
-	c.Specs[0].Name = "deploy"
-	fmt.Println("without a slash:", c.Validate(api.LevelLatest).Status)
+	c.Specs[0].Name = ""
+	fmt.Println("without a name:", c.Validate(api.LevelLatest).Status)
 	// Output:
-	// acquire deploy/
-	// without a slash: invalid
+	// acquire deploy
+	// without a name: invalid
 }

@@ -1,7 +1,5 @@
 package api
 
-import "slices"
-
 // FitsExternalStore reports whether a backend on an external store, such as Redis or etcd, can
 // enforce the command: sessions, locks and semaphores, also on behalf of others. For anything else,
 // its state would grant what other processes cannot see.
@@ -10,10 +8,8 @@ func (c *Command) FitsExternalStore() bool {
 		return false
 	}
 	switch c.Op {
-	case OpOpen, OpAttach, OpRenew, OpClose, OpRelease, OpExtend, OpAbandon, OpRead, OpTakeover:
+	case OpOpen, OpAttach, OpRenew, OpClose, OpAcquire, OpRelease, OpExtend, OpAbandon, OpRead, OpTakeover:
 		return true
-	case OpAcquire:
-		return !slices.ContainsFunc(c.Specs, isPrefix)
 	default:
 		return false
 	}

@@ -93,9 +93,6 @@ func (c *Command) hashOptional(h uint64) uint64 {
 }
 
 func (w *Write) hash(h uint64) uint64 {
-	if w.Pass != 0 {
-		h = codec.Mix(h, uint64(w.Pass))
-	}
 	h = codec.MixString(codec.MixString(codec.Mix(h, uint64(w.Kind)), w.Name), w.Value)
 	h = codec.Mix(codec.Mix(codec.Mix(h, uint64(w.Token)), uint64(w.Until)), uint64(w.TTL))
 	if w.Timed {

@@ -151,8 +151,7 @@ func (j *Job) Last(matches func(*Run) bool) *Run {
 // A JobView is a job, and the current state of its lock.
 type JobView struct {
 	*Job // must not be modified
-	// LockNow lists at most one holder and one waiter. If the lock has no holder, it is the
-	// outermost prefix lock above it that has one, if any.
+	// LockNow lists at most one holder and one waiter.
 	LockNow LockView
 	// Slots are the latest SlotsKept slots from FirstSlot on that have begun, and then the next
 	// one. The node adds them. There are none if it cannot evaluate the schedule.

@@ -26,9 +26,6 @@ const (
 	IdentitySizeMax = 256
 	// SpecsMax bounds the names in one acquire.
 	SpecsMax = 64
-	// PrefixDepthMax bounds the separators in the name of a prefix lock, and so the gates that a
-	// request passes.
-	PrefixDepthMax = 8
 	// WindowSize is how many responses a session keeps, and so how many commands it can have in
 	// flight.
 	WindowSize = 1024
@@ -125,7 +122,6 @@ const (
 	LimitJobs
 	LimitJobInterval
 	LimitRun
-	LimitPrefix
 	LimitSchedule
 	LimitOwnerWaiters
 	LimitQueueShare
@@ -157,7 +153,6 @@ var limitNames = [limitEnd]string{
 	LimitMinHold:        "min hold: 0..8760h, and not above max hold",
 	LimitSecret:         "secret: 32 random bytes, not all zero",
 	LimitStored:         "value of a lock: at most 4096 bytes",
-	LimitPrefix:         "prefix: ends with / or :, has at most 8 of those, and covers no other name of the acquire",
 	LimitStoredAll:      "values of all locks, with their names: 64 MiB",
 	LimitJobs:           "jobs with a schedule or an expectation: 2048",
 	LimitJobInterval:    "expectation, time limit and grace period of a job: 0..400d",

@@ -20,7 +20,6 @@ const (
 	_ Kind = iota
 	KindLock
 	KindSemaphore
-	KindPrefix // an exclusive lock on a name and all names below it: see fsm/prefix.go
 )
 
 // Mode is how a name is held.
@@ -33,19 +32,16 @@ const (
 	Counted // n permits of a semaphore
 )
 
-// Validate checks one of all the specs of an acquire.
-func (w *LockSpec) Validate(all []LockSpec) Result { return w.validate(all).result() }
+// Validate checks one spec. The Result is zero if it is valid.
+func (w *LockSpec) Validate() Result { return w.validate().result() }
 
-func (w *LockSpec) validate(all []LockSpec) flaw {
+func (w *LockSpec) validate() flaw {
 	lock := w.Kind == KindLock && (w.Mode == Exclusive || w.Mode == Shared)
 	semaphore := w.Kind == KindSemaphore && w.Mode == Counted
 	switch {
 	case !ValidName(w.Name):
 		return invalid(LimitName)
 	case !lock && !semaphore:
-		if w.Kind == KindPrefix {
-			return w.validatePrefix(all)
-		}
 		return flaw{Status: StatusInvalid}
 	case lock && (w.Permits != 0 || w.Limit != 0), semaphore && (w.Permits < 1 || w.Permits > w.Limit):
 		return invalid(LimitPermits)

@@ -175,7 +175,7 @@ func (c *Command) validateAcquire() flaw {
 
 func (c *Command) validateSpecs() flaw {
 	for i := range c.Specs {
-		if r := c.Specs[i].validate(c.Specs); r.Status != 0 {
+		if r := c.Specs[i].validate(); r.Status != 0 {
 			r.Position = uint32(i + 1)
 			return r
 		}

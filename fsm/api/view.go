@@ -17,10 +17,6 @@ type LockView struct {
 	// Set only when a single name is requested.
 	WaitChain []Link // what keeps it held, if a holder is waiting for another lock
 	Stored    Stored // its stored value, even while it is free
-	// Overlaps lists the other names in use that a prefix lock ties to this one, each with its
-	// first holder and waiter: the prefix locks above it, outermost first, and then, if the name
-	// is or could be a prefix lock, one name below it. See AvailabilityFor.
-	Overlaps []LockView
 }
 
 // NotRecorded is a view's Held or Waiting if the backend does not know when that began. Redis and

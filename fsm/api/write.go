@@ -18,7 +18,6 @@ type Write struct {
 	Until Instant
 	Timed bool
 	Kind  WriteKind
-	Pass  Pass   // of a WritePut that creates the key
 	Value string // WritePut: any bytes; WriteMessage: the message; WriteListing: see ListingOf
 	// TTL is the key's TTL from now, for WritePut and WriteEnd. 0 means no expiry, and KeepTTL
 	// keeps the current one.
@@ -77,7 +76,8 @@ func (c *Command) codeWrites(x *codec.Coder[string]) {
 
 func codeWrite(x *codec.Coder[string], w *Write) {
 	x.Text(&w.Name, ChannelSizeMax)
-	w.codeKind(x)
+	codec.Number(x, &w.Kind)
+	x.Check(w.Kind < writeEnd)
 	if w.Kind.HasKey() {
 		x.Flag(&w.Chained)
 	}
@@ -96,6 +96,7 @@ func codeWrite(x *codec.Coder[string], w *Write) {
 	}
 	if w.Kind == WritePut {
 		x.Text(&w.Identity, IdentitySizeMax)
+		x.Flag(&w.NewToken)
 	}
 }
 
@@ -118,7 +119,7 @@ func (c *Command) validateWrites() flaw {
 		switch {
 		case w.Kind >= writeEnd, w.Until < 0, w.Chained && !w.follows(before), !w.Chained && w.needsKey() && w.Token == 0:
 			return flaw{Status: StatusInvalid, Position: at}
-		case len(w.Identity) > IdentitySizeMax, w.Pass >= passEnd:
+		case len(w.Identity) > IdentitySizeMax:
 			return flaw{Status: StatusInvalid, Position: at}
 		case len(w.Value) > ValueSizeMax:
 			return flaw{Status: StatusInvalid, Limit: LimitValue, Position: at}
@@ -155,37 +156,4 @@ func (w *Write) follows(before WriteKind) bool {
 		return !w.needsKey()
 	}
 	return before == WritePut || before == WriteEnd
-}
-
-// A Pass says which closed gates a Write may pass to create its key.
-type Pass uint8
-
-const (
-	_ Pass = iota
-	// PassAwaited passes the prefixes that are only awaited, as a nested acquire does.
-	PassAwaited
-	// PassHeld also passes a held prefix. Nodes hide the key from clients for as long as that
-	// lasts.
-	PassHeld
-	passEnd
-)
-
-// A Write's kind byte also holds its Pass and NewToken.
-const (
-	passShift   = 4
-	newTokenBit = 1 << 6
-)
-
-// codeKind codes Kind, Pass and NewToken.
-func (w *Write) codeKind(x *codec.Coder[string]) {
-	all := w.Kind | WriteKind(w.Pass)<<passShift
-	if w.NewToken {
-		all |= newTokenBit
-	}
-	codec.Number(x, &all)
-	if x.Reads {
-		w.Kind, w.Pass = all&(1<<passShift-1), Pass(all&^newTokenBit>>passShift)
-		w.NewToken = all&newTokenBit != 0
-	}
-	x.Check(w.Kind < writeEnd && w.Pass < passEnd)
 }

@@ -172,9 +172,7 @@ func (x *execution) checkPut(o *Op) (Code, string) {
 		return Barred, name
 	}
 	lockable, refusal := x.locks.Check(name)
-	heldBack := refusal == BelowPrefix && use == Queued
 	switch {
-	case heldBack:
 	case refusal == Full:
 		return Full, "holders and waiters of " + strconv.QuoteToASCII(name)
 	case refusal != OK:
@@ -186,7 +184,7 @@ func (x *execution) checkPut(o *Op) (Code, string) {
 	if slices.ContainsFunc(x.enters, func(e newLockKey) bool { return e.name == name }) {
 		return Duplicate, name
 	}
-	x.enters = append(x.enters, newLockKey{name: name, key: o.Key, use: use, heldBack: heldBack})
+	x.enters = append(x.enters, newLockKey{name: name, key: o.Key, use: use})
 	return OK, ""
 }
 

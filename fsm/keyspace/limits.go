@@ -81,11 +81,6 @@ const (
 	// Barred: Response.Name is a lock that the request would change, and the sender has no right
 	// to.
 	Barred
-	// Prefix: Response.Name is a prefix lock, which etcd clients cannot use.
-	Prefix
-	// BelowPrefix: Response.Name is below a prefix lock that is held or awaited, and a single-key
-	// lock cannot wait.
-	BelowPrefix
 	codeEnd
 )
 

@@ -16,7 +16,6 @@ import (
 type newLockKey struct {
 	name, key string // the lock's, and its own
 	use       Use
-	heldBack  bool // see Locks.HoldBack
 }
 
 // useOf returns the role of the key that a put in t would create, and the name of its lock.

@@ -17,7 +17,6 @@ func (c *counter) Next() Revision                       { *c++; return Revision(
 func (c *counter) Latest() Revision                     { return Revision(*c) }
 func (c *counter) Check(string) (bool, Code)            { return false, OK }
 func (c *counter) Enter(string, string, Revision, bool) {}
-func (c *counter) HoldBack(string, string)              {}
 func (c *counter) Leave(string, string)                 {}
 func (c *counter) ShowQueue(string, int) int            { return 0 }
 func (c *counter) ShowHeld(string)                      {}

@@ -12,9 +12,6 @@ type Locks interface {
 	Latest() Revision
 	// Check reports whether a key can join a name's queue, or why a request for it is rejected.
 	Check(name string) (lockable bool, refusal Code)
-	// HoldBack makes a new key wait although Check has returned BelowPrefix. It is called before
-	// the key is created, and calls State.AddPlaceholder.
-	HoldBack(name, key string)
 	// Enter adds a new key to a name's queue. If the key gets the lock immediately, its revision is
 	// also its token, unless another key in the transaction has taken that. Leave ends the key's
 	// hold or wait.

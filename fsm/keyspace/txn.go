@@ -53,11 +53,6 @@ func (s *State) transact(asked *Request, locks Locks) Response {
 	if refusal := x.check(); refusal.Code != OK {
 		return refusal
 	}
-	for _, e := range x.enters {
-		if e.heldBack {
-			locks.HoldBack(e.name, e.key)
-		}
-	}
 	r.Results = x.runAll()
 	if x.at == 0 && r.Size() > ResponseSizeMax { // a writing transaction was measured in advance
 		return Response{Code: TooLarge}

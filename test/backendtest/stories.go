@@ -65,11 +65,8 @@ func storyClauses() []clause {
 		if slices.Contains(advancedBooks, name) {
 			needs |= detects | converts | chooses
 		}
-		switch name {
-		case "store":
+		if name == "store" {
 			needs |= stores
-		case "prefix":
-			needs |= prefixes | converts | chooses
 		}
 		all = append(all, clause{name, needs, replayBook(books[name])})
 	}

@@ -275,12 +275,6 @@ func parseRareOption(t testing.TB, c *api.Command, key, value string) {
 		c.MaxWaiters = uint32(Number(t, value, ""))
 	case "converts":
 		c.Converts = api.GrantID(Number(t, value, "g"))
-	case "prefix":
-		for i := range c.Specs {
-			if strings.HasSuffix(c.Specs[i].Name, "/") || len(c.Specs) == 1 {
-				c.Specs[i].Kind = api.KindPrefix
-			}
-		}
 	case "need":
 		c.Need = uint32(Number(t, value, ""))
 	case "holdkey":

@@ -39,7 +39,7 @@
 //	open NONCE [ttl=10s] [secret=NONCE] [label=TEXT]
 //	s1#2 acquire NAME[,NAME...] [wait=0|D|forever] [owner=TEXT] [max=D]
 //	    [min=D] [waiters=N] [detect] [within=s1/g1/SECRET,...] [mode=shared,...]
-//	    [permits=N,... limit=N,...] [prefix] [for=s2|none key=NONCE secret=TEXT]
+//	    [permits=N,... limit=N,...] [for=s2|none key=NONCE secret=TEXT]
 //	    [holdkey=TEXT|rawkey=TEXT] [notify]
 //	s1#3 release g1 [void] [own] [for=s2|none name=NAME secret=TEXT]
 //	s1#4 extend g1 max=D
@@ -63,8 +63,6 @@
 //	takeover NONCE [floor=TOKEN]
 //	recover NONCE[/CLUSTER,...] [part=N] [floor=TOKEN] [put=KEY[=VALUE]] [max=D] [force]
 //	supersede nothing|CLUSTER[,CLUSTER...] [floor=TOKEN]
-//
-// With "prefix", an acquire's only name, or each that ends with a slash, is a prefix lock.
 //
 // An acquire on behalf of another also takes expires=INSTANT and kept=NONCE.
 //
