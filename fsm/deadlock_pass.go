@@ -27,8 +27,8 @@ func (s *State) isHeadedBySet(l *lock) bool {
 	return first != nil && len(first.specs) > 1
 }
 
-// mayPass reports whether a waiter may be granted out of turn, if it is in a cycle. The queues that
-// etcd clients see (I11) are also ordered outside the state machine.
+// mayPass reports whether a waiter may be granted out of turn, if it is in a cycle. A queue that is
+// shown in the keyspace is also ordered there (I11).
 func (s *State) mayPass(w *waiter) bool {
 	isPlain := len(w.specs) == 1 && w.need == 0 && !w.isConversion() && w.manual == nil && w.keyHash == ""
 	if !w.detect || !isPlain {

@@ -59,6 +59,7 @@
 //	event        an outcome that is resent until the session acknowledges it
 //	listener     a grant that accepts recalls
 //	line         the waiters in a queue that block later ones: not skipped or re-entering
+//	value hold   an exclusive hold with a value instead of a session, such as a manual hold
 //	guest        a hold acquired under a manual hold, by presenting that hold's key
 //	placeholder  an etcd key that shows etcd clients a holder or waiter without a key of its own
 //	step         the unit of work, counted alike on every node; each entry has a budget of them
@@ -111,10 +112,10 @@
 //	hooks      where acquires and releases notify the other features
 //	expiry     the deadlines of sessions, grants and waits
 //	deadlock   detection on arrival, an audit among waiters, and passing a multi-name waiter
+//	valuehold  holds that have a value instead of a session, and change by compare-and-set
 //	manual     manual holds, and acquires under one's own
 //	recall     notifying holders that a request waits
 //	job        the history of jobs, and whether a scheduled one is due
-//	redis      Redis clients' keys
 //	etcd       etcd clients' keys, with package keyspace
 //	quota      what each identity uses; limits.go has the bounds of the whole state
 //	token      the counter; the floor, which keeps tokens and IDs rising even if all disks are lost
@@ -140,9 +141,9 @@
 //	I3  Tokens never repeat and always increase, across all names.
 //	I4  Every grant belongs to one hold of an open session, and every hold has a grant.
 //	I5  Every waiter belongs to open sessions, and is in the queue of each of its names.
-//	I6  Queues are ordered and served by arrival, except that conversions come first. An absent
-//	    or yielding waiter keeps its position, but blocks no other. A request passes a
-//	    multi-name waiter that waits for it: see deadlock_pass.go.
+//	I6  Queues are ordered and served by arrival, except that conversions and a manual hold's
+//	    guests come first. An absent or yielding waiter keeps its position, but blocks no
+//	    other. A request passes a multi-name waiter that waits for it: see deadlock_pass.go.
 //	I7  Every deadline has a timer that is not late, and nothing else has a timer.
 //	I8  A session's responses are within its window, and only waiters have StatusQueued.
 //	I9  A session's unacknowledged events have no gaps.

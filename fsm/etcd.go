@@ -22,7 +22,7 @@ func (s *State) runKeyspace(c *api.Command) api.Result {
 	}
 	s.chargedTo = s.quotas.Identify(c.Identity)
 	s.space.Asking = s.chargedTo
-	response := s.space.Do(&s.keyspaceRequest, int64(s.now), (*etcdLocks)(s))
+	response := s.space.Do(&s.keyspaceRequest, int64(s.now), (*keyspaceLocks)(s))
 	s.steps += s.space.Steps()
 	x := codec.Coder[string]{Out: s.encoded[:0]}
 	codeResponse(&x, &response)
@@ -43,15 +43,15 @@ func (s *State) renewLeases(c *api.Command) {
 	}
 }
 
-// etcdLocks implements keyspace.Locks.
-type etcdLocks State
+// keyspaceLocks implements keyspace.Locks.
+type keyspaceLocks State
 
 // Next draws from the token counter, which revisions share.
-func (p *etcdLocks) Next() keyspace.Revision { return keyspace.Revision((*State)(p).nextToken()) }
+func (p *keyspaceLocks) Next() keyspace.Revision { return keyspace.Revision((*State)(p).nextToken()) }
 
-func (p *etcdLocks) Latest() keyspace.Revision { return keyspace.Revision((*State)(p).LastToken()) }
+func (p *keyspaceLocks) Latest() keyspace.Revision { return keyspace.Revision((*State)(p).LastToken()) }
 
-func (p *etcdLocks) Check(name string) (lockable bool, refusal keyspace.Code) {
+func (p *keyspaceLocks) Check(name string) (lockable bool, refusal keyspace.Code) {
 	s := (*State)(p)
 	if !api.ValidName(name) {
 		return false, keyspace.OK
@@ -69,7 +69,7 @@ func (p *etcdLocks) Check(name string) (lockable bool, refusal keyspace.Code) {
 	}
 }
 
-func (p *etcdLocks) Enter(name, key string, created keyspace.Revision, another bool) {
+func (p *keyspaceLocks) Enter(name, key string, created keyspace.Revision, another bool) {
 	s := (*State)(p)
 	s.etcdSpec[0] = api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive}
 	r := request{holder: holder{api.ReservedSession, holderKey, key}, identity: s.chargedTo, turn: turnLast}
@@ -86,7 +86,7 @@ func (p *etcdLocks) Enter(name, key string, created keyspace.Revision, another b
 	}
 }
 
-func (p *etcdLocks) Leave(name, key string) {
+func (p *keyspaceLocks) Leave(name, key string) {
 	s := (*State)(p)
 	l := s.lock(name)
 	if l == nil {
@@ -101,7 +101,7 @@ func (p *etcdLocks) Leave(name, key string) {
 	}
 }
 
-func (p *etcdLocks) ShowHeld(name string) {
+func (p *keyspaceLocks) ShowHeld(name string) {
 	s := (*State)(p)
 	if l := s.lock(name); l != nil && l.kind == api.KindLock && !l.named && s.space.Pair(name) == nil {
 		s.ownLock(l).named = true

@@ -176,6 +176,6 @@ func TestShowQueueLimit(t *testing.T) {
 	s := New()
 	play(t, s, "open a", "s1#1 acquire x", "s1#2 acquire x owner=o wait=forever")
 	for most, want := range []string{"2 0", "2 0", "2 2"} {
-		wantPrinted(t, want, (*etcdLocks)(s).ShowQueue("x", most), s.placeholders.Len())
+		wantPrinted(t, want, (*keyspaceLocks)(s).ShowQueue("x", most), s.placeholders.Len())
 	}
 }

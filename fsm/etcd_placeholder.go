@@ -48,7 +48,7 @@ func placeholderLess(a, b *placeholder) bool {
 
 // ShowQueue implements keyspace.Locks. It returns how many keys are needed, and creates none if
 // that exceeds most.
-func (p *etcdLocks) ShowQueue(name string, most int) (needed int) {
+func (p *keyspaceLocks) ShowQueue(name string, most int) (needed int) {
 	s := (*State)(p)
 	l := s.lock(name)
 	if l == nil || l.shown || l.kind != api.KindLock {
@@ -87,7 +87,7 @@ func (s *State) hideQueue(l *lock) {
 		return
 	}
 	all := while(s.queues, firstOf(l.name), func(e *queueEntry) bool {
-		return e.spec.Name == l.name && !e.waiter.isEtcdKey()
+		return e.spec.Name == l.name && !e.waiter.isKeyspaceKey()
 	})
 	s.steps += len(all)
 	if len(all) < int(l.waiting) {
@@ -134,7 +134,7 @@ func (s *State) addPlaceholder(t *placeholder, letter byte, number uint64) {
 	if ss := s.session(t.session); ss != nil {
 		label = ss.label
 	}
-	s.space.AddPlaceholder(t.key, label, (*etcdLocks)(s).Next())
+	s.space.AddPlaceholder(t.key, label, (*keyspaceLocks)(s).Next())
 }
 
 // movePlaceholder reassigns a placeholder, if there is one, to another hold. A new key would sort
@@ -165,6 +165,6 @@ func (s *State) removePlaceholder(name string, h holder, turn api.WaiterID) {
 		return
 	}
 	if t, had := s.placeholders.Delete(&placeholder{name: name, holder: h, turn: turn}); had {
-		s.space.Remove(t.key, (*etcdLocks)(s).Next())
+		s.space.Remove(t.key, (*keyspaceLocks)(s).Next())
 	}
 }

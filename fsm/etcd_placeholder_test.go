@@ -35,7 +35,7 @@ func TestPlaceholderKeepsNoEntry(t *testing.T) {
 		Body: string(AppendKeyspaceRequest(nil, &keyspace.Request{
 			Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{look}},
 		}))})
-	put(3, "second", s.keyHold("x").token)
+	put(3, "second", s.valueHoldOf("x").token)
 	p, found := s.placeholders.Min()
 	if !found || p.owner != "second" {
 		t.Fatalf("got %+v; want the placeholder of second", p)

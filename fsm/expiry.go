@@ -14,7 +14,7 @@ func (s *State) sweep() {
 		before := len(s.out)
 		if len(s.timers) > 0 && s.timers[0].at <= s.now && s.timers[0].at <= api.Instant(s.space.NextEnd()) {
 			s.expire(s.timers[0].timer)
-		} else if !s.space.Expire(int64(s.now), (*etcdLocks)(s)) {
+		} else if !s.space.Expire(int64(s.now), (*keyspaceLocks)(s)) {
 			return
 		}
 		s.steps += s.space.Steps()

@@ -49,7 +49,7 @@ func (s *State) grantAll(specs []api.LockSpec, r *request, token api.Token) api.
 		return s.convert(r, specs)
 	}
 	if r.manual != nil { // not plain
-		r = s.asKey(r, specs[0].Name)
+		r = s.asValueHold(r, specs[0].Name)
 	}
 	to := s.own(s.session(r.session))
 	s.steps += changeSteps * len(specs)

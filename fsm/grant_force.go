@@ -16,7 +16,7 @@ import (
 func (s *State) force(c *api.Command) api.Result {
 	if c.Target != 0 {
 		w := s.waiter(c.For, c.Target)
-		if w == nil || w.isEtcdKey() { // an etcd client's wait ends with its key
+		if w == nil || w.isKeyspaceKey() { // an etcd client's wait ends with its key
 			return api.Result{Status: api.StatusNotHeld}
 		}
 		s.refuseWaiter(w, api.StatusForced)
@@ -56,7 +56,7 @@ func (s *State) force(c *api.Command) api.Result {
 		result.Token = max(result.Token, was.token)
 		g := s.grant(was.session, was.id)
 		if was.kind == holderKey { // an etcd client holds the lock while its key exists
-			s.space.Evict(was.owner, (*etcdLocks)(s).Next())
+			s.space.Evict(was.owner, (*keyspaceLocks)(s).Next())
 		}
 		s.loseGrant(g, api.StatusForced)
 	}

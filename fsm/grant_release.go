@@ -27,8 +27,8 @@ func (s *State) release(ss *session, c *api.Command) api.Result {
 	return result
 }
 
-// grantOfCommand returns the first row of the grant that a release or extension names. A Redis or
-// etcd key's grant cannot be reached by its ID.
+// grantOfCommand returns the first row of the grant that a release or extension names. Only a
+// holderClient's grant can be reached by its ID.
 func (s *State) grantOfCommand(ss *session, c *api.Command) (*grant, api.Status) {
 	to, refusal := s.holderOf(ss, c)
 	if refusal != 0 {

@@ -78,7 +78,7 @@ func (c *checker) shownQueue(l *lock, placeholders *int) bool {
 			return true
 		}
 		at := created(e.waiter.holder, e.waiter.turn)
-		ok = ok && at > last && (!placed && !e.waiter.isEtcdKey() || at > held)
+		ok = ok && at > last && (!placed && !e.waiter.isKeyspaceKey() || at > held)
 		last = at
 		return ok
 	})

@@ -13,8 +13,8 @@ type lock struct {
 	name  string
 	limit api.Permits // of a semaphore: the lowest limit of its holds; otherwise 0
 	kind  api.Kind    // see lock_kind.go
-	shown bool        // its holders and waiters have etcd keys under NAME/: see placeholder
-	named bool        // its name exists as an etcd key, created by ShowHeld
+	shown bool        // its holders and waiters have keys in the keyspace: see placeholder
+	named bool        // its name is a key in the keyspace: see ShowHeld
 
 	// Derived.
 	tally
@@ -89,7 +89,7 @@ func (s *State) useLock(spec *api.LockSpec) *lock {
 // deleteLock deletes an idle name.
 func (s *State) deleteLock(l *lock) {
 	if l.named {
-		s.space.Remove(l.name, (*etcdLocks)(s).Next()) // hook
+		s.space.Remove(l.name, (*keyspaceLocks)(s).Next()) // hook
 	}
 	s.locks.Delete(l)
 	s.found = found{name: l.name}

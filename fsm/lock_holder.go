@@ -16,9 +16,9 @@ const (
 	// holderClient: an owner chosen by a client, with or without a session. It releases by grant
 	// ID.
 	holderClient holderKind = iota
-	// holderValue: the value of a Redis client's key, which can be any bytes. See redis_write.go.
+	// holderValue: the value of a value hold, which can be any bytes. See valuehold.go.
 	holderValue
-	// holderKey: an etcd client's key, which holds the lock while it exists. See etcd.go.
+	// holderKey: a key in the keyspace, which holds the lock while it exists.
 	holderKey
 	// holderNobody: the remainder of a MinHold. No client relies on it, and only its deadline or an
 	// operator ends it. See grant_minhold.go.
@@ -39,7 +39,7 @@ type holder struct {
 // canWait reports whether a holder of this kind can also be a waiter.
 func (h *holder) canWait() bool { return h.kind != holderValue && h.kind != holderNobody }
 
-// keptOwner returns a copy of the owner that can outlive the command. An etcd key shares the
+// keptOwner returns a copy of the owner that can outlive the command. A holderKey shares the
 // keyspace's string.
 func (h *holder) keptOwner() string {
 	if h.kind == holderKey {
@@ -62,8 +62,8 @@ func (h *holder) less(o *holder) bool {
 	}
 }
 
-// shown returns the owner in printable form. A long Redis value is truncated, or every listing and
-// change would carry all of it. Other owners stay complete, because readers compare them.
+// shown returns the owner in printable form. A long value is truncated, or every listing and change
+// would carry all of it. Other owners stay complete, because readers compare them.
 func (h holder) shown() string {
 	if h.kind != holderValue {
 		return h.owner

@@ -9,14 +9,14 @@ import "github.com/lockd-io/lockd/fsm/api"
 // Using one name both as a lock and as a semaphore is usually a mistake, however. A new request is
 // therefore refused if it cannot do without a name that is held as the other kind. A manual hold is
 // no such mistake: it sets a name aside, whatever its use. It is never refused for its kind, and
-// causes no such refusal. The same goes for any hold by value, since a write can turn one into the
+// causes no such refusal. The same goes for any value hold, since a write can turn one into the
 // other.
 //
 // Only requests that cannot even share a queue are always kept apart: see lock.conflict.
 
 // isHeldAsOtherKind reports whether a spec asks for permits of a held lock, or the reverse.
 func (l *lock) isHeldAsOtherKind(spec *api.LockSpec) bool {
-	return l.holds > 0 && (l.taken > 0) != (spec.Mode == api.Counted) && l.value() == nil
+	return l.holds > 0 && (l.taken > 0) != (spec.Mode == api.Counted) && l.valueHold() == nil
 }
 
 // conflict returns a rejection if a spec cannot join the name's queue. The keyspace's keys cannot
@@ -25,7 +25,7 @@ func (l *lock) conflict(spec *api.LockSpec, externalStore bool) api.Result {
 	switch {
 	case l.isIdle():
 		return api.Result{}
-	case l.kind != spec.Kind && (externalStore || l.hasEtcdKeys()):
+	case l.kind != spec.Kind && (externalStore || l.isInKeyspace()):
 		return api.Result{Status: api.StatusKindConflict}
 	case l.limit != spec.Limit && externalStore:
 		return api.LimitConflict(l.limit)
@@ -33,8 +33,8 @@ func (l *lock) conflict(spec *api.LockSpec, externalStore bool) api.Result {
 	return api.Result{}
 }
 
-// hasEtcdKeys reports whether etcd clients hold the lock, or see its queue.
-func (l *lock) hasEtcdKeys() bool {
+// isInKeyspace reports whether a key in the keyspace holds the lock, or its queue is shown there.
+func (l *lock) isInKeyspace() bool {
 	return l.shown || l.holders.one != nil && l.holders.one.kind == holderKey
 }
 

@@ -11,7 +11,7 @@ import (
 
 // A lock's holder can store a value with it, such as a job's last checkpoint or a leader's address.
 // The value outlives the hold, and is visible to the next holder and to any client that may read
-// the lock. (A Redis key's value is different: it identifies the holder. See redis_write.go.)
+// the lock. (The value of a value hold is different: it identifies the holder. See valuehold.go.)
 //
 // Only a current exclusive hold can write, so an earlier holder's delayed write never replaces a
 // later holder's (I12).
@@ -67,7 +67,7 @@ func (s *State) store(c *api.Command) api.Result {
 			return refusal
 		}
 		if refusal.Status != 0 {
-			next.identity = old.identity // like a Redis key: see checkWriteQuotas
+			next.identity = old.identity // like a value hold: see checkWriteQuotas
 		}
 	}
 	next.name, next.value = strings.Clone(next.name), strings.Clone(next.value) // they might alias the entry

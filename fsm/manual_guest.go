@@ -9,7 +9,7 @@ import (
 )
 
 // A manual hold has no session, so its credential is a hold key: a string that its holder chose.
-// The hold is a value (see redis_write.go) that begins with the hash of that key. It keeps everyone
+// The hold's value (see valuehold.go) begins with the hash of that key. It keeps everyone
 // out without using the resource itself, so its holder can work under it: an acquire of the lock or
 // of permits that presents the key is a guest of the hold, which is its host.
 //
@@ -54,7 +54,7 @@ func presentedKeyHash(c *api.Command) string {
 
 // isGuestOf reports whether a request for a spec is a guest of the lock's host.
 func (r *request) isGuestOf(l *lock, spec *api.LockSpec) bool {
-	return r.mayBeGuest(spec) && r.keyHash == l.value().keyHash()
+	return r.mayBeGuest(spec) && r.keyHash == l.valueHold().keyHash()
 }
 
 // mayBeGuest reports whether a request has a hold key, and is a session's own for an exclusive
@@ -63,26 +63,14 @@ func (r *request) mayBeGuest(spec *api.LockSpec) bool {
 	return r.keyHash != "" && spec.Mode != api.Shared && r.sender == r.session
 }
 
-// value returns the lock's hold by value, or nil. It sorts before its guest.
-func (l *lock) value() *grant {
-	g := l.holders.one
-	if l.holders.many != nil {
-		g, _ = l.holders.many.Min()
-	}
-	if g == nil || g.kind != holderValue {
-		return nil
-	}
-	return g
-}
-
-// isGuest reports whether a hold by h would be alongside a host. Etcd clients see only the host's
+// isGuest reports whether a hold by h would be alongside a host. The keyspace has only the host's
 // placeholder then: a later one would sort behind the waiters that the guest has overtaken (I11).
-func (l *lock) isGuest(h *holder) bool { return h.kind != holderValue && l.value() != nil }
+func (l *lock) isGuest(h *holder) bool { return h.kind != holderValue && l.valueHold() != nil }
 
 // hasGuest reports whether a name has both a host and a guest.
 func (s *State) hasGuest(name string) bool {
 	l := s.lock(name)
-	return l != nil && l.holds > 1 && l.value() != nil
+	return l != nil && l.holds > 1 && l.valueHold() != nil
 }
 
 // admitsGuest reports whether a request that presents the key of l's host can be granted now.
@@ -104,7 +92,7 @@ func (s *State) nextGuest(l *lock) *waiter {
 
 // firstGuest returns the first waiter that presents the key of l's host, or nil.
 func (s *State) firstGuest(l *lock) *waiter {
-	hash := l.value().keyHash()
+	hash := l.valueHold().keyHash()
 	if hash == "" {
 		return nil
 	}
@@ -141,7 +129,7 @@ func (s *State) unindexGuest(w *waiter) {
 }
 
 // leavePlaceholder disposes of an ended hold's placeholder. A host leaves it to its guest, or the
-// first etcd client in the queue would consider itself the holder.
+// first key in the queue would seem to hold the lock.
 func (s *State) leavePlaceholder(l *lock, ended *grant) {
 	if ended.kind == holderValue && l.holds > 0 {
 		s.movePlaceholder(l.name, ended.holder(), 0, s.firstHold(l.name).holder())

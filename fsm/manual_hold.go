@@ -7,7 +7,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
-// A manual hold is a key (see redis_write.go) that its holder waits for in the queue. It might
+// A manual hold is a value hold (valuehold.go) that its holder waits for in the queue. It might
 // never expire, so no attempt to take it may be left over once its caller has a response. One
 // OpAcquire with a ManualHold therefore takes it, finds it or changes it.
 //
@@ -19,13 +19,13 @@ import (
 //     A request that polls (api.ManualHold.Polls) survives its refusals.
 //   - A node withdraws a hold that it has not reported: see manual_withdraw.go.
 
-// holdManually executes an acquire with a ManualHold. A successful result has the key's token.
+// holdManually executes an acquire with a ManualHold. A successful result has the hold's token.
 func (s *State) holdManually(ss *session, c *api.Command, hash uint64) api.Result {
 	key := idempotencyKey{api.ReservedSession, c.Nonce}
 	_, executed := s.keys[key]
 	//fault:manual-hold-repeats skip
 	executed = executed || s.remembered(key) != nil
-	g := s.keyHold(c.Specs[0].Name)
+	g := s.valueHoldOf(c.Specs[0].Name)
 	own := g != nil && g.key.Hi == c.Nonce.Hi
 	switch {
 	case executed && own:
@@ -53,10 +53,10 @@ func (s *State) checkManualHold(c *api.Command) api.Result {
 	if len(s.manualWaits(c.Nonce)) >= api.OwnerWaitersMax { // they end in one step
 		return api.OverLimit(api.LimitOwnerWaiters, api.OwnerWaitersMax+1)
 	}
-	return s.checkAddedKeys(c.Identity, addedKeys{keys: 1, size: len(c.Manual.Value)})
+	return s.checkAddedValues(c.Identity, addedValues{holds: 1, size: len(c.Manual.Value)})
 }
 
-// changeManualHold sets the value and expiry of a key, which then belongs to this request.
+// changeManualHold sets the value and expiry of a hold, which then belongs to this request.
 func (s *State) changeManualHold(c *api.Command) api.Result {
 	name, m := c.Specs[0].Name, c.Manual
 	put := api.Write{Name: name, Kind: api.WritePut, Token: m.Replaces, Value: m.Value, TTL: m.TTL}
@@ -64,7 +64,7 @@ func (s *State) changeManualHold(c *api.Command) api.Result {
 		api.StatusOK {
 		return r
 	}
-	g := s.keyHold(name)
+	g := s.valueHoldOf(name)
 	s.endKey(g)
 	later, changed := *g, *g.terms // g might be in a View
 	changed.key = c.Nonce
@@ -89,8 +89,8 @@ func (s *State) joinManualHold(g *grant, key api.Nonce, ttl api.Duration) api.Re
 	return result
 }
 
-// asKey returns a request for a manual hold as it is granted: to the key's value.
-func (s *State) asKey(r *request, name string) *request {
+// asValueHold returns a request for a manual hold as it is granted: to its value.
+func (s *State) asValueHold(r *request, name string) *request {
 	granted := *r
 	granted.holder = holder{api.ReservedSession, holderValue, r.manual.Value}
 	granted.maxHold = max(0, r.manual.TTL)
@@ -107,7 +107,7 @@ func (s *State) completeManualWaits(name string, key api.Nonce) {
 		}
 		s.withdraw(w, api.StatusOK)
 		s.wakeQueues(w)
-		s.endWait(w, s.joinManualHold(s.keyHold(name), w.key, w.manual.TTL))
+		s.endWait(w, s.joinManualHold(s.valueHoldOf(name), w.key, w.manual.TTL))
 	}
 }
 

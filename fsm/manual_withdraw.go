@@ -51,6 +51,6 @@ func (s *State) voidManualHold(c *api.Command) (ended bool) {
 	if !c.Void || c.Behalf != api.BehalfNobody {
 		return false
 	}
-	g := s.keyHold(c.Specs[0].Name)
+	g := s.valueHoldOf(c.Specs[0].Name)
 	return g != nil && g.id == c.Grant && s.withdrawManualHold(g)
 }

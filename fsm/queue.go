@@ -57,11 +57,8 @@ func (w *waiter) entry(name string) *queueEntry { return &w.entries[w.indexOf(na
 // end first.
 func (w *waiter) onBehalf() bool { return w.session != w.sender }
 
-// isEtcdKey reports whether w is the wait of an etcd client's key.
-func (w *waiter) isEtcdKey() bool { return w.kind == holderKey }
-
-// ofSession reports whether w waits for the session that sent the acquire.
-func (w *waiter) ofSession() bool { return !w.onBehalf() && !w.isEtcdKey() }
+// isKeyspaceKey reports whether w is the wait of a key in the keyspace.
+func (w *waiter) isKeyspaceKey() bool { return w.kind == holderKey }
 
 // park appends an acquire to the queues of its names.
 func (s *State) park(r request, specs []api.LockSpec, wait api.Duration, hash uint64) api.Result {
@@ -158,7 +155,7 @@ func (s *State) dequeue(w *waiter) {
 // the acquire is settled, also its stored response. Otherwise a delayed duplicate would look new
 // once the event is acknowledged, and would get a grant unknown to the client.
 func (s *State) endWait(w *waiter, r api.Result) {
-	if w.isEtcdKey() { // not plain
+	if w.isKeyspaceKey() { // not plain
 		s.awaited = true // it was granted: only deleting the key ends such a wait otherwise
 		return
 	}

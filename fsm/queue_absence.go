@@ -57,7 +57,7 @@ func (c *content) isSkipped(l *lock, w *waiter) bool {
 	return c.isAbsent(w)
 }
 
-// updateSkipping updates a queue entry after its lock has been shown to etcd clients, or hidden.
+// updateSkipping updates a queue entry after its lock has been shown in the keyspace, or hidden.
 func (s *State) updateSkipping(e *queueEntry) {
 	if s.isAbsent(e.waiter) {
 		s.updateLine(e)

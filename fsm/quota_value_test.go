@@ -43,7 +43,7 @@ func (d *valueDriver) do(c api.Command) api.Result {
 }
 
 func (d *valueDriver) keyToken(name string) api.Token {
-	if g := d.s.keyHold(name); g != nil {
+	if g := d.s.valueHoldOf(name); g != nil {
 		return g.token
 	}
 	return 0

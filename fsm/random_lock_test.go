@@ -303,7 +303,7 @@ func (g *generator) holdManually(*sender) api.Command {
 	}
 	c.Manual = &api.ManualHold{Value: keyHashMark + key + anyOf(g, "", "why"), Polls: c.Nonce.Lo == 0}
 	c.Manual.TTL = anyOf(g, 0, api.KeepTTL, 3*api.Second, 3*api.Second)
-	if held := g.s.keyHold(name); held != nil && g.oneIn(2) {
+	if held := g.s.valueHoldOf(name); held != nil && g.oneIn(2) {
 		c.Manual.Replaces = held.token
 	}
 	return c

@@ -43,7 +43,7 @@ func (g *generator) listing(prefix string) api.Write {
 // firstWrite mostly knows how the key was before this entry.
 func (g *generator) firstWrite(name string) api.Write {
 	w := api.Write{Name: name, Kind: anyOf(g, api.WritePut, api.WritePut, api.WriteNothing, api.WriteMessage)}
-	if key := g.s.keyHold(name); key != nil && !g.oneIn(6) {
+	if key := g.s.valueHoldOf(name); key != nil && !g.oneIn(6) {
 		w.Token = key.token
 		if g.oneIn(3) {
 			w.Timed, w.Until = true, key.until+anyOf[api.Instant](g, 0, 0, 0, 1)

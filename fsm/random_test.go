@@ -25,7 +25,7 @@ const (
 	withAnyOf
 	withMinHolds
 	withConversions
-	withRedisKeys
+	withValueHolds
 	withValues
 	withForces
 	withDisconnects
@@ -66,7 +66,7 @@ var moves = []struct {
 	{0, 1, (*generator).close},
 	{withCrowds, 15, (*generator).join},
 	{withConversions, 12, (*generator).convert},
-	{withRedisKeys, 12, (*generator).write},
+	{withValueHolds, 12, (*generator).write},
 	{withValues, 8, (*generator).store},
 	{withForces, 3, (*generator).force},
 	{withRecalls, 5, (*generator).keep},

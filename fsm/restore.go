@@ -125,7 +125,7 @@ func (s *State) beginRecovery(c *api.Command) {
 	s.gaps = []Gap{{To: s.lastToken}}
 	s.recovery.id = c.Nonce.Hi
 	s.recovery.addClusters(len(s.recovery.clusters), c.PastOrZero()) // after those it has superseded
-	s.space.Forget((*etcdLocks)(s).Latest())
+	s.space.Forget((*keyspaceLocks)(s).Latest())
 }
 
 // endGracePeriod clears the grace period once it has passed.

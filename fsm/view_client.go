@@ -106,7 +106,7 @@ type SessionlessWait struct {
 // false.
 func (v *View) SessionlessWaits(name string, visit func(SessionlessWait) bool) {
 	for w := range from(v.parked, &waiter{}) {
-		if w.session == api.ReservedSession && !w.isEtcdKey() && w.identity.Title() == name &&
+		if w.session == api.ReservedSession && !w.isKeyspaceKey() && w.identity.Title() == name &&
 			!visit(SessionlessWait{w.sender, w.seq}) {
 			return
 		}

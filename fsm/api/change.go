@@ -9,13 +9,13 @@ const (
 	ChangeGranted
 	// ChangeEnded: a grant has ended; Reason says why.
 	ChangeEnded
-	// ChangeExtended: a grant's deadline has moved. Only a Redis key's can move earlier.
+	// ChangeExtended: a grant's deadline has moved. Only a value hold's can move earlier.
 	ChangeExtended
 	// ChangeQueued: a waiter has joined the queue.
 	ChangeQueued
 	// ChangeLeft: a waiter has left the queue; Reason is StatusOK if it was granted.
 	ChangeLeft
-	// ChangeMessage: a Redis client has published Message on the channel Name. No lock has changed.
+	// ChangeMessage: a Write has published Message on the channel Name. No lock has changed.
 	ChangeMessage
 	// ChangeLine: a waiter might have begun or ceased to block later requests for the name,
 	// because it is absent or has returned.
@@ -46,8 +46,8 @@ type Change struct {
 	Name    string
 	Session SessionID // of the holder or waiter; ReservedSession if sessionless
 	Label   string    // of the session
-	Owner   string    // printable; a long Redis value is truncated
-	ByValue bool      // the name is a Redis client's key
+	Owner   string    // printable; a long value is truncated
+	ByValue bool      // it is a value hold
 	Mode    Mode
 	Permits Permits
 	// Unheld marks a change to the queue of a name that has no holder, other than a plain handoff.

@@ -12,7 +12,7 @@ const (
 	ChannelSizeMax = NameSizeMax + 64
 	// OwnerSizeMax bounds an owner, which is only an ID.
 	OwnerSizeMax = 128
-	// ValueSizeMax bounds a Redis key's value, which names one holder or lists several.
+	// ValueSizeMax bounds a value hold's value, which names one holder or lists several.
 	ValueSizeMax = 32 << 10
 	// ShownSizeMax bounds the displayed part of a key's value. An operator's note fits (see
 	// admin.Note). A page of locks or a batch of events can contain a thousand.

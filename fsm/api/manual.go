@@ -7,14 +7,14 @@ import (
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
-// A ManualHold makes a sessionless OpAcquire of one name create a key.
+// A ManualHold makes a sessionless OpAcquire of one name create a value hold.
 type ManualHold struct {
 	Value string
 	// TTL counts from the grant. 0 means no expiry. KeepTTL keeps an existing hold's expiry, and
 	// otherwise means 0.
 	TTL Duration
-	// Replaces, if not 0, is the token of the holder's key, which the command changes instead of
-	// waiting. If the key has another token, the status is StatusBusy and the request can be
+	// Replaces, if not 0, is the token of the holder's hold, which the command changes instead of
+	// waiting. If the hold has another token, the status is StatusBusy and the request can be
 	// resent.
 	Replaces Token
 	// Polls means that the client sends the same request again after a refusal, as Terraform does.

@@ -113,7 +113,7 @@ const (
 	//	result   Level
 	OpLevel
 
-	// OpWrite atomically applies a Redis client's writes.
+	// OpWrite atomically changes value holds, if they are as expected: see fsm/valuehold.go.
 	//
 	//	fields   Writes, Reserve, Expires
 	//	result   Token, Rest

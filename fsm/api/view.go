@@ -29,8 +29,8 @@ type HolderView struct {
 	Label   string // the session's label, or an etcd client's lease
 	// Identity is the party charged for the hold: see Command.Identity.
 	Identity string
-	Owner    string // printable; a long Redis value is truncated
-	ByValue  bool   // held by any client that knows the value, as in Redis
+	Owner    string // printable; a long value is truncated
+	ByValue  bool   // it is a value hold, which any client that knows the value can end
 	Value    string // raw bytes; only in a node's own view
 	Mode     Mode
 	Permits  Permits

@@ -7,7 +7,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
-// A Write is what an OpWrite does to one key.
+// A Write is what an OpWrite does to one name. A key is a name with a value hold: see
+// fsm/valuehold.go.
 type Write struct {
 	Name string
 	// Token is the token that the key must still have; each new value gets a new one. A WritePut

@@ -127,12 +127,12 @@ fsm/queue_absence.go:
     operator: '>='
     reason: only a shortcut
 
-fsm/redis_quota.go:
+fsm/valuehold_quota.go:
   - line: 'if len(c.Writes) > 1 {'
     operator: '>='
     reason: only a shortcut
 
-fsm/redis_reserve.go:
+fsm/valuehold_reserve.go:
   - line: 'if len(s.reservations) > 0 {'
     operator: '>='
     reason: only a shortcut

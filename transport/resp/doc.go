@@ -23,7 +23,7 @@
 // Assumptions:
 //
 //   - What a command has read, on a copy that can be stale, is unchanged at its commit: keys,
-//     expiries and listings. Enforced by [round.add], whose conditions fsm/redis_write.go checks.
+//     expiries and listings. Enforced by [round.add], whose conditions fsm/valuehold.go checks.
 //   - A reply without a commit comes from one state, read after the command arrived. Enforced by
 //     [server.settle].
 //   - Commands that share a commit see each other's changes, or cannot affect each other. Enforced

@@ -5,13 +5,13 @@ package quota
 const (
 	// SessionsMax bounds sessions, of 1 KiB each.
 	SessionsMax = 1 << 20
-	// GrantsMax bounds grants (one per name of an acquire) and Redis keys. It also counts events,
+	// GrantsMax bounds grants (one per name of an acquire) and value holds. It also counts events,
 	// since a grant or a wait can end in one that is kept until it is acknowledged.
 	GrantsMax = 1 << 21
 	// WaitersMax bounds the entries in all queues and, separately, their references to enclosing
 	// grants.
 	WaitersMax = 1 << 20
-	// KeyBytesMax bounds the values of all Redis keys, which every node keeps in memory and in
+	// KeyBytesMax bounds the values of all value holds, which every node keeps in memory and in
 	// snapshots.
 	KeyBytesMax = 256 << 20
 	// StoredBytesMax bounds all stored values and their names, for the same reason.

@@ -7,13 +7,16 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// Redis clients have no session, and see a name as a key with a value. The name is held exclusively
-// while the key exists, and any client that may write the key can end that hold. Values are opaque
-// here. A node reads the keys that a Redis command touches, computes the result, and sends it as an
-// OpWrite. The write takes effect only if the keys are unchanged; otherwise the node starts over.
+// A value hold is an exclusive hold that has a value instead of a session and an owner. It lasts
+// until it expires, or until a client that may write its name ends it. Values are opaque here.
+// Manual holds are value holds (manual_hold.go), and so are the keys of package transport/resp.
+//
+// They change by compare-and-set. A node reads the holds that a request touches, computes the
+// result, and sends it as an OpWrite. That takes effect only if the holds are unchanged; otherwise
+// the node starts over.
 
-// write executes OpWrite. If a key has changed, the status is StatusBusy and nothing is written.
-// The result's Token and Rest belong to the keys that got a new value.
+// write executes OpWrite. If a hold has changed, the status is StatusBusy and nothing is written.
+// The result's Token and Rest belong to the names that got a new value.
 func (s *State) write(c *api.Command) api.Result {
 	s.steps += 2 * len(c.Writes)
 	if name := s.reservedForOther(c); name != "" {
@@ -43,7 +46,7 @@ func (s *State) write(c *api.Command) api.Result {
 		if kept != nil && kept[i] {
 			s.chargedTo = s.holdBefore(&c.Writes[i]).identity
 		}
-		switch token := s.writeKey(&c.Writes[i]); {
+		switch token := s.applyWrite(&c.Writes[i]); {
 		case token == 0:
 		case result.Token == 0:
 			result.Token = token
@@ -55,7 +58,7 @@ func (s *State) write(c *api.Command) api.Result {
 	return result
 }
 
-// valueSize returns the size of a Redis key's value, or 0 for other grants.
+// valueSize returns the size of a value hold's value, or 0 for other grants.
 func (g *grant) valueSize() int {
 	if g.kind != holderValue {
 		return 0
@@ -63,19 +66,31 @@ func (g *grant) valueSize() int {
 	return len(g.owner)
 }
 
-// keyHold returns a Redis key's hold, or nil.
-func (s *State) keyHold(name string) *grant {
+// valueHold returns the lock's value hold, or nil. It sorts before its guest.
+func (l *lock) valueHold() *grant {
+	g := l.holders.one
+	if l.holders.many != nil {
+		g, _ = l.holders.many.Min()
+	}
+	if g == nil || g.kind != holderValue {
+		return nil
+	}
+	return g
+}
+
+// valueHoldOf returns a name's value hold, or nil.
+func (s *State) valueHoldOf(name string) *grant {
 	if l := s.lock(name); l != nil {
-		return l.value()
+		return l.valueHold()
 	}
 	return nil
 }
 
-// holdBefore returns the hold that a Write changes, or nil. A key can also atomically replace an
+// holdBefore returns the hold that a Write changes, or nil. A value can also atomically replace an
 // exclusive lock that a node acquired for a sessionless client, however many others are waiting.
-// That is how a Redis client waits in the queue.
+// That is how a writer waits in the queue.
 func (s *State) holdBefore(w *api.Write) *grant {
-	g := s.keyHold(w.Name)
+	g := s.valueHoldOf(w.Name)
 	if g != nil || w.Kind != api.WritePut {
 		return g
 	}
@@ -134,7 +149,7 @@ func (s *State) checkWrite(w *api.Write) api.Result {
 }
 
 // isAsListed reports whether the held names with a prefix are still those that a script has listed.
-// Conditions on single keys would miss one that has been created since.
+// Conditions on single names would miss one that has been created since.
 func (s *State) isAsListed(w *api.Write) bool {
 	var held []string
 	for l := range from(s.locks, &lock{name: w.Name}) {
@@ -149,8 +164,8 @@ func (s *State) isAsListed(w *api.Write) bool {
 	return api.ListingOf(w.Name, held).Value == w.Value
 }
 
-// checkChained checks a Write to a key that the command has already changed. If that change deleted
-// the key, the next waiter is due to get the lock after the command, so the key can be set again
+// checkChained checks a Write to a name that the command has already changed. If that change ended
+// the hold, the next waiter is due to get the lock after the command, so a value can be set again
 // only if there are no waiters, and no guest that would still hold the lock.
 func (s *State) checkChained(w *api.Write) api.Result {
 	if w.Kind != api.WritePut {
@@ -162,8 +177,8 @@ func (s *State) checkChained(w *api.Write) api.Result {
 	return api.Result{}
 }
 
-// writeKey performs a Write that checkWrite has accepted. It returns the new value's token, or 0.
-func (s *State) writeKey(w *api.Write) api.Token {
+// applyWrite performs a Write that checkWrite has accepted. It returns the new value's token, or 0.
+func (s *State) applyWrite(w *api.Write) api.Token {
 	if w.Kind == api.WriteMessage {
 		s.noteMessage(w)
 		return 0
@@ -193,7 +208,7 @@ func (s *State) writeKey(w *api.Write) api.Token {
 	return 0
 }
 
-// endValue ends the hold of a Redis key that is getting a new value. The next hold inherits the
+// endValue ends a hold whose name is getting a new value. The next hold inherits the
 // placeholder, since a new one would sort behind the waiters.
 func (s *State) endValue(g *grant, next holder) {
 	s.movePlaceholder(g.name, g.holder(), 0, holder{next.session, next.kind, next.keptOwner()})
