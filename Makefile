@@ -44,7 +44,7 @@ test: ## unit and in-process tests; needs no root and no other servers
 		echo 'WARNING: THE JAVASCRIPT CLIENT WAS NOT TESTED: install Node.js 20 or later'
 
 test-full: build ## what make test skips or scales down, and the coverage gate for the core packages
-	$(GO_TEST) $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api $(FSM) $(ARGS)
+	$(GO_TEST) $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api,./fsm/internal/jobs $(FSM) $(ARGS)
 	$(GO_TEST) $(TESTFLAGS) -coverprofile=bin/core.out $(CORE) $(ARGS)
 	@sized=$$(go run ./tools/fullsize $(UNGATED)) && $(GO_TEST) $(TESTFLAGS) $$sized $(ARGS)
 	for adapter in $(ADAPTERS); do go test -C $$adapter || exit; done

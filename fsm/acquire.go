@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/api"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/jobs"
+)
 
 // A request holds the parameters of a new or waiting acquire, apart from its names.
 type request struct {
@@ -15,7 +18,7 @@ type request struct {
 	proof    uint64          // Command.Proof
 	need     uint32          // number of names required; 0 means all
 	within   []api.GrantRef  // enclosing grants, held until the acquire ends
-	run      *runRequest     // nil unless it is for a job
+	run      *jobs.Request   // nil unless it is for a job
 	manual   *api.ManualHold // nil unless its holder is a holderPending
 	// converts is the grant that this request replaces, and the first of within. 0 means none.
 	converts api.GrantID
@@ -74,7 +77,7 @@ func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 		}
 	}
 	if c.Job != nil { // not plain
-		r.run = s.requestRun(c)
+		r.run = s.jobTable.NewRequest(c)
 		if c.Job.Tick != nil {
 			return s.admitTick(ss, &r, c, hash)
 		}
@@ -113,7 +116,7 @@ func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) 
 	}
 	switch {
 	case blocked == api.NoSpec:
-		if why := s.mayRun(r.run); why != 0 { // veto
+		if why := s.jobTable.MayRun(r.run); why != 0 { // veto
 			return api.Result{Status: why}
 		}
 		specs, which := s.choose(r, c.Specs)

@@ -36,7 +36,7 @@ func (s *State) holderOf(ss *session, c *api.Command) (*session, api.Status) {
 // grants of all sessionless clients, so each has its own proof.
 func (s *State) entitled(of api.SessionID, g api.GrantID, proof uint64) []*grant {
 	rows := s.namesOf(of, g)
-	if of == api.ReservedSession && len(rows) > 0 && !rows[0].proof.accepts(proof) {
+	if of == api.ReservedSession && len(rows) > 0 && !rows[0].proof.Accepts(proof) {
 		return nil
 	}
 	return rows
@@ -86,7 +86,7 @@ func (s *State) grantedBefore(
 		}
 	}
 	asked := (&request{need: need}).needed(len(specs))
-	if names != asked || len(rows) != asked || !rows[0].proof.accepts(proof) {
+	if names != asked || len(rows) != asked || !rows[0].proof.Accepts(proof) {
 		return api.Result{Status: api.StatusInvalid}, true // the key belongs to a different request
 	}
 	result.Rest = api.Tokens(rest)

@@ -235,7 +235,7 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 		return s.open(c)
 	case api.OpClose:
 		if c.Job != nil {
-			s.reportOwnRun(ss, c)
+			s.jobTable.ReportAtClose(c, ss.secret.Proof())
 		}
 		s.endSession(ss, api.StatusOK)
 		return api.Result{Status: api.StatusOK}
@@ -257,7 +257,7 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 	case api.OpStore:
 		return s.store(c)
 	case api.OpJob:
-		return s.changeJob(c)
+		return s.executeJob(c)
 	case api.OpKeep:
 		return s.keepGrant(ss, c)
 	case api.OpRecall:

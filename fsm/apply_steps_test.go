@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/jobs"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/test/kit"
 )
@@ -273,9 +274,9 @@ var costly = []struct {
 		for i := range 2000 {
 			c.do(failure(fmt.Sprint(i), 0))
 		}
-		c.s.jobBytesMax = c.s.jobBytes
+		c.s.jobTable.BytesMax = c.s.jobTable.Bytes()
 		c.vary = func(n int, next *api.Command) {
-			next.Job = failure(fmt.Sprint("x", n/JobRunsKept), api.RunOutputSizeMax).Job
+			next.Job = failure(fmt.Sprint("x", n/jobs.RunsKept), api.RunOutputSizeMax).Job
 		}
 		return failure("x", api.RunOutputSizeMax)
 	}},

@@ -77,7 +77,7 @@
 //	the session secret  attach to the session, and acquire on its behalf (State.sender)
 //	Command.Proof       change or release a sessionless grant (State.entitled)
 //	Command.Within      store a value, and learn that it is blocked by its own hold (State.proven)
-//	JobReport.Proof     report a run whose grant was lost (State.reportLate)
+//	JobReport.Proof     report a run whose grant was lost (package internal/jobs)
 //	Command.HoldKey     acquire a name that is held manually (request.isGuestOf)
 //
 // # Exactly-once execution
@@ -115,7 +115,7 @@
 //	valuehold  holds that have a value instead of a session, and change by compare-and-set
 //	manual     manual holds, and acquires under one's own
 //	recall     notifying holders that a request waits
-//	job        the history of jobs, and whether a scheduled one is due
+//	job        the waits of scheduled jobs; package internal/jobs has their records
 //	etcd       etcd clients' keys, with package keyspace
 //	quota      what each identity uses; limits.go has the bounds of the whole state
 //	token      the counter; the floor, which keeps tokens and IDs rising even if all disks are lost

@@ -159,10 +159,8 @@ func TestGoldenVersion(t *testing.T) {
 
 func TestGoldenLimits(t *testing.T) {
 	golden.Check(t, "limits", func(w io.Writer) {
-		fmt.Fprintln(w, "jobs:", JobBytesMax, JobRunsKept, JobOutputsKept, JobRunningMax, quota.JobsMax,
-			jobOverhead, runOverhead, slotOverhead, api.RunOutputSizeMax, api.RunWhySizeMax,
+		fmt.Fprintln(w, "jobs:", quota.JobsMax, quota.RunsMax, api.RunOutputSizeMax, api.RunWhySizeMax,
 			api.ExpressionSizeMax, api.ZoneSizeMax, api.SlotsKept)
-		fmt.Fprintln(w, "runs:", quota.RunsMax, evictedMin)
 		fmt.Fprintln(w, "tokens:", gapsMax, uint64(floorMax), uint64(tokensPerSession), uint64(tokensPerGrant))
 		fmt.Fprintln(w, "work:", auditSteps, auditSearchSteps, auditScanMax, cyclesKept,
 			disconnectedWaitsMax, yieldingMax)

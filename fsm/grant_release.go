@@ -17,7 +17,7 @@ func (s *State) release(ss *session, c *api.Command) api.Result {
 	}
 	result := api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token}
 	if c.Job != nil {
-		s.reportRun(g.id, c) // hook
+		s.jobTable.Report(g.id, c) // hook
 	}
 	if c.Void { // for a plain mutex, undo is endGrant
 		result.Count = s.undo(g)

@@ -1,15 +1,18 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/api"
+import (
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/credential"
+)
 
 // terms holds a grant's rarely used fields, kept separate because there can be millions of grants.
 // It is immutable.
 type terms struct {
-	key          api.Nonce    // idempotency key of an acquire on behalf of another
-	proof        credential   // Command.Proof; an upgrade keeps it
-	minUntil     api.Instant  // when its MinHold ends; 0 if it has none
-	inheritedMin api.Instant  // the latest MinHold end inherited from ended grants of its hold
-	span         api.Duration // the duration for which until was last set; the client can extend by as much again
+	key          api.Nonce             // idempotency key of an acquire on behalf of another
+	proof        credential.Credential // Command.Proof; an upgrade keeps it
+	minUntil     api.Instant           // when its MinHold ends; 0 if it has none
+	inheritedMin api.Instant           // the latest MinHold end inherited from ended grants of its hold
+	span         api.Duration          // the duration for which until was last set; the client can extend by as much again
 	// former is the grant before an upgrade, or nil.
 	former *former
 	// identity is charged for the grant. Its plain grants share their terms.
@@ -32,7 +35,7 @@ var noTerms = &terms{}
 // newTerms returns the terms of a request's new grant, which has the deadline until.
 func (s *State) newTerms(r *request, until api.Instant) *terms {
 	t := terms{key: r.key, span: s.spanTo(until), identity: r.identity}
-	t.proof.value = r.proof
+	t.proof = credential.Of(r.proof)
 	if r.manual != nil {
 		t.doubt = doubtOneAttempt
 	}

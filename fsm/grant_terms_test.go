@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/credential"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
@@ -19,7 +20,7 @@ func TestSharedTerms(t *testing.T) {
 		plain := terms{span: span, identity: a}
 		first := cache.keep(plain)
 		for _, want := range []terms{
-			plain, {span: span}, {span: span, identity: b}, {span: span, identity: a, proof: noProof},
+			plain, {span: span}, {span: span, identity: b}, {span: span, identity: a, proof: credential.Unprovable()},
 		} {
 			kept[cache.keep(want)] = want
 		}

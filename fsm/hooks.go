@@ -41,8 +41,8 @@ func (s *State) indexWaiter(w *waiter) {
 		s.audited.ReplaceOrInsert(w)
 	}
 	s.indexGuest(w)
-	if w.run.isScheduled() {
-		s.waitingTicks.ReplaceOrInsert(w)
+	if w.run.IsScheduled() {
+		s.waitingTicks.ReplaceOrInsert(w.asTick())
 	}
 }
 
@@ -58,8 +58,8 @@ func (s *State) unindexWaiter(w *waiter) {
 		s.audited.Delete(w)
 	}
 	s.unindexGuest(w)
-	if w.run.isScheduled() {
-		s.waitingTicks.Delete(w)
+	if w.run.IsScheduled() {
+		s.waitingTicks.Delete(w.asTick())
 	}
 }
 
@@ -82,9 +82,7 @@ func (s *State) afterGrant(r *request, name string, result *api.Result) {
 // beforeGrantEnds precedes the removal of the rows of g's grant.
 func (s *State) beforeGrantEnds(g *grant, rows []*grant, why api.Status) {
 	s.endKey(g)
-	if len(s.running) > 0 {
-		s.loseRun(g.id, why)
-	}
+	s.jobTable.Lose(g.id, why)
 	if s.listeners.Len() > 0 {
 		s.removeListener(rows)
 	}

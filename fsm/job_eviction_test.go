@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/jobs"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
@@ -24,16 +25,16 @@ func TestJobEviction(t *testing.T) {
 	greedy.run("nightly", api.Hour, runFailed)
 	greedy.run("nightly", api.Hour, runOK)
 	large := api.RunEnd{Result: api.RunFailed, Output: strings.Repeat("x", api.RunOutputSizeMax)}
-	const invented = JobBytesMax / jobOverhead
+	const invented = jobs.BytesMax / 750 // a job takes more bytes than that
 	for i := range invented {
 		greedy.run(fmt.Sprint("build/", i), 0, large)
 	}
 	require.NoError(t, s.Check())
-	require.Greater(t, s.jobBytes, JobBytesMax-2*api.RunOutputSizeMax)
-	require.Less(t, len(snapshot(t, s)), JobBytesMax)
+	require.Greater(t, s.jobTable.Bytes(), jobs.BytesMax-2*api.RunOutputSizeMax)
+	require.Less(t, len(snapshot(t, s)), jobs.BytesMax)
 	wantPrinted(t, "F o true F", modest.results("small"), modest.results("fine"), s.job("build/0") == nil,
 		greedy.results(fmt.Sprint("build/", invented-1)))
-	s.jobBytesMax = 0
+	s.jobTable.BytesMax = 0
 	modest.run("another", 0, runOK)
 	wantPrinted(t, "1 fo not_due <nil>", s.jobs.Len(), greedy.results("nightly"),
 		greedy.start("nightly", api.Hour, api.Exclusive).Status, s.Check())
@@ -49,7 +50,7 @@ func TestSuccessesEvictNoAlarm(t *testing.T) {
 		{"many smaller identities", func(i int) string { return fmt.Sprint(i) }, "f"},
 	} {
 		s := New()
-		s.jobBytesMax = smallHistory
+		s.jobTable.BytesMax = smallHistory
 		h := newJobHost(s, "web")
 		for range 2 {
 			h.run("import", 0, runFailed)
@@ -67,7 +68,7 @@ func TestSuccessesEvictNoAlarm(t *testing.T) {
 func TestEvictionKeepsRunningRuns(t *testing.T) {
 	for _, expect := range []api.Duration{0, api.Hour} {
 		h := newJobHost(New(), "web")
-		h.s.jobBytesMax = 0
+		h.s.jobTable.BytesMax = 0
 		h.do(api.Command{Op: api.OpJob, Job: &api.JobReport{Name: "x", Action: api.JobExpect, Expect: expect}})
 		first := h.start("x", 0, api.Shared)
 		h.start("x", 0, api.Shared)
@@ -81,7 +82,7 @@ func TestEvictionKeepsRunningRuns(t *testing.T) {
 // A stop that has left a slot undone is an alarm too.
 func TestEvictionKeepsTheLatestStop(t *testing.T) {
 	h := newJobHost(New(), "web")
-	h.s.jobBytesMax = 0
+	h.s.jobTable.BytesMax = 0
 	h.run("x", api.Hour, api.RunEnd{Result: api.RunStopped})
 	require.Equal(t, "s", h.results("x"))
 }

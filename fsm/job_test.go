@@ -3,7 +3,6 @@ package fsm
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,10 +10,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/fsm/internal/jobs"
 )
 
-func printJob(b *strings.Builder, j *jobRecord) {
+func printJob(b *strings.Builder, j *jobs.Job) {
 	fmt.Fprintf(b, "job %s", j.Name)
 	if j.Schedule.Expression != "" {
 		fmt.Fprintf(b, ", %v from %v", j.Schedule, time.Duration(j.FirstSlot))
@@ -45,7 +44,7 @@ func printJob(b *strings.Builder, j *jobRecord) {
 		if r.Took > 0 {
 			line += fmt.Sprintf(" took %v", time.Duration(r.Took))
 		}
-		if r.isScheduled() {
+		if r.Slot.At != 0 {
 			line += fmt.Sprintf(" for %v", time.Duration(r.Slot.At))
 		}
 		fmt.Fprintln(b, "  "+strings.Join(strings.Fields(line+" "+r.Output), " "))
@@ -167,13 +166,13 @@ func TestJobRetention(t *testing.T) {
 
 func TestJobRunningMax(t *testing.T) {
 	h := newJobHost(New(), "web")
-	for range JobRunningMax + 5 {
+	for range jobs.RunningMax + 5 {
 		if r := h.start("x", 0, api.Shared); r.Status != api.StatusOK {
 			t.Fatalf("got %v; want %v", r.Status, api.StatusOK)
 		}
 	}
 	h.start("x", api.Hour, api.Shared)
-	wantPrinted(t, fmt.Sprint(JobRunningMax+1, " not_due"), len(h.results("x")), h.start("x", api.Hour, api.Shared).Status)
+	wantPrinted(t, fmt.Sprint(jobs.RunningMax+1, " not_due"), len(h.results("x")), h.start("x", api.Hour, api.Shared).Status)
 }
 
 func TestJobQuota(t *testing.T) {
@@ -286,7 +285,7 @@ func TestScheduledRunsKeepApart(t *testing.T) {
 	const every, room = 80 * api.Second, 2500
 	rapid.Check(t, func(t *rapid.T) {
 		s, replica := New(), New()
-		s.jobBytesMax = room
+		s.jobTable.BytesMax = room
 		seqs, scheduled := map[api.SessionID]api.Seq{}, map[api.Key]api.WallTime{}
 		var running api.GrantRef
 		var started, succeeded api.WallTime // slots
@@ -298,7 +297,7 @@ func TestScheduledRunsKeepApart(t *testing.T) {
 			e := &Entry{Now: s.now.Add(api.Duration(pick(t, "seconds", 12)) * api.Second), Commands: []api.Command{c}}
 			e.Commands[0].Clock = api.WallTime(e.Now)
 			replica = restored(t, replica)
-			replica.jobBytesMax = room
+			replica.jobTable.BytesMax = room
 			replica.Apply(s.applied+1, 0, e)
 			for _, o := range s.Apply(s.applied+1, 0, e) {
 				switch r := o.Result; {
@@ -349,22 +348,4 @@ func randomJobCommand(t *rapid.T, s *State, seqs map[api.SessionID]api.Seq, ever
 		}
 	}
 	return c
-}
-
-// Reports can arrive late. If an old slot's success moved Done back, a finished slot would be due
-// again.
-func TestSlotsEndInAnyOrder(t *testing.T) {
-	want := []api.SlotResult{
-		{Slot: api.Slot{At: 1}, Result: api.RunOK}, {Slot: api.Slot{At: 2}, Result: api.RunFailed},
-		{Slot: api.Slot{At: 3}, Result: api.RunOK}, {Slot: api.Slot{At: 4}, Result: api.RunFailed},
-	}
-	for _, order := range kit.Permutations(want...) {
-		var j jobRecord
-		for _, r := range order {
-			j.recordSlot(&api.Run{Slot: r.Slot, RunEnd: api.RunEnd{Result: r.Result}}, false)
-		}
-		if j.Done.At != 3 || !slices.Equal(j.Results, want) {
-			t.Errorf("after %v: done up to %d with %v, want up to 3 with %v", order, j.Done.At, j.Results, want)
-		}
-	}
 }

@@ -1,26 +1,20 @@
 package fsm
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/jobs"
 )
 
-func (v *View) showJob(j *jobRecord) api.JobView {
-	return api.JobView{Job: j.view(), LockNow: v.show(j.Lock, 1, 1)}
+func (v *View) showJob(j *jobs.Job) api.JobView {
+	return api.JobView{Job: j.View(), LockNow: v.show(j.Lock, 1, 1)}
 }
 
-// view returns the part of a job that readers may see.
-func (j *jobRecord) view() *api.Job {
-	shown := &api.Job{
-		Name: j.Name, Lock: j.Lock, Calendar: j.Calendar, Expect: j.Expect, Since: j.Since, Failures: j.Failures,
-	}
-	shown.Runs = slices.Grow(shown.Runs, len(j.Runs))
-	for _, r := range j.Runs {
-		shown.Runs = append(shown.Runs, &r.Run)
-	}
-	return shown
+// job returns a job, or nil.
+func (c *content) job(name string) *jobs.Job {
+	j, _ := c.jobs.Get(&jobs.Job{Name: name})
+	return j
 }
 
 // Job returns one job, or false if there is none.
@@ -34,7 +28,7 @@ func (v *View) Job(name string) (api.JobView, bool) {
 // Jobs returns a sorted page of up to limit jobs whose names begin with prefix and sort above
 // after. more reports whether others follow.
 func (v *View) Jobs(prefix, after string, limit int) (page []api.JobView, more bool) {
-	for j := range from(v.jobs, &jobRecord{Name: max(prefix, after)}) {
+	for j := range from(v.jobs, &jobs.Job{Name: max(prefix, after)}) {
 		switch {
 		case j.Name == after:
 			continue

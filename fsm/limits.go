@@ -60,19 +60,6 @@ const (
 	// TombstonesMax bounds the remembered keys, of about 150 bytes each. Above 3,400 keys per
 	// second, the oldest are forgotten early.
 	TombstonesMax = 1 << 20
-	// JobBytesMax bounds the evictable history of all jobs, which every node keeps in memory and in
-	// snapshots. Names that are used once fill it eventually, so it is no larger than the latest
-	// runs of a thousand jobs require.
-	JobBytesMax = 8 << 20
-	// JobRunsKept is how many of a job's latest runs are kept, and how many of its latest failures.
-	JobRunsKept = 20
-	// JobOutputsKept is how many of a job's latest failures keep their output.
-	JobOutputsKept = 3
-	// JobCallersKept is how many callers' work a job compares in one slot.
-	JobCallersKept = 16
-	// JobRunningMax bounds the recorded runs of one job at a time, since every change copies their
-	// list. More can run, but only a scheduled one is recorded.
-	JobRunningMax = 64
 	// CommandsMax bounds the commands in one entry and, with EntrySizeMax, what a decoder
 	// allocates.
 	CommandsMax = 1 << 14

@@ -165,8 +165,8 @@ func (s *State) endWait(w *waiter, r api.Result) {
 	}
 	ss = s.own(ss)
 	r.Interrupted = w.turn <= ss.lastInterrupted
-	if w.run.isScheduled() { // not plain
-		r = s.describeTick(w.run, r)
+	if w.run.IsScheduled() { // not plain
+		r = s.jobTable.DescribeTick(w.run, r)
 	}
 	r = s.addEvent(ss, api.OutcomeGranted, w.seq, r)
 	if r.Status == api.StatusDeadlock {

@@ -143,8 +143,8 @@ func (s *State) updateLine(e *queueEntry) {
 func (v *View) ClaimingAttachments(yield func(api.SessionID, uint64) bool) {
 	running := make(map[api.SessionID]bool)
 	for j := range v.jobs.Ascend {
-		if r := j.last((*runRecord).runsOnSchedule); r != nil {
-			running[r.grant.Session] = true
+		if id, found := j.ScheduledSession(); found {
+			running[id] = true
 		}
 	}
 	v.sessions.Ascend(func(ss *session) bool {

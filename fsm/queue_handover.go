@@ -86,7 +86,7 @@ func (s *State) grantable(w *waiter) bool {
 
 // grantWaiter grants w, and wakes its queues except checked, which the caller handles.
 func (s *State) grantWaiter(w *waiter, checked string) {
-	if why := s.mayRun(w.run); why != 0 { // veto
+	if why := s.jobTable.MayRun(w.run); why != 0 { // veto
 		s.refuseWaiter(w, why)
 		return
 	}

@@ -23,7 +23,6 @@ var limitOf = [...]api.LimitID{
 	quota.Waiters:     api.LimitWaiters,
 	quota.KeyBytes:    api.LimitKeyBytes,
 	quota.StoredBytes: api.LimitStoredAll,
-	quota.Jobs:        api.LimitJobs,
 }
 
 // checkQuota returns a rejection if n more of a resource would exceed an identity's quota.

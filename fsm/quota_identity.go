@@ -93,14 +93,7 @@ func (c *checker) accounts() {
 	for v := range c.s.stored.Ascend {
 		count(v.identity, quota.StoredBytes, v.size())
 	}
-	for j := range c.s.jobs.Ascend {
-		if j.isMonitored() {
-			count(c.s.quotas.Identify(j.owner), quota.Jobs, 1)
-		}
-		if n := j.running(); n > 0 {
-			count(c.s.quotas.Identify(j.owner), quota.Runs, n)
-		}
-	}
+	c.s.jobTable.Count(count)
 	c.s.space.Count(count)
 	if name, wrong := c.s.quotas.Wrong(used); wrong {
 		c.broken("I13: %q does not match its account", name)

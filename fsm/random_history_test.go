@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/jobs"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
@@ -138,7 +139,7 @@ func (h *history) begin() {
 			commands: anyOf(h, StepsMax, h.intN(100)), expiry: h.intN(100), backlog: 1 + h.intN(60), command: h.intN(60),
 			waits: 1 + h.intN(2),
 		}
-		h.s.jobBytesMax = anyOf(h, 600, 2500, JobBytesMax)
+		h.s.jobTable.BytesMax = anyOf(h, 600, 2500, jobs.BytesMax)
 	}
 	for r, limit := range (quota.Use{
 		quota.Sessions: quota.SessionsMax, quota.Grants: quota.GrantsMax, quota.Waiters: quota.WaitersMax,
@@ -239,7 +240,7 @@ func (h *history) checkReplica(e *Entry, out []api.Outcome, steps int) {
 	if err := DecodeEntry(encodeEntry(e), &h.decoded); err != nil {
 		h.fail("decode: %v", err)
 	}
-	replica.externalStore, replica.jobBytesMax = s.externalStore, s.jobBytesMax
+	replica.externalStore, replica.jobTable.BytesMax = s.externalStore, s.jobTable.BytesMax
 	replica.budget = s.budget
 	if s.applied%4 == 0 && !h.has(withTinyBudgets) {
 		replica.budget.scan = 0 // a seqIndex, which only large sessions have, must change nothing but the steps

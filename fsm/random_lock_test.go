@@ -121,7 +121,7 @@ func (g *generator) proofOf(held *grant) (proof uint64) {
 		proof = ss.secret.Proof()
 	}
 	for p := range uint64(3) {
-		if held.session == api.ReservedSession && held.proof.accepts(p) {
+		if held.session == api.ReservedSession && held.proof.Accepts(p) {
 			proof = p
 		}
 	}

@@ -132,8 +132,13 @@ func (g *generator) endOfRun(s *sender) *api.JobReport {
 	j := &api.JobReport{Name: g.jobName()}
 	j.End = anyOf(g, runOK, runOK, runFailed, runFailed, api.RunEnd{Result: api.RunNotStarted},
 		api.RunEnd{Result: api.RunStopped, Took: api.Second})
-	if r := g.s.job(j.Name).last(func(r *runRecord) bool { return r.grant.Session == s.session || g.oneIn(3) }); r != nil {
-		j.Run = r.Token
+	if job := g.s.job(j.Name); job != nil {
+		for _, r := range slices.Backward(job.Runs) {
+			if r.Grant.Session == s.session || g.oneIn(3) {
+				j.Run = r.Token
+				break
+			}
+		}
 	}
 	return j
 }

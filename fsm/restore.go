@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/jobs"
 )
 
 // A new cluster can replace a lost one, from a backup of its state. No session survives, and what
@@ -104,8 +105,8 @@ func (s *State) recover(c *api.Command) api.Result {
 	}
 	if values, ok := decodeInherited(c.Body, codec.StoredMark, codeStored); ok {
 		s.inheritValues(values)
-	} else if jobs, ok := decodeInherited(c.Body, codec.JobsMark, codeJob); ok {
-		s.inheritJobs(jobs)
+	} else if jobs, ok := decodeInherited(c.Body, codec.JobsMark, jobs.Code); ok {
+		s.jobTable.Inherit(jobs)
 	} else if holds, ok := decodeInherited(c.Body, codec.HoldsMark, codeCarriedHold); ok {
 		//fault:restore-drops-holds skip
 		s.carry(holds)

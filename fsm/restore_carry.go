@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/credential"
 )
 
 // A client without a session never learns that its cluster was lost. It relies on its hold until
@@ -27,7 +28,7 @@ type carriedHold struct {
 	id       api.GrantID
 	token    api.Token
 	key      api.Nonce
-	proof    credential
+	proof    credential.Credential
 	span     api.Duration // 0 means no expiry
 }
 
@@ -52,7 +53,7 @@ func (s *State) carriedHolds(visit func(*carriedHold) bool) {
 		case g.kind == holderKey && s.space.EndsWithin(g.owner, int64(api.TTLMax)): // see LongestLease
 			continue
 		case g.kind == holderKey: // its key is not restored as a lock key, so only an operator can end it
-			h.kind, h.owner, h.proof = holderClient, "etcd key "+g.owner, noProof
+			h.kind, h.owner, h.proof = holderClient, "etcd key "+g.owner, credential.Unprovable()
 		}
 		if !visit(h) {
 			return
@@ -68,7 +69,7 @@ func codeCarriedHold[T string | []byte](x *codec.Coder[T], h *carriedHold) {
 	codec.Number(x, &h.id)
 	codec.Number(x, &h.token)
 	api.CodeNonce(x, &h.key)
-	codeCredential(x, &h.proof)
+	credential.Code(x, &h.proof)
 	codec.Number(x, &h.span)
 	x.Check(h.spec.Validate().Status == 0 && (h.kind == holderClient || h.kind == holderValue) &&
 		h.id > 0 && h.token > 0 && h.span >= 0 && h.span <= api.KeyTTLMax)

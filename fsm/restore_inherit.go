@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/jobs"
 )
 
 // Recovery from a backup carries over stored values, since a job that resumes needs its last
@@ -16,7 +17,7 @@ import (
 // commands.
 func (s *State) Inheritance() (bodies []string) {
 	return slices.Concat(encodeInherited(s.stored.Ascend, codec.StoredMark, codeStored),
-		encodeInherited(s.jobs.Ascend, codec.JobsMark, codeJob),
+		encodeInherited(s.jobs.Ascend, codec.JobsMark, jobs.Code),
 		encodeInherited(s.carriedHolds, codec.HoldsMark, codeCarriedHold))
 }
 
@@ -63,7 +64,7 @@ func decodeInherited[E any](body, mark string, code func(*codec.Coder[[]byte], *
 func validRecoveryBody(body string) bool {
 	_, keys := DecodeKeyspaceRequest(body)
 	_, values := decodeInherited(body, codec.StoredMark, codeStored)
-	_, jobs := decodeInherited(body, codec.JobsMark, codeJob)
+	_, jobs := decodeInherited(body, codec.JobsMark, jobs.Code)
 	_, holds := decodeInherited(body, codec.HoldsMark, codeCarriedHold)
 	return body == "" || keys || values || jobs || holds
 }
@@ -75,30 +76,5 @@ func (s *State) inheritValues(values []*stored) {
 		if v.token < s.gaps[0].To {
 			s.putStored(v)
 		}
-	}
-}
-
-// inheritJobs adds a lost cluster's jobs. Their runs have lost their grants, and only their wall
-// clock times still mean something.
-func (s *State) inheritJobs(jobs []*jobRecord) {
-	for _, j := range jobs {
-		j.Since.At = s.now
-		for _, r := range j.Runs {
-			if r.Running() {
-				r.Result = api.RunLost
-				r.Ended = r.Started
-				r.grant = api.GrantRef{}
-				if !r.HistoryOnly {
-					j.Failures++
-				}
-				if r.isScheduled() {
-					j.recordSlot(&r.Run, true)
-				}
-			}
-			r.Started.At = s.now
-			r.Ended.At = s.now
-		}
-		j.Runs = j.retain()
-		s.putJob(j)
 	}
 }

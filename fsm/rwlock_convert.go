@@ -38,7 +38,7 @@ func (s *State) convertible(r *request, c *api.Command) api.Result {
 		return api.Result{Status: api.StatusNotHeld}
 	}
 	// A run keeps its grant.
-	if _, runs := s.running[c.Converts]; runs || len(rows) != len(c.Specs) {
+	if s.jobTable.IsRunning(c.Converts) || len(rows) != len(c.Specs) {
 		return api.Result{Status: api.StatusInvalid}
 	}
 	for i := range c.Specs {
@@ -141,7 +141,7 @@ func (s *State) releaseConverted(ss *session, c *api.Command) {
 		return
 	}
 	g := l.holders.one
-	if g.session != to.id || g.former == nil || g.former.id != c.Grant || !g.proof.accepts(c.Proof) {
+	if g.session != to.id || g.former == nil || g.former.id != c.Grant || !g.proof.Accepts(c.Proof) {
 		return
 	}
 	for _, row := range s.namesOf(g.session, g.id) {

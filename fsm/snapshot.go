@@ -8,6 +8,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/credential"
+	"github.com/lockd-io/lockd/fsm/internal/jobs"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -72,7 +74,7 @@ type snapshotWriter struct {
 // WriteTo writes the canonical snapshot of the view.
 func (v *View) WriteTo(w io.Writer) (int64, error) {
 	ids := v.numberIdentities()
-	return v.write(w, ids, secretCoders{ids.codeSession, ids.codeGrant, ids.codeWaiter, codeJob[[]byte]})
+	return v.write(w, ids, secretCoders{ids.codeSession, ids.codeGrant, ids.codeWaiter, jobs.Code[[]byte]})
 }
 
 func (v *View) write(w io.Writer, ids *identityTable, code secretCoders) (int64, error) {
@@ -250,7 +252,7 @@ func (ids *identityTable) codeGrant(x *codec.Coder[[]byte], g *grant) {
 	ids.codeIdentity(x, &t.identity)
 	api.CodeNonce(x, &t.key)
 	if g.session == api.ReservedSession {
-		codeCredential(x, &t.proof)
+		credential.Code(x, &t.proof)
 		codec.Number(x, &t.doubt)
 		x.Check(t.doubt <= doubtOneAttempt)
 	}

@@ -1,13 +1,11 @@
 package fsm
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
 	"io"
-	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/jobs"
 	"github.com/lockd-io/lockd/fsm/internal/ordered"
 )
 
@@ -21,44 +19,12 @@ import (
 //
 // The values of Redis keys and Terraform locks stay readable, because their clients read them.
 
-// A credential is a proof, or its salted hash.
-type credential struct {
-	value uint64
-	salt  uint64 // 0 if value is the proof itself
-}
-
-// noProof is a credential that no client has a proof for.
-var noProof = credential{salt: 1}
-
-// accepts reports whether proof is the one that c was made from.
-func (c credential) accepts(proof uint64) bool {
-	if c.salt == 0 {
-		return proof == c.value
-	}
-	return credential{value: proof}.hashed(c.salt) == c
-}
-
-// hashed returns c as a salted hash. It changes neither a hash nor the absence of a proof.
-func (c credential) hashed(salt uint64) credential {
-	if c.salt != 0 || c.value == 0 {
-		return c
-	}
-	salt = max(salt, 1)
-	sum := sha256.Sum256(binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, salt), c.value))
-	return credential{value: binary.LittleEndian.Uint64(sum[:]), salt: salt}
-}
-
-func codeCredential[T string | []byte](x *codec.Coder[T], c *credential) {
-	codec.Fixed(x, &c.value)
-	codec.Number(x, &c.salt)
-}
-
 // secretCoders code the records that can contain credentials.
 type secretCoders struct {
 	session func(*codec.Coder[[]byte], *session)
 	grant   func(*codec.Coder[[]byte], *grant)
 	waiter  func(*codec.Coder[[]byte], *waiter)
-	job     func(*codec.Coder[[]byte], *jobRecord)
+	job     func(*codec.Coder[[]byte], *jobs.Job)
 }
 
 // WriteBackup is like WriteTo, but writes nothing with which a reader could act for a holder.
@@ -99,19 +65,11 @@ func (b backupCoder) codeWaiter(x *codec.Coder[[]byte], w *waiter) {
 func (b backupCoder) codeGrant(x *codec.Coder[[]byte], g *grant) {
 	public, t := *g, *g.terms
 	//fault:backup-has-proofs skip
-	t.proof = t.proof.hashed(b.salt(uint64(g.id)))
+	t.proof = t.proof.Hashed(b.salt(uint64(g.id)))
 	public.terms = &t
 	b.ids.codeGrant(x, &public)
 }
 
-func (b backupCoder) codeJob(x *codec.Coder[[]byte], j *jobRecord) {
-	public := *j
-	public.Runs = slices.Clone(j.Runs)
-	for i, r := range j.Runs {
-		run := *r
-		//fault:backup-has-run-proofs skip
-		run.proof = run.proof.hashed(b.salt(uint64(r.Token)))
-		public.Runs[i] = &run
-	}
-	codeJob(x, &public)
+func (b backupCoder) codeJob(x *codec.Coder[[]byte], j *jobs.Job) {
+	jobs.Code(x, j.WithHashedProofs(b.salt))
 }

@@ -68,20 +68,20 @@ func TestHashesAreNoProofs(t *testing.T) {
 		"s1#3 acquire run job=report")
 	old := backupOf(t, s)
 	hash, run := old.grant(0, 1).proof, old.job("report").Runs[0]
-	require.NotEqual(t, old.grant(0, 2).proof.value, hash.value, "equal proofs have equal hashes")
+	require.NotEqual(t, old.grant(0, 2).proof.Value, hash.Value, "equal proofs have equal hashes")
 	s = successorOf(t, successorOf(t, s))
 	id := play(t, s, "open b").Session
 	release := func(seq int, proof uint64) api.Status {
 		return play(t, s, fmt.Sprintf("s%d#%d release g1 for=none name=x proof=%d", id, seq, proof)).Status
 	}
-	wantPrinted(t, "not_held not_held not_held ok", release(1, hash.value), release(2, hash.salt), release(3, 0),
+	wantPrinted(t, "not_held not_held not_held ok", release(1, hash.Value), release(2, hash.Salt), release(3, 0),
 		release(4, 7))
 	report := func(seq int, proof uint64) api.Status {
 		c := parseCommand(t, fmt.Sprintf("s%d#%d job report run=t3 result=ok", id, seq))
 		c.Job.Proof = proof
 		return apply(s, c).Status
 	}
-	wantPrinted(t, "not_held ok", report(5, run.proof.value), report(6, api.Secret{'a'}.Proof()))
+	wantPrinted(t, "not_held ok", report(5, run.Proof.Value), report(6, api.Secret{'a'}.Proof()))
 }
 
 // Whatever clients have done, the holds without a session survive a recovery.
@@ -100,7 +100,7 @@ func TestRecoveryFromHistories(t *testing.T) {
 				}
 				carried++
 				c := next.grant(api.ReservedSession, g.id)
-				if c == nil || c.token != g.token || c.holder() != g.holder() || !c.proof.accepts(g.proof.value) ||
+				if c == nil || c.token != g.token || c.holder() != g.holder() || !c.proof.Accepts(g.proof.Value) ||
 					c.identity.Title() != g.identity.Title() || (c.until == 0) != (g.until == 0) ||
 					next.spanTo(c.until) < h.s.spanTo(g.until) {
 					t.Fatalf("seed %d: got %+v; want %+v", seed, c, g)

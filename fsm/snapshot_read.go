@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/jobs"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
@@ -184,7 +185,7 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte], ids *identityTable) bool
 	case recordStored:
 		return !s.putStored(read(x, ids.codeStoredOf))
 	case recordJob:
-		return s.loadJob(read(x, codeJob))
+		return s.jobTable.Load(read(x, jobs.Code))
 	case recordWaitingRun:
 		return s.loadWaitingRun(read(x, codeWaitingRun))
 	}

@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/jobs"
 	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
 	"github.com/lockd-io/lockd/fsm/keyspace"
@@ -17,33 +18,34 @@ import (
 // created. An object from an earlier era might be in a View, and is copied before it is modified.
 type State struct {
 	content
-	space *keyspace.State
-	jobIndex
+	space         *keyspace.State
+	jobTable      *jobs.Table
 	externalStore bool // see NewForExternalStore; not in snapshots
 
 	// Derived: not in snapshots, rebuilt by Restore. Maps are never iterated.
-	era         uint64
-	lastStamped api.Index // see LastStamped
-	quotas      *quota.Table
-	terms       termsCache
-	timers      timerHeap
-	sessionByID map[api.SessionID]*session     // index of sessions: a search there misses the cache at each step
-	opens       map[api.Nonce]api.SessionID    // nonces of open sessions
-	keys        map[idempotencyKey]api.GrantID // idempotency keys of grants
-	tombstones  map[idempotencyKey]*tombstone  // index of tombstonesByEnd
-	onBehalf    ordered.Tree[*waiter]          // waiters on behalf of others, by session, key, turn
-	guests      ordered.Tree[*queueEntry]      // waiters with a hold key, by name, key, turn
-	audited     ordered.Tree[*waiter]          // waiters with Command.Detect, by turn
-	unrecalled  ordered.Tree[heldName]         // the names of the listeners that were not recalled
-	demands     demands                        // of the semaphores
-	spareLocks  spares[lock]
-	spareGrants spares[grant]
-	spareEvents spares[event]
-	postponed   map[wakeup]bool // backlog as a set
-	found       found
-	granted     [recentGrants]*lock // see recentLock
-	lastUsed    *session            // the last session that was looked up
-	numbering   *numbering          // nil unless an external store issues the tokens
+	era          uint64
+	lastStamped  api.Index // see LastStamped
+	quotas       *quota.Table
+	terms        termsCache
+	timers       timerHeap
+	sessionByID  map[api.SessionID]*session     // index of sessions: a search there misses the cache at each step
+	opens        map[api.Nonce]api.SessionID    // nonces of open sessions
+	keys         map[idempotencyKey]api.GrantID // idempotency keys of grants
+	tombstones   map[idempotencyKey]*tombstone  // index of tombstonesByEnd
+	onBehalf     ordered.Tree[*waiter]          // waiters on behalf of others, by session, key, turn
+	guests       ordered.Tree[*queueEntry]      // waiters with a hold key, by name, key, turn
+	audited      ordered.Tree[*waiter]          // waiters with Command.Detect, by turn
+	waitingTicks ordered.Tree[waitingTick]      // by job, sender, seq
+	unrecalled   ordered.Tree[heldName]         // the names of the listeners that were not recalled
+	demands      demands                        // of the semaphores
+	spareLocks   spares[lock]
+	spareGrants  spares[grant]
+	spareEvents  spares[event]
+	postponed    map[wakeup]bool // backlog as a set
+	found        found
+	granted      [recentGrants]*lock // see recentLock
+	lastUsed     *session            // the last session that was looked up
+	numbering    *numbering          // nil unless an external store issues the tokens
 
 	// Scratch space for one Apply.
 	out      []api.Outcome
@@ -107,7 +109,7 @@ type content struct {
 	placeholders    ordered.Tree[*placeholder] // by name, owner, turn
 	tombstonesByEnd ordered.Tree[*tombstone]   // by expiry
 	stored          ordered.Tree[*stored]      // stored values, by name
-	jobs            ordered.Tree[*jobRecord]   // by name
+	jobs            ordered.Tree[*jobs.Job]    // by name; only jobTable changes it
 	ended           ordered.Tree[*endedSession]
 	disconnections  ordered.Tree[*disconnection] // by session
 	listeners       ordered.Tree[*listener]      // by session, grant
@@ -167,28 +169,29 @@ func NewAt(level api.Level) *State {
 			placeholders:    ordered.New(placeholderLess),
 			tombstonesByEnd: ordered.New(tombstoneLess),
 			stored:          ordered.New(storedLess),
-			jobs:            ordered.New(jobLess),
 			ended:           ordered.New(endedLess),
 			disconnections:  ordered.New(disconnectionLess),
 			listeners:       ordered.New(listenerLess),
 			backlog:         ordered.New(postponedLess),
 		},
-		jobIndex:    newJobIndex(),
-		budget:      standardSteps,
-		quotas:      quota.New(),
-		terms:       make(termsCache),
-		tombstones:  make(map[idempotencyKey]*tombstone),
-		postponed:   make(map[wakeup]bool),
-		sessionByID: make(map[api.SessionID]*session),
-		opens:       make(map[api.Nonce]api.SessionID),
-		keys:        make(map[idempotencyKey]api.GrantID),
-		onBehalf:    ordered.New(onBehalfLess),
-		guests:      ordered.New(guestLess),
-		audited:     ordered.New(turnLess),
-		unrecalled:  ordered.New(heldNameLess),
-		demands:     make(demands),
+		budget:       standardSteps,
+		quotas:       quota.New(),
+		terms:        make(termsCache),
+		tombstones:   make(map[idempotencyKey]*tombstone),
+		postponed:    make(map[wakeup]bool),
+		sessionByID:  make(map[api.SessionID]*session),
+		opens:        make(map[api.Nonce]api.SessionID),
+		keys:         make(map[idempotencyKey]api.GrantID),
+		onBehalf:     ordered.New(onBehalfLess),
+		guests:       ordered.New(guestLess),
+		audited:      ordered.New(turnLess),
+		waitingTicks: ordered.New(waitingTickLess),
+		unrecalled:   ordered.New(heldNameLess),
+		demands:      make(demands),
 	}
 	s.space = keyspace.NewWith(s.quotas)
+	s.jobTable = jobs.NewTable((*jobMachine)(s), s.quotas)
+	s.jobs = s.jobTable.All
 	s.searched.by = make(map[*identity]int)
 	s.seqIndexes = make(map[api.SessionID]*seqIndex)
 	s.putSession(&session{id: api.ReservedSession, mark: 1, deadline: api.InstantMax})

@@ -54,7 +54,7 @@ const (
 // limits returns what only tests change, and snapshots omit.
 func (s *State) limits() []*int {
 	b := &s.budget
-	return []*int{&b.entry, &b.commands, &b.expiry, &b.backlog, &b.command, &b.scan, &b.waits, &s.jobBytesMax}
+	return []*int{&b.entry, &b.commands, &b.expiry, &b.backlog, &b.command, &b.scan, &b.waits, &s.jobTable.BytesMax}
 }
 
 // A recorder writes a trace at one feature level.

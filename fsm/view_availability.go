@@ -45,7 +45,7 @@ func (b BriefView) FirstDelay(name string) (Delay, bool) {
 	d := Delay{Waiter: b.of.showWaiter(e, 1)}
 	w := e.waiter
 	d.Patient = len(w.specs) == 1 && e.spec.Kind == api.KindLock && e.spec.Mode == api.Exclusive &&
-		w.deadline == 0 && !w.run.isScheduled() && w.manual == nil && len(w.within) == 0 && !w.detect
+		w.deadline == 0 && !w.run.IsScheduled() && w.manual == nil && len(w.within) == 0 && !w.detect
 	if l := b.of.lock(name); l.holds > 0 && !l.fits(e.spec.Mode, e.spec.Permits, e.spec.Limit) {
 		d.Availability = api.Availability{Reason: api.ReasonHeld, Holder: &b.of.holders(l, 1, briefGrants)[0]}
 	}

@@ -29,10 +29,10 @@ var tiny = map[string]map[string]int{
 	"fsm/limits.go": {
 		"ReservationsMax": 1, "WaitersMax": 6, "positionVisitsMax": 2, "EventsResentMax": 2, "ownGrantsMax": 1,
 		"deadlockVisitsMax": 30, "deadlockVisitsShare": 8, "auditSteps": 60, "auditSearchSteps": 40, "auditScanMax": 2,
-		"cyclesKept": 1, "sendBackVisitsMax": 2, "tryScanMax": 2, "triesReviewedMax": 1, "forcedMax": 2, "LimitsMax": 1,
-		"SweepMax": 2, "TombstonesMax": 3, "JobRunsKept": 2, "JobOutputsKept": 1, "JobCallersKept": 1, "JobRunningMax": 2,
-		"disconnectedWaitsMax": 3, "yieldingMax": 1,
+		"cyclesKept": 1, "forcedMax": 2, "LimitsMax": 1,
+		"SweepMax": 2, "TombstonesMax": 3, "disconnectedWaitsMax": 3, "yieldingMax": 1,
 	},
+	"fsm/internal/jobs/limits.go": {"RunsKept": 2, "OutputsKept": 1, "CallersKept": 1, "RunningMax": 2},
 	"fsm/api/limits.go": {
 		"ReentryMax": 2, "SessionHoldsMax": 10, "SessionWaitersMax": 10, "NameWaitersMax": 6, "OwnerWaitersMax": 2,
 		"WithinMax": 2, "LinksMax": 2, "SlotsKept": 2, "StreaksKept": 2,

@@ -91,9 +91,6 @@ fsm/hooks.go:
   - line: 'if s.placeholders.Len() > 0 {'
     operator: '>='
     reason: only a shortcut
-  - line: 'if len(s.running) > 0 {'
-    operator: '>='
-    reason: only a shortcut
   - line: 'if s.listeners.Len() > 0 {'
     operator: '>='
     reason: only a shortcut
@@ -108,11 +105,6 @@ fsm/lock_holder.go:
   - line: 'return h.kind < o.kind'
     operator: '<='
     reason: they differ
-
-fsm/manual_priority.go:
-  - line: 'if s.guests.Len() > 0 {'
-    operator: '>='
-    reason: only a shortcut
 
 fsm/queue.go:
   - line: 'return a.sender < b.sender'
@@ -146,11 +138,6 @@ fsm/session_seq_index.go:
   - line: 'if size <= s.budget.scan {'
     operator: '<'
     reason: an index finds the same
-
-fsm/state.go:
-  - line: 'if !active && s.locks.dormant.Len() > 0 {'
-    operator: '>='
-    reason: only a shortcut
 
 fsm/view.go:
   - line: 'if l.waiting > 0 {'

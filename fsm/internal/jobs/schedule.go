@@ -1,4 +1,4 @@
-package fsm
+package jobs
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 // A schedule is deployed with the program that ticks, and rolled back with it. So every valid tick
@@ -15,31 +16,31 @@ import (
 // registers reports whether a tick may give its job a schedule or, if it is rejected, an alarm. One
 // at a terminal might be a person's experiment, which must not disturb a monitored schedule. But a
 // scheduler in a container or in tmux has a terminal too, and its job must be monitored.
-func (s *State) registers(report *api.JobReport) bool {
-	j := s.job(report.Name)
+func (t *Table) registers(report *api.JobReport) bool {
+	j := t.job(report.Name)
 	return !report.Tick.Force && (!report.Manual || j == nil || j.Schedule.Expression == "")
 }
 
 // noteTick records a valid tick that registers its job.
-func (j *jobRecord) noteTick(c *api.Command, isDue bool) {
-	t := c.Job.Tick
-	first := t.Slot.Next
+func (j *Job) noteTick(c *api.Command, isDue bool) {
+	tick := c.Job.Tick
+	first := tick.Slot.Next
 	if isDue {
-		first = t.Slot.At
+		first = tick.Slot.At
 	}
 	// In a rolling deployment, an old replica can tick after the last new one has started. If the
 	// new schedule's next tick is a week away, the old one would raise false alarms until then.
 	sinceDeclared := api.Duration(c.Clock - j.Declared)
 	isRollout := j.Declared != 0 && sinceDeclared >= -api.TickSkewMax && sinceDeclared < api.RolloutMax
 	isOld := slices.ContainsFunc(j.Streaks, func(s api.Streak) bool {
-		return s.Began <= j.Declared && s.Schedule.SameSlots(t.Schedule)
+		return s.Began <= j.Declared && s.Schedule.SameSlots(tick.Schedule)
 	})
-	if !isRollout || !isOld || j.Schedule.SameSlots(t.Schedule) {
+	if !isRollout || !isOld || j.Schedule.SameSlots(tick.Schedule) {
 		j.adopt(c, first)
 	}
-	j.extendStreak(t)
+	j.extendStreak(tick)
 	if !c.Job.Manual { // a person who tries out a crontab's line has another directory or user
-		j.noteWork(t)
+		j.noteWork(tick)
 	}
 	if j.Rejected.Host == c.Job.Host {
 		j.clearRejected()
@@ -48,15 +49,15 @@ func (j *jobRecord) noteTick(c *api.Command, isDue bool) {
 
 // adopt gives the job the schedule of a command's tick, of which first is the first slot that must
 // succeed.
-func (j *jobRecord) adopt(c *api.Command, first api.WallTime) {
-	t := c.Job.Tick
-	if !j.Schedule.SameSlots(t.Schedule) {
+func (j *Job) adopt(c *api.Command, first api.WallTime) {
+	tick := c.Job.Tick
+	if !j.Schedule.SameSlots(tick.Schedule) {
 		j.Missed = cmp.Or(j.Missed, j.overdue(c.Clock))
 		j.FirstSlot = first
 	}
 	j.FirstSlot = min(j.FirstSlot, first)
-	j.Schedule = cloneSchedule(t.Schedule)
-	j.Ticked, j.Offset = t.At, t.Offset
+	j.Schedule = cloneSchedule(tick.Schedule)
+	j.Ticked, j.Offset = tick.At, tick.Offset
 	if len(c.Specs) > 0 {
 		j.Lock = strings.Clone(c.Specs[0].Name)
 	}
@@ -64,9 +65,9 @@ func (j *jobRecord) adopt(c *api.Command, first api.WallTime) {
 
 // overdue returns the first slot after the last success if its ticks should have arrived by now,
 // and no run explains that they have not succeeded. Otherwise it returns 0.
-func (j *jobRecord) overdue(now api.WallTime) api.WallTime {
+func (j *Job) overdue(now api.WallTime) api.WallTime {
 	next := api.Slot{At: max(j.FirstSlot, j.Done.Next)}
-	explains := func(r *runRecord) bool { return r.runsOnSchedule() || r.Skips(next) }
+	explains := func(r *Run) bool { return r.runsOnSchedule() || r.Skips(next) }
 	if j.Schedule.Expression == "" || api.Duration(now-next.At) <= api.TickSkewMax || j.last(explains) != nil {
 		return 0
 	}
@@ -74,16 +75,16 @@ func (j *jobRecord) overdue(now api.WallTime) api.WallTime {
 }
 
 // extendStreak records a tick for Calendar.Alternation.
-func (j *jobRecord) extendStreak(t *api.Tick) {
+func (j *Job) extendStreak(tick *api.Tick) {
 	streak := api.Streak{
-		Schedule: cloneSchedule(t.Schedule), Began: t.At, Last: t.Slot.At,
-		Until: t.Slot.Next + t.Slot.Deadline - t.Slot.At,
+		Schedule: cloneSchedule(tick.Schedule), Began: tick.At, Last: tick.Slot.At,
+		Until: tick.Slot.Next + tick.Slot.Deadline - tick.Slot.At,
 	}
 	var others []api.Streak
 	for _, old := range j.Streaks {
 		switch {
-		case t.At >= old.Until:
-		case old.Schedule.SameSlots(t.Schedule):
+		case tick.At >= old.Until:
+		case old.Schedule.SameSlots(tick.Schedule):
 			streak.Began = old.Began
 		default:
 			others = append(others, old)
@@ -93,11 +94,11 @@ func (j *jobRecord) extendStreak(t *api.Tick) {
 }
 
 // declare executes JobDeclare.
-func (s *State) declare(c *api.Command, by *identity) api.Result {
+func (t *Table) declare(c *api.Command, by *quota.Identity) api.Result {
 	if fault := tickFault(c); fault != 0 {
-		return s.reject(c, by, fault)
+		return t.reject(c, by, fault)
 	}
-	return s.monitor(strings.Clone(c.Job.Name), by, api.Stamp{Wall: c.Clock, At: s.now}, func(j *jobRecord) {
+	return t.monitor(strings.Clone(c.Job.Name), by, api.Stamp{Wall: c.Clock, At: t.machine.Now()}, func(j *Job) {
 		j.adopt(c, c.Job.Tick.Slot.Next)
 		j.Declared = c.Clock
 		j.clearRejected()
@@ -105,11 +106,11 @@ func (s *State) declare(c *api.Command, by *identity) api.Result {
 }
 
 // setSchedule executes JobSchedule.
-func (s *State) setSchedule(c *api.Command, by *identity) api.Result {
+func (t *Table) setSchedule(c *api.Command, by *quota.Identity) api.Result {
 	if fault := tickFault(c); fault != 0 {
 		return badTick(c, fault).Result()
 	}
-	return s.monitor(strings.Clone(c.Job.Name), by, api.Stamp{Wall: c.Clock, At: s.now}, func(j *jobRecord) {
+	return t.monitor(strings.Clone(c.Job.Name), by, api.Stamp{Wall: c.Clock, At: t.machine.Now()}, func(j *Job) {
 		j.adopt(c, c.Job.Tick.Slot.Next)
 		j.Declared = c.Clock
 		j.Missed, j.Rejected, j.callers = 0, api.Refusal{}, nil

@@ -1,4 +1,4 @@
-package fsm
+package jobs
 
 import (
 	"cmp"
@@ -9,12 +9,12 @@ import (
 )
 
 // isDone reports whether the last success counts for a slot.
-func (j *jobRecord) isDone(slot api.Slot) bool {
+func (j *Job) isDone(slot api.Slot) bool {
 	return slot.At <= j.Done.At || j.Done.Covers(slot) || j.Inherits(slot)
 }
 
 // attempts returns how many runs that have started a slot's work have ended.
-func (j *jobRecord) attempts(slot api.Slot) (n int) {
+func (j *Job) attempts(slot api.Slot) (n int) {
 	for _, r := range j.Results {
 		if r.Matches(slot) {
 			n += int(r.Attempts)
@@ -26,7 +26,7 @@ func (j *jobRecord) attempts(slot api.Slot) (n int) {
 // recordSlot records how a slot's run has ended, and returns the run's result. isNew is false if
 // that replaces the same run's earlier result. Only the first success counts. There can be another
 // if a run was forced, or was repeated before its report arrived.
-func (j *jobRecord) recordSlot(run *api.Run, isNew bool) api.RunResult {
+func (j *Job) recordSlot(run *api.Run, isNew bool) api.RunResult {
 	at, found := slices.BinarySearchFunc(j.Results, run.Slot.At, func(r api.SlotResult, slot api.WallTime) int {
 		return cmp.Compare(r.At, slot)
 	})
@@ -66,7 +66,7 @@ func (j *jobRecord) recordSlot(run *api.Run, isNew bool) api.RunResult {
 }
 
 // succeed makes a run's slot the latest one that has succeeded.
-func (j *jobRecord) succeed(run *api.Run) {
+func (j *Job) succeed(run *api.Run) {
 	j.Done, j.DoneStarted = run.Slot, run.Started.Wall
 	j.Missed, j.TurnedAway = 0, api.Refusal{}
 	// Another host's tick for the same slot can have been rejected, and would be again. Other work
@@ -79,7 +79,7 @@ func (j *jobRecord) succeed(run *api.Run) {
 }
 
 // forgetFuture deletes the results of slots that only a wrong clock can have reached.
-func (j *jobRecord) forgetFuture(clock api.WallTime) {
+func (j *Job) forgetFuture(clock api.WallTime) {
 	isFuture := func(r api.SlotResult) bool { return api.IsFuture(r.At, clock) }
 	j.Results = slices.DeleteFunc(slices.Clone(j.Results), isFuture)
 	j.Done, j.DoneStarted = api.Slot{}, 0

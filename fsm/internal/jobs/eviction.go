@@ -1,4 +1,4 @@
-package fsm
+package jobs
 
 import (
 	"cmp"
@@ -6,7 +6,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/internal/ordered"
 )
 
-// A run is never rejected for lack of space. Instead, what exceeds JobBytesMax is evicted from the
+// A run is never rejected for lack of space. Instead, what exceeds BytesMax is evicted from the
 // identity that has the most, so that a client that invents names loses only its own. The order is:
 //
 //  1. whole jobs that are neither monitored, running nor failing, least recently used first
@@ -28,7 +28,7 @@ type evictionPool struct {
 }
 
 type pooledJob struct {
-	*jobRecord
+	*Job
 	needed bool // caches isNeeded
 }
 
@@ -53,7 +53,7 @@ func newEvictionPool() evictionPool {
 }
 
 // count adds a job with its bytes, or removes it if they are negative.
-func (p *evictionPool) count(j *jobRecord, bytes int) {
+func (p *evictionPool) count(j *Job, bytes int) {
 	switch {
 	case bytes > 0:
 		p.jobs.ReplaceOrInsert(pooledJob{j, j.isNeeded()})
@@ -74,13 +74,16 @@ func (p *evictionPool) count(j *jobRecord, bytes int) {
 }
 
 // next returns the job to evict. The pool must not be empty.
-func (p *evictionPool) next() *jobRecord {
+func (p *evictionPool) next() (first *Job) {
 	most, _ := p.owners.Max()
-	first, _ := firstFrom(p.jobs, pooledJob{jobRecord: &jobRecord{owner: most.owner}})
-	return first.jobRecord
+	ordered.AscendFrom(p.jobs, pooledJob{Job: &Job{owner: most.owner}}, func(j pooledJob) bool {
+		first = j.Job
+		return false
+	})
+	return first
 }
 
-// owned adds up the owners' bytes, for State.Check.
+// owned adds up the owners' bytes, for Table.Check.
 func (p *evictionPool) owned() (bytes int) {
 	for o := range p.owners.Ascend {
 		bytes += o.bytes
@@ -89,16 +92,16 @@ func (p *evictionPool) owned() (bytes int) {
 }
 
 // isPinned reports whether the job's essential runs are never evicted.
-func (j *jobRecord) isPinned() bool { return j.isMonitored() || j.running() > 0 }
+func (j *Job) isPinned() bool { return j.isMonitored() || j.running() > 0 }
 
 // isNeeded reports whether deleting the job could silence an alarm, now or later.
-func (j *jobRecord) isNeeded() bool {
-	latest := j.last((*runRecord).isJudged)
+func (j *Job) isNeeded() bool {
+	latest := j.last((*Run).isJudged)
 	return j.isPinned() || j.Failures > 0 || latest != nil && latest.isScheduled() && !latest.Succeeded()
 }
 
 // spare returns the job's evictable bytes in each pool.
-func (j *jobRecord) spare() (history, alarm int) {
+func (j *Job) spare() (history, alarm int) {
 	if !j.isNeeded() {
 		return j.size(), 0
 	}
@@ -109,18 +112,18 @@ func (j *jobRecord) spare() (history, alarm int) {
 	return history, j.size() - history
 }
 
-// evictJobs enforces JobBytesMax.
-func (s *State) evictJobs() {
-	for s.jobBytes > s.jobBytesMax {
-		if s.alarms.bytes > s.jobBytesMax/2 {
-			s.deleteJob(s.alarms.next())
+// evict enforces BytesMax.
+func (t *Table) evict() {
+	for t.Bytes() > t.BytesMax {
+		if t.alarms.bytes > t.BytesMax/2 {
+			t.delete(t.alarms.next())
 			continue
 		}
-		j := *s.history.next()
-		s.deleteJob(&j)
+		j := *t.history.next()
+		t.delete(&j)
 		if j.isNeeded() {
 			j.Runs = j.essential()
-			s.insertJob(&j)
+			t.insert(&j)
 		}
 	}
 }
