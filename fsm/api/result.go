@@ -50,11 +50,8 @@ const (
 	// StatusBadBeneficiary: session Command.For does not exist, or the secret is wrong. The
 	// response does not say which.
 	StatusBadBeneficiary
-	// StatusUnconfirmed: the wait timed out, but the name might be free: an external store was
-	// unable to hand it over. Only a backend reports that, instead of StatusTimeout. See
-	// Result.Advice.
-	StatusUnconfirmed
-	// StatusLate: the command arrived after its Expires; nothing was done.
+	// StatusLate: the command arrived after its Expires, or an external store did not serve it in
+	// time; nothing was done. See Result.Advice.
 	StatusLate
 	// StatusDeadlock: the acquire would wait forever. It has a Result.Cycle, except in the response
 	// to a retry. It can also end a wait.
@@ -101,7 +98,6 @@ var statusNames = [statusEnd]string{
 
 	StatusLimitConflict:  "limit_conflict",
 	StatusBadBeneficiary: "bad_beneficiary",
-	StatusUnconfirmed:    "unconfirmed",
 	StatusLate:           "late",
 	StatusDeadlock:       "deadlock",
 	StatusNotDue:         "not_due",

@@ -103,7 +103,7 @@ func (r *Result) SemaphoreLimit() Permits { return Permits(r.value) }
 // is known to.
 func (r *Result) RequiredLevel() Level { return Level(r.value) }
 
-// SetAdvice adds a sentence for the user to a StatusLevel or a StatusUnconfirmed.
+// SetAdvice adds a sentence for the user to a StatusLevel or a StatusLate.
 func (r *Result) SetAdvice(advice string) { r.body = advice }
 
 // Advice returns the sentence of SetAdvice, or "".

@@ -168,7 +168,7 @@ func (s *store) checkStalled(wants []api.LockSpec, r *api.Result) {
 	}
 	for i := range wants {
 		if why := s.external.Stalled(wants[i].Name); why != nil {
-			r.Status = api.StatusLate // a status that means ErrUnavailable
+			r.Status = api.StatusLate
 			r.SetAdvice("the lock was not acquired, and might be free: " + why.Error())
 			return
 		}
