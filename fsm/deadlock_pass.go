@@ -49,9 +49,9 @@ func (s *State) isInside(w *waiter, l *lock) bool {
 }
 
 // nextPasser returns a waiter that can pass now, and for which the first one in a lock's line is
-// waiting, or nil.
+// waiting, or nil. That one wants several names.
 func (s *State) nextPasser(l *lock, first *waiter) *waiter {
-	if len(first.specs) == 1 || l.waiting == 1 || s.audited.Len() == 0 {
+	if l.waiting == 1 || s.audited.Len() == 0 {
 		return nil
 	}
 	g := newWaitGraph(s)

@@ -21,7 +21,7 @@
 //
 // # Example
 //
-// s2#1 is the command of session 2 with sequence number 1.
+// s2#1 is the command of session 2 with sequence number 1. Real tokens start much higher.
 //
 //	entry 1  Takeover                       -> ok term=1
 //	entry 2  Open nonce=a ttl=10s           -> ok session=1
@@ -130,7 +130,9 @@
 //
 // # Invariants
 //
-// [State.Check] tests them. Code, tests and docs/internals/properties.md cite them.
+// [State.Check] tests them. Code, tests and docs/internals/properties.md cite them. Rules with
+// other letters, such as T3, are in docs/internals/leases.md. A line that begins with "//fault:"
+// says how `make faults` breaks the next statement, to check that a test notices.
 //
 //	I1  A name has one exclusive hold, shared holds or permits, never two of these. A
 //	    semaphore's held permits never exceed the lowest limit among its holds. A

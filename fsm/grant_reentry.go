@@ -27,7 +27,8 @@ func (s *State) ownHold(l *lock, h *holder) *grant {
 	return first
 }
 
-// remainingHold returns the first remaining grant of a hold that has lost one, or nil.
+// remainingHold returns the first remaining grant of a hold that has lost one, or nil. The
+// lock's tally must still count the lost grant.
 func (s *State) remainingHold(l *lock, lost *grant) *grant {
 	if l.grants == l.holds {
 		return nil // no hold has more than one grant

@@ -41,8 +41,16 @@ func queueLess(a, b *queueEntry) bool {
 }
 
 // firstOf returns a search key for the head of a name's queue.
-func firstOf(name string) *queueEntry {
-	return &queueEntry{waiter: &waiter{request: request{converts: 1}}, spec: &api.LockSpec{Name: name}}
+func firstOf(name string) *queueEntry { return new(queueProbe).firstOf(name) }
+
+// firstOf is like the function, but does not allocate. The key is a conversion with the lowest turn,
+// which sorts before every waiter.
+func (p *queueProbe) firstOf(name string) *queueEntry {
+	p.spec.Name = name
+	p.waiter.turn = 0
+	p.waiter.converts = 1
+	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
+	return &p.entry
 }
 
 // indexOf returns the index of a name in w.specs, or -1.
@@ -181,11 +189,7 @@ func (s *State) endWait(w *waiter, r api.Result) {
 // walkQueue visits a name's queue from its head until visit returns false. A nested walk needs its
 // own probe, since the tree still uses the outer one.
 func (s *State) walkQueue(p *queueProbe, name string, visit func(*queueEntry) bool) {
-	p.spec.Name = name
-	p.waiter.turn = 0
-	p.waiter.converts = 1
-	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
-	ordered.AscendFrom(s.queues, &p.entry, func(e *queueEntry) bool {
+	ordered.AscendFrom(s.queues, p.firstOf(name), func(e *queueEntry) bool {
 		return e.spec.Name == name && visit(e)
 	})
 }

@@ -63,7 +63,10 @@ func (s *State) next(l *lock) *waiter {
 	if first == nil || s.grantable(first) {
 		return first
 	}
-	return s.nextPasser(l, first) // not plain
+	if len(first.specs) > 1 { // not plain
+		return s.nextPasser(l, first)
+	}
+	return nil
 }
 
 // grantable reports whether a waiter can be granted now.

@@ -18,12 +18,8 @@ func (s *State) firstInLine(l *lock) (first *waiter) {
 	if l.waiting == 0 {
 		return nil
 	}
-	p, yielding := &s.probe.inner, 0
-	p.spec.Name = l.name
-	p.waiter.turn = 0
-	p.waiter.converts = 1
-	p.entry = queueEntry{waiter: &p.waiter, spec: &p.spec}
-	ordered.AscendFrom(s.lines, &p.entry, func(e *queueEntry) bool {
+	yielding := 0
+	ordered.AscendFrom(s.lines, s.probe.inner.firstOf(l.name), func(e *queueEntry) bool {
 		if e.spec.Name != l.name {
 			return false
 		}

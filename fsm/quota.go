@@ -59,7 +59,7 @@ func (s *State) longestQueue(specs []api.LockSpec) (longest uint32) {
 }
 
 func (s *State) checkWaitLimits(ss *session, r *request, c *api.Command) api.Result {
-	// they end together
+	// The waiting duplicates of a request end together, so their number is bounded.
 	if k := (idempotencyKey{r.session, r.key}); r.key != (api.Nonce{}) && len(s.duplicatesOf(k)) >= api.OwnerWaitersMax {
 		return api.OverLimit(api.LimitOwnerWaiters, api.OwnerWaitersMax+1)
 	}

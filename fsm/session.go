@@ -114,7 +114,7 @@ func (s *State) renewSender(c *api.Command) {
 }
 
 // moveDeadline moves the deadline but not the timer. A session is renewed far more often than it
-// expires, so its timer is corrected only when it is due.
+// expires, so its timer is corrected only once it is the earliest: see correctTimers.
 func (s *State) moveDeadline(ss *session) {
 	if deadline := s.now.Add(ss.ttl); deadline > ss.deadline {
 		s.own(ss).deadline = deadline
