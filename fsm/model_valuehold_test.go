@@ -35,23 +35,6 @@ func (m *model) key(name string) *modelGrant {
 	return nil
 }
 
-// before returns what a write changes, or nil: a key or, for a new value, a sessionless lock.
-func (m *model) before(w *api.Write) *modelGrant {
-	if key := m.key(w.Name); key != nil || w.Kind != api.WritePut {
-		return key
-	}
-	all := m.holders(w.Name)
-	if len(all) != 1 {
-		return nil
-	}
-	g := all[0]
-	if g.session != 0 || g.kept || len(g.names) != 1 ||
-		g.names[0].Mode != api.Exclusive || max(g.names[0].least, g.names[0].left) > m.now {
-		return nil
-	}
-	return g
-}
-
 // firstHolder is the first that lists have of a name, or nil.
 func (m *model) firstHolder(name string) *modelGrant {
 	all := m.holders(name)
@@ -82,7 +65,7 @@ func (m *model) listing(prefix string) api.Write {
 func (m *model) write(c *api.Command) api.Result {
 	for i, w := range c.Writes {
 		want := api.LockSpec{Name: w.Name, Kind: api.KindLock, Mode: api.Exclusive}
-		switch key := m.before(&w); {
+		switch key := m.key(w.Name); {
 		case w.Kind == api.WriteListing && m.listing(w.Name) != w:
 			return api.Refused(api.StatusBusy, i)
 		case !w.Kind.HasKey(), w.Chained && w.Kind != api.WritePut:
@@ -105,7 +88,7 @@ func (m *model) write(c *api.Command) api.Result {
 	}
 	var put []grantedName
 	for _, w := range c.Writes {
-		key, life := m.before(&w), w.TTL
+		key, life := m.key(w.Name), w.TTL
 		if key != nil && life == api.KeepTTL {
 			life = 0
 			if key.until != 0 {

@@ -44,7 +44,7 @@ func (s *State) write(c *api.Command) api.Result {
 	for i := range c.Writes {
 		s.chargedTo = s.quotas.Identify(cmp.Or(c.Writes[i].Identity, c.Identity))
 		if kept != nil && kept[i] {
-			s.chargedTo = s.holdBefore(&c.Writes[i]).identity
+			s.chargedTo = s.valueHoldOf(c.Writes[i].Name).identity
 		}
 		switch token := s.applyWrite(&c.Writes[i]); {
 		case token == 0:
@@ -86,27 +86,6 @@ func (s *State) valueHoldOf(name string) *grant {
 	return nil
 }
 
-// holdBefore returns the hold that a Write changes, or nil. A value can also atomically replace an
-// exclusive lock that a node acquired for a sessionless client, however many others are waiting.
-// That is how a writer waits in the queue.
-func (s *State) holdBefore(w *api.Write) *grant {
-	g := s.valueHoldOf(w.Name)
-	if g != nil || w.Kind != api.WritePut {
-		return g
-	}
-	l := s.lock(w.Name)
-	if l == nil || l.holders.one == nil {
-		return nil
-	}
-	g = l.holders.one
-	plain := g.kind == holderClient && g.session == api.ReservedSession && g.mode == api.Exclusive &&
-		g.keptUntil(api.StatusOK) <= s.now
-	if !plain || len(s.namesOf(g.session, g.id)) > 1 {
-		return nil
-	}
-	return g
-}
-
 // firstHold returns a name's first hold of any kind, in View order, or nil.
 func (s *State) firstHold(name string) (first *grant) {
 	if l := s.lock(name); l != nil {
@@ -127,7 +106,7 @@ func (s *State) checkWrite(w *api.Write) api.Result {
 		return s.checkChained(w)
 	}
 	if w.Token != 0 {
-		g := s.holdBefore(w)
+		g := s.valueHoldOf(w.Name)
 		if w.Kind == api.WriteNothing {
 			g = s.firstHold(w.Name)
 		}
@@ -183,7 +162,7 @@ func (s *State) applyWrite(w *api.Write) api.Token {
 		s.noteMessage(w)
 		return 0
 	}
-	g := s.holdBefore(w)
+	g := s.valueHoldOf(w.Name)
 	ttl := w.TTL
 	if g != nil && ttl == api.KeepTTL {
 		ttl = 0
@@ -195,7 +174,7 @@ func (s *State) applyWrite(w *api.Write) api.Token {
 	case w.Kind == api.WriteDelete:
 		s.endGrant(g, api.StatusOK)
 	case w.Kind == api.WriteEnd,
-		w.Kind == api.WritePut && !w.NewToken && g != nil && g.kind == holderValue && g.owner == w.Value:
+		w.Kind == api.WritePut && !w.NewToken && g != nil && g.owner == w.Value:
 		s.moveEnd(g, s.endAfter(ttl))
 	case w.Kind == api.WritePut:
 		next := holder{api.ReservedSession, holderValue, w.Value}

@@ -12,7 +12,6 @@ type writtenValue struct {
 	holds    int // 1 if it has a hold, otherwise 0
 	identity string
 	value    string
-	isLock   bool // it is a lock that the value replaces: see holdBefore
 }
 
 // addedValues is what a command's Writes have added to an identity's usage so far.
@@ -47,7 +46,7 @@ func (s *State) checkWriteQuotas(c *api.Command) (kept []bool, refusal api.Resul
 		after := writtenValue{}
 		if w.Kind == api.WritePut {
 			after = writtenValue{holds: 1, identity: cmp.Or(w.Identity, c.Identity), value: w.Value}
-			if before.holds == 1 && !before.isLock && before.value == after.value && !w.NewToken {
+			if before.holds == 1 && before.value == after.value && !w.NewToken {
 				continue // only its expiry changes
 			}
 			sum := added[after.identity].plus(&after, 1)
@@ -81,15 +80,11 @@ func (s *State) valueBefore(w *api.Write) writtenValue {
 	if w.Token == 0 && !w.Chained {
 		return writtenValue{}
 	}
-	g := s.holdBefore(w)
+	g := s.valueHoldOf(w.Name)
 	if g == nil {
 		return writtenValue{}
 	}
-	k := writtenValue{holds: 1, identity: g.identity.Title(), isLock: g.kind != holderValue}
-	if !k.isLock {
-		k.value = g.owner
-	}
-	return k
+	return writtenValue{holds: 1, identity: g.identity.Title(), value: g.owner}
 }
 
 func (s *State) checkAddedValues(name string, added addedValues) (refusal api.Result) {

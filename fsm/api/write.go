@@ -11,8 +11,7 @@ import (
 // fsm/valuehold.go.
 type Write struct {
 	Name string
-	// Token is the token that the key must still have; each new value gets a new one. A WritePut
-	// can also replace a sessionless lock, and then names that lock's token. 0
+	// Token is the token that the key must still have; each new value gets a new one. 0
 	// requires that the key does not exist and the name has no holders or waiters.
 	Token Token
 	// Until is the expiry that the key must still have, if Timed is set.

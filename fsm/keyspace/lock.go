@@ -62,20 +62,6 @@ func (t *Txn) isConditionalPut(o *Op) bool {
 	return false
 }
 
-// Locks visits the name of each lock for which the transaction might create a lock key.
-func (t *Txn) Locks(visit func(name string) bool) {
-	for _, ops := range [][]Op{t.Then, t.Else} {
-		for i := range ops {
-			if ops[i].Kind != Put {
-				continue
-			}
-			if use, name := t.useOf(&ops[i]); use != Plain && !visit(name) {
-				return
-			}
-		}
-	}
-}
-
 // Lock returns the name of the lock that a key holds or waits for, or "" if it is not a lock key.
 func (p *Pair) Lock() string {
 	switch p.Use {
