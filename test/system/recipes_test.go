@@ -127,7 +127,7 @@ func TestRecipeFreeze(t *testing.T) {
 	freeze := r.start(1, "", anna...)
 	r.awaitWaiters("deploy", 1)
 	early := deploy("db", "early")
-	requireShownInRecipe(t, early, "a writer is ahead in the queue: anna")
+	requireShownInRecipe(t, early, "a writer is ahead in the queue: for anna")
 	end("running", running)
 	end("parallel", parallel)
 	r.awaitStarted(3)
@@ -147,12 +147,12 @@ func TestRecipeFreeze(t *testing.T) {
 }
 
 // requireShownInRecipe waits until a process explains its wait with text. The recipes must show
-// that line, apart from its times and its random ID.
+// that line, apart from its times.
 func requireShownInRecipe(t *testing.T, p *process, text string) {
 	t.Helper()
 	line := regexp.MustCompile(`lockd: waiting for .*` + text + `.*\n`)
 	p.Await(t, "the log has "+text, func() bool { return line.MatchString(p.Stderr.String()) })
-	varying := regexp.MustCompile(`(\d+ \w+ (\d{4} )?)?\d\d:\d\d|~[0-9a-f]+`)
+	varying := regexp.MustCompile(`(\d+ \w+ (\d{4} )?)?\d\d:\d\d`)
 	shown, printed := line.FindString(markdown.Read(t, recipesPage).Text()), line.FindString(p.Stderr.String())
 	require.Equal(t, varying.ReplaceAllString(shown, "_"), varying.ReplaceAllString(printed, "_"))
 }

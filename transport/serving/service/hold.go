@@ -149,12 +149,12 @@ func (c *holdCall) request(expires api.Instant) agent.Request {
 		note.Info = h.Why
 		note.Before += time.Duration(c.lock.Holders[0].Held)
 	}
-	// The owner is unique, or a claim would re-enter.
-	owner := fmt.Sprintf("%s, by hand ~%x", c.by.Who, uint32(backend.NewNonce().Lo))
+	// The owner tells later requests who waits, and why. It is unique, or two attempts would re-enter.
+	unique := fmt.Sprintf("%s%x", admin.OwnerPrefix, uint32(backend.NewNonce().Lo))
 	return agent.Request{
 		For:     agent.Beneficiary{Identity: c.who.IdentityOrAddress()},
 		Specs:   []api.LockSpec{backend.Exclusive(h.Name)},
-		Owner:   owner,
+		Owner:   admin.NotedOwner(unique, c.by.Who, h.Why),
 		Key:     agent.ManualKey(h.Name, h.Request, c.holder()...),
 		Manual:  &api.ManualHold{Value: note.String(), TTL: h.Life, Replaces: token},
 		Wait:    wait,
