@@ -28,7 +28,7 @@ func (s *State) isHeadedBySet(l *lock) bool {
 }
 
 // mayPass reports whether a waiter may be granted out of turn, if it is in a cycle. A queue that is
-// shown in the keyspace is also ordered there (I11).
+// shown in the keyspace is also ordered there (I10).
 func (s *State) mayPass(w *waiter) bool {
 	isPlain := len(w.specs) == 1 && w.need == 0 && !w.isConversion() && w.manual == nil && w.keyHash == ""
 	if !w.detect || !isPlain {

@@ -149,14 +149,14 @@
 //	I7  Every deadline has a timer that is not late, and nothing else has a timer.
 //	I8  A session's responses are within its window, and only waiters have StatusQueued.
 //	I9  A session's unacknowledged events have no gaps.
-//	I11 The etcd keys under NAME/ are in the order in which their owners hold and wait for
+//	I10 The etcd keys under NAME/ are in the order in which their owners hold and wait for
 //	    NAME: see package keyspace.
-//	I12 A stored value was written by a then-current exclusive hold, no older than the hold
+//	I11 A stored value was written by a then-current exclusive hold, no older than the hold
 //	    that wrote the previous value.
-//	I13 Everything that an identity owns is counted in its account, and no account is empty.
-//	I14 A run is running only while its grant lasts. A job has one scheduled run at a time. Unless
+//	I12 Everything that an identity owns is counted in its account, and no account is empty.
+//	I13 A run is running only while its grant lasts. A job has one scheduled run at a time. Unless
 //	    it is forced, its slot is later than every successful one, and has attempts left. A slot
 //	    has at most one success.
-//	I16 A grant that accepts recalls belongs to a session, and has been recalled, once, if a request
+//	I14 A grant that accepts recalls belongs to a session, and has been recalled, once, if a request
 //	    waits for it. A semaphore's waiters recall only enough grants to cover their permits.
 package fsm

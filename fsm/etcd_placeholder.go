@@ -10,7 +10,7 @@ import (
 // the lock is shown: every holder and waiter without such a key gets a placeholder.
 //
 // Invariant: the keys of a shown lock were created in the order in which their owners hold and wait
-// for it (I11). A new key sorts last, so a placeholder is reassigned rather than recreated:
+// for it (I10). A new key sorts last, so a placeholder is reassigned rather than recreated:
 //
 //	the lock becomes shown   ShowQueue          creates them for holds, then for waiters in order
 //	a request is queued      showWaiter         creates one, at the end like its waiter

@@ -5,12 +5,12 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// etcdKeys checks the keyspace and I11: the keys under NAME/ are in the order in which their owners
+// etcdKeys checks the keyspace and I10: the keys under NAME/ are in the order in which their owners
 // hold and wait for NAME. An etcd client considers itself the holder when its key is first.
 func (c *checker) etcdKeys() {
 	s := c.s
 	if err := s.space.Check(keyspace.Revision(s.LastToken())); err != nil {
-		c.broken("I11: %v", err)
+		c.broken("I10: %v", err)
 	}
 	var keys [4]int // by keyspace.Use
 	for p := range s.space.Pairs {
@@ -23,7 +23,7 @@ func (c *checker) etcdKeys() {
 		}
 		owners++
 		p := s.space.Pair(h.owner)
-		return p != nil && p.Lock() == name || c.broken("I11: %q holds or waits for %q, and is no such key", h.owner, name)
+		return p != nil && p.Lock() == name || c.broken("I10: %q holds or waits for %q, and is no such key", h.owner, name)
 	}
 	s.grants.Ascend(func(g *grant) bool { return count(g.holder(), g.name) })
 	s.queues.Ascend(func(e *queueEntry) bool { return count(e.waiter.holder, e.spec.Name) })
@@ -36,7 +36,7 @@ func (c *checker) etcdKeys() {
 	})
 	if keys[keyspace.Queued]+keys[keyspace.Single] != owners || placeholders != s.placeholders.Len() ||
 		keys[keyspace.Placeholder] != placeholders+named {
-		c.broken("I11: %v keys by use; %d hold or wait, %d of %d placeholders have an owner, %d are names",
+		c.broken("I10: %v keys by use; %d hold or wait, %d of %d placeholders have an owner, %d are names",
 			keys, owners, placeholders, s.placeholders.Len(), named)
 	}
 }
@@ -82,5 +82,5 @@ func (c *checker) shownQueue(l *lock, placeholders *int) bool {
 		last = at
 		return ok
 	})
-	return ok || c.broken("I11: the keys of %q are not in the order of its queue", l.name)
+	return ok || c.broken("I10: the keys of %q are not in the order of its queue", l.name)
 }

@@ -107,7 +107,7 @@ func TestCheck(t *testing.T) {
 			rows := s.namesOf(2, s.grantsOf(2)[0].id)
 			rows[1].until = 5
 		}},
-		{"a wrong size of all values", "I13", func(s *State) { s.quotas.Add(nil, quota.KeyBytes, 1) }},
+		{"a wrong size of all values", "I12", func(s *State) { s.quotas.Add(nil, quota.KeyBytes, 1) }},
 		{"a grant that is missing in the keys", "I4", func(s *State) { clear(s.keys) }},
 		{"a hold of an ended session", "I4", func(s *State) {
 			ss := s.session(3)

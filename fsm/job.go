@@ -120,11 +120,11 @@ func (s *State) loadWaitingRun(r *waitingRun) bool {
 	return true
 }
 
-// jobs checks I14, and the index of waiting ticks.
+// jobs checks I13, and the index of waiting ticks.
 func (c *checker) jobs() {
 	isHeld := func(ref api.GrantRef) bool { return c.s.grant(ref.Session, ref.Grant) != nil }
 	if err := c.s.jobTable.Check(isHeld); err != nil {
-		c.broken("I14: %v", err)
+		c.broken("I13: %v", err)
 	}
 	ticks, indexed := 0, 0
 	for w := range c.s.parked.Ascend {
@@ -137,6 +137,6 @@ func (c *checker) jobs() {
 		}
 	}
 	if indexed != ticks || c.s.waitingTicks.Len() != ticks {
-		c.broken("I14: %d of %d waiting ticks are in an index of %d", indexed, ticks, c.s.waitingTicks.Len())
+		c.broken("I13: %d of %d waiting ticks are in an index of %d", indexed, ticks, c.s.waitingTicks.Len())
 	}
 }

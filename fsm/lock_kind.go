@@ -20,7 +20,7 @@ func (l *lock) isHeldAsOtherKind(spec *api.LockSpec) bool {
 }
 
 // conflict returns a rejection if a spec cannot join the name's queue. The keyspace's keys cannot
-// stand for permits (I11), and an external store has one kind and one limit for each name.
+// stand for permits (I10), and an external store has one kind and one limit for each name.
 func (l *lock) conflict(spec *api.LockSpec, externalStore bool) api.Result {
 	switch {
 	case l.isIdle():

@@ -14,7 +14,7 @@ import (
 // the lock. (The value of a value hold is different: it identifies the holder. See valuehold.go.)
 //
 // Only a current exclusive hold can write, so an earlier holder's delayed write never replaces a
-// later holder's (I12).
+// later holder's (I11).
 //
 // The command names the grant with a GrantRef, because the holder might have delegated the work to
 // a process outside its session.
@@ -133,11 +133,11 @@ func (ids *identityTable) codeStoredOf(x *codec.Coder[[]byte], v *stored) {
 	ids.codeIdentity(x, &v.identity)
 }
 
-// stored checks I12 for the current values.
+// stored checks I11 for the current values.
 func (c *checker) stored() {
 	for v := range c.s.stored.Ascend {
 		if v.token > c.s.LastToken() || v.at > c.s.now {
-			c.broken("I12: the value of %q has a token or a time from the future", v.name)
+			c.broken("I11: the value of %q has a token or a time from the future", v.name)
 		}
 	}
 }

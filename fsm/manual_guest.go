@@ -64,7 +64,7 @@ func (r *request) mayBeGuest(spec *api.LockSpec) bool {
 }
 
 // isGuest reports whether a hold by h would be alongside a host. The keyspace has only the host's
-// placeholder then: a later one would sort behind the waiters that the guest has overtaken (I11).
+// placeholder then: a later one would sort behind the waiters that the guest has overtaken (I10).
 func (l *lock) isGuest(h *holder) bool { return h.kind != holderValue && l.valueHold() != nil }
 
 // hasGuest reports whether a name has both a host and a guest.

@@ -17,7 +17,7 @@ import (
 // and only once. A lost report costs the idle time. A node that still serves the session undoes a
 // wrong one by attaching it again. If the node itself dies, the leader sends the reports.
 //
-// A queue that is shown in the keyspace is also ordered there (I11), so its waiters are never
+// A queue that is shown in the keyspace is also ordered there (I10), so its waiters are never
 // skipped.
 //
 // The deadlock search for a new request assumes that a disconnected waiter returns. The audit waits

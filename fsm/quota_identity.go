@@ -65,7 +65,7 @@ func codeAccount(x *codec.Coder[[]byte], a *quota.Account) {
 	}
 }
 
-// accounts checks I13.
+// accounts checks I12.
 func (c *checker) accounts() {
 	used := make(map[*identity]*quota.Use)
 	count := func(i *identity, r quota.Resource, n int) {
@@ -84,7 +84,7 @@ func (c *checker) accounts() {
 		count(g.identity, quota.KeyBytes, g.valueSize())
 		if ss := c.s.session(g.session); ss == nil && !c.s.hasEnded(g.session) || ss != nil && ss.id != api.ReservedSession &&
 			g.identity != ss.identity {
-			c.broken("I13: grant %d belongs to %q, and its session to another identity", g.id, g.identity.Title())
+			c.broken("I12: grant %d belongs to %q, and its session to another identity", g.id, g.identity.Title())
 		}
 	}
 	for w := range c.s.parked.Ascend {
@@ -96,6 +96,6 @@ func (c *checker) accounts() {
 	c.s.jobTable.Count(count)
 	c.s.space.Count(count)
 	if name, wrong := c.s.quotas.Wrong(used); wrong {
-		c.broken("I13: %q does not match its account", name)
+		c.broken("I12: %q does not match its account", name)
 	}
 }

@@ -3,7 +3,7 @@ package fsm
 import "github.com/lockd-io/lockd/fsm/api"
 
 // A semaphore recalls listeners only until the free permits and the recalled holders' permits cover
-// the waiters in line (I16). Otherwise one newcomer would empty a pool of jobs. No holder is
+// the waiters in line (I14). Otherwise one newcomer would empty a pool of jobs. No holder is
 // matched with a waiter: every wakeup compares the sums, so more are recalled whenever the need
 // grows.
 

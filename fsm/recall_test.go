@@ -41,7 +41,7 @@ func TestRecallsScale(t *testing.T) {
 	require.LessOrEqual(t, total/holders, 50, "steps for each holder")
 }
 
-// TestCheckRecalls violates each part of I16. Check must report it.
+// TestCheckRecalls violates each part of I14. Check must report it.
 func TestCheckRecalls(t *testing.T) {
 	for name, violate := range map[string]func(s *State){
 		"no grant":    func(s *State) { s.listeners.ReplaceOrInsert(&listener{GrantRef: api.GrantRef{Grant: 9}}) },
@@ -55,6 +55,6 @@ func TestCheckRecalls(t *testing.T) {
 		s := New()
 		play(t, s, "open a", "open b", "s1#1 acquire wanted", "s2#1 acquire wanted wait=forever", "s1#2 acquire x notify")
 		violate(s)
-		require.ErrorContains(t, s.Check(), "I16:", name)
+		require.ErrorContains(t, s.Check(), "I14:", name)
 	}
 }

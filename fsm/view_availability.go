@@ -27,9 +27,9 @@ func (v *View) listFirstInLine(l *lock, shown *api.LockView) {
 // A Delay says what a waiter waits for.
 type Delay struct {
 	Waiter api.WaiterView
-	// Availability is the name's, for this waiter. If the name is not taken, the waiter is
+	// Holder is the first of the holders that leave no room for it. If that is nil, the waiter is
 	// disconnected, or needs other names too.
-	Availability api.Availability
+	Holder *api.HolderView
 	// Patient means that the request is like a campaign in an election: it is for this one mutex,
 	// has no timeout, is not a job's run or a manual hold, and keeps no other lock held
 	// (Command.Within, Command.Detect).
@@ -47,7 +47,7 @@ func (b BriefView) FirstDelay(name string) (Delay, bool) {
 	d.Patient = len(w.specs) == 1 && e.spec.Kind == api.KindLock && e.spec.Mode == api.Exclusive &&
 		w.deadline == 0 && !w.run.IsScheduled() && w.manual == nil && len(w.within) == 0 && !w.detect
 	if l := b.of.lock(name); l.holds > 0 && !l.fits(e.spec.Mode, e.spec.Permits, e.spec.Limit) {
-		d.Availability = api.Availability{Reason: api.ReasonHeld, Holder: &b.of.holders(l, 1, briefGrants)[0]}
+		d.Holder = &b.of.holders(l, 1, briefGrants)[0]
 	}
 	return d, true
 }

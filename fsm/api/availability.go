@@ -10,45 +10,15 @@ import "slices"
 // For an exclusive lock, the answer flips only with a Change: one of the name's own grants, or one
 // of its waits with Change.Unheld.
 
-// A Reason says why a name is taken.
-type Reason uint8
-
-const (
-	_             Reason = iota
-	ReasonHeld           // its holders leave no room
-	ReasonAwaited        // an earlier request waits for it
-)
-
-// String returns the reason as one word, or "" if there is none.
-func (r Reason) String() string { return [...]string{"", "held", "awaited"}[r] }
-
-// Availability says whether a name is taken, why, by whom and until when. It is zero if the name is
-// available. Otherwise it has either a Holder or a Waiter, which point into the LockView.
+// Availability says whether a name is taken, and by whom. It is zero if the name is available.
+// Otherwise it has either a Holder or a Waiter, which point into the LockView.
 type Availability struct {
-	Reason Reason
-	Holder *HolderView
-	Waiter *WaiterView
+	Holder *HolderView // the first of those that leave no room
+	Waiter *WaiterView // an earlier request
 }
 
 // Taken reports whether a new request would have to wait.
-func (a Availability) Taken() bool { return a.Reason != 0 }
-
-// Expires returns the time until the hold ends unless it is renewed, or false if no end is known.
-func (a Availability) Expires() (Duration, bool) {
-	if a.Holder == nil || !a.Holder.Ends() {
-		return 0, false
-	}
-	return a.Holder.Expires, true
-}
-
-// Describe completes the sentence "NAME is ..." for a taken name, given a description of its Holder
-// or Waiter: "held by anna".
-func (a Availability) Describe(who string) string {
-	if a.Holder == nil {
-		return "requested by " + who
-	}
-	return "held by " + who
-}
+func (a Availability) Taken() bool { return a != Availability{} }
 
 // Availability is AvailabilityFor an exclusive request of the kind that the name is in use as, or
 // for one permit of a semaphore.
@@ -63,12 +33,9 @@ func (l *LockView) Availability() Availability {
 // ignores want.Name.
 func (l *LockView) AvailabilityFor(want LockSpec) Availability {
 	if len(l.Holders) > 0 && !l.hasRoom(&want) {
-		return Availability{Reason: ReasonHeld, Holder: &l.Holders[0]}
+		return Availability{Holder: &l.Holders[0]}
 	}
-	if w := l.FirstInLine(); w != nil {
-		return Availability{Reason: ReasonAwaited, Waiter: w}
-	}
-	return Availability{}
+	return Availability{Waiter: l.FirstInLine()}
 }
 
 // hasRoom is lock.fits for a view with holders. It counts one permit for each that is not listed.

@@ -54,7 +54,7 @@ func (c *content) want(name string) api.LockSpec {
 // valid reports whether this release could have written c.
 func (c *content) valid() bool {
 	w := c.want("any")
-	return w.Validate(nil).Status == 0 &&
+	return w.Validate().Status == 0 &&
 		api.ValidText(c.Owner, api.OwnerSizeMax) && api.ValidText(c.Label, api.LabelSizeMax)
 }
 

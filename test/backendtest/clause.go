@@ -35,7 +35,6 @@ const (
 	chooses
 	stores
 	streams
-	prefixes
 	recalls
 )
 

@@ -16,7 +16,7 @@
 // # Safety
 //
 // Invariant: unless forced, no slot starts after its success or beyond its attempts, scheduled runs
-// do not overlap (I14), and a slot that needed a run and got none makes a registered job late until
+// do not overlap (I13), and a slot that needed a run and got none makes a registered job late until
 // a later one succeeds. That needs no timer: readers work it out (lockapi/job/jobview).
 //
 // Assumptions:

@@ -81,7 +81,7 @@ func TestEveryArgumentReachesTheCommand(t *testing.T) {
 	},
 		api.Command{Op: api.OpForce, For: 4, Target: 6})
 	check(func(ctx context.Context, a *agent.Agent) { _, _ = a.Recall(ctx, "x") },
-		api.Command{Op: api.OpRecall, Specs: x, Notify: true})
+		api.Command{Op: api.OpRecall, Specs: x})
 	for _, q := range []agent.Request{
 		{MaxHold: 2, MinHold: 1, MaxWaiters: 6, Within: []api.GrantRef{{Grant: 7}}, Notify: true, Expires: 9},
 		{Converts: 7, Wait: time.Second},

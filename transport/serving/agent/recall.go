@@ -12,7 +12,7 @@ import (
 //
 // It is safe to retry after any error: no grant is recalled twice.
 func (a *Agent) Recall(ctx context.Context, name string) (api.Result, error) {
-	c := api.Command{Op: api.OpRecall, Specs: []api.LockSpec{{Name: name}}, Notify: true}
+	c := api.Command{Op: api.OpRecall, Specs: []api.LockSpec{{Name: name}}}
 	for first := true; ; first = false {
 		r, err := a.do(ctx, c, session.Ordinary)
 		if !first && err == nil && r.Status == api.StatusNotHeld { // the rest ended on their own

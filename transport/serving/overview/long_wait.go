@@ -56,18 +56,18 @@ func findLongWaits(v fsm.BriefView) (all []Contention) {
 func (w *longWait) explain() (problem, remedy string) {
 	waiter := display.Holder(display.OfWaiter(&w.Waiter))
 	waited := fmt.Sprintf("%s has waited for %q for %s", waiter, w.name, duration(w.waits))
-	switch a := w.Availability; {
+	switch {
 	case w.Waiter.Disconnected:
 		return waited + ", and has disconnected", "check that client: its wait ends with its session"
-	case a.Holder != nil && a.Holder.Held < longWaitMin: // it was granted during the wait
+	case w.Holder != nil && w.Holder.Held < longWaitMin: // it was granted during the wait
 		return waited + ", while it went to other clients",
 			"hold the lock for less time, or spread the work over several locks"
-	case a.Holder != nil:
+	case w.Holder != nil:
 		remedy = "check that the holder is making progress"
 		if w.Patient {
 			remedy += ", unless the waiter is its standby"
 		}
-		return fmt.Sprintf("%s, and %s has held it for %s", waited, display.Holder(a.Holder), duration(a.Holder.Held)),
+		return fmt.Sprintf("%s, and %s has held it for %s", waited, display.Holder(w.Holder), duration(w.Holder.Held)),
 			remedy
 	default:
 		return waited + "; the lock is free, but the request needs other locks too",

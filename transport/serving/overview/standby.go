@@ -23,8 +23,7 @@ func (w *longWait) isCampaign() bool {
 
 // isBehindLeader reports whether the obstacle is another candidate's exclusive hold.
 func (w *longWait) isBehindLeader() bool {
-	holder := w.Availability.Holder
-	return holder != nil && holder.Mode == api.Exclusive && isCandidate(holder)
+	return w.Holder != nil && w.Holder.Mode == api.Exclusive && isCandidate(w.Holder)
 }
 
 // isCandidate reports whether a session's application has chosen the owner. An election puts the

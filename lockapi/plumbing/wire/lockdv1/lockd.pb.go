@@ -158,8 +158,8 @@ const (
 	Status_STATUS_LEVEL          Status = 17 // the cluster does not support this (yet)
 	Status_STATUS_LIMIT_CONFLICT Status = 18 // the semaphore has a different limit
 	Status_STATUS_NOBODY         Status = 19 // the beneficiary session does not exist, or its secret is wrong
-	Status_STATUS_DEADLOCK       Status = 23 // the acquire would wait forever
-	Status_STATUS_ENDING         Status = 27 // a loss: the cluster is about to end, and waits for the grant's release
+	Status_STATUS_DEADLOCK       Status = 21 // the acquire would wait forever
+	Status_STATUS_ENDING         Status = 24 // a loss: the cluster is about to end, and waits for the grant's release
 )
 
 // Enum value maps for Status.
@@ -185,8 +185,8 @@ var (
 		17: "STATUS_LEVEL",
 		18: "STATUS_LIMIT_CONFLICT",
 		19: "STATUS_NOBODY",
-		23: "STATUS_DEADLOCK",
-		27: "STATUS_ENDING",
+		21: "STATUS_DEADLOCK",
+		24: "STATUS_ENDING",
 	}
 	Status_value = map[string]int32{
 		"STATUS_UNSPECIFIED":    0,
@@ -209,8 +209,8 @@ var (
 		"STATUS_LEVEL":          17,
 		"STATUS_LIMIT_CONFLICT": 18,
 		"STATUS_NOBODY":         19,
-		"STATUS_DEADLOCK":       23,
-		"STATUS_ENDING":         27,
+		"STATUS_DEADLOCK":       21,
+		"STATUS_ENDING":         24,
 	}
 )
 
@@ -3076,8 +3076,8 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\fSTATUS_LEVEL\x10\x11\x12\x19\n" +
 	"\x15STATUS_LIMIT_CONFLICT\x10\x12\x12\x11\n" +
 	"\rSTATUS_NOBODY\x10\x13\x12\x13\n" +
-	"\x0fSTATUS_DEADLOCK\x10\x17\x12\x11\n" +
-	"\rSTATUS_ENDING\x10\x1b*\x99\x01\n" +
+	"\x0fSTATUS_DEADLOCK\x10\x15\x12\x11\n" +
+	"\rSTATUS_ENDING\x10\x18*\x99\x01\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14REFUSAL_NOT_ATTACHED\x10\x01\x12\x17\n" +
