@@ -37,7 +37,7 @@ func (c *clients) nested(ctx context.Context, name string) error {
 	return outer.Do(ctx, func(ctx context.Context, _ []lockapi.HeldLock) error { return c.mutex(ctx, name) })
 }
 
-// handoff passes a lock to a new session that waits for it.
+// handoff passes a lock to a new session that waits for it, once its holder has been recalled.
 func (c *clients) handoff(ctx context.Context, name string) (err error) {
 	other, err := open(ctx, c.nodes.Endpoints(), c.issuer.latest.Load().dir, name)
 	if err != nil {
@@ -49,7 +49,11 @@ func (c *clients) handoff(ctx context.Context, name string) (err error) {
 		return err
 	}
 	pending := other.Mutex(name).AcquireAsync(ctx)
-	_, err = pending.Position(ctx)
+	select {
+	case <-first.Wanted():
+	case <-ctx.Done():
+		err = fmt.Errorf("the holder was not recalled: %w", context.Cause(ctx))
+	}
 	if err := errors.Join(err, first.Release(ctx)); err != nil {
 		return err
 	}

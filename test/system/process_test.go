@@ -193,6 +193,7 @@ type lockState struct {
 		Owner   string `json:"owner"`
 		Token   string `json:"token"`
 		Count   int    `json:"count"`
+		Listens bool   `json:"listens"`
 	} `json:"holders"`
 	Waiters []struct {
 		Session  string `json:"session"`
