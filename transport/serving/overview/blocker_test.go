@@ -17,6 +17,6 @@ func TestPageHasBlocker(t *testing.T) {
 		m.request(m.open("anna"), "", api.Forever, backend.Exclusive("x"), backend.Exclusive("other"))
 		v := watch(t, b, who, "x")
 		defer v.Close()
-		require.Equal(t, "requested by anna", next(t, v).Chosen.Blocker)
+		require.Equal(t, "requested by anna", next(t, v).Chosen.Requested)
 	})
 }

@@ -121,8 +121,8 @@ type Lock struct {
 	WaiterCount uint32      `json:"waiter_count"`
 	Holders     []Holder    `json:"holders"`
 	Waiters     []Who       `json:"waiters"`
-	// Blocker completes the sentence "NAME is ..." if a waiter has taken an unheld name.
-	Blocker string `json:"blocker,omitempty"`
+	// Requested completes the sentence "NAME is ..." if a waiter has taken an unheld name.
+	Requested string `json:"requested,omitempty"`
 }
 
 // A Detail is the lock that a viewer has chosen.

@@ -159,7 +159,7 @@ func (row *lockRow) document(listed int) Lock {
 		Holders: make([]Holder, min(len(row.Holders), listed)), Waiters: make([]Who, min(len(row.Waiters), listed)),
 	}
 	if w := row.Availability().Waiter; w != nil {
-		l.Blocker = "requested by " + backend.WaiterName(w)
+		l.Requested = "requested by " + backend.WaiterName(w)
 	}
 	for i := range l.Holders {
 		l.Holders[i] = row.holder(&row.Holders[i])

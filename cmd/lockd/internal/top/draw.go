@@ -163,8 +163,8 @@ func (m *model) drawList(at time.Time, limit int) []line {
 		r := row{cells: []string{cli.Printable(l.Name), "-", "-", number(l.WaiterCount), rate(l.Grants)}}
 		if len(l.Holders) > 0 {
 			r.cells[1], r.cells[2] = holder(l.Holders[0]), duration(m.now(at)-l.Holders[0].Since)
-		} else if l.Blocker != "" {
-			r.cells[1] = cli.Printable(l.Blocker)
+		} else if l.Requested != "" {
+			r.cells[1] = cli.Printable(l.Requested)
 		}
 		if l.HolderCount > 1 {
 			r.cells[1] += fmt.Sprintf(" and %s more", number(l.HolderCount-1))

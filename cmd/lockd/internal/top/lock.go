@@ -35,8 +35,8 @@ func (m *model) drawLock(at time.Time, limit int) []line {
 	}
 	lines = append(lines, flow(m.width, span{kind, plain}, span{plural(l.HolderCount, "holder"), plain},
 		span{number(l.WaiterCount) + " waiting", plain}, span{rate(l.Grants) + " grants/s", plain})...)
-	if l.Blocker != "" {
-		lines = append(lines, wrap(span{cli.Printable(l.Blocker), plain}, m.width, 2)...)
+	if l.Requested != "" {
+		lines = append(lines, wrap(span{cli.Printable(l.Requested), plain}, m.width, 2)...)
 	}
 	now, room := m.now(at), limit-len(lines)
 	add := func(part []line) {

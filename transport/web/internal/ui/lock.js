@@ -77,10 +77,10 @@ export class LockView {
   }
 
   /** showBlocker says why a lock is taken, unless its own holders are the reason. */
-  #showBlocker({ name, blocker }) {
+  #showBlocker({ name, requested }) {
     const line = find('.blocker', this.#section);
-    line.hidden = !blocker;
-    text(line, blocker ? `${name} is ${blocker}.` : '');
+    line.hidden = !requested;
+    text(line, requested ? `${name} is ${requested}.` : '');
   }
 
   /** showRecent throttles updates, because a busy lock's history changes completely every second. */
