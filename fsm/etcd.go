@@ -71,15 +71,15 @@ func (p *keyspaceLocks) Check(name string) (lockable bool, refusal keyspace.Code
 
 func (p *keyspaceLocks) Enter(name, key string, created keyspace.Revision, another bool) {
 	s := (*State)(p)
-	s.etcdSpec[0] = api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive}
+	s.keyspaceSpec[0] = api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive}
 	r := request{holder: holder{api.ReservedSession, holderKey, key}, identity: s.chargedTo, turn: turnLast}
-	if free, _ := s.checkSpec(&r, &s.etcdSpec[0]); !free {
+	if free, _ := s.checkSpec(&r, &s.keyspaceSpec[0]); !free {
 		r.seq = api.Seq(s.lastWaiter + 1)
-		s.park(r, s.etcdSpec[:], api.Forever, 0)
+		s.park(r, s.keyspaceSpec[:], api.Forever, 0)
 	} else if another {
-		s.grantAll(s.etcdSpec[:], &r, 0)
+		s.grantAll(s.keyspaceSpec[:], &r, 0)
 	} else {
-		s.grantAll(s.etcdSpec[:], &r, api.Token(created))
+		s.grantAll(s.keyspaceSpec[:], &r, api.Token(created))
 	}
 	if key != name {
 		s.ownLock(s.lock(name)).shown = true

@@ -58,7 +58,7 @@ func (m *model) printName(b *strings.Builder, name string) {
 	fmt.Fprintf(b, "%s %d of %d, %d+%d:%s", name, declared.Kind, limit, len(holds), len(waiters), strings.Join(holds, ""))
 	for _, w := range waiters {
 		want := w.want(name)
-		fmt.Fprintf(b, " < s%d/%s %d:%d turn %d", w.session, w.owner, want.Mode, want.Permits, w.turn)
+		fmt.Fprintf(b, " < s%d/%s %d:%d", w.session, w.owner, want.Mode, want.Permits)
 	}
 	b.WriteByte('\n')
 }
@@ -75,7 +75,7 @@ func locksOf(v *View) string {
 			fmt.Fprintf(&b, " s%d/%s %d:%d %d x%d", h.Session, h.Owner, h.Mode, h.Permits, h.Token, h.Count)
 		}
 		for _, w := range l.Waiters {
-			fmt.Fprintf(&b, " < s%d/%s %d:%d turn %d", w.Session, w.Owner, w.Mode, w.Permits, w.Turn)
+			fmt.Fprintf(&b, " < s%d/%s %d:%d", w.Session, w.Owner, w.Mode, w.Permits)
 		}
 		b.WriteByte('\n')
 	}

@@ -85,9 +85,9 @@ func (s *State) isWanted(l *lock) (wanted bool, converts api.GrantID) {
 	return l.waiting > 0, converts
 }
 
-// recallWhile recalls a name's listeners for as long as they are wanted, except for the grant
-// spared. It recalls at least one, and reports false if the budget was spent before the last.
-func (s *State) recallWhile(name string, wanted func() bool, spared api.GrantID) (done bool) {
+// recallWhile recalls a name's listeners for as long as they are wanted, except for one
+// grant. It recalls at least one, and reports false if the budget was spent before the last.
+func (s *State) recallWhile(name string, wanted func() bool, except api.GrantID) (done bool) {
 	recalled := false
 	for at := (heldName{name: name}); ; at.Grant++ {
 		var found bool
@@ -95,7 +95,7 @@ func (s *State) recallWhile(name string, wanted func() bool, spared api.GrantID)
 		switch {
 		case !found || at.name != name || !wanted():
 			return true
-		case at.Grant == spared:
+		case at.Grant == except:
 		case recalled && s.isSpent():
 			return false
 		default:

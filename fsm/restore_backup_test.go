@@ -102,7 +102,7 @@ func TestPastNumbers(t *testing.T) {
 			acquire(first), acquire(first + 1)},
 	})
 	before, after := old.View().Lock("x"), s.View().Lock("x")
-	if len(after.Waiters) != 1 || after.Waiters[0].Turn <= before.Waiters[0].Turn ||
+	if len(after.Waiters) != 1 || s.waitersOf(first + 1)[0].turn <= old.waitersOf(2)[0].turn ||
 		after.Holders[0].Token <= before.Holders[0].Token {
 		t.Errorf("%+v after %+v", after, before)
 	}

@@ -70,7 +70,7 @@ type State struct {
 	chargedTo       *identity        // charged for the current write or keyspace request
 	keyspaceRequest keyspace.Request // of runKeyspace
 	encoded         []byte           // its encoded response
-	etcdSpec        [1]api.LockSpec  // of keyspaceLocks.Enter
+	keyspaceSpec    [1]api.LockSpec  // of keyspaceLocks.Enter
 	peeked          View             // the result of Peek
 	peekedSpace     keyspace.View    // its keyspace
 }

@@ -208,7 +208,7 @@ func (v *View) showWaiter(e *queueEntry, position uint32) api.WaiterView {
 	label, _ := v.client(&w.holder)
 	return api.WaiterView{
 		Session: w.session, Label: label, Owner: w.shown(), Mode: e.spec.Mode, Permits: e.spec.Permits,
-		Position: position, Waiting: v.now.Sub(w.since), Turn: w.turn,
+		Position: position, Waiting: v.now.Sub(w.since),
 		Disconnected: v.disconnectionOf(w.sender) != nil, Within: sessionsOf(w.within),
 	}
 }

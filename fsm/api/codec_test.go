@@ -62,8 +62,8 @@ func TestOutcomeHasOneForm(t *testing.T) {
 		"an unknown class":     func(b []byte) []byte { b[1] = byte(api.ClassNonce) + 1; return b },
 		"no status":            func(b []byte) []byte { b[status] = 0; return b },
 		"an unknown status":    func(b []byte) []byte { b[status] = byte(api.StatusEnd); return b },
-		"nothing that is rare": func(b []byte) []byte { b[status+1] = api.HasRare; return append(b, 0, 0, 0, 0, 0, 0) },
-		"half a token":         func(b []byte) []byte { b[status+1] = api.HasRare; return append(b, 0, 0, 0, 0, 1, 0x80, 0) },
+		"nothing that is rare": func(b []byte) []byte { b[status+1] = api.HasRare; return append(b, 0, 0, 0, 0, 0) },
+		"half a token":         func(b []byte) []byte { b[status+1] = api.HasRare; return append(b, 0, 0, 0, 1, 0x80, 0) },
 		"an empty place":       func(b []byte) []byte { b[status+1] = api.HasSession; return append(b, 0, 0, 0) },
 		"a long zero":          func(b []byte) []byte { b[len(b)-1] = 0x80; return append(b, 0) },
 		"over 64 bits": func(b []byte) []byte {

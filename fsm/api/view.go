@@ -69,5 +69,4 @@ type WaiterView struct {
 
 	// Only in a node's own view.
 	Within []SessionID // sessions of the enclosing grants: see Command.Within
-	Turn   WaiterID
 }

@@ -68,7 +68,7 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "javascript-lease-keeps-offset", workload: "slew/daemon", language: "JavaScript", only: "JavaScript|next to"},
 		{name: "go-lease-keeps-offset", workload: "slew/daemon", clients: true, only: "^lockapi(, partitioned)?$",
 			change: overlay.Change{File: "lockapi/plumbing/session/lease/lease.go", Old: "s := sample{sent, r.At}",
-				New: "s := sample{sent, r.At}; if l.Credited() { s.sent = max(sent, l.newest.sent+l.spanTo(r.At, l.ttl)) }"}},
+				New: "s := sample{sent, r.At}; if l.Credited() { s.sent = max(sent, l.newest.sent+l.spanTo(r.At)) }"}},
 		{name: "leader-clock-slewed", workload: "slew/daemon", only: "^(lockapi(, partitioned)?|HTTP|Redis)$"},
 		{name: "order-lock-stolen", workload: "local/mutex"},
 		{name: "compaction-drops-tail", workload: "local/mutex"},

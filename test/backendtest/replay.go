@@ -188,7 +188,6 @@ func (r *replay) compareLocks() {
 			w := &l.Waiters[k]
 			w.Session = r.sessions.here(w.Session)
 			w.Waiting = 0
-			w.Turn = 0
 			w.Within = nil
 		}
 		for k := range here.Holders {
@@ -198,7 +197,6 @@ func (r *replay) compareLocks() {
 		}
 		for k := range here.Waiters {
 			here.Waiters[k].Waiting = 0
-			here.Waiters[k].Turn = 0
 			here.Waiters[k].Within = nil
 		}
 		if here.Name != r.nameHere(l.Name) || here.Kind != l.Kind || here.Limit != l.Limit || here.Holds != l.Holds ||

@@ -73,20 +73,6 @@ func redissonChannel(prefix, key string) string {
 	return prefix + "{" + key + "}"
 }
 
-// keysOfChannel returns the keys that a channel might name.
-func keysOfChannel(channel string) []string {
-	kind, key, _ := strings.Cut(channel, ":")
-	switch {
-	case redissonMessage(channel) != "":
-		if bare := strings.TrimSuffix(strings.TrimPrefix(key, "{"), "}"); key == "{"+bare+"}" {
-			return []string{bare, key}
-		}
-	case !strings.HasPrefix(kind, keyChannels), strings.HasPrefix(kind, "__keyevent"):
-		return nil
-	}
-	return []string{key}
-}
-
 // keyOf returns a lock name's key within its database.
 func keyOf(name string) string {
 	_, key := databaseOf(name)

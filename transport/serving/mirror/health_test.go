@@ -59,7 +59,7 @@ func TestProbe(t *testing.T) {
 }
 
 // The probe names a Redis Cluster as the problem, even if it has one shard.
-func TestClusterIsRefused(t *testing.T) {
+func TestProbeRecognizesACluster(t *testing.T) {
 	_, bus, _ := net.SplitHostPort(porttest.Address(t))
 	r := redistest.Start(t, false, "--cluster-enabled", "yes", "--cluster-port", bus)
 	do(t, r, "CLUSTER ADDSLOTSRANGE 0 16383")

@@ -43,7 +43,7 @@ type way struct {
 type scope int
 
 const (
-	ordinary      scope = iota // the busy names
+	busy          scope = iota // the busy names
 	languagesOnly              // only languagesLock
 	busyAndQuiet               // the quiet names as often as the others
 	pairOnly                   // a lock that is named after the way
