@@ -172,7 +172,8 @@ func TestJobRunningMax(t *testing.T) {
 		}
 	}
 	h.start("x", api.Hour, api.Shared)
-	wantPrinted(t, fmt.Sprint(jobs.RunningMax+1, " not_due"), len(h.results("x")), h.start("x", api.Hour, api.Shared).Status)
+	wantPrinted(t, fmt.Sprint(jobs.RunningMax+1, " not_due"), len(h.results("x")),
+		h.start("x", api.Hour, api.Shared).Status)
 }
 
 func TestJobQuota(t *testing.T) {

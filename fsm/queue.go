@@ -43,8 +43,8 @@ func queueLess(a, b *queueEntry) bool {
 // firstOf returns a search key for the head of a name's queue.
 func firstOf(name string) *queueEntry { return new(queueProbe).firstOf(name) }
 
-// firstOf is like the function, but does not allocate. The key is a conversion with the lowest turn,
-// which sorts before every waiter.
+// firstOf is like the function, but does not allocate. The key is a conversion with the lowest
+// turn, which sorts before every waiter.
 func (p *queueProbe) firstOf(name string) *queueEntry {
 	p.spec.Name = name
 	p.waiter.turn = 0

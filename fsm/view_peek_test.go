@@ -12,7 +12,7 @@ import (
 func TestPeekClonesNothing(t *testing.T) {
 	s := New()
 	put := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "k"}}
-	s.space.Do(&keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{put}}}, 0, (*keyspaceLocks)(s))
+	s.space.Do(thenRequest(put), 0, (*keyspaceLocks)(s))
 	require.NotNil(t, s.Peek().space, "the view has no keyspace")
 	if n := testing.AllocsPerRun(100, func() { s.Peek() }); n > 0 {
 		t.Errorf("%v allocations", n)

@@ -20,7 +20,8 @@ var (
 	ErrLost = backend.ErrLost
 
 	// ErrUnavailable means the command had no effect, and it is unknown who holds the lock. No node
-	// with a leader was reachable, earlier commands were still unanswered, or a node was overloaded.
+	// with a leader was reachable, earlier commands were still unanswered, or a node was
+	// overloaded.
 	ErrUnavailable = backend.ErrUnavailable
 
 	// ErrUnknown means the command might or might not have taken effect. The client retries until

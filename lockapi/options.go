@@ -51,9 +51,9 @@ type Options struct {
 	// upgrades and reads of that lock wait for it. If their context ends first, the error matches
 	// ErrUnavailable. Close waits for pending releases, for at most a TTL.
 	//
-	// A release still waits for its response if 256 are pending, or if its grant is a job's run, has
-	// a reentrant owner (as in an election), or has an unfinished acquire nested in it.
-	// On local://, where a release takes microseconds, the option has no effect.
+	// A release still waits for its response if 256 are pending, or if its grant is a job's run,
+	// has a reentrant owner (as in an election), or has an unfinished acquire nested in it. On
+	// local://, where a release takes microseconds, the option has no effect.
 	BackgroundRelease bool
 
 	// OnWarning, if set, is called when the client will lose all its grants within WarnBefore

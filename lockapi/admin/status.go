@@ -121,7 +121,8 @@ type NodeHealth struct {
 	Rival string `json:"rival,omitempty"`
 	// Mirror describes why the node cannot mirror locks to its Redis server, or is empty.
 	Mirror string `json:"mirror,omitempty"`
-	// MirrorTroubles lists some of the names that the leader cannot publish although Redis responds.
+	// MirrorTroubles lists some of the names that the leader cannot publish although Redis
+	// responds.
 	MirrorTroubles []MirrorTrouble `json:"mirror_troubles,omitempty"`
 	// Overload describes a flood of connections within the last minutes, or is empty.
 	Overload string `json:"overload,omitempty"`

@@ -1,5 +1,6 @@
-// Package jobs keeps the state machine's record of jobs, and decides whether a scheduled one is due.
-// It knows nothing of locks or queues: package fsm tells a [Table] when a grant begins and ends.
+// Package jobs keeps the state machine's record of jobs, and decides whether a scheduled one is
+// due. It knows nothing of locks or queues: package fsm tells a [Table] when a grant begins and
+// ends.
 //
 // A job is the history of a recurring task, such as a cron job. A run is one execution of it under
 // one grant. Its start travels in the acquire and its end in the release or close, so the history

@@ -17,8 +17,8 @@ type grantContexts struct {
 	done      chan struct{} // closed after the contexts are canceled
 	closeDone sync.Once
 
-	// until is a deadline that the grant once had, or 0 after its end. Deadlines never move backward
-	// (L6), so a check before then needs no mutex. It is written under Session.mu.
+	// until is a deadline that the grant once had, or 0 after its end. Deadlines never move
+	// backward (L6), so a check before then needs no mutex. It is written under Session.mu.
 	until atomic.Int64
 	// released says that the grant has ended without a loss, or was released after it.
 	released atomic.Bool

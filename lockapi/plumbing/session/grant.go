@@ -13,8 +13,8 @@ import (
 // A Grant is the state of one successful acquire. See lockapi.Grant.
 type Grant struct {
 	// Public is the application's value: see Config.NewGrant. The engine only carries it, so that a
-	// Warning has the same pointers as the acquires returned. Its type is declared in lockapi, which
-	// imports this package.
+	// Warning has the same pointers as the acquires returned. Its type is declared in lockapi,
+	// which imports this package.
 	Public any
 
 	token   api.Token // of the first lock

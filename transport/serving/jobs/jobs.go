@@ -19,8 +19,8 @@ import (
 // share one scan, which is reused for longer the more it cost. That keeps scans to a few percent of
 // a CPU, however often clients ask.
 const (
-	// scanReusePerItem is how long a scan is reused for each job and run in it. Their bound in bytes
-	// makes that at most about two seconds, and schedules add up to ten.
+	// scanReusePerItem is how long a scan is reused for each job and run in it. Their bound in
+	// bytes makes that at most about two seconds, and schedules add up to ten.
 	scanReusePerItem = 50 * time.Microsecond
 	// itemsPerSchedule is the cost of evaluating a schedule.
 	itemsPerSchedule = 100

@@ -149,7 +149,7 @@ func (c *holdCall) request(expires api.Instant) agent.Request {
 		note.Info = h.Why
 		note.Before += time.Duration(c.lock.Holders[0].Held)
 	}
-	// The owner tells later requests who waits, and why. It is unique, or two attempts would re-enter.
+	// The owner tells later requests who waits, and why. It is unique, or attempts re-enter.
 	unique := fmt.Sprintf("%s%x", admin.OwnerPrefix, uint32(backend.NewNonce().Lo))
 	return agent.Request{
 		For:     agent.Beneficiary{Identity: c.who.IdentityOrAddress()},
