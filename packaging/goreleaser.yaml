@@ -1,4 +1,4 @@
-# What `make release` builds. `make package` replaces the lines dist and targets. Builds are
+# What `make release` builds. packaging/release can replace the lines dist and targets. Builds are
 # reproducible: every timestamp is the commit's, and every file is owned by root.
 version: 2
 project_name: lockd
