@@ -25,7 +25,7 @@ jobs:
           node-version: 22
       - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/nightly release
+      - run: .ci/nightly --long release # without --long, it builds only for Linux
       - uses: actions/upload-artifact@v4
         with:
           name: release

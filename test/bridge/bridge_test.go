@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package bridge_test runs real Python and JavaScript programs on the backends that are no cluster.
-// Without the build tag external, that is only local://. `.ci/nightly bridge` runs it at full size.
+// Without the build tag external, that is only local://. `.ci/nightly interop` adds Redis and etcd.
 package bridge_test
 
 import (

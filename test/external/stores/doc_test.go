@@ -10,5 +10,5 @@
 //
 // They need redis-server, valkey-server and kvrocks in PATH, and etcd from `.ci/deps etcd`.
 // TestIdle needs no Valkey or Kvrocks. The last two mostly wait, so pass -parallel=16.
-// `.ci/nightly servers` runs them all.
+// `.ci/nightly interop` runs them all.
 package stores
