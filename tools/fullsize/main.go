@@ -1,12 +1,17 @@
-// Command fullsize selects the tests that -short skips or scales down, so that `make test-full`
-// does not repeat the rest of `make test`. Given the directories of packages, it prints arguments
-// for go test: a -run flag, and the directories that have such tests.
+// Command fullsize selects the tests that `make test` leaves out, so that the other targets do not
+// repeat the rest. Given the directories of packages, it prints arguments for go test: a -run flag,
+// and the directories that have such tests.
+//
+// By default, it selects the tests that -short skips or scales down. With -tags, it selects those
+// that only a build with these tags has.
 //
 //	go test $(go run ./tools/fullsize ./cluster ./lockapi/local)
+//	go test -tags=external $(go run ./tools/fullsize -tags=external ./lockapi/redis)
 package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -14,7 +19,13 @@ import (
 )
 
 func main() {
-	args, err := arguments(os.Args[1:])
+	tags := flag.String("tags", "", "select the tests that need these build tags, separated by commas")
+	flag.Parse()
+	find := sizedTests
+	if *tags != "" {
+		find = func(dir string) ([]string, error) { return taggedTests(dir, strings.Split(*tags, ",")) }
+	}
+	args, err := arguments(flag.Args(), find)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "fullsize:", err)
 		os.Exit(1)
@@ -23,10 +34,10 @@ func main() {
 }
 
 // arguments returns the arguments of one go test command, which runs the packages in parallel.
-func arguments(dirs []string) ([]string, error) {
+func arguments(dirs []string, find func(dir string) (tests []string, err error)) ([]string, error) {
 	var tests, selected []string
 	for _, dir := range dirs {
-		found, err := sizedTests(dir)
+		found, err := find(dir)
 		if err != nil {
 			return nil, err
 		}
@@ -36,7 +47,7 @@ func arguments(dirs []string) ([]string, error) {
 		}
 	}
 	if len(tests) == 0 {
-		return nil, errors.New("no test in these directories depends on -short")
+		return nil, errors.New("make test runs every test in these directories")
 	}
 	slices.Sort(tests)
 	run := "-run=^(" + strings.Join(slices.Compact(tests), "|") + ")$"

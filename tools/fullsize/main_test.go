@@ -23,22 +23,38 @@ func TestSelectsWhatDependsOnShort(t *testing.T) {
 		func TestIndirect(t *testing.T) { cases[0]() }
 		var cases = []func(){func() { newWorld().fill() }}
 		func (w *world) fill() { w.n = kit.Size[uint64](100, 1) }`)
-	all := writePackage(t, "b_test.go", `package b_test
-		func TestMain(m *testing.M) { isShort = testing.Short() }
-		func TestAny(t *testing.T)  {}`)
+	external := writePackage(t, "b_test.go", `package b_test
+		func TestAny(t *testing.T) { _ = testing.Short() }`)
 	none := writePackage(t, "c_test.go", "package c\nfunc TestOther(t *testing.T) {}")
 
-	got, err := arguments([]string{some, all, none})
+	got, err := arguments([]string{some, external, none}, sizedTests)
 	require.NoError(t, err)
-	require.Equal(t, []string{"-run=^(TestAny|TestIndirect|TestLarge|TestProperty)$", some, all}, got)
+	require.Equal(t, []string{"-run=^(TestAny|TestIndirect|TestLarge|TestProperty)$", some, external}, got)
 
-	_, err = arguments([]string{none})
-	require.ErrorContains(t, err, "no test")
+	_, err = arguments([]string{none}, sizedTests)
+	require.ErrorContains(t, err, "make test runs every test")
+}
+
+func TestSelectsWhatNeedsATag(t *testing.T) {
+	dir := writePackage(t, "plain_test.go", "package a\nfunc TestPlain(t *testing.T) { kit.Large(t) }")
+	for tag, test := range map[string]string{"root": "TestAsRoot", "long": "TestForHours"} {
+		source := "//go:build " + tag + "\n\npackage a\nfunc helper() {}\nfunc " + test + "(t *testing.T) {}"
+		require.NoError(t, os.WriteFile(filepath.Join(dir, tag+"_test.go"), []byte(source), 0o600))
+	}
+	got, err := taggedTests(dir, []string{"root"})
+	require.NoError(t, err)
+	require.Equal(t, []string{"TestAsRoot"}, got)
+}
+
+func TestRejectsMainThatDependsOnShort(t *testing.T) {
+	dir := writePackage(t, "a_test.go", "package a\nfunc TestMain(m *testing.M) { isShort = testing.Short() }")
+	_, err := sizedTests(dir)
+	require.ErrorContains(t, err, "TestMain depends on -short")
 }
 
 // The tests that call such a helper would silently never run at full size.
 func TestRejectsSharedHelperThatDependsOnShort(t *testing.T) {
 	dir := writePackage(t, "a.go", "package a\nfunc Contract(t *testing.T) { kit.Large(t) }")
-	_, err := arguments([]string{dir})
+	_, err := sizedTests(dir)
 	require.ErrorContains(t, err, "Contract depends on -short")
 }

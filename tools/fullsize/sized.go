@@ -6,7 +6,6 @@ import (
 	"go/build"
 	"go/parser"
 	"go/token"
-	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -40,11 +39,17 @@ func sizedTests(dir string) ([]string, error) {
 	}
 	sized := declared.sized()
 	if slices.Contains(sized, "TestMain") {
-		sized = slices.Collect(maps.Keys(declared))
+		return nil, fmt.Errorf("%s: TestMain depends on -short, so every test would run twice: "+
+			"let each test ask for its size", dir)
 	}
-	return slices.DeleteFunc(sized, func(name string) bool {
+	return onlyTests(sized), nil
+}
+
+// onlyTests deletes the names that go test's -run flag does not select from.
+func onlyTests(names []string) []string {
+	return slices.DeleteFunc(names, func(name string) bool {
 		return name == "TestMain" || !testName.MatchString(name)
-	}), nil
+	})
 }
 
 // mentions maps each function, method and package variable to the names in its declaration.
