@@ -21,7 +21,7 @@ func TestDeclaredDeadlocksEnd(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()
 	late := 0
-	for seed := range uint64(*programsOfLocks) {
+	for seed := range uint64(programCount()) {
 		p := newLockers(t, seed)
 		p.choosy = seed%3 == 0
 		for range 30 {
@@ -39,7 +39,7 @@ func TestDeclaredDeadlocksEnd(t *testing.T) {
 		}
 	}
 	t.Logf("%d cycles have closed late", late)
-	if late < *programsOfLocks/50 {
+	if late < programCount()/50 {
 		t.Error("too few")
 	}
 }

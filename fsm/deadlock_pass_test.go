@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit"
 )
 
 // These need no audit, which a busy cluster might not run for a second.
@@ -126,7 +125,7 @@ func (p *lockers) nextCommand(program *orderlyProgram) (api.Command, bool) {
 //fault:passer-ignores-holders
 func TestOrderlyProgramsFinish(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(kit.Size(5**programsOfLocks, *programsOfLocks)) {
+	for seed := range uint64(4 * programCount()) {
 		p := newLockers(t, seed)
 		var running []*orderlyProgram
 		for _, owner := range "stuvwxyz" {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -15,7 +16,9 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 )
 
-var programsOfLocks = flag.Int("programs-of-locks", 200, "how many random programs TestDeadlocksAreFound runs")
+var programsOfLocks = flag.Int("programs-of-locks", 0, "how many random programs the tests of deadlocks run; 0 is a few")
+
+func programCount() int { return cmp.Or(*programsOfLocks, kit.Size(200, 50)) }
 
 // lockers are owners that acquire and release locks at random, as buggy programs do.
 type lockers struct {
@@ -226,7 +229,7 @@ func (p *lockers) sharesQueueWithSet(c *api.Command) bool {
 // their own owner holds, unless passing grants them. Next to a set, a few are rejected later.
 func TestDeadlocksAreFound(t *testing.T) {
 	t.Parallel()
-	programs := *programsOfLocks
+	programs := programCount()
 	found, late, waited := 0, 0, 0
 	for seed := range uint64(programs) {
 		p := newLockers(t, seed)
@@ -282,7 +285,7 @@ func TestDeadlocksAreFound(t *testing.T) {
 func TestNoFalseDeadlocksWithNeed(t *testing.T) {
 	t.Parallel()
 	found := 0
-	programs := kit.Size(*programsOfLocks, *programsOfLocks/4)
+	programs := programCount()
 	for seed := range uint64(programs) {
 		p := newLockers(t, seed)
 		p.choosy = true

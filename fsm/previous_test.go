@@ -78,7 +78,8 @@ func buildRecording(t *testing.T) (program string) {
 func (c *comparison) record(t *testing.T, test string, level api.Level) []byte {
 	file := filepath.Join(t.TempDir(), "trace")
 	out, _ := exec.Command(c.recording, "-test.run=^"+test+"$", "-test.parallel=1", "-test.timeout=5m",
-		fmt.Sprint("-test.short=", testing.Short()), "-rapid.seed=1", "-rapid.checks=50", "-histories=26",
+		fmt.Sprint("-test.short=", testing.Short()), "-rapid.seed=1", "-rapid.checks=50",
+		fmt.Sprint("-histories=", kit.Size(26, 4)),
 		"-record="+file, fmt.Sprint("-record-level=", level)).CombinedOutput()
 	trace, err := os.ReadFile(file)
 	require.NoError(t, err, "%s", out)

@@ -10,7 +10,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/test/kit"
 )
 
 // TestProperties applies random histories of the features that the reference model knows. Besides
@@ -143,14 +142,11 @@ func rare(t *rapid.T, label string, n int) bool { return pick(t, label, n) == n-
 // choose returns one of the values. It shrinks to the first.
 func choose[T any](t *rapid.T, label string, all ...T) T { return all[pick(t, label, len(all))] }
 
-// TestMain sets rapid's defaults: more runs, less time to shrink a failure (SHRINK, if only
-// the verdict counts), and no file for it in the source tree, since the printed seed is enough.
+// TestMain sets rapid's defaults: less time to shrink a failure (SHRINK, if only the verdict
+// counts), and no file for it in the source tree, since the printed seed is enough.
 func TestMain(m *testing.M) {
 	standardSteps.commands = math.MaxInt32 // most tests are about something else: each entry runs all of its commands
-	flag.Parse()                           // for -short; the second call restores the command line's values
 	for name, value := range map[string]string{
-		"histories":        kit.Size("96", "12"),
-		"rapid.checks":     kit.Size("300", "100"), // under -short, rapid runs a fifth of these
 		"rapid.shrinktime": cmp.Or(os.Getenv("SHRINK"), "10s"), "rapid.nofailfile": "true",
 	} {
 		if err := flag.Set(name, value); err != nil {

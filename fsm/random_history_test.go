@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,9 +18,12 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/jobs"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
-var historySeeds = flag.Int("histories", 0, "the number of seeds for random histories; TestMain sets the default")
+var historySeeds = flag.Int("histories", 0, "the number of seeds for random histories; 0 is a few")
+
+func historyCount() int { return cmp.Or(*historySeeds, kit.Size(96, 16)) }
 
 // TestHistories mixes all features. Besides what history.check checks, a view must say that a name
 // is taken exactly if it would not be granted, a backup must be readable after every entry, and in
@@ -34,7 +38,7 @@ func TestHistories(t *testing.T) {
 		0, withJobs, 0, withEtcdClients | withEtcdKeys,
 		0, withSemaphores | withManualHolds | withAnyOf, 0, withCrowds | withEtcdKeys | withDisconnects,
 	}
-	for seed := range *historySeeds {
+	for seed := range historyCount() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			h := newHistory(t, seeded(seed), New, focuses[seed%len(focuses)], allFeatures)
 			h.checks = append(h.checks, h.availabilityCheck(), func(*Entry, []api.Outcome) { backupOf(t, h.s) })

@@ -13,7 +13,7 @@ import (
 func TestSemaphoreRecallsWhatIsNeeded(t *testing.T) {
 	t.Parallel()
 	const limit = 8
-	for seed := range *historySeeds / 3 {
+	for seed := range historyCount() / 3 {
 		b, n := newHistory(t, seeded(seed), New, 0, 0), sender{session: 1}
 		b.apply(0, api.Command{Op: api.OpOpen, Nonce: b.nonce(), TTL: api.Hour})
 		for range 40 {

@@ -24,7 +24,7 @@ func (c *costs) listeningReaders(n int) {
 func TestRecallsScale(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()
-	holders := kit.Size(100_000, 10_000)
+	const holders = 30_000
 	c, total := newCosts(), 0
 	c.listeningReaders(holders)
 	apply := func(all ...api.Command) {

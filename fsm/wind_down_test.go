@@ -12,7 +12,7 @@ import (
 //fault:wind-down-hands-over
 func TestWindDownGrantsNothing(t *testing.T) {
 	t.Parallel()
-	for seed := range *historySeeds / 2 {
+	for seed := range historyCount() / 2 {
 		h := newHistory(t, seeded(seed), New, withWindDowns|withNodes|withCrowds, allFeatures&^withRecoveries)
 		wasWinding := false
 		h.checks = append(h.checks, func(e *Entry, _ []api.Outcome) {

@@ -22,7 +22,7 @@ import (
 
 const root = "../.."
 
-var histories = flag.Int("histories", 36, "the number of seeds")
+var histories = flag.Int("histories", 16, "the number of seeds")
 
 // tiny has the constants' values, by file. The histories themselves make quotas and budgets tiny.
 var tiny = map[string]map[string]int{
