@@ -48,11 +48,11 @@ func (s *chaosClient) tryOnce(c api.Command) (api.Result, bool) {
 	if second := s.anyNode(); s.random.IntN(3) == 0 && second.Node != nil {
 		s.w.submit(second, c)
 	}
-	for deadline := time.Now().Add(testTimeout); len(a.responses()) == 0; time.Sleep(100 * time.Microsecond) {
-		if time.Now().After(deadline) {
-			s.errorf("no answer from %s to %+v", at.id, c)
-			return api.Result{}, false
-		}
+	select {
+	case <-a.answered:
+	case <-time.After(testTimeout):
+		s.errorf("no answer from %s to %+v", at.id, c)
+		return api.Result{}, false
 	}
 	s.w.t.Cleanup(func() {
 		if n := len(a.responses()); n != 1 {

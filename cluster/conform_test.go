@@ -8,18 +8,9 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 )
 
-// The backend contract, on a cluster of one node.
+// The backend contract, embedded in a follower. Package remote runs it against a leader.
 //
 // Its clauses are parallel subtests of one backend, which a bubble does not allow.
-func TestBackend(t *testing.T) {
-	kit.Large(t)
-	t.Parallel()
-	backendtest.Run(t, func(t *testing.T) backend.Backend {
-		return newRealCluster(t, 1).leader().internal()
-	})
-}
-
-// The backend contract, on a follower.
 func TestBackendAtAFollower(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()

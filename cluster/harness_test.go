@@ -455,16 +455,20 @@ type response struct {
 // A submission is a submitted command and its responses so far.
 type submission struct {
 	w        *testCluster
+	answered chan struct{} // closed by the first response
 	mu       sync.Mutex
 	received []response
 }
 
 func (w *testCluster) submit(at *testNode, c api.Command) *submission {
-	a := &submission{w: w}
+	a := &submission{w: w, answered: make(chan struct{})}
 	at.internal().Submit(c, func(_ api.Key, r api.Result, err error) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.received = append(a.received, response{r, err})
+		if len(a.received) == 1 {
+			close(a.answered)
+		}
 	})
 	return a
 }

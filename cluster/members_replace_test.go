@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -58,7 +59,7 @@ func testConcurrentPromotions(t *testing.T) {
 	defer load.Wait()
 	defer stop()
 	load.Go(func() {
-		for ctx.Err() == nil {
+		for ; ctx.Err() == nil; time.Sleep(5 * time.Millisecond) { // far more often than a node pings
 			_, _ = leader.readThroughLog(ctx)
 		}
 	})

@@ -189,6 +189,7 @@ func testFloorFollowsCorrectedClocks(t *testing.T) {
 	for _, year := range []int{2031, 2032, 2033} { // at first, a young cluster still opens streams
 		w.clockStep.Store(int64(startOf(year) - startOf(2030)))
 		w.until("a token of that year", func() bool {
+			time.Sleep(100 * time.Millisecond) // each attempt costs two entries
 			r := w.do(w.leader(), p.acquire("x", 0))
 			w.do(w.leader(), p.release(r.Grant))
 			return r.Token > fsm.FloorAt(startOf(year))

@@ -126,7 +126,10 @@ func testLastReplicaClosesInTheGracePeriod(t *testing.T) {
 // and the larger one.
 //
 //fault:dismissed-cluster-prevails
-func TestDismissedClusterYields(t *testing.T) { bubble.Test(t, testDismissedClusterYields) }
+func TestDismissedClusterYields(t *testing.T) {
+	kit.Large(t)
+	bubble.Test(t, testDismissedClusterYields)
+}
 
 func testDismissedClusterYields(t *testing.T) {
 	f := newTestFleet(t, nil)

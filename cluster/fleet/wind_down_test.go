@@ -222,7 +222,10 @@ func (c deafConn) Read(b []byte) (int, error) {
 //
 //fault:joins-under-own-grants
 //fault:joins-despite-cluster-option
-func TestWorkerJoinsTheNextCluster(t *testing.T) { bubble.Test(t, testWorkerJoinsTheNextCluster) }
+func TestWorkerJoinsTheNextCluster(t *testing.T) {
+	kit.Large(t)
+	bubble.Test(t, testWorkerJoinsTheNextCluster)
+}
 
 func testWorkerJoinsTheNextCluster(t *testing.T) {
 	f := newTestFleet(t, nil)
@@ -246,7 +249,10 @@ func testWorkerJoinsTheNextCluster(t *testing.T) {
 // The worker waits for one lock while it holds another, so it cannot release the lost one.
 //
 //fault:retained-grant-blocks-forever
-func TestNestedWorkerJoins(t *testing.T) { bubble.Test(t, testNestedWorkerJoins) }
+func TestNestedWorkerJoins(t *testing.T) {
+	kit.Large(t)
+	bubble.Test(t, testNestedWorkerJoins)
+}
 
 func testNestedWorkerJoins(t *testing.T) {
 	f := newTestFleet(t, nil)

@@ -12,19 +12,33 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit"
-	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/bubble"
+	"github.com/lockd-io/lockd/test/kit/memnet"
 )
 
-// startMembers serves a cluster of n nodes, whose clients' locks do not expire during the test.
+// inBubble returns the wiring of a node in virtual time, on a new network.
+func inBubble() (memnet.Host, wiring.Extras) {
+	host := memnet.New(250 * time.Microsecond).Host("127.0.0.1")
+	return host, wiring.Extras{Network: host, Clock: bubble.Clock}
+}
+
+// startMembers serves a cluster of n nodes in virtual time. Its clients' locks do not expire during
+// the test.
 func startMembers(t *testing.T, n int) (servers []*Server) {
 	t.Helper()
-	addresses := porttest.Addresses(t, n)
+	host, extras := inBubble()
+	var addresses []string
+	for range n {
+		addresses = append(addresses, host.Address())
+	}
 	for i, address := range addresses {
 		node := cluster.Config{
 			ID: fmt.Sprint("n", i), DataDir: t.TempDir(), Listen: address, Join: addresses, BootstrapExpect: n,
+			Wiring: extras,
 		}
 		s, err := Open(Config{Node: node, Key: fleetOf("a").Key, Client: lockapi.Options{TTL: time.Hour}})
 		require.NoError(t, err)
@@ -39,7 +53,10 @@ func startMembers(t *testing.T, n int) (servers []*Server) {
 }
 
 func TestCloseKeepsLocksUntilTheirWorkEnds(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testCloseKeepsLocksUntilTheirWorkEnds)
+}
+
+func testCloseKeepsLocksUntilTheirWorkEnds(t *testing.T) {
 	servers := startMembers(t, 3)
 	s, rival := servers[0], servers[1].Client()
 	_, err := s.Client().Mutex("plain").Acquire(t.Context())
@@ -60,7 +77,10 @@ func TestCloseKeepsLocksUntilTheirWorkEnds(t *testing.T) {
 }
 
 func TestAbortCancelsWorkAndReleasesNothing(t *testing.T) {
-	t.Parallel()
+	bubble.Test(t, testAbortCancelsWorkAndReleasesNothing)
+}
+
+func testAbortCancelsWorkAndReleasesNothing(t *testing.T) {
 	servers := startMembers(t, 3)
 	s := servers[0]
 	err := s.Client().Mutex("a").Do(t.Context(), func(ctx context.Context, _ lockapi.Token) error {
@@ -75,8 +95,10 @@ func TestAbortCancelsWorkAndReleasesNothing(t *testing.T) {
 }
 
 func TestLastMemberClosesWithoutQuorum(t *testing.T) {
-	kit.Large(t)
-	t.Parallel()
+	bubble.Test(t, testLastMemberClosesWithoutQuorum)
+}
+
+func testLastMemberClosesWithoutQuorum(t *testing.T) {
 	servers := startMembers(t, 2)
 	require.NoError(t, servers[1].Client().Connect(t.Context()))
 	for _, s := range servers {
@@ -86,8 +108,10 @@ func TestLastMemberClosesWithoutQuorum(t *testing.T) {
 
 // The function has returned, and only its release waits for a quorum.
 func TestUnconfirmedReleaseIsNoRunningWork(t *testing.T) {
-	kit.Large(t)
-	t.Parallel()
+	bubble.Test(t, testUnconfirmedReleaseIsNoRunningWork)
+}
+
+func testUnconfirmedReleaseIsNoRunningWork(t *testing.T) {
 	servers := startMembers(t, 2)
 	s := servers[0]
 	closed := make(chan error)

@@ -20,7 +20,7 @@ import (
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
-	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/transport"
@@ -233,11 +233,12 @@ func (p stubborn) Shutdown(ctx context.Context) error {
 }
 
 // A deferred Close gets a context that has ended. It waits for clients, but not forever.
-func TestCloseWithEndedContext(t *testing.T) {
-	kit.Large(t)
-	t.Parallel()
+func TestCloseWithEndedContext(t *testing.T) { bubble.Test(t, testCloseWithEndedContext) }
+
+func testCloseWithEndedContext(t *testing.T) {
 	p := stubborn{steps: make(chan string, 3), closed: make(chan struct{})}
-	s, err := Open(alone(t, Config{Protocols: []Protocol{p}}))
+	_, extras := inBubble()
+	s, err := Open(alone(t, Config{Node: cluster.Config{Wiring: extras}, Protocols: []Protocol{p}}))
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -13,8 +13,6 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/backendtest"
 )
 
 // TestClientsUnderFaults: several clients compete for a few locks while connections break,
@@ -82,20 +80,6 @@ func TestClientsUnderFaults(t *testing.T) {
 		})
 	}
 	wg.Wait()
-}
-
-// TestContract runs the tests of the Backend contract, connected to the leader and to any node.
-func TestContract(t *testing.T) {
-	t.Parallel()
-	for name, nodes := range map[string][]int{"leader": {0}, "any": {0, 1}} {
-		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, 2)
-			backendtest.Run(t, func(t *testing.T) backend.Backend {
-				b := w.open(Options{Spread: len(nodes) > 1}, nodes...)
-				return b
-			})
-		})
-	}
 }
 
 // TestOpenByURL: importing this package is enough for lockapi.Open to open its URLs.

@@ -20,7 +20,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
-	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
@@ -256,7 +255,6 @@ func TestCertificateIsReplaced(t *testing.T) {
 
 // The nodes restart with a policy that omits a client that holds one lock and waits for another.
 func TestFirstPolicyForbidsAClient(t *testing.T) {
-	kit.Large(t)
 	t.Parallel()
 	w := newWorld(t, 2)
 	holder := w.user(w.machine, 1)

@@ -141,6 +141,7 @@ func TestRestarts(t *testing.T) {
 // TestFollowsTheLeader: the client connects to the leader, whichever node it finds first, and
 // again when the leader changes.
 func TestFollowsTheLeader(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, 3)
 	w.setLeader(2)
 	b := w.open(Options{}, 0) // the other nodes are discovered
@@ -331,6 +332,7 @@ func TestNeverSent(t *testing.T) {
 
 // TestNodeUnavailable: if a node cannot execute commands, the client connects to another.
 func TestNodeUnavailable(t *testing.T) {
+	t.Parallel()
 	for _, failure := range []error{lockapi.ErrUnavailable, lockapi.ErrUnknown, lockapi.ErrClosed} {
 		w := newWorld(t, 2)
 		b := w.open(Options{}, 0, 1)

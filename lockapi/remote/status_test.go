@@ -29,6 +29,7 @@ func (withStatus) Status(context.Context) (admin.Status, error) {
 // Clients have used up an address's connection quota. An operator at that address can still read
 // the node's status.
 func TestStatusWithoutAFreeConnection(t *testing.T) {
+	t.Parallel()
 	machine := mem.New()
 	t.Cleanup(func() { _ = machine.Close() })
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})

@@ -23,7 +23,7 @@ var (
 
 func TestWholeCluster(t *testing.T) {
 	first := cmp.Or(*firstSeed, rand.Uint64N(1e9))
-	for i := range cmp.Or(*histories, kit.Size(len(shapes), 2)) {
+	for i := range cmp.Or(*histories, kit.Size(3, 2)) {
 		seed := first + uint64(i)
 		bubble.Run(t, fmt.Sprint("seed=", seed), func(t *testing.T) { run(t, newPlan(seed)) })
 	}

@@ -8,9 +8,11 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // stepsPerHistory gives most pairs of nodes a past in which one has led and the other restarted.
+// Under -short, a history has only its first few steps.
 const stepsPerHistory = 48
 
 // A plan is everything that a seed determines.
@@ -58,7 +60,7 @@ func newPlan(seed uint64) plan {
 		shape: shapes[seed%uint64(len(shapes))],
 		delay: pick(r, 100*time.Microsecond, time.Millisecond, 5*time.Millisecond),
 	}
-	for range stepsPerHistory {
+	for range kit.Size(stepsPerHistory, 8) {
 		p.steps = append(p.steps, newStep(r, p.nodes))
 	}
 	return p

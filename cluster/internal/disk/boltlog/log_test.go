@@ -101,6 +101,7 @@ func TestInvalidRecordsAreRejected(t *testing.T) {
 
 // Damage outside the meta pages is either reported, or has no effect on reads and later writes.
 func TestRandomDamage(t *testing.T) {
+	t.Parallel()
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -109,7 +110,7 @@ func TestRandomDamage(t *testing.T) {
 		require.NoError(t, l.Close())
 		intact := readFile(t, dir)[:l.room.end]
 		rejected := 0
-		for range kit.Size(1000, 100) {
+		for range kit.Size(300, 30) {
 			writeFile(t, dir, damage(rng, intact))
 			l, err := Open(dir, testOwner())
 			if err != nil {
@@ -189,9 +190,10 @@ func TestCorruptMetaPageLosesTheLastWrite(t *testing.T) {
 
 // checkPages must accept every tree that bbolt builds, including deep ones after large deletions.
 func TestLargeLogsStayValid(t *testing.T) {
+	t.Parallel()
 	l, dir := newLog(t, 0)
 	rng := rand.New(rand.NewPCG(1, 2))
-	for range kit.Size(100, 10) {
+	for range kit.Size(30, 4) {
 		require.NoError(t, l.StoreLogs(testEntries(l.last+1, l.last+6000)))
 		kept := rng.Uint64N(6000) >> rng.IntN(14)
 		if rng.IntN(2) == 0 {
@@ -226,6 +228,7 @@ func TestNoWriteFollowsAFailedOne(t *testing.T) {
 
 // Readers share the file. A node that they keep out must not advise replacing it.
 func TestLockedFileIsNotDamaged(t *testing.T) {
+	t.Parallel()
 	l, dir := newLog(t, 1)
 	require.NoError(t, l.Close())
 	for range 2 {

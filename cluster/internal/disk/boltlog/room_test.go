@@ -35,6 +35,7 @@ func largest() int { return api.EntrySizeMax }
 
 // On a full disk, the log lives in the file that it has, however that is fragmented.
 func TestLogStaysWithinItsFile(t *testing.T) {
+	t.Parallel()
 	l, dir := newLog(t, 1)
 	require.NoError(t, l.MakeRoom())
 	size := l.room.size.Load()
@@ -54,6 +55,7 @@ func TestLogStaysWithinItsFile(t *testing.T) {
 }
 
 func TestLogLeavesSpaceForSnapshotsAndRestarts(t *testing.T) {
+	t.Parallel()
 	const disk = 32 << 20
 	l, dir := newLog(t, 0)
 	l.SetAvailable(disk - l.room.size.Load())

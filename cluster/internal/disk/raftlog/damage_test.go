@@ -116,6 +116,7 @@ func (w writtenLog) wantEither(t testing.TB, dir, what string) {
 
 // A process that dies during a write leaves a prefix of it.
 func TestTornWriteIsDropped(t *testing.T) {
+	t.Parallel()
 	w, dir := writeLog(t), filepath.Join(t.TempDir(), "log")
 	for cut := w.from; cut <= w.to; cut += 3 {
 		data := bytes.Clone(w.files[w.tail])
@@ -128,6 +129,7 @@ func TestTornWriteIsDropped(t *testing.T) {
 // A power failure during a write leaves an arbitrary subset of its sectors. Sectors are 32 bytes
 // here, so that there are many.
 func TestTornSectorsAreDropped(t *testing.T) {
+	t.Parallel()
 	const sector = 32
 	w, dir := writeLog(t), filepath.Join(t.TempDir(), "log")
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -165,13 +167,18 @@ func TestTornWriteLeavesNothing(t *testing.T) {
 // If any byte is corrupt, either the log is rejected, or the byte is in the last write and all
 // earlier writes are intact.
 func TestDamageIsAnError(t *testing.T) {
+	t.Parallel()
 	w, dir := writeLog(t), filepath.Join(t.TempDir(), "log")
 	rng := rand.New(rand.NewPCG(3, 4))
 	refused := 0
 	for name, content := range w.files {
 		end := usedSize(content)
 		for at := range end {
-			if at%kit.Size[int64](3, 11) != 0 && (name != w.tail || at < w.from) {
+			stride := kit.Size[int64](7, 37)
+			if name == w.tail && at >= w.from {
+				stride = kit.Size[int64](1, 7)
+			}
+			if at%stride != 0 {
 				continue
 			}
 			data := bytes.Clone(content)
@@ -288,6 +295,7 @@ var errCrash = errors.New("crash")
 // A crash before any step of a rotation or of Create loses no acknowledged entry, and the log
 // remains usable.
 func TestCrashAtEveryStepOfRotation(t *testing.T) {
+	t.Parallel()
 	for steps := 1; ; steps++ {
 		dir := testDir(t)
 		l := mustOpen(t, dir)

@@ -223,6 +223,7 @@ func TestUnfinishedLogIsDiscarded(t *testing.T) {
 
 // Both stores accept the same calls, valid or not, and then have the same entries.
 func TestLogStoresAgree(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(r *rapid.T) {
 		wal := newTestLog(r, WAL, t.TempDir())
 		bolt := newTestLog(r, BoltDB, t.TempDir())

@@ -199,6 +199,7 @@ func TestLatestHardState(t *testing.T) {
 // A file that cannot be opened right now is not corrupt: it might be the only one with the last
 // vote.
 func TestRaftDBInUse(t *testing.T) {
+	t.Parallel()
 	dir, identity, last := votedDir(t)
 	path := filepath.Join(dir, datadir.StoreFile)
 	other, err := openBolt(path, false)

@@ -22,6 +22,7 @@ const writesPaused = "LOCKD_TEST_WRITES_PAUSED"
 
 // A process that is paused during a write and then resumed does not consider its disk hung.
 func TestPausedProcessIsNotAHungDisk(t *testing.T) {
+	t.Parallel()
 	const timeout = 2 * time.Second
 	if os.Getenv(writesPaused) != "" {
 		g := &failStop{role: idle, writeTimeout: timeout / hangFactor}

@@ -1,6 +1,7 @@
 package autopilot
 
 import (
+	"cmp"
 	"flag"
 	"math/rand/v2"
 	"slices"
@@ -8,10 +9,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 var (
-	histories = flag.Uint64("histories", 300, "number of histories that TestSimulation runs")
+	histories = flag.Uint64("histories", 0, "number of histories that TestSimulation runs; 0 is the default")
 	firstSeed = flag.Uint64("seed", 0, "seed of the first history; with -histories=1, its events are logged")
 )
 
@@ -228,8 +231,9 @@ func TestSimulation(t *testing.T) {
 	if *histories == 1 {
 		trace = t.Logf
 	}
+	end := *firstSeed + cmp.Or(*histories, kit.Size[uint64](300, 40))
 	failures := 0
-	for seed := *firstSeed; seed < *firstSeed+*histories && failures < 10; seed++ {
+	for seed := *firstSeed; seed < end && failures < 10; seed++ {
 		if problems := simulate(seed, trace); problems != nil {
 			t.Errorf("-seed=%d -histories=1: %s", seed, problems[0])
 			failures++

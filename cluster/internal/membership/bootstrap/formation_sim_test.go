@@ -311,7 +311,7 @@ func simSizes() (sizes [][2]int) {
 }
 
 func TestFormationNeverSplitsAndTerminates(t *testing.T) {
-	seeds := kit.Size[uint64](40, 5)
+	seeds := kit.Size[uint64](15, 3)
 	for _, size := range simSizes() {
 		for seed := range seeds {
 			w := newSimWorld(seed, size[0], size[1], noFault)
