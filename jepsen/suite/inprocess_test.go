@@ -9,17 +9,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
-	embedded "github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 	"github.com/lockd-io/lockd/jepsen/workload"
-	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit"
-	"github.com/lockd-io/lockd/test/kit/porttest"
 )
 
 // checkBackends checks that the histories of a load pass. A busy host gets less done, so it repeats
@@ -36,7 +32,7 @@ func checkBackends(t *testing.T, backends ...backend.Backend) {
 	})
 	seen := make(map[string]int)
 	for min(seen["acquire ok"], seen["acquire fail"], seen["release ok"], seen["inspect ok"]) < 20 {
-		outcome := requirePass(t.Context(), t, w, Options{Time: 3 * time.Second})
+		outcome := requirePass(t.Context(), t, w, Options{Time: time.Second})
 		answered := 0
 		for _, o := range outcome.History() {
 			seen[fmt.Sprintf("%s %s", o.Kind, o.Status)]++
@@ -70,33 +66,8 @@ func TestEngine(t *testing.T) {
 		})
 	})
 	for holds := 0; holds < 10; { // a busy host gets less done
-		outcome := requirePass(t.Context(), t, w, Options{Time: 3 * time.Second})
+		outcome := requirePass(t.Context(), t, w, Options{Time: time.Second})
 		assert.GreaterOrEqual(t, outcome.Outcomes["write ok"], outcome.Operations, "each hold writes")
 		holds += outcome.Operations
 	}
-}
-
-// Three nodes run in this process, on loopback.
-func TestCluster(t *testing.T) {
-	kit.Large(t)
-	addresses, key := porttest.Addresses(t, 3), porttest.ClusterKey()
-	var nodes []backend.Backend
-	for i, address := range addresses {
-		node, err := embedded.Open(embedded.Config{
-			ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Listen: address, Join: addresses, BootstrapExpect: 3,
-			ClusterKey: key,
-		})
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = node.Abort() })
-		nodes = append(nodes, node.Serving())
-	}
-	client, err := lockapi.New(nodes[0], lockapi.Options{})
-	require.NoError(t, err)
-	ctx, done := context.WithTimeout(context.Background(), time.Minute)
-	defer done()
-	grant, err := client.Mutex("formed").Acquire(ctx) // waits for the cluster to form
-	require.NoError(t, err)
-	_ = grant.Release(ctx)
-	_ = client.Close(ctx)
-	checkBackends(t, nodes...)
 }

@@ -93,10 +93,8 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 func TestFaultMarkers(t *testing.T) {
 	planted, marked := plantedFaults(t)
 	for name, fault := range marked {
-		if fault.Mutant.InScript() {
-			continue // clients/faults_test.go tries them all
-		}
-		if len(fault.Tests) == 0 && !slices.ContainsFunc(planted, func(p plantedFault) bool { return p.name == name }) {
+		hasTest := len(fault.Tests) > 0 || len(fault.ScriptTests) > 0
+		if !hasTest && !slices.ContainsFunc(planted, func(p plantedFault) bool { return p.name == name }) {
 			t.Errorf("fault %s has neither a test nor a workload", name)
 		}
 	}

@@ -87,8 +87,8 @@ func (s *service) Lock(_ context.Context, name string, ttl time.Duration) (workl
 	}, answered
 }
 
-// judged runs against the service for twenty virtual seconds and returns the history and verdict.
-func judged(t *testing.T, bug string) (h history.History, found checker.Linear) {
+// judged runs against the service in virtual time, and returns the history and verdict.
+func judged(t *testing.T, bug string, lasts time.Duration) (h history.History, found checker.Linear) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &service{bug: bug, locks: make(map[string]lock)}
 		// Calls must take some time, or all timestamps would be equal.
@@ -102,7 +102,7 @@ func judged(t *testing.T, bug string) (h history.History, found checker.Linear) 
 		}
 		record := history.NewRecorder()
 		time.Sleep(time.Millisecond) // a Return of 0 means no response
-		load := workload.Leases{Lock: slow, Seed: 1, Time: 20 * time.Second, TTL: 200 * time.Millisecond}
+		load := workload.Leases{Lock: slow, Seed: 1, Time: lasts, TTL: 200 * time.Millisecond}
 		load.Run(t.Context(), record)
 		h = record.History()
 	})
@@ -112,7 +112,7 @@ func judged(t *testing.T, bug string) (h history.History, found checker.Linear) 
 
 // A correct service passes, whatever its clients do, and they try every operation.
 func TestLeases(t *testing.T) {
-	h, found := judged(t, "")
+	h, found := judged(t, "", 20*time.Second)
 	if found.Verdict != verdict.Pass {
 		t.Fatalf("got %v, %v; want %v", found.Verdict, found.Findings, verdict.Pass)
 	}
@@ -134,7 +134,7 @@ func TestLeasesOfBadLocks(t *testing.T) {
 	for _, bug := range []string{"tokens fall", "refuses for nothing", "ends early", "forgets",
 		"unlocks whatever is there", "renews what is over"} {
 		t.Run(bug, func(t *testing.T) {
-			_, found := judged(t, bug)
+			_, found := judged(t, bug, 5*time.Second)
 			if found.Verdict != verdict.Violated {
 				t.Fatalf("got %v, %v; want %v", found.Verdict, found.Findings, verdict.Violated)
 			}

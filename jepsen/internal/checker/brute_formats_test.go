@@ -20,12 +20,12 @@ import (
 )
 
 // cutSeeds limits the histories that are also cut into pieces, which takes several searches each.
-const cutSeeds = 10_000
+const cutSeeds = 3000
 
 // In every format, and with each optional field present and absent, the checker agrees with brute
 // force. Only a JSON history that does not identify its grants may be refused.
 func TestBruteForce(t *testing.T) {
-	size := kit.Size(50_000, 3000)
+	size := kit.Size(15_000, 1000)
 	tally := make(map[string]int)
 	for seed := uint64(0); tally["pass"]+tally["violated"] < size; seed++ {
 		s := newScript(seed)

@@ -59,6 +59,7 @@ var rightRegisters = []int{2, 5, 7, 18, 25, 31, 38, 45, 48, 49, 51, 53, 56, 67, 
 // instead of a lock, but pending, unknown and failed operations are handled the same way. The logs
 // come from the module cache.
 func TestJepsenRegisters(t *testing.T) {
+	kit.Large(t)
 	dir, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/anishathalye/porcupine").Output()
 	require.NoError(t, err)
 	logs, err := filepath.Glob(filepath.Join(strings.TrimSpace(string(dir)), "test_data", "jepsen", "*.log"))

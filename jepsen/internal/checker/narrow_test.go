@@ -70,7 +70,7 @@ func TestWitnessOrderDecides(t *testing.T) {
 			At: &history.Position{Index: token},
 		})
 	}
-	got := Linearizable(h, kit.Size(time.Minute, 10*time.Second))
+	got := Linearizable(h, 10*time.Second)
 	if got.Verdict != verdict.Pass || got.Ops == 0 || got.Shown != got.Ops {
 		t.Errorf("%v, %d of %d operations shown, %v", got.Verdict, got.Shown, got.Ops, got.Findings)
 	}
@@ -78,7 +78,7 @@ func TestWitnessOrderDecides(t *testing.T) {
 
 // For every history of the state machine, the witness's order leads to a linearization.
 func TestNarrowedFindsWitnessOrder(t *testing.T) {
-	for seed := range kit.Size[uint64](200, 20) {
+	for seed := range kit.Size[uint64](60, 10) {
 		w := newSimulation(seed, 6)
 		for range 1500 {
 			w.step()

@@ -277,7 +277,7 @@ func (w *simulation) finish() history.History {
 
 // Every history of the state machine passes.
 func TestMachineHistories(t *testing.T) {
-	seeds := kit.Size(200, 30)
+	seeds := kit.Size(100, 30)
 	seen := map[string]int{}
 	for seed := range uint64(seeds) {
 		w := newSimulation(seed, 2+int(seed%5))

@@ -105,8 +105,10 @@ func TestFaultOfDeadNodesIsNone(t *testing.T) {
 		"partition|isolation|-loss$|resets|unreachable|connection|response|delay|kill|pause|stop|starvation|blocked"))
 	require.NoError(t, err)
 	n := Nemesis{Rig: trial.Rig, rng: rand.New(rand.NewPCG(1, 1))}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // faults still begin, but an isolation does not wait for the nodes to recover
 	for _, f := range faults {
-		require.NoError(t, n.inject(t.Context(), []Fault{f}), f.Name)
+		require.NoError(t, n.inject(ctx, []Fault{f}), f.Name)
 	}
 	assert.Empty(t, n.events)
 }
