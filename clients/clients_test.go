@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -25,20 +26,74 @@ import (
 // fileTimeout ends a file that hangs. It is below go test's timeout, which would lose the output.
 const fileTimeout = 5 * time.Minute
 
-func TestPython(t *testing.T) {
-	t.Parallel()
-	python := needPython(t)
-	dependOn(t, "python/src", "python/tests", "testdata", "../docs/guide/python.md",
-		"../docs/reference/libraries.md", "../docs/reference/tested-clients.md")
-	runFiles(t, "python/tests/test_*.py", python, "-m", "unittest", "--verbose", "--failfast")
+// A size is the setting that selects the tests of one run.
+type size string
+
+const (
+	small size = "TEST_SHORT=1"      // all but the large tests, with few inputs
+	full  size = "TEST_SIZED_ONLY=1" // only what small skips or scales down
+)
+
+func TestPython(t *testing.T) { testPython(t, small) }
+
+func TestLargePython(t *testing.T) {
+	kit.Large(t)
+	testPython(t, full)
 }
 
-func TestJavaScript(t *testing.T) {
+func TestJavaScript(t *testing.T) { testJavaScript(t, small) }
+
+func TestLargeJavaScript(t *testing.T) {
+	kit.Large(t)
+	testJavaScript(t, full)
+}
+
+func testPython(t *testing.T, s size) {
 	t.Parallel()
+	const dir = "python/tests"
+	python := needPython(t)
+	dependOn(t, "python/src", dir, "testdata", "../docs/guide/python.md",
+		"../docs/reference/libraries.md", "../docs/reference/tested-clients.md")
+	command := append([]string{python, "run.py"}, s.files(t, dir, "test_*.py")...)
+	out, err := run(t, dir, s, command...)
+	require.NoError(t, err, out)
+}
+
+// testJavaScript runs each file in its own process. They mostly wait, so all run together.
+func testJavaScript(t *testing.T, s size) {
+	t.Parallel()
+	const dir = "javascript/test"
 	node := needNode(t)
-	dependOn(t, "javascript/src", "javascript/test", "javascript/package.json", "javascript/README.md",
+	dependOn(t, "javascript/src", dir, "javascript/package.json", "javascript/README.md",
 		"testdata", "../docs/guide/javascript.md", "../docs/reference/libraries.md")
-	runFiles(t, "javascript/test/*.test.js", node, "--test-reporter=spec")
+	var running sync.WaitGroup
+	for _, file := range s.files(t, dir, "*.test.js") {
+		running.Go(func() {
+			t.Run(file, func(t *testing.T) {
+				out, err := run(t, dir, s, node, "--test-reporter=spec", file)
+				require.NoError(t, err, out)
+			})
+		})
+	}
+	running.Wait()
+}
+
+// sizedTest matches the decorator or the options of a test that depends on the size.
+var sizedTest = regexp.MustCompile(`@(large|sized)\b|\b(large|sized),`)
+
+// files returns the matching files that have tests for this size.
+func (s size) files(t *testing.T, dir, pattern string) (names []string) {
+	paths, err := filepath.Glob(filepath.Join(dir, pattern))
+	require.NoError(t, err)
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		require.NoError(t, err)
+		if s == small || sizedTest.Match(text) {
+			names = append(names, filepath.Base(path))
+		}
+	}
+	require.NotEmpty(t, names, "no file matches "+pattern)
+	return names
 }
 
 func needPython(t *testing.T) string {
@@ -86,31 +141,19 @@ func dependOn(t *testing.T, roots ...string) {
 	}
 }
 
-// runFiles runs each matching file in its own process. They mostly wait, so all run together.
-func runFiles(t *testing.T, pattern, program string, args ...string) {
-	files, err := filepath.Glob(pattern)
-	require.NoError(t, err)
-	require.NotEmpty(t, files, "no file matches "+pattern)
-	binary := servers.Program(t)
-	env := append(os.Environ(), "LOCKD="+binary, "TMPDIR="+t.TempDir(), "TEST_SHORT="+kit.Size("", "1"))
-	var running sync.WaitGroup
-	for _, file := range files {
-		running.Go(func() {
-			t.Run(filepath.Base(file), func(t *testing.T) {
-				ctx, cancel := context.WithTimeout(t.Context(), fileTimeout)
-				defer cancel()
-				cmd := exec.CommandContext(ctx, program, args...)
-				cmd.Args = append(cmd.Args, filepath.Base(file))
-				cmd.Dir = filepath.Dir(file)
-				cmd.Env = env
-				// After a hang, the file's nodes must end too.
-				cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-				cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-				if out, err := cmd.CombinedOutput(); err != nil {
-					t.Errorf("got %v\n%s\nwant no error", err, out)
-				}
-			})
-		})
-	}
-	running.Wait()
+// run runs a command that tests a client, and returns its output.
+func run(t *testing.T, dir string, s size, command ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(t.Context(), fileTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "LOCKD="+servers.Program(t), "TMPDIR="+t.TempDir(), string(s),
+		"PYTHONDONTWRITEBYTECODE=", // or each of the tests' programs would compile the package
+		"NODE_EXTRA_CA_CERTS=",     // or each process would parse them
+	)
+	// After a hang, the tests' nodes must end too.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	out, err := cmd.CombinedOutput()
+	return string(out), err
 }

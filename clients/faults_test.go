@@ -3,58 +3,73 @@
 package clients_test
 
 import (
-	"context"
-	"os"
-	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit/overlay"
-	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
 func TestPlantedPython(t *testing.T) {
-	checkFaults(t, "python/tests", needPython(t), "-m", "unittest", "--failfast",
-		"test_lease", "test_protocol", "test_work", "test_nesting", "test_manager", "test_dialing", "test_fleet",
-		"test_bridge")
+	t.Parallel()
+	python := needPython(t)
+	checkFaults(t, "python", func(file, name string) []string {
+		return []string{python, "-m", "unittest", "--failfast", "-k", "*." + name, file}
+	})
 }
 
 func TestPlantedJavaScript(t *testing.T) {
-	checkFaults(t, "javascript/test", needNode(t), "--test",
-		"bridge.test.js", "connector.test.js", "fleet.test.js", "holds.test.js", "nesting.test.js",
-		"protocol.test.js", "work.test.js")
+	t.Parallel()
+	node := needNode(t)
+	checkFaults(t, "javascript", func(file, title string) []string {
+		return []string{node, "--test-name-pattern=" + titlePattern(title), file}
+	})
 }
 
-// checkFaults runs a package's tests in a copy of their directory. They must pass without a fault,
-// and fail with each one that is marked in the package.
-func checkFaults(t *testing.T, dir, program string, args ...string) {
-	pkg, tests, _ := strings.Cut(dir, "/")
-	env := append(os.Environ(), "LOCKD="+servers.Program(t))
-	run := func(t *testing.T, m overlay.Mutant) (string, error) {
-		copied := t.TempDir()
-		require.NoError(t, m.CopyScripts(pkg, ".", copied))
-		ctx, cancel := context.WithTimeout(t.Context(), fileTimeout)
-		defer cancel()
-		cmd := exec.CommandContext(ctx, program, args...)
-		cmd.Dir = filepath.Join(copied, tests)
-		cmd.Env = env
-		out, err := cmd.CombinedOutput()
-		return string(out), err
+var placeholder = regexp.MustCompile(`\$\{.*?\}`)
+
+// titlePattern returns a pattern for all titles that a template can yield.
+func titlePattern(template string) string {
+	parts := placeholder.Split(template, -1)
+	for i, part := range parts {
+		parts[i] = regexp.QuoteMeta(part)
 	}
-	out, err := run(t, nil)
-	require.NoError(t, err, out)
+	return "^" + strings.Join(parts, ".*") + "$"
+}
+
+// checkFaults checks that each test that names a fault passes without it, and fails with it. The
+// faults are planted in copies of the package. command returns the command that runs one test.
+func checkFaults(t *testing.T, pkg string, command func(file, name string) []string) {
 	faults, err := overlay.Faults(pkg)
 	require.NoError(t, err)
 	require.NotEmpty(t, faults)
+	runIn := func(t *testing.T, root string, test overlay.ScriptTest) (string, error) {
+		dir, file := filepath.Split(test.File)
+		return run(t, filepath.Join(root, dir), small, command(file, test.Name)...)
+	}
+	faultsOf := map[overlay.ScriptTest][]string{}
 	for name, fault := range faults {
-		t.Run(name, func(t *testing.T) {
+		for _, test := range fault.ScriptTests {
+			faultsOf[test] = append(faultsOf[test], name)
+		}
+	}
+	for test, names := range faultsOf {
+		t.Run(test.Name, func(t *testing.T) {
 			t.Parallel()
-			out, err := run(t, fault.Mutant)
-			require.Error(t, err, "the tests pass with the fault")
-			require.Contains(t, out, "AssertionError", "the fault only crashes the tests")
+			out, err := runIn(t, pkg, test)
+			require.NoError(t, err, "the test fails without a fault:\n%s", out)
+			for _, name := range names {
+				t.Run(name, func(t *testing.T) {
+					copied := t.TempDir()
+					require.NoError(t, faults[name].Mutant.CopyScripts(pkg, ".", copied))
+					out, err := runIn(t, copied, test)
+					require.Error(t, err, "the test passes with the fault")
+					require.Contains(t, out, "AssertionError", "the fault only crashes the test")
+				})
+			}
 		})
 	}
 }

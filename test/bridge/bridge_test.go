@@ -56,7 +56,10 @@ func newFamily(t *testing.T, url string) *family {
 	source, err := filepath.Abs("../../clients/python/src")
 	require.NoError(t, err)
 	f := &family{t: t, mark: "TEST_FAMILY=" + rand.Text(), path: backends.Path(t)}
-	f.env = []string{f.mark, f.path, "LOCKD_BACKEND=" + url, "PYTHONPATH=" + source}
+	f.env = []string{
+		f.mark, f.path, "LOCKD_BACKEND=" + url, "PYTHONPATH=" + source,
+		"PYTHONDONTWRITEBYTECODE=", // or each process would compile the package
+	}
 	t.Cleanup(func() { signal(f.members(), syscall.SIGKILL) })
 	return f
 }
@@ -109,7 +112,9 @@ func TestOneProgramRunsOnEveryURL(t *testing.T) {
 	kit.Large(t)
 	t.Parallel()
 	commands := [][]string{
-		{kit.Build(t, "./programs/count")}, {python(), "programs/count.py"}, {"node", "programs/count.cjs"},
+		{kit.Build(t, "./programs/count", "-ldflags=-s -w")}, // links faster without symbols
+		{python(), "programs/count.py"},
+		{"node", "programs/count.cjs"},
 	}
 	run := func(t *testing.T, url string) {
 		ledger := filepath.Join(t.TempDir(), "ledger")

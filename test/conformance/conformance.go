@@ -98,6 +98,16 @@ func Cases(only *regexp.Regexp) (names []string) {
 	return names
 }
 
+// ConnectionCases returns the names of the cases about a client's connections and their messages.
+// A library that has several APIs on top of one connection behaves alike in them with each API.
+func ConnectionCases() (names []string) {
+	for _, c := range slices.Concat(dialCases(), nodeCases(), nameCases(), memberCases(), clockCases(),
+		reconnectCases(), identityCases(), fleetCases(), messageCases()) {
+		names = append(names, c.name)
+	}
+	return names
+}
+
 func selectCases(only *regexp.Regexp) []testCase {
 	all := slices.Concat(graceCases(), outageCases(), dialCases(), workCases(), nodeCases(), nameCases(), leaseCases(),
 		memberCases(), clockCases(), reconnectCases(), identityCases(), fleetCases(), holdCases(), jobCases(),

@@ -235,32 +235,38 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 	})
 }
 
+// bugsAtOnce bounds the subjects. They mostly wait, but more can starve the node in this process.
+const bugsAtOnce = 32
+
 func wantCaught(t *testing.T, s Suite, bugs []plantedBug) {
 	var running sync.WaitGroup
-	slots := make(chan struct{}, parallelMax) // more subjects can starve the node in this process
+	slots := make(chan struct{}, bugsAtOnce)
 	for _, c := range bugs {
-		missed := func(r Result) bool {
-			return r.Verdict != verdict.Violated || !strings.Contains(r.Detail, c.want) || r.Rule == "" || len(r.Exchange) == 0
-		}
-		// A stall of this machine can hide a bug, by ending the lease that the bug would overstay.
+		slots <- struct{}{}
 		running.Go(func() {
-			slots <- struct{}{}
 			defer func() { <-slots }()
-			var results []Result
-			for try := range 5 {
-				s := s
-				s.Prefix = fmt.Sprint(try)
-				results = run(t, s, c.bug, c.only)
-				if !slices.ContainsFunc(results, missed) {
-					return
-				}
-			}
-			for _, r := range results {
-				t.Errorf("a client that %s: want %q, but %s", c.bug, c.want, describe(r))
-			}
+			t.Run(c.bug, func(t *testing.T) { c.wantCaught(t, s) })
 		})
 	}
 	running.Wait()
+}
+
+func (c plantedBug) wantCaught(t *testing.T, s Suite) {
+	missed := func(r Result) bool {
+		return r.Verdict != verdict.Violated || !strings.Contains(r.Detail, c.want) || r.Rule == "" || len(r.Exchange) == 0
+	}
+	var results []Result
+	// A stall of this machine can hide a bug, by ending the lease that the bug would overstay.
+	for try := range 5 {
+		s.Prefix = fmt.Sprint(try)
+		results = run(t, s, c.bug, c.only)
+		if !slices.ContainsFunc(results, missed) {
+			return
+		}
+	}
+	for _, r := range results {
+		t.Errorf("a client that %s: want %q, but %s", c.bug, c.want, describe(r))
+	}
 }
 
 func TestUndeclaredFeatures(t *testing.T) {

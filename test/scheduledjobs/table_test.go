@@ -99,8 +99,11 @@ func clients(t *testing.T) []client {
 			namesVerdict: true,
 		},
 		{
-			name:    "Python",
-			program: clientdriver.Options{Command: []string{"python3", "-B", "../../clients/python/tests/driver.py"}},
+			name: "Python",
+			program: clientdriver.Options{
+				Command: []string{"python3", "../../clients/python/tests/driver.py"},
+				Env:     []string{"PYTHONDONTWRITEBYTECODE="}, // or each process would compile the package
+			},
 			words: map[string]string{
 				notDue: "`None`", notAcquired: "`NotRun`", "bad_tick": "`BadTick`", "lost": "`LockLost`",
 				"unavailable": "`Unavailable`",

@@ -65,6 +65,7 @@ test('a missing or old program is an error', async t => {
   }
 });
 
+// fault:javascript-trusts-any-bridge
 test("another program at the bridge's port gets no session", async t => {
   const impostor = createServer().listen(0, '127.0.0.1');
   t.after(() => impostor.close());

@@ -632,6 +632,8 @@ test('a rejection is final only once the members have failed too', async t => {
   assert.equal(error, 'lockd:1 (a): denied; member member-x:1 (x): wrong');
 });
 
+// fault:javascript-learns-from-any-cluster
+// fault:javascript-uses-a-foreign-member
 test('a member never fails a call, or leads to another cluster', async t => {
   const x = { role: 'leader', cluster: 'c2', members: ['member-z:1'] };
   const world = await World.startWithMembers(t, { x, y: FORBIDDEN });
@@ -674,6 +676,7 @@ for (const endpointsOnly of [false, true]) {
   });
 }
 
+// fault:javascript-auth-token-goes-to-members
 test('without TLS, an auth token goes only to the endpoints', () => {
   const config = { endpoints: [], endpointsOnly: false, authTokenFile: 'token' };
   assert.equal(new SocketNetwork({ ...config, usesTls: false }).endpointsOnly, true);

@@ -30,6 +30,7 @@ test('joining ends the sessions', () => {
   assert.deepEqual([cluster.id, events], ['new', ['ended']]);
 });
 
+// fault:javascript-joins-under-own-grants
 test('a valid lease makes the refusal temporary', () => {
   const { cluster, holds } = restartedAs(NEW);
   holds.credit(now(), 0);
@@ -42,6 +43,7 @@ test('so does a node that had no cluster yet', () => {
   assert.equal(restartedAs(starting).cluster.fleet.refused(starting, REFUSAL)?.status, 'retry');
 });
 
+// fault:javascript-joins-another-fleet
 test("another fleet's refusal is final", () => {
   const other = { ...NEW, fleet: '"shipping"' };
   assert.equal(restartedAs(other).cluster.fleet.refused(other, REFUSAL), REFUSAL);

@@ -3,6 +3,7 @@ import { FrameDecoder, OPCODE, encodeFrame } from '../src/frames.js';
 import { scripted } from './script.js';
 import test from './timed.js';
 import { clientFrame, serverFrame } from './websocket.js';
+import { short, sized } from './world.js';
 
 const SIZES = [0, 1, 125, 126, 127, 65_535, 65_536];
 
@@ -59,17 +60,17 @@ test('a frame has the shortest form of its size, and a new key', () => {
   assert.ok(new Set(Array.from({ length: 3000 }, keyOf)).size > 2990, 'want different keys');
 });
 
-test('messages survive any fragments and any splits', () => {
+test('messages survive any fragments and any splits', sized, () => {
   const random = seeded(2);
-  for (let round = 0; round < 200; round++) {
+  for (let round = 0; round < (short ? 20 : 200); round++) {
     const { bytes, frames } = conversation(random, SIZES);
     assert.deepEqual(decode(split(random, bytes)), { frames, isBroken: false });
   }
 });
 
-test('damaged and random bytes decode alike however they are split', () => {
+test('damaged and random bytes decode alike however they are split', sized, () => {
   const random = seeded(3);
-  for (let round = 0; round < 3000; round++) {
+  for (let round = 0; round < (short ? 300 : 3000); round++) {
     const bytes = round % 2 ? bytesOf(random, 40) : conversation(random, [0, 3, 130]).bytes;
     bytes[random(bytes.length)] = random(256);
     assert.deepEqual(decode(split(random, bytes)), decode([bytes]));

@@ -6,6 +6,7 @@ import { VirtualTime } from './script.js';
 import test from './timed.js';
 
 // Requests take up to 3 s to be applied, and their responses overtake each other.
+// fault:javascript-deadline-moves-back
 test('samples never lower a deadline', t => {
   const clock = new VirtualTime(t);
   for (let round = 0; round < 100; round++) {

@@ -36,6 +36,7 @@ for (const [error, end, lostBy] of [
   ['a hidden pause long ago', 90_000, at => (at > 30_000 ? 2500 : 0)],
   ['a clock that loses a twelfth for hours', HOURS, at => at / 12],
 ]) {
+  // fault:javascript-lease-keeps-offset
   test(`${error} lengthens neither the lease nor a max hold`, () => {
     const lease = new Lease(10_000);
     for (let at = 0; at <= end; at += 3000) {

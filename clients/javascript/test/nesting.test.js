@@ -17,6 +17,7 @@ function revoke(node, grant) {
   return node.send({ event: 'lost', seen: 1, grant, status: 'forced' });
 }
 
+// fault:javascript-within-not-inherited
 scripted('an acquire declares the innermost 64 grants, but fails with any', async node => {
   const ids = Array.from({ length: 70 }, (_, i) => `g${i}`);
   const grants = [];
@@ -31,6 +32,7 @@ scripted('an acquire declares the innermost 64 grants, but fails with any', asyn
   assert.equal((await node.next('abandon')).target, line.id);
 });
 
+// fault:javascript-starts-inside-lost-lock
 scripted('a grant is void if its outer one expires just before the delivery', async node => {
   const outer = await node.hold({ until_ms: node.time + 1000 });
   const [line, outcome] = await node.acquire({ within: outer }, { minHold: 60_000 });
@@ -58,6 +60,7 @@ scripted('releasing a lost grant hides the loss only from later acquires', async
   assert.ok(await holdWithin(node, outer, 'later'));
 });
 
+// fault:javascript-inner-work-not-told
 scripted('inner work reads the clock for its outer grant, and keeps its own', async node => {
   const outer = await node.hold({ until_ms: node.time + 1000 });
   const inner = await holdWithin(node, outer, 'inner');

@@ -42,6 +42,8 @@ scripted(
   },
 );
 
+// fault:javascript-no-margin
+// fault:javascript-lease-from-response
 scripted('a lease counts from the first attempt, less the margin', async node => {
   const [line, outcome] = await node.acquire();
   const sent = node.time;
@@ -62,6 +64,7 @@ scripted('a late response does not shorten the lease', async node => {
   grant.check();
 });
 
+// fault:javascript-max-hold-ignored
 scripted('a slow request does not cut a max hold short', async node => {
   const began = node.time;
   const grants = [];

@@ -4,8 +4,14 @@ import untimed from 'node:test';
 /** It outlasts the PATIENCE of world.js, whose failures say more. */
 const TIMEOUT = 150_000;
 
-/** Takes a name, optional options and a function, like the `test` of node:test. */
+/**
+ * Takes a name, optional options and a function, like the `test` of node:test. TEST_SIZED_ONLY
+ * omits all tests but those that TEST_SHORT skips or scales down.
+ */
 export default function test(name, ...rest) {
   const run = rest.pop();
-  return untimed(name, { timeout: TIMEOUT, ...rest[0] }, run);
+  const { isSized, ...options } = rest[0] ?? {};
+  if (isSized || !process.env.TEST_SIZED_ONLY) {
+    untimed(name, { timeout: TIMEOUT, ...options }, run);
+  }
 }

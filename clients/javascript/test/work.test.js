@@ -38,6 +38,8 @@ async function expire(node) {
 }
 
 for (const [name, form] of Object.entries(FORMS)) {
+  // fault:javascript-release-under-work
+  // fault:javascript-release-precedes-result
   scripted(`${name}: an expired grant is released only when its work returns`, async node => {
     node.warnings();
     const work = await start(node, form);
@@ -66,6 +68,7 @@ for (const [name, form] of Object.entries(FORMS)) {
     await node.next('close');
   });
 
+  // fault:javascript-close-releases-under-work
   scripted(`${name}: close stops the work, and releases nothing before it returns`, async node => {
     const warnings = node.warnings();
     const plain = await node.hold();
@@ -115,6 +118,10 @@ for (const [name, form] of Object.entries({ ...FORMS, plain: plainForm })) {
     const onlyFor = { nothing: [], signal: ['plain', 'election'], nested: ['plain'] }[how];
     const counts = onlyFor?.includes(name) ?? true;
     const ends = counts && name !== 'job';
+    // fault:javascript-lost-grant-kept-forever
+    // fault:javascript-job-has-grace-period
+    // fault:javascript-signal-frees-work
+    // fault:javascript-unseen-loss-is-released
     scripted(
       `${name}, ${how}: the grace period ${ends ? 'starts' : 'does not start'}`,
       async node => {
@@ -241,6 +248,7 @@ scripted('work that has released its grant still postpones the close', async nod
   await node.next('close');
 });
 
+// fault:javascript-close-ignores-blocks
 scripted('close waits only for functions, but the session outlasts a block too', async node => {
   const block = await start(node, FORMS.block);
   const work = await start(node, FORMS.run);
@@ -303,5 +311,7 @@ for (const [how, fail] of Object.entries({
     assert.deepEqual(released, [String(line.id)], 'only the plain grant');
     assert.match(warnings.join(), /might have skipped: "a"/);
   };
+  // fault:javascript-skipped-release-frees-work
+  // fault:javascript-skipped-release-kept-forever
   scripted(`a release that ${how} bounds the retention of plain grants`, run, { timeout: 100 });
 }

@@ -24,7 +24,9 @@ assert.ok(binary, 'set LOCKD to the path of the lockd binary');
 
 /** As go test -short. */
 export const short = Boolean(process.env.TEST_SHORT);
-export const large = { skip: short && 'large test: run without TEST_SHORT' };
+/** The options of a test that scales itself with `short`, and of one that is skipped then. */
+export const sized = { isSized: true };
+export const large = { ...sized, skip: short && 'large test: run without TEST_SHORT' };
 export const root = fileURLToPath(new URL('..', import.meta.url));
 
 const execute = promisify(execFile);

@@ -4,7 +4,7 @@ import asyncio
 import inspect
 import time
 
-from world import PATIENCE, SHORT, Case, lockd, until
+from world import PATIENCE, Case, lockd, sized, until
 
 
 class AsyncioTest(Case):
@@ -43,7 +43,8 @@ class AsyncioTest(Case):
 
         asyncio.run(main())
 
-    def test_tasks_exclude_each_other(self):
+    @sized(1500, 20)
+    def test_tasks_exclude_each_other(self, count):
         inside = []
 
         async def work():
@@ -57,7 +58,6 @@ class AsyncioTest(Case):
             async with self.lock:
                 with self.assertRaises(lockd.Deadlock):
                     await self.lock.acquire()
-                count = 20 if SHORT else 1500
                 # They are not nested, because they outlive the block.
                 tasks = [asyncio.ensure_future(work()) for _ in range(count)]
                 await asyncio.sleep(0)

@@ -78,6 +78,7 @@ class BridgeTest(unittest.TestCase):
         shutil.rmtree(self.dir, ignore_errors=True)
         self.assertTrue(lock.grant.lost.wait(PATIENCE))
 
+    # fault:python-trusts-any-bridge
     def test_other_program_at_its_port_gets_no_session(self):
         client = self.client()
         client.lock("a").is_locked()

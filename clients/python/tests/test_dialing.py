@@ -113,9 +113,10 @@ class DialingTest(unittest.TestCase):
         self.engine._handle({"id": request.id, "status": "ok"})
 
     def wait(self, seconds):
-        for _ in range(round(seconds * 100)):
+        tick = 0.01 if seconds < 20 else 0.1  # no test measures the intervals in a long wait
+        for _ in range(round(seconds / tick)):
             self.step()
-            self.time += 0.01
+            self.time += tick
 
     def step(self):
         """Runs the engine until it would sleep. A node that is not hung responds to pings."""
@@ -232,6 +233,8 @@ class DialingTest(unittest.TestCase):
         self.assertFalse(request.done)
         self.assertEqual(self.connection.address.ip, "x")
 
+    # fault:python-learns-from-any-cluster
+    # fault:python-uses-a-foreign-member
     def test_member_never_fails_a_call_or_leads_to_another_cluster(self):
         self.start_with_members(x=Role.LEADER, y=lockd.Forbidden("no"))
         self.network.nodes["a"] = REFUSED
@@ -272,6 +275,7 @@ class DialingTest(unittest.TestCase):
         self.start_with_members(x=HUNG)
         self.assertEqual(spare_engine(self.engine).failover.members.named, ("x:1",))
 
+    # fault:python-auth-token-goes-to-members
     def test_plaintext_auth_token_goes_only_to_endpoints(self):
         files = {"auth-token-file": "token"}
         self.assertTrue(NetworkDialer(Settings(files=files)).endpoints_only)

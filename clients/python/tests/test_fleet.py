@@ -28,6 +28,7 @@ class FleetTest(unittest.TestCase):
         self.assertIsNone(self.fleet.join(NEW, "old", self.session))
         self.assertIn("joined the fleet's new cluster new", self.log[0])
 
+    # fault:python-joins-under-own-grants
     def test_waits_for_the_lease_and_logs_once(self):
         self.session.lease.renew(now(), 0, [])
         for _ in range(2):
@@ -37,5 +38,6 @@ class FleetTest(unittest.TestCase):
     def test_waits_for_a_node_that_had_no_cluster_yet(self):
         self.assertIsNotNone(self.fleet.join(NEW._replace(cluster=""), "old", self.session))
 
+    # fault:python-joins-another-fleet
     def test_ignores_another_fleet(self):
         self.assertFalse(self.fleet.includes(Membership("new", '"shipping"')))

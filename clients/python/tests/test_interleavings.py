@@ -17,9 +17,9 @@ from collections import Counter, deque
 from contextvars import copy_context
 from unittest import mock
 
-from world import IS_CPYTHON, SHORT, Case, in_thread, lockd
+from world import IS_CPYTHON, Case, in_thread, lockd, sized
 
-STEPS = int(os.environ.get("STEPS", 1000 if SHORT else 5000))
+STEPS = int(os.environ.get("STEPS", 5000))
 THREADS = 4
 TASKS = 4
 SUSPENDED_MAX = 3
@@ -178,12 +178,12 @@ class Tasks:
 class InterleavingTest(Case):
     def setUp(self):
         super().setUp()
-        self.steps = itertools.count()
+        self.steps_taken = itertools.count()
         self.counts = Counter()
         self.is_interruptible = False
 
     def has_steps(self):
-        return next(self.steps) < STEPS
+        return next(self.steps_taken) < self.steps
 
     def run_thread(self, threads):
         while self.has_steps():
@@ -218,7 +218,9 @@ class InterleavingTest(Case):
         if unraisable.exc_type is not KeyboardInterrupt:  # it can strike in a finalizer
             self.counts["errors in finalizers"] += 1
 
-    def test_only_owners_release_and_nothing_remains(self):
+    @sized(STEPS, 1000)
+    def test_only_owners_release_and_nothing_remains(self, steps):
+        self.steps = steps
         events = []
         client = self.client(on_report=events.append)
         async_client = self.client(kind=lockd.asyncio.Client, on_report=events.append)
@@ -238,6 +240,6 @@ class InterleavingTest(Case):
         for lock in threads.locks:
             self.until_lock_has(holders=0, waiters=0, name=lock.name)
         self.counts.update(event.outcome for event in events)
-        print(f"{STEPS} steps: {dict(self.counts)}", file=sys.stderr)
+        print(f"{steps} steps: {dict(self.counts)}", file=sys.stderr)
         self.assertEqual(self.counts.pop("interrupts", 0) > 0, IS_CPYTHON)
         self.assertEqual(set(self.counts), {"acquired", "not_acquired", "failed"})

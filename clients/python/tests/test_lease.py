@@ -24,6 +24,9 @@ class LeaseTest(unittest.TestCase):
         self.assertAlmostEqual(lease.deadline((end + 5) * 1000) - present, 4.5)
         self.assertAlmostEqual(lease.deadline((end + HOURS) * 1000) - present, 9)
 
+    # fault:python-no-margin
+    # fault:python-lease-keeps-offset
+    # fault:python-max-hold-ignored
     def test_past_slew(self):
         self.assert_lengthens_nothing(60, lambda at: min(at, 48) / 12)
 
@@ -33,6 +36,7 @@ class LeaseTest(unittest.TestCase):
     def test_clock_that_loses_a_twelfth_for_hours(self):
         self.assert_lengthens_nothing(HOURS, lambda at: at / 12)
 
+    # fault:python-deadline-moves-back
     def test_samples_never_lower_a_deadline(self):
         """Requests take up to 3 s to be applied, and their responses overtake each other."""
         for seed in range(100):

@@ -103,6 +103,7 @@ class ManagerTests:
             grant.check()
         self.assertTrue(lock.is_locked())
 
+    # fault:python-manager-returns-lost-lock
     def test_lock_that_is_lost_on_the_way_fails_the_call(self):
         lock = self.client().lock(self.name)
         own = Own(lambda _: expire(lock.grant) or True)

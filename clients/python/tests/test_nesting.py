@@ -27,6 +27,7 @@ class NestingTests:
                 self.assertTrue(is_seen(grant))
                 self.until_lock_has(holders=1, waiters=0)
 
+    # fault:python-starts-inside-lost-lock
     def test_loss_just_before_the_delivery_starts_nothing(self):
         def lose_outer(report):
             if report.names == (self.name,):
@@ -37,6 +38,7 @@ class NestingTests:
             self.fail("the work has started inside a lost lock")
         self.until_lock_has(holders=0, waiters=0)
 
+    # fault:python-inner-work-not-told
     def test_inner_work_is_told_and_keeps_its_lock(self):
         outer, _ = self.locks()
         election = self.client().election(self.name, "anna")

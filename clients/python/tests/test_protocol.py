@@ -132,6 +132,7 @@ class ProtocolTest(unittest.TestCase):
             [line] = self.sent("report")
             self.assertEqual((line["token"], line["secret"]), ("5", self.hello["secret"]))
 
+    # fault:python-lease-from-response
     def test_lease_counts_from_the_first_attempt(self):
         request = self.request()
         self.time += 1
@@ -216,6 +217,8 @@ class ProtocolTest(unittest.TestCase):
         self.submit(Release(hold))
         self.assertEqual(self.sent(), [])
 
+    # fault:python-release-under-work
+    # fault:python-lost-grant-kept-forever
     def test_retention_ends_only_a_grace_period_after_the_loss_is_seen(self):
         for has_work in False, True:
             self.logged.clear()
@@ -234,6 +237,8 @@ class ProtocolTest(unittest.TestCase):
             self.assertRegex(warning.text, "still holding a lost lock.*'a'")
             self.assertRegex(error.text, "grace period of 30 s: 'a'")
 
+    # fault:python-skipped-release-kept-forever
+    # fault:python-skipped-release-frees-work
     def test_failed_release_bounds_the_retention_of_plain_grants(self):
         self.addCleanup(setattr, Retention, "_release_failed_at", -inf)
         Retention._release_failed_at = -inf
@@ -253,6 +258,7 @@ class ProtocolTest(unittest.TestCase):
             self.assertEqual(released, [] if has_work else [hold.id])
         self.assertEqual(len([n for n in self.logged if "might have skipped" in n.text]), 1)
 
+    # fault:python-job-has-grace-period
     def test_job_has_no_grace_period(self):
         hold = self.expired(has_work=True)
         hold.spec.job = JobTerms("job")

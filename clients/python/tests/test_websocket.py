@@ -6,7 +6,7 @@ import re
 import unittest
 from unittest import mock
 
-from world import lockd
+from world import lockd, sized
 
 from lockd._config_file import Settings
 from lockd._protocol import websocket
@@ -66,8 +66,9 @@ class FrameTest(unittest.TestCase):
         self.assertGreater(len(frames), 2990)
         self.assertEqual(set(map(unmask, frames)), {frame(TEXT, b"same")})
 
-    def test_fragments_and_control_frames_in_random_pieces(self):
-        for seed in range(300):
+    @sized(300, 30)
+    def test_fragments_and_control_frames_in_random_pieces(self, seeds):
+        for seed in range(seeds):
             generator = random.Random(seed)
             messages = [generator.randbytes(generator.choice(SIZES)) for _ in range(4)]
             data = b""
@@ -81,10 +82,11 @@ class FrameTest(unittest.TestCase):
             head = data[:400]
             self.assertEqual(decode(bytes([byte]) for byte in head), decode([head]), seed)
 
-    def test_random_bytes_mean_the_same_in_any_pieces(self):
+    @sized(5000, 500)
+    def test_random_bytes_mean_the_same_in_any_pieces(self, seeds):
         likely = b"\x00\x00\x00\x01\x02\x7e\x7f\x80\x81\x81\x88\x89\x8a"
         outcomes = set()
-        for seed in range(5000):
+        for seed in range(seeds):
             generator = random.Random(seed)
             alphabet = likely if seed % 4 else range(256)
             data = bytes(generator.choices(alphabet, k=generator.randrange(24)))

@@ -104,6 +104,7 @@ class WorkTests:
             self.assert_taken()
         until(lambda: client._engine.stopped.done)
 
+    # fault:python-close-releases-under-work
     def test_close_gives_up_waiting_but_releases_nothing(self):
         client = self.client()
         with mock.patch("lockd._core.close._WORK_TIMEOUT", 0.01), client.lock(self.name):
@@ -156,6 +157,7 @@ class WorkTests:
 
 
 class NodeTest(WorkTests, Case):
+    # fault:python-release-precedes-result
     def test_standby_does_not_repeat_a_success_after_the_lease(self):
         def job():  # it is not declared, so it begins with this slot
             return self.client().job("{name}", schedule="@every 24h", tz="UTC")

@@ -1,6 +1,7 @@
 """Real nodes from the binary in $LOCKD, and the helpers that all tests share."""
 
 import atexit
+import functools
 import json
 import os
 import random
@@ -28,8 +29,7 @@ import lockd.testing  # noqa: E402
 
 BINARY = os.environ.get("LOCKD") or sys.exit("set LOCKD to the path of the lockd binary")
 PATIENCE = 120  # seconds; it outlasts any stall of the host
-SHORT = bool(os.environ.get("TEST_SHORT"))  # as go test -short
-large = unittest.skipIf(SHORT, "large test: run without TEST_SHORT")
+_SHORT = bool(os.environ.get("TEST_SHORT"))  # as go test -short
 IS_CPYTHON = sys.implementation.name == "cpython"
 cpython_only = unittest.skipUnless(IS_CPYTHON, "needs reference counting or ctypes.PyDLL")
 
@@ -49,6 +49,22 @@ warnings.filterwarnings("ignore", "a grant of")
 client = lockd.Client(ttl={PATIENCE}, timeout={PATIENCE})
 lockd._protocol.process._EXIT_TIMEOUT = {PATIENCE}
 """
+
+
+def large(test):
+    """Skips a test under TEST_SHORT."""
+    test.is_sized = True  # for run.py
+    return unittest.skipIf(_SHORT, "large test: run without TEST_SHORT")(test)
+
+
+def sized(full, short):
+    """Passes a test its size, which is `short` under TEST_SHORT."""
+
+    def decorate(test):
+        test.is_sized = True  # for run.py
+        return functools.wraps(test)(lambda self: test(self, short if _SHORT else full))
+
+    return decorate
 
 
 def directory():

@@ -24,8 +24,9 @@ import (
 // the test must fail with the fault. Replace text only if no other action fits, because a rename
 // can break such a marker. Python and JavaScript have no other action: see scriptMarker.
 type Fault struct {
-	Mutant Mutant
-	Tests  []Test
+	Mutant      Mutant
+	Tests       []Test
+	ScriptTests []ScriptTest
 }
 
 // A Test is a top-level test function.

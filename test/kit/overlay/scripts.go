@@ -1,6 +1,8 @@
 package overlay
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -8,11 +10,23 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // In Python and JavaScript, a comment line "fault:NAME OLD -> NEW" replaces the text OLD, which
-// must occur once in the line below it.
-const scriptMarker = `(?m)^[ \t]*(?:#|//) ?fault:(\S+) ?(.*)\n(.*)`
+// must occur once in the line below it. A line "fault:NAME" above a test says that the test must
+// fail with the fault.
+var scriptMarker = regexp.MustCompile(`(?m)^[ \t]*(?:#|//) ?fault:(\S+) ?(.*)\n`)
+
+// scriptTest matches further markers, and then a Python test's name or a JavaScript test's title.
+var scriptTest = regexp.MustCompile(
+	`^(?:.*fault:.*\n)*\s*(?:def (test\w+)|\w+\(\s*(?:'(.*?)'|"(.*?)"|` + "`(.*?)`))")
+
+// A ScriptTest is a test in Python or JavaScript.
+type ScriptTest struct {
+	File string
+	Name string // a method's name, or a title as it is in the source, with any ${placeholders}
+}
 
 func isScript(file string) bool { return path.Ext(file) == ".py" || path.Ext(file) == ".js" }
 
@@ -32,17 +46,30 @@ func (m Mutant) InScript() bool { return len(m) > 0 && isScript(m[0].File) }
 
 // addScriptMarkers adds the faults that are marked in a script's text.
 func addScriptMarkers(faults map[string]*Fault, file, text string) error {
-	for _, at := range regexp.MustCompile(scriptMarker).FindAllStringSubmatchIndex(text, -1) {
+	for _, at := range scriptMarker.FindAllStringSubmatchIndex(text, -1) {
 		name := text[at[2]:at[3]]
 		action := text[at[4]:at[5]]
-		line := text[at[6]:at[7]]
 		if faults[name] == nil {
 			faults[name] = new(Fault)
 		}
-		if err := faults[name].addReplacement(action, file, line, at[6]); err != nil {
+		if err := faults[name].addScriptMarker(action, file, text, at[1]); err != nil {
 			return fmt.Errorf("%s: fault %s: %w", file, name, err)
 		}
 	}
+	return nil
+}
+
+// addScriptMarker adds a marker whose line ends before this offset.
+func (f *Fault) addScriptMarker(action, file, text string, offset int) error {
+	if action != "" {
+		line, _, _ := strings.Cut(text[offset:], "\n")
+		return f.addReplacement(action, file, line, offset)
+	}
+	names := scriptTest.FindStringSubmatch(text[offset:])
+	if names == nil {
+		return errors.New("not above a test")
+	}
+	f.ScriptTests = append(f.ScriptTests, ScriptTest{file, cmp.Or(names[1:]...)})
 	return nil
 }
 
