@@ -4,7 +4,7 @@ package examples_test
 
 import (
 	"fmt"
-	"os/exec"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -19,29 +19,29 @@ import (
 	"github.com/lockd-io/lockd/test/kit/porttest"
 )
 
-// output runs a program that must succeed.
-func output(t *testing.T, name string, args ...string) string {
-	t.Helper()
-	out, err := exec.CommandContext(t.Context(), filepath.Join(binaries, name), args...).CombinedOutput()
-	require.NoError(t, err, "%s %v: %s", name, args, out)
-	return string(out)
-}
-
 // The shipped commands inspect, repair and test three embedded nodes, given only their key.
 func TestEmbed(t *testing.T) {
 	kit.Large(t)
+	t.Parallel()
 	addresses := porttest.Addresses(t, 3)
 	join := strings.Join(addresses, ",")
-	t.Setenv("LOCKD_FLEET_KEY", strings.Repeat("k", 32))
-	t.Setenv("LOCKD_ENDPOINTS", join)
-	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	env := append(os.Environ(), "LOCKD_FLEET_KEY="+strings.Repeat("k", 32), "LOCKD_ENDPOINTS="+join,
+		"XDG_STATE_HOME="+t.TempDir())
+	startWithKey := func(name string, args ...string) *process {
+		cmd := command(t, name, args...)
+		cmd.Env = env
+		return startCommand(t, cmd)
+	}
+	output := func(name string, args ...string) string {
+		return strings.Join(startWithKey(name, args...).success(), "\n")
+	}
 	counter := filepath.Join(t.TempDir(), "counter")
 	startEmpty := func(i int) *process {
-		return start(t, "embed", fmt.Sprint("n", i+1), t.TempDir(), addresses[i], join, counter)
+		return startWithKey("embed", fmt.Sprint("n", i+1), t.TempDir(), addresses[i], join, counter)
 	}
 	awaitHealth := func() {
 		kit.WaitFor(t, "lockd doctor finds no problem", func() bool {
-			report, err := start(t, "lockd", "doctor").end()
+			report, err := startWithKey("lockd", "doctor").end()
 			t.Log(strings.Join(report, "\n"))
 			return err == nil
 		})
@@ -52,8 +52,8 @@ func TestEmbed(t *testing.T) {
 	}
 	wantFile(t, counter, "75")
 	awaitHealth()
-	require.Contains(t, output(t, "lockd", "status"), "leader")
-	members := output(t, "lockd", "members")
+	require.Contains(t, output("lockd", "status"), "leader")
+	members := output("lockd", "members")
 	for _, address := range addresses {
 		require.Contains(t, members, address)
 	}
@@ -64,12 +64,12 @@ func TestEmbed(t *testing.T) {
 	advice := regexp.MustCompile(`members replace n1 n1 [\d.:]+`)
 	kit.WaitFor(t, "the empty node logs its remedy", func() bool { return advice.MatchString(nodes[0].stderr.String()) })
 	require.NotContains(t, nodes[0].stderr.String(), "Admin()")
-	output(t, "lockd", strings.Fields(advice.FindString(nodes[0].stderr.String()))...)
+	output("lockd", strings.Fields(advice.FindString(nodes[0].stderr.String()))...)
 	nodes[0].await("done")
 	wantFile(t, counter, "100")
 	awaitHealth()
 
-	require.Contains(t, output(t, "lockd-jepsen", "test", "--time=2s", "--out", t.TempDir()), "is linearizable")
+	require.Contains(t, output("lockd-jepsen", "test", "--time=2s", "--out", t.TempDir()), "is linearizable")
 	for _, node := range nodes {
 		node.signal(syscall.SIGTERM)
 		node.success()

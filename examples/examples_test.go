@@ -6,13 +6,13 @@ package examples_test
 import (
 	"bufio"
 	"context"
-	"flag"
-	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -25,39 +25,41 @@ import (
 	_ "github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/markdown"
+	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
 // waitTimeout bounds every wait for an expected event.
 const waitTimeout = time.Minute
 
-// binaries is the directory of the built programs. TestMain sets it.
+// binaries is the directory for the built examples. TestMain sets it.
 var binaries string
 
-func TestMain(m *testing.M) { os.Exit(buildAndRun(m)) }
+func TestMain(m *testing.M) {
+	var err error
+	if binaries, err = os.MkdirTemp("", "examples"); err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(binaries)
+	m.Run()
+}
 
-func buildAndRun(m *testing.M) int {
-	flag.Parse()
-	if testing.Short() {
-		return m.Run() // every test is large, so none needs the programs
+var buildExamples = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("go", "build", "-ldflags=-s -w", "-o", binaries, // links faster without symbols
+		"./twobackends", "./nightly", "./printer", "./embed", "./fleet").CombinedOutput()
+})
+
+// command returns a command that runs an example, lockd or lockd-jepsen.
+func command(t *testing.T, name string, args ...string) *exec.Cmd {
+	t.Helper()
+	switch name {
+	case "lockd":
+		return exec.Command(servers.Program(t), args...)
+	case "lockd-jepsen":
+		return exec.Command(servers.Jepsen(t), args...)
 	}
-	dir, err := os.MkdirTemp("", "examples")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", dir, // links faster without symbols
-		"./twobackends", "./nightly", "./printer", "./embed", "./fleet", "../cmd/lockd", "../cmd/lockd-jepsen")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "%v\n%s", err, out)
-		return 1
-	}
-	binaries = dir
-	if err := flag.Set("test.parallel", "16"); err != nil { // the tests mostly wait
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
+	out, err := buildExamples()
+	require.NoError(t, err, string(out))
+	return exec.Command(filepath.Join(binaries, name), args...)
 }
 
 // A process is a running example.
@@ -71,7 +73,12 @@ type process struct {
 // start starts an example, and kills it at the end of the test.
 func start(t *testing.T, name string, args ...string) *process {
 	t.Helper()
-	p := &process{t: t, cmd: exec.Command(filepath.Join(binaries, name), args...)}
+	return startCommand(t, command(t, name, args...))
+}
+
+func startCommand(t *testing.T, cmd *exec.Cmd) *process {
+	t.Helper()
+	p := &process{t: t, cmd: cmd}
 	p.cmd.Stderr = &p.stderr
 	out, err := p.cmd.StdoutPipe()
 	require.NoError(t, err)
@@ -200,7 +207,6 @@ func wantFile(t *testing.T, path, want string) {
 
 // README.md lists every example, with a command that also appears in the program's comment.
 func TestReadme(t *testing.T) {
-	kit.Large(t)
 	table := markdown.Read(t, "README.md").Rows("goal", "program", "try it")
 	programs, err := filepath.Glob("*/main.go")
 	if err != nil || len(programs) == 0 {

@@ -93,9 +93,13 @@ func stopProgram(t *testing.T, cmd *exec.Cmd, sig syscall.Signal) {
 // TestScripts runs testdata/*.txtar against one shared cluster. They cover lockd-jepsen too.
 func TestScripts(t *testing.T) {
 	kit.Large(t)
+	t.Parallel()
 	jepsenDir := filepath.Dir(servers.Jepsen(t))
-	t.Setenv("TMPDIR", t.TempDir())
-	dev, lines := lockd(t, "dev", "--listen", "127.0.0.1:0", "--log-level", "error")
+	temporary := t.TempDir()
+	dev := exec.Command("lockd", "dev", "--listen", "127.0.0.1:0", "--log-level", "error")
+	dev.Env = append(os.Environ(), "TMPDIR="+temporary)
+	dev.Stderr = os.Stderr
+	_, lines := program(t, dev)
 	endpoints := awaitLine(t, lines, "ready endpoints=")
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata",
@@ -111,7 +115,7 @@ func TestScripts(t *testing.T) {
 	})
 	t.Cleanup(func() {
 		stopProgram(t, dev, syscall.SIGINT)
-		left, err := filepath.Glob(filepath.Join(os.Getenv("TMPDIR"), "lockd*")) // the scripts' own files are there, too
+		left, err := os.ReadDir(temporary)
 		if err != nil || len(left) > 0 {
 			t.Errorf("dev leaves %v in the temporary directory (%v)", left, err)
 		}

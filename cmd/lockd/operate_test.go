@@ -13,13 +13,18 @@ import (
 // When an operator command fails, the error says what to do next.
 func TestOperatorErrorHints(t *testing.T) {
 	kit.Large(t)
+	t.Parallel()
 	data := t.TempDir()
 	_, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", data, "--listen", "127.0.0.1:0",
 		"--bootstrap-expect", "1")
 	endpoint := awaitLine(t, lines, "ready node=a listen=")
 	file := filepath.Join(t.TempDir(), "backup")
-	t.Setenv("LOCKD_DATA_DIR", "elsewhere") // applies to the node, not to snapshot save
-	if out, err := exec.Command("lockd", "snapshot", "save", file, "--endpoints", endpoint).CombinedOutput(); err != nil {
+	run := func(line string) ([]byte, error) {
+		cmd := exec.Command("lockd", append(strings.Fields(line), "--endpoints", endpoint)...)
+		cmd.Env = append(os.Environ(), "LOCKD_DATA_DIR=elsewhere") // applies to a node, not to snapshot save
+		return cmd.CombinedOutput()
+	}
+	if out, err := run("snapshot save " + file); err != nil {
 		t.Fatalf("%v: got %s; want no error", err, out)
 	}
 	key := filepath.Join(t.TempDir(), "key")
@@ -34,8 +39,7 @@ func TestOperatorErrorHints(t *testing.T) {
 		{"snapshot restore --no-backup " + file, "cannot be used with a FILE"},
 		{"snapshot save --data-dir " + data + " " + file, "its node is running"},
 	} {
-		args := append(strings.Fields(c.command), "--endpoints", endpoint)
-		if out, err := exec.Command("lockd", args...).CombinedOutput(); err == nil || !strings.Contains(string(out), c.says) {
+		if out, err := run(c.command); err == nil || !strings.Contains(string(out), c.says) {
 			t.Errorf("%s: got %v: %s; want a text with %q", c.command, err, out, c.says)
 		}
 	}

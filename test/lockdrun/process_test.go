@@ -62,7 +62,6 @@ func (s *scene) signal(sig syscall.Signal) {
 
 // A standby survives a reload, but a run whose SSH session has dropped must not deploy later.
 func TestSIGHUPEndsAWaitOnlyAtATerminal(t *testing.T) {
-	kit.Large(t)
 	t.Parallel()
 	cluster := servers.StartLockd(t, 1)
 	holder := newScene(t, cluster, row{})

@@ -76,12 +76,14 @@ func checkRows(t *testing.T, begin func(*scene), commands ...string) {
 			t.Run(name+"/in time", func(t *testing.T) {
 				checkInTime(newScene(t, cluster, r), begin)
 			})
-			if r.allowed != noLimit {
+		})
+		if r.allowed != noLimit {
+			all.Go(func() {
 				t.Run(name+"/too slow", func(t *testing.T) {
 					checkTooSlow(newScene(t, cluster, r), begin)
 				})
-			}
-		})
+			})
+		}
 	}
 }
 

@@ -90,7 +90,7 @@ int main(int n, char **v) {
 		usleep(500);
 	}
 }`)
-	for range kit.Size(10, 4) {
+	for range 4 {
 		wantNoWritesAfterLoss(t, program)
 	}
 }

@@ -64,13 +64,12 @@ func TestRunnerKilled(t *testing.T) {
 // expires. The runner reports the loss when it resumes.
 func TestRunnerStopped(t *testing.T) {
 	kit.Large(t)
+	t.Parallel()
 	const valid = 5 * time.Second // longer than any pause on a busy host
-	t.Setenv(validVar, valid.String())
-	t.Setenv(renewedVar, "yes")
 	for _, shape := range commandShapes {
 		t.Run(shape.name, func(t *testing.T) {
 			t.Parallel() // each runner is a separate process
-			runner, out := startRunner(t, shape.script)
+			runner, out := startRunner(t, shape.script, validVar+"="+valid.String(), renewedVar+"=yes")
 			pids := strings.Fields(readLine(t, out))
 			require.NoError(t, pause.Processes(runner.Process))
 			expired := time.Now().Add(valid)

@@ -157,9 +157,9 @@ func TestKillerWithoutDevNull(t *testing.T) {
 // A process with neither the mark nor the group is found through its parent.
 func TestKillerFindsDescendantsWithoutMark(t *testing.T) {
 	kit.Large(t)
-	t.Setenv(validVar, "5s") // longer than any pause on a busy host
-	t.Setenv(renewedVar, "yes")
-	runner, out := startRunner(t, `env -i /usr/bin/timeout 60 /bin/sleep 60 >&- 2>&- & echo $!; wait`)
+	t.Parallel()
+	runner, out := startRunner(t, `env -i /usr/bin/timeout 60 /bin/sleep 60 >&- 2>&- & echo $!; wait`,
+		validVar+"=5s", renewedVar+"=yes") // longer than any pause on a busy host
 	pid := readLine(t, out)
 	awaitOwnGroup(t, pid)
 	require.NoError(t, pause.Processes(runner.Process))

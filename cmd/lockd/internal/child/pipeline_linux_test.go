@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // The reader is two scripts deep, so its SIGTERM comes after the writer's. One that ignores
@@ -15,6 +17,7 @@ import (
 //
 //fault:stop-truncates-pipeline
 func TestStoppedPipelineDoesNotLookComplete(t *testing.T) {
+	kit.Large(t)
 	for trap, want := range map[string]string{"echo stopped; exit": "stopped", "": "complete"} {
 		c := shell(`trap 'sleep 2; exit' TERM
 			sleep 600 | ( ( (trap '` + trap + `' TERM; echo ready; read line; echo complete); :); :) & wait`)

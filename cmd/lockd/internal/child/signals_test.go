@@ -22,10 +22,10 @@ import (
 
 // startRunner starts a runner in a process of its own, without a terminal, and reads the
 // output of its command.
-func startRunner(t *testing.T, script string) (*exec.Cmd, *bufio.Scanner) {
+func startRunner(t *testing.T, script string, env ...string) (*exec.Cmd, *bufio.Scanner) {
 	t.Helper()
 	runner := exec.Command(os.Args[0])
-	runner.Env = append(os.Environ(), runnerVar+"="+script)
+	runner.Env = slices.Concat(os.Environ(), env, []string{runnerVar + "=" + script})
 	runner.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	runner.Stderr = os.Stderr
 	pipe, err := runner.StdoutPipe()
@@ -58,16 +58,14 @@ var commandShapes = []struct {
 }
 
 // Every terminating signal reaches the command, and all of the command's processes are dead when
-// the runner exits. Under -short, only the first five signals meet every shape, and the rest one.
+// the runner exits.
 func TestSignalsEndAllProcesses(t *testing.T) {
 	kit.Large(t)
-	for s, shape := range commandShapes {
+	t.Parallel()
+	for _, shape := range commandShapes {
 		t.Run(shape.name, func(t *testing.T) {
 			t.Parallel() // each runner is a separate process
-			for i, sig := range endingSignals {
-				if testing.Short() && i >= 5 && i%len(commandShapes) != s {
-					continue
-				}
+			for _, sig := range endingSignals {
 				runner, out := startRunner(t, shape.script)
 				pids := strings.Fields(readLine(t, out))
 				switch {
@@ -101,6 +99,7 @@ func TestSignalsEndAllProcesses(t *testing.T) {
 
 // A process that ignores the signals is killed after the grace period, and the runner waits for it.
 func TestRemainingProcessesGetGracePeriod(t *testing.T) {
+	t.Parallel()
 	runner, out := startRunner(t, `sh -c "trap \"\" HUP TERM; echo \$\$; exec sleep 60 >&- 2>&-" & wait`)
 	left := readLine(t, out)
 	_ = runner.Process.Signal(unix.SIGHUP)

@@ -142,9 +142,13 @@ func TestRefusedKill(t *testing.T) {
 	s.process.send = unix.Kill
 }
 
+// neverForks stops immediately. A shell that waits in vfork for a stopped child never does, so
+// stopAll would wait for stoppingTimeout.
+const neverForks = `echo up; exec sleep 600`
+
 // A command that cannot be stopped is reported as such.
 func TestRefusedStop(t *testing.T) {
-	s, out, _ := newTestSupervisor(t, newGrant(time.Hour), `echo up; while :; do sleep 0.01; done`)
+	s, out, _ := newTestSupervisor(t, newGrant(time.Hour), neverForks)
 	readLine(t, out)
 	s.process.send = killDenied
 	if s.process.stopAll() {
@@ -159,7 +163,7 @@ func TestRefusedStop(t *testing.T) {
 // The grant is checked before the command resumes. If it has expired, the command is killed.
 func TestGrantIsCheckedBeforeResume(t *testing.T) {
 	g := newGrant(time.Hour)
-	s, out, _ := newTestSupervisor(t, g, `echo up; while :; do sleep 0.01; done`)
+	s, out, _ := newTestSupervisor(t, g, neverForks)
 	readLine(t, out)
 	if !s.process.stopAll() {
 		t.Fatal("not stopped")

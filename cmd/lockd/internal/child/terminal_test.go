@@ -7,23 +7,27 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/console"
 )
 
 // eachShell runs a test in each shell that has job control. In that shell, $RUNNER runs the script
 // in the variable assigned before it.
 func eachShell(t *testing.T, test func(t *testing.T, shell string, c *console.Console)) {
+	t.Parallel() // each runner is a separate process
+	var running sync.WaitGroup
 	for _, shell := range []string{"bash", "dash"} {
-		t.Run(shell, func(t *testing.T) {
-			t.Parallel() // each runner is a separate process
-			test(t, shell, console.New(t, shell, "RUNNER="+os.Args[0]))
+		running.Go(func() {
+			t.Run(shell, func(t *testing.T) { test(t, shell, console.New(t, shell, "RUNNER="+os.Args[0])) })
 		})
 	}
+	running.Wait()
 }
 
 // run returns the command line that runs a script, which must not contain single quotes.
@@ -100,9 +104,9 @@ var jobShapes = []jobShape{
 func eachShape(
 	t *testing.T, test func(t *testing.T, shell string, c *console.Console, line func(runner string) string),
 ) {
+	t.Parallel()
 	for _, shape := range jobShapes {
 		t.Run(shape.name, func(t *testing.T) {
-			t.Parallel()
 			eachShell(t, func(t *testing.T, shell string, c *console.Console) {
 				test(t, shell, c, func(runner string) string { return shape.line(t, shell, runner) + "\n" })
 			})
@@ -155,6 +159,7 @@ func TestTerminalAlternates(t *testing.T) {
 // While the runner is stopped, none of the command's processes run. If the grant expires meanwhile,
 // none of them resume.
 func TestStoppedCommandWritesNothing(t *testing.T) {
+	kit.Large(t)
 	eachShape(t, func(t *testing.T, _ string, c *console.Console, line func(string) string) {
 		dir := t.TempDir()
 		log, pid := filepath.Join(dir, "log"), filepath.Join(dir, "pid")
@@ -206,6 +211,7 @@ func contents(t *testing.T, file string) string {
 // TestCtrlCEndsScript: Ctrl-C also ends the loop or script around the runner, even if the
 // command had the terminal.
 func TestCtrlCEndsScript(t *testing.T) {
+	t.Parallel()
 	for name, script := range map[string]string{
 		"plain":        `echo u""p; exec sleep 60`,
 		"after prompt": `echo w""ord: >/dev/tty; read y </dev/tty; echo u""p; exec sleep 60`,

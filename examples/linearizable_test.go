@@ -1,4 +1,4 @@
-package main
+package examples_test
 
 import (
 	"fmt"
@@ -18,6 +18,7 @@ import (
 // Three embedded nodes stay linearizable while one of them crashes.
 func TestLinearizable(t *testing.T) {
 	kit.Large(t)
+	t.Parallel()
 	nodes := openNodes(t) // three of your own, from server.Open
 	load := workload.Load{
 		Clients: 8, Time: 10 * time.Second, TTL: time.Second,
