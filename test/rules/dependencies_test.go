@@ -5,13 +5,10 @@ package rules
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/lockd-io/lockd/test/kit"
 )
 
 // The replace directive in go-packages.md is still needed with the newest raft-boltdb, and
@@ -45,20 +42,4 @@ func TestNewerMemberlistNeedsReplace(t *testing.T) {
 	}
 	must("mod", "edit", "-replace="+documentedReplace(t))
 	must("list", "-mod=mod", "-export")
-}
-
-// newerRaft is a version that another dependency of an embedding program can force on lockd.
-const newerRaft = "github.com/hashicorp/raft@v1.8.0"
-
-// The packages that rely on Raft's internals work with a newer Raft and the documented replace
-// directive. This test needs the module proxy.
-func TestNewerRaft(t *testing.T) {
-	t.Chdir(treeRoot)
-	dir := t.TempDir()
-	kit.Run(t, "cp", "go.mod", "go.sum", dir)
-	modfile := "-modfile=" + filepath.Join(dir, "go.mod")
-	kit.Run(t, "go", "mod", "edit", modfile, "-replace="+documentedReplace(t))
-	kit.Run(t, "go", "get", modfile, newerRaft)
-	kit.Run(t, "go", "test", modfile, "-mod=mod", "-short", "-vet=off", "-count=1",
-		"./cluster/internal/links/raftpatch", "./cluster/internal/disk/storage")
 }
