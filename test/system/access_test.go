@@ -51,7 +51,7 @@ func TestAccess(t *testing.T) {
 	}
 	token := strings.TrimSpace(readFile(t, path("app")))
 	redis := []string{"redis-cli", "--no-auth-warning", "-p", address[len("127.0.0.1:"):]}
-	etcdctl := []string{installed.Etcd("etcdctl"), "--endpoints", address, "--command-timeout", "20s"}
+	etcdctl := []string{installed.AnyEtcd("etcdctl"), "--endpoints", address, "--command-timeout", "20s"}
 	keys := []string{"curl", "-s", "http://" + address + "/v3/kv/range", "-d", `{"key":"YXBwL3g="}`} // app/x
 	for _, c := range []struct {
 		token   string

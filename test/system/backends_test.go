@@ -34,7 +34,7 @@ func TestBackends(t *testing.T) {
 	program := kit.Build(t, "github.com/lockd-io/lockd/examples/tour")
 	t.Parallel()
 	redis := redistest.Start(t, false).Address
-	etcd := servers.StartEtcd(t, installed.Etcd("etcd"), 1).Nodes.Endpoints()
+	etcd := servers.StartEtcd(t, installed.AnyEtcd("etcd"), 1).Nodes.Endpoints()
 	var first string
 	table := "| URL | fair queues | fencing tokens | readers | semaphores | several at once | locks survive |\n" +
 		"|---|---|---|---|---|---|---|\n"
@@ -67,7 +67,7 @@ func TestBackends(t *testing.T) {
 func TestBackendsInventNoHoldingTime(t *testing.T) {
 	t.Parallel()
 	redis := redistest.Start(t, false).Address
-	etcd := servers.StartEtcd(t, installed.Etcd("etcd"), 1).Nodes.Endpoints()
+	etcd := servers.StartEtcd(t, installed.AnyEtcd("etcd"), 1).Nodes.Endpoints()
 	for _, url := range []string{"redis://" + redis, "etcd://" + etcd} {
 		client, err := lockapi.Open(t.Context(), url, lockapi.Options{Label: "stuck"})
 		require.NoError(t, err)

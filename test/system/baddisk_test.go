@@ -85,8 +85,15 @@ func fillLog(t *testing.T, p *process, port int, says string) {
 	within(func(ctx context.Context) { _ = client.Close(ctx) })
 }
 
-// badNodes starts nodes with unusable directories, ports and flags. Each must report the cause and
-// the remedy, and change nothing.
+// A node with an unusable directory, port or flag reports the cause and the remedy, and changes
+// nothing.
+func TestBadNodes(t *testing.T) {
+	t.Parallel()
+	for _, r := range badNodes(t) {
+		t.Run(r.name, func(t *testing.T) { r.check(t) })
+	}
+}
+
 func badNodes(t *testing.T) []refusal {
 	port := porttest.Port(t)
 	damage := func(file string, spoil func(b []byte) []byte) func(*testing.T) (string, string) {

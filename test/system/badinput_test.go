@@ -30,8 +30,19 @@ type refusal struct {
 	says    string // part of the message: the problem or the remedy
 }
 
-// TestBadInput sends invalid input to a cluster, its ports and its nodes. Each must be rejected
-// with a helpful message and change nothing. The test prints a table of all inputs.
+// check tries the input, and returns its outcome and message.
+func (r refusal) check(t *testing.T) (outcome, message string) {
+	t.Helper()
+	outcome, message = r.try(t)
+	message = plain(message)
+	if outcome != r.outcome || r.says == "" || !strings.Contains(message, r.says) {
+		t.Errorf("%s: %s: %s\nwanted %s: ...%s...", r.name, outcome, message, r.outcome, r.says)
+	}
+	return outcome, message
+}
+
+// TestBadInput sends invalid input to a cluster and its ports. Each must be rejected with a
+// helpful message and change nothing. The test prints a table of all inputs.
 func TestBadInput(t *testing.T) {
 	t.Parallel()
 	key := filepath.Join(t.TempDir(), "secret")
@@ -46,15 +57,11 @@ func TestBadInput(t *testing.T) {
 		refusals []refusal
 	}{
 		{"command", badCommands(c)}, {"HTTP", badHTTP(c)}, {"gRPC", badGRPC(c)},
-		{"grant", badGrants(c)}, {"port", badBytes(t, c)}, {"node", badNodes(t)}, {"members", badMembers(t, c, key)},
+		{"grant", badGrants(c)}, {"port", badBytes(t, c)}, {"members", badMembers(t, c, key)},
 	} {
 		for i, r := range part.refusals {
 			t.Run(part.of+"/"+strings.ReplaceAll(r.name, " ", "_"), func(t *testing.T) {
-				outcome, message := r.try(t)
-				message = plain(message)
-				if outcome != r.outcome || r.says == "" || !strings.Contains(message, r.says) {
-					t.Errorf("%s: %s: %s\nwanted %s: ...%s...", r.name, outcome, message, r.outcome, r.says)
-				}
+				outcome, message := r.check(t)
 				held := "see below"
 				if !testing.Short() || i == len(part.refusals)-1 { // each check starts five processes
 					held = h.check(t)

@@ -203,6 +203,19 @@ func (c *cluster) run(args ...string) *process {
 	return start(c.t, exec.Command(binary, append([]string{"run", "--endpoints", c.endpoints()}, args...)...))
 }
 
+// holdingRun starts a run that writes its token to a file, and holds the lock until
+// release is called.
+func (c *cluster) holdingRun(name, ttl string) (p *process, token uint64, release func()) {
+	c.t.Helper()
+	dir := c.t.TempDir()
+	file, stop := filepath.Join(dir, "token"), filepath.Join(dir, "stop")
+	p = c.run("--ttl", ttl, name, "--", "sh", "-c",
+		fmt.Sprintf(`echo $LOCKD_TOKEN > %s.new; mv %s.new %s; while [ ! -e %s ]; do sleep 0.05; done`,
+			file, file, file, stop))
+	kit.WaitFor(c.t, "the child runs under "+name, func() bool { return fileExists(file) })
+	return p, number(c.t, readFile(c.t, file)), func() { writeFile(c.t, stop, "") }
+}
+
 // longNames returns the maximum number of names for an acquire, each of maximum length.
 func longNames(prefix string) (names []lockapi.LockSpec) {
 	for i := range api.SpecsMax {

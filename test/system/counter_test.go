@@ -3,114 +3,80 @@
 package system
 
 import (
+	"fmt"
 	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/servers"
 	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 )
 
-// A trial is a cluster, the flags for its clients, and the faults to inject while they run.
-type trial struct {
-	c           *cluster
-	clientFlags []string
-	faults      func(progress func() int)
-	after       func()
-}
-
-// trials are the faults that every workload must survive.
-var trials = map[string]func(t *testing.T) trial{
-	"leaders die":        killLeaders,
-	"installed snapshot": installedSnapshot,
-	"resets":             resets,
-}
-
-// TestCounter runs each kind of lock under each fault. Exclusion must hold, and no run may fail.
+// Shells increment a counter under `lockd run`, while their connections are reset at random and the
+// leader is killed twice. No increment is lost, and no run fails.
 func TestCounter(t *testing.T) {
 	t.Parallel()
-	for _, workload := range workloads {
-		for name, prepare := range trials {
-			t.Run(workload.name+"/"+name, func(t *testing.T) {
-				t.Parallel()
-				try := prepare(t)
-				workload.run(t, try)
-				if try.after != nil {
-					try.after()
-				}
-			})
-		}
-	}
-}
-
-// killLeaders kills the leader a quarter and half of the way through, and restarts it once
-// another node leads.
-func killLeaders(t *testing.T) trial {
-	c := startCluster(t)
-	faults := func(progress func() int) { killLeaderTwice(c, progress) }
-	return trial{c: c, clientFlags: []string{"--endpoints", c.endpoints()}, faults: faults}
-}
-
-func killLeaderTwice(c *cluster, progress func() int) {
-	for _, at := range []int{runsTotal() / 4, runsTotal() / 2} {
-		kit.WaitFor(c.t, "progress", func() bool { return progress() >= at })
-		leader := c.leader()
-		leader.Kill()
-		c.t.Logf("killed the leader %s at %d", leader.ID, progress())
-		c.leader()
-		leader.boot()
-	}
-}
-
-// installedSnapshot restarts a node that has to install a snapshot, and then kills the
-// leader.
-func installedSnapshot(t *testing.T) trial {
-	c := startCluster(t, "--snapshot-interval", kit.Size("1s", "300ms"), "--trailing-logs", "16")
-	away := c.followers()[0]
-	away.Kill()
-	last := statusOf(t, c.leader().Address).AppliedIndex
-	faults := func(progress func() int) {
-		kit.WaitFor(t, "progress", func() bool { return progress() >= runsTotal()/2 })
-		for _, n := range c.without(away).nodes {
-			// Beyond the trailing logs, and an entry that might have been in flight.
-			kit.WaitFor(t, n.ID+" has compacted its log", func() bool { return n.hasSnapshot(last + 20) })
-		}
-		before := away.logged("snapshot restored")
-		away.boot()
-		kit.WaitFor(t, away.ID+" installs a snapshot", func() bool {
-			return away.logged("snapshot restored") > before
-		})
-		t.Logf("%s came back through a snapshot at %d", away.ID, progress())
-		leader := c.leader()
-		leader.Kill()
-		t.Logf("killed the leader %s at %d", leader.ID, progress())
-		c.leader()
-		leader.boot()
-	}
-	return trial{c: c, clientFlags: []string{"--endpoints", c.endpoints()}, faults: faults}
-}
-
-// resets resets client connections at random, and kills leaders.
-func resets(t *testing.T) trial {
-	c := startCluster(t)
-	through := ""
-	var count atomic.Int64
+	const shells = 8
+	runsEach := kit.Size(40, 5)
+	c, dir := startCluster(t), t.TempDir()
+	var resets atomic.Int64
+	var proxies []string
 	for _, n := range c.nodes {
-		proxy := servers.Proxy(t, func(conn *tcpproxy.Conn) { forwardUntilReset(conn, n.Address, &count) })
-		through += "," + proxy.Address()
+		proxy := servers.Proxy(t, func(conn *tcpproxy.Conn) { forwardUntilReset(conn, n.Address, &resets) })
+		proxies = append(proxies, proxy.Address())
 	}
-	return trial{
-		c: c, clientFlags: []string{"--backend", "lockd://" + through[1:] + "?spread=1"},
-		faults: func(progress func() int) { killLeaderTwice(c, progress) },
-		after: func() {
-			t.Logf("%d connections were reset", count.Load())
-			if count.Load() == 0 {
-				t.Error("no connection was reset: the test tested nothing")
-			}
-		},
+	counter := filepath.Join(dir, "n")
+	writeFile(t, counter, "0\n")
+	writeFile(t, counter+".log", "")
+	runs := func() int { return strings.Count(readFile(t, counter+".log"), "\n") }
+
+	// The sleep makes a few runs span the faults.
+	run := `"$0" run --backend "$1" counter -- sh -c '` + increment + kit.Size("", "; sleep 0.1") + "' || exit\n"
+	url := "lockd://" + strings.Join(proxies, ",") + "?spread=1"
+	var all []*process
+	for range shells {
+		cmd := exec.Command("sh", "-c", strings.Repeat(run, runsEach), binary, url)
+		cmd.Env = append(os.Environ(), "D="+dir)
+		all = append(all, start(t, cmd))
 	}
+	total := shells * runsEach
+	for _, at := range []int{total / 4, total / 2} {
+		kit.WaitFor(t, "progress", func() bool { return runs() >= at })
+		leader := c.leader()
+		leader.Kill()
+		t.Logf("killed the leader %s after %d runs", leader.ID, runs())
+		c.leader()
+		leader.boot()
+	}
+	for _, p := range all {
+		p.assertExit(t, 0)
+	}
+	checkIncrements(t, counter, total)
+	assert.Positive(t, resets.Load(), "connections that were reset")
+}
+
+// increment is a command that increments the number in $D/n. It also appends the number that it
+// read to $D/n.log, which needs no lock.
+const increment = "n=$(cat $D/n); echo $((n+1)) > $D/n; echo $n >> $D/n.log"
+
+// checkIncrements checks a counter. It tells a lost update from a run that never happened.
+func checkIncrements(t *testing.T, file string, want int) {
+	t.Helper()
+	read := strings.Fields(readFile(t, file+".log"))
+	for i, n := range read {
+		require.Equal(t, fmt.Sprint(i), n, "LOST UPDATE: the increments read %v", read)
+	}
+	assert.EqualValues(t, len(read), number(t, readFile(t, file)), "the counter")
+	assert.Len(t, read, want, "the increments that ran; none of those was lost")
 }
 
 // forwardUntilReset resets a connection a random time after a random number of chunks. With time

@@ -12,6 +12,7 @@ import (
 // other hosts print nothing, because cron would send mail. This holds even if the host that runs
 // the job dies.
 func TestCronOnSeveralHosts(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	sent := filepath.Join(t.TempDir(), "sent")
 	machine := func(name, script string) int {
@@ -32,7 +33,7 @@ func TestCronOnSeveralHosts(t *testing.T) {
 		t.Errorf("%d reports", n)
 	}
 	const backup = "backup"
-	dies := c.run("--ttl", "500ms", "--min-hold", "1h", backup, "--", "sleep", "600")
+	dies := c.run("--ttl", shortTTL, "--min-hold", "1h", backup, "--", "sleep", "600")
 	c.awaitHolders(backup, 1)
 	dies.Kill()
 	poll(t, "its session to end", func() bool {

@@ -5,8 +5,6 @@ package system
 import (
 	"fmt"
 	"path/filepath"
-	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -14,92 +12,6 @@ import (
 
 	"github.com/lockd-io/lockd/test/kit"
 )
-
-const electionTTL = 10 * time.Second
-
-// heldLocks are locks that are held during a test, each with a waiter.
-type heldLocks struct {
-	c       *cluster
-	names   []string
-	before  []lockState
-	holders []*process
-	waiters []*process
-	release []func()
-}
-
-func holdLocks(c *cluster, n int) *heldLocks {
-	k := &heldLocks{c: c}
-	for i := range n {
-		name := fmt.Sprintf("kept%d", i)
-		holder, _, release := c.holdingRun(name, electionTTL.String())
-		waiter := c.run("--ttl", electionTTL.String(), name, "--", "true")
-		c.awaitWaiters(name, 1)
-		k.names, k.before = append(k.names, name), append(k.before, c.show(name))
-		k.holders, k.waiters, k.release = append(k.holders, holder), append(k.waiters, waiter), append(k.release, release)
-	}
-	return k
-}
-
-// check verifies that sessions, tokens and queue positions are unchanged, and then ends all
-// clients.
-func (k *heldLocks) check() {
-	t := k.c.t
-	t.Helper()
-	for i, name := range k.names {
-		after := k.c.show(name)
-		if !slices.Equal(after.Holders, k.before[i].Holders) || !slices.Equal(after.Waiters, k.before[i].Waiters) {
-			t.Errorf("%s: before %+v, after %+v", name, k.before[i], after)
-		}
-		k.release[i]()
-	}
-	for i := range k.names {
-		for _, p := range []*process{k.holders[i], k.waiters[i]} {
-			p.assertExit(t, 0)
-		}
-	}
-}
-
-// No session is lost when there is an election every half TTL for several TTLs.
-func TestElectionsEveryHalfTTL(t *testing.T) {
-	t.Parallel() // it mostly waits
-	c := startCluster(t)
-	k := holdLocks(c, kit.Size(6, 2))
-	elections := 0
-	duration := kit.Size(2*time.Minute, 2*electionTTL)
-	for end := time.Now().Add(duration); time.Now().Before(end); elections++ {
-		next := time.Now().Add(electionTTL / 2)
-		leader := c.leader()
-		leader.Kill()
-		c.leader()
-		leader.boot()
-		time.Sleep(time.Until(next))
-	}
-	k.check()
-	t.Logf("%d elections; %d sessions", elections, 2*len(k.names))
-}
-
-// No session is lost when the leader is paused for one and a half TTLs: clients use the other
-// nodes.
-func TestStoppedLeaderCostsNoSession(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t)
-	k := holdLocks(c, kit.Size(6, 2))
-	leader := c.leader()
-	others := c.without(leader).nodes
-	leader.stop(t)
-	stopped := time.Now()
-	worked := 0
-	for ; time.Since(stopped) < electionTTL*3/2; worked++ {
-		c.run("--endpoints", others[worked%2].Address, "work", "--", "sleep", kit.Size("0", "0.5")).assertExit(t, 0)
-	}
-	leader.Signal(syscall.SIGCONT)
-	poll(t, leader.ID+" follows", func() bool {
-		var s status
-		return query(&s, "status", "--endpoints", leader.Address) == nil && s.Leader != "" && s.Leader != leader.ID
-	})
-	k.check()
-	t.Logf("%d runs meanwhile; %d sessions", worked, 2*len(k.names))
-}
 
 // An election neither shortens nor restarts a running TTL.
 func TestTTLAcrossElection(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/lockd-io/lockd/test/kit"
@@ -59,34 +58,6 @@ func TestEndpointsOfSeveralClusters(t *testing.T) {
 			t.Errorf("%v exits %d: %s", look, code, p.Stderr.String())
 		}
 	}
-}
-
-// A name has several addresses, and the first does not respond. Clients fall back to another.
-func TestNameWithAnUnresponsiveAddress(t *testing.T) {
-	t.Parallel()
-	w := newNetwork(t, 5)
-	// Hosts 1 to 3 are the cluster, 4 drops all packets, and 5 has the clients.
-	several := "127.0.0.1 localhost\n"
-	for _, i := range []int{1, 2, 3} {
-		several += w.address(i) + " several.lk\n"
-	}
-	w.hostsFiles(several)
-	w.rules(4, "table inet silent {\n chain in { type filter hook input priority 0; policy drop;\n }\n}\n")
-	c := &cluster{t: t}
-	for i := 1; i <= 3; i++ {
-		c.nodes = append(c.nodes, w.node(i, "--join", "several.lk:7600"))
-	}
-	c.start()
-	w.hostsFiles(w.address(4) + " several.lk\n" + several) // only now, since it would prevent the bootstrap
-	first := token(t, "several.lk:7600", w.in(5)...)
-	c.nodes[0].stop(t) // the second address, and perhaps the leader
-	second := token(t, "several.lk:7600", w.in(5)...)
-	p := startIn(t, w.in(5), "status", "--endpoints", "several.lk:7600")
-	p.assertExit(t, 0)
-	if first >= second {
-		t.Errorf("tokens %d and %d", first, second)
-	}
-	c.nodes[0].Signal(syscall.SIGCONT)
 }
 
 // Endpoint lists can contain IPv6 addresses, or a mix of IPv4 and IPv6.

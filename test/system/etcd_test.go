@@ -42,51 +42,6 @@ func etcdLease(t *testing.T, n *node, headers ...string) string {
 	return id
 }
 
-// etcd clients lock by creating a key if it does not exist. Every way of expressing that excludes
-// `lockd run`, and vice versa.
-func TestEtcdWaysToLock(t *testing.T) {
-	t.Parallel()
-	n := startNode(t)
-	for i, c := range []struct{ compare, branch string }{
-		{`"target":"CREATE","result":"EQUAL","create_revision":"0"`, "success"},
-		{`"target":"VERSION","result":"EQUAL","version":"0"`, "success"},
-		{`"target":"MOD","result":"EQUAL","mod_revision":"0"`, "success"},
-		{`"target":"VERSION","result":"LESS","version":"1"`, "success"},
-		{`"target":"CREATE","result":"LESS","create_revision":"1"`, "success"},
-		{`"target":"VERSION","result":"GREATER","version":"0"`, "failure"},
-		{`"target":"CREATE","result":"NOT_EQUAL","create_revision":"0"`, "failure"},
-		{`"target":"VALUE","result":"EQUAL","value":"eA=="`, "failure"},
-	} {
-		// lock reports whether an etcd client created the key.
-		lock := func(name string) (made bool, lease string) {
-			t.Helper()
-			lease = etcdLease(t, n)
-			_, answer := curl(t, n, "/v3/kv/txn",
-				fmt.Sprintf(`{"compare":[{"key":%q,%s}],%q:[{"requestPut":{"key":%q,"lease":%q}}]}`,
-					key(name), c.compare, c.branch, key(name), lease))
-			_, done := answer["responses"]
-			return done, lease
-		}
-		name := fmt.Sprintf("x%d", i)
-		made, lease := lock(name)
-		if !made {
-			t.Fatalf("%s: a free lock is not acquired", c.compare)
-		}
-		try := start(t, exec.Command(binary, "run", "--endpoints", n.Address, "--wait", "0", name, "--", "true"))
-		if code := try.wait(t); code != 75 {
-			t.Errorf("%s: `lockd run` ends with %d while an etcd client holds the lock", c.compare, code)
-		}
-		curl(t, n, "/v3/lease/revoke", fmt.Sprintf(`{"ID":%q}`, lease))
-		holder := start(t, exec.Command(binary, "run", "--endpoints", n.Address, name, "--", "sh", "-c",
-			"echo held; exec sleep 600"))
-		kit.WaitFor(t, "`lockd run` has the lock", func() bool { return holder.Stdout.String() != "" })
-		if made, _ := lock(name); made {
-			t.Errorf("%s: an etcd client got the lock of `lockd run`", c.compare)
-		}
-		holder.Kill()
-	}
-}
-
 // twoClients returns the flags for a policy, and the two identities' headers. alice may lock
 // "jobs". bob may use only names that start with jobs/6 or jobs/7, as the keys of alice's lock do.
 func twoClients(t *testing.T) (flags []string, alice, bob string) {

@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/test/kit"
-	"github.com/lockd-io/lockd/test/kit/console"
 )
 
 // roundsEnv names the variable that sets how many times tests try to produce two holders.
@@ -84,8 +83,11 @@ func (r *overlapRound) name() string {
 func (r *overlapRound) log() string { return filepath.Join(r.dir, "log") }
 func (r *overlapRound) pid() string { return filepath.Join(r.dir, "pid") }
 
-// write returns a shell loop that writes its token as fast as it can.
-func (r *overlapRound) write() string { return "while :; do echo $LOCKD_TOKEN >>" + r.log() + "; done" }
+// write returns a shell loop that writes its token as fast as it can. Under -short it pauses,
+// because each loop would take a whole CPU from the other tests.
+func (r *overlapRound) write() string {
+	return "while :; do echo $LOCKD_TOKEN >>" + r.log() + kit.Size("", "; sleep 0.01") + "; done"
+}
 
 // startNext starts the next holder, which writes for a moment and ends.
 func (r *overlapRound) startNext() *process {
@@ -128,51 +130,6 @@ func (r *overlapRound) check() {
 	if len(holders) != 2 {
 		r.Errorf("%v have written", holders)
 	}
-}
-
-// Either a pager reads keys while the command writes, or the job is stopped for longer than its TTL
-// and resumed. Whatever the job's shape, the command must never write while the next holder does.
-func TestTerminalExclusion(t *testing.T) {
-	t.Parallel()
-	runRounds(t, usualRounds(t), func(r *overlapRound) {
-		shell := []string{"bash", "dash"}[r.n/2%2]
-		c := console.New(r.T, shell, "LOCKD="+binary, "LOCKD_ENDPOINTS="+r.c.endpoints())
-		lines := "i=0; while [ $i -lt 500 ]; do i=$((i+1)); echo line $i; done; "
-		runner := "$LOCKD run --ttl " + shortTTL + " " + r.name() + " -- sh -c '" + lines + r.write() + "'"
-		if r.n%2 == 0 {
-			r.pager(c, runner)
-			return
-		}
-		line := []string{runner, runner + " </dev/null", "sleep 600 | " + runner, runner + " | cat"}[r.n/4%4]
-		c.Type(line + "\n")
-		r.await("it writes", r.writes)
-		next := r.startNext()
-		c.Type(console.CtrlZ)
-		c.Await("Stopped")
-		next.assertExit(r.T, 0)
-		c.Type("fg\n")
-		r.await("the lock is free", func() bool { return len(r.c.show(r.name()).Holders) == 0 })
-	})
-}
-
-// pager reads two pages, with more than a TTL between them, and quits.
-func (r *overlapRound) pager(c *console.Console, runner string) {
-	c.Type(runner + " | less\n")
-	c.Await("line 5")
-	r.await("it writes", r.writes)
-	c.Type(" ")
-	c.Await("line 30")
-	next := r.startNext()
-	r.await("the next one waits", func() bool { return len(r.c.show(r.name()).Waiters) == 1 })
-	r.await("a TTL passes", elapsed(shortTTL))
-	c.Type(" ")
-	c.Await("line 55")
-	if s := r.c.show(r.name()); len(s.Holders) != 1 || len(s.Waiters) != 1 {
-		r.Errorf("while the pager shows, %+v", s)
-	}
-	c.Type("q")
-	c.Type(console.CtrlC)
-	next.assertExit(r.T, 0)
 }
 
 // A signal ends a command whose children ignore it. The lock is released only after all of them

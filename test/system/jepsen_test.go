@@ -31,8 +31,10 @@ func jepsenCommand(t *testing.T, args ...string) *exec.Cmd {
 }
 
 // The default workload passes on every healthy backend, and leaves only the counter of its tokens.
+// The loads use all CPUs, so no other test runs beside them.
 func TestJepsenPassesHealthyBackends(t *testing.T) {
 	t.Run("cluster", func(t *testing.T) {
+		t.Parallel()
 		c := servers.StartLockd(t, 3)
 		passJepsen(t, "lockd://"+c.Nodes.Endpoints())
 		_, leader := c.Roles(t)
@@ -40,29 +42,32 @@ func TestJepsenPassesHealthyBackends(t *testing.T) {
 		require.NoError(t, err)
 		assert.Contains(t, strings.Split(string(metrics), "\n"), "lockd_sessions 0")
 	})
-	t.Run("local", func(t *testing.T) { passJepsen(t, backends.Local(t)) })
+	t.Run("local", func(t *testing.T) {
+		t.Parallel()
+		passJepsen(t, backends.Local(t))
+	})
 	t.Run("redis", func(t *testing.T) {
+		t.Parallel()
 		server := redistest.Start(t, false)
 		passJepsen(t, server.URL())
 		assert.Equal(t, []string{"lockd:token"}, server.Client.Keys(t.Context(), "*").Val())
 	})
-	for name, size := range map[string]int{"etcd": 1, "etcd cluster": 3} {
-		t.Run(name, func(t *testing.T) {
-			endpoints := servers.StartEtcd(t, installed.Etcd("etcd"), size).Nodes.Endpoints()
-			passJepsen(t, "etcd://"+endpoints)
-			client, err := clientv3.New(etcdclient.Config(strings.Split(endpoints, ",")))
-			require.NoError(t, err)
-			defer client.Close()
-			keys, err := client.Get(t.Context(), "", clientv3.WithPrefix())
-			require.NoError(t, err)
-			for _, kv := range keys.Kvs {
-				assert.Equal(t, "lockd:token", string(kv.Key))
-			}
-			leases, err := client.Leases(t.Context())
-			require.NoError(t, err)
-			assert.Empty(t, leases.Leases)
-		})
-	}
+	t.Run("etcd", func(t *testing.T) {
+		t.Parallel()
+		endpoints := servers.StartEtcd(t, installed.AnyEtcd("etcd"), 3).Nodes.Endpoints()
+		passJepsen(t, "etcd://"+endpoints)
+		client, err := clientv3.New(etcdclient.Config(strings.Split(endpoints, ",")))
+		require.NoError(t, err)
+		defer client.Close()
+		keys, err := client.Get(t.Context(), "", clientv3.WithPrefix())
+		require.NoError(t, err)
+		for _, kv := range keys.Kvs {
+			assert.Equal(t, "lockd:token", string(kv.Key))
+		}
+		leases, err := client.Leases(t.Context())
+		require.NoError(t, err)
+		assert.Empty(t, leases.Leases)
+	})
 }
 
 // passJepsen also checks that judge agrees, and that no lock has a value afterwards.
@@ -98,25 +103,27 @@ func passJepsen(t *testing.T, url string) {
 
 // Clients that dialed the addresses that the servers advertise would not notice a fault in a proxy.
 func TestJepsenDialsOnlyItsEndpoints(t *testing.T) {
+	t.Parallel() // it mostly waits
 	node := servers.StartLockd(t, 1).Nodes.Endpoints()
-	etcd := servers.StartEtcd(t, installed.Etcd("etcd"), 1).Nodes.Endpoints()
+	etcd := servers.StartEtcd(t, installed.AnyEtcd("etcd"), 1).Nodes.Endpoints()
+	runs := make(map[string]*process)
 	for name, c := range map[string]struct{ server, flag, workload string }{
 		"endpoints": {node, "--endpoints=", "mutex"},
 		"engine":    {node, "--endpoints=", "engine"},
 		"URL":       {node, "--backend=lockd://", "mutex"},
 		"etcd":      {etcd, "--backend=etcd://", "mutex"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var relayed atomic.Int64
-			proxy := servers.Proxy(t, func(conn *tcpproxy.Conn) {
-				conn.Forward(c.server, func(tcpproxy.Chunk) bool { return relayed.Add(1) < chunksBeforeCut })
-			})
-			out, _ := jepsenCommand(t, "test", c.flag+proxy.Address(), "--workload", c.workload,
-				"--clients", "2", "--time", "12s", "--json").Output()
-			assert.Contains(t, string(out), `"verdict":"undecided"`)
-			assert.Contains(t, string(out), "No lock was granted in the last")
+		var relayed atomic.Int64
+		proxy := servers.Proxy(t, func(conn *tcpproxy.Conn) {
+			conn.Forward(c.server, func(tcpproxy.Chunk) bool { return relayed.Add(1) < chunksBeforeCut })
 		})
+		runs[name] = start(t, jepsenCommand(t, "test", c.flag+proxy.Address(), "--workload", c.workload,
+			"--clients", "2", "--time", "15s", "--json"))
+	}
+	for name, p := range runs {
+		p.wait(t)
+		assert.Contains(t, p.Stdout.String(), `"verdict":"undecided"`, name)
+		assert.Contains(t, p.Stdout.String(), "No lock was granted in the last", name)
 	}
 }
 

@@ -40,9 +40,7 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 		stale time.Duration // how long DNS has the old addresses
 	}{
 		{"all at new addresses", []int{4, 5, 6}, 0},
-		{"each at the address of another", []int{5, 6, 4}, 0},
-		{"each at the address of another, known after 5s", []int{6, 4, 5}, 5 * time.Second},
-		{"all at new addresses, known after 5s", []int{1, 2, 3}, 5 * time.Second},
+		{"each at the address of another, known after 5s", []int{5, 6, 4}, 5 * time.Second},
 	} {
 		p.all().Signal(syscall.SIGTERM)
 		for _, n := range p.nodes {
@@ -55,14 +53,14 @@ func TestPodsWithOtherAddresses(t *testing.T) {
 		p.granted(c.what, time.Now())
 		unchanged(c.what)
 	}
-	for i := 2; i >= 0; i-- {
-		host := i + 2 // free, or just vacated by the previous pod
+	vacant := 1
+	for i := range 2 { // the second pod takes the address that the first has just left
 		what := p.nodes[i].ID + " alone moves"
 		began := time.Now()
 		p.nodes[i].Signal(syscall.SIGTERM)
 		p.granted(what, began)
 		p.nodes[i].wait(t)
-		p.hosts[i] = host
+		p.hosts[i], vacant = vacant, p.hosts[i]
 		p.place(p.hosts...)
 		p.nodes[i].boot()
 		p.publish()

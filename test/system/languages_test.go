@@ -3,11 +3,15 @@
 package system
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/conformance"
 	"github.com/lockd-io/lockd/test/kit/servers"
@@ -16,44 +20,73 @@ import (
 // debianPython is not whichever python3 comes first in PATH.
 const debianPython = "/usr/bin/python3 -B "
 
-// Every client library passes the conformance suite. It starts many processes, so they run one at a
-// time, and not next to the tests that need the CPU for elections.
+// Every client library passes the conformance suite. It starts many processes, so it does not run
+// next to the tests that need the CPU for elections.
 func TestLanguages(t *testing.T) {
-	const runCases = `"$JEPSEN" client --only "$CASES" `
-	const python = "'/usr/bin/python3 driver.py"
-	bytecode := t.TempDir() // or each of a hundred processes would compile the package
-	cases := slices.DeleteFunc(conformance.Cases(nil), func(name string) bool {
-		return testing.Short() && strings.HasPrefix(name, "grace-") // they wait for 30 s
-	})
-	for _, run := range []struct {
-		name, dir, command string
-		alone              bool // never next to another driver
-	}{
-		{"Go conforms", "", runCases + `'exec "$GO_DRIVER"'`, true},
-		{"Python conforms", "python/tests", runCases + python + "'", false},
-		{"asyncio conforms", "python/tests", runCases + python + " --asyncio'", false},
-		{"JavaScript conforms", "javascript", runCases + "'node test/driver.js'", false},
-		{"Python's fake conforms", "python/tests", runCases + python + "' --fake", false},
-		{"asyncio's fake conforms", "python/tests", runCases + python + " --asyncio' --fake", false},
-		{"JavaScript's fake conforms", "javascript", runCases + "'node test/driver.js' --fake", false},
-	} {
-		t.Run(run.name, func(t *testing.T) {
-			// Once its context has ended, a Go call waits only 100 ms for the node. Next to the
-			// other drivers, every timeout would have an unknown outcome.
-			if testing.Short() && !run.alone {
-				t.Parallel() // only with each other
-			}
-			// After a hang, timeout ends the nodes too, and the output shows how far the run got.
-			cmd := exec.Command("timeout", "--kill-after=30s", "10m", "sh", "-c", run.command)
-			cmd.Dir = "../../clients/" + run.dir
-			cmd.Env = append(os.Environ(), "JEPSEN="+servers.Jepsen(t), "PYTHONPYCACHEPREFIX="+bytecode,
-				"PYTHONDONTWRITEBYTECODE=", "GO_DRIVER="+servers.GoDriver(t), "CASES=^("+strings.Join(cases, "|")+")$")
-			out, err := cmd.CombinedOutput()
-			if err != nil {
-				t.Fatalf("%s: got %v\n%s\nwant no error", run.command, err, out)
-			}
-			lines := strings.Split(strings.TrimSpace(string(out)), "\n")
-			t.Log(lines[len(lines)-1])
+	cases := conformance.Cases(nil)
+	asyncioCases := cases
+	if testing.Short() {
+		cases = slices.DeleteFunc(cases, func(name string) bool {
+			return strings.HasPrefix(name, "grace-") // they wait for 30 s
+		})
+		// Both of Python's APIs leave their connections to the same engine.
+		engines := conformance.ConnectionCases()
+		asyncioCases = slices.DeleteFunc(slices.Clone(cases), func(name string) bool {
+			return slices.Contains(engines, name)
 		})
 	}
+
+	// Once its context has ended, a Go call waits only 100 ms for the node. Next to other drivers,
+	// every timeout would have an unknown outcome. It needs little CPU, so its parts run together.
+	t.Run("Go conforms", func(t *testing.T) {
+		driver := fmt.Sprintf("exec %q", servers.GoDriver(t))
+		var parts [3][]string
+		for i, name := range cases {
+			parts[i%len(parts)] = append(parts[i%len(parts)], name)
+		}
+		var running sync.WaitGroup
+		for i, part := range parts {
+			running.Go(func() {
+				t.Run(fmt.Sprint(i), func(t *testing.T) { wantConforms(t, part, driver) })
+			})
+		}
+		running.Wait()
+	})
+
+	const python = "/usr/bin/python3 -S python/tests/driver.py" // -S: it needs no site packages
+	const javaScript = "node javascript/test/driver.js"
+	for _, run := range []struct {
+		name  string
+		cases []string
+		args  []string
+	}{
+		{"Python conforms", cases, []string{python}},
+		{"asyncio conforms", asyncioCases, []string{python + " --asyncio"}},
+		{"JavaScript conforms", cases, []string{javaScript}},
+		{"Python's fake conforms", cases, []string{python, "--fake"}},
+		{"asyncio's fake conforms", cases, []string{python + " --asyncio", "--fake"}},
+		{"JavaScript's fake conforms", cases, []string{javaScript, "--fake"}},
+	} {
+		t.Run(run.name, func(t *testing.T) {
+			t.Parallel() // only with each other
+			wantConforms(t, run.cases, run.args...)
+		})
+	}
+}
+
+// wantConforms runs some cases with lockd-jepsen client, in the directory clients.
+func wantConforms(t *testing.T, cases []string, args ...string) {
+	// After a hang, timeout ends the nodes too, and the output shows how far the run got.
+	cmd := exec.Command("timeout", "--kill-after=30s", "10m", servers.Jepsen(t), "client",
+		"--only", "^("+strings.Join(cases, "|")+")$")
+	cmd.Args = append(cmd.Args, args...)
+	cmd.Dir = "../../clients"
+	cmd.Env = append(os.Environ(),
+		"PYTHONDONTWRITEBYTECODE=", // or each of a hundred processes would compile the package
+		"NODE_EXTRA_CA_CERTS=",     // or each would parse them
+	)
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, string(out))
+	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
+	t.Log(lines[len(lines)-1])
 }

@@ -26,6 +26,7 @@ var largeState = flag.Int("state", 16, "MiB of state in TestSnapshotWhileANodeIs
 // its leadership during the install, although only the installing node can confirm it, and locking
 // then resumes.
 func TestSnapshotWhileANodeIsDown(t *testing.T) {
+	kit.Large(t)
 	// A stall of a busy host must not cause an election, so the timeout is long. Only the nightly
 	// -state=200 takes longer than that to install; at the default size, this tests the install
 	// itself. TestLeaderStaysWhileAFollowerInstallsASnapshot in package cluster forces the long

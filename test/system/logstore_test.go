@@ -52,7 +52,7 @@ func TestBoltDBOnAFullDisk(t *testing.T) {
 	n := start(t, exec.Command(binary, args...))
 	n.AwaitReady(t)
 	mustLockd(t, "hold", "kept", "--for", "1h", "--why", "before it was full", "--endpoints", endpoint)
-	for range 2 {
+	for range kit.Size(2, 1) {
 		writeLog(t, endpoint, 40<<20)
 		kit.WaitFor(t, "the reserve", func() bool {
 			_, err := os.Stat(filepath.Join(data, "reserve"))

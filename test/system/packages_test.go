@@ -12,11 +12,11 @@ import (
 )
 
 // Each package of the Python and JavaScript clients installs offline, can be imported, and has the
-// release's version, the types and the license. A second build has the same bytes.
+// release's version, the types and the license. At full size, a second build has the same bytes.
 func TestClientPackages(t *testing.T) {
 	t.Parallel()
 	const version = "1.2.3-SNAPSHOT-4f2a"
-	built, again := t.TempDir(), t.TempDir()
+	built := t.TempDir()
 	kit.Run(t, "../../packaging/clients", built, version)
 	const (
 		// Debian's Python has the build backend that the sdist needs.
@@ -47,6 +47,10 @@ print(m.version("lockd"), lockd.__version__)'`
 			t.Errorf("%s: got %q, want %q", c.file, p.Stdout.String(), c.want)
 		}
 	}
+	if testing.Short() {
+		return
+	}
+	again := t.TempDir()
 	kit.Run(t, "../../packaging/clients", again, version)
 	kit.Run(t, "diff", "-r", built, again)
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
-	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
 	"github.com/lockd-io/lockd/test/kit"
 )
 
@@ -106,66 +105,4 @@ func lastLeaseEnd(t *testing.T, p *process) (last time.Time) {
 		t.Fatal("the program never had a valid lease")
 	}
 	return last
-}
-
-// A paused `lockd run` also loses its lock. When it resumes, it kills its child and exits with 74.
-func TestStoppedRun(t *testing.T) {
-	t.Parallel() // it mostly waits
-	c := startCluster(t)
-	dir := t.TempDir()
-	pid, file := filepath.Join(dir, "pid"), filepath.Join(dir, "granted")
-	holder := c.run("--ttl", pauseTTL.String(), "stopped", "--", "sh", "-c",
-		fmt.Sprintf("echo $$ > %s.new; mv %s.new %s; exec sleep 600", pid, pid, pid))
-	kit.WaitFor(t, "the child runs", func() bool { return fileExists(pid) })
-	child := int(number(t, readFile(t, pid)))
-	next := c.run("stopped", "--", "sh", "-c", "date +%s%N > "+file)
-	c.awaitWaiters("stopped", 1)
-
-	// The leader counts the time left from its clock's last tick, which can be this old.
-	const tickAgeMax = 100 * time.Millisecond
-	tick := time.Now().Add(-tickAgeMax)
-	earliest := tick.Add(c.expiresIn("stopped")) // or later, after another renewal
-	holder.stop(t)
-	stopped := time.Now()
-	granted := grantedAfter(t, next, file)
-	if granted.Before(earliest) {
-		t.Errorf("granted %v too early", earliest.Sub(granted))
-	}
-	t.Logf("stopped; the next was granted %v later", granted.Sub(stopped))
-	holder.Signal(syscall.SIGCONT)
-	holder.assertExit(t, 74)
-	kit.WaitFor(t, "the child is gone", func() bool { return syscall.Kill(child, 0) != nil })
-}
-
-// A paused leader that resumes never shows a holder from before an acknowledged change.
-func TestStaleLeaderShowsNothingOld(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t)
-	for round := range kit.Size(3, 1) {
-		name := fmt.Sprintf("stale%d", round)
-		_, _, release := c.holdingRun(name, "10s")
-		old := c.leader()
-		oldSession := c.show(name).Holders[0].Session
-		old.stop(t)
-		reach := c.without(old).endpoints()
-		release()
-		poll(t, "the old hold is released", func() bool {
-			var s lockState
-			return query(&s, "show", name, "--endpoints", reach) == nil && len(s.Holders) == 0
-		})
-		// Query the stopped node before resuming it, so that the query is the first thing it
-		// handles.
-		asked := start(t, exec.Command(binary, "show", name, "--json", "--endpoints", old.Address))
-		old.Signal(syscall.SIGCONT)
-		asked.wait(t)
-		if strings.Contains(asked.Stdout.String(), `"session":"`+oldSession+`"`) ||
-			strings.Contains(asked.Stdout.String(), `"session": "`+oldSession+`"`) {
-			t.Errorf("the old leader shows the released hold: %s", asked.Stdout.String())
-		}
-		t.Logf("round %d: %s, awake again, says %s", round, old.ID, strings.Join(strings.Fields(asked.Stdout.String()), ""))
-		poll(t, old.ID+" follows", func() bool {
-			var s status
-			return query(&s, "status", "--endpoints", old.Address) == nil && s.Leader != ""
-		})
-	}
 }

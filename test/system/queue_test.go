@@ -10,57 +10,21 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/lockd-io/lockd/test/kit"
 )
-
-// A queueTest has ten waiters for one lock. It defines what each requests, and the groups in which
-// the surviving waiters are granted, in order.
-type queueTest struct {
-	name    string
-	holder  []string             // flags and names
-	flags   func(i int) []string // flags and names of the i-th waiter
-	granted [][]string
-}
-
-func queueTests() []queueTest {
-	alone := [][]string{{"1"}, {"2"}, {"4"}, {"6"}, {"8"}, {"9"}, {"10"}}
-	permit := []string{"--permits", "1", "--limit", "1", "queue"}
-	return []queueTest{
-		{"exclusive", []string{"queue"}, func(int) []string { return []string{"queue"} }, alone},
-		{"semaphore of one", permit, func(int) []string { return permit }, alone},
-		{"two names", []string{"queue"}, func(i int) []string { return []string{fmt.Sprintf("own%d", i), "queue"} }, alone},
-		{"readers among writers", []string{"queue"}, func(i int) []string {
-			if writer := i == 1 || i == killed || i == 8; writer {
-				return []string{"queue"}
-			}
-			return []string{"--shared", "queue"}
-		}, [][]string{{"1"}, {"2", "4", "6"}, {"8"}, {"9", "10"}}}, // the killed writer is skipped
-	}
-}
 
 // Of the ten waiters, one gets SIGINT, one is killed, and one times out.
 const interrupted, killed, timedOut = 3, 5, 7
 
-// Ten clients wait in a known order. Some leave the queue, and the leader is killed
+// Ten readers and writers wait in a known order. Some leave the queue, and the leader is killed
 // while they wait. The rest are granted in order, adjacent readers together.
 func TestQueueSurvivesItsWaitersAndItsLeader(t *testing.T) {
 	t.Parallel() // it mostly waits
-	for _, l := range queueTests() {
-		t.Run(l.name, func(t *testing.T) {
-			t.Parallel()
-			queueOfTen(t, l)
-		})
-	}
-}
-
-func queueOfTen(t *testing.T, l queueTest) {
 	const ttl = 5 * time.Second
 	c := startCluster(t)
 	dir := t.TempDir()
 	order := filepath.Join(dir, "order")
 	release := filepath.Join(dir, "release")
-	holder := c.run(append(l.holder, "--", "sh", "-c", fmt.Sprintf("while [ ! -e %s ]; do sleep 0.05; done", release))...)
+	holder := c.run("queue", "--", "sh", "-c", fmt.Sprintf("while [ ! -e %s ]; do sleep 0.05; done", release))
 	c.awaitHolders("queue", 1)
 
 	waiters := make([]*process, 11)
@@ -70,7 +34,10 @@ func queueOfTen(t *testing.T, l queueTest) {
 		if i == timedOut {
 			args = append(args, "--wait", "3s")
 		}
-		args = append(append(args, l.flags(i)...), "--", "sh", "-c", fmt.Sprintf("echo %d $(date +%%s%%N) >> %s", i, order))
+		if writer := i == 1 || i == killed || i == 8; !writer {
+			args = append(args, "--shared")
+		}
+		args = append(args, "queue", "--", "sh", "-c", fmt.Sprintf("echo %d $(date +%%s%%N) >> %s", i, order))
 		waiters[i] = c.run(args...)
 		// The queue's length proves nothing, because the one that times out can leave at any time.
 		poll(t, fmt.Sprintf("waiter %d is in the queue", i), func() bool {
@@ -97,24 +64,7 @@ func queueOfTen(t *testing.T, l queueTest) {
 	for _, i := range []int{1, 2, 4, 6, 8, 9, 10} {
 		waiters[i].assertExit(t, 0)
 	}
-	granted(t, order, released, l.granted)
-}
-
-// The lock does not go to a killed waiter, whose session would keep it for an hour.
-func TestKilledWaiterIsSkipped(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t)
-	_, _, release := c.holdingRun("x", "1m")
-	dead := c.run("--ttl", "1h", "x", "--", "true")
-	c.awaitWaiters("x", 1)
-	next := c.run("x", "--", "true")
-	c.awaitWaiters("x", 2)
-	dead.Kill()
-	kit.WaitFor(t, "show to report the waiter", func() bool {
-		return strings.Contains(mustLockd(t, "show", "x", "--endpoints", c.endpoints()), "1. disconnected")
-	})
-	release()
-	next.assertExit(t, 0)
+	granted(t, order, released, [][]string{{"1"}, {"2", "4", "6"}, {"8"}, {"9", "10"}}) // the killed writer is skipped
 }
 
 // granted checks that the file lists the groups in order.

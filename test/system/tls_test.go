@@ -172,7 +172,7 @@ func TestTLSClients(t *testing.T) {
 	old, early := c.issueClient(t, c.authority, expired), c.issueClient(t, c.authority, notValid)
 	curl := []string{"curl", "-sS", "--cacert", c.client.CA, "https://" + at + "/v1/status"}
 	redis := []string{"redis-cli", "--tls", "--cacert", c.client.CA, "-h", host, "-p", port}
-	etcdctl := installed.Etcd("etcdctl")
+	etcdctl := installed.AnyEtcd("etcdctl")
 	certificate := []string{"--cert", c.client.Cert, "--key", c.client.Key}
 	for _, row := range []struct {
 		what    string

@@ -31,7 +31,7 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 		errors.Is(err, lockapi.ErrNotAcquired) {
 		t.Errorf("a context that had ended: %v", err)
 	}
-	waits := c.run("--wait", "20s", "held", "--", "true")
+	waits := c.run("--wait", "12s", "held", "--", "true")
 	c.awaitWaiters("held", 1)
 
 	require.NoError(t, c.all().Pause())

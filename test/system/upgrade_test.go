@@ -20,11 +20,18 @@ import (
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
-// These tests upgrade from the previous release to this tree, with one more feature level.
+// These tests upgrade from the previous release to this tree.
+
+// hasNextLevel reports whether this tree gets one more feature level, which the tests can finalize.
+// That takes another complete build. Under -short, `make test-upgrade` finalizes in one process.
+func hasNextLevel() bool { return !testing.Short() }
 
 // builds returns the two programs.
 func builds(t *testing.T) (previous, next string) {
-	return servers.PreviousRelease(t), servers.NextLevel(t)
+	if hasNextLevel() {
+		return servers.PreviousRelease(t), servers.NextLevel(t)
+	}
+	return servers.PreviousRelease(t), binary
 }
 
 // startWith starts a cluster whose nodes run these programs, in turn.
@@ -53,7 +60,7 @@ func workers(t *testing.T, url string, programs ...string) (runs func() int, sto
 	var all []*process
 	for i := range 4 {
 		script := `while [ ! -e $D/stop ]; do "$0" run --backend ` + url +
-			` counter -- sh -c 'echo $LOCKD_TOKEN >> $D/tokens; ` + increment("n") + `' || exit 1; ` +
+			` counter -- sh -c 'echo $LOCKD_TOKEN >> $D/tokens; ` + increment + `' || exit 1; ` +
 			kit.Size("", "sleep 0.2; ") + "done"
 		cmd := exec.Command("sh", "-c", script, programs[i%len(programs)])
 		cmd.Env = append(os.Environ(), "D="+dir)
@@ -74,7 +81,7 @@ func workers(t *testing.T, url string, programs ...string) (runs func() int, sto
 				last = now
 			}
 		}
-		wantNumber(t, filepath.Join(dir, "n"), len(tokens()))
+		checkIncrements(t, filepath.Join(dir, "n"), len(tokens()))
 		t.Logf("%d runs", len(tokens()))
 	}
 }
@@ -106,8 +113,7 @@ func TestRollingUpgrade(t *testing.T) {
 	c := prepareCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
 	c.startWith(first)
 	holder, token, release := c.holdingRun("kept", "30s")
-	url := "lockd://" + c.endpoints()
-	runs, stop := workers(t, url, next, first)
+	runs, stop := workers(t, "lockd://"+c.endpoints(), next, first)
 	for _, program := range []string{next, first, next} {
 		for _, n := range c.nodes {
 			before := runs()
@@ -116,6 +122,20 @@ func TestRollingUpgrade(t *testing.T) {
 				func() bool { return runs() > before+4 })
 		}
 	}
+	if hasNextLevel() {
+		c.finalizeUpgrade(first, next)
+	}
+	stop()
+	if held := c.show("kept").Holders; len(held) != 1 || number(t, held[0].Token) != token {
+		t.Errorf("the lock with token %d: %+v", token, held)
+	}
+	release()
+	holder.assertExit(t, 0)
+}
+
+// finalizeUpgrade checks that the new level needs every node to run next, and then excludes first.
+func (c *cluster) finalizeUpgrade(first, next string) {
+	t, url := c.t, "lockd://"+c.endpoints()
 	if err := useNextLevel(t, url); !strings.Contains(fmt.Sprint(err), "lockd upgrade finalize") {
 		t.Errorf("a feature of the new level, before finalize: %v", err)
 	}
@@ -157,12 +177,6 @@ func TestRollingUpgrade(t *testing.T) {
 		fmt.Sprintf("feature level %d, and this build of lockd only supports level", api.LevelLatest+1)) {
 		t.Errorf("a new node of the first build exits %d:\n%s", code, tail(empty.Stderr.String(), 30))
 	}
-	stop()
-	if held := c.show("kept").Holders; len(held) != 1 || number(t, held[0].Token) != token {
-		t.Errorf("the lock with token %d: %+v", token, held)
-	}
-	release()
-	holder.assertExit(t, 0)
 }
 
 // Two builds form one cluster at the lower level, whichever of them leads, and serve each other's
@@ -207,6 +221,9 @@ func TestRestoreBackupOfOlderBuild(t *testing.T) {
 	if _, token, _ := c.holdingRun("x", "30s"); token <= before {
 		t.Errorf("token %d after %d", token, before)
 	}
+	if !hasNextLevel() {
+		return
+	}
 	require.Error(t, useNextLevel(t, "lockd://"+c.endpoints()), "the restore has finalized the upgrade")
 	mustLockd(t, "upgrade", "finalize", "--endpoints", c.endpoints())
 	require.NoError(t, useNextLevel(t, "lockd://"+c.endpoints()))
@@ -221,6 +238,10 @@ func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
 	kit.Run(t, next, "run", "--backend", url, "x", "--", "true")
 	runs, stop := workers(t, url, next, first)
 	kit.WaitFor(t, "both builds to work", func() bool { return runs() > 20 })
+	if !hasNextLevel() {
+		stop()
+		return
+	}
 	out, err := exec.Command(next, "run", "--backend", url, "next-level", "--", "true").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), level) {
 		t.Errorf("a feature of the new level: %v, want advice to add %s\n%s", err, level, out)

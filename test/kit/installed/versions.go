@@ -22,8 +22,20 @@ func Cached(path ...string) (string, error) {
 
 // Etcd returns the path of the program "etcd" or "etcdctl" in the cache. If it is not there, Etcd
 // returns the bare name, which exec looks up in PATH.
-func Etcd(name string) string {
-	path, err := Cached("etcd", name)
+func Etcd(name string) string { return cachedOrBare(name, "etcd") }
+
+// AnyEtcd is like Etcd, for a test that also works with etcd 3.4. If `.ci/deps etcd` has built
+// nothing, it returns Debian's program, which `.ci/deps system` has unpacked.
+func AnyEtcd(name string) string {
+	if built := Etcd(name); built != name {
+		return built
+	}
+	return cachedOrBare(name, "debian-etcd", "usr", "bin")
+}
+
+// cachedOrBare returns the path of a program in a directory of the cache, or else its name.
+func cachedOrBare(name string, dir ...string) string {
+	path, err := Cached(append(dir, name)...)
 	if err != nil {
 		return name
 	}

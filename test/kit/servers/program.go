@@ -95,7 +95,9 @@ var (
 		if err != nil {
 			return "", err
 		}
-		return buildFrom(source, "lockd-previous", "cmd/lockd")
+		// No other build shares these packages, and optimizing them takes much of the time.
+		const quick = "-gcflags=github.com/lockd-io/lockd/...=-N -l -dwarf=false"
+		return buildFrom(source, "lockd-previous", "cmd/lockd", quick, "-ldflags=-w")
 	})
 )
 
