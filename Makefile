@@ -1,19 +1,22 @@
 # docs/internals/testing.md describes the tiers of tests. .ci/nightly has the slow suites.
 
-GOLANGCI_LINT ?= go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
 GO_TEST ?= go test
 FUZZTIME ?= 1m
+
+# The compiler needs a seventh less CPU time if it collects garbage only at 2 GiB, which few
+# packages reach. Its output is the same, so other go commands share the build cache with these.
+export GOFLAGS := '-toolexec=env GOGC=off GOMEMLIMIT=2GiB' $(shell go env GOFLAGS)
 
 # Most tests wait, so more of them run at a time than there are CPUs. make lint runs go vet.
 TESTFLAGS := -vet=off -p=4 -parallel=8
 ADAPTERS := lockapi/otellockd lockapi/manager/prometheus
-FSM := ./fsm ./fsm/api
-CORE := ./cluster ./lockapi/plumbing/session ./lockapi
-UNGATED = $(filter-out $(FSM) $(CORE),$(patsubst github.com/lockd-io/lockd%,.%,$(shell go list ./...)))
+PACKAGES = $(patsubst github.com/lockd-io/lockd%,.%,$(shell go list ./...))
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... \
-	./test/backendtest ./test/kit/... ./test/scenarios ./jepsen/workload
+	./test/backendtest ./test/kit/... ./jepsen/workload
 # Each history of the simulation runs on one goroutine.
-RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)
+RACED = $$(.ci/concurrent $(CONCURRENT) | grep -v /internal/sim$$)
+# A race report needs no debug information.
+RACE := -race -gcflags=all=-dwarf=false
 # The previous release's source comes from the git history, unless TEST_PREVIOUS has it.
 PREVIOUS = $(if $(TEST_PREVIOUS),,needs-clone)
 
@@ -31,8 +34,6 @@ install: ## install both programs in Go's bin directory
 	go install ./cmd/lockd ./cmd/lockd-jepsen
 
 test test-full test-race test-redis test-system coverage: export TEST_LOCKD = $(CURDIR)/bin/lockd
-# The linter's cache has absolute paths, so another checkout's results would escape the exclusions.
-lint lint-adapters: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
 
 test: ## unit and in-process tests; needs no root and no other servers
 	@.ci/build ./cmd/lockd
@@ -43,25 +44,22 @@ test: ## unit and in-process tests; needs no root and no other servers
 	@node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' 2>/dev/null || \
 		echo 'WARNING: THE JAVASCRIPT CLIENT WAS NOT TESTED: install Node.js 20 or later'
 
-test-full: build ## what make test skips or scales down, and the coverage gate for the core packages
-	$(GO_TEST) $(TESTFLAGS) -coverprofile=bin/fsm.out -coverpkg=./fsm,./fsm/api,./fsm/internal/jobs $(FSM) $(ARGS)
-	$(GO_TEST) $(TESTFLAGS) -coverprofile=bin/core.out $(CORE) $(ARGS)
-	@sized=$$(go run ./tools/fullsize $(UNGATED)) && $(GO_TEST) $(TESTFLAGS) $$sized $(ARGS)
-	for adapter in $(ADAPTERS); do go test -C $$adapter || exit; done
-	.ci/coverage-gate bin/fsm.out bin/core.out
+test-full: build ## what make test skips or scales down
+	@rest=$$(go run ./tools/fullsize $(PACKAGES)) && $(GO_TEST) $(TESTFLAGS) $$rest $(ARGS)
+	for adapter in $(ADAPTERS); do go test -C $$adapter -vet=off || exit; done
 
-coverage: build ## print the statement coverage of the product's Go code; ARGS=-short is faster
+coverage: build ## the statement coverage of the product's Go code, at least 80 %; ARGS=-short is make test's
 	@.ci/coverage $(TESTFLAGS) $(ARGS)
 
 # By default, the race detector sleeps for a second whenever a process exits.
 test-race: export GORACE = atexit_sleep_ms=10 suppressions=$(CURDIR)/.ci/races
 test-race: build ## the concurrent packages under the race detector; needs a C compiler
-	CGO_ENABLED=1 $(GO_TEST) -race -vet=off -run=Beside ./fsm $(ARGS)
-	CGO_ENABLED=1 $(GO_TEST) -race -vet=off -p=3 -parallel=6 -timeout=30m $(RACED) $(ARGS)
+	CGO_ENABLED=1 $(GO_TEST) $(RACE) -vet=off -run=Beside ./fsm $(ARGS)
+	CGO_ENABLED=1 $(GO_TEST) $(RACE) -vet=off -p=3 -parallel=6 -timeout=30m $(RACED) $(ARGS)
 
 # Only compiles, so that CI can do that while other tests wait.
 compile-race:
-	CGO_ENABLED=1 go list -race -test -deps -export ./fsm $(RACED) >/dev/null
+	CGO_ENABLED=1 go list $(RACE) -test -deps -export ./fsm $(RACED) >/dev/null
 
 test-upgrade: $(PREVIOUS) ## compare the state machine with the previous release's, and test levels; needs git history
 	$(GO_TEST) -tags=previous -vet=off -count=1 -timeout=30m -run=TestPreviousRelease ./fsm $(ARGS)
@@ -71,14 +69,14 @@ test-upgrade: $(PREVIOUS) ## compare the state machine with the previous release
 
 # Their parallel tests wait for leases to end.
 test-redis: build ## the Redis backend, mirror and protocol, with a real redis-server (make deps)
-	$(GO_TEST) -tags=external -vet=off -count=1 -parallel=32 ./lockapi/redis ./transport/serving/mirror \
-		./test/external/differential $(ARGS)
+	@rest=$$(go run ./tools/fullsize -tags=external ./lockapi/redis ./transport/serving/mirror \
+		./test/external/differential) && $(GO_TEST) -tags=external -vet=off -count=1 -parallel=32 $$rest $(ARGS)
 
 # ARGS can select tests that need no history.
 test-system: $(if $(ARGS),,$(PREVIOUS)) build ## real processes under upgrades, kills, pauses and partitions (root; make deps)
-	$(GO_TEST) -tags=root -vet=off -count=1 -parallel=8 -timeout=40m \
-		./test/system ./test/kit/netns ./test/kit/volume ./jepsen/internal/blackbox $(ARGS)
-	$(GO_TEST) -tags=root -vet=off -count=1 -run=Container ./lockapi/local
+	@rest=$$(go run ./tools/fullsize -tags=root ./test/system ./test/kit/netns ./test/kit/volume \
+		./jepsen/internal/blackbox ./lockapi/local) && \
+		$(GO_TEST) -tags=root -vet=off -count=1 -parallel=8 -timeout=40m $$rest $(ARGS)
 
 jepsen: build ## lockd-jepsen run: check histories under real faults, as in ARGS='--workload fleet --time 1m'
 	bin/lockd-jepsen run $(ARGS)
@@ -102,10 +100,10 @@ nightly: $(if $(ARGS),,needs-clone) ## all suites that are too slow for .ci/run 
 
 lint: lint-adapters ## run the linters for Go, Python and JavaScript
 	.ci/clients lint
-	$(GOLANGCI_LINT) run
+	.ci/golangci-lint run
 
 lint-adapters:
-	for adapter in $(ADAPTERS); do (cd $$adapter && $(GOLANGCI_LINT) run) || exit; done
+	for adapter in $(ADAPTERS); do (cd $$adapter && $(CURDIR)/.ci/golangci-lint run) || exit; done
 
 apidiff: ## check that no stable name has changed; ARGS=-rewrite lists new ones in test/stable
 	.ci/apidiff $(ARGS)

@@ -16,7 +16,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 )
 
-var programsOfLocks = flag.Int("programs-of-locks", 0, "how many random programs the tests of deadlocks run; 0 is a few")
+var programsOfLocks = flag.Int("programs-of-locks", 0, "the number of random programs with deadlocks; 0 is a few")
 
 func programCount() int { return cmp.Or(*programsOfLocks, kit.Size(200, 50)) }
 

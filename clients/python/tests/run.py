@@ -1,4 +1,4 @@
-"""Runs test files together, each in a process of its own: python3 run.py test_*.py
+"""Runs the test files that its arguments name together, each in a process of its own.
 
 Importing takes longer than most files' tests, so the processes are forks of one that has done it.
 With TEST_SIZED_ONLY, they run only the tests that TEST_SHORT skips or scales down.
