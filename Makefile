@@ -2,21 +2,17 @@
 
 GO_TEST ?= go test
 FUZZTIME ?= 1m
-
-# The compiler needs a seventh less CPU time if it collects garbage only at 2 GiB, which few
-# packages reach. Its output is the same, so other go commands share the build cache with these.
-export GOFLAGS := '-toolexec=env GOGC=off GOMEMLIMIT=2GiB' $(shell go env GOFLAGS)
+export GOFLAGS := $(shell .ci/goflags)
 
 # Most tests wait, so more of them run at a time than there are CPUs. make lint runs go vet.
 TESTFLAGS := -vet=off -p=4 -parallel=8
+IF_TESTED := '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}'
 ADAPTERS := lockapi/otellockd lockapi/manager/prometheus
 PACKAGES = $(patsubst github.com/lockd-io/lockd%,.%,$(shell go list ./...))
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... \
 	./test/backendtest ./test/kit/... ./jepsen/workload
-# Each history of the simulation runs on one goroutine.
-RACED = $$(.ci/concurrent $(CONCURRENT) | grep -v /internal/sim$$)
-# A race report needs no debug information.
-RACE := -race -gcflags=all=-dwarf=false
+# Each history of a simulation runs on one goroutine. The fleet's tests run the real autopilot.
+RACED = $$(.ci/concurrent $(CONCURRENT) | grep -vE '/(sim|autopilot)$$')
 # The previous release's source comes from the git history, unless TEST_PREVIOUS has it.
 PREVIOUS = $(if $(TEST_PREVIOUS),,needs-clone)
 
@@ -37,7 +33,7 @@ test test-full test-race test-redis test-system coverage: export TEST_LOCKD = $(
 
 test: ## unit and in-process tests; needs no root and no other servers
 	@.ci/build ./cmd/lockd
-	$(GO_TEST) -short $(TESTFLAGS) ./... $(ARGS)
+	$(GO_TEST) -short $(TESTFLAGS) $$(go list -f $(IF_TESTED) ./...) $(ARGS)
 	@test "$$(uname)" = Linux || echo 'WARNING: THE PYTHON AND JAVASCRIPT CLIENTS ARE TESTED ONLY ON LINUX'
 	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null || \
 		echo 'WARNING: THE PYTHON CLIENT WAS NOT TESTED: install Python 3.9 or later'
@@ -54,12 +50,12 @@ coverage: build ## the statement coverage of the product's Go code, at least 80 
 # By default, the race detector sleeps for a second whenever a process exits.
 test-race: export GORACE = atexit_sleep_ms=10 suppressions=$(CURDIR)/.ci/races
 test-race: build ## the concurrent packages under the race detector; needs a C compiler
-	CGO_ENABLED=1 $(GO_TEST) $(RACE) -vet=off -run=Beside ./fsm $(ARGS)
-	CGO_ENABLED=1 $(GO_TEST) $(RACE) -vet=off -p=3 -parallel=6 -timeout=30m $(RACED) $(ARGS)
+	CGO_ENABLED=1 $(GO_TEST) -race -vet=off -run=Beside ./fsm $(ARGS)
+	CGO_ENABLED=1 $(GO_TEST) -race -vet=off -p=3 -parallel=6 -timeout=30m $(RACED) $(ARGS)
 
 # Only compiles, so that CI can do that while other tests wait.
 compile-race:
-	CGO_ENABLED=1 go list $(RACE) -test -deps -export ./fsm $(RACED) >/dev/null
+	CGO_ENABLED=1 go list -race -test -deps -export ./fsm $(RACED) >/dev/null
 
 test-upgrade: $(PREVIOUS) ## compare the state machine with the previous release's, and test levels; needs git history
 	$(GO_TEST) -tags=previous -vet=off -count=1 -timeout=30m -run=TestPreviousRelease ./fsm $(ARGS)
@@ -72,7 +68,7 @@ test-redis: build ## the Redis backend, mirror and protocol, with a real redis-s
 	@rest=$$(go run ./tools/fullsize -tags=external ./lockapi/redis ./transport/serving/mirror \
 		./test/external/differential) && $(GO_TEST) -tags=external -vet=off -count=1 -parallel=32 $$rest $(ARGS)
 
-# ARGS can select tests that need no history.
+# ARGS can select tests that need no history, as -short does.
 test-system: $(if $(ARGS),,$(PREVIOUS)) build ## real processes under upgrades, kills, pauses and partitions (root; make deps)
 	@rest=$$(go run ./tools/fullsize -tags=root ./test/system ./test/kit/netns ./test/kit/volume \
 		./jepsen/internal/blackbox ./lockapi/local) && \
@@ -118,9 +114,10 @@ docs: ## build the documentation's site in bin/site, and check its links; needs 
 proto: ## regenerate the protobuf code
 	go generate ./...
 
-deps: ## install what test-redis, test-system, jepsen, spec and release need (Debian)
+deps: ## install what test-redis, test-system, jepsen, spec and all nightly groups need (Debian)
 	.ci/deps system
 	.ci/deps spin
+	.ci/deps debian-etcd
 	.ci/deps etcd
 
 package: needs-clone ## package both programs for this host in bin/package

@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
@@ -146,10 +147,10 @@ func testChaos(t *testing.T) {
 	for i := range 6 {
 		s := &chaosClient{testSession: w.open(w.leader(), 5*time.Minute), random: rand.New(rand.NewPCG(seed, uint64(i)))}
 		all = append(all, s)
-		clients.Go(func() { s.run(80, log) })
+		clients.Go(func() { s.run(kit.Size(80, 30), log) })
 	}
 	random := rand.New(rand.NewPCG(seed, 99))
-	for range 12 {
+	for range kit.Size(12, 5) {
 		w.injectFault(random)
 	}
 	clients.Wait()

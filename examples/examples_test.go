@@ -206,7 +206,7 @@ func wantFile(t *testing.T, path, want string) {
 }
 
 // README.md lists every example, with a command that also appears in the program's comment.
-func TestReadme(t *testing.T) {
+func TestReadmeListsEveryExample(t *testing.T) {
 	table := markdown.Read(t, "README.md").Rows("goal", "program", "try it")
 	programs, err := filepath.Glob("*/main.go")
 	if err != nil || len(programs) == 0 {

@@ -15,7 +15,10 @@ import (
 )
 
 // The conformance cases fleet-jobs and fleet-tick read messages, so they do not apply to Go.
-func TestJobsAcrossFullRestarts(t *testing.T) { bubble.Test(t, testJobsAcrossFullRestarts) }
+func TestJobsAcrossFullRestarts(t *testing.T) {
+	kit.Large(t)
+	bubble.Test(t, testJobsAcrossFullRestarts)
+}
 
 func testJobsAcrossFullRestarts(t *testing.T) {
 	f := newTestFleet(t, nil)

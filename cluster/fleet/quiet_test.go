@@ -4,12 +4,16 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // Warnings and errors alert an operator, so a fleet in which nothing fails must log none: not when
 // it starts, nor when replicas join and leave it as voters, standbys and spares.
-func TestHealthyFleetLogsNoWarning(t *testing.T) { bubble.Test(t, testHealthyFleetLogsNoWarning) }
+func TestHealthyFleetLogsNoWarning(t *testing.T) {
+	kit.Large(t)
+	bubble.Test(t, testHealthyFleetLogsNoWarning)
+}
 
 func testHealthyFleetLogsNoWarning(t *testing.T) {
 	f := newTestFleet(t, nil)

@@ -26,6 +26,7 @@ func (f *testFleet) declareLost(r *testReplica) (cluster string) {
 //
 //fault:old-log-outlasts-restore
 func TestSecondLossKeepsTheRestoredLog(t *testing.T) {
+	kit.Large(t)
 	bubble.Test(t, testSecondLossKeepsTheRestoredLog)
 }
 
@@ -91,7 +92,10 @@ func testSurvivorKeepsItsDirectory(t *testing.T) {
 }
 
 // The first replacement remembers the lost cluster, but cannot pass that on.
-func TestReplacingEveryReplicaTwice(t *testing.T) { bubble.Test(t, testReplacingEveryReplicaTwice) }
+func TestReplacingEveryReplicaTwice(t *testing.T) {
+	kit.Large(t)
+	bubble.Test(t, testReplacingEveryReplicaTwice)
+}
 
 func testReplacingEveryReplicaTwice(t *testing.T) {
 	f := newTestFleet(t, nil)

@@ -64,6 +64,7 @@ func testRollingDeployment(t *testing.T) {
 
 // A leader that tried to add a replica that has exited would take no other step for seconds.
 func TestLeaderKnowsThatSpareHasLeft(t *testing.T) {
+	kit.Large(t)
 	bubble.Test(t, testLeaderKnowsThatSpareHasLeft)
 }
 
@@ -125,7 +126,10 @@ func testCrashedVotersAreReplaced(t *testing.T) {
 }
 
 // A replica that keeps its disk resumes its role, or starts over if it has been replaced.
-func TestRestartOnItsDirectory(t *testing.T) { bubble.Test(t, testRestartOnItsDirectory) }
+func TestRestartOnItsDirectory(t *testing.T) {
+	kit.Large(t)
+	bubble.Test(t, testRestartOnItsDirectory)
+}
 
 func testRestartOnItsDirectory(t *testing.T) {
 	f := newTestFleet(t, withoutLeaveOnClose)
@@ -147,7 +151,10 @@ func testRestartOnItsDirectory(t *testing.T) {
 	f.token(all[3])
 }
 
-func TestVotersSpreadOverZones(t *testing.T) { bubble.Test(t, testVotersSpreadOverZones) }
+func TestVotersSpreadOverZones(t *testing.T) {
+	kit.Large(t)
+	bubble.Test(t, testVotersSpreadOverZones)
+}
 
 func testVotersSpreadOverZones(t *testing.T) {
 	zone := "a"

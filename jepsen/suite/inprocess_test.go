@@ -18,10 +18,15 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 )
 
-// checkBackends checks that the histories of a load pass. A busy host gets less done, so it repeats
-// the load until it has seen every kind of result.
-func checkBackends(t *testing.T, backends ...backend.Backend) {
-	t.Helper()
+// The histories of a load pass. A busy host gets less done, so the load repeats until it has had
+// every kind of result.
+func TestMemoryBackend(t *testing.T) {
+	kit.Large(t)
+	b := mem.New()
+	defer b.Close()
+	other := b.Another()
+	defer other.Close()
+	backends := []backend.Backend{b, other}
 	w := inProcess(t, func(ctx context.Context, r *Run) (*jepsen.Result, error) {
 		return jepsen.RunLoad(ctx, &workload.Load{
 			Seed: r.Seed, Clients: 8, Time: r.Time, Backends: backends, Pinned: len(backends),
@@ -42,15 +47,6 @@ func checkBackends(t *testing.T, backends ...backend.Backend) {
 		}
 		assert.GreaterOrEqual(t, outcome.Witnessed, answered/2, "operations with a position")
 	}
-}
-
-func TestMemory(t *testing.T) {
-	kit.Large(t)
-	b := mem.New()
-	defer b.Close()
-	other := b.Another()
-	defer other.Close()
-	checkBackends(t, b, other)
 }
 
 // Applications rely on the local leases of the Go client.

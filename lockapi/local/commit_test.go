@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // The entry that closes a dead process's session fits, however often that process has waited and
@@ -52,6 +53,7 @@ func TestInspectAfterADeath(t *testing.T) {
 // much of an entry's budget. All complete, over several entries, and another process reaches the
 // same state.
 func TestExpensiveCommands(t *testing.T) {
+	kit.Large(t)
 	const readers = 300
 	dir := t.TempDir()
 	b, other := mustOpen(t, dir), mustOpen(t, dir)

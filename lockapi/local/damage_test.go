@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // logOf returns the only log of a directory.
@@ -97,6 +98,7 @@ func parseLog(log []byte) (records []int, unused map[int]bool) {
 // Another program has modified a log. A process that must read it either fails or sees the lock as
 // held, never as free. A process that has already read it continues, and its next log is intact.
 func TestDamagedLog(t *testing.T) {
+	kit.Large(t)
 	dir := t.TempDir()
 	b := open(t, dir)
 	kept := hold(t, b, "kept")

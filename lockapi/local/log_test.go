@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // cycle has b acquire and release a lock through a session, n times.
@@ -39,6 +40,7 @@ func cycle(tb testing.TB, b *local.Backend, n int, nonce uint64) (last api.Token
 // TestLogsAreReplaced: a process that slept through several logs knows what is held, and so does
 // one that opens the directory only then. Only the current log remains.
 func TestLogsAreReplaced(t *testing.T) {
+	kit.Large(t)
 	dir := t.TempDir()
 	one, two := open(t, dir), open(t, dir)
 	held, err := lockapi.New(two, lockapi.Options{})

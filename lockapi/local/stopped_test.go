@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/local"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/pause"
 )
 
@@ -56,6 +57,7 @@ func stopWhileItCompacts(t *testing.T, c *exec.Cmd, b *local.Backend, dir string
 // Other processes continue and replace the log several times. When the paused process resumes, it
 // still holds its lock, and its own log is discarded.
 func TestStoppedWhileItCompacts(t *testing.T) {
+	kit.Large(t)
 	dir := t.TempDir()
 	b := open(t, dir)
 	client, err := lockapi.New(b, lockapi.Options{})

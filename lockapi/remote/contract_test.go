@@ -13,11 +13,20 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/backendtest"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 )
 
 // TestContract runs the tests of the Backend contract against a real cluster of three nodes.
-func TestContract(t *testing.T) {
+func TestContract(t *testing.T) { checkContract(t, remote.Options{}) }
+
+// Most connections are then to a follower.
+func TestContractWithSpread(t *testing.T) {
+	kit.Large(t)
+	checkContract(t, remote.Options{Spread: true})
+}
+
+func checkContract(t *testing.T, options remote.Options) {
 	t.Parallel()
 	addresses := porttest.Addresses(t, 3)
 	var servers []*server.Server
@@ -35,7 +44,7 @@ func TestContract(t *testing.T) {
 		require.NoError(t, s.Node().WaitHealthy(t.Context()))
 	}
 	backendtest.Run(t, func(t *testing.T) backend.Backend {
-		b, err := remote.Open(addresses, remote.Options{})
+		b, err := remote.Open(addresses, options)
 		require.NoError(t, err)
 		t.Cleanup(func() { b.Close() })
 		return b

@@ -7,9 +7,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/porttest"
@@ -41,6 +43,33 @@ func (c *cluster) awaitVoters() (s admin.Status) {
 		return query(&s, "status", "--endpoints", c.endpoints()) == nil && len(s.Nodes) == 3 && s.Fleet.Tolerates == 1
 	})
 	return s
+}
+
+// Every node is replaced by one with a new ID, address and disk, without an operator. A client
+// keeps its lock throughout.
+func TestFleetRollingReplacement(t *testing.T) {
+	t.Parallel()
+	c := startFleet(t, "--leave-on-close")
+	id := c.awaitVoters().ClusterID
+	client := c.client(t, lockapi.Options{TTL: time.Minute})
+	held, err := client.Mutex("held").Acquire(t.Context())
+	require.NoError(t, err)
+	last := held.Token
+	for i := range 3 {
+		address := porttest.Address(t)
+		next := c.replica(fmt.Sprint("n", i+4), address, c.endpoints()+","+address, "--leave-on-close")
+		next.start()
+		c.nodes[i].terminate()
+		c.nodes[i] = next
+		require.Equal(t, id, c.awaitVoters().ClusterID, "the cluster was replaced")
+		grant, err := client.Mutex("other").Acquire(t.Context())
+		require.NoError(t, err)
+		require.Greater(t, grant.Token, last, "the token did not rise")
+		require.NoError(t, grant.Release(t.Context()))
+		last = grant.Token
+	}
+	require.NoError(t, held.Store(t.Context(), "still held"))
+	mustLockd(t, "doctor", "--endpoints", c.endpoints())
 }
 
 // lockd fleet recover refuses until quorum is lost. The survivor then forms a new cluster with the

@@ -3,8 +3,11 @@
 package system
 
 import (
+	"fmt"
 	"net"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -40,4 +43,37 @@ func TestChainOfSeedsAfterMove(t *testing.T) {
 	c.bootAll()
 	c.awaitAddresses("--fleet-key-file", key)
 	t.Logf("recovered in %v", time.Since(began).Round(10*time.Millisecond))
+}
+
+// All nodes join through n1, which loses its disk. With two new nodes, it could form a cluster.
+func TestWipedSeedAndNewNodesWait(t *testing.T) {
+	t.Parallel()
+	c := prepareCluster(t)
+	seed := c.nodes[0]
+	for _, n := range c.nodes {
+		n.SetFlag("--join", seed.Address)
+	}
+	c.start()
+	await := func(command, want string) {
+		poll(t, want, func() bool {
+			p := startIn(t, nil, command, "--endpoints", c.nodes[1].Address)
+			p.wait(t)
+			return strings.Contains(p.Stdout.String(), want)
+		})
+	}
+	await("doctor", "join has no entry")
+
+	seed.Kill()
+	require.NoError(t, os.RemoveAll(seed.DataDir()))
+	seed.boot()
+	await("members", "lockd members replace n1 n1 "+seed.Address)
+	for _, id := range []string{"n4", "n5"} {
+		n := c.prepare(id)
+		n.SetFlag("--join", seed.Address)
+		n.SetFlag("--bootstrap-expect", "3")
+		n.boot()
+		await("members", fmt.Sprintf("lockd members add %s %s", id, n.Address))
+	}
+	c.members("replace", "n1", "n1", seed.Address)
+	c.awaitAddresses()
 }

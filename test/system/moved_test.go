@@ -84,12 +84,6 @@ func TestUndeclaredMoveIsRefused(t *testing.T) {
 	token(t, n.Address)
 }
 
-// etcFiles writes a file in /etc for all hosts.
-func (w *network) etcFiles(name, text string) {
-	w.t.Helper()
-	writeFile(w.t, filepath.Join(w.etc, name), text)
-}
-
 // startIn starts lockd behind a command prefix, which can select a host.
 func startIn(t *testing.T, prefix []string, args ...string) *process {
 	t.Helper()

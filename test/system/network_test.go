@@ -4,6 +4,7 @@ package system
 
 import (
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -46,4 +47,10 @@ func (w *network) rules(i int, text string) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		w.t.Fatalf("nft: %v\n%s", err, out)
 	}
+}
+
+// etcFiles writes a file in /etc for all hosts.
+func (w *network) etcFiles(name, text string) {
+	w.t.Helper()
+	writeFile(w.t, filepath.Join(w.etc, name), text)
 }

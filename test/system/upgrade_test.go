@@ -20,18 +20,12 @@ import (
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
-// These tests upgrade from the previous release to this tree.
+// These tests upgrade from the previous release to this tree, with one more feature level.
 
-// hasNextLevel reports whether this tree gets one more feature level, which the tests can finalize.
-// That takes another complete build. Under -short, `make test-upgrade` finalizes in one process.
-func hasNextLevel() bool { return !testing.Short() }
-
-// builds returns the two programs.
+// builds returns the two programs. Each takes a complete build.
 func builds(t *testing.T) (previous, next string) {
-	if hasNextLevel() {
-		return servers.PreviousRelease(t), servers.NextLevel(t)
-	}
-	return servers.PreviousRelease(t), binary
+	kit.Large(t)
+	return servers.PreviousRelease(t), servers.NextLevel(t)
 }
 
 // startWith starts a cluster whose nodes run these programs, in turn.
@@ -60,8 +54,7 @@ func workers(t *testing.T, url string, programs ...string) (runs func() int, sto
 	var all []*process
 	for i := range 4 {
 		script := `while [ ! -e $D/stop ]; do "$0" run --backend ` + url +
-			` counter -- sh -c 'echo $LOCKD_TOKEN >> $D/tokens; ` + increment + `' || exit 1; ` +
-			kit.Size("", "sleep 0.2; ") + "done"
+			` counter -- sh -c 'echo $LOCKD_TOKEN >> $D/tokens; ` + increment + `' || exit 1; done`
 		cmd := exec.Command("sh", "-c", script, programs[i%len(programs)])
 		cmd.Env = append(os.Environ(), "D="+dir)
 		all = append(all, start(t, cmd))
@@ -113,7 +106,8 @@ func TestRollingUpgrade(t *testing.T) {
 	c := prepareCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
 	c.startWith(first)
 	holder, token, release := c.holdingRun("kept", "30s")
-	runs, stop := workers(t, "lockd://"+c.endpoints(), next, first)
+	url := "lockd://" + c.endpoints()
+	runs, stop := workers(t, url, next, first)
 	for _, program := range []string{next, first, next} {
 		for _, n := range c.nodes {
 			before := runs()
@@ -122,20 +116,6 @@ func TestRollingUpgrade(t *testing.T) {
 				func() bool { return runs() > before+4 })
 		}
 	}
-	if hasNextLevel() {
-		c.finalizeUpgrade(first, next)
-	}
-	stop()
-	if held := c.show("kept").Holders; len(held) != 1 || number(t, held[0].Token) != token {
-		t.Errorf("the lock with token %d: %+v", token, held)
-	}
-	release()
-	holder.assertExit(t, 0)
-}
-
-// finalizeUpgrade checks that the new level needs every node to run next, and then excludes first.
-func (c *cluster) finalizeUpgrade(first, next string) {
-	t, url := c.t, "lockd://"+c.endpoints()
 	if err := useNextLevel(t, url); !strings.Contains(fmt.Sprint(err), "lockd upgrade finalize") {
 		t.Errorf("a feature of the new level, before finalize: %v", err)
 	}
@@ -177,6 +157,12 @@ func (c *cluster) finalizeUpgrade(first, next string) {
 		fmt.Sprintf("feature level %d, and this build of lockd only supports level", api.LevelLatest+1)) {
 		t.Errorf("a new node of the first build exits %d:\n%s", code, tail(empty.Stderr.String(), 30))
 	}
+	stop()
+	if held := c.show("kept").Holders; len(held) != 1 || number(t, held[0].Token) != token {
+		t.Errorf("the lock with token %d: %+v", token, held)
+	}
+	release()
+	holder.assertExit(t, 0)
 }
 
 // Two builds form one cluster at the lower level, whichever of them leads, and serve each other's
@@ -221,9 +207,6 @@ func TestRestoreBackupOfOlderBuild(t *testing.T) {
 	if _, token, _ := c.holdingRun("x", "30s"); token <= before {
 		t.Errorf("token %d after %d", token, before)
 	}
-	if !hasNextLevel() {
-		return
-	}
 	require.Error(t, useNextLevel(t, "lockd://"+c.endpoints()), "the restore has finalized the upgrade")
 	mustLockd(t, "upgrade", "finalize", "--endpoints", c.endpoints())
 	require.NoError(t, useNextLevel(t, "lockd://"+c.endpoints()))
@@ -238,10 +221,6 @@ func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
 	kit.Run(t, next, "run", "--backend", url, "x", "--", "true")
 	runs, stop := workers(t, url, next, first)
 	kit.WaitFor(t, "both builds to work", func() bool { return runs() > 20 })
-	if !hasNextLevel() {
-		stop()
-		return
-	}
 	out, err := exec.Command(next, "run", "--backend", url, "next-level", "--", "true").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), level) {
 		t.Errorf("a feature of the new level: %v, want advice to add %s\n%s", err, level, out)

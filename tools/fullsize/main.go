@@ -36,20 +36,38 @@ func main() {
 // arguments returns the arguments of one go test command, which runs the packages in parallel.
 func arguments(dirs []string, find func(dir string) (tests []string, err error)) ([]string, error) {
 	var tests, selected []string
+	others := map[string]string{} // a directory, for each name of a test that it must not run again
 	for _, dir := range dirs {
 		found, err := find(dir)
 		if err != nil {
 			return nil, err
 		}
-		if len(found) > 0 {
-			tests = append(tests, found...)
-			selected = append(selected, dir)
+		if len(found) == 0 {
+			continue
+		}
+		tests = append(tests, found...)
+		selected = append(selected, dir)
+		all, err := untaggedTests(dir)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range all {
+			if !slices.Contains(found, name) {
+				others[name] = dir
+			}
 		}
 	}
 	if len(tests) == 0 {
 		return nil, errors.New("make test runs every test in these directories")
 	}
-	slices.Sort(tests)
-	run := "-run=^(" + strings.Join(slices.Compact(tests), "|") + ")$"
-	return append([]string{run}, selected...), nil
+	tests = slices.Compact(slices.Sorted(slices.Values(tests)))
+	var clashes []error
+	for _, name := range tests {
+		if dir, clash := others[name]; clash {
+			clashes = append(clashes, fmt.Errorf("%s: %s would run again, with its namesake in another package: "+
+				"rename one of them", dir, name))
+		}
+	}
+	run := "-run=^(" + strings.Join(tests, "|") + ")$"
+	return append([]string{run}, selected...), errors.Join(clashes...)
 }

@@ -46,6 +46,16 @@ func TestSelectsWhatNeedsATag(t *testing.T) {
 	require.Equal(t, []string{"TestAsRoot"}, got)
 }
 
+// All packages share one -run flag.
+func TestRejectsNamesakeThatWouldRunAgain(t *testing.T) {
+	a := writePackage(t, "a_test.go", "package a\nfunc TestChaos(t *testing.T) { kit.Large(t) }")
+	b := writePackage(t, "b_test.go", `package b
+		func TestChaos(t *testing.T) {}
+		func TestLarge(t *testing.T) { kit.Large(t) }`)
+	_, err := arguments([]string{a, b}, sizedTests)
+	require.ErrorContains(t, err, b+": TestChaos would run again")
+}
+
 func TestRejectsMainThatDependsOnShort(t *testing.T) {
 	dir := writePackage(t, "a_test.go", "package a\nfunc TestMain(m *testing.M) { isShort = testing.Short() }")
 	_, err := sizedTests(dir)

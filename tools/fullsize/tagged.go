@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"go/build"
 	"maps"
 	"slices"
@@ -24,7 +25,23 @@ func taggedTests(dir string, tags []string) ([]string, error) {
 			added = append(added, file)
 		}
 	}
-	declared, err := readMentions(dir, added)
+	return testsIn(dir, added)
+}
+
+// untaggedTests returns the tests that a package has without build tags.
+func untaggedTests(dir string) ([]string, error) {
+	pkg, err := build.ImportDir(dir, 0)
+	if errors.As(err, new(*build.NoGoError)) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return testsIn(dir, slices.Concat(pkg.TestGoFiles, pkg.XTestGoFiles))
+}
+
+func testsIn(dir string, files []string) ([]string, error) {
+	declared, err := readMentions(dir, files)
 	if err != nil {
 		return nil, err
 	}

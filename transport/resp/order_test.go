@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // A command with undeclared keys is ordered after all earlier commands of its connection.
@@ -165,6 +166,7 @@ func TestTooLongBehindSlowCommand(t *testing.T) {
 // Commands behind a blocking one run after it, as in Redis. Writes that have expired by then do not
 // run, and nothing runs if the client disconnects first.
 func TestBehindWait(t *testing.T) {
+	kit.Large(t)
 	for _, gone := range []bool{false, true} {
 		t.Run(fmt.Sprint("gone=", gone), func(t *testing.T) {
 			inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {

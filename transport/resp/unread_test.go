@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -26,7 +27,8 @@ func (s *server) unread() (replies, size int) {
 }
 
 // A client that reads nothing gets few replies, however large they are.
-func TestUnreadReplies(t *testing.T) {
+func TestUnreadRepliesAreBounded(t *testing.T) {
+	kit.Large(t)
 	mget := "MGET" + strings.Repeat(" KEY", 30) + "\r\n"
 	const quota = 8 << 20
 	for _, c := range []struct {

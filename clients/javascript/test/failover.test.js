@@ -8,6 +8,7 @@ import {
   large,
   post,
   short,
+  sized,
   show,
   startNodes,
   startProxy,
@@ -19,7 +20,7 @@ const nodes = await startNodes(Array.from({ length: short ? 1 : 3 }, freeAddress
 const endpoints = nodes.map(node => node.address);
 const { address } = nodes.at(-1);
 
-test('a waiter continues in a new session when its own ends', async t => {
+test('a waiter continues in a new session when its own ends', sized, async t => {
   const holder = await clientFor(t, address).lock('expiry').acquire();
   const waiting = clientFor(t, address).lock('expiry').acquire({ timeout: 600_000 });
   const session = async () => (await show(address, 'expiry')).waiters[0]?.session;
@@ -30,7 +31,7 @@ test('a waiter continues in a new session when its own ends', async t => {
   await waiting;
 });
 
-test('a request whose response is lost executes once', async t => {
+test('a request whose response is lost executes once', sized, async t => {
   const proxy = await startProxy(address);
   const semaphore = clientFor(t, proxy.address).semaphore('once', 5);
   await semaphore.isLocked();
@@ -43,7 +44,7 @@ test('a request whose response is lost executes once', async t => {
   assert.equal(await semaphore.isLocked(), false);
 });
 
-test('a timeout without a response is not NotAcquired, and the acquire is abandoned', async t => {
+test('a timeout without a response is not NotAcquired, and the acquire is abandoned', sized, async t => {
   const proxy = await startProxy(address);
   const lock = clientFor(t, proxy.address).lock('unknown');
   await lock.isLocked();
@@ -54,7 +55,7 @@ test('a timeout without a response is not NotAcquired, and the acquire is abando
   await clientFor(t, address).lock('unknown').acquire();
 });
 
-test('after the timeout, a release continues in the background and an acquire keeps waiting', async t => {
+test('after the timeout, a release continues in the background and an acquire keeps waiting', sized, async t => {
   let down = false;
   const proxy = await startProxy(address, text => (down ? '' : text));
   const client = clientFor(t, proxy.address, { timeout: 300 });

@@ -1,3 +1,7 @@
+//go:build !race
+
+// Nothing here is concurrent, and the race detector would make it slow.
+
 package spec
 
 import (

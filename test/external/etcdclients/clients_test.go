@@ -113,7 +113,7 @@ func etcdctl(binary string) func(string, string, ...string) []string {
 func TestClients(t *testing.T) {
 	all := clients(t)
 	t.Run("etcd 3.4", func(t *testing.T) {
-		try(t, all, target{Cluster: startEtcd(t, cached(t, "etcd-server", "usr", "bin", "etcd")), name: "etcd 3.4"})
+		try(t, all, target{Cluster: startEtcd(t, cached(t, "debian-etcd", "usr", "bin", "etcd")), name: "etcd 3.4"})
 	})
 	t.Run("etcd 3.7", func(t *testing.T) {
 		try(t, all, target{Cluster: startEtcd(t, cached(t, "etcd", "etcd")), name: "etcd 3.7"})

@@ -14,7 +14,7 @@ import (
 )
 
 // cached returns the path of a program installed by .ci/deps clients: etcd 3.7 in etcd, or
-// Debian's server in etcd-server.
+// Debian's server in debian-etcd.
 func cached(t *testing.T, path ...string) string {
 	t.Helper()
 	program, err := installed.Cached(path...)

@@ -49,7 +49,7 @@ func trials() []trial {
 func TestAnswers(t *testing.T) {
 	recorded := readAnswers(t)
 	t.Run("3.4", func(t *testing.T) {
-		recorded.compare(t, "3.4", answersOf(t, startEtcd(t, cached(t, "etcd-server", "usr", "bin", "etcd"))))
+		recorded.compare(t, "3.4", answersOf(t, startEtcd(t, cached(t, "debian-etcd", "usr", "bin", "etcd"))))
 	})
 	t.Run("3.7", func(t *testing.T) { recorded.compare(t, "3.7", answersOf(t, startEtcd(t, cached(t, "etcd", "etcd")))) })
 	if !*etcdOnly {

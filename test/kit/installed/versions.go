@@ -25,7 +25,7 @@ func Cached(path ...string) (string, error) {
 func Etcd(name string) string { return cachedOrBare(name, "etcd") }
 
 // AnyEtcd is like Etcd, for a test that also works with etcd 3.4. If `.ci/deps etcd` has built
-// nothing, it returns Debian's program, which `.ci/deps system` has unpacked.
+// nothing, it returns Debian's program, which `.ci/deps debian-etcd` has unpacked.
 func AnyEtcd(name string) string {
 	if built := Etcd(name); built != name {
 		return built

@@ -95,9 +95,7 @@ var (
 		if err != nil {
 			return "", err
 		}
-		// No other build shares these packages, and optimizing them takes much of the time.
-		const quick = "-gcflags=github.com/lockd-io/lockd/...=-N -l -dwarf=false"
-		return buildFrom(source, "lockd-previous", "cmd/lockd", quick, "-ldflags=-w")
+		return buildFrom(source, "lockd-previous", "cmd/lockd")
 	})
 )
 

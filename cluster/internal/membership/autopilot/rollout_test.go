@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+	"github.com/lockd-io/lockd/test/kit"
 )
 
 // rolloutSeeds is how many histories each of these tests runs.
@@ -42,6 +43,7 @@ func (w *world) rollOut(c *simCluster, order []*replica) (elections int) {
 // A leader chooses among three voters, so about every third step stops a leader. The second rollout
 // begins with the roles that the first one has left.
 func TestRolloutSeldomStopsTheLeader(t *testing.T) {
+	kit.Large(t)
 	t.Parallel()
 	const replicas = 6
 	orders := map[string]func(*world, []*replica){

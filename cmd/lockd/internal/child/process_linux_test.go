@@ -77,7 +77,7 @@ func TestLastPID(t *testing.T) {
 }
 
 // Signals that were ignored at startup, as under nohup, are ignored in the command too.
-func TestIgnoredSignalsStayIgnored(t *testing.T) {
+func TestCommandInheritsIgnoredSignals(t *testing.T) {
 	runner := exec.Command("sh", "-c", `trap "" HUP INT TSTP; exec "$0"`, os.Args[0])
 	runner.Env = append(os.Environ(), runnerVar+"=exec grep SigIgn /proc/self/status")
 	out, err := runner.Output()
