@@ -44,31 +44,39 @@ test('a request whose response is lost executes once', sized, async t => {
   assert.equal(await semaphore.isLocked(), false);
 });
 
-test('a timeout without a response is not NotAcquired, and the acquire is abandoned', sized, async t => {
-  const proxy = await startProxy(address);
-  const lock = clientFor(t, proxy.address).lock('unknown');
-  await lock.isLocked();
-  proxy.muted = true;
-  await assert.rejects(lock.tryAcquire({ timeout: 1 }), UnavailableError);
-  proxy.muted = false;
-  proxy.cut();
-  await clientFor(t, address).lock('unknown').acquire();
-});
+test(
+  'a timeout without a response is not NotAcquired, and the acquire is abandoned',
+  sized,
+  async t => {
+    const proxy = await startProxy(address);
+    const lock = clientFor(t, proxy.address).lock('unknown');
+    await lock.isLocked();
+    proxy.muted = true;
+    await assert.rejects(lock.tryAcquire({ timeout: 1 }), UnavailableError);
+    proxy.muted = false;
+    proxy.cut();
+    await clientFor(t, address).lock('unknown').acquire();
+  },
+);
 
-test('after the timeout, a release continues in the background and an acquire keeps waiting', sized, async t => {
-  let down = false;
-  const proxy = await startProxy(address, text => (down ? '' : text));
-  const client = clientFor(t, proxy.address, { timeout: 300 });
-  const lock = client.lock('background');
-  const grant = await until(() => lock.acquire().catch(() => null)); // connecting can take longer
-  down = true;
-  const waiting = lock.acquire();
-  await assert.rejects(grant.release(), UnavailableError);
-  await assert.rejects(lock.isLocked(), UnavailableError);
-  down = false;
-  proxy.cut();
-  await waiting;
-});
+test(
+  'after the timeout, a release continues in the background and an acquire keeps waiting',
+  sized,
+  async t => {
+    let down = false;
+    const proxy = await startProxy(address, text => (down ? '' : text));
+    const client = clientFor(t, proxy.address, { timeout: 300 });
+    const lock = client.lock('background');
+    const grant = await until(() => lock.acquire().catch(() => null)); // connecting can take longer
+    down = true;
+    const waiting = lock.acquire();
+    await assert.rejects(grant.release(), UnavailableError);
+    await assert.rejects(lock.isLocked(), UnavailableError);
+    down = false;
+    proxy.cut();
+    await waiting;
+  },
+);
 
 test('if no node was ever reachable, the error names each', async t => {
   const dead = [freeAddress(), freeAddress()];
