@@ -11,8 +11,8 @@ ADAPTERS := lockapi/otellockd lockapi/manager/prometheus
 PACKAGES = $(patsubst github.com/lockd-io/lockd%,.%,$(shell go list ./...))
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... \
 	./test/backendtest ./test/kit/... ./jepsen/workload
-# Each history of a simulation runs on one goroutine. The fleet's tests run the real autopilot.
-RACED = $$(.ci/concurrent $(CONCURRENT) | grep -vE '/(sim|autopilot)$$')
+# Each history of the simulation runs on one goroutine.
+RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)
 # The previous release's source comes from the git history, unless TEST_PREVIOUS has it.
 PREVIOUS = $(if $(TEST_PREVIOUS),,needs-clone)
 
@@ -33,7 +33,7 @@ test test-full test-race test-redis test-system coverage: export TEST_LOCKD = $(
 
 test: ## unit and in-process tests; needs no root and no other servers
 	@.ci/build ./cmd/lockd
-	$(GO_TEST) -short $(TESTFLAGS) $$(go list -f $(IF_TESTED) ./...) $(ARGS)
+	tested=$$(go list -f $(IF_TESTED) ./...) && $(GO_TEST) -short $(TESTFLAGS) $$tested $(ARGS)
 	@test "$$(uname)" = Linux || echo 'WARNING: THE PYTHON AND JAVASCRIPT CLIENTS ARE TESTED ONLY ON LINUX'
 	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null || \
 		echo 'WARNING: THE PYTHON CLIENT WAS NOT TESTED: install Python 3.9 or later'
@@ -114,7 +114,7 @@ docs: ## build the documentation's site in bin/site, and check its links; needs 
 proto: ## regenerate the protobuf code
 	go generate ./...
 
-deps: ## install what test-redis, test-system, jepsen, spec and all nightly groups need (Debian)
+deps: ## install what test-redis, test-system, jepsen, spec and release need (Debian)
 	.ci/deps system
 	.ci/deps spin
 	.ci/deps debian-etcd
