@@ -31,6 +31,7 @@ type streamMessage struct {
 	Session api.SessionID   `json:"session,omitempty,string"`
 	Cluster string          `json:"cluster,omitempty"`
 	At      int64           `json:"at_ms,omitempty"`
+	Last    *api.EventID    `json:"last_event,omitempty"` // of a renewal, even if it is 0
 	Stamp   stamp           `json:"stamp,omitempty"`
 	Until   int64           `json:"until_ms,omitempty"`
 	Grant   api.GrantID     `json:"grant,omitempty,string"`
@@ -149,6 +150,9 @@ func (st *sessionStream) respond(k api.Key, r *api.Result) {
 		m.At = int64(r.At)/int64(api.Millisecond) + 1
 		m.Stamp = stamp(r.At)
 	default: // other statuses might come from the node, without a machine time
+	}
+	if k.Class == api.ClassRenewal && r.Status == api.StatusOK {
+		m.Last = new(r.LastEvent())
 	}
 	st.mu.Lock()
 	defer st.mu.Unlock()

@@ -215,6 +215,16 @@ func TestStreamReportsLoss(t *testing.T) {
 	c.expect(fmt.Sprintf(`{"event":"lost","seen":1,"status":"max_hold","grant":%q}`, grant["grant"]))
 }
 
+// A client revives its grants only once it has handled that event.
+func TestRenewalNamesLastEvent(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	c.check(c.call(1, `"op":"renew"`, "ok")["last_event"] == 0.0, "a session without events must say so")
+	c.call(2, `"op":"acquire","locks":[{"name":"a"}],"max_hold_ms":1`, "ok")
+	c.expect(`{"event":"lost","seen":1}`)
+	c.check(c.call(3, `"op":"renew","seen":1`, "ok")["last_event"] == 1.0, "the renewal does not name the loss")
+}
+
 func TestStreamRejectsRequests(t *testing.T) {
 	_, address := serveStreams(t, newBackend(t))
 	c, _ := openStreamAs(t, address, 1, "")
