@@ -21,8 +21,8 @@ func leaseCases() []testCase {
 			rule: lease + "a client that reaches no node gives up its grant, and notifies the holder, before the cluster does"},
 		{name: "pause", run: pause, ttl: time.Second,
 			rule: lease + "every check reads the clock, because timers fire late after a pause"},
-		{name: "no-revival", run: noRevival, ttl: time.Second, ownNode: true,
-			rule: lease + "an expired grant never becomes valid again, but its release frees the lock"},
+		{name: "revival", run: revival, ttl: time.Second, ownNode: true,
+			rule: lease + "an interrupted grant is valid again after a renewal and all events before it, unless it was revoked"},
 		{name: "stale-grant", run: staleGrant, ttl: time.Second,
 			rule: lease + "only valid grants are delivered"},
 		{name: "max-hold", run: maxHoldEnds, ttl: time.Second, needs: maxHold, fake: true,
@@ -109,19 +109,29 @@ func lengthenSession(m *message) bool {
 	return true
 }
 
-func noRevival(t *trial) {
+// revival revokes one of two locks during an outage. The renewal succeeds before that event arrives.
+func revival(t *trial) {
 	c := t.client()
-	g := c.acquire("a")
-	t.setRate(0)
-	c.net.setAll(hung)
+	kept, revoked := c.acquire("kept"), c.acquire("revoked")
+	c.expire(kept, "kept")
+	t.node.mute.Store(true)
+	t.forceRelease("revoked")
+	t.rivalAcquires("revoked")
+	c.endOutage()
 	t.sleep(t.ttl)
-	t.require(!c.valid(g), "grant %d passed a check after a full TTL without a response", g.ID)
-	c.net.setAll(up)
-	c.acquire("b")
-	t.require(!c.valid(g), "grant %d became valid again when the cluster responded", g.ID)
-	c.awaitLoss(g)
-	c.releaseLost(g)
-	t.awaitLock("a", 0, 0)
+	c.requireLost(revoked)
+
+	t.node.mute.Store(false)
+	c.awaitRevival(kept)
+	c.requireLost(revoked)
+	c.releaseLost(revoked)
+	t.requireKept("kept")
+	c.release(kept)
+	t.awaitLock("kept", 0, 0)
+}
+
+func (c *client) awaitRevival(g *clientdriver.Grant) {
+	c.t.poll(fmt.Sprintf("grant %d to be valid again", g.ID), func() bool { return c.valid(g) })
 }
 
 func staleGrant(t *trial) {

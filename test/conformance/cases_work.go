@@ -27,19 +27,17 @@ func workCases() []testCase {
 			rule: "Work: no term begins until the work of an expired one returns, not even the same candidate's"},
 		{name: "job-result-first", run: jobResultFirst, needs: []string{"jobs"}, ttl: ttl, ownNode: true,
 			rule: "Work: the release of an expired grant has the run's result, so the slot is never due in between"},
-		{name: "lost-grant", run: lostGrant, ttl: time.Second, ownNode: true,
-			rule: "Work: the client keeps the lock of an expired plain grant too, until its program releases it"},
 	}
 }
 
-// gracePeriod is how long a program has to stop once it has seen a loss, with a TTL of up to 10 s.
+// gracePeriod is how long a leader has to stop once it was told to, with a TTL of up to 10 s.
 const gracePeriod = 30 * time.Second
 
 // graceCases take the longest, so they start first.
 func graceCases() []testCase {
 	return append(contractCases("grace-"), testCase{
-		name: "grace-period", run: gracePeriodEnds, ttl: time.Second, ownNode: true,
-		rule: "Work: once the program has seen a loss, the client keeps the lock for the grace period, and no longer",
+		name: "grace-period", run: gracePeriodEnds, needs: []string{"election", "lost"}, ttl: time.Second, ownNode: true,
+		rule: "Work: the client resigns for a leader that was told to stop after the grace period, and frees no other lock",
 	})
 }
 
@@ -76,24 +74,22 @@ func workLease(t *trial) {
 	g := c.work("a")
 	c.expire(g, "a")
 	c.awaitStop(g)
+	c.requireUnusable(g, "a")
 	c.endOutage()
 	t.requireKept("a")
-	c.requireUnusable(g, "a")
+	c.awaitRevival(g)
 
 	t.setRate(1)
 	t.sleep(t.ttl * 3 / 2) // longer than the session lasts without renewals
 	t.expect(t.inspect("a").HolderCount == 1, "the client did not keep its lock for as long as its work ran")
 
-	c.beginOutage()
 	c.releaseLost(g)
-	c.net.heal()
 	t.awaitLock("a", 0, 0)
 }
 
-// requireUnusable checks that an expired grant stays lost, although the service still has it.
+// requireUnusable checks that every use of an interrupted grant fails.
 func (c *client) requireUnusable(g *clientdriver.Grant, name string) {
 	t := c.t
-	t.require(!c.valid(g), "grant %d became valid again when the cluster responded", g.ID)
 	if t.declares("values") {
 		t.require(!c.stored(c.store(g, "late")), "the expired grant %d stored a value", g.ID)
 	}
@@ -140,6 +136,7 @@ func workElection(t *trial) {
 	c.awaitStop(first)
 	c.endOutage()
 	t.requireKept("a")
+	c.requireNotRevived(first)
 
 	again := c.beginWork(campaign("a", "one"))
 	t.sleep(overtakeTime)
@@ -168,6 +165,7 @@ func jobResultFirst(t *trial) {
 	c.expire(g, jobLock)
 	c.endOutage()
 	t.requireKept(jobLock)
+	c.requireNotRevived(g)
 	c.releaseLost(g)
 	c.requireResultFirst(after)
 }
@@ -180,42 +178,28 @@ func (c *client) requireResultFirst(j clientdriver.Job) {
 	c.requireNotDue(j, "its slot has succeeded")
 }
 
-func lostGrant(t *trial) {
-	c := t.client()
-	g := c.acquire("a")
-	c.expire(g, "a")
-	c.endOutage()
-	t.sleep(t.ttl * 3 / 2)
-	t.expect(t.inspect("a").HolderCount == 1, "the client released its lock before its program did")
-	c.releaseLost(g)
-	t.awaitLock("a", 0, 0)
+// requireNotRevived gives the client time to revive a grant that must stay lost.
+func (c *client) requireNotRevived(g *clientdriver.Grant) {
+	c.t.sleep(c.t.ttl / 2)
+	c.t.require(!c.valid(g), "grant %d became valid again when the cluster responded", g.ID)
 }
 
-// gracePeriodEnds has a program that sees its losses, but never releases.
+// gracePeriodEnds has a program that is notified of its losses, but never releases.
 func gracePeriodEnds(t *trial) {
 	c := t.client()
 	earliest := time.Now().Add(gracePeriod)
-	grants := map[string]*clientdriver.Grant{"plain": c.acquire("plain")}
-	if t.declares("work") {
-		grants["work"] = c.work("work")
-	}
-	for name, g := range grants {
-		c.expire(g, name)
-	}
+	plain, term := c.acquire("plain"), c.granted(c.begin(campaign("term", "one")))
+	c.expire(plain, "plain")
+	c.expire(term, "term")
 	c.endOutage()
-	held := func() (n int) {
-		for name := range grants {
-			n += t.inspect(name).HolderCount
-		}
-		return n
-	}
 	latest := time.Now().Add(gracePeriod + cmp.Or(t.suite.patience, patience))
-	for n := len(grants); n > 0; {
-		t.require(time.Now().Before(latest), "STUCK: the client keeps a lost lock after the grace period")
+	for t.inspect("term").HolderCount > 0 {
+		t.require(time.Now().Before(latest), "STUCK: the client keeps a lost leadership after the grace period")
 		t.sleep(overtakeTime)
-		n = held()
-		t.require(n == len(grants) || time.Now().After(earliest), "the client released a lock within the grace period")
 	}
+	t.require(time.Now().After(earliest), "the client resigned within the grace period")
+	t.sleep(t.ttl)
+	t.requireKept("plain")
 }
 
 func workClose(t *trial) {

@@ -26,7 +26,7 @@ import (
 )
 
 // Every library plays the contract table on every backend. The topic grace-forms is left out,
-// because each of its scenarios begins with a cluster's outage.
+// because each of its scenarios has a cluster's outage.
 func TestContractOnBackends(t *testing.T) {
 	const python = "python3 ../../clients/python/tests/driver.py"
 	env := []string{backends.Path(t)}

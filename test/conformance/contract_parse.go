@@ -58,9 +58,9 @@ var (
 	withoutPattern  = regexp.MustCompile(`^without (\w+)((?: [a-z]+)*) -> (.+)$`)
 	variablePattern = regexp.MustCompile(`\$\w+`)
 	lockPattern     = regexp.MustCompile(`^([a-z]+|"")(?::(read|write|reentrant|leader|custom)|:(\d+)/(\d+))?$`)
-	stepPattern     = regexp.MustCompile(`^(outage|(pause|state|revoke|under) \S+|[ABCX] (close|stats|resume)|` +
-		`[ABCX] (` + strings.Join(forms, "|") +
-		`|end|fail|release|check|token|extend|store|listen|await|wanted|status|register|free) .+)$`)
+	stepPattern     = regexp.MustCompile(`^(outage|recovery|mute|unmute|(pause|state|revoke|under) \S+|` +
+		`[ABCX] (close|stats|resume)|[ABCX] (` + strings.Join(forms, "|") +
+		`|end|fail|release|check|recheck|token|extend|store|listen|await|wanted|status|register|free) .+)$`)
 )
 
 func parseContract(text string) (*contract, error) {

@@ -89,9 +89,15 @@ func (p *play) perform(s clientdriver.Step, want string) string {
 		p.idle()
 		p.net.setAll(dead)
 		t.sleep(t.ttl)
+	case "mute", "unmute":
+		t.node.mute.Store(s.Verb == "mute")
+	case "recheck":
+		return p.recheck(s, want)
+	case "recovery":
 		p.net.heal()
 		return p.call(clientdriver.Step{
-			Caller: helper, Verb: "acquire", Form: "plain", Hold: helper, Locks: []clientdriver.Lock{{Name: helper}},
+			Caller: helper, Verb: "acquire", Form: "plain", Hold: helper,
+			Locks: []clientdriver.Lock{{Name: helper, Mode: "read"}},
 		}, want)
 	case "under":
 		p.startUnder(s.Locks[0].Name)
@@ -101,6 +107,23 @@ func (p *play) perform(s clientdriver.Step, want string) string {
 		return p.call(s, want)
 	}
 	return "ok"
+}
+
+// recheck checks a grant until it is valid. If want is a loss, it gives the client a TTL in which
+// to revive the grant wrongly.
+func (p *play) recheck(s clientdriver.Step, want string) string {
+	p.idle()
+	s.Verb = "check"
+	ctx, cancel := p.t.step()
+	defer cancel()
+	earliest := time.Now().Add(p.t.ttl)
+	for {
+		got := p.call(s, want)
+		if got != "lost" || ctx.Err() != nil || want == "lost" && time.Now().After(earliest) {
+			return got
+		}
+		p.t.sleep(pollInterval)
+	}
 }
 
 // call has a caller perform a step.

@@ -53,7 +53,7 @@ type ownNode struct {
 func (t *trial) serveOwnNode() {
 	t.node = t.serve(service.Options{})
 	suite := *t.suite
-	suite.Cluster, suite.Endpoints = t.node, []string{t.node.address}
+	suite.Cluster, suite.Operator, suite.Endpoints = t.node, t.node, []string{t.node.address}
 	t.suite = &suite
 }
 
@@ -134,6 +134,18 @@ func (n *ownNode) Do(ctx context.Context, c api.Command) (api.Result, error) {
 		wait.For(ctx, nil, overtakeTime)
 	}
 	return response, err
+}
+
+// ForceRelease implements Operator, in a session of its own.
+func (n *ownNode) ForceRelease(_ context.Context, name string, of api.SessionID, t api.Token) (admin.Forced, error) {
+	opened, err := n.apply(api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.TTLMax})
+	if err != nil {
+		return admin.Forced{}, err
+	}
+	r, err := n.apply(api.Command{
+		Op: api.OpForce, Session: opened.Session, Seq: 1, Mark: 1, Specs: []api.LockSpec{{Name: name}}, For: of, Token: t,
+	})
+	return admin.Forced{}, cmp.Or(err, backend.ErrorOf(r))
 }
 
 func (n *ownNode) apply(c api.Command) (response api.Result, _ error) {

@@ -22,8 +22,9 @@ type line struct {
 	Cluster, Error, Role          string
 	Members                       []string
 	Tokens                        []clientdriver.Token
-	AtMillis                      int64 `json:"at_ms"`
-	UntilMillis                   int64 `json:"until_ms"`
+	AtMillis                      int64  `json:"at_ms"`
+	LastEvent                     *int64 `json:"last_event"`
+	UntilMillis                   int64  `json:"until_ms"`
 	Tick                          struct {
 		SlotMillis     int64 `json:"slot_ms"`
 		DeadlineMillis int64 `json:"deadline_ms"`
@@ -44,6 +45,7 @@ type session struct {
 	first, newest      sample
 	renewal            int64 // the id of the last one
 	renewed            time.Time
+	proof              proof
 }
 
 type pending struct {
@@ -193,6 +195,9 @@ func (s *subject) receiveResponse(l line) {
 			}
 			s.newest = sample{p.first, at}
 		}
+	}
+	if l.LastEvent != nil {
+		s.proof = proof{p.first, *l.LastEvent}
 	}
 	if l.Status == "queued" && p.early != nil {
 		l = *p.early

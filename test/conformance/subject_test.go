@@ -40,17 +40,17 @@ type subject struct {
 // A hold is an acquire, and then its grant.
 type hold struct {
 	clientdriver.Request
-	call      int64 // the id of its request; 0 once that has a final result
-	began     time.Time
-	result    line
-	secret    string // of the session that sent it
-	delivered bool
-	running   bool      // its work
-	stopped   bool      // its work was told to stop
-	retained  time.Time // when it expired, until it is released
-	seen      time.Time // when its program saw that
-	ended     bool
-	promised  time.Time // its deadline by earlier samples
+	call        int64 // the id of its request; 0 once that has a final result
+	began       time.Time
+	result      line
+	secret      string // of the session that sent it
+	delivered   bool
+	running     bool      // its work
+	stopped     bool      // its work was told to stop
+	retained    time.Time // when it expired, until it is released
+	interrupted bool      // its session's lease has run out at some time
+	ended       bool
+	promised    time.Time // its deadline by earlier samples
 }
 
 func runSubject(bug string) {
@@ -120,7 +120,7 @@ func (s *subject) execute(r clientdriver.Request) {
 		s.holds[r.ID] = &hold{Request: r, began: time.Now()}
 		s.acquire(s.holds[r.ID])
 	case "check":
-		answer(s.look(h))
+		answer(s.check(h))
 	case "release", "extend":
 		s.change(r, h, answer)
 	case "cancel":
@@ -251,7 +251,7 @@ func (s *subject) storeNext(name string) {
 	switch {
 	case r.Value == "" && s.bug == "deletes no value":
 		finish(line{Status: "ok"})
-	case s.look(h) || s.bug == "stores after a loss":
+	case s.check(h) || s.bug == "stores after a loss":
 		s.send(fields{"op": "store", "grant": h.result.Grant, "name": h.Locks[0].Name, "value": r.Value}, finish)
 	default:
 		finish(line{})
@@ -272,7 +272,7 @@ func (s *subject) change(r clientdriver.Request, h *hold, answer func(bool)) {
 		s.finishRun(h, r, answer)
 		return
 	}
-	valid := s.look(h)
+	valid := s.check(h)
 	if r.Op == "release" {
 		h.running = false
 		if s.bug != "keeps lost grants" {
@@ -296,7 +296,8 @@ func (s *subject) change(r clientdriver.Request, h *hold, answer func(bool)) {
 	}
 	s.send(request, func(l line) {
 		h.result.UntilMillis = max(h.result.UntilMillis, l.UntilMillis)
-		answer(l.Status == "ok" || l.Status == "ended" && s.bug == "takes ended for a release")
+		workFailed := h.ended && h.Work && h.interrupted
+		answer(l.Status == "ok" && !workFailed || l.Status == "ended" && s.bug == "takes ended for a release")
 	})
 }
 
@@ -307,7 +308,7 @@ func (s *subject) acquire(h *hold) {
 	}
 	var within []string
 	for _, id := range h.Within {
-		if outer := s.holds[id]; !outer.retained.IsZero() && !s.look(outer) {
+		if outer := s.holds[id]; !outer.retained.IsZero() && !s.check(outer) {
 			s.fail(h, "lost")
 			return
 		}
@@ -433,8 +434,9 @@ func (s *subject) check(h *hold) bool {
 		return false
 	}
 	valid := s.isValid(h)
-	if !valid && s.bug != "revives grants" {
+	if !valid {
 		h.ended = true
+		h.interrupted = h.result.UntilMillis == 0 || time.Duration(h.result.UntilMillis)*time.Millisecond >= s.newest.at+s.ttl
 		s.respond(clientdriver.Response{Lost: h.ID})
 		s.stop(h)
 		h.retained = time.Now()
@@ -445,6 +447,7 @@ func (s *subject) check(h *hold) bool {
 func (s *subject) checkAll() {
 	for _, h := range s.holds {
 		s.check(h)
+		s.reviveIfProven(h)
 		s.releaseIfDue(h)
 	}
 }

@@ -22,13 +22,23 @@ func (s *subject) isNested(h *hold) bool {
 	return slices.ContainsFunc(h.Within, func(id clientdriver.ID) bool { return s.holds[id].running })
 }
 
-// look is a check by the program, which starts the grace period if it reports a loss.
-func (s *subject) look(h *hold) bool {
-	valid := s.check(h)
-	if !valid && h.seen.IsZero() {
-		h.seen = time.Now()
+// A proof is a renewal that was sent after an interruption, and its last event.
+type proof struct {
+	sent time.Time
+	last int64
+}
+
+// reviveIfProven makes an interrupted grant valid again. The driver watches every grant, so a
+// leader has been told to stop.
+func (s *subject) reviveIfProven(h *hold) {
+	staysLost := (h.Job != nil || h.Candidate != "") && s.bug != "revives leaders and jobs"
+	if !h.interrupted || staysLost || !s.retains(h) || s.closed || s.bug == "revives nothing" {
+		return
 	}
-	return valid
+	hasEvents := s.seen >= s.proof.last || s.bug == "revives before its events"
+	if s.proof.sent.After(h.retained) && hasEvents && s.isValid(h) {
+		h.ended, h.retained = false, time.Time{}
+	}
 }
 
 // retains reports whether a grant has expired, but the service might still have it.
@@ -53,13 +63,13 @@ func (s *subject) releaseRetained(h *hold) {
 	h.retained = time.Time{}
 }
 
-// releaseIfDue releases an expired grant whose grace period has ended.
+// releaseIfDue resigns for a leader whose grace period has ended.
 func (s *subject) releaseIfDue(h *hold) {
 	grace := max(3*s.ttl, gracePeriod)
-	if s.bug == "gives work one TTL" {
+	if s.bug == "resigns after one TTL" {
 		grace = s.ttl
 	}
-	isDue := h.Job == nil && !h.seen.IsZero() && time.Since(h.seen) > grace && s.bug != "waits for every release"
+	isDue := h.Candidate != "" && time.Since(h.retained) > grace && s.bug != "never resigns"
 	if isDue || s.bug == "releases at a deadline" {
 		s.releaseRetained(h)
 	}

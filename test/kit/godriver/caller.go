@@ -15,8 +15,8 @@ type step = clientdriver.Step
 
 var errOrdered = errors.New("the work failed, as its step ordered")
 
-// A program is a client whose callers perform the steps of the contract table. It never looks at a
-// grant unless a step says so, because that would count as seeing a loss.
+// A program is a client whose callers perform the steps of the contract table. It asks for no
+// signal unless a step says so, because that can tell a leader to stop.
 type program struct {
 	client  *lockapi.Client
 	manager *manager.Manager
@@ -68,7 +68,10 @@ func (c *caller) serve(ctx context.Context, inside string) error {
 // reply responds to the latest step.
 func (c *caller) reply(r response, err error) {
 	r.OK = true
-	if err != nil {
+	isRelease := c.current.Verb == "end" || c.current.Verb == "release"
+	if isRelease && errors.Is(err, lockapi.ErrUnknown) && !errors.Is(err, lockapi.ErrLost) {
+		r.Value = "unconfirmed"
+	} else if err != nil {
 		r = response{Error: outcomeOf(err), Message: err.Error()}
 	}
 	c.current.result <- r
@@ -118,6 +121,16 @@ type held struct {
 	check   func() error
 	done    func() <-chan struct{}
 	release func(context.Context) error
+}
+
+// checkOf returns a check that asks Valid first, because Err stays set once Done is closed.
+func checkOf(valid func() bool, why func() error) func() error {
+	return func() error {
+		if valid() {
+			return nil
+		}
+		return why()
+	}
 }
 
 func (h *held) use(s step) (r response, err error) {

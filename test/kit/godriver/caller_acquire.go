@@ -35,7 +35,7 @@ func (c *caller) acquire(ctx context.Context, s step) error {
 	if err != nil {
 		return err
 	}
-	h := &held{g, g.Err, g.Done, g.Release}
+	h := &held{g, checkOf(g.Valid, g.Err), g.Done, g.Release}
 	switch s.Form {
 	case "function":
 		var result error
@@ -76,7 +76,7 @@ func (c *caller) acquireNames(ctx context.Context, s step, tries bool) error {
 	}
 	h, err := acquire(ctx, names...)
 	if err == nil {
-		c.held.Store(s.Hold, &held{h.Grant(names[0]), h.Err, h.Done, h.Release})
+		c.held.Store(s.Hold, &held{h.Grant(names[0]), checkOf(h.Valid, h.Err), h.Done, h.Release})
 	}
 	return err
 }
@@ -90,7 +90,7 @@ func (c *caller) campaign(ctx context.Context, s step) error {
 	}
 	l, err := candidate.Campaign(ctx)
 	if err == nil {
-		c.held.Store(s.Hold, &held{nil, l.Err, l.Done, l.Resign})
+		c.held.Store(s.Hold, &held{nil, checkOf(l.Valid, l.Err), l.Done, l.Resign})
 	}
 	return err
 }
