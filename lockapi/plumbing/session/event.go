@@ -131,7 +131,6 @@ func (s *Session) handleEvent(o *api.Outcome) {
 			s.handleRecall(o)
 		default: // from a newer node: it counts as seen, so that later events can be acknowledged
 		}
-		s.watermark.Seen(s.seen)
 	}
 	s.unlock()
 	if gap {

@@ -30,9 +30,6 @@ type renewals struct {
 	sent     time.Duration // when the last renewal was first sent
 	inFlight int
 	wanted   bool // send one soon
-	// lastEvent is the ID of the session's last event, according to a renewal's response. If the
-	// last events were lost, no gap would reveal it.
-	lastEvent api.EventID
 
 	begun     bool          // the session is open, so maintain runs
 	next      time.Duration // when the next renewal is due
@@ -112,7 +109,7 @@ func (s *Session) maintainAt(now time.Duration) time.Duration {
 // renewIfDue sends a renewal if one is due or was requested. mu must be held.
 func (s *Session) renewIfDue(now time.Duration) {
 	r := &s.renewals
-	if r.lastEvent > s.seen && r.inFlight == 0 {
+	if s.lease.LastEvent() > s.seen && r.inFlight == 0 {
 		r.next = min(r.next, r.sent+missedAfter)
 	}
 	busy := r.inFlight > 0 && now-r.sent < s.ttl/hedgeDivisor
@@ -167,15 +164,14 @@ func (s *Session) renew(r *renewal, failure error) {
 func (s *Session) creditRenewal(r *renewal, result *api.Result) {
 	s.credit(r.sent, s.now(), result)
 	if result.Status == api.StatusOK {
-		s.renewals.lastEvent = max(s.renewals.lastEvent, result.LastEvent())
-		s.watermark.Renewed(result, s.seen)
+		s.lease.Renewed(r.sent, result)
 	}
 }
 
 // finishRenewal records that a renewal is no longer in flight. mu must be held.
 func (s *Session) finishRenewal() {
 	s.renewals.inFlight--
-	if s.renewals.wanted || s.renewals.lastEvent > s.seen {
+	if s.renewals.wanted || s.lease.LastEvent() > s.seen {
 		s.wakeRenewals()
 	}
 }

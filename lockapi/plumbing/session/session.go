@@ -75,7 +75,6 @@ type Session struct {
 
 	seen      api.EventID               // every event up to this one has arrived
 	ahead     map[api.EventID]struct{}  // later events that have arrived
-	watermark lease.Watermark           // rule C2; no deadline depends on it
 	lostEarly map[api.GrantID]earlyLoss // losses that overtook their grant
 	renewals  renewals
 	credited  chan struct{} // closed at the next credit; nil until a caller waits

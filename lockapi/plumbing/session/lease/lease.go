@@ -40,6 +40,9 @@ type Lease struct {
 
 	credited bool
 	newest   sample // the last one sent
+
+	renewed   time.Duration // when the newest successful renewal was first sent
+	lastEvent api.EventID
 }
 
 // New returns the lease of a session that lasts for ttl after each command. margin is Margin(ttl),
