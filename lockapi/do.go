@@ -18,9 +18,8 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 //
 // f's context derives from ctx, and is canceled when the lock is lost or the client is closed. Its
 // cause is then ErrLost or ErrClosed, and f must return promptly. Until it has, the client does not
-// release the lock, unless a call has returned the loss to f: see the grace period at Grant. The
-// context reads the clock as that of Grant.Context does, and an acquire under it is nested in the
-// grant: see Within.
+// release the lock. The context reads the clock as that of Grant.Context does, and an acquire under
+// it is nested in the grant: see Within.
 //
 // The context is also canceled, with ErrLost, when an enclosing lock is lost. This lock then stays
 // held until f returns. If f returns the cancellation, Do returns ErrLost instead.
@@ -28,8 +27,9 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 // Do returns f's result unchanged if the release confirms that the lock was held throughout.
 // Otherwise the error is never nil, and matches both f's error and one of these:
 //
-//   - ErrLost: another holder might have worked concurrently. Check the token at the resource.
-//     If f's error is a cancellation, it is only quoted: a loss must not pass for a shutdown.
+//   - ErrLost: the grant was lost while f ran, even if it was valid again later. Another holder
+//     might have worked concurrently, so check the token at the resource. If f's error is a
+//     cancellation, it is only quoted: a loss must not pass for a shutdown.
 //   - ErrUnknown: the service did not confirm the release within a TTL, or 100 ms after ctx ended.
 //     The lease was valid throughout, but an operator might have forced a release. The client
 //     continues to release in the background.

@@ -51,7 +51,7 @@
 //
 // Test errors with [errors.Is]. [ErrNotAcquired] means that another owner holds the lock, or is
 // ahead in the queue. [ErrUnavailable] means that the command had no effect, [ErrUnknown] that it
-// might have had one. [ErrLost] means that a grant ended before it was released. If a call's
+// might have had one. [ErrLost] means that a grant has ended or was interrupted. If a call's
 // context has ended, its error also matches the context's error, unless an acquire has failed
 // because an enclosing lock was lost.
 package lockapi

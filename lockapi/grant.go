@@ -18,22 +18,17 @@ type Token = token.Token
 
 // A Grant is the result of one successful acquire. It is safe for concurrent use.
 //
-// A grant ends with Release, or it is lost: its max hold expires, its session ends, an operator
-// releases it, or the client has gone without a response for so long that the session might have
-// expired. A grant that has ended never becomes valid again, even if the service responds later.
+// A grant ends with Release, or when the service ends it: its max hold expires, its session ends,
+// or an operator releases it. It is interrupted when the client has gone without a response for so
+// long that the session might have expired. In both cases it is lost: its checks fail with ErrLost,
+// and its contexts are canceled.
 //
-// Release a lost grant too, once its work has stopped. The service might still have it, as after an
-// outage, and the client keeps the lock from others until then. It logs a warning after one TTL.
+// If the service turns out to have kept the lock, as after an outage, an interrupted grant is valid
+// again, with the same token. That excludes a job's run, a grant that has had an upgrade in doubt,
+// and the grants of a client that is closing. A canceled context stays canceled.
 //
-// Once the program has seen the loss, its work has a grace period to stop: three TTLs, and at least
-// 30 s. Then the client releases the lock, and logs an error. The grace period starts when
-//
-//   - Err, Valid, ValidUntil, Extend, Store, Upgrade, Client.StoreWithin or a re-entry reports the
-//     loss, or
-//   - the loss closes a channel from Done or ends a context from Context, unless a function runs
-//     under Do.
-//
-// A job's run has no grace period: it keeps its locks until it ends.
+// Release a lost grant too, once its work has stopped. The client keeps the lock until then, and
+// logs warnings. Only for a leader does it ever resign by itself: see package election.
 type Grant struct {
 	// Name is the name of the lock, or the first of several.
 	Name string
@@ -76,17 +71,22 @@ func publicGrants(all []*session.Grant) []*Grant { return convertAll(all, public
 // context.
 //
 // The error is nil if this call, an earlier one or Client.Close released the grant; for a job's
-// run, the last gives ErrClosed. ErrLost means that the grant had already ended, so the next holder
-// might have worked concurrently. If there is no response within 100 ms after ctx ends, the error
-// matches ErrUnknown and ctx's error; another call waits for the same response. With
-// Options.BackgroundRelease, Release does not wait for the response.
+// run, the last gives ErrClosed. ErrLost means that the service had ended the grant, so the next
+// holder might have worked concurrently. If there is no response within 100 ms after ctx ends, the
+// error matches ErrUnknown and ctx's error; another call waits for the same response. With
+// Options.BackgroundRelease, the release of a valid grant does not wait for the response.
+//
+// The release of an interrupted grant waits for at most a TTL, even if the interruption has
+// canceled ctx. It returns nil if the service still had the grant. But for a job's run, and for a
+// grant that was interrupted under Do, the error is always ErrLost.
 func (g *Grant) Release(ctx context.Context) error {
 	return g.wrapError("release", g.state.Release(ctx))
 }
 
-// Context returns a context that derives from parent, and is also canceled when the grant ends. Do
-// the protected work under it. Its cause is then context.Canceled after Release, ErrClosed after
-// Client.Close, and otherwise ErrLost. An acquire under it is nested in the grant: see Within.
+// Context returns a context that derives from parent, and is also canceled once the grant is not
+// valid. Do the protected work under it. Its cause is then context.Canceled after Release,
+// ErrClosed after Client.Close, and otherwise ErrLost. If the grant is valid again, a new context
+// is live. An acquire under it is nested in the grant: see Within.
 //
 // Its Err and Done read the clock, so the first check after a pause reports a loss. A context that
 // package context derives from it with a cancellation or a timeout learns of that within a second.
@@ -98,22 +98,24 @@ func (g *Grant) Context(parent context.Context) (ctx context.Context, cancel con
 	return g.state.Context(parent)
 }
 
-// Done returns a channel that is closed when the grant ends, after its contexts are canceled.
+// Done returns a channel that is closed once the grant is not valid, after its contexts are
+// canceled. Every call returns the same channel, which stays closed if the grant is valid again.
 func (g *Grant) Done() <-chan struct{} { return g.state.Done() }
 
-// Err checks the clock, and returns nil if the lock is certainly still held. Otherwise Done is
-// closed, and the error is ErrNotHeld after Release, ErrClosed after Client.Close, or ErrLost.
+// Err checks the clock, and returns nil if the lock is certainly still held. Otherwise the error is
+// ErrNotHeld after Release, ErrClosed after Client.Close, or ErrLost. Once Done has returned a
+// channel and that is closed, the error never changes: ask Valid whether the grant is valid again.
 //
 // Under Do, Err, Valid and ValidUntil also report the loss of an enclosing lock. That does not end
 // this grant, or close Done.
 func (g *Grant) Err() error { return g.state.Err() }
 
-// Valid checks the clock and reports whether the lock is certainly still held. Once false, it stays
-// false.
-func (g *Grant) Valid() bool { return g.state.Err() == nil }
+// Valid checks the clock and reports whether the lock is certainly still held. It can be true
+// again after an interruption, and then no other client has held the lock in between.
+func (g *Grant) Valid() bool { return g.state.Check() == nil }
 
 // ValidUntil returns when the grant ends without a further renewal, or when its max hold expires,
-// whichever is earlier. It returns the zero time once the grant has ended.
+// whichever is earlier. It returns the zero time if the grant is not valid.
 func (g *Grant) ValidUntil() time.Time { return g.state.ValidUntil() }
 
 // Wanted returns a channel that is closed once another request waits for one of the grant's locks,

@@ -23,7 +23,8 @@ const unlockTimeout = time.Second
 // the work or have it redone, for example by canceling a context or exiting the process. It is
 // called once per lost Lock, on any goroutine, before Unlock returns, and must not call Unlock or
 // Client.Close. As under Do, the client releases nothing before Unlock, and Close waits for that.
-// With a reentrant owner, a further Lock succeeds even after a loss. Locker panics if lost is nil.
+// An outage counts as a loss even if the service has kept the lock. With a reentrant owner, a
+// further Lock succeeds even after a loss. Locker panics if lost is nil.
 //
 // Unlock releases the lock. If the service does not respond within a second, Unlock returns and the
 // client continues in the background. It panics with ErrNotHeld if the Locker is not locked. Any

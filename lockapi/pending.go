@@ -127,7 +127,6 @@ func (p *Pending) Result() (*Grant, error) {
 		g.state.Discard() // waits for the release that Cancel started
 		return nil, p.request.wrapError(context.Canceled)
 	}
-	session.See(p.err)
 	return p.grant, p.err
 }
 

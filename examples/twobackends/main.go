@@ -68,8 +68,8 @@ func backup(ctx context.Context, machine, cluster *lockapi.Client, archive strin
 	case <-time.After(time.Second): // simulates slow work
 	case <-hold.Done():
 	}
-	if !hold.Valid() { // one of the locks was lost
-		return lockapi.ErrLost
+	if err := hold.Err(); err != nil { // one of the locks was lost, which has cut the work short
+		return err
 	}
 	file, err := os.OpenFile(archive, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	if err != nil {

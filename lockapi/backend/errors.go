@@ -13,8 +13,8 @@ import (
 var (
 	// ErrUnknown: the command might or might not have taken effect. Retry it unchanged to find out.
 	ErrUnknown = errors.New("outcome unknown: the command might or might not have taken effect")
-	// ErrLost: the grant ended before it was released.
-	ErrLost = errors.New("lost: the grant ended before it was released; check the token at the resource")
+	// ErrLost: the grant ended or was interrupted before it was released.
+	ErrLost = errors.New("lost: the lock might have had another holder; check the token at the resource")
 	// ErrNotAcquired: the service responded that another owner holds the lock or waits for it.
 	// That owner can belong to the same client. Never use it for a missing response.
 	ErrNotAcquired = errors.New("not acquired: the lock is held, or an earlier request waits for it")

@@ -33,8 +33,8 @@ func New(client *lockapi.Client, name, candidate string) *Election {
 // Campaign waits until this candidate is elected or ctx is done. On error it neither leads nor
 // waits. It returns the errors of lockapi.Mutex.Acquire, or ErrLeading.
 //
-// Resign a lost leadership too. Otherwise its work might still run, so the next campaign waits for
-// the end of its grace period: see lockapi.Grant.
+// Resign a lost leadership too. Otherwise its work might still run, so the next campaign tells it
+// to stop, and waits for the end of its grace period: see Leadership.
 func (e *Election) Campaign(ctx context.Context) (*Leadership, error) {
 	if e.candidate == "" {
 		return nil, e.wrapError(fmt.Errorf("%w: the candidate has no name", lockapi.ErrInvalid))
@@ -54,8 +54,12 @@ func (e *Election) wrapError(err error) error {
 	return fmt.Errorf("election %q: campaign of %q: %w", e.name, e.candidate, err)
 }
 
-// A Leadership is a candidate's term as leader. It ends with Resign or is lost, and never becomes
-// valid again.
+// A Leadership is a candidate's term as leader. Like a lockapi.Grant, it is valid again after an
+// outage if the service has kept it, unless the leader was told to stop: the loss has closed Done or
+// canceled a context, or the candidate has campaigned again.
+//
+// Such a leader stays lost. If it does not resign, the client does so after a grace period of three
+// TTLs, and at least 30 s. Work that takes longer to stop can overlap with the next leader's.
 type Leadership struct {
 	// Token is higher than every earlier leader's token. Send it with every write, so that the
 	// resource can reject writes from earlier leaders.
@@ -78,7 +82,7 @@ func (l *Leadership) Done() <-chan struct{} { return l.grant.Done() }
 func (l *Leadership) Err() error { return l.grant.Err() }
 
 // Valid checks the clock and reports whether the candidate certainly still leads. Check it before
-// an irreversible action. Once false, it stays false.
+// an irreversible action.
 func (l *Leadership) Valid() bool { return l.grant.Valid() }
 
 // Store stores a value of at most 4 KiB, such as the leader's address. Observe reports it until the
@@ -88,7 +92,6 @@ func (l *Leadership) Store(ctx context.Context, value string) error { return l.g
 
 // Resign ends the leadership, and the next candidate takes over immediately. Stop the leader's work
 // first. This candidate no longer leads afterwards, regardless of the result. lockapi.ErrLost means
-// that the leadership had already ended, so the next leader may have overlapped with it. If ctx is
-// done before the response, the error matches ctx's error and lockapi.ErrUnknown, and the client
-// continues in the background.
+// that the service had ended the leadership, so the next leader may have overlapped with it. After
+// lockapi.ErrUnknown, the client continues in the background: see lockapi.Grant.Release.
 func (l *Leadership) Resign(ctx context.Context) error { return l.grant.Release(ctx) }

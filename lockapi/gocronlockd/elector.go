@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,8 +16,12 @@ import (
 // ErrNotLeader means that this replica must not start jobs now.
 var ErrNotLeader = errors.New("gocronlockd: this replica does not lead")
 
-// retryDelay spaces the campaigns, and their log lines, while the service rejects them.
-const retryDelay = 5 * time.Second
+const (
+	// retryDelay spaces the campaigns, and their log lines, while the service rejects them.
+	retryDelay = 5 * time.Second
+	// lostInterval is how often a leader that is lost asks whether the service has kept its lock.
+	lostInterval = time.Second
+)
 
 // An Elector gives all ticks to one replica. It is safe for concurrent use.
 type Elector struct{ grant atomic.Pointer[lockapi.Grant] }
@@ -30,8 +35,7 @@ var _ gocron.Elector = (*Elector)(nil)
 // not repeat its predecessor's last tick. Ticks without a leader are skipped. NewElector panics
 // unless skew is positive.
 //
-// A leader whose lease ends during an outage keeps the mutex for a grace period, for its jobs:
-// three TTLs, and at least 30 s.
+// A leader whose lease runs out skips its ticks. After an outage, the same replica leads again.
 func NewElector(client *lockapi.Client, name string, skew time.Duration) *Elector {
 	if skew <= 0 {
 		panic("gocronlockd: NewElector needs a positive skew")
@@ -59,19 +63,26 @@ func (e *Elector) campaign(mutex *lockapi.Mutex, skew time.Duration) {
 			slog.Error("gocronlockd: cannot campaign, so this replica runs no jobs", "error", err)
 			time.Sleep(retryDelay)
 		default:
-			e.lead(grant, skew)
+			e.lead(mutex, grant, skew)
 		}
 	}
 }
 
-// lead returns when the grant has ended. gocron does not say when its jobs end, so lead leaves the
-// release of a lost grant to the client, whose grace period starts when Done is closed.
-func (e *Elector) lead(grant *lockapi.Grant, skew time.Duration) {
-	ended := grant.Done()
-	select {
-	case <-time.After(skew):
-		e.grant.Store(grant)
-		<-ended
-	case <-ended:
+// lead returns when the service no longer has the grant. gocron does not say when its jobs end, so
+// lead releases nothing before then.
+func (e *Elector) lead(mutex *lockapi.Mutex, grant *lockapi.Grant, skew time.Duration) {
+	ctx := context.Background()
+	defer time.AfterFunc(skew, func() { e.grant.Store(grant) }).Stop()
+	for {
+		valid, cancel := grant.Context(ctx)
+		<-valid.Done()
+		cancel()
+		holders, err := mutex.Holders(ctx)
+		isOurs := func(h lockapi.Holder) bool { return h.Token == grant.Token }
+		if errors.Is(err, lockapi.ErrClosed) || err == nil && !slices.ContainsFunc(holders, isOurs) {
+			_ = grant.Release(ctx) // in case the client has not learned of that
+			return
+		}
+		time.Sleep(lostInterval)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/gocronlockd"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/locktest"
+	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
 // These tests run real schedulers in virtual time, which starts at a full minute.
@@ -133,6 +134,39 @@ func TestElectorCampaignsAgain(t *testing.T) {
 			locks.Lose("jobs")
 			require.ErrorIs(t, elector.IsLeader(t.Context()), gocronlockd.ErrNotLeader)
 		}
+	})
+}
+
+// The first outage interrupts the leader while it waits for the skew.
+func TestElectorLeadsAgainAfterAnOutage(t *testing.T) {
+	sessiontest.InWorld(t, func(t *testing.T, w *sessiontest.World) {
+		client, _ := w.Client(lockapi.Options{})
+		elector := gocronlockd.NewElector(client, "jobs", time.Second/2)
+		synctest.Wait()
+		token := w.Show("jobs").Holders[0].Token
+		for range 2 {
+			end := w.Outage()
+			require.ErrorIs(t, elector.IsLeader(t.Context()), gocronlockd.ErrNotLeader)
+			end()
+			require.NoError(t, elector.IsLeader(t.Context()))
+			time.Sleep(time.Minute)
+			require.Equal(t, token, w.Show("jobs").Holders[0].Token)
+		}
+		require.NoError(t, client.Close(w.Ctx))
+		time.Sleep(time.Minute)
+	})
+}
+
+func TestJobKeepsItsLockThroughAnOutage(t *testing.T) {
+	sessiontest.InWorld(t, func(t *testing.T, w *sessiontest.World) {
+		client, _ := w.Client(lockapi.Options{})
+		lock, err := gocronlockd.NewLocker(client, "", time.Second).Lock(t.Context(), "a")
+		require.NoError(t, err)
+		w.Outage()()
+		time.Sleep(time.Hour)
+		require.Len(t, w.Show("a").Holders, 1)
+		require.ErrorIs(t, lock.Unlock(t.Context()), lockapi.ErrLost)
+		w.WantIdle("a")
 	})
 }
 

@@ -74,7 +74,7 @@ func (m *Manager) acquire(ctx context.Context, names []string, wait bool) (*Hold
 	for _, s := range steps {
 		err := m.take(within, h, s, wait)
 		if lost := h.lost(); lost != nil {
-			cause := lost.Err()
+			cause := context.Cause(lost.held)
 			if errors.Is(err, lockapi.ErrUnknown) { // the locks of this step may still be granted
 				cause = errors.Join(cause, lockapi.ErrUnknown)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -55,19 +56,20 @@ func (h *Hold) find(name string) (*grant, *lock) {
 	return nil, nil
 }
 
-// Valid checks the clock and reports whether all locks are certainly still held. Once false, it
-// stays false.
-func (h *Hold) Valid() bool { return h.lost() == nil }
+// Valid checks the clock and reports whether all locks are certainly still held. It can be true
+// again after an outage: see lockapi.Grant.
+func (h *Hold) Valid() bool {
+	return !slices.ContainsFunc(h.grants, func(g *grant) bool { return !g.Valid() })
+}
 
-// lost returns the first grant that has ended, or nil. It checks them all, so that the grace period
-// starts for each that is lost.
-func (h *Hold) lost() (first *grant) {
+// lost returns the first grant that has ever been invalid, or nil.
+func (h *Hold) lost() *grant {
 	for _, g := range h.grants {
-		if !g.Valid() && first == nil {
-			first = g
+		if g.held.Err() != nil {
+			return g
 		}
 	}
-	return first
+	return nil
 }
 
 // Context returns a context that derives from parent, and is also canceled when any of the locks is
@@ -83,6 +85,9 @@ func (h *Hold) Context(parent context.Context) (ctx context.Context, cancel cont
 // Done returns a channel that is closed when any of the locks is lost or released.
 func (h *Hold) Done() <-chan struct{} {
 	h.watched.Do(func() {
+		for _, g := range h.grants {
+			g.Done() // so that Err keeps the cause
+		}
 		ctx, _ := h.Context(context.Background()) // it ends with the hold
 		h.done = ctx.Done()
 	})
@@ -92,15 +97,17 @@ func (h *Hold) Done() <-chan struct{} {
 // Err checks the clock, and returns nil if all locks are certainly still held. Otherwise it returns
 // lockapi.Grant.Err for one that is not.
 func (h *Hold) Err() error {
-	if g := h.lost(); g != nil {
-		return g.Err()
+	for _, g := range h.grants {
+		if err := g.Err(); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
 // Release releases h's locks. None is valid afterwards, regardless of the result. It joins the
-// errors from lockapi.Grant.Release: lockapi.ErrLost if a lock had been lost, lockapi.ErrUnknown if
-// ctx was done before the service confirmed the release. Further calls return the same result.
+// errors from lockapi.Grant.Release: lockapi.ErrLost if the service had ended a grant, and
+// lockapi.ErrUnknown if it did not confirm a release in time. Further calls have the same result.
 func (h *Hold) Release(ctx context.Context) error {
 	return errors.Join(releaseEach(ctx, h.grants)...)
 }
@@ -123,17 +130,21 @@ type grant struct {
 	manager *Manager
 	locks   []*lock
 	since   time.Time
-	held    context.Context // ends with the grant
+	held    context.Context // ends once the grant is not valid
 	counted bool            // its end is in the statistics; guarded by manager.mu
 	unwatch func() bool     // stops waiting for the end
 }
 
 // watch records when the grant ends, even if it is never released or checked. It needs no
-// goroutine.
+// goroutine. An interrupted grant might be valid again, so its release records its end.
 func (m *Manager) watch(of *lockapi.Grant, locks []*lock) *grant {
 	g := &grant{Grant: of, manager: m, locks: locks, since: time.Now()}
-	g.held, _ = of.Context(session.Unnoticed())
-	g.unwatch = context.AfterFunc(g.held, func() { g.ended(time.Now(), context.Cause(g.held)) })
+	g.held, _ = of.Context(context.Background())
+	g.unwatch = context.AfterFunc(g.held, func() {
+		if cause := context.Cause(g.held); !session.IsInterrupted(cause) {
+			g.ended(time.Now(), cause)
+		}
+	})
 	return g
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/lease"
 )
 
 // A session is this package's state for a state machine session.
@@ -82,6 +83,12 @@ func (b *Backend) renew(s *session) error {
 	}
 	s.failures = 0
 	for _, h := range holds {
+		// A key might have expired on one server, and a delayed write might have set it on another.
+		// So today's quorum does not prove that no other client has had one in between.
+		//fault:redlock-revives-broken-hold false
+		if len(b.masters) > 1 && b.now()-h.renewed >= s.life-lease.Margin(s.life) {
+			lost = append(lost, h)
+		}
 		h.renewed = sent
 	}
 	s.renewed = sent

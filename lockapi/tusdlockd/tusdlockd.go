@@ -94,7 +94,6 @@ func watch(work context.Context, grant *lockapi.Grant, requestUnlock func()) {
 	case <-grant.Wanted():
 	case <-work.Done():
 	}
-	// Grant.Err would start a grace period, although the store might be in the middle of a write.
 	if !errors.Is(context.Cause(work), context.Canceled) {
 		requestUnlock()
 	}

@@ -130,8 +130,8 @@ func TestAsyncGrantExpiresOnTime(t *testing.T) {
 	withAsync(t, func(t *testing.T, s *Session, _ *scriptedAsync, a firstAttempt) {
 		a.respond(a.Key(), api.Result{Status: api.StatusOK}, nil)
 		ctx, cancel := context.WithCancelCause(t.Context())
-		g := &Grant{id: 1, heapIndex: -1, contexts: &grantContexts{done: make(chan struct{})}}
-		g.contexts.cancels = map[*context.CancelCauseFunc]struct{}{new(context.CancelCauseFunc(cancel)): {}}
+		g := &Grant{id: 1, heapIndex: -1, contexts: newGrantContexts(nil)}
+		g.contexts.current.cancels = map[*context.CancelCauseFunc]struct{}{new(context.CancelCauseFunc(cancel)): {}}
 		s.mu.Lock()
 		s.grants[g.id] = g
 		s.hold(g, s.now())

@@ -110,15 +110,21 @@ func TestOnlyReleasesOutlastARejection(t *testing.T) {
 
 // No timer fires while the host sleeps, so each call must read the clock itself.
 func TestEveryCallChecksTheClock(t *testing.T) {
-	forCalls(t, "Release Finish Extend Store Upgrade Downgrade", func(t *testing.T, h holder, call func() error) {
+	forCalls(t, "Finish Extend Store Upgrade Downgrade", func(t *testing.T, h holder, call func() error) {
 		h.Stall(ttl)
 		require.ErrorIs(t, call(), lockapi.ErrLost)
 		require.Empty(t, h.line.Sent(api.OpExtend, api.OpStore, api.OpAcquire), "an expired grant was used")
 	})
 	forCalls(t, "Acquire ExpectJob", func(t *testing.T, h holder, call func() error) {
+		h.line.Behave(func(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpRenew {
+				return sessiontest.Hang(ctx)
+			}
+			return pass()
+		}, nil)
 		h.Stall(ttl)
 		require.NoError(t, call())
-		require.False(t, h.grant.Valid(), "the response has revived an expired grant")
+		require.False(t, h.grant.Valid(), "a response that names no event has revived the grant")
 	})
 	inPairWorld(t, func(t *testing.T, w pairWorld) {
 		g := w.Acquire(w.theirs)

@@ -10,70 +10,87 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// grantContexts are the contexts that end with a grant. The goroutine that ends the grant cancels
-// them. With context.AfterFunc, work could still see a live context after another goroutine has
-// seen the loss.
+// grantContexts are the contexts that end with a grant.
 type grantContexts struct {
-	done      chan struct{} // closed after the contexts are canceled
-	closeDone sync.Once
-
-	// until is a deadline that the grant once had, or 0 after its end. Deadlines never move
-	// backward (L6), so a check before then needs no mutex. It is written under Session.mu.
+	// until is a deadline that the grant once had, or 0 after a loss. Deadlines never move backward
+	// (L6), so a check before then needs no mutex. It is written under Session.mu.
 	until atomic.Int64
 	// released says that the grant has ended without a loss, or was released after it.
 	released atomic.Bool
 
-	// Session.mu guards the fields below. cause and cancels are immutable once cause is set.
-	cause         error // why the grant ended; context.Canceled after a release
-	cancels       map[*context.CancelCauseFunc]struct{}
-	notifications int64 // the program's calls of Done, and its live contexts
-	enclosing     chain // the open links around the grant's functions
+	// Session.mu guards the fields below.
+	current   *period
+	signal    *period // the one whose channel Done has returned, or nil
+	enclosing chain   // the open links around the grant's functions
+	workLoss  error   // an interruption under a function
 }
 
+// A period is a time for which a grant is valid without a break. The goroutine that ends it cancels
+// its contexts. With context.AfterFunc, work could still see a live context after another goroutine
+// has seen the loss.
+type period struct {
+	done      chan struct{} // closed after the contexts are canceled
+	closeDone sync.Once
+
+	// Session.mu guards the fields below. They are immutable once cause is set.
+	cause   error // why it ended; context.Canceled after a release
+	cancels map[*context.CancelCauseFunc]struct{}
+}
+
+func newPeriod() *period { return &period{done: make(chan struct{})} }
+
 func newGrantContexts(cause error) *grantContexts {
-	c := &grantContexts{done: make(chan struct{})}
+	c := &grantContexts{current: newPeriod()}
 	if cause != nil {
 		c.end(cause)
 	}
 	return c
 }
 
-// end records why the grant has ended. Session.mu must be held.
+// end ends the current period. Session.mu must be held.
 func (c *grantContexts) end(cause error) {
-	c.cause = cause
+	c.current.cause = cause
 	c.until.Store(0)
 	c.released.Store(!errors.Is(cause, backend.ErrLost))
 }
 
-// add registers a function for the grant's end, or returns why it has ended. Session.mu must be
-// held.
+// hasListener reports whether the program learns of the current period's end without a check.
+// Session.mu must be held.
+func (c *grantContexts) hasListener() bool {
+	return c.signal == c.current || len(c.current.cancels) > 0
+}
+
+// add registers a function for the current period's end, or returns why it has ended. Session.mu
+// must be held.
 func (c *grantContexts) add(cancel *context.CancelCauseFunc) (ended error) {
-	if c.cause == nil {
-		if c.cancels == nil {
-			c.cancels = make(map[*context.CancelCauseFunc]struct{})
+	p := c.current
+	if p.cause == nil {
+		if p.cancels == nil {
+			p.cancels = make(map[*context.CancelCauseFunc]struct{})
 		}
-		c.cancels[cancel] = struct{}{}
+		p.cancels[cancel] = struct{}{}
 	}
-	return c.cause
+	return p.cause
 }
 
-// remove undoes add, and reports whether that had an effect. Session.mu must be held.
-func (c *grantContexts) remove(cancel *context.CancelCauseFunc) bool {
-	before := len(c.cancels)
-	if c.cause == nil {
+// remove undoes add. Session.mu must be held.
+func (c *grantContexts) remove(cancel *context.CancelCauseFunc) {
+	if c.current.cause == nil {
 		//fault:canceled-context-is-kept skip
-		delete(c.cancels, cancel)
+		delete(c.current.cancels, cancel)
 	}
-	return len(c.cancels) < before
 }
 
-// cancel cancels the contexts of a grant that has ended. That can run application code, so no mutex
-// must be held. It is idempotent.
-func (c *grantContexts) cancel() {
-	for cancel := range c.cancels {
-		(*cancel)(c.cause)
+// cancel cancels the contexts of a period that has ended, unless p is nil. That can run application
+// code, so no mutex must be held. It is idempotent.
+func (p *period) cancel() {
+	if p == nil {
+		return
 	}
-	c.closeDone.Do(func() { close(c.done) })
+	for cancel := range p.cancels {
+		(*cancel)(p.cause)
+	}
+	p.closeDone.Do(func() { close(p.done) })
 }
 
 // contextsLocked checks the clock, and returns the grant's contexts. Session.mu must be held.
@@ -92,20 +109,6 @@ func (g *Grant) contextsLocked() *grantContexts {
 	return g.contexts
 }
 
-// Cause checks the clock, and returns the error for using a grant that has ended, or nil if it is
-// valid. If it has ended, its contexts are canceled by the time that Cause returns.
-func (g *Grant) Cause() error {
-	s := g.session
-	s.mu.Lock()
-	c := g.contextsLocked()
-	cause := c.cause
-	s.unlock()
-	if cause != nil {
-		c.cancel()
-	}
-	return useError(cause)
-}
-
 // useError returns the error for using a grant that has ended with cause, or nil if that is nil.
 func useError(cause error) error {
 	if errors.Is(cause, context.Canceled) {
@@ -114,8 +117,8 @@ func useError(cause error) error {
 	return cause
 }
 
-// Context returns a context that is nested in the grant, and ends with it or with parent. The grant
-// forgets the context once it has ended.
+// Context returns a context that is nested in the grant, and ends with its current period or with
+// parent. The grant forgets the context once it has ended.
 func (g *Grant) Context(parent context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel, _ := g.derive(parent, false)
 	stop := context.AfterFunc(ctx, func() { cancel(context.Cause(ctx)) })
@@ -129,9 +132,6 @@ func (g *Grant) Context(parent context.Context) (context.Context, context.Cancel
 // enclosing grant is lost. The error is that of Cause, or that loss.
 func (g *Grant) derive(parent context.Context, isFunction bool) (context.Context, context.CancelCauseFunc, error) {
 	ctx, cancel := context.WithCancelCause(parent)
-	_, isUnnoticed := parent.(unnoticed)
-	//fault:lost-leader-stays g.isTerm -> false
-	notifies := !isUnnoticed && (!isFunction || g.isTerm)
 	outer := chainOf(parent)
 	var enclosing chain
 	s := g.session
@@ -143,10 +143,10 @@ func (g *Grant) derive(parent context.Context, isFunction bool) (context.Context
 		enclosing = within.open()
 		c.enclosing = enclosing.union(c.enclosing)
 	}
-	if notifies {
-		g.addNotification(c)
-	}
 	ended := c.add(&cancel)
+	if ended != nil {
+		s.tellToStop(g)
+	}
 	s.unlock()
 	if ended != nil {
 		cancel(ended)
@@ -158,10 +158,7 @@ func (g *Grant) derive(parent context.Context, isFunction bool) (context.Context
 		cancelInChain(cause)
 		s.mu.Lock()
 		defer s.unlock()
-		// If an enclosing grant's loss has ended the context first, the program was still notified.
-		if c.remove(&cancel) && notifies && !errors.Is(cause, backend.ErrLost) {
-			c.notifications--
-		}
+		c.remove(&cancel)
 	}
 	self := link{g.ref(), g, c}
 	return within.union(chain{self}).in(withClock(ctx, self, enclosing)), cancelAndForget, useError(ended)

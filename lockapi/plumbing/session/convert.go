@@ -29,7 +29,7 @@ func (g *Grant) conversion(to api.Mode) (*pendingAcquire, error) {
 func (g *Grant) Upgrade(ctx context.Context, wait bool) (*Grant, error) {
 	enclosing := chainOf(ctx).open()
 	if err := enclosing.loss(); err != nil {
-		return nil, g.seen(err)
+		return nil, err
 	}
 	ctx, cancel := enclosing.untilLoss(ctx)
 	defer cancel(nil)
@@ -37,7 +37,7 @@ func (g *Grant) Upgrade(ctx context.Context, wait bool) (*Grant, error) {
 	if err != nil {
 		err = enclosing.explain(ctx, err)
 	}
-	return next, g.seen(err)
+	return next, err
 }
 
 func (g *Grant) upgrade(ctx context.Context, wait bool) (*Grant, error) {
@@ -70,7 +70,7 @@ func (g *Grant) upgrade(ctx context.Context, wait bool) (*Grant, error) {
 	case err == nil:
 		g.superseded()
 	case errors.Is(err, backend.ErrNotHeld):
-		s.finish(g, fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost))
+		s.finish(g, errGone)
 		if !errors.Is(g.cause, context.Canceled) { // unless it was released meanwhile
 			err = g.cause
 		}
@@ -90,7 +90,11 @@ type upgradeState struct {
 	running   int             // upgrades in flight or not yet withdrawn
 	known     api.Seq         // responses to earlier commands do not show whether the grant exists
 	undecided <-chan struct{} // closed when the last abandoned upgrade is withdrawn, then nil
+	abandoned bool            // an upgrade has been abandoned at some time
 }
+
+// isInDoubt reports whether an upgrade might have replaced the grant.
+func (u *upgradeState) isInDoubt() bool { return u.running > 0 || u.abandoned }
 
 // upgraded records that an upgrade of g has finished. mu must be held.
 func (g *Grant) upgraded() {
@@ -109,7 +113,7 @@ func (g *Grant) provesLoss(c *api.Command, r api.Result) bool {
 // that g has ended too. mu must be held.
 func (g *Grant) upgradeAbandoned(withdrawn <-chan struct{}) {
 	s := g.session
-	g.upgrades.undecided = withdrawn
+	g.upgrades.undecided, g.upgrades.abandoned = withdrawn, true
 	g.upgrades.running++
 	s.spawn(func() {
 		select {
@@ -171,7 +175,7 @@ func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 	if cause := g.cause; cause != nil {
 		s.unlock()
 		g.releaseRetained()
-		return nil, g.endedError()
+		return nil, useError(cause)
 	}
 	g.superseded()
 	s.unlock()

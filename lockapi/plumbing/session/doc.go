@@ -14,8 +14,9 @@
 //	             and pending_release.go without waiting for the response
 //	renew.go     renews the session; renew_async.go without a goroutine, if the backend can
 //	expire.go    ends grants at the deadlines that package lease computes
+//	interrupt.go makes them valid again if the service has kept them through an outage
 //	retain.go    keeps their locks until the work has stopped; drain.go does so at a close
-//	seen.go      notes that the program has seen a loss, which limits that time
+//	validity.go  checks a grant; context.go cancels its contexts
 //	enclosing.go stops what is nested (nesting.go) in a lost grant
 //	recall.go    notifies holders that their lock is wanted
 //	delegate.go  sends commands on behalf of clients that have no session engine

@@ -48,17 +48,17 @@ func (c *Client) Draining() context.Context { return c.running.draining }
 // context, which is like that of Context, but which Close cancels. The caller must release the
 // grant, even if it is lost, and then call end. The error is that of derive, or ErrClosed.
 func (g *Grant) Begin(parent context.Context) (_ context.Context, end func(), _ error) {
+	g.functions.Add(1) // first, so that every interruption that cancels the context counts
 	ctx, cancel, err := g.derive(parent, true)
+	r := g.session.client.running
+	if err == nil && !r.add(&cancel, g, chainOf(parent)) {
+		err = backend.ErrClosed
+	}
 	if err != nil {
+		g.functions.Add(-1)
 		cancel(nil)
 		return nil, nil, err
 	}
-	r := g.session.client.running
-	if !r.add(&cancel, g, chainOf(parent)) {
-		cancel(nil)
-		return nil, nil, backend.ErrClosed
-	}
-	g.functions.Add(1)
 	return ctx, func() {
 		g.functions.Add(-1)
 		r.end(&cancel)

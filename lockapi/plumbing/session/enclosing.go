@@ -102,7 +102,10 @@ func (c chain) untilLoss(ctx context.Context) (context.Context, context.CancelCa
 // nil. An errgroup's context, for one, can have the loss of an unrelated lock as its cause.
 func LossOf(ctx context.Context) error {
 	cause := context.Cause(ctx)
-	hasCause := func(l link) bool { return l.contexts != nil && errors.Is(cause, l.cause()) }
+	lapse, _ := errors.AsType[*interruption](cause) // its grants might be valid again
+	hasCause := func(l link) bool {
+		return l.contexts != nil && (errors.Is(cause, l.cause()) || lapse != nil && lapse.session == l.grant.session)
+	}
 	if errors.Is(cause, backend.ErrLost) && slices.ContainsFunc(chainOf(ctx), hasCause) {
 		return cause
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 )
 
-// A nest is a context two levels inside a grant that an outage ends. Its client's own grants
+// A nest is a context two levels inside a grant that a stall ends. Its client's own grants
 // survive that.
 type nest struct {
 	*world
@@ -31,7 +31,7 @@ func inNests(t *testing.T, f func(t *testing.T, n nest)) {
 	for _, detached := range []bool{false, true} {
 		inWorld(t, func(t *testing.T, w *world) {
 			fragile, _ := w.Client(lockapi.Options{})
-			n := nest{world: w, outer: w.Acquire(fragile.Mutex("outer"))}
+			n := nest{world: w, outer: w.Acquire(fragile.Mutex("outer").WithMaxHold(ttl / 2))}
 			n.client, _ = w.Client(lockapi.Options{TTL: time.Hour})
 			parent := kit.GrantContext(n.outer)
 			middle, err := n.client.Mutex("middle").Acquire(parent)

@@ -17,6 +17,7 @@ import (
 func TestAllGrantsExpireTogether(t *testing.T) {
 	s := &Session{over: backend.ErrClosed, lease: leaseUntil(time.Minute, 0)} // so it sends nothing
 	s.ttl, s.retained = time.Hour, make(map[api.GrantID]*retention)
+	s.reminder = time.NewTimer(time.Hour)
 	s.now = func() time.Duration { return 5 * time.Second }
 	const seconds = api.Instant(api.Second)
 	var held []*Grant

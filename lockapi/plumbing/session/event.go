@@ -131,6 +131,7 @@ func (s *Session) handleEvent(o *api.Outcome) {
 			s.handleRecall(o)
 		default: // from a newer node: it counts as seen, so that later events can be acknowledged
 		}
+		s.reviveIfProven()
 	}
 	s.unlock()
 	if gap {
@@ -171,6 +172,12 @@ func (s *Session) handleLoss(o *api.Outcome) {
 		s.handleEnding()
 	}
 	g := s.grants[o.Result.Grant]
+	if r := s.retained[o.Result.Grant]; r != nil {
+		if isEnding {
+			return
+		}
+		g = r.grant
+	}
 	why := "an operator released it, or the service has lost it"
 	switch o.Result.Status {
 	case api.StatusMaxHold:
@@ -187,13 +194,7 @@ func (s *Session) handleLoss(o *api.Outcome) {
 		cause = ErrEnding
 	}
 	if g != nil {
-		s.finish(g, cause)
-		return
-	}
-	if r := s.retained[o.Result.Grant]; r != nil {
-		if !isEnding {
-			s.endRetention(r.grant)
-		}
+		s.lose(g, cause)
 		return
 	}
 	// The loss might have overtaken its grant, which must not count as valid when it arrives,

@@ -8,30 +8,39 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// expire ends the grants whose local lease has run out at local time now. An expired grant never
-// becomes valid again. mu must be held.
+var errMaxHold = fmt.Errorf("%w: its max hold expired", backend.ErrLost)
+
+// expire ends the grants whose max hold has passed at local time now, and interrupts the others if
+// the local lease has run out. mu must be held.
 func (s *Session) expire(now time.Duration) {
+	var lapse error
 	//fault:local-lease-never-expires false
 	if s.held > 0 && now >= s.lease.Deadline() {
-		cause := s.client.expiryError()
-		s.warnLost(cause)
-		for _, g := range s.grants {
-			if g.confirmed {
-				s.expireGrant(g, cause)
-			}
-		}
+		lapse = &interruption{s.client.expiryError(), s}
+		s.warnLost(lapse)
 	}
-	for len(s.maxHolds) > 0 && now >= s.holdDeadline(s.maxHolds[0]) {
-		s.expireGrant(s.maxHolds[0], fmt.Errorf("%w: its max hold expired", backend.ErrLost))
+	for len(s.maxHolds) > 0 {
+		// A longer hold's deadline is only that of the lease (L2).
+		deadline := s.holdDeadline(s.maxHolds[0])
+		//fault:max-hold-revived now < deadline -> now < deadline || lapse != nil
+		if now < deadline || deadline >= s.lease.Deadline() {
+			break
+		}
+		s.expireGrant(s.maxHolds[0], errMaxHold)
+	}
+	if lapse != nil {
+		s.interrupt(lapse, now)
 	}
 }
 
-// expireGrant ends a grant that the service might still have, because machine time stops while
-// there is no leader. Only a release would then free its lock.
+// expireGrant ends a valid grant that the service might still have, because machine time stops
+// while there is no leader. Only a release would then free its lock.
 func (s *Session) expireGrant(g *Grant, cause error) {
-	s.finish(g, cause)
-	//fault:release-under-work s.retain -> s.releaseExpired
-	s.retain(g)
+	if g.cause == nil {
+		s.finish(g, cause)
+		//fault:release-under-work s.retain -> s.releaseExpired
+		s.retain(g)
+	}
 }
 
 // holdDeadline returns the local time at which a grant's MaxHold ends. mu must be held.

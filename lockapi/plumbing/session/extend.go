@@ -15,10 +15,6 @@ func (g *Grant) Extend(ctx context.Context, d time.Duration) error {
 	if err := checkMaxHold(d); err != nil {
 		return err
 	}
-	return g.seen(g.extend(ctx, d))
-}
-
-func (g *Grant) extend(ctx context.Context, d time.Duration) error {
 	s := g.session
 	if err := g.awaitDecided(ctx); err != nil {
 		return err
@@ -62,9 +58,8 @@ func (g *Grant) extended(c *api.Command, sent time.Duration, r api.Result) error
 	s.finishCommand(c, sent, &r)
 	s.mu.Lock()
 	switch {
-	case g.cause != nil:
 	case g.provesLoss(c, r):
-		s.finish(g, fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost))
+		s.lose(g, errGone)
 	case r.Status == api.StatusOK:
 		s.postpone(g, r.Until)
 	}
@@ -75,11 +70,14 @@ func (g *Grant) extended(c *api.Command, sent time.Duration, r api.Result) error
 	return backend.ErrorOf(r)
 }
 
-// postpone moves the end of a held grant's MaxHold to until, unless a response that arrived earlier
+// postpone moves the end of a grant's MaxHold to until, unless a response that arrived earlier
 // has moved it further. mu must be held.
 func (s *Session) postpone(g *Grant, until api.Instant) {
-	if g.heapIndex >= 0 && until > g.until {
-		g.until = until
+	if g.until == 0 || until <= g.until {
+		return
+	}
+	g.until = until
+	if g.heapIndex >= 0 { // otherwise it might be interrupted
 		heap.Fix(&s.maxHolds, g.heapIndex)
 	}
 }

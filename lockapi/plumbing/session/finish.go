@@ -3,16 +3,30 @@ package session
 import (
 	"container/heap"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// finish ends a grant; unlock then cancels its context. mu must be held.
+var errGone = fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost)
+
+// lose ends a grant that the service no longer has, whether it is valid or retained. mu must be
+// held.
+func (s *Session) lose(g *Grant, cause error) {
+	if IsInterrupted(g.cause) {
+		g.cause = cause
+	}
+	s.finish(g, cause)
+	s.endRetention(g)
+}
+
+// finish makes a valid grant fail its checks; unlock then cancels its contexts. mu must be held.
 func (s *Session) finish(g *Grant, cause error) {
 	if g.cause != nil {
 		return
 	}
+	s.endRetention(g)
 	g.cause = cause
 	delete(s.grants, g.id)
 	if g.confirmed {
@@ -28,11 +42,13 @@ func (s *Session) finish(g *Grant, cause error) {
 	if lost {
 		g.lost(cause)
 	}
+	var ended *period
 	if g.contexts != nil {
 		g.contexts.end(cause)
+		ended = g.contexts.current
 	}
-	if g.contexts != nil || lost {
-		s.ended = append(s.ended, ending{g, g.contexts})
+	if ended != nil || lost {
+		s.ended = append(s.ended, ending{g, cause, ended})
 	}
 }
 

@@ -48,6 +48,12 @@ var ErrEnding = fmt.Errorf("%w: the fleet's last replica is stopping", backend.E
 // Every grant gets such an event. But one whose upgrade is in flight gets it under an ID that the
 // client might never learn, so the first event ends them all. mu must be held.
 func (s *Session) handleEnding() {
+	for _, g := range s.interrupted {
+		//fault:ending-grant-revived false
+		if IsInterrupted(g.cause) {
+			g.cause = ErrEnding
+		}
+	}
 	if s.held == 0 {
 		return
 	}
@@ -83,7 +89,7 @@ func (s *Session) reliance() error {
 	s.expire(now)
 	for _, r := range s.retained {
 		//fault:retained-grant-blocks-forever true
-		if now < r.since+s.gracePeriod() {
+		if now < r.since+s.gracePeriod() && r.grant.cause != nil {
 			return fmt.Errorf("the program has a grace period to release its lost lock %q", r.grant.spec.Name)
 		}
 	}

@@ -105,7 +105,7 @@ func TestForbiddenAfterAnOutage(t *testing.T) {
 		time.Sleep(2 * ttl)
 		w.Stall(2 * ttl)
 		refuseOne()
-		w.releaseLost(held)
+		w.Release(held)
 		g, err := p.Result()
 		if err != nil || c.Session() != before {
 			t.Errorf("the session has not lasted: %v", err)

@@ -39,7 +39,7 @@ type Grant struct {
 	until     api.Instant    // end of its MaxHold, or 0
 	ends      time.Duration  // until on the local clock; it never decreases
 	heapIndex int            // index in Session.maxHolds, or -1
-	cause     error          // why it ended; context.Canceled after Release
+	cause     error          // why it is not valid; context.Canceled after Release
 	contexts  *grantContexts // nil until they are needed
 	watch     *lossWatch     // nil without a hook
 	release   releaseState

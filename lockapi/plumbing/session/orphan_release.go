@@ -8,7 +8,7 @@ const orphanReleasesMax = 32
 // An orphanRelease ends a grant that the session holds but the application does not.
 type orphanRelease struct {
 	grant     api.GrantID
-	expired   bool
+	expired   *Grant          // if the application has released it after its loss
 	used      bool            // the application held it, so its MinHold applies
 	job       *api.JobReport  // the result of its run, if any
 	withdraws *pendingAcquire // the acquire that it withdraws, if any
@@ -30,17 +30,20 @@ func (d *orphanRelease) command() api.Command {
 
 func (s *Session) runOrphanReleases() {
 	s.mu.Lock()
-	for len(s.releases) > 0 && s.over == nil {
+	for len(s.releases) > 0 {
 		d := s.releases[0]
 		s.releases = s.releases[1:]
 		s.unlock()
 		c := d.command()
-		_, _ = s.complete(&c, 0) // fails only if the session has ended
+		r, over := s.complete(&c, 0)
+		if d.expired != nil {
+			d.expired.released(&r, over)
+		}
 		s.mu.Lock()
 		if d.withdraws != nil {
 			d.withdraws.jobDone()
 		}
-		if d.expired {
+		if d.expired != nil {
 			s.expired--
 			if s.expired == 0 {
 				s.issueWaiting()
@@ -56,7 +59,7 @@ func (s *Session) releaseLater(d orphanRelease) {
 	if s.over != nil {
 		return
 	}
-	if d.expired {
+	if d.expired != nil {
 		s.expired++
 	}
 	s.releases = append(s.releases, d)

@@ -23,7 +23,7 @@ func TestMinHoldAfterAnOrphanRelease(t *testing.T) {
 		"expired": {func(w *world, _ *sessiontest.Line, p *lockapi.Pending) {
 			g := w.Granted(p)
 			w.Stall(ttl)
-			w.releaseLost(g)
+			w.Release(g)
 		}, lockapi.ErrNotAcquired},
 		"failed downgrade": {func(w *world, l *sessiontest.Line, p *lockapi.Pending) {
 			respondOnce(l, 0, lockapi.ErrUnsupported)

@@ -214,7 +214,8 @@ func TestBackgroundReleaseOfALostGrant(t *testing.T) {
 		c, l := w.slowReleaser(lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		expired := w.Acquire(c.Mutex("expired"))
 		w.Stall(ttl)
-		assert.ErrorIs(t, expired.Release(w.Ctx), lockapi.ErrLost)
+		w.Release(expired)
+		assert.Len(t, l.Executed(api.OpRelease), 1, "only the response can show that the service had it")
 		forced := w.Acquire(c.Mutex("forced"))
 		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			r, err := pass()

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 type releaseState struct {
 	begun bool
 	waits bool // deferred until an abandoned upgrade is withdrawn
+	late  bool // of an interrupted grant
 	over  bool
 	// enclosed means that an acquire has been nested in the grant.
 	enclosed bool
@@ -43,6 +45,15 @@ func (g *Grant) Release(ctx context.Context) error {
 	now := s.now()
 	s.expire(now)
 	first, cause := g.cause == nil, g.cause
+	var workLoss error
+	if g.contexts != nil {
+		workLoss = g.contexts.workLoss
+	}
+	if IsInterrupted(cause) && workLoss == nil && g.run == nil {
+		g.release.begun, g.release.late = true, true
+		s.releaseIfRetained(g)
+		g.stopEnclosing()
+	}
 	c := api.Command{Op: api.OpRelease, Grant: g.id, Void: g.unused}
 	if g.run != nil {
 		c.Job = g.run.end
@@ -55,7 +66,7 @@ func (g *Grant) Release(ctx context.Context) error {
 			started = s.leavePending(g, &c, now)
 		}
 	}
-	begun := g.release.begun
+	begun, late := g.release.begun, g.release.late
 	s.unlock()
 	if started != nil {
 		<-started
@@ -66,11 +77,24 @@ func (g *Grant) Release(ctx context.Context) error {
 	case !begun:
 		g.releaseRetained()
 		return cause
+	case late:
+		return g.awaitLateRelease(ctx)
 	case g.release.background.Load():
-		return nil
+		return workLoss
 	case first:
 		g.sendRelease(ctx, &c, now)
 	}
+	return cmp.Or(workLoss, g.awaitRelease(ctx))
+}
+
+// awaitLateRelease waits for the release of an interrupted grant, but not for a whole outage. The
+// interruption has often canceled ctx, which says nothing about the caller's patience.
+func (g *Grant) awaitLateRelease(ctx context.Context) error {
+	if LossOf(ctx) != nil {
+		ctx = context.WithoutCancel(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, g.TTL())
+	defer cancel()
 	return g.awaitRelease(ctx)
 }
 
@@ -120,7 +144,8 @@ func (g *Grant) released(r *api.Result, over error) {
 	if i := slices.Index(s.pendingReleases, g); i >= 0 {
 		s.pendingReleases = slices.Delete(s.pendingReleases, i, i+1)
 	}
-	if g.release.err != nil && !s.closing { // Close ends a release that has no response yet
+	// Close ends a release that has no response yet. And an earlier loss has been reported.
+	if g.release.err != nil && !s.closing && !errors.Is(g.cause, backend.ErrLost) {
 		g.lost(g.release.err)
 	}
 	g.release.over = true

@@ -165,6 +165,7 @@ func (s *Session) creditRenewal(r *renewal, result *api.Result) {
 	s.credit(r.sent, s.now(), result)
 	if result.Status == api.StatusOK {
 		s.lease.Renewed(r.sent, result)
+		s.reviveIfProven()
 	}
 }
 

@@ -59,9 +59,6 @@ func (c *Client) acquire(ctx context.Context, q *Request, wait bool, queued *boo
 	if err == nil {
 		return g, nil
 	}
-	if q.Observer == nil {
-		See(err)
-	}
 	return nil, c.explainInherited(within, err)
 }
 
@@ -99,9 +96,7 @@ func (c *Client) acquireWithin(
 func (g *Grant) checkDelivery(q *Request, enclosing chain) error {
 	err := enclosing.loss()
 	if err == nil && q.Owner != "" && !g.isTerm && g.session.hasRetained.Load() {
-		if lost, _ := g.session.retainedFor(q); lost != nil {
-			err = lost
-		}
+		_, err = g.session.lostEntry(q, false)
 	}
 	switch {
 	case err == nil:

@@ -2,7 +2,9 @@ package session
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -10,16 +12,12 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// Suppose that the cluster is down for 10 s while a job runs. The local lease ends, but machine
-// time has stopped, so the cluster returns with the lock intact. If the client released it now, a
-// standby would start the job while this one is still stopping. So a deadline only notifies the
-// holder (R1). The grant is lost for good, but the session retains its lock until Release.
+// The service often still has the lock of a lost grant, and the work might be slow to stop. If the
+// client released it now, a standby would start next to that work. So a deadline only notifies the
+// holder (R1), and the session retains the lock until Release.
 //
-// Now suppose that a leader checks its grant before each step, and only logs the error. It never
-// works again, and never releases. So once the program has seen the loss, the retention ends after
-// a grace period (R2). seen.go has the calls that count.
-//
-// An error skips no deferred Release, so Go needs no bound for skipped releases (R6).
+// The exception is a leader whose context has been canceled. It might never work again, and never
+// resign. So it stays lost, and the client resigns for it after a grace period (R2).
 
 const (
 	// graceTTLs and graceMin make up the grace period. The minimum is what Kubernetes gives a
@@ -28,115 +26,119 @@ const (
 	graceMin  = 30 * time.Second
 )
 
-var errRetained = fmt.Errorf("%w: this candidate has not resigned its lost leadership", backend.ErrNotAcquired)
+var (
+	errRetained = fmt.Errorf("%w: this candidate has not resigned its lost leadership", backend.ErrNotAcquired)
+	errResigned = fmt.Errorf("%w: the client resigned for this leader after the grace period", backend.ErrLost)
+)
 
-// A retention is an expired grant that the service might still have. Session.mu guards it.
+// A retention lasts from a grant's loss until its release or the service ends it, even if it is
+// valid again. Session.mu guards it.
 type retention struct {
 	grant   *Grant
+	cause   error
 	since   time.Duration // on the session's clock
-	warning *time.Timer
-	// grace has a timer for each kind of evidence, because the weaker one might release nothing.
-	grace [evidenceEnd]*time.Timer
-	over  chan struct{} // closed when the release is queued, or has become unnecessary
+	grace   *time.Timer   // set once a leader has been told to stop
+	changed chan struct{} // closed when the grant is revived, or the retention ends
 }
-
-// An evidence is a reason to think that the program knows of a loss.
-type evidence uint8
-
-const (
-	notified evidence = iota // it has a context or a channel, which it might never look at
-	checked                  // one of its own calls has reported the loss
-	evidenceEnd
-)
 
 // retain keeps the lock of a grant that has just expired. mu must be held.
 func (s *Session) retain(g *Grant) {
-	s.retained[g.id] = &retention{
-		grant: g, since: s.now(), warning: time.AfterFunc(s.ttl, g.warnRetained), over: make(chan struct{}),
-	}
+	s.retained[g.id] = &retention{grant: g, cause: g.cause, since: s.now(), changed: make(chan struct{})}
 	s.hasRetained.Store(true)
-	//fault:unseen-loss-is-released true
-	if g.contexts != nil && g.contexts.notifications > 0 {
-		s.beginGrace(g, notified)
+	s.remindAfter = s.ttl
+	s.reminder.Reset(s.remindAfter)
+	//fault:lost-leader-stays false
+	if g.contexts != nil && g.contexts.hasListener() {
+		s.tellToStop(g)
 	}
 }
 
-func (g *Grant) warnRetained() {
+// remind warns of the retained locks, at doubling intervals. A program that has stopped without a
+// release looks the same as one that still works.
+func (s *Session) remind() {
+	s.mu.Lock()
+	count := len(s.retained)
+	if count == 0 {
+		s.unlock()
+		return
+	}
+	oldest := s.retained[slices.Min(slices.Collect(maps.Keys(s.retained)))].grant
+	s.remindAfter *= 2
+	s.reminder.Reset(s.remindAfter)
+	s.unlock()
 	why := "the program has not released it"
-	if g.functions.Load() > 0 {
+	if oldest.functions.Load() > 0 {
 		why = "its function has not returned"
 	}
-	g.session.client.alertLog.Warn("lockd: still holding a lost lock, because "+why, "name", g.spec.Name)
+	s.client.alertLog.Warn("lockd: still holding a lock that was reported lost, because "+why,
+		"name", oldest.spec.Name, "others", count-1)
 }
 
 func (s *Session) gracePeriod() time.Duration { return max(graceTTLs*s.ttl, graceMin) }
 
-// beginGrace starts a grant's grace period, if it is retained. mu must be held.
-func (s *Session) beginGrace(g *Grant, why evidence) {
+// tellToStop starts the grace period of a lost grant, if it is a retained leadership. mu must be
+// held.
+func (s *Session) tellToStop(g *Grant) {
 	r := s.retained[g.id]
-	if r == nil || r.grace[why] != nil {
-		return
-	}
-	//fault:grace-period-ends-job false
-	if g.run != nil { // its release must carry its result (R3)
+	//fault:any-holder-is-resigned !g.isTerm -> false
+	if !g.isTerm || r == nil || r.grace != nil {
 		return
 	}
 	period := s.gracePeriod()
-	//fault:lost-grant-kept-forever return
-	r.grace[why] = time.AfterFunc(period, func() {
-		// A function releases when it returns. Only a leader's is not expected to return.
-		//fault:limit-releases-under-work false
-		if why == notified && g.functions.Load() > 0 && !g.isTerm {
-			return
-		}
+	r.grace = time.AfterFunc(period, func() {
 		s.mu.Lock()
-		released := s.releaseIfRetained(g)
+		resigns := s.releaseIfRetained(g)
+		if resigns {
+			g.cause = errResigned
+		}
 		s.unlock()
-		if released {
-			s.client.alertLog.Error("lockd: released a lost lock whose work did not stop within the grace period",
+		if resigns {
+			s.client.alertLog.Error("lockd: resigned for a leader that did not stop within the grace period",
 				"name", g.spec.Name, "period", period)
 		}
 	})
 }
 
-// endRetention reports whether the grant was retained, and forgets it. mu must be held.
-func (s *Session) endRetention(g *Grant) bool {
+// endRetention makes the loss of a retained grant final, and forgets it. mu must be held.
+func (s *Session) endRetention(g *Grant) {
 	r := s.retained[g.id]
 	if r == nil {
-		return false
+		return
 	}
 	delete(s.retained, g.id)
-	r.warning.Stop()
-	for _, timer := range r.grace {
-		if timer != nil {
-			timer.Stop()
-		}
+	if r.grace != nil {
+		r.grace.Stop()
 	}
-	close(r.over)
-	return true
+	close(r.changed)
+	if i, is := errors.AsType[*interruption](g.cause); is {
+		g.cause = i.error
+	}
 }
 
-// releaseRetained is the release of a grant that has already ended.
+// releaseRetained is the release of a grant that the caller has found to be lost.
 func (g *Grant) releaseRetained() {
 	g.session.mu.Lock()
 	defer g.session.unlock()
-	g.stopEnclosing()
 	g.session.releaseIfRetained(g)
+	g.stopEnclosing()
 }
 
 // releaseIfRetained reports whether the grant was retained, and if so releases it in the
 // background. mu must be held.
 func (s *Session) releaseIfRetained(g *Grant) bool {
-	retained := s.endRetention(g)
-	if retained {
-		s.releaseExpired(g)
+	r := s.retained[g.id]
+	if r == nil {
+		return false
 	}
-	return retained
+	s.finish(g, r.cause) // it might have been revived since the caller's check
+	s.endRetention(g)
+	s.releaseExpired(g)
+	return true
 }
 
 // releaseExpired releases an expired grant ahead of the session's later acquires. mu must be held.
 func (s *Session) releaseExpired(g *Grant) {
-	release := orphanRelease{grant: g.id, expired: true, used: !g.unused}
+	release := orphanRelease{grant: g.id, expired: g, used: !g.unused}
 	if g.run != nil {
 		// A separate report would come after a waiting tick has got the slot (R3).
 		//fault:release-precedes-result skip
@@ -145,21 +147,17 @@ func (s *Session) releaseExpired(g *Grant) {
 	s.releaseLater(release)
 }
 
-// checkReentry keeps an acquire from re-entering its owner's retained grant, which would give it
-// the lost token, ahead of the waiters. A campaign waits for the end of its candidate's lost term.
-// Any other acquire is part of the work that must stop, and fails.
+// checkReentry keeps an acquire from re-entering its owner's lost grant, which would give it the
+// lost token, ahead of the waiters. A campaign waits for the end of its candidate's lost term. Any
+// other acquire is part of the work that must stop, and fails.
 func (s *Session) checkReentry(ctx context.Context, q *Request) error {
 	for {
-		lost, over := s.retainedFor(q)
-		if lost == nil {
-			return nil
-		}
-		if !isCampaign(ctx) {
+		changed, lost := s.lostEntry(q, isCampaign(ctx))
+		if lost == nil || !isCampaign(ctx) {
 			return lost
 		}
-		See(lost)
 		select {
-		case <-over:
+		case <-changed:
 		case <-s.client.running.draining.Done():
 			return backend.ErrClosed
 		case <-ctx.Done():
@@ -168,9 +166,9 @@ func (s *Session) checkReentry(ctx context.Context, q *Request) error {
 	}
 }
 
-// retainedFor returns the loss of the retained grants that an acquire would re-enter, or nil. The
-// channel is closed when one of them is no longer retained.
-func (s *Session) retainedFor(q *Request) (lost *lossError, over <-chan struct{}) {
+// lostEntry returns the loss of a retained grant that an acquire would re-enter, or nil. A campaign
+// tells such a term to stop even if it is valid again: its candidate has evidently left it.
+func (s *Session) lostEntry(q *Request, isCampaign bool) (changed <-chan struct{}, lost error) {
 	s.mu.Lock()
 	defer s.unlock()
 	s.expire(s.now())
@@ -179,13 +177,16 @@ func (s *Session) retainedFor(q *Request) (lost *lossError, over <-chan struct{}
 		if g.owner != q.Owner || q.ReentersLost || !slices.ContainsFunc(g.specs(), q.includes) {
 			continue
 		}
-		if lost == nil {
-			lost = &lossError{error: fmt.Errorf("release this owner's grant of %q first: %w", g.spec.Name, g.cause)}
-			over = r.over
+		//fault:campaign-leaves-term false
+		if isCampaign && g.isTerm {
+			s.expireGrant(g, r.cause)
+			s.tellToStop(g)
 		}
-		lost.grants = append(lost.grants, g)
+		if g.cause != nil {
+			return s.retained[g.id].changed, fmt.Errorf("this owner's grant of %q is not valid: %w", g.spec.Name, g.cause)
+		}
 	}
-	return lost, over
+	return nil, nil
 }
 
 // includes reports whether the request is for a lock of the same name.

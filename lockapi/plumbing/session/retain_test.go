@@ -2,10 +2,15 @@ package session_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -36,12 +41,9 @@ func TestLockOutlastsTheWork(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
 		err := c.Mutex("x").Do(w.Ctx, func(ctx context.Context, _ lockapi.Token) error {
-			w.Stall(ttl)
+			w.Outage()()
 			require.ErrorIs(t, context.Cause(ctx), lockapi.ErrLost)
 			w.wantRetained(c, 5*ttl)
-			w.Release(w.Acquire(c.Mutex("other")))
-			require.ErrorIs(t, errorOf(c.Mutex("x").Acquire(context.WithoutCancel(ctx))), lockapi.ErrLost)
-			w.wantRetained(c, 5*ttl) // a background task has seen the loss, but the work has not
 			return nil
 		})
 		require.ErrorIs(t, err, lockapi.ErrLost)
@@ -76,29 +78,27 @@ func TestLossDuringAnUpgradeReleasesNothing(t *testing.T) {
 		require.Error(t, errorOf(g.Upgrade(ctx)))
 		w.Release(reader)
 		w.wantRetained(c, ttl/2)
-		w.releaseLost(g)
+		w.Release(g)
 		w.WantIdle("x")
 	})
 }
 
-//fault:lost-grant-kept-forever
 func TestLostGrantIsReleased(t *testing.T) {
-	for name, end := range map[string]func(*world, *lockapi.Client, *lockapi.Grant){
-		"after the grace period": func(*world, *lockapi.Client, *lockapi.Grant) { time.Sleep(time.Second) },
-		"by its release":         func(w *world, _ *lockapi.Client, g *lockapi.Grant) { w.releaseLost(g) },
-		"by a close":             func(w *world, c *lockapi.Client, _ *lockapi.Grant) { _ = c.Close(w.Ctx) },
-		"by a downgrade":         func(w *world, _ *lockapi.Client, g *lockapi.Grant) { _, _ = g.Downgrade(w.Ctx) },
-		"by Do":                  func(w *world, _ *lockapi.Client, g *lockapi.Grant) { _ = g.Do(w.Ctx, nil) },
+	for name, release := range map[string]func(*world, *lockapi.Client, *lockapi.Grant){
+		"by its release": func(w *world, _ *lockapi.Client, g *lockapi.Grant) { _ = g.Release(w.Timeout(time.Second)) },
+		"by a close":     func(w *world, c *lockapi.Client, _ *lockapi.Grant) { go func() { _ = c.Close(w.Ctx) }() },
+		"by a downgrade": func(w *world, _ *lockapi.Client, g *lockapi.Grant) { _, _ = g.Downgrade(w.Ctx) },
+		"by Do":          func(w *world, _ *lockapi.Client, g *lockapi.Grant) { _ = g.Do(w.Ctx, nil) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				c, _ := w.Client(lockapi.Options{})
 				g := w.Acquire(c.Mutex("x"))
-				w.Stall(ttl)
-				require.False(t, g.Valid())
-				w.wantRetained(c, gracePeriod-time.Second)
-				end(w, c, g)
+				end := w.Outage()
+				release(w, c, g)
+				end()
 				w.WantIdle("x")
+				require.ErrorIs(t, g.Err(), lockapi.ErrLost)
 			})
 		})
 	}
@@ -136,14 +136,16 @@ func TestNobodyReentersALostGrant(t *testing.T) {
 		for _, first := range forms {
 			for _, second := range forms {
 				lost := w.Take(first)
-				w.Stall(ttl)
+				end := w.Outage()
 				l.Forget()
 				require.ErrorIs(t, errorOf(second(w.Ctx)), lockapi.ErrLost)
 				require.Empty(t, l.Sent(api.OpAcquire))
-				w.releaseLost(lost)
+				require.ErrorIs(t, lost.Release(w.Timeout(time.Millisecond)), lockapi.ErrUnknown)
+				go end()
 				next := w.Take(second)
 				require.Greater(t, next.TokenOf("x"), lost.TokenOf("x"))
 				w.Release(next)
+				time.Sleep(ttl)
 			}
 		}
 	})
@@ -153,17 +155,16 @@ func TestLossOvertakesAReentry(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
 		other, _ := w.Client(lockapi.Options{TTL: time.Hour})
-		lost, busy := w.Acquire(c.Mutex("x").WithReentrantOwner("me")), w.Acquire(other.Mutex("y"))
+		lost := w.Acquire(c.Mutex("x").WithReentrantOwner("me").WithMaxHold(ttl / 2))
+		busy := w.Acquire(other.Mutex("y"))
 		reentry := c.All(lockapi.Exclusive("x"), lockapi.Exclusive("y")).WithReentrantOwner("me").AcquireAsync(w.Ctx)
 		synctest.Wait()
 		w.Stall(ttl)
 		w.Release(busy)
-		w.wantRetained(c, 2*gracePeriod) // the program has not asked for the result
 		require.ErrorIs(t, errorOf(reentry.Result()), lockapi.ErrLost)
 		w.WantIdle("y")
-		time.Sleep(gracePeriod)
-		w.WantIdle("x")
 		w.releaseLost(lost)
+		w.WantIdle("x")
 	})
 }
 
@@ -180,6 +181,122 @@ func TestReleaseAfterAClose(t *testing.T) {
 	}
 }
 
+func (w *world) wantHeldAfter(d time.Duration, name string, want bool) {
+	w.T.Helper()
+	time.Sleep(d)
+	synctest.Wait()
+	require.Equal(w.T, want, w.Show(name).Holds > 0, "whether %q is held", name)
+}
+
+// alerts collects the lines that a client logs even by default.
+type alerts chan string
+
+func (a alerts) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "lockd: ") {
+		a <- string(line)
+	}
+	return len(line), nil
+}
+
+func (a alerts) drain() (lines string) {
+	for len(a) > 0 {
+		lines += <-a
+	}
+	return lines
+}
+
+func (a alerts) logger() *slog.Logger { return slog.New(slog.NewTextHandler(a, nil)) }
+
+//fault:any-holder-is-resigned
+func TestPlainHolderKeepsItsLock(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		log := make(alerts, 100)
+		c, _ := w.Client(lockapi.Options{Logger: log.logger()})
+		g := w.Acquire(c.Mutex("x"))
+		w.Acquire(c.Mutex("y"))
+		g.Done()
+		w.Outage()()
+		w.wantHeldAfter(20*ttl, "x", true)
+		require.Len(t, log, 4, "after 1, 3, 7 and 15 TTLs")
+		assert.Regexp(t, "WARN.*the program has not released it.*name=x others=1", <-log)
+	})
+}
+
+//fault:lost-leader-stays
+//fault:told-leader-revived
+func TestLostLeaderMakesWay(t *testing.T) {
+	periods := map[time.Duration]time.Duration{2 * time.Second: 30 * time.Second, time.Minute: 3 * time.Minute}
+	for ttl, period := range periods {
+		inWorld(t, func(t *testing.T, w *world) {
+			log := make(alerts, 100)
+			c, _ := w.Client(lockapi.Options{TTL: ttl, Logger: log.logger()})
+			ctx, cancel := context.WithCancel(w.Ctx)
+			work, stop := running(func(f function) error { return election.New(c, "x", "me").Run(ctx, f) })
+			defer stop()
+			defer cancel()
+			w.Stall(ttl)
+			<-work.Done()
+			w.wantHeldAfter(period-1, "x", true)
+			wantOuterLoss(t, errorOf(c.Mutex("y").Acquire(context.WithoutCancel(work))))
+			assert.Regexp(t, "WARN.*its function has not returned.*name=x", log.drain())
+			w.wantHeldAfter(1, "x", false)
+			assert.Regexp(t, "ERROR.*grace period.*name=x period="+period.String(), log.drain())
+		})
+	}
+}
+
+//fault:campaign-leaves-term
+func TestWhatTellsALeaderToStop(t *testing.T) {
+	type candidate struct {
+		*election.Election
+		*election.Leadership
+	}
+	done := func(_ *world, c candidate) { c.Done() }
+	derive := func(w *world, c candidate) { _, _ = c.Context(w.Ctx) }
+	deriveBriefly := func(w *world, c candidate) {
+		_, cancel := c.Context(w.Ctx)
+		cancel()
+	}
+	check := func(_ *world, c candidate) { c.Valid() }
+	campaign := func(w *world, c candidate) { _, _ = c.Campaign(w.Timeout(time.Millisecond)) }
+	const before, during, after = 0, 1, 2
+	for name, c := range map[string]struct {
+		call  func(*world, candidate)
+		tells [3]bool
+	}{
+		"Done":               {done, [3]bool{before: true, during: true}},
+		"a context":          {derive, [3]bool{before: true, during: true}},
+		"a canceled context": {deriveBriefly, [3]bool{during: true}},
+		"a check":            {check, [3]bool{}},
+		"a campaign":         {campaign, [3]bool{during: true, after: true}},
+	} {
+		for when, tells := range c.tells {
+			t.Run(fmt.Sprint(name, " ", when), func(t *testing.T) {
+				inWorld(t, func(t *testing.T, w *world) {
+					client, _ := w.Client(lockapi.Options{Logger: slog.New(slog.DiscardHandler)})
+					e := election.New(client, "x", "me")
+					term, err := e.Campaign(w.Ctx)
+					require.NoError(t, err)
+					callIf := func(now int) {
+						if when == now {
+							c.call(w, candidate{e, term})
+						}
+					}
+					callIf(before)
+					end := w.Outage()
+					callIf(during)
+					end()
+					callIf(after)
+					require.Equal(t, !tells, term.Valid())
+					w.wantHeldAfter(gracePeriod-ttl, "x", true)
+					w.wantHeldAfter(ttl, "x", !tells)
+					require.Equal(t, tells, errors.Is(term.Resign(w.Ctx), lockapi.ErrLost))
+				})
+			})
+		}
+	}
+}
+
 func TestCampaignWaitsForItsLostTerm(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
@@ -188,14 +305,14 @@ func TestCampaignWaitsForItsLostTerm(t *testing.T) {
 		require.NoError(t, err)
 		nested, cancel := lost.Context(w.Ctx)
 		cancel()
-		w.Stall(ttl)
+		w.Outage()()
 		require.ErrorIs(t, errorOf(e.Campaign(w.Timeout(time.Second))), lockapi.ErrNotAcquired)
-		lostAt := time.Now().Add(-time.Second)
+		toldAt := time.Now().Add(-time.Second)
 		require.ErrorIs(t, errorOf(e.Campaign(context.WithoutCancel(nested))), lockapi.ErrLost)
 		next, err := e.Campaign(w.Ctx)
 		require.NoError(t, err)
 		require.Greater(t, next.Token, lost.Token)
-		require.Equal(t, gracePeriod, time.Since(lostAt))
+		require.Equal(t, gracePeriod, time.Since(toldAt))
 	})
 }
 

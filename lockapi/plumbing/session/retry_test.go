@@ -176,7 +176,7 @@ func TestManyGrantsExpire(t *testing.T) {
 			l.Forget()
 			<-all[0].Done()
 			for _, g := range all {
-				w.releaseLost(g)
+				go w.Release(g)
 			}
 			time.Sleep(time.Millisecond)
 			if n := len(l.Sent(api.OpRelease)); n != concurrent {

@@ -125,7 +125,7 @@ func TestContextOfALateGrant(t *testing.T) {
 
 // The local lease expires, but the session survives. The grant ends, stays ended, and its release
 // precedes later acquires.
-func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
+func TestExpiredGrantIsReleasedFirst(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, l := w.Client(lockapi.Options{})
 		g := w.Acquire(c.Mutex("x"))
@@ -144,7 +144,8 @@ func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 		if g.Valid() || len(w.Show("x").Holders) != 1 {
 			t.Error("the grant must have ended for the client and not for the service")
 		}
-		w.releaseLost(g)
+		go w.Release(g)
+		synctest.Wait()
 		acquired := w.Begin(c.Mutex("y"))
 		synctest.Wait()
 		l.Forget()
@@ -168,7 +169,6 @@ func TestExpiredGrantIsReleasedFirstAndNeverRevived(t *testing.T) {
 		if g.Valid() {
 			t.Error("the grant came back")
 		}
-		assert.ErrorIs(t, g.Release(t.Context()), lockapi.ErrLost, "release of a lapsed grant")
 		assert.ErrorIs(t, g.Extend(t.Context(), time.Hour), lockapi.ErrLost, "extend of a lapsed grant")
 		if _, err := g.Upgrade(t.Context()); !errors.Is(err, lockapi.ErrLost) || len(l.Sent(api.OpAcquire)) != 1 {
 			t.Errorf("upgrade of a lapsed grant: %v", err)
@@ -193,19 +193,20 @@ func TestValidChecksTheClock(t *testing.T) {
 		if !g.Valid() {
 			t.Fatal("not valid at first")
 		}
+		ctx := kit.GrantContext(g)
 		ahead.Store(int64(leaseDuration + 10*time.Millisecond))
 		if g.Valid() {
 			t.Error("valid after a sleep of nearly a TTL")
 		}
-		if kit.GrantContext(g).Err() == nil {
+		if ctx.Err() == nil {
 			t.Error("the context did not hear of it")
 		}
 	})
 }
 
 // The process sleeps past its local lease, and wakes to the response to an earlier renewal. The
-// session is still open, but that was unknown in between, so the grant has ended.
-func TestLateResponseDoesNotReviveGrant(t *testing.T) {
+// session is still open, but that was unknown in between, so the work is told to stop.
+func TestLateResponseHidesNoInterruption(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		l := &sessiontest.Line{Backend: w.Machine.Another()}
 		var slept atomic.Int64
@@ -214,7 +215,7 @@ func TestLateResponseDoesNotReviveGrant(t *testing.T) {
 		})
 		require.NoError(t, err)
 		w.Clients, w.Lines = append(w.Clients, c), append(w.Lines, l)
-		g := w.Acquire(c.Mutex("x"))
+		ctx := kit.GrantContext(w.Acquire(c.Mutex("x")))
 		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
 			if c.Op == api.OpRenew {
 				slept.Store(int64(leaseDuration - ttl/5))
@@ -222,11 +223,7 @@ func TestLateResponseDoesNotReviveGrant(t *testing.T) {
 			return pass()
 		}, nil)
 		time.Sleep(ttl / 2)
-		if g.Valid() || kit.GrantContext(g).Err() == nil {
-			t.Error("an answer revived the grant")
-		}
-		w.releaseLost(g)
-		w.WantIdle("x")
+		require.ErrorIs(t, context.Cause(ctx), lockapi.ErrLost)
 	})
 }
 

@@ -32,13 +32,14 @@ type Session struct {
 	// byConnect says that Client.Connect has created it.
 	byConnect bool
 	// ttl and life are immutable.
-	ttl    time.Duration
-	life   time.Duration   // how long the session lasts without a renewal
-	ctx    context.Context // ends with the session
-	cancel context.CancelCauseFunc
-	opened chan struct{} // closed once commands may be sent
-	timer  *time.Timer   // calls maintain
-	tasks  sync.WaitGroup
+	ttl      time.Duration
+	life     time.Duration   // how long the session lasts without a renewal
+	ctx      context.Context // ends with the session
+	cancel   context.CancelCauseFunc
+	opened   chan struct{} // closed once commands may be sent
+	timer    *time.Timer   // calls maintain
+	tasks    sync.WaitGroup
+	reminder *time.Timer // calls remind
 	// hasRetained says that a grant has been retained at some time.
 	hasRetained atomic.Bool
 
@@ -60,12 +61,16 @@ type Session struct {
 	advance  int                   // urgent commands that may go before the next waiting ordinary one
 
 	acquires map[api.Seq]*pendingAcquire // in flight, queued, or being withdrawn
-	grants   map[api.GrantID]*Grant      // those that have not ended
-	retained map[api.GrantID]*retention  // those that have expired, and are not released yet
+	grants   map[api.GrantID]*Grant      // those that are valid, or not delivered yet
 	storing  map[string]chan struct{}    // names with a Store in flight; closed when it finishes
 	held     int                         // grants that the application holds
 	warned   bool                        // OnWarning was called with WarnEndangered
 	maxHolds grantHeap                   // held grants with a MaxHold
+
+	retained      map[api.GrantID]*retention
+	remindAfter   time.Duration
+	interrupted   []*Grant      // those that a renewal can revive
+	interruptedAt time.Duration // when the last of them were interrupted
 
 	releases  []orphanRelease // grants to release in the background
 	releasers int             // goroutines that release them
@@ -99,6 +104,7 @@ func newSession(c *Client) *Session {
 		lostEarly: make(map[api.GrantID]earlyLoss),
 	}
 	s.timer = time.AfterFunc(math.MaxInt64, s.maintain)
+	s.reminder = time.AfterFunc(math.MaxInt64, s.remind)
 	_, _ = rand.Read(s.secret[:]) // never fails
 	return s
 }
@@ -212,8 +218,9 @@ func (s *Session) cause() error {
 
 // An ending is an ended grant whose context must still be canceled.
 type ending struct {
-	grant    *Grant
-	contexts *grantContexts // can be nil
+	grant  *Grant
+	cause  error
+	period *period // can be nil
 }
 
 // unlock releases mu and then cancels the contexts of ended grants, which can run application code.
@@ -222,13 +229,11 @@ func (s *Session) unlock() {
 	s.ended = nil
 	s.mu.Unlock()
 	for _, e := range ended { // cancel every context before logging
-		if e.contexts != nil {
-			e.contexts.cancel()
-		}
+		e.period.cancel()
 	}
 	for _, e := range ended {
-		if g := e.grant; errors.Is(g.cause, backend.ErrLost) {
-			s.client.config.Logger.Warn("grant lost", "name", g.spec.Name, "token", g.token, "cause", g.cause)
+		if g := e.grant; errors.Is(e.cause, backend.ErrLost) {
+			s.client.config.Logger.Warn("grant lost", "name", g.spec.Name, "token", g.token, "cause", e.cause)
 		}
 	}
 }
@@ -270,6 +275,7 @@ func (s *Session) end(cause error) {
 	s.over = cause
 	s.withdrawStarted()
 	s.timer.Stop()
+	s.reminder.Stop()
 	awaited := s.closing && errors.Is(cause, backend.ErrSessionGone)
 	s.warnLost(fmt.Errorf("%w: %w", backend.ErrLost, cause))
 	for _, g := range s.grants {

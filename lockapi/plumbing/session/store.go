@@ -12,9 +12,7 @@ import (
 )
 
 // Store stores the value of the grant's only lock.
-func (g *Grant) Store(ctx context.Context, value string) error { return g.seen(g.store(ctx, value)) }
-
-func (g *Grant) store(ctx context.Context, value string) error {
+func (g *Grant) Store(ctx context.Context, value string) error {
 	s := g.session
 	if len(g.rest) > 0 {
 		return fmt.Errorf("%w: the grant has several locks: name one with Client.StoreWithin", backend.ErrInvalid)
@@ -31,9 +29,7 @@ func (g *Grant) store(ctx context.Context, value string) error {
 	}
 	if err == nil && r.Status == api.StatusNotHeld {
 		s.mu.Lock()
-		if g.cause == nil {
-			s.finish(g, fmt.Errorf("%w: the service no longer has the grant", backend.ErrLost))
-		}
+		s.lose(g, errGone)
 		s.unlock()
 	}
 	if gone := g.endedError(); gone != nil {
@@ -45,7 +41,7 @@ func (g *Grant) store(ctx context.Context, value string) error {
 // Store stores the value of a lock that is held by a grant in which ctx is nested.
 func (c *Client) Store(ctx context.Context, name, value string) error {
 	enclosing := chainOf(ctx).open()
-	if lost := enclosing.seeLossOf(name); lost != nil {
+	if lost := enclosing.lossOf(name); lost != nil {
 		return lost
 	}
 	within := c.chainOf(ctx).refs(nil)
@@ -56,18 +52,17 @@ func (c *Client) Store(ctx context.Context, name, value string) error {
 		r, sent, err = s.store(ctx, name, value, within)
 	}
 	if err != nil || r.Status != api.StatusOK {
-		err = cmp.Or(enclosing.seeLossOf(name), err)
+		err = cmp.Or(enclosing.lossOf(name), err)
 	}
 	return storeError(r, sent, err)
 }
 
-// seeLossOf returns the error for the program if a grant of this name is lost. c must be a result
-// of open.
-func (c chain) seeLossOf(name string) error {
+// lossOf returns an error if a grant of this name is lost. c must be a result of open.
+func (c chain) lossOf(name string) error {
 	hasName := func(spec api.LockSpec) bool { return spec.Name == name }
 	for _, l := range c {
 		if err := l.cause(); errors.Is(err, backend.ErrLost) && slices.ContainsFunc(l.grant.specs(), hasName) {
-			return l.grant.seen(err)
+			return err
 		}
 	}
 	return nil

@@ -80,6 +80,24 @@ func (w *World) Now() time.Duration { return time.Since(w.start) + time.Duration
 // Stall advances the clients' clocks by d, but not machine time, as if there were no leader.
 func (w *World) Stall(d time.Duration) { w.stalled.Add(int64(d)) }
 
+// Outage cuts all lines, and makes the clients' leases run out while their sessions remain. end
+// returns once they have renewed them.
+func (w *World) Outage() (end func()) {
+	for _, l := range w.Lines {
+		l.Cut()
+	}
+	synctest.Wait()
+	w.Stall(TTL)
+	time.Sleep(TTL / 8) // until every client has noticed
+	return func() {
+		for _, l := range w.Lines {
+			l.Heal()
+		}
+		time.Sleep(TTL / 4)
+		synctest.Wait()
+	}
+}
+
 // Client returns a client and its line to the state machine.
 func (w *World) Client(o lockapi.Options) (*lockapi.Client, *Line) {
 	w.T.Helper()

@@ -44,6 +44,7 @@ func Run(grant Grant, c Command) (Result, error) {
 	others := ownChildren() // not the killer, which its session sets apart
 	k := startKiller(c.Mark, c.Warn)
 	defer k.stop()
+	grant.Done() // from now on Err keeps a loss, even if the grant becomes valid again
 	until := grant.ValidUntil()
 	if expired(grant) {
 		return Result{Lost: true, NotStarted: true}, nil // this process was stopped after it got the lock
