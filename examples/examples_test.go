@@ -317,3 +317,36 @@ func TestTwoBackends(t *testing.T) {
 	}
 	wantFile(t, archive, "backup 1\nbackup 2\nbackup 3\n")
 }
+
+// The cluster stalls for longer than the lease, while a backup reads its archive from a pipe.
+func TestTwoBackendsAfterAnOutage(t *testing.T) {
+	kit.Large(t)
+	t.Parallel()
+	node, cluster := serve(t)
+	archive := filepath.Join(t.TempDir(), "archive")
+	require.NoError(t, syscall.Mkfifo(archive, 0o600))
+	p := start(t, "twobackends", "local://"+t.TempDir(), cluster, archive)
+	pipe, err := os.OpenFile(archive, os.O_WRONLY, 0) // returns once the backup has its locks
+	require.NoError(t, err)
+	client := open(t, cluster)
+	witness := hold(t, client, "witness") // its lease ends no earlier than the backup's
+	node.signal(syscall.SIGSTOP)
+	<-witness.Done()
+	node.signal(syscall.SIGCONT)
+
+	expires, renewals := time.Hour, 0
+	kit.WaitFor(t, "the backup has renewed twice", func() bool {
+		holders, err := client.Mutex("archive").Holders(t.Context())
+		require.NoError(t, err)
+		require.Len(t, holders, 1)
+		if holders[0].Expires > expires+time.Second {
+			renewals++
+		}
+		expires = holders[0].Expires
+		return renewals >= 2
+	})
+	require.NoError(t, os.Remove(archive))
+	require.NoError(t, pipe.Close())
+	p.success()
+	wantFile(t, archive, "backup 1\n")
+}

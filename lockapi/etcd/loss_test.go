@@ -17,6 +17,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/pause"
 	"github.com/lockd-io/lockd/test/kit/storetest"
 )
@@ -71,18 +72,19 @@ func TestServersPaused(t *testing.T) {
 	for _, m := range s.members {
 		_ = m.process.Process.Signal(syscall.SIGCONT)
 	}
-	require.ErrorIs(t, g.Release(ctx), lockapi.ErrLost) // its lease might have survived
+	_ = g.Release(ctx) // its lease might have survived
 	if next, err := waiting.Result(); err != nil || next.Token <= g.Token {
 		t.Errorf("got %+v, %v; want a higher token", next, err)
 	}
 }
 
 // etcd keeps a lease through its own outage, however long. The local lease ends, but the lock is
-// not released before the function returns.
+// not released before the function returns. Its grants are valid again.
 func TestLockOutlastsAnOutage(t *testing.T) {
 	const ttl = 6 * time.Second
 	s, ctx := startServers(t, 1), storetest.Context(t)
 	u := storetest.User(t, s.url(), lockapi.Options{TTL: ttl})
+	kept := storetest.Hold(t, u.Mutex("kept"))
 	err := u.Mutex("x").Do(ctx, func(work context.Context, _ lockapi.Token) error {
 		session := u.Session()
 		s.members[0].kill()
@@ -91,6 +93,7 @@ func TestLockOutlastsAnOutage(t *testing.T) {
 		s.members[0].start(t)
 		storetest.Hold(t, u.Mutex("after"))
 		require.Equal(t, session, u.Session())
+		kit.WaitFor(t, "the grant is valid again", kept.Valid)
 		_, err := storetest.User(t, s.url(), lockapi.Options{}).Mutex("x").TryAcquire(ctx)
 		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
 		return nil

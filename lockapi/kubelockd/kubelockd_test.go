@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/kubelockd"
 	"github.com/lockd-io/lockd/lockapi/locktest"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
 const name = "operator"
@@ -171,6 +172,24 @@ func TestLeaderOutlastsItsSession(t *testing.T) {
 
 func renew(t *testing.T, l *kubelockd.Lock) error {
 	return l.Update(t.Context(), resourcelock.LeaderElectionRecord{HolderIdentity: l.Identity(), LeaseDurationSeconds: 15})
+}
+
+func TestLeaderKeepsItsTokenThroughAnOutage(t *testing.T) {
+	sessiontest.InWorld(t, func(t *testing.T, w *sessiontest.World) {
+		client, _ := w.Client(lockapi.Options{})
+		other, _ := w.Client(lockapi.Options{})
+		leader, standby := kubelockd.New(client, name), kubelockd.New(other, name)
+		require.NoError(t, renew(t, leader))
+		token := leader.Token()
+		w.Outage()()
+		require.ErrorIs(t, renew(t, standby), lockapi.ErrNotAcquired)
+		require.NoError(t, renew(t, leader))
+		require.Equal(t, token, leader.Token())
+
+		w.Outage()() // client-go gives up, and renews no more
+		time.Sleep(time.Minute)
+		w.WantIdle(name)
+	})
 }
 
 func TestRenewalAfterGet(t *testing.T) {

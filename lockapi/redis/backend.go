@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/internal/delivery"
@@ -50,10 +49,10 @@ type Backend struct {
 
 var _ backend.Backend = (*Backend)(nil)
 
-func newBackend(m masters, servers *redisurl.Servers) *Backend {
+func newBackend(m masters, servers *redisurl.Servers, now func() time.Duration) *Backend {
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &Backend{
-		servers: servers, masters: m, process: rand.Text(), ctx: ctx, cancel: cancel, now: bootclock.System(),
+		servers: servers, masters: m, process: rand.Text(), ctx: ctx, cancel: cancel, now: now,
 		sessions: make(map[api.SessionID]*session),
 		names:    make(map[string]*name), gates: make(map[string]*acquire), positions: make(map[string]*acquire),
 		grants: make(map[api.GrantID]*acquire), endings: make(map[api.SessionID]*ending),

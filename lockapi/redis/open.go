@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/lockd-io/lockd/internal/bootclock"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/redisurl"
 )
@@ -37,5 +38,5 @@ func open(_ context.Context, u *url.URL) (backend.Backend, error) {
 	for _, s := range servers.All {
 		m = append(m, newServer(s.Client, prefix, s.Address, servers.Mode == redisurl.Cluster && tagOf(prefix) == ""))
 	}
-	return newBackend(m, servers), nil
+	return newBackend(m, servers, bootclock.System()), nil
 }

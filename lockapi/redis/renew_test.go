@@ -2,6 +2,7 @@ package redis
 
 import (
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/internal/machine"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/lease"
+	"github.com/lockd-io/lockd/test/kit/sessiontest"
 	"github.com/lockd-io/lockd/test/kit/storetest"
 )
 
@@ -172,6 +174,56 @@ func TestAllKeysLost(t *testing.T) {
 	}
 	for seq := 1; seq < 3*fsm.SweepMax; seq++ {
 		require.Empty(t, b.machine.State.Users(fmt.Sprint(seq)), "the state machine has a lock whose key is lost")
+	}
+}
+
+// The servers are down for longer than the local lease. One server's key proves the hold for as
+// long as it exists. A quorum's keys do so only until the first could have expired.
+//
+//fault:redlock-revives-broken-hold
+func TestGrantAfterAnOutage(t *testing.T) {
+	const ttl = 4 * time.Second
+	for name, c := range map[string]struct {
+		servers       int
+		outage        time.Duration
+		hasKey, valid bool
+	}{
+		"the key is kept":         {1, 2 * ttl, true, true},
+		"the key is lost":         {1, ttl, false, false},
+		"Redlock, a short outage": {3, ttl * 95 / 100, true, true},
+		"Redlock, a long outage":  {3, 2 * ttl, true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				t.Cleanup(func() { time.Sleep(time.Minute) }) // go-redis's dialers outlive their client
+				var all masters
+				returns := time.Now().Add(c.outage)
+				for i := range c.servers {
+					all = append(all, newScripted(t, func(script *redis.Script, _, _ []any) any {
+						switch {
+						case script == all[i].acquiring:
+							return []any{int64(0), int64(1)}
+						case time.Now().Before(returns):
+							return replyError("LOADING")
+						case script == all[i].renewing && !c.hasKey:
+							return []any{int64(1)}
+						}
+						return []any{}
+					}))
+				}
+				b := backendOf(all)
+				defer b.Close()
+				client, err := sessiontest.NewClient(lockapi.Options{TTL: ttl, Logger: slog.New(slog.DiscardHandler)}, b, b.now)
+				require.NoError(t, err)
+				defer client.Close(t.Context())
+				g, err := client.Mutex("x").TryAcquire(t.Context())
+				require.NoError(t, err)
+				<-g.Done()
+				time.Sleep(time.Until(returns) + ttl/2)
+				require.Equal(t, c.valid, g.Valid())
+				require.Equal(t, c.valid, g.Release(t.Context()) == nil)
+			})
+		})
 	}
 }
 

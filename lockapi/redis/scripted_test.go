@@ -4,14 +4,18 @@ import (
 	"cmp"
 	"context"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/lockd-io/lockd/lockapi/plumbing/redisurl"
 )
 
-// backendOf returns a backend for servers that have no URL.
-func backendOf(m masters) *Backend { return newBackend(m, new(redisurl.Servers)) }
+// backendOf returns a backend for servers that have no URL. Its clock works in a bubble too.
+func backendOf(m masters) *Backend {
+	start := time.Now().Add(-time.Hour)
+	return newBackend(m, new(redisurl.Servers), func() time.Duration { return time.Since(start) })
+}
 
 // newHooked returns a server whose commands are handled by h, without a network.
 func newHooked(t *testing.T, h hook) *server {
