@@ -9,6 +9,7 @@
 'use strict';
 
 const { SocketConnection } = require('./connection.js');
+const { cancelCloseAtExit, closeAtExit } = require('./exit.js');
 const { childProcess, isDenied, messageOf, timers, warn } = require('./runtime.js');
 const { parseObject } = require('./upgrade.js');
 
@@ -182,10 +183,12 @@ class BridgeNetwork {
 
   idle() {
     timers.clearTimeout(this.#linger);
-    this.#linger = timers.setTimeout(() => this.#bridge?.stop(), LINGER).unref();
+    this.#linger = timers.setTimeout(() => this.close(), LINGER).unref();
+    closeAtExit(this);
   }
 
   async close() {
+    cancelCloseAtExit(this);
     if (this.#linger) {
       await this.#bridge?.reap();
     }
@@ -200,6 +203,7 @@ class BridgeNetwork {
   connect(_, handler) {
     timers.clearTimeout(this.#linger);
     this.#linger = undefined;
+    cancelCloseAtExit(this);
     if (!this.#bridge || this.#bridge.hasEnded) {
       this.#bridge = new Bridge(this.#url);
     }

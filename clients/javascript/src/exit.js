@@ -1,4 +1,5 @@
-// A program that never closes its client releases its locks when the event loop ends.
+// A program that never closes its client releases its locks when the event loop ends, and then waits
+// for its bridge's exit.
 'use strict';
 
 const { timers } = require('./runtime.js');
@@ -15,37 +16,37 @@ const EXIT_TIMEOUT = 2000;
 const WHY = 'the event loop has ended';
 
 /** @type {Map<Closable, { stopWork?: StopWork, hasWaited: boolean }>} */
-const sessions = new Map();
+const closables = new Map();
 
 /**
  * Other `beforeExit` listeners, and work that is asked to stop, can still use the locks. So a
  * session lasts until the event loop ends again. Work that has not returned by then never will.
  */
 function closeAll() {
-  for (const [session, state] of sessions) {
+  for (const [closable, state] of closables) {
     if (state.stopWork?.(WHY, EXIT_TIMEOUT) || !state.hasWaited) {
       state.hasWaited = true;
       timers.setImmediate(() => {});
     } else {
-      session.close(WHY, EXIT_TIMEOUT);
+      closable.close(WHY, EXIT_TIMEOUT);
     }
   }
 }
 
 /**
- * @param {Closable} session
+ * @param {Closable} closable
  * @param {StopWork} [stopWork]
  */
-function closeAtExit(session, stopWork) {
-  if (sessions.size === 0) {
+function closeAtExit(closable, stopWork) {
+  if (closables.size === 0) {
     process.on('beforeExit', closeAll);
   }
-  sessions.set(session, { stopWork, hasWaited: false });
+  closables.set(closable, { stopWork, hasWaited: false });
 }
 
-/** @param {Closable} session */
-function cancelCloseAtExit(session) {
-  if (sessions.delete(session) && sessions.size === 0) {
+/** @param {Closable} closable */
+function cancelCloseAtExit(closable) {
+  if (closables.delete(closable) && closables.size === 0) {
     process.off('beforeExit', closeAll);
   }
 }

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Client } from '../src/index.mjs';
 import test from './timed.js';
-import { freeAddress, until } from './world.js';
+import { freeAddress, runProgram, until } from './world.js';
 
 const ACCEPT_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
 const PATIENCE = 600_000;
@@ -46,6 +46,24 @@ test('a closed client ends its bridge', async t => {
   process.on('warning', ({ message }) => (hasEnded ||= message === 'ended'));
   await client.close();
   await until(() => hasEnded);
+});
+
+test('a worker that never closes its client leaves no zombie', async t => {
+  install(t);
+  const url = `local://${directory(t, '/dev/shm')}`;
+  const { stdout } = await runProgram(`
+    import { once } from 'node:events';
+    import { readdirSync, readFileSync } from 'node:fs';
+    import { Worker } from 'node:worker_threads';
+    const source = "new (require('./src').Client)('${url}').lock('a').acquire()";
+    await once(new Worker(source, { eval: true, execArgv: [] }), 'exit');
+    for (const pid of readdirSync('/proc').filter(Number)) {
+      try {
+        const stat = readFileSync('/proc/' + pid + '/stat', 'utf8');
+        console.log(stat.match('[(]lockd[)] . ' + process.pid + ' ')[0]);
+      } catch {} // not a bridge of this process
+    }`);
+  assert.equal(stdout, '');
 });
 
 test('a crash at startup is temporary', async t => {
