@@ -52,7 +52,7 @@ const OPTIONS = ['timeout', 'signal', 'within'];
 /** How long after its timeout an acquire still waits for the node's response, in ms. */
 const RESPONSE_GRACE = 1000;
 
-/** How often a campaign checks locally whether its last term is still retained, in ms. */
+/** How often a campaign checks locally whether its last term is still lost, in ms. */
 const TERM_POLL_INTERVAL = 50;
 
 /** The age, in ms, from which a tick's delay can explain that a node rejects its time. */
@@ -78,6 +78,11 @@ class Acquisition {
   #within;
   /** @type {Nesting | undefined} */
   #nesting;
+  /**
+   * The first loss of an enclosing hold. It fails the acquire even if that hold is revived.
+   * @type {Result | undefined}
+   */
+  #outerLoss;
   /** @type {CallOptions} */
   #callOptions;
   #began = now();
@@ -96,17 +101,18 @@ class Acquisition {
     this.#timeout = validateDuration('timeout', timeout, 0);
     this.#signal = validateSignal(signal);
     this.#within = within === undefined ? [] : withEnclosing([within].flat().map(holdOf));
-    this.#nesting = this.#within.length > 0 ? new Nesting(this.#within) : undefined;
+    if (this.#within.length > 0) {
+      this.#nesting = new Nesting(this.#within, loss => (this.#outerLoss ??= loss));
+    }
     // A try has no deadline of its own: it waits for a response as long as any other call.
     const waits = this.#timeout > 0;
     this.#callOptions = {
       deadline: waits ? this.#began + this.#timeout : undefined,
       grace: waits ? RESPONSE_GRACE : undefined,
-      signal,
+      isCanceled: () => this.#isCanceled(),
       isTry: !waits,
       isTick: target.isTick,
       within: this.#within,
-      nesting: this.#nesting,
       onQueued: () => {
         this.#wasQueued = true;
       },
@@ -126,9 +132,8 @@ class Acquisition {
       while (!this.#isCanceled()) {
         const session = this.#core.session(this.#within);
         const sent = now();
-        const term = session.holds.retainedTerm(this.#target);
-        const response = term
-          ? await this.#pauseBehind(term)
+        const response = session.holds.noteCampaign(this.#target)
+          ? await this.#pauseBehindTerm()
           : await session.call(this.#command(session), this.#callOptions);
         const result = response?.hold ? await this.#accept(session, response.hold, use) : response;
         if (result instanceof Grant) {
@@ -145,8 +150,7 @@ class Acquisition {
         outcome = result.status === 'bad_tick' ? 'failed' : 'not_acquired';
         return result;
       }
-      const outerLoss = this.#nesting?.report();
-      throw outerLoss ? errorOf(outerLoss) : this.#signal?.reason;
+      throw this.#outerLoss ? errorOf(this.#outerLoss) : this.#signal?.reason;
     } finally {
       this.#nesting?.end();
       this.#countAsEnclosed(-1);
@@ -155,8 +159,9 @@ class Acquisition {
   }
 
   #isCanceled() {
-    // fault:javascript-starts-inside-lost-lock this.#nesting?.check() -> false
-    return Boolean(this.#signal?.aborted || this.#nesting?.check());
+    // fault:javascript-starts-inside-lost-lock this.#nesting?.check() -> undefined
+    this.#outerLoss ??= this.#nesting?.check();
+    return Boolean(this.#signal?.aborted || this.#outerLoss);
   }
 
   /** @param {Result} failure */
@@ -207,11 +212,9 @@ class Acquisition {
   /**
    * Waits briefly for the release of the candidate's lost term. The node would not queue the
    * campaign behind it, but let it re-enter.
-   * @param {Hold} term
    * @returns {Promise<Result | undefined>} Undefined to check again.
    */
-  async #pauseBehind(term) {
-    term.inferLoss(); // a candidate that campaigns knows that it does not lead
+  async #pauseBehindTerm() {
     if (now() - this.#began >= this.#timeout) {
       const status = this.#timeout === 0 ? 'busy' : 'timeout';
       return { status, error: "the candidate's lost term is not released yet" };
@@ -233,13 +236,13 @@ class Acquisition {
     }
     /** @type {Result | undefined} */
     let failure;
-    if (!hold.ended && session.holds.lease.isStale(hold.until)) {
+    if (!hold.failure && session.holds.lease.isStale(hold.until)) {
       failure = await this.#renewFor(session, hold);
     }
     while (!failure) {
       // The callers of other responses can block. None must come between this check and its caller.
       await this.#core.ownTurn();
-      failure = hold.ended ?? (this.#isCanceled() ? RELEASED : undefined);
+      failure = hold.failure ?? (this.#isCanceled() ? RELEASED : undefined);
       failure ??= this.#core.closedFor(this.#within);
       if (!failure && session.holds.lease.covers(hold.until)) {
         return this.#deliver(session, hold, use);

@@ -8,7 +8,6 @@ const { warn } = require('./runtime.js');
 /** @import { Cluster } from './cluster.js' */
 /** @import { Hold } from './hold.js' */
 /** @import { Connector } from './connector.js' */
-/** @import { Nesting } from './nesting.js' */
 /** @import { LockSpec, Result } from './protocol.js' */
 /** @import { Request } from './requests.js' */
 
@@ -17,11 +16,10 @@ const { warn } = require('./runtime.js');
  * @typedef {object} CallOptions
  * @property {number} [deadline] A local time. By default, `grace` starts immediately.
  * @property {number} [grace] The default is the client's timeout.
- * @property {AbortSignal} [signal] Ends the wait early.
+ * @property {() => boolean} [isCanceled] Ends the wait early.
  * @property {boolean} [isTry] Ends the wait early if every address refuses connections.
  * @property {boolean} [isTick] Ends the wait after the client's timeout if it has never connected.
  * @property {readonly Hold[]} [within] The enclosing holds, if the call is part of an acquire.
- * @property {Nesting} [nesting] Ends the wait early if one of those is lost.
  * @property {() => void} [onQueued] Called if an acquire has to wait in the lock's queue.
  * @property {readonly LockSpec[]} [released] Makes the call a background release of these locks.
  */
@@ -141,13 +139,12 @@ class Calls {
   /** @param {Call} call */
   #givesUp(call) {
     const { options, age, overdue } = call;
-    const { grace = this.#timeout, signal, nesting, isTry, isTick } = options;
+    const { grace = this.#timeout, isCanceled, isTry, isTick } = options;
     // In a large batch, a result waits behind the others.
     const limit = this.#isBusy ? Math.max(grace, this.#timeout) : grace;
     return (
       overdue > limit ||
-      signal?.aborted ||
-      nesting?.check() ||
+      isCanceled?.() ||
       (isTry && this.#refusalOf(call) >= OUTAGE_MIN) ||
       (isTick && age > this.#timeout && !this.#cluster.wasReached)
     );

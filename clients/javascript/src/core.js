@@ -112,6 +112,7 @@ class Core {
     }
     if (!this.#session || this.#session.ended) {
       this.#session = new Session(this.settings, this.#cluster, { stopWork: this.#stopAtExit });
+      this.#session.holds.isClosing = this.isClosed;
     }
     return this.#session;
   }
@@ -175,7 +176,10 @@ class Core {
       this.#closing = closeSession();
       return;
     }
-    this.#session?.failAcquires(this.#closed, within => this.work.encloses(within));
+    if (this.#session) {
+      this.#session.holds.isClosing = true;
+      this.#session.failAcquires(this.#closed, within => this.work.encloses(within));
+    }
     this.#closing = this.work.stop(this.#closed, this.settings.timeout, closeSession);
   }
 

@@ -104,6 +104,7 @@ class ConflictError extends InvalidError {
 /**
  * The lease or the max hold has expired, or an operator has released the lock. Recent work might
  * have overlapped with the next holder's. The lock can also be an enclosing one: see `within`.
+ * After an outage, the grant can become valid again: see Grant.
  */
 class LockLostError extends LockdError {
   name = 'LockLostError';

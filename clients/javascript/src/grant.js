@@ -1,9 +1,7 @@
 'use strict';
 
-const { now } = require('./clock.js');
 const { InvalidError } = require('./errors.js');
-const { RELEASED, errorOf, isFromNode, lost } = require('./results.js');
-const { noteFailedRelease } = require('./retention.js');
+const { INTERRUPTED, RELEASED, errorOf, isFromNode, lost, namesOf } = require('./results.js');
 const { warn } = require('./runtime.js');
 const { StoreQueue } = require('./stores.js');
 const { validateMaxHold, validateValue } = require('./validate.js');
@@ -16,12 +14,12 @@ const { validateMaxHold, validateValue } = require('./validate.js');
 const GONE = lost('the cluster no longer has the grant');
 
 /**
- * The result of one successful acquire. It ends when you release it, or it is lost. A grant that
- * has ended never becomes valid again.
+ * The result of one successful acquire.
  *
- * After an outage, the client keeps the lock of a lost grant until you release it. But once a call
- * has reported the loss, it does so only for the grace period: three TTLs, and at least 30 s. A job
- * has no such limit.
+ * If the session is not renewed in time, the grant is lost: `check` throws, and `signal` aborts. If
+ * the cluster turns out to have kept the lock, the grant becomes valid again, unless it is a job's
+ * or the client is closing. Either way, the client keeps the lock until you release it. Election
+ * has an exception for leaders.
  */
 class Grant {
   /**
@@ -38,10 +36,10 @@ class Grant {
   /** @type {StoreQueue | undefined} */
   #stores;
   /**
-   * How the cluster has failed the release, if it has.
-   * @type {Result | undefined}
+   * Resolves to why the release has failed, if it has.
+   * @type {Promise<Result | undefined> | undefined}
    */
-  #releaseFailure;
+  #released;
 
   /**
    * Not public: acquire a lock to get a grant.
@@ -76,23 +74,25 @@ class Grant {
   }
 
   /**
-   * Aborts when the grant ends, with the error that `check` then throws. Reading it consults the
+   * Aborts when the grant is lost or released, with the error that `check` then throws. Reading it consults the
    * clock, but a signal that you stored earlier cannot abort while the event loop is blocked.
    * Under `run`, a job or `await using`, it also aborts when the client is closed or an enclosing
    * grant is lost, although its own lock stays held.
    *
-   * If you have read it, a loss starts the grace period of an election or a plain acquire.
+   * Once aborted, it stays so, even if the grant becomes valid again. It is created when you first
+   * read it, and reports no loss that was over by then.
    * @returns {AbortSignal}
    */
   get signal() {
-    const ended = this.#ended();
-    this.#hold.nesting?.check();
-    if (this.#hold.signalReadAt === Infinity) {
-      this.#hold.signalReadAt = now();
+    const hold = this.#hold;
+    const failure = this.#failure();
+    const reason = failure ?? hold.nesting?.check() ?? hold.stoppedBy;
+    const controller = (hold.endController ??= new AbortController());
+    if (failure) {
+      hold.retention?.tell();
     }
-    const controller = (this.#hold.endController ??= new AbortController());
-    if (ended && !controller.signal.aborted) {
-      controller.abort(errorOf(ended));
+    if (reason && !controller.signal.aborted) {
+      controller.abort(errorOf(reason));
     }
     return controller.signal;
   }
@@ -108,7 +108,7 @@ class Grant {
   get wanted() {
     if (!this.#hold.wantedController) {
       this.#hold.wantedController = new AbortController();
-      if (!this.#ended()) {
+      if (this.#session.holds.has(this.#hold)) {
         this.#session.send({ op: 'watch', grant: this.#hold.id }, warnIfWatchFailed);
       }
     }
@@ -117,15 +117,15 @@ class Grant {
 
   /**
    * Reads the clock, and throws unless the lock is certainly still held. It needs no network, so
-   * call it before each step of your work.
+   * call it before each step of your work. After an outage, it can pass again.
    * @returns {void}
    * @throws {LockLostError} Another client might hold the lock or, under `run` or `await using`,
    *   an enclosing one.
    * @throws {NotHeldError | ClosedError} You have released the grant, or a close has.
    */
   check() {
-    this.#throwIfEnded();
-    const outerLoss = this.#hold.nesting?.report();
+    this.#throwIfInvalid();
+    const outerLoss = this.#hold.nesting?.check();
     if (outerLoss) {
       throw errorOf(outerLoss);
     }
@@ -136,19 +136,19 @@ class Grant {
    * effect. On success the grant is valid.
    * @param {number} maxHold Milliseconds from now.
    * @returns {Promise<void>}
-   * @throws {LockLostError | NotHeldError | ClosedError} The grant has ended.
+   * @throws {LockLostError | NotHeldError | ClosedError} The grant is not valid.
    * @throws {UnavailableError} The outcome is unknown. The client keeps the earlier end.
    */
   async extend(maxHold) {
     const duration = validateMaxHold(maxHold);
-    this.#throwIfEnded();
+    this.#throwIfInvalid();
     const result = await this.#session.call({
       op: 'extend',
       grant: this.#hold.id,
       max_hold_ms: duration,
     });
     this.#throwIfFailed(result);
-    this.#throwIfEnded();
+    this.#throwIfInvalid();
     this.#hold.until = Math.max(this.#hold.until, result.until_ms ?? 0);
   }
 
@@ -159,8 +159,8 @@ class Grant {
    * @param {string | Uint8Array} value At most 4,096 bytes. An empty one deletes the value.
    * @param {string} [name] Which lock. A grant of several locks needs it.
    * @returns {Promise<void>}
-   * @throws {LockLostError | NotHeldError | ClosedError} The grant has ended. If it ended during
-   *   the call, the value might have been stored before that.
+   * @throws {LockLostError | NotHeldError | ClosedError} The grant is not valid. If it was lost
+   *   during the call, the value might have been stored before that.
    * @throws {UnavailableError} The outcome is unknown. The client keeps trying in the background.
    * @throws {ConflictError} The grant is not exclusive.
    * @throws {LockdError} With the code `limit` if the cluster has no room for the value.
@@ -180,21 +180,33 @@ class Grant {
   }
 
   /**
-   * Ends the grant, and resolves once the cluster has confirmed it, or immediately with the option
-   * `backgroundRelease`. Whatever the outcome, the grant is no longer valid. A second call only
-   * reports a loss again. One after `client.close()` has released the grant does nothing.
-   *
-   * Release a lost grant too, or its lock can stay taken while the client lives. That does not wait.
-   * @returns {Promise<void>}
-   * @throws {LockLostError} The grant had been lost, so another holder might have run concurrently.
-   * @throws {UnavailableError} The outcome is unknown. The client keeps trying in the background.
+   * Ends the grant for good. Release a lost grant too, or its lock can stay taken while the client
+   * lives. A second call has the outcome of the first.
+   * @returns {Promise<boolean>} True once the cluster has confirmed the release or `client.close()`
+   *   has released the grant, or immediately with the option `backgroundRelease`. False during an
+   *   outage: the client warns, and continues in the background. A lost grant does not wait for that.
+   * @throws {LockLostError} The lock was revoked, its session or max hold has expired, or the client
+   *   has resigned. Under `run`, a job or `await using`, any loss during the work counts.
    */
   async release() {
-    const failure = this.#hold.isReleased ? this.#loss() : await this.#release();
-    if (failure) {
-      noteFailedRelease();
+    const isFirst = !this.#hold.isReleased;
+    await this.#release();
+    const failure = await this.#released;
+    if (!failure) {
+      return true;
+    }
+    // fault:javascript-release-throws-for-outage !this.#hold.hasWork -> false
+    const isInterrupted = failure === INTERRUPTED && !this.#hold.hasWork;
+    if (!isInterrupted && failure.status !== 'unavailable') {
       throw errorOf(failure);
     }
+    if (isFirst) {
+      warn(
+        `the release of ${namesOf(this.#hold.locks)} is not confirmed, and continues in the ` +
+          `background: ${failure.error}`,
+      );
+    }
+    return false;
   }
 
   /**
@@ -227,20 +239,19 @@ class Grant {
    * @param {{ cause: unknown }} [errorOptions] Carries the work's exception, if any.
    */
   static async releaseAfterWork(grant, errorOptions) {
-    const ended = grant.#hold.isReleased ? undefined : grant.#ended();
+    const ended = grant.#hold.isReleased ? undefined : grant.#failure();
     const failure = (await grant.#release()) ?? ended; // the exit ends the lock too
     if (failure && failure.status !== 'unavailable') {
-      noteFailedRelease();
       throw errorOf(failure, errorOptions);
     }
   }
 
   /**
-   * Not public. Returns why the grant has ended, if it has.
+   * Not public. Returns why the grant is not valid, if it is not.
    * @param {Grant} grant
    */
-  static endOf(grant) {
-    return grant.#ended();
+  static failureOf(grant) {
+    return grant.#failure();
   }
 
   /**
@@ -251,30 +262,14 @@ class Grant {
     return { session: grant.#session, hold: grant.#hold };
   }
 
-  #ended() {
+  #failure() {
     return this.#session.holds.check(this.#hold);
   }
 
-  #loss() {
-    return [this.#hold.ended, this.#releaseFailure].find(result => result?.status === 'lost');
-  }
-
-  /** Only for the program's own calls, because it starts the grace period. */
-  #throwIfEnded() {
-    const ended = this.#ended();
-    if (ended) {
-      this.#hold.seeLoss();
-      this.#inferOuterLosses();
-      throw errorOf(ended);
-    }
-  }
-
-  #inferOuterLosses() {
-    if (this.#hold.ended?.status === 'lost') {
-      for (const outer of this.#hold.within) {
-        outer.holds.check(outer);
-        outer.inferLoss();
-      }
+  #throwIfInvalid() {
+    const failure = this.#failure();
+    if (failure) {
+      throw errorOf(failure);
     }
   }
 
@@ -286,7 +281,7 @@ class Grant {
     if (result.status === 'not_held') {
       this.#session.holds.end(this.#hold, GONE);
     }
-    this.#throwIfEnded();
+    this.#throwIfInvalid();
     throw errorOf(result);
   }
 
@@ -296,34 +291,33 @@ class Grant {
       return undefined;
     }
     this.#hold.markReleased();
-    const release = this.#sendRelease();
-    return this.#hold.isInBlock ? this.#work.finish(this.#hold, release) : release;
+    this.#released = this.#sendRelease();
+    return this.#hold.isInBlock ? this.#work.finish(this.#hold, this.#released) : this.#released;
   }
 
   /** @returns {Promise<Result | undefined>} */
   async #sendRelease() {
     const { holds, releases, settings } = this.#session;
     const hold = this.#hold;
-    const ended = this.#ended();
+    const failure = this.#failure();
+    const loss = failure ?? (hold.wasWorkInterrupted ? INTERRUPTED : undefined);
     const hasResult = hold.runEnd !== undefined && holds.has(hold);
-    if (ended && !hasResult) {
-      this.#inferOuterLosses();
-      holds.drop(hold, ended);
-      return ended.status === 'closed' ? undefined : ended;
+    if (failure && !hasResult) {
+      holds.drop(hold, failure);
+      return failure.status === 'closed' ? undefined : failure;
     }
     holds.end(hold, RELEASED);
     if (settings.backgroundRelease && releases.admits(hold)) {
       this.#session.call(hold.releaseCommand(), { released: hold.locks });
-      return undefined;
+      return loss;
     }
     const result = await this.#session.call(hold.releaseCommand());
     hold.isReported = hasResult && result.status === 'ok';
-    this.#releaseFailure = ended ?? this.#failureOf(result);
-    return this.#releaseFailure;
+    return loss ?? this.#releaseFailureOf(result);
   }
 
   /** @param {Result} result Of a valid grant's release. */
-  #failureOf(result) {
+  #releaseFailureOf(result) {
     switch (result.status) {
       case 'lost': // within its lease, a session ends only by force, perhaps before the release
         return this.#session.holds.lease.covers() ? result : undefined;

@@ -1,10 +1,9 @@
 'use strict';
 
-const { now } = require('./clock.js');
-
 /** @import { Holds } from './holds.js' */
 /** @import { Nesting } from './nesting.js' */
 /** @import { AcquireCommand, Command, Granted, Result, RunEnd } from './protocol.js' */
+/** @import { Retention } from './retention.js' */
 
 /** The state behind a Grant. It exists from the node's response on, before the Grant does. */
 class Hold {
@@ -29,16 +28,13 @@ class Hold {
   hasWork = false;
   /** Whether that work is an `await using` block, which ends with the release. */
   isInBlock = false;
-  /** The local time at which the client noticed that the hold has expired. */
-  expiredAt = Infinity;
-  /** The local time at which a call first reported the loss to the program. */
-  lossSeenAt = Infinity;
-  /** The local time from which a failed release might have skipped this one's. */
-  skippedAt = Infinity;
-  /** The local time at which the program first read `grant.signal`. */
-  signalReadAt = Infinity;
-  /** Whether the client has warned that it retains the hold. */
-  hasWarned = false;
+  /** Whether that work has run during an interruption that is over. */
+  wasWorkInterrupted = false;
+  /**
+   * It exists from the first loss that leaves the lock with the client.
+   * @type {Retention | undefined}
+   */
+  retention;
   /** Whether the program has released the grant, even after a loss. */
   isReleased = false;
   /** How many unfinished acquires the grant encloses. */
@@ -77,8 +73,11 @@ class Hold {
    * @type {RunEnd | undefined}
    */
   runEnd;
-  /** Whether a close or an enclosing grant's loss has asked the work to stop. */
-  isStopped = false;
+  /**
+   * The close that has asked the work to stop, if one has.
+   * @type {Result | undefined}
+   */
+  stoppedBy;
   /** Whether the release has delivered `runEnd`. */
   isReported = false;
   /**
@@ -87,12 +86,12 @@ class Hold {
    */
   candidacy;
   /**
-   * Why the hold has ended. Once set, it never changes.
+   * Why the hold is not valid. Only INTERRUPTED can be cleared, or give way to a final loss.
    * @type {Result | undefined}
    */
-  ended;
+  failure;
   /**
-   * Behind `grant.signal`, from its first use.
+   * Behind `grant.signal`, once the program has asked for that.
    * @type {AbortController | undefined}
    */
   endController;
@@ -123,23 +122,6 @@ class Hold {
   /** Whether the release must cancel a min hold or a run, because no work has begun. */
   get isVoid() {
     return this.leavesTrace && !this.isDelivered;
-  }
-
-  /** Records that the program sees the loss, if there is one: see retention.js. */
-  seeLoss() {
-    if (this.ended?.status === 'lost') {
-      this.lossSeenAt = Math.min(this.lossSeenAt, now());
-    }
-  }
-
-  /**
-   * Like `seeLoss`, for a call that is not on this grant. Its error can skip a plain release. But
-   * work releases by itself, and the caller might be one of its background tasks.
-   */
-  inferLoss() {
-    if (!this.hasWork) {
-      this.seeLoss();
-    }
   }
 
   /** Records the program's release. */

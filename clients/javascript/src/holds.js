@@ -5,13 +5,14 @@ const { now } = require('./clock.js');
 const { Hold, candidacyOf } = require('./hold.js');
 const { LeakWatch } = require('./leaks.js');
 const { Lease } = require('./lease.js');
-const { RELEASED, errorOf, lost, namesOf } = require('./results.js');
-const { gracePeriod, reviewRetention } = require('./retention.js');
+const { INTERRUPTED, errorOf, lost, namesOf } = require('./results.js');
+const { Retention, gracePeriod } = require('./retention.js');
+const { warn } = require('./runtime.js');
 
 /** @import { AcquireCommand, Granted, Result } from './protocol.js' */
 
 const MAX_HOLD_EXPIRED = lost('its max hold expired');
-const LEASE_EXPIRED = lost('the session was not renewed in time');
+const RESIGNED = lost('the client resigned after the grace period');
 const FORCED = lost('an operator released it');
 /** The cluster keeps such a grant, and waits for its release. */
 const ENDING = lost("the fleet's last replica is stopping");
@@ -26,15 +27,19 @@ class Holds {
   lease;
   /** @readonly */
   leaks = new LeakWatch();
+  /** The local time at which the client last noticed an interruption. */
+  interruptedAt = -Infinity;
+  /** Whether the client is closing, and only waits for its work. */
+  isClosing = false;
 
   #ttl;
   #release;
   /** @type {Map<string, Hold>} */
   #active = new Map();
   /**
-   * Expired holds that the cluster might still have. Code might still run under them, so a release
-   * would let the next holder start next to it (R1).
-   * @type {Map<string, Hold>}
+   * Holds that were lost, and that the cluster might still have. Code might still run under them,
+   * so a release would let the next holder start next to it (R1). A revived hold is active too.
+   * @type {Map<string, Retention>}
    */
   #retained = new Map();
   /**
@@ -67,42 +72,75 @@ class Holds {
    */
   add(command, granted) {
     const hold = new Hold(this, command, granted);
-    hold.ended = this.#earlyLosses.get(hold.id)?.reason;
-    if (!hold.ended) {
+    hold.failure = this.#earlyLosses.get(hold.id)?.reason;
+    if (!hold.failure) {
       this.#active.set(hold.id, hold);
       this.#countNames(hold, 1);
       this.#earliestUntil = Math.min(this.#earliestUntil, hold.until);
-    } else if (hold.ended === ENDING) {
+    } else if (hold.failure === ENDING) {
       queueMicrotask(() => this.#release(hold)); // the caller is still finishing the acquire
     }
     return hold;
   }
 
   /**
-   * Reads the clock, and ends a delivered hold that has expired, but retains it.
+   * Reads the clock, and invalidates a delivered hold that has expired, but retains it.
    * @param {Hold} hold
-   * @returns {Result | undefined} Why the hold has ended, if it has.
+   * @returns {Result | undefined} Why the hold is not valid, if it is not.
    */
   check(hold) {
-    if (!hold.ended && hold.isDelivered && now() >= this.#deadlineOf(hold)) {
-      this.#retain(hold, this.lease.covers() ? MAX_HOLD_EXPIRED : LEASE_EXPIRED);
+    if (!hold.failure && hold.isDelivered && now() >= this.#deadlineOf(hold)) {
+      // After a pause, both deadlines can have passed. The earlier one counts.
+      const isMaxHold = this.#deadlineOf(hold) < this.lease.deadline();
+      // fault:javascript-max-hold-revived isMaxHold -> this.lease.covers()
+      this.#retain(hold, isMaxHold ? MAX_HOLD_EXPIRED : INTERRUPTED);
     }
-    return hold.ended;
+    return hold.failure;
   }
 
   /**
-   * @param {Hold} hold
+   * @param {Hold} hold A valid one.
    * @param {Result} reason
    */
   #retain(hold, reason) {
-    hold.expiredAt = now();
-    // fault:javascript-release-under-work #retained.set(hold.id, hold) -> #release(hold)
-    this.#retained.set(hold.id, hold); // first, because an abort listener can release it
+    hold.retention ??= new Retention(hold, this.#ttl);
+    hold.retention.lostAt = now();
+    if (reason === INTERRUPTED) {
+      this.interruptedAt = hold.retention.lostAt;
+    }
+    if (hold.endController) {
+      hold.retention.tell();
+    }
+    // fault:javascript-release-under-work #retained.set(hold.id, hold.retention) -> #release(hold)
+    this.#retained.set(hold.id, hold.retention); // first, because an abort listener can release it
     this.#invalidate(hold, reason);
   }
 
   /**
-   * Returns when a hold ends. It never decreases.
+   * Makes the interrupted holds valid again that the cluster has certainly kept.
+   * @param {number} seen The last event that the session has applied.
+   */
+  revive(seen) {
+    for (const { hold, isRevivable, lostAt } of this.#retained.values()) {
+      // fault:javascript-closing-client-revives this.isClosing -> false
+      if (!isRevivable || this.isClosing || !this.lease.revives(lostAt, seen)) {
+        continue;
+      }
+      if (!this.lease.covers(hold.until)) {
+        hold.failure = MAX_HOLD_EXPIRED;
+        continue;
+      }
+      hold.failure = undefined;
+      // fault:javascript-run-hides-interruption hold.hasWork -> false
+      hold.wasWorkInterrupted = hold.hasWork;
+      this.#active.set(hold.id, hold);
+      this.#earliestUntil = Math.min(this.#earliestUntil, hold.until);
+      warn(`grant is valid again: ${namesOf(hold.locks)}`);
+    }
+  }
+
+  /**
+   * Returns when a valid hold expires. It never decreases.
    * @param {Hold} hold
    */
   #deadlineOf(hold) {
@@ -123,13 +161,13 @@ class Holds {
   }
 
   /**
-   * Releases the retained holds whose grace period has ended (R2).
+   * Warns of the retained holds, and resigns for the leaders whose grace period has ended (R2).
    * @param {number} time The local time.
    */
-  releaseOverdue(time) {
-    for (const hold of this.#retained.values()) {
-      if (!reviewRetention(hold, time, this.#ttl)) {
-        this.drop(hold, RELEASED);
+  reviewRetained(time) {
+    for (const retention of this.#retained.values()) {
+      if (!retention.review(time)) {
+        this.drop(retention.hold, RESIGNED);
       }
     }
   }
@@ -142,9 +180,11 @@ class Holds {
   reliance() {
     this.checkAll();
     const earliest = now() - gracePeriod(this.#ttl);
-    const retained = [...this.#retained.values()].find(hold => hold.expiredAt > earliest);
+    const retained = [...this.#retained.values()].find(
+      ({ hold, lostAt }) => hold.failure && lostAt > earliest,
+    );
     if (retained) {
-      return `the program has a grace period to release its lost lock ${namesOf(retained.locks)}`;
+      return `the program has a grace period to release its lost lock ${namesOf(retained.hold.locks)}`;
     }
     return this.lease.covers() ? 'its lease in the previous cluster has not ended' : undefined;
   }
@@ -179,16 +219,18 @@ class Holds {
 
   /** @param {string} id */
   #get(id) {
-    return this.#active.get(id) ?? this.#retained.get(id);
+    return this.#active.get(id) ?? this.#retained.get(id)?.hold;
   }
 
   /**
    * Extends the lease: see Lease.credit.
    * @param {number} sent
    * @param {number} at
+   * @param {number} [lastEvent]
    */
-  credit(sent, at) {
-    this.checkAll(); // an expired grant must never become valid again
+  credit(sent, at, lastEvent) {
+    // fault:javascript-response-hides-interruption this.checkAll() -> void 0
+    this.checkAll(); // first, or a blocked event loop would hide an interruption
     // L6: a slow request must not take back a deadline. If it spares the first max hold, it
     // spares all.
     const first = this.#earliestUntil;
@@ -198,11 +240,11 @@ class Holds {
         hold.promised = this.#deadlineOf(hold);
       }
     }
-    this.lease.credit(sent, at);
+    this.lease.credit(sent, at, lastEvent);
   }
 
   /**
-   * Ends a hold or its retention, and notifies its holder. The first reason stays.
+   * Ends a hold or its retention, and notifies its holder.
    * @param {Hold} hold
    * @param {Result} reason
    */
@@ -215,14 +257,19 @@ class Holds {
   }
 
   /**
+   * The first reason stays, except that an interruption gives way to a final loss.
    * @param {Hold} hold
    * @param {Result} reason
    */
   #invalidate(hold, reason) {
-    if (hold.ended) {
+    if (hold.failure === INTERRUPTED && reason.status === 'lost') {
+      // fault:javascript-wind-down-revived = reason -> = INTERRUPTED
+      hold.failure = reason;
+    }
+    if (hold.failure) {
       return;
     }
-    hold.ended = reason;
+    hold.failure = reason;
     this.#active.delete(hold.id);
     this.leaks.forget(hold);
     hold.nested?.forEach(nesting => nesting.notice(hold));
@@ -250,7 +297,7 @@ class Holds {
       this.check(hold);
       this.end(hold, reason);
     }
-    this.#retained.forEach(hold => this.end(hold, reason));
+    this.#retained.forEach(({ hold }) => this.end(hold, reason));
   }
 
   /**
@@ -259,9 +306,7 @@ class Holds {
    * @param {Result} reason
    */
   stop(hold, reason) {
-    hold.isStopped = true;
-    hold.endController ??= new AbortController();
-    hold.endController.abort(errorOf(this.check(hold) ?? reason));
+    hold.endController?.abort(errorOf(this.check(hold) ?? reason));
   }
 
   /** Returns the releases that would cancel the min holds and runs of undelivered grants. */
@@ -285,7 +330,9 @@ class Holds {
       this.end(hold, reason);
     } else if (!hold.isDelivered) {
       this.drop(hold, reason);
-    } else if (!hold.ended) {
+    } else if (hold.failure) {
+      this.#invalidate(hold, reason);
+    } else {
       this.#retain(hold, reason);
     }
   }
@@ -308,7 +355,7 @@ class Holds {
    */
   want({ grant }) {
     const reason = { status: 'wanted', error: 'another request waits for the lock' };
-    this.#active.get(grant)?.wantedController?.abort(errorOf(reason));
+    this.#get(grant)?.wantedController?.abort(errorOf(reason));
   }
 
   /**
@@ -325,15 +372,23 @@ class Holds {
   }
 
   /**
-   * Returns the candidate's retained term, which a campaign would re-enter.
+   * Reports whether a campaign must wait, because it would re-enter its candidate's lost term. A
+   * candidate that campaigns after a loss no longer leads, unless the term's work still runs.
    * @param {Pick<AcquireCommand, 'candidate' | 'locks'>} campaign
    */
-  retainedTerm(campaign) {
+  noteCampaign(campaign) {
     const candidacy = candidacyOf(campaign);
     if (!candidacy) {
-      return undefined;
+      return false;
     }
-    return [...this.#retained.values()].find(hold => hold.candidacy === candidacy);
+    this.checkAll();
+    const term = [...this.#retained.values()].find(({ hold }) => hold.candidacy === candidacy);
+    // fault:javascript-campaign-frees-work !term.hold.hasWork -> true
+    if (term && !term.hold.hasWork) {
+      term.tell();
+      this.#invalidate(term.hold, INTERRUPTED);
+    }
+    return Boolean(term?.hold.failure);
   }
 }
 

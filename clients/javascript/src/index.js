@@ -8,7 +8,7 @@
 //   acquire                        turns one acquire into requests, and delivers only valid grants
 //   core, running, exit            close the session, once no work runs under its locks
 //   session, calls                 send requests until they have a result, or time out
-//   holds, lease, clock            decide locally whether a grant is still valid
+//   holds, lease, clock            decide locally whether a grant is valid, or valid again
 //   nesting, retention             stop what a lost grant encloses, and keep its lock meanwhile
 //   requests                       numbers requests, so that a retry executes only once
 //   connector, cluster             notice an unhealthy connection, and stay with one cluster

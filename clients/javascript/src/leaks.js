@@ -9,7 +9,7 @@ const { warn } = require('./runtime.js');
 
 /** @type {FinalizationRegistry<Hold>} */
 const registry = new FinalizationRegistry(hold => {
-  if (!hold.ended) {
+  if (!hold.failure) {
     warn(
       `the grant of ${namesOf(hold.locks)} was garbage collected without a release, and is still ` +
         'held: release it, or use run',

@@ -5,6 +5,7 @@ const { now } = require('./clock.js');
 
 /** Enough time to check the clock and then take one action. */
 const MARGIN_MIN = 200;
+const RENEWAL_INTERVAL_MAX = 10_000;
 
 /**
  * Returns how much earlier than the cluster the client ends what lasts for a span (L3).
@@ -27,10 +28,18 @@ class Lease {
   #ttl;
   /** @type {Sample} */
   #newest = { sent: -Infinity, at: 0 };
+  /** The local time of the first attempt of the newest successful renewal. */
+  #renewed = -Infinity;
+  /** The session's last event, according to its renewals. */
+  #lastEvent = 0;
 
   /** @param {number} ttl */
   constructor(ttl) {
     this.#ttl = ttl;
+  }
+
+  get renewalInterval() {
+    return Math.min(this.#ttl / 3, RENEWAL_INTERVAL_MAX);
   }
 
   /**
@@ -38,8 +47,13 @@ class Lease {
    * attempt (L1), because a response can be delayed for longer than the TTL.
    * @param {number} sent The local time of the first attempt.
    * @param {number} at The machine time at which the request was applied.
+   * @param {number} [lastEvent] Only the response to a successful renewal has it.
    */
-  credit(sent, at) {
+  credit(sent, at, lastEvent) {
+    if (lastEvent !== undefined) {
+      this.#renewed = Math.max(this.#renewed, sent);
+      this.#lastEvent = Math.max(this.#lastEvent, lastEvent);
+    }
     // fault:javascript-lease-from-response sent -> sent: now()
     const sample = { sent, at };
     const lead = sample.sent - this.#newest.sent;
@@ -47,6 +61,22 @@ class Lease {
       // fault:javascript-lease-keeps-offset sample -> { at, sent: Math.max(sent, this.#newest.sent + at - this.#newest.at) }
       this.#newest = sample;
     }
+  }
+
+  /**
+   * Reports whether the cluster has kept an interrupted grant that no event has ended. A renewal
+   * alone does not show that: a revoke keeps the session, and its event can still be on its way.
+   * @param {number} since The local time at which the client noticed the interruption.
+   * @param {number} seen The last event that the client has applied.
+   */
+  revives(since, seen) {
+    // fault:javascript-old-renewal-revives this.#renewed >= since -> true
+    const isNew = this.#renewed >= since;
+    // Another request might have extended the lease, but its response says nothing about events.
+    // fault:javascript-stale-renewal-revives this.#renewed -> this.#newest.sent
+    const isFresh = now() < this.#renewed + this.#ttl - marginOf(this.#ttl);
+    // fault:javascript-revoked-grant-revived seen >= this.#lastEvent -> true
+    return isNew && isFresh && seen >= this.#lastEvent;
   }
 
   /**

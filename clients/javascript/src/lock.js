@@ -100,12 +100,13 @@ class Lock {
    * errors of `acquire`. If no node confirms the release in time, that continues in the background.
    *
    * A loss or `client.close()` aborts `grant.signal`, but the client releases the lock only when
-   * `work` has returned, or has outlasted its grace period: see Grant.
+   * `work` has returned, or for a leader after the grace period: see Election.
    * @template Value
    * @param {(grant: Grant) => Value} work
    * @param {AcquireOptions} [options]
    * @returns {Promise<Awaited<Value>>}
-   * @throws {LockLostError} The lock was lost during the work. If `work` threw, `cause` has that.
+   * @throws {LockLostError} The lock was lost during the work, even if it became valid again. If
+   *   `work` threw, `cause` has that.
    * @throws {ClosedError} The client was closed before the work started.
    */
   async run(work, options) {
@@ -279,6 +280,11 @@ class RWLock {
  * One candidate's view of an election: a lock whose holder is the leader. Acquire it to campaign,
  * and release the grant to resign. If the candidate already leads through this client, an acquire
  * rejects with the code `leading`.
+ *
+ * After an outage, a leader's grant becomes valid again like any other, unless the leader was told
+ * to stop: its `grant.signal` has aborted, or it has campaigned again without releasing a plain
+ * grant. It then stays lost, and the client resigns for it after the grace period: three TTLs, and
+ * at least 30 s. A new campaign waits while the candidate's lost term is not released.
  */
 class Election extends Lock {
   #core;

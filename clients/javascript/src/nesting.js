@@ -11,21 +11,22 @@ const CHAIN_WORD = /^([1-9]\d{0,19}):([1-9]\d{0,19}):[\da-f]{1,16}$/i;
 
 /** Watches the holds that enclose an unfinished acquire, or running work. */
 class Nesting {
+  /** @type {Hold[]} */
   #holds;
   #onLoss;
-  /**
-   * The first loss. It stays, or an abort listener could hide it by releasing the lost grant.
-   * @type {Result | undefined}
-   */
-  #loss;
 
   /**
    * Starts to watch. `end` must follow.
    * @param {readonly Hold[]} holds
-   * @param {(loss: Result) => void} [onLoss]
+   * @param {(loss: Result) => void} onLoss Called for each later loss.
    */
   constructor(holds, onLoss) {
-    this.#holds = holds.filter(hold => !hold.isReleased);
+    const unreleased = holds.filter(hold => !hold.isReleased);
+    // Work stays inside a lost hold even after that is released, and so does what the work starts.
+    const inherited = unreleased.flatMap(({ nesting }) =>
+      nesting ? nesting.#holds.filter(isLost) : [],
+    );
+    this.#holds = [...new Set([...inherited, ...unreleased])];
     this.#onLoss = onLoss;
     for (const hold of this.#holds) {
       hold.nested ??= new Set();
@@ -33,46 +34,35 @@ class Nesting {
     }
   }
 
-  /** Reads the clock, and returns the loss of an enclosing hold, if there has been one. */
+  /** Reads the clock, and returns the loss of an enclosing hold, if one is lost now. */
   check() {
-    for (const hold of this.#holds) {
-      if (!hold.isReleased) {
-        hold.holds.check(hold);
-        this.notice(hold);
-      }
-    }
-    return this.#loss;
+    const hold = this.#holds.find(isLost);
+    return hold && lossOf(hold);
   }
 
-  /** Like `check`, for a loss that the program is about to see. */
-  report() {
-    const loss = this.check();
-    if (loss) {
-      this.#holds.forEach(hold => hold.inferLoss());
-    }
-    return loss;
-  }
-
-  /**
-   * Records the loss of an enclosing hold, or a loss of which its work was told.
-   * @param {Hold} hold
-   */
-  notice({ ended, locks, nesting }) {
-    if (this.#loss) {
-      return;
-    }
-    this.#loss =
-      ended?.status === 'lost'
-        ? { status: 'lost', error: `the enclosing lock ${namesOf(locks)}: ${ended.error}` }
-        : nesting && nesting.#loss;
-    if (this.#loss) {
-      this.#onLoss?.(this.#loss);
+  /** @param {Hold} hold An enclosing one that is no longer valid. */
+  notice(hold) {
+    if (isLost(hold)) {
+      this.#onLoss(lossOf(hold));
     }
   }
 
   end() {
     this.#holds.forEach(hold => hold.nested?.delete(this));
   }
+}
+
+/** @param {Hold} hold */
+function isLost(hold) {
+  return hold.holds.check(hold)?.status === 'lost';
+}
+
+/**
+ * @param {Hold} outer
+ * @returns {Result}
+ */
+function lossOf({ locks, failure }) {
+  return { status: 'lost', error: `the enclosing lock ${namesOf(locks)}: ${failure?.error}` };
 }
 
 /**

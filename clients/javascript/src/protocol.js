@@ -109,6 +109,7 @@
  * @property {unknown} [cause] The exception behind a local failure.
  * @property {boolean} [isFromProxy] An HTTP error that a proxy or another server has caused.
  * @property {number} [at_ms]
+ * @property {number} [last_event] Only in the response to a successful renewal.
  * @property {number} [retry_ms]
  * @property {number} [until_ms]
  * @property {string} [grant]

@@ -31,6 +31,9 @@ const REFUSALS = ['busy', 'timeout', 'not_due', 'bad_tick'];
 /** @type {Result} */
 const RELEASED = { status: 'not_held', error: 'the lock was released' };
 
+/** The session's local lease ran out. It is the only loss after which a grant can be revived. */
+const INTERRUPTED = lost('the session was not renewed in time');
+
 /**
  * Returns the result that says why a lock was lost.
  * @param {string} why
@@ -89,4 +92,13 @@ function namesOf(locks) {
   return locks.map(({ name }) => JSON.stringify(name)).join(', ');
 }
 
-module.exports = { RELEASED, errorOf, isFromNode, isRefusal, lost, namesOf, networkFailure };
+module.exports = {
+  INTERRUPTED,
+  RELEASED,
+  errorOf,
+  isFromNode,
+  isRefusal,
+  lost,
+  namesOf,
+  networkFailure,
+};

@@ -65,7 +65,7 @@ class Run {
    * @param {AbortSignal} [stop] The application's request to stop.
    */
   fail(cause, stop) {
-    if (Grant.endOf(this.grant)?.status === 'lost') {
+    if (Grant.failureOf(this.grant)?.status === 'lost') {
       return this.finish('interrupted', { cause });
     }
     // The functions of Node.js wrap a signal's reason in an AbortError.
@@ -73,7 +73,7 @@ class Run {
     const isStopped = [cause, cause?.cause].some(
       error =>
         (stop?.aborted && error === stop.reason) ||
-        (hold.isStopped && error instanceof ClosedError),
+        (hold.stoppedBy && error instanceof ClosedError),
     );
     return this.finish(isStopped ? 'stopped' : 'failed', { cause });
   }
@@ -84,7 +84,7 @@ class Run {
    */
   async #deliver(end, failure) {
     const { session, hold } = Grant.stateOf(this.grant);
-    // fault:javascript-release-precedes-result = end -> = Grant.endOf(this.grant) ? undefined : end
+    // fault:javascript-release-precedes-result = end -> = Grant.failureOf(this.grant) ? undefined : end
     hold.runEnd = end; // R3: without it, the release would let another replica repeat the slot
     try {
       await Grant.releaseAfterWork(this.grant, failure);

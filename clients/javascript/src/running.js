@@ -52,10 +52,11 @@ class RunningWork {
     // fault:javascript-inner-work-not-told hold.within.length > 0 -> false
     if (hold.within.length > 0) {
       hold.nesting = new Nesting(hold.within, loss => hold.holds.stop(hold, loss));
-      hold.nesting.check();
     }
-    if (this.#stop) {
-      hold.holds.stop(hold, this.#stop.reason);
+    hold.stoppedBy = this.#stop?.reason;
+    const reason = hold.nesting?.check() ?? hold.stoppedBy;
+    if (reason) {
+      hold.holds.stop(hold, reason);
     }
   }
 
@@ -99,7 +100,10 @@ class RunningWork {
         return close().then(resolve);
       };
       this.#stop = { reason, onIdle };
-      this.#running.forEach(hold => hold.holds.stop(hold, reason));
+      for (const hold of this.#running) {
+        hold.stoppedBy = reason;
+        hold.holds.stop(hold, reason);
+      }
     });
   }
 

@@ -8,7 +8,8 @@
 //
 //   - Its rules hold. Enforced by RequestWindow.issue (L1), Lease (L2 to L4), respond in
 //     transport/web/stream_message.go (L5), Holds.credit (L6), Holds.check (R1, R5),
-//     Holds.releaseOverdue (R2), Run (R3) and RunningWork (R4).
+//     Retention (R2), Run (R3) and RunningWork (R4).
+//   - Events arrive in order, as Lease.revives needs. Enforced by transport/web/stream_message.go.
 //   - No other caller runs between a grant's check and its delivery. Enforced by acquire.js.
 //   - A grant ends here before its release is sent. Enforced by Holds.drop, Grant and close.
 //   - A request has one ID and one line, in one session. Enforced by RequestWindow.
@@ -34,8 +35,6 @@ const { newSecret } = require('./unique.js');
 /** @import { Hold } from './hold.js' */
 /** @import { Command, Granted, Message, OpenCommand, Result } from './protocol.js' */
 /** @import { Settings } from './settings.js' */
-
-const RENEWAL_INTERVAL_MAX = 10_000;
 
 /** Sends requests until they have a result, and renews itself. */
 class Session {
@@ -202,6 +201,12 @@ class Session {
     if (message.stamp && message.stamp > this.#stamp) {
       this.#stamp = message.stamp;
     }
+    this.#dispatch(message);
+    this.holds.revive(this.#window.seen);
+  }
+
+  /** @param {Message} message */
+  #dispatch(message) {
     switch (message.event) {
       case undefined:
         return this.#onResponse(message.id, message);
@@ -250,7 +255,7 @@ class Session {
     this.#connector.responded(request.written, id === this.#window.mark);
     this.#calls.responded(request);
     if (response.at_ms !== undefined) {
-      this.holds.credit(request.sent, response.at_ms);
+      this.holds.credit(request.sent, response.at_ms, response.last_event);
     }
     if (response.status !== 'queued') {
       this.#finish(request, response);
@@ -344,7 +349,7 @@ class Session {
     this.awakeTime += step;
 
     this.holds.checkAll();
-    this.holds.releaseOverdue(time);
+    this.holds.reviewRetained(time);
     this.holds.leaks.tick();
     this.holds.forgetLosses(this.#window.mark);
     this.#window.retry(time);
@@ -362,8 +367,8 @@ class Session {
   }
 
   #renewIfDue() {
-    const interval = Math.min(this.settings.ttl / 3, RENEWAL_INTERVAL_MAX);
-    const isDue = now() + TICK >= this.#renewed + interval;
+    const { lease, interruptedAt } = this.holds; // a revival needs a renewal from after that time
+    const isDue = this.#renewed < Math.max(now() + TICK - lease.renewalInterval, interruptedAt);
     if (isDue && this.#connector.isReady && !this.ended && !this.#window.get(this.#renewalId)) {
       const renewal = new Request({ op: 'renew' });
       this.#window.issue(renewal);

@@ -1,11 +1,5 @@
 import assert from 'node:assert/strict';
-import {
-  ClosedError,
-  InvalidError,
-  LockLostError,
-  NotHeldError,
-  UnavailableError,
-} from '../src/index.mjs';
+import { ClosedError, InvalidError, NotHeldError, UnavailableError } from '../src/index.mjs';
 import { FakeCluster } from '../src/testing.mjs';
 import { scripted, track } from './script.js';
 import test from './timed.js';
@@ -30,7 +24,7 @@ async function hold(node, lock) {
 async function release(node, grant, { waits = false } = {}) {
   const outcome = track(grant.release());
   const line = await node.next('release');
-  assert.deepEqual(outcome, waits ? {} : { value: undefined });
+  assert.deepEqual(outcome, waits ? {} : { value: true });
   assert.throws(() => grant.check(), NotHeldError);
   return line;
 }
@@ -145,10 +139,10 @@ background("the session's end is a warning, and ends the wait", async (node, war
   await node.next('acquire');
 });
 
-background('an expired lease still rejects', async node => {
+background('an expired lease is still reported', async node => {
   const grant = await node.hold();
   node.time += 10_000;
-  await assert.rejects(grant.release(), LockLostError);
+  assert.equal(await grant.release(), false);
 });
 
 test('the fake accepts backgroundRelease, which must be a boolean', async t => {

@@ -1,5 +1,5 @@
-// The part of the driver that performs the steps of the contract table. It never checks a grant or
-// reads its signal unless a step says so, because that would count as seeing a loss.
+// The part of the driver that performs the steps of the contract table. It never reads a grant's
+// signal unless a step says so, because that would tell a lost leader to stop.
 import { EventEmitter, on, once } from 'node:events';
 
 const OUTCOMES = { LockLostError: 'lost', NotAcquiredError: 'busy', NotHeldError: 'not_held' };
@@ -40,10 +40,14 @@ async function whenAborted(signal, value) {
   return { value };
 }
 
+async function release(grant) {
+  return (await grant.release()) ? {} : { value: 'unconfirmed' };
+}
+
 /** The verbs that use a grant. */
 const uses = {
-  end: grant => grant.release(),
-  release: grant => grant.release(),
+  end: release,
+  release,
   check: grant => grant.check(),
   token: grant => ({ tokens: [String(grant.token)] }),
   extend: (grant, step) => grant.extend(step.max_hold_ms),
@@ -122,12 +126,14 @@ class Caller {
       return;
     }
     // A block does what `await using` does, which Node.js 20 cannot parse.
-    const end = step.form === 'block' ? grant[Symbol.asyncDispose] : grant.release;
+    const end = step.form === 'block' ? grant[Symbol.asyncDispose] : () => release(grant);
+    let response;
     try {
       await this.#work(step, grant);
     } finally {
-      await end.call(grant);
+      response = await end();
     }
+    return response;
   }
 
   async #work({ hold }, grant) {

@@ -220,8 +220,7 @@ async function whileHeld(id, action) {
     return { ok: false };
   }
   try {
-    await action(grants.get(id));
-    return { ok: true };
+    return { ok: (await action(grants.get(id))) !== false };
   } catch (error) {
     if ([LockLostError, NotHeldError, ClosedError].some(kind => error instanceof kind)) {
       return { ok: false };

@@ -70,7 +70,7 @@ test(
     const grant = await until(() => lock.acquire().catch(() => null)); // connecting can take longer
     down = true;
     const waiting = lock.acquire();
-    await assert.rejects(grant.release(), UnavailableError);
+    assert.equal(await grant.release(), false);
     await assert.rejects(lock.isLocked(), UnavailableError);
     down = false;
     proxy.cut();

@@ -51,14 +51,12 @@ for (const [error, end, lostBy] of [
 
 test('after a blocked event loop, check and signal report the loss before any timer runs', async t => {
   const client = clientFor(t, address, { ttl: 1000 });
-  const [a, b, c] = await Promise.all(
-    ['a', 'b', 'c'].map(name => client.lock(`blocked/${name}`).acquire()),
+  const [a, b] = await Promise.all(
+    ['a', 'b'].map(name => client.lock(`blocked/${name}`).acquire()),
   );
   blockEventLoop(1000);
   assert.throws(() => a.check(), LockLostError);
   assert.equal(b.signal.aborted, true);
-  await client.lock('blocked/d').acquire(); // the lease is valid again
-  assert.throws(() => c.check(), LockLostError);
 });
 
 test('work does not start with a grant that has expired behind other work', async t => {
@@ -164,7 +162,7 @@ test('system sleep ends a lease', async t => {
   t.mock.method(Date, 'now', () => wall() + 3_600_000);
   t.mock.method(os, 'uptime', () => uptime() + 3600);
   assert.throws(() => grant.check(), LockLostError);
-  await assert.rejects(grant.release(), LockLostError);
+  assert.equal(await grant.release(), false);
   await clientFor(t, address).lock('sleep').acquire();
 });
 

@@ -68,9 +68,7 @@ scripted('inner work reads the clock for its outer grant, and keeps its own', as
   node.time += 900;
   assert.ok(inner.signal.aborted);
   assert.throws(() => inner.check(), LockLostError);
-  node.warnings();
-  const released = (await node.serve(31_000)).map(line => line.grant);
-  assert.deepEqual(released, [Grant.stateOf(outer).hold.id]);
+  assert.deepEqual(await node.sent(), []);
 });
 
 test("another client's grant encloses too", async t => {

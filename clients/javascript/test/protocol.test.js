@@ -367,7 +367,7 @@ scripted('a release that every node rejects is unconfirmed', async node => {
   const released = track((await node.hold()).release());
   node.time += 10_000;
   await node.send({ event: 'error', status: 'forbidden', error: 'revoked' });
-  assert.ok(released.error instanceof UnavailableError);
+  assert.deepEqual(released, { value: false });
 });
 
 scripted('the window waits for its oldest request', async node => {

@@ -13,6 +13,20 @@ import './world.js';
 
 const STEP = 10;
 
+/** The ways to run a function under the lock `a`. */
+export const FORMS = {
+  run: (client, work) => client.lock('a').run(work),
+  job: (client, work) => client.job('a', {}, work)(),
+  election: (client, work) => client.election('a', 'ann').run(work),
+  // The steps of `await using`, which Node.js 20 cannot parse.
+  async block(client, work) {
+    const grant = await client.lock('a').acquire();
+    const dispose = grant[Symbol.asyncDispose];
+    await work(grant);
+    await dispose.call(grant);
+  },
+};
+
 /** Lets the client react, and write in the following turn of the event loop. */
 async function settle() {
   await setImmediate();
@@ -140,7 +154,7 @@ export class Script extends VirtualTime {
   }
 
   restore() {
-    track(this.client.close());
+    track(Client.coreOf(this.client).close(0)); // without waiting for unfinished work
     super.restore();
   }
 
@@ -149,10 +163,14 @@ export class Script extends VirtualTime {
     return this.#socket;
   }
 
-  /** Returns a list that gets the messages of later warnings. */
+  /** Returns a list that gets the messages of later warnings, except of earlier tests' leaks. */
   warnings() {
     const messages = [];
-    this.replace(process, 'emitWarning', message => messages.push(message));
+    this.replace(process, 'emitWarning', message => {
+      if (!message.includes('garbage collected')) {
+        messages.push(message);
+      }
+    });
     return messages;
   }
 
@@ -163,7 +181,7 @@ export class Script extends VirtualTime {
       await this.pass(Math.min(left, 500));
       for (const line of await this.sent()) {
         if (line.op === 'renew') {
-          await this.respond(line);
+          await this.respond(line, { last_event: 0 });
         } else {
           others.push(line);
         }
@@ -231,6 +249,17 @@ export class Script extends VirtualTime {
     const [line, outcome] = await this.acquire();
     await this.grant(line, fields);
     return outcome.value;
+  }
+
+  /** Starts work in one of the FORMS, which runs until its `finish` is called. */
+  async begin(form, fields) {
+    const work = {};
+    const block = grant => new Promise(finish => Object.assign(work, { grant, finish }));
+    work.outcome = track(form(this.client, block));
+    const line = await this.next('acquire');
+    work.id = String(line.id);
+    await this.grant(line, fields);
+    return work;
   }
 
   #connect() {

@@ -1,40 +1,21 @@
-// The lock outlasts the work: rules R1 to R6 of docs/internals/leases.md.
+// The lock outlasts the work: rules R1 to R5 of docs/internals/leases.md.
 import assert from 'node:assert/strict';
 import { LockLostError } from '../src/index.mjs';
-import { scripted, track } from './script.js';
+import { FORMS, scripted, track } from './script.js';
 
 const ENDED = { event: 'ended', error: 'expired' };
 
-/** The ways to run a function under the lock `a`. */
-const FORMS = {
-  run: (client, work) => client.lock('a').run(work),
-  job: (client, work) => client.job('a', {}, work)(),
-  election: (client, work) => client.election('a', 'ann').run(work),
-  // The steps of `await using`, which Node.js 20 cannot parse.
-  async block(client, work) {
-    const grant = await client.lock('a').acquire();
-    const dispose = grant[Symbol.asyncDispose];
-    await work(grant);
-    await dispose.call(grant);
-  },
-};
-
-/** Starts work that runs until its `finish` is called. */
+/** Starts work that has asked for its signal. */
 async function start(node, form, fields) {
-  const work = {};
-  const block = grant =>
-    new Promise(finish => Object.assign(work, { grant, signal: grant.signal, finish }));
-  work.outcome = track(form(node.client, block));
-  const line = await node.next('acquire');
-  work.id = String(line.id);
-  await node.grant(line, fields);
-  return work;
+  const work = await node.begin(form, fields);
+  return Object.assign(work, { signal: work.grant.signal });
 }
 
-/** Lets the local lease expire, although the session survives. */
+/** Lets the local lease expire. The session survives, but an event that is missing delays revivals. */
 async function expire(node) {
   node.time += 9500;
-  assert.deepEqual(await node.serve(100), []);
+  await node.pass(100);
+  await node.respond(await node.next('renew'), { last_event: 1 });
 }
 
 for (const [name, form] of Object.entries(FORMS)) {
@@ -100,81 +81,6 @@ scripted(
     assert.deepEqual(await node.sent(), []);
   },
 );
-
-/** What a program can do with a lost grant. */
-const LOOKS = {
-  nothing: () => {},
-  signal: grant => grant.signal,
-  check: grant => assert.throws(() => grant.check(), LockLostError),
-  extend: grant => track(grant.extend(5000)),
-  store: grant => track(grant.store('late')),
-  nested: (grant, client) => track(client.lock('b').acquire({ within: grant })),
-};
-
-const plainForm = (client, work) => client.lock('a').acquire().then(work);
-
-for (const [name, form] of Object.entries({ ...FORMS, plain: plainForm })) {
-  for (const [how, look] of Object.entries(LOOKS)) {
-    const onlyFor = { nothing: [], signal: ['plain', 'election'], nested: ['plain'] }[how];
-    const counts = onlyFor?.includes(name) ?? true;
-    const ends = counts && name !== 'job';
-    // fault:javascript-lost-grant-kept-forever
-    // fault:javascript-job-has-grace-period
-    // fault:javascript-signal-frees-work
-    // fault:javascript-unseen-loss-is-released
-    scripted(
-      `${name}, ${how}: the grace period ${ends ? 'starts' : 'does not start'}`,
-      async node => {
-        const warnings = node.warnings();
-        const held = new Promise(resolve => form(node.client, g => new Promise(() => resolve(g))));
-        await node.grant(await node.next('acquire'));
-        const grant = await held;
-        grant.check();
-        await expire(node);
-        assert.deepEqual([await node.serve(5000), warnings], [[], []]);
-        for (const ms of [20_000, 9500]) {
-          look(grant, node.client); // only the first counts
-          assert.deepEqual(await node.serve(ms), []);
-        }
-        assert.match(String(warnings.shift()), /^still holding a lost lock, because .*: "a"$/);
-        const ops = (await node.serve(1000)).map(line => line.op);
-        assert.deepEqual(ops, ends ? ['release'] : []);
-        assert.match(warnings.join(), ends ? /^released a lost lock .* 30000 ms: "a"$/ : /^$/);
-      },
-    );
-  }
-}
-
-for (const [ttl, grace] of [
-  [5000, 30_000],
-  [20_000, 60_000],
-]) {
-  const run = async node => {
-    node.warnings();
-    for (let outage = 0; outage < 2; outage++) {
-      const work = await start(node, FORMS.election);
-      node.time += 0.95 * ttl;
-      assert.deepEqual(await node.serve(grace - 500), []);
-      const [release] = await node.serve(1000);
-      assert.equal(release?.grant, work.id);
-      await node.respond(release);
-      work.finish();
-      assert.deepEqual([await node.sent(), work.outcome.error?.code], [[], 'lost']);
-    }
-  };
-  scripted(`with a TTL of ${ttl} ms, a leader makes way ${grace} ms after its loss`, run, { ttl });
-}
-
-scripted('a new campaign starts the grace period of a forgotten term', async node => {
-  node.warnings();
-  const election = node.client.election('a', 'ann');
-  track(election.acquire());
-  await node.grant(await node.next('acquire'));
-  await expire(node);
-  track(election.acquire());
-  assert.deepEqual(await node.serve(29_500), []);
-  assert.equal((await node.serve(1000))[0]?.op, 'release');
-});
 
 scripted('a second release repeats a loss that only the first has revealed', async node => {
   const grant = await node.hold();
@@ -278,40 +184,3 @@ scripted('close waits for one timeout if the release gets no response', async no
   await node.pass(9500);
   assert.deepEqual(closed, { value: undefined });
 });
-
-/** Is `node.serve` with few ticks, for a long time. */
-async function serveSparsely(node, ms) {
-  const lines = [];
-  for (let left = ms; left > 0; left -= 5000) {
-    node.time += 4900;
-    lines.push(...(await node.serve(100)));
-  }
-  return lines;
-}
-
-for (const [how, fail] of Object.entries({
-  'is lost': node => expire(node),
-  'gets no response': async () => {},
-})) {
-  const run = async node => {
-    const warnings = node.warnings();
-    const [line] = await node.acquire();
-    await node.grant(line);
-    const failing = await node.hold();
-    await start(node, FORMS.run);
-    await fail(node);
-    const outcome = track(failing.release());
-    const release = await node.next('release');
-    await node.pass(1200);
-    assert.ok(outcome.error);
-    node.time += 8000;
-    await node.respond(release);
-    assert.deepEqual(await serveSparsely(node, 610_000), []);
-    const released = (await serveSparsely(node, 30_000)).map(({ grant }) => grant);
-    assert.deepEqual(released, [String(line.id)], 'only the plain grant');
-    assert.match(warnings.join(), /might have skipped: "a"/);
-  };
-  // fault:javascript-skipped-release-frees-work
-  // fault:javascript-skipped-release-kept-forever
-  scripted(`a release that ${how} bounds the retention of plain grants`, run, { timeout: 100 });
-}

@@ -55,6 +55,8 @@ try {
   console.log(error instanceof LockLostError && error.code);
 }
 
+export const isConfirmed: boolean = await (await lock.acquire()).release();
+
 // @ts-expect-error: the result can be null.
 (await lock.tryAcquire()).check();
 // @ts-expect-error: there is no such option.

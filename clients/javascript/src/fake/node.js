@@ -157,8 +157,9 @@ class FakeSession {
       case 'inspect':
         return { ...OK, lock: this.#inspect(command.name) };
       case 'declare':
-      case 'renew':
         return OK;
+      case 'renew':
+        return { ...OK, last_event: 0 }; // no response overtakes an event, so they have no numbers
       case 'close':
         this.destroy();
         return OK;
