@@ -31,7 +31,7 @@
 //     forced a release. This holds for any network delay, if the client's clock counts at least
 //     nine tenths of what the service's does.
 //   - Each holder gets a higher token than every earlier holder. Waiters are served in FIFO order.
-//   - A grant that has ended never becomes valid again.
+//   - A lost grant becomes valid again only if the service has kept it throughout: see [Grant].
 //   - A failed or canceled acquire leaves neither a hold nor a position in the queue. If the
 //     service is unreachable, the client withdraws it in the background.
 //   - The client retries every command, and each takes effect at most once.
