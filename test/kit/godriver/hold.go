@@ -47,7 +47,7 @@ func (d *driver) serveHold(h *hold, r request) response {
 		return h.finish(r)
 	case h.grant == nil:
 	case r.Op == "release":
-		return whileHeld(h.grant.Release(ctx))
+		return response{OK: h.grant.Release(ctx) == nil}
 	case r.Op == "extend":
 		return whileHeld(h.grant.Extend(ctx, millis(r.MaxHoldMillis)))
 	case r.Op == "store":
