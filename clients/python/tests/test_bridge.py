@@ -7,12 +7,14 @@ import re
 import shutil
 import signal
 import socket
+import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 from unittest import mock
 
-from world import BINARY, PATIENCE, directory, free_address, lockd, until
+from world import BINARY, PATIENCE, ROOT, directory, free_address, lockd, until
 
 _ACCEPT_SUFFIX = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 
@@ -53,6 +55,37 @@ class BridgeTest(unittest.TestCase):
         self.assertEqual(client.lock("a").load().value, b"the session continues")
         client.close()
         until(lambda: is_reaped(bridge_of(client)._pid))
+
+    def test_program_and_its_workers_wait_for_their_bridges(self):
+        source = f"""if True:
+            import lockd, multiprocessing, os, threading
+            lockd._protocol.bridge._EXIT_TIMEOUT = {PATIENCE}
+            client = lockd.Client("local://{self.dir}", ttl={PATIENCE}, timeout={PATIENCE})
+            wait = lockd._protocol.bridge._Process._wait
+
+            def note(process):
+                wait(process)
+                os.write(1, b"reaped " if process._pid else b"")
+
+            lockd._protocol.bridge._Process._wait = note
+
+            def work():
+                with client.lock("a"):
+                    os.write(1, b"worked ")
+
+            def work_late():
+                client.lock("a").is_locked()
+                threading.Thread(target=lambda: threading.main_thread().join() or work()).start()
+
+            for target in work, work_late:
+                worker = multiprocessing.get_context("fork").Process(target=target)
+                worker.start()
+                worker.join()
+            work()
+        """
+        env = {**os.environ, "PYTHONPATH": os.path.join(ROOT, "src")}
+        output = subprocess.check_output([sys.executable, "-c", source], env=env, timeout=PATIENCE)
+        self.assertEqual(output, b"worked reaped " * 3)
 
     def test_ignores_the_signals_that_stop_its_program(self):
         client = self.client()

@@ -13,17 +13,20 @@ import _socket
 import json
 import os
 import shutil
+import threading
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import cache
 from typing import TypedDict
 
-from .._native import posix_spawn, socket_pair, start_thread, waitpid
+from .._native import now, posix_spawn, socket_pair, start_thread, wait_for_io, waitpid
 from ..errors import Error, Unavailable, Unsupported
 from .addresses import Address
 from .connection import Connection
 from .credentials import Credentials
 from .dialer import Dialer, Refused, connect, upgrade
 from .messages import error_for
+from .releases import is_forked_worker
 
 _PROGRAM = "lockd"
 _LOOPBACK = "127.0.0.1"
@@ -31,6 +34,10 @@ _READ_SIZE = 4096
 _OUTPUT_SIZE_MAX = 300  # of what an error quotes
 _EXITED = "it has exited"
 _GO_CRASH_CODE = 2
+_EXIT_TIMEOUT = 1.0  # seconds for which the program's exit waits for its bridges
+_LAST = -1000  # the priority of a finalizer that follows those of multiprocessing itself
+
+_unreaped: dict[_Process, tuple[BridgeDialer, int]] = {}  # each with its parent's PID
 
 
 class _Line(TypedDict, total=False):
@@ -100,6 +107,7 @@ class _Process:
         self.stop()
         self.disown()
         self._wait()
+        _unreaped.pop(self, None)
 
     def disown(self) -> None:
         self.hello = {}
@@ -207,6 +215,9 @@ class BridgeDialer(Dialer):
         process = _Process()
         self._process = process
         try:
+            _unreaped[process] = self, os.getpid()
+            if is_forked_worker():
+                _end_bridges_with_worker(os.getpid())
             if self._is_closed:  # otherwise `close` finds the process
                 raise Unavailable("the client was closed")
             process.start(self._url)
@@ -226,3 +237,39 @@ class BridgeDialer(Dialer):
         finally:
             self.diagnosis = ""
             process.reap()
+
+
+def own_bridges() -> list[BridgeDialer]:
+    """Returns the dialers whose bridges this process has started, and not yet reaped."""
+    return [dialer for dialer, pid in _unreaped.copy().values() if pid == os.getpid()]
+
+
+def end_bridges(dialers: list[BridgeDialer]) -> None:
+    """Stops their bridges, and waits for them.
+
+    Otherwise they would pass to the first process, which in a container often reaps no orphans.
+    """
+    for dialer in dialers:
+        dialer.close()
+    deadline = now() + _EXIT_TIMEOUT
+    while any(dialer in dialers for dialer in own_bridges()) and now() < deadline:
+        wait_for_io([], [], 0.001)
+
+
+@cache  # once per process
+def _end_bridges_with_worker(_pid: int) -> None:
+    from multiprocessing.util import Finalize  # only a worker has loaded it
+
+    Finalize(None, _end_bridges_after_threads, exitpriority=_LAST)
+
+
+def _end_bridges_after_threads() -> None:
+    """A worker runs its finalizers before it joins its threads, which might still use locks."""
+    current = threading.current_thread()
+    others = [t for t in threading.enumerate() if t is not current and not t.daemon]
+    if others and current is threading.main_thread():
+        threading.Thread(target=_end_bridges_after_threads, name="lockd").start()
+        return
+    for thread in others:
+        thread.join()
+    end_bridges(own_bridges())

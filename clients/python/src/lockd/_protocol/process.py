@@ -10,6 +10,7 @@ from functools import partial
 
 from .._native import allows_daemon_threads, await_native_calls
 from .._waiting import ThreadWaiter
+from .bridge import end_bridges, own_bridges
 from .declarer import Declarer
 from .engine import Engine
 from .notices import log_notices
@@ -80,6 +81,7 @@ def cancel_declarations() -> None:
 
 def _close_all() -> None:
     cancel_declarations()
+    bridges = own_bridges()  # a job that ends later starts another, for its report
     running = [e for e in list(_engines) if e.pid == os.getpid() and e.is_running]
     for engine in running:
         engine.close(_EXIT_TIMEOUT, is_exit=True)
@@ -88,6 +90,7 @@ def _close_all() -> None:
         ThreadWaiter(engine.relay).wait(engine.stopped, 2 * _EXIT_TIMEOUT)
         if engine.options.background_release:  # no later call can log a failed one
             log_notices(engine.notices)
+    end_bridges(bridges)
 
 
 def _after_fork() -> None:
