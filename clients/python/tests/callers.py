@@ -1,7 +1,7 @@
 """The part of the driver that performs the steps of the contract table.
 
-It uses only the public API. It never takes or checks a grant unless a step says so, because both
-change what the client does. Without asyncio, no coroutine here ever suspends.
+It uses only the public API. It never takes or checks a grant unless a step says so, because that
+can change what the client does. Without asyncio, no coroutine here ever suspends.
 """
 
 import asyncio
@@ -22,6 +22,10 @@ class Failed(Exception):
 
 async def result(value):
     return await value if inspect.isawaitable(value) else value
+
+
+async def released(value):
+    return {} if await result(value) else {"value": "unconfirmed"}
 
 
 def run(coroutine):
@@ -211,7 +215,7 @@ class Caller:
         self.program.register(step)
 
     async def do_free(self, step):
-        await result(self.program.manager.release_all(names_of(step)))
+        return await released(self.program.manager.release_all(names_of(step)))
 
     async def do_stats(self, _step):
         stats = self.program.manager.stats
@@ -225,10 +229,10 @@ class Caller:
         await result(self.program.client.close())
 
     async def do_end(self, step):
-        await result(self.program.held[step["hold"]].end())
+        return await released(self.program.held[step["hold"]].end())
 
     async def do_release(self, step):
-        await result(self.grant(step).release())
+        return await released(self.grant(step).release())
 
     async def do_check(self, step):
         self.grant(step).check()

@@ -265,7 +265,8 @@ class Driver:
             grant = self.grants.get(request_id)
             emit(id=request_id, **response)
             if grant is not None:
-                Listener(grant._hold, lambda: self.notify(request_id, grant))
+                lost = grant.lost
+                Listener(grant._hold.stretch, lambda: lost and self.notify(request_id, grant))
                 if "job" in request:
                     job = request_id, grant
                     threading.Thread(target=self.await_close, args=job, daemon=True).start()
@@ -278,9 +279,9 @@ class Driver:
             self.tasks.pop(request_id, None)
 
     def notify(self, grant_id, grant):
-        if grant.lost and grant_id in self.work:
+        if grant_id in self.work:
             emit(stop=grant_id)
-        if grant.lost and grant._hold.error:
+        if grant._hold.loss():
             emit(lost=grant_id)
 
     @staticmethod
@@ -323,10 +324,9 @@ class Driver:
         if grant is None:
             return {"ok": False}
         try:
-            await result(action(grant))
+            return {"ok": await result(action(grant)) is not False}
         except (lockd.LockLost, lockd.NotHeld):
             return {"ok": False}
-        return {"ok": True}
 
     async def op_hosts(self, request):
         self.resolver.request = request

@@ -31,7 +31,7 @@ class ContractTests:
             self.assertIs(await result(lock.acquire(timeout=0)), False)
             self.assertIs(await result(lock.is_locked()), True)
             self.assertEqual(len(await result(lock.holders())), 1)
-            self.assertIsNone(await result(lock.release()))
+            self.assertIs(await result(lock.release()), True)
             self.assertIs(await result(lock.is_locked()), False)
 
     @in_both_apis
@@ -51,10 +51,10 @@ class ContractTests:
         self.assertIsInstance(lock, api.ReadWriteLock)
         self.assertIs(await result(lock.acquire_read()), True)
         self.assertIs(await result(lock.acquire_write(timeout=0)), False)
-        await result(lock.release_read())
+        self.assertIs(await result(lock.release_read()), True)
         self.assertIs(await result(lock.acquire_write()), True)
         self.assertIs(await result(lock.acquire_read(timeout=0)), False)
-        await result(lock.release_write())
+        self.assertIs(await result(lock.release_write()), True)
         self.assertEqual(await result(lock.holders()), [])
 
     @in_both_apis
@@ -73,7 +73,7 @@ class ContractTests:
         self.assertRaises(lockd.NotHeld, manager.release_all, ["a", "b"])
         with self.assertRaises(lockd.Deadlock):
             await result(manager.acquire_all(["b"]))
-        await result(manager.release_all(names=["b"]))
+        self.assertIs(await result(manager.release_all(names=["b"])), True)
         self.assertEqual(await locked(), [])
         self.assertEqual(
             manager.stats,

@@ -147,7 +147,7 @@ class Contract:
             @self.job(client)
             def exits():
                 client._engine.close(PATIENCE, is_exit=True)
-                until(lambda: lockd.job_grant()._hold.done)
+                until(lambda: lockd.job_grant()._hold.stretch.done)
                 if checks:
                     lockd.job_grant().check()
 

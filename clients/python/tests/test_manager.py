@@ -1,9 +1,10 @@
 """What only Python's manager does: it takes any `BaseLock`, one at a time."""
 
 import asyncio
+import time
 from unittest import mock
 
-from world import PATIENCE, Case, FakeCase, expire, in_thread, is_seen, lockd
+from world import PATIENCE, Case, FakeCase, expire, in_thread, lockd, outage
 
 
 class Own(lockd.BaseLock):
@@ -110,7 +111,7 @@ class ManagerTests:
         self.assertRaises(lockd.LockLost, manage(a=lock, b=own).acquire_all, ["a", "b"])
         self.assertFalse(own.is_held or lock.is_locked())
 
-    def test_check_sees_all_losses_and_statistics_see_none(self):
+    def test_statistics_count_each_loss_once(self):
         manager = lockd.LockManager(self.client())
         names = [self.name + suffix for suffix in "123"]
         manager.acquire_all(names)
@@ -119,10 +120,35 @@ class ManagerTests:
         expire(second)
         third.check()
         self.assertEqual(counts(manager), {"held": 1, "acquisitions": 3, "lost": 2})
-        self.assertFalse(is_seen(first) or is_seen(second))
-        self.assertTrue(first.lost and is_seen(second))
         self.assertRaises(lockd.LockLost, manager.release_all)
         self.assertEqual(counts(manager), {"acquisitions": 3, "releases": 1, "lost": 2})
+
+    def test_statistics_across_an_outage(self):
+        manager = lockd.LockManager(self.client())
+        names = [self.name + suffix for suffix in "123"]
+        manager.acquire_all(names)
+        with outage(*map(manager.grant, names)):
+            self.assertEqual(counts(manager), {"held": 3, "acquisitions": 3})
+            with self.assertLogs("lockd", "ERROR"):
+                self.assertIs(manager.release_all(names[:2]), False)
+        self.assertIs(manager.release_all(), True)
+        self.assertEqual(counts(manager), {"acquisitions": 3, "releases": 1, "lost": 2})
+
+    def test_max_holds_start_over_after_the_wait(self):
+        def wait(_):
+            ends.extend(lock.grant._hold.until_ms for lock in (new, entered))
+            time.sleep(0.1)
+            return True
+
+        ends = []
+        new = self.client().lock(self.name + "1", max_hold=3600)
+        entered = self.client().rlock(self.name + "2", max_hold=3600)
+        with entered:
+            manager = manage(a=new, b=entered, c=Own(wait))
+            manager.acquire_all(["a", "b", "c"])
+            self.assertGreaterEqual(new.grant._hold.until_ms, ends[0] + 90)
+            self.assertEqual(entered.grant._hold.until_ms, ends[1])
+            manager.release_all()
 
     def test_failed_release_does_not_keep_the_other_locks(self):
         locks = {"a": self.client().lock(self.name), "b": Own(), "c": Own(on_release=lambda: 1 / 0)}

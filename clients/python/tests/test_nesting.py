@@ -3,13 +3,9 @@
 import asyncio
 import os
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
-from contextvars import copy_context
 from unittest import mock
 
-from world import PATIENCE, Case, FakeCase, expire, in_thread, is_seen, lockd
-
-from lockd._protocol.retention import Retention
+from world import PATIENCE, Case, FakeCase, expire, in_thread, lockd
 
 
 class NestingTests:
@@ -24,7 +20,6 @@ class NestingTests:
             with self.assertRaises(lockd.LockLost), outer as grant:
                 in_thread(lambda: self.until_lock_has(holders=1, waiters=1) or expire(grant))
                 self.assertRaisesRegex(lockd.LockLost, "/outer", lock.acquire, PATIENCE)
-                self.assertTrue(is_seen(grant))
                 self.until_lock_has(holders=1, waiters=0)
 
     # fault:python-starts-inside-lost-lock
@@ -48,7 +43,7 @@ class NestingTests:
             self.assertRaisesRegex(lockd.LockLost, "/outer", term.check)
             self.assertRaises(lockd.LockLost, term.wanted.wait)
             self.assertTrue(is_told())
-            self.assertFalse(election.owned() or election.is_leader() or is_seen(term))
+            self.assertFalse(election.owned() or election.is_leader())
             term.store("still held")
 
     def test_job_is_told(self):
@@ -70,7 +65,6 @@ class NestingTests:
             expire(first)
             expire(second)
             self.assertRaises(lockd.LockLost, second.check)
-            self.assertTrue(is_seen(first) and is_seen(second))
 
     def test_task_inherits_only_the_blocks_that_have_started_it(self):
         outer, inner = self.locks(kind=lockd.asyncio.Client)
@@ -148,44 +142,6 @@ class NestingTests:
         self.assertRaises(lockd.Deadlock, both.acquire_read, 5)
         self.assertRaises(lockd.Deadlock, both.acquire_write, 5)
         self.assertFalse(both.acquire_write(0))
-        self.assertFalse(is_seen(grant), "no call has reported the loss")
-
-    def test_error_that_can_skip_a_plain_release_counts_for_it(self):
-        outer, inner = self.locks()
-        outer.acquire()
-        inner.acquire()
-        grant = outer._callers_grant()
-        expire(grant)
-        expire(inner._callers_grant())
-        self.assertRaises(lockd.LockLost, inner.release)
-        self.assertTrue(is_seen(grant))
-
-    def test_every_failed_release_is_noted(self):
-        for form in "plain", "block":
-            _, lock = self.locks()
-            with mock.patch.object(Retention, "note_failed_release") as noted:
-                with self.assertRaises(lockd.LockLost), ExitStack() as stack:
-                    if form == "block":
-                        stack.enter_context(lock)
-                    else:
-                        lock.acquire()
-                        stack.callback(lock.release)
-                    expire(lock.grant)
-                noted.assert_called_once()
-
-    def test_other_callers_do_not_see_a_loss_for_a_block(self):
-        election = self.client().election(self.name, "anna")
-        with self.assertRaises(lockd.LockLost), election as grant:
-            expire(grant)
-            self.assertFalse(election.grants or in_thread(election.campaign, 0)())
-            self.assertFalse(is_seen(grant))
-
-    def test_background_task_does_not_see_a_loss_for_its_block(self):
-        outer, inner = self.locks()
-        with self.assertRaises(lockd.LockLost), outer as grant:
-            expire(grant)
-            self.assertRaises(lockd.LockLost, in_thread(copy_context().run, inner.acquire))
-            self.assertFalse(is_seen(grant))
 
     def test_many_plain_holds_do_not_displace_a_block(self):
         client = self.client()

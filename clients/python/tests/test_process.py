@@ -1,6 +1,5 @@
 """What a Python process can do to its client: fork, exit, signals, the GIL and sleep."""
 
-import contextlib
 import gc
 import re
 import signal
@@ -211,7 +210,7 @@ class ProcessTest(Case):
         grant = lock.grant
 
         def finalize():
-            with contextlib.suppress(lockd.Unavailable):
+            with self.assertLogs("lockd", "ERROR"):  # it cannot wait for the confirmation
                 grant.release()
 
         client._engine._post(finalize)
@@ -250,9 +249,6 @@ class ProcessTest(Case):
         lock.acquire()
         with mock.patch("time.clock_gettime", after_sleep):
             self.assertRaises(lockd.LockLost, lock.grant.check)
-        self.assertRaises(lockd.LockLost, lock.grant.check)  # it is never revived
-        self.assertRaises(lockd.LockLost, lock.release)
-        self.until_lock_has(holders=0, waiters=0)
 
     @large
     def test_wait_outlives_its_node(self):

@@ -11,9 +11,9 @@ from world import lockd
 from lockd._protocol.addresses import Directory
 from lockd._protocol.connection import Role
 from lockd._protocol.engine import Engine
+from lockd._protocol.lease import Hold
 from lockd._protocol.options import EngineOptions, SessionOptions
 from lockd._protocol.requests import Acquire, Extend, Inspect, Release, RunReport, Store, Watch
-from lockd._protocol.retention import Retention
 from lockd._protocol.spec import JobTerms, Part, Spec, Terms
 from lockd._protocol.window import WINDOW_SIZE
 
@@ -37,7 +37,7 @@ class ProtocolTest(unittest.TestCase):
         dialer.for_engine.return_value = dialer
         self.engine = Engine(EngineOptions(dialer, SessionOptions(10, lambda: "test"), 10), "")
         self.logged = []
-        self.session._retention._log = self.logged.extend
+        self.session.retention._log = self.logged.extend
         [self.hello] = self.connect()
         self.receive(event="opened", session="7", cluster="c1")
 
@@ -163,7 +163,7 @@ class ProtocolTest(unittest.TestCase):
             self.time = self.session.advance()
             self.assertAlmostEqual(self.time, ends)
             self.assertEqual([line["grant"] for line in self.sent("release")], [hold.id])
-            self.assertTrue(hold.done)
+            self.assertTrue(hold.stretch.done)
             self.assertRegex(str(hold.error), "max hold")
 
     def test_extend_never_shortens(self):
@@ -172,7 +172,7 @@ class ProtocolTest(unittest.TestCase):
             self.respond(self.request(Extend(hold, 1)), until_ms=self.ms(seconds))
             self.assertAlmostEqual(hold.remaining(), 4.5, places=1)
 
-    def test_late_renewal_revives_nothing(self):
+    def test_undelivered_grant_is_not_retained(self):
         hold = self.grant(self.request())
         self.time += 3.3
         self.assertEqual(self.sent(), [])
@@ -185,89 +185,183 @@ class ProtocolTest(unittest.TestCase):
         self.assertEqual(hold.remaining(), 0)
         self.assertEqual(len(self.sent("release")), 1)
 
-    def expired(self, *, has_work, **terms):
-        """Returns a delivered grant whose lease has ended in an outage, which is now over."""
-        hold = self.grant(self.request(acquire(**terms)))
+    def delivered(self, until_ms=inf, **terms):
+        hold = self.grant(self.request(acquire(**terms)), until_ms=until_ms)
         hold.is_delivered = True
-        hold.has_work = has_work
-        self.renew_after(9.5)
-        self.assertTrue(hold.done and hold.error)
         return hold
 
-    def renew_after(self, seconds):
+    def renewal_after(self, seconds):
+        """Returns the ID of a renewal, which is all that the client sends after that time."""
         self.time += seconds
         lines = self.sent()
         self.assertEqual([line["op"] for line in lines], ["renew"])
-        self.receive(id=lines[0]["id"], status="ok", at_ms=self.ms())
+        return lines[0]["id"]
 
-    def test_expired_grant_is_retained_until_its_work_returns(self):
-        hold = self.expired(has_work=True, min_hold_ms=1000)
-        for request in Extend(hold, 5000), Store(hold, "a", b""):
-            self.assertIsInstance(self.submit(request).error, lockd.LockLost)
-        for _ in range(10):
-            self.renew_after(4)
+    def confirm(self, renewal, **fields):
+        self.receive(id=renewal, status="ok", **{"at_ms": self.ms(), "last_event": 0, **fields})
+        self.session.advance()
+
+    def renew_after(self, seconds, **fields):
+        self.confirm(self.renewal_after(seconds), **fields)
+
+    def test_interrupted_grant_is_unusable_until_its_revival(self):
+        hold = self.delivered()
+        for _ in range(2):
+            stretch = hold.stretch
+            renewal = self.renewal_after(9.5)
+            self.assertTrue(stretch.done and hold.is_lost())
+            for request in Extend(hold, 5000), Store(hold, "a", b""):
+                self.assertIsInstance(self.submit(request).error, lockd.LockLost)
+            self.respond(self.request(Watch(hold)))
+            self.confirm(renewal)
+            self.assertEqual(hold.remaining(), 9)
+            self.assertTrue(hold.is_lost(stretch))
+            self.assertEqual(self.logged[-1].text, "grant is valid again: 'a'")
+
+    # fault:python-revoked-grant-revived
+    def test_revival_waits_for_the_events_before_the_renewal(self):
+        kept, revoked = self.delivered(), self.delivered()
+        self.renew_after(9.5, last_event=2)
+        self.receive(event="wanted", seen=1, grant=kept.id)
+        self.renew_after(4, last_event=1)
+        self.assertEqual([kept.remaining(), revoked.remaining()], [0, 0])
+        self.receive(event="lost", seen=2, grant=revoked.id, error="revoked")
+        self.submit(Release(revoked))
+        self.assertEqual(self.sent(), [])
+        self.assertEqual([kept.remaining(), revoked.remaining()], [9, 0])
+        self.assertTrue(kept.wanted.is_set)
+
+    # fault:python-response-hides-interruption
+    def test_other_responses_revive_nothing(self):
+        hold = self.delivered()
+        other = self.request(Inspect("a"))
+        self.time += 2
+        later = self.request(Inspect("a"))
+        self.time += 7.5  # the process is paused, so no timer has fired
+        self.respond(later)
+        self.respond(other)
+        self.answer("renew")  # without last_event
+        self.session.advance()
         self.assertEqual(hold.remaining(), 0)
-        self.assertGreater(self.session.advance(), self.time + 1)  # it does not spin
+
+    # fault:python-old-renewal-revives
+    def test_renewal_from_before_the_interruption_revives_nothing(self):
+        hold = self.delivered()
+        old = self.renewal_after(8.5)
+        self.time += 1
+        self.confirm(old)
+        self.assertEqual(hold.remaining(), 0)
+        self.renew_after(0)  # although the last one is recent
+        self.assertEqual(hold.remaining(), 9)
+
+    # fault:python-stale-renewal-revives
+    def test_stale_renewal_revives_nothing(self):
+        hold = self.delivered()
+        stale = self.renewal_after(9.5)
+        self.time += 9
+        self.respond(self.request(Inspect("a")))
+        self.confirm(stale)
+        self.assertEqual(hold.remaining(), 0)
+        self.renew_after(0)
+        self.assertEqual(hold.remaining(), 9)
+
+    def test_check_that_is_paused_across_an_interruption_fails(self):
+        hold = self.delivered()
+        deadline = Hold.deadline
+
+        def pause(_):
+            with mock.patch.object(Hold, "deadline", deadline):
+                self.renew_after(9.5, last_event=1)
+            return deadline(hold)
+
+        with mock.patch.object(Hold, "deadline", pause):
+            self.assertEqual(hold.remaining(), 0)
+
+    # fault:python-max-hold-revived
+    def test_max_hold_ends_a_grant_for_good(self):
+        start = self.ms()
+        before, during, after = (self.delivered(self.ms(seconds)) for seconds in (5, 11, 60))
+        self.renew_after(9.5, at_ms=start, last_event=1)  # the cluster's clock has stood still
+        self.assertRegex(str(before.error), "max hold")
+        self.renew_after(4, at_ms=start + 10_900)
+        self.receive(event="other", seen=1)
+        self.session.advance()
+        self.assertEqual([hold.remaining() for hold in (before, during, after)], [0, 0, 9])
+        self.assertRegex(str(during.error), "max hold")
+
+    # fault:python-job-revived
+    def test_job_is_not_revived(self):
+        hold = self.delivered()
+        hold.spec.job = JobTerms("job")
+        self.renew_after(9.5)
+        self.assertEqual(hold.remaining(), 0)
+
+    # fault:python-wind-down-revived
+    def test_wind_down_is_final(self):
+        hold = self.delivered(min_hold_ms=1000)
+        renewal = self.renewal_after(9.5)
+        self.receive(event="lost", seen=1, grant=hold.id, status="ending", error="stopping")
+        self.confirm(renewal, last_event=1)
+        self.assertEqual(hold.remaining(), 0)
         self.request(Release(hold))
         self.assertNotIn("void", self.line)
 
-    def test_retention_ends_with_the_grant(self):
-        hold = self.expired(has_work=True)
-        self.receive(event="lost", grant=hold.id, error="revoked")
-        self.submit(Release(hold))
-        self.assertEqual(self.sent(), [])
+    # fault:python-closing-client-revives
+    def test_closing_client_revives_nothing(self):
+        hold = self.delivered()
+        renewal = self.renewal_after(9.5)
+        self.engine.closed = True
+        self.engine._drain_inbox()
+        self.confirm(renewal)
+        self.assertEqual(hold.remaining(), 0)
 
     # fault:python-release-under-work
-    # fault:python-lost-grant-kept-forever
-    def test_retention_ends_only_a_grace_period_after_the_loss_is_seen(self):
-        for has_work in False, True:
+    def test_client_frees_nothing_but_warns_at_doubling_intervals(self):
+        hold = self.delivered()
+        hold.tell()  # it is no leader
+        self.renew_after(9.5)
+        warned_after = []
+        for seconds in range(5, 200, 5):
             self.logged.clear()
-            hold = self.expired(has_work=has_work)
-            self.renew_after(8)
-            self.assertEqual(self.logged, [])
-            for _ in range(20):
-                self.renew_after(4)
-            for _ in range(7):
-                hold.see_loss()
-                self.renew_after(4)
-            self.assertEqual(self.session.advance(), self.time + 2)
-            self.time += 2
-            self.assertEqual(self.answer("release")["grant"], hold.id)
-            warning, error = self.logged
-            self.assertRegex(warning.text, "still holding a lost lock.*'a'")
-            self.assertRegex(error.text, "grace period of 30 s: 'a'")
+            self.renew_after(5)
+            for notice in self.logged:
+                self.assertRegex(notice.text, "reported lost, because the program has not.*'a'")
+                warned_after.append(seconds)
+        self.assertEqual(warned_after, [10, 30, 70, 150])
+        self.assertGreater(self.session.advance(), self.time + 1)  # it does not spin
 
-    # fault:python-skipped-release-kept-forever
-    # fault:python-skipped-release-frees-work
-    def test_failed_release_bounds_the_retention_of_plain_grants(self):
-        self.addCleanup(setattr, Retention, "_release_failed_at", -inf)
-        Retention._release_failed_at = -inf
-        for has_work in False, True:
-            hold = self.expired(has_work=has_work)
-            for _ in range(200):
-                self.renew_after(4)
-            Retention.note_failed_release()
-            for _ in range(157):
-                self.renew_after(4)
-            released = []
-            for _ in range(5):
-                self.time += 4
-                for line in self.sent():
-                    released += [line["grant"]] if line["op"] == "release" else []
-                    self.receive(id=line["id"], status="ok", at_ms=self.ms())
-            self.assertEqual(released, [] if has_work else [hold.id])
-        self.assertEqual(len([n for n in self.logged if "might have skipped" in n.text]), 1)
-
-    # fault:python-job-has-grace-period
-    def test_job_has_no_grace_period(self):
-        hold = self.expired(has_work=True)
-        hold.spec.job = JobTerms("job")
-        hold.see_loss()
-        for _ in range(10):
+    # fault:python-leader-never-resigned
+    # fault:python-told-leader-revived
+    def test_client_resigns_a_grace_period_after_the_leader_was_told(self):
+        hold = self.delivered(candidate="anna")
+        self.renew_after(9.5)
+        for _ in range(20):
             self.renew_after(4)
+        self.assertEqual(hold.remaining(), 9)
+        for _ in range(7):
+            self.assertTrue(self.submit(acquire(None, candidate="anna", why="another")).done)
+            self.renew_after(4)
+            self.assertEqual(hold.remaining(), 0)
+        self.assertEqual(self.session.advance(), self.time + 2)
+        self.time += 2
+        self.assertEqual(self.answer("release")["grant"], hold.id)
+        self.assertRegex(self.logged[-1].text, "grace period of 30 s: 'a'")
+        self.assertRegex(str(hold.error), "resigned")
+
+    # fault:python-campaign-tells-running-work
+    def test_campaign_waits_for_the_revival_of_running_work(self):
+        hold = self.delivered(candidate="anna")
+        hold.has_work = True
+        renewal = self.renewal_after(9.5)
+        self.submit(acquire(candidate="anna"))
+        self.assertEqual(self.sent(), [])
+        self.confirm(renewal)
+        self.assertEqual(hold.remaining(), 9)
+        self.assertEqual(len(self.sent("acquire")), 1)
 
     def test_campaign_behind_a_retained_term_continues_in_a_new_session(self):
-        self.expired(has_work=True, candidate="anna")
+        self.delivered(candidate="anna")
+        self.renew_after(9.5)
         self.submit(acquire(candidate="anna"))
         self.session.withdraw(self.submit(acquire(candidate="anna")))
         self.renew_after(4)

@@ -6,14 +6,14 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
 
-from world import Case, FakeCase, expire, in_thread, is_seen, lockd, until
+from world import Case, FakeCase, expire, in_thread, lockd, until
 
 
 class ReentrantTests:
     def test_agrees_with_the_standard_library(self):
         def step(lock, acquires):
             try:
-                return lock.acquire(blocking=False) if acquires else lock.release()
+                return lock.acquire(blocking=False) if acquires else lock.release() in (None, True)
             except RuntimeError:
                 return "not held"
 
@@ -50,9 +50,8 @@ class ReentrantTests:
             expire(lock.grant)
             self.assertRaises(lockd.LockLost, lock.acquire, 0)
             self.assertRaises(lockd.LockLost, lock.acquire, 0)
-            self.assertTrue(is_seen(lock.grant))
             self.revoke()
-            until(lambda: not lock.grants)
+            until(lambda: not lock._all_grants())
             self.assertRaises(lockd.LockLost, lock.acquire, 0)
 
     def test_reentry_has_the_holds_options_or_is_refused(self):

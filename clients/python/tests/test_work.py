@@ -3,11 +3,11 @@
 import asyncio
 import itertools
 import threading
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from contextvars import Context
 from unittest import mock
 
-from world import PATIENCE, Case, FakeCase, expire, in_thread, is_seen, lockd, until
+from world import PATIENCE, Case, FakeCase, expire, in_thread, lockd, until
 
 
 class WorkTests:
@@ -23,41 +23,6 @@ class WorkTests:
             self.assertRaises(lockd.LockLost, election.campaign)
             self.assertFalse(in_thread(election.campaign, 0.05)())
         self.assertGreater(next_term(), grant.token)
-
-    def test_each_report_of_a_loss_starts_the_grace_period(self):
-        election = self.client().election(self.name, "anna")
-        for look in (
-            lambda grant: grant.check(),
-            lambda grant: bool(grant.lost),
-            lambda grant: in_thread(grant.lost.wait)(),
-            lambda grant: grant.wanted.wait(0),
-            lambda grant: grant.store("value"),
-            lambda _: election.extend(5),
-            lambda _: election.owned(),
-            lambda _: self.assertEqual(election.grants, []),
-            lambda _: in_thread(election.is_leader)(),
-            lambda _: in_thread(election.campaign, 0)(),
-        ):
-            election.campaign()
-            grant = election.grant
-            grant.check()
-            expire(grant)
-            repr([grant, grant.token, election.leader()])
-            self.assertFalse(is_seen(grant))
-            with suppress(lockd.LockLost):
-                look(grant)
-            self.assertTrue(is_seen(grant))
-            self.assertRaises(lockd.LockLost, grant.release)
-
-    def test_end_of_the_grace_period_is_logged_without_a_further_call(self):
-        lock = self.client().lock(self.name)
-        short = mock.patch.multiple("lockd._protocol.retention", _GRACE_MIN=0, _GRACE_TTLS=0)
-        with short, self.assertRaises(lockd.LockLost), lock as grant:
-            expire(grant)
-            with self.assertLogs("lockd", "ERROR") as logs:
-                self.assertTrue(grant.lost)
-                until(lambda: logs.output)
-            self.until_lock_has(holders=0, waiters=0)
 
     def test_any_block_among_reentries_is_work(self):
         for forms in itertools.permutations(["block", "plain"]):

@@ -1,6 +1,7 @@
 """Real nodes from the binary in $LOCKD, and the helpers that all tests share."""
 
 import atexit
+import contextlib
 import functools
 import json
 import os
@@ -26,6 +27,9 @@ sys.path.insert(0, os.path.join(ROOT, "src"))
 import lockd  # noqa: E402
 import lockd.asyncio  # noqa: E402
 import lockd.testing  # noqa: E402
+from lockd._core.calls import call  # noqa: E402
+from lockd._protocol.requests import Inspect  # noqa: E402
+from lockd._waiting import run  # noqa: E402
 
 BINARY = os.environ.get("LOCKD") or sys.exit("set LOCKD to the path of the lockd binary")
 PATIENCE = 120  # seconds; it outlasts any stall of the host
@@ -118,13 +122,13 @@ def in_thread(function, *args):
     """Calls function on a new thread, and returns a function that waits for its result."""
     future = Future()
 
-    def run():
+    def target():
         try:
             future.set_result(function(*args))
         except BaseException as error:
             future.set_exception(error)
 
-    threading.Thread(target=run, daemon=True).start()
+    threading.Thread(target=target, daemon=True).start()
     return lambda: future.result(PATIENCE)
 
 
@@ -227,7 +231,7 @@ class FakeCase(unittest.TestCase):
 
 
 def expire(grant):
-    """Ends a grant's local lease, as an outage would, while the cluster still has the grant."""
+    """Ends a grant for good, as its max hold would, while the cluster still has the grant."""
     hold = grant._hold
 
     def pass_deadline():
@@ -236,9 +240,24 @@ def expire(grant):
         hold.lease.next_expiry = 0
 
     grant._engine._post(pass_deadline)
-    until(lambda: hold.done)
+    until(lambda: hold.stretch.done)
 
 
-def is_seen(grant):
-    """Returns whether a lost grant's grace period has begun."""
-    return grant._hold.seen_at < float("inf")
+@contextlib.contextmanager
+def outage(*grants):
+    """Interrupts the grants of one client, which revives none of them until the block has ended.
+
+    Afterward, those that can be valid again are.
+    """
+    engine = grants[0]._engine
+    retention = engine._session.retention
+    stretches = [grant._hold.stretch for grant in grants]
+    with mock.patch.object(retention, "revive"):
+        for stretch in stretches:
+            stretch.is_interrupted = True
+        engine._post(lambda: setattr(retention._lease, "next_expiry", 0))
+        until(lambda: all(stretch.done for stretch in stretches))
+        yield
+    engine._wake()
+    until(lambda: retention._renewed >= max(stretch.noticed_at for stretch in stretches))
+    run(call(engine, Inspect("any"), PATIENCE))  # the engine revives before it sends this

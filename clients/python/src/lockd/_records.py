@@ -81,7 +81,7 @@ class LockStats(TypedDict):
     """A manager's statistics. An `acquire_all` counts once for each of its names."""
 
     held: int
-    """Locks that are held now."""
+    """Locks that are held now, including those that an outage has interrupted."""
 
     waiting: int
     """Acquires in progress now."""
@@ -99,4 +99,4 @@ class LockStats(TypedDict):
     """Locks that were released."""
 
     lost: int
-    """Locks that were lost before they were released."""
+    """Locks that were lost for good, or released while an outage had interrupted them."""

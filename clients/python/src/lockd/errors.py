@@ -17,7 +17,7 @@ class NotRun(Error):
 
 
 class LockLost(Error):
-    """The grant, or that of an enclosing block, ended before it was released.
+    """The grant, or that of an enclosing block, has ended, or an outage has interrupted it.
 
     Another client might hold the lock, and recent work might have overlapped with its work.
     """
@@ -41,8 +41,8 @@ class Deadlock(Error):
 class Unavailable(Error, ConnectionError):
     """No node responded in time.
 
-    After an acquire, the caller does not hold the lock, and it is unknown who does. A release, an
-    extension or a store continues in the background, and might still take effect.
+    After an acquire, the caller does not hold the lock, and it is unknown who does. An extension or
+    a store continues in the background, and might still take effect.
     """
 
 

@@ -29,8 +29,8 @@ class BaseLock(ABC):
         """Waits `timeout` seconds, or indefinitely for None. Returns whether it got the lock."""
 
     @abstractmethod
-    async def release(self) -> None:
-        """Releases the caller's lock."""
+    async def release(self) -> bool | None:
+        """Releases the caller's lock. It can return False if that is not confirmed."""
 
     @abstractmethod
     async def is_locked(self) -> bool:
@@ -44,8 +44,8 @@ class DistributedLock(Handle[Grant], BaseLock):
     other, and only a `ReentrantLock` lets its holder acquire again.
 
     `async with lock as grant:` waits for the lock, and releases the grant at the end, even if the
-    task is canceled. It then raises LockLost if the grant was lost, unless the block raised. The
-    task identifies the block. So in a generator, or to nest blocks, write `async with lock()`,
+    task is canceled. It then raises LockLost if the grant was ever lost, unless the block raised.
+    The task identifies the block. So in a generator, or to nest blocks, write `async with lock()`,
     which gives the block a handle of its own. A block that could be confused with another raises
     Ambiguous.
     """
@@ -76,14 +76,16 @@ class DistributedLock(Handle[Grant], BaseLock):
         """
         return MustAwait(run_async(self._acquire(timeout, blocking)))
 
-    def release(self) -> Coroutine[Any, Any, None]:
+    def release(self) -> Coroutine[Any, Any, bool]:
         """Releases the caller's `grant`, and never another thread's or task's.
+
+        Returns True once the cluster has confirmed it. In an outage, it logs an error and returns
+        False, and the release continues in the background.
 
         Raises:
             NotHeld: The caller has no grant.
             Ambiguous: The caller's grant is a `with` block's, which releases it itself.
-            LockLost: The grant had already been lost, so another holder might have overlapped.
-            Unavailable: No node has confirmed the release, which continues in the background.
+            LockLost: The grant was lost for good, so another holder might have overlapped.
         """
         return run_async(self._release())
 
@@ -203,10 +205,14 @@ class Election(DistributedLock):
     """A candidate's handle on an election, from `Client.election`. The leader holds the lock."""
 
     def campaign(self, timeout: float | None = None) -> Coroutine[Any, Any, bool]:
-        """Waits to be elected, like `acquire`. Raises Invalid if this candidate already leads."""
+        """Waits to be elected, like `acquire`. Raises Invalid if this candidate already leads.
+
+        If an outage has interrupted the candidate's last term, and that is not a block's, the term
+        stays lost. This call then waits for its `resign`, or for the grace period: see `Lost`.
+        """
         return self.acquire(timeout)
 
-    def resign(self) -> Coroutine[Any, Any, None]:
+    def resign(self) -> Coroutine[Any, Any, bool]:
         """Ends the caller's term, like `release`. Raises LockLost if it had already ended."""
         return self.release()
 
@@ -243,7 +249,7 @@ class ReadWriteLock:
         """Acquires the lock for reading. See `DistributedLock.acquire`."""
         return self.read.acquire(timeout, blocking=blocking)
 
-    def release_read(self) -> Coroutine[Any, Any, None]:
+    def release_read(self) -> Coroutine[Any, Any, bool]:
         """Releases the caller's read lock. See `DistributedLock.release`."""
         return self.read.release()
 
@@ -253,7 +259,7 @@ class ReadWriteLock:
         """Acquires the lock for writing. See `DistributedLock.acquire`."""
         return self.write.acquire(timeout, blocking=blocking)
 
-    def release_write(self) -> Coroutine[Any, Any, None]:
+    def release_write(self) -> Coroutine[Any, Any, bool]:
         """Releases the caller's write lock. See `DistributedLock.release`."""
         return self.write.release()
 

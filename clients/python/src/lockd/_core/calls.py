@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import copy
 import logging
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import NoReturn
 
 from .._native import now, on_own_thread
 from .._protocol.engine import SLEEP_MAX, Engine
-from .._protocol.lease import Hold
+from .._protocol.lease import Hold, Stretch
 from .._protocol.notices import log_notices
 from .._protocol.promise import Promise
 from .._protocol.requests import Request
@@ -44,22 +44,26 @@ class _First(Promise):
         return self.settle()
 
 
+def stretches_of(holds: Iterable[Hold]) -> dict[Hold, Stretch]:
+    return {hold: hold.stretch for hold in holds}
+
+
 def wait_inside(
-    engine: Engine, promise: Promise, timeout: float, enclosing: Sequence[Hold]
+    engine: Engine, promise: Promise, timeout: float, watched: Mapping[Hold, Stretch]
 ) -> Steps[None]:
-    """Is `wait_for`, but also returns once one of the enclosing grants is lost."""
+    """Is `wait_for`, but also returns once one of the grants has been lost since its stretch."""
     if on_own_thread():
         return
     deadline = now() + timeout
     while not promise.done:
         # Only this engine's thread can wake its callers, so another client's grants are polled.
-        sources = [promise, *(hold for hold in enclosing if not hold.done and engine.has(hold))]
+        sources = [promise, *(s for hold, s in watched.items() if not s.done and engine.has(hold))]
         first = _First()
         for source in sources:
             source.waiters.append(first)
         try:
             left = deadline - now()
-            if promise.done or not left > 0 or any(hold.is_lost() for hold in enclosing):
+            if promise.done or not left > 0 or any(h.is_lost(s) for h, s in watched.items()):
                 break
             yield from wait_for(engine, first, min(left, SLEEP_MAX))
         finally:
@@ -68,33 +72,25 @@ def wait_inside(
     log_notices(engine.notices)
 
 
-def check_enclosing(enclosing: Sequence[Hold], own: Sequence[Hold] | None = None) -> None:
-    """Raises LockLost if any of the grants is lost.
-
-    The losses among `own`, by default all, have then been seen. A background task that has only
-    inherited a block can drop the error, while the block's work continues.
-    """
-    lost = [hold for hold in enclosing if hold.is_lost()]
-    if lost:
-        for hold in enclosing if own is None else own:
-            hold.see_loss()
-        raise LockLost(f"the outer lock {lost[0].spec.name!r} is no longer held: {lost[0].error}")
+def check_enclosing(enclosing: Iterable[Hold], since: Mapping[Hold, Stretch] | None = None) -> None:
+    """Raises LockLost if any of the grants is lost, or has been since its stretch in `since`."""
+    for hold in enclosing:
+        loss = hold.loss(since[hold] if since else None)
+        if isinstance(loss, LockLost):
+            raise LockLost(f"the outer lock {hold.spec.name!r} is no longer held: {loss}")
 
 
 def call(
-    engine: Engine,
-    request: Request,
-    timeout: float,
-    enclosing: Sequence[Hold] = (),
-    own: Sequence[Hold] = (),
+    engine: Engine, request: Request, timeout: float, enclosing: Sequence[Hold] = ()
 ) -> Steps[None]:
     """Submits a request, and returns once it has succeeded, unless an enclosing grant is lost."""
     engine.submit(request)
     if engine.is_ending:  # checked second, because the engine can stop at any time
         raise Closed("the client was closed")
     if enclosing:
-        yield from wait_inside(engine, request, timeout, enclosing)
-        check_enclosing(enclosing, own)
+        watched = stretches_of(enclosing)
+        yield from wait_inside(engine, request, timeout, watched)
+        check_enclosing(enclosing, watched)
     else:
         yield from wait_for(engine, request, timeout)
     if not request.done:

@@ -2,24 +2,33 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import copy
+import logging
 from datetime import datetime, timezone
 from math import inf
 from typing import NoReturn
 
-from .._native import now, on_own_thread, this_thread
+from .._native import now, on_own_thread
 from .._protocol.engine import Engine
-from .._protocol.lease import MARGIN_MIN, Hold, Wanted
+from .._protocol.lease import MARGIN_MIN, Hold, Stretch, Wanted
 from .._protocol.notices import log_notices
 from .._protocol.promise import Promise
 from .._protocol.requests import Acquire, Extend, Release, Store, Watch
-from .._protocol.retention import Retention
 from .._protocol.spec import to_milliseconds
 from .._waiting import Steps
 from ..errors import Ambiguous, Closed, Error, Invalid, LockLost, NotHeld, Unavailable
-from .calls import call, check_enclosing, refuse_pickling, wait_for, wait_inside
+from .calls import (
+    call,
+    check_enclosing,
+    logger,
+    refuse_pickling,
+    stretches_of,
+    wait_for,
+    wait_inside,
+)
 
 _VALUE_SIZE_MAX = 4096
+_UNCONFIRMED = "the release of %r is not confirmed, and continues in the background: %s"
 
 
 def slot_time(slot_ms: int) -> datetime:
@@ -33,11 +42,14 @@ class BaseGrant:
         self._hold = hold
         self._acquire: Acquire | None = None  # unless it is recovered through `lock.grants`
         self._outer = hold.outer  # its block must also stop if one of these is lost
-        self._related: Sequence[Hold] = ()  # the same work relies on these
-        self._plain: dict[Hold, Engine] = {}  # its caller's `Owner.plain`
+        self._block_stretch: Stretch | None = None  # in which its block or job began
+        self._watched: dict[Hold, Stretch] = {}  # in which the program first asked for `lost`
         self._sentinel: object = None
         self._release_began = False  # even if the grant was lost by then
-        self._has_left = False  # it was released while valid, and other entries kept the hold
+        self._loss_at_release: Error | None = None
+        self._has_left = False  # other entries kept the hold after its release
+        self._unconfirmed: Release | None = None  # until a caller has waited for it
+        self._outcome: bool | Error = True  # of its release
 
     def __repr__(self) -> str:
         return f"<Grant {self.tokens}, {self._hold.remaining():.1f} s left>"
@@ -75,14 +87,16 @@ class BaseGrant:
 
         Raises:
             LockLost: Another client might hold the lock, or that of a block around its block.
+                After an outage, a later check succeeds if the cluster has kept the lock.
             NotHeld: The grant was released.
             Closed: The client's `close` waits for the grant's block or job, which should end now.
                 Or the close has released a grant from `acquire`.
         """
         left = self._check_held()
         if self._outer:
-            left = min(left, *(hold.remaining() or inf for hold in self._outer))
-            check_enclosing(self._outer)
+            outer = stretches_of(self._outer)  # or a revival could hide a deadline
+            left = min(left, *(hold.remaining() or inf for hold in outer))
+            check_enclosing(outer, outer)
         if self._must_stop():
             raise Closed(f"the client was closed, so the work under {self._spec.name!r} must stop")
         return left
@@ -103,32 +117,27 @@ class BaseGrant:
             return False
         return not self._reports_close()
 
-    def _check_held(self) -> float:
-        """Checks only its own lock. The caller must tell the program of a loss."""
+    def _check_held(self, since: Stretch | None = None) -> float:
+        """Checks only its own lock. With `since`, it must have been valid ever since then."""
         hold = self._hold
+        since = since or hold.stretch  # or a revival during this call would look like a release
         left = hold.remaining()
-        if left and not self._release_began:
+        if left and not (self._release_began or since.is_interrupted):
             return left
-        if hold.error and not self._has_left:
-            for other in hold, *self._outer, *self._related:
-                other.see_loss()
+        if loss := self._loss_at_release or (None if self._has_left else hold.loss(since)):
             if not on_own_thread():
                 log_notices(self._engine.notices)  # the program might make no other call
-            raise self._loss(hold.error)
+            raise self._loss(loss)
         raise NotHeld(f"{self._spec.name!r} is no longer held: it was released")
 
     def _loss(self, reason: Error) -> Error:
-        """Returns the error for the program, which might then skip its other releases."""
-        for other in self._plain.copy():
-            if other.thread == this_thread() and not other.is_exposed:
-                other.infer_loss()
-        for other in self._hold, *self._related:
-            other.infer_loss()
         kind = Closed if isinstance(reason, Closed) else LockLost
         return kind(f"{self._spec.name!r} is no longer held: {reason}")
 
-    def _wait_for(self, promise: Promise, timeout: float | None) -> Steps[None]:
-        return wait_inside(self._engine, promise, inf if timeout is None else timeout, self._outer)
+    def _wait_for(
+        self, promise: Promise, timeout: float | None, watched: dict[Hold, Stretch]
+    ) -> Steps[None]:
+        return wait_inside(self._engine, promise, inf if timeout is None else timeout, watched)
 
     def _extend(self, ttl: float) -> Steps[None]:
         request = Extend(self._hold, to_milliseconds("ttl", ttl, above=MARGIN_MIN))
@@ -155,61 +164,68 @@ class BaseGrant:
             self._check_held()  # its error names the lock
             raise
 
-    def _release(self, deadline: float | None = None) -> Steps[None]:
+    def _release(self, deadline: float | None = None, level: int = logging.ERROR) -> Steps[bool]:
         """Starts the release now, so that it proceeds even if the steps are never run.
 
         They wait for its confirmation until the deadline, or by default for the client's timeout.
+        Without one, they log that at `level`, and return False.
         """
         if self._spec.job is not None:  # its slot would be due again while the function runs
             raise Ambiguous(
                 f"the job releases {self._spec.name!r} itself: return from its function"
             )
+        if not self._release_began:
+            self._begin_release(level)
+        return self._confirm_release(deadline, level)
+
+    def _begin_release(self, level: int) -> None:
         hold = self._hold
-        if self._has_left or hold.outlives(self._acquire):
-            self._has_left = self._has_left or hold.remaining() > 0
-            self._release_began = True
-            return self._report_loss()
+        engine = self._engine
+        # fault:python-block-hides-interruption self._block_stretch -> None
+        since = self._block_stretch or hold.stretch
         was_valid = hold.remaining() > 0
-        request = Release(hold)
-        if not was_valid:
-            request.is_background = True
-        elif self._engine.options.background_release:
-            request.is_background = self._engine.admits_background_release(hold)
-        self._engine.submit(request)
+        loss = hold.loss(since)
+        self._loss_at_release = loss
+        if isinstance(loss, LockLost):
+            self._outcome = self._loss(loss) if self._block_stretch or loss is hold.error else False
+        self._watched = {h: s for h, s in self._watched.copy().items() if s.is_interrupted}
+        self._has_left = hold.outlives(self._acquire)
+        if not self._has_left:
+            request = Release(hold)
+            if not was_valid or self._outcome is False:
+                request.is_background = True
+            elif engine.options.background_release:
+                request.is_background = engine.admits_background_release(hold)
+            engine.submit(request)
+            self._unconfirmed = None if request.is_background else request
+            hold.released = True
+            hold.sentinel = None
         # Only now, so that a release that KeyboardInterrupt has cut short can be repeated.
         self._release_began = True
-        hold.sentinel = None
-        if not was_valid:
-            return self._report_loss()
-        hold.released = True
-        return self._confirm_release(request, deadline)
+        if self._outcome is False:
+            logger.log(level, _UNCONFIRMED, self._spec.name, loss)
 
-    def _report_loss(self) -> Steps[None]:
-        yield from ()
-        if not self._has_left and self._hold.is_lost() and self._hold.error:
-            Retention.note_failed_release()
-            raise self._loss(self._hold.error)
-
-    def _confirm_release(self, request: Release, deadline: float | None) -> Steps[None]:
+    def _confirm_release(self, deadline: float | None, level: int) -> Steps[bool]:
         engine = self._engine
-        if request.is_background or engine.stopped.done:
-            return
-        timeout = engine.options.timeout if deadline is None else deadline - now()
-        try:
+        request = self._unconfirmed
+        if request is not None and not engine.stopped.done:
+            timeout = engine.options.timeout if deadline is None else deadline - now()
             yield from wait_for(engine, request, timeout)
-        finally:
-            if not request.done or request.error:  # a cancellation skips other releases too
-                Retention.note_failed_release()
-        if not request.done:
-            raise Unavailable(
-                f"the release of {self._spec.name!r} is not confirmed, and continues in the "
-                f"background: {engine.failover.describe()}"
-            )
+            if self._outcome is True:
+                self._outcome = self._outcome_of(request, level)
+            self._unconfirmed = None
+        if isinstance(self._outcome, Error):
+            raise copy.copy(self._outcome)  # a traceback would keep the grant in a cycle
+        return self._outcome
+
+    def _outcome_of(self, request: Release, level: int) -> bool | Error:
+        if not request.done or isinstance(request.error, Unavailable):
+            logger.log(level, _UNCONFIRMED, self._spec.name, self._engine.failover.describe())
+            return False
         if isinstance(request.error, LockLost):
             self._hold.error = request.error
-            raise self._loss(request.error)
-        if request.error and not isinstance(self._hold.error, Closed):
-            raise request.error
+            return self._loss(request.error)
+        return True if isinstance(self._hold.error, Closed) else request.error or True
 
     def _watch(self) -> Wanted:
         hold = self._hold
@@ -220,14 +236,29 @@ class BaseGrant:
 
 
 class BaseLost:
+    """The grant keeps its state, so that all of a grant's `lost` objects are one event."""
+
     def __init__(self, grant: BaseGrant) -> None:
         self._grant = grant
+        if not grant._release_began:
+            for hold in grant._hold, *grant._outer:
+                grant._watched.setdefault(hold, hold.stretch)
 
     def __bool__(self) -> bool:
         return self.is_set()
 
     def is_set(self) -> bool:
         """Reads the clock, and returns whether the holder must stop. A release is not a loss."""
+        grant = self._grant
+        watched = grant._watched.copy()
+        # fault:python-signal-resets s.is_interrupted -> False
+        if not (self._must_stop() or any(s.is_interrupted for s in watched.values())):
+            return False
+        if grant._hold.is_lost(watched.get(grant._hold)):
+            grant._hold.tell()
+        return True
+
+    def _must_stop(self) -> bool:
         grant = self._grant
         try:
             grant._check_held()
@@ -239,8 +270,9 @@ class BaseLost:
         return grant._reports_close()
 
     def _wait(self, timeout: float | None) -> Steps[bool]:
-        if self._grant._may_continue():  # nothing would wake a forked child
-            yield from self._grant._wait_for(self._grant._hold, timeout)
+        grant = self._grant
+        if grant._may_continue():  # nothing would wake a forked child
+            yield from grant._wait_for(grant._hold.stretch, timeout, grant._watched.copy())
         return self.is_set()
 
 
@@ -264,7 +296,11 @@ class BaseWanted:
         return self._wanted.is_set
 
     def _wait(self, timeout: float | None) -> Steps[bool]:
-        self._grant.check()
-        yield from self._grant._wait_for(self._wanted, timeout)
-        self._grant.check()
+        grant = self._grant
+        watched = stretches_of([grant._hold, *grant._outer])
+        grant.check()
+        yield from grant._wait_for(self._wanted, timeout, watched)
+        grant._check_held(watched[grant._hold])
+        check_enclosing(grant._outer, watched)
+        grant.check()
         return self.is_set()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import weakref
 from base64 import b64decode
 from collections.abc import Callable, Coroutine, Sequence
@@ -16,16 +17,7 @@ from .._protocol.requests import Acquire, Inspect
 from .._protocol.spec import YEAR, Spec
 from .._records import Holder, Outcome, Report, Stored
 from .._waiting import Steps, run, run_async
-from ..errors import (
-    Ambiguous,
-    Closed,
-    Invalid,
-    LockLost,
-    NotAcquired,
-    NotHeld,
-    Unavailable,
-    Unsupported,
-)
+from ..errors import Ambiguous, Closed, Invalid, LockLost, NotAcquired, NotHeld, Unsupported
 from . import leaks
 from .block import Blocks
 from .calls import call, check_enclosing, logger, refuse_pickling
@@ -91,12 +83,9 @@ class Handle(Generic[G]):
         """The grants that this client has for this lock, whichever callers acquired them.
 
         Use it to recover a grant whose caller has ended, such as an earlier notebook cell.
-        It omits lost grants, and starts the grace period of those from `acquire`.
+        It includes those whose lease is interrupted, because they need a release too.
         """
-        grants = self._all_grants()
-        for grant in grants:
-            grant._hold.infer_loss()
-        grants = [grant for grant in grants if not grant._hold.is_lost()]
+        grants = [g for g in self._all_grants() if g._hold.remaining() or not g._hold.error]
         for grant in grants:
             grant._hold.is_exposed = True
             grant._sentinel = leaks.share(grant._hold)
@@ -186,7 +175,7 @@ class Handle(Generic[G]):
         try:
             try:
                 if claim.enclosing:
-                    check_enclosing(claim.enclosing, claim.outer)
+                    check_enclosing(claim.enclosing)
                 yield from self._request(claim, timeout)
                 if request.hold is not None:
                     claim.grant = self._new_grant(claim.engine, request.hold)
@@ -204,7 +193,7 @@ class Handle(Generic[G]):
             raise
 
     def _request(self, claim: Claim[G], timeout: float) -> Steps[None]:
-        return call(claim.engine, claim.request, timeout, claim.enclosing, claim.outer)
+        return call(claim.engine, claim.request, timeout, claim.enclosing)
 
     def _report(self, claim: Claim[G], outcome: Outcome) -> None:
         hook = self._client._on_report
@@ -230,7 +219,7 @@ class Handle(Generic[G]):
 
         return self._take(claim, register)
 
-    def _release(self) -> Steps[None]:
+    def _release(self) -> Steps[bool]:
         claim = self._current_claim(current_owner())
         if claim is not None and claim.handle is not None:
             # With threading.Lock, the block would go on to release the caller's next acquire.
@@ -281,7 +270,7 @@ class Handle(Generic[G]):
             raise self._blocks.end_unknown()
         grant = self._grant_of(claim)
         self._blocks.end(claim)  # first, because the next holder might end its block at once
-        release = grant._release()
+        release = grant._release(level=logging.WARNING)
         claim.engine.end_work(claim.request)
         return _await_release(release, error_type)
 
@@ -367,10 +356,10 @@ def _holder(name: str, view: HolderView) -> Holder:
     )
 
 
-def _await_release(release: Steps[None], error_type: type[BaseException] | None) -> Steps[None]:
+def _await_release(release: Steps[bool], error_type: type[BaseException] | None) -> Steps[None]:
     try:
         yield from release
-    except (Closed, Unavailable) as error:
+    except Closed as error:
         # The block ran under a valid lease, so its work has not failed.
         logger.warning("%s", error)
     except LockLost as error:

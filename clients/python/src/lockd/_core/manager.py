@@ -6,6 +6,7 @@ coroutines, and those of the synchronous manager never suspend.
 
 from __future__ import annotations
 
+import logging
 import threading
 import weakref
 from collections import Counter
@@ -16,11 +17,11 @@ from typing import Any, ClassVar, Generic, Protocol, TypeVar
 
 from .._native import now
 from .._protocol.lease import MARGIN_MIN, Hold
-from .._protocol.requests import WITHIN_MAX, Acquire
+from .._protocol.requests import WITHIN_MAX, Acquire, Extend
 from .._records import LockStats
 from .._waiting import Steps, run, run_async
 from ..errors import Conflict, Deadlock, Invalid, LockLost, NotHeld, Unavailable
-from .calls import check_enclosing, logger
+from .calls import call, check_enclosing, logger
 from .grant import BaseGrant
 from .lock import Handle, wait_seconds
 from .nesting import holds_of
@@ -31,6 +32,7 @@ T = TypeVar("T")
 
 _WAIT_MIN = 0.001  # after the deadline. A try could take the client's whole timeout
 _OVERRUN_MAX = 1  # seconds after the deadline in which it still takes free locks
+_HOLD_AGE_MAX = 0.05  # seconds; a max hold that has run for less is not worth an extension
 _ROLLBACK_TIMEOUT = 1  # seconds, after which its releases continue in the background
 
 
@@ -54,6 +56,7 @@ class _Entry:
     lock: _Lock
     claim: Claim[Any] | None = None  # None for a user's own lock
     is_released: bool = False  # for a user's own lock
+    taken_at: float = inf  # for one of lockd's
 
     @property
     def is_open(self) -> bool:
@@ -190,7 +193,6 @@ class BaseLockManager(Generic[G]):
     ) -> bool:
         """Adds each lock to `taken`, and returns whether the caller now holds them all."""
         enclosing = holds_of(enclosing_blocks(owner))
-        own = holds_of(owner.own_blocks())
         for name, lock in locks.items():
             if deadline is not None and now() > deadline + _OVERRUN_MAX:
                 raise Unavailable(f"the timeout ended before {name!r} was requested: increase it")
@@ -201,22 +203,21 @@ class BaseLockManager(Generic[G]):
                 taken.append(_Entry(name, lock, claim))
                 if not await self._run(lock._take_plain(claim, owner)):
                     return False
+                taken[-1].taken_at = now()
             else:
-                check_enclosing([*enclosing, *earlier], own)
+                check_enclosing([*enclosing, *earlier])
                 if not await self._result(lock.acquire(None if wait == inf else wait)):
                     return False
                 taken.append(_Entry(name, lock))
-        check_enclosing(enclosing, own)
+        await self._run(_restart_max_holds(taken, deadline))
+        check_enclosing(enclosing)
         # fault:python-manager-returns-lost-lock _grants(taken) -> []
         for grant in _grants(taken):
             grant._check_held()
         return True
 
     def _keep(self, owner: Owner, taken: list[_Entry]) -> None:
-        grants = _grants(taken)
-        holds = {grant._acquire: grant._hold for grant in grants if grant._acquire}
-        for grant in grants:
-            grant._related = [*grant._related, *holds.values()]
+        holds = {grant._acquire: grant._hold for grant in _grants(taken) if grant._acquire}
         self._entries[owner] = [*self._open_entries(owner), *taken]
         with self._mutex:
             self._counts["acquisitions"] += len(taken)
@@ -229,12 +230,12 @@ class BaseLockManager(Generic[G]):
         for hold in _new_holds(taken):
             hold.is_delivered = False  # so it leaves no min hold behind
         deadline = now() + _ROLLBACK_TIMEOUT if waits else -inf
-        releases = [grant._release(deadline) for grant in reversed(_grants(taken))]
-        errors = await _try_all(self._release_own(e) for e in reversed(taken) if not e.claim)
+        releases = [grant._release(deadline, logging.DEBUG) for grant in reversed(_grants(taken))]
+        results = await _try_all(self._release_own(e) for e in reversed(taken) if not e.claim)
         await _try_all(map(self._run, releases))
-        return errors
+        return [result for result in results if isinstance(result, Exception)]
 
-    def _release_all(self, names: Iterable[str] | None) -> Coroutine[Any, Any, None]:
+    def _release_all(self, names: Iterable[str] | None) -> Coroutine[Any, Any, bool]:
         """Starts to release lockd's locks now, and returns the rest of the operation."""
         if names is None:
             entries = self._open_entries(current_owner())
@@ -248,42 +249,44 @@ class BaseLockManager(Generic[G]):
             releases.append((entry, steps))
         return self._await_releases(releases)
 
-    async def _await_releases(self, releases: list[tuple[_Entry, Steps[None] | None]]) -> None:
-        errors = await _try_all(self._finish_release(e) for e, steps in releases if not steps)
+    async def _await_releases(self, releases: list[tuple[_Entry, Steps[bool] | None]]) -> bool:
+        results = await _try_all(self._finish_release(e) for e, steps in releases if not steps)
         for entry, steps in releases:  # unlike those, these continue after an interrupt
             if steps:
-                errors += await _try_all([self._finish_release(entry, steps)])
-        losses = [error for error in errors if isinstance(error, LockLost)]
+                results += await _try_all([self._finish_release(entry, steps)])
+        errors = [result for result in results if isinstance(result, Exception)]
         if errors:
-            raise (losses or errors)[0]
+            raise next((error for error in errors if isinstance(error, LockLost)), errors[0])
+        return all(results)
 
-    async def _finish_release(self, entry: _Entry, steps: Steps[None] | None = None) -> None:
+    async def _finish_release(self, entry: _Entry, steps: Steps[bool] | None = None) -> bool:
         if entry.is_released:  # by an earlier call, which had not been awaited yet
-            return
-        outcome = "releases"
+            return True
+        is_lost = entry.grant is not None and isinstance(entry.grant._loss_at_release, LockLost)
         try:
-            await (self._run(steps) if steps else self._release_own(entry))
+            return await (self._run(steps) if steps else self._release_own(entry))
         except LockLost:
-            outcome = "lost"
+            is_lost = True
             raise
         finally:
             with self._mutex:
                 if entry.claim is None or self._holds.pop(entry.claim.request, None) is not None:
-                    self._counts[outcome] += 1
+                    self._counts["lost" if is_lost else "releases"] += 1
 
-    async def _release_own(self, entry: _Entry) -> None:
+    async def _release_own(self, entry: _Entry) -> bool:
         entry.is_released = True
-        await self._result(entry.lock.release())
+        return await self._result(entry.lock.release()) is not False
 
     def _count(self, what: str, locks: int) -> None:
         with self._mutex:
             self._counts[what] += locks
 
     def _count_ended_holds(self) -> None:
-        """Counts losses, and the releases that have bypassed the manager."""
+        """Counts final losses, and the releases that have bypassed the manager."""
         for acquire, hold in self._holds.copy().items():
             has_left = hold.entries is not None and acquire not in hold.entries
-            if (has_left or not hold.remaining()) and self._holds.pop(acquire, None) is not None:
+            has_ended = not hold.remaining() and (hold.released or hold.error)
+            if (has_left or has_ended) and self._holds.pop(acquire, None) is not None:
                 self._counts["lost" if hold.is_lost() else "releases"] += 1
         self._holds_at_last_count = len(self._holds)
 
@@ -324,6 +327,20 @@ def _new_holds(entries: list[_Entry]) -> set[Hold]:
     return {grant._hold for grant in _grants(entries) if len(grant._hold.entries or ()) <= 1}
 
 
+def _restart_max_holds(taken: list[_Entry], deadline: float | None) -> Steps[None]:
+    """Extends the max holds that have run while the attempt waited, so the work has all of each."""
+    holds = _new_holds(taken)
+    for entry in taken:
+        grant = entry.grant
+        if grant is None or grant._hold not in holds or now() - entry.taken_at < _HOLD_AGE_MAX:
+            continue
+        if max_hold_ms := grant._spec.terms.max_hold_ms:
+            engine = grant._engine
+            left = engine.options.timeout if deadline is None else deadline - now()
+            request = Extend(grant._hold, max_hold_ms)
+            yield from call(engine, request, max(left, _OVERRUN_MAX), [grant._hold])
+
+
 def _rollback_ends_deadlock(taken: list[_Entry]) -> bool:
     """Returns whether the last acquire has failed, and declared only this attempt's holds.
 
@@ -342,24 +359,24 @@ def _rollback_ends_loss(taken: list[_Entry], took: float) -> bool:
     No work has run, and a wait must outlast an outage. But a max hold that is not much longer than
     the attempt might have ended it, and would end every other.
     """
-    lost = [hold for hold in _new_holds(taken) if hold.is_lost()]
+    lost = [hold for hold in _new_holds(taken) if hold.was_lost()]
     max_holds = [(hold.spec.terms.max_hold_ms or inf) / 1000 for hold in lost]
     return bool(lost and taken[-1].claim) and min(max_holds) > 2 * (took + MARGIN_MIN)
 
 
-async def _try_all(calls: Iterable[Coroutine[Any, Any, None]]) -> list[Exception]:
-    """Returns the calls' errors. Even an interrupt or a cancellation is raised only at the end."""
-    errors = []
+async def _try_all(calls: Iterable[Coroutine[Any, Any, bool]]) -> list[bool | Exception]:
+    """Returns each result or error. An interrupt or a cancellation is raised only at the end."""
+    results: list[bool | Exception] = []
     interrupt = None
-    for call in calls:
+    for pending in calls:
         try:
-            await call
+            results.append(await pending)
         except Exception as error:
-            errors.append(error)
+            results.append(error)
         except GeneratorExit:  # a coroutine that is being closed must not suspend
             raise
         except BaseException as error:
             interrupt = error
     if interrupt:
         raise interrupt
-    return errors
+    return results

@@ -59,7 +59,7 @@ def _prune_plain(claim: Claim[Any]) -> None:
 
 def _awaits_owner(hold: Hold) -> bool:
     """Returns whether a plain hold lasts until the thread or task that acquired it releases it."""
-    if hold.released or hold.seen_at < inf:
+    if hold.released or hold.told_at < inf:
         return False
     return hold.entries is not None or not hold.is_exposed
 

@@ -113,18 +113,17 @@ class Claim(Generic[G]):
         """
         hold = grant._hold
         grant._acquire = self.request
-        grant._plain = self.plain
         hold.thread = this_thread()
         if self in self.blocks:
             # fault:python-inner-work-not-told self.outer -> ()
             grant._outer = self.outer
             if hold.entries is None:  # each entry of a reentrant lock has its own
                 hold.outer = grant._outer
+            grant._block_stretch = hold.stretch
             hold.has_work = True
             self.engine.work[self.request] = hold
         else:
             grant._sentinel = leaks.watch(self.engine, hold)
-            grant._related = self.outer
             self.plain[hold] = self.engine
         was_delivered = hold.is_delivered
         try:
@@ -139,7 +138,7 @@ class Claim(Generic[G]):
             raise Closed("the client was closed")
         # fault:python-starts-inside-lost-lock self.enclosing -> False
         if self.enclosing:
-            check_enclosing(self.enclosing, self.outer)
+            check_enclosing(self.enclosing)
         grant._check_held()
 
     def withdraw(self) -> None:

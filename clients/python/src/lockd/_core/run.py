@@ -206,7 +206,7 @@ class Attempt:
             yield from self._report_after_close(claim.engine, hold)
         else:
             yield from self._confirm(claim.engine, report)
-        loss = release.error if isinstance(release.error, LockLost) else hold.error
+        loss = release.error if isinstance(release.error, LockLost) else hold.loss()
         if loss and self._end["result"] == "ok":  # otherwise it would hide the function's exception
             raise claim.grant._loss(loss)
 
@@ -274,7 +274,7 @@ def _end_of(error: BaseException, grant: BaseGrant) -> End:
     # and Reject the work is not done, so they are failures, which leave the slot due.
     if is_a(error, "celery.exceptions.Ignore"):
         return End(result="ok")
-    is_lost = isinstance(error, LockLost) and any(h.error for h in (grant._hold, *grant._outer))
+    is_lost = isinstance(error, LockLost) and any(h.loss() for h in (grant._hold, *grant._outer))
     # Even sys.exit(0) is no success: a SIGTERM handler can call it halfway through the work.
     if isinstance(error, SystemExit):
         is_stopped = error.code in _SHUTDOWN_CODES

@@ -102,6 +102,8 @@ class Node:
             return self._acquire(session, line)
         if op == "inspect":
             return Message(status="ok", lock=self._inspect(line["name"]))
+        if op == "renew":  # events have no numbers here, because none can be late
+            return Message(status="ok", last_event=0)
         if op == "report":
             return self._report(line["name"], int(line["token"]), line["end"])
         if "grant" in line:

@@ -1,4 +1,4 @@
-"""A node would let a candidate re-enter its expired term, so its next campaign waits here."""
+"""A node would let a candidate re-enter its lost term, so its next campaign waits here."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from math import inf
 from .._native import now
 from .lease import Hold
 from .requests import Acquire
+from .spec import Spec
 
 
 class Campaigns:
@@ -19,11 +20,13 @@ class Campaigns:
 
     def intercepts(self, campaign: Acquire) -> bool:
         """Returns whether a campaign must not be sent. It then waits here, or has finished."""
-        terms = (hold for hold in self._holds.values() if hold.spec.fields == campaign.spec.fields)
-        term = next((hold for hold in terms if not hold.remaining() and hold.error), None)
-        if term is None:
+        term = next((h for h in self._holds.values() if _is_same(h.spec, campaign.spec)), None)
+        # A candidate that campaigns knows that it does not lead. But work resigns by itself.
+        # fault:python-campaign-tells-running-work term.runs_work() -> False
+        if term and term.was_lost() and not term.runs_work():
+            term.tell()
+        if term is None or not term.is_lost():
             return False
-        term.infer_loss()  # a candidate that campaigns knows that it does not lead
         if campaign.deadline is None or now() >= campaign.deadline:
             campaign.settle()
         else:
@@ -38,3 +41,7 @@ class Campaigns:
         self.waiting = []
         self.due = inf
         return unfinished
+
+
+def _is_same(term: Spec, campaign: Spec) -> bool:
+    return term.terms.candidate == campaign.terms.candidate and term.name == campaign.name

@@ -219,6 +219,7 @@ class Engine:
                 self._submit(request)
         if self.unreferenced and not self._session.holds and not self.closed:
             self.close(self.options.timeout)
+        self._session.retention.is_closing = self.closed
         if self._close_timeout is not None:
             self.work.wake()
         # fault:python-close-releases-under-work not self.work -> True

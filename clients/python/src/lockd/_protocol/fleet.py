@@ -129,6 +129,6 @@ def _reliance(session: Session) -> str:
     for hold in session.holds.values():
         if hold.remaining():
             has_lease = True
-        elif now() < hold.retained_at + grace_period(session.lease):
+        elif now() < hold.stretch.noticed_at + grace_period(session.lease):
             return f"the program has a grace period to release its lost lock {hold.spec.name!r}"
     return "its lease in the previous cluster has not ended" if has_lease else ""

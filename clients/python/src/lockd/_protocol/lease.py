@@ -40,6 +40,7 @@ class Lease:
         self.pid = os.getpid()  # the only process in which it is valid
         self.ttl_ms = int(ttl * 1000)
         self.secret = ""  # the session's, which a late report needs after the session has ended
+        self.renew_at = inf  # when the next renewal is due
         self.next_expiry = inf  # the engine must look for expired holds by then
         self.next_max_hold_ms = inf  # no hold's max hold ends earlier
         self._newest = _Sample(-inf, 0)  # replaced as a whole, so readers never see half of one
@@ -77,6 +78,10 @@ class Lease:
         # fault:python-max-hold-ignored until_ms -> inf
         return self._bound(self._newest, until_ms)
 
+    def covers(self, sent: float, time: float) -> bool:
+        """Returns whether a renewal that was first sent at `sent` gives a lease at `time`."""
+        return time < self._bound(_Sample(sent, 0), inf)
+
     def is_stale(self, until_ms: float, time: float) -> bool:
         """Returns whether most of a max hold's margin would be for time that has passed."""
         span = (until_ms - self._newest.at_ms) / 1000
@@ -88,16 +93,32 @@ class Lease:
         return sample.sent + span - _margin(span)
 
 
-class Hold(Promise):
-    """The state of one grant. The promise is settled once its holder must stop.
+class Stretch(Promise):
+    """A time for which a grant is valid without a break. It is settled once its holder must stop.
 
-    Any thread can set `released` or `error`, and neither is ever reset.
+    A revival begins a new one. So code that keeps a stretch notices an interruption however late it
+    looks, and a check that was paused cannot interrupt a later stretch.
+    """
+
+    __slots__ = ("is_interrupted", "noticed_at")
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.is_interrupted = False  # any thread can set it, and it is never reset
+        self.noticed_at = inf  # when the engine noticed that the grant was lost
+
+
+class Hold:
+    """The state of one grant, which is valid, interrupted or ended.
+
+    Any thread can set `released`, `error` or `told_at`, and none is ever reset.
     """
 
     __slots__ = (
         "enclosed",
         "entries",
         "error",
+        "first_lost_at",
         "has_work",
         "id",
         "is_delivered",
@@ -106,21 +127,19 @@ class Hold(Promise):
         "outer",
         "promised",
         "released",
-        "retained_at",
-        "seen_at",
         "sentinel",
-        "skipped_at",
         "spec",
+        "stretch",
         "thread",
         "tick",
         "tokens",
+        "told_at",
         "until_ms",
         "wanted",
         "warn_at",
     )
 
     def __init__(self, lease: Lease, spec: Spec, result: Message) -> None:
-        super().__init__()
         self.lease = lease
         self.spec = spec
         self.id = result["grant"]
@@ -133,39 +152,47 @@ class Hold(Promise):
         self.has_work = False  # it was delivered to a block or a job
         self.outer: Sequence[Hold] = ()  # that work must also stop if one of these is lost
         self.is_exposed = False  # the program has its grant, which any thread could release
-        self.seen_at = inf  # when the program first saw that it was lost
-        self.retained_at = inf  # when the engine noticed that it had expired
-        self.skipped_at = inf  # since when a failed release might have skipped its own
-        self.warn_at: float | None = None  # once it is retained
+        self.stretch = Stretch()  # the latest; only the engine replaces it
+        self.first_lost_at = inf  # when the engine first noticed that it was lost
+        self.warn_at = inf  # that the program has still not released it
+        self.told_at = inf  # when its leader was told to stop
         self.sentinel: Callable[[], object] | None = None  # a weak reference that warns of a leak
         # A reentrant lock's unreleased acquires, and whether each is a block's.
         self.entries: dict[Promise, bool] | None = None
         self.enclosed: tuple[Promise, ...] = ()  # acquires within it, with background releases
         self.released = False
-        self.error: Error | None = None  # why it was lost, or Closed if a close released it
+        self.error: Error | None = None  # why it is lost for good, or Closed if a close released it
         self.wanted = Wanted()
 
     def runs_work(self) -> bool:
         """Returns whether a block or a job will release it."""
         return self.has_work if self.entries is None else any(self.entries.copy().values())
 
-    def is_lost(self) -> bool:
-        """Reads the clock. Neither a release nor a close is a loss."""
-        return not self.remaining() and isinstance(self.error, LockLost)
+    def loss(self, since: Stretch | None = None) -> Error | None:
+        """Reads the clock, and returns why the grant is not valid, unless it was just released.
 
-    def see_loss(self) -> None:
-        """Starts the grace period, if it is lost. The library's own checks must not call it."""
-        if self.seen_at == inf and self.is_lost():
-            self.seen_at = now()
-            self.lease.next_expiry = -inf
-
-    def infer_loss(self) -> None:
-        """Is `see_loss` for a call that is not on this grant. Its error can skip a plain release.
-
-        But work releases by itself, and the caller might be one of its background tasks.
+        With `since`, an interruption of that stretch counts too, even after a revival.
         """
-        if not self.runs_work():
-            self.see_loss()
+        is_interrupted = not self.remaining() and (self.stretch.is_interrupted or not self.released)
+        if self.error is None and (is_interrupted or (since and since.is_interrupted)):
+            return LockLost("the session was not renewed in time")
+        return self.error
+
+    def is_lost(self, since: Stretch | None = None) -> bool:
+        """Reads the clock. Neither a release nor a close is a loss."""
+        return isinstance(self.loss(since), LockLost)
+
+    def was_lost(self) -> bool:
+        """Returns whether it is lost, or has been revived."""
+        return self.is_lost() or self.first_lost_at < inf
+
+    def tell(self) -> None:
+        """Notes that a leader was told to stop. It stays lost, and its grace period begins."""
+        if self.spec.terms.candidate and self.told_at == inf and not self.released:
+            # fault:python-told-leader-revived now() -> inf
+            self.told_at = now()
+            self.stretch.is_interrupted = True
+            self.lease.next_expiry = -inf
 
     def outlives(self, entry: Promise | None) -> bool:
         """Ends one acquire, or all for None. Returns whether others keep a reentrant lock held."""
@@ -178,38 +205,44 @@ class Hold(Promise):
         return bool(self.entries)
 
     def deadline(self) -> float:
-        """Returns when the grant ends. It never decreases."""
+        """Returns when the grant's lease ends. It never decreases."""
         return max(self.lease.deadline(self.until_ms), self.promised)  # read in this order
 
     def remaining(self) -> float:
-        """Reads the clock, and returns the seconds left, or 0 if the grant has ended."""
+        """Reads the clock, and returns the seconds left, or 0 if the grant is not valid."""
+        stretch = self.stretch
+        deadline = self.deadline()
+        left = deadline - now()
+        # The flags are read last, because the engine sets them before it extends an expired lease.
         if self.released or self.error:
             return 0
         if self.lease.pid != os.getpid():
             self.error = LockLost("it belongs to the parent process")
             return 0
-        deadline = self.deadline()
-        left = deadline - now()
         if left > 0:
-            return left
+            return 0 if stretch.is_interrupted or self.told_at < inf else left
+        ends_with_max_hold = self.until_ms < self.lease.ends_ms
         if self.deadline() > deadline:  # L6: another check might have promised the later one
             return self.remaining()
-        if self.until_ms < self.lease.ends_ms:
+        # fault:python-max-hold-revived ends_with_max_hold -> False
+        if ends_with_max_hold:
             self.error = LockLost("its max hold expired")
+        elif stretch.is_interrupted:
+            return 0
         else:
-            self.error = LockLost("the session was not renewed in time")
+            stretch.is_interrupted = True
         self.lease.next_expiry = -inf  # notify its holder, even if a renewal has just arrived
         return 0
 
     def end(self, error: Error | None) -> None:
-        """Notifies the holder that the grant was lost or, without an error, released."""
+        """Notifies the holder that the grant is lost for good or, without an error, released."""
         if not self.released and not self.error:
             self.error = error
             self.released = error is None
         if error is None:
             self.outer = ()  # or overlapping blocks would keep all their predecessors alive
         self.sentinel = None
-        self.settle()
+        self.stretch.settle()
         self.wanted.settle()
 
     def revoke(self, error: Error) -> None:

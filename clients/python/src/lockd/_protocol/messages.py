@@ -69,6 +69,7 @@ class Message(TypedDict, total=False):
     event: str
     role: str
     seen: int
+    last_event: int
     id: int
     status: str
     error: str

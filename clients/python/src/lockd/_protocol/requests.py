@@ -127,6 +127,10 @@ class HoldRequest(Request):
     def fields(self) -> str:
         return f',"grant":"{self.hold.id}"'
 
+    def is_too_late(self) -> bool:
+        """Returns whether it must not be sent, although the session still retains its grant."""
+        return self.hold.loss() is not None
+
     def finish_without_hold(self, loss: Error) -> None:
         """Finishes after its grant has ended. A release succeeds unless the grant was lost."""
         if isinstance(self, Release) and not self.hold.error:
@@ -170,9 +174,12 @@ class Release(HoldRequest):
         super().__init__(hold)
         self.report = report
         self.is_background = False  # its caller does not wait for it
-        self.was_lost = hold.error is not None
+        self.was_lost = hold.error is not None or hold.stretch.is_interrupted
         # A grant that no caller has received must not leave its min hold or a lost run behind.
         self.void = hold.spec.leaves_trace and not hold.is_delivered
+
+    def is_too_late(self) -> bool:
+        return False
 
     def fields(self) -> str:
         if self.report is not None:
@@ -197,6 +204,9 @@ class Extend(HoldRequest):
 class Watch(HoldRequest):
     __slots__ = ()
     op = "watch"
+
+    def is_too_late(self) -> bool:
+        return self.hold.error is not None  # an interrupted grant needs it after its revival
 
 
 class Store(HoldRequest):

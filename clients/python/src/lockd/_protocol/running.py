@@ -38,7 +38,7 @@ class RunningWork(dict[Acquire, Hold]):
         for hold in self.copy().values():
             hold.wanted.settle()
             if sets_flags:
-                hold.settle()
+                hold.stretch.settle()
 
     def needs_this_thread(self) -> bool:
         thread = this_thread()

@@ -73,7 +73,8 @@ class Session:
         self.id = ""  # until it is opened
         self.lease = Lease(options.ttl)
         self.window = Window()
-        self.holds: dict[str, Hold] = {}  # valid, or expired and retained
+        self.holds: dict[str, Hold] = {}  # valid, or lost and retained
+        self.retention = Retention(self.lease, log)
         self.closing: Close | None = None
         self._label = options.label()
         self._stamp = ""  # the highest so far, by which a cluster notices that it was rolled back
@@ -82,10 +83,8 @@ class Session:
         self._early_losses: dict[str, _EarlyLoss] = {}  # by grant
         self._stores = Stores(self.window)
         self._campaigns = Campaigns(self.holds)
-        self._retention = Retention(self.lease, log)
         self._renewal: Renew | None = None  # in flight
         self._renewal_interval = min(options.ttl / 3, _RENEWAL_INTERVAL_MAX)
-        self._renew_at = inf
 
     @property
     def waiting(self) -> list[Request]:
@@ -110,9 +109,9 @@ class Session:
         self.window.output = bytearray(json.dumps(line).encode() + b"\n")
         if self.id:
             self.window.open()
-            self._renew_at = 0
+            self.lease.renew_at = 0
         else:
-            self._renew_at = now() + self._renewal_interval
+            self.lease.renew_at = now() + self._renewal_interval
 
     def submit(self, request: Request) -> None:
         if isinstance(request, HoldRequest):
@@ -129,9 +128,9 @@ class Session:
 
     def _submit_for_hold(self, request: HoldRequest) -> None:
         hold = request.hold
-        if self.holds.get(hold.id) is not hold or (hold.error and not isinstance(request, Release)):
+        if self.holds.get(hold.id) is not hold or request.is_too_late():
             # It was released or lost. Its ID could belong to another grant by now.
-            request.finish_without_hold(hold.error or LockLost("it was released"))
+            request.finish_without_hold(hold.loss() or LockLost("it is not valid"))
             if isinstance(request, Release) and request.report:
                 self.submit(request.report)
             return
@@ -156,12 +155,13 @@ class Session:
         """Does what is due, and returns when to call it again."""
         time = now()
         self._expire(time)
+        self.retention.revive(time, self.window.seen)
         if self._campaigns.waiting:
             for campaign in self._campaigns.clear():
                 self.submit(campaign)
-        if self._renewal is None and time >= self._renew_at:
+        if self._renewal is None and time >= self.lease.renew_at:
             self._renewal = Renew()
-            self._renew_at = time + self._renewal_interval
+            self.lease.renew_at = time + self._renewal_interval
             self.window.send(self._renewal)
         if time >= self.window.retry_at:
             self.window.send_retries()
@@ -176,10 +176,8 @@ class Session:
 
         due = min(self.window.retry_at, self._campaigns.due)
         if self._renewal is None:
-            due = min(due, self._renew_at)
-        if self.holds:
-            due = min(due, self.lease.next_expiry)
-        return due
+            due = min(due, self.lease.renew_at)
+        return min(due, self.lease.next_expiry) if self.holds else due
 
     def receive(self, message: Message) -> None:
         if "stamp" in message:
@@ -219,7 +217,7 @@ class Session:
         window.unanswered.update((request.id, request) for request in sent)
         window.backlog.extend(unsent)
         self._renewal = None
-        self._renew_at = inf
+        self.lease.renew_at = inf
         self.closing = closing
 
     def revoke(self, loss: Error) -> None:
@@ -254,9 +252,9 @@ class Session:
         return unfinished
 
     def _expire(self, time: float) -> None:
-        """Notifies the holders of expired grants, and releases those that are not retained."""
+        """Notifies the holders of lost grants, and releases those that are not retained."""
         if self.holds and time >= self.lease.next_expiry:
-            for hold in self._retention.expire(list(self.holds.values()), time):
+            for hold in self.retention.expire(list(self.holds.values()), time):
                 self.submit(Release(hold))
 
     def _handle_event(self, message: Message) -> None:
@@ -277,12 +275,13 @@ class Session:
             hold.wanted.is_set = True
             hold.wanted.settle()
         elif event == "behind":
-            self._renew_at = 0
+            self.lease.renew_at = 0
 
     def _handle_loss(self, event: Message, error: Error) -> None:
         if (grant := event["grant"]) not in self.holds:
             self._early_losses[grant] = _EarlyLoss(error, self.window.next_id)
         elif event.get("status") == "ending":  # the cluster waits for its release: retain it
+            # fault:python-wind-down-revived end(error) -> stretch.is_interrupted = True
             self.holds[grant].end(error)
             self.lease.next_expiry = -inf
         else:
@@ -295,7 +294,8 @@ class Session:
             return
         del self.window.unanswered[request.id]
         if "at_ms" in response:
-            self._expire(now())  # first, so that an expired grant never becomes valid again
+            # fault:python-response-hides-interruption now() -> -inf
+            self._expire(now())  # first, so that no grant is valid again without its events
             # fault:python-lease-from-response request.sent -> now()
             self.lease.renew(request.sent, response["at_ms"], self.holds.values())
 
@@ -320,13 +320,12 @@ class Session:
 
     def _handle_renewal(self, renewal: Renew) -> None:
         self._renewal = None
+        self.retention.record(renewal)
         for acquire_id, grant in list(self._unconfirmed.items()):
             is_confirmed = renewal.id >= grant.next_id
             self._deliver(self._acquires[acquire_id], grant.hold, is_confirmed=is_confirmed)
         mark = self.window.mark
-        for grant_id, loss in list(self._early_losses.items()):
-            if loss.next_id <= mark:
-                del self._early_losses[grant_id]
+        self._early_losses = {g: e for g, e in self._early_losses.items() if e.next_id > mark}
 
     def _update_hold(self, request: HoldRequest) -> None:
         hold = request.hold
@@ -383,7 +382,7 @@ class Session:
             self._fail(acquire, LockLost("its max hold expired before the grant arrived"))
         else:
             self._unconfirmed.setdefault(acquire.id, _Unconfirmed(hold, self.window.next_id))
-            self._renew_at = 0
+            self.lease.renew_at = 0
 
     def _fail(self, acquire: Acquire, error: Error) -> None:
         self._abandon(acquire)  # an earlier attempt might have been granted

@@ -8,6 +8,9 @@ from .._waiting import run
 class Lost(BaseLost):
     """An event that is set once a grant is lost. The object is also true from then on.
 
+    It stays set even if the grant becomes valid again. A leader that finds it set must stop: its
+    grant stays lost, and the client resigns for it after three TTLs, and at least 30 seconds.
+
     For a block or a job, it is also set once an enclosing block's lock is lost. And it is set while
     the client's `close` waits for the grant's block, once no job runs.
     """
@@ -46,17 +49,16 @@ class Wanted(BaseWanted):
 class Grant(BaseGrant):
     """One successful acquire. Any thread or task can use it.
 
-    A grant ends when it is released, or it is lost: its lease or its max hold expires, an operator
-    releases it, or the client is closed. A grant that has ended never becomes valid again.
+    A grant is lost while its lease has run out, as in an outage. If the cluster turns out to have
+    kept the lock, it is valid again, with the same token. It is lost for good once its max hold or
+    its session expires, or an operator releases it. A job's grant is never valid again.
 
-    The client keeps an expired grant's lock until the release. But once a call such as `check` or
-    `lost.wait` has reported the loss, it waits only for a grace period of three TTLs, and at least
-    30 seconds. A job always keeps its lock until it returns.
+    The client keeps a lost grant's lock until the release, except for a leader: see `Lost`.
     """
 
     @property
     def lost(self) -> Lost:
-        """An event that is set once the grant is lost."""
+        """An event that is set once the grant is lost. It ignores outages before its first use."""
         return Lost(self)
 
     @property
@@ -100,17 +102,18 @@ class Grant(BaseGrant):
         """
         run(self._store(value, name))
 
-    def release(self) -> None:
+    def release(self) -> bool:
         """Releases the grant, which is no longer valid whatever happens. A second call is harmless.
 
-        It waits for the cluster's confirmation, unless the client has `background_release`.
+        It waits for the cluster's confirmation, unless the client has `background_release`. In an
+        outage, it logs an error and returns False, and the release continues in the background.
 
         Raises:
             Ambiguous: The grant is a job's, which releases it itself.
-            LockLost: The grant had already been lost, so another holder might have overlapped.
-            Unavailable: No node has confirmed the release, which continues in the background.
+            LockLost: The grant was lost for good, so another holder might have overlapped. Or it is
+                a block's, and an outage has interrupted it.
         """
-        run(self._release())
+        return run(self._release())
 
 
 def job_grant() -> Grant:

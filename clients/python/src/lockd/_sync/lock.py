@@ -27,8 +27,8 @@ class BaseLock(ABC):
         """Waits `timeout` seconds, or indefinitely for None. Returns whether it got the lock."""
 
     @abstractmethod
-    def release(self) -> None:
-        """Releases the caller's lock."""
+    def release(self) -> bool | None:
+        """Releases the caller's lock. It can return False if that is not confirmed."""
 
     @abstractmethod
     def is_locked(self) -> bool:
@@ -42,7 +42,7 @@ class DistributedLock(Handle[Grant], BaseLock):
     other, and only a `ReentrantLock` lets its holder acquire again.
 
     `with lock as grant:` waits for the lock, and releases the grant at the end. It then raises
-    LockLost if the grant was lost, unless the block itself raised. The thread or task identifies
+    LockLost if the grant was ever lost, unless the block raised. The thread or task identifies
     the block. So in a generator, or to nest blocks, write `with lock() as grant:`, which gives the
     block a handle of its own. A block that could be confused with another raises Ambiguous.
     """
@@ -71,16 +71,18 @@ class DistributedLock(Handle[Grant], BaseLock):
         """
         return run(self._acquire(timeout, blocking))
 
-    def release(self) -> None:
+    def release(self) -> bool:
         """Releases the caller's `grant`, and never another thread's or task's.
+
+        Returns True once the cluster has confirmed it. In an outage, it logs an error and returns
+        False, and the release continues in the background.
 
         Raises:
             NotHeld: The caller has no grant.
             Ambiguous: The caller's grant is a `with` block's, which releases it itself.
-            LockLost: The grant had already been lost, so another holder might have overlapped.
-            Unavailable: No node has confirmed the release, which continues in the background.
+            LockLost: The grant was lost for good, so another holder might have overlapped.
         """
-        run(self._release())
+        return run(self._release())
 
     def extend(self, ttl: float) -> bool:
         """Moves the end of the caller's max hold to `ttl` seconds from now, but never earlier.
@@ -208,12 +210,16 @@ class Election(DistributedLock):
     """A candidate's handle on an election, from `Client.election`. The leader holds the lock."""
 
     def campaign(self, timeout: float | None = None) -> bool:
-        """Waits to be elected, like `acquire`. Raises Invalid if this candidate already leads."""
+        """Waits to be elected, like `acquire`. Raises Invalid if this candidate already leads.
+
+        If an outage has interrupted the candidate's last term, and that is not a block's, the term
+        stays lost. This call then waits for its `resign`, or for the grace period: see `Lost`.
+        """
         return self.acquire(timeout)
 
-    def resign(self) -> None:
+    def resign(self) -> bool:
         """Ends the caller's term, like `release`. Raises LockLost if it had already ended."""
-        self.release()
+        return self.release()
 
     def is_leader(self) -> bool:
         """Returns whether this candidate certainly leads. Any thread or task can ask."""
@@ -246,17 +252,17 @@ class ReadWriteLock:
         """Acquires the lock for reading. See `DistributedLock.acquire`."""
         return self.read.acquire(timeout, blocking=blocking)
 
-    def release_read(self) -> None:
+    def release_read(self) -> bool:
         """Releases the caller's read lock. See `DistributedLock.release`."""
-        self.read.release()
+        return self.read.release()
 
     def acquire_write(self, timeout: float | None = None, *, blocking: bool = True) -> bool:
         """Acquires the lock for writing. See `DistributedLock.acquire`."""
         return self.write.acquire(timeout, blocking=blocking)
 
-    def release_write(self) -> None:
+    def release_write(self) -> bool:
         """Releases the caller's write lock. See `DistributedLock.release`."""
-        self.write.release()
+        return self.write.release()
 
     def is_locked(self) -> bool:
         """Asks the cluster whether the lock has a reader or a writer."""

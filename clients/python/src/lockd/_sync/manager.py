@@ -35,7 +35,8 @@ class LockManager(BaseLockManager[Grant]):
 
         It takes them one at a time, in the order of their names in the cluster, and locks of your
         own classes last. So the order of `names` cannot cause a deadlock. It holds the earlier
-        locks while it waits, and their max holds run: `Client.all` acquires in one step instead.
+        locks while it waits: `Client.all` acquires in one step instead. Their max holds must
+        outlast that wait, and start over when it returns.
 
         The timeout covers the whole call. The result and errors are as for a lock's `acquire`.
 
@@ -46,14 +47,14 @@ class LockManager(BaseLockManager[Grant]):
         """
         return run_inline(self._acquire_all(names, timeout))
 
-    def release_all(self, names: Iterable[str] | None = None) -> None:
+    def release_all(self, names: Iterable[str] | None = None) -> bool:
         """Releases these locks of the caller, or all that the caller has acquired here.
 
-        If one release fails, it still releases the other locks before it raises.
+        If one release fails, it still releases the other locks before it raises. It returns False
+        if any release does, as in an outage. Those continue in the background.
 
         Raises:
             NotHeld: This thread or task has not acquired one of the names. Nothing is released.
-            LockLost: A grant had already been lost.
-            Unavailable: No node has confirmed a release, which continues in the background.
+            LockLost: A grant was lost for good.
         """
-        run_inline(self._release_all(names))
+        return run_inline(self._release_all(names))
