@@ -1,5 +1,5 @@
-// A program that never closes its client releases its locks when the event loop ends, and then waits
-// for its bridge's exit.
+// A program that never closes its client releases its locks when the event loop ends, and then
+// waits for its bridge's exit.
 'use strict';
 
 const { timers } = require('./runtime.js');

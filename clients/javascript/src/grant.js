@@ -74,8 +74,8 @@ class Grant {
   }
 
   /**
-   * Aborts when the grant is lost or released, with the error that `check` then throws. Reading it consults the
-   * clock, but a signal that you stored earlier cannot abort while the event loop is blocked.
+   * Aborts when the grant is lost or released, with the error that `check` then throws. Reading it
+   * consults the clock, but a stored signal cannot abort while the event loop is blocked.
    * Under `run`, a job or `await using`, it also aborts when the client is closed or an enclosing
    * grant is lost, although its own lock stays held.
    *
