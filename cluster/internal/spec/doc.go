@@ -2,7 +2,7 @@
 // code. docs/internals/leases.md has the argument, its rules and the results.
 //
 //	takeover.pml  machine time across elections, takeovers and Readings
-//	session.pml   renewals, max holds and drifting clocks
+//	session.pml   renewals, max holds, drifting clocks and revivals
 //	restore.pml   the wait after a restore
 //
 // testdata has traces of each model: random walks, and a counterexample for each rule that can be

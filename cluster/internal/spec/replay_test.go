@@ -96,6 +96,10 @@ func withstand(t *testing.T, s system, counterexample trace) {
 //fault:no-margin
 //fault:max-hold-ignored
 //fault:rejection-renews
+//fault:old-renewal-revives
+//fault:stale-renewal-revives
+//fault:revoked-grant-revived
+//fault:last-event-moves-back
 //fault:restore-ignores-ttls
 //fault:backup-forgets-wait
 //fault:command-runs-during-wait

@@ -26,7 +26,8 @@ type service struct {
 	host  time.Duration // the leader's time
 	local time.Duration // the client's
 
-	commands uint64 // makes nonces and sequence numbers unique
+	commands  uint64      // makes nonces and sequence numbers unique
+	lastEvent api.EventID // of the client's session
 }
 
 func newService(t *testing.T) *service {
@@ -62,6 +63,7 @@ func (s *service) apply(commands ...api.Command) (response api.Result) {
 		if o.Kind == api.OutcomeResponse {
 			response = o.Result
 		}
+		s.lastEvent = max(s.lastEvent, o.Event)
 	}
 	require.NoError(s.t, s.fsm.Check())
 	return response

@@ -29,18 +29,26 @@ var bounds = map[string][]string{
 	"restore":  {"", "-DLONG_TTL=6000"},
 }
 
-// walkings have larger bounds than any that can be checked, and a pattern that selects the walks in
-// which something is at stake.
-var walkings = map[string]struct{ bounds, pattern string }{
-	"takeover": {"-DTAKEOVERS=4 -DENTRIES=8 -DTERMS=5 -DTICKS=10", `now=[1-9].*start.*commit`},
-	"session":  {"-DRENEWALS=3", `grant=[1-9].*respond`},
-	"restore":  {"", `restore`},
+// dropBounds has the definitions for the counterexamples that the defaults lack, or find slowly.
+var dropBounds = map[string]string{"C2_highest": "-DRENEWALS=2 -DSTOPS=0", "C2_stale": "-DSTOPS=0"}
+
+// A walking is a set of random walks. It has larger bounds than any that can be checked, and a
+// pattern that selects the walks in which something is at stake.
+type walking struct {
+	walks           int
+	bounds, pattern string
 }
 
-const (
-	walks     = 30
-	walkSteps = 50
-)
+var walkings = map[string][]walking{
+	"takeover": {{30, "-DTAKEOVERS=4 -DENTRIES=8 -DTERMS=5 -DTICKS=10", `now=[1-9].*start.*commit`}},
+	"session": {
+		{18, "-DRENEWALS=3", `grant=[1-9].*respond`},
+		{8, "-DRENEWALS=2 -DSTOPS=0 -DPATIENT=1", `revives`},
+	},
+	"restore": {{30, "", `restore`}},
+}
+
+const walkSteps = 50
 
 // A workspace is a copy of the models, because Spin writes next to them.
 type workspace struct {
@@ -129,22 +137,26 @@ func TestTraces(t *testing.T) {
 // counterexamples searches breadth first, so they are the shortest.
 func (w workspace) counterexamples(model string) (all []trace) {
 	for _, way := range droppable(w.t, model) {
-		if _, violated := w.search(model, "-DDROP="+way, "-DBFS", "-w22"); !violated {
+		definitions := "-DDROP=" + way + " " + dropBounds[way]
+		if _, violated := w.search(model, definitions, "-DBFS", "-w22"); !violated {
 			w.t.Fatalf("the claim holds without %s", way)
 		}
-		all = append(all, trace{withoutRule + way, w.steps("spin -DDROP=%s -T -t %s.pml", way, model)})
+		all = append(all, trace{withoutRule + way, w.steps("spin %s -T -t %s.pml", definitions, model)})
 	}
 	return all
 }
 
 func (w workspace) walks(model string) (all []trace) {
-	wanted := regexp.MustCompile(walkings[model].pattern)
-	for seed := 1; len(all) < walks; seed++ {
-		require.Less(w.t, seed, 100*walks, "too few walks match the pattern")
-		steps := w.steps("spin %s -T -n%d -u5000 %s.pml", walkings[model].bounds, seed, model)
-		steps = steps[:min(len(steps), walkSteps)]
-		if wanted.MatchString(strings.Join(steps, " ")) {
-			all = append(all, trace{fmt.Sprint("walk ", seed), steps})
+	seed := 1
+	for _, set := range walkings[model] {
+		wanted := regexp.MustCompile(set.pattern)
+		for end := len(all) + set.walks; len(all) < end; seed++ {
+			require.Less(w.t, seed, 100*end, "too few walks match the pattern")
+			steps := w.steps("spin %s -T -n%d -u5000 %s.pml", set.bounds, seed, model)
+			steps = steps[:min(len(steps), walkSteps)]
+			if wanted.MatchString(strings.Join(steps, " ")) {
+				all = append(all, trace{fmt.Sprint("walk ", seed), steps})
+			}
 		}
 	}
 	return all

@@ -15,6 +15,7 @@ import (
 // Credit must get it too.
 func (l *Lease) Renewed(sent time.Duration, r *api.Result) {
 	l.renewed = max(l.renewed, sent)
+	//fault:last-event-moves-back max(l.lastEvent, r.LastEvent()) -> r.LastEvent()
 	l.lastEvent = max(l.lastEvent, r.LastEvent())
 }
 
