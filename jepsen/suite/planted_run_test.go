@@ -50,6 +50,11 @@ func (p *plantedFault) experiment(t *testing.T, replace programs, seed int, last
 		}
 		c.clients = clients
 	}
+	if _, ok := c.clients.(slowWork); ok { // one outage, for the rest of the run, outlasts the leases
+		c.clients = slowWork{onlyRevokes: true}
+		c.pace = pace{single: true, faultMin: lasts, faultMax: lasts, pauseMax: 4 * time.Second}
+		o.Time = lasts
+	}
 	if p.timeout > 0 {
 		c.clients = hasty{p.workload, p.timeout}
 		c.disturb = func(context.Context, *trial) {} // they run when they are to finish
@@ -125,6 +130,7 @@ func findingKinds() map[string]string {
 		"locks at the same time":   "two clusters granted locks",
 		"the fenced resource lost": "a write was lost",
 		"two clients hold":         "two holds overlapped",
+		"revived after its revoke": "a revoked grant was revived",
 		"does not increase":        "a token did not increase",
 		"is used twice":            "a token was used twice",
 		"is not above an earlier":  "a later holder had a lower token",

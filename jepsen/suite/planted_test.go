@@ -58,6 +58,8 @@ func (p *plantedFault) durations() []time.Duration {
 		return append([]time.Duration{15 * time.Second, 15 * time.Second}, slices.Repeat(all[4:], 8)...)
 	case p.workload == "slew/daemon": // the error must accumulate before a partition
 		return slices.Repeat([]time.Duration{30 * time.Second}, 8)
+	case p.workload == "outage": // each run has one outage, which a session can fail to survive
+		return slices.Repeat(all[2:3], 5)
 	case p.workload == "loss": // each run has time for one loss
 		return slices.Repeat(all[3:4], 8)
 	case p.faults != "":
@@ -116,6 +118,8 @@ func (p *plantedFault) clientsPackage() string {
 		return allProtocols
 	case thirdParty:
 		return thirdPartyClients
+	case slowWork:
+		return goDriver
 	}
 	if p.timeout > 0 {
 		return "cmd/lockd-jepsen"

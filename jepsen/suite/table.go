@@ -33,7 +33,7 @@ func Workloads() []Workload {
 		{"loss", "clients of all protocols, while all nodes start from empty or old disks", languages, loss()},
 		{"background", "Go, Python and JavaScript clients that release in the background", languages, background()},
 		{"dns-name", "Python and JavaScript clients with one name for all nodes", languages, dnsName()},
-		{"outage", "work that is slow to stop, while the cluster is down for 5 to 30 s",
+		{"outage", "work that is slow to stop, or revoked, while the cluster is down for 5 to 30 s",
 			append(slices.Clip(languages), needRedis), outage()},
 		{"slew/daemon", "clients of all protocols, while time daemons slew all clocks",
 			append(slices.Clip(languages), needAMD64), slewDaemon()},

@@ -2,10 +2,14 @@ package checker
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/lockd-io/lockd/internal/verdict"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
+
+// revivalTime is enough for a client that can use its session to renew it, and to revive a grant.
+const revivalTime = int64(2 * time.Second)
 
 // WorkResult is the result of LockOutlastsWork.
 type WorkResult struct {
@@ -15,54 +19,103 @@ type WorkResult struct {
 	// AfterLoss and AfterClose count the works that were told to stop, and whose locks the service
 	// kept until they returned. Expired counts those whose sessions it might have expired.
 	AfterLoss, AfterClose, Expired int
-	// AfterGrace counts those whose clients released their locks after the grace period.
-	AfterGrace int
+	// Resigned counts the leaders whose clients resigned for them after the grace period. Retained
+	// counts the other works that kept their locks for longer than that after a loss.
+	Resigned, Retained int
+	// Revived counts the grants that became valid again. StayedLost counts the revoked ones that
+	// did not, although their sessions survived and their events were withheld.
+	Revived, StayedLost int
 }
 
-// LockOutlastsWork checks that one client library frees no lock while the work under it runs, but
-// does afterwards. A grant that is gone before its session can have expired was freed by its
-// client, with a release or by closing the session. It may do that under the work, and must, only
-// once the work has seen its loss and the grace period has passed.
+// LockOutlastsWork checks one client library's works:
 //
-// The verdict is Undecided unless a lock has outlasted a close and, if there were outages, a lease.
+//   - It frees no lock while the work under it runs, but does afterwards. A grant that is gone
+//     before its session can have expired was freed by its client, with a release or by closing the
+//     session. It may do that under the work, and must, only for a leader that was told to stop,
+//     once the grace period has passed.
+//   - No check passes after the service has freed the lock, unless an operator has revoked it.
+//   - A grant that was revoked before any renewal could prove it is never revived. Nor is a job's
+//     run, or the term of a leader that was told to stop.
+//
+// The verdict is Undecided unless a lock has outlasted a close. With outages, it also takes a lock
+// that has outlasted a lease, a revived grant, and a revoked one that has stayed lost.
 func LockOutlastsWork(works []history.Work, outages bool) (r WorkResult) {
 	for _, w := range works {
-		what := fmt.Sprintf("%s: the lock of the %s with token %d", w.By, w.Form, w.Token)
-		switch {
-		case w.Overstayed:
-			r.Findings = append(r.Findings, Finding{What: what + " was not released after the grace period"})
-		case w.Seen != 0 && w.Gone >= w.Valid+history.GracePeriod && w.Gone < w.Expiry:
-			if w.Held > w.Seen { // otherwise an outage has hidden the grace period
-				r.AfterGrace++
-			}
-		case w.Gone != 0 && w.Gone < w.Expiry:
-			r.Findings = append(r.Findings, Finding{What: fmt.Sprintf(
-				"%s was freed by its client %s: it was gone %.1f s before the work returned, "+
-					"and %.1f s before its session could expire",
-				what, occasionOf(w), seconds(w.To-w.Gone), seconds(w.Expiry-w.Gone))})
-		case w.Leaked:
-			r.Findings = append(r.Findings, Finding{What: what + " was never released " + occasionOf(w)})
-		case w.Gone != 0:
-			r.Expired++
-		case w.Stopped == 0 || w.Held < w.Stopped:
-		case w.Lost:
-			r.AfterLoss++
-		default:
-			r.AfterClose++
+		if what := violationOf(&w); what != "" {
+			r.Findings = append(r.Findings, Finding{
+				What: fmt.Sprintf("%s: the lock of the %s with token %d %s", w.By, w.Form, w.Token, what),
+			})
+		} else {
+			r.count(&w)
 		}
 	}
 	switch {
 	case len(r.Findings) > 0:
 		r.Verdict = verdict.Violated
-	case r.AfterClose > 0 && (r.AfterLoss+r.AfterGrace > 0 || !outages):
-		r.Verdict = verdict.Pass
-	default:
+	case r.AfterClose == 0, outages && min(r.AfterLoss+r.Resigned, r.Revived, r.StayedLost) == 0:
 		r.Verdict = verdict.Undecided
+	default:
+		r.Verdict = verdict.Pass
 	}
 	return r
 }
 
-func occasionOf(w history.Work) string {
+// violationOf returns what is wrong with a work's lock, or "".
+func violationOf(w *history.Work) string {
+	isGone := w.Gone != 0 && (w.Revoked == 0 || w.Gone < w.Cut) // and not by the revoke
+	switch {
+	// The interruption came after Valid, so a renewal that proves anything was sent after Cut. No
+	// node can have received it before Revoked.
+	case w.IsRevived() && w.Revoked != 0 && w.Cut < w.Valid:
+		return fmt.Sprintf("was revived after its revoke: a check passed %.1f s later", seconds(w.Passed-w.Revoked))
+	case isGone && w.Passed > w.Gone:
+		return fmt.Sprintf("passed a check %.1f s after the service had freed it", seconds(w.Passed-w.Gone))
+	case w.IsRevived() && (w.IsLeader() || w.Form == "job"):
+		return "was revived, although its work had been told to stop for good"
+	case w.Overstayed:
+		return "was not released after the grace period"
+	case isGone && w.Gone < w.Expiry && !hasResigned(w):
+		return fmt.Sprintf("was freed by its client %s: it was gone %.1f s before the work returned, "+
+			"and %.1f s before its session could expire", occasionOf(w), seconds(w.To-w.Gone), seconds(w.Expiry-w.Gone))
+	case w.Leaked:
+		return "was never released " + occasionOf(w)
+	}
+	return ""
+}
+
+// hasResigned reports whether the client has freed a leader's lock after the grace period.
+func hasResigned(w *history.Work) bool {
+	return w.IsLeader() && w.Failed != 0 && w.Gone >= w.Valid+history.GracePeriod && w.Gone < w.Expiry
+}
+
+// count adds what a correct work has shown.
+func (r *WorkResult) count(w *history.Work) {
+	if w.IsRevived() {
+		r.Revived++
+	}
+	if w.Failed != 0 && !w.IsLeader() && w.Held > w.Failed+history.GracePeriod {
+		r.Retained++
+	}
+	switch {
+	case w.Revoked != 0:
+		if w.Cut < w.Valid && w.Failed != 0 && w.Unaware > max(w.Failed, w.Revoked)+revivalTime {
+			r.StayedLost++
+		}
+	case hasResigned(w):
+		if w.Held > w.Failed { // otherwise an outage has hidden the grace period
+			r.Resigned++
+		}
+	case w.Gone != 0:
+		r.Expired++
+	case w.Stopped == 0 || w.Held < w.Stopped:
+	case w.Lost:
+		r.AfterLoss++
+	default:
+		r.AfterClose++
+	}
+}
+
+func occasionOf(w *history.Work) string {
 	if w.Lost {
 		return "after its lease had ended"
 	}

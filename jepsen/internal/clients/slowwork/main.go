@@ -1,7 +1,9 @@
 // Command slowwork makes one client library run work that is slow to stop, and reads meanwhile
 // whether the service still has its lock.
 //
-//	slowwork NAME URL DRIVER [ARGUMENT...]
+//	slowwork [-revoke] NAME URL DRIVER [ARGUMENT...]
+//
+// With -revoke, each grant is instead revoked at the end of an outage, and that event is withheld.
 //
 // It prints each history.Work as a line of JSON. After SIGINT, it finishes the current one, which
 // needs a working service.
@@ -11,6 +13,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"log"
 	"os"
@@ -19,9 +22,10 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
-	_ "github.com/lockd-io/lockd/lockapi/local"  // local://
-	_ "github.com/lockd-io/lockd/lockapi/redis"  // redis://
-	_ "github.com/lockd-io/lockd/lockapi/remote" // lockd://
+	_ "github.com/lockd-io/lockd/lockapi/local" // local://
+	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
+	_ "github.com/lockd-io/lockd/lockapi/redis" // redis://
+	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
@@ -31,7 +35,8 @@ const (
 	// closeEvery is how often a client is closed under its work, unless that is a plain hold. The
 	// number is coprime to that of the forms, so that they take turns.
 	closeEvery = 5
-	// stubbornEvery is how often a work ignores its loss. It is coprime to both of those numbers.
+	// stubbornEvery is how often a work ignores its loss, or a leader does not. It is coprime to
+	// both of those numbers.
 	stubbornEvery = 3
 	// workMax exceeds the time between two outages.
 	workMax = 30 * time.Second
@@ -39,29 +44,44 @@ const (
 
 // A subject is a client library under test.
 type subject struct {
-	name     string // also of its lock
-	url      string
-	command  []string
-	observer *lockapi.Client
-	program  *clientdriver.Process
-	works    int // so far
+	name      string // also of its lock
+	endpoints []string
+	forms     []string // of its works, in turn
+	driver    clientdriver.Options
+	observer  *lockapi.Client
+	program   *clientdriver.Process
+	works     int // so far
+
+	// Only with -revoke.
+	link     *link
+	operator *operator.Client
 }
 
 func main() {
-	if err := run(os.Args[1:]); err != nil {
+	revokes := flag.Bool("revoke", false, "revoke each grant at the end of an outage")
+	flag.Parse()
+	if err := run(flag.Args(), *revokes); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(args []string) (err error) {
+func run(args []string, revokes bool) (err error) {
 	if len(args) < 3 {
-		return errors.New("usage: slowwork NAME URL DRIVER [ARGUMENT...]")
+		return errors.New("usage: slowwork [-revoke] NAME URL DRIVER [ARGUMENT...]")
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	s := &subject{name: args[0], url: args[1], command: args[2:]}
-	if s.observer, err = lockapi.Open(ctx, s.url, lockapi.Options{}); err != nil {
+	s := &subject{name: args[0], forms: []string{"block", "election"}, driver: clientdriver.Options{Command: args[2:]}}
+	endpoints, isCluster := strings.CutPrefix(args[1], "lockd://")
+	s.endpoints = strings.Split(endpoints, ",")
+	if isCluster {
+		s.forms = []string{"block", "plain", "job", "election"}
+	}
+	if s.observer, err = lockapi.Open(ctx, args[1], lockapi.Options{}); err != nil {
 		return err
+	}
+	if revokes {
+		err = s.prepareRevokes()
 	}
 	for err == nil && ctx.Err() == nil {
 		err = s.runProcess(ctx)
@@ -69,24 +89,33 @@ func run(args []string) (err error) {
 	return errors.Join(err, s.observer.Close(ctx))
 }
 
+// prepareRevokes puts the subject behind a link, and leaves it the forms that can be revived.
+func (s *subject) prepareRevokes() (err error) {
+	if s.operator, err = operator.Open(s.endpoints, remote.Options{}); err != nil {
+		return err
+	}
+	if s.link, err = newLink(s.endpoints); err != nil {
+		return err
+	}
+	s.name += ", revoked"
+	s.endpoints, s.forms = s.link.addresses, []string{"plain", "block"}
+	s.driver.Env = []string{"LOCKD_ENDPOINTS_ONLY=1"} // or it would go around the link
+	return nil
+}
+
 // runProcess runs works in a new process, until its client is closed.
 func (s *subject) runProcess(ctx context.Context) (err error) {
-	if s.program, err = clientdriver.Start(clientdriver.Options{Command: s.command}); err != nil {
+	if s.program, err = clientdriver.Start(s.driver); err != nil {
 		return err
 	}
 	defer s.program.Kill()
-	forms := []string{"block", "election"}
-	endpoints, isCluster := strings.CutPrefix(s.url, "lockd://")
-	if isCluster {
-		forms = append(forms, "plain", "job")
-	}
-	if _, err := s.program.Connect(context.WithoutCancel(ctx), strings.Split(endpoints, ","), ttl); err != nil {
+	if _, err := s.program.Connect(context.WithoutCancel(ctx), s.endpoints, ttl); err != nil {
 		return err
 	}
 	for isClosed := false; !isClosed; s.works++ {
 		w := &work{subject: s, lasts: workMax}
-		w.By, w.Form = s.name, forms[s.works%len(forms)]
-		w.isStubborn = s.works%stubbornEvery == 0 && w.Form != "job"
+		w.By, w.Form = s.name, s.forms[s.works%len(s.forms)]
+		w.isStubborn = (s.works%stubbornEvery == 0) != w.IsLeader() && w.Form != "job"
 		if s.works%closeEvery == 0 {
 			w.lasts = 0
 		}
@@ -96,7 +125,7 @@ func (s *subject) runProcess(ctx context.Context) (err error) {
 		if err := json.NewEncoder(os.Stdout).Encode(w.Work); err != nil {
 			return err
 		}
-		isClosed = w.isClosed || w.Leaked
+		isClosed = w.isClosed || w.Leaked || s.link != nil && ctx.Err() != nil
 	}
 	return nil
 }

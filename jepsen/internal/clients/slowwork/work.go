@@ -17,6 +17,8 @@ const (
 	// takes stopReads to stop, and its lock must be free after another leakReads.
 	stopReads = int((ttl + time.Second) / readInterval)
 	leakReads = int(4 * ttl / readInterval)
+	// retainReads is how long after the grace period the lock of any other work must still be held.
+	retainReads = int(2 * time.Second / readInterval)
 	// sessionLife is how long a session certainly lasts after a request was sent.
 	sessionLife = int64(ttl - ttl/10)
 	// hangTimeout bounds one work, with any outages.
@@ -28,21 +30,42 @@ type work struct {
 	history.Work
 	*subject
 	lasts time.Duration // until its client is closed, unless it loses its grant first
-	// isStubborn makes it check its grant, and continue after a loss while it has the lock.
+	// isStubborn makes it continue after a loss for longer than the grace period.
 	isStubborn bool
 
 	grant    *clientdriver.Grant
+	checks   checks
 	session  uint64 // of the grant; 0 if no read has shown it
 	isClosed bool
 }
 
-// run runs the work to its end. If running ends, it closes the client early.
+// run runs the work to its end, which comes early if running ends.
 func (w *work) run(running context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(running), hangTimeout)
 	defer cancel()
 	if err := w.begin(ctx); err != nil {
 		return err
 	}
+	stopChecks := w.checks.repeat(ctx)
+	if w.link != nil {
+		err = w.sufferRevoke(ctx, running)
+	} else {
+		err = w.stopSlowly(ctx, running)
+	}
+	stopChecks()
+	if err := errors.Join(err, w.checks.copyTo(&w.Work)); err != nil {
+		return err
+	}
+	w.To = history.HostClock()
+	if _, err := w.grant.Release(ctx); isUnexpected(err) {
+		return err
+	}
+	return w.awaitFree(ctx)
+}
+
+// stopSlowly returns some time after the work was told to stop. If running ends, it closes the
+// client early.
+func (w *work) stopSlowly(ctx, running context.Context) error {
 	for left := stopReads; left > 0; time.Sleep(readInterval) {
 		if err := w.observe(ctx); err != nil {
 			return err
@@ -56,32 +79,31 @@ func (w *work) run(running context.Context) (err error) {
 				break
 			}
 			w.isClosed = true
+			w.checks.beginClose()
 			w.program.Send(clientdriver.Request{Op: "close"})
 		}
 	}
-	if w.isStubborn && w.Seen != 0 && !w.isClosed {
-		if err := w.overstay(ctx); err != nil {
-			return err
-		}
+	if w.isStubborn && w.Failed != 0 && !w.isClosed {
+		return w.overstay(ctx)
 	}
-	w.To = history.HostClock()
-	if _, err := w.grant.Release(ctx); isUnexpected(err) {
-		return err
-	}
-	return w.awaitFree(ctx)
+	return nil
 }
 
-// overstay continues until the lock is gone, or should long have been.
+// overstay continues beyond the grace period: for a leader, until its lock should long be gone.
 func (w *work) overstay(ctx context.Context) error {
-	for left := leakReads; left > 0 && w.Gone == 0; time.Sleep(readInterval) {
+	left := retainReads
+	if w.IsLeader() {
+		left = leakReads
+	}
+	for ; left > 0 && w.Gone == 0; time.Sleep(readInterval) {
 		if err := w.observe(ctx); err != nil {
 			return err
 		}
-		if w.Held > w.Seen+history.GracePeriod {
+		if w.Held > w.Failed+history.GracePeriod {
 			left--
 		}
 	}
-	w.Overstayed = w.Gone == 0
+	w.Overstayed = w.IsLeader() && w.Gone == 0
 	return nil
 }
 
@@ -96,12 +118,13 @@ func (w *work) begin(ctx context.Context) (err error) {
 	}
 	for w.grant == nil {
 		time.Sleep(readInterval)
-		w.Valid = history.HostClock()
-		w.Expiry = w.Valid + sessionLife
+		w.checks.valid = history.HostClock()
+		w.Expiry = w.checks.valid + sessionLife
 		if w.grant, err = w.program.Acquire(ctx, r); isUnexpected(err) {
 			return err
 		}
 	}
+	w.checks.grant = w.grant
 	w.From, w.Token = history.HostClock(), uint64(w.grant.Tokens[0])
 	return nil
 }
@@ -121,24 +144,9 @@ func (w *work) observe(ctx context.Context) error {
 	if !w.isClosed {
 		err = w.probe(ctx)
 	}
+	err = errors.Join(err, w.checks.copyTo(&w.Work))
 	if w.Stopped == 0 && (isNotified(w.grant.Stop) || isNotified(w.grant.Lost)) {
 		w.Stopped, w.Lost = history.HostClock(), !w.isClosed
-	}
-	return errors.Join(err, w.check(ctx))
-}
-
-// check makes the work check its grant, unless it is one that never looks. For a leader or a plain
-// hold, the driver's wait for a notification counts as looking anyway.
-func (w *work) check(ctx context.Context) error {
-	if looks := w.isStubborn || w.Form == "election" || w.Form == "plain"; !looks || w.Seen != 0 {
-		return nil
-	}
-	began := history.HostClock()
-	valid, err := w.grant.Check(ctx)
-	if valid {
-		w.Valid = began
-	} else {
-		w.Seen = history.HostClock()
 	}
 	return err
 }
@@ -147,7 +155,11 @@ func (w *work) check(ctx context.Context) error {
 // renewed the session, according to the service itself.
 func (w *work) probe(ctx context.Context) error {
 	name, sent := w.name+", probe", history.HostClock()
-	probe, err := w.program.Acquire(ctx, acquireOf(name))
+	r := acquireOf(name)
+	if w.link != nil {
+		r.WaitMillis = 0 // a wait would end with an event
+	}
+	probe, err := w.program.Acquire(ctx, r)
 	if isUnexpected(err) {
 		return err
 	}
