@@ -57,6 +57,7 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "job-runs-overlap", workload: "together", only: "job"},
 		{name: "pending-release-visible", workload: "background", clients: true, only: "^lockapi$"},
 		{name: "revoked-grant-revived", workload: "outage", faults: "all-kill", clients: true},
+		{name: "python-revoked-grant-revived", workload: "outage", faults: "all-kill", language: "Python"},
 		{name: "javascript-revoked-grant-revived", workload: "outage", faults: "all-kill", language: "JavaScript"},
 		{name: "floor-ignored", workload: "loss", faults: "all-disks-old"},
 		{name: "floor-spares-sessions", workload: "loss", faults: "all-disks-lost"},
