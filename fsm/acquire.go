@@ -25,6 +25,8 @@ type request struct {
 	keyHash  string // see Command.HoldKey
 	notify   bool   // Command.Notify
 	detect   bool   // Command.Detect: see deadlock_audit.go
+	// moved replaces turn in these names' queues: see external_store_aside.go.
+	moved map[string]api.WaiterID
 }
 
 const turnLast = api.WaiterID(1<<64 - 1)

@@ -37,7 +37,7 @@ func queueLess(a, b *queueEntry) bool {
 	if a.spec.Name != b.spec.Name {
 		return a.spec.Name < b.spec.Name
 	}
-	return a.waiter.before(&b.waiter.request)
+	return a.waiter.beforeIn(a.spec.Name, &b.waiter.request)
 }
 
 // firstOf returns a search key for the head of a name's queue.

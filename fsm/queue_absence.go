@@ -48,13 +48,13 @@ func (c *content) isAbsent(w *waiter) bool {
 	return d != nil && d.absentAt == 0
 }
 
-// isSkipped reports whether a waiter is out of line for a lock because it is absent.
+// isSkipped reports whether a waiter is out of line for a lock: it is absent, or stands aside.
 func (c *content) isSkipped(l *lock, w *waiter) bool {
 	//fault:etcd-queue-skips-waiter false
 	if l.shown {
 		return false
 	}
-	return c.isAbsent(w)
+	return c.isAbsent(w) || w.moved[l.name] > turnAside
 }
 
 // updateSkipping updates a queue entry after its lock has been shown in the keyspace, or hidden.

@@ -72,7 +72,8 @@ func (s *State) next(l *lock) *waiter {
 // grantable reports whether a waiter can be granted now.
 func (s *State) grantable(w *waiter) bool {
 	s.steps += len(w.specs)
-	if s.isEnding(w) || s.disconnectionOf(w.sender) != nil { // veto
+	//fault:set-aside-is-granted w.isAside() -> false
+	if s.isEnding(w) || s.disconnectionOf(w.sender) != nil || w.isAside() { // veto
 		return false
 	}
 	mayLack := len(w.specs) - w.needed(len(w.specs))

@@ -9,7 +9,7 @@ import "github.com/lockd-io/lockd/fsm/internal/ordered"
 func (s *State) overtakes(l *lock, r *request) bool {
 	first := s.firstInLine(l)
 	//fault:queue-jumping false
-	return first != nil && first.before(r)
+	return first != nil && first.beforeIn(l.name, r)
 }
 
 // firstInLine returns the first waiter that blocks later requests for the lock, or nil: the first

@@ -84,7 +84,7 @@ func (v *View) reason(w *waiter) (link api.Link, next *waiter) {
 	for i := range w.specs {
 		name := w.specs[i].Name
 		for e := range from(v.queues, firstOf(name)) {
-			if e.spec.Name != name || !e.waiter.before(&w.request) {
+			if e.spec.Name != name || !e.waiter.beforeIn(name, &w.request) {
 				break
 			}
 			ahead := e.waiter

@@ -21,9 +21,6 @@ func (b *Backend) acquire(s *session, c *api.Command) (api.Result, error) {
 		return b.decide(c, true)
 	}
 	a := &acquire{session: s, command: *c, keys: b.newQueueKeys(s, c)}
-	for _, p := range a.keys {
-		b.keys[p.key] = p
-	}
 	b.mu.Unlock()
 	return b.settle(a, t)
 }
@@ -44,7 +41,9 @@ func (b *Backend) settle(a *acquire, t *turn) (response api.Result, err error) {
 	if err == nil {
 		b.withTokens(taken.tokens, func() { response = b.apply(a, a.command) })
 	}
-	if !a.accepted {
+	if a.accepted {
+		b.keepOrder(a)
+	} else {
 		b.abandon(a.keys...)
 	}
 	b.pass(t)
@@ -62,13 +61,19 @@ func (b *Backend) takeFresh(a *acquire) (acquireReply, error) {
 	if err != nil {
 		b.check(a.session, err)
 		b.mu.Lock()
+		return taken, err
 	}
+	return taken, b.compareAll(a, &taken)
+}
+
+// compareAll reconciles the state machine with the keys that are ahead of a's. b.mu is held.
+func (b *Backend) compareAll(a *acquire, taken *acquireReply) error {
 	for i, p := range a.keys {
-		if err == nil {
-			err = b.compare(&taken.queues[i], p.before(), len(b.nameOf(p.name).waits) == 0)
+		if err := b.compare(&taken.queues[i], p.before(), len(b.nameOf(p.name).waits) == 0); err != nil {
+			return err
 		}
 	}
-	return taken, err
+	return nil
 }
 
 // before returns the revision below which other keys are ahead of p. If p does not exist, all keys
@@ -124,6 +129,9 @@ func (b *Backend) take(a *acquire) (acquireReply, error) {
 // enqueueTxn returns the transaction that creates an acquire's keys and reads their queues.
 func (b *Backend) enqueueTxn(a *acquire) change {
 	c := change{work: workEnqueue}
+	if a.rejoining { // a wait that ends meanwhile must not blame a holder
+		c.work = workHandOver(a.keys[0].name)
+	}
 	for _, p := range a.keys {
 		c.do = append(c.do, clientv3.OpPut(p.key, encodeValue(p.content), clientv3.WithLease(clientv3.LeaseID(a.session.id))))
 	}

@@ -21,7 +21,8 @@
 //
 // # Guarantees
 //
-//   - Locks are granted in FIFO order and survive the failure of a minority of the servers.
+//   - Locks are granted in FIFO order and survive the failure of a minority of the servers. A
+//     request for several locks queues for each once those with earlier names are available.
 //   - lockd shares its queues with etcdctl lock and with the Mutex of etcd's Go client, so they
 //     exclude each other. Their keys count as an exclusive lock, or as all permits of a semaphore.
 //   - Fencing tokens are etcd revisions, and increase with each holder.

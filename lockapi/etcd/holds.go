@@ -12,6 +12,8 @@ type acquire struct {
 	command  api.Command
 	keys     []*queueKey // one per spec; none if its owner already held all the names
 	accepted bool        // the state machine has granted or queued it
+
+	rejoining bool // see Backend.rejoin
 }
 
 // An acquireID identifies an acquire.
@@ -52,7 +54,7 @@ func (b *Backend) follow(a *acquire) {
 		case api.ChangeLeft:
 			w := b.waits[c.Turn]
 			left = append(left, c.Turn)
-			b.unqueue(w, c.Name)
+			b.unqueue(w, w.keyFor(c.Name))
 			if c.Reason == api.StatusOK {
 				next, names = w, 0
 				continue

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -78,8 +79,10 @@ func assertFenced(t *testing.T, s *store, stale *lockapi.Pending, arrive func())
 		case <-stale.Done():
 			return true
 		default:
-			queue, err := s.Get(t.Context(), "x/", clientv3.WithPrefix())
-			return err == nil && queue.Count > 1
+			return slices.ContainsFunc([]string{"a/", "x/"}, func(name string) bool {
+				queue, err := s.Get(t.Context(), name, clientv3.WithPrefix())
+				return err == nil && queue.Count > 1
+			})
 		}
 	})
 	stale.Cancel()

@@ -20,7 +20,7 @@ import (
 //
 // The queue is ordered by create revision, and the holders are the compatible keys at its head, so
 // a grant is never written down. A multi-name acquire creates all its keys in one transaction and
-// is granted when it heads all their queues.
+// is granted when it heads all their queues. If it must wait, see order.go.
 type queueKey struct {
 	name    string
 	key     string
@@ -58,7 +58,7 @@ func (c *content) valid() bool {
 		api.ValidText(c.Owner, api.OwnerSizeMax) && api.ValidText(c.Label, api.LabelSizeMax)
 }
 
-// newQueueKeys returns a queue key for each of an acquire's names. b.mu is held.
+// newQueueKeys reserves a queue key for each of an acquire's names. b.mu is held.
 func (b *Backend) newQueueKeys(s *session, c *api.Command) []*queueKey {
 	all := make([]*queueKey, len(c.Specs))
 	for i, w := range c.Specs {
@@ -69,6 +69,7 @@ func (b *Backend) newQueueKeys(s *session, c *api.Command) []*queueKey {
 				Permits: w.Permits, Limit: w.Limit,
 			},
 		}
+		b.keys[all[i].key] = all[i]
 	}
 	return all
 }

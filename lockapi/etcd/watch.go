@@ -22,9 +22,12 @@ func (b *Backend) queue(a *acquire, of string) {
 	}
 }
 
-// unqueue removes a from a name's waiters.
-func (b *Backend) unqueue(a *acquire, of string) {
-	n := b.nameOf(of)
+// unqueue removes a from the waiters for p's name, unless it has stepped aside there.
+func (b *Backend) unqueue(a *acquire, p *queueKey) {
+	if p.ended > 0 {
+		return
+	}
+	n := b.nameOf(p.name)
 	n.waits = slices.DeleteFunc(n.waits, func(other *acquire) bool { return other == a })
 	n.wake()
 }
@@ -33,6 +36,8 @@ func (b *Backend) unqueue(a *acquire, of string) {
 func (b *Backend) watch(of string, n *name) {
 	for failures := 0; ; {
 		b.mu.Lock()
+		b.keepOrder(slices.Clone(n.waits)...)
+		b.flush()
 		first := b.firstWaiter(n)
 		if len(n.waits) == 0 || b.ctx.Err() != nil {
 			n.watched = false
@@ -43,13 +48,13 @@ func (b *Backend) watch(of string, n *name) {
 		}
 		var ahead []remoteWaiter
 		if first != nil {
-			ahead = n.blockersOf(first.keyFor(of))
+			ahead = n.blockersOf(first)
 		}
 		b.mu.Unlock()
 		if !b.awaitBlockers(of, ahead, n.wakeup) {
 			continue
 		}
-		if err := b.handOver(first, of); err == nil {
+		if err := b.handOver(first); err == nil {
 			failures = 0
 		} else if !errors.Is(err, errAbandoned) {
 			wait.For(b.ctx, nil, backend.PauseAfter(err, failures))
@@ -58,14 +63,14 @@ func (b *Backend) watch(of string, n *name) {
 	}
 }
 
-// firstWaiter returns the first waiter whose owner does not hold the name. No later waiter can be
-// granted before it. b.mu is held.
-func (b *Backend) firstWaiter(n *name) *acquire {
+// firstWaiter returns the key of the first waiter whose owner does not hold the name. No later
+// waiter can be granted before it. b.mu is held.
+func (b *Backend) firstWaiter(n *name) *queueKey {
 	for _, a := range n.waits {
 		if !b.reenters(&api.Command{
 			Session: a.session.id, Owner: a.command.Owner, Specs: []api.LockSpec{a.keyFor(n.of).content.want(n.of)},
 		}) {
-			return a
+			return a.keyFor(n.of)
 		}
 	}
 	return nil
@@ -113,11 +118,11 @@ func (b *Backend) awaitBlockers(of string, waiters []remoteWaiter, changed <-cha
 	}
 }
 
-// handOver releases the keys that have left a name's queue in the state machine, which grants a if
-// nothing blocks it.
-func (b *Backend) handOver(a *acquire, of string) error {
-	p := a.keyFor(of)
-	r, err := b.write(a.session, change{
+// handOver releases the keys that have left a name's queue in the state machine, which grants p's
+// waiter if nothing blocks it.
+func (b *Backend) handOver(p *queueKey) error {
+	of := p.name
+	r, err := b.write(p.session, change{
 		work: workHandOver(of), waiter: p,
 		conditions: p.exists(),
 		// The write draws the token.
@@ -126,14 +131,14 @@ func (b *Backend) handOver(a *acquire, of string) error {
 		otherwise: []clientv3.Op{b.opReadQueue(of)},
 	})
 	if err != nil {
-		b.check(a.session, err)
+		b.check(p.session, err)
 		return err
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if p.ended > 0 || !r.Succeeded { // a stopped waiting, or another client deleted its key
+	if p.ended > 0 || !r.Succeeded { // its waiter has left, or another client deleted its key
 		if p.ended == 0 {
-			b.lose(a.session)
+			b.lose(p.session)
 		}
 		return nil
 	}

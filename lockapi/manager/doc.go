@@ -45,8 +45,7 @@
 //
 //   - On a name whose queue etcd clients see, the nested request fails with
 //     lockapi.ErrDeadlock instead. Python's manager then releases its locks, and starts over.
-//   - redis:// and etcd:// neither detect that cycle nor let a request pass. Managers of this
-//     package still cannot deadlock there, but a caller that takes x and then y needs a deadline.
+//   - On redis:// and etcd://, an AcquireAll that waits for x does not block y, so no cycle forms.
 //   - On Redis Cluster, locks in different hash slots fail with lockapi.ErrUnsupported.
 //
 // A request for several locks never passes. That is why a manager has one Client per service.

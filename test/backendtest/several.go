@@ -17,6 +17,7 @@ func severalClauses() []clause {
 		{"if one name conflicts, none of the others is acquired", atomically | semaphores, oneConflict},
 		{"acquires of the same names in opposite orders both get them", atomically | fair, oppositeOrders},
 		{"a waiting acquire blocks later ones of its free names", atomically | fair, blocksFreeNames},
+		{"taking names one at a time, in order, works next to taking them at once", atomically, oneAtATime},
 		{"an owner does not wait for those names that it holds", atomically | fair, ownerHoldsOneName},
 		{"the release of several names lets all their waiters in", atomically | fair, releasesAllNames},
 		{"each name has its token", atomically | fencing, tokenOfEachName},
@@ -128,13 +129,24 @@ func oppositeOrders(t *testing.T, b backend.Backend) {
 
 func blocksFreeNames(t *testing.T, b backend.Backend) {
 	u, other := newUser(t, b), newUser(t, b)
-	held, free := name("held"), name("free")
+	held, free := name("held"), name("free") // free sorts first: on etcd, the set would not block it otherwise
 	u.take(u.Mutex(held))
 	both := other.queue(other.All(lockapi.Exclusive(held), lockapi.Exclusive(free)), 1)
 	u.busy(u.Mutex(free))
 	later := u.queue(u.Mutex(free), 2)
 	other.withdraw(both)
 	u.granted(later)
+}
+
+func oneAtATime(t *testing.T, b backend.Backend) {
+	u, other := newUser(t, b), newUser(t, b)
+	x, y := name("x"), name("y")
+	first := u.take(u.Mutex(x).WithReentrantOwner("o")) // the owner declares the nesting
+	both := other.queue(other.All(lockapi.Exclusive(y), lockapi.Exclusive(x)), 1)
+	second := u.granted(u.Mutex(y).WithReentrantOwner("o").AcquireAsync(u.ctx))
+	u.release(first)
+	u.release(second)
+	other.granted(both)
 }
 
 func ownerHoldsOneName(t *testing.T, b backend.Backend) {

@@ -19,9 +19,10 @@ var capabilities = map[string]func(capability.Set) bool{
 	"values":    func(c capability.Set) bool { return c.Values },
 	// Deleting a key is no forced release: the holder learns of it only later.
 	"force": func(capability.Set) bool { return false },
-	// In etcd, a waiting set's key is at the head of a free name's queue, and cannot be passed.
+	// In etcd, a waiting set's key is at the head of a free name's queue, like a holder's.
 	"idle_sets": func(c capability.Set) bool { return c.Backend != "etcd" },
-	"passing":   func(c capability.Set) bool { return c.Backend != "etcd" },
+	// In etcd, a set does not queue for a name while it lacks an earlier one.
+	"fair_sets": func(c capability.Set) bool { return c.Fair && c.Backend != "etcd" },
 }
 
 // onBackend adapts a scenario's case. A Redis client learns of a revocation at its next renewal.
