@@ -59,7 +59,7 @@ func (b *Backend) isDeleted(ctx context.Context, w trouble.Work, k watchedKey) b
 // etcd 3.4 to 3.7 serve a watch that starts in the past only every 100 ms, until it has caught up.
 // That would cap the handoffs of short holds. So the watch starts now, and a read covers the past.
 func (b *Backend) watchKey(ctx context.Context, w trouble.Work, k watchedKey) bool {
-	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	shared := b.watcher.Load()
 	for r := range (*shared).Watch(ctx, k.key, clientv3.WithCreatedNotify(), clientv3.WithFilterPut()) {

@@ -6,8 +6,8 @@
 //
 //	etcd://USER:PASSWORD@HOST:PORT,HOST:PORT,HOST:PORT?prefix=PREFIX
 //
-// One reachable server is enough; list more for failover. The default port is 2379. etcds://
-// enables TLS, and so do ca, cert and key:
+// One reachable server is enough; list more for failover. A client uses one of them until a request
+// fails there. The default port is 2379. etcds:// enables TLS, and so do ca, cert and key:
 //
 //	prefix     prepended to all keys; the user needs read and write permission on it
 //	ca         PEM file with the CA that issued the servers' certificates

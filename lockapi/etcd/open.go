@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/balancer"
 
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -31,6 +32,7 @@ const (
 func init() {
 	backend.Register("etcd", open)
 	backend.Register("etcds", open)
+	balancer.Register(balancerBuilder{})
 }
 
 // open opens the URLs that the package comment describes. It does not connect yet.
@@ -71,7 +73,12 @@ type settings struct {
 func (s *settings) config(own *certs.Credentials) clientv3.Config {
 	redial := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: dialTimeout}
 	redial.Backoff.MaxDelay = redialDelayMax
-	options := []grpc.DialOption{grpc.WithConnectParams(redial), grpc.WithChainUnaryInterceptor(failFast)}
+	options := []grpc.DialOption{
+		grpc.WithConnectParams(redial),
+		grpc.WithDisableServiceConfig(), // etcd's selects round robin
+		grpc.WithDefaultServiceConfig(`{"loadBalancingPolicy": "` + balancerName + `"}`),
+		grpc.WithChainUnaryInterceptor(failFast, balanceUnary), grpc.WithChainStreamInterceptor(balanceStream),
+	}
 	if s.account != nil {
 		options = append(options, grpc.WithChainUnaryInterceptor(s.account.interceptUnary),
 			grpc.WithChainStreamInterceptor(s.account.interceptStream))

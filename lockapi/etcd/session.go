@@ -121,7 +121,11 @@ func (b *Backend) lockFresh(ctx context.Context, id api.SessionID) error {
 // renew renews the lease of a session.
 func (b *Backend) renew(s *session) error {
 	sent := b.now()
-	ctx, cancel := context.WithTimeout(b.ctx, tryTimeout)
+	b.mu.Lock()
+	// A later response would not be fresh, and a short TTL leaves little time for another server.
+	useful := max(s.life-s.ttl, spare(s.ttl))
+	b.mu.Unlock()
+	ctx, cancel := context.WithTimeout(b.ctx, min(tryTimeout, useful))
 	defer cancel()
 	left, err := b.keepAlive(ctx, s.id)
 	b.note(workRenew, err)
