@@ -16,6 +16,8 @@
 //	cert, key  PEM files with the client's certificate and private key
 //	sentinel_username, sentinel_password
 //
+// A sentinel has a second to respond. For a slow network, set dial_timeout and read_timeout.
+//
 // The server must run Redis 5 or later (tested with 6.2 to 8.8), or Valkey. For a lockd node, use
 // lockd://HOST:PORT and package remote instead. With ACLs, the user needs
 //

@@ -121,6 +121,9 @@ func checkEffective(u *url.URL) error {
 	if u.Scheme != "rediss" {
 		wrong = append(wrong, urlquery.Forbid(query, "use rediss:// for TLS", "ca", "cert", "key", "skip_verify"))
 	}
+	if Mode(query.Get("mode")) == Sentinel { // its dials would race with newFailoverClient
+		wrong = append(wrong, urlquery.Forbid(query, "mode=sentinel connects on demand, so remove it", "min_idle_conns"))
+	}
 	if u.Opaque != "" {
 		wrong = append(wrong, errors.New("the URL must begin with redis:// or rediss://"))
 	}
@@ -194,9 +197,7 @@ func (s *Servers) connect(u url.URL, hosts []string, query url.Values) (redis.Un
 		}
 		o.IdentitySuffix = s.identity
 		o.Dialer = s.dialer(o.TLSConfig, o.DialTimeout)
-		client := redis.NewFailoverClient(o)
-		client.AddHook(masterCheck{client.Options()})
-		return client, nil
+		return newFailoverClient(o), nil
 	}
 	return nil, fmt.Errorf("mode=%s: must be redlock, sentinel or cluster", s.Mode)
 }
