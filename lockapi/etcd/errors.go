@@ -38,6 +38,14 @@ func refused(err error) bool {
 	}
 }
 
+// blamesCredentials reports whether etcd has rejected the user. Two such errors have the code of
+// any invalid request.
+func blamesCredentials(err error) bool {
+	code, theirs := codeOf(err), rpctypes.Error(err)
+	return code == codes.PermissionDenied || code == codes.Unauthenticated ||
+		errors.Is(theirs, rpctypes.ErrAuthFailed) || errors.Is(theirs, rpctypes.ErrUserEmpty)
+}
+
 // badCertificate reports whether TLS has rejected a handshake, as opposed to a server that stopped
 // during one. Only the error string reveals that.
 func badCertificate(err error) bool {
@@ -74,8 +82,11 @@ func (b *Backend) advise(err error) error {
 		return fmt.Errorf("%w; check ca, cert and key in the URL", explained)
 	case isFull(err):
 		return fmt.Errorf("%w; compact and defragment etcd, then run etcdctl alarm disarm", rpctypes.ErrNoSpace)
-	case refused(err) && codeOf(err) != codes.NotFound:
+	case blamesCredentials(err):
 		return fmt.Errorf("%w; check the credentials in the URL and the user's permissions", rpctypes.Error(err))
+	case strings.Contains(err.Error(), "unsupported operations in txn"): // kine's response to every acquire
+		return fmt.Errorf("%w: the server implements only a part of etcd, as kine does: %s; use etcd or another backend",
+			backend.ErrUnsupported, rpctypes.ErrorDesc(err))
 	}
 	return err
 }
