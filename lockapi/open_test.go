@@ -38,7 +38,7 @@ func TestOpenRefusals(t *testing.T) {
 		{url: "https://n1:7600", want: lockapi.ErrUnsupported, says: "lockd://HOST:PORT, with ?ca=FILE"},
 		{url: "/x", want: lockapi.ErrInvalid, says: "mem://"},
 		{url: "mem://secret:pass word@x\x7f", want: lockapi.ErrInvalid},
-		{url: "refusing://u:secret@x", want: lockapi.ErrUnavailable, says: "refusing://u:xxxxx@x"},
+		{url: "refusing://u:secret@x", want: lockapi.ErrUnavailable, says: "open refusing://x:"},
 		{url: "mem://x", o: lockapi.Options{TTL: time.Millisecond, Label: "\xff"}, want: lockapi.ErrInvalid, says: "label"},
 		{url: "mem://x", o: lockapi.Options{TTL: 25 * time.Hour}, want: lockapi.ErrInvalid, says: "TTL"},
 	} {

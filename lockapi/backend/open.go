@@ -54,7 +54,7 @@ func Open(ctx context.Context, rawURL string) (Backend, error) {
 	}
 	b, err := open(ctx, u)
 	if err != nil {
-		return nil, fmt.Errorf("lockapi: open %q: %w", redacted(u), err)
+		return nil, fmt.Errorf("lockapi: open %s: %w", urlquery.Brief(rawURL), err)
 	}
 	return b, nil
 }

@@ -18,19 +18,11 @@ func parseURL(raw string) (*url.URL, error) {
 		if endpointList.MatchString(raw) { // url.Parse would take the host of n1:7600 for a scheme
 			return nil, errors.New("it needs a scheme, as in lockd://" + raw)
 		}
-		u, err := url.Parse(raw)
+		u, err := urlquery.Parse(raw)
 		if err != nil { // such as [::1]:7600
 			err = errors.New("it needs a scheme, as in lockd://127.0.0.1:7600")
 		}
 		return u, err
 	}
 	return urlquery.Parse(raw)
-}
-
-// passwordParameter matches a parameter such as sentinel_password, and captures all but its value.
-var passwordParameter = regexp.MustCompile(`([?&]\w*password=)[^&]*`)
-
-// redacted returns a URL without its passwords.
-func redacted(u *url.URL) string {
-	return passwordParameter.ReplaceAllString(u.Redacted(), "${1}xxxxx")
 }

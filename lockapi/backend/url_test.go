@@ -36,14 +36,14 @@ func TestParseURL(t *testing.T) {
 
 func TestErrorQuotesNoPasswordWithADelimiter(t *testing.T) {
 	for _, password := range []string{
-		"/hunter2", "hunter2/x", "12/hunter2==", "a@b/hunter2", "hunter2?a=b", "#hunter2",
+		"/hunter2", "hunter2/x", "12/hunter2==", "a@b/hunter2", "hunter2?a=b", "#hunter2", "12?a=hunter2", "a@b?c=hunter2",
 	} {
 		_, err := parseURL("redis://:" + password + "@h:1")
 		if err == nil || strings.Contains(err.Error(), "hunter2") || !strings.Contains(err.Error(), "%2F") {
 			t.Errorf("%s: got %v; want the advice to encode it", password, err)
 		}
 	}
-	for _, raw := range []string{"local:///run/app@1", "redis://h:1/0?prefix=a@b", "redis://:a%2Fb@h:1"} {
+	for _, raw := range []string{"local:///run/app@1", "redis://h:1/0?prefix=a%40b", "redis://:a%2Fb@h:1"} {
 		if _, err := parseURL(raw); err != nil {
 			t.Errorf("%s: %v", raw, err)
 		}

@@ -5,7 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -129,7 +131,8 @@ func parseURL(u *url.URL) (s settings, err error) {
 	case u.Path != "" && u.Path != "/":
 		return s, fmt.Errorf("unexpected path; to set a key prefix, use ?prefix=%s", strings.TrimPrefix(u.Path, "/")+"/")
 	case len(query) > 0:
-		return s, fmt.Errorf("unknown parameters: %s; supported: prefix, ca, cert, key", query.Encode())
+		names := strings.Join(slices.Sorted(maps.Keys(query)), ", ") // a value could be a password
+		return s, fmt.Errorf("unknown parameters: %s; supported: prefix, ca, cert, key", names)
 	}
 	if u.User != nil {
 		s.account = &account{user: u.User.Username()}

@@ -96,7 +96,7 @@ func ParseURL(u *url.URL) (endpoints []string, o Options, err error) {
 		case key == "auth-token-file":
 			o.AuthTokenFile = value
 		default:
-			return nil, Options{}, fmt.Errorf("%w: unknown option %s=%s in the URL", backend.ErrInvalid, key, value)
+			return nil, Options{}, fmt.Errorf("%w: unknown option or value for %s in the URL", backend.ErrInvalid, key)
 		}
 	}
 	if u.User != nil || u.Path != "" && u.Path != "/" {
@@ -155,6 +155,9 @@ func (o *Options) dialClear(ctx context.Context, address string) (net.Conn, erro
 
 // checkEndpoints reports all invalid endpoints in one error.
 func checkEndpoints(endpoints []string) error {
+	if strings.ContainsAny(strings.Join(endpoints, ""), "@/") { // not quoted: any of them could be part of a password
+		return fmt.Errorf("%w: an endpoint is not HOST:PORT: it has an @ or a /", backend.ErrInvalid)
+	}
 	var wrong []error
 	if len(endpoints) == 0 {
 		wrong = append(wrong, errors.New("no endpoint was given"))

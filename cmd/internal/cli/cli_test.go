@@ -52,9 +52,9 @@ func TestWhichService(t *testing.T) {
 // Messages have no passwords.
 func TestServiceWithoutPassword(t *testing.T) {
 	for url, want := range map[string]string{
-		"other://user:secret@host:1/0?a=b@c": "other://host:1/0?a=b@c",
-		"local:///run/a@b":                   "local:///run/a@b",
-		"lockd://a:1,b:1?spread=1":           "lockd://a:1,b:1?spread=1",
+		"other://user:secret@host:1/0?a=secret": "other://host:1/0",
+		"local:///run/a@b":                      "local:///run/a@b",
+		"lockd://a:1,b:1?spread=1":              "lockd://a:1,b:1",
 	} {
 		if got := (&Service{backend: url}).String(); got != want {
 			t.Errorf("%s: got %s; want %s", url, got, want)

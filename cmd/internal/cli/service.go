@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +19,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/urlquery"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -40,9 +40,6 @@ const (
 	// again within that time.
 	refusedTimeout = 2 * time.Second
 )
-
-// urlUserinfo matches the user and password in a URL.
-var urlUserinfo = regexp.MustCompile("^([^/?#]*//)[^/?#]*@")
 
 // A Service is the lock service that a command's flags select.
 type Service struct {
@@ -115,7 +112,7 @@ func (s *Service) Check() error {
 			return Usagef("--endpoints takes HOST:PORT, without http:// or https://")
 		}
 		if strings.Contains(e, "://") {
-			return Usagef("--endpoints %s: a URL belongs in --backend", urlUserinfo.ReplaceAllString(e, "$1"))
+			return Usagef("--endpoints takes HOST:PORT: a URL belongs in --backend")
 		}
 	}
 	if err := remote.Check(s.endpoints, s.options()); err != nil {
@@ -205,7 +202,7 @@ func (s *Service) Operator() (*operator.Client, error) {
 	}
 	endpoints, o := s.endpoints, s.options()
 	if s.backend != "" {
-		u, err := url.Parse(s.url())
+		u, err := urlquery.Parse(s.url())
 		if err != nil || !s.IsCluster() {
 			return nil, Usagef("%s has no nodes: this command needs a cluster. To list its locks, use lockd ls", s)
 		}
@@ -315,12 +312,12 @@ func (s *Service) AuthTokenFile() string { return s.authTokenFile }
 // UsesTLS reports whether connections to the endpoints use TLS.
 func (s *Service) UsesTLS() bool { return s.tls.Given() || s.fleetClient != nil }
 
-// String returns the service's URL without credentials, for messages.
+// String returns the service's URL without credentials or parameters, for messages.
 func (s *Service) String() string {
 	if s.backend == "" {
 		return remote.Scheme + "://" + strings.Join(s.endpoints, ",")
 	}
-	return urlUserinfo.ReplaceAllString(s.backend, "$1")
+	return urlquery.Brief(s.backend)
 }
 
 // CheckTTL checks --ttl against the session limits.

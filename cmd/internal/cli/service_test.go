@@ -37,7 +37,7 @@ func TestSettingsComeFromFlagsOrFile(t *testing.T) {
 func TestServicesThatCannotBeRead(t *testing.T) {
 	t.Setenv("LOCKD_CONFIG", os.DevNull)
 	for line, want := range map[string]string{
-		"--endpoints redis://u:secret@h:1":                 "--endpoints redis://h:1: a URL belongs",
+		"--endpoints redis://u:secret@h:1":                 "HOST:PORT: a URL belongs",
 		"--endpoints https://h:1":                          "without http://",
 		"--backend lockd://h:1 --ca a":                     "are for --endpoints",
 		"--backend local://" + t.TempDir():                 "no process has used",
