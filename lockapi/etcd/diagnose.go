@@ -28,6 +28,10 @@ var (
 // workHandOver is the work of passing a lock to its waiter.
 func workHandOver(name string) trouble.Work { return trouble.Work{Kind: "hand over", Awaited: name} }
 
+// workAwait is the work of waiting for a lock's release. It only reads, so its success must not
+// clear the failure of a handoff: a full etcd still serves reads.
+func workAwait(name string) trouble.Work { return trouble.Work{Kind: "await", Awaited: name} }
+
 // note records the outcome of an attempt.
 func (b *Backend) note(w trouble.Work, err error) {
 	switch {

@@ -103,7 +103,7 @@ func (b *Backend) awaitBlockers(of string, waiters []remoteWaiter, changed <-cha
 	gone := make(chan struct{}, 1)
 	for _, p := range waiters {
 		b.machine.Go(func() {
-			if b.awaitDeletion(ctx, workHandOver(of), p.watchedKey) {
+			if b.awaitDeletion(ctx, workAwait(of), p.watchedKey) {
 				wait.Wake(gone)
 			}
 		})
