@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // A Hold is the set of locks from one acquire. It is safe for concurrent use.
@@ -136,15 +135,11 @@ type grant struct {
 }
 
 // watch records when the grant ends, even if it is never released or checked. It needs no
-// goroutine. An interrupted grant might be valid again, so its release records its end.
+// goroutine. The first loss counts as the end, even if the grant becomes valid again.
 func (m *Manager) watch(of *lockapi.Grant, locks []*lock) *grant {
 	g := &grant{Grant: of, manager: m, locks: locks, since: time.Now()}
 	g.held, _ = of.Context(context.Background())
-	g.unwatch = context.AfterFunc(g.held, func() {
-		if cause := context.Cause(g.held); !session.IsInterrupted(cause) {
-			g.ended(time.Now(), cause)
-		}
-	})
+	g.unwatch = context.AfterFunc(g.held, func() { g.ended(time.Now(), context.Cause(g.held)) })
 	return g
 }
 

@@ -17,7 +17,7 @@ type Stats struct {
 // LockStats are the statistics of one lock. The field tags give the type and name of the metric
 // that package manager/prometheus exports.
 type LockStats struct {
-	Held    int `gauge:"lockd_manager_held" help:"Grants that have not ended."`
+	Held    int `gauge:"lockd_manager_held" help:"Grants that have been neither released nor lost."`
 	Waiting int `gauge:"lockd_manager_waiting" help:"Acquires in progress: queued, or awaiting a response."`
 
 	Acquisitions uint64 `counter:"lockd_manager_acquisitions_total" help:"Successful acquires."`
@@ -26,7 +26,7 @@ type LockStats struct {
 	Failures     uint64 `counter:"lockd_manager_failures_total" help:"Acquires that failed for another reason."`
 	// including by closing the client
 	Releases uint64 `counter:"lockd_manager_releases_total" help:"Grants that were released."`
-	Lost     uint64 `counter:"lockd_manager_lost_total" help:"Grants that ended before they were released."`
+	Lost     uint64 `counter:"lockd_manager_lost_total" help:"Grants that were lost, even if only during an outage."`
 
 	// from the request to the service
 	WaitTime Histogram `histogram:"lockd_manager_wait_seconds" help:"Time until the grant, for successful acquires."`

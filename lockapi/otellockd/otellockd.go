@@ -65,7 +65,7 @@ func NewHook(o Options) (func(context.Context, lockapi.Report), error) {
 		// The default bounds are meant for milliseconds.
 		metric.WithExplicitBucketBoundaries(0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10, 60, 300, 3600))
 	losses, lossesErr := meter.Int64Counter("lockd.losses",
-		metric.WithUnit("{grant}"), metric.WithDescription("Grants that ended before they were released."))
+		metric.WithUnit("{grant}"), metric.WithDescription("Grants that were lost, even if only during an outage."))
 	if err := errors.Join(waitsErr, lossesErr); err != nil {
 		return nil, fmt.Errorf("otellockd: create metrics: %w", err)
 	}

@@ -14,7 +14,7 @@ var errGone = fmt.Errorf("%w: the service no longer has the grant", backend.ErrL
 // lose ends a grant that the service no longer has, whether it is valid or retained. mu must be
 // held.
 func (s *Session) lose(g *Grant, cause error) {
-	if IsInterrupted(g.cause) {
+	if isInterrupted(g.cause) {
 		g.cause = cause
 	}
 	s.finish(g, cause)

@@ -50,7 +50,7 @@ var ErrEnding = fmt.Errorf("%w: the fleet's last replica is stopping", backend.E
 func (s *Session) handleEnding() {
 	for _, g := range s.interrupted {
 		//fault:ending-grant-revived false
-		if IsInterrupted(g.cause) {
+		if isInterrupted(g.cause) {
 			g.cause = ErrEnding
 		}
 	}
@@ -89,7 +89,7 @@ func (s *Session) reliance() error {
 	s.expire(now)
 	for _, r := range s.retained {
 		//fault:retained-grant-blocks-forever true
-		if now < r.since+s.gracePeriod() && r.grant.cause != nil {
+		if now < r.since+s.gracePeriod() {
 			return fmt.Errorf("the program has a grace period to release its lost lock %q", r.grant.spec.Name)
 		}
 	}

@@ -17,9 +17,9 @@ type interruption struct {
 
 func (i *interruption) Unwrap() error { return i.error }
 
-// IsInterrupted reports whether err is from a grant whose local lease has run out, and which the
-// service is not known to have ended.
-func IsInterrupted(err error) bool {
+// isInterrupted reports whether a grant's cause says that its local lease has run out, and that the
+// service is not known to have ended it.
+func isInterrupted(err error) bool {
 	_, is := errors.AsType[*interruption](err)
 	return is
 }
@@ -74,9 +74,9 @@ func (s *Session) reviveIfProven() {
 // revive undoes finish, unless the grant has ended meanwhile. mu must be held.
 func (s *Session) revive(g *Grant, now time.Duration) bool {
 	r := s.retained[g.id]
-	//fault:ended-grant-revived !IsInterrupted(g.cause) -> false
+	//fault:ended-grant-revived !isInterrupted(g.cause) -> false
 	//fault:told-leader-revived r.grace != nil -> false
-	if r == nil || !IsInterrupted(g.cause) || r.grace != nil {
+	if r == nil || !isInterrupted(g.cause) || r.grace != nil {
 		return false
 	}
 	if !s.hold(g, now) {
@@ -84,6 +84,7 @@ func (s *Session) revive(g *Grant, now time.Duration) bool {
 		return false
 	}
 	g.cause = nil
+	s.revived++
 	s.grants[g.id] = g
 	if g.contexts != nil {
 		g.contexts.current = newPeriod()

@@ -3,6 +3,7 @@ package session_test
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -57,7 +58,12 @@ func (w *world) revoke(name string) {
 
 func TestGrantIsValidAgain(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		c, _ := w.Client(lockapi.Options{})
+		var losses atomic.Int64
+		c, _ := w.Client(lockapi.Options{OnReport: func(_ context.Context, r lockapi.Report) {
+			if r.Outcome == lockapi.OutcomeLost {
+				losses.Add(1)
+			}
+		}})
 		g := w.Acquire(c.Mutex("x").WithMaxHold(time.Hour))
 		for range 2 {
 			before := kit.GrantContext(g)
@@ -80,6 +86,7 @@ func TestGrantIsValidAgain(t *testing.T) {
 		w.Release(g)
 		require.True(t, isClosed(g.Done()))
 		require.ErrorIs(t, g.Err(), lockapi.ErrNotHeld)
+		require.EqualValues(t, 1, losses.Load())
 	})
 }
 
@@ -258,12 +265,11 @@ func TestManagersHoldIsValidAgain(t *testing.T) {
 		require.True(t, hold.Valid())
 		require.True(t, isClosed(done))
 		require.ErrorIs(t, hold.Err(), lockapi.ErrLost)
-		require.Equal(t, 2, m.Stats().Total.Held)
 
 		require.NoError(t, hold.Release(w.Ctx))
 		total := m.Stats().Total
-		require.EqualValues(t, 2, total.Releases)
+		require.EqualValues(t, 1, total.Releases)
+		require.EqualValues(t, 1, total.Lost)
 		require.Zero(t, total.Held)
-		require.Zero(t, total.Lost)
 	})
 }

@@ -49,7 +49,7 @@ func (g *Grant) Release(ctx context.Context) error {
 	if g.contexts != nil {
 		workLoss = g.contexts.workLoss
 	}
-	if IsInterrupted(cause) && workLoss == nil && g.run == nil {
+	if isInterrupted(cause) && workLoss == nil && g.run == nil {
 		g.release.begun, g.release.late = true, true
 		s.releaseIfRetained(g)
 		g.stopEnclosing()
@@ -144,8 +144,7 @@ func (g *Grant) released(r *api.Result, over error) {
 	if i := slices.Index(s.pendingReleases, g); i >= 0 {
 		s.pendingReleases = slices.Delete(s.pendingReleases, i, i+1)
 	}
-	// Close ends a release that has no response yet. And an earlier loss has been reported.
-	if g.release.err != nil && !s.closing && !errors.Is(g.cause, backend.ErrLost) {
+	if g.release.err != nil && !s.closing { // Close ends a release that has no response yet
 		g.lost(g.release.err)
 	}
 	g.release.over = true

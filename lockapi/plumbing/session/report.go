@@ -90,10 +90,11 @@ func (g *Grant) watchLoss(ctx context.Context, hook Hook, since time.Duration) {
 	}
 }
 
-// lost reports a loss on a new goroutine, so that the hook cannot delay the session. Session.mu
-// must be held.
+// lost reports the grant's first loss on a new goroutine, so that the hook cannot delay the
+// session. Session.mu must be held.
 func (g *Grant) lost(cause error) {
 	if w := g.watch; w != nil {
+		g.watch = nil
 		held := g.session.now() - w.since
 		go w.hook(w.ctx, HookEvent{Lost: true, Specs: g.specs(), Token: g.token, Held: held, Err: cause})
 	}

@@ -45,8 +45,10 @@ type retention struct {
 func (s *Session) retain(g *Grant) {
 	s.retained[g.id] = &retention{grant: g, cause: g.cause, since: s.now(), changed: make(chan struct{})}
 	s.hasRetained.Store(true)
-	s.remindAfter = s.ttl
-	s.reminder.Reset(s.remindAfter)
+	if len(s.retained) == 1 || s.remindAfter > s.ttl { // a series of losses must not postpone it
+		s.remindAfter = s.ttl
+		s.reminder.Reset(s.remindAfter)
+	}
 	//fault:lost-leader-stays false
 	if g.contexts != nil && g.contexts.hasListener() {
 		s.tellToStop(g)
@@ -106,6 +108,9 @@ func (s *Session) endRetention(g *Grant) {
 		return
 	}
 	delete(s.retained, g.id)
+	if g.cause == nil {
+		s.revived--
+	}
 	if r.grace != nil {
 		r.grace.Stop()
 	}
@@ -172,6 +177,9 @@ func (s *Session) lostEntry(q *Request, isCampaign bool) (changed <-chan struct{
 	s.mu.Lock()
 	defer s.unlock()
 	s.expire(s.now())
+	if s.revived == len(s.retained) && !isCampaign { // they can be many, and last for months
+		return nil, nil
+	}
 	for _, r := range s.retained {
 		g := r.grant
 		if g.owner != q.Owner || q.ReentersLost || !slices.ContainsFunc(g.specs(), q.includes) {

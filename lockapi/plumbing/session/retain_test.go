@@ -151,6 +151,24 @@ func TestNobodyReentersALostGrant(t *testing.T) {
 	})
 }
 
+func TestRevivedGrantIsReentered(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, _ := w.Client(lockapi.Options{})
+		m := c.Mutex("x").WithReentrantOwner("me")
+		g := w.Acquire(m)
+		for range 3 {
+			other := w.Acquire(c.Mutex("y"))
+			end := w.Outage()
+			require.ErrorIs(t, errorOf(m.Acquire(w.Ctx)), lockapi.ErrLost)
+			end()
+			w.Release(other)
+			again := w.Acquire(m)
+			require.Equal(t, g.Token, again.Token)
+			w.Release(again)
+		}
+	})
+}
+
 func TestLossOvertakesAReentry(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, _ := w.Client(lockapi.Options{})
@@ -218,7 +236,12 @@ func TestPlainHolderKeepsItsLock(t *testing.T) {
 		w.Outage()()
 		w.wantHeldAfter(20*ttl, "x", true)
 		require.Len(t, log, 4, "after 1, 3, 7 and 15 TTLs")
-		assert.Regexp(t, "WARN.*the program has not released it.*name=x others=1", <-log)
+		assert.Regexp(t, "WARN.*the program has not released it.*name=x others=1", log.drain())
+
+		for range 10 {
+			w.Acquire(c.Mutex("brief").WithMaxHold(ttl / 2))
+		}
+		assert.NotEmpty(t, log.drain(), "other losses have postponed the warning")
 	})
 }
 

@@ -68,6 +68,7 @@ type Session struct {
 	maxHolds grantHeap                   // held grants with a MaxHold
 
 	retained      map[api.GrantID]*retention
+	revived       int // how many of those are valid again
 	remindAfter   time.Duration
 	interrupted   []*Grant      // those that a renewal can revive
 	interruptedAt time.Duration // when the last of them were interrupted
