@@ -15,9 +15,9 @@ var (
 	// way.
 	ErrNotAcquired = backend.ErrNotAcquired
 
-	// ErrLost means the grant is not certainly held: its local lease has run out, its session or max
-	// hold has expired, or an operator has released it. The next holder might have worked
-	// concurrently: check the token at the resource. After an outage it can be valid again: see Grant.
+	// ErrLost means the grant is not certainly held: its local lease has run out, its session or
+	// max hold has expired, or an operator has released it. The next holder might have worked
+	// concurrently: check the token at the resource. After an outage, see Grant.
 	ErrLost = backend.ErrLost
 
 	// ErrUnavailable means the command had no effect, and it is unknown who holds the lock. No node

@@ -55,8 +55,8 @@ func (e *Election) wrapError(err error) error {
 }
 
 // A Leadership is a candidate's term as leader. Like a lockapi.Grant, it is valid again after an
-// outage if the service has kept it, unless the leader was told to stop: the loss has closed Done or
-// canceled a context, or the candidate has campaigned again.
+// outage if the service has kept it, unless the leader was told to stop: the loss has closed Done
+// or canceled a context, or the candidate has campaigned again.
 //
 // Such a leader stays lost. If it does not resign, the client does so after a grace period of three
 // TTLs, and at least 30 s. Work that takes longer to stop can overlap with the next leader's.

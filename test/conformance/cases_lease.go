@@ -109,7 +109,7 @@ func lengthenSession(m *message) bool {
 	return true
 }
 
-// revival revokes one of two locks during an outage. The renewal succeeds before that event arrives.
+// revival revokes one of two locks during an outage. A renewal overtakes that event.
 func revival(t *trial) {
 	c := t.client()
 	kept, revoked := c.acquire("kept"), c.acquire("revoked")

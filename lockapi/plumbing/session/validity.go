@@ -60,7 +60,7 @@ func (g *Grant) Err() error {
 	return err
 }
 
-// ValidUntil returns when the grant ends without a further renewal, or the zero time if Check fails.
+// ValidUntil returns when the grant ends without a further renewal, or zero if Check fails.
 func (g *Grant) ValidUntil() time.Time {
 	until, err := g.check()
 	if err != nil {
