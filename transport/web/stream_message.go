@@ -201,7 +201,7 @@ func newEventMessage(o *api.Outcome) streamMessage {
 		m.Event = "done"
 	case api.OutcomeLoss:
 		m = streamMessage{Event: "lost", Grant: o.Result.Grant, Status: o.Result.Status.String(),
-			Error: "an operator released it"}
+			Error: "an operator released it, or the service has lost it"}
 		switch o.Result.Status {
 		case api.StatusMaxHold:
 			m.Error = "its max hold expired"

@@ -62,7 +62,7 @@ func TestEventsBecomeStreamLines(t *testing.T) {
 		`{"event":"lost","seen":2,"status":"max_hold","error":"its max hold expired","stamp":"0000000000000010"}`: {
 			Kind: api.OutcomeLoss, Result: api.Result{Status: api.StatusMaxHold},
 		},
-		`{"event":"lost","seen":2,"status":"forced","error":"an operator released it","stamp":"0000000000000010"}`: {
+		`{"event":"lost","seen":2,"status":"forced","error":"an operator released it, or the service has lost it","stamp":"0000000000000010"}`: {
 			Kind: api.OutcomeLoss, Result: api.Result{Status: api.StatusForced},
 		},
 	} {

@@ -183,8 +183,9 @@ class Grant {
    * Ends the grant for good. Release a lost grant too, or its lock can stay taken while the client
    * lives. A second call has the outcome of the first.
    * @returns {Promise<boolean>} True once the cluster has confirmed the release or `client.close()`
-   *   has released the grant, or immediately with the option `backgroundRelease`. False during an
-   *   outage: the client warns, and continues in the background. A lost grant does not wait for that.
+   *   has released the grant, or immediately with the option `backgroundRelease`. False if it
+   *   has not responded within the client's timeout, or within a TTL once the lease has run out. The
+   *   client then warns, and continues in the background.
    * @throws {LockLostError} The lock was revoked, its session or max hold has expired, or the client
    *   has resigned. Under `run`, a job or `await using`, any loss during the work counts.
    */
@@ -195,9 +196,7 @@ class Grant {
     if (!failure) {
       return true;
     }
-    // fault:javascript-release-throws-for-outage !this.#hold.hasWork -> false
-    const isInterrupted = failure === INTERRUPTED && !this.#hold.hasWork;
-    if (!isInterrupted && failure.status !== 'unavailable') {
+    if (failure.status !== 'unavailable') {
       throw errorOf(failure);
     }
     if (isFirst) {
@@ -300,6 +299,10 @@ class Grant {
     const { holds, releases, settings } = this.#session;
     const hold = this.#hold;
     const failure = this.#failure();
+    // fault:javascript-release-throws-for-outage !hold.hasWork -> false
+    if (failure === INTERRUPTED && !hold.hasWork && holds.has(hold)) {
+      return this.#releaseInterrupted();
+    }
     const loss = failure ?? (hold.wasWorkInterrupted ? INTERRUPTED : undefined);
     const hasResult = hold.runEnd !== undefined && holds.has(hold);
     if (failure && !hasResult) {
@@ -316,7 +319,19 @@ class Grant {
     return loss ?? this.#releaseFailureOf(result);
   }
 
-  /** @param {Result} result Of a valid grant's release. */
+  /**
+   * Only a response can tell an outage from a pause of this process, in which the session expired.
+   * @returns {Promise<Result | undefined>}
+   */
+  async #releaseInterrupted() {
+    const { holds, settings } = this.#session;
+    holds.end(this.#hold, RELEASED);
+    const grace = Math.min(settings.timeout, settings.ttl);
+    const result = await this.#session.call(this.#hold.releaseCommand(), { grace });
+    return result.status === 'lost' ? result : this.#releaseFailureOf(result);
+  }
+
+  /** @param {Result} result Of a release. */
   #releaseFailureOf(result) {
     switch (result.status) {
       case 'lost': // within its lease, a session ends only by force, perhaps before the release

@@ -13,7 +13,7 @@ const { warn } = require('./runtime.js');
 
 const MAX_HOLD_EXPIRED = lost('its max hold expired');
 const RESIGNED = lost('the client resigned after the grace period');
-const FORCED = lost('an operator released it');
+const FORCED = lost('an operator released it, or the service has lost it');
 /** The cluster keeps such a grant, and waits for its release. */
 const ENDING = lost("the fleet's last replica is stopping");
 const LOSSES = new Map([

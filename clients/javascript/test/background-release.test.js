@@ -139,10 +139,12 @@ background("the session's end is a warning, and ends the wait", async (node, war
   await node.next('acquire');
 });
 
-background('an expired lease is still reported', async node => {
+background('a release waits for its response once the lease has run out', async node => {
   const grant = await node.hold();
   node.time += 10_000;
-  assert.equal(await grant.release(), false);
+  const released = track(grant.release());
+  await node.respond(await node.next('release'), { status: 'not_held', error: 'no such grant' });
+  assert.equal(released.error.code, 'lost');
 });
 
 test('the fake accepts backgroundRelease, which must be a boolean', async t => {

@@ -215,18 +215,29 @@ outage('a release and a block succeed after a revival', async node => {
 });
 
 // fault:javascript-release-throws-for-outage
-outage('an interrupted release warns once, and precedes a later try', async (node, warnings) => {
+outage('an interrupted release waits for a TTL, and warns once', async (node, warnings) => {
   const grant = await node.hold();
   const renewal = await interrupt(node);
   const outcomes = [grant.release(), grant.release()].map(track);
-  track(node.client.lock('a').tryAcquire());
-  const release = await node.next('release');
-  assert.deepEqual(outcomes, [{ value: false }, { value: false }]);
+  await node.next('release');
   await node.respond(renewal, { last_event: 0 });
   assert.equal(isValid(grant), false);
-  assert.match(warnings.join('\n'), /^the release of "a" is not confirmed.* in time$/);
-  await node.respond(release);
-  await node.next('acquire');
+  await node.serve(10_500);
+  assert.deepEqual(outcomes, [{ value: false }, { value: false }]);
+  assert.equal(
+    warnings.filter(text => /^the release of "a" is not confirmed/.test(text)).length,
+    1,
+  );
+});
+
+// The process was blocked, and another client has had the lock meanwhile.
+outage("an interrupted release throws if it finds the session's end", async node => {
+  const grant = await node.hold();
+  await interrupt(node);
+  const released = track(grant.release());
+  await node.next('release');
+  await node.send({ event: 'ended', error: 'expired' });
+  assert.ok(released.error instanceof LockLostError);
 });
 
 outage("the session's end makes an interrupted grant's release throw", async node => {
@@ -302,8 +313,9 @@ outage('a leader that was told to stop can resign without an error', async node 
   const { grant } = await node.begin(plainTerm);
   assert.ok(grant.signal);
   await survive(node);
-  assert.equal(await grant.release(), false);
-  await node.next('release');
+  const resigned = track(grant.release());
+  await node.respond(await node.next('release'));
+  assert.deepEqual(resigned, { value: true });
 });
 
 // fault:javascript-campaign-frees-work

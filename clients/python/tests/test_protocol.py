@@ -546,6 +546,18 @@ class ProtocolTest(unittest.TestCase):
         self.assertEqual(self.sent("store"), [])
         self.assertIsInstance(second.error, lockd.LockLost)
 
+    def test_interrupted_release_fails_if_it_finds_the_session_ended(self):
+        """The process was paused, and another client has had the lock meanwhile."""
+        hold = self.grant(self.request())
+        hold.is_delivered = True
+        self.time += 20
+        self.assertFalse(hold.remaining())
+        release = Release(hold)
+        hold.released = True
+        self.request(release)
+        self.receive(event="ended")
+        self.assertIsInstance(release.error, lockd.LockLost)
+
     def test_request_for_an_ended_grant_is_not_sent(self):
         """A restored cluster might give its ID to another grant."""
         old = self.grant(self.request())

@@ -49,6 +49,7 @@ class BaseGrant:
         self._loss_at_release: Error | None = None
         self._has_left = False  # other entries kept the hold after its release
         self._unconfirmed: Release | None = None  # until a caller has waited for it
+        self._confirm_by = inf  # the end of that wait, if its lease had run out
         self._outcome: bool | Error = True  # of its release
 
     def __repr__(self) -> str:
@@ -186,14 +187,19 @@ class BaseGrant:
         was_valid = hold.remaining() > 0
         loss = hold.loss(since)
         self._loss_at_release = loss
-        if isinstance(loss, LockLost):
-            self._outcome = self._loss(loss) if self._block_stretch or loss is hold.error else False
+        # Only a response can tell an outage from a pause of this process, in which the session
+        # expired. So the plain release of an interrupted grant waits for one.
+        is_late = isinstance(loss, LockLost) and not self._block_stretch and loss is not hold.error
+        if is_late:
+            self._confirm_by = now() + hold.lease.ttl_ms / 1000
+        elif isinstance(loss, LockLost):
+            self._outcome = self._loss(loss)
         self._watched = {h: s for h, s in self._watched.copy().items() if s.is_interrupted}
         self._has_left = hold.outlives(self._acquire)
         if not self._has_left:
             request = Release(hold)
-            if not was_valid or self._outcome is False:
-                request.is_background = True
+            if is_late or not was_valid:
+                request.is_background = not is_late
             elif engine.options.background_release:
                 request.is_background = engine.admits_background_release(hold)
             engine.submit(request)
@@ -202,7 +208,8 @@ class BaseGrant:
             hold.sentinel = None
         # Only now, so that a release that KeyboardInterrupt has cut short can be repeated.
         self._release_began = True
-        if self._outcome is False:
+        if is_late and self._has_left:  # no response will show whether the lock was kept
+            self._outcome = False
             logger.log(level, _UNCONFIRMED, self._spec.name, loss)
 
     def _confirm_release(self, deadline: float | None, level: int) -> Steps[bool]:
@@ -210,7 +217,7 @@ class BaseGrant:
         request = self._unconfirmed
         if request is not None and not engine.stopped.done:
             timeout = engine.options.timeout if deadline is None else deadline - now()
-            yield from wait_for(engine, request, timeout)
+            yield from wait_for(engine, request, min(timeout, self._confirm_by - now()))
             if self._outcome is True:
                 self._outcome = self._outcome_of(request, level)
             self._unconfirmed = None

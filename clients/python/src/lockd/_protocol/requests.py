@@ -133,7 +133,7 @@ class HoldRequest(Request):
 
     def finish_without_hold(self, loss: Error) -> None:
         """Finishes after its grant has ended. A release succeeds unless the grant was lost."""
-        if isinstance(self, Release) and not self.hold.error:
+        if isinstance(self, Release) and not (self.hold.error or self.was_lost):
             self.settle()
         else:
             self.fail(loss)
