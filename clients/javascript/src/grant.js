@@ -328,6 +328,9 @@ class Grant {
     holds.end(this.#hold, RELEASED);
     const grace = Math.min(settings.timeout, settings.ttl);
     const result = await this.#session.call(this.#hold.releaseCommand(), { grace });
+    if (result.status === 'closed') {
+      return { ...result, status: 'unavailable' }; // nothing has shown that the lock was kept
+    }
     return result.status === 'lost' ? result : this.#releaseFailureOf(result);
   }
 

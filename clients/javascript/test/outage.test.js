@@ -230,6 +230,16 @@ outage('an interrupted release waits for a TTL, and warns once', async (node, wa
   );
 });
 
+outage('a close does not confirm an interrupted release', async node => {
+  const grant = await node.hold();
+  await interrupt(node);
+  const released = track(grant.release());
+  await node.next('release');
+  track(node.client.close());
+  await node.pass(100);
+  assert.deepEqual(released, { value: false });
+});
+
 // The process was blocked, and another client has had the lock meanwhile.
 outage("an interrupted release throws if it finds the session's end", async node => {
   const grant = await node.hold();
