@@ -173,8 +173,8 @@ lockapi/plumbing/session/expire.go:
     reason: equal deadlines expire together
 
 lockapi/plumbing/session/extend.go:
-  - line: 'if g.heapIndex >= 0 && until > g.until {'
-    operator: '>='
+  - line: 'if g.until == 0 || until <= g.until {'
+    operator: '<'
     reason: it would store the same deadline
 
 lockapi/plumbing/session/finish.go:
