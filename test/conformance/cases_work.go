@@ -74,7 +74,6 @@ func workLease(t *trial) {
 	g := c.work("a")
 	c.expire(g, "a")
 	c.awaitStop(g)
-	c.requireUnusable(g, "a")
 	c.endOutage()
 	t.requireKept("a")
 	c.awaitRevival(g)
@@ -83,7 +82,11 @@ func workLease(t *trial) {
 	t.sleep(t.ttl * 3 / 2) // longer than the session lasts without renewals
 	t.expect(t.inspect("a").HolderCount == 1, "the client did not keep its lock for as long as its work ran")
 
+	c.beginOutage()
+	t.poll("the lease to run out again", func() bool { return !c.valid(g) })
+	c.requireUnusable(g, "a")
 	c.releaseLost(g)
+	c.net.heal()
 	t.awaitLock("a", 0, 0)
 }
 

@@ -65,7 +65,7 @@ func run(t *testing.T, s Suite, bug, only string) []Result {
 	if slices.Contains([]string{ // only a timeout shows
 		"sends a watch once", "revokes nothing", "declares nothing", "dials one address", "waits for lookups",
 		"ignores roles", "ignores behind", "forgets a refused acquire",
-		"trusts the handshake's cluster", "keeps spares", "keeps lost grants", "waits for every release",
+		"trusts the handshake's cluster", "keeps spares", "keeps lost grants", "never resigns", "revives nothing",
 		"forgets to close", "skips unknown events", "skips unknown losses", "learns nothing",
 		"learns only at handshakes", "hides a spare",
 	}, bug) {
