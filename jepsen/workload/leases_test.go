@@ -50,7 +50,7 @@ func (s *service) Lock(_ context.Context, name string, ttl time.Duration) (workl
 	switch {
 	case s.bug == "tokens fall":
 		token = 1<<20 - token
-	case s.bug == "refuses for nothing" && token%16 == 0:
+	case s.bug == "refuses for nothing" && token%2 == 0: // a concurrent acquire explains most of them
 		return workload.Lease{}, lockapi.ErrNotAcquired
 	case s.bug == "ends early":
 		ttl /= 2
