@@ -36,7 +36,7 @@ func TestUnavailableIsNotHeld(t *testing.T) {
 
 	require.NoError(t, c.all().Pause())
 	<-held.Done()
-	require.ErrorIs(t, held.Release(t.Context()), lockapi.ErrLost) // later acquires wait behind it, unsent
+	require.ErrorIs(t, held.Release(ended), lockapi.ErrUnknown) // later acquires wait behind it, unsent
 	for _, name := range []string{"job", "held"} {
 		for call, acquire := range map[string]func(context.Context) (*lockapi.Grant, error){
 			"try": client.Mutex(name).TryAcquire, "acquire": client.Mutex(name).Acquire,
