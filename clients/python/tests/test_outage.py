@@ -3,7 +3,7 @@
 import asyncio
 from unittest import mock
 
-from world import Case, FakeCase, expire, in_thread, lockd, outage, until
+from world import Case, FakeCase, expire, in_thread, lockd, outage, run, until
 
 
 class OutageTests:
@@ -20,6 +20,17 @@ class OutageTests:
             self.assertEqual([lock.release(), grant.release()], [False, False])
         self.assertEqual(len(logs.output), 1)
         self.assertRaises(lockd.LockLost, grant.check)
+
+    def test_close_does_not_confirm_an_interrupted_release(self):
+        client = self.client()
+        grant = self.plain(client.lock(self.name))
+        with outage(grant), mock.patch.object(type(grant._engine), "submit"):
+            release = grant._release()  # as in asyncio, which can await it later
+        client.close()
+        until(lambda: grant._engine.stopped.done)
+        unanswered = mock.patch("lockd._core.grant.wait_for", return_value=iter(()))
+        with unanswered, self.assertLogs("lockd", "ERROR"):
+            self.assertIs(run(release), False)
 
     def test_grants_can_be_recovered_meanwhile(self):
         lock = self.client().lock(self.name)

@@ -198,8 +198,10 @@ class BaseGrant:
         self._has_left = hold.outlives(self._acquire)
         if not self._has_left:
             request = Release(hold)
-            if is_late or not was_valid:
-                request.is_background = not is_late
+            if is_late:
+                request.is_background = False
+            elif not was_valid:
+                request.is_background = True
             elif engine.options.background_release:
                 request.is_background = engine.admits_background_release(hold)
             engine.submit(request)
@@ -215,7 +217,8 @@ class BaseGrant:
     def _confirm_release(self, deadline: float | None, level: int) -> Steps[bool]:
         engine = self._engine
         request = self._unconfirmed
-        if request is not None and not engine.stopped.done:
+        # A close releases a valid grant, but does not show that an interrupted one was kept.
+        if request is not None and (request.was_lost or not engine.stopped.done):
             timeout = engine.options.timeout if deadline is None else deadline - now()
             yield from wait_for(engine, request, min(timeout, self._confirm_by - now()))
             if self._outcome is True:
