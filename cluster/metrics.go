@@ -18,6 +18,7 @@ type counters struct {
 	inboxRefused     atomic.Uint64
 	proposalsRetried atomic.Uint64
 	placements       atomic.Uint64
+	stalls           atomic.Uint64
 }
 
 // Metrics returns the current metrics. It may block while an entry is being applied.
@@ -72,6 +73,7 @@ func (n internalNode) Metrics() admin.Metrics {
 	}
 	m.LeaderPriority = n.cfg.LeaderPriority
 	m.SchedulingDelay, m.Placements = delay, n.counters.placements.Load()
+	m.CommitWait, m.Stalls = n.commitWait(), n.counters.stalls.Load()
 	m.LogDropped = logqueue.Dropped(n.cfg.Logger)
 	return m
 }

@@ -87,8 +87,9 @@ type Node struct {
 	incarnation          incarnation
 	retention            retention
 	counters             counters
-	writes               writeTimes  // see writeTime
-	formed               atomic.Bool // see forming
+	writes, commits      latencies                       // of log writes; of this node's proposals
+	commitWaitStart      atomic.Pointer[commitWaitStart] // see commitWait
+	formed               atomic.Bool                     // see forming
 	waiters              pending.Waiters
 	outages              outage.Reporter
 	restoreFailure       atomic.Pointer[error] // see restoreRetired

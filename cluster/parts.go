@@ -238,7 +238,7 @@ func (n *Node) bootstrapOptions(seeds []string, hints func() []string) bootstrap
 func (n *Node) start() {
 	n.background.Go(func() {
 		n.leadership.Run(n.proposers(), n.routeCommands, n.catchUp, n.members.CheckAddresses, n.lifecycle.lead,
-			n.reportDeadNodes, n.placeLeader, n.watchUpgrade)
+			n.reportDeadNodes, n.placeLeader, n.watchReplication, n.watchUpgrade)
 	})
 	n.background.Go(func() { n.link.Maintain(n.ctx) })
 	n.background.Go(func() { n.sampleTime(n.ctx) })
@@ -247,6 +247,7 @@ func (n *Node) start() {
 	n.background.Go(func() { n.machine.ResolveMismatches(n.ctx, n.otherVoters()) })
 	n.background.Go(func() { n.machine.Audit(n.ctx, n.otherVoters()) })
 	n.background.Go(func() { n.watchDisk(n.ctx) })
+	n.background.Go(func() { n.watchCommits(n.ctx) })
 	n.background.Go(func() { n.prober.Run(n.ctx) })
 	n.background.Go(func() { n.watchCertificate(n.ctx) })
 	n.background.Go(func() { n.outages.Run(n.ctx, n.internal().Diagnose) })

@@ -83,6 +83,7 @@ func (n *Node) committed(start time.Time, future raft.ApplyFuture) (machine.Appl
 	}
 	latency := time.Since(start)
 	n.counters.proposals.observe(latency)
+	n.commits.add(latency, n.now())
 	n.machine.History.Committed(latency)
 	switch out := future.Response().(type) {
 	case *machine.Applied:

@@ -93,9 +93,10 @@ func (n *Node) awaitFormed(ctx context.Context) bool {
 	return true
 }
 
-// Health returns nil if locks can be granted through this node: there is a leader, and this node
-// has applied everything acknowledged before it learned of that leader. A bootstrap node also needs
-// a quorum of the initial members to be voters. Otherwise the error says what is missing.
+// Health returns nil if locks can be granted through this node: there is a leader, this node has
+// applied everything acknowledged before it learned of that leader, and no command has waited for
+// 10 s without any commit. A bootstrap node also needs a quorum of the initial members to be
+// voters. Otherwise the error says what is missing.
 func (n *Node) Health() error {
 	current := n.leadership.Current()
 	mismatch := n.machine.Mismatch()
@@ -114,7 +115,9 @@ func (n *Node) Health() error {
 		return fmt.Errorf("cluster: %w", backup)
 	case suspended != "":
 		return fmt.Errorf("cluster: %s", suspended)
-	case current == n.caughtUp.Load(), n.spares.selfIsConnected():
+	case current == n.caughtUp.Load():
+		return n.checkCommits()
+	case n.spares.selfIsConnected():
 		return nil
 	case current.ID != "":
 		return fmt.Errorf("cluster: node %s is catching up with its leader %s", n.cfg.ID, current.ID)

@@ -58,6 +58,9 @@ type Metrics struct {
 	LogWrites Histogram     `histogram:"lockd_log_write_seconds" help:"Log write latency, including fsync."`
 	WriteTime time.Duration `gauge:"lockd_log_write_median_seconds" help:"Median latency of recent log writes, including fsync; 0 if there were too few."`
 
+	CommitWait time.Duration `gauge:"lockd_commit_wait_seconds" help:"How long commands have waited at this node without any commit."`
+	Stalls     uint64        `counter:"lockd_leader_stalls_total" help:"Times that this node gave up its leadership because its entries reached no quorum."`
+
 	Peers map[string]PeerMetrics // the other voters that respond, by ID; empty on a non-voter
 
 	LeaderPriority  int           `gauge:"lockd_leader_priority" help:"The configured leader priority."`

@@ -71,7 +71,9 @@ type Condition struct {
 	Latest    api.Level     `json:"latest"`        // the highest feature level that the build supports
 	Clock     time.Duration `json:"clock_ns"`      // a reading of the clock that times leases
 	WriteTime time.Duration `json:"write_time_ns"` // recent log write latency, including fsync; 0 if unknown
-	Stalled   bool          `json:"-"`             // a write is so slow that clients should use another node
+	Stalled   bool          `json:"-"`             // its disk or its forwarding has stalled: use another node
+	// CommitWait is how long commands have waited at the node without any commit.
+	CommitWait time.Duration `json:"commit_wait_ns,omitempty"`
 	// Descriptors is the process's open file limit, or 0 if there is none. DescriptorsWanted is the
 	// limit needed to serve the maximum number of clients.
 	Descriptors       int    `json:"descriptors"`

@@ -149,7 +149,7 @@ func (c *connector) setRank(r rank) {
 		c.beginSearch("the node has no leader")
 	case !r.canServe():
 		c.search.electionUntil, c.search.pausedUntil = time.Time{}, time.Time{}
-		c.beginSearch("the node is shutting down, or its disk has stalled")
+		c.beginSearch("the node is shutting down, or has stalled")
 	}
 }
 

@@ -8,7 +8,7 @@ type rank int
 const (
 	rankUnusable   rank = iota // missing, unhealthy, or both draining and leaderless
 	rankLeaderless             // it might be partitioned
-	rankDraining               // it still serves, but is shutting down or its disk has stalled
+	rankDraining               // it still serves, but is shutting down or has stalled
 	rankUnverified             // its address has failed, and a deposed leader still calls itself the leader
 	rankFollower
 	rankLeader // or a standalone server

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,11 +30,21 @@ type client struct {
 	finished atomic.Bool // it has had its last turn
 }
 
-// addClient starts a client. With spread, it uses any node, and otherwise the leader.
+// addClient starts a client that takes turns at a lock.
 func (w *world) addClient(l *lock, spread bool) {
-	number := len(w.clients) + 1
-	c := &client{id: fmt.Sprint("c", number), host: w.network.Host(fmt.Sprint("198.51.100.", number)), lock: l}
+	c := w.connect(len(w.clients)+1, spread)
+	c.lock = l
 	w.clients = append(w.clients, c)
+	w.background.Go(func() {
+		for !c.finished.Load() && w.t.Context().Err() == nil {
+			w.report(c.id, w.takeTurn(c))
+		}
+	})
+}
+
+// connect returns a new client. With spread, it uses any node, and otherwise the leader.
+func (w *world) connect(number int, spread bool) *client {
+	c := &client{id: fmt.Sprint("c", number), host: w.network.Host(fmt.Sprint("198.51.100.", number))}
 	log := w.logger(c.id)
 	credentials, err := certs.Fleet{Key: []byte(key)}.Client(c.id)
 	require.NoError(w.t, err)
@@ -44,18 +53,12 @@ func (w *world) addClient(l *lock, spread bool) {
 	require.NoError(w.t, err)
 	c.Client, err = lockapi.New(session.Clocked{Backend: backend, Now: bubble.Clock}, lockapi.Options{Logger: log})
 	require.NoError(w.t, err)
-
-	var working sync.WaitGroup
-	working.Go(func() {
-		for !c.finished.Load() && w.t.Context().Err() == nil {
-			w.report(c.id, w.takeTurn(c))
-		}
-	})
 	w.t.Cleanup(func() {
-		working.Wait()
+		w.background.Wait()
 		_ = c.Close(context.Background()) // after a failure, there might be no quorum
 		assert.NoError(w.t, backend.Close())
 	})
+	return c
 }
 
 // takeTurn acquires the client's lock, holds it, and releases it.
@@ -82,6 +85,9 @@ func (w *world) clientsUnsettled() error {
 		if _, err := c.Inspect(w.context(), c.lock.name); err != nil {
 			return fmt.Errorf("%s: %w", c.id, err)
 		}
+	}
+	if w.largePending.Load() > 0 {
+		return errors.New("a large command has had no response")
 	}
 	return errors.Join(w.busy.unsettled(), w.quiet.unsettled())
 }

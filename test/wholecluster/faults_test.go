@@ -36,7 +36,6 @@ var silentFaults = []fault{
 	{"host failure", (*world).failHost, silentLimit},
 	{"partition", (*world).partition, silentLimit},
 	strandedHolder,
-	{"cut link", (*world).cutLink, silentLimit},
 	{"inbound loss", (*world).loseInbound, silentLimit},
 }
 
@@ -95,12 +94,6 @@ func (w *world) partitionWithHolder(n *node) {
 	for _, other := range w.others(n) {
 		w.disconnect(holder.host, other.host)
 	}
-}
-
-// cutLink disconnects a node from only the next one.
-func (w *world) cutLink(n *node) {
-	next := (slices.Index(w.nodes, n) + 1) % len(w.nodes)
-	w.disconnect(n.host, w.nodes[next].host)
 }
 
 // loseInbound stops what other nodes send to a node, but not what it sends.

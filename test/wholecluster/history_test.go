@@ -44,7 +44,7 @@ func TestShortestHistory(t *testing.T) {
 func TestAbortNeedsNoTimeout(t *testing.T) {
 	crash := event{fault: fault{"crash", (*world).crash, 500 * time.Millisecond}, atLeader: true, pause: time.Second}
 	steps := slices.Repeat([]step{{calm: time.Second, events: []event{crash}}}, 6)
-	bubble.Test(t, func(t *testing.T) { run(t, plan{shapes[0], time.Millisecond, steps}) })
+	bubble.Test(t, func(t *testing.T) { run(t, plan{shape: shapes[0], delay: time.Millisecond, steps: steps}) })
 }
 
 func run(t *testing.T, p plan) {

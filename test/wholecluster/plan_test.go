@@ -18,6 +18,7 @@ const stepsPerHistory = 48
 // A plan is everything that a seed determines.
 type plan struct {
 	shape
+	seed  uint64
 	delay time.Duration // one-way, between any two hosts
 	steps []step
 }
@@ -58,6 +59,7 @@ func newPlan(seed uint64) plan {
 	r := rand.New(rand.NewPCG(seed, 0))
 	p := plan{
 		shape: shapes[seed%uint64(len(shapes))],
+		seed:  seed,
 		delay: pick(r, 100*time.Microsecond, time.Millisecond, 5*time.Millisecond),
 	}
 	for range kit.Size(stepsPerHistory, 8) {
@@ -72,8 +74,11 @@ func newStep(r *rand.Rand, nodes int) step {
 		e := event{fault: pick(r, from...), node: r.IntN(nodes), atLeader: r.IntN(2) == 0, pause: pause}
 		s.events = append(s.events, e)
 	}
-	all := slices.Concat(announcedFaults, silentFaults)
+	all := slices.Concat(announcedFaults, silentFaults, grayFaults)
 	switch percent := r.IntN(100); {
+	case percent < 15:
+		s.calm += stallTrial
+		add(grayFaults, silentLimit+time.Second+upTo(r, lockapi.DefaultTTL))
 	case percent < 45: // the routine that makes a past
 		add(announcedFaults, upTo(r, time.Second))
 	case percent < 55: // it ends while the cluster reacts
@@ -81,7 +86,7 @@ func newStep(r *rand.Rand, nodes int) step {
 	case percent < 80: // it outlasts its limit
 		add(silentFaults, silentLimit+time.Second)
 	case percent < 90: // a lease can expire, and a fleet replaces the node
-		add(all, lockapi.DefaultTTL+upTo(r, lockapi.DefaultTTL))
+		add(slices.Concat(announcedFaults, silentFaults), lockapi.DefaultTTL+upTo(r, lockapi.DefaultTTL))
 	default:
 		for range 2 + r.IntN(3) {
 			add(all, upTo(r, pick(r, time.Second, lockapi.DefaultTTL)))

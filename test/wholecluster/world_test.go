@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -30,6 +32,12 @@ type world struct {
 	nodes   []*node
 	clients []*client
 	log     kit.LogBuffer // of all nodes and clients, during this step
+	random  *rand.Rand    // for the choices that a plan leaves open
+
+	background   sync.WaitGroup // the clients' calls
+	bulk         *client        // sends the large commands
+	largeSent    int
+	largePending atomic.Int32
 
 	busy     *lock         // changes hands all the time, and so shows when grants stop
 	quiet    *lock         // is held through several steps, by clients that only renew
@@ -44,8 +52,9 @@ type world struct {
 func newWorld(t *testing.T, p plan) *world {
 	w := &world{
 		t: t, shape: p.shape, network: memnet.New(p.delay), lastTurn: make(chan struct{}), errs: make(map[string]error),
-		busy:  &lock{name: "busy", holdFor: 250 * time.Millisecond},
-		quiet: &lock{name: "quiet", holdFor: 40 * time.Second},
+		random: rand.New(rand.NewPCG(p.seed, 1)),
+		busy:   &lock{name: "busy", holdFor: 250 * time.Millisecond},
+		quiet:  &lock{name: "quiet", holdFor: 40 * time.Second},
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -61,6 +70,7 @@ func newWorld(t *testing.T, p plan) *world {
 		w.addClient(l, false)
 		w.addClient(l, true)
 	}
+	w.bulk = w.connect(len(w.clients)+1, false)
 	w.settle()
 	return w
 }

@@ -21,6 +21,7 @@ type conn struct {
 	peer    *conn
 
 	incoming                    []segment // in flight or unread
+	outgoing                    outflow
 	readDeadline, writeDeadline time.Time
 	closed                      bool
 	reset                       bool          // the closed peer has rejected a write
@@ -31,6 +32,7 @@ type conn struct {
 type segment struct {
 	data    []byte
 	arrival time.Time
+	holdUp  holdUp
 }
 
 func (n *Network) connect(from, to netip.AddrPort) (dialed, accepted *conn) {
@@ -68,7 +70,7 @@ func (c *conn) check(deadline time.Time) error {
 func (c *conn) isCut() bool { return c.network.cut[link{c.peer.at.Addr(), c.at.Addr()}] }
 
 func (c *conn) hasArrived(i int) bool {
-	return i < len(c.incoming) && !c.isCut() && time.Until(c.incoming[i].arrival) <= 0
+	return i < len(c.incoming) && !c.isCut() && time.Until(c.network.arrival(c.incoming[i])) <= 0
 }
 
 // take reads the segments that have arrived.
@@ -91,16 +93,13 @@ func (c *conn) take(b []byte) (n int, err error) {
 // wait unlocks the network until a read might have another result.
 func (c *conn) wait() {
 	var deadline, arrival <-chan time.Time
-	var healed <-chan struct{}
 	if !c.readDeadline.IsZero() {
 		deadline = time.After(time.Until(c.readDeadline))
 	}
-	if c.isCut() {
-		healed = c.network.healed
-	} else if len(c.incoming) > 0 {
-		arrival = time.After(time.Until(c.incoming[0].arrival))
+	if !c.isCut() && len(c.incoming) > 0 {
+		arrival = time.After(time.Until(c.network.arrival(c.incoming[0])))
 	}
-	changed := c.changed
+	changed, healed := c.changed, c.network.healed
 	c.network.mu.Unlock()
 	defer c.network.mu.Lock()
 	select {
@@ -145,7 +144,7 @@ func (c *conn) reject() {
 }
 
 func (c *conn) send(data []byte, delay time.Duration) {
-	c.peer.incoming = append(c.peer.incoming, segment{data, time.Now().Add(delay)})
+	c.peer.incoming = append(c.peer.incoming, segment{data, time.Now().Add(delay), c.holdUp(len(data))})
 	c.peer.wake()
 }
 

@@ -76,7 +76,7 @@ func (n *Network) roundTrip(ctx context.Context, over link) error {
 			return ctx.Err()
 		}
 		n.mu.Lock()
-		cut := n.cut[over] || n.cut[over.reverse()]
+		cut := n.cut[over] || n.cut[over.reverse()] || n.gray[over].dropsDials
 		healed := n.healed
 		n.mu.Unlock()
 		if !cut {

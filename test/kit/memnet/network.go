@@ -5,7 +5,8 @@
 //
 // As in TCP, a connection delivers its bytes in order and after a delay, and a closed port refuses
 // connections. A cut link reports no error: what is sent arrives once it has healed. Unlike in TCP,
-// a write never blocks, and no connection times out or backs off while its link is cut.
+// a write never blocks, and no connection times out or backs off while its link is cut. A link can
+// also work badly instead of not at all; see gray.go.
 package memnet
 
 import (
@@ -21,8 +22,10 @@ type Network struct {
 	mu        sync.Mutex // guards the fields below, and those of all connections
 	listeners map[netip.AddrPort]*listener
 	cut       map[link]bool
+	gray      map[link]grayFaults
 	off       map[netip.Addr]bool
 	healed    chan struct{} // closed and replaced by Heal
+	heals     int
 	lastPort  uint16
 }
 
@@ -36,7 +39,7 @@ func (l link) reverse() link { return link{l.to, l.from} }
 func New(delay time.Duration) *Network {
 	return &Network{
 		delay: delay, listeners: make(map[netip.AddrPort]*listener), cut: make(map[link]bool),
-		off: make(map[netip.Addr]bool), healed: make(chan struct{}),
+		gray: make(map[link]grayFaults), off: make(map[netip.Addr]bool), healed: make(chan struct{}),
 	}
 }
 
@@ -58,11 +61,13 @@ func (n *Network) PowerOff(h Host) {
 	n.off[h.ip] = true
 }
 
-// Heal undoes every Cut and PowerOff.
+// Heal ends all faults.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.cut)
+	clear(n.gray)
+	n.heals++
 	clear(n.off)
 	close(n.healed)
 	n.healed = make(chan struct{})

@@ -122,3 +122,42 @@ func TestOnlyAReachableHostRefuses(t *testing.T) {
 		assert.ErrorIs(t, err, context.DeadlineExceeded)
 	})
 }
+
+func TestLargePacketBlocksItsConnection(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		p.DropLarge(p.a, p.b, 3)
+		write(t, p.atA, "abc")
+		wantRead(t, p.atB, "abc", delay)
+		write(t, p.atA, "defg")
+		time.Sleep(time.Second)
+		write(t, p.atA, "h")
+		write(t, p.atB, "back")
+		wantRead(t, p.atA, "back", delay)
+		time.AfterFunc(time.Minute, p.Heal)
+		wantRead(t, p.atB, "defgh", time.Minute)
+	})
+}
+
+func TestThrottle(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		p.Throttle(p.a, p.b, 2)
+		write(t, p.atA, "abcd")
+		write(t, p.atA, "ef")
+		write(t, p.atA, "ghijkl")
+		wantRead(t, p.atB, "abcdef", 3*time.Second)
+		p.Heal()
+		wantRead(t, p.atB, "ghijkl", 0)
+	})
+}
+
+func TestDroppedDialsSpareOpenConnections(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		p.DropDials(p.a, p.b)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err := p.a.Dial(ctx, p.listener.Addr().String())
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		write(t, p.atA, "ab")
+		wantRead(t, p.atB, "ab", delay)
+	})
+}

@@ -25,6 +25,7 @@ type Check struct {
 func Checks() []Check {
 	return []Check{
 		{"quorum", Critical, "the cluster has no quorum, or no leader", ofCluster(noQuorum), nil},
+		{"stall", Critical, "commands wait, but nothing is committed", ofCluster(stall), nil},
 		{"rival", Critical, "a second cluster can grant the same locks", ofNodes(rival), nil},
 		{"readiness", Critical, "a node is not ready, or its state may have diverged", ofNodes(notReady), nil},
 		{"disk", Critical, "a disk is full or nearly full", ofNodes(diskFull), nil},
@@ -94,6 +95,24 @@ func noQuorum(s *Survey) (problem, remedy string) {
 			"if this lasts more than a few seconds, check the logs and the network between the nodes"
 	}
 	return "", ""
+}
+
+// stall finds the nodes whose commands have waited for longer than a failover takes.
+func stall(s *Survey) (problem, remedy string) {
+	const stallMin = 3 * time.Second
+	var ids []string
+	var longest time.Duration
+	for _, m := range s.responders() {
+		if waited := m.Health.Condition.CommitWait; waited >= stallMin {
+			ids, longest = append(ids, m.ID), max(longest, waited)
+		}
+	}
+	if p, _ := noQuorum(s); p != "" || ids == nil || s.status.GraceMS > 0 || s.status.AwaitsBackup {
+		return "", ""
+	}
+	return fmt.Sprintf("commands have waited at %s for %v without any commit, although %s leads",
+			strings.Join(ids, ", "), longest.Truncate(time.Second), s.status.Leader),
+		"check the voters' disks, and whether the network between the nodes passes large packets (MTU)"
 }
 
 func rival(s *Survey, m *Member) (problem, remedy string) {

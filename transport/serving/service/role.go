@@ -10,8 +10,8 @@ const (
 	RoleLeader Role = "leader"
 	// RoleFollower forwards requests to the leader.
 	RoleFollower Role = "follower"
-	// RoleDraining still serves, but its clients should move: it is stopping, or its disk has
-	// stalled.
+	// RoleDraining still serves, but its clients should move: it is stopping, or its disk or
+	// its stream to the leader has stalled.
 	RoleDraining Role = "draining"
 	// RoleLeaderless cannot serve now.
 	RoleLeaderless Role = "leaderless"

@@ -170,6 +170,15 @@ func (p *Prober) RecordMove(why placement.Reason) {
 	}
 }
 
+// RecordStall is RecordMove for a leader that makes way after a stall.
+func (p *Prober) RecordStall(lasted time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.move = p.move.After(p.Now()-p.movedAt).NextStall(p.Self.ID, lasted)
+	p.movedAt = p.Now()
+	p.respiteEnd = p.movedAt + placement.Respite
+}
+
 // record stores a message. Only its clock counts if this node does not know the sender as a voter.
 func (p *Prober) record(from member.Ref, m message, link *placement.Link) {
 	//fault:clock-reading-not-renewed skip

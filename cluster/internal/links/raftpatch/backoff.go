@@ -34,6 +34,12 @@ type followerState struct {
 
 	stored, storedTerm uint64 // the last entry that the member has acknowledged, and in which term
 
+	budgetCut int    // how far its budget is below budgetMax
+	steps     uint64 // counts its progress; see stall.go
+	missing   uint64 // the bytes that it last lacked of the snapshot that is being sent; 0 if unknown
+	full      bool   // it has rejected the latest entries because its disk is full
+
+	contact         time.Time // when it last responded to a heartbeat
 	heartbeatDue    time.Time // see paceHeartbeat
 	heartbeatMissed bool      // the latest heartbeat is late or has failed
 }

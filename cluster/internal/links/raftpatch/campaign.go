@@ -23,6 +23,7 @@ var (
 	// The node would give up the leadership again, possibly to another node that does the same.
 	errDiskLow = errors.New("this node's disk is nearly full: another node should lead")
 
+	errMadeWay      = errors.New("this node does not campaign: it could not replicate, and has made way")
 	errBusy         = errors.New("this node is waiting for its disk: another node should lead")
 	errRoundChanged = errors.New("this node's log has changed since its pre-vote")
 )
@@ -38,6 +39,10 @@ func (t *Transport) checkEligible() error {
 	}
 	if t.layer.Misplaced() {
 		return errMisplaced
+	}
+	//fault:stalled-leader-returns false
+	if t.layer.holdsBack() {
+		return errMadeWay
 	}
 	return nil
 }

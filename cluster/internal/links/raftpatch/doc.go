@@ -68,7 +68,7 @@
 //     (writing.go). Without this, no leader lasts that needs this follower. Assumes that such a
 //     response counts only as contact: it has no entries, and [Transport.Confirm] requires success.
 //     TestHeartbeatsWhileASnapshotIsInstalled, TestHeartbeatsWhileEntriesAreWritten.
-//   - A snapshot's transfer must make progress, but has no overall deadline (transport.go,
+//   - A snapshot's transfer must make progress, but has no overall deadline (streams.go,
 //     install.go). Without this, a slow node can be sent a snapshot forever. Assumes the responses
 //     above. TestSnapshotThatTakesLongerThanTheTimeout, TestSnapshotOfALeaderThatVanishes.
 //   - The election timeout grows while a voter that has just responded persists its vote
@@ -78,6 +78,12 @@
 //   - A leader whose disk stalls falls silent (leading.go). Without this, a stall that also blocks
 //     a transfer stops the cluster for six seconds, until the node exits. Assumes that the
 //     followers form a quorum; if not, it resumes. TestLeaderIsSilentWhileItsDiskStalls.
+//   - A leader whose entries reach no quorum falls silent too, and does not campaign at once
+//     (stall.go). Without this, a link that passes only heartbeats stops the cluster for good.
+//     Assumes that its caller backs off, as in cluster/stall.go. TestStalledLeaderMakesWay.
+//   - A request that has timed out is followed by a smaller one (budget.go). Without this, a member
+//     on a thin link never catches up. Assumes that Raft continues after a request's last entry.
+//     TestMemberOnAThinLink.
 //   - A request to campaign is sent once, in the transfer's term (transfer.go). Without this,
 //     [Transport.Abdicate] would make a successor that has won campaign again. Assumes one transfer
 //     at a time, which package membership enforces. TestAbdicate.

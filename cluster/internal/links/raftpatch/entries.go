@@ -77,8 +77,10 @@ const diskFullRetryMax = 30 * time.Second
 func (t *Transport) appendEntries(
 	id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
 ) error {
-	if t.layer.follower(id).matched == q.PrevLogEntry || t.endsWithNoop(q) {
-		t.fill(q)
+	if c := t.layer.follower(id); c.matched == q.PrevLogEntry || t.endsWithNoop(q) {
+		t.fill(id, q)
+	} else {
+		trim(q, c.budget())
 	}
 	send := func(q *raft.AppendEntriesRequest) error {
 		*a = raft.AppendEntriesResponse{}
@@ -86,11 +88,8 @@ func (t *Transport) appendEntries(
 	}
 	for began := time.Now(); ; {
 		err := send(q)
-		if err == nil && a.Success {
-			t.layer.update(id, func(c *followerState) { c.matched = q.PrevLogEntry + uint64(len(q.Entries)) })
-			t.recordStored(id, q)
-		} else if err == nil && a.LastLog < q.PrevLogEntry { // Raft continues after that entry
-			t.layer.update(id, func(c *followerState) { c.matched = a.LastLog })
+		if err == nil {
+			t.layer.update(id, func(c *followerState) { c.recordResponse(q, a) })
 		}
 		if err != nil || !notStored(q, a) || time.Since(began) > diskFullRetryMax {
 			return err
@@ -109,5 +108,19 @@ func (t *Transport) appendEntries(
 		if _, member := t.layer.Locate(id); !member || c.isHurried(t.layer.LastIndex()) {
 			return errNotStored
 		}
+	}
+}
+
+// recordResponse records a member's response to a request that is not a heartbeat.
+func (c *followerState) recordResponse(q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) {
+	if a.Success {
+		c.matched = q.PrevLogEntry + uint64(len(q.Entries))
+		c.recordStored(q)
+		return
+	}
+	c.steps++ // Raft searches for the last entry that matches
+	c.full = notStored(q, a)
+	if a.LastLog < q.PrevLogEntry { // Raft continues after that entry
+		c.matched = a.LastLog
 	}
 }

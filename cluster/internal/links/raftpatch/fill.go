@@ -15,12 +15,10 @@ import (
 // meantime.
 //
 // So a message to a member whose log probably matches is filled with as many further entries as
-// fit. Raft continues after the request's last entry, regardless of which side added it.
+// fit its budget (budget.go). Raft continues after the request's last entry, regardless of which
+// side added it.
 
 const (
-	// fillBytes limits the size of a filled message, because a follower responds to the next
-	// heartbeat only after writing all of it.
-	fillBytes = 1 << 20
 	// fillEntries limits the number of entries, because the follower's main loop blocks if its
 	// state machine is 2,048 entries behind.
 	fillEntries = 1024
@@ -29,34 +27,32 @@ const (
 	takeoverWait = 20 * time.Millisecond
 )
 
-// fill extends a request with the entries that follow it. It stops before a membership change,
-// which might have to be withheld; see withholds.
+// fill trims a request to a member's budget, or extends it with the entries that follow it. It
+// stops before a membership change, which might have to be withheld; see withholds.
 //
 // A leader starts its term with two entries: Raft's no-op and, shortly afterwards, its takeover,
 // before which it serves no clients. The no-op waits for the takeover, so that the two cost a
 // follower one fsync.
-func (t *Transport) fill(q *raft.AppendEntriesRequest) {
-	t.fillUpTo(t.layer.LastIndex(), q)
+func (t *Transport) fill(to raft.ServerID, q *raft.AppendEntriesRequest) {
+	budget := t.layer.follower(to).budget()
+	t.fillUpTo(budget, q)
 	for began := time.Now(); t.endsWithNoop(q) && time.Since(began) < takeoverWait; {
 		if !wait.For(t.layer.ctx, nil, takeoverWait/20) || !t.layer.Leads(q.Term) {
 			return
 		}
-		t.fillUpTo(t.layer.LastIndex(), q)
+		t.fillUpTo(budget, q)
 	}
 }
 
-func (t *Transport) fillUpTo(last uint64, q *raft.AppendEntriesRequest) {
-	size := 0
-	for _, e := range q.Entries {
-		size += len(e.Data)
-	}
-	for next := q.PrevLogEntry + uint64(len(q.Entries)) + 1; next <= last && size < fillBytes &&
+func (t *Transport) fillUpTo(budget int, q *raft.AppendEntriesRequest) {
+	last, size := t.layer.LastIndex(), trim(q, budget)
+	for next := q.PrevLogEntry + uint64(len(q.Entries)) + 1; next <= last && size < budget &&
 		len(q.Entries) < fillEntries; next++ {
 		e := new(raft.Log)
 		if t.layer.Storage.Entry(next, e) != nil || e.Type == raft.LogConfiguration {
 			return
 		}
-		q.Entries, size = append(q.Entries, e), size+len(e.Data)
+		q.Entries, size = append(q.Entries, e), size+len(e.Data)+entryOverhead
 	}
 }
 

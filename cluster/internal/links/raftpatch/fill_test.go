@@ -17,7 +17,7 @@ func TestMessagesAreFilled(t *testing.T) {
 	log := entriesFrom(1, 5000)
 	log[2999].Type = raft.LogConfiguration
 	for _, e := range log[4000:] {
-		e.Data = make([]byte, fillBytes/4)
+		e.Data = make([]byte, budgetMax/4)
 	}
 	a.layer.LastIndex = func() uint64 { return uint64(len(log)) }
 	diskOf(a).entry = func(index uint64, e *raft.Log) error { *e = *log[index-1]; return nil }
@@ -28,8 +28,8 @@ func TestMessagesAreFilled(t *testing.T) {
 		{2916, 16, 2999 - 2916}, // membership changes are not added
 		{2999, 16, 1001 + 4},    // but Raft can send them; 1 MiB is reached
 		{4004, 3, 4},
-		{4008, 16, 16}, // nor is anything removed
-		{4024, 0, 4},   // as after a heartbeat with a commit index
+		{4008, 16, 4}, // and Raft's own entries count too
+		{4012, 0, 4},  // as after a heartbeat with a commit index
 	} {
 		q := raft.AppendEntriesRequest{Term: 3, PrevLogEntry: c.before, PrevLogTerm: 1, LeaderCommitIndex: 5000}
 		if c.own > 0 {
@@ -51,7 +51,7 @@ func TestMessagesAreFilled(t *testing.T) {
 	// nearly caught up.
 	_, err := a.AppendEntriesPipeline(testAddress("b").Server(), b.LocalAddr())
 	if err != nil {
-		t.Errorf("%d entries are missing: %v", 5000-4028, err)
+		t.Errorf("%d entries are missing: %v", 5000-4016, err)
 	}
 	a.layer.update(testAddress("b").Server(), func(c *followerState) { c.matched = 3000 })
 	if _, err := a.AppendEntriesPipeline(testAddress("b").Server(), b.LocalAddr()); !errors.Is(err,

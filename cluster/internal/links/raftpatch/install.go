@@ -2,6 +2,7 @@ package raftpatch
 
 import (
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -23,7 +24,8 @@ import (
 //
 // The response also tells the leader's transport that the installation is still in progress, so it
 // keeps waiting. Raft's own deadline depends only on the snapshot's size, so if restoring took
-// longer, Raft would resend the same snapshot indefinitely.
+// longer, Raft would resend the same snapshot indefinitely. The field LastLog, which Raft ignores
+// in such a response, has the number of bytes that have yet to arrive (see stall.go).
 
 // dispatch forwards peers' requests to Raft's main loop in arrival order.
 func (t *Transport) dispatch() {
@@ -80,7 +82,9 @@ func (t *Transport) dispatch() {
 // has since acknowledged, and those would no longer be on a quorum.
 func (t *Transport) install(snapshot *raft.InstallSnapshotRequest, rpc raft.RPC) (waiting []raft.RPC) {
 	reply, installed := rpc.RespChan, make(chan raft.RPCResponse, 1)
-	rpc.Reader = timeoutReader{rpc.Reader, t.layer, raft.ServerID(snapshot.ID)}
+	data := &snapshotReader{Reader: rpc.Reader, layer: t.layer, leader: raft.ServerID(snapshot.ID)}
+	data.missing.Store(snapshot.Size)
+	rpc.Reader = data
 	if !t.awaitWritten() {
 		return nil
 	}
@@ -95,7 +99,7 @@ func (t *Transport) install(snapshot *raft.InstallSnapshotRequest, rpc raft.RPC)
 	if !t.forward(rpc) {
 		return nil
 	}
-	return t.respondToHeartbeats(snapshot, installed, reply)
+	return t.respondToHeartbeats(termLeader{snapshot.Term, snapshot.ID}, data, installed, reply)
 }
 
 // awaitWritten waits until Raft has written the entries that it has accepted, since the snapshot
@@ -112,14 +116,13 @@ func (t *Transport) awaitWritten() bool {
 // respondToHeartbeats responds to the leader's heartbeats until its snapshot is installed. It
 // returns the other requests that arrived in the meantime.
 func (t *Transport) respondToHeartbeats(
-	snapshot *raft.InstallSnapshotRequest, installed <-chan raft.RPCResponse, reply chan<- raft.RPCResponse,
+	leader termLeader, data *snapshotReader, installed <-chan raft.RPCResponse, reply chan<- raft.RPCResponse,
 ) (waiting []raft.RPC) {
-	leader := termLeader{snapshot.Term, snapshot.ID}
 	waiting, t.deferred = t.deferred, nil
 	for {
 		select {
 		case rpc := <-t.incoming:
-			if !leader.respondToHeartbeat(rpc) {
+			if !leader.respondToHeartbeat(rpc, uint64(data.missing.Load())) {
 				waiting = append(waiting, rpc)
 			}
 		case response := <-installed:
@@ -140,6 +143,7 @@ func (t *Transport) InstallSnapshot(
 	id raft.ServerID, at raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse,
 	data io.Reader,
 ) error {
+	t.layer.update(id, func(c *followerState) { c.missing = 0 }) // an earlier attempt's bytes are lost
 	err := t.replicate(id, q.Term, func() error { return t.sender.InstallSnapshot(id, at, q, a, data) })
 	if err == nil && a.Success {
 		t.layer.update(id, func(c *followerState) { c.matched = q.LastLogIndex })
@@ -177,28 +181,31 @@ func (t *Transport) heartbeat(
 		return err
 	}
 	t.layer.update(id, func(c *followerState) {
-		c.heartbeatMissed = false
+		c.contact, c.heartbeatMissed = time.Now(), false
 		c.release()
 		if !a.Success && a.Term == q.Term {
-			c.installing = time.Now()
+			c.recordBusy(a.LastLog)
 		}
 	})
 	return nil
 }
 
-// A timeoutReader reads a leader's snapshot. Like each write at the other end, each read must make
+// A snapshotReader reads a leader's snapshot. Like each write at the other end, each read must make
 // progress within the timeout, or the leader's streams are closed: while this node waits for a
 // leader that has vanished, it cannot vote for another.
-type timeoutReader struct {
+type snapshotReader struct {
 	io.Reader
-	layer  *streamLayer
-	leader raft.ServerID
+	layer   *streamLayer
+	leader  raft.ServerID
+	missing atomic.Int64 // bytes
 }
 
-func (r timeoutReader) Read(b []byte) (int, error) {
+func (r *snapshotReader) Read(b []byte) (int, error) {
 	late := time.AfterFunc(r.layer.Timeout, func() {
 		r.layer.Streams.closeIf(func(s *raftStream) bool { return s.peer == r.leader })
 	})
 	defer late.Stop()
-	return r.Reader.Read(b)
+	n, err := r.Reader.Read(b)
+	r.missing.Add(int64(-n))
+	return n, err
 }

@@ -54,14 +54,14 @@ const (
 	silenceTimeouts = 3
 )
 
-// silent reports whether this node's disk is stalled or was stalled recently.
+// silent reports whether this node's disk is stalled or was stalled recently, or whether it has
+// just made way (stall.go).
 func (l *streamLayer) silent() bool {
 	if l.Storage.Stalled() {
 		l.stalled.Store(int64(time.Since(l.start)))
 		return true
 	}
-	last := l.stalled.Load()
-	return last > 0 && time.Since(l.start)-time.Duration(last) < silenceTimeouts*l.HeartbeatTimeout
+	return l.isRecent(l.stalled.Load(), silenceTimeouts)
 }
 
 // A leaderSender sends all of a leader's messages, but only while this node leads in the message's
@@ -128,7 +128,7 @@ func (s leaderSender) InstallSnapshot(
 	id raft.ServerID, at raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse,
 	data io.Reader,
 ) error {
-	if err := s.check(q.Term); err != nil {
+	if err := s.checkHealthy(q.Term); err != nil {
 		return err
 	}
 	return s.NetworkTransport.InstallSnapshot(id, at, q, a, checkedReader{data, s, q.Term})

@@ -63,7 +63,7 @@ func (p *pipeline) AppendEntries(
 		case <-p.closed:
 			return nil, raft.ErrPipelineShutdown
 		}
-		p.t.fill(q)
+		p.t.fill(p.to, q)
 	}
 	p.t.boundSent(q)
 	if p.t.withholds(p.to, q) {
@@ -86,7 +86,7 @@ func (p *pipeline) relay() {
 		case f := <-p.AppendPipeline.Consumer():
 			last := !f.Response().Success // Success is also false after an error
 			if !last && len(f.Request().Entries) > 0 {
-				p.t.recordStored(p.to, f.Request())
+				p.t.layer.update(p.to, func(c *followerState) { c.recordStored(f.Request()) })
 				<-p.writes
 			}
 			select {

@@ -1,9 +1,15 @@
 package raftpatch
 
 import (
+	"errors"
 	"maps"
+	"net"
+	"os"
 	"slices"
 	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -49,4 +55,67 @@ func (all *Streams) remove(s *raftStream) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	delete(all.open, s)
+}
+
+// A raftStream is one Raft connection. Raft sets a single deadline for a whole snapshot, which is
+// too long if the peer has vanished and too short if it is slow. Here each write must make progress
+// in time, and a read waits as long as the peer is receiving, installing or writing what it was
+// sent.
+type raftStream struct {
+	net.Conn
+	peer    raft.ServerID
+	boot    api.Nonce // the peer's boot ID
+	layer   *streamLayer
+	backlog backlog
+}
+
+func (s *raftStream) Write(b []byte) (written int, err error) {
+	timeout := s.timeFor(s.backlog.add(len(b), time.Now()))
+	for {
+		if err := s.Conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
+			return written, err
+		}
+		n, err := s.Conn.Write(b[written:])
+		written += n
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			return written, err
+		}
+		if n == 0 {
+			s.timedOut()
+			return written, err
+		}
+	}
+}
+
+func (s *raftStream) Read(b []byte) (int, error) {
+	for {
+		n, err := s.Conn.Read(b)
+		if err == nil {
+			s.responded()
+			return n, nil
+		}
+		late := errors.Is(err, os.ErrDeadlineExceeded)
+		if !late || !s.peerIsWorking() {
+			if late {
+				s.timedOut()
+			}
+			s.layer.Lost(s.peer)
+			return n, err
+		}
+		if err := s.Conn.SetReadDeadline(time.Now().Add(s.layer.Timeout)); err != nil {
+			return 0, err
+		}
+	}
+}
+
+// peerIsWorking reports whether a response that is late can still be expected.
+func (s *raftStream) peerIsWorking() bool {
+	return time.Since(s.layer.follower(s.peer).installing) < s.layer.Timeout || s.layer.elections.awaits(s.peer) ||
+		s.mightBeReceiving()
+}
+
+// Close closes and unregisters the stream.
+func (s *raftStream) Close() error {
+	s.layer.Streams.remove(s)
+	return s.Conn.Close()
 }

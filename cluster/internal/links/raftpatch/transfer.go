@@ -45,16 +45,15 @@ func (t *Transport) Abdicate(id raft.ServerID, at raft.ServerAddress) {
 }
 
 // recordStored records that a member has acknowledged a request, so the entries are on its disk.
-func (t *Transport) recordStored(id raft.ServerID, q *raft.AppendEntriesRequest) {
+func (c *followerState) recordStored(q *raft.AppendEntriesRequest) {
 	if len(q.Entries) == 0 {
-		return // the common case
+		return
 	}
-	last := q.Entries[len(q.Entries)-1].Index
-	t.layer.update(id, func(c *followerState) {
-		if q.Term > c.storedTerm || q.Term == c.storedTerm && last > c.stored {
-			c.storedTerm, c.stored = q.Term, last
-		}
-	})
+	c.steps++
+	c.full = false
+	if last := q.Entries[len(q.Entries)-1].Index; q.Term > c.storedTerm || q.Term == c.storedTerm && last > c.stored {
+		c.storedTerm, c.stored = q.Term, last
+	}
 }
 
 // Stored returns the last entry that a member has acknowledged to this node in the current term, or

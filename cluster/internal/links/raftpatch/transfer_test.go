@@ -62,7 +62,8 @@ func TestStored(t *testing.T) {
 	a := newTransports(t, "a")[0]
 	a.layer.Leader = func() (uint64, raft.ServerID, raft.ServerAddress) { return 4, "", "" }
 	for _, c := range []struct{ term, last, want uint64 }{{3, 9, 0}, {4, 7, 7}, {4, 6, 7}, {3, 9, 7}, {4, 8, 8}} {
-		a.recordStored("b", &raft.AppendEntriesRequest{Term: c.term, Entries: entriesFrom(c.last, c.last)})
+		q := &raft.AppendEntriesRequest{Term: c.term, Entries: entriesFrom(c.last, c.last)}
+		a.layer.update("b", func(member *followerState) { member.recordStored(q) })
 		if got := a.Stored("b"); got != c.want {
 			t.Errorf("after entry %d in term %d: got %d; want %d", c.last, c.term, got, c.want)
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -190,7 +189,8 @@ type streamLayer struct {
 	elections *elections
 
 	start   time.Time
-	stalled atomic.Int64 // when the disk last stalled, in nanoseconds since start
+	stalled atomic.Int64 // when the disk or replication last stalled, in nanoseconds since start
+	madeWay atomic.Int64 // when MakeWay was last called, likewise
 
 	mu        sync.Mutex // guards the fields below
 	followers map[raft.ServerID]followerState
@@ -297,49 +297,3 @@ type advertisedAddr raft.ServerAddress
 
 func (advertisedAddr) Network() string  { return "tcp" }
 func (a advertisedAddr) String() string { return string(a) }
-
-// A raftStream is one Raft connection. Raft sets a single deadline for a whole snapshot, which is
-// too long if the peer has vanished and too short if it is slow. Here each write must make progress
-// within the timeout, and a read waits as long as the peer is installing a snapshot or writing what
-// it was sent.
-type raftStream struct {
-	net.Conn
-	peer  raft.ServerID
-	boot  api.Nonce // the peer's boot ID
-	layer *streamLayer
-}
-
-func (s *raftStream) Write(b []byte) (written int, err error) {
-	for {
-		if err := s.Conn.SetWriteDeadline(time.Now().Add(s.layer.Timeout)); err != nil {
-			return written, err
-		}
-		n, err := s.Conn.Write(b[written:])
-		written += n
-		if n == 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
-			return written, err
-		}
-	}
-}
-
-func (s *raftStream) Read(b []byte) (int, error) {
-	for {
-		n, err := s.Conn.Read(b)
-		if !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(s.layer.follower(s.peer).installing) >= s.layer.Timeout &&
-			!s.layer.elections.awaits(s.peer) {
-			if err != nil {
-				s.layer.Lost(s.peer)
-			}
-			return n, err
-		}
-		if err := s.Conn.SetReadDeadline(time.Now().Add(s.layer.Timeout)); err != nil {
-			return 0, err
-		}
-	}
-}
-
-// Close closes and unregisters the stream.
-func (s *raftStream) Close() error {
-	s.layer.Streams.remove(s)
-	return s.Conn.Close()
-}

@@ -17,6 +17,8 @@ type Move struct {
 	Age    time.Duration `json:"age_ns"` // at most Memory
 	// Strikes is how many recent moves did not last. Each doubles the backoff.
 	Strikes int `json:"strikes,omitempty"`
+	// Stalls is how many leaders in a row have made way, if the reason is Stalled.
+	Stalls int `json:"stalls,omitempty"`
 }
 
 // A Reason says why leadership moved, or that it did not.
@@ -29,6 +31,7 @@ const (
 	UndoneUrgently Reason = "undone urgently" // the same, by urgentGain
 	Preferred      Reason = "preferred"       // the successor has a higher priority
 	Requested      Reason = "requested"       // by an operator, or because the leader stops
+	Stalled        Reason = "stalled"         // the leader made way, because its entries reached no quorum
 	Failed         Reason = "failed"          // the successor did not take over
 )
 
@@ -50,6 +53,12 @@ const (
 	// strikesMax takes both to backoffMax.
 	strikesMax = 13
 
+	// stallTrial is how long a leader must work for its predecessor's stall to count as cured. It
+	// covers an election, and the clients' resending of the command that was stuck.
+	stallTrial = 15 * time.Second
+	// stallsMax takes a leader's patience from seconds to several minutes.
+	stallsMax = 8
+
 	// Memory is how long the strikes last without another move.
 	Memory = 2 * backoffMax
 
@@ -60,7 +69,8 @@ const (
 // Valid reports whether a move from the network is within its bounds.
 func (m Move) Valid() bool {
 	return (m.From == "" || member.ValidID(m.From) == nil) && len(m.Reason) <= reasonSizeMax &&
-		m.Age >= 0 && m.Age <= Memory && m.Strikes >= 0 && m.Strikes <= strikesMax
+		m.Age >= 0 && m.Age <= Memory && m.Strikes >= 0 && m.Strikes <= strikesMax &&
+		m.Stalls >= 0 && m.Stalls <= stallsMax
 }
 
 // Supersedes reports whether m is later than other. All voters order two moves alike.
@@ -86,6 +96,26 @@ func (m Move) Next(why Reason, from string) Move {
 	}
 	return next
 }
+
+// StallsBefore returns how many leaders in a row had made way, to no avail, before a stall that
+// has lasted this long. Each doubles the leader's patience: the cluster might be slow everywhere.
+func (m Move) StallsBefore(lasted time.Duration) int {
+	//fault:stalls-elect-in-circles true
+	if m.Age-lasted >= stallTrial {
+		return 0
+	}
+	return m.Stalls
+}
+
+// NextStall is Next for a leader that makes way after a stall.
+func (m Move) NextStall(from string, lasted time.Duration) Move {
+	next := m.Next(Stalled, from)
+	next.Stalls = min(m.StallsBefore(lasted)+1, stallsMax)
+	return next
+}
+
+// bars reports whether a voter has recently made way. Its reports do not show that fault.
+func (m Move) bars(id string) bool { return m.Reason == Stalled && m.From == id && m.Age < Respite }
 
 // onTrial reports whether the need for another move would show that m did not help.
 func (m Move) onTrial() bool { return m.Reason == Faster && m.Age < trial }

@@ -25,7 +25,7 @@ type LatencyReport struct {
 	Uptime   time.Duration `json:"uptime_ns"`
 	// Unfit means that the voter is stopping, leaving, misplaced or short of disk space.
 	Unfit bool `json:"unfit,omitempty"`
-	// Resting means that it was asked to give up its leadership less than Respite ago.
+	// Resting means that it gave up its leadership less than Respite ago, on request or in a stall.
 	Resting bool `json:"resting,omitempty"`
 	// Write is its log write latency, including fsync, or 0 if it has not written recently.
 	Write time.Duration `json:"write_ns,omitempty"`

@@ -48,6 +48,13 @@ func (f *Server) notePing(who member.Ref, applied api.Index) {
 	f.contacts[who] = c
 }
 
+// LastContact returns when a node last sent a frame, or 0.
+func (f *Server) LastContact(who member.Ref) time.Duration {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.contacts[who].at
+}
+
 // Applied returns each live node's applied index, by ID.
 func (f *Server) Applied() map[string]api.Index {
 	all := make(map[string]api.Index)

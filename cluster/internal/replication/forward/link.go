@@ -37,6 +37,7 @@ type Link struct {
 	stream  atomic.Pointer[Stream]   // to the leader, or nil
 	refused atomic.Bool              // the leader has refused commands on this stream
 	alive   atomic.Pointer[[]string] // from the leader's last pong
+	heardAt atomic.Int64             // when this leader last sent a frame, on any stream; 0 if it has not
 
 	read readRequest
 
@@ -81,6 +82,7 @@ func (l *Link) Run(ctx context.Context, to Destination) {
 		l.Pending.SetRoute(nil)
 		return
 	}
+	defer l.heardAt.Store(0)
 	for failures := 0; to.ID != "" && ctx.Err() == nil; {
 		if l.streamTo(ctx, to) {
 			failures = 0
@@ -125,6 +127,13 @@ func (l *Link) streamTo(ctx context.Context, at Destination) bool {
 // Connected reports whether there is a stream to the leader.
 func (l *Link) Connected() bool { return l.stream.Load() != nil }
 
+// Unanswered reports whether the leader has responded before, but not to the recent pings. They
+// queue behind commands, so none of those reaches it either.
+func (l *Link) Unanswered() bool {
+	at := time.Duration(l.heardAt.Load())
+	return at > 0 && l.Now()-at > l.HeartbeatTimeout+pingMax
+}
+
 // Alive returns the IDs of the nodes that the leader considers alive, or nil if there is no leader.
 func (l *Link) Alive() []string {
 	if alive := l.alive.Load(); alive != nil {
@@ -140,6 +149,7 @@ func (l *Link) ping(s *Stream) {
 
 // handleFrame handles a frame from the leader.
 func (l *Link) handleFrame(kind transport.FrameType, body []byte) error {
+	l.heardAt.Store(int64(l.Now()))
 	switch kind {
 	case frameOutcomes:
 		if l.Machine.Mismatch() != nil {

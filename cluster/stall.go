@@ -1,0 +1,63 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
+	"github.com/lockd-io/lockd/internal/wait"
+)
+
+// Replication has stalled if it makes no progress for stallCommits times the recent commit time,
+// and at least for stallTimeouts heartbeat timeouts and stallMin. With the election that follows,
+// that fits twice into what a lease at the default TTL can spare.
+const (
+	stallCommits  = 4
+	stallTimeouts = 2
+	stallMin      = time.Second
+)
+
+// watchReplication is the leader.Dependent that makes way for another leader if this one's entries
+// reach no quorum. Package raftpatch has the rule.
+func (n *Node) watchReplication(ctx context.Context, current *leader.Leader) {
+	if current.Proposer == nil {
+		return
+	}
+	began := n.now()
+	watch := n.raftTransport.WatchStalls(func(id raft.ServerID) time.Duration {
+		return max(0, n.server.LastContact(member.ParseRef(string(id)))-began)
+	})
+	for wait.For(ctx, nil, wait.Tick(wait.Beat)) {
+		lasted, voters := watch.Observe(wait.Beat)
+		patience := max(stallCommits*n.commits.median(n.now()), stallTimeouts*n.cfg.HeartbeatTimeout, stallMin)
+		//fault:stalled-leader-stays true
+		if lasted < patience<<n.prober.LastMove().StallsBefore(lasted) {
+			continue
+		}
+		n.makeWay(lasted, voters)
+		wait.For(ctx, nil, 2*n.cfg.HeartbeatTimeout) // Raft steps down after one
+	}
+}
+
+func (n *Node) makeWay(lasted time.Duration, voters []raft.ServerID) {
+	var ids []string
+	for _, id := range voters {
+		ids = append(ids, member.ParseRef(string(id)).ID)
+	}
+	n.cfg.Logger.Warn("making way for another leader: heartbeats reach the voters, but entries or commands are stuck; "+
+		"check the network, starting with its MTU", "voters", ids, "for", lasted)
+	n.counters.stalls.Add(1)
+	n.prober.RecordStall(lasted)
+	n.raftTransport.MakeWay()
+}
+
+// cannotForward reports whether this follower hears the leader's heartbeats, while its commands do
+// not get through. Its clients are then better off at another node. If the leader is silent
+// altogether, they are not.
+func (n *Node) cannotForward() bool {
+	//fault:blocked-follower-keeps-clients false
+	return n.link.Unanswered() && n.raftTransport.Silence() < n.cfg.HeartbeatTimeout/2
+}
