@@ -54,10 +54,10 @@ func (n *Node) makeWay(lasted time.Duration, voters []raft.ServerID) {
 	n.raftTransport.MakeWay()
 }
 
-// cannotForward reports whether this follower hears the leader's heartbeats, while its commands do
-// not get through. Its clients are then better off at another node. If the leader is silent
-// altogether, they are not.
-func (n *Node) cannotForward() bool {
-	//fault:blocked-follower-keeps-clients false
-	return n.link.Unanswered() && n.raftTransport.Silence() < n.cfg.HeartbeatTimeout/2
+// stalled reports whether this node's clients are better off at another node: its disk has stalled,
+// it has just made way, or its commands do not reach a leader whose heartbeats it hears. If the
+// leader is silent altogether, no other follower can do more.
+func (n *Node) stalled() bool {
+	cannotForward := n.link.Unanswered() && n.raftTransport.Silence() < n.cfg.HeartbeatTimeout/2
+	return n.storage.Stalled() || n.raftTransport.HoldsBack() || cannotForward
 }

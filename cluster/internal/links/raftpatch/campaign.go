@@ -41,7 +41,7 @@ func (t *Transport) checkEligible() error {
 		return errMisplaced
 	}
 	//fault:stalled-leader-returns false
-	if t.layer.holdsBack() {
+	if t.HoldsBack() {
 		return errMadeWay
 	}
 	return nil

@@ -111,8 +111,10 @@ func (t *Transport) MakeWay() {
 	t.layer.stalled.Store(now)
 }
 
-// holdsBack reports whether this node has just made way.
-func (l *streamLayer) holdsBack() bool { return l.isRecent(l.madeWay.Load(), holdBackTimeouts) }
+// HoldsBack reports whether this node has just made way.
+func (t *Transport) HoldsBack() bool {
+	return t.layer.isRecent(t.layer.madeWay.Load(), holdBackTimeouts)
+}
 
 // isRecent reports whether a moment, in nanoseconds since the start or 0 for never, was within the
 // last heartbeat timeouts.

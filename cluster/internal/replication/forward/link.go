@@ -37,7 +37,7 @@ type Link struct {
 	stream  atomic.Pointer[Stream]   // to the leader, or nil
 	refused atomic.Bool              // the leader has refused commands on this stream
 	alive   atomic.Pointer[[]string] // from the leader's last pong
-	heardAt atomic.Int64             // when this leader last sent a frame, on any stream; 0 if it has not
+	heardAt atomic.Int64             // this leader's last frame, or the opening of the first stream to it; or 0
 
 	read readRequest
 
@@ -110,6 +110,7 @@ func (l *Link) streamTo(ctx context.Context, at Destination) bool {
 	}
 	s := newStream(conn, l.Now)
 	defer context.AfterFunc(ctx, s.close)()
+	l.heardAt.CompareAndSwap(0, int64(l.Now()))
 	l.refused.Store(false)
 	l.stream.Store(s)
 	l.Pending.SetRoute(s)
@@ -127,8 +128,8 @@ func (l *Link) streamTo(ctx context.Context, at Destination) bool {
 // Connected reports whether there is a stream to the leader.
 func (l *Link) Connected() bool { return l.stream.Load() != nil }
 
-// Unanswered reports whether the leader has responded before, but not to the recent pings. They
-// queue behind commands, so none of those reaches it either.
+// Unanswered reports whether the leader has accepted a stream, but not responded to the recent
+// pings. They queue behind commands, so none of those reaches it either.
 func (l *Link) Unanswered() bool {
 	at := time.Duration(l.heardAt.Load())
 	return at > 0 && l.Now()-at > l.HeartbeatTimeout+pingMax

@@ -564,7 +564,7 @@ type Hello struct {
 	Leader        string                 `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`                                    // a node ID; empty if no leader is known
 	LeaderAddress string                 `protobuf:"bytes,4,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"` // HOST:PORT; empty if unknown
 	Addresses     []string               `protobuf:"bytes,5,rep,name=addresses,proto3" json:"addresses,omitempty"`                              // of all nodes, HOST:PORT
-	Draining      bool                   `protobuf:"varint,6,opt,name=draining,proto3" json:"draining,omitempty"`                               // the node is shutting down, or its disk has stalled: use another node
+	Draining      bool                   `protobuf:"varint,6,opt,name=draining,proto3" json:"draining,omitempty"`                               // the node is shutting down, or has stalled: use another node
 	// The clusters that this one has replaced by restoring their backups, latest first. Their clients
 	// continue here with new sessions.
 	Predecessors  []string `protobuf:"bytes,7,rep,name=predecessors,proto3" json:"predecessors,omitempty"`
