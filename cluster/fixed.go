@@ -31,7 +31,7 @@ func (fixedMode) dispensable(member.Ref) bool { return false }
 func (m fixedMode) createParts() {
 	n := m.node
 	g := gossip.New(gossip.Options{
-		Address: n.address, Join: n.cfg.Join, Members: n.peers.MemberAddresses, Logger: n.cfg.Logger,
+		Address: n.address, Join: n.cfg.Join, Members: n.peers.MemberAddresses, Names: n.port.Names(), Logger: n.cfg.Logger,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return n.peers.Dial(ctx, transport.KindGossip, address)
 		},

@@ -74,6 +74,7 @@ func (m fleetMode) addresses() []string {
 
 func (m fleetMode) newPilot() *autopilot.Pilot {
 	n, piloted := m.node, pilotedNode{m.node}
+	_, _ = n.port.Names().Known(n.address) // so that ownAddresses need not wait after the first discovery
 	discover := n.cfg.discover
 	if n.cfg.isAlone() {
 		discover = func(context.Context) ([]string, error) { return []string{n.address}, nil }

@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/internal/abspath"
+	"github.com/lockd-io/lockd/transport"
 )
 
 const (
@@ -141,10 +142,15 @@ func newID() string {
 	return cmp.Or(host, "node") + "-" + strings.ToLower(rand.Text()[:5])
 }
 
-// discover lists the running nodes.
+// discover lists the running nodes. It uses no cache, because the autopilot needs to know the age
+// of each answer.
 func (c *Config) discover(ctx context.Context) ([]string, error) {
 	if c.Discover != nil {
 		return c.Discover(ctx)
 	}
-	return member.ResolveAll(ctx, net.DefaultResolver, c.Join)
+	network := cmp.Or[transport.Network](c.Wiring.Network, transport.TCP{})
+	if c.Wiring.Port != nil {
+		network = c.Wiring.Port.Network()
+	}
+	return member.ResolveAll(ctx, network.Lookup, c.Join)
 }

@@ -128,12 +128,14 @@ func interfaceAddresses() (own []netip.Addr, err error) {
 // evidence, because a load balancer might send the next one elsewhere.
 func (n pilotedNode) ownAddresses(ctx context.Context, addresses []string) map[string]autopilot.Ownership {
 	bound, _ := netip.ParseAddrPort(n.port.Addr().String())
-	interfaces, _ := interfaceAddresses() // without them, the advertised address is still its own
-	advertised := append(member.Resolve(ctx, n.address), n.address)
+	interfaces, _ := interfaceAddresses()                   // without them, the advertised address is still its own
+	advertised, _ := n.port.Names().Resolve(ctx, n.address) // a failed lookup proves nothing
+	advertised = append(advertised, n.address)
 	own := make(map[string]autopilot.Ownership)
 	var local []string
 	for _, address := range addresses {
-		for _, resolved := range member.Resolve(ctx, address) {
+		all, _ := n.port.Names().Resolve(ctx, address)
+		for _, resolved := range all {
 			if at, err := netip.ParseAddrPort(resolved); err == nil && listensAt(bound, interfaces, at) {
 				own[address] = autopilot.Local
 				// /etc/hosts can map the host's own name to a loopback address.

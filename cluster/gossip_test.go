@@ -152,7 +152,7 @@ func testShortJoinListIsReported(t *testing.T) {
 		h.openJoining(t, nil, "c", at[2], 3, at[0], at[2]): "no entry of its own for " + at[1] + ":",
 	} {
 		clustertest.Eventually(t, "three voters", func() bool { return len(n.members.Voters()) == 3 })
-		require.Regexp(t, want, n.driver.SeedProblem(t.Context(), n.members.Voters()), n.cfg.ID)
+		require.Regexp(t, want, n.driver.SeedProblem(n.members.Voters()), n.cfg.ID)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -50,13 +49,8 @@ func (n internalNode) MembersHealth(ctx context.Context) []admin.NodeHealth {
 	return all
 }
 
-// seedLookupTimeout keeps slow DNS from making a member look unresponsive.
-const seedLookupTimeout = 500 * time.Millisecond
-
 func (n *Node) ownHealth() *admin.NodeHealth {
-	lookup, cancel := context.WithTimeout(n.ctx, seedLookupTimeout)
-	defer cancel()
-	join := n.driver.SeedProblem(lookup, n.members.Voters())
+	join := n.driver.SeedProblem(n.members.Voters())
 	status, _ := n.internal().Status(n.ctx) // never fails
 	space := n.storage.Space()
 	links, _ := n.links()

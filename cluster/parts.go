@@ -127,7 +127,8 @@ func (n *Node) createLinks(writeTimeout time.Duration) {
 	streams := new(raftpatch.Streams)
 	n.peers = peers.New(peers.Options{
 		Identity: n.identity, Address: n.address, Key: n.cfg.ClusterKey, Credentials: n.port.Credentials(),
-		Network: n.port.Network(), Members: &n.table, MaxLevel: n.hooks.knows, Level: n.machine.Level,
+		Network: n.port.Network(), Names: n.port.Names(),
+		Members: &n.table, MaxLevel: n.hooks.knows, Level: n.machine.Level,
 		Moved: n.cfg.Moved, Unconfirmed: n.dir.unconfirmed, WallClock: n.hooks.wallClock,
 		CloseStreams: streams.Close, Sighted: n.sightings.Add, Fail: n.mode.refused, Logger: n.cfg.Logger,
 	})

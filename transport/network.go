@@ -3,6 +3,8 @@ package transport
 import (
 	"context"
 	"net"
+
+	"github.com/lockd-io/lockd/internal/dnscache"
 )
 
 // A Network carries a node's connections. It is [TCP], except in tests that run in virtual time.
@@ -10,6 +12,8 @@ import (
 type Network interface {
 	Listen(address string) (net.Listener, error)
 	Dial(ctx context.Context, address string) (net.Conn, error)
+	// Lookup returns a host's IP addresses.
+	Lookup(ctx context.Context, host string) ([]string, error)
 }
 
 // TCP is the host's network. Its connections detect a peer that has vanished.
@@ -25,6 +29,11 @@ func (TCP) Listen(address string) (net.Listener, error) {
 func (TCP) Dial(ctx context.Context, address string) (net.Conn, error) {
 	dialer := net.Dialer{KeepAliveConfig: keepAlive()}
 	return dialer.DialContext(ctx, "tcp", address)
+}
+
+// Lookup implements Network.
+func (TCP) Lookup(ctx context.Context, host string) ([]string, error) {
+	return dnscache.System(ctx, host)
 }
 
 func keepAlive() net.KeepAliveConfig {

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport/internal/clientcerts"
@@ -45,6 +46,7 @@ func (o *Options) network() Network { return cmp.Or[Network](o.Network, TCP{}) }
 type Port struct {
 	socket    net.Listener
 	options   Options
+	names     *dnscache.Cache
 	mu        sync.Mutex          // guards listeners; never held across I/O
 	listeners []*protocolListener // one per known protocol
 	pending   pendingConns
@@ -94,7 +96,7 @@ func NewPort(listener net.Listener, o Options) *Port {
 	p := &Port{
 		socket: listener, options: o, usage: usage.New().WithLimit(usage.Connections, o.clientsMax),
 		gate: gate.New(cmp.Or(o.slots, runtime.GOMAXPROCS(0))), turnstile: gate.NewTurnstile(runtime.GOMAXPROCS(0)),
-		panics: contain.New(o.Logger),
+		panics: contain.New(o.Logger), names: dnscache.New(o.network().Lookup),
 	}
 	p.open, p.stop = context.WithCancel(context.Background())
 	p.options.warnIfLimitLow()
@@ -156,6 +158,9 @@ func (p *Port) Credentials() *certs.Credentials { return p.options.Credentials }
 // Network returns Options.Network, or its default.
 func (p *Port) Network() Network { return p.options.network() }
 
+// Names returns the cache through which the port's node resolves names. Close closes it.
+func (p *Port) Names() *dnscache.Cache { return p.names }
+
 // Panics returns the panic handler for code that serves the port's connections.
 func (p *Port) Panics() *contain.Panics { return p.panics }
 
@@ -199,6 +204,7 @@ func (p *Port) Close() error {
 	var err error
 	p.closeOnce.Do(func() {
 		p.stop()
+		p.names.Close()
 		err = p.socket.Close()
 		for _, l := range p.known() {
 			_ = l.Close()

@@ -201,7 +201,8 @@ func (s *Server) openHost(c *Config) error {
 		},
 	}
 	if c.Node.Voters > 0 {
-		s.host.Relay = &host.Relay{Members: s.membersOfSpare, Dial: s.port.Network().Dial, Credentials: s.port.Credentials()}
+		dial := s.port.Names().Dialer(s.port.Network().Dial)
+		s.host.Relay = &host.Relay{Members: s.membersOfSpare, Dial: dial, Credentials: s.port.Credentials()}
 	}
 	return nil
 }

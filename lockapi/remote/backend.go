@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/logging/outage"
 	"github.com/lockd-io/lockd/internal/wait"
@@ -47,6 +47,7 @@ type Backend struct {
 	outages outage.Reporter
 
 	openSlots chan struct{}    // limits concurrent opens
+	dns       *dnscache.Cache  // nil if the caller's Dial resolves names
 	names     map[string]*name // by endpoint; the map never changes
 	resolved  chan struct{}    // capacity 1: a lookup has ended
 
@@ -104,12 +105,14 @@ func newBackend(known *addressBook, o Options) *Backend {
 	}
 	if b.options.Dial == nil {
 		if b.options.lookup == nil {
-			b.options.lookup = net.DefaultResolver.LookupHost
+			b.options.lookup = dnscache.System
 		}
 		b.options.Dial = dial.TCP
 	}
 	if b.options.lookup != nil {
 		b.names = namesOf(known.given)
+		b.dns = dnscache.New(b.options.lookup)
+		b.options.Dial = b.dns.Dialer(b.options.Dial)
 	}
 	b.async = async.Backend{Owner: b, Start: b.startAsync, Attach: b.attachAsync}
 	b.attachNonce.Hi = rand.Uint64()
@@ -130,7 +133,7 @@ func (b *Backend) Capabilities() capability.Set {
 }
 
 // Close implements backend.Backend. Pending calls return ErrClosed, along with ErrUnknown if their
-// command may have taken effect. Close waits for all of the backend's goroutines to exit.
+// command may have taken effect. Close waits for the backend's goroutines, but not for DNS.
 func (b *Backend) Close() error {
 	b.mu.Lock()
 	first := !b.closed
@@ -145,6 +148,7 @@ func (b *Backend) Close() error {
 	b.mu.Unlock()
 	out.Deliver()
 	b.cancel()
+	b.dns.Close()
 	b.work.Wait()
 	if first {
 		b.options.closeFiles()

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
@@ -236,7 +237,8 @@ func TestConflictEndsWithItsCause(t *testing.T) {
 	resolveTo := func(hosts ...string) func(*Backend) {
 		return func(b *Backend) {
 			b.names = namesOf(b.book.given)
-			b.options.lookup = func(context.Context, string) ([]string, error) { return hosts, nil }
+			b.ctx = t.Context()
+			b.dns = dnscache.New(func(context.Context, string) ([]string, error) { return hosts, nil })
 			b.lookUp("b:1")
 			b.work.Wait()
 		}

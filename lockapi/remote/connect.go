@@ -18,7 +18,7 @@ func (b *Backend) connect(ctx context.Context, address string) (net.Conn, error)
 	}
 	results := make(chan result)
 	try := func(ctx context.Context) {
-		conn, err := b.options.dialClear(ctx, b.route(ctx, address))
+		conn, err := b.options.dialClear(ctx, address)
 		if err != nil && ctx.Err() != nil {
 			return
 		}

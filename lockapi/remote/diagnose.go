@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -130,6 +131,8 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 		return notFound, "is that the right port? Clients use a node's --listen port; " + proxyAdvice
 	case some(is(syscall.ECONNREFUSED)):
 		return notFound, "is it running? Check the port too, which is usually 7600"
+	case some(is(dnscache.ErrPending)):
+		return notFound, "check this host's name servers"
 	case some(func(err error) bool { return errors.As(err, new(*net.DNSError)) }):
 		return notFound, "check the host name"
 	}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
@@ -91,8 +92,12 @@ func (b *Backend) unreachedError(cause error) error {
 		return e
 	}
 	e.newFleet = b.book.obstacleToJoining()
-	for i := range e.Endpoints {
-		e.Endpoints[i].Err = cmp.Or(e.Endpoints[i].Err, dial.ErrSilent) // a dial or a request is still pending
+	for i, p := range e.Endpoints {
+		unfinished := dial.ErrSilent // a dial or a request is still pending
+		if len(b.addressesOf(p.Endpoint)) == 0 {
+			unfinished = dnscache.ErrPending
+		}
+		e.Endpoints[i].Err = cmp.Or(p.Err, unfinished)
 	}
 	return e
 }

@@ -48,8 +48,6 @@ const (
 	moveAfterMin       = 10 * time.Second
 	moveAfterMax       = time.Minute
 	moveAfterResponses = 100
-	// lookupWait is how long a dial waits for a lookup if an earlier one has succeeded.
-	lookupWait = 100 * time.Millisecond
 	// checkInterval is the period of the link checks.
 	checkInterval = 250 * time.Millisecond
 	// silentChecks is how many checks (one second) may pass with nothing received while a response

@@ -1,10 +1,10 @@
 package remote
 
 import (
-	"context"
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
@@ -13,20 +13,18 @@ import (
 // A name is what the resolver has said about one of the endpoints passed to Open. The name server
 // often fails together with a node, and a client that needed it to fail over would lose its locks.
 type name struct {
-	host, port string
+	pending atomic.Bool // lookUp is waiting for the resolver
 
-	mu        sync.Mutex    // guards the fields below
-	hosts     []string      // the last answer
-	addresses []string      // see addressesOf
-	pending   chan struct{} // closed when the lookup in flight ends; nil without one
+	mu        sync.Mutex // guards addresses
+	addresses []string   // see addressesOf
 }
 
 // namesOf returns a name for each endpoint that is not an IP address.
 func namesOf(endpoints []string) map[string]*name {
 	names := make(map[string]*name)
 	for _, endpoint := range endpoints {
-		if host, port, _ := net.SplitHostPort(endpoint); net.ParseIP(host) == nil {
-			names[endpoint] = &name{host: host, port: port}
+		if host, _, _ := net.SplitHostPort(endpoint); net.ParseIP(host) == nil {
+			names[endpoint] = new(name)
 		}
 	}
 	return names
@@ -52,57 +50,21 @@ func (b *Backend) isResolving() bool {
 // lookUp resolves the endpoints again in the background, because nodes move.
 func (b *Backend) lookUp(endpoints ...string) {
 	for _, endpoint := range endpoints {
-		if n := b.names[endpoint]; n != nil && n.begin() {
+		if n := b.names[endpoint]; n != nil && n.pending.CompareAndSwap(false, true) {
 			b.work.Go(func() {
-				hosts, _ := b.options.lookup(b.ctx, n.host) // without any answer, the dial reports the error
-				b.book.setAddresses(endpoint, n.record(endpoint, hosts))
+				resolved, _ := b.dns.Refresh(b.ctx, endpoint) // without any answer, the dial reports the error
+				b.book.setAddresses(endpoint, n.record(dial.Addresses(endpoint, resolved)))
 				wait.Wake(b.resolved)
 			})
 		}
 	}
 }
 
-// route returns where to connect for an address. If that is a name with one known IP address, it
-// waits only briefly for a lookup in flight.
-func (b *Backend) route(ctx context.Context, address string) string {
-	n := b.names[address]
-	if n == nil {
-		return address
-	}
-	n.mu.Lock()
-	pending := n.pending
-	n.mu.Unlock()
-	if pending != nil {
-		wait.For(ctx, pending, lookupWait)
-	}
+// record ends a lookup, and returns its addresses.
+func (n *name) record(addresses []string) []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if len(n.hosts) != 1 {
-		return address
-	}
-	return net.JoinHostPort(n.hosts[0], n.port)
-}
-
-// begin notes the start of a lookup. It reports false if one is in flight.
-func (n *name) begin() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.pending != nil {
-		return false
-	}
-	n.pending = make(chan struct{})
-	return true
-}
-
-// record ends a lookup, and returns the addresses. Without hosts, the last answer remains.
-func (n *name) record(endpoint string, hosts []string) []string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if len(hosts) > 0 {
-		n.hosts = hosts
-	}
-	n.addresses = dial.Addresses(endpoint, n.hosts)
-	close(n.pending)
-	n.pending = nil
-	return n.addresses
+	n.addresses = addresses
+	n.pending.Store(false)
+	return addresses
 }

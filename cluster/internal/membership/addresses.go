@@ -102,7 +102,8 @@ func (m *Manager) otherAddresses(ctx context.Context) []string {
 	defer cancel()
 	all := slices.Concat(m.Peers.MemberAddresses(), m.Hints())
 	for _, address := range m.Join {
-		all = append(all, member.Resolve(ctx, address)...)
+		resolved, _ := m.Peers.Names.Resolve(ctx, address) // the next poll has a late answer
+		all = append(all, resolved...)
 	}
 	slices.Sort(all)
 	all = slices.Compact(all)

@@ -134,7 +134,7 @@ func (m *Manager) hasExited(ctx context.Context, who *leader.Leader) bool {
 	ctx, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout/probeDivisor)
 	defer cancel()
 	for pause := redialPauseMin; ctx.Err() == nil; pause *= 2 {
-		c, err := m.Peers.Network.Dial(ctx, who.Address)
+		c, err := m.Peers.Connect(ctx, who.Address)
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			return true
 		}

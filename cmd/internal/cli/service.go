@@ -251,16 +251,26 @@ func (s *Service) Read(ctx context.Context, f func(context.Context, backend.Back
 	if err := s.checkExists(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	return s.Use(ctx, f)
+	return s.useBriefly(ctx, f)
 }
 
 // CheckReachable checks that the service is reachable.
 func (s *Service) CheckReachable(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	return s.useBriefly(ctx, func(context.Context, backend.Backend) error { return nil })
+}
+
+// useBriefly is Use for at most readTimeout, not counting the wait for DNS.
+func (s *Service) useBriefly(ctx context.Context, f func(context.Context, backend.Backend) error) error {
+	deadline := time.Now().Add(readTimeout)
+	opening, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	return s.Use(ctx, func(context.Context, backend.Backend) error { return nil })
+	b, err := s.Open(opening)
+	if err != nil {
+		return err
+	}
+	ctx, cancel = context.WithDeadline(ctx, deadline.Add(awaitLookup(ctx, b)))
+	defer cancel()
+	return use(ctx, b, f)
 }
 
 // Use runs f with a backend once it is reachable. The error has an exit code.
@@ -269,11 +279,16 @@ func (s *Service) Use(ctx context.Context, f func(context.Context, backend.Backe
 	if err != nil {
 		return err
 	}
+	return use(ctx, b, f)
+}
+
+// use closes b.
+func use(ctx context.Context, b backend.Backend, f func(context.Context, backend.Backend) error) error {
 	defer b.Close()
 	if err := reach(ctx, b); err != nil {
 		return err
 	}
-	err = f(ctx, b)
+	err := f(ctx, b)
 	if d, ok := b.(backend.Diagnoser); ok && !errors.As(err, new(*exitError)) {
 		err = backend.Explain(d, err)
 	}

@@ -19,8 +19,6 @@ import (
 const (
 	// authTokenSizeMax is below the node's limit on request headers.
 	authTokenSizeMax = 4096
-	// resolvedMax limits the addresses tried for one host name.
-	resolvedMax = 32
 )
 
 var (
@@ -73,33 +71,14 @@ func ReadAuthToken(file string) (string, error) {
 	return string(authToken), nil
 }
 
-// Resolve returns an endpoint's addresses. Several nodes may share a name, and each must be dialed
-// in case another is down. If the name has only one address or does not resolve, or lookup is nil,
-// Resolve returns the endpoint itself and leaves any error to the dial.
-func Resolve(ctx context.Context, lookup func(context.Context, string) ([]string, error), endpoint string) []string {
-	host, _, err := net.SplitHostPort(endpoint)
-	if err != nil || net.ParseIP(host) != nil || lookup == nil {
+// Addresses returns where to dial an endpoint that has resolved to these IP:PORTs. Several nodes
+// may share a name, and each must be dialed in case another is down. With fewer than two, it
+// returns the endpoint itself, which users recognize, and leaves any error to the dial.
+func Addresses(endpoint string, resolved []string) []string {
+	if len(resolved) < 2 {
 		return []string{endpoint}
 	}
-	hosts, err := lookup(ctx, host)
-	if err != nil {
-		return []string{endpoint}
-	}
-	return Addresses(endpoint, hosts)
-}
-
-// Addresses is Resolve for an endpoint whose name has resolved to hosts.
-func Addresses(endpoint string, hosts []string) []string {
-	if len(hosts) < 2 {
-		return []string{endpoint}
-	}
-	_, port, _ := net.SplitHostPort(endpoint)
-	hosts = slices.Compact(slices.Sorted(slices.Values(hosts)))
-	var all []string
-	for _, host := range hosts[:min(len(hosts), resolvedMax)] {
-		all = append(all, net.JoinHostPort(host, port))
-	}
-	return all
+	return slices.Compact(slices.Sorted(slices.Values(resolved)))
 }
 
 // Cause returns the useful part of a connection error, without the address and operation. It

@@ -104,6 +104,11 @@ type Reply struct {
 // StatusOfAll asks all addresses of the endpoints at once, and waits for each to respond or to time
 // out. The replies are in the order of the endpoints, which can be in any cluster.
 func (c *Client) StatusOfAll(ctx context.Context, endpoints []string) (all []Reply) {
+	var lookups sync.WaitGroup
+	for _, endpoint := range endpoints {
+		lookups.Go(func() { c.AwaitLookup(ctx, endpoint) })
+	}
+	lookups.Wait()
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	for _, n := range c.poll(ctx, endpoints, responseTimeout) {
@@ -113,6 +118,7 @@ func (c *Client) StatusOfAll(ctx context.Context, endpoints []string) (all []Rep
 }
 
 func (c *Client) probe(ctx context.Context, to target) *node {
+	c.AwaitLookup(ctx, to.address)
 	ctx, cancel := context.WithTimeout(ctx, 2*responseTimeout) // a server can also stall within the body
 	defer cancel()
 	n := &node{target: to}
@@ -125,6 +131,7 @@ func (c *Client) choose(ctx context.Context) (*node, error) {
 	if n := c.chosen.Load(); n != nil {
 		return n, nil
 	}
+	c.AwaitLookup(ctx, c.endpoints...)
 	reaching, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	var unreached *remote.UnreachedError
@@ -158,7 +165,8 @@ func (c *Client) poll(ctx context.Context, endpoints []string, patience time.Dur
 	var probes sync.WaitGroup
 	for _, endpoint := range endpoints {
 		probes.Go(func() {
-			for _, address := range dial.Resolve(ctx, c.lookup, endpoint) {
+			resolved, _ := c.names.Resolve(ctx, endpoint) // the probe reports the error
+			for _, address := range dial.Addresses(endpoint, resolved) {
 				probes.Go(func() { results <- c.probe(ctx, target{endpoint, address}) })
 			}
 		})

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/dnscache"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
@@ -77,15 +79,41 @@ func TestEndpointsOnly(t *testing.T) {
 func TestFailoverBeforeSending(t *testing.T) {
 	scripted(t, func(t *testing.T, s *script, _ *Client) {
 		c := s.open(remote.Options{}, "nodes:1")
-		c.lookup = func(context.Context, string) ([]string, error) { return []string{"a", "b"}, nil }
+		ips := map[string]string{"a": "192.0.2.1", "b": "192.0.2.2"}
+		c.names = dnscache.New(func(context.Context, string) ([]string, error) { return []string{ips["a"], ips["b"]}, nil })
 		for _, id := range []string{"a", "b"} {
-			s.set(map[string]admin.Status{id + ":1": member("c1", id, id)})
+			s.set(map[string]admin.Status{ips[id] + ":1": member("c1", id, id)})
 			s.steps <- reply(200, "{}")
 			_, err := c.Finalize(t.Context(), false)
 			require.NoError(t, err)
 		}
-		assert.Equal(t, []string{"a:1 c1", "b:1 c1"}, s.served)
+		assert.Equal(t, []string{"192.0.2.1:1 c1", "192.0.2.2:1 c1"}, s.served)
 	})
+}
+
+// A lookup can take longer than all of the client's timeouts.
+func TestSlowLookups(t *testing.T) {
+	const took = 3 * responseTimeout
+	for name, call := range map[string]func(context.Context, *Client) error{
+		"Status":   func(ctx context.Context, c *Client) error { _, err := c.Status(ctx); return err },
+		"StatusAt": func(ctx context.Context, c *Client) error { _, err := c.StatusAt(ctx, "a:1"); return err },
+		"StatusOfAll": func(ctx context.Context, c *Client) error {
+			return c.StatusOfAll(ctx, []string{"192.0.2.1:1", "a:1"})[1].Err
+		},
+		"Fetch": func(ctx context.Context, c *Client) error {
+			_, _, err := Fetch[admin.Status](ctx, c, "/v1/status", "nodes")
+			return err
+		},
+	} {
+		scripted(t, func(t *testing.T, s *script, c *Client) {
+			s.set(map[string]admin.Status{"192.0.2.1:1": member("c1", "a", "a")})
+			c.names = dnscache.New(func(ctx context.Context, _ string) ([]string, error) {
+				wait.For(ctx, nil, took)
+				return []string{"192.0.2.1"}, ctx.Err()
+			})
+			assert.NoError(t, call(t.Context(), c), name)
+		})
+	}
 }
 
 // However long an action may take, the client soon gives up on nodes that do not respond.

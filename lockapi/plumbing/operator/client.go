@@ -23,6 +23,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -53,7 +54,7 @@ var ErrNotEndpoint = errors.New("it is not an endpoint: add it, or turn off --en
 type Client struct {
 	endpoints []string
 	options   remote.Options
-	lookup    func(ctx context.Context, host string) ([]string, error) // nil if options.Dial resolves names
+	names     *dnscache.Cache // nil if the caller's Dial resolves names
 
 	chosen atomic.Pointer[node] // the node for actions; nil before the first, and after a failure
 }
@@ -67,7 +68,8 @@ func Open(endpoints []string, o remote.Options) (*Client, error) {
 	}
 	c := &Client{endpoints: slices.Clone(endpoints), options: o}
 	if o.Dial == nil {
-		c.options.Dial, c.lookup = dial.TCP, net.DefaultResolver.LookupHost
+		c.names = dnscache.New(dnscache.System)
+		c.options.Dial = dial.TCP
 	}
 	if o.TLS.Given() {
 		var err error
@@ -78,8 +80,9 @@ func Open(endpoints []string, o remote.Options) (*Client, error) {
 	return c, nil
 }
 
-// Close stops watching the TLS files.
+// Close stops watching the TLS files, and cancels lookups.
 func (c *Client) Close() {
+	c.names.Close()
 	if c.options.TLS.Given() {
 		c.options.Credentials.Close()
 	}
@@ -87,6 +90,17 @@ func (c *Client) Close() {
 
 // Endpoints returns the endpoints passed to Open.
 func (c *Client) Endpoints() []string { return slices.Clone(c.endpoints) }
+
+// AwaitLookup waits until any of the addresses can be dialed without waiting for DNS, but no longer
+// than a resolver with a dead server needs. The client's own timeouts begin only then. Call it
+// before starting one that a slow name server must not use up.
+func (c *Client) AwaitLookup(ctx context.Context, addresses ...string) {
+	if c.options.EndpointsOnly { // the others are never dialed
+		isOther := func(address string) bool { return !slices.Contains(c.endpoints, address) }
+		addresses = slices.DeleteFunc(slices.Clone(addresses), isOther)
+	}
+	c.names.Await(ctx, addresses...)
+}
 
 // A target is one of an endpoint's addresses. Except in a fleet, the certificate there must name
 // the endpoint's host.
@@ -173,12 +187,14 @@ func (c *Client) newRequest(ctx context.Context, endpoint string, q request) (*h
 }
 
 func (c *Client) connect(ctx context.Context, to target) (net.Conn, error) {
+	c.AwaitLookup(ctx, to.address)
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
+	connect := c.names.Dialer(c.options.Dial)
 	if c.options.Credentials == nil && c.options.AuthTokenFile != "" {
-		return dial.Loopback(ctx, c.options.Dial, to.address)
+		return dial.Loopback(ctx, connect, to.address)
 	}
-	conn, err := c.options.Dial(ctx, to.address)
+	conn, err := connect(ctx, to.address)
 	if err != nil || c.options.Credentials == nil {
 		return conn, err
 	}

@@ -42,6 +42,7 @@ type Event struct {
 // always returns an error, which is a *backend.CompactedError if the node lacks the requested
 // events.
 func (c *Client) Read(ctx context.Context, endpoint, path string, handle func(Event) error) error {
+	c.AwaitLookup(ctx, endpoint)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silence := time.AfterFunc(silenceMax, func() { cancel(errSilent) })

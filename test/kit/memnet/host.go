@@ -11,8 +11,7 @@ import (
 // backlog is how many connections can wait for Accept, as on Linux.
 const backlog = 4096
 
-// A Host listens and dials at one IP address. It implements transport.Network, but resolves no
-// names.
+// A Host listens and dials at one IP address. It implements transport.Network.
 type Host struct {
 	network *Network
 	ip      netip.Addr
@@ -47,9 +46,9 @@ func (h Host) Listen(address string) (net.Listener, error) {
 	return n.listeners[at], nil
 }
 
-// Dial connects to IP:PORT, which takes a round trip. It waits while either direction is cut.
+// Dial connects to HOST:PORT, which takes a round trip. It waits while either direction is cut.
 func (h Host) Dial(ctx context.Context, address string) (net.Conn, error) {
-	to, err := netip.ParseAddrPort(address)
+	to, err := h.resolve(ctx, address)
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,7 @@ type Network struct {
 	healed    chan struct{} // closed and replaced by Heal
 	heals     int
 	lastPort  uint16
+	names     names
 }
 
 // A link is one direction between two hosts.
@@ -69,6 +70,7 @@ func (n *Network) Heal() {
 	clear(n.gray)
 	n.heals++
 	clear(n.off)
+	clear(n.names.slow)
 	close(n.healed)
 	n.healed = make(chan struct{})
 }

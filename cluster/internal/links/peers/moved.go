@@ -80,6 +80,7 @@ const oldAddressTimeout = time.Second
 
 // AskOldAddress identifies the node, if any, at a member's former address.
 func (p *Peers) AskOldAddress(ctx context.Context, address string) (Reply, error) {
+	p.Names.Await(ctx, address) // a slow lookup is no evidence that the old process has stopped
 	ctx, cancel := context.WithTimeout(ctx, p.OldAddressTimeout)
 	defer cancel()
 	return p.ask(ctx, address, Request{Kind: RequestIdentify})

@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
@@ -40,9 +41,8 @@ import (
 // vote until it is added; see Check.
 type Peers struct {
 	Options
-	Boot  member.Instance
-	key   transport.Key
-	names *dnsCache
+	Boot member.Instance
+	key  transport.Key
 
 	mu           sync.Mutex                     // guards the fields below; never held across I/O
 	verified     map[string]process             // by ID: peers that responded at their advertised address
@@ -60,6 +60,8 @@ type Options struct {
 	Key      []byte // the cluster key
 	// Network leads to the other nodes. Nil means TCP.
 	Network transport.Network
+	// Names resolves their addresses. If it is nil, Network does so in each dial.
+	Names *dnscache.Cache
 	// Credentials encrypt the streams to other nodes. Nil disables TLS.
 	Credentials *certs.Credentials
 	// Members has each member's configured address and data directory.
@@ -105,7 +107,7 @@ func New(o Options) *Peers {
 	}
 	o.MaxLevel, o.OldAddressTimeout = cmp.Or(o.MaxLevel, api.LevelLatest), cmp.Or(o.OldAddressTimeout, oldAddressTimeout)
 	return &Peers{
-		Options: o, Boot: member.Instance(backend.NewNonce()), key: transport.NewKey(o.Key), names: newDNSCache(),
+		Options: o, Boot: member.Instance(backend.NewNonce()), key: transport.NewKey(o.Key),
 		verified: make(map[string]process), moves: make(map[string]move), lastRefusals: make(map[string]string),
 		clocks: make(map[string]clockReading), dials: make(map[*context.CancelFunc]string),
 		rivals: make(map[string]rivalContact),
@@ -135,44 +137,17 @@ func (p *Peers) DialAt(ctx context.Context, kind transport.Kind, at member.Serve
 		return nil, fmt.Errorf("this node does not dial: %w", errUnconfirmed)
 	}
 	ctx, cancel := context.WithTimeout(ctx, transport.HandshakeTimeout+announceTimeout)
-	defer cancel()     // closes the connections that lose the race
+	defer cancel()
 	if !isOpen(kind) { // M3 needs the response of an old address
 		defer p.cancelOnMove(at.Address, cancel)()
 	}
-	addresses := p.names.addresses(ctx, at.Address)
-	if len(addresses) == 1 {
-		return p.dialOne(ctx, kind, at, addresses[0])
+	addresses, err := p.Names.Resolve(ctx, at.Address)
+	if len(addresses) == 0 {
+		return nil, err
 	}
-	type dialed struct {
-		conn *transport.Conn
-		err  error
-	}
-	results := make(chan dialed)
-	for _, address := range addresses {
-		go func() {
-			c, err := p.dialOne(ctx, kind, at, address)
-			select {
-			case results <- dialed{c, err}:
-			case <-ctx.Done():
-				if c != nil {
-					c.Close()
-				}
-			}
-		}()
-	}
-	var last error
-	for range addresses {
-		select {
-		case got := <-results:
-			if got.err == nil {
-				return got.conn, nil
-			}
-			last = got.err
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
-	}
-	return nil, last
+	return dnscache.Race(ctx, addresses, 0, func(ctx context.Context, address string) (*transport.Conn, error) {
+		return p.dialOne(ctx, kind, at, address)
+	})
 }
 
 func (p *Peers) dialOne(
@@ -235,7 +210,22 @@ func (p *Peers) Accept(ctx context.Context, nc net.Conn) (*transport.Conn, error
 func (p *Peers) DialFleet(ctx context.Context, address string) (*transport.Conn, error) {
 	me := p.handshakeIdentity()
 	me.Cluster = member.ClusterID{}
-	return transport.Dial(ctx, p.Network, address, transport.KindFleet, me, p.key, p.Credentials, nil)
+	return transport.Dial(ctx, resolving{p.Network, p.Names}, address, transport.KindFleet, me, p.key, p.Credentials, nil)
+}
+
+// Connect opens a connection without a handshake.
+func (p *Peers) Connect(ctx context.Context, address string) (net.Conn, error) {
+	return resolving{p.Network, p.Names}.Dial(ctx, address)
+}
+
+// A resolving network dials names through a cache.
+type resolving struct {
+	transport.Network
+	names *dnscache.Cache
+}
+
+func (r resolving) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return r.names.Dialer(r.Network.Dial)(ctx, address)
 }
 
 // isOpen reports whether nodes outside the cluster may open a kind of stream.

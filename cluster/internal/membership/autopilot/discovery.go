@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/internal/dnscache"
 )
 
 // Discovery can be stale, can return only some addresses at a time, and can list other programs or
@@ -16,7 +17,7 @@ import (
 
 // Periods of discovery, in intervals.
 const (
-	// listedFor is how long a lookup counts as recent. It allows for a slow DNS server.
+	// listedFor is how long a lookup counts as recent.
 	listedFor = 4
 	// viewFor is how long an address stays in the view after an answer has listed it. Route 53
 	// returns eight addresses at a time.
@@ -43,6 +44,7 @@ type discovery struct {
 	view     []string      // the addresses listed within viewFor, sorted; replaced, never modified
 	err      error         // of the last lookup
 	at       time.Duration // when it ended
+	lag      time.Duration // twice what it took, if it listed anything; see listedWithin
 	unbroken time.Duration // since when lookups have succeeded, without a gap or a pause
 	answered time.Duration // since when none has failed, or forever. "No such name" is an answer
 	proven   bool          // it has listed this replica, or another one that has responded
@@ -61,6 +63,22 @@ type listing struct {
 	reachedSelf bool          // a call to it has reached this replica
 }
 
+// listedWithin is State.within for the times of lookups, and allows for slow ones. An answer is as
+// old as its lookup took, and the next one arrives as much later.
+func (s *State) listedWithin(t time.Duration, intervals time.Duration) bool {
+	return s.within(t+s.discovery.lag, intervals)
+}
+
+var errOverdue = errors.New("it has not responded")
+
+// lookupFailure returns the error of the last lookup, or errOverdue if the next is late.
+func (s *State) lookupFailure() error {
+	if s.discovery.err == nil && !s.listedWithin(max(s.discovery.at, s.awake), listedFor) {
+		return errOverdue
+	}
+	return s.discovery.err
+}
+
 // NeedsLookups reports whether this replica should poll discovery. A spare with a leader need not,
 // once it knows that its discovery and its advertised address work.
 func (s *State) NeedsLookups() bool {
@@ -71,25 +89,29 @@ func (s *State) NeedsLookups() bool {
 // can be partial.
 func (s *State) Listed(asked time.Duration, answer map[string]Ownership, err error) {
 	d := &s.discovery
+	d.lag = 0
+	if len(answer) > 0 {
+		d.lag = 2 * (s.now - asked)
+	}
 	for address, ownership := range answer {
 		s.list(asked, address, ownership)
 	}
 	//fault:unlisted-replica-forms false
-	if err != nil || d.err != nil || !s.within(d.at, listedFor) {
+	if err != nil || d.err != nil || !s.listedWithin(d.at, listedFor) {
 		d.unbroken = s.now
 	}
 	d.answered = min(d.answered, s.now)
 	//fault:failed-lookup-is-an-answer false
-	if err != nil && !member.IsNoSuchName(err) {
+	if err != nil && !dnscache.IsNoSuchName(err) {
 		d.answered = forever
 	}
 	d.err, d.at = err, s.now
-	maps.DeleteFunc(d.listings, func(_ string, l *listing) bool { return !s.within(l.last, forgetAfter) })
+	maps.DeleteFunc(d.listings, func(_ string, l *listing) bool { return !s.listedWithin(l.last, forgetAfter) })
 	d.view = nil
 	for address, l := range d.listings {
 		recent := l.last == asked
 		//fault:view-is-last-answer skip
-		recent = recent || s.within(l.last, viewFor)
+		recent = recent || s.listedWithin(l.last, viewFor)
 		if recent {
 			d.view = append(d.view, address)
 		}
@@ -107,10 +129,10 @@ func (s *State) list(asked time.Duration, address string, ownership Ownership) {
 	// In a large fleet, capped answers omit some address all the time. A replica that has responded
 	// throughout is not news. But this replica cannot be found while it is omitted itself.
 	c := s.contacts[address]
-	if !s.within(l.last, viewFor) && (l.last == never || c == nil || !s.within(c.at, forgetAfter)) {
+	if !s.listedWithin(l.last, viewFor) && (l.last == never || c == nil || !s.within(c.at, forgetAfter)) {
 		l.since = s.now
 	}
-	if !s.within(l.last, listedFor) && s.within(d.at, listedFor) {
+	if !s.listedWithin(l.last, listedFor) && s.listedWithin(d.at, listedFor) {
 		l.appeared = s.now
 	}
 	l.ownership, l.last = ownership, asked
@@ -200,7 +222,7 @@ func (d *discovery) silence(address string) string {
 func (s *State) listsSelf() bool {
 	return slices.ContainsFunc(s.discovery.view, func(address string) bool {
 		//fault:expired-listing-counts false
-		if !s.within(s.discovery.listings[address].last, viewFor) {
+		if !s.listedWithin(s.discovery.listings[address].last, viewFor) {
 			return false
 		}
 		return s.owns(address)
@@ -210,14 +232,15 @@ func (s *State) listsSelf() bool {
 // others returns the addresses in the view that are not this replica's.
 func (s *State) others() []string { return slices.DeleteFunc(slices.Clone(s.discovery.view), s.owns) }
 
-// viewAge returns for how long the view has not grown.
+// viewAge returns for how long the view has not grown, less the time by which lookups as slow as
+// this replica's would delay a cluster in finding it.
 func (s *State) viewAge() time.Duration {
 	d := &s.discovery
 	since := d.unbroken
 	for _, address := range d.view {
 		since = max(since, d.listings[address].since)
 	}
-	return s.now - since
+	return s.now - since - d.lag
 }
 
 // lastListed returns when discovery last listed any address of each replica that this one knows.

@@ -189,7 +189,7 @@ func (s *State) viewObstacle() string {
 	//fault:failed-lookup-is-a-view false
 	case d.err != nil:
 		return fmt.Sprintf("discovery failed: %v (%s)", d.err, advice)
-	case !s.within(d.at, listedFor):
+	case !s.listedWithin(d.at, listedFor):
 		return "waiting for discovery to respond"
 	//fault:unlisted-self-accepted false
 	case !s.listsSelf():

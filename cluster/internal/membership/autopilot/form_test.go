@@ -65,6 +65,21 @@ func TestOwnListingExpires(t *testing.T) {
 	}
 }
 
+// An existing cluster's lookups might be as slow, and it needs up to two to find this replica.
+func TestSlowLookupsLengthenTheWaitForACluster(t *testing.T) {
+	const took = 15 * time.Second
+	s := newNewcomer()
+	for began := s.now; s.obstacle() != ""; {
+		require.Less(t, s.now, 10*took, s.obstacle())
+		s.Advance(s.now + s.Interval)
+		if s.now-began == took {
+			s.Listed(began, map[string]Ownership{"a": Local}, nil)
+			began = s.now
+		}
+	}
+	require.Equal(t, 3*took+settleFor*s.Interval, s.now)
+}
+
 // If one of several names does not resolve, the answer is partial, and might omit a cluster.
 //
 //fault:failed-lookup-is-a-view

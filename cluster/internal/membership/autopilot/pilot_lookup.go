@@ -9,8 +9,9 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// lookupTimeout bounds one call of Options.Discover. It is a common timeout of DNS resolvers.
-const lookupTimeout = 5 * time.Second
+// lookupTimeout ends a call of Options.Discover that hangs. It lets a resolver finish, which needs
+// 5 s for each search domain while its first server is down.
+const lookupTimeout = time.Minute
 
 // lookUp polls discovery once per interval, while the state needs that.
 func (p *Pilot) lookUp(ctx context.Context) {

@@ -56,7 +56,7 @@ func (s *State) fleetProblems(f *fleet) (all []string) {
 		if r.Unsound != "" && r.Ref != s.Self && s.isLasting(&c.ReplicaReport, max(c.since, s.term.began)) {
 			all = append(all, fmt.Sprintf("replica %s cannot take a vote: %s", r.ID, r.Unsound))
 		}
-		if c.Uptime > listingLag*s.Interval && !s.within(max(lastListed(r), s.awake), viewFor) {
+		if c.Uptime > listingLag*s.Interval && !s.listedWithin(max(lastListed(r), s.awake), viewFor) {
 			omitted = append(omitted, r.ID+" at "+r.Address)
 		}
 	}
@@ -71,7 +71,7 @@ func (s *State) fleetProblems(f *fleet) (all []string) {
 	}
 	slices.Sort(all)
 	all = all[:min(len(all), namedMax)]
-	switch err := s.discovery.err; {
+	switch err := s.lookupFailure(); {
 	case len(omitted) > 0 && err != nil:
 		all = append(all, fmt.Sprintf("discovery fails, so new replicas might not find the cluster: %v", err))
 	case len(omitted) > 0:

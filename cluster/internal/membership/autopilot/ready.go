@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
@@ -55,7 +55,8 @@ func (s *State) unreadyIn(roster *Roster) string {
 	own, isMember := find(roster.Members, s.Self)
 	why := unsound(&report, roster.Level, roster.Members)
 	// A member that restarts while DNS is down must not take its program out of service.
-	inOutage := s.Resumed && s.discovery.err != nil && !member.IsNoSuchName(s.discovery.err)
+	failure := s.lookupFailure()
+	inOutage := s.Resumed && failure != nil && !dnscache.IsNoSuchName(failure)
 	switch {
 	//fault:unsound-replica-ready false
 	case why != "":

@@ -126,6 +126,16 @@ func TestMemberRestartsWithoutDNS(t *testing.T) {
 	}
 }
 
+// A resolver can take a minute to give up on name servers that are silent.
+func TestMemberRestartsDuringALookup(t *testing.T) {
+	s := NewState(Config{Self: ref("a"), Address: "a", Interval: time.Second, Resumed: true})
+	for range listedFor + 1 {
+		s.Advance(s.now + s.Interval)
+	}
+	s.Receive(ReplicaReport{Ref: ref("b"), Address: "b", Dialed: "a", Cluster: oldest, Roster: new(Roster)})
+	require.Empty(t, s.Unready())
+}
+
 // Right after a restart, the leader's roster still describes the previous process.
 //
 //fault:previous-process-makes-ready

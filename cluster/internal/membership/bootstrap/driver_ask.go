@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
-	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport"
 )
@@ -61,24 +60,15 @@ func (d *Driver) report() peers.NodeReport {
 // call sends q to an address and records the replies. If the address is a DNS name from Join, it
 // calls all of the name's addresses.
 func (d *Driver) call(ctx context.Context, address string, q peers.Request) {
-	resolved := []string{address}
 	joined := slices.Contains(d.Seeds, address)
-	if joined {
-		resolved = member.Resolve(ctx, address)
-	}
-	heard := make([]callResult, len(resolved))
-	var calls sync.WaitGroup
-	for i, target := range resolved {
-		calls.Go(func() { heard[i].reply, heard[i].err = d.Peers.Ask(ctx, target, q) })
-	}
-	calls.Wait()
+	heard, size := d.askAll(ctx, address, joined, q)
 	if ctx.Err() != nil && !slices.ContainsFunc(heard, func(s callResult) bool { return s.err == nil }) {
 		return
 	}
 	d.lock()
 	delete(d.calls, address)
 	delete(d.callErrors, address)
-	at := seedState{size: countNodes(resolved)}
+	at := seedState{size: size}
 	for _, s := range heard {
 		switch {
 		case s.err == nil:
@@ -100,6 +90,26 @@ func (d *Driver) call(ctx context.Context, address string, q peers.Request) {
 	}
 	d.mu.Unlock()
 	d.wake()
+}
+
+// askAll returns the results at each address of a seed, or at any other address, and how many nodes
+// that stands for.
+func (d *Driver) askAll(ctx context.Context, address string, isSeed bool, q peers.Request) ([]callResult, int) {
+	resolved := []string{address}
+	if isSeed {
+		var err error
+		// An earlier answer might omit a node that has a cluster, so a failure makes the seed silent.
+		if resolved, err = d.Peers.Names.Resolve(ctx, address); err != nil {
+			return []callResult{{err: err}}, 1
+		}
+	}
+	heard := make([]callResult, len(resolved))
+	var calls sync.WaitGroup
+	for i, target := range resolved {
+		calls.Go(func() { heard[i].reply, heard[i].err = d.Peers.Ask(ctx, target, q) })
+	}
+	calls.Wait()
+	return heard, countNodes(resolved)
 }
 
 type callResult struct {

@@ -1,13 +1,14 @@
 package bootstrap
 
 import (
-	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/internal/dnscache"
 )
 
 // An empty node has only its Join addresses, the seeds, to tell it that a cluster exists. Any one
@@ -60,8 +61,8 @@ func (f *formation) awaitedSeeds(now time.Duration) string {
 }
 
 // SeedProblem describes why F7 might not protect this member after the loss of its disk, or returns
-// "". It resolves names until ctx ends.
-func (d *Driver) SeedProblem(ctx context.Context, voters []member.Member) string {
+// "". It does not wait for DNS, and so misses a problem until the names have been looked up.
+func (d *Driver) SeedProblem(voters []member.Member) string {
 	const danger = ": if this node loses its disk, it can form a second cluster"
 	others := slices.DeleteFunc(slices.Clone(voters), func(v member.Member) bool { return v.ID == d.ID })
 	switch {
@@ -71,27 +72,27 @@ func (d *Driver) SeedProblem(ctx context.Context, voters []member.Member) string
 		return "bootstrap-alone is still set" + danger
 	}
 	for _, voter := range others {
-		if d.hasOwnSeed(ctx, voter.Address) {
-			continue
+		if d.lacksOwnSeed(voter.Address) {
+			return "join has no entry of its own for " + voter.Address + danger
 		}
-		if ctx.Err() != nil {
-			return "DNS is too slow to tell whether join lists " + voter.Address
-		}
-		return "join has no entry of its own for " + voter.Address + danger
 	}
 	return ""
 }
 
-// hasOwnSeed reports whether a seed stands for an address and no other node. A name for several
+// lacksOwnSeed reports whether no seed stands for an address and no other node. A name for several
 // nodes does not count, because it might list only those that are reachable.
-func (d *Driver) hasOwnSeed(ctx context.Context, address string) bool {
+func (d *Driver) lacksOwnSeed(address string) bool {
 	if slices.Contains(d.Seeds, address) {
-		return true
+		return false
 	}
-	wanted := member.Resolve(ctx, address)
+	wanted, err := d.Peers.Names.Known(address)
+	lacks := !errors.Is(err, dnscache.ErrPending)
 	isWanted := func(address string) bool { return slices.Contains(wanted, address) }
-	return slices.ContainsFunc(d.Seeds, func(seed string) bool {
-		resolved := member.Resolve(ctx, seed)
-		return countNodes(resolved) == 1 && slices.ContainsFunc(resolved, isWanted)
-	})
+	for _, seed := range d.Seeds { // all, so that the next call has every answer
+		resolved, err := d.Peers.Names.Known(seed)
+		if errors.Is(err, dnscache.ErrPending) || countNodes(resolved) == 1 && slices.ContainsFunc(resolved, isWanted) {
+			lacks = false
+		}
+	}
+	return lacks
 }

@@ -7,10 +7,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/internal/dnscache"
 )
 
 // n1 has lost its disk, and has the promises of the new nodes n4 and n5.
@@ -59,7 +63,9 @@ func TestFirstNodeNamesAllSilentSeeds(t *testing.T) {
 	require.Regexp(t, "^found 1 of 3 .* waits for a response from b:1, c:1: ", f.waitingFor(0))
 }
 
-func TestSeedProblem(t *testing.T) {
+func TestSeedProblem(t *testing.T) { synctest.Test(t, testSeedProblem) }
+
+func testSeedProblem(t *testing.T) {
 	var voters []member.Member
 	var all []string
 	for i := 1; i <= 3; i++ {
@@ -67,16 +73,24 @@ func TestSeedProblem(t *testing.T) {
 		m.ID, m.Address = fmt.Sprint("n", i), fmt.Sprintf("127.0.0.%d:7600", i)
 		voters, all = append(voters, m), append(all, m.Address)
 	}
-	problem := func(ctx context.Context, o Options) string {
+	names := dnscache.New(func(_ context.Context, host string) ([]string, error) {
+		time.Sleep(5 * time.Second)
+		return []string{"127.0.0." + host[1:]}, nil
+	})
+	defer names.Close()
+	problem := func(o Options) string {
 		o.ID = "n1"
-		return (&Driver{Options: o}).SeedProblem(ctx, voters)
+		o.Peers = &peers.Peers{Options: peers.Options{Names: names}}
+		return (&Driver{Options: o}).SeedProblem(voters)
 	}
-	require.Empty(t, problem(t.Context(), Options{Expect: 3, Seeds: all}))
-	require.Empty(t, problem(t.Context(), Options{Seeds: all[:1]}), "it cannot bootstrap")
-	require.Contains(t, problem(t.Context(), Options{Expect: 3, Seeds: all, Alone: true}), "bootstrap-alone")
-	require.Empty(t, problem(t.Context(), Options{Expect: 5, Seeds: all}), "it waits for both other voters")
+	require.Empty(t, problem(Options{Expect: 3, Seeds: all}))
+	require.Empty(t, problem(Options{Seeds: all[:1]}), "it cannot bootstrap")
+	require.Contains(t, problem(Options{Expect: 3, Seeds: all, Alone: true}), "bootstrap-alone")
+	require.Empty(t, problem(Options{Expect: 5, Seeds: all}), "it waits for both other voters")
 
-	expired, cancel := context.WithCancel(t.Context())
-	cancel()
-	require.Contains(t, problem(expired, Options{Expect: 3, Seeds: all[:2]}), "DNS is too slow")
+	named := Options{Expect: 3, Seeds: []string{"n1:7600", "n2:7600"}}
+	require.Empty(t, problem(named), "it has judged without an answer, or waited for one")
+	time.Sleep(6 * time.Second)
+	require.Contains(t, problem(named), "no entry of its own for 127.0.0.3:7600")
+	time.Sleep(5 * time.Second) // for the last lookups
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/hashilog"
-	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -49,6 +49,7 @@ type Options struct {
 	Address string          // this node's advertised address, which is its name in memberlist
 	Join    []string        // Config.Join
 	Members func() []string // returns the other members' addresses, from Raft's configuration
+	Names   *dnscache.Cache
 	// Dial opens an authenticated stream, whose other end is passed to Serve.
 	Dial   func(ctx context.Context, address string) (net.Conn, error)
 	Logger *slog.Logger
@@ -93,7 +94,8 @@ func (g *Gossip) Run(ctx context.Context) {
 // join exchanges node lists with each unknown address of a name.
 func (g *Gossip) join(ctx context.Context, list *memberlist.Memberlist, name string) {
 	var joins sync.WaitGroup
-	for _, address := range slices.DeleteFunc(member.Resolve(ctx, name), g.nodes.has) {
+	addresses, _ := g.Names.Resolve(ctx, name) // Run tries again
+	for _, address := range slices.DeleteFunc(addresses, g.nodes.has) {
 		joins.Go(func() {
 			_, _ = list.Join([]string{address + "/" + placeholderHost}) // memberlist logs a failure
 		})

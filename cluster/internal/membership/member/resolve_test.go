@@ -1,12 +1,14 @@
 package member
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/test/kit/dnstest"
 )
 
@@ -21,7 +23,9 @@ func TestFailureOutranksNoSuchName(t *testing.T) {
 	})
 	require.NoError(t, err)
 	defer server.Close()
-	resolver := server.Resolver()
+	lookup := func(ctx context.Context, host string) ([]string, error) {
+		return dnscache.LookUpIn(ctx, server.Resolver(), host)
+	}
 	for names, want := range map[string]bool{
 		"missing.test.:1":                 true,
 		"failing.test.:1":                 false,
@@ -29,7 +33,8 @@ func TestFailureOutranksNoSuchName(t *testing.T) {
 		"failing.test.:1 missing.test.:1": false,
 	} {
 		for range 100 { // the order of the responses decides which error it is
-			if _, err := ResolveAll(t.Context(), resolver, strings.Fields(names)); err == nil || IsNoSuchName(err) != want {
+			_, err := ResolveAll(t.Context(), lookup, strings.Fields(names))
+			if err == nil || dnscache.IsNoSuchName(err) != want {
 				t.Fatalf("%s: got %v; want it to count as an answer: %v", names, err, want)
 			}
 		}

@@ -17,8 +17,6 @@ import (
 )
 
 const (
-	// examineTimeout allows for finding a node, and for both samples.
-	examineTimeout = 20 * time.Second
 	// probeTimeout is how long a node has to return its status.
 	probeTimeout = 2 * time.Second
 	// probeInterval separates the two samples. It is long enough to reveal lag and a 1% clock
@@ -31,6 +29,7 @@ type cluster interface {
 	// Status queries the leader, if there is one.
 	Status(context.Context) (admin.Status, error)
 	StatusAt(ctx context.Context, address string) (admin.Status, error)
+	AwaitLookup(ctx context.Context, addresses ...string)
 }
 
 // A fetcher returns the findings of the first node that responds. It tries the preferred addresses
@@ -119,6 +118,7 @@ func whyIndirect(probes []diagnose.Probe) string {
 }
 
 func sample(ctx context.Context, c cluster, address string) (s diagnose.Sample, err error) {
+	c.AwaitLookup(ctx, address) // a slow name server says nothing about the node
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	s.Sent = time.Now()

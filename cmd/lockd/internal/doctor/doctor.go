@@ -102,9 +102,7 @@ if no node responds.`,
 				return err
 			}
 			defer nodes.Close()
-			ctx, cancel := context.WithTimeout(command.Context(), examineTimeout)
-			defer cancel()
-			r, err := examine(ctx, nodes, fetchFrom(command.Context(), nodes))
+			r, err := examine(command.Context(), nodes, fetchFrom(command.Context(), nodes))
 			if err != nil {
 				return cli.WithExitCode(err)
 			}

@@ -38,6 +38,7 @@ type fakeCluster struct {
 	overload string                         // of n2
 	join     string                         // of n2
 	delay    time.Duration                  // of each response
+	resolved time.Time                      // when the members' names are
 	silent   map[string]bool                // unreachable for the doctor
 	refuses  string                         // denies the doctor access
 	rate     map[string]float64             // clock rates; 0 means 1
@@ -101,7 +102,10 @@ type fakeBackend struct{ *fakeCluster }
 
 func (a fakeBackend) Status(context.Context) (admin.Status, error) { return a.statusOf("n1"), nil }
 
+func (a fakeBackend) AwaitLookup(context.Context, ...string) { time.Sleep(time.Until(a.resolved)) }
+
 func (a fakeBackend) StatusAt(ctx context.Context, address string) (admin.Status, error) {
+	a.AwaitLookup(ctx, address)
 	time.Sleep(a.delay / 2)
 	id := strings.TrimSuffix(address, ":7600")
 	if a.silent[id] {

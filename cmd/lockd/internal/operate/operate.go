@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -58,12 +59,14 @@ func (l *readFlags) status(ctx context.Context, show func(admin.Status) error) e
 type operatorFlags struct {
 	cli.Service
 	timeout time.Duration
+	flag    *pflag.Flag // of timeout
 }
 
 func (f *operatorFlags) add(command *cobra.Command, timeout time.Duration) {
 	f.AddFlags(command)
 	command.Flags().DurationVar(&f.timeout, "timeout", timeout,
 		"give up after this time; a started change might still complete")
+	f.flag = command.Flags().Lookup("timeout")
 }
 
 // operate calls do with a client of the cluster. The error has an exit code.
@@ -73,6 +76,9 @@ func (f *operatorFlags) operate(ctx context.Context, do func(context.Context, *o
 		return err
 	}
 	defer cluster.Close()
+	if !f.flag.Changed { // the defaults allow for the cluster, not for DNS
+		cluster.AwaitLookup(ctx, cluster.Endpoints()...)
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, f.timeout, fmt.Errorf("timed out after %v (--timeout)", f.timeout))
 	defer cancel()
 	return cli.WithExitCode(do(ctx, cluster))

@@ -169,6 +169,7 @@ func TestReportWait(t *testing.T) {
 		{"queued held", fault{}, time.Minute, `: "held": held by other since `},
 		{"queued a", fault{}, time.Minute, `: other clients are ahead`},
 		{"a", fault{}, time.Minute, `: the service is not granting locks yet; run lockd status\n$`},
+		{"a", fault{}, 5500 * time.Millisecond, `^$`}, // granted just after the read
 		{"held", fault{downFor: time.Hour}, time.Minute, `: no response yet from `},
 		{"held", fault{}, 4900 * time.Millisecond, `^$`},
 		{"held", fault{}, 3 * time.Minute, `^(lockd: waiting for .*\n){3}$`},

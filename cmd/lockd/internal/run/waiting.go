@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -36,13 +37,20 @@ func (f *runFlags) reportWait(ctx context.Context, b backend.Backend, stderr io.
 		}
 	}
 	for ; wait.For(ctx, nil, pause); pause = reportInterval {
-		if reason := f.waitReason(ctx, b); ctx.Err() == nil {
+		reason := f.waitReason(ctx, b)
+		// A free lock proves nothing yet: the read might have overtaken the acquire, on a connection
+		// that has only just opened.
+		if reason == "" && wait.For(ctx, nil, explainTimeout) {
+			// A cluster that awaits its backup is an example.
+			reason = cmp.Or(f.waitReason(ctx, b), "the service is not granting locks yet"+f.statusHint())
+		}
+		if ctx.Err() == nil {
 			fmt.Fprintf(stderr, "lockd: waiting for %s: %s\n", f.request, cli.Printable(reason))
 		}
 	}
 }
 
-// waitReason explains why the locks have not been granted yet.
+// waitReason explains why the locks have not been granted yet, or returns "" if they are free.
 func (f *runFlags) waitReason(ctx context.Context, b backend.Backend) string {
 	name, by, queued, err := f.heldBy(ctx, b)
 	switch why := storeDiagnosis(b); {
@@ -57,7 +65,7 @@ func (f *runFlags) waitReason(ctx context.Context, b backend.Backend) string {
 	case queued:
 		return "other clients are ahead in the queue"
 	}
-	return "the service is not granting locks yet" + f.statusHint() // as in a cluster that awaits its backup
+	return ""
 }
 
 // heldBy returns the first requested lock that is held and what blocks the request there, formatted

@@ -36,8 +36,12 @@ func (f *serveFlags) probe(ctx context.Context, out io.Writer) (err error) {
 	// Verify the advertised name, but dial the listen address. The node can be ready even if it is
 	// unreachable from outside.
 	node := f.advertised()
+	listen, err := net.ResolveTCPAddr("tcp", f.config.Listen) // as the node has, and before the timeout
+	if err != nil {
+		return cli.Error(cli.ExitUnavailable, err)
+	}
 	transport := &http.Transport{DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, f.config.Listen)
+		return new(net.Dialer).DialContext(ctx, network, listen.String())
 	}}
 	defer transport.CloseIdleConnections()
 	scheme := "http"
