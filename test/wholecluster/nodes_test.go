@@ -29,21 +29,23 @@ const (
 // A node is a server with its host and its directory, which outlast a restart.
 type node struct {
 	*supervisor.Supervisor // nil while it is down
-	id, address, dir       string
+	id, dir                string
+	listen, address        string // the address is the advertised one
 	host                   memnet.Host
 }
 
 func (w *world) addNode() {
 	number := len(w.nodes) + 1
 	ip := fmt.Sprint("192.0.2.", number)
-	n := &node{id: fmt.Sprint("n", number), address: ip + ":7600", dir: w.t.TempDir(), host: w.network.Host(ip)}
+	n := &node{id: fmt.Sprint("n", number), listen: ip + ":7600", dir: w.t.TempDir(), host: w.network.Host(ip)}
 	w.nodes = append(w.nodes, n)
+	n.address = w.publish(n)
 	w.t.Cleanup(func() { w.crash(n) })
 }
 
 func (w *world) start(n *node) {
 	c := cluster.Config{
-		ID: n.id, DataDir: n.dir, Listen: n.address, Join: w.addresses(), LogStore: w.shape.store,
+		ID: n.id, DataDir: n.dir, Listen: n.listen, Advertise: n.address, Join: w.join(), LogStore: w.shape.store,
 		SnapshotBytes: snapshotBytes, TrailingLogs: trailingLogs, Logger: w.logger(n.id),
 		Wiring: wiring.Extras{Network: n.host, Clock: bubble.Clock},
 	}

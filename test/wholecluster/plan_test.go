@@ -27,6 +27,7 @@ type plan struct {
 type shape struct {
 	fleet         bool
 	leaves        bool // a replica that is stopped leaves the fleet, and returns empty
+	named         bool // nodes advertise names, and a fleet discovers them by one
 	nodes, voters int
 	store         cluster.LogStore
 }
@@ -35,8 +36,8 @@ type shape struct {
 var shapes = []shape{
 	{nodes: 3, voters: 3, store: cluster.LogStoreWAL},
 	{nodes: 3, voters: 3, fleet: true},
-	{nodes: 5, voters: 5, store: cluster.LogStoreWAL},
-	{nodes: 4, voters: 3, fleet: true}, // with a standby
+	{nodes: 5, voters: 5, store: cluster.LogStoreWAL, named: true},
+	{nodes: 4, voters: 3, fleet: true, named: true}, // with a standby
 	{nodes: 3, voters: 3, store: cluster.LogStoreBoltDB},
 	{nodes: 6, voters: 3, fleet: true, leaves: true}, // with two, and a spare
 }
