@@ -45,6 +45,7 @@ func (n *Node) commitWait() time.Duration {
 
 // checkCommits returns an error if commands have waited for commitWaitMax.
 func (n *Node) checkCommits() error {
+	//fault:ready-without-commits false
 	if waited := n.commitWait(); waited >= commitWaitMax {
 		return fmt.Errorf("cluster: commands have waited for %v without any commit", waited.Truncate(time.Second))
 	}
@@ -64,6 +65,7 @@ func (n *Node) watchCommits(ctx context.Context) {
 		case !waiting, !pending && n.now()-start.at < commitProbeAfter:
 			n.commitWaitStart.Store(nil)
 		case !pending:
+			//fault:unready-node-sends-nothing skip
 			probes.Go(func() { _, _ = n.readThroughLog(ctx) }) // only its commit matters
 		}
 	}

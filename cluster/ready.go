@@ -102,6 +102,7 @@ func (n *Node) Health() error {
 	mismatch := n.machine.Mismatch()
 	backup := n.lacksBackup()
 	suspended := n.describeSuspension()
+	stall := n.checkCommits()
 	switch {
 	case n.Err() != nil:
 		return n.Err()
@@ -115,9 +116,9 @@ func (n *Node) Health() error {
 		return fmt.Errorf("cluster: %w", backup)
 	case suspended != "":
 		return fmt.Errorf("cluster: %s", suspended)
-	case current == n.caughtUp.Load():
-		return n.checkCommits()
-	case n.spares.selfIsConnected():
+	case current.ID != "" && stall != nil:
+		return stall
+	case current == n.caughtUp.Load(), n.spares.selfIsConnected():
 		return nil
 	case current.ID != "":
 		return fmt.Errorf("cluster: node %s is catching up with its leader %s", n.cfg.ID, current.ID)

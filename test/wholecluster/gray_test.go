@@ -29,6 +29,7 @@ var grayFaults = []fault{
 	{"no new connections on one link", grayOnOneLink((*memnet.Network).DropDials), announcedLimit},
 	{"thin links", grayAtNode(throttle), silentLimit},
 	{"missing link", grayOnOneLink((*memnet.Network).Cut), silentLimit},
+	{"slow name server", (*world).slowLookups, silentLimit},
 }
 
 // A linkFault affects one direction of a link.
@@ -63,13 +64,18 @@ func (w *world) degrade(f linkFault, n *node, others ...*node) {
 	}
 }
 
-// sendLarge takes and releases a set of locks whose command exceeds any MTU, in the background.
+// largeSet returns locks whose acquire takes 12 KB, which exceeds any MTU.
+func largeSet(number int) (specs []lockapi.LockSpec) {
+	for i := range 64 {
+		specs = append(specs, lockapi.Exclusive(fmt.Sprint(number, "/", i, "/", strings.Repeat("x", 180))))
+	}
+	return specs
+}
+
+// sendLarge takes and releases a new largeSet, in the background.
 func (w *world) sendLarge() {
 	w.largeSent++
-	var specs []lockapi.LockSpec
-	for i := range 64 {
-		specs = append(specs, lockapi.Exclusive(fmt.Sprint(w.largeSent, "/", i, "/", strings.Repeat("x", 180))))
-	}
+	specs := largeSet(w.largeSent)
 	w.largePending.Add(1)
 	w.background.Go(func() {
 		defer w.largePending.Add(-1)

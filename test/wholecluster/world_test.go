@@ -50,6 +50,18 @@ type world struct {
 
 // newWorld returns a settled cluster with its clients.
 func newWorld(t *testing.T, p plan) *world {
+	w := newIdleWorld(t, p)
+	for _, l := range []*lock{w.busy, w.quiet} {
+		w.addClient(l, false)
+		w.addClient(l, false)
+		w.addClient(l, true)
+	}
+	w.settle()
+	return w
+}
+
+// newIdleWorld returns a settled cluster whose only client is the one for large commands.
+func newIdleWorld(t *testing.T, p plan) *world {
 	w := &world{
 		t: t, shape: p.shape, network: memnet.New(p.delay), lastTurn: make(chan struct{}), errs: make(map[string]error),
 		random: rand.New(rand.NewPCG(p.seed, 1)),
@@ -65,13 +77,8 @@ func newWorld(t *testing.T, p plan) *world {
 		w.addNode()
 	}
 	w.repair()
-	for _, l := range []*lock{w.busy, w.quiet} {
-		w.addClient(l, false)
-		w.addClient(l, false)
-		w.addClient(l, true)
-	}
-	w.bulk = w.connect(len(w.clients)+1, false)
-	w.settle()
+	w.await("no cluster has formed", w.nodesUnsettled)
+	w.bulk = w.connect(100, false)
 	return w
 }
 

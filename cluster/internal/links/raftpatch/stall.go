@@ -96,6 +96,7 @@ func (w *StallWatch) update(members raft.Configuration, interval time.Duration) 
 		if seen && earlier.steps == now.steps && pending && w.t.Stored(s.ID) < last {
 			now.toReceive = earlier.toReceive + interval
 		}
+		//fault:blocked-followers-ignored false
 		if seen && earlier.forwarded == now.forwarded && now.forwarded > 0 {
 			now.toForward = earlier.toForward + interval
 		}

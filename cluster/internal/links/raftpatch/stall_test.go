@@ -72,3 +72,20 @@ func TestWhenALeaderShouldMakeWay(t *testing.T) {
 		})
 	}
 }
+
+// Its log is the longest, so it would win.
+//
+//fault:stalled-leader-returns
+func TestLeaderThatHasMadeWayHoldsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := startRafts(t, "a", "b", "c")
+		old := w.leader(w.all...)
+		w.connect(func(from, to *testRaft) bool { return from != old }) // no other node can campaign
+		old.trans.MakeWay()
+		term := old.CurrentTerm()
+		time.Sleep(holdBackTimeouts*old.trans.layer.HeartbeatTimeout - time.Millisecond)
+		assert.NotEqual(t, raft.Leader, old.State())
+		assert.Equal(t, term, old.CurrentTerm())
+		w.leader(old)
+	})
+}

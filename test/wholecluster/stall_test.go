@@ -1,0 +1,129 @@
+package wholecluster
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/bubble"
+)
+
+var threeNodes = plan{shape: shapes[0], delay: time.Millisecond}
+
+// atLeader returns a step with one fault, which outlasts a lease.
+func atLeader(f fault) step {
+	return step{events: []event{{fault: f, atLeader: true, pause: 2 * lockapi.DefaultTTL}}}
+}
+
+// It takes one election, and costs no lock.
+//
+//fault:stalled-leader-stays
+func TestStalledLeaderMakesWay(t *testing.T) {
+	for _, s := range shapes[:3] {
+		p := plan{shape: s, delay: time.Millisecond}
+		bubble.Run(t, p.String(), func(t *testing.T) {
+			w := newWorld(t, p)
+			old := w.leader()
+			term := old.status().Term
+			w.take(atLeader(wrongMTU))
+			assert.Equal(t, term+1, old.status().Term)
+			assert.EqualValues(t, 1, old.Server().Admin().Metrics().Stalls)
+		})
+	}
+}
+
+// No large command reaches the leader, so it has no entry pending. But each follower that forwards
+// one is blocked, and cannot connect again.
+//
+//fault:blocked-followers-ignored
+func TestLeaderThatReceivesNothingLargeMakesWay(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, threeNodes)
+		old := w.leader()
+		for _, other := range w.others(old) {
+			w.network.DropLarge(other.host, old.host, tunnelMTU)
+		}
+		w.network.DropLarge(w.bulk.host, old.host, tunnelMTU)
+		w.sendLarge()
+		w.await("the large command is stuck", w.clientsUnsettled)
+		assert.NotSame(t, old, w.leader())
+	})
+}
+
+// Every leader stalls, so each is twice as patient as the last. Meanwhile no node claims to be
+// ready, although its clients have left.
+//
+//fault:stalls-elect-in-circles
+//fault:ready-without-commits
+func TestStallEverywhere(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, threeNodes)
+		term := w.leader().status().Term
+		for _, n := range w.nodes {
+			w.degrade(dropLarge(jumboMTU), n, w.others(n)...)
+		}
+		w.sendLarge()
+		time.Sleep(90 * time.Second) // the patience of six leaders, less a few seconds
+		assert.LessOrEqual(t, w.leader().status().Term, term+6)
+		assert.ErrorContains(t, w.leader().Server().Ready(), "without any commit")
+		w.repair()
+		w.settle()
+	})
+}
+
+// A command that its caller has withdrawn still counts, and the node finds out by itself when the
+// cluster works again.
+//
+//fault:unready-node-sends-nothing
+func TestReadinessFollowsCommits(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newIdleWorld(t, threeNodes)
+		leader := w.leader()
+		follower := w.others(leader)[0]
+		w.network.DropLarge(follower.host, leader.host, tunnelMTU)
+		time.Sleep(time.Minute)
+		require.NoError(t, follower.Server().Ready(), "an idle node")
+
+		own, err := lockapi.New(follower.Server().Node().Backend(), lockapi.Options{TTL: time.Hour})
+		require.NoError(t, err)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		_, err = own.All(largeSet(0)...).Acquire(ctx)
+		require.Error(t, err)
+		require.NoError(t, follower.Server().Ready(), "a node that has waited briefly")
+		_ = own.Close(ctx) // it cannot reach the leader
+		time.Sleep(lockapi.DefaultTTL)
+		require.ErrorContains(t, follower.Server().Ready(), "without any commit")
+		assert.NoError(t, leader.Server().Ready())
+
+		w.repair()
+		w.await("the node is not ready again", w.nodesUnsettled)
+	})
+}
+
+// The backlog takes longer than a request may, whether it is sent as entries or as a snapshot.
+//
+//fault:retry-sends-as-much
+func TestMemberOnAThinLink(t *testing.T) {
+	for _, commands := range []int{14, 60} {
+		bubble.Run(t, fmt.Sprint(commands, " large commands"), func(t *testing.T) {
+			w := newIdleWorld(t, threeNodes)
+			leader := w.leader()
+			thin := w.others(leader)[0]
+			w.stop(thin)
+			for i := range commands {
+				_, err := w.bulk.All(largeSet(i)...).Acquire(w.context())
+				require.NoError(t, err)
+			}
+			w.degrade(throttle, thin, w.others(thin)...)
+			w.start(thin)
+			w.await("the member has not caught up", w.nodesUnsettled)
+			assert.Same(t, leader, w.leader())
+		})
+	}
+}
