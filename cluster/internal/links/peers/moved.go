@@ -247,14 +247,14 @@ func (p *Peers) dialBack(ctx context.Context, announced NodeReport) Refusal {
 	r, err := p.Ask(ctx, announced.Address, Request{Kind: RequestIdentify})
 	switch {
 	case errors.Is(err, transport.ErrSelf), err == nil && r.From.Ref != announced.Ref:
-		return Refusal{RefusedUnavailable, fmt.Sprintf("finds another node at %s, this node's advertised address: "+
-			"if that is a DNS name, this node will be accepted once it resolves correctly", announced.Address)}
+		return Refusal{RefusedUnavailable, fmt.Sprintf("finds another node at %s, the advertised address of node %s: "+
+			"if that is a DNS name, the node will be accepted once it resolves correctly", announced.Address, announced.ID)}
 	case err == nil && r.From.Boot != announced.Boot:
-		return Refusal{refusedDuplicate, fmt.Sprintf("finds another process at %s, this node's advertised address: "+
-			"one of the two runs on a copy of the other's data directory or configuration", announced.Address)}
+		return Refusal{refusedDuplicate, fmt.Sprintf("finds another process at %s, the advertised address of node %s: "+
+			"one of the two runs on a copy of the other's data directory or configuration", announced.Address, announced.ID)}
 	case err != nil:
-		return Refusal{RefusedUnavailable, fmt.Sprintf("cannot reach %s, this node's advertised address: %v",
-			announced.Address, err)}
+		return Refusal{RefusedUnavailable, fmt.Sprintf("cannot reach %s, the advertised address of node %s: %v",
+			announced.Address, announced.ID, err)}
 	}
 	return Refusal{}
 }

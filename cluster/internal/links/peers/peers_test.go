@@ -202,7 +202,7 @@ func TestPeersDialBack(t *testing.T) {
 	b := startPeer(t, t.TempDir(), "b", member.ClusterID{1}, known)
 	right := b.Address
 	b.Address = "127.0.0.1:1"
-	clustertest.WantError(t, b.open(t, a), "cannot reach 127.0.0.1:1")
+	clustertest.WantError(t, b.open(t, a), "cannot reach 127.0.0.1:1, the advertised address of node b")
 	b.Address = "nowhere"
 	clustertest.WantError(t, b.open(t, a), "cannot dial back")
 	if len(b.failed) > 0 {

@@ -795,7 +795,7 @@ func TestDriverRefusesStrangers(t *testing.T) {
 	} {
 		q.From = p.SelfReport()
 		r, err := p.Ask(t.Context(), a.peers.Address, q)
-		if err != nil || !strings.Contains(r.Refusal.Reason, "this node's advertised address") || r.Refusal.Final() {
+		if err != nil || !strings.Contains(r.Refusal.Reason, "the advertised address of node") || r.Refusal.Final() {
 			t.Errorf("%s: got %+v %v; want a temporary refusal because of the address", q.Kind, r.Refusal, err)
 		}
 	}
