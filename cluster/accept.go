@@ -63,7 +63,7 @@ func (n *Node) respond(ctx context.Context, who member.Ref, q peers.Request) (r 
 	case peers.RequestLeaderDown:
 		r = n.members.ConfirmLeaderDown(q)
 	case peers.RequestHealth:
-		r.Health = n.ownHealth()
+		r.Health = n.testedHealth(q.Fresh)
 	case peers.RequestDigest:
 		digest, known := n.machine.DigestAt(q.Check.Index)
 		if !known {

@@ -13,6 +13,16 @@ import (
 // MembersHealth polls all members, and returns their reports in ID order once each has responded or
 // timed out. Every call connects to every member, so it is for diagnostics, not for decisions.
 func (n internalNode) MembersHealth(ctx context.Context) []admin.NodeHealth {
+	return n.pollHealth(ctx, false)
+}
+
+// ExamineMembers is MembersHealth, but each member first commits a command, and each voter checks
+// its links again. A member that fails needs about 2.5 s to say so.
+func (n internalNode) ExamineMembers(ctx context.Context) []admin.NodeHealth {
+	return n.pollHealth(ctx, true)
+}
+
+func (n internalNode) pollHealth(ctx context.Context, fresh bool) []admin.NodeHealth {
 	status, _ := n.Status(ctx) // never fails
 	all := make([]admin.NodeHealth, len(status.Nodes))
 	var polls sync.WaitGroup
@@ -22,7 +32,7 @@ func (n internalNode) MembersHealth(ctx context.Context) []admin.NodeHealth {
 			continue
 		}
 		polls.Go(func() {
-			r, err := n.peers.Query(ctx, m.ID, peers.Request{Kind: peers.RequestHealth})
+			r, err := n.peers.Query(ctx, m.ID, peers.Request{Kind: peers.RequestHealth, Fresh: fresh})
 			if err == nil && r.Health != nil {
 				h := *r.Health
 				// The member responded after this node had applied status.AppliedIndex.
@@ -33,8 +43,9 @@ func (n internalNode) MembersHealth(ctx context.Context) []admin.NodeHealth {
 			}
 		})
 	}
+	own := n.testedHealth(fresh)
 	polls.Wait()
-	own := n.ownHealth()
+	own.Applied = n.machine.AppliedIndex() // as of the last response
 	for _, h := range all {
 		own.Behind = max(own.Behind, uint64(max(h.Applied, own.Applied)-own.Applied))
 	}

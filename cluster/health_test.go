@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit/bubble"
+	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -87,6 +88,20 @@ func testHealthHasTheNodesProblem(t *testing.T) {
 	w.until("the problem to be reported", func() bool { return n.ownHealth().Waiting == "bad file" })
 	n.port.Usage().Of("greedy").Add(usage.Followers, usage.FollowersMax)
 	wantAllSet(t, n.internal().MembersHealth(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates", "Join", "Mirror",
-		"MirrorTroubles", "Rival", "Overload")
+		"MirrorTroubles", "Rival", "Overload", "Unready", "Leaving", "ChangesMembers")
 	require.Positive(t, n.Metrics().DiskFree, "the metrics lack the free space")
+}
+
+// A follower that cannot forward commands has a leader, and passes the readiness probe.
+func TestExaminationTestsACommand(t *testing.T) { bubble.Test(t, testExaminationTestsACommand) }
+
+func testExaminationTestsACommand(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	leader, follower := w.leaderAndFollower()
+	for _, h := range leader.internal().ExamineMembers(w.ctx()) {
+		require.Empty(t, h.Unready, h.ID)
+	}
+	w.blockStreams(transport.KindForward, true)
+	require.NoError(t, follower.Health())
+	require.Contains(t, follower.testedHealth(true).Unready, "test command")
 }

@@ -187,7 +187,10 @@ func (s *Server) openHost(c *Config) error {
 	if err != nil {
 		return err
 	}
-	polled := diagnose.Node{Status: node.Status, Health: node.MembersHealth, Look: node.Look, Jobs: svc.Jobs.Problems}
+	polled := diagnose.Node{
+		Status: node.Status, Health: node.MembersHealth, Examine: node.ExamineMembers, Look: node.Look,
+		Jobs: svc.Jobs.Problems,
+	}
 	s.monitor = diagnose.NewMonitor(polled, s.port.Panics())
 	s.host = host.Host{
 		Node: node, Service: svc, Logger: s.log, Metrics: metricsHandler(s.counts),
@@ -198,6 +201,7 @@ func (s *Server) openHost(c *Config) error {
 			History: node.History(),
 			Status:  node.Status,
 			Survey:  s.monitor.Survey,
+			Examine: s.monitor.Examine,
 		},
 	}
 	if c.Node.Voters > 0 {

@@ -132,6 +132,15 @@ type NodeHealth struct {
 	WallClock api.WallTime `json:"-"`
 	// Links has a voter's links to the other voters that respond to it, by ID.
 	Links map[string]Link `json:"links,omitempty"`
+	// LinkChecks has a voter's latest checks of its links to the other voters, by ID. A link that
+	// is missing has not been checked yet.
+	LinkChecks map[string]LinkCheck `json:"link_checks,omitempty"`
+	// Voters has the IDs of the voters in the node's own log.
+	Voters []string `json:"voters,omitempty"`
+	// Unready says why locks cannot be granted through the node, or is empty.
+	Unready        string `json:"unready,omitempty"`
+	Leaving        bool   `json:"leaving,omitempty"`         // it is stopping, or handing over its vote
+	ChangesMembers bool   `json:"changes_members,omitempty"` // it leads, and is changing the membership
 	// Commits is for the dashboard, if the node has led within the last minutes: a step of machine
 	// time, followed by the mean commit latency of each earlier step in microseconds, newest first.
 	Commits []int64 `json:"commits,omitempty"`
@@ -175,4 +184,31 @@ type ClientCertificate struct {
 type Link struct {
 	RoundTrip time.Duration `json:"round_trip_ns"`  // the shortest recent one
 	Loss      float64       `json:"loss,omitempty"` // the share of round trips that were retransmitted, 0 to 1
+}
+
+// A LinkCheck is the result of opening a new connection to a voter, and exchanging a large message.
+// The zero value means success.
+type LinkCheck struct {
+	Fault LinkFault `json:"fault,omitempty"`
+	Error string    `json:"error,omitempty"`
+}
+
+// A LinkFault is the step at which a LinkCheck has failed.
+type LinkFault string
+
+const (
+	// LinkConnect means that the voter did not respond, or refused the connection.
+	LinkConnect LinkFault = "connect"
+	// LinkTLS means that one side rejected the other's certificate.
+	LinkTLS LinkFault = "tls"
+	// LinkLarge means that the connection was accepted, but the large message did not return.
+	LinkLarge LinkFault = "large"
+)
+
+// A StopVerdict says whether the cluster would keep granting without a member. It describes one
+// moment, and reserves nothing.
+type StopVerdict struct {
+	Node    string   `json:"node"`
+	OK      bool     `json:"ok"`
+	Reasons []string `json:"reasons"` // why not; empty if and only if OK is set, and never null
 }

@@ -51,6 +51,7 @@ type Node interface {
 	Look(func(fsm.BriefView)) error
 	LookAtCopy(func(fsm.BriefView)) error
 	MembersHealth(context.Context) []admin.NodeHealth
+	ExamineMembers(context.Context) []admin.NodeHealth
 	CheckDataDir() error
 }
 

@@ -13,6 +13,18 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
+// okToStop is the equivalent of lockd members ok-to-stop. A "no" is not an error.
+func (s *Server) okToStop(w http.ResponseWriter, r *http.Request, id string) error {
+	if s.examine == nil {
+		return noRoute(r.Method, r.URL.Path)
+	}
+	verdict, err := s.examine().OKToStop(id)
+	if err != nil {
+		return err
+	}
+	return respond(w, verdict)
+}
+
 // changeMembers is the equivalent of lockd members add, remove and the like. It checks its own
 // rights, because the audit log names the nodes, which are in the body.
 func (s *Server) changeMembers(w http.ResponseWriter, r *http.Request, _ string) (err error) {

@@ -75,10 +75,10 @@ func (s *Server) showOverview(w http.ResponseWriter, r *http.Request, _ string) 
 
 // showFindings runs the checks on a fresh poll of the cluster.
 func (s *Server) showFindings(w http.ResponseWriter, r *http.Request, _ string) error {
-	if s.survey == nil {
+	if s.examine == nil {
 		return noRoute(r.Method, r.URL.Path)
 	}
-	return respond(w, s.survey(0, readTimeout).Report(access.From(r.Context())))
+	return respond(w, s.examine().Report(access.From(r.Context())))
 }
 
 // streamOverview sends a page whenever it changes, about once a second, until the client

@@ -73,6 +73,7 @@ func (n *operated) options() fixture {
 		},
 		Past: n.changes.Past, History: new(history.Recorder),
 		Status: n.fakeNode.Status, Survey: func(_, _ time.Duration) *diagnose.Survey { return new(diagnose.Survey) },
+		Examine: func() *diagnose.Survey { return new(diagnose.Survey) },
 	}}
 }
 

@@ -23,7 +23,7 @@ const headerRelayed = "Lockd-Relayed"
 // relayedActions returns the routes that read the replicated state.
 func relayedActions() []string {
 	return []string{
-		listLocks, showLock, showOverview, followEvents, showFindings, "GET /v1/jobs",
+		listLocks, showLock, showOverview, followEvents, showFindings, okToStop, "GET /v1/jobs",
 		"GET /v1/jobs/{name}", "GET /v1/sessions",
 	}
 }

@@ -40,6 +40,7 @@ const (
 	releaseLock  = "POST /v1/locks/{name}/release"
 	showLock     = "GET /v1/locks/{name}"
 	showFindings = "GET /v1/findings"
+	okToStop     = "GET /v1/members/{id}/ok-to-stop"
 	// listLocks checks its own rights, because the names are in the query.
 	listLocks = "GET /v1/locks"
 	// showOverview and followEvents can stream indefinitely.
@@ -72,6 +73,7 @@ func routes() []route {
 		{showOverview, "a summary, once or as text/event-stream, for the dashboard: ?lock=", readTimeout,
 			(*Server).showOverview},
 		{showFindings, "problems and their remedies, most severe first", readTimeout, (*Server).showFindings},
+		{okToStop, "whether the cluster would keep granting without a member", readTimeout, (*Server).okToStop},
 		{followEvents, "what happens to locks, as text/event-stream: ?prefix= &after=", readTimeout, nil},
 		{showLock, "one lock; write / in a name as %2F", readTimeout, (*Server).lock},
 		{"GET /v1/jobs", "scheduled jobs, those that need attention first: ?prefix= &offset= &limit= &stale=", readTimeout,

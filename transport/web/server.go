@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
@@ -62,8 +61,8 @@ type Server struct {
 	origins map[string]bool // of Options.ExternalURLs; immutable after New
 
 	metrics http.Handler
-	board   *overview.Board                                      // nil without an overview
-	survey  func(ageMax, waitMax time.Duration) *diagnose.Survey // nil without an overview
+	board   *overview.Board         // nil without an overview
+	examine func() *diagnose.Survey // nil without an overview
 	subs    []host.SubHandler
 	http    http.Server
 
@@ -92,7 +91,7 @@ func New(h *host.Host, o Options) (*Server, error) {
 	s.stopped, s.endStreams = context.WithCancel(context.Background())
 	s.streams.all = map[*sessionStream]struct{}{}
 	if h.Overview.Look != nil {
-		s.board, s.survey = overview.New(h.Overview, h.Service.Panics), h.Overview.Survey
+		s.board, s.examine = overview.New(h.Overview, h.Service.Panics), h.Overview.Examine
 	}
 	for _, name := range o.Hosts {
 		s.hosts[strings.ToLower(name)] = true

@@ -79,7 +79,7 @@ func TestStableJSON(t *testing.T) {
 		"hold request": jsondoc.HoldRequest{}, "free request": jsondoc.FreeRequest{},
 		"revoke request": jsondoc.Revoke{}, "revoked": admin.Forced{},
 		"sessions": jsondoc.Clients{}, "ended": jsondoc.Ended{},
-		"status": admin.Status{}, "findings": diagnose.FindingsResponse{},
+		"status": admin.Status{}, "findings": diagnose.FindingsResponse{}, "ok to stop": admin.StopVerdict{},
 		"members request": jsondoc.MemberChange{}, "progress": jsondoc.Progress{},
 		"finalize request": jsondoc.Finalize{}, "upgrade": admin.Upgrade{},
 		"restored": jsondoc.Restored{}, "recovered": jsondoc.Lost{},

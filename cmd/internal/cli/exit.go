@@ -18,7 +18,7 @@ import (
 const (
 	ExitFailure       = 1
 	ExitUsage         = 64
-	ExitProblemsFound = 65  // doctor or jobs --check found a problem
+	ExitProblemsFound = 65  // doctor, ok-to-stop or jobs --check found a problem
 	ExitNotHeld       = 66  // there was nothing to release
 	ExitUnavailable   = 69  // no node with a leader was found
 	ExitSoftware      = 70  // a node stopped because of an error

@@ -8,11 +8,13 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -92,6 +94,25 @@ func Fetch[T any](ctx context.Context, c *Client, path, field string, preferred 
 	}
 	var none T
 	return none, nil, AllFailed(failed)
+}
+
+// OKToStop asks the leader or, without one, another node whether the cluster would keep granting
+// without the member id. It changes nothing. The error is backend.ErrInvalid if there is no such
+// member, backend.ErrUnavailable if the node cannot tell, or one of Status.
+func (c *Client) OKToStop(ctx context.Context, id string) (admin.StopVerdict, error) {
+	c.chosen.Store(nil)
+	n, err := c.choose(ctx)
+	if err != nil {
+		return admin.StopVerdict{}, err
+	}
+	q := request{path: "/v1/members/" + url.PathEscape(id) + "/ok-to-stop", cluster: n.status.ClusterID}
+	ctx, cancel := context.WithTimeout(ctx, 2*responseTimeout) // a server can also stall within the body
+	defer cancel()
+	verdict, _, err := fetch[admin.StopVerdict](ctx, c, n.target, q, "ok")
+	if err != nil && !errors.As(err, new(*nodeError)) {
+		err = c.unreached([]*node{{target: n.target, err: err}})
+	}
+	return verdict, err
 }
 
 // fetch is Fetch for one node.

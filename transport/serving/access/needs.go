@@ -109,7 +109,8 @@ func table() []row { //nolint:funlen // it is only data
 		// static files only; the data comes from other paths
 		{"HTTP", 0, Public, []string{"GET /ui", "GET /ui/{file}"}},
 		// all but the status omit names that the client cannot read
-		{"HTTP", 0, Known, []string{"GET /metrics", "GET /v1/status", "GET /v1/overview", "GET /v1/findings"}},
+		{"HTTP", 0, Known, []string{"GET /metrics", "GET /v1/status", "GET /v1/overview", "GET /v1/findings",
+			"GET /v1/members/{id}/ok-to-stop"}},
 		{"HTTP", Read, Named, []string{"GET /v1/locks", "GET /v1/locks/{name}", "GET /v1/events", "GET /v1/jobs/{name}"}},
 		{"HTTP", Read, Somewhere, []string{"GET /v1/jobs"}}, // omits names that the client cannot read
 		// Asking does to a holder what waiting for its lock does.

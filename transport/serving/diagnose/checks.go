@@ -40,7 +40,7 @@ func Checks() []Check {
 		{"join", Warning, "a node that loses its disk could form a second cluster", ofNodes(fewSeeds), nil},
 		{"mirror", Warning, "locks cannot be mirrored to Redis", mirrorProblems, nil},
 		{"down", Warning, "a node is down", ofCluster(nodesDown), nil},
-		{"redundancy", Warning, "the cluster cannot tolerate any node failure", ofCluster(noRedundancy), nil},
+		{"redundancy", Warning, "voters are too few, or cannot connect to each other", redundancy, nil},
 		{"fleet", Warning, "a replica cannot vote, or discovery does not match the replicas", fleetProblems, nil},
 		{addressCheck, Warning, "a running node is unreachable from this machine", nil, unreachable},
 		{"size", Warning, "sessions, locks, waiters or keys are near their limit", ofCluster(nearLimit), nil},
@@ -126,10 +126,16 @@ func rival(s *Survey, m *Member) (problem, remedy string) {
 
 func notReady(s *Survey, m *Member) (problem, remedy string) {
 	c := &m.Health.Condition
-	if p, _ := noQuorum(s); p != "" || slices.Contains([]string{c.Disk, c.Certificate, c.Files}, m.Health.Waiting) {
-		return "", "" // another check reports the cause
+	if p, _ := noQuorum(s); p != "" {
+		return "", "" // it is the cause
 	}
-	return m.Health.Waiting, "see the node's log for details"
+	switch {
+	case !slices.Contains([]string{"", c.Disk, c.Certificate, c.Files}, m.Health.Waiting): // those have checks
+		problem = m.Health.Waiting
+	case c.Disk == "" && !m.Health.Leaving:
+		problem = m.Health.Unready
+	}
+	return problem, "see the node's log for details"
 }
 
 func diskFull(_ *Survey, m *Member) (problem, remedy string) {
@@ -187,22 +193,6 @@ func nodesDown(s *Survey) (problem, remedy string) {
 		return problem, "the fleet replaces a silent member by itself; if this lasts, start another replica"
 	}
 	return problem, "restart or replace the node (lockd members replace --help)"
-}
-
-// noRedundancy ignores a single node with manual membership, which is a deliberate choice.
-func noRedundancy(s *Survey) (problem, remedy string) {
-	remedy = "add a third node (lockd members add --help)"
-	if s.isFleet() {
-		remedy = "run at least three replicas on different hosts, configured for at least three voters"
-	}
-	switch voters, alive := s.voters(); {
-	case alive < voters: // nodesDown or noQuorum reports that
-	case voters == 1 && s.isFleet():
-		return "only one voter: if it crashes, the fleet loses quorum", remedy
-	case voters == 2:
-		return "only two voters: if either fails, the cluster loses quorum", remedy
-	}
-	return "", ""
 }
 
 // nearLimit reports only once, because every node has the same state.

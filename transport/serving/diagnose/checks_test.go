@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -24,4 +25,9 @@ func TestOverloadCanExplainAnUnreachableNode(t *testing.T) {
 	}
 	assert.Contains(t, remedy("n1"), "overload")
 	assert.NotContains(t, remedy("n2"), "overload")
+}
+
+func TestUnknownCAIsNotBlamedOnTheAddress(t *testing.T) {
+	_, remedy := unreachable(&Probe{NodeStatus: admin.NodeStatus{Alive: true}, Err: &pki.Problem{Err: assert.AnError}})
+	assert.Contains(t, remedy, "CA")
 }

@@ -1,6 +1,6 @@
 // Package diagnose diagnoses a cluster. Each node evaluates one table of checks and serves the
 // result at GET /v1/findings. lockd doctor, lockd top, the dashboard and the metric lockd_findings
-// all present that list.
+// all present that list. lockd members ok-to-stop judges the same evidence (stop.go).
 //
 // To add a check, add a row to [Checks] and a case to TestChecks in package doctor. If the check
 // needs another fact about each node, add it to admin.Condition, which cluster/condition.go fills

@@ -29,6 +29,8 @@ type Node struct {
 	Status func(context.Context) (admin.Status, error)
 	Health func(context.Context) []admin.NodeHealth
 	Look   func(func(fsm.BriefView)) error // may be nil
+	// Examine is like Health, but the members test their work first. Only Monitor.Examine calls it.
+	Examine func(context.Context) []admin.NodeHealth
 	// Jobs is jobs.Reader.Problems. It may be nil.
 	Jobs func(context.Context) jobs.Problems
 }
@@ -42,6 +44,9 @@ type Monitor struct {
 	mu      sync.Mutex // guards the fields below
 	last    Survey
 	polling chan struct{} // closed when the poll in progress ends; nil if there is none
+
+	next     *examination // it has not begun, so callers can still join it; or nil
+	examined time.Time    // when the last one began
 }
 
 // NewMonitor returns a monitor for a node.
@@ -82,12 +87,17 @@ func (m *Monitor) poll(s Survey) {
 		m.last, m.polling = s, nil
 	}()
 	defer m.panics.Contain("HTTP", nil)
-	ctx, cancel := context.WithTimeout(context.Background(), pollTimeout)
+	s = m.gather(m.node.Health, pollTimeout, &s)
+}
+
+// gather polls the members with ask, and returns the survey that follows previous.
+func (m *Monitor) gather(ask func(context.Context) []admin.NodeHealth, timeout time.Duration, previous *Survey) Survey {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	earlier := s.Health(s.status.Leader).Applied
-	health := m.node.Health(ctx)
+	earlier := previous.Health(previous.status.Leader).Applied
+	health := ask(ctx)
 	status, _ := m.node.Status(context.Background()) // without a status, there are no members
-	s = Survey{status: status, earlierApplied: earlier, restored: findRestoredHolds(m.node.Look)}
+	s := Survey{status: status, earlierApplied: earlier, restored: findRestoredHolds(m.node.Look)}
 	s.quotas = findNearQuotas(m.node.Look)
 	if m.node.Jobs != nil {
 		s.jobs = m.node.Jobs(context.Background()) // it reads only this node's state
@@ -103,12 +113,14 @@ func (m *Monitor) poll(s Survey) {
 		own := admin.NodeHealth{Responded: true, Waiting: status.Waiting, Condition: status.Condition}
 		s.members = []Member{{admin.NodeStatus{ID: status.Node}, own}}
 	}
+	return s
 }
 
 // A Survey is the input of the checks: one node's view of the cluster and of its locks.
 type Survey struct {
 	Time time.Time // when the poll ended
 
+	examined       bool // see Monitor.Examine
 	status         admin.Status
 	members        []Member
 	earlierApplied api.Index // the leader's applied index at the previous poll
@@ -162,14 +174,27 @@ func (s *Survey) responders() (all []*Member) {
 	return all
 }
 
-// isDown reports whether neither the leader nor this node is in contact with the member.
-func (m *Member) isDown() bool { return !m.Alive && !m.Health.Responded }
+// isDown reports whether neither the leader nor this node is in contact with the member, and no
+// broken link explains that: some voters reach it, and others do not.
+func (s *Survey) isDown(m *Member) bool {
+	if m.Alive || m.Health.Responded {
+		return false
+	}
+	reached, missed := false, false
+	for _, other := range s.responders() {
+		if check, known := other.Health.LinkChecks[m.ID]; known {
+			reached = reached || check.Fault == ""
+			missed = missed || check.Fault != ""
+		}
+	}
+	return !reached || !missed
+}
 
 func (s *Survey) voters() (voters, alive int) {
 	for _, m := range s.members {
 		if m.Voter {
 			voters++
-			if !m.isDown() {
+			if !s.isDown(&m) {
 				alive++
 			}
 		}
@@ -181,7 +206,7 @@ func (s *Survey) voters() (voters, alive int) {
 func (s *Survey) down() string {
 	var ids []string
 	for _, m := range s.members {
-		if m.isDown() {
+		if s.isDown(&m) {
 			ids = append(ids, m.ID)
 		}
 	}

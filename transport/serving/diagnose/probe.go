@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -71,6 +72,9 @@ func unreachable(p *Probe) (problem, remedy string) {
 	case p.Second.Fleet != nil && !p.Alive: // a new replica can have a dead one's address
 	case p.Err == nil && p.Second.Node != p.ID:
 		problem = fmt.Sprintf("its address %s leads to node %s", p.Address, p.Second.Node)
+	}
+	if errors.As(p.Err, new(*pki.Problem)) {
+		return problem, "correct the CA file or the certificate, of the node or of this client"
 	}
 	return problem, "make the address reachable for clients, or advertise another one (lockd serve --advertise)"
 }

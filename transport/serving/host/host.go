@@ -26,8 +26,8 @@ type Host struct {
 
 	// Metrics serves GET /metrics. If it is nil, the path does not exist.
 	Metrics http.Handler
-	// Overview backs GET /v1/overview, GET /v1/findings and the dashboard. If it is zero, those
-	// paths do not exist.
+	// Overview backs GET /v1/overview, GET /v1/findings, ok-to-stop and the dashboard. If it is
+	// zero, those paths do not exist.
 	Overview overview.Node
 
 	// Relay tells a node without a log where to send HTTP reads. It is nil if membership is manual.

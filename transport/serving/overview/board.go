@@ -29,6 +29,8 @@ type Node struct {
 	Status  func(context.Context) (admin.Status, error)
 	// Survey is diagnose.Monitor.Survey.
 	Survey func(ageMax, waitMax time.Duration) *diagnose.Survey
+	// Examine is diagnose.Monitor.Examine, for the server of the Board's pages.
+	Examine func() *diagnose.Survey
 }
 
 // Changes is a feed of lock changes in log order. Next appends the next changes to dst, and blocks

@@ -49,6 +49,8 @@ type Request struct {
 	Check     fsm.Check     `json:"check,omitzero"` // see Reply.Check
 	// Silent makes RequestLeaderDown ask about the leader's silence instead of its exit.
 	Silent bool `json:"silent,omitempty"`
+	// Fresh makes RequestHealth test the receiver's work now, which can take seconds.
+	Fresh bool `json:"fresh,omitempty"`
 }
 
 // A Reply is the response to a Request.

@@ -1,5 +1,6 @@
 // Package probe measures the links between voters and this process's scheduling delay, and
-// exchanges the results for package placement. Its messages also carry the voters' wall clocks.
+// exchanges the results for package placement. Its messages also carry the voters' wall clocks. On
+// request, it also checks whether a link could carry a new Raft stream (check.go).
 //
 // Each voter dials every other, whichever node leads. Raft's and the forwarding streams would not
 // do: they connect only the leader, and queue behind its load.
@@ -61,6 +62,8 @@ type peer struct {
 	link       *placement.Link // nil until this node has measured it
 	leads      uint64          // a term, or 0
 	freshUntil time.Duration
+
+	checks checks
 }
 
 // New returns a Prober, which measures nothing until Run is called.

@@ -16,6 +16,7 @@ import (
 
 const (
 	frameMessage transport.FrameType = 1
+	frameEcho    transport.FrameType = 2 // its receiver sends it back
 	// messageSizeMax fits member.Max links with the longest IDs.
 	messageSizeMax = 32 << 10
 	// redialMax bounds the backoff for a voter that is down.
@@ -75,12 +76,17 @@ func (s stream) exchange(m message) (message, error) {
 	return s.receive()
 }
 
-// receive also sets the deadline for the next write.
+// receive also returns echoes, and sets the deadline for the next write.
 func (s stream) receive() (message, error) {
 	if err := s.conn.SetDeadline(time.Now().Add(freshFor)); err != nil {
 		return message{}, err
 	}
 	kind, body, err := s.in.Read()
+	for err == nil && kind == frameEcho {
+		if err = s.out.Write(frameEcho, body); err == nil {
+			kind, body, err = s.in.Read()
+		}
+	}
 	if err != nil {
 		return message{}, err
 	}
@@ -109,6 +115,7 @@ func (p *Prober) maintain(ctx context.Context, who member.Ref, due <-chan struct
 		if conn, err := p.Peers.DialAt(ctx, transport.KindProbe, at); err == nil {
 			failures = 0
 			p.measure(ctx, conn, due, &trips)
+			p.forgetSuccess(who)
 		}
 		wait.For(ctx, nil, wait.Backoff(failures, wait.Beat, redialMax))
 	}

@@ -44,7 +44,8 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*diagnosis, error) 
 		return nil, err
 	}
 	probes := make([]diagnose.Probe, len(status.Nodes))
-	var probing sync.WaitGroup
+	var probing, firstPoll sync.WaitGroup
+	defer firstPoll.Wait() // a node that is down makes both polls slow, so they overlap
 	for i, member := range status.Nodes {
 		probing.Go(func() {
 			p := &probes[i]
@@ -54,7 +55,7 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*diagnosis, error) 
 				return
 			}
 			if p.ID == status.Node { // a node detects lag by comparing two polls: trigger the first
-				probing.Go(func() { _, _ = fetch(p.Address) })
+				firstPoll.Go(func() { _, _ = fetch(p.Address) })
 			}
 			wait.For(ctx, nil, probeInterval)
 			p.Second, p.Err = sample(ctx, c, p.Address)
@@ -68,7 +69,7 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*diagnosis, error) 
 	indirect := reason != ""
 	if indirect {
 		probes = nil
-		_, _ = fetch() // the first of the two polls
+		firstPoll.Go(func() { _, _ = fetch() })
 		wait.For(ctx, nil, probeInterval)
 	}
 	var reachable []string

@@ -79,7 +79,7 @@ func Command() *cobra.Command {
 		Use:   "doctor",
 		Short: "Diagnose the cluster and suggest fixes",
 		Long: `doctor checks the cluster and prints each problem with its remedy, most severe
-first. It takes a few seconds and changes nothing. The checks are:
+first. It takes a few seconds and changes no lock. The checks are:
 
 ` + checksHelp() + `
 Run it before you restart a node: each node validates the configuration file,

@@ -178,10 +178,10 @@ func (w *fakeCluster) expectJobs(n api.Seq) {
 func (w *fakeCluster) examine(t *testing.T) *diagnosis {
 	c := fakeBackend{w}
 	problems := func(context.Context) jobs.Problems { return w.jobs }
-	polled := diagnose.Node{Status: c.Status, Health: c.Health, Look: c.Look, Jobs: problems}
+	polled := diagnose.Node{Status: c.Status, Examine: c.Health, Look: c.Look, Jobs: problems}
 	monitor := diagnose.NewMonitor(polled, contain.New(nil))
 	r, err := examine(t.Context(), c, func(...string) ([]diagnose.Finding, error) {
-		return monitor.Survey(0, time.Minute).Findings(), nil
+		return monitor.Examine().Findings(), nil
 	})
 	require.NoError(t, err)
 	return r

@@ -49,6 +49,7 @@ it is waiting for (on standard error with --json).` + cli.ReadHelp,
 	}
 	l.add(command, "print one JSON object per line")
 	command.AddCommand(membersChanges()...)
+	command.AddCommand(newOKToStop())
 	return command
 }
 

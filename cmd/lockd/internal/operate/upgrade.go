@@ -20,9 +20,10 @@ func newUpgrade() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "upgrade",
 		Short: "Check and finalize a rolling upgrade",
-		Long: `To upgrade a cluster, restart its nodes on the new version, one at a time. You
-can roll any node back until you run "lockd upgrade finalize", which enables the
-new features. After that, nodes of the older version are rejected.`,
+		Long: `To upgrade a cluster, restart its nodes on the new version, one at a time, each
+after "lockd members ok-to-stop" has allowed it. You can roll any node back until
+you run "lockd upgrade finalize", which enables the new features. After that,
+nodes of the older version are rejected.`,
 		Example: `  lockd upgrade status
   lockd upgrade finalize`,
 		RunE: func(command *cobra.Command, _ []string) error { return command.Help() },

@@ -1,0 +1,70 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/lockapi/admin"
+)
+
+// testCommandTimeout is as long as a check of a link may take, which runs alongside.
+const testCommandTimeout = 2500 * time.Millisecond
+
+// testedHealth is ownHealth with evidence of what this node can do. If fresh is set, all evidence
+// is from after the call, and includes a command through the log.
+func (n *Node) testedHealth(fresh bool) *admin.NodeHealth {
+	links := make(map[string]admin.LinkCheck)
+	var checking sync.WaitGroup
+	checking.Go(func() {
+		if fresh {
+			links = n.prober.CheckLinks(n.ctx, n.fellowVoters())
+		} else {
+			links = n.prober.RecentLinks(n.ctx)
+		}
+	})
+	unready := n.Health()
+	if unready == nil && fresh {
+		unready = n.testCommand()
+	}
+	if n.storage.Stalled() {
+		unready = errors.New("a write to the disk has stalled")
+	}
+	h := n.ownHealth()
+	checking.Wait()
+	h.LinkChecks, h.Voters = links, n.voterIDs()
+	h.Unready = strings.TrimPrefix(oneLine(unready), "cluster: ")
+	h.Leaving = n.stopping.Load() || n.leaving.Load()
+	h.ChangesMembers = n.members.Lock.Held(n.now())
+	return h
+}
+
+// fellowVoters returns the other voters, or nil if this node is not one.
+func (n *Node) fellowVoters() (others []member.Ref) {
+	for _, m := range n.members.Voters() {
+		others = append(others, m.Ref)
+	}
+	i := slices.Index(others, n.identity.Record().Ref)
+	if i < 0 {
+		return nil
+	}
+	return slices.Delete(others, i, i+1)
+}
+
+// testCommand returns nil once this node has applied a new command. That shows that the cluster
+// commits, and that this node is in contact with the leader and has caught up.
+func (n *Node) testCommand() error {
+	ctx, cancel := context.WithTimeout(n.ctx, testCommandTimeout)
+	defer cancel()
+	_, err := n.readThroughLog(ctx)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("a test command was not applied within %v: the node lags, or the cluster cannot commit",
+			testCommandTimeout)
+	}
+	return err
+}
