@@ -183,3 +183,16 @@ func testDistantVotersAreRedundant(t *testing.T) {
 	assert.Empty(t, a.findings(t))
 	assert.Equal(t, http.StatusBadRequest, leader.get("/v1/members/stranger/ok-to-stop").Code)
 }
+
+func TestRecentSuccessDoesNotOutliveAVoter(t *testing.T) {
+	bubble.Test(t, testRecentSuccessDoesNotOutliveAVoter)
+}
+
+func testRecentSuccessDoesNotOutliveAVoter(t *testing.T) {
+	_, leader, a, _ := startGray(t, time.Millisecond)
+	require.NoError(t, a.Abort())
+	time.Sleep(5 * time.Second) // the probes notice, and the last checks are still recent
+	for _, h := range leader.Node().Serving().MembersHealth(t.Context()) {
+		assert.Equal(t, h.Responded, h.LinkChecks[a.id].Fault == admin.LinkConnect, h.ID)
+	}
+}
