@@ -117,7 +117,7 @@ func (p *Prober) forgetSuccess(who member.Ref) {
 	}
 }
 
-// check opens a new stream, which must pass the same checks as Raft's, and has a large frame echoed.
+// check opens a new stream, which must pass the same checks as Raft's, and calls echoLarge.
 func (p *Prober) check(ctx context.Context, who member.Ref) admin.LinkCheck {
 	deadline := time.Now().Add(checkTimeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
