@@ -12,6 +12,10 @@
 // A step with a single fault also checks its cost. Grants must resume within that fault's limit,
 // and no client that can reach the quorum may lose a lock or get an error.
 //
+// Some faults are gray: a link or a name server works badly instead of not at all. While they last,
+// an operator might act. If grants have stopped, doctor must not be content, and a stop that
+// ok-to-stop allows must not end them.
+//
 // A failure prints the steps so far, and the log of the last one. Its seed repeats the steps, but
 // not the interleaving of goroutines or Raft's random timers, so repeat it many times:
 //

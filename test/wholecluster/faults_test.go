@@ -22,11 +22,16 @@ const (
 	silentLimit = 4 * time.Second
 )
 
+var (
+	gracefulStop = fault{"stop", (*world).stop, announcedLimit}
+	processCrash = fault{"crash", (*world).crash, announcedLimit}
+)
+
 // announcedFaults close connections, so nodes and clients need no timeout to notice them.
 var announcedFaults = []fault{
 	{"transfer", (*world).transfer, announcedLimit},
-	{"stop", (*world).stop, announcedLimit},
-	{"crash", (*world).crash, announcedLimit},
+	gracefulStop,
+	processCrash,
 }
 
 var strandedHolder = fault{"partition with a holder", (*world).partitionWithHolder, silentLimit}

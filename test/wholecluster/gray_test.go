@@ -32,6 +32,14 @@ var grayFaults = []fault{
 	{"slow name server", (*world).slowLookups, silentLimit},
 }
 
+// Under wrongMTUEverywhere, no majority can work together.
+var wrongMTUEverywhere = fault{name: "wrong MTU everywhere", begin: func(w *world, _ *node) {
+	for _, n := range w.nodes {
+		w.degrade(dropLarge(jumboMTU), n, w.others(n)...)
+	}
+	w.sendLarge()
+}}
+
 // A linkFault affects one direction of a link.
 type linkFault func(n *memnet.Network, from, to memnet.Host)
 

@@ -50,6 +50,7 @@ func TestAbortNeedsNoTimeout(t *testing.T) {
 func run(t *testing.T, p plan) {
 	t.Log(p)
 	w := newWorld(t, p)
+	w.checkContent()
 	for _, s := range p.steps {
 		w.take(s)
 		if t.Failed() {
@@ -81,9 +82,12 @@ func (w *world) take(s step) {
 	for _, e := range s.events {
 		w.apply(e)
 	}
+	if s.stop != nil {
+		w.operate(s.stop)
+	}
 	w.repair()
 	w.settle()
-	single := len(s.events) == 1
+	single := len(s.events) == 1 && s.stop == nil
 	if !single {
 		time.Sleep(lockapi.DefaultTTL) // a session that these faults have cost must end in this step
 		w.settle()
@@ -98,13 +102,17 @@ func (w *world) take(s step) {
 }
 
 func (w *world) apply(e event) {
-	n, leader := w.nodes[e.node], w.leader()
-	if e.atLeader && leader != nil {
-		n = leader
-	}
-	w.logf("%s at %s (leader: %t), then %v", e.name, n.id, n == leader, e.pause)
+	n := w.target(e)
+	w.logf("%s at %s (leader: %t), then %v", e.name, n.id, n == w.leader(), e.pause)
 	e.begin(w, n)
 	time.Sleep(e.pause)
+}
+
+func (w *world) target(e event) *node {
+	if leader := w.leader(); e.atLeader && leader != nil {
+		return leader
+	}
+	return w.nodes[e.node]
 }
 
 // logf adds a line to the history, with the time that the nodes' logs show.

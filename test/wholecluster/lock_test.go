@@ -47,6 +47,13 @@ func (l *lock) takeGap() time.Duration {
 	return gap
 }
 
+// overdue returns how long ago the next grant was due.
+func (l *lock) overdue() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Since(l.grantedAt) - l.holdFor
+}
+
 func (l *lock) lastHolder() *client {
 	l.mu.Lock()
 	defer l.mu.Unlock()

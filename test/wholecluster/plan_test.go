@@ -46,6 +46,7 @@ var shapes = []shape{
 type step struct {
 	calm   time.Duration // before the first event
 	events []event
+	stop   *plannedStop // after the last event; or nil
 }
 
 // An event is a fault at a node.
@@ -71,18 +72,24 @@ func newPlan(seed uint64) plan {
 
 func newStep(r *rand.Rand, nodes int) step {
 	s := step{calm: upTo(r, time.Second)}
-	add := func(from []fault, pause time.Duration) {
-		e := event{fault: pick(r, from...), node: r.IntN(nodes), atLeader: r.IntN(2) == 0, pause: pause}
-		s.events = append(s.events, e)
+	newEvent := func(from []fault, pause time.Duration) event {
+		return event{fault: pick(r, from...), node: r.IntN(nodes), atLeader: r.IntN(2) == 0, pause: pause}
 	}
+	add := func(from []fault, pause time.Duration) { s.events = append(s.events, newEvent(from, pause)) }
 	all := slices.Concat(announcedFaults, silentFaults, grayFaults)
 	switch percent := r.IntN(100); {
-	case percent < 15:
+	case percent < 10: // a part works badly, and no recent stall has made the leader patient
 		s.calm += stallTrial
 		add(grayFaults, silentLimit+time.Second+upTo(r, lockapi.DefaultTTL))
-	case percent < 45: // the routine that makes a past
+	case percent < 15: // an operator who is unaware of that wants to stop a node
+		add(grayFaults, upTo(r, time.Second))
+		if r.IntN(2) == 0 {
+			add(slices.Concat(grayFaults, []fault{processCrash, wrongMTUEverywhere}), 0)
+		}
+		s.stop = &plannedStop{newEvent([]fault{gracefulStop, processCrash}, lockapi.DefaultTTL), r.IntN(nodes)}
+	case percent < 50: // the routine that makes a past
 		add(announcedFaults, upTo(r, time.Second))
-	case percent < 55: // it ends while the cluster reacts
+	case percent < 58: // it ends while the cluster reacts
 		add(silentFaults, upTo(r, 2*time.Second))
 	case percent < 80: // it outlasts its limit
 		add(silentFaults, silentLimit+time.Second)

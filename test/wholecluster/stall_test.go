@@ -64,13 +64,11 @@ func TestStallEverywhere(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, threeNodes)
 		term := w.leader().status().Term
-		for _, n := range w.nodes {
-			w.degrade(dropLarge(jumboMTU), n, w.others(n)...)
-		}
-		w.sendLarge()
+		wrongMTUEverywhere.begin(w, nil)
 		time.Sleep(90 * time.Second) // the patience of six leaders, less a few seconds
 		assert.LessOrEqual(t, w.leader().status().Term, term+6)
 		assert.ErrorContains(t, w.leader().Server().Ready(), "without any commit")
+		assert.Equal(t, "stall", w.doctor(w.leader())[0].Check)
 		w.repair()
 		w.settle()
 	})

@@ -97,17 +97,19 @@ func noQuorum(s *Survey) (problem, remedy string) {
 	return "", ""
 }
 
-// stall finds the nodes whose commands have waited for longer than a failover takes.
+// stallMin is the wait for a commit that is a finding. An examination's test command waits longer.
+const stallMin = 2 * time.Second
+
 func stall(s *Survey) (problem, remedy string) {
-	const stallMin = 3 * time.Second
 	var ids []string
 	var longest time.Duration
 	for _, m := range s.responders() {
-		if waited := m.Health.Condition.CommitWait; waited >= stallMin {
+		// A node that waits for a restore, for example, is reported by notReady.
+		if waited := m.Health.Condition.CommitWait; waited >= stallMin && m.Health.Waiting == "" {
 			ids, longest = append(ids, m.ID), max(longest, waited)
 		}
 	}
-	if p, _ := noQuorum(s); p != "" || ids == nil || s.status.GraceMS > 0 || s.status.AwaitsBackup {
+	if p, _ := noQuorum(s); p != "" || ids == nil {
 		return "", ""
 	}
 	return fmt.Sprintf("commands have waited at %s for %v without any commit, although %s leads",
@@ -132,7 +134,7 @@ func notReady(s *Survey, m *Member) (problem, remedy string) {
 	switch {
 	case !slices.Contains([]string{"", c.Disk, c.Certificate, c.Files}, m.Health.Waiting): // those have checks
 		problem = m.Health.Waiting
-	case c.Disk == "" && !m.Health.Leaving:
+	case c.Disk == "" && !m.Health.Leaving && c.CommitWait < stallMin:
 		problem = m.Health.Unready
 	}
 	return problem, "see the node's log for details"

@@ -27,6 +27,7 @@ func brokenLinks(voters []*Member) (all []brokenLink) {
 			if link.Fault == "" || link.Fault == admin.LinkConnect && back.Fault == admin.LinkTLS { // it says more
 				link = back
 			}
+			//fault:broken-links-ignored false
 			if link.Fault != "" {
 				all = append(all, link)
 			}

@@ -200,6 +200,9 @@ func TestChecks(t *testing.T) {
 		{"answers are slow", func(w *fakeCluster) { w.delay = time.Second }, ""},
 		{"two nodes are down", func(w *fakeCluster) { w.die("n2"); w.die("n3") }, "quorum : 1 of 3 voters"},
 		{"an election", func(w *fakeCluster) { w.Leader = "" }, "quorum : no leader"},
+		{"nothing is committed", func(w *fakeCluster) {
+			w.says["n2"] = of(func(c *admin.Condition) { c.CommitWait = 12 * time.Second })
+		}, "stall : commands have waited at n2 for 12s"},
 		{"a node does not trust itself", func(w *fakeCluster) {
 			w.says["n2"] = func(s *admin.Status) { s.Waiting = "in doubt: ask" }
 		}, "readiness n2: in doubt"},

@@ -1,0 +1,99 @@
+package wholecluster
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit/bubble"
+	"github.com/lockd-io/lockd/transport/serving/diagnose"
+)
+
+// A plannedStop is what an operator does while a step's faults last.
+type plannedStop struct {
+	event         // stop or crash, if ok-to-stop allows it
+	askedNode int // the node that the operator reaches
+}
+
+// operate runs doctor, and stops a node if the cluster says that it can do without.
+func (w *world) operate(stop *plannedStop) {
+	time.Sleep(max(stallTrial, lockapi.DefaultTTL)) // what the faults have cost must be over
+	asked := w.nodes[stop.askedNode]
+	if asked.Supervisor == nil {
+		return
+	}
+	if w.busy.overdue() > silentLimit {
+		findings := w.doctor(asked)
+		w.logf("grants have stopped, and doctor has %d findings", len(findings))
+		assert.False(w.t, len(findings) == 0 && w.busy.overdue() > silentLimit, "doctor is content")
+	}
+	target := w.target(stop.event)
+	verdict := w.okToStop(asked, target)
+	w.logf("%s is asked whether %s can stop: %t %q", asked.id, target.id, verdict.OK, verdict.Reasons)
+	if !verdict.OK {
+		return
+	}
+	w.busy.takeGap()
+	_ = w.takeErrors() // the faults may have cost locks, but the stop must not
+	stop.begin(w, target)
+	w.sendLarge()
+	time.Sleep(stop.pause)
+	assert.LessOrEqual(w.t, max(w.busy.takeGap(), w.busy.overdue()), silentLimit, "an allowed stop has ended the grants")
+	assert.NoError(w.t, w.takeErrors(), "an allowed stop has cost a lock, or failed a call")
+}
+
+// checkContent ensures that doctor and ok-to-stop do not pass their checks by always objecting.
+func (w *world) checkContent() {
+	leader := w.leader()
+	assert.Empty(w.t, w.doctor(leader))
+	assert.Empty(w.t, w.okToStop(leader, leader).Reasons)
+}
+
+// doctor returns the findings that lockd doctor would get from a node.
+func (w *world) doctor(asked *node) []diagnose.Finding {
+	var response diagnose.FindingsResponse
+	if problem := w.get(asked, "/v1/findings", &response); problem != "" {
+		return []diagnose.Finding{{Problem: problem}}
+	}
+	// That check is about the host that runs this test.
+	return slices.DeleteFunc(response.Findings, func(f diagnose.Finding) bool { return f.Check == "open-files" })
+}
+
+func (w *world) okToStop(asked, target *node) (verdict admin.StopVerdict) {
+	if problem := w.get(asked, "/v1/members/"+target.id+"/ok-to-stop", &verdict); problem != "" {
+		verdict.Reasons = []string{problem}
+	}
+	return verdict
+}
+
+// get decodes a node's response, or returns its error message.
+func (w *world) get(n *node, path string, response any) (problem string) {
+	page := httptest.NewRecorder()
+	n.Server().Handler().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil))
+	if page.Code != http.StatusOK {
+		return page.Body.String()
+	}
+	require.NoError(w.t, json.Unmarshal(page.Body.Bytes(), response))
+	return ""
+}
+
+// The followers reach the leader, but not each other.
+//
+//fault:broken-links-ignored
+func TestLeaderIsNeededWithoutALinkBetweenTheFollowers(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, threeNodes)
+		followers := w.others(w.leader())
+		w.disconnect(followers[0].host, followers[1].host)
+		w.operate(&plannedStop{event: event{fault: gracefulStop, atLeader: true, pause: lockapi.DefaultTTL}})
+		assert.NotEmpty(t, w.doctor(followers[0]))
+	})
+}
