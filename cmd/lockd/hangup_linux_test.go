@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"os"
 	"os/exec"
 	"syscall"
 	"testing"
@@ -26,6 +27,26 @@ func TestHangupWithoutTerminal(t *testing.T) {
 		address := awaitLine(t, lines, began)
 		require.NoError(t, node.Process.Signal(syscall.SIGHUP))
 		kit.Run(t, "lockd", "run", "--wait", "1m", "--endpoints", address, "x", "--", "true")
+		stopProgram(t, node, syscall.SIGTERM)
+	}
+}
+
+// A node whose log has lost its reader keeps running, and stops gracefully.
+func TestClosedLogPipe(t *testing.T) {
+	kit.Large(t)
+	t.Parallel()
+	for began, args := range map[string][]string{
+		"ready node=a listen=": {"serve", "--node-id", "a", "--data-dir", t.TempDir(), "--bootstrap-expect", "1"},
+		"ready endpoints=":     {"dev"},
+	} {
+		reader, log, err := os.Pipe()
+		require.NoError(t, err)
+		require.NoError(t, reader.Close())
+		cmd := exec.Command("lockd", append(args, "--listen", "127.0.0.1:0", "--log-level", "info")...)
+		cmd.Stderr = log
+		node, lines := program(t, cmd)
+		require.NoError(t, log.Close())
+		awaitLine(t, lines, began)
 		stopProgram(t, node, syscall.SIGTERM)
 	}
 }

@@ -89,7 +89,7 @@ type Metrics struct {
 	Attached      int    `gauge:"lockd_attached_sessions" help:"Sessions whose events this node delivers."`
 	EventsDropped uint64 `counter:"lockd_events_dropped_total" help:"Events dropped because their reader was too slow. They are redelivered."`
 
-	LogDropped uint64 `counter:"lockd_log_dropped_total" help:"Log lines dropped because the output was blocked."`
+	LogDropped uint64 `counter:"lockd_log_dropped_total" help:"Log lines dropped because the output was blocked or closed."`
 }
 
 // PeerMetrics describes the network between this node and another voter.

@@ -44,7 +44,7 @@ func Flush(l *slog.Logger) {
 	}
 }
 
-// Dropped returns how many records l's queue has dropped because the log stalled.
+// Dropped returns how many records l's queue has dropped because the log stalled or failed.
 func Dropped(l *slog.Logger) uint64 {
 	q := queueOf(l)
 	if q == nil {

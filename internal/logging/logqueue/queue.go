@@ -68,7 +68,11 @@ func (q *queue) write() {
 		if l.missing > 0 {
 			l.record = l.report()
 		}
-		_ = l.to.Handle(l.ctx, l.record) // slog ignores the error, too
+		if err := l.to.Handle(l.ctx, l.record); err != nil && l.missing == 0 {
+			q.mu.Lock()
+			q.dropped++
+			q.mu.Unlock()
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log/slog"
 	"strings"
 	"sync"
@@ -88,6 +89,19 @@ func TestFullLog(t *testing.T) {
 		if line := p.lines[linesMax+2]; line != "level=INFO msg=last\n" {
 			t.Errorf("got %v; want %v", line, "level=INFO msg=last\n")
 		}
+	})
+}
+
+// A line that the log rejects counts as dropped.
+func TestClosedLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reader, writer := io.Pipe()
+		require.NoError(t, reader.Close())
+		l := New(slog.New(slog.NewTextHandler(writer, nil)))
+		l.Info("first")
+		l.Info("second")
+		Flush(l)
+		assert.EqualValues(t, 2, Dropped(l))
 	})
 }
 

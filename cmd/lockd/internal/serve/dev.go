@@ -74,6 +74,7 @@ When a leader is elected, it prints "ready endpoints=...". Ctrl-C stops it.`,
 
 // dev runs the cluster until a signal arrives or a node fails.
 func dev(ctx context.Context, f *devFlags, stdout, stderr io.Writer) (err error) {
+	surviveClosedPipes()
 	ignoreHangupWithoutTerminal()
 	logger, level, err := f.log.logger(stderr)
 	if err != nil {

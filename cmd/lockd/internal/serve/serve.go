@@ -39,6 +39,7 @@ func protocols(redisPassword string, mirror *mirrorFlags) []server.Protocol {
 
 // serve runs a node until a signal arrives or the node fails.
 func serve(command *cobra.Command, f *serveFlags) error {
+	surviveClosedPipes()
 	ignoreHangupWithoutTerminal()
 	limitHeapGrowth()
 	logger, _, err := f.log.logger(command.ErrOrStderr())
