@@ -171,4 +171,5 @@ type Rights struct {
 	Who      string `json:"who"`      // the viewer's identity; "" if anonymous
 	Transfer bool   `json:"transfer"` // transfer leadership
 	All      bool   `json:"all"`      // read all locks; otherwise the lists are filtered
+	Login    bool   `json:"login"`    // present an auth token, which means nothing without a policy
 }

@@ -34,7 +34,10 @@ func (s *summary) page(v *Viewer) *Page {
 			Fleet: diagnose.FleetOf(&s.status),
 		},
 		Nodes: s.members(),
-		May:   Rights{Who: v.caller.Identity(), Transfer: v.caller.MayDo(ChangeMembers, ""), All: v.seesAll()},
+		May: Rights{
+			Who: v.caller.Identity(), Transfer: v.caller.MayDo(ChangeMembers, ""), All: v.seesAll(),
+			Login: v.caller.HasPolicy(),
+		},
 	}
 	p.Findings = diagnose.Visible(s.findings, v.caller)
 	p.Findings = p.Findings[:min(len(p.Findings), rowsMax)]

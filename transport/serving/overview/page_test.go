@@ -59,7 +59,7 @@ func TestPageHidesWhatOtherViewersMayRead(t *testing.T) {
 	want := &Page{
 		Now: 1000, Cluster: Cluster{"c", "a", "b", 7, "w", nil}, Findings: s.findings[1:],
 		Locks: []Lock{}, Sessions: []Session{}, Deadlocks: []Contention{}, LongWaits: []Contention{},
-		Nodes: []Member{{ID: "a", Address: "a:1", Voter: true, Alive: true}},
+		Nodes: []Member{{ID: "a", Address: "a:1", Voter: true, Alive: true}}, May: Rights{Login: true},
 	}
 	if diff := cmp.Diff(want, s.page(&Viewer{caller: only(t, "app/"), chosen: "secret"})); diff != "" {
 		t.Errorf("want no difference, got:\n%s", diff)

@@ -15,9 +15,9 @@ import (
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
-// Under a policy, the page asks for an auth token, keeps it in this tab, and shows what the auth
-// token can read.
-func TestLogin(t *testing.T) {
+// startWithPolicy starts a node whose policy gives app's auth token the prefix app/, and ends with
+// more. It holds app/1, and returns that auth token.
+func startWithPolicy(t *testing.T, more string) (c *testCluster, secret string) {
 	dir, program := t.TempDir(), servers.Program(t)
 	token := filepath.Join(dir, "token")
 	out, err := exec.Command(program, "auth-token", token).Output()
@@ -28,17 +28,23 @@ func TestLogin(t *testing.T) {
 	text := fmt.Sprintf("identities:\n  - name: app\n    auth-tokens: [%s]\n    "+
 		"rules: [{prefix: app/, rights: [acquire]}]\n",
 		strings.Fields(string(out))[1])
-	if err := os.WriteFile(policy, []byte(text), 0o600); err != nil {
+	if err := os.WriteFile(policy, []byte(text+more), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := start(t, 1, "--policy", policy)
+	c = start(t, 1, "--policy", policy)
 	c.parameters = "?auth-token-file=" + token
 	c.hold(c.client("worker"), "app/1")
 	file, err := os.ReadFile(token)
 	if err != nil {
 		t.Fatal(err)
 	}
-	secret := strings.TrimSpace(string(file))
+	return c, strings.TrimSpace(string(file))
+}
+
+// Under a policy, the page asks for an auth token, keeps it in this tab, and shows what the auth
+// token can read.
+func TestLogin(t *testing.T) {
+	c, secret := startWithPolicy(t, "")
 	b := open(t)
 	b.visit(c.url() + "/ui")
 	for _, try := range []string{"wrong", secret} {
@@ -60,4 +66,45 @@ func TestLogin(t *testing.T) {
 	b.said() // discard the earlier rejections
 	b.click(`#logout`)
 	b.until("the question again", `document.querySelector('#login').open && sessionStorage.length === 0`)
+}
+
+// Where anyone may read something, the node demands no login. The page offers one, and does not
+// claim that what it cannot see does not exist.
+func TestFilteredView(t *testing.T) {
+	c, secret := startWithPolicy(t, "anyone: [{prefix: public/, rights: [read]}]\n")
+	b := open(t)
+	shows := func(selector, text string) {
+		t.Helper()
+		b.until(text, fmt.Sprintf(`((e) => e.checkVisibility({visibilityProperty: true}) && e.innerText.includes(%q))(
+			document.querySelector(%q))`, text, selector))
+	}
+	b.visit(c.url() + "/ui")
+	shows("#filtered", "that an anonymous viewer may read")
+	for _, section := range []string{"#locks", "#sessions", "#waits"} {
+		shows(section, "Nothing that an anonymous viewer may read")
+	}
+	b.click("#to-jobs")
+	shows("#jobs", "Nothing that an anonymous viewer may read")
+
+	b.click("#to-login")
+	b.do(chromedp.SendKeys(chromedp.CSS("#auth-token"), "wrong\r"))
+	shows("#login .error", "auth token is not in the node")
+	b.click("#login .no")
+	shows("#filtered", "that an anonymous viewer may read")
+
+	b.click("#to-login")
+	b.do(chromedp.SendKeys(chromedp.CSS("#auth-token"), secret+"\r"))
+	shows("#filtered", "that app may read")
+	shows("#jobs", "Nothing that app may read")
+	shows("#logout", "Log out")
+}
+
+// Without a policy, an auth token means nothing, and nothing is hidden.
+func TestNoLoginWithoutPolicy(t *testing.T) {
+	b := open(t)
+	b.visit(start(t, 1).url() + "/ui#jobs")
+	b.until("the empty list", `document.querySelector('#jobs').innerText.includes('No jobs.')`)
+	if !ask[bool](b, `document.querySelector('#to-login').hidden && document.querySelector('#filtered').hidden`) {
+		t.Error("the page offers a login, or says that it is filtered")
+	}
 }

@@ -1,6 +1,7 @@
 // The dashboard reads one stream of pages (see overview/document.go) and passes each to every section.
 import { setTime } from './clock.js';
 import { attribute, find, text } from './dom.js';
+import { showFiltered } from './filtered.js';
 import { FindingList } from './findings.js';
 import { authToken } from './api.js';
 import { JobsPage } from './jobs.js';
@@ -25,7 +26,10 @@ const stream = new Stream({
     const problem = page.problem || page.findings.find((f) => f.severity === 'critical')?.problem || '';
     text(find('#problem'), problem);
     find('#problem').hidden = problem === '';
+    find('#to-login').hidden = !page.may.login || authToken.given();
     find('#logout').hidden = !authToken.given();
+    showFiltered(page.may);
+    jobs.setRights(page.may);
     for (const section of sections) section.show({ ...page, wanted: chosen('lock') });
   },
   state(name, reason = '') {
@@ -80,6 +84,7 @@ find('#find').addEventListener('submit', (event) => {
   event.preventDefault();
   location.hash = `lock=${encodeURIComponent(find('#name').value)}`;
 });
+find('#to-login').addEventListener('click', () => askAuthToken('', navigate));
 find('#logout').addEventListener('click', () => {
   authToken.forget();
   location.reload();

@@ -2,6 +2,7 @@
 // part of the stream, so the page polls for them.
 import { request, Refused } from './api.js';
 import { attribute, el, find, text } from './dom.js';
+import { whenEmpty } from './filtered.js';
 import { moment, number, plural, took } from './format.js';
 import { link } from './names.js';
 import { JobView, slotMarks, summary } from './job.js';
@@ -10,6 +11,7 @@ import { Rows } from './rows.js';
 const POLL_INTERVAL = 5000;
 const ROWS = 200;
 const SLOTS = 10;
+const NO_JOBS = 'No jobs. Start one with lockd run --schedule or --job.';
 
 const ofSuccess = (show) => (j) => (j.last_success ? show(j.last_success, j) : '–');
 
@@ -29,8 +31,9 @@ const mark = (j) => (j.needs_attention ? [el('b', { role: 'img', 'aria-label': '
 
 export class JobsPage {
   #section = find('#jobs');
-  #rows = new Rows(find('table', this.#section), columns, 'No jobs. Start one with lockd run --schedule or --job.');
+  #rows = new Rows(find('table', this.#section), columns, '');
   #view = new JobView();
+  #may = null; // set with the first page, before any poll returns
   #live = false;
   #shown = false;
   #chosen = '';
@@ -57,6 +60,11 @@ export class JobsPage {
     if (live === this.#live) return;
     this.#live = live;
     this.#poll();
+  }
+
+  /** setRights says what the viewer may see. */
+  setRights(may) {
+    this.#may = may;
   }
 
   async #poll() {
@@ -86,6 +94,7 @@ export class JobsPage {
     const list = prefix ? await get('v1/jobs', { prefix, limit: ROWS }) : all;
     text(find('.error', this.#section), '');
     text(find('.facts', this.#section), facts(list));
+    this.#rows.setEmpty(whenEmpty(this.#may, prefix ? 'No job has this prefix.' : NO_JOBS));
     this.#rows.show(list.jobs.map((j) => ({ key: j.name, ...j })));
   }
 

@@ -1,5 +1,6 @@
 // The locks with the most traffic, or with the longest queues.
 import { find } from './dom.js';
+import { whenEmpty } from './filtered.js';
 import { firstOf, holder, number, rate } from './format.js';
 import { link } from './names.js';
 import { REORDER_DELAY, Rows } from './rows.js';
@@ -20,7 +21,7 @@ const orders = {
 };
 
 export class LockList {
-  #rows = new Rows(find('#locks table'), columns, 'No locks are held.', REORDER_DELAY);
+  #rows = new Rows(find('#locks table'), columns, '', REORDER_DELAY);
   #locks = [];
   #order = 'traffic';
 
@@ -32,7 +33,8 @@ export class LockList {
     });
   }
 
-  show({ locks }) {
+  show({ locks, may }) {
+    this.#rows.setEmpty(whenEmpty(may, 'No locks are held.'));
     this.#locks = locks;
     this.#render();
   }

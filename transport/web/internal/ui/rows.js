@@ -82,6 +82,9 @@ export class Rows {
   /** reorder makes the next call of show sort the rows immediately. */
   reorder() { this.#ordered = -Infinity; }
 
+  /** setEmpty changes what is shown instead of an empty table. */
+  setEmpty(empty) { text(this.#empty, empty); }
+
   /** show displays one row per item. Items with the same key are distinguished by their order. */
   show(items) {
     const keys = new Set();

@@ -1,5 +1,6 @@
 // The sessions that hold and wait for the most locks.
 import { find } from './dom.js';
+import { whenEmpty } from './filtered.js';
 import { number, who } from './format.js';
 import { lockLinks } from './locks.js';
 import { REORDER_DELAY, Rows } from './rows.js';
@@ -14,9 +15,10 @@ const columns = [
 ];
 
 export class SessionList {
-  #rows = new Rows(find('#sessions table'), columns, 'No session holds or waits for a lock.', REORDER_DELAY);
+  #rows = new Rows(find('#sessions table'), columns, '', REORDER_DELAY);
 
-  show({ sessions }) {
+  show({ sessions, may }) {
+    this.#rows.setEmpty(whenEmpty(may, 'No session holds or waits for a lock.'));
     this.#rows.show(sessions.slice(0, ROWS).map((session) => ({ key: session.session, ...session })));
   }
 }

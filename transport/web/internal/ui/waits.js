@@ -1,5 +1,6 @@
 // The wait-for graph of the longest queues, drawn and as a table.
 import { el, find } from './dom.js';
+import { whenEmpty } from './filtered.js';
 import { firstOf, plural, who } from './format.js';
 import { draw } from './graph.js';
 import { lockLinks } from './locks.js';
@@ -22,10 +23,11 @@ export class Waits {
 
   show(page) {
     const queues = queuesOf(page);
-    const what = JSON.stringify(queues);
+    const empty = whenEmpty(page.may, 'No client is waiting.');
+    const what = JSON.stringify([queues, empty]);
     if (what !== this.#drawn) {
       this.#drawn = what;
-      this.#graph.replaceChildren(...(queues.length ? draw(queues) : [el('p', { class: 'hint' }, 'No client is waiting.')]));
+      this.#graph.replaceChildren(...(queues.length ? draw(queues) : [el('p', { class: 'hint' }, empty)]));
     }
     find('#waits details').hidden = queues.length === 0;
     this.#rows.show(queues.flatMap(({ lock, holders, chained, others }) => [
