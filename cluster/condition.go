@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -42,10 +44,15 @@ func (n *Node) mirroring() (troubles []admin.MirrorTrouble, problem string) {
 	return troubles, oneLine(err)
 }
 
-// CheckDataDir returns an error if the data directory has been emptied or removed. The node keeps
-// working with its open files, but would restart without its state. With Config.Voters that is no
-// error, because the node would join as a new one.
-func (n internalNode) CheckDataDir() error { return n.reporter.checkDataDir() }
+// CheckDataDir returns an error if the data directory has been replaced, emptied or removed. The
+// node keeps working until it needs more than its open files, but would restart without its state.
+// With Config.Voters only a replacement is an error, because the node would join as a new one.
+func (n internalNode) CheckDataDir() error {
+	if err := n.identity.CheckDir(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return n.reporter.checkDataDir()
+}
 
 // problemSizeMax keeps the errors of a large file from overflowing a health report.
 const problemSizeMax = 1000

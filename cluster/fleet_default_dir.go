@@ -54,12 +54,15 @@ func (n *Node) openDefaultDir() (err error) {
 
 // disposeOfDir runs once the storage and the identity are closed.
 func (n *Node) disposeOfDir() error {
-	if endings := n.dir.left.Load(); endings != nil {
-		return n.dir.Clear(n.identity.Record(), *endings)
-	}
-	why := n.dir.unusable.Load()
-	if why == nil {
+	endings, why := n.dir.left.Load(), n.dir.unusable.Load()
+	if endings == nil && why == nil {
 		return nil
+	}
+	if err := n.dir.CheckDir(); err != nil { // an error also keeps the supervisor from reopening it
+		return fmt.Errorf("cluster: %w", err)
+	}
+	if endings != nil {
+		return n.dir.Clear(n.identity.Record(), *endings)
 	}
 	if err := n.dir.SetAside(); err != nil {
 		return fmt.Errorf("cluster: cannot set aside %s, so delete it: %w", n.cfg.DataDir, failure.Advise(err))

@@ -170,3 +170,18 @@ func changeFormat(t *testing.T, dir string) {
 	text := fmt.Appendf(nil, `{"identity":%s,"crc32c":"%08x"}`, body, sum)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, datadir.IdentityFile), text, 0o600))
 }
+
+// A node that gives up its directory's contents does not set aside those of another.
+func TestSetAsideSparesAnotherDirectory(t *testing.T) {
+	bubble.Test(t, testSetAsideSparesAnotherDirectory)
+}
+
+func testSetAsideSparesAnotherDirectory(t *testing.T) {
+	c, _ := usedDefaultDir(t)
+	n, err := Open(c)
+	require.NoError(t, err)
+	requireUntouched := clustertest.ReplaceDir(t, c.DataDir, t.TempDir())
+	pilotedNode{n}.SetAside(errors.New("it is a copy"))
+	require.ErrorContains(t, n.Abort(), "is not the one that the node opened")
+	requireUntouched()
+}

@@ -85,6 +85,7 @@ func (n *Node) openDisk(writeTimeout time.Duration) (err error) {
 	}
 	n.storage, err = storage.Open(n.cfg.DataDir, storage.Options{
 		WriteTimeout: writeTimeout, Log: kind, Fail: n.fail, OnStored: n.hooks.onLogWrite, Logger: n.cfg.Logger,
+		CheckDir: n.identity.CheckDir,
 	})
 	if err == nil {
 		n.closers = append(n.closers, n.storage.Close)

@@ -248,3 +248,18 @@ func testFounderMovesBeforeItHasALog(t *testing.T) {
 	f.token(resumed)
 	require.Equal(t, record.Cluster.String(), resumed.status().ClusterID, "it has formed another cluster")
 }
+
+// A replica that leaves deletes only the directory that it opened.
+func TestLeaveSparesAnotherDirectory(t *testing.T) { bubble.Test(t, testLeaveSparesAnotherDirectory) }
+
+func testLeaveSparesAnotherDirectory(t *testing.T) {
+	f := newTestFleet(t, nil)
+	c, dir := f.listDefault()
+	r := f.open(c)[0]
+	f.token(r)
+	other := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(other, datadir.VoteFile), []byte("another's"), 0o600))
+	requireUntouched := clustertest.ReplaceDir(t, dir, other)
+	require.ErrorContains(t, r.Close(f.context()), "is not the one that the node opened")
+	requireUntouched()
+}

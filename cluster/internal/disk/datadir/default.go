@@ -20,9 +20,8 @@ const AsideDir = "set-aside"
 // A Default is a data directory that no operator has chosen. None would repair it, so the node
 // manages it: it may set its contents aside, or delete them.
 type Default struct {
-	dir  string
-	lock *os.File
-	used bool // it had contents
+	binding      // its handle holds the lock
+	used    bool // it had contents
 }
 
 // OpenDefault creates dir if necessary, and locks the directory itself. systemd-tmpfiles, which
@@ -34,11 +33,11 @@ func OpenDefault(dir string) (*Default, error) {
 	if err := CheckOwner(dir); err != nil {
 		return nil, fmt.Errorf("cluster: data directory: %w", err)
 	}
-	lock, err := lockDirItself(dir)
+	locked, err := bind(dir, lockDirItself)
 	if err != nil {
 		return nil, fmt.Errorf("cluster: data directory %s: %w", dir, err)
 	}
-	d := &Default{dir: dir, lock: lock}
+	d := &Default{binding: locked}
 	names, err := d.contents(AsideDir, AsideDir+TemporarySuffix)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("cluster: data directory: %w", err), d.Close())
@@ -51,7 +50,7 @@ func OpenDefault(dir string) (*Default, error) {
 func (d *Default) Used() bool { return d.used }
 
 // Close unlocks the directory.
-func (d *Default) Close() error { return d.lock.Close() }
+func (d *Default) Close() error { return d.handle.Close() }
 
 // Open is like the function Open followed by StartOver, for a node at an address. A directory that
 // belongs to no cluster gets a new identity if the address or the ID is new, because a disk image

@@ -8,6 +8,7 @@
 // Assumptions:
 //
 //   - One process uses the directory. Enforced by [Open].
+//   - A node uses no directory but the one that it opened. Enforced by [binding.CheckDir].
 //   - The identity is durable before another node learns of it. Enforced by [Identity.Save] and
 //     [Identity.syncDir].
 //   - An empty directory is a new member. Enforced by [newRecord].
@@ -149,7 +150,7 @@ func (s Record) Equal(t Record) bool {
 
 // An Identity is the saved record of a data directory that this process has locked.
 type Identity struct {
-	dir  string
+	binding
 	lock *os.File
 
 	mu      sync.Mutex // guards the fields below; held during writes to serialize them
@@ -174,16 +175,18 @@ func openIdentityAt(dir, id string, step func(name string) error) (_ *Identity, 
 	if err := MakePrivateDir(dir); err != nil {
 		return nil, fmt.Errorf("cluster: data directory: %w", err)
 	}
-	lock, err := lockDir(filepath.Join(dir, LockFile))
-	if err != nil {
-		return nil, fmt.Errorf("cluster: data directory %s: %w", dir, err)
+	i := &Identity{Step: step}
+	if i.binding, err = bind(dir, os.Open); err != nil {
+		return nil, fmt.Errorf("cluster: data directory: %w", err)
 	}
 	defer func() {
 		if err != nil {
-			lock.Close()
+			_ = i.Close()
 		}
 	}()
-	i := &Identity{dir: dir, lock: lock, Step: step}
+	if i.lock, err = lockDir(filepath.Join(dir, LockFile)); err != nil {
+		return nil, fmt.Errorf("cluster: data directory %s: %w", dir, err)
+	}
 	i.record, err = ReadIdentity(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -222,7 +225,7 @@ func (i *Identity) Close() error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.saveErr = fmt.Errorf("cluster: identity of %s: %w", i.dir, backend.ErrClosed)
-	return i.lock.Close()
+	return errors.Join(i.lock.Close(), i.handle.Close())
 }
 
 // Record returns the last saved record.
@@ -250,7 +253,11 @@ func (i *Identity) Save(next Record) error {
 	if i.saveErr != nil {
 		return i.saveErr
 	}
-	if err := writeIdentity(i.dir, next, i.Step); err != nil {
+	err := i.CheckDir()
+	if err == nil {
+		err = writeIdentity(i.dir, next, i.Step)
+	}
+	if err != nil {
 		i.saveErr = fmt.Errorf("cluster: identity of %s: %w", i.dir, failure.Advise(err))
 		return i.saveErr
 	}

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"syscall"
 
@@ -171,8 +172,15 @@ func (l *Log) prepareSpare() {
 		return
 	}
 	var err error
-	l.spare, err = createFile(filepath.Join(l.dir, spareName), l.segmentSize, l.step)
+	l.spare, err = l.createSpare()
 	l.noSpare = err != nil && !OutOfDescriptors(err) // retry soon if out of descriptors
+}
+
+func (l *Log) createSpare() (*os.File, error) {
+	if err := l.checkDir(); err != nil {
+		return nil, err
+	}
+	return createFile(filepath.Join(l.dir, spareName), l.segmentSize, l.step)
 }
 
 // MakeRoom reserves space for the entries that will replace a suffix, or returns ErrFull. Call it
@@ -182,7 +190,7 @@ func (l *Log) MakeRoom() error {
 	if l.spare != nil || l.tail.size-l.offset >= l.segmentSize/2 { // twice a leader's largest batch
 		return nil
 	}
-	file, err := createFile(filepath.Join(l.dir, spareName), l.segmentSize, l.step)
+	file, err := l.createSpare()
 	if err != nil {
 		return OrFull(err)
 	}
@@ -206,6 +214,9 @@ func OrFull(err error) error {
 // finds an empty segment after an unsealed tail, and removes it. A sealed tail without a successor
 // means that a segment was lost.
 func (l *Log) rotate(need int64) error {
+	if err := l.checkDir(); err != nil {
+		return err
+	}
 	size := max(l.segmentSize, segmentHeader+need+sealSize)
 	number := l.tail.number + 1
 	file := l.spare

@@ -45,7 +45,8 @@ type Log struct {
 	owner       Owner
 	segmentSize int64
 	step        step
-	readOnly    bool // see Read
+	guard       func() error // see Guard; may be nil
+	readOnly    bool         // see Read
 
 	// Owned by the appending goroutine.
 	appending atomic.Bool
@@ -73,6 +74,17 @@ type Log struct {
 // Watch registers f to be called before each step of a write that can block on the disk, such as an
 // fsync. Call it before the first write.
 func (l *Log) Watch(f func()) { l.step = func(string) error { f(); return nil } }
+
+// Guard registers check to be called before the log opens, creates, renames or removes a file by
+// its path. If check returns an error, that operation fails. Call Guard before the first write.
+func (l *Log) Guard(check func() error) { l.guard = check }
+
+func (l *Log) checkDir() error {
+	if l.guard == nil {
+		return nil
+	}
+	return l.guard()
+}
 
 // Create creates an empty log with the given owner in dir, which must not exist. It is atomic:
 // after a crash, dir is either complete or absent.
@@ -188,6 +200,9 @@ func (l *Log) keepOpen(s *segment) (err error) {
 		return nil
 	}
 	if s != nil && s.file == nil {
+		if err := l.checkDir(); err != nil {
+			return err
+		}
 		if err := s.open(l.dir, os.O_RDONLY); err != nil {
 			return err
 		}
@@ -211,6 +226,9 @@ func (l *Log) DeleteRange(low, high uint64) error {
 		return err
 	}
 	for _, number := range dead { // oldest first, so that a crash leaves no gap
+		if err := l.checkDir(); err != nil {
+			return err
+		}
 		if err := unlink(l.dir, number); err != nil {
 			return err
 		}
@@ -269,7 +287,10 @@ func (l *Log) closeFiles() (err error) {
 		err = errors.Join(err, s.close())
 	}
 	if l.spare != nil {
-		err = errors.Join(err, l.spare.Close(), os.Remove(filepath.Join(l.dir, spareName)))
+		err = errors.Join(err, l.spare.Close())
+		if l.checkDir() == nil { // otherwise it stays, as after a crash
+			err = errors.Join(err, os.Remove(filepath.Join(l.dir, spareName)))
+		}
 	}
 	return errors.Join(err, l.directory.Close())
 }

@@ -32,6 +32,7 @@ type failStop struct {
 
 	role         func() (runs, leads bool) // Raft's current role
 	writeTimeout time.Duration             // a leader's write that takes longer is a stall
+	guard        func() error              // Options.CheckDir; may be nil
 	onFail       func(error)               // may be nil
 	onWrite      func(time.Duration)       // receives each log write's duration, fsync included; may be nil
 	onAppend     func(last uint64)         // may be nil
@@ -84,6 +85,22 @@ func (f *failStop) fail(why error) error {
 	}
 	f.unsynced.end(failed)
 	return failed
+}
+
+// checkDir returns an error if the directory's path must not be used.
+func (f *failStop) checkDir() error {
+	if f.guard == nil {
+		return nil
+	}
+	return f.guard()
+}
+
+// requireDir is checkDir, but an error also stops the storage.
+func (f *failStop) requireDir(what string) error {
+	if err := f.checkDir(); err != nil {
+		return f.fail(fmt.Errorf("%s: %w", what, err))
+	}
+	return nil
 }
 
 // writeHangs reports whether the storage has failed while a write is still in progress.

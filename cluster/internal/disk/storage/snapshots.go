@@ -132,11 +132,15 @@ type privateSnapshots struct {
 
 func (p privateSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	if err := p.failStop.requireDir("create a snapshot"); err != nil {
+		return nil, err
+	}
 	if err := errors.Join(p.space.release(), p.failStop.saveTerm(term)); err != nil {
 		return nil, err
 	}
 	sink := privateSink{
-		index: index, newest: p.newest, label: snapshotLabel(version, index, term, configuration, configurationIndex),
+		failStop: p.failStop, index: index, newest: p.newest,
+		label: snapshotLabel(version, index, term, configuration, configurationIndex),
 	}
 	err := datadir.RetryDescriptors(datadir.DescriptorTimeout, func() (err error) {
 		sink.SnapshotSink, err = p.FileSnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
@@ -191,6 +195,14 @@ func makePrivate(dir string) error {
 	return raftlog.SyncDir(dir)
 }
 
+// List never returns another directory's snapshots, which a leader would send to its followers.
+func (p privateSnapshots) List() ([]*raft.SnapshotMeta, error) {
+	if err := p.failStop.requireDir("list the snapshots"); err != nil {
+		return nil, err
+	}
+	return p.FileSnapshotStore.List()
+}
+
 // Open verifies a whole snapshot and rejects a corrupt one. While Raft runs, a corrupt snapshot
 // stops the node, which could neither restore from it nor send it to a follower. A missing snapshot
 // is not corruption: Raft has replaced it since listing it, and will list again.
@@ -218,10 +230,11 @@ func (p privateSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, er
 // keep a full disk full.
 type privateSink struct {
 	raft.SnapshotSink
-	index  uint64
-	newest *atomic.Uint64
-	label  []byte
-	dir    string
+	failStop *failStop
+	index    uint64
+	newest   *atomic.Uint64
+	label    []byte
+	dir      string
 	// content is a second descriptor for the snapshot's file, so that remove can truncate it. After
 	// a failed write Raft leaves its own descriptor open, and an open file occupies disk space even
 	// after it is unlinked.
@@ -239,6 +252,9 @@ func (p privateSink) writeLabel() error {
 // process pauses just after Close for as long as an installation takes; the next snapshot repairs
 // it.
 func (p privateSink) Close() error {
+	if err := p.failStop.requireDir("publish a snapshot"); err != nil { // Raft would also remove old ones
+		return errors.Join(err, p.Cancel())
+	}
 	if err := p.SnapshotSink.Close(); err != nil {
 		return errors.Join(err, p.remove())
 	}
@@ -256,6 +272,10 @@ func (p privateSink) Close() error {
 func (p privateSink) Cancel() error { return errors.Join(p.SnapshotSink.Cancel(), p.remove()) }
 
 func (p privateSink) remove() error {
+	if p.failStop.checkDir() != nil { // a published snapshot would look unfinished
+		_ = p.content.Close()
+		return nil
+	}
 	if _, err := os.Lstat(strings.TrimSuffix(p.dir, datadir.TemporarySuffix)); err != nil { // not published yet
 		_ = p.content.Truncate(0)
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 )
 
 const (
@@ -66,6 +67,9 @@ type Options struct {
 	// Fail is called once, from any goroutine, when the storage fails. From then on
 	// every read and write returns an error.
 	Fail func(error)
+	// CheckDir returns an error if the directory's path no longer leads to it. The storage then
+	// fails instead of using that path. It may be nil.
+	CheckDir func() error
 	// OnStored is called by Raft's main loop after each log write, which might not be fsynced yet.
 	// It may be nil.
 	OnStored func()
@@ -89,7 +93,7 @@ func Open(dir string, o Options) (*Storage, error) {
 		return nil, err
 	}
 	s := &Storage{space: &space{dir: dir, crowding: make(chan struct{}, 1)}, stopReclaiming: func() {}}
-	s.failStop = &failStop{role: s.role, writeTimeout: o.WriteTimeout, onFail: o.Fail,
+	s.failStop = &failStop{role: s.role, writeTimeout: o.WriteTimeout, onFail: o.Fail, guard: o.CheckDir,
 		onStored: func(err error) {
 			s.space.stored(err)
 			if o.OnStored != nil {
@@ -97,10 +101,16 @@ func Open(dir string, o Options) (*Storage, error) {
 			}
 		}}
 	err = s.failStop.withRecover("open", func() error {
+		if err := s.failStop.checkDir(); err != nil {
+			return err
+		}
 		if s.log, err = openLog(dir, identity, o.Log); err != nil {
 			return err
 		}
 		s.log.Watch(s.failStop.progress)
+		if segmented, ok := s.log.(*raftlog.Log); ok { // the other kind has one file, which stays open
+			segmented.Guard(o.CheckDir)
+		}
 		if s.votes, err = openVotes(dir, identity); err != nil {
 			return err
 		}
@@ -147,8 +157,13 @@ func Open(dir string, o Options) (*Storage, error) {
 }
 
 // CheckSpace measures free disk space and maintains the reserve. Call it about once a second, from
-// one goroutine.
-func (s *Storage) CheckSpace() (Space, error) { return s.space.check(s.snaps) }
+// one goroutine. It does neither while Options.CheckDir fails.
+func (s *Storage) CheckSpace() (Space, error) {
+	if s.failStop.checkDir() != nil {
+		return s.Space(), nil // the node keeps running, so that an operator can still save a backup
+	}
+	return s.space.check(s.snaps)
+}
 
 // Space returns the last result of CheckSpace, updated by any appends since.
 func (s *Storage) Space() Space { return s.space.read() }

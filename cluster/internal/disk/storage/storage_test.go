@@ -40,6 +40,7 @@ func tryStorage(t *testing.T, dir string) (*openedStorage, error) {
 	failed := make(chan error, 1)
 	s, err := Open(dir, Options{
 		WriteTimeout: clustertest.Timeout, Fail: func(err error) { failed <- err }, Logger: slog.New(slog.DiscardHandler),
+		CheckDir: me.CheckDir,
 	})
 	if err != nil {
 		me.Close()
