@@ -113,7 +113,7 @@ func (n *Node) submit(
 		respond(c.Key(), refusal, nil)
 		return pending.Ticket{}, nil
 	}
-	backend.Admit(c, schedule.Evaluate)
+	backend.Admit(c, schedule.Evaluate, n.wallTime)
 	return n.pending.Submit(client, c, view, respond)
 }
 

@@ -61,7 +61,7 @@ func (n internalNode) Inspect(ctx context.Context, q backend.Query) (backend.Vie
 	if err != nil {
 		return backend.View{}, err
 	}
-	found, err := query.Run(q, view)
+	found, err := query.Run(q, view, n.wallTime)
 	if err != nil {
 		return backend.View{}, fmt.Errorf("cluster: %w", err)
 	}

@@ -144,7 +144,7 @@ type testHooks struct {
 	alterReport func(*placement.LatencyReport)
 	// knows is the highest feature level that the node advertises. 0 is api.LevelLatest.
 	knows api.Level
-	// wallClock replaces the clock from which the token floor is derived.
+	// wallClock replaces the host's clock, for the token floor and for jobs.
 	wallClock func() api.WallTime
 	// digestEvery is the machine time between state digests. 0 is the default.
 	digestEvery time.Duration

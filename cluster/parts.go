@@ -201,11 +201,12 @@ func (n *Node) observeRaft() <-chan raft.Observation {
 func (n *Node) createForwarding() {
 	n.server = forward.NewServer(forward.ServerOptions{
 		Self: n.cfg.ID, Now: n.now, HeartbeatTimeout: n.cfg.HeartbeatTimeout, Members: &n.table, Propose: n.proposeFor,
-		Machine: n.machine, Reading: n.ownReading,
+		Machine: n.machine, Reading: n.ownReading, MajorityClock: n.majorityClock,
 	})
 	n.link = forward.NewLink(forward.Options{
 		Pending: n.pending, OnEvents: n.subs.FromLeader, OnReading: n.recordReading, OnCommitted: n.learnCommitted,
-		Machine: n.machine,
+		OnMajorityClock: n.peers.NoteRelayedClock,
+		Machine:         n.machine,
 		Dial: func(ctx context.Context, address string) (*transport.Conn, error) {
 			return n.peers.Dial(ctx, transport.KindForward, address)
 		},

@@ -17,27 +17,13 @@ import (
 // Replacing all disks takes longer.
 const leadTolerated = 10 * time.Second
 
-// clocks returns the wall clocks that this node knows, by node ID, and the number of voters. While
-// a cluster forms, its initial members count as voters. A fleet forms with one voter, so the clocks
-// of all replicas that report count too.
+// clocks is voterClocks for the floor. A fleet forms with one voter, so the clocks of all replicas
+// that report count too.
 func (n *Node) clocks() (all map[string]api.WallTime, voters int) {
-	all = make(map[string]api.WallTime)
-	ids := append(n.voterIDs(), n.cfg.ID)
-	if record := n.identity.Record(); !record.Formed() {
-		for _, m := range record.InitialMembers {
-			ids = append(ids, m.ID)
-		}
-	}
-	slices.Sort(ids)
-	ids = slices.Compact(ids)
-	for _, id := range ids {
-		if clock, known := n.clockOf(id); known {
-			all[id] = clock
-		}
-	}
+	all, voters = n.voterClocks()
 	//fault:founder-sets-floor skip
 	maps.Copy(all, n.discovery.clocks()) // they are more recent
-	return all, len(ids)
+	return all, voters
 }
 
 // leaderFloor returns the leader.Options.Floor for one term.
@@ -87,13 +73,6 @@ func (p *floorPace) next(clocks []api.WallTime, voters int, now time.Duration) (
 		p.trusted, p.at = floor, now
 	}
 	return floor, 0
-}
-
-func (n *Node) clockOf(id string) (now api.WallTime, known bool) {
-	if id == n.cfg.ID {
-		return n.peers.WallClock(), true
-	}
-	return n.peers.Clock(id)
 }
 
 // tokenLead returns how long the floor takes to reach the token last, or 0 if it is already there

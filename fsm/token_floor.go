@@ -72,22 +72,11 @@ func FloorAt(now api.WallTime) api.Token {
 // With three or more, one wrong clock has no effect. With two, one that is ahead has none, and one
 // that is behind only holds the floor back until there is a third. A single clock is trusted.
 func FloorOf(clocks []api.WallTime, voters int) api.Token {
-	var floors []api.Token
-	for _, clock := range clocks {
-		if floor := FloorAt(clock); floor > 0 {
-			floors = append(floors, floor)
-		}
-	}
 	//fault:floor-without-quorum false
 	if len(clocks) <= voters/2 {
 		return 0
 	}
-	if len(floors) == 0 {
-		return 0
-	}
-	//fault:median-of-unsorted-clocks skip
-	slices.Sort(floors)
-	return floors[(len(floors)-1)/2]
+	return FloorAt(medianClock(clocks))
 }
 
 // A Gap is a jump of the token counter at which the cluster took over from another history. A token

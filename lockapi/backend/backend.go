@@ -105,7 +105,7 @@ type View struct {
 	At    api.Instant // machine time
 	Locks []api.LockView
 	More  bool // another page follows
-	// Jobs and Clock, the responding node's wall-clock time, are set only for a query for jobs.
+	// Jobs and Clock, the wall-clock time that judges them, are set only for a query for jobs.
 	Jobs  []api.JobView
 	Clock api.WallTime
 }

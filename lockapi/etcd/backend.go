@@ -97,7 +97,7 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return api.Result{}, fmt.Errorf("etcd: %w: %w", backend.ErrUnavailable, err)
 	}
-	backend.Admit(&c, backend.NoJobs)
+	backend.Admit(&c, backend.NoJobs, backend.HostClock)
 	if c.Session == b.machine.Own() {
 		return api.Result{Status: api.StatusSessionGone}, nil
 	}

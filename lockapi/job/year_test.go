@@ -200,7 +200,7 @@ func (y *year) apply(c api.Command) {
 		c.Seen = y.seen[c.Session]
 		c.Seq, c.Mark = y.seq, y.seq
 	}
-	backend.Admit(&c, schedule.Evaluate)
+	backend.Admit(&c, schedule.Evaluate, backend.HostClock)
 	c.Clock = api.WallTime(y.now.UnixNano())
 	entry := &fsm.Entry{Now: api.Instant(max(0, y.now.Sub(y.began))), Commands: []api.Command{c}}
 	for _, o := range y.state.Apply(y.state.Applied()+1, 0, entry) {

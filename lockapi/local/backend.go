@@ -151,7 +151,7 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (r api.Result, _ error)
 	if !c.Op.ClientMaySend() && c.Op != api.OpRead { // only nodes may send it
 		return api.Result{Status: api.StatusLevel}, nil
 	}
-	backend.Admit(&c, schedule.Evaluate)
+	backend.Admit(&c, schedule.Evaluate, backend.HostClock)
 	if c.Op == api.OpOpen {
 		if !b.leased {
 			b.control.noteTTL(&c)
@@ -210,7 +210,7 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	}
 	v := b.replica.state.View()
 	b.mu.Unlock()
-	return query.Run(q, v)
+	return query.Run(q, v, backend.HostClock)
 }
 
 // refresh applies the published records, unless another process is appending.

@@ -93,7 +93,7 @@ func (b *Backend) Submit(c api.Command, respond func(api.Key, api.Result, error)
 }
 
 func (b *Backend) do(c api.Command) (api.Result, error) {
-	backend.Admit(&c, schedule.Evaluate)
+	backend.Admit(&c, schedule.Evaluate, backend.HostClock)
 	m := b.machine
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -115,7 +115,7 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	}
 	b.machine.mu.Lock()
 	defer b.machine.mu.Unlock()
-	return query.Run(q, b.machine.inner.State.Peek())
+	return query.Run(q, b.machine.inner.State.Peek(), backend.HostClock)
 }
 
 // Capabilities implements backend.Backend.

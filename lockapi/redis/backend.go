@@ -82,7 +82,7 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return api.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)
 	}
-	backend.Admit(&c, backend.NoJobs)
+	backend.Admit(&c, backend.NoJobs, backend.HostClock)
 	minHold := time.Duration(c.MinHold)
 	if minHold != 0 { // enforced by Redis, not by the state machine
 		if refusal := c.Validate(api.LevelLatest); refusal.Status != 0 {

@@ -150,7 +150,7 @@ func (n *ownNode) ForceRelease(_ context.Context, name string, of api.SessionID,
 
 func (n *ownNode) apply(c api.Command) (response api.Result, _ error) {
 	const term = 1
-	backend.Admit(&c, schedule.Evaluate)
+	backend.Admit(&c, schedule.Evaluate, backend.HostClock)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	entry := &fsm.Entry{Term: term, Now: n.timeAt(time.Now()), Commands: []api.Command{c}}
@@ -174,7 +174,7 @@ func (n *ownNode) deliver(event api.Outcome) {
 
 // checkRuns sees every state that another client's tick could, however briefly it lasts.
 func (n *ownNode) checkRuns() error {
-	view, err := query.Run(backend.Query{Jobs: true}, n.state.Peek())
+	view, err := query.Run(backend.Query{Jobs: true}, n.state.Peek(), backend.HostClock)
 	for _, j := range view.Jobs {
 		for _, run := range j.Runs {
 			if run.Result != api.RunRunning && run.Result != api.RunOK {
@@ -214,5 +214,5 @@ func (n *ownNode) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return query.Run(q, n.state.Peek())
+	return query.Run(q, n.state.Peek(), backend.HostClock)
 }

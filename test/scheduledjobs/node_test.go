@@ -103,7 +103,7 @@ func (b *wrongClocks) Do(_ context.Context, c api.Command) (response api.Result,
 			tick.At += day
 		}
 		return schedule.Evaluate(tick)
-	})
+	}, backend.HostClock)
 	if c.Job != nil && c.Job.Tick != nil && c.Job.Host == rivalHost {
 		c.Clock += day
 	}
@@ -127,5 +127,5 @@ func (b *wrongClocks) Attach(ctx context.Context, _ backend.Attachment) (<-chan 
 func (b *wrongClocks) Inspect(_ context.Context, q backend.Query) (backend.View, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return query.Run(q, b.state.Peek())
+	return query.Run(q, b.state.Peek(), backend.HostClock)
 }

@@ -183,7 +183,7 @@ func (y *year) apply(c api.Command) api.Result {
 	if c.Session != 0 {
 		c.Seq, c.Mark = y.seq, y.seq
 	}
-	backend.Admit(&c, schedule.Evaluate)
+	backend.Admit(&c, schedule.Evaluate, backend.HostClock)
 	c.Clock = api.WallTime(y.now.UnixNano())
 	now := max(y.state.View().Now(), api.Instant(y.now.Sub(time.Unix(yearBegins, 0))))
 	return y.state.Apply(y.state.Applied()+1, 0, &fsm.Entry{Now: now, Commands: []api.Command{c}})[0].Result

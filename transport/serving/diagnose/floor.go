@@ -10,9 +10,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// clockTolerated is how far a wall clock may be from the others. It covers a slow health poll.
-const clockTolerated = api.WallTime(10 * time.Second)
-
 const setClock = "set the host's clock, for example with NTP; if most clocks are wrong, tokens can fall or repeat"
 
 // wrongClocks checks the clocks that the token floor follows. It names a node only if its clock is
@@ -45,7 +42,7 @@ func wrongClocks(s *Survey) (all []Finding) {
 // not a minority, it cannot tell which clocks are wrong.
 func outvotedClocks(members []*Member, median api.WallTime) (all []Finding) {
 	for _, m := range members {
-		if clock := m.Health.WallClock; max(clock-median, median-clock) > clockTolerated {
+		if clock := m.Health.WallClock; !fsm.ClocksAgree(clock, median) {
 			all = append(all, Finding{Node: m.ID, Remedy: setClock, Problem: fmt.Sprintf(
 				"wrong clock: it shows %s, and most nodes' show %s", formatClock(clock), formatClock(median))})
 		}

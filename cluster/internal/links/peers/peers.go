@@ -49,6 +49,7 @@ type Peers struct {
 	moves        map[string]move                // by ID: members that are not at their configured address
 	lastRefusals map[string]string              // by ID: the last refusal logged
 	clocks       map[string]clockReading        // by ID
+	relayed      clockReading                   // see NoteRelayedClock
 	dials        map[*context.CancelFunc]string // the addresses of dials in progress; see cancelOnMove
 	rivals       map[string]rivalContact        // by address
 	stopped      bool                           // Fail was called

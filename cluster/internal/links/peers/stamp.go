@@ -43,12 +43,32 @@ func (p *Peers) NoteClock(id string, clock api.WallTime) {
 func (p *Peers) Clock(id string) (now api.WallTime, known bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	reading, known := p.clocks[id]
-	age := time.Since(reading.received)
+	return p.clocks[id].now()
+}
+
+// NoteRelayedClock records the majority's clock that the leader has just sent, which is 0 if it
+// knows none.
+func (p *Peers) NoteRelayedClock(clock api.WallTime) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.relayed = clockReading{clock: clock, received: time.Now()}
+}
+
+// RelayedClock extrapolates the clock of the last NoteRelayedClock. It is 0 unless that is recent.
+func (p *Peers) RelayedClock() api.WallTime {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now, _ := p.relayed.now()
+	return now
+}
+
+func (r clockReading) now() (_ api.WallTime, known bool) {
+	age := time.Since(r.received)
+	known = r.clock != 0
 	//fault:clock-reading-never-expires skip
 	known = known && age <= readingLasts
 	if !known {
 		return 0, false
 	}
-	return reading.clock + api.WallTime(age), true
+	return r.clock + api.WallTime(age), true
 }

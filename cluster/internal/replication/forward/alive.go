@@ -80,11 +80,17 @@ func (f *Server) Alive() []string { return slices.Sorted(maps.Keys(f.Applied()))
 
 var errPong = errors.New("malformed pong")
 
-// appendPong encodes a pong's body: the sender's Reading (zero if it is not the leader), and the
-// IDs of the live nodes.
-func appendPong(dst []byte, r clock.Reading, ids []string) []byte {
-	dst = appendNumbers(dst, uint64(r.Index), uint64(r.Time))
-	for _, id := range ids {
+// A pong is the response to a ping.
+type pong struct {
+	reading  clock.Reading // zero if the sender is not the leader
+	majority api.WallTime  // see ServerOptions.MajorityClock
+	alive    []string      // node IDs
+}
+
+// appendPong encodes the body of a pong.
+func appendPong(dst []byte, p pong) []byte {
+	dst = appendNumbers(dst, uint64(p.reading.Index), uint64(p.reading.Time), uint64(p.majority))
+	for _, id := range p.alive {
 		dst = append(dst, byte(len(id))) // at most transport.MemberSizeMax
 		dst = append(dst, id...)
 	}
@@ -92,19 +98,20 @@ func appendPong(dst []byte, r clock.Reading, ids []string) []byte {
 }
 
 // decodePong decodes the body of a pong.
-func decodePong(body []byte) (r clock.Reading, ids []string, err error) {
-	var index, at uint64
-	body, ok := takeNumbers(body, &index, &at)
-	if !ok || at > math.MaxInt64 {
-		return r, nil, errPong
+func decodePong(body []byte) (pong, error) {
+	var index, at, majority uint64
+	body, ok := takeNumbers(body, &index, &at, &majority)
+	if !ok || max(at, majority) > math.MaxInt64 {
+		return pong{}, errPong
 	}
+	p := pong{reading: clock.Reading{Index: api.Index(index), Time: api.Instant(at)}, majority: api.WallTime(majority)}
 	for len(body) > 0 {
 		n := int(body[0])
-		if n == 0 || n > len(body)-1 || len(ids) >= member.Max {
-			return r, nil, errPong
+		if n == 0 || n > len(body)-1 || len(p.alive) >= member.Max {
+			return pong{}, errPong
 		}
-		ids = append(ids, string(body[1:1+n]))
+		p.alive = append(p.alive, string(body[1:1+n]))
 		body = body[1+n:]
 	}
-	return clock.Reading{Index: api.Index(index), Time: api.Instant(at)}, ids, nil
+	return p, nil
 }

@@ -14,7 +14,7 @@ func TestGoldenFormat(t *testing.T) {
 	golden.Check(t, "forward", func(w io.Writer) {
 		fmt.Fprintln(w, "types:",
 			frameCommands, frameOutcomes, frameRefused, framePing, framePong, frameRead, frameCommitted)
-		fmt.Fprintf(w, "pong: %x\n", appendPong(nil, clock.Reading{Index: 1, Time: 300}, []string{"n1", "n2"}))
+		fmt.Fprintf(w, "pong: %x\n", appendPong(nil, pong{clock.Reading{Index: 1, Time: 300}, 7, []string{"n1", "n2"}}))
 		fmt.Fprintf(w, "committed: %x\n", appendCommitted(nil, Committed{Index: 1, Term: 2, Now: 300}, 4))
 		c := api.Command{Op: api.OpRelease, Identity: "me", Session: 1, Seq: 3, Mark: 2, Seen: 4, Grant: 5}
 		raw, s := api.AppendCommand(nil, &c), new(Stream)

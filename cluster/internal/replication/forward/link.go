@@ -54,6 +54,8 @@ type Options struct {
 	OnEvents func([]api.Outcome)
 	// OnReading receives the leader's machine time, at least once per heartbeat timeout.
 	OnReading func(clock.Reading)
+	// OnMajorityClock receives the leader's ServerOptions.MajorityClock, equally often.
+	OnMajorityClock func(api.WallTime)
 	// OnCommitted receives the leader's commit notices. It must not block.
 	OnCommitted func(Committed)
 	// Machine is this node's. While it has a mismatch, the leader's outcomes are dropped, and their
@@ -176,14 +178,15 @@ func (l *Link) handleFrame(kind transport.FrameType, body []byte) error {
 	case frameRefused:
 		l.refused.Store(true)
 	case framePong:
-		reading, alive, err := decodePong(body)
+		p, err := decodePong(body)
 		if err != nil {
 			return err
 		}
-		if reading.Time > 0 {
-			l.OnReading(reading)
+		if p.reading.Time > 0 {
+			l.OnReading(p.reading)
 		}
-		l.alive.Store(&alive)
+		l.OnMajorityClock(p.majority)
+		l.alive.Store(&p.alive)
 	case frameCommitted:
 		return l.committed(body)
 	default:

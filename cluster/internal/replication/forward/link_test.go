@@ -67,7 +67,7 @@ func newTestLeader(heartbeatTimeout time.Duration) *testLeader {
 	now := clustertest.Clock()
 	f.Link = NewLink(Options{
 		Pending: New(now), OnEvents: func(all []api.Outcome) { f.events = append(f.events, all...) },
-		OnReading: func(r clock.Reading) { f.reading = r }, Dial: f.respond,
+		OnReading: func(r clock.Reading) { f.reading = r }, Dial: f.respond, OnMajorityClock: func(api.WallTime) {},
 		OnCommitted: func(c Committed) { f.known = append(f.known, c) },
 		Logger:      slog.New(slog.DiscardHandler), Now: now, HeartbeatTimeout: heartbeatTimeout,
 		Machine: appliedUpTo(7),
@@ -254,7 +254,7 @@ func TestLinkGivesUpASilentLeader(t *testing.T) {
 			t.Fatalf("%d streams, %d pings", n, end.pings)
 		}
 		sent := clock.Reading{Index: 3, Time: 5}
-		pong := appendPong(nil, sent, []string{"x"})
+		pong := appendPong(nil, pong{reading: sent, alive: []string{"x"}})
 		_ = transport.NewFrameWriter(end.conn).Write(framePong, pong)
 		synctest.Wait()
 		if alive := f.alive.Load(); alive == nil || len(*alive) != 1 || f.reading != sent {
@@ -308,7 +308,7 @@ func TestLinkClosesAnInvalidStream(t *testing.T) {
 		body []byte
 	}{
 		"outcomes that do not decode": {frameOutcomes, []byte{9, 9}},
-		"a pong that does not":        {framePong, []byte{1, 1, 0}},
+		"a pong that does not":        {framePong, []byte{1, 1, 1, 0}},
 		"a frame for a leader":        {frameCommands, nil},
 	} {
 		t.Run(name, func(t *testing.T) {

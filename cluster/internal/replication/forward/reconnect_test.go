@@ -26,7 +26,7 @@ func TestLinkAfterABrokenStream(t *testing.T) {
 		f.mu.Unlock()
 		time.Sleep(redialMax)
 		_, end := f.last()
-		pong := appendPong(nil, clock.Reading{Index: 3, Time: 5}, []string{"x"})
+		pong := appendPong(nil, pong{reading: clock.Reading{Index: 3, Time: 5}, alive: []string{"x"}})
 		require.NoError(t, transport.NewFrameWriter(end.conn).Write(framePong, pong))
 		require.NoError(t, end.conn.Close())
 		synctest.Wait()

@@ -28,6 +28,8 @@ type ServerOptions struct {
 	// not be proposed.
 	Propose func(from *Stream, commands []fsm.Encoded) bool
 	Reading func() clock.Reading // zero if this node is not the leader
+	// MajorityClock returns the wall-clock time on which most voters agree, or 0.
+	MajorityClock func() api.WallTime
 }
 
 // A Server accepts commands from other nodes while this node is the leader. Otherwise their streams
@@ -81,7 +83,7 @@ func (f *Server) Serve(ctx context.Context, conn *transport.Conn, readIndex func
 				return errMalformed(kind, conn.Peer.ID)
 			}
 			f.notePing(peer, api.Index(applied))
-			s.sendFrame(framePong, appendPong(nil, f.Reading(), append(f.Alive(), f.Self)))
+			s.sendFrame(framePong, appendPong(nil, pong{f.Reading(), f.MajorityClock(), append(f.Alive(), f.Self)}))
 		case frameRead:
 			id, ok := onlyNumber(body)
 			if !ok {

@@ -28,7 +28,8 @@ const (
 	frameRefused
 	// framePing carries the sender's applied index as a uvarint. The response is framePong.
 	framePing
-	// framePong carries the leader's clock.Reading, and the length-prefixed IDs of the live nodes.
+	// framePong carries the leader's clock.Reading, the majority's wall clock, and the
+	// length-prefixed IDs of the live nodes.
 	framePong
 	// frameRead requests a read index. It carries the read's ID as a uvarint. The response is
 	// frameCommitted.

@@ -3,7 +3,6 @@ package forward
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"io"
 	"math"
@@ -91,6 +90,7 @@ func serving(
 		Self: "self", Now: clustertest.Clock(), HeartbeatTimeout: time.Second, Members: new(member.Table),
 		Propose: propose,
 		Machine: appliedUpTo(7), Reading: func() clock.Reading { return clock.Reading{Index: 3, Time: 7} },
+		MajorityClock: func() api.WallTime { return 9 },
 	})
 	readIndex := func() Committed { return Committed{Index: 9, Term: 3, Now: 7} }
 	f.Members.SetRaft(clustertest.StoppedRaft(t, raft.Server{ID: member.Ref{ID: "peer"}.Server()}))
@@ -140,11 +140,10 @@ func TestServerRefusesWithoutLeadership(t *testing.T) {
 		}
 		_ = send.Write(framePing, appendNumbers(nil, 7))
 		kind, body, err := receive.Read()
-		reading, alive, bad := decodePong(body)
-		if err != nil || kind != framePong || bad != nil || reading != (clock.Reading{Index: 3, Time: 7}) ||
-			len(alive) != 2 || alive[0] != "peer" || alive[1] != "self" {
-			t.Errorf("kind %d, %q, %v", kind, alive, err)
-		}
+		got, bad := decodePong(body)
+		require.NoError(t, errors.Join(err, bad))
+		require.Equal(t, framePong, kind)
+		require.Equal(t, pong{clock.Reading{Index: 3, Time: 7}, 9, []string{"peer", "self"}}, got)
 		if got := f.Applied(); len(got) != 1 || got["peer"] != 7 {
 			t.Errorf("who has applied what: %v", got)
 		}
@@ -274,17 +273,18 @@ func TestANewerCommandIsNotProposed(t *testing.T) {
 }
 
 func TestPongDecodes(t *testing.T) {
-	for _, bad := range [][]byte{nil, {0x80}, {1}, {1, 0x80}, {1, 1, 0}, {1, 1, 2, 'a'}, {1, 1, 1, 'a', 9},
-		make([]byte, 300), binary.AppendUvarint([]byte{1}, 1<<63)} {
-		if _, got, err := decodePong(bad); err == nil {
-			t.Errorf("%v is %q", bad, got)
+	for _, bad := range [][]byte{
+		nil, {0x80}, {1}, {1, 1}, {1, 0x80}, {1, 1, 1, 0}, {1, 1, 1, 2, 'a'}, {1, 1, 1, 1, 'a', 9}, make([]byte, 300),
+		appendNumbers(nil, 1, 1<<63, 1), appendNumbers(nil, 1, 1, 1<<63),
+	} {
+		if got, err := decodePong(bad); err == nil {
+			t.Errorf("%v is %v", bad, got)
 		}
 	}
-	sent := clock.Reading{Index: 300, Time: 1 << 40}
-	reading, got, err := decodePong(appendPong(nil, sent, []string{"a", "node-2"}))
-	if err != nil || reading != sent || len(got) != 2 || got[1] != "node-2" {
-		t.Errorf("got %q, %v; want what was encoded", got, err)
-	}
+	sent := pong{clock.Reading{Index: 300, Time: 1 << 40}, 1 << 60, []string{"a", "node-2"}}
+	got, err := decodePong(appendPong(nil, sent))
+	require.NoError(t, err)
+	require.Equal(t, sent, got)
 }
 
 // A release lies in the socket of a paused leader, while its client retries through another node.

@@ -3,22 +3,21 @@
 package query
 
 import (
-	"time"
-
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job/schedule"
 )
 
-// Run runs the query against a view of the state machine. The error is backend.ErrInvalid.
-func Run(q backend.Query, v *fsm.View) (backend.View, error) {
+// Run runs the query against a view of the state machine. Jobs are judged by the wall-clock time
+// from now. The error is backend.ErrInvalid.
+func Run(q backend.Query, v *fsm.View, now func() api.WallTime) (backend.View, error) {
 	if err := q.Validate(); err != nil {
 		return backend.View{}, err
 	}
 	limit := q.PageSize()
 	if q.Jobs {
-		return jobs(q, v, limit)
+		return jobs(q, v, limit, now())
 	}
 	found := backend.View{Index: v.Applied(), At: v.Now()}
 	if q.Name != "" && q.Brief {
@@ -38,8 +37,8 @@ func RunBrief(q backend.Query, v fsm.BriefView) backend.View {
 }
 
 // jobs runs a query for jobs.
-func jobs(q backend.Query, v *fsm.View, limit int) (backend.View, error) {
-	found := backend.View{Index: v.Applied(), At: v.Now(), Clock: api.WallTime(time.Now().UnixNano())}
+func jobs(q backend.Query, v *fsm.View, limit int, now api.WallTime) (backend.View, error) {
+	found := backend.View{Index: v.Applied(), At: v.Now(), Clock: now}
 	if q.Name == "" {
 		found.Jobs, found.More = v.Jobs(q.Prefix, q.After, limit)
 	} else if j, exists := v.Job(q.Name); exists {
