@@ -26,6 +26,9 @@ const (
 type commitMark struct{ applied, responded api.Index }
 
 func (n *Node) commitMark() commitMark {
+	if n.link.Unanswered() { // other nodes' commits say nothing about commands that cannot leave
+		return commitMark{}
+	}
 	return commitMark{n.machine.AppliedIndex(), n.pending.RespondedAt()}
 }
 

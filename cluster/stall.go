@@ -27,9 +27,11 @@ func (n *Node) watchReplication(ctx context.Context, current *leader.Leader) {
 		return
 	}
 	began := n.now()
-	watch := n.raftTransport.WatchStalls(func(id raft.ServerID) time.Duration {
+	watch := n.raftTransport.WatchStalls()
+	watch.ReachedByOthers = n.reachedByOthers
+	watch.Forwarded = func(id raft.ServerID) time.Duration {
 		return max(0, n.server.LastContact(member.ParseRef(string(id)))-began)
-	})
+	}
 	for wait.For(ctx, nil, wait.Tick(wait.Beat)) {
 		lasted, voters := watch.Observe(wait.Beat)
 		patience := max(stallCommits*n.commits.median(n.now()), stallTimeouts*n.cfg.HeartbeatTimeout, stallMin)
@@ -38,8 +40,17 @@ func (n *Node) watchReplication(ctx context.Context, current *leader.Leader) {
 			continue
 		}
 		n.makeWay(lasted, voters)
-		wait.For(ctx, nil, 2*n.cfg.HeartbeatTimeout) // Raft steps down after one
 	}
+}
+
+// reachedByOthers reports whether another voter has recently probed a voter.
+func (n *Node) reachedByOthers(id raft.ServerID) bool {
+	for from, report := range n.prober.Reports() {
+		if _, linked := report.Links[member.ParseRef(string(id)).ID]; linked && from != n.cfg.ID {
+			return true
+		}
+	}
+	return false
 }
 
 func (n *Node) makeWay(lasted time.Duration, voters []raft.ServerID) {
@@ -47,7 +58,7 @@ func (n *Node) makeWay(lasted time.Duration, voters []raft.ServerID) {
 	for _, id := range voters {
 		ids = append(ids, member.ParseRef(string(id)).ID)
 	}
-	n.cfg.Logger.Warn("making way for another leader: heartbeats reach the voters, but entries or commands are stuck; "+
+	n.cfg.Logger.Warn("making way for another leader: entries or commands are stuck, although heartbeats pass; "+
 		"check the network, starting with its MTU", "voters", ids, "for", lasted)
 	n.counters.stalls.Add(1)
 	n.prober.RecordStall(lasted)

@@ -14,17 +14,20 @@ const (
 	jumboMTU, tunnelMTU = 8500, 1400
 	// thinRate, in bytes per second, carries the clients' work, but takes long for a backlog.
 	thinRate = 40 << 10
+	// mtuLimit allows for a large command to block one follower after another, each for about a
+	// second, before it blocks the leader.
+	mtuLimit = 5 * time.Second
 	// stallTrial is how long after a stall the next leader is more patient.
 	stallTrial = 15 * time.Second
 )
 
-var wrongMTU = fault{"wrong MTU", grayAtNode(dropLarge(jumboMTU)), silentLimit}
+var wrongMTU = fault{"wrong MTU", grayAtNode(dropLarge(jumboMTU)), mtuLimit}
 
 // With grayFaults, a part works badly instead of not at all.
 var grayFaults = []fault{
 	wrongMTU,
-	{"wrong MTU in a tunnel", grayAtNode(dropLarge(tunnelMTU)), silentLimit},
-	{"wrong MTU on one link", grayOnOneLink(dropLarge(jumboMTU)), silentLimit},
+	{"wrong MTU in a tunnel", grayAtNode(dropLarge(tunnelMTU)), mtuLimit},
+	{"wrong MTU on one link", grayOnOneLink(dropLarge(jumboMTU)), mtuLimit},
 	{"no new connections", grayAtNode((*memnet.Network).DropDials), announcedLimit},
 	{"no new connections on one link", grayOnOneLink((*memnet.Network).DropDials), announcedLimit},
 	{"thin links", grayAtNode(throttle), silentLimit},

@@ -32,6 +32,7 @@ type node struct {
 	id, dir                string
 	listen, address        string // the address is the advertised one
 	host                   memnet.Host
+	priority               int
 }
 
 func (w *world) addNode() {
@@ -46,7 +47,7 @@ func (w *world) addNode() {
 func (w *world) start(n *node) {
 	c := cluster.Config{
 		ID: n.id, DataDir: n.dir, Listen: n.listen, Advertise: n.address, Join: w.join(), LogStore: w.shape.store,
-		SnapshotBytes: snapshotBytes, TrailingLogs: trailingLogs, Logger: w.logger(n.id),
+		SnapshotBytes: snapshotBytes, TrailingLogs: trailingLogs, Logger: w.logger(n.id), LeaderPriority: n.priority,
 		Wiring: wiring.Extras{Network: n.host, Clock: bubble.Clock},
 	}
 	if w.shape.fleet {

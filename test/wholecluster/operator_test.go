@@ -46,7 +46,7 @@ func (w *world) operate(stop *plannedStop) {
 	stop.begin(w, target)
 	w.sendLarge()
 	time.Sleep(stop.pause)
-	assert.LessOrEqual(w.t, max(w.busy.takeGap(), w.busy.overdue()), silentLimit, "an allowed stop has ended the grants")
+	assert.LessOrEqual(w.t, max(w.busy.takeGap(), w.busy.overdue()), mtuLimit, "an allowed stop has ended the grants")
 	assert.NoError(w.t, w.takeErrors(), "an allowed stop has cost a lock, or failed a call")
 }
 

@@ -80,7 +80,7 @@ func newStep(r *rand.Rand, nodes int) step {
 	switch percent := r.IntN(100); {
 	case percent < 10: // a part works badly, and no recent stall has made the leader patient
 		s.calm += stallTrial
-		add(grayFaults, silentLimit+time.Second+upTo(r, lockapi.DefaultTTL))
+		add(grayFaults, mtuLimit+time.Second+upTo(r, lockapi.DefaultTTL))
 	case percent < 15: // an operator who is unaware of that wants to stop a node
 		add(grayFaults, upTo(r, time.Second))
 		if r.IntN(2) == 0 {

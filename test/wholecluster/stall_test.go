@@ -3,6 +3,7 @@ package wholecluster
 import (
 	"context"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -52,6 +53,67 @@ func TestLeaderThatReceivesNothingLargeMakesWay(t *testing.T) {
 		w.sendLarge()
 		w.await("the large command is stuck", w.clientsUnsettled)
 		assert.NotSame(t, old, w.leader())
+	})
+}
+
+// One follower is out of the leader's reach, but it could elect the other.
+func TestLeaderWithAMissingLinkMakesWay(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, threeNodes)
+		old := w.leader()
+		w.disconnect(old.host, w.others(old)[0].host)
+		time.Sleep(lockapi.DefaultTTL)
+		w.degrade(dropLarge(jumboMTU), old, w.others(old)[1])
+		w.sendLarge()
+		w.await("the large command is stuck", w.clientsUnsettled)
+	})
+}
+
+// The preferred voter does not take its leadership back, although it keeps up with small entries.
+func TestStalledLeaderLosesItsPriority(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newIdleWorld(t, threeNodes)
+		preferred := w.leader()
+		preferred.priority = 1
+		w.stop(preferred)
+		w.repair()
+		w.await("it does not lead", func() error { return w.notLedBy(preferred) })
+		wrongMTU.begin(w, preferred)
+		time.Sleep(lockapi.DefaultTTL)
+		w.repair()
+		time.Sleep(2 * time.Minute) // longer than placement's own backoff
+		assert.Error(t, w.notLedBy(preferred))
+	})
+}
+
+func (w *world) notLedBy(n *node) error {
+	if w.leader() != n {
+		return fmt.Errorf("%s does not lead", n.id)
+	}
+	return nil
+}
+
+// Entries that take long on every link are no stall.
+func TestThinLinksEverywhere(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newIdleWorld(t, threeNodes)
+		leader := w.leader()
+		own, err := lockapi.New(leader.Server().Node().Backend(), lockapi.Options{TTL: time.Hour})
+		require.NoError(t, err)
+		for _, n := range w.nodes {
+			w.degrade(throttle, n, w.others(n)...)
+		}
+		var burst sync.WaitGroup
+		for i := range 20 {
+			burst.Go(func() {
+				_, err := own.All(largeSet(i)...).Acquire(t.Context())
+				assert.NoError(t, err)
+			})
+		}
+		burst.Wait()
+		assert.Zero(t, leader.Server().Admin().Metrics().Stalls)
+		w.repair()
+		assert.NoError(t, own.Close(w.context()))
 	})
 }
 
@@ -106,7 +168,7 @@ func TestReadinessFollowsCommits(t *testing.T) {
 
 // The backlog takes longer than a request may, whether it is sent as entries or as a snapshot.
 //
-//fault:retry-sends-as-much
+//fault:slow-request-times-out
 func TestMemberOnAThinLink(t *testing.T) {
 	for _, commands := range []int{14, 60} {
 		bubble.Run(t, fmt.Sprint(commands, " large commands"), func(t *testing.T) {

@@ -51,6 +51,7 @@ type Prober struct {
 	move       placement.Move
 	movedAt    time.Duration // when move.Age was right
 	respiteEnd time.Duration // see placement.Respite
+	unfitEnd   time.Duration // after a stall, whose cause no probe shows
 }
 
 // A peer is another voter.
@@ -139,6 +140,7 @@ func (p *Prober) report() placement.LatencyReport {
 		}
 	}
 	r.Resting = p.Now() < p.respiteEnd
+	r.Unfit = p.Now() < p.unfitEnd
 	p.mu.Unlock()
 	p.Complete(&r)
 	return r
@@ -179,7 +181,7 @@ func (p *Prober) RecordStall(lasted time.Duration) {
 	defer p.mu.Unlock()
 	p.move = p.move.After(p.Now()-p.movedAt).NextStall(p.Self.ID, lasted)
 	p.movedAt = p.Now()
-	p.respiteEnd = p.movedAt + placement.Respite
+	p.unfitEnd = p.movedAt + placement.Respite
 }
 
 // record stores a message. Only its clock counts if this node does not know the sender as a voter.

@@ -25,19 +25,18 @@ import (
 
 // A followerState is the leader's replication state for one member.
 type followerState struct {
-	reachable  chan struct{} // non-nil after a failed attempt; closed by a heartbeat response
-	hurried    uint64        // attempts do not block until the log has this entry; see Hurry
-	installing time.Time     // when the member last reported that it is installing a snapshot
-	term       uint64        // this node's term when Hurry was called
-	told       *sentTimeout  // the request to campaign since then, if any
-	matched    uint64        // the last entry known or likely to match the member's log; see fill
+	reachable chan struct{} // non-nil after a failed attempt; closed by a heartbeat response
+	hurried   uint64        // attempts do not block until the log has this entry; see Hurry
+	working   time.Time     // when the member last reported that it is working on a request
+	term      uint64        // this node's term when Hurry was called
+	told      *sentTimeout  // the request to campaign since then, if any
+	matched   uint64        // the last entry known or likely to match the member's log; see fill
 
 	stored, storedTerm uint64 // the last entry that the member has acknowledged, and in which term
 
-	budgetCut int    // how far its budget is below budgetMax
-	steps     uint64 // counts its progress; see stall.go
-	missing   uint64 // the bytes that it last lacked of the snapshot that is being sent; 0 if unknown
-	full      bool   // it has rejected the latest entries because its disk is full
+	budgetCuts int    // how often its budget is halved; see budget.go
+	steps      uint64 // counts its progress; see stall.go
+	full       bool   // it has rejected the latest entries because its disk is full
 
 	contact         time.Time // when it last responded to a heartbeat
 	heartbeatDue    time.Time // see paceHeartbeat
@@ -77,6 +76,7 @@ func (c *followerState) isHurried(last uint64) bool { return last < c.hurried }
 func (l *streamLayer) failed(id raft.ServerID) {
 	last := l.LastIndex()
 	l.update(id, func(c *followerState) {
+		c.cutBudget()
 		if c.reachable == nil && !c.isHurried(last) {
 			c.reachable = make(chan struct{})
 		}

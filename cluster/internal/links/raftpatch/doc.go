@@ -68,9 +68,10 @@
 //     (writing.go). Without this, no leader lasts that needs this follower. Assumes that such a
 //     response counts only as contact: it has no entries, and [Transport.Confirm] requires success.
 //     TestHeartbeatsWhileASnapshotIsInstalled, TestHeartbeatsWhileEntriesAreWritten.
-//   - A snapshot's transfer must make progress, but has no overall deadline (streams.go,
-//     install.go). Without this, a slow node can be sent a snapshot forever. Assumes the responses
-//     above. TestSnapshotThatTakesLongerThanTheTimeout, TestSnapshotOfALeaderThatVanishes.
+//   - A request must make progress, but has no overall deadline (working.go, install.go). Without
+//     this, a slow node, or one on a thin link, can be sent the same request forever. Assumes the
+//     responses above. TestSnapshotThatTakesLongerThanTheTimeout, TestMemberOnAThinLink,
+//     TestSnapshotOfALeaderThatVanishes.
 //   - The election timeout grows while a voter that has just responded persists its vote
 //     (election.go). Without this, a quorum that needs a slow disk elects no leader. Assumes that a
 //     voter whose disk hangs exits within [Options.VoteTimeout], which package storage enforces.
@@ -81,9 +82,9 @@
 //   - A leader whose entries reach no quorum falls silent too, and does not campaign at once
 //     (stall.go). Without this, a link that passes only heartbeats stops the cluster for good.
 //     Assumes that its caller backs off, as in cluster/stall.go. TestStalledLeaderMakesWay.
-//   - A request that has timed out is followed by a smaller one (budget.go). Without this, a member
-//     on a thin link never catches up. Assumes that Raft continues after a request's last entry.
-//     TestMemberOnAThinLink.
+//   - A request that has failed is followed by a smaller one (budget.go). Without this, a member
+//     whose link is often interrupted never catches up. Assumes that Raft continues after a
+//     request's last entry. TestRetrySendsLess.
 //   - A request to campaign is sent once, in the transfer's term (transfer.go). Without this,
 //     [Transport.Abdicate] would make a successor that has won campaign again. Assumes one transfer
 //     at a time, which package membership enforces. TestAbdicate.

@@ -21,11 +21,6 @@ import (
 // response confirms leadership for reads (confirm.go), and it is false here, because this node has
 // not checked its term. Heartbeats from another term or leader would change this node's state, so
 // they wait for the main loop.
-//
-// The response also tells the leader's transport that the installation is still in progress, so it
-// keeps waiting. Raft's own deadline depends only on the snapshot's size, so if restoring took
-// longer, Raft would resend the same snapshot indefinitely. The field LastLog, which Raft ignores
-// in such a response, has the number of bytes that have yet to arrive (see stall.go).
 
 // dispatch forwards peers' requests to Raft's main loop in arrival order.
 func (t *Transport) dispatch() {
@@ -59,6 +54,9 @@ func (t *Transport) dispatch() {
 			continue
 		case *raft.AppendEntriesRequest:
 			t.layer.elections.settle()
+			if isHeartbeat(q) {
+				t.layer.reportReceiving(&rpc)
+			}
 			t.learned.learnFrom(q)
 			boundCommit(q)
 			skipSnapshot(q, t.layer.Storage.SnapshotIndex())
@@ -83,7 +81,6 @@ func (t *Transport) dispatch() {
 func (t *Transport) install(snapshot *raft.InstallSnapshotRequest, rpc raft.RPC) (waiting []raft.RPC) {
 	reply, installed := rpc.RespChan, make(chan raft.RPCResponse, 1)
 	data := &snapshotReader{Reader: rpc.Reader, layer: t.layer, leader: raft.ServerID(snapshot.ID)}
-	data.missing.Store(snapshot.Size)
 	rpc.Reader = data
 	if !t.awaitWritten() {
 		return nil
@@ -122,7 +119,7 @@ func (t *Transport) respondToHeartbeats(
 	for {
 		select {
 		case rpc := <-t.incoming:
-			if !leader.respondToHeartbeat(rpc, uint64(data.missing.Load())) {
+			if !leader.respondToHeartbeat(rpc, !data.waiting.Load() || t.layer.isReceiving()) {
 				waiting = append(waiting, rpc)
 			}
 		case response := <-installed:
@@ -143,7 +140,6 @@ func (t *Transport) InstallSnapshot(
 	id raft.ServerID, at raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse,
 	data io.Reader,
 ) error {
-	t.layer.update(id, func(c *followerState) { c.missing = 0 }) // an earlier attempt's bytes are lost
 	err := t.replicate(id, q.Term, func() error { return t.sender.InstallSnapshot(id, at, q, a, data) })
 	if err == nil && a.Success {
 		t.layer.update(id, func(c *followerState) { c.matched = q.LastLogIndex })
@@ -151,9 +147,7 @@ func (t *Transport) InstallSnapshot(
 	return err
 }
 
-// AppendEntries implements raft.Transport. It records when a member is installing a snapshot. Such
-// a member responds to heartbeats with Success false in the same term, whereas a main loop rejects
-// only heartbeats from earlier terms.
+// AppendEntries implements raft.Transport.
 func (t *Transport) AppendEntries(
 	id raft.ServerID, at raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse,
 ) error {
@@ -183,10 +177,10 @@ func (t *Transport) heartbeat(
 	t.layer.update(id, func(c *followerState) {
 		c.contact, c.heartbeatMissed = time.Now(), false
 		c.release()
-		if !a.Success && a.Term == q.Term {
-			c.recordBusy(a.LastLog)
-		}
 	})
+	if a.NoRetryBackoff {
+		t.layer.recordWorking(id)
+	}
 	return nil
 }
 
@@ -197,7 +191,7 @@ type snapshotReader struct {
 	io.Reader
 	layer   *streamLayer
 	leader  raft.ServerID
-	missing atomic.Int64 // bytes
+	waiting atomic.Bool // for the network, and not for the disk
 }
 
 func (r *snapshotReader) Read(b []byte) (int, error) {
@@ -205,7 +199,7 @@ func (r *snapshotReader) Read(b []byte) (int, error) {
 		r.layer.Streams.closeIf(func(s *raftStream) bool { return s.peer == r.leader })
 	})
 	defer late.Stop()
-	n, err := r.Reader.Read(b)
-	r.missing.Add(int64(-n))
-	return n, err
+	r.waiting.Store(true)
+	defer r.waiting.Store(false)
+	return r.Reader.Read(b)
 }

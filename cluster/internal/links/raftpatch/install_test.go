@@ -160,11 +160,11 @@ func TestRaftStreamWaitsForAnInstall(t *testing.T) {
 	if _, err := s.Read(make([]byte, 1)); err == nil || !os.IsTimeout(err) {
 		t.Fatalf("got %v; want a timeout", err)
 	}
-	layer.followers[testAddress("b").Server()] = followerState{installing: time.Now().Add(-2 * time.Hour)}
+	layer.followers[testAddress("b").Server()] = followerState{working: time.Now().Add(-2 * time.Hour)}
 	if _, err := s.Read(make([]byte, 1)); err == nil || !os.IsTimeout(err) {
 		t.Fatalf("got %v; want a timeout", err)
 	}
-	layer.followers[testAddress("b").Server()] = followerState{installing: time.Now()}
+	layer.followers[testAddress("b").Server()] = followerState{working: time.Now()}
 	late()
 	go there.Write([]byte("!"))
 	if n, err := s.Read(make([]byte, 1)); n != 1 || err != nil {

@@ -61,7 +61,7 @@ func (l *streamLayer) silent() bool {
 		l.stalled.Store(int64(time.Since(l.start)))
 		return true
 	}
-	return l.isRecent(l.stalled.Load(), silenceTimeouts)
+	return l.isRecent(&l.stalled, silenceTimeouts*l.HeartbeatTimeout)
 }
 
 // A leaderSender sends all of a leader's messages, but only while this node leads in the message's

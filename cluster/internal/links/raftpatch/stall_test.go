@@ -1,6 +1,7 @@
 package raftpatch
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -8,6 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
 // What a follower does between two observations, while entry 10 is pending.
@@ -15,42 +18,44 @@ var behaviors = map[string]func(*followerState){
 	"stuck":    func(*followerState) {},
 	"down":     func(c *followerState) { c.contact = time.Time{} },
 	"complete": func(c *followerState) { c.stored = 10 },
-	"writing":  func(c *followerState) { c.recordBusy(0) },
+	"working":  func(c *followerState) { c.steps++ },
+	"unlinked": func(c *followerState) { c.contact = time.Time{} }, // but others reach it
 	"catching-up": func(c *followerState) {
 		c.recordResponse(&raft.AppendEntriesRequest{Entries: entriesFrom(1, 1)}, &raft.AppendEntriesResponse{Success: true})
 	},
 	"full": func(c *followerState) {
 		c.recordResponse(&raft.AppendEntriesRequest{Entries: entriesFrom(1, 1)}, new(raft.AppendEntriesResponse))
 	},
-	"receiving":      func(c *followerState) { c.recordBusy(1000 - c.steps - min(c.missing, 1)) },
-	"stuck-snapshot": func(c *followerState) { c.recordBusy(1000) },
 }
 
 func TestWhenALeaderShouldMakeWay(t *testing.T) {
 	for followers, want := range map[string]int{
-		"":                               0, // a sole voter
-		"stuck":                          0, // the follower could not win
-		"stuck stuck":                    2,
-		"stuck stuck-snapshot":           2,
-		"stuck down":                     0,
-		"stuck full":                     0,
-		"full full":                      0,
-		"stuck writing":                  0,
-		"stuck catching-up":              0,
-		"stuck receiving":                0,
-		"complete stuck stuck stuck":     3,
-		"complete complete stuck stuck":  0,
-		"complete stuck down down":       1, // the first could win with this node's vote
-		"stuck stuck down down":          0,
-		"complete receiving stuck stuck": 0,
-		"complete writing down down":     0,
+		"":                              0, // a sole voter
+		"stuck":                         0, // the follower could not win
+		"stuck stuck":                   2,
+		"stuck unlinked":                2,
+		"complete unlinked":             0,
+		"stuck down":                    0,
+		"stuck full":                    0,
+		"full full":                     0,
+		"stuck working":                 0,
+		"stuck catching-up":             0,
+		"complete stuck stuck stuck":    3,
+		"complete stuck stuck down":     2,
+		"complete complete stuck stuck": 0,
+		"complete working stuck stuck":  0,
+		"complete stuck down down":      0,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			kinds := strings.Fields(followers)
 			ids := []string{"a", "b", "c", "d", "e"}[:1+len(kinds)]
 			a := newTransports(t, ids...)[0]
 			a.layer.LastIndex = func() uint64 { return 10 }
-			watch := a.WatchStalls(func(raft.ServerID) time.Duration { return 0 })
+			watch := a.WatchStalls()
+			watch.Forwarded = func(raft.ServerID) time.Duration { return 0 }
+			watch.ReachedByOthers = func(id raft.ServerID) bool {
+				return kinds[slices.Index(ids, member.ParseRef(string(id)).ID)-1] == "unlinked"
+			}
 			observe := func() (time.Duration, []raft.ServerID) {
 				time.Sleep(time.Minute) // as if this process were paused
 				for i, kind := range kinds {

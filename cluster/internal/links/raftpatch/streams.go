@@ -32,14 +32,17 @@ func (all *Streams) Close(of member.Ref, except api.Nonce) {
 
 // closeIf closes the streams for which match returns true.
 func (all *Streams) closeIf(match func(*raftStream) bool) {
-	all.mu.Lock()
-	open := slices.Collect(maps.Keys(all.open))
-	all.mu.Unlock()
-	for _, s := range open {
+	for _, s := range all.list() {
 		if match(s) {
 			s.Close()
 		}
 	}
+}
+
+func (all *Streams) list() []*raftStream {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return slices.Collect(maps.Keys(all.open))
 }
 
 func (all *Streams) add(s *raftStream) {
@@ -59,29 +62,30 @@ func (all *Streams) remove(s *raftStream) {
 
 // A raftStream is one Raft connection. Raft sets a single deadline for a whole snapshot, which is
 // too long if the peer has vanished and too short if it is slow. Here each write must make progress
-// in time, and a read waits as long as the peer is receiving, installing or writing what it was
-// sent.
+// within the timeout, and both directions wait as long as the peer is working (working.go).
 type raftStream struct {
 	net.Conn
-	peer    raft.ServerID
-	boot    api.Nonce // the peer's boot ID
-	layer   *streamLayer
-	backlog backlog
+	peer  raft.ServerID
+	boot  api.Nonce // the peer's boot ID
+	layer *streamLayer
+
+	// An accepted stream reads a request and writes its response in turn.
+	accepted     bool
+	inRequest    bool
+	requestBegan time.Duration // since the layer's start
 }
 
 func (s *raftStream) Write(b []byte) (written int, err error) {
-	timeout := s.timeFor(s.backlog.add(len(b), time.Now()))
+	if s.accepted {
+		s.inRequest = false
+	}
 	for {
-		if err := s.Conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
+		if err := s.Conn.SetWriteDeadline(time.Now().Add(s.layer.Timeout)); err != nil {
 			return written, err
 		}
 		n, err := s.Conn.Write(b[written:])
 		written += n
-		if !errors.Is(err, os.ErrDeadlineExceeded) {
-			return written, err
-		}
-		if n == 0 {
-			s.timedOut()
+		if n == 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
 			return written, err
 		}
 	}
@@ -90,16 +94,13 @@ func (s *raftStream) Write(b []byte) (written int, err error) {
 func (s *raftStream) Read(b []byte) (int, error) {
 	for {
 		n, err := s.Conn.Read(b)
-		if err == nil {
-			s.responded()
-			return n, nil
+		if n > 0 && s.accepted {
+			s.received()
 		}
-		late := errors.Is(err, os.ErrDeadlineExceeded)
-		if !late || !s.peerIsWorking() {
-			if late {
-				s.timedOut()
+		if !errors.Is(err, os.ErrDeadlineExceeded) || !s.peerIsWorking() {
+			if err != nil {
+				s.layer.Lost(s.peer)
 			}
-			s.layer.Lost(s.peer)
 			return n, err
 		}
 		if err := s.Conn.SetReadDeadline(time.Now().Add(s.layer.Timeout)); err != nil {
@@ -110,8 +111,7 @@ func (s *raftStream) Read(b []byte) (int, error) {
 
 // peerIsWorking reports whether a response that is late can still be expected.
 func (s *raftStream) peerIsWorking() bool {
-	return time.Since(s.layer.follower(s.peer).installing) < s.layer.Timeout || s.layer.elections.awaits(s.peer) ||
-		s.mightBeReceiving()
+	return time.Since(s.layer.follower(s.peer).working) < s.layer.Timeout || s.layer.elections.awaits(s.peer)
 }
 
 // Close closes and unregisters the stream.

@@ -51,6 +51,7 @@ func (c *followerState) recordStored(q *raft.AppendEntriesRequest) {
 	}
 	c.steps++
 	c.full = false
+	c.growBudget()
 	if last := q.Entries[len(q.Entries)-1].Index; q.Term > c.storedTerm || q.Term == c.storedTerm && last > c.stored {
 		c.storedTerm, c.stored = q.Term, last
 	}

@@ -188,9 +188,11 @@ type streamLayer struct {
 
 	elections *elections
 
-	start   time.Time
-	stalled atomic.Int64 // when the disk or replication last stalled, in nanoseconds since start
-	madeWay atomic.Int64 // when MakeWay was last called, likewise
+	// The moments below are in nanoseconds since start, or 0 for never.
+	start    time.Time
+	stalled  atomic.Int64 // when the disk or replication last stalled
+	madeWay  atomic.Int64 // when MakeWay was last called
+	trickled atomic.Int64 // when more of a slow request last arrived
 
 	mu        sync.Mutex // guards the fields below
 	followers map[raft.ServerID]followerState
@@ -211,6 +213,12 @@ func newStreamLayer(o Options) *streamLayer {
 	l.elections = newElections(o.HeartbeatTimeout, o.VoteTimeout, l.setElectionTimeout)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
+}
+
+// isRecent reports whether a moment was less than d ago.
+func (l *streamLayer) isRecent(moment *atomic.Int64, d time.Duration) bool {
+	at := time.Duration(moment.Load())
+	return at > 0 && time.Since(l.start)-at < d
 }
 
 // setElectionTimeout sets how long this node waits for votes.
@@ -250,6 +258,7 @@ func (l *streamLayer) offer(c *transport.Conn) {
 	if s == nil {
 		return
 	}
+	s.accepted = true
 	select {
 	case l.incoming <- s:
 	default:

@@ -37,12 +37,12 @@ func senderOfEntries(request any) termLeader {
 }
 
 // respondToHeartbeat responds to rpc if it is a heartbeat from l, and reports whether it did.
-// missing is how many bytes of l's snapshot have yet to arrive.
-func (l termLeader) respondToHeartbeat(rpc raft.RPC, missing uint64) bool {
+// working says whether this node makes progress with l's request; see working.go.
+func (l termLeader) respondToHeartbeat(rpc raft.RPC, working bool) bool {
 	if !isHeartbeatFrom(l, rpc.Command) {
 		return false
 	}
-	rpc.Respond(&raft.AppendEntriesResponse{Term: l.term, LastLog: missing}, nil)
+	rpc.Respond(&raft.AppendEntriesResponse{Term: l.term, NoRetryBackoff: working}, nil)
 	return true
 }
 
@@ -66,7 +66,7 @@ func (t *Transport) forward(rpc raft.RPC) bool {
 func (t *Transport) forwardOrRespond(rpc raft.RPC) bool {
 	accepted, busy := t.forwardUnlessBusy(rpc)
 	if busy {
-		return t.writingFor.respondToHeartbeat(rpc, 0) || t.forwardWhileBusy(rpc)
+		return t.writingFor.respondToHeartbeat(rpc, true) || t.forwardWhileBusy(rpc)
 	}
 	return accepted
 }
@@ -105,7 +105,7 @@ func (t *Transport) forwardWhileBusy(rpc raft.RPC) bool {
 			t.writingFor = sender
 			return true
 		case next := <-t.incoming:
-			if !t.writingFor.respondToHeartbeat(next, 0) {
+			if !t.writingFor.respondToHeartbeat(next, true) {
 				t.deferRequest(next)
 			}
 		case <-t.layer.ctx.Done():

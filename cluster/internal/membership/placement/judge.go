@@ -87,7 +87,7 @@ func (c claim) evidenceAfter(step time.Duration, next claim) float64 {
 func (v *View) claimOf(voter Voter, last Move) (c claim) {
 	report := v.Reports[voter.ID]
 	own, leaders := v.CommitTime(voter.ID), v.CommitTime(v.Leader)
-	if !voter.CaughtUp || report.Unfit || last.bars(voter.ID) || own == never || leaders == never {
+	if !voter.CaughtUp || report.Unfit || own == never || leaders == never {
 		return claim{}
 	}
 	switch lead := v.priority(voter.ID) - v.priority(v.Leader); {

@@ -75,8 +75,6 @@ func TestDecisionsAfterMoves(t *testing.T) {
 		{[]Reason{Faster, Failed, Faster, Failed}, slow, "b faster 7s"},
 		{[]Reason{Preferred, Preferred}, three(prefer("c")), "c preferred 2m5s"},
 		{[]Reason{Preferred, Preferred}, hung, "b faster 500ms"},
-		{[]Reason{Stalled}, three(prefer("c")), "c preferred 10m5s"},
-		{[]Reason{Stalled}, three(far("a"), unfit("b")), "c faster 10m5s"},
 		{[]Reason{Requested}, slow, "b faster 5s"},
 		{[]Reason{Requested}, three(disk("a", time.Second), resting("bc")), "b faster 750ms"},
 		{[]Reason{Requested, Requested}, three(prefer("c"), resting("c")), "stays"},

@@ -114,9 +114,6 @@ func (m Move) NextStall(from string, lasted time.Duration) Move {
 	return next
 }
 
-// bars reports whether a voter has recently made way. Its reports do not show that fault.
-func (m Move) bars(id string) bool { return m.Reason == Stalled && m.From == id && m.Age < Respite }
-
 // onTrial reports whether the need for another move would show that m did not help.
 func (m Move) onTrial() bool { return m.Reason == Faster && m.Age < trial }
 

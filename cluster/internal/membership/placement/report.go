@@ -23,9 +23,10 @@ import (
 type LatencyReport struct {
 	Priority int           `json:"priority,omitempty"`
 	Uptime   time.Duration `json:"uptime_ns"`
-	// Unfit means that the voter is stopping, leaving, misplaced or short of disk space.
+	// Unfit means that the voter is stopping, leaving, misplaced or short of disk space, or has
+	// made way in a stall less than Respite ago.
 	Unfit bool `json:"unfit,omitempty"`
-	// Resting means that it gave up its leadership less than Respite ago, on request or in a stall.
+	// Resting means that it was asked to give up its leadership less than Respite ago.
 	Resting bool `json:"resting,omitempty"`
 	// Write is its log write latency, including fsync, or 0 if it has not written recently.
 	Write time.Duration `json:"write_ns,omitempty"`
