@@ -34,9 +34,9 @@ const runHelp = `  lockd-jepsen run
   lockd-jepsen run --workload together,fleet --out /tmp/reports
 
 run starts a cluster on this host, and clients that contend for locks. Meanwhile
-it kills, pauses and partitions nodes, damages their files and changes the
-membership. It says whether the locks kept their guarantees, and writes
-report.html. Ctrl-C checks the history so far.
+it kills, pauses and partitions nodes, drops their large messages, damages their
+files and changes the membership. It says whether the locks kept their
+guarantees, and writes report.html. Ctrl-C checks the history so far.
 
 It needs Linux, and lockd next to this program or in PATH, but no root. As root,
 it also drops real packets, and fails the nodes' power and disks. --list shows

@@ -32,6 +32,7 @@ func native(kind string) cluster {
 func mixed() cluster {
 	c := native("mixed")
 	c.first = []string{
+		"large-packet-loss", // only a healthy cluster must grant despite it
 		"leader-partition", "leader-kill", "leader-pause", "member-churn", "bridge-partition", "one-way-loss",
 		"ring-partition", "all-kill", "full-partition",
 	}

@@ -63,6 +63,9 @@ func ProcessFaults() []Fault {
 	}
 }
 
+// LargePacketLoss is the name of a fault that acts only if the service sends a large message.
+const LargePacketLoss = "large-packet-loss"
+
 // NetworkFaults returns the faults that drop or delay packets, or reset connections.
 func NetworkFaults() []Fault {
 	return []Fault{
@@ -78,6 +81,8 @@ func NetworkFaults() []Fault {
 		{"full-partition", AllServers, drop(100, withPeers), "no server reaches another"},
 		{"packet-loss", AllServers, drop(20, bothWays), "a fifth of all packets are lost"},
 		{"peer-packet-loss", AllServers, drop(50, withPeers), "half of the packets between servers are lost"},
+		{LargePacketLoss, Leader, dropLarge,
+			"large packets between the leader and its peers are lost, as with a wrong MTU, but heartbeats arrive"},
 		{"leader-unreachable", Leader, drop(100, fromClients), "the clients' packets to the leader are lost"},
 		{"client-partition", Holder, drop(100, bothWays), "all packets from and to the holder are lost"},
 		{"peer-resets", AllServers, reject(30, withPeers), "30% of the packets between servers get a reset"},

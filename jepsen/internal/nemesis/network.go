@@ -78,6 +78,17 @@ func drop(percent int, selects filter) func(*Cluster, []*netns.Host) Undo {
 	}
 }
 
+// payloadMax is what passes a tunnel whose MTU is a little lower than the hosts' 1,500 bytes.
+const payloadMax = 1400
+
+// dropLarge blocks each connection at its first large write, because TCP retransmits that segment
+// and delivers nothing after it.
+func dropLarge(c *Cluster, hit []*netns.Host) Undo {
+	return c.apply(withPeers, hit, func(p netns.Packet) netns.Action {
+		return netns.Action{Drop: p.Payload > payloadMax}
+	})
+}
+
 func reject(percent int, selects filter) func(*Cluster, []*netns.Host) Undo {
 	return func(c *Cluster, hit []*netns.Host) Undo {
 		return c.apply(selects, hit, func(p netns.Packet) netns.Action {
@@ -98,7 +109,7 @@ func breakConnections(c *Cluster, hit []*netns.Host) Undo {
 
 func loseResponses(c *Cluster, _ []*netns.Host) Undo {
 	return c.apply(toAnyClient, nil, func(p netns.Packet) netns.Action {
-		return netns.Action{Reset: p.Data && rand.IntN(3) == 0}
+		return netns.Action{Reset: p.Payload > 0 && rand.IntN(3) == 0}
 	})
 }
 

@@ -31,7 +31,8 @@ type Fault struct {
 	begin func(ctx context.Context, r *Rig, rng *rand.Rand) (undo func() error, hit string, err error)
 }
 
-// errCannotAct means that another fault has taken the nodes down that a fault would act on.
+// errCannotAct means that another fault has taken the nodes down that a fault would act on, or that
+// they are not ready for it yet.
 var errCannotAct = errors.New("its targets are down")
 
 // A target is what a fault acts on, and determines the order of concurrent faults. Membership

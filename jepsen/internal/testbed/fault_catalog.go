@@ -71,8 +71,10 @@ func (r *Rig) cluster(rng *rand.Rand) *nemesis.Cluster {
 }
 
 func networkFaults() []Fault {
-	return append(fromCatalog(targetNetwork, nemesis.NetworkFaults()),
-		Fault{Name: "catch-up-kill", target: targetNetwork, begin: killCatchingUp})
+	faults := fromCatalog(targetNetwork, nemesis.NetworkFaults())
+	large := slices.IndexFunc(faults, func(f Fault) bool { return f.Name == nemesis.LargePacketLoss })
+	faults[large] = withLargeAcquire(faults[large])
+	return append(faults, Fault{Name: "catch-up-kill", target: targetNetwork, begin: killCatchingUp})
 }
 
 // partition drops a node's peer traffic. Clients can still reach it.

@@ -24,6 +24,9 @@ type Event struct {
 	// NoElection means that the fault isolated the leader of a healthy cluster for a long time, and
 	// that no other node took over.
 	NoElection bool
+	// NoGrant means that the fault stalled the leader of a healthy cluster for a long time, and that
+	// the acquire which it had blocked was not granted meanwhile.
+	NoGrant bool
 }
 
 // A Nemesis injects faults into a cluster.
@@ -125,7 +128,8 @@ func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
 		}
 	}()
 	// An election shows that partitions take effect. A second fault could cause or prevent one.
-	mustElect := len(faults) == 1 && faults[0].isolatesLeader() && n.Rig.canSpareLeader(ctx)
+	stalls := faults[0].stallsLeader(n.Rig)
+	mustElect := len(faults) == 1 && (stalls || faults[0].isolatesLeader()) && n.Rig.canSpareLeader(ctx)
 	for i, f := range faults {
 		if i > 0 { // stagger them
 			wait.For(ctx, nil, time.Duration(n.rng.Int64N(int64(n.FaultMax/4)+1)))
@@ -158,7 +162,9 @@ func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
 	}
 	wait.For(ctx, nil, lasts)
 	if mustElect {
-		n.events[first].NoElection = !n.Rig.awaitSuccessor(ctx, n.events[first].Target)
+		e := &n.events[first]
+		e.NoGrant = stalls && !n.Rig.awaitLargeGrant()
+		e.NoElection = !e.NoGrant && !n.Rig.awaitSuccessor(ctx, e.Target)
 	}
 	return nil
 }

@@ -39,6 +39,7 @@ type Rig struct {
 	older   string         // see SwitchBetween
 	newer   string
 	trust   *trust // see Encrypt; nil without TLS
+	large   largeAcquire
 
 	rootless bool        // see NewRootless
 	ports    []io.Closer // claims on loopback ports

@@ -100,11 +100,17 @@ func (t *Trial) CheckNodes() {
 }
 
 // checkEvidence rejects a trial that any cluster would pass: one whose faults had no effect, or
-// whose clients never saw the state that the faults left.
+// whose clients never saw the state that the faults left. It also rejects one in which a fault
+// stopped grants that a quorum could have continued.
 func (t *Trial) checkEvidence(h history.History, began time.Time) {
 	for _, e := range t.Events {
 		if e.NoElection {
 			t.doubt("%s of %s lasted %v and caused no election: the fault had no effect, or failover is broken",
+				e.Fault, e.Target, e.End.Sub(e.Begin).Round(time.Second))
+		}
+		if e.NoGrant {
+			t.doubt("%s of %s blocked an acquire for %v, although the other nodes could have granted it: "+
+				"the leader did not make way, or the host stalled",
 				e.Fault, e.Target, e.End.Sub(e.Begin).Round(time.Second))
 		}
 	}

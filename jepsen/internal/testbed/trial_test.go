@@ -98,6 +98,34 @@ func TestIsolationMustCauseElection(t *testing.T) {
 	assert.Contains(t, fmt.Sprint(trial.Doubts), "caused no election")
 }
 
+// There are no other clients, so only the fault's own acquire can stall the leader.
+func TestGrantsResumeDuringLargePacketLoss(t *testing.T) {
+	kit.Large(t)
+	trial := newRootlessTrial(t, servers.Program(t))
+	trial.LongHolds = true
+	trial.Recover()
+	faults, _, err := trial.Rig.SelectFaults(regexp.MustCompile("large-packet-loss"))
+	require.NoError(t, err)
+	n := Nemesis{Rig: trial.Rig, rng: rand.New(rand.NewPCG(1, 1))}
+	require.NoError(t, n.inject(t.Context(), faults))
+	trial.Events = n.events
+	trial.checkEvidence(nil, time.Now())
+	require.Equal(t, verdict.Pass, verdictOf(trial), trial.Doubts)
+	log, err := os.ReadFile(filepath.Join(trial.Rig.dir, n.events[0].Target, "log"))
+	require.NoError(t, err)
+	assert.Contains(t, string(log), "making way for another leader")
+
+	require.NoError(t, n.inject(t.Context(), faults))
+	assert.Len(t, n.events, 1, "the next leader is still more patient")
+}
+
+func TestGrantAfterHealDoesNotExcuseStall(t *testing.T) {
+	began := time.Now()
+	trial := Trial{Events: []Event{{End: began.Add(10), NoGrant: true}}}
+	trial.checkEvidence(history.History{{Kind: history.Acquire, Status: history.OK, Call: 11, Return: 12}}, began)
+	assert.Equal(t, verdict.Undecided, verdictOf(&trial))
+}
+
 func TestFaultOfDeadNodesIsNone(t *testing.T) {
 	trial := newRootlessTrial(t, "lockd") // no node is started
 	trial.Rig.AllowRestore()

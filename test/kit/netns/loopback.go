@@ -85,7 +85,7 @@ func (r *relay) register() (remove func()) {
 
 // carry waits until the rules let a chunk arrive. It returns false if the connection ends first.
 func (r *relay) carry(chunk tcpproxy.Chunk) bool {
-	p := Packet{From: r.from, To: r.to, TCP: true, Data: len(chunk.Data) > 0}
+	p := Packet{From: r.from, To: r.to, TCP: true, Payload: len(chunk.Data)}
 	if !chunk.FromClient {
 		p.From, p.To = p.To, p.From
 	}

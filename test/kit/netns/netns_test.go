@@ -63,7 +63,7 @@ func TestHostsResetIdleConnections(t *testing.T) {
 func TestHostsLoseAResponse(t *testing.T) {
 	t.Parallel()
 	n, client, server := connectedHosts(t)
-	n.AddRule(func(p netns.Packet) netns.Action { return netns.Action{Reset: p.Data && p.To == n.Hosts[1]} })
+	n.AddRule(func(p netns.Packet) netns.Action { return netns.Action{Reset: p.Payload > 0 && p.To == n.Hosts[1]} })
 	require.NoError(t, sendByte(t, client, server))
 	require.ErrorIs(t, sendByte(t, server, client), syscall.ECONNRESET)
 	require.ErrorIs(t, receiveByte(server), syscall.ECONNRESET)
@@ -74,7 +74,7 @@ func TestHostsDropAndDelay(t *testing.T) {
 	n, client, server := connectedHosts(t)
 	var attempts atomic.Int32
 	const delay = 100 * time.Millisecond
-	n.AddRule(func(p netns.Packet) netns.Action { return netns.Action{Drop: p.Data && attempts.Add(1) < 3} })
+	n.AddRule(func(p netns.Packet) netns.Action { return netns.Action{Drop: p.Payload > 0 && attempts.Add(1) < 3} })
 	require.NoError(t, sendByte(t, client, server))
 	require.GreaterOrEqual(t, attempts.Load(), int32(3), "a dropped packet arrived")
 

@@ -40,7 +40,7 @@ type Packet struct {
 	From, To *Host
 	Port     uint16 // the destination, for TCP and UDP; 0 on a loopback network
 	TCP      bool
-	Data     bool // it is a TCP segment with a payload
+	Payload  int // the bytes of data in a TCP segment
 }
 
 // An Action is a Rule's decision about a packet. The zero value forwards it immediately.
@@ -169,7 +169,8 @@ func (n *Network) receive(from *Host) {
 		}
 		s, isTCP := parseSegment(packet)
 		rules := n.track(s, isTCP)
-		action := decide(rules, Packet{From: from, To: to, Port: destinationPort(packet), TCP: isTCP, Data: s.data})
+		p := Packet{From: from, To: to, Port: destinationPort(packet), TCP: isTCP, Payload: s.payload}
+		action := decide(rules, p)
 		switch {
 		case action.Drop:
 		case action.Reset:

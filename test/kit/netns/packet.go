@@ -21,11 +21,11 @@ func (f flow) reverse() flow { return flow{f.to, f.from} }
 
 // A segment is the part of a TCP segment's header that a Network needs.
 type segment struct {
-	flow  flow
-	seq   uint32
-	ack   uint32
-	flags byte
-	data  bool
+	flow    flow
+	seq     uint32
+	ack     uint32
+	flags   byte
+	payload int // bytes
 }
 
 // destination returns an IPv4 packet's destination, or the zero address for any other packet.
@@ -56,7 +56,7 @@ func parseSegment(packet []byte) (segment, bool) {
 	to := netip.AddrPortFrom(destination(packet), binary.BigEndian.Uint16(tcp[2:]))
 	return segment{
 		flow: flow{from, to}, seq: binary.BigEndian.Uint32(tcp[4:]), ack: binary.BigEndian.Uint32(tcp[8:]),
-		flags: tcp[13], data: len(tcp) > int(tcp[12]>>4)*4,
+		flags: tcp[13], payload: len(tcp) - int(tcp[12]>>4)*4,
 	}, true
 }
 
