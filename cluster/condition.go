@@ -17,7 +17,7 @@ import (
 func (n *Node) condition() admin.Condition {
 	c := admin.Condition{
 		Build: version.Current(), Latest: cmp.Or(n.hooks.knows, api.LevelLatest), Clock: n.unslewed(),
-		WriteTime: n.writeTime(), Stalled: n.stalled(), CommitWait: n.commitWait(),
+		WriteTime: n.writeTime(), Stalled: n.stalled(),
 		Disk: diskProblem(n.storage.Space()), Size: sizeProblem(n.machine.Fullest()),
 		Floor:    floorProblem(api.Token(n.machine.KeyspaceRevision()), n.peers.WallClock()),
 		Files:    fileProblem("certificate", n.port.Credentials().Failure()),

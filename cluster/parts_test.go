@@ -105,7 +105,7 @@ func TestWriteTimeIsReported(t *testing.T) { bubble.Test(t, testWriteTimeIsRepor
 
 func testWriteTimeIsReported(t *testing.T) {
 	n := openEmpty(t, Config{})
-	for range writesMeasured {
+	for range latenciesMeasured {
 		n.observeWrite(time.Millisecond)
 	}
 	assert.Equal(t, time.Millisecond, n.internal().Metrics().WriteTime, "the metric")

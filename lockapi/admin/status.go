@@ -72,8 +72,6 @@ type Condition struct {
 	Clock     time.Duration `json:"clock_ns"`      // a reading of the clock that times leases
 	WriteTime time.Duration `json:"write_time_ns"` // recent log write latency, including fsync; 0 if unknown
 	Stalled   bool          `json:"-"`             // its disk or its forwarding has stalled: use another node
-	// CommitWait is how long commands have waited at the node without any commit.
-	CommitWait time.Duration `json:"commit_wait_ns,omitempty"`
 	// Descriptors is the process's open file limit, or 0 if there is none. DescriptorsWanted is the
 	// limit needed to serve the maximum number of clients.
 	Descriptors       int    `json:"descriptors"`
@@ -137,6 +135,8 @@ type NodeHealth struct {
 	LinkChecks map[string]LinkCheck `json:"link_checks,omitempty"`
 	// Voters has the IDs of the voters in the node's own log.
 	Voters []string `json:"voters,omitempty"`
+	// CommitWait is how long commands have waited at the node without any commit.
+	CommitWait time.Duration `json:"commit_wait_ns,omitempty"`
 	// Unready says why locks cannot be granted through the node, or is empty.
 	Unready        string `json:"unready,omitempty"`
 	Leaving        bool   `json:"leaving,omitempty"`         // it is stopping, or handing over its vote

@@ -105,7 +105,7 @@ func stall(s *Survey) (problem, remedy string) {
 	var longest time.Duration
 	for _, m := range s.responders() {
 		// A node that waits for a restore, for example, is reported by notReady.
-		if waited := m.Health.Condition.CommitWait; waited >= stallMin && m.Health.Waiting == "" {
+		if waited := m.Health.CommitWait; waited >= stallMin && m.Health.Waiting == "" {
 			ids, longest = append(ids, m.ID), max(longest, waited)
 		}
 	}
@@ -134,7 +134,7 @@ func notReady(s *Survey, m *Member) (problem, remedy string) {
 	switch {
 	case !slices.Contains([]string{"", c.Disk, c.Certificate, c.Files}, m.Health.Waiting): // those have checks
 		problem = m.Health.Waiting
-	case c.Disk == "" && !m.Health.Leaving && c.CommitWait < stallMin:
+	case c.Disk == "" && !m.Health.Leaving && m.Health.CommitWait < stallMin:
 		problem = m.Health.Unready
 	}
 	return problem, "see the node's log for details"

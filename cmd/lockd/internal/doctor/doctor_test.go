@@ -28,24 +28,25 @@ import (
 type fakeCluster struct {
 	jobs jobs.Problems
 	admin.Status
-	began    time.Time
-	links    map[string]admin.Link          // of n1
-	clients  []admin.ClientCertificate      // of n2
-	quotas   []admin.QuotaUse               // of n2
-	mirror   string                         // of n2
-	troubles []admin.MirrorTrouble          // of n2
-	rival    string                         // of n2
-	overload string                         // of n2
-	join     string                         // of n2
-	delay    time.Duration                  // of each response
-	resolved time.Time                      // when the members' names are
-	silent   map[string]bool                // unreachable for the doctor
-	refuses  string                         // denies the doctor access
-	rate     map[string]float64             // clock rates; 0 means 1
-	applied  map[string]int                 // entries per second; 0 means 1000
-	says     map[string]func(*admin.Status) // modifies a node's status
-	at       map[string]string              // the node that responds at another's address
-	state    *fsm.State
+	began      time.Time
+	links      map[string]admin.Link     // of n1
+	clients    []admin.ClientCertificate // of n2
+	quotas     []admin.QuotaUse          // of n2
+	mirror     string                    // of n2
+	troubles   []admin.MirrorTrouble     // of n2
+	rival      string                    // of n2
+	overload   string                    // of n2
+	commitWait time.Duration
+	join       string                         // of n2
+	delay      time.Duration                  // of each response
+	resolved   time.Time                      // when the members' names are
+	silent     map[string]bool                // unreachable for the doctor
+	refuses    string                         // denies the doctor access
+	rate       map[string]float64             // clock rates; 0 means 1
+	applied    map[string]int                 // entries per second; 0 means 1000
+	says       map[string]func(*admin.Status) // modifies a node's status
+	at         map[string]string              // the node that responds at another's address
+	state      *fsm.State
 }
 
 func newFakeCluster() *fakeCluster {
@@ -136,6 +137,7 @@ func (a fakeBackend) Health(context.Context) (all []admin.NodeHealth) {
 			h.ClientCertificates, h.Quotas, h.Join = a.clients, a.quotas, a.join
 			h.Rival = a.rival
 			h.Overload = a.overload
+			h.CommitWait = a.commitWait
 			h.Mirror, h.MirrorTroubles = a.mirror, a.troubles
 		}
 		all = append(all, h)
@@ -201,7 +203,7 @@ func TestChecks(t *testing.T) {
 		{"two nodes are down", func(w *fakeCluster) { w.die("n2"); w.die("n3") }, "quorum : 1 of 3 voters"},
 		{"an election", func(w *fakeCluster) { w.Leader = "" }, "quorum : no leader"},
 		{"nothing is committed", func(w *fakeCluster) {
-			w.says["n2"] = of(func(c *admin.Condition) { c.CommitWait = 12 * time.Second })
+			w.commitWait = 12 * time.Second
 		}, "stall : commands have waited at n2 for 12s"},
 		{"a node does not trust itself", func(w *fakeCluster) {
 			w.says["n2"] = func(s *admin.Status) { s.Waiting = "in doubt: ask" }
