@@ -88,7 +88,7 @@ func testHealthHasTheNodesProblem(t *testing.T) {
 	w.until("the problem to be reported", func() bool { return n.ownHealth().Waiting == "bad file" })
 	n.port.Usage().Of("greedy").Add(usage.Followers, usage.FollowersMax)
 	wantAllSet(t, n.internal().MembersHealth(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates", "Join", "Mirror",
-		"MirrorTroubles", "Rival", "Overload", "Unready", "Leaving", "ChangesMembers")
+		"MirrorTroubles", "Rival", "Overload", "Unready", "Leaving", "ChangesMembers", "CommitWait")
 	require.Positive(t, n.Metrics().DiskFree, "the metrics lack the free space")
 }
 
@@ -96,7 +96,7 @@ func testHealthHasTheNodesProblem(t *testing.T) {
 func TestExaminationTestsACommand(t *testing.T) { bubble.Test(t, testExaminationTestsACommand) }
 
 func testExaminationTestsACommand(t *testing.T) {
-	w := newTestCluster(t, 3, nil)
+	w := newTestCluster(t, 2, nil) // with a third voter, the leader would make way
 	leader, follower := w.leaderAndFollower()
 	for _, h := range leader.internal().ExamineMembers(w.ctx()) {
 		require.Empty(t, h.Unready, h.ID)
