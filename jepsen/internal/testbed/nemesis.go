@@ -24,8 +24,8 @@ type Event struct {
 	// NoElection means that the fault isolated the leader of a healthy cluster for a long time, and
 	// that no other node took over.
 	NoElection bool
-	// NoGrant means that the fault stalled the leader of a healthy cluster for a long time, and that
-	// the acquire which it had blocked was not granted meanwhile.
+	// NoGrant means that the fault stalled the leader of a healthy cluster for a long time, and
+	// that the acquire which it had blocked was not granted meanwhile.
 	NoGrant bool
 }
 

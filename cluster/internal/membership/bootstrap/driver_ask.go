@@ -98,7 +98,7 @@ func (d *Driver) askAll(ctx context.Context, address string, isSeed bool, q peer
 	resolved := []string{address}
 	if isSeed {
 		var err error
-		// An earlier answer might omit a node that has a cluster, so a failure makes the seed silent.
+		// An old answer might omit a node that has a cluster, so a failure makes the seed silent.
 		if resolved, err = d.Peers.Names.Resolve(ctx, address); err != nil {
 			return []callResult{{err: err}}, 1
 		}

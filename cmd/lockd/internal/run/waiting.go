@@ -38,8 +38,8 @@ func (f *runFlags) reportWait(ctx context.Context, b backend.Backend, stderr io.
 	}
 	for ; wait.For(ctx, nil, pause); pause = reportInterval {
 		reason := f.waitReason(ctx, b)
-		// A free lock proves nothing yet: the read might have overtaken the acquire, on a connection
-		// that has only just opened.
+		// A free lock proves nothing yet: the read might have overtaken the acquire, on a
+		// connection that has only just opened.
 		if reason == "" && wait.For(ctx, nil, explainTimeout) {
 			// A cluster that awaits its backup is an example.
 			reason = cmp.Or(f.waitReason(ctx, b), "the service is not granting locks yet"+f.statusHint())
