@@ -46,12 +46,13 @@ func (n *Node) mirroring() (troubles []admin.MirrorTrouble, problem string) {
 
 // CheckDataDir returns an error if the data directory has been replaced, emptied or removed. The
 // node keeps working until it needs more than its open files, but would restart without its state.
-// With Config.Voters only a replacement is an error, because the node would join as a new one.
+// With Config.Voters an emptied one is no error, because the node would join as a new one.
 func (n internalNode) CheckDataDir() error {
-	if err := n.identity.CheckDir(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	err := n.identity.CheckDir()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return n.reporter.checkDataDir()
+	return cmp.Or(n.reporter.checkDataDir(), err)
 }
 
 // problemSizeMax keeps the errors of a large file from overflowing a health report.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -58,7 +59,8 @@ func (n *Node) disposeOfDir() error {
 	if endings == nil && why == nil {
 		return nil
 	}
-	if err := n.dir.CheckDir(); err != nil { // an error also keeps the supervisor from reopening it
+	// An error also keeps the supervisor from reopening it.
+	if err := n.dir.CheckDir(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("cluster: %w", err)
 	}
 	if endings != nil {

@@ -88,7 +88,8 @@ func testHealthHasTheNodesProblem(t *testing.T) {
 	w.until("the problem to be reported", func() bool { return n.ownHealth().Waiting == "bad file" })
 	n.port.Usage().Of("greedy").Add(usage.Followers, usage.FollowersMax)
 	wantAllSet(t, n.internal().MembersHealth(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates", "Join", "Mirror",
-		"MirrorTroubles", "Rival", "Overload", "Unready", "Leaving", "ChangesMembers", "CommitWait")
+		"MirrorTroubles", "Rival", "Overload", "Unready", "Leaving", "ChangesMembers", "CommitWait",
+		"Unreliable")
 	require.Positive(t, n.Metrics().DiskFree, "the metrics lack the free space")
 }
 
@@ -99,9 +100,9 @@ func testExaminationTestsACommand(t *testing.T) {
 	w := newTestCluster(t, 2, nil) // with a third voter, the leader would make way
 	leader, follower := w.leaderAndFollower()
 	for _, h := range leader.internal().ExamineMembers(w.ctx()) {
-		require.Empty(t, h.Unready, h.ID)
+		require.Empty(t, h.Unready+h.Unreliable, h.ID)
 	}
 	w.blockStreams(transport.KindForward, true)
 	require.NoError(t, follower.Health())
-	require.Contains(t, follower.testedHealth(true).Unready, "test command")
+	require.Contains(t, follower.testedHealth(true).Unreliable, "test command")
 }

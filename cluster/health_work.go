@@ -28,17 +28,18 @@ func (n *Node) testedHealth(fresh bool) *admin.NodeHealth {
 			links = n.prober.RecentLinks(n.ctx)
 		}
 	})
-	unready := n.Health()
-	if unready == nil && fresh {
-		unready = n.testCommand()
+	unready, unreliable := n.Health(), n.identity.CheckDir()
+	if unready == nil && unreliable == nil && fresh {
+		unreliable = n.testCommand()
 	}
 	if n.storage.Stalled() {
-		unready = errors.New("a write to the disk has stalled")
+		unreliable = errors.New("a write to the disk has stalled")
 	}
 	h := n.ownHealth()
 	checking.Wait()
 	h.LinkChecks, h.Voters = links, n.voterIDs()
 	h.Unready = strings.TrimPrefix(oneLine(unready), "cluster: ")
+	h.Unreliable = oneLine(unreliable)
 	h.Leaving = n.stopping.Load() || n.leaving.Load()
 	h.ChangesMembers = n.members.Lock.Held(n.now())
 	return h
@@ -63,7 +64,7 @@ func (n *Node) testCommand() error {
 	defer cancel()
 	_, err := n.readThroughLog(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("a test command was not applied within %v: the node lags, or the cluster cannot commit",
+		return fmt.Errorf("a test command was not applied within %v: the node lags, or commits are slow or stuck",
 			testCommandTimeout)
 	}
 	return err

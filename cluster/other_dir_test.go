@@ -20,6 +20,7 @@ func testNodeIsBoundToItsDirectory(t *testing.T) {
 	a := w.leader()
 	requireUntouched := clustertest.ReplaceDir(t, a.cfg.DataDir, t.TempDir())
 	require.ErrorContains(t, a.internal().CheckDataDir(), text)
+	require.Contains(t, a.testedHealth(true).Unreliable, text)
 	time.Sleep(2 * diskInterval) // it would renew its reserve
 	w.grant("x")
 	require.Error(t, a.raft.Snapshot().Error())

@@ -138,7 +138,9 @@ type NodeHealth struct {
 	// CommitWait is how long commands have waited at the node without any commit.
 	CommitWait time.Duration `json:"commit_wait_ns,omitempty"`
 	// Unready says why locks cannot be granted through the node, or is empty.
-	Unready        string `json:"unready,omitempty"`
+	Unready string `json:"unready,omitempty"`
+	// Unreliable says why a failover should not depend on the node, even if it is ready.
+	Unreliable     string `json:"unreliable,omitempty"`
 	Leaving        bool   `json:"leaving,omitempty"`         // it is stopping, or handing over its vote
 	ChangesMembers bool   `json:"changes_members,omitempty"` // it leads, and is changing the membership
 	// Commits is for the dashboard, if the node has led within the last minutes: a step of machine

@@ -9,8 +9,7 @@ import (
 
 // connect opens a TCP connection. The kernel repeats a lost SYN ever more rarely, and would be slow
 // to notice the end of a partition, so connect makes another attempt every connectTimeout. The
-// first attempt continues, because a lookup or Options.Dial might just be slow. Only one gets a
-// handshake.
+// first attempt continues, because Options.Dial might just be slow. Only one gets a handshake.
 func (b *Backend) connect(ctx context.Context, address string) (net.Conn, error) {
 	type result struct {
 		conn net.Conn

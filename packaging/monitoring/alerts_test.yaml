@@ -150,6 +150,8 @@ tests:
       - {series: 'lockd_findings{namespace="b", job="locks", instance="n0", check="certificate", severity="warning"}', values: 1x60}
       - {series: 'lockd_findings{namespace="a", job="locks", instance="n0", check="disk", severity="critical"}', values: 1x60}
       - {series: 'lockd_findings{namespace="b", job="locks", instance="n0", check="size", severity="warning"}', values: 1x60}
+      - {series: 'lockd_findings{namespace="b", job="locks", instance="n0", check="redundancy", severity="warning"}', values: 1x60}
+      - {series: 'lockd_findings{namespace="b", job="locks", instance="n0", check="stall", severity="critical"}', values: 1x60}
     promql_expr_test:
       - expr: *firing
         eval_time: 4m
@@ -161,6 +163,8 @@ tests:
           - {labels: '{alertname="LockdCertificateEnds", namespace="b", job="locks", check="certificate"}', value: 1}
           - {labels: '{alertname="LockdCriticalFinding", namespace="a", job="locks", check="disk"}', value: 1}
           - {labels: '{alertname="LockdFinding", namespace="b", job="locks", check="size"}', value: 1}
+          - {labels: '{alertname="LockdFinding", namespace="b", job="locks", check="redundancy"}', value: 1}
+          - {labels: '{alertname="LockdCriticalFinding", namespace="b", job="locks", check="stall"}', value: 1}
   - name: two clusters have a job of the same name
     interval: 1m
     input_series:

@@ -94,6 +94,8 @@ func (w *world) notLedBy(n *node) error {
 }
 
 // Entries that take long on every link are no stall.
+//
+//fault:slow-request-times-out
 func TestThinLinksEverywhere(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newIdleWorld(t, threeNodes)
@@ -136,10 +138,7 @@ func TestStallEverywhere(t *testing.T) {
 	})
 }
 
-// A command that its caller has withdrawn still counts, and the node finds out by itself when the
-// cluster works again.
-//
-//fault:unready-node-sends-nothing
+// A command that its caller has withdrawn still counts.
 func TestReadinessFollowsCommits(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newIdleWorld(t, threeNodes)
@@ -167,8 +166,6 @@ func TestReadinessFollowsCommits(t *testing.T) {
 }
 
 // The backlog takes longer than a request may, whether it is sent as entries or as a snapshot.
-//
-//fault:slow-request-times-out
 func TestMemberOnAThinLink(t *testing.T) {
 	for _, commands := range []int{14, 60} {
 		bubble.Run(t, fmt.Sprint(commands, " large commands"), func(t *testing.T) {

@@ -16,10 +16,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-const (
-	// authTokenSizeMax is below the node's limit on request headers.
-	authTokenSizeMax = 4096
-)
+// authTokenSizeMax is below the node's limit on request headers.
+const authTokenSizeMax = 4096
 
 var (
 	// ErrClear prevents an eavesdropper from stealing the auth token.

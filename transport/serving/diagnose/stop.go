@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -67,8 +68,8 @@ func (s *Survey) unfit(m *Member) string {
 		return "it is stopping or leaving"
 	case h.Condition.Disk != "":
 		return h.Condition.Disk
-	case h.Unready != "":
-		return h.Unready
+	case h.Unready != "", h.Unreliable != "":
+		return cmp.Or(h.Unready, h.Unreliable)
 	case !s.coversVoters(m):
 		return "it knows of other voters: the membership is changing"
 	}

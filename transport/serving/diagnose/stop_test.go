@@ -60,6 +60,7 @@ func TestOKToStop(t *testing.T) {
 		{"abcd", down, "b", "b: no response"},
 		{"abcde", down, "abcde", ""},
 		{"abc", ofB(func(m *Member) { m.Health.Unready = "catching up" }), "b", "b: catching up"},
+		{"abc", ofB(func(m *Member) { m.Health.Unreliable = "too slow" }), "b", "b: too slow"},
 		{"abc", ofB(func(m *Member) { m.Health.Leaving = true }), "b", "leaving"},
 		{"abc", ofB(func(m *Member) { m.Leaving = true }), "b", "leaving"},
 		{"abc", ofB(func(m *Member) { m.Health.Condition.Disk = "full" }), "b", "b: full"},

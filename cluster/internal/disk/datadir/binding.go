@@ -35,16 +35,16 @@ func bind(dir string, open func(string) (*os.File, error)) (binding, error) {
 // CheckDir returns an error unless the path still leads to the directory that was opened. The error
 // matches fs.ErrNotExist if it leads nowhere.
 func (b binding) CheckDir() error {
-	const advice = "make the path lead to the directory with the right data, and restart the node"
 	found, err := os.Stat(b.dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("the data directory was removed while the node was running (%w): %s", err, advice)
+		return fmt.Errorf("the data directory was removed while the node was running (%w): "+
+			"mount it again if it still exists, and restart the node", err)
 	case err != nil:
 		return fmt.Errorf("data directory: %w", err)
 	case !os.SameFile(b.opened, found):
 		return fmt.Errorf("the data directory %s is not the one that the node opened, as after a late mount, "+
-			"and the node writes nothing there: %s", b.dir, advice)
+			"and the node writes nothing there: make the path lead to the right data, and restart the node", b.dir)
 	}
 	return nil
 }

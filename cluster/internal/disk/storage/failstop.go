@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"runtime"
 	"runtime/debug"
@@ -95,12 +96,14 @@ func (f *failStop) checkDir() error {
 	return f.guard()
 }
 
-// requireDir is checkDir, but an error also stops the storage.
+// requireDir is checkDir, but a path that leads to another directory also stops the storage. One
+// that leads nowhere endangers no data, and a cleanup job can cause that on all hosts at once.
 func (f *failStop) requireDir(what string) error {
-	if err := f.checkDir(); err != nil {
-		return f.fail(fmt.Errorf("%s: %w", what, err))
+	err := f.checkDir()
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
-	return nil
+	return f.fail(fmt.Errorf("%s: %w", what, err))
 }
 
 // writeHangs reports whether the storage has failed while a write is still in progress.

@@ -96,6 +96,7 @@ func TestRemovedDirectoryIsNotCreated(t *testing.T) {
 	require.NoError(t, os.RemoveAll(dir))
 	require.ErrorIs(t, trySnapshot(s), fs.ErrNotExist)
 	require.NoDirExists(t, dir)
+	require.NoError(t, storeKiB(s, 1, 1), "the log is still open")
 }
 
 // anotherNodesDir returns a directory with a snapshot, and with the spare segment that a crash

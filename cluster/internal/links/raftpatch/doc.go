@@ -70,7 +70,7 @@
 //     TestHeartbeatsWhileASnapshotIsInstalled, TestHeartbeatsWhileEntriesAreWritten.
 //   - A request must make progress, but has no overall deadline (working.go, install.go). Without
 //     this, a slow node, or one on a thin link, can be sent the same request forever. Assumes the
-//     responses above. TestSnapshotThatTakesLongerThanTheTimeout, TestMemberOnAThinLink,
+//     responses above. TestSnapshotThatTakesLongerThanTheTimeout, TestThinLinksEverywhere,
 //     TestSnapshotOfALeaderThatVanishes.
 //   - The election timeout grows while a voter that has just responded persists its vote
 //     (election.go). Without this, a quorum that needs a slow disk elects no leader. Assumes that a

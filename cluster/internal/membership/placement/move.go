@@ -31,7 +31,7 @@ const (
 	UndoneUrgently Reason = "undone urgently" // the same, by urgentGain
 	Preferred      Reason = "preferred"       // the successor has a higher priority
 	Requested      Reason = "requested"       // by an operator, or because the leader stops
-	Stalled        Reason = "stalled"         // the leader made way, because its entries reached no quorum
+	Stalled        Reason = "stalled"         // the leader made way, because entries or commands were stuck
 	Failed         Reason = "failed"          // the successor did not take over
 )
 
