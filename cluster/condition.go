@@ -17,12 +17,13 @@ import (
 func (n *Node) condition() admin.Condition {
 	c := admin.Condition{
 		Build: version.Current(), Latest: cmp.Or(n.hooks.knows, api.LevelLatest), Clock: n.unslewed(),
-		WriteTime: n.writeTime(), Stalled: n.stalled(),
-		Disk: diskProblem(n.storage.Space()), Size: sizeProblem(n.machine.Fullest()),
+		Stalled: n.stalled(),
+		Disk:    diskProblem(n.storage.Space()), Size: sizeProblem(n.machine.Fullest()),
 		Floor:    floorProblem(api.Token(n.machine.KeyspaceRevision()), n.peers.WallClock()),
 		Files:    fileProblem("certificate", n.port.Credentials().Failure()),
 		Snapshot: oneLine(n.machine.Unrestorable()),
 	}
+	c.WriteTime = max(n.writeTime(), n.longWrites.median(n.now())) // fast writes can hide repeated stalls
 	c.Certificate, _ = n.port.Credentials().Expiring(time.Now())
 	c.Descriptors, c.DescriptorsWanted = n.port.Descriptors()
 	extras := n.cfg.Wiring

@@ -106,3 +106,21 @@ func testExaminationTestsACommand(t *testing.T) {
 	require.NoError(t, follower.Health())
 	require.Contains(t, follower.testedHealth(true).Unreliable, "test command")
 }
+
+// A node that stalls now and then can pass any single test.
+func TestRecentStallsCount(t *testing.T) { bubble.Test(t, testRecentStallsCount) }
+
+func testRecentStallsCount(t *testing.T) {
+	n := newTestCluster(t, 1, nil).leader()
+	n.observeDelay(time.Minute)
+	require.Contains(t, n.testedHealth(true).Unreliable, "paused")
+	for range latenciesMeasured {
+		for _, took := range []time.Duration{time.Minute, time.Millisecond, time.Millisecond} {
+			n.observeWrite(took)
+		}
+	}
+	require.Contains(t, n.testedHealth(true).Unreliable, "disk has stalled")
+	require.Equal(t, time.Minute, n.condition().WriteTime, "doctor would miss the slow disk")
+	time.Sleep(latenciesMeasuredFor + time.Second)
+	require.Empty(t, n.testedHealth(true).Unreliable)
+}

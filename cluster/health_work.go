@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,9 +33,7 @@ func (n *Node) testedHealth(fresh bool) *admin.NodeHealth {
 	if unready == nil && unreliable == nil && fresh {
 		unreliable = n.testCommand()
 	}
-	if n.storage.Stalled() {
-		unreliable = errors.New("a write to the disk has stalled")
-	}
+	unreliable = cmp.Or(n.recentStall(), unreliable)
 	h := n.ownHealth()
 	checking.Wait()
 	h.LinkChecks, h.Voters = links, n.voterIDs()
@@ -43,6 +42,26 @@ func (n *Node) testedHealth(fresh bool) *admin.NodeHealth {
 	h.Leaving = n.stopping.Load() || n.leaving.Load()
 	h.ChangesMembers = n.members.Lock.Held(n.now())
 	return h
+}
+
+// recentStall returns an error if this node's disk or process has recently stalled. Such a node
+// passes a test now and then, and a caller that keeps asking would find that moment.
+func (n *Node) recentStall() error {
+	const text = "%s for more than %v within the last %v"
+	switch {
+	case n.storage.Stalled(), n.longWrites.recent(n.now()):
+		return fmt.Errorf(text, "its disk has stalled", n.cfg.HeartbeatTimeout, latenciesMeasuredFor)
+	case n.longPauses.recent(n.now()):
+		return fmt.Errorf(text, "its process was paused or short of CPU", n.cfg.HeartbeatTimeout, latenciesMeasuredFor)
+	}
+	return nil
+}
+
+// observeDelay is called with each scheduling delay that the prober measures.
+func (n *Node) observeDelay(late time.Duration) {
+	if late > n.cfg.HeartbeatTimeout {
+		n.longPauses.add(late, n.now())
+	}
 }
 
 // fellowVoters returns the other voters, or nil if this node is not one.

@@ -41,6 +41,14 @@ func (l *latencies) median(now time.Duration) time.Duration {
 	return took[latenciesMeasured/2]
 }
 
+// recent reports whether an operation has ended within latenciesMeasuredFor.
+func (l *latencies) recent(now time.Duration) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	last := l.latest[latenciesMeasured-1]
+	return last.took > 0 && now-last.ended <= latenciesMeasuredFor
+}
+
 // frequent reports whether there has recently been an operation per second.
 func (l *latencies) frequent(now time.Duration) bool {
 	l.mu.Lock()

@@ -72,27 +72,28 @@ type Node struct {
 	reporter      reporter
 	listener      net.Listener
 
-	closers              []func() error // in the order of opening
-	table                member.Table   // also has raft, for the parts that precede it
-	leadershipChanges    chan bool      // from Raft: true on gaining leadership, false on losing it
-	deadlines            requestDeadlines
-	probedLeader         atomic.Pointer[member.ServerAddress] // see followProbes
-	reading              atomic.Pointer[clock.Reading]        // see recordReading
-	logReads, stateReads reads                                // through the log; from confirmed local state
-	caughtUp             atomic.Pointer[leader.Leader]        // the leader this node has caught up with
-	firstCaughtUp        chan struct{}                        // closed once caughtUp is set
-	stopping             atomic.Bool                          // see Close
-	leaving              atomic.Bool                          // see HandOver
-	diskLow, diskFull    atomic.Bool                          // readable while the disk hangs
-	incarnation          incarnation
-	retention            retention
-	counters             counters
-	writes, commits      latencies                       // of log writes; of this node's proposals
-	commitWaitStart      atomic.Pointer[commitWaitStart] // see commitWait
-	formed               atomic.Bool                     // see forming
-	waiters              pending.Waiters
-	outages              outage.Reporter
-	restoreFailure       atomic.Pointer[error] // see restoreRetired
+	closers                []func() error // in the order of opening
+	table                  member.Table   // also has raft, for the parts that precede it
+	leadershipChanges      chan bool      // from Raft: true on gaining leadership, false on losing it
+	deadlines              requestDeadlines
+	probedLeader           atomic.Pointer[member.ServerAddress] // see followProbes
+	reading                atomic.Pointer[clock.Reading]        // see recordReading
+	logReads, stateReads   reads                                // through the log; from confirmed local state
+	caughtUp               atomic.Pointer[leader.Leader]        // the leader this node has caught up with
+	firstCaughtUp          chan struct{}                        // closed once caughtUp is set
+	stopping               atomic.Bool                          // see Close
+	leaving                atomic.Bool                          // see HandOver
+	diskLow, diskFull      atomic.Bool                          // readable while the disk hangs
+	incarnation            incarnation
+	retention              retention
+	counters               counters
+	writes, commits        latencies                       // of log writes; of this node's proposals
+	longWrites, longPauses latencies                       // those that exceeded the heartbeat timeout
+	commitWaitStart        atomic.Pointer[commitWaitStart] // see commitWait
+	formed                 atomic.Bool                     // see forming
+	waiters                pending.Waiters
+	outages                outage.Reporter
+	restoreFailure         atomic.Pointer[error] // see restoreRetired
 
 	ctx         context.Context // ends when the node stops or fails
 	cancel      context.CancelFunc

@@ -180,6 +180,9 @@ func (n *Node) raftOptions() storage.RaftOptions {
 func (n *Node) observeWrite(took time.Duration) {
 	n.counters.logWrites.observe(took)
 	n.writes.add(took, n.now())
+	if took > n.cfg.HeartbeatTimeout {
+		n.longWrites.add(took, n.now())
+	}
 	n.raftTransport.Wrote(took)
 }
 

@@ -19,6 +19,7 @@ func (n *Node) newProber() *probe.Prober {
 	return probe.New(probe.Options{
 		Self: n.identity.Record().Ref, Members: &n.table, Peers: n.peers, Complete: n.completeReport, Now: n.now,
 		LeadingTerm: n.leadingTerm, OnLeader: n.followProbes, Active: func() bool { return n.writes.frequent(n.now()) },
+		OnDelay: n.observeDelay,
 	})
 }
 
@@ -91,9 +92,15 @@ func (n *Node) moveLeader(ctx context.Context, view *placement.View, to string, 
 		"write_time", own.Write, "scheduling_delay", own.Delay)
 	n.counters.placements.Add(1)
 	n.prober.RecordMove(why)
-	if err := n.members.Transfer(ctx, to); err != nil && ctx.Err() == nil {
-		n.prober.RecordMove(placement.Failed)
-		n.cfg.Logger.Warn("the better-placed voter did not take over", "to", to, "error", err)
+	err := n.members.Transfer(ctx, to)
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	n.prober.RecordMove(placement.Failed)
+	n.cfg.Logger.Warn("the better-placed voter did not take over", "to", to, "error", err)
+	//fault:congested-leader-stays false
+	if view.Congested(to) { // the transfer needs the same links, but silence does not
+		n.makeWay(0, "its links are too slow even to transfer leadership")
 	}
 }
 

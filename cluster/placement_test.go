@@ -147,3 +147,25 @@ func testRespiteOutlastsTheNextTransfer(t *testing.T) {
 	require.NoError(t, second.Transfer(w.ctx()))
 	require.NotSame(t, preferred, w.successorOf(second), "the drained voter leads again")
 }
+
+// The better-placed voter is never seen to catch up, so the transfer fails.
+//
+//fault:congested-leader-stays
+func TestCongestedLeaderMakesWay(t *testing.T) { bubble.Test(t, testCongestedLeaderMakesWay) }
+
+func testCongestedLeaderMakesWay(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	old := w.leader()
+	slow := placement.Link{RoundTrip: time.Second}
+	view := &placement.View{
+		Leader: old.id, Voters: []placement.Voter{{ID: old.id}, {ID: "x"}, {ID: "y"}},
+		Reports: placement.Reports{
+			old.id: {Links: map[string]placement.Link{"x": slow, "y": slow}},
+			"x":    {Links: map[string]placement.Link{"y": {}}},
+			"y":    {},
+		},
+	}
+	old.moveLeader(w.ctx(), view, "x", placement.Faster)
+	require.EqualValues(t, 1, old.Metrics().Stalls)
+	w.successorOf(old)
+}

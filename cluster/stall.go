@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -39,7 +41,12 @@ func (n *Node) watchReplication(ctx context.Context, current *leader.Leader) {
 		if lasted < patience<<n.prober.LastMove().StallsBefore(lasted) {
 			continue
 		}
-		n.makeWay(lasted, voters)
+		var ids []string
+		for _, id := range voters {
+			ids = append(ids, member.ParseRef(string(id)).ID)
+		}
+		n.makeWay(lasted, fmt.Sprintf("entries for %s, or their commands, have been stuck for %v, although heartbeats "+
+			"pass: check the network, starting with its MTU", strings.Join(ids, ", "), lasted))
 	}
 }
 
@@ -53,16 +60,12 @@ func (n *Node) reachedByOthers(id raft.ServerID) bool {
 	return false
 }
 
-func (n *Node) makeWay(lasted time.Duration, voters []raft.ServerID) {
-	var ids []string
-	for _, id := range voters {
-		ids = append(ids, member.ParseRef(string(id)).ID)
-	}
-	n.cfg.Logger.Warn("making way for another leader: entries or commands are stuck, although heartbeats pass; "+
-		"check the network, starting with its MTU", "voters", ids, "for", lasted)
+// makeWay gives up the leadership without a transfer, after a stall that has lasted this long.
+func (n *Node) makeWay(lasted time.Duration, why string) {
+	n.cfg.Logger.Warn("making way for another leader", "why", why)
 	n.counters.stalls.Add(1)
 	n.prober.RecordStall(lasted)
-	n.raftTransport.MakeWay()
+	n.raftTransport.MakeWay(n.leadingTerm())
 }
 
 // stalled reports whether this node's clients are better off at another node: its disk has stalled,

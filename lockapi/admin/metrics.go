@@ -59,7 +59,7 @@ type Metrics struct {
 	WriteTime time.Duration `gauge:"lockd_log_write_median_seconds" help:"Median latency of recent log writes, including fsync; 0 if there were too few."`
 
 	CommitWait time.Duration `gauge:"lockd_commit_wait_seconds" help:"How long commands have waited at this node without any commit."`
-	Stalls     uint64        `counter:"lockd_leader_stalls_total" help:"Times that this node gave up its leadership because entries or forwarded commands were stuck."`
+	Stalls     uint64        `counter:"lockd_leader_stalls_total" help:"Times that this node gave up its leadership because its links to the other voters were blocked or congested."`
 
 	Peers map[string]PeerMetrics // the other voters that respond, by ID; empty on a non-voter
 

@@ -45,7 +45,7 @@ func (l brokenLink) describe() (problem, remedy string) {
 	case admin.LinkLarge:
 		return fmt.Sprintf("%s connects to %s, but cannot exchange a large message, as with a wrong MTU (%s)",
 				l.from, l.to, l.Error),
-			"set both hosts' MTU to what the network between them carries"
+			"set both hosts' MTU to what the network between them carries, unless a link or a host is merely overloaded"
 	default:
 		return fmt.Sprintf("%s cannot connect to %s (%s)", l.from, l.to, l.Error),
 			"check the firewall rules, routes and MTU between these nodes"

@@ -34,6 +34,8 @@ type Options struct {
 	Now      func() time.Duration // monotonic
 	// Active reports whether the cluster is committing entries, beyond occasional renewals.
 	Active func() bool
+	// OnDelay is called at every tick, with the time by which it was late.
+	OnDelay func(time.Duration)
 	// LeadingTerm returns the term in which this node leads, or 0.
 	LeadingTerm func() uint64
 	// OnLeader is called after every message and tick, possibly concurrently, with the other voter
@@ -81,7 +83,9 @@ func (p *Prober) Run(ctx context.Context) {
 			return
 		}
 		runtime.Gosched() // a timer's goroutine skips the run queue, in which a message would wait
-		p.tick(ctx, p.Now()-due, &dialers)
+		late := p.Now() - due
+		p.OnDelay(late)
+		p.tick(ctx, late, &dialers)
 		p.OnLeader(p.leader())
 	}
 }

@@ -152,7 +152,7 @@ func TestRaftStreamWaitsForAnInstall(t *testing.T) {
 	defer layer.Close()
 	here, there := net.Pipe()
 	defer there.Close()
-	s := layer.add(&transport.Conn{Conn: here, Peer: transport.Identity{ID: "b"}})
+	s := layer.add(&transport.Conn{Conn: here, Peer: transport.Identity{ID: "b"}}, false)
 	late := func() {
 		require.NoError(t, s.SetDeadline(time.Now()))
 	}

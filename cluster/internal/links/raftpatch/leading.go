@@ -54,8 +54,7 @@ const (
 	silenceTimeouts = 3
 )
 
-// silent reports whether this node's disk is stalled or was stalled recently, or whether it has
-// just made way (stall.go).
+// silent reports whether this node's disk is stalled or was stalled recently.
 func (l *streamLayer) silent() bool {
 	if l.Storage.Stalled() {
 		l.stalled.Store(int64(time.Since(l.start)))
@@ -79,9 +78,10 @@ func (s leaderSender) check(term uint64) error {
 	return nil
 }
 
-// checkHealthy waits while this node must stay silent, then calls check.
+// checkHealthy waits while this node must stay silent, because of its disk or because it has made
+// way (stall.go). Then it calls check.
 func (s leaderSender) checkHealthy(term uint64) error {
-	for s.layer.silent() && s.layer.Leads(term) {
+	for (s.layer.silent() || s.layer.abandoned.Load() == term) && s.layer.Leads(term) {
 		if !wait.For(s.layer.ctx, nil, stallInterval) {
 			return raft.ErrTransportShutdown
 		}

@@ -85,7 +85,7 @@ func (w *StallWatch) Observe(interval time.Duration) (lasted time.Duration, stal
 func (w *StallWatch) update(members raft.Configuration, interval time.Duration) {
 	l, before := w.t.layer, w.voters
 	w.voters = make(map[raft.ServerID]voterWait)
-	if l.silent() { // the cause is known
+	if l.silent() || w.t.HoldsBack() { // the cause is known
 		return
 	}
 	last := l.LastIndex()
@@ -109,12 +109,15 @@ func (w *StallWatch) update(members raft.Configuration, interval time.Duration) 
 	}
 }
 
-// MakeWay makes this leader fall silent, so that Raft steps down and the other voters elect a
-// successor. If they do not, this node campaigns again after holdBackTimeouts.
-func (t *Transport) MakeWay() {
-	now := int64(time.Since(t.layer.start))
-	t.layer.madeWay.Store(now)
-	t.layer.stalled.Store(now)
+// MakeWay silences this node for the rest of a term in which it leads, so that Raft steps down and
+// the other voters elect a successor. If they do not, this node campaigns again after
+// holdBackTimeouts. It must not be the only voter.
+func (t *Transport) MakeWay(term uint64) {
+	l := t.layer
+	l.madeWay.Store(int64(time.Since(l.start)))
+	l.abandoned.Store(term)
+	// On a slow link, the responses to earlier requests would extend its lease.
+	l.Streams.closeIf(func(s *raftStream) bool { return !s.accepted })
 }
 
 // HoldsBack reports whether this node has just made way.

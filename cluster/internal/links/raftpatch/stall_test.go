@@ -86,8 +86,8 @@ func TestLeaderThatHasMadeWayHoldsBack(t *testing.T) {
 		w := startRafts(t, "a", "b", "c")
 		old := w.leader(w.all...)
 		w.connect(func(from, to *testRaft) bool { return from != old }) // no other node can campaign
-		old.trans.MakeWay()
 		term := old.CurrentTerm()
+		old.trans.MakeWay(term)
 		time.Sleep(holdBackTimeouts*old.trans.layer.HeartbeatTimeout - time.Millisecond)
 		assert.NotEqual(t, raft.Leader, old.State())
 		assert.Equal(t, term, old.CurrentTerm())

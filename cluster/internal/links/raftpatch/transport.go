@@ -190,9 +190,11 @@ type streamLayer struct {
 
 	// The moments below are in nanoseconds since start, or 0 for never.
 	start    time.Time
-	stalled  atomic.Int64 // when the disk or replication last stalled
+	stalled  atomic.Int64 // when the disk last stalled
 	madeWay  atomic.Int64 // when MakeWay was last called
 	trickled atomic.Int64 // when more of a slow request last arrived
+
+	abandoned atomic.Uint64 // the term of the last MakeWay
 
 	mu        sync.Mutex // guards the fields below
 	followers map[raft.ServerID]followerState
@@ -246,7 +248,7 @@ func (l *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Co
 	if err != nil {
 		return nil, dialError{err}
 	}
-	s := l.add(c)
+	s := l.add(c, false)
 	if s == nil {
 		return nil, net.ErrClosed
 	}
@@ -254,11 +256,10 @@ func (l *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Co
 }
 
 func (l *streamLayer) offer(c *transport.Conn) {
-	s := l.add(c)
+	s := l.add(c, true)
 	if s == nil {
 		return
 	}
-	s.accepted = true
 	select {
 	case l.incoming <- s:
 	default:
@@ -267,8 +268,8 @@ func (l *streamLayer) offer(c *transport.Conn) {
 }
 
 // add registers a stream. If the layer is closed, it closes the stream and returns nil.
-func (l *streamLayer) add(c *transport.Conn) *raftStream {
-	s := &raftStream{Conn: c, peer: member.RefOf(c.Peer).Server(), boot: c.Boot, layer: l}
+func (l *streamLayer) add(c *transport.Conn, accepted bool) *raftStream {
+	s := &raftStream{Conn: c, peer: member.RefOf(c.Peer).Server(), boot: c.Boot, layer: l, accepted: accepted}
 	l.Streams.add(s)
 	if l.ctx.Err() != nil { // Close might have missed this stream
 		s.Close()

@@ -208,7 +208,7 @@ func TestRaftStreamGivesUp(t *testing.T) {
 	defer layer.Close()
 	one, other := net.Pipe()
 	defer other.Close()
-	s := layer.add(&transport.Conn{Conn: one})
+	s := layer.add(&transport.Conn{Conn: one}, false)
 	require.NoError(t, s.SetDeadline(time.Now().Add(time.Hour)))
 	_, err := s.Write([]byte("a part of a snapshot"))
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)

@@ -1,6 +1,9 @@
 package placement
 
-import "time"
+import (
+	"maps"
+	"time"
+)
 
 const (
 	// patienceMax is how long a voter must be clearly better before it gets the leadership. Beyond
@@ -106,6 +109,16 @@ func (v *View) claimOf(voter Voter, last Move) (c claim) {
 		return claim{}
 	}
 	return c
+}
+
+// Congested reports whether the leader's links put leases at risk, whereas a voter would commit
+// promptly without it.
+func (v *View) Congested(id string) bool {
+	rest := *v
+	rest.Reports = maps.Clone(v.Reports)
+	rest.Reports[v.Leader] = LatencyReport{Write: latencyMax} // no quorum should count on it
+	own := v.CommitTime(v.Leader)
+	return own-v.commitTime(v.Leader, false) >= urgentGain && own-rest.CommitTime(id) >= urgentGain
 }
 
 // strands reports whether a voter lacks a link that the leader has. If it led, the node at the

@@ -134,3 +134,21 @@ func TestCommitTimeInAnyOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestCongestedLeader(t *testing.T) {
+	congested := links("bc", "a", Link{RoundTrip: 600 * ms})
+	for what, c := range map[string]struct {
+		view *View
+		want bool
+	}{
+		"its links are slow":        {three(congested), true},
+		"it is merely distant":      {three(far("a")), false},
+		"its disk is slow":          {three(disk("a", time.Second)), false},
+		"the others lack a link":    {three(congested, cut("b", "c")), false},
+		"the others' link is alike": {three(congested, links("b", "c", Link{RoundTrip: 500 * ms})), false},
+	} {
+		if got := c.view.Congested("b"); got != c.want {
+			t.Errorf("%s: %t, want %t", what, got, c.want)
+		}
+	}
+}

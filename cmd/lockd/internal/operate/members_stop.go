@@ -27,8 +27,9 @@ func newOKToStop() *cobra.Command {
 and otherwise say why not. Run it before you stop or restart a node.
 
 The answer is yes if a quorum of the other voters pass a test. Each of them must
-commit and apply a new command, have room on its disk, and not be stopping. They
-must all be able to open new connections to each other, and send large messages.
+commit and apply a new command, have room on its disk, not be stopping, and not
+have stalled within 30 s. They must all be able to open new connections to each
+other, and send large messages.
 With one or two voters, the answer for a voter is always no.
 
 The answer is not a reservation. Two callers can both get a yes for different
