@@ -42,7 +42,8 @@ func (w *world) operate(stop *plannedStop) {
 		return
 	}
 	w.busy.takeGap()
-	_ = w.takeErrors() // the faults may have cost locks, but the stop must not
+	_ = w.takeErrors()  // the faults may have cost locks, but the stop must not
+	w.excuse(target.id) // a replica with faulty links might not learn that it has left
 	stop.begin(w, target)
 	w.sendLarge()
 	time.Sleep(stop.pause)

@@ -111,7 +111,7 @@ func (w *world) report(id string, err error) {
 	}
 }
 
-// excuse makes the next takeErrors omit a client's errors.
+// excuse makes the next takeErrors omit a client's or a node's errors.
 func (w *world) excuse(id string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -148,3 +148,14 @@ func TestRestartedMemberMustBeReached(t *testing.T) {
 	s.Update(Facts{Cluster: oldest, Leader: "b"})
 	require.Empty(t, s.Unready(), "a follower is not ready")
 }
+
+// It has received a snapshot, but not the entry that adds it, which the next leader lacks too.
+func TestHalfAddedReplicaStartsOver(t *testing.T) {
+	s := newNewcomer()
+	s.Receive(ReplicaReport{Ref: ref("b"), Address: "b", Dialed: "a", Cluster: oldest, Roster: new(Roster)})
+	require.False(t, s.SeemsRemoved(), "a spare")
+	s.facts = Facts{LastIndex: 100, Leader: "b"}
+	require.False(t, s.SeemsRemoved(), "a replica that is being added")
+	s.facts.Leader = ""
+	require.True(t, s.SeemsRemoved())
+}

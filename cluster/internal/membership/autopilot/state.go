@@ -330,9 +330,13 @@ func countVoters(members []Replica) (n int) {
 }
 
 // SeemsRemoved reports whether this replica takes itself for a member, but the leader does not.
+//
+// So does one with part of the log, if the leader that was adding it has lost its leadership, and
+// with it that change. The replica would be neither a member nor a spare.
 func (s *State) SeemsRemoved() bool {
 	roster := s.Attached()
-	if roster == nil || !s.isMember() || s.facts.Leader != "" {
+	halfAdded := s.facts.LastIndex > 0 && s.leaving == staying
+	if roster == nil || !s.isMember() && !halfAdded || s.facts.Leader != "" {
 		return false
 	}
 	_, found := find(roster.Members, s.Self)
