@@ -26,7 +26,7 @@ func (n *Node) newProber() *probe.Prober {
 func (n *Node) completeReport(r *placement.LatencyReport) {
 	r.Priority = n.cfg.LeaderPriority
 	r.Uptime = n.now()
-	r.Unfit = r.Unfit || n.stopping.Load() || n.leaving.Load() || n.diskLow.Load() || n.peers.Misplaced()
+	r.Unfit = n.stopping.Load() || n.leaving.Load() || n.diskLow.Load() || n.peers.Misplaced()
 	// A very slow disk completes too few writes for the median to show it in time.
 	r.Write = max(n.writeTime(), n.storage.WritingFor())
 	if n.hooks.alterReport != nil {

@@ -53,7 +53,7 @@ type Prober struct {
 	move       placement.Move
 	movedAt    time.Duration // when move.Age was right
 	respiteEnd time.Duration // see placement.Respite
-	unfitEnd   time.Duration // after a stall, whose cause no probe shows
+	stalledEnd time.Duration // likewise, after a stall
 }
 
 // A peer is another voter.
@@ -143,8 +143,8 @@ func (p *Prober) report() placement.LatencyReport {
 			r.Links[who.ID] = *other.link
 		}
 	}
-	r.Resting = p.Now() < p.respiteEnd
-	r.Unfit = p.Now() < p.unfitEnd
+	r.Stalled = p.Now() < p.stalledEnd
+	r.Resting = p.Now() < p.respiteEnd || r.Stalled
 	p.mu.Unlock()
 	p.Complete(&r)
 	return r
@@ -185,7 +185,7 @@ func (p *Prober) RecordStall(lasted time.Duration) {
 	defer p.mu.Unlock()
 	p.move = p.move.After(p.Now()-p.movedAt).NextStall(p.Self.ID, lasted)
 	p.movedAt = p.Now()
-	p.unfitEnd = p.movedAt + placement.Respite
+	p.stalledEnd = p.movedAt + placement.Respite
 }
 
 // record stores a message. Only its clock counts if this node does not know the sender as a voter.

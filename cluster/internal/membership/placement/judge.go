@@ -105,7 +105,7 @@ func (v *View) claimOf(voter Voter, last Move) (c claim) {
 	case lead > 0:
 		c = claim{why: Preferred}
 	}
-	if last.backsOff(c.why, c.gain) || c.gain < urgentGain && v.strands(voter.ID) {
+	if last.backsOff(c.why, c.gain) || c.gain < urgentGain && (report.Stalled || v.strands(voter.ID)) {
 		return claim{}
 	}
 	return c

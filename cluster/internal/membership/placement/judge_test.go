@@ -152,3 +152,17 @@ func TestCongestedLeader(t *testing.T) {
 		}
 	}
 }
+
+func TestStalledVotersLeadOnlyIfLeasesAreAtRisk(t *testing.T) {
+	for write, want := range map[time.Duration]string{260 * ms: "stays", 4000 * ms: "b faster 500ms"} {
+		v := three(disk("a", write))
+		for _, id := range []string{"b", "c"} {
+			report := v.Reports[id]
+			report.Stalled = true
+			v.Reports[id] = report
+		}
+		if got := decision(v, Move{}); got != want {
+			t.Errorf("if the leader's writes take %v: %s, want %s", write, got, want)
+		}
+	}
+}

@@ -23,11 +23,12 @@ import (
 type LatencyReport struct {
 	Priority int           `json:"priority,omitempty"`
 	Uptime   time.Duration `json:"uptime_ns"`
-	// Unfit means that the voter is stopping, leaving, misplaced or short of disk space, or has
-	// made way in a stall less than Respite ago.
+	// Unfit means that the voter is stopping, leaving, misplaced or short of disk space.
 	Unfit bool `json:"unfit,omitempty"`
-	// Resting means that it was asked to give up its leadership less than Respite ago.
+	// Resting means that it is Stalled, or gave up its leadership on request within Respite.
 	Resting bool `json:"resting,omitempty"`
+	// Stalled means that it made way less than Respite ago. No probe shows what blocked its links.
+	Stalled bool `json:"stalled,omitempty"`
 	// Write is its log write latency, including fsync, or 0 if it has not written recently.
 	Write time.Duration `json:"write_ns,omitempty"`
 	// Delay is how long a runnable goroutine waits for a CPU.
