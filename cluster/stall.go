@@ -22,17 +22,21 @@ const (
 	stallMin      = time.Second
 )
 
+// connectTimeouts is how many more heartbeat timeouts a new leader's followers have to open their
+// streams. That takes five round trips, and clients compete with them for its CPU.
+const connectTimeouts = 2
+
 // watchReplication is the leader.Dependent that makes way for another leader if this one's entries
 // reach no quorum. Package raftpatch has the rule.
 func (n *Node) watchReplication(ctx context.Context, current *leader.Leader) {
 	if current.Proposer == nil {
 		return
 	}
-	began := n.now()
+	connected := n.now() + connectTimeouts*n.cfg.HeartbeatTimeout
 	watch := n.raftTransport.WatchStalls()
 	watch.ReachedByOthers = n.reachedByOthers
 	watch.Forwarded = func(id raft.ServerID) time.Duration {
-		return max(0, n.server.LastContact(member.ParseRef(string(id)))-began)
+		return max(n.server.LastContact(member.ParseRef(string(id))), min(n.now(), connected))
 	}
 	for wait.For(ctx, nil, wait.Tick(wait.Beat)) {
 		lasted, voters := watch.Observe(wait.Beat)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
@@ -53,6 +54,21 @@ func TestLeaderThatReceivesNothingLargeMakesWay(t *testing.T) {
 		w.sendLarge()
 		w.await("the large command is stuck", w.clientsUnsettled)
 		assert.NotSame(t, old, w.leader())
+	})
+}
+
+// The successor is elected over old connections, but its followers cannot open their streams.
+func TestLeaderThatAcceptsNoConnectionMakesWay(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, threeNodes)
+		successor := w.others(w.leader())[0]
+		for _, other := range w.others(successor) {
+			w.network.DropDials(other.host, successor.host)
+		}
+		transfer := admin.MemberChange{Action: admin.TransferLeadership, ID: successor.id}
+		w.report(successor.id, w.leader().Server().Admin().ChangeMembers(w.context(), transfer, func(string) {}))
+		time.Sleep(lockapi.DefaultTTL)
+		assert.EqualValues(t, 1, successor.Server().Admin().Metrics().Stalls)
 	})
 }
 

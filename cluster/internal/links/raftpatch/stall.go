@@ -29,7 +29,7 @@ const holdBackTimeouts = 6
 
 // A StallWatch follows the replication of one leader's term. It is not safe for concurrent use.
 type StallWatch struct {
-	// Forwarded returns the time of a voter's latest command or ping in this term, or 0.
+	// Forwarded returns the time of a voter's latest command or ping.
 	Forwarded func(raft.ServerID) time.Duration
 	// ReachedByOthers reports whether another voter is in contact with a voter.
 	ReachedByOthers func(raft.ServerID) bool
@@ -102,7 +102,7 @@ func (w *StallWatch) update(members raft.Configuration, interval time.Duration) 
 			now.toReceive = earlier.toReceive + interval
 		}
 		//fault:blocked-followers-ignored false
-		if seen && earlier.forwarded == now.forwarded && now.forwarded > 0 {
+		if seen && earlier.forwarded == now.forwarded {
 			now.toForward = earlier.toForward + interval
 		}
 		w.voters[s.ID] = now

@@ -52,7 +52,7 @@ func TestWhenALeaderShouldMakeWay(t *testing.T) {
 			a := newTransports(t, ids...)[0]
 			a.layer.LastIndex = func() uint64 { return 10 }
 			watch := a.WatchStalls()
-			watch.Forwarded = func(raft.ServerID) time.Duration { return 0 }
+			watch.Forwarded = func(raft.ServerID) time.Duration { return time.Since(a.layer.start) }
 			watch.ReachedByOthers = func(id raft.ServerID) bool {
 				return kinds[slices.Index(ids, member.ParseRef(string(id)).ID)-1] == "unlinked"
 			}
