@@ -74,17 +74,20 @@ func openAgain(c *server.Config) (*server.Server, error) {
 // reopen replaces a server whose node has stopped, and reports whether it has.
 func (s *Supervisor) reopen() bool {
 	s.mu.Lock()
+	old, stopping := s.current, s.stopping
+	s.mu.Unlock()
+	failure := old.Err()
+	retired := errors.Is(failure, cluster.ErrRetired)
+	if retired && stopping {
+		return false
+	}
+	if retired {
+		failure = old.Abort() // without mu, because it waits for the server's goroutines
+	}
+	s.mu.Lock()
 	defer s.mu.Unlock()
-	failure := s.current.Err()
-	if !errors.Is(failure, cluster.ErrRetired) {
-		s.err = failure
-		return false
-	}
-	if s.stopping {
-		return false
-	}
-	s.err = s.current.Abort()
-	if s.err != nil {
+	s.err = failure
+	if !retired || failure != nil || s.stopping {
 		return false
 	}
 	next, err := openAgain(&s.config)
