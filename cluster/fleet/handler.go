@@ -1,33 +1,16 @@
 package fleet
 
-import (
-	"net/http"
-	"strings"
-)
+import "net/http"
 
-// Handler returns the read-only part of the HTTP API, for the program's own server. Register it for
-// a subtree of an http.ServeMux, or behind http.StripPrefix:
+// Handler is [github.com/lockd-io/lockd/cluster/server.Server.Handler]: it serves readyz, healthz,
+// metrics and a read-only dashboard. A replica without a log gets the locks from a member.
 //
 //	mux.Handle("/debug/lockd/", locks.Handler())
 //
-// Below that path it serves readyz, healthz, metrics, and the dashboard at ui. A replica without a
-// log gets the locks from a member.
-//
-// Like package net/http/pprof, it has no authentication. It changes nothing, but shows lock names,
-// holders and stored values, so keep it from untrusted clients.
+// It has no authentication, and shows lock names, holders and stored values, so keep it from
+// untrusted clients.
 func (r *Replica) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
-		http.StripPrefix(mountPoint(request), r.node.Server().Handler()).ServeHTTP(w, request)
+		r.node.Server().Handler().ServeHTTP(w, request) // a replica can replace its server
 	})
-}
-
-// mountPoint returns the part of a request's path that a ServeMux has matched, without the final
-// slash, or "" if that part has already been stripped.
-func mountPoint(r *http.Request) string {
-	_, path, _ := strings.Cut(r.Pattern, "/") // after any method and host
-	prefix := strings.TrimSuffix("/"+path, "/")
-	if !strings.HasPrefix(r.URL.Path, prefix+"/") {
-		return ""
-	}
-	return prefix
 }

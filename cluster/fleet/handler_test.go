@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -13,8 +14,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -65,6 +69,41 @@ func (f *testFleet) awaitPage(r *testReplica, accept func(*overview.Page) bool) 
 		}
 	}
 	f.t.Fatalf("%s: the stream ended: %s: %v", r.ID(), response.Status, lines.Err())
+}
+
+// A server's handler and a replica's respond alike, wherever they are mounted.
+func TestHandlersMountAlike(t *testing.T) {
+	replica, err := Open(t.Context(), Config{Alone: true})
+	require.NoError(t, err)
+	defer replica.Close(t.Context())
+	fixed, err := server.Open(server.Config{
+		Node: cluster.Config{ID: "a", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1},
+		Key:  []byte(testKey),
+	})
+	require.NoError(t, err)
+	defer fixed.Abort()
+	kit.WaitFor(t, "both nodes", func() bool {
+		return errors.Join(replica.Ready(), replica.Health(), fixed.Ready()) == nil
+	})
+	for name, handler := range map[string]http.Handler{"replica": replica.Handler(), "server": fixed.Handler()} {
+		mux := http.NewServeMux()
+		mux.Handle("/", handler)
+		mux.Handle("/debug/lockd/", handler)
+		mux.Handle("/stripped/", http.StripPrefix("/stripped", handler))
+		mux.Handle("localhost/host/", handler)
+		for _, mount := range []string{"/", "/debug/lockd/", "/stripped/", "/host/"} {
+			status := func(method, path string) int {
+				response := httptest.NewRecorder()
+				mux.ServeHTTP(response, httptest.NewRequest(method, "http://localhost"+mount+path, nil))
+				return response.Code
+			}
+			for _, path := range []string{"readyz", "healthz", "metrics", "ui", "v1/locks"} {
+				assert.Equal(t, http.StatusOK, status(http.MethodGet, path), "%s: %s%s", name, mount, path)
+			}
+			assert.Equal(t, http.StatusForbidden, status(http.MethodGet, "v1/stream"), "%s: %s", name, mount)
+			assert.Equal(t, http.StatusForbidden, status(http.MethodPost, "v1/locks/x/revoke"), "%s: %s", name, mount)
+		}
+	}
 }
 
 // Every replica shows the fleet and its locks, even one without a log.

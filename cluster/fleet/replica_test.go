@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -415,23 +413,13 @@ func TestInvalidConfig(t *testing.T) {
 	}
 }
 
-// A replica that is alone serves its handler wherever it is mounted, and leaves nothing behind.
+// A replica that is alone leaves nothing behind.
 func TestAlone(t *testing.T) {
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
 	r, err := Open(t.Context(), Config{Alone: true})
 	require.NoError(t, err)
 	kit.WaitFor(t, "readiness", func() bool { return r.Ready() == nil })
-	mux := http.NewServeMux()
-	mux.Handle("/debug/lockd/", r.Handler())
-	mux.Handle("GET /stripped/", http.StripPrefix("/stripped", r.Handler()))
-	for _, path := range []string{"/debug/lockd/readyz", "/stripped/readyz"} {
-		response := httptest.NewRecorder()
-		mux.ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil))
-		if response.Code != http.StatusOK {
-			t.Errorf("%s: got %d %s; want %d", path, response.Code, response.Body, http.StatusOK)
-		}
-	}
 	ended, cancel := context.WithCancel(t.Context()) // as after SIGTERM
 	cancel()
 	require.NoError(t, r.Close(ended))

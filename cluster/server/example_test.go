@@ -55,7 +55,7 @@ func ExampleServer_Handler() {
 	defer s.Close(context.Background())
 
 	mux := http.NewServeMux()
-	mux.Handle("/debug/lockd/", http.StripPrefix("/debug/lockd", s.Handler()))
+	mux.Handle("/debug/lockd/", s.Handler())
 
 	response := httptest.NewRecorder()
 	mux.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/debug/lockd/healthz", nil))

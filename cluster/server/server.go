@@ -106,16 +106,6 @@ func (s *Server) Node() *cluster.Node { return s.node }
 // Addr returns the address on which the server listens.
 func (s *Server) Addr() net.Addr { return s.port.Addr() }
 
-// Handler returns the read-only part of the HTTP API, for the program's own HTTP server: probes,
-// metrics, diagnostics, listings and the dashboard.
-//
-//	mux.Handle("/debug/lockd/", http.StripPrefix("/debug/lockd", s.Handler()))
-//
-// A request has the rights that it would have at the node's port without a client certificate. So
-// if the node has TLS, reading its state takes a policy that grants the right to an auth token or
-// to every client, or [Config.PublicHandler].
-func (s *Server) Handler() http.Handler { return s.handler }
-
 func (s *Server) openAuthorizer(c *Config) (err error) {
 	if err := abspath.Resolve(&c.PolicyFile, &c.AuditFile); err != nil {
 		return err
@@ -247,7 +237,8 @@ func (s *Server) startProtocols(c *Config) error {
 	if err != nil {
 		return err
 	}
-	s.handler = pages.ReadOnly(s.port.Credentials() != nil && !c.PublicHandler)
+	public := c.PublicHandler || len(c.Key) > 0 && c.PolicyFile == "" // as in a fleet
+	s.handler = pages.ReadOnly(s.port.Credentials() != nil && !public)
 	calls := rpc.New(&s.host, rpc.Options{Register: c.RegisterGRPC})
 	// These drain first, because their clients move to another node when they are asked to.
 	s.host.Extensions = slices.Insert(s.host.Extensions, 0,

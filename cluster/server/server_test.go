@@ -169,12 +169,14 @@ func TestRejectedConfigs(t *testing.T) {
 	require.NoError(t, s.Abort())
 }
 
-// The program's own HTTP server is no way around the node's TLS or policy, and changes nothing.
+// The program's own HTTP server is no way around the node's own CA or policy, and changes nothing.
 func TestHandlerRights(t *testing.T) {
 	t.Parallel()
 	open := start(t, Config{})
 	secure := start(t, Config{Node: cluster.Config{Credentials: credentials(t)}})
+	public := start(t, Config{Node: cluster.Config{Credentials: credentials(t)}, PublicHandler: true})
 	withPolicy := start(t, Config{PolicyFile: readerPolicy(t)})
+	keyAndPolicy := start(t, Config{Key: fleetOf("a").Key, PolicyFile: readerPolicy(t)})
 	closed := start(t, Config{})
 	require.NoError(t, closed.Abort())
 	for i, c := range []struct {
@@ -191,6 +193,12 @@ func TestHandlerRights(t *testing.T) {
 		{secure, "GET", "https://localhost/ui", "", 200},
 		{withPolicy, "GET", "http://localhost/v1/status", "", 401},
 		{withPolicy, "GET", "http://localhost/v1/status", "reader", 200},
+		{public, "GET", "http://localhost/v1/status", "", 200},
+		{keyAndPolicy, "GET", "http://localhost/healthz", "", 200},
+		{keyAndPolicy, "GET", "http://localhost/metrics", "", 401},
+		{keyAndPolicy, "GET", "http://localhost/v1/locks", "", 401},
+		{keyAndPolicy, "GET", "http://localhost/metrics", "reader", 200},
+		{keyAndPolicy, "GET", "http://localhost/ui", "", 403},
 		{closed, "GET", "http://localhost/healthz", "", 503},
 	} {
 		r := httptest.NewRequest(c.method, c.url, nil)

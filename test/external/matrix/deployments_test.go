@@ -71,7 +71,7 @@ func embeddedNode(t *testing.T) *deployment {
 	address := porttest.Address(t)
 	s, err := server.Open(server.Config{
 		Node: cluster.Config{ID: "n1", DataDir: t.TempDir(), Listen: address, BootstrapExpect: 1},
-		Key:  key, Protocols: []server.Protocol{resp.Protocol{}, etcd.Protocol{}}, PublicHandler: true,
+		Key:  key, Protocols: []server.Protocol{resp.Protocol{}, etcd.Protocol{}},
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Abort() })
