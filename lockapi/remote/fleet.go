@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
@@ -34,31 +35,31 @@ type membership struct{ cluster, fleet string }
 func membershipOf(h *lockdv1.Hello) membership { return membership{clusterOf(h), h.GetFleet()} }
 
 // memberships are the last dial's result at each address, since a node last served the client.
-type memberships map[string]membership
+type memberships struct {
+	found     map[string]membership
+	settledAt time.Time // from when silence counts
+}
 
 // A dialPlan lists the addresses that a search dials.
-type dialPlan struct {
-	endpoints []string
-	addresses [][]string // of each endpoint
-	learned   []string
-}
+type dialPlan struct{ configured, learned []string }
 
 // record adds the result of a dial. When an endpoint first leads to a successor, the other
 // addresses must be dialed again: their failures might have been the client's own outage.
-func (s memberships) record(address string, found, own membership, plan dialPlan) {
-	hadSuccessor := s.successor(own, plan) != ""
-	s[address] = found
-	//fault:joins-on-old-failures false
-	if !hadSuccessor && s.successor(own, plan) != "" {
-		clear(s)
-		s[address] = found
+func (s *memberships) record(address string, found, own membership, plan dialPlan) {
+	if s.successor(own, plan) == "" {
+		//fault:joins-on-old-failures .Add(settleTime) -> .Add(0)
+		*s = memberships{make(map[string]membership), time.Now().Add(settleTime)}
+	}
+	s.found[address] = found
+	if found.cluster == "" && time.Now().Before(s.settledAt) {
+		delete(s.found, address)
 	}
 }
 
 // successor returns another cluster of the client's fleet that an endpoint leads to, or "".
-func (s memberships) successor(own membership, plan dialPlan) string {
-	for _, address := range slices.Concat(plan.addresses...) {
-		if m := s[address]; m.replaces(own) {
+func (s *memberships) successor(own membership, plan dialPlan) string {
+	for _, address := range plan.configured {
+		if m := s.found[address]; m.replaces(own) {
 			return m.cluster
 		}
 	}
@@ -71,24 +72,18 @@ func (m membership) replaces(own membership) bool {
 	return own.fleet != "" && m.fleet == own.fleet && m.cluster != "" && m.cluster != own.cluster
 }
 
-// obstacle returns why the addresses do not agree on a cluster, or nil. A name can list dead
-// addresses, so one response per endpoint is enough. And a learned address might have passed to
-// another service, so only the client's own fleet counts there.
-func (s memberships) obstacle(next membership, plan dialPlan) error {
-	configured := slices.Concat(plan.addresses...)
-	for i, address := range slices.Concat(configured, plan.learned) {
-		switch m, tried := s[address]; {
-		case !tried:
+// obstacle returns why the addresses do not agree on a cluster, or nil. A silent one does not
+// object, because the fleet can form without it. A learned address might have passed to another
+// service, so only the client's own fleet counts there.
+func (s *memberships) obstacle(next membership, plan dialPlan) error {
+	for i, address := range slices.Concat(plan.configured, plan.learned) {
+		m, tried := s.found[address]
+		if !tried {
 			return fmt.Errorf("%s has yet to respond", address)
-		case m.cluster != "" && m != next && (i < len(configured) || m.fleet == next.fleet):
-			return fmt.Errorf("%s belongs to cluster %s: run lockd status on each", address, m.cluster)
 		}
-	}
-	for i, addresses := range plan.addresses {
-		//fault:joins-without-all-endpoints false
-		if !slices.ContainsFunc(addresses, func(address string) bool { return s[address] == next }) {
-			return fmt.Errorf("the endpoint %s does not lead to it: start that replica, or remove the endpoint",
-				plan.endpoints[i])
+		//fault:joins-beside-the-old-cluster false
+		if m.cluster != "" && m != next && (i < len(plan.configured) || m.fleet == next.fleet) {
+			return fmt.Errorf("%s belongs to cluster %s: run lockd status on each", address, m.cluster)
 		}
 	}
 	return nil
@@ -99,12 +94,9 @@ func (c *connector) followFleet(result dialResult) {
 	b := c.b
 	//fault:joins-despite-cluster-option b.options.Cluster != "" -> false
 	if b.options.Cluster != "" || b.responsiveLink() != nil {
-		c.memberships = nil
+		c.memberships = memberships{}
 		b.book.noteNewFleet(false, nil)
 		return
-	}
-	if c.memberships == nil {
-		c.memberships = make(memberships)
 	}
 	var found membership
 	if result.link != nil {
@@ -134,12 +126,12 @@ func (c *connector) followFleet(result dialResult) {
 
 func (b *Backend) dialPlan() dialPlan {
 	given := b.book.given
-	plan := dialPlan{endpoints: given}
+	var plan dialPlan
 	if b.options.dialsMembers() {
 		plan.learned = b.book.endpoints()[len(given):]
 	}
 	for _, endpoint := range given {
-		plan.addresses = append(plan.addresses, b.addressesOf(endpoint))
+		plan.configured = append(plan.configured, b.addressesOf(endpoint)...)
 	}
 	return plan
 }

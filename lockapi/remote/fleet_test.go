@@ -3,32 +3,39 @@ package remote
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 //fault:joins-another-fleet
-//fault:joins-without-all-endpoints
+//fault:joins-beside-the-old-cluster
 //fault:joins-on-old-failures
-func TestMembershipsOfANewFleet(t *testing.T) {
+func TestMembershipsOfANewFleet(t *testing.T) { bubble.Test(t, testMembershipsOfANewFleet) }
+
+func testMembershipsOfANewFleet(t *testing.T) {
 	type dial struct {
 		address string
 		found   membership
 	}
 	own, next, dead := membership{"old", "billing"}, membership{"new", "billing"}, membership{}
 	stranger := membership{"strange", "shipping"}
-	plan := dialPlan{endpoints: []string{"name", "c"}, addresses: [][]string{{"a", "b"}, {"c"}}, learned: []string{"m"}}
+	plan := dialPlan{configured: []string{"a", "b", "c"}, learned: []string{"m"}}
 	for want, dials := range map[string][]dial{
-		"new: <nil>":                        {{"a", next}, {"b", dead}, {"c", next}, {"m", stranger}},
+		"new: <nil>":                        {{"a", next}, {"m", stranger}, {"b", dead}, {"c", dead}},
 		"new: b belongs to cluster strange": {{"a", next}, {"b", stranger}, {"c", next}, {"m", dead}},
+		"new: c belongs to cluster old":     {{"a", next}, {"b", next}, {"c", own}, {"m", dead}},
 		"new: m belongs to cluster old":     {{"a", next}, {"b", next}, {"c", next}, {"m", own}},
-		"new: the endpoint c does not lead": {{"a", next}, {"b", next}, {"c", dead}, {"m", next}},
 		"new: m has yet to respond":         {{"m", dead}, {"a", next}, {"b", next}, {"c", next}},
+		"new: b has yet to respond":         {{"a", next}, {"b", dead}, {"c", next}, {"m", next}},
 		"none":                              {{"a", stranger}, {"b", stranger}, {"c", stranger}, {"m", next}},
 	} {
-		found := make(memberships)
+		var found memberships
 		for _, d := range dials {
 			found.record(d.address, d.found, own, plan)
+			time.Sleep(settleTime / 2) // so the dial that follows the successor's is too early to fail
 		}
 		got := "none"
 		if cluster := found.successor(own, plan); cluster != "" {

@@ -33,9 +33,13 @@ func fleetCases() []testCase {
 		{name: "fleet-tick", run: fleetTick, needs: needs("jobs"), ttl: ttl,
 			rule: "A new fleet: predates is an error for a tick that has waited across the move"},
 		{name: "fleet-name", run: fleetBehindAName, needs: needs("hosts"), ttl: ttl,
-			rule: "A new fleet: one address per endpoint is enough, but no address may lead to another cluster"},
+			rule: "A new fleet: no address of a name may lead to another cluster"},
 		{name: "fleet-endpoints", run: fleetEndpoints, needs: needs(), ttl: ttl,
-			rule: "A new fleet: every endpoint must lead to it"},
+			rule: "A new fleet: an endpoint in the old cluster keeps the client out, and a dead one does not"},
+		{name: "fleet-silent", run: fleetSilent, needs: needs(), ttl: ttl,
+			rule: "A new fleet: an endpoint that never responds only delays the client"},
+		{name: "fleet-unresolved", run: fleetUnresolved, needs: needs("hosts"), ttl: ttl,
+			rule: "A new fleet: a name that does not resolve does not keep the client out"},
 		{name: "fleet-learned", run: fleetLearned, needs: needs(), ttl: ttl,
 			rule: "A new fleet: a learned address can keep the client out, but never counts in favor"},
 		{name: "fleet-lease", run: fleetLease, needs: needs(),
@@ -226,12 +230,40 @@ func fleetBehindAName(t *trial) {
 func fleetEndpoints(t *trial) {
 	old, next := t.serveCluster("old", fleetName), t.serveCluster("new", fleetName)
 	c := t.fleetClient(old)
-	c.net.reroute(next)
+
+	// The client's own outage ends sooner for the new cluster than for the old one.
+	c.net.reroute(next, next, old)
+	t.sleep(t.ttl)
 	states(up, up, dead)(c.net)
+	before := c.net.proxies[0].Accepted()
 	call := c.wait("a")
-	t.requireUnused("an endpoint might still be in the old cluster", next)
+	t.poll("a dial of the new cluster", func() bool { return c.net.proxies[0].Accepted() > before })
+	t.sleep(overtakeTime)
 	c.net.set(2, up)
-	c.requireGrantedBy(next, call)
+	c.release(c.requireGrantedBy(old, call))
+
+	states(up, dead, dead)(c.net)
+	c.requireGrantedBy(next, c.wait("b"))
+}
+
+func fleetSilent(t *trial) {
+	old, next := t.serveCluster("old", fleetName), t.serveCluster("new", fleetName)
+	c := t.fleetClient(old)
+	c.net.reroute(next)
+	states(up, up, hung)(c.net)
+	c.requireGrantedBy(next, c.wait("a"))
+}
+
+// fleetUnresolved has one client whose lookups fail, and one whose first lookup never ends.
+func fleetUnresolved(t *trial) {
+	for _, delay := range []time.Duration{0, time.Hour} {
+		old, next := t.serveCluster("old", fleetName), t.serveCluster("new", fleetName)
+		c := t.fleetClient(old, withResolver(resolving(delay)), func(n *network) {
+			n.addresses = append(n.addresses, n.proxies[1].Address())
+		})
+		routed(next)(c.net)
+		c.requireGrantedBy(next, c.wait("a"))
+	}
 }
 
 func fleetLearned(t *trial) {

@@ -15,6 +15,7 @@
 //     docs/reference/fleet.md.
 'use strict';
 
+const { now } = require('./clock.js');
 const { warn } = require('./runtime.js');
 
 /** @import { Address, Cluster, Greeting } from './cluster.js' */
@@ -22,6 +23,8 @@ const { warn } = require('./runtime.js');
 /** @import { Result } from './protocol.js' */
 
 const PENDING = 'an address has yet to respond';
+/** In milliseconds. A connect that began in the client's own outage has ended by then. */
+const SETTLE_TIME = 3000;
 
 class Fleet {
   /**
@@ -47,6 +50,8 @@ class Fleet {
    * @type {Map<string, Greeting>}
    */
   #found = new Map();
+  /** The local time from which silence counts. */
+  #settledAt = 0;
   #lastWarning = '';
 
   /**
@@ -65,13 +70,15 @@ class Fleet {
   record({ address, greeting }) {
     // When an endpoint first leads to a successor, the other addresses must be dialed again. Their
     // failures might have been the client's own outage.
-    if (!address.isLearned && this.#isSuccessor(greeting)) {
-      const found = this.#cluster.network.addresses().map(({ label }) => this.#found.get(label));
-      if (!found.some(node => node && this.#isSuccessor(node))) {
-        this.#found.clear();
-      }
+    if (this.#successors().length === 0) {
+      this.#found.clear();
+      // fault:javascript-joins-on-old-failures SETTLE_TIME -> 0
+      this.#settledAt = now() + SETTLE_TIME;
     }
     this.#found.set(address.label, greeting);
+    if (!greeting.cluster && now() < this.#settledAt) {
+      this.#found.delete(address.label);
+    }
     if (greeting.cluster && greeting.cluster === this.#cluster.id) {
       this.#label = greeting.fleet;
     }
@@ -110,35 +117,34 @@ class Fleet {
   }
 
   /**
-   * Returns why the addresses do not agree on a node's cluster. A name can list dead addresses, so
-   * one response per endpoint is enough. And a learned address might have passed to another
-   * service, so only the client's own fleet counts there.
+   * Returns why the addresses do not agree on a node's cluster. A silent one does not object,
+   * because the fleet can form without it. A learned address might have passed to another service,
+   * so only the client's own fleet counts there.
    * @param {Greeting} next
    */
   #obstacle(next) {
-    const results = this.#cluster.addresses().map(address => {
-      const node = address.unresolved ? {} : this.#found.get(address.label);
-      return { ...address, node, agrees: node?.cluster === next.cluster };
-    });
-    this.#found = new Map(results.flatMap(({ label, node }) => (node ? [[label, node]] : [])));
-    if (!next.cluster || this.#cluster.members.isIncomplete || results.some(({ node }) => !node)) {
+    const addresses = this.#cluster.addresses().filter(({ unresolved }) => !unresolved);
+    const labels = new Set(addresses.map(({ label }) => label));
+    this.#found = new Map([...this.#found].filter(([label]) => labels.has(label)));
+    const isNamed = this.#successors().some(({ cluster }) => cluster === next.cluster);
+    if (!isNamed || this.#cluster.members.isIncomplete || this.#found.size < labels.size) {
       return PENDING;
     }
-    for (const { label, isLearned, node, agrees } of results) {
-      if (node?.cluster && !agrees && (!isLearned || node.fleet === next.fleet)) {
-        return `${label} belongs to cluster ${node.cluster}: run lockd status on each`;
+    for (const { label, isLearned } of addresses) {
+      const { cluster, fleet } = this.#found.get(label) ?? {};
+      // fault:javascript-joins-beside-the-old-cluster cluster !== next.cluster -> false
+      if (cluster && cluster !== next.cluster && (!isLearned || fleet === next.fleet)) {
+        return `${label} belongs to cluster ${cluster}: run lockd status on each`;
       }
     }
-    const configured = results.filter(({ isLearned }) => !isLearned);
-    const agreed = new Set(configured.filter(one => one.agrees).map(one => one.endpoint.address));
-    const missing = configured.find(({ endpoint }) => !agreed.has(endpoint.address))?.endpoint;
-    const advice = 'start that replica, or remove the endpoint';
-    return missing && `the endpoint ${missing.address} does not lead to it: ${advice}`;
+    return undefined;
   }
 
-  /** @param {Greeting} node */
-  #isSuccessor(node) {
-    return this.#includes(node) && Boolean(node.cluster) && node.cluster !== this.#cluster.id;
+  /** Returns the nodes of the fleet's other clusters that the endpoints lead to. */
+  #successors() {
+    const { network, id } = this.#cluster;
+    const nodes = network.addresses().flatMap(({ label }) => this.#found.get(label) ?? []);
+    return nodes.filter(node => this.#includes(node) && node.cluster && node.cluster !== id);
   }
 
   /**

@@ -8,16 +8,22 @@ import { Holds } from '../src/holds.js';
 import test from './timed.js';
 
 const NEW = { cluster: 'new', fleet: '"billing"' };
+const OLD = { ...NEW, cluster: 'old' };
 const REFUSAL = { status: 'wrong_cluster', error: 'this is another cluster' };
 
-/** Returns a client's view of a fleet whose only endpoint has since led to a node. */
-function restartedAs(greeting) {
-  const endpoint = { address: '10.0.0.1:7600', host: '10.0.0.1', port: 7600 };
-  const address = { label: endpoint.address, endpoint, ip: endpoint.host };
-  const cluster = new Cluster({ addresses: () => [address] }, undefined);
+const [FIRST, SECOND] = ['10.0.0.1', '10.0.0.2'].map(ip => {
+  const endpoint = { address: `${ip}:7600`, host: ip, port: 7600 };
+  return { label: endpoint.address, endpoint, ip };
+});
+const UNRESOLVED = { ...FIRST, label: 'name:7600', ip: '', unresolved: { status: 'retry' } };
+
+/** Returns a client's view of a fleet whose endpoints have since led to these nodes. */
+function restartedAs(greeting, second = greeting) {
+  const cluster = new Cluster({ addresses: () => [FIRST, SECOND, UNRESOLVED] }, undefined);
   cluster.id = 'old';
-  cluster.fleet.record({ address, greeting: { ...NEW, cluster: 'old' } });
-  cluster.fleet.record({ address, greeting });
+  cluster.fleet.record({ address: FIRST, greeting: OLD });
+  cluster.fleet.record({ address: FIRST, greeting });
+  cluster.fleet.record({ address: SECOND, greeting: second });
   const events = [];
   const holds = new Holds(3_600_000, () => {});
   cluster.fleet.sessions.add({ holds, receive: ({ event }) => events.push(event) });
@@ -28,6 +34,23 @@ test('joining ends the sessions', () => {
   const { cluster, events } = restartedAs(NEW);
   assert.equal(cluster.fleet.refused(NEW, REFUSAL), undefined);
   assert.deepEqual([cluster.id, events], ['new', ['ended']]);
+});
+
+// fault:javascript-joins-on-old-failures
+test('a silent endpoint only delays', t => {
+  let time = performance.now();
+  t.mock.method(performance, 'now', () => time);
+  const { cluster } = restartedAs(NEW, {});
+  assert.match(cluster.fleet.refused(NEW, REFUSAL)?.error ?? '', /yet to respond/);
+  time += 3001;
+  cluster.fleet.record({ address: SECOND, greeting: {} });
+  assert.equal(cluster.fleet.refused(NEW, REFUSAL), undefined);
+});
+
+// fault:javascript-joins-beside-the-old-cluster
+test('an endpoint in the old cluster keeps the client out', () => {
+  const { cluster } = restartedAs(NEW, OLD);
+  assert.match(cluster.fleet.refused(NEW, REFUSAL)?.error ?? '', /belongs to cluster old/);
 });
 
 // fault:javascript-joins-under-own-grants

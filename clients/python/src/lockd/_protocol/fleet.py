@@ -18,7 +18,6 @@ Safety:
 from __future__ import annotations
 
 from collections.abc import Callable
-from itertools import starmap
 from logging import WARNING
 from typing import NamedTuple
 
@@ -29,6 +28,7 @@ from .retention import grace_period
 from .session import Session
 
 _PENDING = "an address has yet to respond"
+_SETTLE_TIME = 3.0  # seconds; a connect that began in the client's own outage has ended by then
 
 
 class Membership(NamedTuple):
@@ -48,6 +48,7 @@ class Fleet:
         self.is_pinned = False  # the user has supplied a cluster ID
         self.joins = 0  # how often the client has joined another cluster
         self._found: dict[Address, Membership] = {}  # by the last dial since a session was opened
+        self._settled_at = 0.0  # from when silence counts
         self._endpoints = endpoints
         self._members = members
         self._log = log
@@ -67,13 +68,14 @@ class Fleet:
 
         Their failures might have been the client's own outage.
         """
-
-        def is_successor(at: Address, found: Membership) -> bool:
-            return not at.is_learned and found.cluster not in ("", own) and self.includes(found)
-
-        if is_successor(address, node) and not any(starmap(is_successor, self._found.items())):
+        named = (n for a, n in self._found.items() if not a.is_learned and self.includes(n))
+        if all(n.cluster in ("", own) for n in named):
             self._found.clear()
+            # fault:python-joins-on-old-failures _SETTLE_TIME -> 0
+            self._settled_at = now() + _SETTLE_TIME
         self._found[address] = node
+        if not node.cluster and now() < self._settled_at:
+            del self._found[address]
 
     def includes(self, node: Membership) -> bool:
         """Returns whether a node is in the client's fleet, which the client may follow."""
@@ -99,23 +101,19 @@ class Fleet:
     def _obstacle(self, new: Membership) -> str:
         """Returns why the addresses do not agree on a cluster, or "".
 
-        A name can list dead addresses, so one response per endpoint is enough. And a learned
-        address might have passed to another service, so only the client's own fleet counts there.
+        A silent one does not object, because the fleet can form without it. A learned address
+        might have passed to another service, so only the client's own fleet counts there.
         """
-        configured = self._endpoints.addresses
-        addresses = configured + self._members.learned
+        addresses = self._endpoints.addresses + self._members.learned
         self._found = {a: self._found[a] for a in addresses if a in self._found}
-        if not new.cluster or self._members.is_incomplete or len(self._found) < len(addresses):
+        is_named = new.cluster and any(self._found.get(a) == new for a in self._endpoints.addresses)
+        if not is_named or self._members.is_incomplete or len(self._found) < len(addresses):
             return _PENDING
         for address, node in self._found.items():
             counts = not address.is_learned or node.fleet == new.fleet
+            # fault:python-joins-beside-the-old-cluster node != new -> False
             if counts and node.cluster and node != new:
                 return f"{address} belongs to cluster {node.cluster}: run lockd status on each"
-        agreed = {a.endpoint for a in configured if self._found[a] == new}
-        missing = [a.endpoint for a in configured if a.endpoint not in agreed]
-        for endpoint in [*self._endpoints.unresolved, *missing]:
-            advice = "start that replica, or remove the endpoint"
-            return f"the endpoint {endpoint} does not lead to it: {advice}"
         return ""
 
 
