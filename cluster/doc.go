@@ -17,9 +17,9 @@
 // # Running a node
 //
 // [Open] returns before the cluster has formed. Requests wait until it has, and so does
-// [Node.WaitHealthy]. [Node.Health] says whether locks can be granted, and [Node.Ready] is for a
-// readiness probe. A node whose disk fails or whose state cannot be trusted stops permanently: exit
-// when [Node.Done] is closed, and report [Node.Err].
+// [Node.WaitHealthy]. [Node.Health] says whether locks can be granted: use it for alerts, and not
+// for the application's probes. A node whose disk fails or whose state cannot be trusted stops
+// permanently: exit when [Node.Done] is closed, and report [Node.Err].
 //
 // [Node.Close] transfers leadership and waits for commands in flight; [Node.Abort] does neither.
 // Either way the node remains a member, and rejoins when its data directory is opened again.

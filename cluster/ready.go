@@ -129,8 +129,8 @@ func (n *Node) Health() error {
 	return fmt.Errorf("cluster: %w", leader.ErrNoLeader)
 }
 
-// Ready is for a readiness probe, and is what /readyz reports. For a fixed node, it equals Health.
-// In a fleet it only paces deployments, so that the application stays in service without a quorum.
+// Ready is what /readyz reports. For a fixed node, it equals Health. In a fleet it only paces
+// deployments, so only there does it suit the probe of an application that embeds the node.
 func (n *Node) Ready() error { return n.reporter.ready() }
 
 // lacksBackup returns the reason why a replacement cluster grants nothing yet, or nil.

@@ -1,6 +1,7 @@
 // Package server embeds a lockd node in each of three or five processes with fixed addresses and
 // persistent disks. It is what "lockd serve" runs. If the processes come and go, use package
-// [github.com/lockd-io/lockd/cluster/fleet], which has the same methods.
+// [github.com/lockd-io/lockd/cluster/fleet], which has the same methods. But here
+// [Server.Ready] fails without a quorum, so keep it out of the application's probes.
 //
 //	locks, err := server.Open(server.Config{
 //		Node: cluster.Config{

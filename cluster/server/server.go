@@ -82,8 +82,9 @@ func (s *Server) Client() *lockapi.Client {
 	return s.client
 }
 
-// Ready is for a readiness probe, and is what /readyz reports. For a fixed member, it equals
-// Health. So a node that waits to be added is not ready, but the members must be able to reach it.
+// Ready is what /readyz reports. For a fixed member, it equals Health, so it suits a load balancer
+// for lockd's port. Do not use it for the application's probe, unlike a fleet's Ready: quorum loss
+// would take every instance out of service.
 func (s *Server) Ready() error { return s.node.Ready() }
 
 // Health returns nil if locks can be granted through this node, and otherwise says what it is
@@ -237,7 +238,7 @@ func (s *Server) startProtocols(c *Config) error {
 	if err != nil {
 		return err
 	}
-	public := c.PublicHandler || len(c.Key) > 0 && c.PolicyFile == "" // as in a fleet
+	public := c.PublicHandler || len(c.Key) > 0 // as in a fleet; a policy still applies
 	s.handler = pages.ReadOnly(s.port.Credentials() != nil && !public)
 	calls := rpc.New(&s.host, rpc.Options{Register: c.RegisterGRPC})
 	// These drain first, because their clients move to another node when they are asked to.
