@@ -60,7 +60,7 @@ spec:
         app: billing
         lockd-fleet: billing
     spec:
-      terminationGracePeriodSeconds: 45 # 10 s for preStop, 10 s for requests, and 20 s for Close
+      terminationGracePeriodSeconds: 90 # 10 s for preStop, 10 s for requests, and up to 65 s for Close
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

@@ -53,12 +53,7 @@ func run(address string, alone bool) (err error) {
 	}
 	defer func() { err = errors.Join(err, locks.Close(context.Background())) }()
 
-	go func() { // Close waits until schedule has returned
-		err := election.New(locks.Client(), "scheduler", locks.ID()).Run(ctx, schedule)
-		if ctx.Err() == nil {
-			log.Print(err)
-		}
-	}()
+	go campaign(ctx, locks) // Close waits until schedule has returned
 
 	server := &http.Server{Addr: address, Handler: routes(locks), ReadHeaderTimeout: 10 * time.Second}
 	failed := make(chan error, 1)
@@ -110,10 +105,29 @@ func bill(ctx context.Context, token lockapi.Token) error {
 	}
 }
 
+// campaign keeps this replica a candidate until it shuts down. Run campaigns again after a lost
+// leadership, but it returns when schedule fails.
+func campaign(ctx context.Context, locks *fleet.Replica) {
+	for {
+		err := election.New(locks.Client(), "scheduler", locks.ID()).Run(ctx, schedule)
+		if ctx.Err() != nil || errors.Is(err, lockapi.ErrClosed) {
+			return
+		}
+		slog.Error("the scheduler has failed", "error", err)
+		time.Sleep(time.Second) // another replica leads meanwhile
+	}
+}
+
 // schedule runs on one replica at a time.
 func schedule(ctx context.Context, token lockapi.Token) error {
 	slog.Info("scheduling", "token", token)
 	defer slog.Info("stopped scheduling", "token", token)
-	<-ctx.Done()
-	return context.Cause(ctx)
+	for {
+		select {
+		case <-time.After(time.Second):
+			// One step of your work: pass it ctx and token, and return its error.
+		case <-ctx.Done(): // the leadership is lost, or the replica is shutting down
+			return context.Cause(ctx)
+		}
+	}
 }

@@ -5,6 +5,9 @@
 //		return schedule(ctx, token) // ctx is canceled when leadership is lost
 //	})
 //
+// Run returns when that function fails, so a service calls it in a loop, with a pause: see
+// examples/fleet in the repository.
+//
 // Candidates are elected in the order in which they started campaigning. If the leader resigns, the
 // next candidate takes over immediately. If it crashes, the next takes over after the TTL of the
 // leader's client (lockapi.Options).

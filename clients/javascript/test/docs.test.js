@@ -23,7 +23,8 @@ function samplesIn(page) {
 for (const page of ['README.md', GUIDE, REFERENCE]) {
   test(`the samples in ${page} run`, large, async () => {
     const [{ address }] = await startNodes([freeAddress()]);
-    const samples = samplesIn(page);
+    // TestWorkers in examples runs the one that waits for SIGTERM.
+    const samples = samplesIn(page).filter(text => !text.includes('SIGTERM'));
     assert.notEqual(samples.length, 0);
     for (const sample of samples.filter(text => hasUsing || !text.includes('await using'))) {
       const program = sample.includes('const client =') ? sample : PRELUDE + sample;
