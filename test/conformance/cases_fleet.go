@@ -234,15 +234,15 @@ func fleetEndpoints(t *trial) {
 	// The client's own outage ends sooner for the new cluster than for the old one.
 	c.net.reroute(next, next, old)
 	t.sleep(t.ttl)
-	states(up, up, dead)(c.net)
+	c.net.set(0, up)
 	before := c.net.proxies[0].Accepted()
 	call := c.wait("a")
 	t.poll("a dial of the new cluster", func() bool { return c.net.proxies[0].Accepted() > before })
-	t.sleep(overtakeTime)
+	t.sleep(searchTime / 2)
 	c.net.set(2, up)
 	c.release(c.requireGrantedBy(old, call))
 
-	states(up, dead, dead)(c.net)
+	c.net.set(2, dead)
 	c.requireGrantedBy(next, c.wait("b"))
 }
 
