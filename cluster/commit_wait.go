@@ -60,6 +60,7 @@ func (n *Node) watchCommits(ctx context.Context) {
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	for wait.For(ctx, nil, wait.Tick(wait.Beat)) {
+		n.leadership.Publish() // see raftpatch.LeaderOf
 		mark, start := n.commitMark(), n.commitWaitStart.Load()
 		waiting := start != nil && start.after == mark
 		switch pending := n.hasPendingCommands(); {

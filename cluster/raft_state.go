@@ -3,6 +3,7 @@ package cluster
 import (
 	"github.com/hashicorp/raft"
 
+	"github.com/lockd-io/lockd/cluster/internal/links/raftpatch"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
@@ -16,7 +17,7 @@ func (n *Node) leaderOfTerm() (term uint64, id raft.ServerID, at raft.ServerAddr
 		return 0, "", ""
 	}
 	term = r.CurrentTerm()
-	at, id = r.LeaderWithID()
+	at, id = raftpatch.LeaderOf(r)
 	return term, id, at
 }
 
@@ -29,7 +30,7 @@ func (n *Node) raftLeader() (id, address string) {
 	if r == nil {
 		return "", ""
 	}
-	where, _ := r.LeaderWithID()
+	where, _ := raftpatch.LeaderOf(r)
 	at := member.ParseServerAddress(where)
 	return at.ID, at.Address
 }

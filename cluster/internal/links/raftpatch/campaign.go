@@ -190,3 +190,14 @@ func (t *Transport) takeOver(within time.Duration, supporters []raft.ServerID, r
 		return raft.ErrTransportShutdown
 	}
 }
+
+// LeaderOf returns the leader that Raft knows. A node that was told to campaign stays a candidate
+// if another one wins that term. Raft then never forgets the winner, however long it is silent.
+// No observation announces the change, so poll.
+func LeaderOf(r *raft.Raft) (raft.ServerAddress, raft.ServerID) {
+	//fault:candidate-keeps-a-leader false
+	if r.State() == raft.Candidate && time.Since(r.LastContact()) > r.ReloadableConfig().HeartbeatTimeout {
+		return "", ""
+	}
+	return r.LeaderWithID()
+}

@@ -2,6 +2,7 @@ package raftpatch
 
 import (
 	"errors"
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -142,5 +143,34 @@ func TestNoCampaignAgainstACandidate(t *testing.T) {
 				rpc.Respond(new(raft.RequestVoteResponse), nil)
 			}
 		}
+	})
+}
+
+// x is told to campaign, but a wins that term, sends one heartbeat, and is never heard from again.
+// hashicorp/raft 1.7.3 keeps naming it: findings/raft-losing-candidate-stays.sh.
+//
+//fault:candidate-keeps-a-leader
+func TestCandidateForgetsItsLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, x := raft.NewInmemTransport("x")
+		_, a := raft.NewInmemTransport("a")
+		a.Connect("x", x)
+		c, store, snapshots := raft.DefaultConfig(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+		c.LocalID, c.LogOutput = "x", io.Discard
+		voters := raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}, {ID: "x", Address: "x"}}}
+		require.NoError(t, raft.BootstrapCluster(c, store, store, snapshots, x, voters))
+		r, err := raft.NewRaft(c, new(raft.MockFSM), store, store, snapshots, x)
+		require.NoError(t, err)
+		defer func() { _ = r.Shutdown().Error() }()
+
+		from := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("a"), Addr: []byte("a")}
+		require.NoError(t, a.TimeoutNow("x", "x", &raft.TimeoutNowRequest{RPCHeader: from}, new(raft.TimeoutNowResponse)))
+		heartbeat := &raft.AppendEntriesRequest{RPCHeader: from, Term: 2}
+		require.NoError(t, a.AppendEntries("x", "x", heartbeat, new(raft.AppendEntriesResponse)))
+		_, leader := LeaderOf(r)
+		assert.EqualValues(t, "a", leader)
+		time.Sleep(time.Minute)
+		_, leader = LeaderOf(r)
+		assert.Empty(t, leader)
 	})
 }

@@ -61,6 +61,9 @@
 //     older entries, and a transfer to that member can block all new ones (raft#696). Assumes that
 //     a rejection which is not a mismatch means a full disk, but only for [diskFullRetryMax].
 //     TestEntriesThatAreNotStored.
+//   - A candidate forgets a silent leader (campaign.go). Without this, a node that is removed after
+//     a failed transfer waits for an old leader forever. Assumes that the node polls [LeaderOf].
+//     TestCandidateForgetsItsLeader.
 //   - A pipeline closes at its first failure (pipeline.go). Without this, a member can get no more
 //     entries from this leader, whose node cannot be closed. Assumes that Raft falls back to single
 //     requests. TestPipelineEndsWithAFailure.

@@ -71,6 +71,7 @@ func (l *streamLayer) recordWorking(id raft.ServerID) {
 		c.steps++
 	})
 	for _, s := range l.Streams.list() {
+		//fault:write-to-a-working-member-times-out false
 		if s.peer == id {
 			_ = s.SetWriteDeadline(now.Add(l.Timeout)) // it fails only if the stream is closed
 		}
