@@ -29,9 +29,10 @@ func (n *Node) testedHealth(fresh bool) *admin.NodeHealth {
 			links = n.prober.RecentLinks(n.ctx)
 		}
 	})
-	unready, unreliable := n.Health(), n.identity.CheckDir()
-	if unready == nil && unreliable == nil && fresh {
-		unreliable = n.testCommand()
+	var unreliable error
+	unready := n.Health()
+	if unready == nil && fresh { // only then, because a hung mount would hold up every poll
+		unreliable = cmp.Or(n.identity.CheckDir(), n.testCommand())
 	}
 	unreliable = cmp.Or(n.recentStall(), unreliable)
 	h := n.ownHealth()
