@@ -100,10 +100,19 @@ type Config struct {
 
 	// StandbysMax is how many nodes besides the voters keep the log. The rest are spares, which
 	// direct their gRPC clients to the members, relay HTTP reads, and serve nothing else. 0 means
-	// that every node keeps the log, up to 64. It requires Voters, like the next three fields.
+	// that every node keeps the log, up to 64. It requires Voters, like the next four fields.
 	//
 	// Experimental: it can change or be removed in a minor release.
 	StandbysMax int
+
+	// BootstrapWait is how long a new cluster grants nothing, from the start of the node that forms
+	// it, because the leases of one that has crashed might still be valid. The default is the
+	// default TTL, 10 s. Raise it for longer TTLs, or for time to restore a backup; only a test
+	// should shorten it. It does not apply with BootstrapAlone, or if the nodes know that the
+	// previous cluster has left no holder behind.
+	//
+	// Experimental: it can change or be removed in a minor release.
+	BootstrapWait time.Duration
 
 	// Zone names the node's failure domain. Voters are spread over as many as possible.
 	//
@@ -119,9 +128,10 @@ type Config struct {
 	// LeaveOnClose makes Node.Close leave the cluster for good, as it always does with a default
 	// DataDir. A node that is opened on the directory afterwards starts empty.
 	//
-	// The node waits for one that is staying to take its vote, and settles for fewer voters after
-	// half of its time. The last node ends the cluster, with its stored values. If leaving fails,
-	// as it does without a quorum, the node keeps its directory, and Close says why.
+	// The node waits for one that is staying to take its vote, until Close's deadline, or for 60 s
+	// if there is none. If no node is staying, it waits for at most 20 s, and the last one ends the
+	// cluster, with its stored values. If leaving fails, as it does without a quorum, the node
+	// keeps its directory, and Close says why.
 	//
 	// Experimental: it can change or be removed in a minor release.
 	LeaveOnClose bool

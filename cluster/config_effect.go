@@ -25,6 +25,7 @@ func (c *Config) conflicts() (wrong []FieldError) {
 	refuse(c.Voters > 0 && c.AwaitBackup, "AwaitBackup", "cannot be used with Voters")
 	refuse(c.Voters > 0 && c.LogStore == LogStoreBoltDB, "LogStore", "cannot be used with Voters")
 	refuse(c.Voters == 0 && c.StandbysMax != 0, "StandbysMax", "requires Voters")
+	refuse(c.Voters == 0 && c.BootstrapWait != 0, "BootstrapWait", "requires Voters")
 	refuse(c.Voters == 0 && c.LeaveOnClose, "LeaveOnClose", "requires Voters")
 	refuse(c.Voters == 0 && c.Zone != "", "Zone", "requires Voters")
 	refuse(c.Voters == 0 && c.Discover != nil, "Discover", "requires Voters")

@@ -82,16 +82,14 @@ func (fixedLifecycle) lead(context.Context, *leader.Leader) {}
 
 func (fixedLifecycle) handOver(context.Context) error { return nil }
 
-func (fixedLifecycle) declareLost() (cluster string, err error) {
-	return "", fmt.Errorf("cluster: %w: membership is manual, because Voters is not set", backend.ErrUnsupported)
+func (fixedLifecycle) recover(admin.Recovery) (none admin.RecoveryPlan, err error) {
+	return none, fmt.Errorf("cluster: %w: membership is manual, because Voters is not set", backend.ErrUnsupported)
 }
 
 type noSpares struct{}
 
-func (noSpares) selfIsSpare() bool           { return false }
-func (noSpares) selfIsConnected() bool       { return false }
-func (noSpares) outdated() []admin.NodeLevel { return nil }
-func (noSpares) reportWithin() time.Duration { return 0 }
+func (noSpares) selfIsSpare() bool     { return false }
+func (noSpares) selfIsConnected() bool { return false }
 
 type noSuspension struct{}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/bootstrap"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // fleetMode is the mode with Config.Voters, which package autopilot implements. membership.go
@@ -18,12 +19,12 @@ import (
 type fleetMode struct {
 	node *Node
 	// The autopilot is created last. These two connect the earlier parts to it.
-	hints   *autopilot.Hints
+	pilot   *atomic.Pointer[autopilot.Pilot]
 	removed chan struct{} // capacity 1; the leader has said that this node is no member
 }
 
 func newFleetMode(n *Node) fleetMode {
-	return fleetMode{node: n, hints: new(autopilot.Hints), removed: make(chan struct{}, 1)}
+	return fleetMode{node: n, pilot: new(atomic.Pointer[autopilot.Pilot]), removed: make(chan struct{}, 1)}
 }
 
 // refused stops the node. One that was merely removed starts over, and so does a copy of a default
@@ -51,6 +52,7 @@ func (m fleetMode) createParts() {
 	options.Passive = true
 	n.driver = bootstrap.New(options)
 	pilot := m.newPilot()
+	m.pilot.Store(pilot)
 	n.discovery = fleetDiscovery{n, pilot}
 	n.lifecycle = fleetLifecycle{n, pilot, m.removed}
 	n.spares = fleetSpares{n, pilot}
@@ -61,13 +63,16 @@ func (m fleetMode) createParts() {
 // addresses returns the leader's address, if the autopilot knows it. A member that has moved
 // otherwise needs every listed address, because all the other members might have moved too.
 func (m fleetMode) addresses() []string {
-	leader, listed := m.hints.Addresses()
-	if leader != "" {
-		return []string{leader}
+	n, pilot := m.node, m.pilot.Load()
+	if pilot == nil {
+		return nil
 	}
-	n := m.node
-	if at, known := n.table.Member(n.cfg.ID); known && at.Address != n.address {
-		return listed
+	known := pilot.Status()
+	if known.Leader != "" {
+		return []string{known.Leader}
+	}
+	if at, isMember := n.table.Member(n.cfg.ID); isMember && at.Address != n.address {
+		return known.Listed
 	}
 	return nil
 }
@@ -81,14 +86,13 @@ func (m fleetMode) newPilot() *autopilot.Pilot {
 	}
 	return autopilot.New(autopilot.Options{
 		Config: autopilot.Config{
-			Address: n.address, Zone: n.cfg.Zone,
-			Build:       autopilot.Build{Level: n.peers.MaxLevel},
+			Address: n.address, Zone: n.cfg.Zone, Level: n.peers.MaxLevel,
 			Goal:        autopilot.Goal{Voters: n.cfg.Voters, Standbys: cmp.Or(n.cfg.StandbysMax, member.Max)},
 			MinReplicas: max(1, n.cfg.BootstrapExpect),
 			Interval:    n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
-			Unconfirmed: n.dir.unconfirmed(),
+			Unconfirmed: n.dir.unconfirmed(), BootstrapWait: cmp.Or(n.cfg.BootstrapWait, backend.DefaultTTL),
 		},
-		Node: piloted, Hints: m.hints, Discover: discover, Locate: piloted.ownAddresses, Dial: n.peers.DialFleet,
+		Node: piloted, Discover: discover, Locate: piloted.ownAddresses, Dial: n.peers.DialFleet,
 		Elapsed: n.unslewed, WallClock: n.peers.WallClock, Logger: n.cfg.Logger, Alarm: n.alarm, Warn: n.warn,
 	})
 }

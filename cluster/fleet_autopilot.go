@@ -24,7 +24,7 @@ func (n pilotedNode) Facts() autopilot.Facts {
 	f := autopilot.Facts{
 		Cluster: n.identity.ClusterID(), Leader: current.Address, Leads: current.Proposer != nil,
 		CaughtUp: n.caughtUp.Load() != nil || n.hasRestoredPrevious(),
-		Founding: len(n.identity.Record().InitialMembers) > 0, Full: n.diskFull.Load(),
+		Founding: len(n.identity.Record().InitialMembers) > 0, Full: n.diskFull.Load(), InGrace: n.machine.InGracePeriod(),
 		Level: n.machine.Level(), LastToken: api.Token(n.machine.KeyspaceRevision()),
 	}
 	f.LastTerm, f.LastIndex = n.lastTerm(), api.Index(n.lastIndex())

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/autopilot"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -18,6 +19,8 @@ func (c *Config) invalidForFleet() (wrong []FieldError) {
 	}
 	refuse(c.Voters != 0 && (c.Voters%2 != 1 || c.Voters > votersMax), "Voters", c.Voters, "must be 1, 3, 5 or 7")
 	refuse(c.StandbysMax < 0, "StandbysMax", c.StandbysMax, "negative")
+	refuse(c.BootstrapWait < 0 || c.BootstrapWait > time.Duration(api.TTLMax), "BootstrapWait", c.BootstrapWait,
+		"must be between 0 and %v", time.Duration(api.TTLMax))
 	refuse(!api.ValidText(c.Zone, autopilot.ZoneSizeMax), "Zone", "", "must be at most %d bytes of UTF-8",
 		autopilot.ZoneSizeMax)
 	// Otherwise one missing variable would leave every node alone, each granting every lock.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -62,6 +63,9 @@ func (n *Node) disposeOfDir() error {
 	// An error also keeps the supervisor from reopening it.
 	if err := n.dir.CheckDir(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("cluster: %w", err)
+	}
+	if endings != nil && n.cfg.defaults.dirIsRandom { // no later process would find a record
+		return os.RemoveAll(n.cfg.DataDir)
 	}
 	if endings != nil {
 		return n.dir.Clear(n.identity.Record(), *endings)

@@ -42,7 +42,7 @@ const (
 //   - ID is the one in DataDir, or the host name with a random suffix.
 //
 // The node manages a default DataDir itself. At a new address, it resumes only once every address
-// that discovery lists has responded, and none has a leader or the same directory. If one has, or
+// that discovery lists responds or is dead, and none has a leader or the directory. If one has, or
 // if the directory is known to be damaged, the node logs an error, moves the contents to
 // "set-aside" in it, and stops with ErrRetired. Close deletes the directory, except for a record of
 // the clusters that have ended.

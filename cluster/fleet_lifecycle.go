@@ -6,13 +6,11 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/autopilot"
-	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A fleetLifecycle leaves every change to the autopilot, except for declaring a cluster lost.
+// A fleetLifecycle leaves every change to the autopilot.
 type fleetLifecycle struct {
 	node    *Node
 	pilot   *autopilot.Pilot
@@ -44,11 +42,12 @@ func (l fleetLifecycle) lead(ctx context.Context, current *leader.Leader) {
 			return
 		}
 	}
-	if n.machine.View().Unrestored() && n.identity.Record().Previous.Lost {
+	if n.restoresKeptLog() {
 		pilotedNode{n}.restoreRetired(ctx)
 	}
 	// Only this node has the old log, so it stays the only member until that is restored.
-	for n.machine.View().Unrestored() {
+	//fault:interrupted-restore-stops-the-planner n.restoresKeptLog() -> n.machine.View().Unrestored()
+	for n.restoresKeptLog() {
 		if !wait.For(ctx, nil, n.cfg.HeartbeatTimeout) {
 			return
 		}
@@ -76,27 +75,6 @@ func (l fleetLifecycle) leave(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("cluster: leave: %w", err)
 	}
-	l.hasLeft()
+	n.dir.left.Store(new(l.pilot.Endings()))
 	return nil
-}
-
-// hasLeft makes the node delete its default directory when it closes.
-func (l fleetLifecycle) hasLeft() {
-	var endings []member.Ending
-	if !l.node.cfg.defaults.dirIsRandom { // otherwise no later process would find the record
-		endings = l.pilot.Endings()
-	}
-	l.node.dir.left.Store(&endings)
-}
-
-func (l fleetLifecycle) declareLost() (cluster string, err error) {
-	n := l.node
-	lost := l.pilot.Status().Cluster // a node that has never joined has no ID of its own for it
-	if err := l.pilot.DeclareLost(max(n.machine.LongestLease(), backend.DefaultTTL)); err != nil {
-		return "", fmt.Errorf("cluster: %w: %w", backend.ErrRefused, err)
-	}
-	if !lost.Known() {
-		n.warn("an operator has declared the silent addresses dead: forming a cluster without them")
-	}
-	return lost.String(), nil
 }

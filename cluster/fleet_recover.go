@@ -2,37 +2,90 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/membership/autopilot"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/plumbing/backup"
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A node whose cluster was declared lost keeps its log. The node that forms the next cluster
 // restores the stored values, jobs and sessionless holds from its own.
+
+func (l fleetLifecycle) recover(r admin.Recovery) (admin.RecoveryPlan, error) {
+	n, longestTTL := l.node, time.Duration(r.LongestTTLMS)*time.Millisecond
+	o := admin.Restore{MinToken: r.MinToken, ClientsStopped: r.ClientsStopped, LongestTTL: longestTTL}
+	var lost member.ClusterID
+	if err := lost.UnmarshalText([]byte(r.Lost)); err != nil {
+		return admin.RecoveryPlan{}, fmt.Errorf("%w: the lost cluster's ID: %w", backend.ErrInvalid, err)
+	}
+	if err := backup.CheckOptions(o); err != nil {
+		return admin.RecoveryPlan{}, err
+	}
+	if roster := l.pilot.Status().Roster; roster != nil && !o.ClientsStopped {
+		o.LongestTTL = max(o.LongestTTL, roster.LongestLease)
+	}
+	var plan backup.Plan
+	if r.DryRun {
+		plan = backup.PlanOf(n.stateOnDisk(), o)
+		plan.Grace = max(plan.Grace, l.pilot.QuietFor()) // no option shortens a wait that has begun
+	} else {
+		plan = backup.PlanOf(fsm.New(), o) // the restore adds the leases in the log
+		l.pilot.Accept(autopilot.Claim{
+			Dead: strings.Split(r.Dead, ","), Lost: lost, Quiet: plan.Grace, Token: o.MinToken, Clean: o.ClientsStopped,
+		})
+	}
+	return admin.RecoveryPlan{
+		GraceMS: plan.Grace.Milliseconds(), Values: plan.Values, Jobs: plan.Jobs, Keys: plan.Keys,
+		Holds: len(plan.Holds), MinReplicas: max(1, n.cfg.BootstrapExpect),
+	}, nil
+}
+
+// stateOnDisk returns what this node would restore. Its state machine does not say that: a node
+// that restarts without a quorum applies no entry.
+func (n *Node) stateOnDisk() *fsm.State {
+	dir := n.cfg.DataDir
+	if n.identity.Record().Previous.Kept().Exists() {
+		dir = n.keptDir()
+	}
+	state, _ := backup.StateOfDataDir(dir) // the restore reports any damage
+	return cmp.Or(state, fsm.New())
+}
 
 // keptDir returns where this node keeps the log of its previous cluster.
 func (n *Node) keptDir() string {
 	return datadir.RetiredDir(n.cfg.DataDir, n.identity.Record().Previous.Cluster)
 }
 
-// recordKeptLevel makes the lost cluster's Ending cover the feature level of the log that this node
-// keeps. Only that log can say it: a node that restarts without a quorum applies no entry.
+// recordKeptLevel records the feature level of the log that this node keeps. Only that log can say
+// it: a node that restarts without a quorum applies no entry.
 func (n *Node) recordKeptLevel() error {
 	record := n.identity.Record()
 	if !record.Previous.Kept().Exists() {
 		return nil
 	}
-	level := backup.LevelOfDataDir(n.keptDir())
+	_, level := backup.StateOfDataDir(n.keptDir())
 	if level <= record.Previous.Level {
 		return nil
 	}
 	record.Previous.Level = level
 	return n.identity.Save(record)
+}
+
+// restoresKeptLog reports whether this node has formed its cluster from the log that it keeps, and
+// has yet to restore that.
+func (n *Node) restoresKeptLog() bool {
+	return n.identity.Record().Previous.Kept().Exists() && n.machine.View().Unrestored()
 }
 
 // restoreRetired restores the state of a lost cluster from the log that this node has kept. If that
@@ -51,13 +104,12 @@ func (n pilotedNode) restoreRetired(ctx context.Context) {
 func (n pilotedNode) restoreFrom(ctx context.Context, dir string) error {
 	// The founder might have restarted with an older build since it formed the cluster. That build
 	// cannot read the log, and might have begun the cluster at its own level.
-	if previous := n.identity.Record().Previous; previous.Kept().Exists() {
-		if previous.Level > n.peers.MaxLevel {
-			return fmt.Errorf("%w: start it on the same data directory", ErrLevel)
-		}
-		if err := n.raise(ctx, previous.Level); err != nil {
-			return err
-		}
+	previous := n.identity.Record().Previous
+	if previous.Level > n.peers.MaxLevel {
+		return fmt.Errorf("%w: start it on the same data directory", ErrLevel)
+	}
+	if err := n.raise(ctx, previous.Level); err != nil {
+		return err
 	}
 	var saved bytes.Buffer
 	salvaged, err := backup.SaveDataDir(dir, &saved)
@@ -69,15 +121,13 @@ func (n pilotedNode) restoreFrom(ctx context.Context, dir string) error {
 	} else if damage := salvaged.Damage; damage != nil {
 		n.alarm("some of the lost cluster's stored values and jobs might be missing", "dir", dir, "error", damage)
 	}
-	_, err = n.internal().RestoreSnapshot(ctx, &saved, admin.Restore{NoBackup: err != nil})
+	o := admin.Restore{NoBackup: err != nil, ClientsStopped: previous.Clean}
+	_, err = n.internal().RestoreSnapshot(ctx, &saved, o)
 	return err
 }
 
-// awaitedBackup says what a cluster that has not been restored is waiting for.
-func (n *Node) awaitedBackup() error {
-	if !n.identity.Record().Previous.Lost {
-		return errAwaitsBackup
-	}
+// restoreProgress says why a cluster that restoresKeptLog grants nothing.
+func (n *Node) restoreProgress() error {
 	if failure := n.restoreFailure.Load(); failure != nil {
 		return *failure
 	}

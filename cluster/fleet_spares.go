@@ -1,14 +1,6 @@
 package cluster
 
-import (
-	"time"
-
-	"github.com/lockd-io/lockd/cluster/internal/membership/autopilot"
-	"github.com/lockd-io/lockd/lockapi/admin"
-)
-
-// sparesReportWithin is how many heartbeat timeouts the spares need to find a new leader.
-const sparesReportWithin = 4
+import "github.com/lockd-io/lockd/cluster/internal/membership/autopilot"
 
 // fleetSpares are the nodes beyond Config.StandbysMax, and those that are yet to be added.
 type fleetSpares struct {
@@ -25,16 +17,4 @@ func (s fleetSpares) selfIsConnected() bool {
 		return false
 	}
 	return s.pilot.Status().Connected
-}
-
-func (s fleetSpares) outdated() []admin.NodeLevel {
-	roster := s.pilot.Status().Roster
-	if roster == nil || roster.Outdated.ID == "" {
-		return nil
-	}
-	return []admin.NodeLevel{{ID: roster.Outdated.ID, Latest: roster.Outdated.Level}}
-}
-
-func (s fleetSpares) reportWithin() time.Duration {
-	return sparesReportWithin * s.node.cfg.HeartbeatTimeout
 }

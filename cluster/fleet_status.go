@@ -67,12 +67,6 @@ func (r fleetReporter) addStatus(s *admin.Status) {
 			s.Fleet.LastTerm, s.Fleet.LastIndex = api.Term(kept.LastTerm), kept.LastIndex
 		}
 	}
-	s.Predecessors = slices.Clone(s.Predecessors)
-	for _, id := range known.Predecessors {
-		if text := id.String(); text != s.ClusterID && !slices.Contains(s.Predecessors, text) {
-			s.Predecessors = append(s.Predecessors, text)
-		}
-	}
 	if s.Fleet.Spare && known.Cluster.Known() { // it might never have had a roster
 		s.ClusterID = known.Cluster.String()
 	}

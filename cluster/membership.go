@@ -64,9 +64,9 @@ type lifecycle interface {
 	start()
 	// lead is a leader.Dependent.
 	lead(ctx context.Context, current *leader.Leader)
-	// handOver implements HandOver, and declareLost implements DeclareLost.
+	// handOver implements HandOver, and recover implements Recover.
 	handOver(ctx context.Context) error
-	declareLost() (cluster string, err error)
+	recover(admin.Recovery) (admin.RecoveryPlan, error)
 }
 
 // spares are the nodes that belong to the cluster without having its log.
@@ -75,10 +75,6 @@ type spares interface {
 	selfIsSpare() bool
 	// selfIsConnected reports whether this node is healthy without a log.
 	selfIsConnected() bool
-	// outdated returns a spare that runs an older version than the leader, if there is one.
-	outdated() []admin.NodeLevel
-	// reportWithin returns how long the spares need to find a new leader.
-	reportWithin() time.Duration
 }
 
 // A suspension keeps a leader from granting and renewing.

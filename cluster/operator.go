@@ -22,17 +22,10 @@ func (n internalNode) ChangeMembers(ctx context.Context, c admin.MemberChange, p
 	return n.members.Change(ctx, c, progress)
 }
 
-// DeclareLost ends a cluster with Config.Voters after quorum loss. The surviving nodes then start
-// over, and form a new cluster that keeps the stored values, jobs and sessionless holds from the
-// best of their logs. It returns the lost cluster's ID once this node has begun that.
-//
-// A node that knows of no cluster forms one without the listed addresses that are silent, and
-// returns "".
-//
-// The caller asserts that most voters are permanently gone. If they are only partitioned, they keep
-// granting locks next to the new cluster. The error is ErrRefused if this node has recently had a
-// leader.
-func (n internalNode) DeclareLost() (cluster string, err error) { return n.lifecycle.declareLost() }
+// Recover implements admin.Node.
+func (n internalNode) Recover(r admin.Recovery) (admin.RecoveryPlan, error) {
+	return n.lifecycle.recover(r)
+}
 
 // Transfer transfers leadership to the best-placed other voter if this node leads, which spares the
 // cluster an election timeout. It returns nil once another node leads, or immediately if this node
@@ -129,11 +122,16 @@ func (n *Node) receiveBackup(
 		return origin, nil, err
 	}
 	// A restore implies a lost cluster whose clients may still be running, even if its backup is
-	// slow to arrive or unreadable. A cluster that has been used refuses to stop.
-	//fault:grants-while-reading-backup skip
-	err = n.awaitBackup(ctx)
-	stopped := err == nil
-	if !stopped && !errors.Is(err, backend.ErrRefused) {
+	// slow to arrive or unreadable. A cluster that has been used refuses to stop. A fleet does
+	// not stop either: its operator has Config.BootstrapWait instead.
+	stopped := false
+	//fault:grants-while-reading-backup false
+	//fault:fleet-awaits-a-backup true
+	if n.cfg.Voters == 0 {
+		err = n.awaitBackup(ctx)
+		stopped = err == nil
+	}
+	if err != nil && !errors.Is(err, backend.ErrRefused) {
 		return origin, nil, err
 	}
 	if o.NoBackup {
@@ -172,7 +170,8 @@ func (n *Node) awaitBackup(ctx context.Context) error {
 }
 
 const useNewCluster = "A restore needs a new cluster: check the endpoints. To replace this one, save a backup of " +
-	"it, stop all nodes, empty their data directories, start them with --await-backup, and retry"
+	"it, stop all nodes, empty their data directories, start them with --await-backup " +
+	"(a fleet: with a long --bootstrap-wait), and retry"
 
 // recoverPart retries one recovery command until it gets a response.
 func (n *Node) recoverPart(ctx context.Context, c api.Command) error {

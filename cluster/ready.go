@@ -136,8 +136,10 @@ func (n *Node) Ready() error { return n.reporter.ready() }
 // lacksBackup returns the reason why a replacement cluster grants nothing yet, or nil.
 func (n *Node) lacksBackup() error {
 	switch facts := n.machine.Facts(); {
-	case facts.AwaitsBackup, facts.GracePeriodEnd == api.InstantMax && n.identity.Record().Previous.Lost:
-		return n.awaitedBackup()
+	case facts.GracePeriodEnd == api.InstantMax && n.restoresKeptLog():
+		return n.restoreProgress()
+	case facts.AwaitsBackup:
+		return errAwaitsBackup
 	case facts.GracePeriodEnd == api.InstantMax:
 		return errPartlyRestored
 	case facts.GracePeriodEnd > facts.Now:

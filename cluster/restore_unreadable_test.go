@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
@@ -61,18 +62,18 @@ func testUnreadableBackupLeavesAUsedClusterAlone(t *testing.T) {
 	}
 }
 
-// No replica has a log to restore, so the fleet waits for the operator, and must say that.
-func TestUnreadableBackupStopsAnUnusedFleet(t *testing.T) {
-	bubble.Test(t, testUnreadableBackupStopsAnUnusedFleet)
-}
-
-func testUnreadableBackupStopsAnUnusedFleet(t *testing.T) {
-	n := openEmpty(t, Config{Voters: 1, BootstrapAlone: true})
-	require.NoError(t, n.WaitHealthy(t.Context()))
-	_, err := n.internal().RestoreSnapshot(t.Context(), strings.NewReader("text"), admin.Restore{})
-	require.ErrorIs(t, err, backend.ErrInvalid)
-	require.ErrorIs(t, n.Health(), errAwaitsBackup)
-	_, err = n.internal().RestoreSnapshot(t.Context(), nil, admin.Restore{NoBackup: true, ClientsStopped: true})
-	require.NoError(t, err)
-	require.NoError(t, n.WaitHealthy(t.Context()))
+// A fleet whose restore was interrupted still moves its votes, so a rollout does not end it.
+//
+//fault:interrupted-restore-stops-the-planner
+func TestPartlyRestoredFleetHandsOver(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		all := startFleetIn(t, 2031, 2031, 2031)
+		kit.WaitFor(t, "three voters", func() bool { return len(all[0].voterIDs()) == 3 })
+		first := api.Command{Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Past: new(api.Past), Floor: 1, MaxHold: api.Forever}
+		require.NoError(t, all[0].recoverPart(t.Context(), first))
+		for _, n := range all[:2] {
+			require.NoError(t, n.lifecycle.(fleetLifecycle).leave(t.Context()))
+		}
+		require.ErrorIs(t, all[2].Health(), errPartlyRestored)
+	})
 }

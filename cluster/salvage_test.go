@@ -117,7 +117,8 @@ func testNewerDataDirIsNotDamaged(t *testing.T) {
 	lost.kill(a)
 	dir := lost.image(a)
 
-	require.Equal(t, api.LevelLatest+1, backup.LevelOfDataDir(dir))
+	_, level := backup.StateOfDataDir(dir)
+	require.Equal(t, api.LevelLatest+1, level)
 	err := pilotedNode{newTestCluster(t, 1, nil).leader().Node}.restoreFrom(t.Context(), dir)
 	require.ErrorIs(t, err, ErrLevel)
 	require.NotContains(t, err.Error(), "--no-backup")

@@ -16,8 +16,6 @@ import (
 )
 
 const (
-	// handOverTimeout fits in the 30 s that Kubernetes, ECS and systemd allow after SIGTERM.
-	handOverTimeout = 20 * time.Second
 	// drainTimeout is how long Close waits for a new leader and for commands in flight. It allows
 	// for a failover.
 	drainTimeout = 5 * time.Second
@@ -80,7 +78,7 @@ func (n *Node) Err() error {
 // Close waits at most 5 s for other nodes, or until ctx ends. A ctx that has already ended, such as
 // that of SIGTERM, does not count. Unfinished steps are logged and skipped: the other nodes then
 // elect a leader, and the remaining commands that were sent fail with ErrUnknown. With
-// Config.Voters, Close first takes up to 20 s to hand over the node's vote.
+// Config.Voters, Close first hands over the node's vote: see Config.LeaveOnClose.
 //
 // The node is closed even after an error, which comes from storage or from Config.LeaveOnClose.
 // Further calls return the same result.
@@ -102,8 +100,6 @@ func (n internalNode) HandOver(ctx context.Context) (err error) {
 	n.handOverOnce.Do(func() {
 		ctx, done := wait.Until(ctx, n.done)
 		defer done()
-		ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
-		defer cancel()
 		err = n.lifecycle.handOver(ctx)
 	})
 	return err

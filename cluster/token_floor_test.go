@@ -265,6 +265,16 @@ func TestFleetFormsWithWrongClock(t *testing.T) {
 	}
 }
 
+// retireAsLost recovers a fleet until a node has stopped, to be opened again.
+func retireAsLost(t *testing.T, n *Node, dead ...string) {
+	claim := admin.Recovery{Lost: n.identity.ClusterID().String(), Dead: strings.Join(dead, ",")}
+	kit.WaitFor(t, "the retirement", func() bool {
+		_, err := n.internal().Recover(claim)
+		require.NoError(t, err)
+		return errors.Is(n.Err(), ErrRetired)
+	})
+}
+
 // The survivor of a quorum loss saves the old state, forms the new cluster and restores it, all
 // with a wrong clock. Tokens that jumped ahead would fall once all replicas are replaced.
 func TestFleetRecoversWithWrongClock(t *testing.T) {
@@ -274,11 +284,7 @@ func TestFleetRecoversWithWrongClock(t *testing.T) {
 			all := startFleetIn(t, year, 2031, 2031)
 			kit.WaitFor(t, "three voters", func() bool { return len(all[0].voterIDs()) == 3 })
 			require.NoError(t, errors.Join(all[1].Abort(), all[2].Abort()))
-			kit.WaitFor(t, "the declaration", func() bool {
-				_, err := all[0].internal().DeclareLost()
-				return err == nil
-			})
-			kit.WaitFor(t, "the retirement", func() bool { return errors.Is(all[0].Err(), ErrRetired) })
+			retireAsLost(t, all[0], all[1].address, all[2].address)
 			_ = all[0].Abort()
 			now := startOf(2031) + api.WallTime(time.Minute)
 			for i, old := range all {

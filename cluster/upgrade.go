@@ -70,7 +70,6 @@ func (n *Node) upgrade(ctx context.Context) admin.Upgrade {
 		})
 	}
 	asked.Wait()
-	u.Nodes = append(u.Nodes, n.spares.outdated()...)
 	for _, known := range u.Nodes {
 		u.Latest = max(u.Latest, known.Latest)
 	}
@@ -130,8 +129,7 @@ func (n *Node) begin(ctx context.Context, record datadir.Record) error {
 // It then finalizes the upgrade, or says once that an operator can. A program that embeds a node
 // would otherwise never learn that a fix of the state machine is not in effect.
 func (n *Node) watchUpgrade(ctx context.Context, current *leader.Leader) {
-	interval := max(upgradeCheckInterval, n.spares.reportWithin())
-	for current.Proposer != nil && n.machine.Level() < n.peers.MaxLevel && wait.For(ctx, nil, interval) {
+	for current.Proposer != nil && n.machine.Level() < n.peers.MaxLevel && wait.For(ctx, nil, upgradeCheckInterval) {
 		if n.caughtUp.Load() != current { // the cluster might be forming, and lack its other nodes
 			continue
 		}

@@ -198,33 +198,6 @@ func testUpgradeIsLearnedBeforeARejection(t *testing.T) {
 	assert.ErrorIs(t, err, backend.ErrClosed, "Finalize")
 }
 
-// Finalizing would make the old build's spares useless, although they are no members.
-func TestUpgradeWaitsForSpares(t *testing.T) { bubble.Test(t, testUpgradeWaitsForSpares) }
-
-func testUpgradeWaitsForSpares(t *testing.T) {
-	h := newTestHost()
-	old := h.startReplica(t, "old", testHooks{knows: api.LevelFirst})
-	require.NoError(t, old.WaitHealthy(t.Context()))
-	next := h.startReplica(t, "next", testHooks{}, old)
-	kit.WaitFor(t, "a standby", func() bool { return len(next.members.Nodes()) == 2 })
-	require.NoError(t, old.Close(t.Context()))
-	standby := h.startReplica(t, "standby", testHooks{}, next)
-	kit.WaitFor(t, "only new members", func() bool {
-		_, stays := next.members.Member("old")
-		return !stays && !standby.spares.selfIsSpare()
-	})
-	spare := h.startReplica(t, "spare", testHooks{knows: api.LevelFirst}, next)
-	kit.WaitFor(t, "the spare to be in the way", func() bool {
-		u, _ := next.internal().Finalize(t.Context(), true)
-		return strings.Contains(strings.Join(u.Missing(), " "), "spare")
-	})
-	require.NoError(t, spare.Close(t.Context()))
-	kit.WaitFor(t, "the upgrade to be finalized", func() bool {
-		u, err := next.internal().Finalize(t.Context(), false)
-		return err == nil && u.Level == api.LevelLatest
-	})
-}
-
 // A replica that could never vote is not ready, so that a rolling deployment stops. Both sides say
 // why, and it knows of the cluster, which keeps it from forming another.
 func TestUpgradeLeavesOldReplicaUnready(t *testing.T) {

@@ -132,10 +132,7 @@ func (s *survivor) restart(knows api.Level) {
 // declareLost restarts the node first, so that it has applied nothing, and has had no roster.
 func (s *survivor) declareLost(knows api.Level) {
 	s.restart(knows)
-	kit.WaitFor(s.t, "the loss to be accepted", func() bool {
-		_, err := s.internal().DeclareLost()
-		return err == nil
-	})
+	retireAsLost(s.t, s.Node)
 	<-s.Done()
 }
 

@@ -6,10 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
@@ -35,11 +37,17 @@ func testCloseDeletesTheDefaultDirectory(t *testing.T) {
 	f.store(all[0])
 	for i, r := range all[:2] {
 		f.leave(r)
-		_, err := os.Stat(dirs[i])
-		require.ErrorIs(t, err, fs.ErrNotExist)
+		left, err := os.ReadDir(dirs[i])
+		require.NoError(t, err)
+		require.Len(t, left, 1, "want only the record")
 	}
 	f.requireStored(all[2])
 	require.NoError(t, all[2].Close(t.Context()))
+
+	f.listed = []string{all[0].config.Listen, all[1].config.Listen, all[2].config.Listen}
+	began := time.Now()
+	f.token(f.open(all[0].config, all[1].config, all[2].config)[0])
+	require.Less(t, time.Since(began), lockapi.DefaultTTL, "the next cluster has waited after a clean end")
 }
 
 func TestAllCloseTogether(t *testing.T) { bubble.Test(t, testAllCloseTogether) }

@@ -60,8 +60,12 @@ type Config struct {
 	// MinReplicas is how many replicas must find each other to form a cluster. The default is 1. If
 	// it is more than half of all replicas that can run at once, even during a deployment, no two
 	// groups can each form one. A running cluster can shrink below it. Forming also waits for every
-	// listed address to respond, because a silent one might have a cluster.
+	// listed address to respond, or to be declared dead: a silent one might have a cluster.
 	MinReplicas int
+
+	// BootstrapWait is how long a new cluster grants nothing: see [cluster.Config.BootstrapWait].
+	// Only a test should shorten it.
+	BootstrapWait time.Duration
 
 	// Listen is the HOST:PORT to listen on. The default is all addresses, at the port in Join or
 	// 7600.
@@ -87,7 +91,7 @@ type Config struct {
 	// ID names this replica in listings. The default is the host name with a random suffix.
 	ID string
 
-	// HeartbeatTimeout is [cluster.Config.HeartbeatTimeout]. All of a fleet's other delays are
+	// HeartbeatTimeout is [cluster.Config.HeartbeatTimeout]. Most of a fleet's other delays are
 	// proportional to it.
 	HeartbeatTimeout time.Duration
 
@@ -158,7 +162,7 @@ func (c *Config) node() cluster.Config {
 		ID: c.ID, DataDir: c.DataDir, Listen: c.Listen, Advertise: c.Advertise, Moved: c.DataDir != "",
 		Join: c.join(), Discover: c.Discover, Zone: c.Zone, LeaderPriority: c.LeaderPriority,
 		Voters: cmp.Or(c.Voters, votersDefault), StandbysMax: standbys, BootstrapAlone: c.Alone,
-		LeaveOnClose: c.LeaveOnClose, BootstrapExpect: c.MinReplicas,
+		LeaveOnClose: c.LeaveOnClose, BootstrapExpect: c.MinReplicas, BootstrapWait: c.BootstrapWait,
 		HeartbeatTimeout: c.HeartbeatTimeout, Logger: c.Logger, Wiring: c.wiring,
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +16,6 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 )
@@ -209,9 +207,8 @@ func testEndLeavesARecord(t *testing.T) {
 	crashed := f.start(1)[0]
 	f.awaitShape([]*testReplica{last, crashed}, 1, 1)
 	f.crash(crashed)
-	kit.WaitFor(t, "the leader notices the crash", func() bool { // or it would promote the standby
-		return !slices.ContainsFunc(last.status().Nodes, func(n admin.NodeStatus) bool { return !n.Voter && n.Alive })
-	})
+	kit.WaitFor(t, "the leader to give up the standby", func() bool { return len(last.status().Nodes) == 1 })
+	time.Sleep(2 * heartbeat) // its last report can be later than its last heartbeat
 	f.leave(last)
 	left, err := os.ReadDir(dir)
 	require.NoError(t, err)

@@ -30,9 +30,9 @@
 //
 // # What it guarantees
 //
-// A fleet survives any deployment that waits for readiness and, with three voters, any number of
-// crashes that happen one at a time. One or two replicas do not survive a crash of the voter
-// without its disk.
+// A fleet survives any deployment that waits for readiness and for Close. With three voters, it
+// survives any number of crashes that happen one at a time. One or two replicas do not survive a
+// crash of the voter without its disk.
 //
 // A second cluster can form only in a group of replicas that can neither discover the first one nor
 // be reached by it. Both then grant the same locks until they meet: see [Config.MinReplicas]. So do

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync/atomic"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster/plumbing/supervisor"
 	"github.com/lockd-io/lockd/internal/logging/outage"
@@ -56,11 +57,15 @@ func (c *connection) Diagnose() error {
 // ReportOutages implements backend.Diagnoser.
 func (c *connection) ReportOutages(l *slog.Logger) (stop func()) { return c.outages.Subscribe(l) }
 
+// startFor covers the forming of a cluster, and its first wait.
+const startFor = backend.DefaultTTL + 5*time.Second
+
 // watchOutages runs until the node has stopped. Looking for a cluster is part of every start, so it
-// is no outage until the replica is ready.
+// is no outage until the replica is ready, and has run for startFor.
 func (c *connection) watchOutages() {
 	ctx, done := wait.Until(context.Background(), c.node.Done())
 	defer done()
+	wait.For(ctx, nil, startFor)
 	c.outages.Run(ctx, func() error {
 		if c.node.Server().Ready() != nil {
 			return nil

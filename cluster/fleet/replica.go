@@ -23,8 +23,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// leaveTimeout is what Close reserves for the node. With the client's time, it fits in the 30 s
-// that Kubernetes, ECS and systemd allow after SIGTERM.
+// leaveTimeout is what Close reserves for the node.
 const leaveTimeout = 15 * time.Second
 
 // A Replica is this process's part in a fleet. [Replica.Client] takes the fleet's locks. Only Open
@@ -40,8 +39,8 @@ type Replica struct {
 
 // Open starts a replica, and returns without waiting for a cluster, so that the rest of the program
 // does not depend on one. In the background, the replica joins the fleet's cluster, which takes a
-// round trip, or forms one, which takes about five seconds. Calls that need a lock wait meanwhile.
-// If their context ends first, the error says what the fleet is waiting for.
+// round trip, or forms one, which grants after [Config.BootstrapWait]. Calls that need a lock wait
+// meanwhile. If their context ends first, the error says what the fleet is waiting for.
 //
 // ctx bounds only the lookup that finds the default for Config.Advertise. For invalid fields, the
 // error is a *cluster.ConfigError. Open also fails if it cannot listen, or write to the data
@@ -70,7 +69,7 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	keys := c.keys()
 	served := server.Config{
 		Node: node, Key: keys.Key, OtherKeys: keys.OtherKeys, Name: keys.Name,
-		ExternalURLs: c.ExternalURLs, PublicHandler: true,
+		ExternalURLs: c.ExternalURLs,
 	}
 	if r.node, err = supervisor.Open(served); err != nil {
 		return err
@@ -144,7 +143,7 @@ func (r *Replica) Client() *lockapi.Client { return r.client }
 //
 // The last replica ends the cluster, and with it the stored values, which is not an error. It first
 // stops granting, tells every holder that its grant is lost, and waits for their releases, for at
-// most three quarters of its remaining time. Its own client's grants are then invalid in any case.
+// most three quarters of the node's time. Its own client's grants are then invalid in any case.
 //
 // Otherwise the replica remains a member, and keeps its vote unless a standby can take it. Unless
 // it restarts within about 7 s, the fleet can replace it, and it then joins as a new member.
@@ -157,17 +156,13 @@ func (r *Replica) Client() *lockapi.Client { return r.client }
 // Work under a grant from Acquire must have ended before the call. Without a
 // leader, such grants are left to expire, which is not an error.
 //
-// Close usually takes less than a second. It has until ctx's deadline, or 20 s if ctx has none or
-// had already ended, as after SIGTERM. The client gets all but the last 15 s of that, or the first
-// 5 s if that is more. Further calls return the same result.
+// Close usually takes less than a second. The client gets 5 s, or all but the last 15 s until ctx's
+// deadline if that is more. The node then gets 20 s, or longer for a replica that is staying but
+// slow: until the deadline, or 60 s if ctx has none or had already ended, as after SIGTERM. Further
+// calls return the same result.
 func (r *Replica) Close(ctx context.Context) error {
 	r.stopOnce.Do(func() {
-		ctx, limit := wait.ForShutdown(ctx), ownclient.CloseTimeout+leaveTimeout
-		if deadline, has := ctx.Deadline(); has {
-			limit = time.Until(deadline)
-		}
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
+		ctx := wait.ForShutdown(ctx)
 		disconnect := func(context.Context) error { return r.backend.Close() }
 		closed := ownclient.Close(ctx, r.client, leaveTimeout, r.Health, disconnect)
 		if err := errors.Join(closed, r.node.Close(ctx)); err != nil {

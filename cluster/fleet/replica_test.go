@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/ownclient"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
 	"github.com/lockd-io/lockd/test/kit"
@@ -232,11 +233,8 @@ func testQuorumLoss(t *testing.T) {
 	kit.WaitFor(t, "the survivor's log to have the value", func() bool {
 		return survivor.status().AppliedIndex >= max(all[1].status().AppliedIndex, all[2].status().AppliedIndex)
 	})
-	_, err = survivor.node.Server().Admin().DeclareLost()
-	require.ErrorIs(t, err, backend.ErrRefused)
-	cluster := survivor.status().ClusterID
 	f.crash(all[1:]...)
-	require.Equal(t, cluster, f.declareLost(survivor), "another cluster was declared lost")
+	f.recover(survivor, admin.Recovery{})
 	next := f.hold(survivor, "x")
 	require.False(t, held.Valid(), "two holders, or the token did not rise")
 	require.Greater(t, next.Token, held.Token, "two holders, or the token did not rise")
@@ -378,7 +376,7 @@ func testReadinessOutlastsTheCluster(t *testing.T) {
 	f.crash(voter)
 	kit.WaitFor(t, "a new node", func() bool {
 		require.NoError(t, survivor.Ready())
-		_, _ = survivor.Admin().DeclareLost() // refused until the replica notices the outage
+		_, _ = survivor.Admin().Recover(admin.Recovery{Lost: survivor.status().ClusterID})
 		return survivor.node.Server() != first
 	})
 	require.NoError(t, survivor.Ready())

@@ -30,10 +30,11 @@ const (
 
 // A testFleet runs replicas in virtual time, with a discovery that the test controls.
 type testFleet struct {
-	t      *testing.T
-	host   memnet.Host
-	config func(*Config)
-	log    kit.LogBuffer
+	t       *testing.T
+	network *memnet.Network
+	host    memnet.Host
+	config  func(*Config)
+	log     kit.LogBuffer
 
 	mu      sync.Mutex // guards the fields below
 	listed  []string
@@ -48,7 +49,8 @@ type testReplica struct {
 func newTestFleet(t *testing.T, config func(*Config)) *testFleet {
 	// Default directories are named after the address, and all tests have one temporary directory.
 	ip := fmt.Sprintf("127.%d.%d.%d", rand.N(256), rand.N(256), rand.N(256))
-	f := &testFleet{t: t, host: memnet.New(delay).Host(ip), config: config}
+	network := memnet.New(delay)
+	f := &testFleet{t: t, network: network, host: network.Host(ip), config: config}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(f.log.String())

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 	"github.com/lockd-io/lockd/lockapi/remote"
@@ -113,6 +114,7 @@ func testLastReplicaWaitsForHolders(t *testing.T) {
 	require.Empty(t, granted, "the wait has ended")
 }
 
+//fault:end-under-holders-is-clean
 func TestLastReplicaWaitsWithABound(t *testing.T) { bubble.Test(t, testLastReplicaWaitsWithABound) }
 
 func testLastReplicaWaitsWithABound(t *testing.T) {
@@ -122,6 +124,29 @@ func testLastReplicaWaitsWithABound(t *testing.T) {
 	f.leave(last)
 	require.False(t, grant.Valid())
 	require.Contains(t, f.log.String(), impatient)
+	record, err := datadir.ReadIdentity(last.config.DataDir)
+	require.NoError(t, err)
+	require.False(t, record.Retired.Clean, "the next cluster would not wait")
+}
+
+// A replica has crashed just before the fleet stops. The last one waits for it, but the platform
+// might not, so the holders are told in time.
+//
+//fault:silent-successor-hides-the-end
+func TestHoldersStopWhileASuccessorIsSilent(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newTestFleet(t, nil)
+		last := f.start(1)[0]
+		grant := f.acquire(f.worker(last), "x")
+		f.crash(f.start(1)...)
+		time.Sleep(3 * time.Second)
+		closed := f.closeLater(last)
+		time.Sleep(5 * time.Second)
+		require.True(t, grant.Valid(), "a short stall has cost the lock")
+		time.Sleep(5 * time.Second)
+		require.False(t, grant.Valid())
+		require.ErrorContains(t, <-closed, "keeps its directory")
+	})
 }
 
 func TestIdleFleetDoesNotWait(t *testing.T) { bubble.Test(t, testIdleFleetDoesNotWait) }

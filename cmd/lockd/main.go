@@ -12,7 +12,7 @@
 //	lockd top                              show them live in a terminal
 //	lockd watch [PREFIX]                   stream lock events
 //	lockd doctor                           diagnose a cluster
-//	lockd fleet recover                    recover a fleet from quorum loss
+//	lockd fleet recover                    continue a fleet without its dead hosts
 //	lockd cert                             issue certificates for nodes and clients
 //	lockd bench                            measure throughput and latency
 //

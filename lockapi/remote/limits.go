@@ -17,8 +17,8 @@ const (
 	helloTimeout = 1500 * time.Millisecond
 	// connectTimeout is how long a TCP connection may take before the client tries another.
 	connectTimeout = 2 * time.Second
-	// settleTime is how long failed dials do not count after an endpoint has first named the fleet's
-	// new cluster. It exceeds connectTimeout: an attempt might date from the client's own outage.
+	// settleTime is how long failed dials do not count after an endpoint has first named a new
+	// cluster. It exceeds connectTimeout: an attempt might date from the client's own outage.
 	settleTime = 3 * time.Second
 	// dialTimeout limits connecting, and then the handshake, which can wait in a busy node's queue.
 	dialTimeout = 16 * time.Second

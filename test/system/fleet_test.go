@@ -19,7 +19,7 @@ import (
 
 // replica returns an unstarted node of a fleet.
 func (c *cluster) replica(id, address, join string, flags ...string) *node {
-	flags = append([]string{"--voters", "3", "--join", join}, flags...)
+	flags = append([]string{"--voters", "3", "--join", join, "--bootstrap-wait", "1s"}, flags...)
 	return &node{Node: launcher.NewNode(binary, id, address, filepath.Join(c.t.TempDir(), id), flags...), t: c.t}
 }
 
@@ -72,8 +72,8 @@ func TestFleetRollingReplacement(t *testing.T) {
 	mustLockd(t, "doctor", "--endpoints", c.endpoints())
 }
 
-// lockd fleet recover refuses until quorum is lost. The survivor then forms a new cluster with the
-// dead voters' replacements, without restarting its process.
+// lockd fleet recover changes nothing until quorum is lost. In one run, the survivor then forms a
+// new cluster with one dead voter's replacement and without the other, and keeps its process.
 func TestFleetRecover(t *testing.T) {
 	t.Parallel()
 	c := startFleet(t)
@@ -81,27 +81,19 @@ func TestFleetRecover(t *testing.T) {
 	mustLockd(t, "run", "x", "--endpoints", c.endpoints(), "--", binary, "value", "x", "--set", "kept")
 	applied := c.awaitVoters().AppliedIndex
 	poll(t, "the survivor's log", func() bool { return survivor.Status(t.Context()).AppliedIndex >= uint64(applied) })
-	command := []string{"fleet", "recover", "--endpoints", survivor.Address}
-	startIn(t, nil, command...).requireExit(t, 1)
+	dead := "--dead=" + c.nodes[2].Address
+	require.Contains(t, mustLockd(t, "fleet", "recover", dead, "--endpoints", survivor.Address), "nothing was changed")
 
-	join := c.endpoints()
 	c.without(survivor).all().Kill()
-	for i, dead := range c.nodes[1:] {
-		c.nodes[i+1] = c.replica(dead.ID+"b", dead.Address, join)
-		c.nodes[i+1].boot()
-	}
-	var said string
-	poll(t, "the recovery to be accepted", func() bool { // a newcomer leads the command to the survivor
-		var err error
-		said, err = lockd(t.Context(), "fleet", "recover", "--endpoints", c.nodes[2].Address)
-		return err == nil
+	newcomer := c.replica("n2b", c.nodes[1].Address, c.endpoints())
+	newcomer.boot()
+	poll(t, "the plan", func() bool { // a newcomer leads the command to the survivor
+		said, _ := lockd(t.Context(), "fleet", "recover", "--dry-run", "--endpoints", newcomer.Address)
+		return strings.Contains(said, "replica n1 has the best log")
 	})
-	require.Contains(t, said, "has the best log")
-	require.NotContains(t, said, "term 0")
-	for _, n := range c.nodes {
-		n.AwaitReady(t)
-	}
-	require.NotEqual(t, id, c.awaitVoters().ClusterID, "the cluster was not replaced")
-	value := mustLockd(t, "value", "x", "--endpoints", c.endpoints())
-	require.Contains(t, value, "kept", "the value was lost")
+	startIn(t, nil, "fleet", "recover", "--endpoints", newcomer.Address).requireExit(t, 1)
+	said := mustLockd(t, "fleet", "recover", dead, "--clients-stopped", "--endpoints", newcomer.Address)
+	require.Contains(t, said, "cluster "+id+" has lost quorum")
+	require.Contains(t, said, "the fleet has a leader: n1")
+	require.Contains(t, mustLockd(t, "value", "x", "--endpoints", survivor.Address), "kept", "the value was lost")
 }

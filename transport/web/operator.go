@@ -1,13 +1,16 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -82,29 +85,27 @@ func dryRunEffect(dryRun bool) string {
 	return ""
 }
 
-// recoverFleet is the equivalent of lockd fleet recover.
+// recoverFleet is one step of lockd fleet recover.
 func (s *Server) recoverFleet(w http.ResponseWriter, r *http.Request, _ string) error {
-	if err := decode(r, new(struct{})); err != nil {
+	var body admin.Recovery
+	if err := decode(r, &body); err != nil {
 		return err
 	}
 	operator, err := s.service.Operator()
 	if err != nil {
 		return err
 	}
-	node, ok := operator.(interface{ DeclareLost() (string, error) })
+	node, ok := operator.(admin.Node)
 	if !ok {
 		return backend.ErrUnsupported
 	}
-	lost, err := node.DeclareLost()
+	plan, err := node.Recover(body)
 	if err != nil {
 		return operatorError(err)
 	}
-	effect := "declared cluster " + lost + " lost"
-	if lost == "" {
-		effect = "declared the silent addresses dead"
-	}
-	access.SetEffect(r.Context(), effect)
-	return respond(w, jsondoc.Lost{Cluster: lost})
+	effect := fmt.Sprintf("declared dead: %q; lost: %q", body.Dead, body.Lost)
+	access.SetEffect(r.Context(), cmp.Or(dryRunEffect(body.DryRun), effect))
+	return respond(w, plan)
 }
 
 // headerTimeoutMillis replaces the time limit of an operator's action. A client that sets it just

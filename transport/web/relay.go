@@ -38,7 +38,7 @@ func noLogError(member string) error {
 // relay serves a read from a member if this node has no log, and rejects a write, which would wait
 // in vain. If served is false, the node itself must serve the request.
 func (s *Server) relay(w http.ResponseWriter, r *http.Request, action string) (served bool, err error) {
-	writes := !strings.HasPrefix(action, http.MethodGet) && action != declareLost
+	writes := !strings.HasPrefix(action, http.MethodGet) && action != recoverFleet
 	if s.toMembers == nil || !writes && !slices.Contains(relayedActions(), action) {
 		return false, nil
 	}

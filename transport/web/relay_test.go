@@ -20,7 +20,7 @@ func TestSpareRejectsEveryWrite(t *testing.T) {
 	s.toMembers = &host.Relay{Members: func(context.Context) []string { return []string{"10.0.0.2:7600"} }}
 	for _, to := range routes() {
 		method, path, _ := strings.Cut(to.action, " ")
-		if method == http.MethodGet || to.action == declareLost || to.action == restoreBackup {
+		if method == http.MethodGet || to.action == recoverFleet || to.action == restoreBackup {
 			continue
 		}
 		w := httptest.NewRecorder()

@@ -49,8 +49,8 @@ const (
 	// openStream takes over the connection.
 	openStream        = "GET " + sessionStreamPath
 	sessionStreamPath = "/v1/stream"
-	// declareLost is the only operator action that a node without a log executes.
-	declareLost = "POST /v1/fleet/recover"
+	// recoverFleet is the only operator action that a node without a log executes.
+	recoverFleet = "POST /v1/fleet/recover"
 	// restoreBackup is the only route whose body is not a small JSON object.
 	restoreBackup = "POST /v1/restore"
 )
@@ -106,8 +106,8 @@ func routes() []route {
 		{"POST /v1/backup", "for operators: returns a backup", copyTimeout, (*Server).saveBackup},
 		{restoreBackup, "for operators: the body is a backup: ?clients_stopped= &force= &longest_ttl_ms= &min_token= " +
 			"&no_backup=", copyTimeout, (*Server).restore},
-		{declareLost, "for operators: replaces a fleet's cluster after quorum loss", changeTimeout,
-			(*Server).recoverFleet},
+		{recoverFleet, `for operators: {"dead","lost","min_token","clients_stopped","longest_ttl_ms","dry_run"}`,
+			copyTimeout, (*Server).recoverFleet},
 		{"LOCK /v1/terraform/{name}", "state locking for the http backend of Terraform and OpenTofu", changeTimeout,
 			(*Server).lockState},
 		{"UNLOCK /v1/terraform/{name}", "without a lock ID, it needs ?force=true", changeTimeout, (*Server).unlockState},

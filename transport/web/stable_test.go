@@ -82,7 +82,8 @@ func TestStableJSON(t *testing.T) {
 		"status": admin.Status{}, "findings": diagnose.FindingsResponse{}, "ok to stop": admin.StopVerdict{},
 		"members request": jsondoc.MemberChange{}, "progress": jsondoc.Progress{},
 		"finalize request": jsondoc.Finalize{}, "upgrade": admin.Upgrade{},
-		"restored": jsondoc.Restored{}, "recovered": jsondoc.Lost{},
+		"restored":        jsondoc.Restored{},
+		"recover request": admin.Recovery{}, "recovery plan": admin.RecoveryPlan{},
 	} {
 		golden.FieldsExcept(&fields, strings.ReplaceAll(name, " ", "-"), document, unstable...)
 	}

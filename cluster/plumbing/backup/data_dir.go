@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/storage"
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
@@ -44,20 +45,20 @@ func SaveDataDir(dir string, to io.Writer) (Salvaged, error) {
 	return Salvaged{Damage: damage}, Write(to, origin, state.View())
 }
 
-// LevelOfDataDir returns the feature level of the backup that SaveDataDir would write, or 0 if the
-// directory has no readable state. For a level that this build does not support, it returns the
-// lowest of those. No node may be running on the directory.
-func LevelOfDataDir(dir string) api.Level {
+// StateOfDataDir returns the state that SaveDataDir would write, and its feature level, or nil and
+// 0 if none is readable. For a level that this build does not support, it returns nil and the
+// lowest of those. A node that runs on the directory must have no leader, or its log could change.
+func StateOfDataDir(dir string) (*fsm.State, api.Level) {
 	identity, err := datadir.ReadIdentity(dir)
 	if err != nil {
-		return 0
+		return nil, 0
 	}
 	state, damage := storage.Salvage(dir, identity)
 	switch {
 	case errors.Is(damage, api.ErrLevel):
-		return api.LevelLatest + 1
+		return nil, api.LevelLatest + 1
 	case state == nil:
-		return 0
+		return nil, 0
 	}
-	return state.Level()
+	return state, state.Level()
 }

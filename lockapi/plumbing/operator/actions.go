@@ -20,12 +20,8 @@ import (
 
 var _ admin.Operator = (*Client)(nil)
 
-const (
-	// recoverTimeout bounds DeclareLost, which only starts the recovery.
-	recoverTimeout = 10 * time.Second
-	// endTimeout bounds ending a client, which may release a hundred thousand locks.
-	endTimeout = time.Minute
-)
+// endTimeout bounds ending a client, which may release a hundred thousand locks.
+const endTimeout = time.Minute
 
 // post returns a request with a JSON body.
 func post(path string, document any) request {
@@ -165,22 +161,15 @@ func (c *Client) EndIdentity(ctx context.Context, identity string) (int, error) 
 	return done.Ended, err
 }
 
-// DeclareLost tells the fleet replica that has sent a reply that the cluster in it has lost its
-// quorum for good. The result is the ID of the cluster that was declared lost. It is "" if the
-// replica knows of none, and now forms one without the silent addresses.
-func (c *Client) DeclareLost(ctx context.Context, at Reply) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, recoverTimeout)
-	defer cancel()
-	q := post("/v1/fleet/recover", struct{}{})
-	q.cluster = at.ClusterID
-	body, _, err := c.actAt(ctx, target{at.Endpoint, at.Address}, q, typeJSON)
+// Recover calls admin.Node.Recover on the fleet replica that has sent a reply.
+func (c *Client) Recover(ctx context.Context, at Reply, r admin.Recovery) (plan admin.RecoveryPlan, err error) {
+	body, _, err := c.actAt(ctx, target{at.Endpoint, at.Address}, post("/v1/fleet/recover", r), typeJSON)
 	if err != nil {
-		return "", err
+		return plan, err
 	}
 	defer body.Close()
-	var lost jsondoc.Lost
-	if err := json.NewDecoder(io.LimitReader(body, sizeMax)).Decode(&lost); err != nil {
-		return "", unknown(ctx, err)
+	if err := json.NewDecoder(io.LimitReader(body, sizeMax)).Decode(&plan); err != nil {
+		return plan, unknown(ctx, err)
 	}
-	return lost.Cluster, nil
+	return plan, nil
 }

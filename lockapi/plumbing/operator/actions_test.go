@@ -65,7 +65,7 @@ func TestActionsAreSentOnce(t *testing.T) {
 			func() error { return second(c.RestoreSnapshot(ctx, strings.NewReader("backup"), admin.Restore{})) },
 			func() error { return second(c.EndIdentity(ctx, "x")) },
 			func() error { return c.EndSession(ctx, 1) },
-			func() error { return second(c.DeclareLost(ctx, Reply{"a:1", "a:1", member("c1", "a", ""), nil})) },
+			func() error { return second(c.Recover(ctx, Reply{Endpoint: "a:1", Address: "a:1"}, admin.Recovery{})) },
 			func() error {
 				_, _, err := c.Free(ctx, admin.Free{})
 				return err

@@ -86,7 +86,7 @@ func noQuorum(s *Survey) (problem, remedy string) {
 		remedy = "restart " + s.down() + "; if that is impossible, see " +
 			docs.At + "docs/operate/runbook.md#recover-from-quorum-loss"
 		if s.isFleet() {
-			remedy = "bring back " + s.down() + "; if the voters are gone for good, see lockd fleet recover --help"
+			remedy = "bring back " + s.down() + "; if the voters are gone for good, run lockd fleet recover --dry-run"
 		}
 		return fmt.Sprintf("no quorum: %d of %d voters are alive; locks are not granted or released, and do not expire",
 			alive, voters), remedy

@@ -122,18 +122,15 @@ func (d *Default) SetAside() error {
 }
 
 // Clear deletes the directory of a node that has left, whose identity was last and must be closed.
-// If there are endings, it leaves a new identity with those: a member that was down when its
+// It leaves a new identity with the endings and the last cluster: a member that was down when its
 // cluster ended would otherwise make the next fleet wait for that cluster.
 func (d *Default) Clear(last Record, endings []member.Ending) error {
-	if len(endings) == 0 {
-		return os.RemoveAll(d.dir)
-	}
 	names, err := d.contents(IdentityFile)
 	for _, name := range names {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(d.dir, name)))
 	}
 	next := newRecord(last.ID)
-	next.Address, next.Endings = last.Address, endings
+	next.Address, next.Endings, next.Last = last.Address, endings, last.Last
 	if err != nil {
 		return err
 	}

@@ -78,6 +78,8 @@ type Record struct {
 	Established bool `json:"established,omitempty"`
 	// Seen is the first cluster that this node has met. It is set only until the node joins one.
 	Seen Sighting `json:"seen,omitzero"`
+	// Last is the latest cluster of its fleet that any node on this directory has known.
+	Last member.ClusterID `json:"last,omitzero"`
 	// Awaited is an earlier cluster of this fleet whose leases might not have expired yet.
 	Awaited member.Ending `json:"awaited,omitzero"`
 	// Retired means that the node has given up this directory's contents: see StartOver. It is
@@ -143,7 +145,7 @@ func (s Record) InUse() bool { return s.Cluster.Known() || s.Promised != member.
 
 func (s Record) Equal(t Record) bool {
 	return s.Version == t.Version && s.Ref == t.Ref && s.Cluster == t.Cluster && s.Seen == t.Seen &&
-		s.Retired == t.Retired && s.Awaited == t.Awaited && s.Previous == t.Previous &&
+		s.Last == t.Last && s.Retired == t.Retired && s.Awaited == t.Awaited && s.Previous == t.Previous &&
 		s.Address == t.Address && slices.Equal(s.Endings, t.Endings) && s.Established == t.Established &&
 		s.Promised == t.Promised && s.AwaitBackup == t.AwaitBackup && slices.Equal(s.InitialMembers, t.InitialMembers)
 }

@@ -216,6 +216,7 @@ func TestEveryFieldOfARecordCounts(t *testing.T) {
 		func(r *Record) { r.Promised.Instance.Lo++ },
 		func(r *Record) { r.InitialMembers = []InitialMember{{}} },
 		func(r *Record) { r.AwaitBackup = true },
+		func(r *Record) { r.Last[0] = 1 },
 		func(r *Record) { r.Established = true },
 		func(r *Record) { r.Seen.Cluster[0]++ },
 		func(r *Record) { r.Awaited.Token++ },

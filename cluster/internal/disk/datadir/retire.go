@@ -28,7 +28,8 @@ func (i *Identity) StartOver() error {
 		return nil
 	}
 	discard := i.remove
-	if old.Retired.Orphaned {
+	//fault:partial-log-replaces-the-kept-one old.Previous.Kept().Cluster != old.Retired.Cluster -> true
+	if old.Retired.Orphaned && old.Previous.Kept().Cluster != old.Retired.Cluster {
 		discard = func() error { return i.setAside(old) }
 	}
 	if err := errors.Join(discard(), raftlog.SyncDir(i.dir)); err != nil {
@@ -41,7 +42,7 @@ func (i *Identity) StartOver() error {
 // has not ended, and waits for the leases of every cluster that has.
 func (s Record) StartedOver() Record {
 	next := newRecord(s.ID)
-	next.Address, next.Endings = s.Address, s.Endings
+	next.Address, next.Endings, next.Last = s.Address, s.Endings, s.Last
 	next.Previous = s.Retired.After(s.Previous)
 	//fault:start-over-forgets-the-wait skip
 	next.Awaited = s.Awaited

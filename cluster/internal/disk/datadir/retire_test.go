@@ -4,12 +4,14 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A retired directory becomes a new instance, even if the first attempt is interrupted. Only an
@@ -93,4 +95,24 @@ func TestStartOverBeginsTheWait(t *testing.T) {
 	if got := old.StartedOver().Awaited; got != ended {
 		t.Errorf("it awaits %+v, want %+v", got, ended)
 	}
+}
+
+// A survivor has rejoined its cluster, which is lost after all before the survivor has caught up.
+//
+//fault:partial-log-replaces-the-kept-one
+func TestStartOverKeepsTheBetterLog(t *testing.T) {
+	dir, lost := t.TempDir(), member.Ending{Cluster: member.ClusterID{1}, Lost: true}
+	i, err := Open(dir, "a")
+	require.NoError(t, err)
+	defer i.Close()
+	for segment, last := range []api.Index{70, 3} {
+		r := i.Record()
+		r.Cluster, r.Previous.Ended = lost.Cluster, false
+		r.Retired = &member.Retirement{Ending: lost, Ended: true, Orphaned: true, LastIndex: last}
+		require.NoError(t, i.Save(r))
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, LogDir, strconv.Itoa(segment)), 0o700))
+		require.NoError(t, i.StartOver())
+	}
+	require.Equal(t, member.Retirement{Ending: lost, Ended: true, Orphaned: true, LastIndex: 70}, i.Record().Previous)
+	require.DirExists(t, filepath.Join(RetiredDir(dir, lost.Cluster), LogDir, "0"))
 }

@@ -11,11 +11,17 @@ import (
 // leavingCalls is how often per interval a leaving replica asks whether it can exit.
 const leavingCalls = 20
 
+// isInAHurry reports whether this replica has just begun to exit. A handover that takes longer is
+// short of CPU or waits for a replica, and frequent calls would only delay it.
+func (s *State) isInAHurry() bool {
+	return s.stopping || s.leaving != staying && s.within(s.leavingSince, stableAfter)
+}
+
 // Calls returns the addresses that are due to be called, and records them as called. random
 // returns a number in [0, n).
 func (s *State) Calls(random func(n int) int) (due []string) {
 	period := s.Interval
-	if s.isExiting() && s.hasLeader() {
+	if s.isInAHurry() && s.hasLeader() {
 		period /= leavingCalls
 	}
 	call := func(address string, period time.Duration) {
@@ -79,7 +85,7 @@ func (s *State) toReach() (addresses []string) {
 func (s *State) Pause() time.Duration {
 	at, called := s.called[s.leader]
 	switch {
-	case s.isExiting():
+	case s.isInAHurry():
 		return s.Interval / leavingCalls
 	case s.term != nil:
 		return s.Interval / 2
@@ -164,13 +170,22 @@ func (s *State) toSearch(random func(n int) int) (addresses []string) {
 }
 
 // surveys reports whether this replica is one of the few that call every listed address while there
-// is no leader: a member, one that keeps a log or has a dismissal, or the lowest address.
+// is no leader: a member, one that keeps a log or is to end a lost cluster, or the surveyor.
 func (s *State) surveys() bool {
-	listed := s.discovery.view
 	if s.cluster.Known() && s.within(s.leaderAt, 1) {
 		return false // an election is in progress
 	}
-	return s.isMember() || s.kept().Exists() || s.dismisses() || len(listed) == 0 || s.owns(listed[0])
+	return s.isMember() || s.kept().Exists() || s.claim.Lost.Known() || s.owns(s.surveyor())
+}
+
+// surveyor returns the lowest listed address that is not said to be dead, or else this replica's.
+func (s *State) surveyor() string {
+	for _, address := range s.discovery.view {
+		if !slices.Contains(s.claim.Dead, address) {
+			return address
+		}
+	}
+	return s.Address
 }
 
 // Audience returns every address at which a replica might know of this replica's cluster.

@@ -19,8 +19,7 @@
 //     problems.go what an operator should repair.
 //   - end.go ends a cluster and suspends the leader, and rival.go settles which of two yields.
 //     The last replica first waits for the holders: see [Pilot.windDown].
-//   - recover.go replaces a cluster after quorum loss, on an operator's word.
-//   - dismiss.go forms one without the listed addresses that an operator knows to be dead.
+//   - recover.go continues without dead hosts, on an operator's word.
 //   - level.go says which feature level a successor has.
 //   - moved.go checks that a default directory at a new address is not a copy.
 //
@@ -38,8 +37,8 @@
 //   - A cluster that is declared lost has stopped. Left to the user: "After a restore" in
 //     docs/reference/disasters.md.
 //   - Only one successor forms, and it has heard of the end. Enforced by [State.MayForm] among the
-//     replicas that discovery lists. Otherwise left to the user: "Two clusters", "A full restart"
-//     and "waits for no lease" in docs/reference/fleet.md.
+//     replicas that discovery lists. Otherwise left to the user: "Two clusters" and
+//     "A full restart" in docs/reference/fleet.md.
 //   - A founder with a kept log serves no client, and adds no member, until it has restored that.
 //     Enforced by cluster/upgrade.go, cluster/ready.go and cluster/fleet_lifecycle.go.
 //   - The wait outlasts elections, restarts and a second loss. Enforced by [State.Suspension],
@@ -60,9 +59,10 @@
 //   - A4. A leader grants nothing while it is in contact with another cluster's leader. Once it
 //     knows that a cluster has ended, it waits for that cluster's leases, and exceeds its tokens.
 //   - A5. What discovery says, or fails to say, neither stops a working cluster nor moves a vote.
-//   - A6. The last voter ends its cluster only in favor of another, or if no replica that could
-//     continue it has been in contact with it for a round trip. Of two clusters that meet, only one
-//     ends.
+//   - A6. The last voter ends its cluster only in favor of another, or if it has no successor,
+//     running or stalled. Of two clusters that meet, only one ends.
 //   - A7. A replica that leaves does not delete the last log of a cluster without a leader, and a
 //     recovery uses the best log among the replicas that discovery lists.
+//   - A8. No recovery ends a cluster that has kept its quorum. With MinReplicas above half, none
+//     even begins while that quorum is in contact with that many replicas.
 package autopilot

@@ -19,10 +19,18 @@ type ending struct {
 	quietUntil time.Duration
 }
 
+// asOf returns the Ending with what is left of its wait.
+func (e ending) asOf(now time.Duration) member.Ending {
+	e.Quiet = max(0, e.quietUntil-now)
+	return e.Ending
+}
+
 // resume continues from what the data directory says.
 func (s *State) resume() {
 	if s.Awaited.Cluster.Known() {
-		s.End(s.Awaited) // first, because a second record of the same end is ignored
+		s.End(s.Awaited) // first, because the first word of an end decides its wait
+	} else {
+		s.unknown = ending{s.Awaited, s.Awaited.Quiet}
 	}
 	if s.Retired.Ended {
 		if s.Resumed || s.Seen.Known() {
@@ -30,18 +38,18 @@ func (s *State) resume() {
 		}
 		s.End(s.Retired.Ending)
 	}
-	s.learnEndings(s.Endings)
-	s.supersede(s.Retired.Cluster)
+	for _, e := range s.Endings {
+		s.End(e)
+	}
 }
 
 // Awaiting returns the Ending whose leases last longest, or zero if all have expired. The node must
 // keep it durably: after a restart it can be elected before any replica has reminded it.
 func (s *State) Awaiting() (last member.Ending) {
-	for _, e := range s.endings {
+	for _, e := range append(slices.Clip(s.endings), s.unknown) {
 		//fault:loser-leases-not-recorded false
-		if left := e.quietUntil - s.now; left > last.Quiet {
-			last = e.Ending
-			last.Quiet = left
+		if left := e.asOf(s.now); left.Quiet > last.Quiet {
+			last = left
 		}
 	}
 	return last
@@ -49,45 +57,51 @@ func (s *State) Awaiting() (last member.Ending) {
 
 // End records that a cluster has ended.
 func (s *State) End(e member.Ending) {
-	e.Quiet = min(e.Quiet, quietMax)
-	s.learnEndings([]member.Ending{e})
+	quietUntil := s.now + min(e.Quiet, quietMax)
+	if i := slices.IndexFunc(s.endings, func(known ending) bool { return known.Cluster == e.Cluster }); i >= 0 {
+		known := &s.endings[i]
+		known.Token = max(known.Token, e.Token) // a witness can be behind
+		known.Clean = known.Clean && e.Clean
+		//fault:claim-hides-the-real-end false
+		if known.Lost && !e.Lost { // it kept granting after it was declared lost
+			known.Lost, known.quietUntil = false, max(known.quietUntil, quietUntil)
+		}
+		return
+	}
+	if e.Cluster == s.cluster {
+		s.adopt(member.ClusterID{})
+		s.term = nil
+	}
+	s.endings = append(s.endings, ending{e, quietUntil})
+	for _, c := range s.contacts {
+		s.discount(&c.ReplicaReport)
+	}
+	// Keep the youngest, and the data directory's until it has been retired.
+	slices.SortFunc(s.endings, func(a, b ending) int { return compareAge(b.Cluster, a.Cluster) })
+	if n := len(s.endings); n > endingsMax && s.endings[n-1].Cluster != s.facts.Cluster {
+		s.endings = s.endings[:n-1]
+	}
 }
 
-func (s *State) learnEndings(all []member.Ending) {
-	for _, e := range all {
-		if i := slices.IndexFunc(s.endings, func(known ending) bool { return known.Cluster == e.Cluster }); i >= 0 {
-			s.endings[i].Level = max(s.endings[i].Level, e.Level) // its first witness might have been behind
-			continue
+// discount removes what a report says about a cluster that has ended, unless that was only declared
+// lost, and the report is its leader's.
+func (s *State) discount(r *ReplicaReport) {
+	//fault:successor-ignores-the-old-leader r.Roster == nil -> r.Roster == nil || s.cluster.Known()
+	if e, ended := s.endingOf(r.Cluster); ended && (!e.Lost || r.Roster == nil) {
+		r.Cluster = member.ClusterID{}
+		r.Roster = nil
+		//fault:successor-never-finds-the-old-leader !e.Lost -> true
+		if !e.Lost { // otherwise it is worth a call
+			r.Leader = ""
 		}
-		if e.Cluster == s.cluster {
-			e.Level = max(e.Level, s.clusterLevel())
-		}
-		s.endings = append(s.endings, ending{e, s.now + e.Quiet})
-		if e.Cluster == s.cluster {
-			s.adopt(member.ClusterID{})
-			s.term = nil
-		}
-		for _, c := range s.contacts {
-			if c.Cluster == e.Cluster {
-				c.Cluster = member.ClusterID{}
-				c.Roster = nil
-				c.Leader = ""
-				c.Member = true
-			}
-		}
-		// Keep the youngest, and the data directory's until it has been retired.
-		slices.SortFunc(s.endings, func(a, b ending) int { return compareAge(b.Cluster, a.Cluster) })
-		if n := len(s.endings); n > endingsMax && s.endings[n-1].Cluster != s.facts.Cluster {
-			s.endings = s.endings[:n-1]
-		}
+		r.Member = true // so it does not count as a newcomer until it has heard of the ending too
 	}
 }
 
 func (s *State) endingOf(cluster member.ClusterID) (_ member.Ending, ok bool) {
 	for _, e := range s.endings {
 		if e.Cluster == cluster {
-			e.Quiet = max(0, e.quietUntil-s.now)
-			return e.Ending, true
+			return e.asOf(s.now), true
 		}
 	}
 	return member.Ending{}, false
@@ -100,29 +114,9 @@ func (s *State) hasEnded(cluster member.ClusterID) bool {
 
 func (s *State) knownEndings() (all []member.Ending) {
 	for _, e := range s.endings[:min(len(s.endings), endingsMax)] {
-		e.Quiet = max(0, e.quietUntil-s.now)
-		all = append(all, e.Ending)
+		all = append(all, e.asOf(s.now))
 	}
 	return all
-}
-
-// supersede records that this replica has given up a cluster.
-func (s *State) supersede(cluster member.ClusterID) {
-	if cluster.Known() && !slices.Contains(s.earlier, cluster) {
-		s.earlier = slices.Insert(s.earlier[:min(len(s.earlier), endingsMax-1)], 0, cluster)
-	}
-}
-
-// Predecessors returns the clusters whose clients should move to this replica's: those that have
-// ended, and those that this replica has given up.
-func (s *State) Predecessors() []member.ClusterID {
-	all := slices.Clone(s.earlier)
-	for _, e := range s.endings {
-		if !slices.Contains(all, e.Cluster) {
-			all = append(all, e.Cluster)
-		}
-	}
-	return slices.DeleteFunc(all, func(c member.ClusterID) bool { return c == s.cluster })
 }
 
 // Retirement reports whether this replica must give up its data directory and start over: its
@@ -135,7 +129,7 @@ func (s *State) Retirement() (_ member.Retirement, ok bool) {
 	if e, ended := s.endingOf(own); ended {
 		return s.retirementAfter(e), true
 	}
-	defects := slices.ContainsFunc(s.rivals(), s.defectsTo)
+	defects := s.isLeaderless() && s.Rival() != nil
 	return member.Retirement{Ending: member.Ending{Cluster: own}, Orphaned: true}, defects
 }
 
@@ -143,7 +137,7 @@ func (s *State) Retirement() (_ member.Retirement, ok bool) {
 func (s *State) retirementAfter(e member.Ending) member.Retirement {
 	return member.Retirement{
 		Ending: e, Ended: true, Orphaned: e.Lost || s.leaving == staying,
-		LastTerm: s.facts.LastTerm, LastIndex: s.facts.LastIndex,
+		LastTerm: s.facts.LastTerm, LastIndex: s.facts.LastIndex, Level: s.facts.Level,
 	}
 }
 
@@ -153,7 +147,7 @@ func (s *State) Floor() (floor api.Token) {
 		//fault:loser-tokens-ignored skip
 		floor = max(floor, e.Token)
 	}
-	return floor
+	return max(floor, s.unknown.Token)
 }
 
 // A Suspension says when a leader must neither grant nor renew. It is valid even if the replica
@@ -173,7 +167,7 @@ func (p *Suspension) Covers(now time.Duration) bool { return now < p.Until }
 // Suspension returns when this replica must not serve as the leader. Followers compute it too, so
 // that it applies from the moment they are elected.
 func (s *State) Suspension() Suspension {
-	var p Suspension
+	p := Suspension{Until: s.unknown.quietUntil}
 	for _, e := range s.endings {
 		//fault:loser-leases-ignored skip
 		p.Until = max(p.Until, e.quietUntil)

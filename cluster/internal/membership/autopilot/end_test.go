@@ -78,3 +78,37 @@ func TestSoleVoterIsSuspendedByAPause(t *testing.T) {
 	w.run(settleFor * second)
 	require.False(t, r.pilot.Suspended(), "it does not resume")
 }
+
+// A host restarts after its replica has left, and forms a cluster. It knows that no holder is left
+// only if it was the last replica of the latest cluster.
+//
+//fault:new-cluster-grants-at-once
+//fault:earlier-end-counts-as-clean
+func TestNewClusterWaitsForUnknownHolders(t *testing.T) {
+	w := newWorld(0, func(string, ...any) {})
+	w.config.BootstrapWait = time.Minute
+	host := w.start()
+	waits := func() bool {
+		started, clusters := w.now, len(w.clusters)
+		w.await("a grant", func() bool { return len(w.clusters) > clusters && w.clusters[clusters].grantedAt == w.now })
+		return w.now-started >= time.Minute
+	}
+	leave := func() {
+		w.terminate(host, leaveTimeout)
+		w.run(leaveTimeout)
+	}
+	require.True(t, waits(), "the first cluster")
+	leave()
+	w.startAgain(host)
+	require.False(t, waits(), "after a clean end")
+	w.startFleet(1)
+	leave()
+	w.exit(w.pick())
+	w.startAgain(host)
+	require.True(t, waits(), "after a crash of the last replica")
+	leave()
+	w.startAgain(host)
+	w.start()
+	require.True(t, waits(), "next to a replica that might come from a later cluster")
+	require.Empty(t, w.problems)
+}

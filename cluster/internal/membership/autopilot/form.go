@@ -2,6 +2,7 @@ package autopilot
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -13,7 +14,8 @@ import (
 //
 //   - F1. The view includes the replica itself, and no address that leads to several replicas. An
 //     answer that omits a running replica can omit a whole cluster.
-//   - F2. Every address in the view responds, unless an operator has dismissed it: see dismiss.go.
+//   - F2. Every address in the view responds, unless an operator says that it is dead: see
+//     recover.go.
 //   - F3. No replica that has responded or called knows of a cluster.
 //   - F4. The view has not grown, and each replica has been running, for long enough that a
 //     cluster would have reached them.
@@ -25,6 +27,9 @@ import (
 // start over. If it has formed a cluster and is cut off before they learn of it, it either is still
 // listed, and F2 stops them, or can neither be discovered nor reach them. Even then it grants
 // nothing until MinReplicas know of its cluster: see Suspension.
+//
+// All replicas of an earlier cluster might have crashed, just before these started. So a new one
+// first waits for leases, unless it knows that its predecessor has left no holder behind.
 
 // forming is a replica's part in the forming of a cluster.
 type forming struct {
@@ -102,13 +107,44 @@ func (s *State) MayForm() (level api.Level, ok bool) {
 	}
 	//fault:promise-while-forming skip
 	s.forming.decided = true
-	return s.initialLevel(level), true
+	s.awaitUnknownLeases()
+	//fault:recovery-takes-the-builds-level false
+	if kept := s.kept(); kept.Exists() {
+		level = kept.Level
+	}
+	return level, true
 }
 
-// veto is the part of obstacle that does not need a call to every listed address.
-func (s *State) veto() string {
+// awaitUnknownLeases begins the wait of a cluster that this replica is about to form.
+func (s *State) awaitUnknownLeases() {
+	clean := s.claim.Clean || s.followsCleanEnd()
+	s.Retired.Clean = clean // for the restore
+	wait := &s.unknown      // an earlier one can still be running
+	wait.Token = max(wait.Token, s.claim.Token)
+	//fault:recovery-skips-the-wait skip
+	wait.quietUntil = max(wait.quietUntil, s.claim.since+s.claim.Quiet)
+	//fault:new-cluster-grants-at-once false
+	if !clean && !s.Alone {
+		wait.quietUntil = max(wait.quietUntil, s.BootstrapWait)
+	}
+}
+
+// followsCleanEnd reports whether the last cluster has left no holder behind. A replica that knows
+// nothing of that cluster might come from a later one.
+func (s *State) followsCleanEnd() bool {
+	last, _ := s.endingOf(s.Last)
+	//fault:earlier-end-counts-as-clean true
+	return last.Clean && !slices.ContainsFunc(s.others(), func(address string) bool {
+		c := s.contacts[address]
+		return !last.Lost && (c == nil || c.Last != s.Last)
+	})
+}
+
+// obstacle returns why this replica must not form a cluster, as a phrase for an operator, or "".
+// That is tooOld, or one of F1 to F5 that does not hold.
+func (s *State) obstacle() string {
 	if s.leaving != staying || s.facts.Cluster.Known() {
-		return "this replica is leaving"
+		return "this replica is leaving, or starting over"
 	}
 	if why := s.tooOld(); why != "" {
 		return why
@@ -130,31 +166,14 @@ func (s *State) veto() string {
 			return fmt.Sprintf("waiting for replica %s at %s to form the cluster", c.ID, c.Address)
 		}
 	}
-	return ""
-}
-
-// obstacle returns why this replica must not form a cluster, as a phrase for an operator, or "".
-// That is tooOld, or the first of F1 to F5 that does not hold.
-func (s *State) obstacle() string {
-	if why := s.veto(); why != "" || s.Alone {
+	if why := s.absence(); why != "" {
 		return why
 	}
-	replicas, settled := map[member.Ref]bool{s.Self: true}, s.viewAge()
+	settled := s.viewAge()
 	for _, address := range s.others() {
-		switch c := s.contacts[address]; {
-		case s.isDismissed(address):
-			settled = min(settled, s.now-s.dismissal.at)
-		case c != nil && s.within(c.at, freshFor):
-			replicas[c.Ref] = true
+		if c := s.contacts[address]; c != nil && !s.isDismissed(address) {
 			settled = min(settled, c.Uptime)
-		default:
-			//fault:silent-address-ignored skip
-			return s.awaitingAddress(address)
 		}
-	}
-	//fault:forms-with-too-few false
-	if len(replicas) < s.MinReplicas {
-		return s.tooFew(len(replicas))
 	}
 	//fault:forms-before-settling false
 	if settled < settleFor*s.Interval {
@@ -163,17 +182,36 @@ func (s *State) obstacle() string {
 	return ""
 }
 
-func (s *State) tooFew(replicas int) string {
-	return fmt.Sprintf("found %d of the %d replicas that are needed to form a cluster", replicas, s.MinReplicas)
+// absence is obstacle for F2 and F5.
+func (s *State) absence() string {
+	replicas := map[member.Ref]bool{s.Self: true}
+	for _, address := range s.others() {
+		if c := s.contacts[address]; c != nil && s.within(c.at, freshFor) {
+			replicas[c.Ref] = true
+		} else if !s.isDismissed(address) {
+			//fault:silent-address-ignored skip
+			return s.awaitingAddress(address)
+		}
+	}
+	//fault:forms-with-too-few false
+	if len(replicas) < s.MinReplicas {
+		return fmt.Sprintf("found %d of the %d replicas that are needed to form a cluster", len(replicas), s.MinReplicas)
+	}
+	return ""
 }
 
 // awaitingAddress is obstacle for F2. At first it advises nothing, because replicas start in turn.
 func (s *State) awaitingAddress(address string) string {
 	why := s.discovery.silence(address)
-	if s.within(s.leaderAt, deadAfter) || isRejection(s.discovery.listings[address].failure) {
+	switch {
+	case isRejection(s.discovery.listings[address].failure):
+		return why
+	case slices.Contains(s.claim.Dead, address):
+		return "checking that " + address + " stays silent"
+	case s.within(s.leaderAt, deadAfter):
 		return why
 	}
-	return why + "; if that replica is known to be dead, run lockd fleet recover"
+	return why + "; if that replica is known to be dead, run lockd fleet recover --dead " + address
 }
 
 // viewObstacle is obstacle for F1. It advises a change only once a cache is no explanation.
@@ -215,8 +253,7 @@ func (s *State) Waiting() string {
 				return "no cluster yet: " + s.awaitingAddress(address)
 			}
 		}
-		first := s.discovery.view[0]
-		return fmt.Sprintf("no cluster yet: waiting for the replica at %s to form one; its log says why it has not", first)
+		return "no cluster yet: waiting for the replica at " + s.surveyor() + " to form one; its log says why it has not"
 	}
 	if why := s.obstacle(); why != "" {
 		return "no cluster yet: " + why

@@ -90,8 +90,7 @@ func (s *State) Plan() (_ planner.Step, ok bool) {
 	members := len(s.facts.Members)
 	s.term.roster = &Roster{
 		Members: f.replicas[:members], Spares: len(f.replicas) - members,
-		Level:        s.facts.Level,
-		LongestLease: s.facts.LongestLease, Outdated: s.outdatedSpare(),
+		Level: s.facts.Level, LongestLease: s.facts.LongestLease, Quiet: s.unknown.asOf(s.now).Quiet,
 		Predecessors: s.facts.Predecessors, Suspended: s.Suspension().Reason, Problems: s.fleetProblems(f),
 	}
 	if s.stopped && !isChanging(s.facts.Members) {
@@ -122,11 +121,7 @@ func (s *State) StepFailed(step planner.Step) {
 // fleet returns the planner's input: the members, and then the spares.
 func (s *State) fleet() *fleet {
 	reports := s.reporting()
-	f := &fleet{Goal: s.Goal}
-	for _, c := range s.contacts { // an unconfirmed replica too, which will resume or start over
-		counts := reports[c.Ref] == c || c.Unconfirmed && c.Cluster == s.cluster
-		f.hasSuccessor = f.hasSuccessor || counts && s.isPresent(c) && c.Level >= s.facts.Level
-	}
+	f := &fleet{Goal: s.Goal, hasSuccessor: len(s.successors()) > 0}
 	reports[s.Self] = &contact{ReplicaReport: s.Report(), at: s.now}
 	//fault:plans-without-reports skip
 	f.incomplete = s.within(s.term.began, freshFor) && !s.Alone

@@ -1,19 +1,115 @@
 package autopilot
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"time"
 )
 
-// patienceMax is how long a leaving voter waits for a newcomer to become ready, in intervals.
-const patienceMax = 3 * stableAfter
+// A stall is not an absence. A replica that was present when another began to leave remains its
+// successor until it says that it is leaving too. While there is one, the last voter does not end
+// the cluster (A6), and a member that is still needed waits for as long as its caller allows.
+
+const (
+	// patienceMax is how long a leaving voter waits for a newcomer to become ready, in intervals.
+	patienceMax = 3 * stableAfter
+	// leaveAloneFor is how long a member tries to leave without a successor. It fits in the 30 s
+	// that Kubernetes, ECS and systemd allow after SIGTERM.
+	leaveAloneFor = 20 * time.Second
+	// leaveFor is how long a member tries to leave if its caller sets no deadline.
+	leaveFor = time.Minute
+	// successorsMax bounds ReplicaReport.Successors.
+	successorsMax = 8
+)
+
+// A Successor is a replica that stays, and could apply the log, even if it is not sound now. It
+// remains the same one if it starts over.
+type Successor struct {
+	ID     string        `json:"id"`
+	Silent time.Duration `json:"silent_ns"`
+}
 
 // Leave announces that this replica will exit for good within a time.
 func (s *State) Leave(within time.Duration) {
 	s.leaving, s.leavingSince = LeavingSoon, s.now
 	s.hurriesAt = s.now + min(within/2, patienceMax*s.Interval)
-	s.endsAt = s.now + within/4*3 // the rest is for the end itself, or for a successor that comes late
+	s.aloneSince, s.leavesBy = s.now, s.now+within
 	clear(s.called)
+}
+
+// advanceLeave is the part of Advance that concerns leaving.
+func (s *State) advanceLeave() {
+	if s.leaving == staying {
+		//fault:own-stall-loses-the-successor !s.within(s.awake, deadAfter) -> true
+		if !s.within(s.awake, deadAfter) {
+			s.presentSince = s.now - deadAfter*s.Interval
+		}
+		return
+	}
+	if s.now >= s.hurriesAt {
+		s.leaving = LeavingNow
+	}
+	//fault:needed-voter-leaves-by-a-timer false
+	if len(s.successors()) > 0 {
+		s.aloneSince = s.now
+	}
+}
+
+// successors returns a few of this replica's successors. Spares report only to the leader, so its
+// word counts too, even after it has handed over.
+func (s *State) successors() (all []Successor) {
+	heard := make(map[string]time.Duration)
+	//fault:new-leader-knows-no-successor false
+	if c := s.informant; c != nil {
+		for _, known := range c.Successors {
+			heard[known.ID] = c.at - known.Silent
+		}
+	}
+	delete(heard, s.Self.ID)
+	oldestFirst := func(a, b *contact) int { return cmp.Compare(a.at, b.at) } // a replica can have moved
+	for _, c := range slices.SortedFunc(maps.Values(s.contacts), oldestFirst) {
+		switch {
+		case c.Leaving != staying || c.Level < s.facts.Level || c.Cluster.Known() && c.Cluster != s.cluster:
+			delete(heard, c.ID)
+		case c.at >= s.rosterCame: // otherwise the leader has known better
+			heard[c.ID] = c.at
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(heard)) {
+		//fault:stalled-successor-is-absent heard[id] >= s.presentSince -> s.within(heard[id], freshFor)
+		if heard[id] >= s.presentSince && len(all) < successorsMax {
+			all = append(all, Successor{id, s.now - heard[id]})
+		}
+	}
+	return all
+}
+
+// isForsaken reports whether this replica is the last voter, has little time left, and hears from
+// no successor. It might be killed before one returns, so its holders must stop.
+func (s *State) isForsaken() bool {
+	responds := func(next Successor) bool { return next.Silent <= freshFor*s.Interval }
+	return s.leaving == LeavingNow && countVoters(s.facts.Members) == 1 && !slices.ContainsFunc(s.successors(), responds)
+}
+
+// timeToLeave returns how much longer a leaving replica waits to be released.
+func (s *State) timeToLeave() time.Duration {
+	return min(s.leavesBy, s.aloneSince+leaveAloneFor) - s.now
+}
+
+// awaitsHolders reports whether the last replica has time left for its wind-down. A quarter is for
+// the end itself, or for a successor that comes late.
+func (s *State) awaitsHolders() bool { return s.now-s.aloneSince < 3*s.timeToLeave() }
+
+// Farewell returns where a replica that has left says so: at every member, because any might lead
+// next, and would wait for it.
+func (s *State) Farewell() []string {
+	all := append(s.hints(), s.leader)
+	for _, m := range s.members() {
+		//fault:farewell-only-to-the-leader skip
+		all = append(all, m.Address)
+	}
+	return slices.DeleteFunc(all, func(address string) bool { return address == "" || s.owns(address) })
 }
 
 // Stop announces that this replica is about to exit, but remains a member.

@@ -7,48 +7,28 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
 const older, newer = api.LevelFirst, api.LevelFirst + 1
 
+// A recovery finalizes nothing.
+//
 //fault:recovery-takes-the-builds-level
-func TestLevelOfSuccessor(t *testing.T) {
-	for name, c := range map[string]struct {
-		keepsLog            bool
-		ended, common, want api.Level
-	}{
-		"a recovery finalizes nothing":  {true, older, newer, older},
-		"nor does it lower the level":   {true, newer, older, newer},
-		"no log, and newer builds":      {false, older, newer, older},
-		"no log, and older builds":      {false, newer, older, older},
-		"an ending from a former fleet": {false, 0, newer, newer},
-	} {
-		s := newNewcomer()
-		if c.keepsLog {
-			s = newSurvivor()
-		}
-		s.Receive(ReplicaReport{Ref: ref("b"), Address: "b", Endings: []member.Ending{{Cluster: lost, Level: c.ended}}})
-		assert.Equal(t, c.want, s.initialLevel(c.common), name)
-	}
-}
-
-// The replica that is told of the loss can be a newcomer, which has never had a roster.
-func TestEndingHasTheHighestKnownLevel(t *testing.T) {
-	s := newNewcomer()
-	s.Receive(ReplicaReport{Ref: ref("b"), Address: "b", Cluster: lost, Roster: &Roster{Level: newer}})
-	for range 2 {
-		s.Receive(ReplicaReport{Ref: ref("c"), Address: "c", Endings: []member.Ending{{Cluster: lost, Level: older}}})
-		assert.Equal(t, newer, s.Report().Endings[0].Level)
-	}
+func TestSuccessorHasTheLevelOfItsLog(t *testing.T) {
+	s := newSurvivor()
+	s.Level, s.Retired.Level = newer, older
+	s.pass(time.Minute, "a")
+	level, forms := s.MayForm()
+	require.True(t, forms)
+	assert.Equal(t, older, level)
 }
 
 //fault:old-build-recovers
 func TestOldBuildDoesNotRecover(t *testing.T) {
 	survivor, newcomer := newSurvivor(), newNewcomer()
 	survivor.Level, newcomer.Level, newcomer.Self = older, older, ref("b")
-	survivor.End(member.Ending{Cluster: lost, Level: newer})
+	survivor.Retired.Level = newer
 	survivor.pass(time.Minute, "a")
 	newcomer.pass(time.Minute, "a")
 	newcomer.Receive(survivor.Report())

@@ -14,10 +14,10 @@ import (
 //   - D2. It resumes once the view includes itself and has settled, every other address in it
 //     responds, and none of them has a leader.
 //
-// Without a leader it waits for a silent address without limit, as forming and recovery do. That
-// address does not wait for it in turn: an unconfirmed replica responds to calls, and becomes
-// ready. It reports its cluster, so that no empty one forms meanwhile, and a recovery keeps its
-// log. But no replica takes it for the member, or learns of a cluster from it.
+// Without a leader it waits for a silent address until an operator says that it is dead, as forming
+// does. That address does not wait for it in turn: an unconfirmed replica responds to calls, and
+// becomes ready. It reports its cluster, so that no empty one forms meanwhile, and a recovery keeps
+// its log. But no replica takes it for the member, or learns of a cluster from it.
 
 // A twin is another process with this replica's data directory.
 type twin struct {
@@ -97,8 +97,10 @@ func (s *State) doubt() string {
 	}
 	for _, address := range s.others() {
 		switch c := s.contacts[address]; {
+		//fault:moved-voters-wait-for-the-dead false
+		case s.isDismissed(address):
 		case c == nil || !s.within(c.asked, freshFor):
-			return s.discovery.silence(address)
+			return s.awaitingAddress(address)
 		//fault:copy-resumes-next-to-a-leader false
 		case c.Cluster.Known() && !c.Leaderless:
 			return fmt.Sprintf("replica %s has a leader, which has not responded", c.ID)

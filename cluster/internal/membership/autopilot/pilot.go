@@ -58,8 +58,6 @@ type Node interface {
 type Options struct {
 	Config
 	Node Node
-	// Hints, if not nil, are kept up to date.
-	Hints *Hints
 	// Discover lists the replicas' addresses. With an error, it may return some of them.
 	Discover func(context.Context) ([]string, error)
 	// Locate says which of these addresses are this replica's own. It may resolve names.
@@ -158,9 +156,6 @@ func (p *Pilot) with(f func(*State)) {
 	if p.state.Attached() != nil {
 		leader = p.state.leader
 	}
-	if hints := p.options.Hints; hints != nil {
-		hints.publish(leader, p.state.discovery.view)
-	}
 	if leader != p.leader {
 		p.leader = leader
 		close(p.changed)
@@ -173,10 +168,10 @@ type decisions struct {
 	cluster     member.ClusterID
 	awaiting    member.Ending
 	previous    member.Retirement
+	endings     []member.Ending
 	established bool
 	calls       []string
 	form        bool
-	dismisses   bool
 	level       api.Level
 	ended       member.Ending // of the youngest cluster that has ended
 	retire      bool
@@ -195,9 +190,8 @@ func decide(s *State, random func(n int) int) (d decisions) {
 	d.calls = s.Calls(random)
 	d.pause = s.Pause()
 	d.level, d.form = s.MayForm()
-	d.dismisses = s.dismisses()
 	d.awaiting = s.Awaiting()
-	d.previous, d.established = s.Retired, s.Established
+	d.previous, d.endings, d.established = s.Retired, s.Endings, s.Established
 	if len(s.endings) > 0 {
 		d.ended = s.endings[0].Ending
 	}

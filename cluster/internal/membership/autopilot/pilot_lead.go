@@ -36,10 +36,10 @@ func (p *Pilot) lead(ctx context.Context) time.Duration {
 // step carries out the next step, if there is one, and returns the pause before the one after it.
 func (p *Pilot) step(ctx context.Context) (pause time.Duration, err error) {
 	var (
-		step  planner.Step
-		due   bool
-		floor api.Token
-		loser member.ClusterID
+		step          planner.Step
+		due, forsaken bool
+		floor         api.Token
+		loser         member.ClusterID
 	)
 	facts := p.node.Facts()
 	if now := p.now(); now >= p.leaseDue {
@@ -51,7 +51,7 @@ func (p *Pilot) step(ctx context.Context) (pause time.Duration, err error) {
 		first := s.term == nil || s.term.roster == nil
 		s.Update(facts)
 		step, due = s.Plan()
-		floor = s.Floor()
+		floor, forsaken = s.Floor(), s.isForsaken()
 		loser, _ = s.Verdict()
 		if first {
 			p.Wake()
@@ -67,6 +67,10 @@ func (p *Pilot) step(ctx context.Context) (pause time.Duration, err error) {
 		err = p.node.RaiseTokens(ctx, floor)
 	case loser.Known():
 		err = p.node.Supersede(ctx, loser)
+	//fault:silent-successor-hides-the-end false
+	case !due && forsaken:
+		_, err = p.windDown(ctx)
+		return p.options.Interval / 4, err
 	case !due:
 		return pause, nil
 	case step.Action == End:
@@ -125,7 +129,7 @@ func (p *Pilot) execute(ctx context.Context, step planner.Step) error {
 //     that. Left to the user: "A full restart" in docs/reference/fleet.md.
 func (p *Pilot) windDown(ctx context.Context) (waits bool, err error) {
 	var leaving, patient bool
-	p.with(func(s *State) { leaving, patient = s.leaving != staying, s.now < s.endsAt })
+	p.with(func(s *State) { leaving, patient = s.leaving != staying, s.awaitsHolders() })
 	if !leaving {
 		return false, nil
 	}
@@ -152,6 +156,13 @@ func (p *Pilot) end(ctx context.Context) error {
 	p.with(func(s *State) { // a successor might have reported, or an earlier verdict been committed
 		s.Update(facts)
 		step, ok := s.Plan()
+		//fault:end-under-holders-is-clean p.holding == 0 -> true
+		ending.Clean = s.leaving != staying && p.holding == 0 && s.Awaiting().Quiet == 0
+		// A successor that has granted nothing has only been waiting for the winner's own leases.
+		//fault:undone-recovery-leaves-its-wait false
+		if winner := s.Rival(); winner != nil && facts.InGrace && supersedes(facts.Predecessors, winner.Cluster) {
+			ending.Quiet = 0
+		}
 		retirement, due = s.retirementAfter(ending), ok && step.Action == End
 	})
 	if err != nil || !due {

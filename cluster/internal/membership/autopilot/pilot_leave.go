@@ -46,12 +46,12 @@ func (p *Pilot) release() {
 	}
 }
 
-// timeLeft returns the time until a context's deadline.
+// timeLeft returns the time until a context's deadline, or leaveFor if it has none.
 func timeLeft(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
 		return time.Until(deadline)
 	}
-	return forever
+	return leaveFor
 }
 
 // Leave announces that this replica is about to exit for good, and waits until it can do so without
@@ -60,16 +60,32 @@ func (p *Pilot) Leave(ctx context.Context) error {
 	p.with(func(s *State) { s.Leave(timeLeft(ctx)) })
 	p.Wake()
 	wait.Wake(p.wakeLead)
-	var timeout error
-	select {
-	case <-p.released:
-	case <-ctx.Done():
-		timeout = context.Cause(ctx)
-	}
-	err := p.finishLeaving(timeout) // first, so that no leader admits it meanwhile
+	err := p.finishLeaving(p.awaitRelease(ctx)) // first, so that no leader admits it meanwhile
+
+	// A spare leaves without the leader's consent, and its last report would keep it a candidate.
+	var audience []string
 	//fault:spare-leaves-silently skip
-	p.sayGoodbye(ctx)
+	p.with(func(s *State) { audience = s.Farewell() })
+	p.announce(ctx, audience, p.options.Interval)
 	return err
+}
+
+// awaitRelease returns nil once a leaving replica can exit, or an error if its time is up.
+func (p *Pilot) awaitRelease(ctx context.Context) error {
+	for {
+		var left time.Duration
+		p.with(func(s *State) { left = s.timeToLeave() })
+		if left <= 0 {
+			return context.DeadlineExceeded
+		}
+		select {
+		case <-p.released:
+			return nil
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(left):
+		}
+	}
 }
 
 var errKeepsLog = errors.New("this replica keeps its directory, which might have the lost cluster's best log: " +
@@ -80,7 +96,7 @@ var errKeepsLog = errors.New("this replica keeps its directory, which might have
 func (p *Pilot) finishLeaving(timeout error) error {
 	if record := p.node.Record(); timeout != nil && record.Cluster.Known() && record.Retired == nil {
 		status := p.Status()
-		why := cmp.Or(status.Waiting, strings.Join(status.Problems, "; "), "no other replica has taken over")
+		why := strings.Join(append([]string{cmp.Or(status.Waiting, "no successor has taken over")}, status.Problems...), "; ")
 		return fmt.Errorf("%w: this replica is still a member, and keeps its directory: %s", timeout, why)
 	}
 	needed := false
@@ -95,8 +111,7 @@ func (p *Pilot) finishLeaving(timeout error) error {
 // Endings returns the endings that a replica which has left should leave behind, as Config.Endings.
 // Nothing says how much time passes until they are read, so none has a wait. One that still needs a
 // wait is omitted, because the first word of an ending counts. The exception is the cluster that
-// has ended as this replica left it, for whose clients no successor waits. None has a level either,
-// because a fleet that starts later is a new one.
+// has ended as this replica left it, whose Ending says whether it was clean.
 func (p *Pilot) Endings() (all []member.Ending) {
 	p.with(func(s *State) {
 		all = slices.DeleteFunc(s.knownEndings(), func(e member.Ending) bool {
@@ -105,7 +120,7 @@ func (p *Pilot) Endings() (all []member.Ending) {
 		})
 	})
 	for i := range all {
-		all[i].Quiet, all[i].Level = 0, 0
+		all[i].Quiet = 0
 	}
 	return all
 }
@@ -125,17 +140,4 @@ func (p *Pilot) Stop(ctx context.Context) {
 	wait.Wake(p.wakeLead)
 	wait.For(ctx, p.released, min(timeLeft(ctx)/2, settleFor*p.options.Interval))
 	p.with((*State).Stopped)
-}
-
-// sayGoodbye tells the leader that a replica without a log is leaving, which it can do without the
-// leader's consent. Its last report would otherwise keep it a candidate. The leader would try to
-// add it at an address that drops packets, and take no other step until that has timed out.
-func (p *Pilot) sayGoodbye(ctx context.Context) {
-	var audience []string
-	p.with(func(s *State) {
-		if s.leader != "" && !s.isMember() {
-			audience = append(s.hints(), s.leader)
-		}
-	})
-	p.announce(ctx, audience, p.options.Interval)
 }

@@ -24,7 +24,7 @@ func (c *Config) load(r *datadir.Record) {
 	c.Self = r.Ref
 	//fault:restart-forgets-sighting skip
 	c.Seen = r.Seen.Cluster
-	c.Retired = r.Previous
+	c.Retired, c.Last = r.Previous, r.Last
 	//fault:restart-forgets-membership skip
 	c.Resumed = r.Cluster.Known()
 	//fault:restart-forgets-wait skip
@@ -58,10 +58,12 @@ func (p *Pilot) save(ctx context.Context, d *decisions) error {
 
 // store updates what a restart must not forget.
 func (d *decisions) store(r *datadir.Record) {
-	r.Previous = d.previous
-	r.Established = d.established
-	if d.awaiting.Cluster != r.Awaited.Cluster { // its wait shrinks in every round
-		r.Awaited = d.awaiting
+	r.Previous, r.Endings = d.previous, d.endings
+	r.Established, r.Last = d.established, cmp.Or(d.cluster, r.Last)
+	// The wait shrinks in every round, which is not worth a write.
+	if next := d.awaiting; next.Cluster != r.Awaited.Cluster || next.Lost != r.Awaited.Lost ||
+		(next.Quiet > 0) != (r.Awaited.Quiet > 0) {
+		r.Awaited = next
 	}
 	if !r.Cluster.Known() {
 		r.Seen = datadir.Sighting{Cluster: d.cluster}
@@ -79,10 +81,6 @@ func (p *Pilot) form(d *decisions) error {
 		//fault:admitted-node-forms true
 		if !r.Cluster.Known() {
 			r.Cluster = p.options.newClusterID(p.options.clock()).After(d.ended.Cluster)
-			//fault:dismissed-cluster-prevails false
-			if d.dismisses || d.ended.Lost && d.ended.Cluster.Overrules() {
-				r.Cluster = r.Cluster.Overruling()
-			}
 			r.AwaitBackup = restores
 			r.InitialMembers = []datadir.InitialMember{{Ref: r.Ref, Address: p.options.Address, Level: d.level}}
 		}

@@ -8,8 +8,7 @@ import (
 
 // A Status is what a replica knows of its fleet.
 type Status struct {
-	Cluster      member.ClusterID
-	Predecessors []member.ClusterID
+	Cluster member.ClusterID
 	// Roster is the last one that the replica has received, or nil. Leader is the address of its
 	// sender while it is fresh.
 	Roster *Roster
@@ -35,7 +34,7 @@ func (p *Pilot) Status() (status Status) {
 	defer p.mu.Unlock()
 	s := p.state
 	status = Status{
-		Cluster: s.cluster, Predecessors: s.Predecessors(), Roster: s.roster, Leader: p.leader, Waiting: s.Waiting(),
+		Cluster: s.cluster, Roster: s.roster, Leader: p.leader, Waiting: s.Waiting(),
 		Connected: s.roster != nil && s.within(s.leaderAt, settleFor), Suspended: p.suspension.Load().Reason,
 		Changed: p.changed, Listed: s.discovery.view, Unready: s.Unready(), Problems: s.OwnProblems(),
 		Rival: s.reportedRival(),
@@ -66,15 +65,12 @@ func (p *Pilot) QuietFor() time.Duration {
 	return p.state.Awaiting().Quiet
 }
 
-// DeclareLost is State.DeclareLost, or State.DismissSilent if this replica knows of no cluster.
-func (p *Pilot) DeclareLost(quiet time.Duration) (err error) {
-	p.with(func(s *State) {
-		if s.cluster.Known() {
-			err = s.DeclareLost(quiet)
-		} else {
-			err = s.DismissSilent(p.options.newClusterID(p.options.clock()), quiet)
-		}
-	})
+// Accept is State.Accept.
+func (p *Pilot) Accept(c Claim) {
+	isNew := false
+	p.with(func(s *State) { isNew = s.Accept(c) })
+	if isNew {
+		p.options.Warn("an operator is recovering the fleet", "dead", c.Dead, "lost_cluster", c.Lost.String())
+	}
 	p.Wake()
-	return err
 }

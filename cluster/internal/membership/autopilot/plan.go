@@ -27,8 +27,7 @@ type fleet struct {
 	replicas []Replica
 	// incomplete means that there might be replicas that have not reported to this leader yet.
 	incomplete bool
-	// hasSuccessor means that another replica is staying, and could apply the log, even if it is
-	// not sound now.
+	// hasSuccessor means that the leader has a Successor.
 	hasSuccessor bool
 }
 
@@ -166,7 +165,7 @@ func (f *fleet) retireVoter() (_ planner.Step, ok bool) {
 			continue
 		}
 		action := planner.Demote
-		if r.Dead {
+		if f.givesUp(r) {
 			action = planner.Remove
 		}
 		if step, ok := f.checked(action, r); ok {
@@ -174,6 +173,13 @@ func (f *fleet) retireVoter() (_ planner.Step, ok bool) {
 		}
 	}
 	return planner.Step{}, false
+}
+
+// givesUp reports whether a member is to be removed as dead, which makes it delete its log. While
+// no voter stays, that might soon be the last one.
+func (f *fleet) givesUp(r Replica) bool {
+	//fault:stalled-successor-loses-its-log r.Leaving != staying -> true
+	return r.Dead && (r.Leaving != staying || f.count(keepsVote) > 0 || f.isSuperseded(r))
 }
 
 // awaitsVerdict reports whether a voter is silent, but not yet dead. A live voter then keeps its
@@ -237,7 +243,7 @@ func (f *fleet) transfer() (_ planner.Step, ok bool) {
 // it runs, so that it can serve its clients until they have moved.
 func (f *fleet) removeStandby() (_ planner.Step, ok bool) {
 	for _, r := range f.replicas {
-		if isStandby(r) && r.Dead {
+		if isStandby(r) && f.givesUp(r) {
 			return stepFor(planner.Remove, r), true
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // A ReplicaReport is what a replica says about itself. It is the only message between replicas.
 type ReplicaReport struct {
 	member.Ref
-	Build
+	Level   api.Level     `json:"level"` // the highest feature level that its build supports
 	Address string        `json:"address"`
 	Zone    string        `json:"zone,omitempty"`
 	Uptime  time.Duration `json:"uptime_ns"`
@@ -21,6 +21,8 @@ type ReplicaReport struct {
 	Leaving Leaving       `json:"leaving,omitempty"`
 	// LeavingFor is how long ago it began to leave.
 	LeavingFor time.Duration `json:"leaving_for_ns,omitempty"`
+	// Successors is set by a leader, and by a replica that is leaving. See leave.go.
+	Successors []Successor `json:"successors,omitempty"`
 
 	// Dialed is the address at which a call was made.
 	Dialed string `json:"dialed,omitempty"`
@@ -41,6 +43,12 @@ type ReplicaReport struct {
 	Roster *Roster `json:"roster,omitempty"`
 	// Leaderless means that it has no leader now.
 	Leaderless bool `json:"leaderless,omitempty"`
+
+	// Steady is how long its cluster has run without a break of steadyFor, as far as it has seen
+	// or heard.
+	Steady time.Duration `json:"steady_ns,omitempty"`
+	// Last is the latest cluster that its data directory has known.
+	Last member.ClusterID `json:"last,omitzero"`
 
 	// Proposing asks the receiver for its promise. See form.go.
 	Proposing bool       `json:"proposing,omitempty"`
@@ -69,10 +77,10 @@ type Roster struct {
 	Members []Replica `json:"members"`
 	Spares  int       `json:"spares"`
 	Level   api.Level `json:"level"`
-	// Outdated prevents an upgrade from being finalized, unless it is zero.
-	Outdated OutdatedSpare `json:"outdated,omitzero"`
 	// LongestLease lets replicas without a log wait long enough if the cluster is lost.
 	LongestLease time.Duration `json:"longest_lease_ns"`
+	// Quiet is how much longer the leases of an unknown predecessor can last: see form.go.
+	Quiet time.Duration `json:"quiet_ns,omitempty"`
 	// Predecessors are the clusters that must yield to this one: see rival.go.
 	Predecessors []string `json:"predecessors,omitempty"`
 	// Suspended says why the leader grants nothing, or is "".
@@ -128,7 +136,7 @@ func (r *ReplicaReport) check() error {
 	}
 	if r.Roster != nil {
 		invalid := func(m Replica) bool { return !validReplica(m.Ref, m.Address, m.Zone) }
-		valid = valid && r.Cluster.Known() && len(r.Roster.Members) <= member.Max &&
+		valid = valid && r.Cluster.Known() && len(r.Roster.Members) <= member.Max && r.Roster.Quiet <= quietMax &&
 			!slices.ContainsFunc(r.Roster.Members, invalid)
 	}
 	if !valid {

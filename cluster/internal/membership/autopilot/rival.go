@@ -3,14 +3,14 @@ package autopilot
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 )
 
 // When two clusters meet, their leaders call each other, and both stop granting (A4). One of them
-// ends: the one with fewer live replicas, or else the younger one. Those numbers change, and each
-// leader sees them at other times, so only the older cluster's leader decides. It always loses to
-// a cluster that an operator has formed in its place: see dismiss.go.
+// ends: see outranks. What that depends on changes, and each leader sees it at other times, so only
+// the older cluster's leader decides.
 //
 //   - If the older cluster loses, it ends. Until it has, a successor can decide again.
 //   - If it wins, its leader commits the younger one as a predecessor, and only then reports that.
@@ -18,22 +18,10 @@ import (
 //
 // A cluster ends only while the winner's leader proves a live quorum. The winner resumes once the
 // Ending has told it which tokens to exceed and how long to wait. A cluster without a quorum cannot
-// end, so its replicas join the other one individually, unless theirs overrules it.
+// end, so its replicas join the other one individually.
 
 // compareAge orders clusters from the oldest to the youngest: see member.NewClusterID.
 func compareAge(a, b member.ClusterID) int { return bytes.Compare(a[:], b[:]) }
-
-// overrules reports whether an operator has formed cluster a in the place of b.
-func overrules(a, b member.ClusterID) bool { return a.Overrules() && compareAge(b, a) < 0 }
-
-// defectsTo reports whether this replica gives up its cluster for that of another leader.
-func (s *State) defectsTo(leader *ReplicaReport) bool {
-	//fault:replica-defects-to-dismissed-cluster false
-	if overrules(s.cluster, leader.Cluster) {
-		return false
-	}
-	return s.isLeaderless()
-}
 
 // rivals returns the fresh reports of other clusters' leaders, oldest cluster first.
 func (s *State) rivals() (all []*ReplicaReport) {
@@ -80,14 +68,24 @@ func (s *State) judge() {
 	for _, rival := range s.rivals() {
 		_, decided := s.term.prevails[rival.Cluster]
 		if !decided && compareAge(s.cluster, rival.Cluster) < 0 && !s.within(s.term.began, freshFor) {
-			s.term.prevails[rival.Cluster] = !overrules(rival.Cluster, s.cluster) && s.isNoSmallerThan(rival.Roster)
+			s.term.prevails[rival.Cluster] = s.outranks(rival)
 		}
 	}
 }
 
-func (s *State) isNoSmallerThan(rival *Roster) bool {
+// outranks reports whether this cluster stays, rather than a younger one.
+func (s *State) outranks(younger *ReplicaReport) bool {
+	age := time.Unix(0, int64(younger.Clock)).Sub(younger.Cluster.Created())
+	switch {
+	//fault:running-cluster-yields false
+	case s.now-s.steadyAt > age: // so the other one is a mistake
+		return true
+	//fault:dead-hosts-outnumber-the-successor false
+	case supersedes(younger.Roster.Predecessors, s.cluster):
+		return false
+	}
 	//fault:older-cluster-always-wins true
-	return s.term.roster.live() >= rival.live()
+	return s.term.roster.live() >= younger.Roster.live()
 }
 
 // supersedes reports whether a list of predecessors includes a cluster.

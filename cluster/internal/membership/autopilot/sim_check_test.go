@@ -32,10 +32,11 @@ func (w *world) check() {
 			} else if !w.canReach(c, r) {
 				r.unreachableAt[c] = w.now
 			}
-			if r.hasEnded(c.id) && !c.lost {
+			if e, ended := r.endingOf(c.id); ended && !e.Lost {
 				w.failf("%v is said to have ended", c)
 			}
 		}
+		w.checkLoss(c)
 	}
 }
 
@@ -89,7 +90,7 @@ func (w *world) checkForming(r *replica) {
 		}
 		for _, address := range view {
 			listed := w.at(address)
-			if listed == nil {
+			if listed == nil || r.isDismissed(address) {
 				continue
 			}
 			at, once := listed.unreachableAt[c]
@@ -109,7 +110,7 @@ func (w *world) checkStep(c *simCluster, step planner.Step) {
 		w.failf("%v has no quorum after: %v", c, step)
 	}
 	voters := w.voters(c)
-	if voters < c.votersMax && !w.anyLeft && len(w.clusters) == 1 {
+	if voters < c.votersMax && !w.anyLeft && !c.lost && len(w.clusters) == 1 { // a survivor gives up its vote
 		w.failf("%v has fewer voters, although no replica has left: %v", c, step)
 	}
 	c.votersMax = max(c.votersMax, min(3, voters-1+voters%2))
@@ -147,7 +148,9 @@ func (w *world) checkEnd(c *simCluster, last *replica) {
 	for _, r := range w.replicas {
 		reports := r.side == last.side && r.Cluster() == c.id && r.Attached() != nil && w.now > r.wakesAt
 		heard := r.now-r.attachedAt >= roundTripMax // until then, its first reply can be in flight
-		if !c.yieldedTo.Known() && reports && heard && r.leftAt == 0 && r.now > freshFor*second && r.within(r.rosterAt, 1) {
+		running := reports && heard && r.now > freshFor*second && r.within(r.rosterAt, 1)
+		stalled := w.isPaused(r) && r.Cluster() == c.id && r.heardAt > last.leftAt-deadAfter*second && w.cutAt < 0
+		if !c.yieldedTo.Known() && r.leftAt == 0 && (running || stalled) {
 			w.failf("%v ends, although %s could continue it", c, r.disk.ID)
 		}
 	}

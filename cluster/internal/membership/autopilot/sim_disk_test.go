@@ -16,8 +16,9 @@ func (w *world) open(r *replica) {
 	d := &r.disk
 	if d.Retired != nil {
 		w.trace("%s starts over", d.ID)
+		kept := d.Previous.Kept().Cluster
 		d.Record = d.StartedOver()
-		if d.cluster != nil && d.Previous.Orphaned && d.Previous.Cluster == d.cluster.id {
+		if d.cluster != nil && d.Previous.Orphaned && d.Previous.Cluster == d.cluster.id && kept != d.cluster.id {
 			d.aside = simLog{d.cluster, r.changes}
 		}
 		d.cluster, r.members, r.changes = nil, nil, 0
@@ -32,10 +33,14 @@ func (w *world) open(r *replica) {
 // leave is what a node does when a leaving replica is released, or runs out of time.
 func (w *world) leave(r *replica, timeout error) {
 	w.exit(r)
+	for _, address := range r.Farewell() {
+		w.send(r, address)
+	}
 	if r.pilot.finishLeaving(timeout) == nil {
 		w.checkDeletion(r)
+		last := r.disk.Last
 		r.disk, r.members, r.changes = w.newDisk(), nil, 0
-		r.disk.Endings = r.pilot.Endings()
+		r.disk.Endings, r.disk.Last = r.pilot.Endings(), last
 	}
 }
 
@@ -103,7 +108,10 @@ func (w *world) movedDirectories() {
 	}
 	w.dns.foreign = w.rng.IntN(3) == 0
 	w.run(20 * second)
-	w.dns.foreign = false
+	if w.dns.foreign { // the operator finds a quorum, and so names no cluster
+		w.recoverAt(w.pick())
+		w.operator.lost = nil
+	}
 	w.settle()
 	if len(w.clusters) != 1 || c.grantedAt != w.now {
 		w.failf("the cluster has not resumed: %s", w.describe(c))

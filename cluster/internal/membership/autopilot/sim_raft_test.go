@@ -29,11 +29,12 @@ type simCluster struct {
 	votersMax    int // the highest odd number of voters so far, up to three
 
 	grantedAt, endedAt time.Duration
+	weakAt             time.Duration // when it last had no quorum among MinReplicas
 	yieldedTo          member.ClusterID
 	inherited          member.ClusterID // whose state it has restored
 	unheard            bool             // it ended during a fault, so some replicas might not know
 	unannounced        bool             // its last voter crashed while it recorded the end
-	lost               bool             // it was declared lost
+	lost               bool             // a replica has ended it on an operator's word
 }
 
 func (c *simCluster) String() string { return fmt.Sprintf("cluster %x", c.id[2:5]) }
@@ -201,6 +202,7 @@ func (w *world) form(r *replica) {
 	}
 	if r.disk.AwaitBackup {
 		c.inherited = r.disk.aside.cluster.id
+		c.predecessors = []string{c.inherited.String()}
 	}
 	w.trace("%s forms %v", r.disk.ID, c)
 	w.checkForming(r)

@@ -15,7 +15,8 @@ var situations = []func(*world){
 	(*world).omittedCluster, (*world).unlistedCluster, (*world).lonelyNewcomer, (*world).leavingWitness,
 	(*world).secondCrash, (*world).restartAfterMeeting, (*world).wrongClock, (*world).deployedWithoutDNS,
 	(*world).movedDirectories, (*world).copiedDirectory, (*world).crashThenStop,
-	(*world).deployedWithoutQuorum, (*world).evictedSurvivors, (*world).deposedSurvivor, (*world).crashedFounder,
+	(*world).deadHostStaysListed, (*world).evictedSurvivors, (*world).deposedSurvivor, (*world).crashedFounder,
+	(*world).mistakenOperator, (*world).returningVoters, (*world).stalledRollout, (*world).fullStop,
 }
 
 // startFleet starts n replicas, and returns the cluster that they settle in.
@@ -57,6 +58,48 @@ func (w *world) forcedDeletion() {
 		}
 	}
 	w.requireKept(c, 10*second)
+}
+
+// stalledRollout replaces all replicas at once by ready ones, of which at first only some have the
+// log. Any replica can stall, from just before that, for up to the time that the platform allows.
+func (w *world) stalledRollout() {
+	c := w.startFleet(1 + w.rng.IntN(5))
+	old := w.replicas
+	w.startFleet(1 + w.rng.IntN(5))
+	deadline := w.now + leaveFor - 10*second // the handover itself takes a few seconds
+	stall := func(among []*replica, one int) {
+		for _, r := range among {
+			if w.rng.IntN(one) == 0 && !w.isPaused(r) && w.now < deadline {
+				w.pause(r, time.Duration(w.rng.Int64N(int64(deadline-w.now))))
+			}
+		}
+	}
+	stall(w.replicas[len(old):], 1+w.rng.IntN(2))
+	w.run(time.Duration(w.rng.IntN(5)) * second)
+	for _, r := range old {
+		w.terminate(r, leaveFor)
+	}
+	for range 3 {
+		w.run(time.Duration(w.rng.IntN(8)) * tick)
+		stall(w.replicas, 5)
+	}
+	w.requireKept(c, leaveFor)
+}
+
+// fullStop stops all replicas, together or in turn. None must wait for another that has left.
+func (w *world) fullStop() {
+	w.dns.capped = false
+	c := w.startFleet(1 + w.rng.IntN(8))
+	gap := w.rng.IntN(8)
+	for _, i := range w.rng.Perm(len(w.replicas)) {
+		all := slices.DeleteFunc(slices.Clone(w.replicas), func(r *replica) bool { return r.leftAt > 0 })
+		w.terminate(all[i%len(all)], leaveFor)
+		w.run(time.Duration(w.rng.IntN(1+gap)) * tick)
+	}
+	w.run(deadAfter * second)
+	if len(w.replicas) > 0 || !c.hasEnded() {
+		w.failf("%d replicas still run, or the cluster has not ended", len(w.replicas))
+	}
 }
 
 // fullDisk fills a voter's disk, and later crashes another voter.

@@ -20,10 +20,11 @@ var (
 
 func newWorld(seed uint64, trace func(string, ...any)) *world {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	w := &world{rng: rng, now: tick, zones: 1 + rng.IntN(3), steps: 3, faultAt: never, exposedAt: never}
+	w := &world{rng: rng, now: tick, zones: 1 + rng.IntN(3), steps: 3, faultAt: never, exposedAt: never, cutAt: never}
 	w.trace = func(format string, args ...any) { trace("%v: "+format, append([]any{w.now}, args...)...) }
 	w.config = Config{
 		Goal: Goal{Voters: 3 + 2*(rng.IntN(4)/3), Standbys: 2}, MinReplicas: 1, Interval: second,
+		BootstrapWait: leaseTTL,
 	}
 	w.dns = dns{lagMax: 4 * rng.IntN(3), dropsEarly: rng.IntN(2) == 0, lingering: make(map[string]time.Duration)}
 	w.dns.capped = rng.IntN(4) == 0
@@ -107,8 +108,8 @@ func (w *world) restart(looping *replica) *replica {
 	return w.start()
 }
 
-// hostile is any sequence of starts, exits, crashes, pauses, partitions, errors of nodes, and
-// faults of discovery.
+// hostile is any sequence of starts, exits, crashes, pauses, partitions, errors of nodes, faults of
+// discovery, and recoveries.
 func (w *world) hostile() {
 	w.config.MinReplicas = []int{1, 1, 2, 3}[w.rng.IntN(4)]
 	w.dns.bySide = w.rng.IntN(3) == 0
@@ -128,11 +129,7 @@ func (w *world) hostile() {
 	for len(w.replicas) < w.config.MinReplicas+w.leaving() {
 		w.start()
 	}
-	remedy := w.declareLost
-	if w.rng.IntN(4) == 0 {
-		remedy = w.replaceTwice
-	}
-	w.repair(remedy)
+	w.repair()
 }
 
 func (w *world) leaving() (n int) {
@@ -145,7 +142,7 @@ func (w *world) leaving() (n int) {
 }
 
 func (w *world) disturb(crashes bool) {
-	switch event := w.rng.IntN(16); {
+	switch event := w.rng.IntN(17); {
 	case len(w.replicas) == 0 || event < 3 && len(w.replicas) < 8:
 		for range 1 + w.rng.IntN(3) {
 			w.start()
@@ -186,7 +183,7 @@ func (w *world) disturb(crashes bool) {
 	case event == 12 && crashes:
 		w.terminate(w.pick(), 2*second)
 	case event == 13:
-		if r := w.pick(); r.leftAt == 0 && !w.isPaused(r) {
+		if r := w.pick(); !w.isPaused(r) {
 			w.pause(r, time.Duration(w.rng.IntN(80))*tick)
 		}
 	case event == 14: // a graceful restart on its disk
@@ -199,6 +196,8 @@ func (w *world) disturb(crashes bool) {
 			w.crash(r)
 			w.startOn(r)
 		}
+	case event == 16:
+		w.recoverAt(w.pick())
 	}
 }
 
@@ -277,12 +276,18 @@ func TestSimulation(t *testing.T) {
 //fault:moved-directory-unchecked
 //fault:copy-not-set-aside
 //fault:end-leaves-no-record
-//fault:brief-leader-discards-log
+//fault:stalled-successor-is-absent
+//fault:new-leader-knows-no-successor
+//fault:needed-voter-leaves-by-a-timer
+//fault:farewell-only-to-the-leader
+//fault:moved-voters-wait-for-the-dead
+//fault:loss-without-a-successor
+//fault:claim-outranks-a-quorum
 func TestSimulationNeedsEveryRule(t *testing.T) {
 	t.Parallel()
 	for _, seed := range []uint64{
-		1, 7, 13, 19, 21, 24, 31, 37, 39, 79, 85, 87, 91, 97, 109,
-		115, 133, 192, 225, 271, 296, 301, 307, 319, 380, 444, 533, 547, 2179,
+		1, 7, 13, 19, 31, 33, 37, 79, 85, 87, 91, 97, 109, 115, 133,
+		139, 151, 159, 181, 236, 295, 319, 416, 444, 496, 547, 757, 937, 4157, 10363, 16315,
 	} {
 		assert.Empty(t, simulate(seed, func(string, ...any) {}), "-seed=%d -histories=1", seed)
 	}

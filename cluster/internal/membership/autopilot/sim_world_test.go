@@ -23,8 +23,8 @@ const (
 	tick   = second / 4
 	// roundTripMax is the longest time from a call to its reply.
 	roundTripMax = 2 * tick
-	// leaveTimeout is how long a replica may take to leave, and leaseTTL is every client's TTL.
-	leaveTimeout = 20 * second
+	// leaveTimeout is how long a platform lets a replica leave, and leaseTTL is every client's TTL.
+	leaveTimeout = 30 * second
 	leaseTTL     = 5 * second
 )
 
@@ -40,6 +40,7 @@ type world struct {
 	replicas []*replica // those that run, or are paused
 	clusters []*simCluster
 	mail     []message
+	operator operator
 	anyLeft  bool     // a replica has got SIGTERM
 	started  int      // number of identities
 	freed    []string // addresses that can be reused
@@ -48,6 +49,7 @@ type world struct {
 	partitioned bool
 	errorsIn    int           // one of that many calls of a Node fails; 0 for none
 	faultAt     time.Duration // the last time at which the network or discovery was faulty
+	cutAt       time.Duration // and at which the network was partitioned
 	exposedAt   time.Duration // and at which a quorum depended on voters that had been leaving for a second
 	warnings    []string
 	alarms      []string
@@ -73,6 +75,7 @@ type replica struct {
 	leftAt   time.Duration // when it got SIGTERM, or 0
 	grace    time.Duration // the time from SIGTERM to SIGKILL
 	lookupAt time.Duration
+	heardAt  time.Duration            // when a leader last had a report from it
 	told     map[string]time.Duration // when its lookups last listed each address
 	members  []Replica                // its copy of the configuration
 	changes  uint64                   // that its copy includes
@@ -175,7 +178,7 @@ func (w *world) terminate(r *replica, grace time.Duration) {
 	if r.leftAt == 0 && !w.isPaused(r) {
 		w.trace("%s leaves within %v", r.disk.ID, grace)
 		r.leftAt, r.grace, w.anyLeft = w.now, grace, true
-		r.pilot.with(func(s *State) { s.Leave(leaveTimeout) })
+		r.pilot.with(func(s *State) { s.Leave(leaveFor) })
 	}
 }
 
@@ -210,6 +213,9 @@ func (w *world) run(d time.Duration) {
 		if w.partitioned || w.dns.failing || slices.ContainsFunc(w.replicas, w.isDeaf) {
 			w.faultAt = w.now
 		}
+		if w.partitioned {
+			w.cutAt = w.now
+		}
 		for _, c := range w.clusters {
 			w.replicate(c)
 		}
@@ -218,6 +224,7 @@ func (w *world) run(d time.Duration) {
 				w.act(r)
 			}
 		}
+		w.remind()
 		w.deliver()
 		w.check()
 	}
@@ -263,7 +270,7 @@ func (w *world) act(r *replica) {
 	switch {
 	case r.leaving != staying && err == nil && (stopped || d.released):
 		w.leave(r, nil)
-	case r.leaving != staying && err == nil && w.now-r.leftAt >= leaveTimeout:
+	case r.leaving != staying && err == nil && r.timeToLeave() <= 0:
 		w.leave(r, errTimeout)
 	case r.leftAt > 0 && (stopped || d.released || w.now-r.leftAt >= r.grace):
 		w.exit(r)
@@ -313,6 +320,9 @@ func (w *world) deliverCall(m *message) {
 	default:
 		if m.report.Roster != nil && !to.Cluster().Known() {
 			to.met = m.report.Cluster
+		}
+		if to.term != nil && m.report.Cluster == to.cluster {
+			m.from.heardAt = w.now
 		}
 		reply := to.pilot.incoming(m.report)
 		if to.Cluster().Known() && to.Cluster() != to.met {

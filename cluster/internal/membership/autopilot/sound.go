@@ -15,11 +15,6 @@ import (
 // of the first one's end (A4). One with another key or format version exchanges nothing, and F2
 // keeps it from forming a cluster.
 
-// A Build says which logs a replica can apply.
-type Build struct {
-	Level api.Level `json:"level"` // the highest feature level that it supports
-}
-
 // unsound says why a replica is not sound in a cluster of that level and those members, or returns
 // "". Whether the leader reaches a member is Replica.Alive, for which the planner has more
 // patience.
@@ -69,21 +64,3 @@ func (r *Roster) Tolerates() int {
 
 // isPresent reports whether a replica is running, and not about to exit.
 func (s *State) isPresent(c *contact) bool { return c.Leaving == staying && s.within(c.at, freshFor) }
-
-// outdatedSpare returns the first spare by ID that could no longer join if the cluster's feature
-// level were raised to this leader's, or zero.
-func (s *State) outdatedSpare() (first OutdatedSpare) {
-	for _, c := range s.contacts {
-		outdated := c.Level < s.Level && c.Level >= s.facts.Level
-		if outdated && s.isPresent(c) && !s.inConfiguration(c.Ref) && (first.ID == "" || c.ID < first.ID) {
-			first = OutdatedSpare{c.ID, c.Level}
-		}
-	}
-	return first
-}
-
-// An OutdatedSpare is a replica without a log whose build is older than the leader's.
-type OutdatedSpare struct {
-	ID    string    `json:"id"`
-	Level api.Level `json:"level"` // the highest that it supports
-}

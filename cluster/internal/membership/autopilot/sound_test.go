@@ -88,7 +88,7 @@ func TestLastVoterWaitsForUnreachedReplica(t *testing.T) {
 
 // A replica whose build could never apply the log is no reason to keep the cluster.
 func TestLastVoterEndsNextToAnOldBuild(t *testing.T) {
-	s := newLeader(Config{Build: Build{Level: 2}}, "a")
+	s := newLeader(Config{Level: 2}, "a")
 	s.facts.Level = 2
 	s.Receive(s.reportOf("b"))
 	s.Leave(0)

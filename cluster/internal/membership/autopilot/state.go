@@ -1,6 +1,7 @@
 package autopilot
 
 import (
+	"cmp"
 	"maps"
 	"time"
 
@@ -12,12 +13,14 @@ import (
 type Config struct {
 	Address string
 	Zone    string
-	Build
+	Level   api.Level // the highest feature level that the build supports
 	Goal
 	MinReplicas int // at least 1
 	// Interval is the time between two reports to the leader, and between two lookups. All other
 	// periods are multiples of it.
 	Interval time.Duration
+	// BootstrapWait is how long after its start a founder grants nothing: see form.go.
+	BootstrapWait time.Duration
 	// Alone means that there is no discovery, and so nothing to wait for.
 	Alone bool
 	// Unconfirmed means that the data directory might be a copy: see moved.go.
@@ -28,6 +31,8 @@ type Config struct {
 	Self member.Ref
 	// Seen is a cluster that this data directory has known before the process started.
 	Seen member.ClusterID
+	// Last is the latest cluster that it has known, even if that has ended or its replica has left.
+	Last member.ClusterID
 	// Retired is how the previous contents of the data directory were retired.
 	Retired member.Retirement
 	// Resumed means that the data directory already belonged to a cluster when the process started.
@@ -78,6 +83,7 @@ type Facts struct {
 	LastTerm  uint64 // of the entry at LastIndex
 	LastToken api.Token
 	Full      bool // the disk, so the node stores nothing
+	InGrace   bool // the cluster has been restored, and has granted nothing yet
 	// Predecessors are the clusters that this one has replaced, or is to replace, by its log.
 	Predecessors []string
 }
@@ -93,7 +99,11 @@ type State struct {
 	leaving      Leaving
 	leavingSince time.Duration
 	hurriesAt    time.Duration // when LeavingSoon becomes LeavingNow
-	endsAt       time.Duration // when the last replica stops waiting for the holders
+	leavesBy     time.Duration // its caller's deadline
+	aloneSince   time.Duration // since when it has been leaving without a successor
+	presentSince time.Duration // a replica that has been heard since then can be a successor
+	informant    *contact      // the last other leader, whose successors are this replica's too
+	published    []Successor   // see ReplicaReport.Successors
 	stopping     bool
 	stopped      bool // it no longer waits for a successor
 	reached      bool // see ReplicaReport.Reached
@@ -109,14 +119,15 @@ type State struct {
 	rosterCame time.Duration
 	attachedAt time.Duration // since when it has had a fresh roster
 	leaderAt   time.Duration // when this replica last had a leader
+	steadyAt   time.Duration // see ReplicaReport.Steady
 	unledAt    time.Duration // when it was last without one for longer than an election
-	earlier    []member.ClusterID
 
-	forming   forming
-	dismissal dismissal
-	term      *term // nil unless this replica leads
-	endings   []ending
-	twin      twin
+	forming forming
+	claim   Claim
+	term    *term // nil unless this replica leads
+	endings []ending
+	unknown ending // of any predecessor that no replica knows of
+	twin    twin
 }
 
 // A contact is the last report from an address.
@@ -156,9 +167,11 @@ func (s *State) Advance(now time.Duration) {
 	if paused {
 		s.Paused()
 	}
-	if s.leaving == LeavingSoon && now >= s.hurriesAt {
-		s.leaving = LeavingNow
+	//fault:returned-cluster-looks-steady false
+	if !s.within(s.leaderAt, steadyFor) {
+		s.steadyAt = now
 	}
+	s.advanceLeave()
 }
 
 // Paused records that the process has not run for a while. What it did not hear proves nothing.
@@ -175,10 +188,15 @@ func (s *State) Update(facts Facts) {
 		s.reached = true
 	}
 	s.updateTerm()
+	s.updateClaim()
 	s.updateProposal()
 	s.updateKept()
+	s.published = nil
+	if s.term != nil || s.leaving != staying {
+		s.published = s.successors()
+	}
 	maps.DeleteFunc(s.contacts, func(_ string, c *contact) bool {
-		return !s.within(c.at, listingLag) && !s.inConfiguration(c.Ref)
+		return !s.within(c.at, listingLag) && c.at < s.presentSince && !s.inConfiguration(c.Ref)
 	})
 	maps.DeleteFunc(s.called, func(_ string, at time.Duration) bool { return !s.within(at, 1) })
 }
@@ -186,10 +204,10 @@ func (s *State) Update(facts Facts) {
 // Report returns this replica's report.
 func (s *State) Report() ReplicaReport {
 	r := ReplicaReport{
-		Ref: s.Self, Address: s.Address, Zone: s.Zone, Build: s.Build, Uptime: s.now, Leaving: s.leaving,
+		Ref: s.Self, Address: s.Address, Zone: s.Zone, Level: s.Level, Uptime: s.now, Leaving: s.leaving,
 		Cluster: s.cluster, Proposing: s.forming.proposing, Promised: s.promised(), Kept: s.kept(),
 		Endings: s.knownEndings(), Reached: s.reached, Full: s.facts.Full, Stopping: s.stopping,
-		Unconfirmed: s.Unconfirmed,
+		Successors: s.published, Unconfirmed: s.Unconfirmed, Last: s.Last, Steady: s.now - s.steadyAt,
 	}
 	if s.leaving != staying {
 		r.LeavingFor = s.now - s.leavingSince
@@ -222,15 +240,12 @@ func (s *State) observe(address string, r ReplicaReport) *contact {
 	if l := s.discovery.listings[address]; l != nil {
 		l.failure = nil
 	}
-	//fault:dismissal-outlasts-a-response skip
-	delete(s.dismissal.addresses, address)
-	s.learnEndings(r.Endings)
-	if s.hasEnded(r.Cluster) {
-		r.Cluster = member.ClusterID{}
-		r.Roster = nil
-		r.Leader = ""
-		r.Member = true // so it does not count as a newcomer until it has heard of the ending too
+	for _, e := range r.Endings {
+		if s.believes(&r, e) {
+			s.End(e)
+		}
 	}
+	s.discount(&r)
 	s.learnCluster(&r)
 	s.considerPromise(&r)
 	c := s.contacts[address]
@@ -245,6 +260,9 @@ func (s *State) observe(address string, r ReplicaReport) *contact {
 		r.Leaving = max(r.Leaving, c.Leaving)
 	}
 	c.ReplicaReport, c.at = r, s.now
+	if r.Roster != nil && r.Cluster == s.cluster {
+		s.informant = c
+	}
 	return c
 }
 
@@ -263,8 +281,12 @@ func (s *State) learnCluster(r *ReplicaReport) {
 	case !s.cluster.Known() && (leads || vouches):
 		s.adopt(r.Cluster)
 		s.leader = r.Leader
-	case leads && s.defectsTo(r):
+	case leads && s.isLeaderless():
 		s.adopt(r.Cluster)
+	}
+	//fault:restart-interrupts-the-cluster false
+	if r.Cluster == s.cluster {
+		s.steadyAt = min(s.steadyAt, s.now-r.Steady)
 	}
 	if leads && r.Cluster == s.cluster {
 		if s.Attached() == nil {
@@ -272,6 +294,10 @@ func (s *State) learnCluster(r *ReplicaReport) {
 		}
 		s.leader, s.roster = r.Address, r.Roster
 		s.rosterAt, s.rosterCame, s.leaderAt = s.now, s.now, s.now
+		//fault:next-leader-skips-the-wait skip
+		s.unknown.quietUntil = s.now + r.Roster.Quiet
+		//fault:leader-does-not-refute-the-claim skip
+		s.refuteLoss()
 	} else if r.Address == s.leader {
 		s.rosterAt = never
 	}
@@ -285,9 +311,6 @@ func (s *State) CallFailed(address string, err error) {
 	if l := s.discovery.listings[address]; l != nil {
 		l.failure = err
 	}
-	if isRejection(err) {
-		delete(s.dismissal.addresses, address)
-	}
 }
 
 // adopt makes a cluster this replica's. The zero ID means none.
@@ -295,14 +318,11 @@ func (s *State) adopt(cluster member.ClusterID) {
 	if s.cluster == cluster {
 		return
 	}
-	s.supersede(s.cluster)
-	s.cluster = cluster
+	s.cluster, s.Last = cluster, cmp.Or(cluster, s.Last)
 	s.leader = ""
 	s.roster = nil
-	s.rosterAt, s.leaderAt = never, s.now
+	s.rosterAt, s.leaderAt, s.steadyAt = never, s.now, s.now
 	s.forming = forming{}
-	//fault:dismissal-outlasts-its-cluster skip
-	s.dismissal = dismissal{}
 	clear(s.called)
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // An Ending says that a cluster will never grant a lock again, and what a cluster that takes over
-// its clients must respect.
+// its clients must respect. A Lost one is only an operator's word, which that cluster can refute.
 type Ending struct {
 	Cluster ClusterID `json:"cluster_id"`
 	// Token is at least the last token that the cluster is known to have issued. A successor raises
@@ -19,14 +19,14 @@ type Ending struct {
 	Quiet time.Duration `json:"quiet_ns,omitempty"`
 	// Lost means that it ended by quorum loss, and that its successor inherits its stored values.
 	Lost bool `json:"lost,omitempty"`
-	// Level is the highest feature level that it is known to have reached, or 0 if none is known.
-	Level api.Level `json:"level,omitempty"`
+	// Clean means that Quiet covers every lease in the fleet: none is left, or an operator says so.
+	Clean bool `json:"clean,omitempty"`
 }
 
 // A Retirement says why a node has given up its data directory's contents.
 type Retirement struct {
 	// Ending names the cluster that the node has left. Unless Ended is set, that cluster might
-	// still exist, and the rest of the Ending is zero.
+	// still exist.
 	Ending
 	Ended bool `json:"ended,omitempty"`
 	// Orphaned means that the node might have the only copy of the cluster's stored values and
@@ -35,6 +35,7 @@ type Retirement struct {
 	// LastTerm and LastIndex identify the last entry of the node's log, until it gives that up.
 	LastTerm  uint64    `json:"last_term,omitempty"`
 	LastIndex api.Index `json:"last_index,omitempty"`
+	Level     api.Level `json:"level,omitempty"` // of that log
 }
 
 // Kept returns the log that the node keeps for a lost cluster's successor, or zero.
@@ -42,16 +43,19 @@ func (r Retirement) Kept() Log {
 	if !r.Lost || r.LastIndex == 0 {
 		return Log{}
 	}
-	return Log{Cluster: r.Cluster, LastTerm: r.LastTerm, LastIndex: r.LastIndex}
+	return Log{Cluster: r.Cluster, LastTerm: r.LastTerm, LastIndex: r.LastIndex, Level: r.Level}
 }
 
 // After returns what a node remembers when it retires with r, having retired before. If it still
 // keeps the earlier log, it has never caught up with the successor, so that log is the better one.
 func (r Retirement) After(before Retirement) Retirement {
-	if before.Kept().Exists() && (r.Lost || !r.Ended) {
-		return before
+	if !before.Kept().Exists() || r.Ended && !r.Lost {
+		return r
 	}
-	return r
+	if r.Lost && r.Cluster == before.Cluster { // it has had a leader in between
+		before.Ending, before.Ended = r.Ending, true
+	}
+	return before
 }
 
 // A Log describes what a node has of a cluster's log. The zero value is no log.
@@ -59,6 +63,7 @@ type Log struct {
 	Cluster   ClusterID `json:"cluster_id"`
 	LastTerm  uint64    `json:"last_term"`
 	LastIndex api.Index `json:"last_index"`
+	Level     api.Level `json:"level"`
 }
 
 // Exists reports whether the log has an entry.

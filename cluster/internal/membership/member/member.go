@@ -120,6 +120,9 @@ func NewClusterID(now time.Time) (id ClusterID) {
 	return id
 }
 
+// Created returns the time in the ID, in whole seconds.
+func (c ClusterID) Created() time.Time { return time.Unix(int64(binary.BigEndian.Uint32(c[:])), 0) }
+
 // After returns c, with its time raised if necessary so that it sorts after a predecessor. The
 // predecessor's time is from another host's clock.
 func (c ClusterID) After(predecessor ClusterID) ClusterID {
@@ -127,19 +130,6 @@ func (c ClusterID) After(predecessor ClusterID) ClusterID {
 	binary.BigEndian.PutUint32(c[:], max(binary.BigEndian.Uint32(c[:]), binary.BigEndian.Uint32(predecessor[:])+1))
 	return c
 }
-
-// overrulingMark ends the ID of a cluster that overrules older ones. In the ID, it is durable and
-// known to every replica from the cluster's first moment. Eight random bytes remain.
-const overrulingMark = "\xff\xff\xff\xff"
-
-// Overruling returns c for a cluster that forms on an operator's word that no older one is alive.
-func (c ClusterID) Overruling() ClusterID {
-	copy(c[len(c)-len(overrulingMark):], overrulingMark)
-	return c
-}
-
-// Overrules reports whether c is a result of Overruling.
-func (c ClusterID) Overrules() bool { return c == c.Overruling() }
 
 func (c ClusterID) Known() bool { return c != ClusterID{} }
 

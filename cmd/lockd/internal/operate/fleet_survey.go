@@ -5,10 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"maps"
 	"slices"
 
-	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -16,40 +15,49 @@ import (
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
-// A survey is what all reachable replicas say. A node checks only that it has no leader itself,
+// A survey is what all reachable replicas say. A node knows only that it has no leader itself,
 // which is also true on the small side of a partition.
 type survey struct {
-	replies []operator.Reply // without errors; a replica can appear under several addresses
+	replies []operator.Reply // without errors, best first; a replica can have several addresses
 	failed  []remote.EndpointError
-	used    map[string]bool // the addresses that replicas know each other by
-	listed  map[string]bool // those of them that discovery lists
+	asked   map[string]bool
+	listed  map[string]bool   // by discovery
+	members map[string]string // their IDs, by address
 }
 
-// surveyFleet asks the endpoints, and then every address that a reply names. It fails if no
-// endpoint responds, or if a node withholds its status: that one might be the leader.
-func surveyFleet(ctx context.Context, nodes *operator.Client) (*survey, error) {
-	s := &survey{used: make(map[string]bool), listed: make(map[string]bool)}
-	asked := make(map[string]bool)
-	for next := nodes.Endpoints(); len(next) > 0; {
+// surveyFleet asks some addresses, and then every one that a reply names, except the dead. It fails
+// if none responds, or if a node withholds its status: that one might be the leader.
+func surveyFleet(ctx context.Context, nodes *operator.Client, given, dead []string) (*survey, error) {
+	s := &survey{asked: make(map[string]bool), listed: make(map[string]bool), members: make(map[string]string)}
+	skips := func(address string) bool { return s.asked[address] || slices.Contains(dead, address) }
+	for next := slices.DeleteFunc(slices.Clone(given), skips); len(next) > 0; {
 		for _, r := range nodes.StatusOfAll(ctx, next) {
-			if isWithheld(r.Err) {
-				return nil, fmt.Errorf("cannot check %s: %w", r.Address, r.Err)
+			//fault:stranger-speaks-for-a-voter false
+			if !s.listed[r.Endpoint] && !slices.Contains(given, r.Endpoint) && s.isStranger(r) {
+				r.Err = errors.New("another node has this address now")
 			}
-			asked[r.Endpoint] = true
-			s.add(r)
-		}
-		next = nil
-		for address := range s.used {
-			if !asked[address] {
-				next = append(next, address)
+			if err := s.add(r); err != nil {
+				return nil, err
 			}
 		}
-		slices.Sort(next)
+		next = slices.AppendSeq(slices.Collect(maps.Keys(s.listed)), maps.Keys(s.members))
+		next = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(next))), skips)
 	}
 	if len(s.replies) == 0 {
 		return nil, operator.AllFailed(s.failed)
 	}
+	slices.SortFunc(s.replies, s.compare)
 	return s, context.Cause(ctx) // after an interrupt, every address looks dead
+}
+
+// isStranger reports whether a member's address leads to another node, such as another fleet's.
+func (s *survey) isStranger(r operator.Reply) bool {
+	return errors.Is(r.Err, certs.ErrFleetKey) || r.Err == nil && r.Node != s.members[r.Endpoint]
+}
+
+// isUsed reports whether a reply is from an address that the replicas know each other by.
+func (s *survey) isUsed(r operator.Reply) bool {
+	return s.listed[r.Endpoint] || s.members[r.Endpoint] != ""
 }
 
 // isWithheld reports whether a request for a status has failed although its node might be running.
@@ -59,91 +67,58 @@ func isWithheld(err error) bool {
 		errors.Is(err, lockapi.ErrOverloaded) || errors.Is(err, certs.ErrFleetKey)
 }
 
-func (s *survey) add(r operator.Reply) {
-	if r.Err != nil {
+func (s *survey) add(r operator.Reply) error {
+	s.asked[r.Endpoint] = true
+	switch {
+	case isWithheld(r.Err):
+		return fmt.Errorf("cannot check %s: %w", r.Address, r.Err)
+	case r.Err != nil:
 		s.failed = append(s.failed, remote.EndpointError{Endpoint: r.Endpoint, Err: r.Err})
-		return
+		return nil
+	case r.Fleet == nil:
+		return refusal("the membership of the cluster at %s is manual: see lockd snapshot restore --help", r.Address)
 	}
 	s.replies = append(s.replies, r)
-	if r.Fleet == nil {
-		return
-	}
 	for _, n := range r.Nodes {
-		s.used[n.Address] = true
+		s.members[n.Address] = n.ID
 	}
 	for _, address := range r.Fleet.Listed {
-		s.used[address], s.listed[address] = true, true
+		s.listed[address] = true
 	}
-}
-
-// judge prints what is missing, and returns the replica at which to declare the loss, or the reason
-// not to recover.
-func (s *survey) judge(out io.Writer) (best operator.Reply, err error) {
-	for _, r := range s.replies {
-		switch {
-		case r.Fleet == nil:
-			return best, fmt.Errorf("the membership of the cluster at %s is manual: see lockd snapshot restore --help",
-				r.Address)
-		case r.Leader != "":
-			return best, fmt.Errorf("the fleet has a quorum: %s at %s names %s as the leader", r.Node, r.Address, r.Leader)
-		}
-	}
-	if err := s.checkReach(); err != nil {
-		return best, err
-	}
-	silent := s.silent()
-	for _, f := range silent { // before any refusal, because voters that have moved wait for these too
-		fmt.Fprintf(out, "discovery lists %s, which does not respond (%s)\n",
-			cli.Printable(f.Endpoint), cli.PrintableLines(f.Err.Error()))
-	}
-	for _, r := range s.replies {
-		if votes, voters := s.votesFor(r); 2*votes > voters {
-			return best, fmt.Errorf("%d of %d voters are running, which is a quorum: "+
-				"check the network between them, and lockd status at %s", votes, voters, r.Address)
-		}
-	}
-	best = slices.MaxFunc(s.replies, func(a, b operator.Reply) int {
-		return cmp.Or(cmp.Compare(s.rank(a), s.rank(b)), compareLogs(a, b))
-	})
-	if best.ClusterID == "" && len(silent) == 0 {
-		return best, fmt.Errorf("no replica that responds knows of a cluster to recover; %s says: %s",
-			best.Node, best.Waiting)
-	}
-	s.printLoss(out, best)
-	if best.ClusterID != "" && len(silent) > 0 {
-		fmt.Fprintln(out, "the new cluster will wait for the silent addresses, which might have a better log: "+
-			"start them, unlist them, or run this command again 10 s later. "+
-			"Before you start a host that an earlier recovery has declared dead, delete its data directory")
-	}
-	return best, nil
+	return nil
 }
 
 // checkReach fails if a voter's silence proves nothing, because a live one would be silent too.
 func (s *survey) checkReach() error {
-	if slices.ContainsFunc(s.replies, func(r operator.Reply) bool { return s.used[r.Endpoint] }) {
+	if slices.ContainsFunc(s.replies, s.isUsed) {
 		return nil
 	}
-	for _, f := range s.failed {
-		if s.used[f.Endpoint] {
-			return fmt.Errorf("could check nothing, because none of the fleet's own addresses responds from here "+
-				"(%s: %s): run this command inside the fleet's network, not through a port-forward or a proxy",
-				f.Endpoint, f.Err.Error())
-		}
-	}
-	return errors.New("could check nothing, because the replicas know no member, and their discovery lists no " +
-		"address: repair discovery (--join, or Join) first")
+	return refusal("none of the addresses that discovery (--join, or Join) lists responds from here: " +
+		"run this command inside the fleet's network, not through a port-forward, or repair discovery")
 }
 
-// rank orders replicas by what they know. One that knows the members also knows the longest lease,
-// and an address that the fleet does not use might be a load balancer's.
-func (s *survey) rank(r operator.Reply) (rank int) {
-	for _, good := range []bool{r.ClusterID != "", !r.Fleet.Spare, len(r.Nodes) > 0, s.used[r.Endpoint]} {
-		rank *= 2
-		if good {
-			rank++
-		}
+// running returns how many replicas have responded.
+func (s *survey) running() int {
+	ids := make(map[string]bool)
+	for _, r := range s.replies {
+		ids[r.Node] = true
 	}
-	return rank
+	return len(ids)
+}
+
+// compare orders replicas by their logs, and then by whether they know the members, and so their
+// longest lease. An address that the fleet does not use might be a load balancer's.
+func (s *survey) compare(a, b operator.Reply) int {
+	rank := func(r operator.Reply) (rank int) {
+		for _, good := range []bool{r.Fleet.LastIndex > 0, !r.Fleet.Spare, len(r.Nodes) > 0, s.isUsed(r)} {
+			rank *= 2
+			if good {
+				rank++
+			}
+		}
+		return rank
+	}
+	return cmp.Or(cmp.Compare(rank(b), rank(a)), compareLogs(b, a), cmp.Compare(a.Endpoint, b.Endpoint))
 }
 
 func compareLogs(a, b operator.Reply) int {
@@ -161,68 +136,38 @@ func (s *survey) member(cluster, id string) (_ operator.Reply, running bool) {
 	return operator.Reply{}, false
 }
 
-// votesFor counts the voters in a candidate's configuration, and those that run and would elect it.
-// Raft refuses a candidate whose log is behind the voter's (section 5.4.1 of the paper), so a stale
-// configuration in which the survivors are a quorum does not prevent a recovery.
-func (s *survey) votesFor(candidate operator.Reply) (votes, voters int) {
-	if candidate.Fleet.Spare || !hasVoter(candidate.Nodes, candidate.Node) {
-		return 0, 0
-	}
+// couldLead reports whether a quorum of the voters in a candidate's configuration runs, and would
+// elect it. Raft refuses a candidate whose log is behind the voter's (section 5.4.1 of the paper),
+// so a stale configuration in which the survivors are a quorum does not prevent a recovery.
+func (s *survey) couldLead(candidate operator.Reply) bool {
+	votes, voters, isVoter := 0, 0, false
 	for _, n := range candidate.Nodes {
 		if !n.Voter {
 			continue
 		}
 		voters++
+		isVoter = isVoter || n.ID == candidate.Node
 		if r, running := s.member(candidate.ClusterID, n.ID); running && compareLogs(r, candidate) <= 0 {
 			votes++
 		}
 	}
-	return votes, voters
+	return isVoter && !candidate.Fleet.Spare && 2*votes > voters
 }
 
-func hasVoter(members []admin.NodeStatus, id string) bool {
-	return slices.ContainsFunc(members, func(n admin.NodeStatus) bool { return n.ID == id && n.Voter })
-}
-
-// silent returns the addresses that discovery lists, and that do not respond.
-func (s *survey) silent() (all []remote.EndpointError) {
+// silent returns the addresses without a response that discovery lists, or at which a replica knows
+// of a voter that runs nowhere else.
+func (s *survey) silent(by operator.Reply) (all []remote.EndpointError) {
 	for _, f := range s.failed {
 		responded := func(r operator.Reply) bool { return r.Endpoint == f.Endpoint || r.Address == f.Endpoint }
-		if s.listed[f.Endpoint] && !slices.ContainsFunc(s.replies, responded) {
+		isMissing := func(n admin.NodeStatus) bool {
+			_, running := s.member(by.ClusterID, n.ID)
+			return n.Voter && n.Address == f.Endpoint && !running
+		}
+		matters := s.listed[f.Endpoint] || slices.ContainsFunc(by.Nodes, isMissing)
+		if matters && !slices.ContainsFunc(s.replies, responded) {
 			all = append(all, f)
 		}
 	}
-	return all
-}
-
-// printLoss says what a recovery of the best replica's cluster gives up.
-func (s *survey) printLoss(out io.Writer, best operator.Reply) {
-	for _, n := range best.Nodes {
-		if _, running := s.member(best.ClusterID, n.ID); n.Voter && !running {
-			fmt.Fprintf(out, "voter %s at %s does not respond\n", cli.Printable(n.ID), cli.Printable(n.Address))
-		}
-	}
-	if len(best.Nodes) == 0 {
-		fmt.Fprintln(out, "no replica that responds knows the voters or the leases: a voter that discovery does not "+
-			"list was not checked")
-	}
-	keeps := slices.IndexFunc(s.replies, func(r operator.Reply) bool { return r.Fleet.LastIndex > 0 })
-	switch {
-	case keeps < 0:
-		fmt.Fprintln(out, "no replica that responds has a log: stored values and manual holds vanish, and a job's "+
-			"slot can run again")
-	case best.Fleet.Spare && best.ClusterID != "":
-		fmt.Fprintf(out, "no replica that responds has this cluster's log, but %s has an earlier one's\n",
-			cli.Printable(s.replies[keeps].Node))
-	default:
-		fmt.Fprintf(out, "replica %s at %s has the best log: term %d, index %d\n",
-			cli.Printable(best.Node), cli.Printable(best.Address), best.Fleet.LastTerm, best.Fleet.LastIndex)
-	}
-	for _, r := range s.replies {
-		if r.ClusterID != "" && r.ClusterID != best.ClusterID {
-			fmt.Fprintf(out, "replica %s waits for another cluster, %s: run this command once for each\n",
-				cli.Printable(r.Node), cli.Printable(r.ClusterID))
-			return
-		}
-	}
+	slices.SortFunc(all, func(a, b remote.EndpointError) int { return cmp.Compare(a.Endpoint, b.Endpoint) })
+	return slices.CompactFunc(all, func(a, b remote.EndpointError) bool { return a.Endpoint == b.Endpoint })
 }

@@ -1,14 +1,18 @@
 package operate
 
 import (
-	"fmt"
+	"encoding/json"
+	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"regexp"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
@@ -17,7 +21,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
-	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -28,16 +31,22 @@ type fakeReplica struct {
 	voters, listed  string
 	term, index     int  // 0 without a log
 	kept            bool // the log is an earlier cluster's
+	minReplicas     int
 	manual, denies  bool
 }
 
 type fakeFleet map[rune]fakeReplica
 
-// serve returns the real addresses, and a channel of the addresses at which a loss is declared.
-func (f fakeFleet) serve(t *testing.T) (map[rune]string, chan rune) {
-	addresses, declared := make(map[rune]string), make(chan rune, len(f))
+// serve returns the real addresses, and a function that returns what the replicas have been told.
+// They have a leader from then on.
+func (f fakeFleet) serve(t *testing.T) (addresses map[rune]string, told func() map[rune]admin.Recovery) {
+	addresses = make(map[rune]string)
+	var mu sync.Mutex
+	claims := make(map[rune]admin.Recovery)
 	for _, at := range "abcdep" {
 		server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+			mu.Lock()
+			defer mu.Unlock()
 			w.Header().Set("Content-Type", "application/json")
 			switch r, running := f[at]; {
 			case !running:
@@ -45,8 +54,14 @@ func (f fakeFleet) serve(t *testing.T) (map[rune]string, chan rune) {
 			case r.denies:
 				http.Error(w, `{"code":"forbidden"}`, http.StatusForbidden)
 			case q.Method == http.MethodPost:
-				declared <- at
-				_ = cli.PrintJSON(w, jsondoc.Lost{Cluster: q.Header.Get("Lockd-Cluster")})
+				var claim admin.Recovery
+				assert.NoError(t, json.NewDecoder(q.Body).Decode(&claim))
+				if !claim.DryRun {
+					claims[at] = claim
+				}
+				_ = cli.PrintJSON(w, admin.RecoveryPlan{GraceMS: time.Hour.Milliseconds(), MinReplicas: r.minReplicas})
+			case len(claims) > 0:
+				_ = cli.PrintJSON(w, fakeReplica{cluster: "next", leader: string(at)}.status(at, addresses))
 			default:
 				_ = cli.PrintJSON(w, r.status(at, addresses))
 			}
@@ -55,7 +70,35 @@ func (f fakeFleet) serve(t *testing.T) (map[rune]string, chan rune) {
 		defer server.Start() // once all addresses are known
 		t.Cleanup(server.Close)
 	}
-	return addresses, declared
+	return addresses, func() map[rune]admin.Recovery {
+		mu.Lock()
+		defer mu.Unlock()
+		return maps.Clone(claims)
+	}
+}
+
+// runRecover runs the command at endpoints, and returns its output with each address as @LETTER.
+func runRecover(addresses map[rune]string, endpoints, dead string, args ...string) (string, error) {
+	for _, at := range endpoints {
+		args = append(args, "--endpoints", addresses[at])
+	}
+	for _, at := range dead {
+		args = append(args, "--dead", addresses[at])
+	}
+	command, out := newFleetRecover(), new(strings.Builder)
+	command.SilenceUsage, command.SilenceErrors = true, true
+	command.SetArgs(args)
+	command.SetOut(out)
+	command.SetErr(io.Discard)
+	err := command.Execute()
+	text := out.String()
+	if err != nil {
+		text += err.Error()
+	}
+	for at, address := range addresses {
+		text = strings.ReplaceAll(text, address, "@"+string(at))
+	}
+	return text, err
 }
 
 func (r fakeReplica) status(at rune, addresses map[rune]string) admin.Status {
@@ -77,95 +120,129 @@ func (r fakeReplica) status(at rune, addresses map[rune]string) admin.Status {
 	return s
 }
 
-// The command recovers only if it has reached the fleet, and no replica contradicts the loss.
-func TestFleetRecover(t *testing.T) {
-	logged := func(voters string, term, index int) fakeReplica {
-		return fakeReplica{cluster: "x", voters: voters, listed: "abd", term: term, index: index}
-	}
-	voter, led := logged("abc", 1, 5), fakeReplica{cluster: "x", leader: "c"}
-	as := func(id string) fakeReplica {
-		r := voter
-		r.id = id
-		return r
-	}
-	for _, c := range []struct {
-		what, endpoints string
-		fleet           fakeFleet
-		declared, want  string
-	}{
-		{"two voters are dead", "a", fakeFleet{'a': voter}, "a", "voter b .*voter c .*replica a .*term 1, index 5"},
-		{"a listed address is silent", "a", fakeFleet{'a': voter, 'b': {}}, "a", "^discovery lists @d,[^@]*voter b"},
-		{"a voter has lost its disk", "a", fakeFleet{'a': voter, 'b': {cluster: "x", voters: "abc"}}, "a", "voter b"},
-		{"a standby has a voter's address", "a", fakeFleet{'a': voter, 'b': as("e")}, "a", "voter b"},
-		{"a stale configuration", "a", fakeFleet{'a': voter, 'b': logged("bde", 1, 9)}, "b", "voter d .*voter e"},
-		{"the term counts first", "a", fakeFleet{'a': voter, 'd': logged("abc", 2, 4)}, "d", "term 2, index 4"},
-		{"a proxy next to the fleet", "p", fakeFleet{'p': as("a"), 'a': voter}, "a", "voter b"},
-		{"only a memory survives", "d", fakeFleet{'d': {listed: "de"}, 'e': {cluster: "x"}}, "e",
-			"knows the voters.*has a log: stored values and manual holds vanish"},
-		{"a roster survives", "d", fakeFleet{'d': {cluster: "x", listed: "de"}, 'e': {cluster: "x", voters: "a"}}, "e",
-			"voter a .*vanish"},
-		{"an earlier log survives", "d", fakeFleet{'d': {cluster: "x", listed: "de"}, 'e': {term: 9, index: 9, kept: true}},
-			"d", "e has an earlier one's"},
-		{"two lost clusters", "a", fakeFleet{'a': voter, 'b': {cluster: "y", term: 1, index: 1}}, "a", "cluster, y"},
-		{"a dead host stays listed", "a", fakeFleet{'a': voter}, "a", "run this command again"},
-		{"a new fleet waits", "a", fakeFleet{'a': {listed: "ab"}}, "a", "lists @b.*vanish"},
-		{"the survivors wait", "a", fakeFleet{'a': {listed: "abc"}, 'c': {term: 1, index: 5, kept: true}}, "c",
-			"lists @b.*replica c .*best log"},
+func logged(voters string, term, index int) fakeReplica {
+	return fakeReplica{cluster: "x", voters: voters, listed: "abd", term: term, index: index}
+}
 
-		{"an election is due", "a", fakeFleet{'a': voter, 'b': logged("abc", 1, 9)}, "", "2 of 3 voters are running"},
-		{"a voter has moved", "a", fakeFleet{'a': voter, 'd': as("b")}, "", "lists @b.*2 of 3 voters are running"},
-		{"another endpoint has a leader", "ae", fakeFleet{'a': voter, 'e': led}, "", "has a quorum"},
-		{"a leader two steps away", "e", fakeFleet{'e': {cluster: "x", listed: "a"}, 'a': voter, 'c': led}, "",
-			"has a quorum"},
-		{"a port-forward", "p", fakeFleet{'p': as("a")}, "", "^refused: could check nothing.*port-forward"},
-		{"no roster and no discovery", "a", fakeFleet{'a': {cluster: "x"}}, "", "could check nothing.*repair discovery"},
-		{"no cluster, and no silence", "a", fakeFleet{'a': {listed: "ab"}, 'b': {}}, "", "knows of a cluster"},
-		{"no cluster, through a port-forward", "p", fakeFleet{'p': {listed: "ab"}}, "", "could check nothing"},
-		{"no cluster, next to a leader", "a", fakeFleet{'a': {listed: "abc"}, 'c': led}, "", "has a quorum"},
-		{"a voter denies its status", "a", fakeFleet{'a': voter, 'b': {denies: true}}, "", "cannot check @b"},
-		{"manual membership", "a", fakeFleet{'a': {manual: true}}, "", "manual"},
-		{"nothing runs", "a", fakeFleet{}, "", "@a"},
+var (
+	voter = logged("abc", 1, 5)
+	led   = fakeReplica{cluster: "x", leader: "c"}
+)
+
+func voterAs(id string) fakeReplica {
+	r := voter
+	r.id = id
+	return r
+}
+
+// The command shows its plan, refuses until every silent address is named, and then tells every
+// replica. A repetition changes nothing.
+//
+//fault:silence-counts-as-death
+//fault:stranger-speaks-for-a-voter
+//fault:running-quorum-is-replaced
+func TestFleetRecover(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		what, endpoint string
+		fleet          fakeFleet
+		silent, lost   string // the lost clusters that replicas are told of
+		plan           string
+	}{
+		{"two voters are dead", "a", fakeFleet{'a': voter}, "bcd", "x", "replica a has the best log.*for 1h0m0s"},
+		{"the leader has just died", "a", fakeFleet{'a': {cluster: "x", leader: "b", listed: "ab"}}, "b", "x", "x has lost"},
+		{"another fleet has a voter's address", "a", fakeFleet{'a': voter, 'c': {id: "z", cluster: "y", leader: "z"}},
+			"bcd", "x", "another node has this address"},
+		{"a voter has lost its disk", "a", fakeFleet{'a': voter, 'b': {cluster: "x", voters: "abc"}}, "cd", "x", "replica a"},
+		{"a standby has a voter's address", "a", fakeFleet{'a': voter, 'b': voterAs("e")}, "cd", "x", "cluster x has lost"},
+		{"a stale configuration", "a", fakeFleet{'a': voter, 'b': logged("bde", 1, 9)}, "de", "x", "replica b"},
+		{"the term counts first", "a", fakeFleet{'a': voter, 'd': logged("abc", 2, 4)}, "bc", "x", "replica d"},
+		{"a proxy next to the fleet", "p", fakeFleet{'p': voterAs("a"), 'a': voter}, "bcd", "x", "replica a"},
+		{"only a memory survives", "e", fakeFleet{'d': {}, 'e': {cluster: "x", listed: "de"}}, "", "x", "values.*vanish"},
+		{"a roster survives", "d", fakeFleet{'d': {listed: "de"}, 'e': {cluster: "x", voters: "a"}}, "a", "x", "vanish"},
+		{"two lost clusters", "b", fakeFleet{'a': voter, 'b': {cluster: "y", listed: "ab"}}, "cd", "xy", "x has.*y has"},
+		{"a new fleet waits", "a", fakeFleet{'a': {listed: "ab"}}, "b", "", "vanish"},
+		{"the survivors wait", "a", fakeFleet{'a': {listed: "abc"}, 'c': {term: 1, index: 5, kept: true}}, "b", "",
+			"replica c has the best log"},
+		{"a voter has moved", "a", fakeFleet{'a': voter, 'd': voterAs("b")}, "bc", "", "nothing is lost"},
 	} {
 		t.Run(c.what, func(t *testing.T) {
-			addresses, declared := c.fleet.serve(t)
-			for _, dryRun := range []bool{true, false} {
-				args := []string{fmt.Sprint("--dry-run=", dryRun)}
-				for _, at := range c.endpoints {
-					args = append(args, "--endpoints", addresses[at])
-				}
-				command, out := newFleetRecover(), new(strings.Builder)
-				command.SilenceUsage, command.SilenceErrors = true, true
-				command.SetArgs(args)
-				command.SetOut(out)
-				err := command.Execute()
-				text := fmt.Sprint(out.String(), err)
-				for at, address := range addresses {
-					text = strings.ReplaceAll(text, address, "@"+string(at))
-				}
-				got, want, pattern := "", "", "(?s)"+c.want
-				for len(declared) > 0 {
-					got += string(<-declared)
-				}
-				if !dryRun && c.declared != "" {
-					outcome := map[string]string{"x": "cluster x lost", "": "the silent addresses dead"}
-					want, pattern = c.declared, pattern+".*declared "+outcome[c.fleet[rune(c.declared[0])].cluster]
-				}
-				if got != want || (err != nil) != (c.declared == "") || !regexp.MustCompile(pattern).MatchString(text) {
-					t.Errorf("%s: declared at %q, want at %q and %s:\n%s", args[0], got, want, pattern, text)
-				}
+			t.Parallel()
+			addresses, told := c.fleet.serve(t)
+			text, err := runRecover(addresses, c.endpoint, c.silent, "--dry-run")
+			require.NoError(t, err)
+			require.Regexp(t, "(?s)"+c.plan, text)
+			require.Equal(t, len(c.silent), strings.Count(text, "does not respond"), text)
+			if c.silent != "" {
+				text, _ = runRecover(addresses, c.endpoint, c.silent[1:])
+				require.Regexp(t, "refused.*--dead .*@"+c.silent[:1], text)
 			}
+			require.Empty(t, told())
+
+			text, err = runRecover(addresses, c.endpoint, c.silent)
+			require.NoError(t, err, text)
+			claims := told()
+			for at := range c.fleet {
+				_, isTold := claims[at]
+				require.Equal(t, !strings.ContainsRune(c.silent, at), isTold)
+			}
+			lost := ""
+			for _, at := range "abcdep" {
+				lost += claims[at].Lost
+			}
+			require.Equal(t, c.lost, lost)
+
+			text, err = runRecover(addresses, c.endpoint, c.silent)
+			require.NoError(t, err)
+			require.Contains(t, text, "nothing was changed")
 		})
 	}
 }
 
+func TestFleetRecoverChangesNothing(t *testing.T) {
+	lonely := voter
+	lonely.minReplicas = 2
+	for _, c := range []struct {
+		what, endpoints string
+		fleet           fakeFleet
+		want            string
+	}{
+		{"another endpoint has a leader", "ae", fakeFleet{'a': voter, 'e': {cluster: "x", leader: "e"}}, "has a leader"},
+		{"a leader two steps away", "e", fakeFleet{'e': {cluster: "x", listed: "a"}, 'a': voter, 'c': led}, "has a leader"},
+		{"too few replicas", "a", fakeFleet{'a': lonely}, "refused: .*needs 2 replicas"},
+		{"a port-forward", "p", fakeFleet{'p': voterAs("a")}, "^refused: .*port-forward"},
+		{"no roster and no discovery", "a", fakeFleet{'a': {cluster: "x"}}, "^refused: .*repair discovery"},
+		{"a voter denies its status", "a", fakeFleet{'a': voter, 'b': {denies: true}}, "cannot check @b"},
+		{"manual membership", "a", fakeFleet{'a': {manual: true}}, "manual"},
+		{"nothing runs", "a", fakeFleet{}, "@a"},
+	} {
+		addresses, told := c.fleet.serve(t)
+		text, err := runRecover(addresses, c.endpoints, "abcde")
+		assert.Regexp(t, c.want, text, c.what)
+		assert.Equal(t, c.want == "has a leader", err == nil, c.what)
+		assert.Empty(t, told(), c.what)
+	}
+}
+
+// The wait that was printed is the one that the replicas are told.
+func TestFleetRecoverPassesOnItsPlan(t *testing.T) {
+	t.Parallel()
+	addresses, told := fakeFleet{'a': {listed: "ab"}}.serve(t)
+	text, err := runRecover(addresses, "a", "b", "--json", "--clients-stopped", "--min-token=7")
+	require.NoError(t, err)
+	require.JSONEq(t, `{"dry_run": false, "silent": ["@b"], "leader": "a",
+		"plan": {"grace_ms": 3600000, "values": 0, "jobs": 0, "keys": 0, "holds": 0, "min_replicas": 0}}`, text)
+	want := admin.Recovery{Dead: addresses['b'], MinToken: 7, ClientsStopped: true, LongestTTLMS: 3600000}
+	require.Equal(t, want, told()['a'])
+}
+
 //fault:undialed-voter-counts-as-dead
 func TestUndialedVoterIsNotSilent(t *testing.T) {
-	voter := fakeReplica{cluster: "c1", voters: "abc", term: 1, index: 1}
 	addresses, _ := fakeFleet{'a': voter, 'b': voter, 'c': voter}.serve(t)
 	nodes, err := operator.Open([]string{addresses['a']}, remote.Options{EndpointsOnly: true})
 	require.NoError(t, err)
 	defer nodes.Close()
-	_, err = surveyFleet(t.Context(), nodes)
+	_, err = surveyFleet(t.Context(), nodes, nodes.Endpoints(), nil)
 	require.ErrorIs(t, err, operator.ErrNotEndpoint)
 }
 

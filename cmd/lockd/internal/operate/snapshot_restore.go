@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cluster/plumbing/backup"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
@@ -43,9 +44,9 @@ clients still hold theirs. A cluster that has ever been used needs --force, and
 must have no locks, values, etcd keys or jobs left (see "lockd jobs --all").
 No cluster accepts its own backup.
 
-An unused cluster stops granting even if FILE is unreadable, until a restore
-succeeds. With --await-backup it takes the backup's feature level, so you can
-still roll back an upgrade that was not finalized.
+Unless it is a fleet, an unused cluster stops granting even if FILE is
+unreadable, until a restore succeeds. With --await-backup it takes the backup's
+feature level, so you can still roll back an upgrade that was not finalized.
 
 New tokens exceed the backup's. They exceed those issued after it only if the
 new cluster's clocks are not behind the lost one's, which lockd cannot check.
@@ -87,18 +88,23 @@ func newSnapshotRestore() *cobra.Command {
 	}
 	f.add(command, snapshotTimeout)
 	flags := command.Flags()
-	flags.Uint64Var((*uint64)(&o.MinToken), "min-token", 0,
-		"make all new tokens higher than this `token`, whatever the clocks say")
+	addLeaseFlags(flags, &o)
 	flags.BoolVar(&o.Force, "force", false, "restore into a cluster that has been used, if it is empty now")
 	flags.Lookup("force").Annotations = map[string][]string{cli.TypedOnly: {}}
-	flags.BoolVar(&o.ClientsStopped, "clients-stopped", false,
-		"assert that no client of the old cluster is running, and wait only for --longest-ttl")
-	flags.DurationVar(&o.LongestTTL, "longest-ttl", 0,
-		"longest TTL of any old client, if above 10s; nothing is granted for this long")
 	flags.BoolVar(&o.NoBackup, "no-backup", false, "restore without a FILE, only waiting for the old leases")
 	flags.BoolVar(&dryRun, "dry-run", false, "only show what would be kept, and how long nothing would be granted")
 	flags.BoolVar(&asJSON, "json", false, "print one JSON object")
 	return command
+}
+
+// addLeaseFlags adds the options that say what a lost cluster's clients might still rely on.
+func addLeaseFlags(flags *pflag.FlagSet, o *admin.Restore) {
+	flags.Uint64Var((*uint64)(&o.MinToken), "min-token", 0,
+		"make all new tokens higher than this `token`, whatever the clocks say")
+	flags.BoolVar(&o.ClientsStopped, "clients-stopped", false,
+		"assert that no client of the old cluster is running, and wait only for --longest-ttl")
+	flags.DurationVar(&o.LongestTTL, "longest-ttl", 0,
+		"longest TTL of any old client, if above 10s; nothing is granted for this long")
 }
 
 // chosenBackup validates the options, and reads the backup. Without one, the state is empty.
@@ -125,7 +131,8 @@ func isUnreadable(err error) bool {
 // sendUnreadable sends a backup that this build cannot read. Otherwise a new cluster would not
 // learn that it replaces another, and would grant the locks that the old clients still hold.
 func sendUnreadable(command *cobra.Command, f *operatorFlags, args []string, o admin.Restore, why error) error {
-	fmt.Fprintf(command.ErrOrStderr(), "lockd: %s; sending it anyway, so that an unused cluster stops granting\n",
+	fmt.Fprintf(command.ErrOrStderr(),
+		"lockd: %s; sending it anyway, so that an unused cluster with fixed members stops granting\n",
 		cli.PrintableLines(why.Error()))
 	if _, err := sendBackup(command.Context(), f, args, o); err != nil {
 		return cli.Error(cli.ExitFailure, err)
@@ -224,14 +231,21 @@ func millisUp(d time.Duration) int64 { return (d + time.Millisecond - 1).Millise
 // listedHolds is how many holds the human-readable output shows.
 const listedHolds = 50
 
-func (p *plan) print(out io.Writer) error {
+// printKept prints what a restore and a fleet's recovery have in common.
+func printKept(out io.Writer, p admin.RecoveryPlan) {
 	fmt.Fprintf(out, "kept: %d values, %d jobs, %d etcd keys, %d holds without a session\n",
-		p.Values, p.Jobs, p.Keys, len(p.Holds))
+		p.Values, p.Jobs, p.Keys, p.Holds)
 	if p.GraceMS > 0 {
 		fmt.Fprintf(out, `nothing is granted for %v, until the lost cluster's leases have expired
-note: if clients hold locks that are not in the backup and last longer than that, stop them now
+note: if clients hold locks that last longer than that, stop them now
 `, time.Duration(p.GraceMS)*time.Millisecond)
 	}
+}
+
+func (p *plan) print(out io.Writer) error {
+	printKept(out, admin.RecoveryPlan{
+		GraceMS: p.GraceMS, Values: p.Values, Jobs: p.Jobs, Keys: p.Keys, Holds: len(p.Holds),
+	})
 	if len(p.Holds) == 0 {
 		return nil
 	}

@@ -66,8 +66,3 @@ type Restored struct {
 	Holds         int      `json:"holds"`
 	WithoutExpiry []string `json:"without_expiry,omitempty"`
 }
-
-// Lost is the response of POST /v1/fleet/recover.
-type Lost struct {
-	Cluster string `json:"lost"` // "" if the replica knew of none
-}
