@@ -53,13 +53,15 @@ func steps() []step {
 		{name: "force-all", do: (*trial).forceAll, newCluster: true},
 		{name: "crash-everywhere-repair", do: (*trial).crashAndRepair},
 		{name: "crash-everywhere-recover", do: (*trial).crashAndRecover, newCluster: true},
-		{name: "replace-twice", do: (*trial).loseTwoAndReplace, newCluster: true},
+		{name: "lose-two-recover", do: (*trial).loseTwoAndRecover, newCluster: true},
+		{name: "lose-two-start-over", do: (*trial).loseTwoAndStartOver, newCluster: true},
 	}
 }
 
 // A trial is a step in progress.
 type trial struct {
 	*testing.T
+	prices *route
 	leader admin.Status // before the step
 	// healthySince is the time from which a healthy pod exists. Most steps always have one.
 	healthySince time.Time
@@ -73,7 +75,7 @@ func TestFleet(t *testing.T) {
 	deployed := false
 	for i, step := range steps() {
 		t.Run(step.name, func(t *testing.T) {
-			trial := &trial{T: t}
+			trial := &trial{T: t, prices: &s.prices}
 			if i > 0 {
 				if !deployed { // -run has skipped the first step, or a step has failed
 					trial.apply()
@@ -101,9 +103,7 @@ func (s *service) check(t *trial, step step, began time.Time) {
 	prices, invoices := s.prices.since(began), s.invoices.since(began)
 	t.Logf("from %s, for %.0f s. Longest time without a grant: %v. Without the other route: %v",
 		began.UTC().Format(time.TimeOnly), time.Since(began).Seconds(), invoices, prices)
-	if gap := s.prices.since(t.healthySince).gap; gap > outageMax {
-		t.Errorf("the route without a lock was down for %v; want it up while a healthy pod exists", gap)
-	}
+	t.checkPrices()
 	if step.graceful && len(prices.failures) > 0 {
 		t.Errorf("a request without a lock failed at %v: %v; want none to", prices.failures[0].at, prices.failures[0].err)
 	}
@@ -125,6 +125,13 @@ func (s *service) check(t *trial, step step, began time.Time) {
 		if step.quiet && alerts && l.at.After(began) {
 			t.Errorf("got %v; want no warning and no error", l)
 		}
+	}
+}
+
+func (t *trial) checkPrices() {
+	t.Helper()
+	if gap := t.prices.since(t.healthySince).gap; gap > outageMax {
+		t.Errorf("the route without a lock was down for %v; want it up while a healthy pod exists", gap)
 	}
 }
 

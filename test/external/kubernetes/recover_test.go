@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -22,21 +23,43 @@ const (
 	repairPods   = "**If a release crashes in every pod"
 	rollBack     = "**Then roll back"
 	recoverFleet = "**If the fleet has no leader now"
-	replaceTwice = "**Or replace every replica twice"
+	startOver    = "**Or start over"
 )
 
-// follow runs the commands of one paragraph of the guide.
-func (t *trial) follow(paragraph string) {
+// commands returns the commands of one paragraph of the guide.
+func (t *trial) commands(paragraph string) (script string) {
 	t.Helper()
-	o := &operator{t.T, t.TempDir()}
-	var script string
 	for _, block := range markdown.Read(t.T, fleetGuide).Section("On Kubernetes").Blocks() {
 		if strings.HasPrefix(block.Intro, paragraph) {
 			script += block.Code
 		}
 	}
 	require.NotEmpty(t, script, "no commands follow "+paragraph)
-	t.Log(o.timed(paragraph, script))
+	return script
+}
+
+// shell runs commands that must succeed, and logs and returns their output.
+func (t *trial) shell(what, script string) string {
+	t.Helper()
+	o := &operator{t.T, t.TempDir()}
+	out := o.timed(what, script)
+	t.Log(out)
+	return out
+}
+
+func (t *trial) follow(paragraph string) {
+	t.Helper()
+	t.shell(paragraph, t.commands(paragraph))
+}
+
+// recoverAsPlanned runs the guide's dry run, and then the command that it advises.
+func (t *trial) recoverAsPlanned() {
+	t.Helper()
+	script := t.commands(recoverFleet)
+	plan := t.shell(recoverFleet, script)
+	advice := regexp.MustCompile(`(?m)^dry run: .* run: lockd fleet recover(.*)$`).FindStringSubmatch(plan)
+	require.NotNil(t, advice, "the dry run advises no command")
+	t.shell("lockd fleet recover"+advice[1], strings.Replace(script, " --dry-run", advice[1], 1))
 }
 
 // crashAndRepair keeps the logs, and so the cluster.
@@ -51,7 +74,7 @@ func (t *trial) crashAndRecover() {
 	t.crashEverywhere()
 	t.follow(rollBack)
 	t.requireQuorumLoss()
-	t.follow(recoverFleet)
+	t.recoverAsPlanned()
 }
 
 // crashEverywhere rolls out a release, and then sends every pod into a crash loop. Only one runs
@@ -74,9 +97,23 @@ func (t *trial) crashEverywhere() {
 	t.healthySince = time.Now().Add(unreadyMax)
 }
 
-// loseTwoAndReplace destroys two voters, which are frozen so that they cannot hand over their
-// votes. The third tells the first replacements of the cluster.
-func (t *trial) loseTwoAndReplace() {
+// loseTwoAndRecover restores the third voter's log.
+func (t *trial) loseTwoAndRecover() {
+	t.loseTwo()
+	t.recoverAsPlanned()
+}
+
+// loseTwoAndStartOver stops a voter that cannot hand over its vote, and replicas that wait for it.
+func (t *trial) loseTwoAndStartOver() {
+	t.loseTwo()
+	t.checkPrices() // the guide's commands then stop every pod
+	t.follow(startOver)
+	t.healthySince = time.Now().Add(unreadyMax)
+}
+
+// loseTwo destroys two voters, which are frozen so that they cannot hand over their votes. The
+// third tells their replacements of the cluster.
+func (t *trial) loseTwo() {
 	lost := pods(t.T)[:2]
 	for _, p := range lost {
 		id := strings.TrimPrefix(p.Status.ContainerStatuses[0].ContainerID, "containerd://")
@@ -84,7 +121,7 @@ func (t *trial) loseTwoAndReplace() {
 	}
 	t.kubectl(append([]string{"delete", "pod", "--force"}, names(lost)...)...)
 	t.requireQuorumLoss()
-	t.follow(replaceTwice)
+	t.kubectl("rollout", "status", deployment, fmt.Sprint("--timeout=", stuckAfter))
 }
 
 // forceAll gives the replicas two seconds to leave. Their successors form a new cluster by
@@ -93,7 +130,7 @@ func (t *trial) forceAll() {
 	t.deleteAll("--force")
 	t.kubectl("rollout", "status", deployment, fmt.Sprint("--timeout=", stuckAfter))
 	if t.hasLostQuorum() {
-		t.follow(recoverFleet)
+		t.recoverAsPlanned()
 	}
 }
 
