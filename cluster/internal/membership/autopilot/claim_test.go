@@ -176,22 +176,34 @@ func TestSuccessorMeetsTheOldLeader(t *testing.T) {
 	require.Equal(t, member.Ending{Cluster: lost, Token: 9, Quiet: time.Minute}, s.Awaiting())
 }
 
-//fault:running-cluster-yields
-//fault:dead-hosts-outnumber-the-successor
+//fault:size-decides-after-a-recovery
 //fault:returned-cluster-looks-steady
+//fault:suspended-cluster-looks-steady
 func TestOnlyALostClusterYieldsToItsSuccessor(t *testing.T) {
-	w, r := soleVoter(t)
-	w.run(10 * second)
-	younger := ReplicaReport{Cluster: member.NewClusterID(epoch.Add(w.now)), Roster: new(Roster)}
-	younger.Roster.Predecessors = []string{r.Cluster().String()}
-	outranksAfter := func(stall time.Duration) bool {
-		w.pause(r, stall)
-		w.run(stall + 10*second)
-		younger.Clock = w.clockOf(r)
-		return r.outranks(&younger)
+	for what, then := range map[string]func(*world, *replica){
+		"a stall":      func(w *world, r *replica) { w.pause(r, 50*second) },
+		"a freeze":     func(w *world, r *replica) { w.pause(r, 2*time.Minute) },
+		"a suspension": func(_ *world, r *replica) { r.skew = time.Hour },
+		"a restart":    (*world).boot,
+	} {
+		w, r := soleVoter(t)
+		w.run(10 * second)
+		younger := ReplicaReport{Cluster: member.NewClusterID(epoch.Add(w.now)), Roster: &Roster{Spares: 3}}
+		w.run(second)
+		then(w, r)
+		w.run(3 * time.Minute)
+		younger.Clock = api.WallTime(epoch.Add(w.now).UnixNano())
+		require.False(t, r.outranks(&younger), "an unrelated, larger cluster, after %s", what)
+		younger.Roster.Predecessors = []string{r.Cluster().String()}
+		require.Equal(t, what == "a stall", r.outranks(&younger), "its successor, after %s", what)
 	}
-	require.True(t, outranksAfter(50*second))
-	require.False(t, outranksAfter(2*time.Minute))
+}
+
+func TestWaitingIsNotRunning(t *testing.T) {
+	s := newNewcomer()
+	s.Update(Facts{Cluster: lost})
+	s.pass(30 * second)
+	require.Zero(t, s.Report().Steady)
 }
 
 //fault:second-operator-shortens-the-wait

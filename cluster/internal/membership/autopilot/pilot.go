@@ -135,10 +135,13 @@ func New(o Options) *Pilot {
 
 func (p *Pilot) now() time.Duration { return p.options.Elapsed() - p.startedAt }
 
-// wasPaused reports whether the process cannot have run throughout. The monotonic clock stops while
-// a host or a virtual machine is suspended. A wall clock that jumps only causes a short wait.
+// gap returns the time between two readings. The monotonic clock stops while a host or a virtual
+// machine is suspended. A wall clock that jumps only looks like a pause.
+func gap(from, to time.Time) time.Duration { return max(to.Sub(from), to.Round(0).Sub(from)) }
+
+// wasPaused reports whether the process cannot have run throughout.
 func (p *Pilot) wasPaused(from, to time.Time) bool {
-	return max(to.Sub(from), to.Round(0).Sub(from)) > freshFor*p.options.Interval
+	return gap(from, to) > freshFor*p.options.Interval
 }
 
 // with calls f with the state as of now, and publishes what has changed.
@@ -149,6 +152,10 @@ func (p *Pilot) with(f func(*State)) {
 	p.state.Advance(p.now())
 	if last := p.suspension.Load(); last != nil && p.wasPaused(last.at, now) {
 		p.state.Paused()
+		//fault:suspended-cluster-looks-steady false
+		if gap(last.at, now) > steadyFor*p.options.Interval {
+			p.state.steadyAt = forever
+		}
 	}
 	f(p.state)
 	p.suspension.Store(&published{p.state.Suspension(), now})

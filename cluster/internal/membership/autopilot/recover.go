@@ -123,7 +123,7 @@ func (s *State) believes(r *ReplicaReport, e member.Ending) bool {
 	}
 	// The other members have an interval to say that the cluster has been running.
 	//fault:restart-looks-like-a-return !s.within(s.awake, 1) -> true
-	hasReturned := s.within(s.steadyAt, deadAfter) && !s.within(s.awake, 1)
+	hasReturned := s.steady() <= deadAfter*s.Interval && !s.within(s.awake, 1)
 	//fault:dead-hosts-elect-first false
 	return hasReturned && r.Cluster.Known() && r.Cluster != s.cluster
 }

@@ -73,20 +73,20 @@ func (s *State) judge() {
 	}
 }
 
-// outranks reports whether this cluster stays, rather than a younger one.
+// outranks reports whether this cluster is no smaller than a younger one. If that was to replace
+// this one, the question is instead whether this one was really lost.
 func (s *State) outranks(younger *ReplicaReport) bool {
-	age := time.Unix(0, int64(younger.Clock)).Sub(younger.Cluster.Created())
-	switch {
-	//fault:running-cluster-yields false
-	case s.now-s.steadyAt > age: // so the other one is a mistake
-		return true
-	//fault:dead-hosts-outnumber-the-successor false
-	case supersedes(younger.Roster.Predecessors, s.cluster):
-		return false
+	claimsLoss := func(e member.Ending) bool { return e.Cluster == s.cluster && e.Lost }
+	//fault:size-decides-after-a-recovery false
+	if supersedes(younger.Roster.Predecessors, s.cluster) || slices.ContainsFunc(younger.Endings, claimsLoss) {
+		return s.steady() > time.Unix(0, int64(younger.Clock)).Sub(younger.Cluster.Created())
 	}
 	//fault:older-cluster-always-wins true
 	return s.term.roster.live() >= younger.Roster.live()
 }
+
+// steady returns ReplicaReport.Steady.
+func (s *State) steady() time.Duration { return max(0, s.now-s.steadyAt) }
 
 // supersedes reports whether a list of predecessors includes a cluster.
 func supersedes(predecessors []string, loser member.ClusterID) bool {

@@ -2,20 +2,17 @@ package autopilot
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
-	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // meet lets a leader hear from another cluster's leader, which has that many replicas.
 func (s *State) meet(cluster member.ClusterID, replicas int, predecessors ...string) (step planner.Step) {
 	s.Receive(ReplicaReport{
 		Ref: ref("rival"), Address: "rival", Cluster: cluster, Roster: &Roster{Spares: replicas, Predecessors: predecessors},
-		Clock: api.WallTime(cluster.Created().Add(time.Hour).UnixNano()), // it is older than this leader's run
 	})
 	step, _ = s.Plan()
 	return step

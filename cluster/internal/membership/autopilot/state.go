@@ -119,7 +119,7 @@ type State struct {
 	rosterCame time.Duration
 	attachedAt time.Duration // since when it has had a fresh roster
 	leaderAt   time.Duration // when this replica last had a leader
-	steadyAt   time.Duration // see ReplicaReport.Steady
+	steadyAt   time.Duration // see ReplicaReport.Steady; forever until it has seen or heard of a leader
 	unledAt    time.Duration // when it was last without one for longer than an election
 
 	forming forming
@@ -147,7 +147,7 @@ const never = -1000 * time.Hour
 // NewState returns the state of a replica that has just started.
 func NewState(c Config) *State {
 	s := &State{
-		Config: c, cluster: c.Seen, rosterAt: never,
+		Config: c, cluster: c.Seen, rosterAt: never, steadyAt: forever,
 		discovery: discovery{at: never, answered: forever, listings: make(map[string]*listing)},
 		contacts:  make(map[string]*contact), called: make(map[string]time.Duration),
 	}
@@ -169,7 +169,7 @@ func (s *State) Advance(now time.Duration) {
 	}
 	//fault:returned-cluster-looks-steady false
 	if !s.within(s.leaderAt, steadyFor) {
-		s.steadyAt = now
+		s.steadyAt = forever
 	}
 	s.advanceLeave()
 }
@@ -184,7 +184,7 @@ func (s *State) Update(facts Facts) {
 		s.adopt(facts.Cluster)
 	}
 	if facts.Leader != "" {
-		s.leader, s.leaderAt = facts.Leader, s.now
+		s.leader, s.leaderAt, s.steadyAt = facts.Leader, s.now, min(s.steadyAt, s.now)
 		s.reached = true
 	}
 	s.updateTerm()
@@ -207,7 +207,7 @@ func (s *State) Report() ReplicaReport {
 		Ref: s.Self, Address: s.Address, Zone: s.Zone, Level: s.Level, Uptime: s.now, Leaving: s.leaving,
 		Cluster: s.cluster, Proposing: s.forming.proposing, Promised: s.promised(), Kept: s.kept(),
 		Endings: s.knownEndings(), Reached: s.reached, Full: s.facts.Full, Stopping: s.stopping,
-		Successors: s.published, Unconfirmed: s.Unconfirmed, Last: s.Last, Steady: s.now - s.steadyAt,
+		Successors: s.published, Unconfirmed: s.Unconfirmed, Last: s.Last, Steady: s.steady(),
 	}
 	if s.leaving != staying {
 		r.LeavingFor = s.now - s.leavingSince
@@ -285,7 +285,7 @@ func (s *State) learnCluster(r *ReplicaReport) {
 		s.adopt(r.Cluster)
 	}
 	//fault:restart-interrupts-the-cluster false
-	if r.Cluster == s.cluster {
+	if r.Cluster == s.cluster && r.Steady > 0 {
 		s.steadyAt = min(s.steadyAt, s.now-r.Steady)
 	}
 	if leads && r.Cluster == s.cluster {
@@ -321,7 +321,7 @@ func (s *State) adopt(cluster member.ClusterID) {
 	s.cluster, s.Last = cluster, cmp.Or(cluster, s.Last)
 	s.leader = ""
 	s.roster = nil
-	s.rosterAt, s.leaderAt, s.steadyAt = never, s.now, s.now
+	s.rosterAt, s.leaderAt, s.steadyAt = never, s.now, forever
 	s.forming = forming{}
 	clear(s.called)
 }
