@@ -177,7 +177,6 @@ func TestSuccessorMeetsTheOldLeader(t *testing.T) {
 }
 
 //fault:size-decides-after-a-recovery
-//fault:returned-cluster-looks-steady
 //fault:suspended-cluster-looks-steady
 func TestOnlyALostClusterYieldsToItsSuccessor(t *testing.T) {
 	for what, then := range map[string]func(*world, *replica){
@@ -199,11 +198,16 @@ func TestOnlyALostClusterYieldsToItsSuccessor(t *testing.T) {
 	}
 }
 
+//fault:returned-cluster-looks-steady
 func TestWaitingIsNotRunning(t *testing.T) {
 	s := newNewcomer()
 	s.Update(Facts{Cluster: lost})
 	s.pass(30 * second)
-	require.Zero(t, s.Report().Steady)
+	require.Zero(t, s.Report().Steady, "before the first leader")
+	s.Update(Facts{Cluster: lost, Leader: "b"})
+	s.facts.Leader = ""
+	s.pass(2 * time.Minute)
+	require.Zero(t, s.Report().Steady, "after quorum loss")
 }
 
 //fault:second-operator-shortens-the-wait
