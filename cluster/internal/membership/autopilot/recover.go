@@ -28,6 +28,8 @@ import (
 //     [State.doubtOfLoss] if one returns meanwhile.
 //   - A leader outranks the word that its cluster is lost. Enforced by [State.believes] and
 //     [State.refuteLoss]. If a successor has already formed, the two are rivals: see rival.go.
+//   - That successor knows the cluster's ID, and a member that restarts as they meet hears from
+//     another within an interval. Left to the user: "Two clusters" in docs/reference/fleet.md.
 //   - No cluster runs at the dead addresses. Left to the user: "After a restore" in
 //     docs/reference/disasters.md.
 
