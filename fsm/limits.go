@@ -8,7 +8,7 @@ import (
 // Limits that only the state machine and its drivers need. Package api has those that clients see.
 const (
 	// ReservationsMax bounds key reservations, which every write checks. More would help only if
-	// nodes competed for more keys at a time.
+	// more commands competed for keys at a time.
 	ReservationsMax = 16
 	// WaitersMax bounds the entries in all queues and, separately, their references to enclosing
 	// grants.

@@ -68,6 +68,8 @@ func ParseWith(
 //fault:restore-drops-holds
 //fault:carried-hold-never-ends
 //fault:reported-hold-is-withdrawn
+//fault:loser-keeps-its-reservation
+//fault:reservation-blocks-renewal
 func TestStories(t *testing.T) { runStories(t, false) }
 
 // TestStoriesAcrossRestore runs each storybook again. It encodes and decodes every entry, and

@@ -19,16 +19,16 @@ import (
 // The result's Token and Rest belong to the names that got a new value.
 func (s *State) write(c *api.Command) api.Result {
 	s.steps += 2 * len(c.Writes)
-	if name := s.reservedForOther(c); name != "" {
+	if s.isReservedForOther(c) {
 		if c.Reserve {
-			s.reserve(c.Session, name)
+			s.reserve(c, true)
 		}
 		return api.Result{Status: api.StatusBusy}
 	}
 	for i := range c.Writes {
 		if refusal := s.checkWrite(&c.Writes[i]); refusal.Status != 0 {
 			if c.Reserve && refusal.Status == api.StatusBusy && c.Writes[i].Kind.HasKey() {
-				s.reserve(c.Session, c.Writes[i].Name)
+				s.reserve(c, false)
 			}
 			refusal.Blame(i)
 			return refusal

@@ -138,8 +138,8 @@ type Command struct {
 
 	Body   string
 	Writes []Write
-	// Reserve gives the sender's next write to a key priority over other sessions for
-	// fsm.ReservationTime, if that key is not as expected (StatusBusy).
+	// Reserve gives the sender's next write to these keys priority over other sessions for
+	// fsm.ReservationTime, if one of them is not as expected (StatusBusy).
 	Reserve bool
 
 	// The cluster: OpTakeover, OpRecover, OpSupersede, OpLevel.
