@@ -14,7 +14,7 @@ var uncontained = map[string]string{
 	"transport/etcd.newGateway":                           "each call is contained: see package calls",
 	"transport/etcd.server.Close":                         "the node is shutting down",
 	"transport/etcd.feed.add":                             "it contains each step",
-	"transport/etcd.renewals.add":                         "the request is contained",
+	"transport/etcd.renewals.flush":                       "the request is contained",
 	"internal/reload.Open":                                "it reads files of the node",
 	"transport/serving/agent.Agent.startKeyed":            "it runs the agent's shared session, not a connection's code",
 	"transport/resp.server.Shutdown":                      "the node is shutting down",

@@ -159,16 +159,29 @@ func (s *server) sendRenewals(stream pb.Lease_LeaseKeepAliveServer, p *part) err
 	return nil
 }
 
-// batchInterval is how long a node batches renewals into one request: 1/20 of the minimum TTL.
-// Without batching, 10,000 leases would cause thousands of requests per second.
-const batchInterval = keyspace.TTLMin * time.Second / 20
+const (
+	// batchInterval is the longest that a renewal waits for others to share its request: 1/20 of
+	// the minimum TTL. Without batching, 10,000 leases would cause thousands of requests per second.
+	batchInterval = keyspace.TTLMin * time.Second / 20
+	// renewalBurst is how many consecutive renewals an idle node sends without that wait.
+	renewalBurst = 50
+	// renewalDebtMax is how long a node can count as busy after its last renewal. It spans the 20 s
+	// between the renewals of sessions with the default TTL of etcd's Go client.
+	renewalDebtMax = 30 * time.Second
+)
 
-// renewals batches clients' lease renewals.
+// renewals batches clients' lease renewals. Some holders check their lock by renewing its lease, so
+// a node has a budget of one renewal per batchInterval that waits only for a batch in flight.
+//
+// The budget counts renewals, not batches. Clients send their renewals in clumps, and a budget of
+// batches would recover between two clumps, and then be spent on splitting the next one.
 type renewals struct {
 	run func(context.Context, *keyspace.Request) (*keyspace.Response, error)
 
-	mu   sync.Mutex
-	next *renewalBatch // the open batch, or nil
+	mu       sync.Mutex
+	next     *renewalBatch // the open batch, or nil
+	inFlight int           // batches that await their response
+	repaid   time.Time     // when the budget will be full again
 }
 
 // A renewalBatch is one request that renews many leases.
@@ -193,7 +206,7 @@ func (r *renewals) add(one keyspace.Renewal, last *part) *part {
 	defer r.mu.Unlock()
 	if r.next == nil {
 		next := &renewalBatch{done: make(chan struct{})}
-		next.timer = time.AfterFunc(batchInterval, func() { r.send(next) })
+		next.timer = time.AfterFunc(batchInterval, func() { r.flushIfOpen(next) })
 		r.next = next
 	}
 	next := r.next
@@ -202,21 +215,49 @@ func (r *renewals) add(one keyspace.Renewal, last *part) *part {
 	}
 	last.at = append(last.at, len(next.leases))
 	next.leases = append(next.leases, one)
-	if len(next.leases) == keyspace.RenewalsMax {
-		r.next = nil
-		if next.timer.Stop() {
-			go r.send(next)
-		}
+	r.charge()
+	if len(next.leases) == keyspace.RenewalsMax || r.isIdle() {
+		r.flush()
 	}
 	return last
 }
 
-func (r *renewals) send(this *renewalBatch) {
+// burstTime is the time in which an empty budget fills.
+const burstTime = renewalBurst * batchInterval
+
+// charge takes one renewal from the budget, which can go into debt. The caller holds mu.
+func (r *renewals) charge() {
+	owed := max(0, time.Until(r.repaid)) + batchInterval
+	r.repaid = time.Now().Add(min(owed, burstTime+renewalDebtMax))
+}
+
+// isIdle reports whether the open batch need not wait. The caller holds mu.
+func (r *renewals) isIdle() bool { return r.inFlight == 0 && time.Until(r.repaid) <= burstTime }
+
+// flush closes the open batch and starts to send it. The caller holds mu.
+func (r *renewals) flush() {
+	r.next.timer.Stop()
+	r.inFlight++
+	go r.send(r.next)
+	r.next = nil
+}
+
+// flushIfOpen sends a batch whose interval has ended, unless it has been sent.
+func (r *renewals) flushIfOpen(this *renewalBatch) {
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	if r.next == this {
-		r.next = nil
+		r.flush()
 	}
-	r.mu.Unlock()
+}
+
+func (r *renewals) send(this *renewalBatch) {
 	this.response, this.err = r.run(context.Background(), &keyspace.Request{Kind: keyspace.Renew, Renewals: this.leases})
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	close(this.done)
+	r.inFlight--
+	if r.next != nil && r.isIdle() {
+		r.flush()
+	}
 }

@@ -45,7 +45,7 @@ func TestKeepAliveOfManyLeases(t *testing.T) {
 	}
 	_, err = s.Recv()
 	assert.ErrorIs(t, err, io.EOF)
-	if n := node.Admin().Metrics().Entries - before; n > leases/10 {
+	if n := node.Admin().Metrics().Entries - before; n > renewalBurst+leases/10 {
 		t.Errorf("%d entries for %d renewals", n, leases)
 	}
 }
@@ -96,20 +96,124 @@ func TestLeaseBelongsToItsIdentity(t *testing.T) {
 	})
 }
 
+// commitTime is how long a batch of a renewalLog takes.
+const commitTime = 2 * time.Millisecond
+
+// A renewalLog is a batcher that records the sizes of its batches.
+type renewalLog struct {
+	renewals
+	sizes chan int
+}
+
+func newRenewalLog() *renewalLog {
+	r := &renewalLog{sizes: make(chan int, 1<<16)}
+	r.run = func(_ context.Context, batch *keyspace.Request) (*keyspace.Response, error) {
+		r.sizes <- len(batch.Renewals)
+		time.Sleep(commitTime)
+		return &keyspace.Response{}, nil
+	}
+	return r
+}
+
+// renew renews a lease, and returns how long that took.
+func (r *renewalLog) renew() time.Duration {
+	start := time.Now()
+	<-r.add(keyspace.Renewal{Lease: 1}, nil).done
+	return time.Since(start)
+}
+
+// load adds n renewals in each period for a time, and returns the number of batches sent meanwhile.
+func (r *renewalLog) load(n int, period, total time.Duration) int {
+	before := len(r.sizes)
+	for range total / period {
+		for range n {
+			r.add(keyspace.Renewal{Lease: 1}, nil)
+		}
+		time.Sleep(period)
+	}
+	return len(r.sizes) - before
+}
+
+// A holder that checks its lock by renewing waits only for the commit, until the budget is spent.
+func TestIdleNodeRenewsImmediately(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRenewalLog()
+		for range 2 {
+			for range renewalBurst {
+				require.Equal(t, commitTime, r.renew())
+			}
+			const seconds = 10
+			n := 0
+			for start := time.Now(); time.Since(start) < seconds*time.Second; n++ {
+				require.LessOrEqual(t, r.renew(), batchInterval+commitTime)
+			}
+			assert.InDelta(t, 10*seconds, n, 2)
+			r.load(10, time.Millisecond, time.Minute)
+			time.Sleep(renewalDebtMax + renewalBurst*batchInterval)
+		}
+	})
+}
+
+func TestRenewalsShareBatchBehindOneInFlight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRenewalLog()
+		r.load(1, commitTime/2, commitTime/2)
+		r.add(keyspace.Renewal{Lease: 1}, nil)
+		assert.Equal(t, commitTime/2+commitTime, r.renew())
+		assert.Equal(t, []int{1, 2}, []int{<-r.sizes, <-r.sizes})
+	})
+}
+
+// A request that was sent to a failed leader can take seconds.
+func TestStuckBatchDelaysRenewalsByOneInterval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, stuck := newRenewalLog(), make(chan struct{})
+		defer close(stuck)
+		run := r.run
+		r.run = func(ctx context.Context, batch *keyspace.Request) (*keyspace.Response, error) {
+			if batch.Renewals[0].Lease == 2 {
+				<-stuck
+				return nil, rpctypes.ErrGRPCTimeout
+			}
+			return run(ctx, batch)
+		}
+		r.add(keyspace.Renewal{Lease: 2}, nil)
+		assert.Equal(t, batchInterval+commitTime, r.renew())
+	})
+}
+
+// Under load, every batch stays open for its whole interval, even after a pause between renewals.
+func TestSustainedRenewalsAreBatched(t *testing.T) {
+	for _, c := range []struct {
+		renewals int
+		period   time.Duration
+		batches  int // per minute
+	}{
+		{1, 3 * time.Millisecond, 589},
+		{1, 40 * time.Millisecond, 500},
+		{150, 500 * time.Millisecond, 120}, // etcd's Go client sends what is due twice a second
+		{1000, 20 * time.Second, 3},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRenewalLog()
+			r.load(c.renewals, c.period, time.Minute)
+			assert.InDelta(t, c.batches, r.load(c.renewals, c.period, time.Minute), float64(c.batches/100), "%+v", c)
+			time.Sleep(time.Second)
+		})
+	}
+}
+
 func TestFullBatchOfRenewalsIsSentOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sizes := make(chan int, 3)
-		r := renewals{run: func(_ context.Context, batch *keyspace.Request) (*keyspace.Response, error) {
-			sizes <- len(batch.Renewals)
-			return &keyspace.Response{}, nil
-		}}
+		r := newRenewalLog()
 		var last *part
-		for range keyspace.RenewalsMax + 1 {
+		for range 1 + keyspace.RenewalsMax + 1 {
 			last = r.add(keyspace.Renewal{Lease: 1}, last)
+			synctest.Wait()
 		}
 		assert.Equal(t, []int{0}, last.at)
-		for _, want := range []int{keyspace.RenewalsMax, 1, 0} {
-			assert.Equal(t, want, nextOrZero(sizes))
+		for _, want := range []int{1, keyspace.RenewalsMax, 1, 0} {
+			assert.Equal(t, want, nextOrZero(r.sizes))
 		}
 	})
 }
