@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
@@ -247,15 +248,64 @@ func TestLockDuplicateCallEndsAtItsTurn(t *testing.T) {
 	kit.WaitFor(t, "such queue", func() bool { return slices.Equal(n.queue(t, "a"), []string{"a/1", "a/2"}) })
 	second := &queueEntry{below: queueOf("a"), lease: 2}
 	require.NoError(t, n.enter(t.Context(), second, ""))
-	for second.ahead == nil { // until it knows its predecessor; then its caller disconnects
-		ctx, stop := context.WithTimeout(t.Context(), 10*time.Millisecond)
-		_ = n.awaitTurn(ctx, second)
-		stop()
-	}
 	n.unlock(t, "a/1")
 	first.held()
 	n.abandon(second)
 	n.expect(t, "a/2")
+}
+
+// All of a caller's calls end without the lock. An entry that stayed would hold it without the
+// caller's knowledge, for as long as the lease is renewed.
+func TestLockDuplicateCallsAllEnd(t *testing.T) {
+	t.Parallel()
+	for name, released := range map[string]bool{"while waiting": false, "at their turn": true} {
+		t.Run(name, func(t *testing.T) {
+			n := startWeb(t)
+			n.lease(t, 1)
+			n.lease(t, 2)
+			n.lock(t, "a", 1).held()
+			first, retry := n.entered(t, 2), n.entered(t, 2)
+			if released {
+				n.unlock(t, "a/1")
+			}
+			n.abandon(first)
+			n.abandon(retry)
+			assert.NotContains(t, n.queue(t, "a"), "a/2")
+		})
+	}
+}
+
+// entered returns a call that has put its key in a's queue.
+func (n *webNode) entered(t *testing.T, lease keyspace.LeaseID) *queueEntry {
+	t.Helper()
+	p := &queueEntry{below: queueOf("a"), lease: lease}
+	require.NoError(t, n.enter(t.Context(), p, ""))
+	return p
+}
+
+// A holder calls again, and that call ends.
+func TestLockDuplicateCallOfHolderEnds(t *testing.T) {
+	t.Parallel()
+	n := startWeb(t)
+	n.lease(t, 1)
+	n.lock(t, "a", 1).held()
+	n.abandon(n.entered(t, 1))
+	n.expect(t, "a/1")
+}
+
+// An earlier call has seen its turn, but the latest call ends before it can claim the lock.
+func TestLockClaimAfterEntryIsLost(t *testing.T) {
+	t.Parallel()
+	n := startWeb(t)
+	n.lease(t, 1)
+	n.lease(t, 2)
+	n.lock(t, "a", 1).held()
+	first, retry := n.entered(t, 2), n.entered(t, 2)
+	n.unlock(t, "a/1")
+	n.abandon(retry)
+	n.lock(t, "a", 1).held()
+	n.entered(t, 2)
+	assert.ErrorIs(t, n.claim(t.Context(), first), rpctypes.ErrGRPCLeaseNotFound, "two have the lock")
 }
 
 // A closing server removes its waiters' entries while it still can.

@@ -26,11 +26,10 @@ type queueEntry struct {
 	key     string
 	lease   keyspace.LeaseID
 	own     bool              // the lease was granted for this call and is private to it
-	shared  bool              // an earlier call created the key
+	reentry bool              // the key was already at the front, so the caller might hold the lock
 	created keyspace.Revision // determines the queue order
 	written keyspace.Revision // this call's write, or 0 before that
 	held    keyspace.Revision // when it reached the front
-	ahead   *keyspace.Pair    // its last known predecessor
 }
 
 // queueOf returns the key range of a name's queue. '0' is the byte after '/'.
@@ -84,10 +83,10 @@ func (s *server) enter(ctx context.Context, p *queueEntry, value string) error {
 	}
 	p.created, p.written = a.Revision, a.Revision
 	if before := a.Results[0].Pairs; len(before) > 0 {
-		p.shared, p.created = true, before[0].Created
+		p.created = before[0].Created
 	}
 	if a.Results[1].Pairs[0].Key == p.key {
-		p.held = a.Revision
+		p.held, p.reentry = a.Revision, p.created != p.written
 	}
 	return nil
 }
@@ -109,12 +108,13 @@ func (s *server) awaitTurn(ctx context.Context, p *queueEntry) error {
 		switch {
 		case len(own) == 0 || own[0].Created != p.created: // the entry is lost; etcd would keep waiting
 			return rpctypes.ErrGRPCLeaseNotFound
+		case len(ahead) == 0 && own[0].Modified != p.written:
+			return s.claim(ctx, p)
 		case len(ahead) == 0:
 			p.held = a.Revision
 		default:
-			p.ahead = &ahead[0]
 			if err := s.awaitChange(ctx, a.Revision+1, keyspace.Interval{Key: p.key},
-				keyspace.Interval{Key: p.ahead.Key}); err != nil {
+				keyspace.Interval{Key: ahead[0].Key}); err != nil {
 				return err
 			}
 		}
@@ -122,12 +122,30 @@ func (s *server) awaitTurn(ctx context.Context, p *queueEntry) error {
 	return nil
 }
 
+// claim rewrites an entry that is at the front and belongs to a later call. That call then does not
+// delete it, so this one can report the lock.
+func (s *server) claim(ctx context.Context, p *queueEntry) error {
+	key := keyspace.Interval{Key: p.key}
+	a, err := s.do(ctx, &keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{
+		If:   []keyspace.Compare{{Interval: key, Field: keyspace.FieldCreated, Number: int64(p.created)}},
+		Then: []keyspace.Op{{Kind: keyspace.Put, Interval: key, Lease: p.lease, KeepValue: true}},
+	}})
+	if err != nil {
+		return err
+	}
+	if !a.Succeeded {
+		return rpctypes.ErrGRPCLeaseNotFound
+	}
+	p.held = a.Revision
+	return nil
+}
+
 // abandon deletes what the call has put, so that no waiter is stuck behind a departed caller. A
 // caller can make several calls with one lease, for example by retrying after a broken connection.
-// The entry then belongs to the latest call, and it stays if one of the other calls might have
-// acquired the lock.
+// The entry then belongs to the latest call. It stays if another call might have reported the lock:
+// before this call's write, which makes this one a reentry, or after it, which takes a claim.
 func (s *server) abandon(p *queueEntry) {
-	if p.written == 0 && !p.own || p.shared && p.ahead == nil {
+	if p.written == 0 && !p.own || p.reentry {
 		return
 	}
 	r := &keyspace.Request{Kind: keyspace.Revoke, Lease: p.lease}
@@ -137,12 +155,6 @@ func (s *server) abandon(p *queueEntry) {
 			If:   []keyspace.Compare{{Interval: key, Field: keyspace.FieldModified, Number: int64(p.written)}},
 			Then: []keyspace.Op{{Kind: keyspace.Delete, Interval: key}},
 		}}
-		if p.shared {
-			ahead := keyspace.Interval{Key: p.ahead.Key}
-			r.Txn.If = append(r.Txn.If, keyspace.Compare{
-				Interval: ahead, Field: keyspace.FieldCreated, Number: int64(p.ahead.Created),
-			})
-		}
 	}
 	a, err := s.run(context.Background(), "", r, 0)
 	if err == nil && a.Code != keyspace.OK && a.Code != keyspace.LeaseNotFound {
