@@ -1,9 +1,11 @@
 package etcd
 
 import (
+	"bytes"
 	"context"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -96,37 +98,63 @@ func (s *server) leader(ctx context.Context, name string) (*lockpb.LeaderRespons
 	return l, nil
 }
 
-// Observe implements lockpb.ElectionServer. It might skip all but the last of several values
-// in quick succession.
+// Observe implements lockpb.ElectionServer. It reports a leader's values in order, from the one
+// that it finds. As in etcd, it can miss a leader whose term is brief.
 func (s *server) Observe(r *lockpb.LeaderRequest, stream grpc.ServerStreamingServer[lockpb.LeaderResponse]) error {
 	ctx, done, err := s.callers.begin(stream.Context())
 	if err != nil {
 		return err
 	}
 	defer done()
-	below := queueOf(string(r.Name))
-	key, notified := "", int64(0) // the last leader reported, and its value's revision
+	var last *mvccpb.KeyValue
+	report := func(l *lockpb.LeaderResponse) error {
+		if bytes.Equal(l.Kv.Key, last.GetKey()) && l.Kv.ModRevision == last.GetModRevision() {
+			return nil
+		}
+		last = l.Kv
+		if err := check(s.service.Authorizer.CallerOf(ctx), actionObserve, r); err != nil { // policies can change
+			return denied(err)
+		}
+		return stream.Send(l)
+	}
 	for {
 		l, err := s.leader(ctx, string(r.Name))
 		if err != nil {
 			return err
 		}
-		now := string(l.Kv.GetKey())
-		if l.Kv != nil && (now != key || l.Kv.ModRevision != notified) {
-			if err := check(s.service.Authorizer.CallerOf(ctx), actionObserve, r); err != nil { // the policy may have changed
-				return denied(err)
+		if l.Kv == nil {
+			_, err = s.awaitChange(ctx, keyspace.Revision(l.Header.Revision)+1, queueOf(string(r.Name)))
+		} else {
+			err = s.followLeader(ctx, l, report)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// followLeader reports a leader and its later values, until its key is deleted or the history can
+// no longer tell. No other key can get ahead of it meanwhile.
+func (s *server) followLeader(
+	ctx context.Context, l *lockpb.LeaderResponse, report func(*lockpb.LeaderResponse) error,
+) error {
+	if err := report(l); err != nil {
+		return err
+	}
+	key, seen := keyspace.Interval{Key: string(l.Kv.Key)}, keyspace.Revision(l.Header.Revision)
+	for {
+		events, err := s.awaitChange(ctx, seen+1, key)
+		if len(events) == 0 {
+			return err
+		}
+		for _, e := range events {
+			if e.Pair == nil {
+				return nil
 			}
-			if err := stream.Send(l); err != nil {
+			seen = e.Revision
+			if err := report(&lockpb.LeaderResponse{Header: s.header(seen), Kv: pairOf(e.Pair)}); err != nil {
 				return err
 			}
-		}
-		key, notified = now, l.Kv.GetModRevision()
-		next := below // the keys to watch
-		if now != "" {
-			next = keyspace.Interval{Key: now} // no key can get ahead of the leader's
-		}
-		if err := s.awaitChange(ctx, keyspace.Revision(l.Header.Revision)+1, next); err != nil {
-			return err
 		}
 	}
 }

@@ -148,7 +148,9 @@ func TestFeedOfAStoppedNode(t *testing.T) {
 	t.Parallel()
 	node := startNodes(t, 1)[0]
 	ended := make(chan error, 1)
-	go func() { ended <- node.server.awaitChange(context.Background(), 1<<62, keyspace.Interval{Key: "k"}) }()
+	go func() {
+		ended <- errOf(node.server.awaitChange(context.Background(), 1<<62, keyspace.Interval{Key: "k"}))
+	}()
 	kit.WaitFor(t, "a watch", func() bool { return node.server.Watches() == 1 })
 	require.NoError(t, node.stop())
 	if err, want := <-ended, errorOf(lockapi.ErrClosed); err == nil || err.Error() != want.Error() {

@@ -113,7 +113,7 @@ func (s *server) awaitTurn(ctx context.Context, p *queueEntry) error {
 		case len(ahead) == 0:
 			p.held = a.Revision
 		default:
-			if err := s.awaitChange(ctx, a.Revision+1, keyspace.Interval{Key: p.key},
+			if _, err := s.awaitChange(ctx, a.Revision+1, keyspace.Interval{Key: p.key},
 				keyspace.Interval{Key: ahead[0].Key}); err != nil {
 				return err
 			}
@@ -165,9 +165,12 @@ func (s *server) abandon(p *queueEntry) {
 	}
 }
 
-// awaitChange waits until one of the intervals has changed at or after revision from. It also
-// returns nil if the history can no longer tell. It fails if ctx is done or the node has stopped.
-func (s *server) awaitChange(ctx context.Context, from keyspace.Revision, of ...keyspace.Interval) error {
+// awaitChange waits until one of the intervals has changed at or after revision from, and returns
+// its first changes. It returns none if the history can no longer tell. It fails if ctx is done or
+// the node has stopped.
+func (s *server) awaitChange(
+	ctx context.Context, from keyspace.Revision, of ...keyspace.Interval,
+) ([]*keyspace.Event, error) {
 	r := newReader()
 	for _, i := range of {
 		w := &watch{Interval: i, reader: r}
@@ -178,7 +181,7 @@ func (s *server) awaitChange(ctx context.Context, from keyspace.Revision, of ...
 		select {
 		case <-r.wake:
 		case <-ctx.Done():
-			return errorOf(context.Cause(ctx))
+			return nil, errorOf(context.Cause(ctx))
 		}
 		w := s.feed.take(r)
 		if w == nil {
@@ -187,9 +190,9 @@ func (s *server) awaitChange(ctx context.Context, from keyspace.Revision, of ...
 		events, err := s.feed.read(w, messageSize)
 		switch {
 		case errors.Is(err, keyspace.ErrCompacted), errors.Is(err, backend.ErrUnavailable), len(events) > 0:
-			return nil
+			return events, nil
 		case err != nil:
-			return errorOf(err)
+			return nil, errorOf(err)
 		}
 	}
 }

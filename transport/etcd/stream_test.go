@@ -73,6 +73,31 @@ func TestObserve(t *testing.T) {
 	l.expect(`{"result":{"header":#7,"kv":{"key":"<e/1>","create_revision":"#7","mod_revision":"#7","version":"1","value":"<four>","lease":"1"}}}`)
 }
 
+// An observer that is slower than the leader gets all of its values, and then the next leader.
+func TestObserveSkipsNoValue(t *testing.T) {
+	t.Parallel()
+	n := startWeb(t)
+	n.lease(t, 1)
+	n.lease(t, 2)
+	n.campaign(t, 1, "one")
+	ctx, cancel := context.WithCancel(contextOf(t))
+	defer cancel()
+	var seen []string
+	_ = n.Observe(&lockpb.LeaderRequest{Name: []byte("e")}, &observing{ctx: ctx, sent: func(r *lockpb.LeaderResponse) {
+		seen = append(seen, string(r.Kv.Value))
+		switch string(r.Kv.Value) {
+		case "one":
+			n.campaign(t, 1, "two")
+			n.campaign(t, 1, "three")
+			n.unlock(t, "e/1")
+			n.campaign(t, 2, "next")
+		case "next":
+			cancel()
+		}
+	}})
+	assert.Equal(t, []string{"one", "two", "three", "next"}, seen)
+}
+
 // An HTTP waiter that closes its connection stops waiting.
 func TestHangingUp(t *testing.T) {
 	t.Parallel()
