@@ -21,8 +21,8 @@
 //   - A renewal is acknowledged only after it is committed. Enforced by [renewals.send].
 //   - A read is linearizable unless it is serializable, or finds no key up to a revision that the
 //     node has applied, which stays true. Enforced by [server.read] and [server.first].
-//   - A watch can lag, but one that has lost changes is canceled, or told that its only key is
-//     gone. Enforced by [watchStream.compacted] and watch_lost.go.
+//   - A watch can lag, but one that has lost changes is canceled. Enforced by
+//     [watchStream.compacted] and watch_lost.go.
 //   - A write takes effect at most once. Enforced by package agent.
 //   - A write that waited in a node changes no key that was written after its client's retry.
 //     Enforced by [server.send] and [server.nested]. Other delays are left to the user: "Delayed

@@ -185,8 +185,9 @@ func (w *watchStream) next(c *clientWatch, ready *watch) (*pb.WatchResponse, err
 }
 
 // compacted handles a watch that has fallen behind the history. A single-key watch, as used by a
-// lock waiter, can continue: a key with an old revision is unchanged, and a missing key was
-// deleted. Any other watch is canceled.
+// lock waiter, continues if its key is unchanged. Any other watch is canceled, because it might
+// have lost changes. If its only key is missing, it first gets a deletion: a waiter needs no more,
+// and would leave the queue on an error.
 func (w *watchStream) compacted(c *clientWatch) error {
 	view, err := w.view(w.Context(), true)
 	if err != nil {
@@ -196,21 +197,23 @@ func (w *watchStream) compacted(c *clientWatch) error {
 		return err
 	}
 	found, _ := view.Get(c.Interval, &keyspace.Range{KeysOnly: true})
-	missed := c.End != "" || len(found.Pairs) > 0 && found.Pairs[0].Modified >= c.next
-	if missed {
-		w.end(c)
-		return w.Send(&pb.WatchResponse{
-			Header: w.header(view.Revision), WatchId: c.id, Canceled: true, CompactRevision: int64(view.First()),
-		})
-	}
-	w.feed.remove(&c.watch)
-	w.feed.add(&c.watch, view.Revision+1)
-	if len(found.Pairs) > 0 || c.noDelete {
+	if c.End == "" && len(found.Pairs) > 0 && found.Pairs[0].Modified < c.next {
+		w.feed.remove(&c.watch)
+		w.feed.add(&c.watch, view.Revision+1)
 		return nil
 	}
-	gone := &keyspace.Event{Revision: view.First() - 1, Before: &keyspace.Pair{Key: c.Key}}
+	w.end(c)
+	if c.End == "" && len(found.Pairs) == 0 && !c.noDelete {
+		gone := &keyspace.Event{Revision: view.First() - 1, Before: &keyspace.Pair{Key: c.Key}}
+		err := w.Send(&pb.WatchResponse{
+			Header: w.header(view.Revision), WatchId: c.id, Events: []*mvccpb.Event{eventOf(gone, false)},
+		})
+		if err != nil {
+			return err
+		}
+	}
 	return w.Send(&pb.WatchResponse{
-		Header: w.header(view.Revision), WatchId: c.id, Events: []*mvccpb.Event{eventOf(gone, false)},
+		Header: w.header(view.Revision), WatchId: c.id, Canceled: true, CompactRevision: int64(view.First()),
 	})
 }
 

@@ -228,7 +228,8 @@ func TestWatchAfterCompaction(t *testing.T) {
 		}
 	}
 	from := clientv3.WithRev(first)
-	if got := changes(t, c.Watch(ctx, "gone", from), 1); got != "gone" {
+	gone := c.Watch(ctx, "gone", from)
+	if got := changes(t, gone, 1); got != "gone" {
 		t.Errorf("%s, not that it was deleted", got)
 	}
 	kept := c.Watch(ctx, "kept", from, clientv3.WithCreatedNotify())
@@ -238,8 +239,10 @@ func TestWatchAfterCompaction(t *testing.T) {
 	if got := changes(t, kept, 1); got != "kept" {
 		t.Errorf("%s, not that it was deleted", got)
 	}
-	for _, missed := range []clientv3.WatchChan{c.Watch(ctx, "changed", from),
-		c.Watch(ctx, "g", from, clientv3.WithPrefix())} {
+	for _, missed := range []clientv3.WatchChan{
+		gone, c.Watch(ctx, "gone", from, clientv3.WithFilterDelete()), c.Watch(ctx, "changed", from),
+		c.Watch(ctx, "g", from, clientv3.WithPrefix()),
+	} {
 		r := <-missed
 		if !errors.Is(r.Err(), rpctypes.ErrCompacted) || r.CompactRevision <= first {
 			t.Fatalf("got %+v; want ErrCompacted, with a later revision", r)
