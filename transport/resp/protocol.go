@@ -13,6 +13,8 @@ import (
 
 // Protocol adds the Redis protocol to a node's port, as an element of server.Config.Protocols. The
 // zero value is valid.
+//
+// Experimental: it can change or be removed in a minor release.
 type Protocol struct {
 	// Password, if not empty, is required from Redis clients, as with Redis's requirepass. It does
 	// not protect the node's other protocols: a policy does. The two cannot be combined.

@@ -16,6 +16,8 @@ import (
 
 // Main returns immediately unless a node started this process as a worker. In that case it runs
 // scripts and never returns.
+//
+// Experimental: it can change or be removed in a minor release.
 func Main() {
 	if len(os.Args) != 1 || os.Args[0] != frame.WorkerName {
 		return

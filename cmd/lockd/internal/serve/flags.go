@@ -171,7 +171,7 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.journal, "journal", "",
 		"append a hash of each state to this `FILE`, outside --data-dir, to compare nodes")
 	flags.StringVar(&f.passwordFile, "redis-password-file", "",
-		"require the password in `FILE` from Redis clients (and no other protocol)")
+		"require the password in `FILE` from Redis clients (and no other protocol)"+cli.Experimental)
 	flags.StringSliceVar(&f.externalURLs, "external-url", nil,
 		"`URL,...` at which browsers reach this node through a proxy or a DNS name")
 	f.access.add(flags)
