@@ -173,13 +173,18 @@ func (s *State) applyWrite(w *api.Write) api.Token {
 	switch {
 	case w.Kind == api.WriteDelete:
 		s.endGrant(g, api.StatusOK)
-	case w.Kind == api.WriteEnd,
-		w.Kind == api.WritePut && !w.NewToken && g != nil && g.owner == w.Value:
+	case w.Kind == api.WriteEnd:
 		s.moveEnd(g, s.endAfter(ttl))
+	case w.Kind == api.WritePut && !w.NewToken && g != nil && g.owner == w.Value:
+		from := len(s.changes)
+		s.moveEnd(g, s.endAfter(ttl))
+		s.noteRewritten(from, w.Name)
 	case w.Kind == api.WritePut:
 		next := holder{api.ReservedSession, holderValue, w.Value}
 		if g != nil {
+			from := len(s.changes)
 			s.endValue(g, next)
+			s.noteRewritten(from, w.Name)
 		}
 		return s.grantAll([]api.LockSpec{{Name: w.Name, Kind: api.KindLock, Mode: api.Exclusive}},
 			&request{holder: next, identity: s.chargedTo, maxHold: ttl}, 0).Token

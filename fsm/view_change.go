@@ -92,6 +92,14 @@ func (s *State) noteUnheld(w *waiter) {
 	}
 }
 
+// noteRewritten completes the changes to a name's value hold that were recorded from a position on.
+func (s *State) noteRewritten(from int, name string) {
+	for i := from; i < len(s.changes); i++ {
+		c := &s.changes[i]
+		c.Rewritten = c.ByValue && c.Name == name
+	}
+}
+
 // Timings describes the waits and holds that one entry has ended, in machine time. Like changes,
 // they are not replicated and take no steps.
 type Timings struct {

@@ -24,7 +24,7 @@ func (f *follower) apply(changes []api.Change) error {
 	for _, c := range changes {
 		c.Label = ""
 		c.Identity, c.Alias = "", "" // for display only, like the label
-		c.Unheld = false
+		c.Unheld, c.Rewritten = false, false
 		grant, wait := fmt.Sprintf("%d %q", c.Grant, c.Name), fmt.Sprintf("%d %q", c.Turn, c.Name)
 		_, held := f.held[grant]
 		_, waits := f.waiting[wait]

@@ -53,6 +53,9 @@ type Change struct {
 	// Unheld marks a change to the queue of a name that has no holder, other than a plain handoff.
 	// That can flip the name's Availability. Remote clients do not receive this field.
 	Unheld bool
+	// Rewritten marks a value hold that has ended or been extended because a WritePut has replaced
+	// its value, even with an equal one. Remote clients do not receive this field.
+	Rewritten bool
 	// Identity and Alias describe a party without a session. They are the Identity and the Label of
 	// its HolderView; an etcd client's lease is unknown once its key has been deleted. Remote
 	// clients do not receive these fields.

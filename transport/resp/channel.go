@@ -75,18 +75,8 @@ func redissonChannel(prefix, key string) string {
 
 // keyOf returns a lock name's key within its database.
 func keyOf(name string) string {
-	_, key := databaseOf(name)
+	_, key := data.DatabaseOf(name)
 	return key
-}
-
-// databaseOf splits a lock name into its database number and key.
-func databaseOf(name string) (database, key string) {
-	if rest, found := strings.CutPrefix(name, data.DatabasePrefix); found {
-		if database, key, found := strings.Cut(rest, "/"); found {
-			return database, key
-		}
-	}
-	return "0", name
 }
 
 // leave cancels all of the connection's subscriptions and key tracking.

@@ -217,7 +217,7 @@ func (x *call) start(keys []string) {
 		}
 	}
 	x.readOnly = data.IsReadOnly(x.args[0])
-	if x.readOnly && !x.allowed(actionRead) {
+	if x.readOnly && !x.allowed(actionRead) || !x.conn.transaction.noteKeys(x) {
 		x.leave()
 		x.finish()
 		return

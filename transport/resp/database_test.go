@@ -23,7 +23,8 @@ func TestWritesUseSelectedDatabase(t *testing.T) {
 		t.Run(lines, func(t *testing.T) {
 			inBubble(t, options{}, func(_ *testing.T, connect func() *testClient) {
 				listen(connect(), "SELECT 3; "+lines)
-				connect().want("MGET k redis/3/k", `*[null "v"]`)
+				connect().want("GET k", "null")
+				listen(connect(), "SELECT 3").want("GET k", `"v"`)
 			})
 		})
 	}
@@ -31,9 +32,9 @@ func TestWritesUseSelectedDatabase(t *testing.T) {
 
 func TestWatchUsesSelectedDatabase(t *testing.T) {
 	inBubble(t, options{}, func(_ *testing.T, connect func() *testClient) {
-		for changed, want := range map[string]string{"k": "*[+OK]", "redis/3/k": "null array"} {
+		for changed, want := range map[string]string{"0": "*[+OK]", "3": "null array"} {
 			c := listen(connect(), "SELECT 3; WATCH k; MULTI; SET other v")
-			connect().want("SET "+changed+" v", "+OK")
+			listen(connect(), "SELECT "+changed+"; SET k v")
 			c.want("EXEC", want)
 		}
 	})
@@ -42,9 +43,8 @@ func TestWatchUsesSelectedDatabase(t *testing.T) {
 func TestFenceUsesSelectedDatabase(t *testing.T) {
 	inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
 		c := listen(connect(), "SET k v; SELECT 3; SET k v")
-		token := connect().ask("LOCKD.FENCE redis/3/k v")
-		require.Regexp(t, `^"`, token, "no token")
-		c.want("LOCKD.FENCE k v", token)
+		require.Greater(t, c.ask("LOCKD.FENCE k v"), connect().ask("LOCKD.FENCE k v"))
+		require.Regexp(t, `^"`, c.ask("LOCKD.FENCE k v"), "no token")
 	})
 }
 
@@ -76,6 +76,31 @@ func TestUndeliveredItemReturnsToSelectedDatabase(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		close(b.gate)
 		synctest.Wait()
-		connect().want("LRANGE redis/3/q 0 -1", `*["a" "b"]`)
+		listen(connect(), "SELECT 3").want("LRANGE q 0 -1", `*["a" "b"]`)
 	})
+}
+
+func TestDatabasesAreSeparate(t *testing.T) {
+	inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
+		three := listen(connect(), "SELECT 3; SET k v; SET redis/3/k w")
+		for _, lines := range []string{
+			"DEL redis/3/k", "WATCH redis/3/k", "BLPOP redis/3/k 1", `EVAL "redis.pcall('del', 'redis/3/k')" 0`,
+			"KEYS redis/3/*", "SCAN 0 MATCH redis/3/*",
+		} {
+			require.Contains(t, connect().ask(lines), "belongs to database 3", lines)
+		}
+		three.want("KEYS *", `*["k" "redis/3/k"]`)
+		connect().want("KEYS redis/*", "*[]")
+	})
+}
+
+// These keys only resemble those of another database.
+func TestKeysThatBeginWithRedis(t *testing.T) {
+	for _, key := range []string{"redis/locks/a", "redis/0/a", "redis/03/a", "redis/16/a", "redis/3"} {
+		withTwoNodes(t, func(n *twoNodes) {
+			events := listen(n.here(), "SUBSCRIBE __keyspace@0__:"+key)
+			listen(n.there(), "SET "+key+" v").want("KEYS *", `*["`+key+`"]`)
+			events.wantReplies(`*["message" "__keyspace@0__:` + key + `" "set"]`)
+		})
+	}
 }

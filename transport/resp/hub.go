@@ -62,9 +62,11 @@ func (h *hub) deliver(ctx context.Context, changes []api.Change) {
 		}
 		switch change.Kind {
 		case api.ChangeGranted, api.ChangeEnded, api.ChangeExtended:
-			h.announceHold(change, changes[i+1:])
+			h.announceHold(change)
 		case api.ChangeMessage:
-			if !data.IsNodeChannel(change.Name) {
+			if change.Name == transientChannel {
+				h.subscriptions.publishKeyEvents(change.Message, "set", "del")
+			} else if !data.IsNodeChannel(change.Name) {
 				h.subscriptions.publish(publication{channel: change.Name, text: change.Message})
 			}
 		case api.ChangeQueued, api.ChangeLeft, api.ChangeLine:
@@ -75,12 +77,11 @@ func (h *hub) deliver(ctx context.Context, changes []api.Change) {
 	h.review(slices.Compact(flipped), flippedAt)
 }
 
-// announceHold announces that a hold has begun, ended or been extended. later is the rest of the
-// batch.
-func (h *hub) announceHold(change *api.Change, later []api.Change) {
+// announceHold announces that a hold has begun, ended or been extended.
+func (h *hub) announceHold(change *api.Change) {
 	h.notifyReaders(change.Name, change.Index)
 	if h.subscriptions.wantsKeyEvents() {
-		h.subscriptions.publishKeyEvents(change.Name, keyEvents(change, later)...)
+		h.subscriptions.publishKeyEvents(change.Name, keyEvents(change)...)
 	}
 	clientPublishes := change.ByValue && change.Reason == api.StatusOK // a Redis client's own release
 	if change.Kind == api.ChangeEnded && !clientPublishes {
@@ -112,4 +113,5 @@ func (h *hub) missed() {
 	h.review(slices.Collect(h.blockedNames.names()), lastIndex)
 	h.subscriptions.publishAllDeleted()
 	h.subscriptions.publishAllReleased()
+	h.subscriptions.closeAll()
 }

@@ -1,9 +1,13 @@
 package resp
 
 import (
+	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // Some lock clients wait for keyspace events: a message on __keyspace@0__:KEY that names the event,
@@ -17,10 +21,24 @@ import (
 // keyChannels is the prefix of keyspace event channels.
 const keyChannels = "__key"
 
-// keyEvents returns the Redis event names for a change. later are the changes that follow it.
-func keyEvents(change *api.Change, later []api.Change) []string {
-	switch change.Kind {
-	case api.ChangeGranted:
+// unsentEvents are the events that Redis sends for commands that lockd has, and a node does not.
+var unsentEvents = strings.Fields(`append incrby incrbyfloat rename_from rename_to new hdel hincrby
+	lpush lpop rpop lrem lset ltrim srem zincr zrem zrembyscore zrembyrank zpopmin zpopmax zinterstore`)
+
+// checkEventChannel refuses a channel or pattern on which a client would wait in vain.
+func checkEventChannel(name string) error {
+	event := name[strings.LastIndexByte(name, ':')+1:]
+	if strings.HasPrefix(name, "__keyevent") && slices.Contains(unsentEvents, event) {
+		return fmt.Errorf("lockd never sends the event %s: subscribe to __keyspace@0__:KEY, "+
+			"and read the key after every message", event)
+	}
+	return nil
+}
+
+// keyEvents returns the Redis event names for a change.
+func keyEvents(change *api.Change) []string {
+	switch {
+	case change.Kind == api.ChangeGranted, change.Kind == api.ChangeExtended && change.Rewritten:
 		kind := "set"
 		if change.ByValue {
 			kind = eventOf(change.Owner)
@@ -29,26 +47,16 @@ func keyEvents(change *api.Change, later []api.Change) []string {
 			return []string{kind, "expire"}
 		}
 		return []string{kind}
-	case api.ChangeExtended:
-		if change.Until == 0 {
-			return []string{"persist"}
-		}
+	case change.Kind == api.ChangeExtended && change.Until == 0:
+		return []string{"persist"}
+	case change.Kind == api.ChangeExtended:
 		return []string{"expire"}
-	default: // handled below
-	}
-	switch {
-	case len(later) > 0 && isOverwrite(change, &later[0]):
+	case change.Rewritten: // the next change has the new value
 		return nil
 	case change.Reason == api.StatusOK || change.Reason == api.StatusForced:
 		return []string{"del"}
 	}
 	return []string{"expired"}
-}
-
-// isOverwrite reports whether a hold has ended only because the next change replaces its value.
-func isOverwrite(ended, next *api.Change) bool {
-	return next.Kind == api.ChangeGranted && next.Name == ended.Name && next.Index == ended.Index &&
-		ended.ByValue && next.ByValue
 }
 
 // eventOf returns the event for storing value, which is in printable form.
@@ -69,7 +77,8 @@ func eventOf(value string) string {
 
 // publishKeyEvents publishes keyspace events about a lock.
 func (s *subscriptionTable) publishKeyEvents(name string, events ...string) {
-	database, key := databaseOf(name)
+	number, key := data.DatabaseOf(name)
+	database := strconv.Itoa(number)
 	keyChannel := "__keyspace@" + database + "__:" + key
 	keyRecipients := s.match(&s.keyspace, keyChannel)
 	for _, event := range events {

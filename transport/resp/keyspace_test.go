@@ -5,7 +5,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit"
 )
@@ -30,8 +34,10 @@ func TestKeyspaceEvents(t *testing.T) {
 		want    []string
 	}{
 		{"SET", []api.Change{key}, []string{"set"}},
-		{"SET again, with an end", []api.Change{ended(api.StatusOK), with(key, func(c *api.Change) { c.Until = 1 })},
-			[]string{"set", "expire"}},
+		{"SET again, with an end", []api.Change{
+			with(ended(api.StatusOK), func(c *api.Change) { c.Rewritten = true }),
+			with(key, func(c *api.Change) { c.Until = 1 }),
+		}, []string{"set", "expire"}},
 		{"PEXPIRE", []api.Change{with(key, func(c *api.Change) { c.Kind, c.Until = api.ChangeExtended, 2 })},
 			[]string{"expire"}},
 		{"PERSIST", []api.Change{with(key, func(c *api.Change) { c.Kind = api.ChangeExtended })}, []string{"persist"}},
@@ -62,6 +68,59 @@ func TestKeyspaceEvents(t *testing.T) {
 			byEvent.wantReplies(`*["message" "__keyevent@0__:expired" "k"]`)
 		}
 	}
+}
+
+// A write has its events even if it leaves the key as it was.
+func TestEventsWithoutNewState(t *testing.T) {
+	for _, test := range []struct{ before, write, want string }{
+		{"SET k v PX 5000", "SET k v PX 6000", "set expire"},
+		{"SET k v PX 5000", "PEXPIRE k 6000", "expire"},
+		{"SET k v", "SET k w", "set"},
+		{"DEL k", "MULTI; SET k v; DEL k; EXEC", "set del"},
+	} {
+		withTwoNodes(t, func(n *twoNodes) {
+			writer := listen(n.there(), test.before)
+			c := listen(n.here(), "SUBSCRIBE __keyspace@0__:k end")
+			c.readReply()
+			listen(writer, test.write+"; PUBLISH end x")
+			for event := range strings.FieldsSeq(test.want) {
+				c.wantReplies(`*["message" "__keyspace@0__:k" "` + event + `"]`)
+			}
+			c.wantReplies(`*["message" "end" "x"]`)
+		})
+	}
+}
+
+// One client's release and the next client's acquire can share a log entry.
+func TestDeletionInSharedEntry(t *testing.T) {
+	withTwoNodes(t, func(n *twoNodes) {
+		listen(n.there(), "SET k first")
+		c := listen(n.here(), "SUBSCRIBE __keyspace@0__:k")
+		v, err := n.state.Inspect(n.t.Context(), backend.Query{Name: "k"})
+		require.NoError(n.t, err)
+		s, _, stop := serveInBubble(n.t, n.state, options{})
+		defer stop()
+		_, err = s.write(n.t.Context(), "", []api.Write{
+			{Name: "k", Kind: api.WriteDelete, Token: v.Locks[0].Holders[0].Token},
+			{Name: "k", Kind: api.WritePut, Value: "second", Chained: true},
+		}, 0, false)
+		require.NoError(n.t, err)
+		c.wantReplies(`*["message" "__keyspace@0__:k" "del"]`, `*["message" "__keyspace@0__:k" "set"]`)
+	})
+}
+
+func TestUnsentEventsAreRefused(t *testing.T) {
+	inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
+		for line, refused := range map[string]bool{
+			"SUBSCRIBE __keyevent@0__:lpush":   true,
+			"PSUBSCRIBE __keyevent@*__:srem":   true,
+			"SUBSCRIBE __keyevent@0__:rpush":   false,
+			"SUBSCRIBE __keyevent@0__:evicted": false,
+			"SUBSCRIBE __keyspace@0__:lpush":   false,
+		} {
+			assert.Equal(t, refused, strings.HasPrefix(connect().ask(line), "-LOCKD"), line)
+		}
+	})
 }
 
 // A change is compared with the patterns that can match its key, and with few others.

@@ -16,7 +16,8 @@ import (
 // cannot end a later hold, but a command that runs or reruns late finds that hold.
 //
 //   - If its client has disconnected, a command is withdrawn as soon as it has to wait or rerun.
-//     Otherwise it executes: a client can send a release and exit without reading the reply.
+//     Otherwise it executes: a client can send a release and exit without reading the reply. A
+//     command that only adds to a counter or a list reruns too, since that order does not matter.
 //   - Some clients retry without disconnecting, and a network failure hides a disconnect. So a
 //     command that is older than caller.RetryAfter changes no key that was written after that age.
 
@@ -49,6 +50,11 @@ func (x *call) isWithdrawn(waited bool) bool {
 		c.withdrawn.Store(true)
 	}
 	return c.withdrawn.Load()
+}
+
+// onlyAdds reports whether the command adds to a counter or a list, whatever that contains.
+func (x *call) onlyAdds() bool {
+	return isOneOf(x.args[0], "incr", "decr", "incrby", "decrby", "incrbyfloat", "hincrby", "zincrby", "lpush", "rpush")
 }
 
 // A commit is the context in which a round's writes are sent, and their caller.Caller.

@@ -111,3 +111,26 @@ func TestOverdueCommandsExecute(t *testing.T) {
 		c.wantReplies(":1", ":1", ":1", ":1")
 	})
 }
+
+// A client sends a command and exits. It conflicts with another node's write, which could be its
+// own retry, so it reruns only if the order of the two does not matter.
+func TestConflictAfterDisconnect(t *testing.T) {
+	for _, test := range []struct{ line, meanwhile, check, want string }{
+		{"INCR n", "INCR n", "GET n", `"2"`},
+		{"RPUSH done a", "RPUSH done b", "LLEN done", ":2"},
+		{"DELIFEQ k me", "DEL k; SET k me NX", "GET k", `"me"`},
+	} {
+		withSlowNode(t, func(_ *testing.T, b *gated, slow, fast func() *testClient) {
+			gone, other := slow(), fast()
+			other.want("SET k me", "+OK")
+			gone.send(test.line + "\r\n")
+			synctest.Wait()
+			_ = gone.Close()
+			other.askAll(test.meanwhile)
+			synctest.Wait()
+			close(b.gate)
+			synctest.Wait()
+			other.want(test.check, test.want)
+		})
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
@@ -21,7 +22,8 @@ func (e protocolError) Error() string { return "Protocol error: " + string(e) }
 // send arbitrary text to a local port, and its lines would run as commands.
 var errForbidden = errors.New("resp: HTTP request on a Redis connection")
 
-var errCommandTooLarge = fmt.Errorf("the command exceeds %d bytes or %d arguments", commandSizeMax, argsMax)
+var errCommandTooLarge = fmt.Errorf("the command exceeds %d bytes or %d arguments, and a value or a message is "+
+	"limited to %d KiB: lockd is not a job queue or a message bus", commandSizeMax, argsMax, api.ValueSizeMax>>10)
 
 // A reader reads commands.
 type reader struct {

@@ -214,13 +214,16 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	m.attempt = a
 	m.didRead = a.tx.DidRead
 	a.changes = a.tx.Changes()
+	if err == nil {
+		err = data.CheckSizes(a.changes)
+	}
 	switch {
 	case err != nil:
 		r.needsLatest = r.needsLatest || errors.As(err, new(data.Error))
 		m.failWith(err)
 	case m.undo != nil && m.conn.isBroken(): // do not pop an item for a disconnected client
 		m.quiet = true
-	case !m.readOnly && m.isWithdrawn(m.tries > 0):
+	case !m.readOnly && m.isWithdrawn(m.tries > 0 && !m.onlyAdds()):
 		m.quiet = true
 	case !a.mayWrite():
 		r.needsLatest = true

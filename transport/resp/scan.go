@@ -92,7 +92,10 @@ func (r *scanRequest) run(a *attempt) (next cursor, keys []any, err error) {
 		return cursor{}, nil, errScanAfterWrite
 	}
 	p := parsePattern(r.pattern)
-	prefix := a.tx.Prefix + p[0].text[:p[0].literal]
+	prefix, err := data.LockName(a.tx.Prefix, p[0].text[:p[0].literal])
+	if err != nil {
+		return cursor{}, nil, err
+	}
 	if err := a.beginListing(prefix); err != nil {
 		return cursor{}, nil, err
 	}

@@ -33,6 +33,10 @@ func (x *call) subscribe(command string, own *map[string]bool, patterns bool) {
 			x.fail("LOCKD channel name is too long")
 			return
 		}
+		if err := checkEventChannel(name); err != nil {
+			x.fail("LOCKD " + err.Error())
+			return
+		}
 	}
 	c := x.conn
 	if c.subscriptions()+len(names) > channelsMax {

@@ -3,6 +3,9 @@ package resp
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -102,4 +105,45 @@ func TestPublishCount(t *testing.T) {
 			c.want(`eval "return redis.call('publish', 'alive:a', 'x')" 0`, ":1")
 		})
 	}
+}
+
+// A script must not hand a lock to a waiter because of a count that lockd has made up.
+func TestScriptCannotUsePublishCount(t *testing.T) {
+	inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
+		c := connect()
+		for script, refused := range map[string]bool{
+			"if redis.call('publish', 'c', 'm') > 0 then return 1 end":          true,
+			"local n = redis.pcall('PUBLISH', 'c', 'm') return n":               true,
+			"redis.call('set', 'acks', redis.call('publish', 'c', 'm'))":        true,
+			"local function f() return redis.call('publish', 'c', 'm') end f()": true,
+			"redis.call('publish', 'c', 'm') return 1":                          false,
+			"local function f() redis.call('publish', 'c', 'm') end f()":        false,
+			"if true then return redis.call('publish', 'c', 'm') end":           false,
+			"local n = string.find('publish', 'u', 1) return n":                 false,
+		} {
+			got := c.ask(`eval "` + script + `" 0`)
+			assert.Equal(t, refused, strings.Contains(got, "the result of PUBLISH"), "%s: %s", script, got)
+		}
+	})
+}
+
+// Like Redis, a node closes a subscriber's connection if it has dropped messages.
+func TestMissedMessagesCloseSubscribers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFeed()
+		_, connect, stop := serveInBubble(t, newBackend(t), options{Follow: f.follow})
+		defer stop()
+		var closed []*testClient
+		for _, line := range []string{"SUBSCRIBE wake", "PSUBSCRIBE wake:*", "PSUBSCRIBE __keyevent*"} {
+			closed = append(closed, listen(connect(), line))
+		}
+		redisson := listen(connect(), "SUBSCRIBE redisson_lock__channel:{k}")
+		f.send()
+		synctest.Wait()
+		for _, c := range closed {
+			assert.Equal(t, "closed", c.ask("PING"))
+		}
+		redisson.wantReplies(`*["message" "redisson_lock__channel:{k}" "0"]`)
+		redisson.want("PING", `*["pong" ""]`)
+	})
 }

@@ -131,6 +131,29 @@ func (s *subscriptionTable) channelNames() iter.Seq[string] { return walk(&s.mu,
 
 func (s *subscriptionTable) keyspacePatterns() iter.Seq[string] { return walk(&s.mu, s.keyspace.all) }
 
+// closeAll closes the subscribers' connections after messages were missed, as Redis does: a client
+// assumes that it gets every message while it stays connected. Redisson's channels need no more
+// than publishAllReleased, and reconnecting would only make their clients miss the next release.
+func (s *subscriptionTable) closeAll() {
+	closeAudience := func(a *audience) {
+		for c := range walk(&s.mu, a.subscribers) {
+			c.shutdown()
+		}
+	}
+	for channel := range s.channelNames() {
+		if a := lookUp(&s.mu, s.channels, channel); a != nil && redissonMessage(channel) == "" {
+			closeAudience(a)
+		}
+	}
+	for _, all := range []map[string]*topic{s.patterns.all, s.keyspace.all} {
+		for pattern := range walk(&s.mu, all) {
+			if t := lookUp(&s.mu, all, pattern); t != nil {
+				closeAudience(t.audience)
+			}
+		}
+	}
+}
+
 // recipients are the audiences of one channel.
 type recipients struct {
 	direct *audience // subscribed by name; can be nil

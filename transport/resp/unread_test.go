@@ -179,7 +179,7 @@ func TestRepliesAreChargedImmediately(t *testing.T) {
 func TestLargeTransactionEndsEarly(t *testing.T) {
 	for _, script := range []string{
 		"return string.rep('x', 100000)",
-		"return redis.call('publish', 'c', string.rep('x', 100000))",
+		"for i = 1, 4 do redis.call('publish', 'c', string.rep('x', 25000)) end",
 	} {
 		t.Run(script, func(t *testing.T) {
 			inBubbleWith(t, func() backend.Backend { return mem.New() }, options{},

@@ -16,9 +16,14 @@ import (
 //     linearizable, and waits until earlier commands on the same keys are committed.
 //   - From that read to the commit, the state machine checks each key's token and expiry. A write
 //     of an equal value changes one of them: see round.write.
+//
+// The second check misses a write that is undone again. A watches the missing key "mutex", reads
+// "a", and sends an EXEC that writes "b". Before that commits, B creates "mutex", writes "a", and
+// deletes "mutex". So the keys that A has read since WATCH are conditions of the commit too. If one
+// changes, EXEC reruns, and its search finds B's write of "mutex".
 
 // transientChannel carries the name of a key that one command has created and deleted again, which
-// would otherwise leave no change. Only nodes publish there, and no subscriber gets the message.
+// would otherwise leave no change. Only nodes publish there, and subscribers get keyspace events.
 const transientChannel = "__redis__:transient"
 
 // A watchedKey is a key as WATCH saw it. It has no value, because a new value has a new token.
@@ -67,8 +72,11 @@ func (t *transaction) watch(x *call) watchedKeys {
 	}
 	keys := make(watchedKeys)
 	for _, key := range x.args[1:] {
-		name := x.prefix() + key
+		name, err := data.LockName(x.prefix(), key)
 		switch {
+		case err != nil:
+			x.fail(err.Error())
+			return nil
 		case t.watched[name] != nil:
 		case !api.ValidName(name):
 			x.fail(string(errNoName))
@@ -86,9 +94,32 @@ func (t *transaction) watch(x *call) watchedKeys {
 	return keys
 }
 
+// noteKeys records the keys of a command between WATCH and MULTI. If it returns false, it has
+// replied with an error.
+func (t *transaction) noteKeys(x *call) bool {
+	if len(t.watched) == 0 {
+		return true
+	}
+	if t.guarded == nil {
+		t.guarded = make(map[string]bool)
+	}
+	for _, name := range x.names {
+		if t.watched[name] != nil || t.guarded[name] || !api.ValidName(name) || t.hasTooManyKeys() {
+			continue
+		}
+		if !x.retain(&t.kept, keyOverhead+len(name)) {
+			return false
+		}
+		t.guarded[name] = true
+	}
+	return true
+}
+
+func (t *transaction) hasTooManyKeys() bool { return len(t.watched)+len(t.guarded) > watchedMax }
+
 // areUnwritten reports whether the keys are known to be unwritten since WATCH, and makes that a
 // condition of the attempt's commit. All WATCH commands must have finished.
-func (keys watchedKeys) areUnwritten(a *attempt) (bool, error) {
+func (keys watchedKeys) areUnwritten(a *attempt, guarded map[string]bool) (bool, error) {
 	if len(keys) == 0 {
 		return true, nil
 	}
@@ -98,12 +129,9 @@ func (keys watchedKeys) areUnwritten(a *attempt) (bool, error) {
 	}
 	//fault:watch-trusts-stale-copy skip
 	a.round.needsLatest = true
-	prefix := a.tx.Prefix
-	a.tx.Prefix = ""
-	defer func() { a.tx.Prefix = prefix }()
 	oldest := lastIndex
 	for name, was := range keys {
-		if err := a.tx.Touch(name); err != nil {
+		if err := a.tx.TouchLock(name); err != nil {
 			return false, err
 		}
 		now := a.seen(name)
@@ -113,6 +141,12 @@ func (keys watchedKeys) areUnwritten(a *attempt) (bool, error) {
 		now.watched = true
 		oldest = min(oldest, was.at)
 	}
+	for name := range guarded {
+		//fault:watch-ignores-guarded-reads skip
+		if err := a.tx.TouchLock(name); err != nil {
+			return false, err
+		}
+	}
 	//fault:watch-compares-only-states true
 	if oldest >= a.round.at {
 		return true, nil
@@ -120,12 +154,16 @@ func (keys watchedKeys) areUnwritten(a *attempt) (bool, error) {
 	return keys.haveNoChanges(a, oldest)
 }
 
+// errNoHistory is no null reply, after which a slow client of a busy cluster would retry forever.
+const errNoHistory = data.Error("LOCKD too many changes since WATCH to tell whether its keys were written: " +
+	"the transaction was discarded; send EXEC sooner after WATCH")
+
 // haveNoChanges searches the changes from after a log entry to the attempt's read. If the node has
 // discarded some, any of them could have been a write.
 func (keys watchedKeys) haveNoChanges(a *attempt, after api.Index) (bool, error) {
 	changes, err := a.conn.server.replay(max(after, 1)) // the first entry has none
 	if err != nil {
-		return false, nil
+		return false, errNoHistory
 	}
 	defer changes.Close()
 	// The node records a change before any read can see it, so there is nothing to wait for.
@@ -134,8 +172,11 @@ func (keys watchedKeys) haveNoChanges(a *attempt, after api.Index) (bool, error)
 	buffer := make([]api.Change, 0, watchBatchSize)
 	for after < a.round.at {
 		batch, err := changes.Next(done, buffer)
+		if err == done.Err() {
+			return true, nil
+		}
 		if err != nil {
-			return err == done.Err(), nil
+			return false, errNoHistory
 		}
 		for i := range batch {
 			if c := &batch[i]; keys.areWrittenBy(c) {

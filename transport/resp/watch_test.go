@@ -2,6 +2,7 @@ package resp
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -101,6 +102,42 @@ func TestWatchOnTwoNodes(t *testing.T) {
 	})
 }
 
+// While an EXEC is on its way, another node's client takes the guard, changes what the first client
+// has read, and restores the guard.
+//
+//fault:watch-ignores-guarded-reads
+func TestWatchProtectsReads(t *testing.T) {
+	for _, test := range []struct{ before, meanwhile, want string }{
+		{"del guard", "set guard v nx; incr data; del guard", watchFailed},
+		{"set guard v", "pexpire guard 5000; incr data; persist guard", watchFailed},
+		{"del guard", "incr data", "*[+OK]"}, // a read is no WATCH
+	} {
+		withSlowNode(t, func(t *testing.T, b *gated, slow, fast func() *testClient) {
+			c, other := slow(), fast()
+			other.askAll("select 3; " + test.before)
+			c.askAll("select 3; watch guard; get data; multi; set copy 0")
+			c.send("exec\r\n")
+			synctest.Wait()
+			other.askAll(test.meanwhile)
+			close(b.gate)
+			c.wantReplies(test.want)
+		})
+	}
+}
+
+func TestWatchLimitsReads(t *testing.T) {
+	inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
+		c := connect()
+		for keys, want := range map[int]string{watchedMax: "*[+OK]", watchedMax + 1: "-LOCKD"} {
+			c.ask("watch 0")
+			for i := range keys {
+				c.ask(fmt.Sprint("get ", i))
+			}
+			assert.Contains(t, c.askAll("multi; set k v; exec"), want)
+		}
+	})
+}
+
 //fault:watch-misses-its-round
 func TestWatchWithinRound(t *testing.T) {
 	withSlowNode(t, func(t *testing.T, b *gated, slow, _ func() *testClient) {
@@ -150,10 +187,13 @@ func TestWatchOnStaleCopy(t *testing.T) {
 	})
 }
 
+// A null reply would make a slow client of a busy cluster retry forever.
 func TestWatchWithoutHistory(t *testing.T) {
 	discarded := func(api.Index) (changeStream, error) { return nil, backend.ErrCompacted }
 	inBubble(t, options{Replay: discarded}, func(t *testing.T, connect func() *testClient) {
-		assert.Equal(t, watchFailed, connect().askAll("watch k; set other v; multi; set k v; exec"))
+		c := connect()
+		assert.Contains(t, c.askAll("watch k; set other v; multi; set k v; exec"), "-LOCKD too many changes")
+		c.want("exists k", ":0")
 	})
 }
 

@@ -20,7 +20,7 @@ import (
 // notSent lists the fields that the protocol omits.
 var notSent = strings.Fields(`Query.Optimistic Query.Brief Condition.Stalled
 	HolderView.ByValue HolderView.Value
-	WaiterView.Within Change.Unheld
+	WaiterView.Within Change.Unheld Change.Rewritten
 	Change.Identity Change.Alias`)
 
 // fill sets all transmitted fields to random values. Only booleans can be zero.

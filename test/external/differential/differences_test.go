@@ -25,7 +25,7 @@ var listed = map[string]map[string]mask{
 	"`PUBLISH`":                            nil, // there is one node; see also inScript
 	"`WATCH`":                              nil, // the clients take turns
 	"A TTL counts from its commit":         nil, // see author.ttl
-	"Databases share one namespace.":       nil, // no key starts with redis/
+	"Keyspace events":                      nil, // no client subscribes to them
 	"Each node has its own script cache":   nil, // see inTransaction and resetScriptCache
 	"Pipelined commands on different keys": nil, // only transactions are pipelined
 	"A blocked pop tries again":            nil, // the clients take turns

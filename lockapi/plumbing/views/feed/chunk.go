@@ -38,6 +38,7 @@ func (c *chunk) add(x *api.Change) {
 	e.number(uint64(x.Turn ^ base.Turn))
 	e.flag(x.ByValue != base.ByValue)
 	e.flag(x.Unheld != base.Unheld)
+	e.flag(x.Rewritten != base.Rewritten)
 	e.text(x.Name, base.Name)
 	e.text(x.Label, base.Label)
 	e.text(x.Owner, base.Owner)
@@ -65,6 +66,7 @@ func (c *chunk) change(i uint64) api.Change {
 	x.Turn ^= api.WaiterID(d.number())
 	x.ByValue = x.ByValue != d.flag()
 	x.Unheld = x.Unheld != d.flag()
+	x.Rewritten = x.Rewritten != d.flag()
 	d.texts(&x.Name, &x.Label, &x.Owner, &x.Identity, &x.Alias, &x.Message)
 	return x
 }

@@ -31,6 +31,9 @@ func publish(tx *Tx, a []string) any {
 	if IsNodeChannel(a[0]) {
 		return Error(fmt.Sprintf("LOCKD only nodes can publish on channel '%.64s': use another one", a[0]))
 	}
+	if len(a[1]) > bytesMax {
+		return tooLarge("a published message", "")
+	}
 	tx.Messages = append(tx.Messages, Message{a[0], a[1]})
 	if tx.Receivers == nil {
 		return count(1)

@@ -49,8 +49,9 @@ func rename(tx *Tx, a []string) any {
 
 // IsListed reports whether a listing of prefix covers a name. It excludes other databases.
 func IsListed(name, prefix string) bool {
-	return strings.HasPrefix(name, prefix) &&
-		(!strings.HasPrefix(name, DatabasePrefix) || strings.HasPrefix(prefix, DatabasePrefix))
+	database, _ := DatabaseOf(name)
+	listed, _ := DatabaseOf(prefix)
+	return strings.HasPrefix(name, prefix) && database == listed
 }
 
 // Names is like List, with the transaction's changes so far applied.
@@ -78,7 +79,7 @@ func keys(tx *Tx, a []string) any {
 	if !some || strings.ContainsAny(begins, `*?[\`) { // other patterns would need a full scan
 		fail(Error("LOCKD KEYS supports only patterns of the form PREFIX*: use SCAN"))
 	}
-	names, err := tx.Names(tx.Prefix + begins)
+	names, err := tx.Names(tx.lockName(begins))
 	if err != nil {
 		fail(err)
 	}

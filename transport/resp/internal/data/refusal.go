@@ -18,3 +18,32 @@ func UnknownCommand(name string) Error {
 	return Error(fmt.Sprintf("LOCKD unknown command '%.64s': lockd supports only lock commands; see %s",
 		name, docs.At+"docs/reference/redis-protocol.md"))
 }
+
+// tooLarge returns the refusal of something above bytesMax. Job queues and message buses work until
+// they meet it, so it says what lockd is for.
+func tooLarge(what, counting string) Error {
+	return Error(fmt.Sprintf("LOCKD %s is limited to %d KiB%s. lockd is a lock service, not a job queue or a "+
+		"message bus: see %s", what, bytesMax>>10, counting, docs.At+"docs/reference/redis-protocol.md#limits"))
+}
+
+// valueTooLarge is tooLarge for a value of one kind.
+func valueTooLarge(kind string) Error {
+	switch kind {
+	case "string":
+		return tooLarge("a string", "")
+	case "zset":
+		kind = "sorted set"
+	}
+	return tooLarge("a "+kind, " for all its elements together")
+}
+
+// CheckSizes refuses a value that exceeds the limit once it is encoded. A command checks only a
+// lower bound, because a script would otherwise encode a list again for each item.
+func CheckSizes(changes []Change) error {
+	for i := range changes {
+		if len(changes[i].Value) > bytesMax {
+			return valueTooLarge(KindOf(changes[i].Value))
+		}
+	}
+	return nil
+}

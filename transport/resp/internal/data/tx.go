@@ -74,7 +74,6 @@ var (
 	errNegative  = Error("ERR value is out of range, must be positive")
 	errFloat     = Error("ERR value is not a valid float")
 	errSyntax    = Error("ERR syntax error")
-	errLarge     = Error("LOCKD a value is limited to 32 KiB, including all elements of a hash or list")
 	errForeign   = Error("LOCKD a native lockd client holds or waits for this lock: only that client can release it")
 )
 
@@ -93,7 +92,7 @@ func caught(thrown any) error {
 }
 
 // key returns a key, reading it on first use.
-func (tx *Tx) key(name string) *key { return tx.named(tx.Prefix + name) }
+func (tx *Tx) key(name string) *key { return tx.named(tx.lockName(name)) }
 
 // named is like key, but takes a lock name.
 func (tx *Tx) named(name string) *key {
@@ -200,7 +199,7 @@ func (tx *Tx) put(name string, v value) {
 		return
 	}
 	if bytesOf(v) > bytesMax { // a script could otherwise exhaust memory
-		fail(errLarge)
+		fail(valueTooLarge(v.kind()))
 	}
 	if k.value == nil { // a new key has no expiry
 		k.newExpiry, k.expiry = true, expiry{}
@@ -278,6 +277,13 @@ func (tx *Tx) Touch(name string) error {
 		return failure
 	}
 	return err
+}
+
+// TouchLock is like Touch, but takes a lock name.
+func (tx *Tx) TouchLock(name string) (err error) {
+	defer func() { err = caught(recover()) }()
+	tx.named(name)
+	return nil
 }
 
 // Has reports whether known returns true for any holder name in the key's value.

@@ -51,7 +51,7 @@ func sizeOf(v value) int {
 	return 1
 }
 
-// bytesMax is the state machine's limit on the size of a value.
+// bytesMax is the state machine's limit on the size of a value, and of a message.
 const bytesMax = 32 << 10
 
 // bytesOf returns a lower bound on a value's encoded size.

@@ -15,6 +15,8 @@ type rewriter struct {
 	temporaries int   // local variables introduced so far
 	err         error // the first syntax error or refusal
 
+	passedOn ast.Expr // an expression whose value the script discards, or returns to its client
+
 	hasZero, hasNegativeZero bool // as constants
 }
 
@@ -58,8 +60,12 @@ func (w *rewriter) statement(statement ast.Stmt) ast.Stmt {
 	case *ast.LocalAssignStmt:
 		w.declaration(s)
 	case *ast.FuncCallStmt:
+		w.passedOn = s.Expr
 		s.Expr = w.expression(s.Expr)
 	case *ast.ReturnStmt:
+		if w.outer == nil && len(s.Exprs) == 1 {
+			w.passedOn = s.Exprs[0]
+		}
 		w.expressions(s.Exprs)
 	case *ast.DoBlockStmt:
 		s.Stmts = w.block(s.Stmts)

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
 )
@@ -32,6 +33,9 @@ func (w *rewriter) expression(expression ast.Expr) ast.Expr {
 	case *ast.AttrGetExpr:
 		w.operands(&e.Object, &e.Key)
 	case *ast.FuncCallExpr:
+		if isPublish(e) && w.passedOn != e && w.err == nil {
+			w.err = refusal("using the result of PUBLISH, because no node can count all subscribers")
+		}
 		w.operands(&e.Func, &e.Receiver)
 		w.expressions(e.Args)
 	case *ast.LogicalOpExpr:
@@ -54,6 +58,22 @@ func (w *rewriter) expression(expression ast.Expr) ast.Expr {
 		w.function(e)
 	}
 	return expression
+}
+
+// isPublish reports whether a call is redis.call('publish', ...), or the same with redis.pcall.
+func isPublish(e *ast.FuncCallExpr) bool {
+	function, is := e.Func.(*ast.AttrGetExpr)
+	if !is || len(e.Args) == 0 {
+		return false
+	}
+	library, isName := function.Object.(*ast.IdentExpr)
+	return isName && library.Value == "redis" && isText(e.Args[0], "publish") &&
+		(isText(function.Key, "call") || isText(function.Key, "pcall"))
+}
+
+func isText(e ast.Expr, text string) bool {
+	s, is := e.(*ast.StringExpr)
+	return is && strings.EqualFold(s.Value, text)
 }
 
 func (w *rewriter) operands(all ...*ast.Expr) {
