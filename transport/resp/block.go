@@ -1,11 +1,14 @@
 package resp
 
 import (
+	"cmp"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
@@ -20,7 +23,12 @@ func takeFirst(pop string) func(*call) ([]string, step) {
 			}
 		}
 		return x.checkTimeout(keys, func(a *attempt) (any, error) {
-			for _, key := range keys {
+			for _, key := range a.inPopOrder(keys) {
+				if may, err := a.mayPop(key); err != nil {
+					return nil, err
+				} else if !may {
+					continue
+				}
 				item, err := a.run(pop, key)
 				if text, is := item.(string); is && err == nil {
 					return []any{key, text}, nil
@@ -32,6 +40,24 @@ func takeFirst(pop string) func(*call) ([]string, step) {
 			return data.NullArray{}, nil
 		})
 	}
+}
+
+// inPopOrder returns a pop's keys in the order in which it tries them. In Redis, the first push ends
+// a blocked pop. Taking a later one could leave the first item to no client, and another pop
+// without its item.
+func (a *attempt) inPopOrder(keys []string) []string {
+	if !a.blocked || len(keys) == 1 {
+		return keys
+	}
+	written := make(map[string]api.Token, len(keys))
+	for _, key := range keys {
+		if k, err := a.find(a.tx.Prefix + key); err == nil { // the pop reports an error
+			written[key] = k.token
+		}
+	}
+	return slices.SortedStableFunc(slices.Values(keys), func(p, q string) int {
+		return cmp.Compare(written[p], written[q])
+	})
 }
 
 // withoutTimeout implements BRPOPLPUSH and BLMOVE with their non-blocking counterparts.
@@ -50,7 +76,11 @@ func withoutTimeout(name string) func(*call) ([]string, step) {
 				return a.run(push, args[1], item)
 			}
 		}
+		x.moves = true
 		return x.checkTimeout(args[1:3], func(a *attempt) (any, error) {
+			if may, err := a.mayPop(args[1]); !may {
+				return nil, err
+			}
 			if x.blocked {
 				if length, err := a.run("llen", args[1]); err == nil && x.waitsDespite(length) {
 					return nil, nil
@@ -82,39 +112,49 @@ func (x *call) checkTimeout(keys []string, do step) ([]string, step) {
 	return keys, do
 }
 
-// await reruns the step after each change to its keys, until the reply is not null or the timeout
-// in the last argument expires. The client is blocked meanwhile, so there can be no delayed
+// await reruns the step whenever it is the pop's turn (turn.go), until the reply is not null or the
+// timeout in the last argument expires. The client is blocked meanwhile, so there can be no delayed
 // duplicate of the command.
 func (x *call) await(do step) (reply any, ok bool) {
 	defer x.conn.park(false)
 	x.blocked = true
-	seconds, _ := strconv.ParseFloat(x.args[len(x.args)-1], 64)
-	var up <-chan time.Time
-	if seconds > 0 {
-		timer := time.NewTimer(time.Duration(min(seconds, math.MaxInt32) * float64(time.Second)))
-		defer timer.Stop()
-		up = timer.C
+	up := x.timeout()
+	s, lists := x.conn.server, x.names
+	if x.moves {
+		lists = lists[:1]
 	}
-	names, signal := x.names, x.signalWait()
+	names, signal := lists, x.signalWait()
 	if signal.lock != "" {
 		names = []string{x.names[0], signal.lock}
 	}
-	for {
-		changed, forget := x.conn.server.hub.waiters.wait(names)
+	t := s.announcer.issue(slices.DeleteFunc(slices.Clone(lists), func(name string) bool { return !x.mayDelay(name) }))
+	defer s.announcer.end(t)
+	x.ticket = t.id
+	for woken := false; ; {
+		changed, forget := s.hub.waiters.wait(names)
 		x.renew()
-		reply, ok = x.transact(true, do)
-		if !isNull(reply) || !ok {
-			forget()
-			return reply, ok
+		hasItems, hasTurn := x.survey(lists)
+		if hasTurn {
+			if reply, ok = x.transact(false, do); !isNull(reply) || !ok {
+				forget()
+				return reply, ok
+			}
 		}
-		if signal.isDue(x.conn.server) {
+		if signal.isDue(s) {
 			forget()
 			x.undo = nil // nothing was popped
 			return []any{x.args[1], "1"}, true
 		}
+		pause := s.announcer.keep(t, woken)
+		if hasItems || signal.isExpected() { // no change says that another client is overdue
+			pause = pollInterval
+		}
 		x.conn.park(true)
 		select {
 		case <-changed:
+			woken = true
+		case <-time.After(pause):
+			woken = false
 		case <-up:
 			forget()
 			return data.NullArray{}, true
@@ -130,6 +170,33 @@ func (x *call) await(do step) (reply any, ok bool) {
 		x.conn.park(false)
 		forget()
 	}
+}
+
+// timeout returns a channel that receives when the pop times out, or nil if it never does.
+func (x *call) timeout() <-chan time.Time {
+	seconds, _ := strconv.ParseFloat(x.args[len(x.args)-1], 64)
+	if seconds == 0 {
+		return nil
+	}
+	return time.After(time.Duration(min(seconds, math.MaxInt32) * float64(time.Second)))
+}
+
+// survey reports whether any of the lists has items in the local state, and whether the pop may
+// take one.
+func (x *call) survey(lists []string) (hasItems, hasTurn bool) {
+	for _, name := range lists {
+		v, err := x.readLock(name, false)
+		if err != nil {
+			return false, true // the attempt reports it
+		}
+		if k := keyIn(&v); data.IsList(k.Value) {
+			if x.hasTurn(&k) {
+				return true, true
+			}
+			hasItems = true
+		}
+	}
+	return hasItems, false
 }
 
 // park records whether a command is blocked on its keys. See expect.

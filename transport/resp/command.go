@@ -78,6 +78,7 @@ type call struct {
 	acquired  []string             // the locks that it created
 	lock      [1]string            // backing array for the first lock
 	taker
+	turnTaker
 	readOnly, tracks bool            // the command only reads; the connection tracks keys
 	runs             *usage.Gate     // the gate it has entered; nil after leaving
 	entry            *entry          // its entry in the key queues, if it was enqueued on arrival

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -68,6 +69,8 @@ func (h *hub) deliver(ctx context.Context, changes []api.Change) {
 				h.subscriptions.publishKeyEvents(change.Message, "set", "del")
 			} else if !data.IsNodeChannel(change.Name) {
 				h.subscriptions.publish(publication{channel: change.Name, text: change.Message})
+			} else if strings.HasPrefix(change.Name, leaveChannel) { // it might be the next pop's turn
+				h.waiters.wake(change.Message)
 			}
 		case api.ChangeQueued, api.ChangeLeft, api.ChangeLine:
 			// Redis clients notice a queue only if it blocks the name.

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -48,6 +49,8 @@ type server struct {
 	hub          *hub
 	refusalLog   refusalLog
 	queue        queue
+	lines        lineTable
+	announcer    announcer
 	gatherer     gatherer
 	lateWrites   lateWrites
 	bookmarks    bookmarks
@@ -74,6 +77,8 @@ func newServer(svc *service.Service, o options) *server {
 		workers: wait.Workers{Idle: idleMax}, queue: queue{last: make(map[string]*entry)},
 	}
 	s.receivers = s.countReceivers
+	s.lines.server = s
+	s.announcer.server, s.announcer.id = s, rand.Text()
 	s.refusalLog.logger = s.logger
 	s.gatherer.byIdentity = make(map[string]*gathering)
 	s.hub = newHub(s, o.Follow, svc.Panics)

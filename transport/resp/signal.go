@@ -1,15 +1,23 @@
 package resp
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
 
 // python-redis-lock and its ports wait for lock:NAME with BLPOP lock-signal:NAME, to which the
 // releasing client pushes. A native holder or waiter pushes nothing, so the node stands in for
 // it, as it does on channels (channel.go). A signal only makes the client retry.
 
+// signalTime is how long after a release its signal counts as lost. The list expires after a second,
+// which a failover can outlast, and the waiter would then sleep although the lock is available.
+const signalTime = time.Second
+
 // A signalWait is a blocking pop of such a list. It is zero for any other command.
 type signalWait struct {
-	lock     string // the lock's name
-	promised bool   // the lock was last held by a Redis client, which sends its own signal
+	lock      string    // the lock's name
+	promised  bool      // the lock was last held by a Redis client, which sends its own signal
+	freeSince time.Time // when the lock was found available, or zero
 }
 
 func (x *call) signalWait() signalWait {
@@ -32,7 +40,14 @@ func (w *signalWait) isDue(s *server) bool {
 	k := s.localKey(w.lock)
 	if k.isTaken() {
 		w.promised = k.Held && !k.Foreign
+		w.freeSince = time.Time{}
 		return false
 	}
-	return !w.promised
+	if w.freeSince.IsZero() {
+		w.freeSince = time.Now()
+	}
+	return !w.promised || time.Since(w.freeSince) >= signalTime
 }
+
+// isExpected reports whether isDue can become true without a change to the lock.
+func (w *signalWait) isExpected() bool { return !w.freeSince.IsZero() }

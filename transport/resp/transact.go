@@ -67,7 +67,10 @@ func (x *call) transact(latest bool, f step) (reply any, ok bool) {
 			break
 		}
 		e.finished = false
-		if e.apart {
+		if e.yieldsOn != "" {
+			e.apart = false // it is not slow
+			e.yield()
+		} else if e.apart {
 			e.keys = nil
 		}
 		for earlier := x.conn.behind(x); earlier != nil; earlier = x.conn.behind(x) {
@@ -142,6 +145,10 @@ func (a *attempt) find(name string) (*seenKey, error) {
 		return nil, err
 	}
 	if k.awaited && k.changed != nil {
+		return nil, errUnsettled
+	}
+	if a.mustYield(&k.seenKey) {
+		a.yieldsOn = name
 		return nil, errUnsettled
 	}
 	if k.blocked {

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// pollInterval is how often a blocking command polls its keys when there is no change stream.
+// pollInterval is how often a blocking command polls its keys when there is no change stream,
+// or while it waits for another client that might have failed.
 const pollInterval = 100 * time.Millisecond
 
 // A waiter's channel is closed when one of its keys changes.

@@ -121,6 +121,12 @@ func encode(v value) string {
 // IsList reports whether an encoded value is a list.
 func IsList(encoded string) bool { return strings.HasPrefix(encoded, mark+list.kind(nil)+" ") }
 
+// LengthOf returns the number of elements in an encoded value. A string or a corrupt value has one.
+func LengthOf(encoded string) int {
+	v, _ := decode(encoded)
+	return max(sizeOf(v), 1)
+}
+
 // KindOf returns an encoded value's type, as TYPE names it.
 func KindOf(encoded string) string {
 	rest, marked := strings.CutPrefix(encoded, mark)

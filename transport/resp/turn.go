@@ -1,0 +1,88 @@
+package resp
+
+import (
+	"strings"
+	"time"
+
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/transport/resp/internal/data"
+)
+
+// Redis hands a pushed item to the oldest blocked pop before it runs another command. Here the pop
+// must fetch the item, and in a race the leader's clients would always win. So all nodes learn from
+// the log which pops are blocked on a list, and in which order (line_table.go, ticket.go):
+//
+//   - A blocking pop takes an item only if enough are left for the pops ahead of it.
+//   - Any other command that finds items in the list waits until those pops have been served.
+//     Otherwise a poller would take the items, or a DEL after the push would discard them.
+//
+// The order decides only who tries. Every pop is still a conditional write, so if nodes disagree
+// about the order, they lose fairness, but no item.
+
+const (
+	// turnTime is how long the first pop in a line can leave an item in its list before its node is
+	// presumed dead. It exceeds fsm.ReservationTime, for which a healthy node might have to wait,
+	// and is less than the second after which python-redis-lock's signal expires.
+	turnTime = 500 * time.Millisecond
+	// yieldMax limits how long a command waits for blocked pops, so that it does not become overdue.
+	yieldMax = promptTime
+)
+
+// A turnTaker is a call's part in those rules.
+type turnTaker struct {
+	moves  bool   // it is a blocking pop whose second key is the destination
+	ticket string // a blocked pop's ID in the lines
+
+	yieldsOn    string    // the list at which its last attempt stopped, if any
+	yieldsTo    uint64    // it waits only for the places up to this number; 0 until it first waits
+	yieldsUntil time.Time // zero until it first waits
+}
+
+// hasTurn reports whether the call, a blocking pop, may take an item from a list.
+func (x *call) hasTurn(list *seenKey) bool {
+	return x.conn.server.lines.isWithin(list.name, x.ticket, data.LengthOf(list.Value))
+}
+
+// mayPop reports whether a pop may try a key. Between MULTI and EXEC it does not block, and yields
+// like any other command.
+func (a *attempt) mayPop(key string) (bool, error) {
+	if !a.waits {
+		return true, nil
+	}
+	k, err := a.find(a.tx.Prefix + key)
+	if err != nil || !data.IsList(k.Value) || a.hasTurn(k) {
+		return true, nil // the pop reports the error
+	}
+	return false, a.tx.Touch(key) // only a write that names the key ends its reservation
+}
+
+// mustYield reports whether the call has to wait until blocked pops have taken a key's items. A
+// plain push takes nothing from them, and waiting would serialize a semaphore's releases.
+func (x *call) mustYield(k *seenKey) bool {
+	if !data.IsList(k.Value) || x.waits || x.undoes ||
+		strings.EqualFold(x.args[0], "lpush") || strings.EqualFold(x.args[0], "rpush") {
+		return false
+	}
+	first, found := x.conn.server.lines.first(k.name)
+	return found && (x.yieldsUntil.IsZero() || first <= x.yieldsTo && time.Now().Before(x.yieldsUntil))
+}
+
+// yield waits for the pops that have stopped the entry's last attempt. The entry must have left the
+// key queues, which they need.
+func (e *entry) yield() {
+	s, name := e.conn.server, e.yieldsOn
+	e.yieldsOn = ""
+	if e.yieldsUntil.IsZero() {
+		e.yieldsTo, e.yieldsUntil = s.lines.lastNumber(), time.Now().Add(yieldMax)
+	}
+	if e.tries > 1 { // this node might have reserved the next write, and then no pop could commit
+		e.yieldsTo = 0
+	}
+	e.leave()
+	for waits := true; waits; {
+		changed, forget := s.hub.waiters.wait([]string{name})
+		k := s.localKey(name)
+		waits = e.mustYield(&k) && wait.For(s.work, changed, pollInterval)
+		forget()
+	}
+}
