@@ -146,7 +146,7 @@ type Facts struct {
 	Chain   fsm.Check
 	Due     api.Instant // machine time at which the next deadline expires; valid if HasDue
 	HasDue  bool
-	Awaited bool // a client on some node awaits the last entry; see fsm.State.Awaited
+	Awaited bool // a client on some node awaits the last entry; see fsm.State.Awaited and hasMessage
 
 	AwaitsBackup   bool        // see fsm.State
 	GracePeriodEnd api.Instant // likewise
@@ -179,12 +179,23 @@ func (m *Machine) publishLocked() {
 	m.facts.Chain = m.state.Chain()
 	m.checks[m.facts.Chain.Index%checksKept] = m.facts.Chain
 	m.facts.Due, m.facts.HasDue = m.state.NextDeadline()
-	m.facts.Awaited = m.state.Awaited()
+	m.facts.Awaited = m.state.Awaited() || hasMessage(m.state.Changes())
 	m.facts.AwaitsBackup = m.state.AwaitsBackup()
 	m.facts.GracePeriodEnd = m.state.GracePeriodEnd()
 	m.level.Store(uint32(m.facts.Level))
 	m.index.Store(uint64(m.facts.Applied))
 	m.gracePeriod.Store(m.facts.GracePeriodEnd > m.facts.Now)
+}
+
+// hasMessage reports whether an entry has published a message, for which Redis clients at any node
+// might be waiting.
+func hasMessage(changes []api.Change) bool {
+	for i := range changes {
+		if changes[i].Kind == api.ChangeMessage {
+			return true
+		}
+	}
+	return false
 }
 
 // Level returns the feature level. It does not block.

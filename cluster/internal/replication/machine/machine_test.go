@@ -68,6 +68,19 @@ func openCommand(n uint64) api.Command {
 	return api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 7, Lo: n}, TTL: 10 * api.Second}
 }
 
+// Followers must learn of a message immediately, because its subscribers can be at any node.
+func TestEntryWithMessageIsAwaited(t *testing.T) {
+	m := newTestMachine(t)
+	m.SetProposing(true)
+	require.False(t, m.run(fsm.Check{}, openCommand(1)).(*Applied).Awaited)
+	for i, kind := range []api.WriteKind{api.WriteMessage, api.WritePut} {
+		write := api.Command{
+			Op: api.OpWrite, Session: 1, Seq: api.Seq(i + 1), Mark: 1, Writes: []api.Write{{Name: "a", Kind: kind}},
+		}
+		require.Equal(t, kind == api.WriteMessage, m.run(fsm.Check{}, write).(*Applied).Awaited)
+	}
+}
+
 func TestMachineRespondsToCallers(t *testing.T) {
 	m := newTestMachine(t)
 	if out := m.run(fsm.Check{}, openCommand(1)); out != nil {
