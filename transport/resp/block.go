@@ -42,8 +42,8 @@ func takeFirst(pop string) func(*call) ([]string, step) {
 	}
 }
 
-// inPopOrder returns a pop's keys in the order in which it tries them. In Redis, the first push ends
-// a blocked pop. Taking a later one could leave the first item to no client, and another pop
+// inPopOrder returns a pop's keys in the order in which it tries them. In Redis, the first push
+// ends a blocked pop. Taking a later one could leave the first item to no client, and another pop
 // without its item.
 func (a *attempt) inPopOrder(keys []string) []string {
 	if !a.blocked || len(keys) == 1 {

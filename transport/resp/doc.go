@@ -66,7 +66,8 @@ package resp
 //
 // hub.go notifies connections of lock changes, through lock clients' channels (channel.go),
 // keyspace events (keyspace.go) and key tracking (tracking_table.go), and wakes blocking commands
-// (waiter_table.go). unblock.go does the same for blocked names.
+// (waiter_table.go). unblock.go does the same for blocked names. Blocking commands take turns
+// across nodes (turn.go).
 //
 // # Replies to avoid
 //

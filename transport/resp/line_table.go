@@ -85,6 +85,17 @@ func (t *lineTable) find(name, ticket string) (placed, first bool) {
 	return l.byTicket[ticket] != nil, l.places[0].ticket == ticket
 }
 
+// length returns the number of pops that are blocked on a list.
+func (t *lineTable) length(name string) int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.catchUp()
+	if l := t.lines[name]; l != nil {
+		return len(l.places)
+	}
+	return 0
+}
+
 func (t *lineTable) lastNumber() uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"slices"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
@@ -65,6 +67,10 @@ func (r *round) add(m *entry) {
 	for _, message := range a.tx.Messages {
 		r.changes = true
 		r.append(api.Write{Name: message.Channel, Kind: api.WriteMessage, Value: message.Text}, origin{})
+	}
+	createsList := func(c data.Change) bool { return !c.Was.Held && data.IsList(c.Value) }
+	if len(r.writes) < api.WritesMax && slices.ContainsFunc(a.changes, createsList) {
+		r.append(api.Write{Name: pushedChannel, Kind: api.WriteMessage}, origin{})
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 // releasing client pushes. A native holder or waiter pushes nothing, so the node stands in for
 // it, as it does on channels (channel.go). A signal only makes the client retry.
 
-// signalTime is how long after a release its signal counts as lost. The list expires after a second,
-// which a failover can outlast, and the waiter would then sleep although the lock is available.
+// signalTime is how long after a release its signal counts as lost. The list expires after a
+// second, which a failover can outlast. The waiter would then sleep although the lock is available.
 const signalTime = time.Second
 
 // A signalWait is a blocking pop of such a list. It is zero for any other command.

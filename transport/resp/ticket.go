@@ -123,7 +123,8 @@ func (a *announcer) send() {
 		for part := range slices.Chunk(writes, announceBatchSize) {
 			for n := 0; ; n++ {
 				_, err := s.write(s.ctx, "", part, 0, false)
-				if err == nil || errors.Is(err, backend.ErrClosed) || !wait.For(s.ctx, nil, backend.PauseAfter(err, n)) {
+				over := err == nil || errors.Is(err, backend.ErrClosed)
+				if over || !wait.For(s.ctx, nil, backend.PauseAfter(err, n)) {
 					break
 				}
 			}

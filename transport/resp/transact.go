@@ -147,6 +147,9 @@ func (a *attempt) find(name string) (*seenKey, error) {
 	if k.awaited && k.changed != nil {
 		return nil, errUnsettled
 	}
+	if k.changed != nil && a.mayYield(&k.seenKey) { // a stale node would not know all blocked pops
+		a.round.needsLatest = true
+	}
 	if a.mustYield(&k.seenKey) {
 		a.yieldsOn = name
 		return nil, errUnsettled

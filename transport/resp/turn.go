@@ -13,8 +13,8 @@ import (
 // the log which pops are blocked on a list, and in which order (line_table.go, ticket.go):
 //
 //   - A blocking pop takes an item only if enough are left for the pops ahead of it.
-//   - Any other command that finds items in the list waits until those pops have been served.
-//     Otherwise a poller would take the items, or a DEL after the push would discard them.
+//   - Any other command that finds items in the list, except a push, waits until those pops have
+//     been served. Otherwise a poller would take the items, or a DEL would discard them.
 //
 // The order decides only who tries. Every pop is still a conditional write, so if nodes disagree
 // about the order, they lose fairness, but no item.
@@ -24,9 +24,13 @@ const (
 	// presumed dead. It exceeds fsm.ReservationTime, for which a healthy node might have to wait,
 	// and is less than the second after which python-redis-lock's signal expires.
 	turnTime = 500 * time.Millisecond
-	// yieldMax limits how long a command waits for blocked pops, so that it does not become overdue.
+	// yieldMax limits a command's wait for blocked pops, so that it does not become overdue.
 	yieldMax = promptTime
 )
+
+// pushedChannel carries an empty message in each commit that creates a list. The leader reports a
+// commit with a message to all nodes immediately. Idle ones would learn of it after up to 100 ms.
+const pushedChannel = "__redis__:pushed"
 
 // A turnTaker is a call's part in those rules.
 type turnTaker struct {
@@ -56,11 +60,29 @@ func (a *attempt) mayPop(key string) (bool, error) {
 	return false, a.tx.Touch(key) // only a write that names the key ends its reservation
 }
 
-// mustYield reports whether the call has to wait until blocked pops have taken a key's items. A
-// plain push takes nothing from them, and waiting would serialize a semaphore's releases.
+// isPush reports whether the call only adds items, and so takes nothing from blocked pops.
+func (x *call) isPush() bool {
+	return strings.EqualFold(x.args[0], "lpush") || strings.EqualFold(x.args[0], "rpush")
+}
+
+// lessOwed corrects the reply of a plain push. It does not wait for blocked pops, which would
+// serialize a pipeline of pushes, so the length includes earlier items that are theirs.
+func (a *attempt) lessOwed(reply any) any {
+	length, is := reply.(int64)
+	if !is || !a.isPush() {
+		return reply
+	}
+	return max(length-int64(a.conn.server.lines.length(a.names[0])), int64(len(a.args)-2))
+}
+
+// mayYield reports whether blocked pops, if there are any, come before the call at a key.
+func (x *call) mayYield(k *seenKey) bool {
+	return data.IsList(k.Value) && !x.waits && !x.undoes && !x.isPush()
+}
+
+// mustYield reports whether the call has to wait until blocked pops have taken a key's items.
 func (x *call) mustYield(k *seenKey) bool {
-	if !data.IsList(k.Value) || x.waits || x.undoes ||
-		strings.EqualFold(x.args[0], "lpush") || strings.EqualFold(x.args[0], "rpush") {
+	if !x.mayYield(k) {
 		return false
 	}
 	first, found := x.conn.server.lines.first(k.name)

@@ -124,7 +124,8 @@ func takeTurns(t *testing.T, c *testClient, pop string, work time.Duration, end 
 func TestOldestPopIsServedFirst(t *testing.T) {
 	withNearAndFar(t, func(_ *testing.T, near, far *distantNode) {
 		clients := []*testClient{
-			far.block("BLPOP q 5"), near.block("BRPOP q 5"), far.block("BLMOVE q taken LEFT LEFT 5"), near.block("BLPOP q 5"),
+			far.block("BLPOP q 5"), near.block("BRPOP q 5"),
+			far.block("BLMOVE q taken LEFT LEFT 5"), near.block("BLPOP q 5"),
 		}
 		for i, want := range []string{`*["q" "0"]`, `*["q" "1"]`, `"2"`, `*["q" "3"]`} {
 			near.connect().want(fmt.Sprint("RPUSH q ", i), ":1")
@@ -150,6 +151,17 @@ func TestCommandAfterPushFindsNoItem(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A push's reply does not count earlier items that are on their way to blocked pops.
+func TestPushCountsOnlyUnclaimedItems(t *testing.T) {
+	withNearAndFar(t, func(_ *testing.T, near, far *distantNode) {
+		far.block("BLPOP q 5")
+		far.block("BLPOP q 5")
+		c := near.connect()
+		c.send(strings.Repeat("RPUSH q x\r\n", 4))
+		c.wantReplies(":1", ":1", ":1", ":2")
+	})
 }
 
 // If the first client took the item of a, the second would wait although there were two items.
@@ -211,6 +223,24 @@ func TestPopKeepsItsPosition(t *testing.T) {
 		c.send("RPUSH q x\r\nLPOP q\r\n")
 		c.wantReplies(":1", "null")
 		first.wantReplies(`*["q" "x"]`)
+	})
+}
+
+// A node that has missed the announcement overtakes a pop only until that pop has noticed.
+func TestMissedPopIsAnnouncedAgain(t *testing.T) {
+	withNearAndFar(t, func(t *testing.T, near, far *distantNode) {
+		first, c := far.block("BLPOP q 0"), near.connect()
+		for range 800 { // more text than a node retains
+			c.ask("PUBLISH filler " + strings.Repeat("x", 32000))
+		}
+		time.Sleep(2 * time.Second)
+		c = startNode(t, near.Backend, 0).connect()
+		c.want("RPUSH q x", ":1")
+		c.want("LPOP q", `"x"`)
+		time.Sleep(time.Second)
+		c.want("RPUSH q y", ":1")
+		c.want("LPOP q", "null")
+		first.wantReplies(`*["q" "y"]`)
 	})
 }
 
