@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -231,7 +232,8 @@ func TestMissedPopIsAnnouncedAgain(t *testing.T) {
 	withNearAndFar(t, func(t *testing.T, near, far *distantNode) {
 		first, c := far.block("BLPOP q 0"), near.connect()
 		for range 800 { // more text than a node retains
-			c.ask("PUBLISH filler " + strings.Repeat("x", 32000))
+			c.send("*3\r\n$7\r\nPUBLISH\r\n$1\r\nc\r\n$32000\r\n" + strings.Repeat("x", 32000) + "\r\n")
+			require.Regexp(t, `^:\d$`, c.readReply())
 		}
 		time.Sleep(2 * time.Second)
 		c = startNode(t, near.Backend, 0).connect()

@@ -28,7 +28,7 @@ var listed = map[string]map[string]mask{
 	"Keyspace events":                      nil, // no client subscribes to them
 	"Each node has its own script cache":   nil, // see inTransaction and resetScriptCache
 	"Pipelined commands on different keys": nil, // only transactions are pipelined
-	"A blocked pop tries again":            nil, // the clients take turns
+	"A blocked pop fetches its item":       nil, // the clients take turns
 	"`INFO`, `HELLO`, `COMMAND`, `CONFIG`, `ROLE`, `READONLY`, `CLUSTER` and `SENTINEL` describe lockd.": {
 		"info": onlyType, "hello": maskHello, "command": maskCommand, "config": onlyType, "role": maskRole,
 		"cluster": anything, "readonly": anything, "readwrite": anything, "sentinel": anything,
