@@ -241,11 +241,11 @@ func fence(x *call) ([]string, step) {
 			return nil, err
 		}
 		k := a.seen(a.tx.Prefix + x.args[1])
-		if k.token == unsettled {
-			return nil, errUnsettled
-		}
 		if k.Foreign || !k.Held || !k.Has(func(text string) bool { return text == x.args[2] }) {
 			return nil, nil
+		}
+		if k.token == unsettled {
+			return a.round.futureToken(k.name), nil
 		}
 		return k.token.String(), nil
 	}

@@ -47,12 +47,12 @@ type failure struct {
 // batchWait returns how long a batch waits for the scripts or the replies of n commands.
 func batchWait(n int) time.Duration { return batchWaitMin + time.Duration(n)*batchWaitPerCommand }
 
-// mayBatch reports whether the call's first attempt can be part of a batch. It runs on the
-// reader goroutine.
+// mayBatch reports whether the first attempt of a call that has just entered the key queues can be
+// part of a batch.
 func (x *call) mayBatch() bool {
-	old := x.arrived.Before(x.conn.unread.until) || x.expires == tooLate // the batch would expire with it
-	return x.batchable && !old && !x.readOnly && x.entry != nil && x.entry.turn == nil &&
-		x.arrived.UnixMilli() >= x.conn.unbatchedUntil.Load()
+	e := x.entry
+	return e.turn == nil && len(e.group) == 1 && len(e.keys) == len(x.names) && e.attempt == nil &&
+		x.batchable && !x.readOnly && x.mayShare() && x.arrived.UnixMilli() >= x.conn.unbatchedUntil.Load()
 }
 
 // run takes the members as far as they can go together.
@@ -180,7 +180,7 @@ func (b *batch) reply(done func()) {
 	}
 	b.retain(func(m *entry) bool { return m.round.progress == committed })
 	pending := make(chan *entry, len(b.members))
-	for _, m := range slices.Backward(b.members) { // so that a pipeline's replies take one write
+	for _, m := range b.members {
 		pending <- m
 	}
 	close(pending)

@@ -67,24 +67,18 @@ type call struct {
 
 	// For commands with keys:
 	do        step
-	lua       *script.Call // nil unless it is EVAL or EVALSHA
-	waits     bool         // see command
-	blocked   bool         // it has begun to wait
-	batchable bool         // see command
-	ordered   bool         // runs after all earlier and before all later commands; see stage
-	stage     *stage
+	lua       *script.Call         // nil unless it is EVAL or EVALSHA
+	waits     bool                 // see command
+	blocked   bool                 // it has begun to wait
+	batchable bool                 // see command
+	solitary  bool                 // it is never in a group: it can block, or has keys that it does not declare
 	undo      func(reply any) step // pushes a popped item back; nil if the command pops nothing
 	undoes    bool                 // the node runs it to push an item back
-	acquired  []string             // the locks that it created
-	lock      [1]string            // backing array for the first lock
 	taker
 	turnTaker
-	readOnly, tracks bool            // the command only reads; the connection tracks keys
-	runs             *usage.Gate     // the gate it has entered; nil after leaving
-	entry            *entry          // its entry in the key queues, if it was enqueued on arrival
-	queued           bool            // later commands can rely on that entry; guarded by conn.mu
-	before           []chan struct{} // closed when earlier commands on the same keys finish
-	done             chan struct{}   // nil, or closed when this call finishes; guarded by conn.mu
+	readOnly, tracks bool        // the command only reads; the connection tracks keys
+	runs             *usage.Gate // the gate it has entered; nil after leaving
+	entry            *entry      // nil until it is its connection's first command, or in a group
 
 	denied map[keyAction]error // denials already in the audit log
 }
@@ -226,57 +220,80 @@ func (x *call) start(keys []string) {
 		x.finish()
 		return
 	}
-	x.tracks = x.conn.tracking
-	x.conn.begin(x)
-	if x.mayBatch() {
-		x.conn.server.gather(x)
-		return
+	c := x.conn
+	x.tracks = c.tracking
+	x.solitary = x.solitary || x.waits || len(x.names) == 0
+	x.batchable = x.batchable && !x.arrived.Before(c.unread.until) // the batch would expire with it
+	switch {
+	case !c.begin(x):
+	case c.reader.from.Buffered() > 0: // the reader will have added to its group by then
+		c.server.workers.Go(x.startGroup)
+	default:
+		c.server.enqueue(x.prepare().self[:])
+		if x.mayBatch() {
+			c.server.gather(x)
+		} else {
+			c.server.workers.Go(x.run)
+		}
 	}
-	x.conn.server.workers.Go(x.run)
 }
 
-// run executes a command with keys after earlier commands on the same keys, and sends its reply.
+// run executes the connection's first command, which is in the key queues. It sends the replies of
+// all commands of its group that have finished with it.
 func (x *call) run() {
-	c := x.conn
+	c, e := x.conn, x.entry
 	defer c.server.service.Panics.Contain(protocolName, c.abort)
-	defer c.end(x)
-	defer x.leave() // in case of a panic
-	for _, earlier := range x.before {
-		x.leave() // the earlier call might be waiting for this identity's gate
-		<-earlier
-	}
-	if len(x.before) > 0 { // otherwise another goroutine might already be running it
-		if !x.resume() {
-			c.send(x.slot, nil)
-			return
-		}
-		x.runs = &c.server.service.Usage.Of(x.identity()).Running
-		x.runs.Enter()
-	}
-	if x.tracks {
-		c.server.hub.tracking.begin(c, x.names...)
-	}
-	reply, ok := x.transact(x.readOnly, x.do)
-	x.leave()
-	if ok && x.waits && isNull(reply) {
-		reply, ok = x.await(x.do)
-	}
-	if ok {
-		x.takes(reply)
-		x.bytes = slices.Grow(x.bytes, replySize(reply))
-		x.value(reply)
-	}
-	if x.quiet {
-		x.bytes = nil
-	}
-	x.finish()
-	if x.waits {
-		c.resumeNext(!x.quiet && !c.isBroken())
+	finished := e.self[:]
+	defer func() { c.running.Add(-len(finished)) }()
+	finished = x.finishGroup()
+	for _, m := range slices.Backward(finished) { // so that the replies take one write
+		m.sendReply()
 	}
 	c.reclaim()
+	for _, m := range finished {
+		m.endTracking()
+	}
+}
+
+// finishGroup returns the commands of the call's group that have an outcome once it has one itself.
+// It then starts the connection's next command, which must not wait for the client to read replies.
+func (x *call) finishGroup() (finished []*entry) {
+	c, e := x.conn, x.entry
+	n, abandon := 1, true // in case of a panic
+	defer func() {
+		x.leave()
+		c.end(n, abandon)
+	}()
+	e.complete()
+	x.leave()
+	if e.ok && x.waits && isNull(e.result) {
+		e.result, e.ok = x.await(x.do)
+	}
+	for n < len(e.group) && e.group[n].finished {
+		n++
+	}
+	finished = e.group[:n]
+	abandon = slices.ContainsFunc(finished, func(m *entry) bool { return m.quiet }) || x.waits && c.isBroken()
+	return finished
+}
+
+// sendReply encodes and sends the outcome of a finished command.
+func (e *entry) sendReply() {
+	if e.ok {
+		e.takes(e.result)
+		e.bytes = slices.Grow(e.bytes, replySize(e.result))
+		e.value(e.result)
+	}
+	if e.quiet {
+		e.bytes = nil
+	}
+	e.finish()
+}
+
+func (x *call) endTracking() {
 	if x.tracks {
 		for _, name := range x.names {
-			c.server.hub.tracking.end(c, name, cmp.Or(x.validAt, x.at), x.didRead, x.changed)
+			x.conn.server.hub.tracking.end(x.conn, name, cmp.Or(x.validAt, x.at), x.didRead, x.changed)
 		}
 	}
 }

@@ -80,9 +80,6 @@ func TestConflictingRounds(t *testing.T) {
 						t.Errorf("%s: %d, as another command", lines[i], n)
 					}
 					total.Add(1)
-					if lines[i] == undeclared {
-						continue // it need not wait for earlier commands with that key
-					}
 					if n < last {
 						t.Errorf("%s: %d after %d", lines[i], n, last)
 					}
@@ -157,10 +154,10 @@ func TestSlowScriptsStepAside(t *testing.T) {
 	address := startServer(t, options{StartWorker: script.Self}) // in-process workers cannot stop a script
 	slow, other := dial(t, address), dial(t, address)
 	const endless = `EVAL "while true do end" 1 k` + "\r\n"
-	slow.send(strings.Repeat(endless, queuedMax))
+	slow.send(strings.Repeat(endless, groupMax))
 	var stopped atomic.Int64 // scripts that ran into the limit
 	go func() {
-		for range queuedMax {
+		for range groupMax {
 			if strings.Contains(slow.readReply(), "was stopped") {
 				stopped.Add(1)
 			}

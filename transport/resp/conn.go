@@ -20,7 +20,7 @@ import (
 
 // A conn is one client connection. Its goroutine reads commands. Commands for the state machine run
 // in other goroutines, so that a pipeline (typical of JavaScript clients) is batched into one
-// log entry. Replies are sent in command order; order.go defines the execution order.
+// log entry. Commands take effect in order (order.go), and their replies are sent in order.
 type conn struct {
 	server  *server
 	net     net.Conn
@@ -51,37 +51,33 @@ type conn struct {
 	withdrawn      atomic.Bool  // see isWithdrawn
 	unbatchedUntil atomic.Int64 // Unix milliseconds; see unbatchedTime
 	readWindow     readWindow
-	running        sync.WaitGroup // commands running in their own goroutines
+	running        sync.WaitGroup // unfinished commands with keys
 
-	mu       sync.Mutex       // guards the fields below; never held across I/O
-	replies  []*replySlot     // in command order
-	size     int              // bytes in replies and unsent
-	sending  int              // bytes being written
-	room     *sync.Cond       // signaled when replies have been sent
-	unsent   []byte           // out-of-band messages
-	spare    []byte           // reusable write buffer
-	writing  bool             // a goroutine is writing
-	broken   bool             // nothing more will be sent
-	kept     int              // bytes retained between commands
-	account  *usage.Account   // the account of the client's identity
-	counted  int              // the part of size, sending and kept charged to account
-	last     map[string]*call // the latest running command for each key
-	stage    *stage           // the latest command's stage
-	waiting  int              // number of blocking commands
-	parked   bool             // one of them is blocked; see await
-	finished bool             // the client sent QUIT and half-closed; see drain
-	resumed  context.Context  // call.ctx for commands behind a blocking one, started when that finished
-	// abandoned is set if the client disconnected during a blocking command. Later commands do not
-	// run.
+	mu       sync.Mutex      // guards the fields below; never held across I/O
+	replies  []*replySlot    // in command order
+	size     int             // bytes in replies and unsent
+	sending  int             // bytes being written
+	room     *sync.Cond      // signaled when replies have been sent
+	unsent   []byte          // out-of-band messages
+	spare    []byte          // reusable write buffer
+	writing  bool            // a goroutine is writing
+	broken   bool            // nothing more will be sent
+	kept     int             // bytes retained between commands
+	account  *usage.Account  // the account of the client's identity
+	counted  int             // the part of size, sending and kept charged to account
+	calls    []*call         // unfinished commands with keys, in order
+	waiting  int             // number of blocking ones among them
+	parked   bool            // one of them is blocked; see await
+	finished bool            // the client sent QUIT and half-closed; see drain
+	resumed  context.Context // call.ctx for commands behind a blocking one, started when that finished
+	// abandoned is set once a command has ended without a reply. Later commands do not run, because
+	// that one did not, or might still take effect.
 	abandoned bool
-	queued    int          // commands that were enqueued on arrival
-	aside     []*call      // commands that left the key queues with later ones behind them; see stepAside
-	asides    atomic.Int64 // len(aside)
-	pushes    int          // protocol version for push
+	pushes    int // protocol version for push
 }
 
 func newConn(s *server, nc net.Conn, id int64) *conn {
-	c := &conn{server: s, net: nc, id: id, version: 2, pushes: 2, last: make(map[string]*call), stage: new(stage)}
+	c := &conn{server: s, net: nc, id: id, version: 2, pushes: 2}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.reading, c.stop = context.WithCancel(s.ctx)
 	c.room = sync.NewCond(&c.mu)

@@ -31,7 +31,7 @@ type stalling struct {
 
 func newStalling() *stalling {
 	return &stalling{
-		Backend: mem.New(), arrived: make(chan string, 100), release: make(chan struct{}),
+		Backend: mem.New(), arrived: make(chan string, pipelineMax), release: make(chan struct{}),
 	}
 }
 
@@ -49,20 +49,15 @@ func (b *stalling) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	return b.Backend.Do(ctx, c)
 }
 
-// Commands on different keys run concurrently, commands on the same key run in order, and replies
-// keep command order. The node keeps reading behind a waiting command, so that input does not age
-// in the socket.
+// Replies keep command order. The node keeps reading behind a waiting command, so that input does
+// not age in the socket.
 func TestPipeline(t *testing.T) {
 	var b *stalling
 	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, options{},
 		func(t *testing.T, connect func() *testClient) {
 			c := connect()
-			c.send("SET a 1 NX\r\nSET b 1 NX\r\nPING\r\nSET a 2 NX\r\nGET b\r\nSET c 1 NX\r\n")
-			synctest.Wait()
-			begun := []string{<-b.arrived, <-b.arrived, <-b.arrived}
-			slices.Sort(begun)
-			if !slices.Equal(begun, []string{"a", "b", "c"}) || len(b.arrived) > 0 {
-				t.Fatalf("%q have begun, and %d more", begun, len(b.arrived))
+			for _, line := range []string{"SET a 1 NX", "SET b 1 NX", "PING", "SET a 2 NX", "GET b", "SET c 1 NX"} {
+				c.send(line + "\r\n")
 			}
 			close(b.release)
 			c.wantReplies("+OK", "+OK", "+PONG", "null", `"1"`, "+OK")
@@ -75,14 +70,14 @@ func TestPipelineThatWaits(t *testing.T) {
 	inBubbleOver(t, func() backend.Backend { b = newStalling(); return b }, options{},
 		func(t *testing.T, connect func() *testClient) {
 			c, began := connect(), time.Now()
-			c.send(strings.Repeat("APPEND a 1\r\n", 2*queuedMax))
+			c.send(strings.Repeat("APPEND a 1\r\n", 2*groupMax))
 			time.Sleep(commandMax * 4 / 5)
 			b.release <- struct{}{}
 			answers := 0
 			for c.readReply() != "closed" {
 				answers++
 			}
-			if answers == 0 || answers == 2*queuedMax {
+			if answers == 0 || answers == 2*groupMax {
 				t.Errorf("%d commands are answered", answers)
 			}
 			if waited := time.Since(began); waited != commandMax {

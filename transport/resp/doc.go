@@ -26,6 +26,8 @@
 //     expiries and listings. Enforced by [round.add], whose conditions fsm/valuehold.go checks.
 //   - A reply without a commit comes from one state, read after the command arrived. Enforced by
 //     [server.settle].
+//   - A connection's commands take effect in order, and none after one whose outcome is unknown.
+//     Enforced by order.go and [round.runGroup].
 //   - Commands that share a commit see each other's changes, or cannot affect each other. Enforced
 //     by [attempt.find] and [round.isIndependent].
 //   - A write with an unknown outcome is not repeated if it could succeed twice, and gets no reply.
@@ -46,13 +48,14 @@ package resp
 // # Life of a command
 //
 //	command.go   looks up what reader.go has parsed, and finds its keys
+//	order.go     makes it wait for the earlier commands of its connection
 //	gather.go    adds it to what the client's other connections have sent meanwhile
 //	batch.go     runs all those commands, commits their writes as one, and replies
 //
 // Running a command is a round (round.go): it reads its keys (transact.go), and its changes become
 // writes (merge.go). A command that cannot finish with a batch continues in a goroutine of its own:
 //
-//	order.go     it might depend on an earlier command of its connection
+//	group.go     it is part of a pipeline, whose commands share a round
 //	queue.go     another command is using its keys; the next round takes all that wait for them
 //	settle.go    it changes nothing, and so needs the latest keys, or its writes were rejected
 //	blocked.go   a waiter has taken its name

@@ -40,8 +40,7 @@ const (
 	// batchSizeMax limits a batch of replies in one write. A larger reply is written on its own,
 	// without copying.
 	batchSizeMax = 64 << 10
-	// callOverhead is charged for each pending command, which with its goroutine uses a few
-	// kilobytes.
+	// callOverhead is charged for each pending command, which uses a few kilobytes once it runs.
 	callOverhead = 1 << 10
 	// argOverhead is the memory overhead of an argument that is used as a name, a lock request and
 	// a key.
@@ -63,7 +62,7 @@ const (
 	// unbatchedTime is how long a connection stays out of batches after the state machine has
 	// rejected one of its commands, since each rejection costs a batch another commit.
 	unbatchedTime = 10 * time.Second
-	// roundMax limits the commands in a round. The first one has to wait for the last.
+	// roundMax limits the groups in a round. The first one has to wait for the last.
 	roundMax = 128
 	// roundTime is the CPU time after which a round admits no more commands.
 	roundTime = 10 * time.Millisecond
@@ -72,10 +71,18 @@ const (
 	// workMax is more work than any lock client's command needs. A command that exceeds it leaves
 	// the key queues and runs alone, so all such commands together use at most one CPU.
 	workMax = int(2 * time.Millisecond / workTime)
-	// queuedMax limits one connection's commands in the key queues. More would delay other clients.
-	queuedMax = 32
-	// roundSizeMax limits the size of a round's writes. Even with one more command, they must fit
-	// in one state machine command.
+	// groupMax limits one connection's commands in the key queues. More would delay other clients.
+	groupMax = 256
+	// lookaheadMax limits the scripts that a group runs ahead of their turn. The round waits for all
+	// of them.
+	lookaheadMax = 32
+	// lossesMax is how often a group's keys can change before each further conflict halves it.
+	// That leaves it several attempts with a reservation.
+	lossesMax = 4
+	// idleCallsMax limits the room for commands that an idle connection keeps.
+	idleCallsMax = 8
+	// roundSizeMax limits the size of a round's writes. It leaves room for one more command in the
+	// state machine command. If that needs more, the round is rejected, and each runs alone.
 	roundSizeMax = api.KeyspaceSizeMax / 2
 	// writeOverhead is the approximate size of a write, excluding its name and value.
 	writeOverhead = 40

@@ -58,6 +58,7 @@ func (a *attempt) readPage(q backend.Query) (backend.View, error) {
 	v, err := a.inspect(q)
 	if err == nil {
 		a.round.readAt(v.Index)
+		a.uses(v.Index)
 	}
 	return v, err
 }

@@ -54,7 +54,7 @@ func TestLongScriptsLeaveQueues(t *testing.T) {
 		for range 20 {
 			c := connect()
 			go func() { _, _ = io.Copy(io.Discard, c.from) }()
-			c.send(strings.Repeat(longScript, queuedMax))
+			c.send(strings.Repeat(longScript, groupMax))
 		}
 		connect().want("SET k v NX", "+OK")
 		if n := run.Load(); n > 60 {
@@ -77,7 +77,7 @@ func TestLongScriptsEndRound(t *testing.T) {
 		_, _ = second.Write([]byte("INCR k\r\n"))
 		synctest.Wait()
 		go func() { _, _ = io.Copy(io.Discard, long.from) }()
-		_, _ = long.Write([]byte(strings.Repeat(longScript, queuedMax)))
+		_, _ = long.Write([]byte(strings.Repeat(longScript, groupMax)))
 		synctest.Wait()
 		close(b.gate)
 		if one, two := first.readReply(), second.readReply(); one != ":1" || two != ":2" {
@@ -127,7 +127,7 @@ func TestPipelinedLongScripts(t *testing.T) {
 		for range 24 { // each runs twice, which nearly exhausts the budget
 			c.ask(strings.TrimSpace(longScript))
 		}
-		const pairs = queuedMax / 2
+		const pairs = 16
 		go func() {
 			_, _ = c.Write([]byte(strings.Repeat("INCR k\r\nEVAL \"return redis.call('get', KEYS[1])\" 1 k value\r\n", pairs)))
 		}()

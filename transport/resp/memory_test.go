@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"net"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -53,33 +52,7 @@ func TestLargeCommands(t *testing.T) {
 	})
 }
 
-// A finished command retains only its reply while that waits for an earlier one.
-func TestLargeCommandsThatAreDone(t *testing.T) {
-	inBubbleOver(t, func() backend.Backend { return newStalling() }, options{},
-		func(t *testing.T, connect func() *testClient) {
-			c := connect()
-			send := func(words ...string) {
-				c.send(encode(words))
-			}
-			send("SET", "stalls", "x")
-			used := func() int64 {
-				synctest.Wait()
-				runtime.GC()
-				var m runtime.MemStats
-				runtime.ReadMemStats(&m)
-				return int64(m.HeapAlloc)
-			}
-			before, text := used(), strings.Repeat("x", commandSizeMax/2)
-			for range 100 {
-				send("EXISTS", text)
-			}
-			if more := used() - before; more > 4*unsentMax {
-				t.Errorf("100 answers of a few bytes need %d", more)
-			}
-		})
-}
-
-// Like other commands, transactions are charged until they have a reply, so a client cannot pile
+// Transactions are charged until they have a reply, so a client cannot pile
 // them up by making them wait.
 func TestLargeTransactionsThatWait(t *testing.T) {
 	inBubbleOver(t, func() backend.Backend { return newStalling() }, options{},

@@ -54,6 +54,7 @@ func (r *round) add(m *entry) {
 		if c.Effect != data.Keeps {
 			r.changes = true
 			k.change(m, c)
+			k.changedBy = len(r.ran) + 1
 		}
 		//fault:watch-misses-transient-key false
 		if c.Transient {
@@ -117,6 +118,25 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 		*first, r.origins[k.write-1] = w, from
 		r.size += len(w.Value)
 	}
+	if from.fresh && k.changed == nil {
+		k.fresh = k.write
+	} else if from.fresh {
+		k.fresh = len(r.writes)
+	}
+}
+
+// futureToken returns the token that a held key has after the round's changes so far. It is valid
+// once they are committed.
+func (r *round) futureToken(name string) *api.Token {
+	k := r.find(name)
+	if k.fresh == 0 { // it was only renewed
+		return new(r.writes[k.write-1].Token)
+	}
+	from := &r.origins[k.fresh-1]
+	if from.token == nil {
+		from.token = new(api.Token)
+	}
+	return from.token
 }
 
 func (r *round) append(w api.Write, from origin) {

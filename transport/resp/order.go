@@ -7,52 +7,73 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A connection's commands on the same key take effect in order. Commands on different keys run
-// concurrently, so that a pipeline needs few log entries. Two kinds of command act as barriers and
-// start a stage: one with unknown keys, which might depend on any earlier command, and a blocking
-// one, which can wait forever and would hold up the replies to any later commands that ran.
+// A connection's commands take effect in the order in which it sent them, whatever their keys.
+// Nothing weaker is safe, because a node cannot tell data from locks: a holder might pipeline any
+// write with any other as its release, such as a DEL, a push or a script.
+//
+// So only a connection's first unfinished command has a goroutine. It takes later ones along into
+// its commit (group.go).
 
-// A stage is a barrier command and the commands up to the next barrier. They all wait for the
-// barrier, which waits for the whole previous stage.
-type stage struct {
-	first   *call         // nil once it has finished
-	running int           // number of unfinished commands
-	done    chan struct{} // closed when all have finished; nil if no command waits for that
-}
-
-// begin registers a command, which must take effect after the earlier commands that it might depend
-// on. It enters its key queues now if those commands have too; otherwise it waits for them to
-// finish.
-func (c *conn) begin(x *call) {
+// begin appends a command to the connection's unfinished ones, and reports whether it is the first.
+// Otherwise end will start it.
+func (c *conn) begin(x *call) (first bool) {
 	c.running.Add(1)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if x.waits {
 		c.waiting++
 	}
-	x.ordered = x.ordered || x.waits || len(x.names) == 0
-	if x.ordered {
-		if c.stage.running > 0 {
-			c.stage.done = make(chan struct{})
-			x.before = append(x.before, c.stage.done)
-		}
-		c.stage = &stage{first: x}
-	} else if first := c.stage.first; first != nil {
-		x.before = append(x.before, first.end())
+	c.calls = append(c.calls, x)
+	if len(c.calls) > 1 {
+		x.leave() // an earlier command might be waiting for this identity's gate
 	}
-	x.stage = c.stage
-	x.stage.running++
-	if len(x.before) == 0 && c.entersNow(x) {
-		x.queued = true
-		c.queued++
-		x.entry = newEntry(x, x.readOnly, x.do)
-		c.server.queue.add(x.entry, x.names)
+	return len(c.calls) == 1
+}
+
+// end removes the first n commands, which have finished, and starts the next one. If abandon is set,
+// no later command runs.
+func (c *conn) end(n int, abandon bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	//fault:release-follows-unknown-write false
+	if abandon {
+		c.abandoned = true
 	}
-	for _, name := range x.names {
-		if last := c.last[name]; !x.queued && last != nil && last != x {
-			x.before = append(x.before, last.end())
-		}
-		c.last[name] = x
+	if c.calls[0].waits { // possibly for hours
+		c.waiting--
+		c.resumed = c.server.commandContext(time.Now())
+	}
+	c.calls = slices.Delete(c.calls, 0, n)
+	if len(c.calls) > 0 {
+		c.server.workers.Go(c.calls[0].runNext)
+	} else if cap(c.calls) > idleCallsMax {
+		c.calls = nil
+	}
+}
+
+// runNext runs a command that has waited for the earlier ones of its connection.
+func (x *call) runNext() {
+	c := x.conn
+	defer c.server.service.Panics.Contain(protocolName, c.abort)
+	if !x.resume() {
+		defer c.running.Done()
+		c.end(1, true)
+		c.send(x.slot, nil)
+		return
+	}
+	x.runs = &c.server.service.Usage.Of(x.identity()).Running
+	x.runs.Enter()
+	x.startGroup()
+}
+
+// startGroup runs the connection's first command, with those that have arrived behind it.
+func (x *call) startGroup() {
+	defer x.conn.server.service.Panics.Contain(protocolName, x.conn.abort)
+	x.conn.server.enqueue(x.conn.nextGroup())
+	if x.mayBatch() {
+		x.conn.server.gather(x)
+	} else {
+		x.run()
 	}
 }
 
@@ -92,121 +113,4 @@ func (x *call) resume() bool {
 		}
 	}
 	return true
-}
-
-// resumeNext is called when a blocking command finishes, possibly after hours. All later commands
-// have waited for it, and none of them runs if the client has disconnected.
-func (c *conn) resumeNext(connected bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.resumed, c.abandoned = c.server.commandContext(time.Now()), !connected
-}
-
-// end returns a channel that is closed when the call finishes. conn.mu must be held.
-func (x *call) end() chan struct{} {
-	if x.done == nil {
-		x.done = make(chan struct{})
-	}
-	return x.done
-}
-
-// entersNow reports whether a command can enter its key queues before the connection's earlier
-// commands finish. A lone single-key read needs no queue, and a blocking command must not hold up
-// the write that it waits for. mu must be held.
-func (c *conn) entersNow(x *call) bool {
-	first := true
-	for _, name := range x.names {
-		if last := c.last[name]; last != nil && last != x {
-			first = false
-			if !last.queued {
-				return false
-			}
-		}
-	}
-	return len(x.names) > 0 && !x.waits && !x.tracks && c.scripts.MayQueue() && c.queued < queuedMax &&
-		(!first || !x.readsOne()) && len(x.queueNames()) == len(x.names)
-}
-
-// mayRequeue reports whether a command can leave its key queues and reenter them, which requires
-// that no later command of the connection is queued there.
-func (c *conn) mayRequeue(x *call) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !x.queued {
-		return true // later commands wait for it to finish
-	}
-	for _, name := range x.names {
-		if c.last[name] != x {
-			return false
-		}
-	}
-	x.queued = false
-	c.queued--
-	return true
-}
-
-// stepAside records that a command leaves its key queues. Later commands must take effect after it:
-// those already queued leave too when they reach the front, and new ones wait for it to finish.
-// stepAside returns false if the command itself leaves only to wait for an earlier one.
-func (c *conn) stepAside(x *call) (first bool) {
-	first = c.behind(x) == nil
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if x.queued {
-		x.queued = false
-		c.queued--
-		c.aside = append(c.aside, x)
-		c.asides.Add(1)
-	}
-	return first
-}
-
-// behind checks whether an earlier command on one of x's keys has left the queues that ordered x
-// after it. If so, it returns a channel that is closed when that command finishes; otherwise nil.
-func (c *conn) behind(x *call) <-chan struct{} {
-	if c.asides.Load() == 0 {
-		return nil
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, earlier := range c.aside { // in queue order
-		if earlier == x {
-			return nil
-		}
-		if slices.ContainsFunc(x.names, func(name string) bool { return slices.Contains(earlier.names, name) }) {
-			return earlier.end()
-		}
-	}
-	return nil
-}
-
-func (c *conn) end(x *call) {
-	c.mu.Lock()
-	if i := slices.Index(c.aside, x); i >= 0 {
-		c.aside = slices.Delete(c.aside, i, i+1)
-		c.asides.Add(-1)
-	}
-	if x.queued {
-		c.queued--
-	}
-	if x.waits {
-		c.waiting--
-	}
-	for _, name := range x.names {
-		if c.last[name] == x {
-			delete(c.last, name)
-		}
-	}
-	if x.stage.first == x {
-		x.stage.first = nil
-	}
-	x.stage.running--
-	if x.stage.running == 0 && x.stage.done != nil {
-		close(x.stage.done)
-	}
-	if x.done != nil {
-		close(x.done)
-	}
-	c.mu.Unlock()
-	c.running.Done()
 }

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"net"
@@ -15,8 +16,93 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
 	"github.com/lockd-io/lockd/test/kit"
 )
+
+// A holder pipelines its write and its release, or its acquire and its read. The second command
+// does not take effect while the first waits for another client's commit of its key.
+func TestCommandsTakeEffectInOrder(t *testing.T) {
+	for _, c := range []struct{ first, second, want string }{
+		{"SET slow 1", "DEL lock", "+OK :1"},
+		{"INCR slow", unlockScript + "lock me", ":2 :1"},
+		{`EVAL "return redis.call('incr', KEYS[1])" 1 slow`, "RPUSH tokens me", ":2 :1"},
+		{"SET slow 2 XX", "GET data", `+OK "new"`},
+		{"SET slow 2 XX", "SET data mine NX", "+OK null"},
+	} {
+		t.Run(c.first+", "+c.second, func(t *testing.T) {
+			onTwoNodes(t, func(slow *gated, here, there func() *testClient) {
+				other, holder := there(), here()
+				other.want("SET lock me", "+OK")
+				here().send("INCR slow\r\n")
+				synctest.Wait()
+				slow.bypass.Store(true)
+				holder.send(c.first + "\r\n" + c.second + "\r\n")
+				time.Sleep(100 * time.Millisecond)
+				other.want("MGET lock data", `*["me" null]`)
+				other.want("EXISTS tokens", ":0")
+				other.want("SET data new", "+OK")
+				close(slow.gate)
+				holder.wantReplies(strings.Fields(c.want)...)
+			})
+		})
+	}
+}
+
+// A release does not wait for the client to read earlier replies.
+func TestCommandBehindUnreadReply(t *testing.T) {
+	inBubble(t, options{}, func(_ *testing.T, connect func() *testClient) {
+		c, other := connect(), connect()
+		other.want("SET lock me", "+OK")
+		for _, line := range []string{"GET data", "DEL lock"} {
+			c.send(line + "\r\n")
+			synctest.Wait()
+		}
+		other.want("EXISTS lock", ":0")
+		c.wantReplies("null", ":1")
+	})
+}
+
+// onTwoNodes runs a test with two servers over one state. The first one's writes are gated.
+func onTwoNodes(t *testing.T, test func(b *gated, here, there func() *testClient)) {
+	synctest.Test(t, func(t *testing.T) {
+		state := mem.New()
+		defer state.Close()
+		b := &gated{Backend: state.Another(), gate: make(chan struct{})}
+		_, here, stopHere := serveInBubble(t, b, options{Replay: replayOf(state)})
+		defer stopHere()
+		_, there, stopThere := serveInBubble(t, state, options{})
+		defer stopThere()
+		test(b, here, there)
+	})
+}
+
+// A write with an unknown outcome might still take effect, so the release behind it must not.
+//
+//fault:release-follows-unknown-write
+func TestNothingFollowsUnknownOutcome(t *testing.T) {
+	b := new(forgetful)
+	inBubbleOver(t, func() backend.Backend { b.Backend = mem.New(); return b }, options{},
+		func(_ *testing.T, connect func() *testClient) {
+			c := connect()
+			c.want("SET lock me", "+OK")
+			c.send("MULTI\r\nSET unknown 1\r\nPING\r\nPUBLISH written x\r\nEXEC\r\nDEL lock\r\n")
+			c.wantReplies("+OK", "+QUEUED", "+QUEUED", "+QUEUED", "closed")
+			synctest.Wait()
+			connect().want("EXISTS lock", ":1")
+		})
+}
+
+// A forgetful backend does not know what became of a write to the key "unknown".
+type forgetful struct{ backend.Backend }
+
+func (b *forgetful) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpWrite && c.Writes[0].Name == "unknown" {
+		time.Sleep(time.Millisecond) // the node reads the rest of the pipeline
+		return api.Result{}, errors.Join(backend.ErrUnknown, caller.ErrGone)
+	}
+	return b.Backend.Do(ctx, c)
+}
 
 // A command with undeclared keys is ordered after all earlier commands of its connection.
 func TestUndeclaredKeysInOrder(t *testing.T) {
@@ -33,10 +119,9 @@ func TestUndeclaredKeysInOrder(t *testing.T) {
 		{join("SET lock me", "PUBLISH released lock", "SET other me"), []string{"lock"}, "+OK :1 +OK"},
 		{join("SET lock me", "WATCH lock", "MULTI", "SET other me", "EXEC"), []string{"lock"}, "+OK +OK +OK +QUEUED *[+OK]"},
 		{join("WATCH lock", "SET lock me", "MULTI", "SET other me", "EXEC"),
-			nil /* the client has not read the first reply */, "+OK +OK +OK +QUEUED null array"},
+			[]string{"lock"}, "+OK +OK +OK +QUEUED null array"},
 		{join("SET lock me", "MULTI", "SET other me", "PUBLISH released lock", "EXEC"), []string{"lock"},
 			"+OK +OK +QUEUED +QUEUED *[+OK :1]"},
-		{join("SET lock me", "SET other me", "SET third me"), []string{"lock", "other", "third"}, "+OK +OK +OK"},
 	} {
 		t.Run(c.lines, func(t *testing.T) {
 			var b *stalling

@@ -15,9 +15,9 @@ import (
 // The first attempt must not end that hold (S28). A write names the token that it replaces, so it
 // cannot end a later hold, but a command that runs or reruns late finds that hold.
 //
-//   - If its client has disconnected, a command is withdrawn as soon as it has to wait or rerun.
-//     Otherwise it executes: a client can send a release and exit without reading the reply. A
-//     command that only adds to a counter or a list reruns too, since that order does not matter.
+//   - If its client has disconnected, a command is withdrawn as soon as it has to wait, or to rerun
+//     on other holds. Otherwise it executes: a client can send a release and exit without reading
+//     the reply. A command that only adds to a counter or a list can rerun on any hold.
 //   - Some clients retry without disconnecting, and a network failure hides a disconnect. So a
 //     command that is older than caller.RetryAfter changes no key that was written after that age.
 
@@ -55,6 +55,15 @@ func (x *call) isWithdrawn(waited bool) bool {
 // onlyAdds reports whether the command adds to a counter or a list, whatever that contains.
 func (x *call) onlyAdds() bool {
 	return isOneOf(x.args[0], "incr", "decr", "incrby", "decrby", "incrbyfloat", "hincrby", "zincrby", "lpush", "rpush")
+}
+
+// hasSameHolds reports whether the attempt has found the holds that an earlier one did. The
+// conflict was then about another command's key.
+func (a *attempt) hasSameHolds(earlier *attempt) bool {
+	//fault:rerun-ends-next-hold true
+	return slices.EqualFunc(a.keys, earlier.keys, func(now, was seenKey) bool {
+		return now.name == was.name && now.token == was.token && now.token != unsettled
+	})
 }
 
 // A commit is the context in which a round's writes are sent, and their caller.Caller.

@@ -19,14 +19,17 @@ type queue struct {
 	last map[string]*entry // the latest entry for each key in use
 }
 
-// An entry is one command in its key queues.
+// An entry is one command on its way to a commit. The key queues hold the first one of each group.
 type entry struct {
 	*call
 	do     step
 	latest bool     // it reads the latest keys
 	keys   []string // the queues that it is in
-	alone  bool     // it runs its next round alone, because its batch was rejected
+	alone  bool     // it runs alone, because it might have caused a rejection
 	apart  bool     // it bypasses the queues, because it would hold up other entries
+
+	first *entry   // of its group; only that one is in the key queues
+	group []*entry // if it is the first
 
 	ahead  []*entry // entries that it waits for, or whose round it has joined
 	next   []*entry // entries that wait for it
@@ -37,6 +40,8 @@ type entry struct {
 	// Set by the round's leader:
 	attempt  *attempt
 	tries    int  // number of conflicts so far
+	losses   int  // those in which a key had changed
+	reserved bool // its keys might be reserved for this node
 	finished bool // it has an outcome
 	outcome
 
@@ -56,12 +61,11 @@ type turn struct {
 type outcome struct {
 	result any
 	ok     bool
-	again  bool     // it must reenter the queues and rerun
-	taken  []string // locks that it acquired
+	again  bool // it must reenter the queues and rerun
 }
 
-// queueNames returns the keys that the call queues for.
-func (x *call) queueNames() []string {
+// delayedNames returns the call's keys for which mayDelay is true.
+func (x *call) delayedNames() []string {
 	isBarred := func(name string) bool { return !x.mayDelay(name) }
 	if !slices.ContainsFunc(x.names, isBarred) { // nearly always, and then without a copy
 		return x.names
@@ -75,10 +79,12 @@ func (x *call) mayDelay(name string) bool {
 	return x.who.MayDo(actionLock, name) || x.who.MayDo(actionRemove, name)
 }
 
-// readsOne reports whether the call is a single-key read, which need not wait for writers.
-func (x *call) readsOne() bool { return x.readOnly && len(x.names) == 1 }
-
-func newEntry(x *call, latest bool, do step) *entry { return &entry{call: x, do: do, latest: latest} }
+func newEntry(x *call, latest bool, do step) *entry {
+	e := &entry{call: x, do: do, latest: latest}
+	e.self[0] = e
+	e.first, e.group = e, e.self[:]
+	return e
+}
 
 // add enqueues e behind all earlier entries that share a key with it.
 func (q *queue) add(e *entry, keys []string) {
@@ -101,7 +107,6 @@ func (q *queue) add(e *entry, keys []string) {
 // if another entry has run e.
 func (e *entry) await() []*entry {
 	if e.turn == nil {
-		e.self[0] = e
 		return e.self[:]
 	}
 	return (<-e.turn).members

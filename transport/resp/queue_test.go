@@ -4,10 +4,13 @@ import (
 	"context"
 	"io"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -136,7 +139,7 @@ func TestLongCommandsLeaveQueues(t *testing.T) {
 			}
 			s.mu.Unlock()
 			for _, c := range all {
-				for range queuedMax {
+				for range groupMax {
 					c.transaction = transaction{begun: true, keys: []string{"k"}}
 					for range 100 {
 						c.transaction.steps = append(c.transaction.steps, func(a *attempt) (any, error) {
@@ -198,7 +201,7 @@ type limiting struct{ gated }
 func (b *limiting) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if c.Op == api.OpWrite {
 		if i := slices.IndexFunc(c.Writes, func(w api.Write) bool {
-			return w.Name == "own" && w.Kind == api.WritePut
+			return strings.HasPrefix(w.Name, "own") && w.Kind == api.WritePut
 		}); i >= 0 {
 			b.written.Add(1)
 			refusal := api.OverLimit(api.LimitGrants, 1)
@@ -207,6 +210,27 @@ func (b *limiting) Do(ctx context.Context, c api.Command) (api.Result, error) {
 		}
 	}
 	return b.gated.Do(ctx, c)
+}
+
+// Acquires above a quota fail together, so that a renewal behind them does not wait for each.
+func TestRefusedCreationsShareCommit(t *testing.T) {
+	b := new(limiting)
+	inBubbleOver(t, func() backend.Backend {
+		b.Backend, b.gate = mem.New(), make(chan struct{})
+		return b
+	}, options{},
+		func(t *testing.T, connect func() *testClient) {
+			c := connect()
+			c.send("SET held me\r\n" + strings.Join(numbered(100, "SET own%d me NX"), "\r\n") + "\r\nPEXPIRE held 9000\r\n")
+			synctest.Wait()
+			close(b.gate)
+			c.wantReplies("+OK")
+			for range 100 {
+				require.Contains(t, c.readReply(), "-LOCKD refused")
+			}
+			c.wantReplies(":1")
+			require.Less(t, b.written.Load(), int64(10))
+		})
 }
 
 // A command that exceeds a quota does not force the rest of its round to commit one by one.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
@@ -134,6 +135,8 @@ func (r *reply) value(v any) {
 	switch v := v.(type) {
 	case string:
 		r.bulk(v)
+	case *api.Token:
+		r.bulk(v.String())
 	case int:
 		r.integer(int64(v))
 	case int64:

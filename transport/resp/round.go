@@ -3,6 +3,7 @@ package resp
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -11,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
 )
 
-// A round runs commands on the same keys, its members, in order. Each sees the uncommitted changes
+// A round runs commands on the same keys, or of one pipeline, in order. Each sees the uncommitted changes
 // of its predecessors. One state machine command then carries all their writes, and takes effect
 // only if every key is still as the round read it. No member replies before that, and on a conflict
 // all of them rerun.
@@ -19,13 +20,15 @@ import (
 // A reply is therefore never older than its command: a member joins either before the round reads a
 // key or before the writes are sent.
 type round struct {
-	identity string // the first member's
-	latest   bool   // reads are linearizable
+	identity string   // the first member's
+	latest   bool     // reads are linearizable
+	ran      []*entry // the commands that it has run, including the later ones of groups
 	keys     []*roundKey
 	byName   map[string]*roundKey // index of keys, if there are many
 
 	firstKey  roundKey // preallocated for a single key
 	keyRoom   [1]*roundKey
+	ranRoom   [1]*entry
 	firstFrom [2]origin
 
 	progress progress // 0 unless a batch has worked on it
@@ -42,15 +45,19 @@ type round struct {
 	synced      bool          // the node has read the latest state since the last member joined
 	now         api.Instant   // the machine time of that read
 	at          api.Index     // index of the state read last
-	moved       bool          // the reads span more than one state
+	moved       bool          // a command has read a state other than the one read last by then
+	sawForeign  bool          // a command has read another protocol's lock
 }
 
 // A roundKey is a key with the members' changes so far applied.
 type roundKey struct {
 	seenKey
-	write   int    // 1-based index of its first write in round.writes, or 0
-	changed *entry // the last member that changed it
-	ends    bool   // a member has set its expiry
+	at        api.Index // of the state in which it was read
+	write     int       // 1-based index of its first write in round.writes, or 0
+	changed   *entry    // the last member that changed it
+	fresh     int       // 1-based index of the last write that gives it a new token, or 0
+	changedBy int       // its 1-based index in round.ran
+	ends      bool      // a member has set its expiry
 	// awaited is set if native lockd clients wait for the lock. Deleting the key grants it to them,
 	// so its state after a change is unknown.
 	awaited bool
@@ -59,8 +66,9 @@ type roundKey struct {
 // An origin records where a write came from.
 type origin struct {
 	entry   *entry
-	fresh   bool // the write gives the key a new token
-	created bool // the key did not exist before
+	fresh   bool       // the write gives the key a new token
+	created bool       // the key did not exist before
+	token   *api.Token // if not nil, it receives the new token
 }
 
 // errUnsettled aborts a member that needs its predecessors' outcome. It is not a data.Error, which
@@ -103,7 +111,7 @@ func (s *server) lead(members []*entry) {
 func (e *entry) newRound() *round {
 	r := &e.round
 	*r = round{latest: e.latest, identity: e.identity()}
-	r.keys, r.origins = r.keyRoom[:0], r.firstFrom[:0]
+	r.ran, r.keys, r.origins = r.ranRoom[:0], r.keyRoom[:0], r.firstFrom[:0]
 	return r
 }
 
@@ -111,26 +119,31 @@ func (e *entry) newRound() *round {
 func (s *server) runRound(r *round, members []*entry) []*entry {
 	first := members[0]
 	members = s.queue.join(members)
-	n := 0 // number of members that r has run
-	for n < len(members) && (n == 0 || r.admits(first, members[n])) && r.run(members[n]) {
-		n++
-		if n == len(members) && r.changes { // in a read-only round, new members would see stale reads
+	for n := 0; n < len(members) && r.runGroup(members[n].group); n++ {
+		if n+1 == len(members) && r.changes { // in a read-only round, new members would see stale reads
 			members = s.queue.join(members)
-			if len(members) > n {
+			if len(members) > n+1 {
 				r.synced = false
 			}
 		}
 	}
-	if n > 0 {
-		s.settle(r, members[:n])
-	} else {
-		first.stepAside()
+	if len(r.ran) > 0 {
+		s.settle(r, r.ran)
+	} else { // it is slow, or yields to blocked pops, and must not hold up its key queues
+		first.finished, first.again, first.apart = true, true, true
 	}
 	return members
 }
 
-// admits reports whether m can run in the same round as the first member, which has to wait for it.
-func (r *round) admits(first, m *entry) bool { return !first.alone && !m.alone && r.took < roundTime }
+// admits reports whether m can run in the same round as the first command, which has to wait for
+// it.
+func (r *round) admits(m *entry) bool {
+	if len(r.ran) == 0 {
+		return true
+	}
+	hasRoom := r.size <= roundSizeMax && max(len(r.writes), len(r.ran)) <= api.WritesMax/2
+	return hasRoom && r.took < roundTime && !r.ran[0].alone && !m.alone
+}
 
 // dismiss dequeues the finished members and returns the rest.
 func (s *server) dismiss(members []*entry) (rest []*entry) {
@@ -151,9 +164,6 @@ func (s *server) dismiss(members []*entry) (rest []*entry) {
 
 // run runs a member's command. It returns false if the member must wait for the next round.
 func (r *round) run(m *entry) bool {
-	if r.size > roundSizeMax || len(r.writes) > api.WritesMax/2 || m.conn.behind(m.call) != nil {
-		return false
-	}
 	a, reply, err := r.attempt(m, workMax)
 	if errors.Is(err, data.ErrCostly) && !a.queued {
 		if m.conn.server.costly.Enter(m.ctx, m.identity()) == nil {
@@ -167,7 +177,7 @@ func (r *round) run(m *entry) bool {
 }
 
 func (r *round) newAttempt(m *entry, workMax int) *attempt {
-	a := &attempt{call: m.call, round: r, queued: len(m.keys) > 0, alone: workMax == 0}
+	a := &attempt{call: m.call, round: r, queued: len(m.first.keys) > 0, alone: workMax == 0}
 	a.tx.WorkMax = workMax
 	a.tx.Prefix = m.prefix()
 	return a
@@ -190,6 +200,7 @@ func (a *attempt) execute(m *entry) (reply any, err error) {
 	m.quiet = false
 	m.outcome = outcome{}
 	m.validAt = 0
+	m.yieldsOn = ""
 	if m.slot.reserved > 0 {
 		_ = m.conn.reserve(m.slot, 0)
 	}
@@ -211,19 +222,31 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	if errors.Is(err, errUnsettled) || errors.Is(err, script.ErrQueued) || a.queued && errors.Is(err, data.ErrCostly) {
 		return false
 	}
-	m.attempt = a
-	m.didRead = a.tx.DidRead
 	a.changes = a.tx.Changes()
 	if err == nil {
 		err = data.CheckSizes(a.changes)
 	}
+	// No write can require that a name is still blocked, or that a command would still fail. Such a
+	// reply must be read after the group's earlier changes are committed. And another protocol's
+	// lock can change hands with every log entry, so no change should depend on it.
+	foreign := slices.ContainsFunc(a.keys, func(k seenKey) bool { return k.Foreign })
+	//fault:group-reads-before-its-writes false
+	if m.first != m && (r.changes && (foreign || err != nil) || r.sawForeign && a.hasEffect()) {
+		return false
+	}
+	r.sawForeign = r.sawForeign || foreign
+	//fault:group-reads-go-back skip
+	r.moved = r.moved || a.oldest != 0 && a.oldest != r.at
+	findsOthers := m.tries > 0 && !m.onlyAdds() && !a.hasSameHolds(m.attempt)
+	m.attempt = a
+	m.didRead = a.tx.DidRead
 	switch {
 	case err != nil:
 		r.needsLatest = r.needsLatest || errors.As(err, new(data.Error))
 		m.failWith(err)
 	case m.undo != nil && m.conn.isBroken(): // do not pop an item for a disconnected client
 		m.quiet = true
-	case !m.readOnly && m.isWithdrawn(m.tries > 0 && !m.onlyAdds()):
+	case !m.readOnly && m.isWithdrawn(findsOthers):
 		m.quiet = true
 	case !a.mayWrite():
 		r.needsLatest = true
@@ -232,16 +255,12 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 		m.failWith(errOverdue)
 	default:
 		m.result, m.ok = reply, true
+		// A release that finds no lock on a stale copy would fail its group's commit, and then be
+		// withdrawn if its client has exited.
+		r.needsLatest = r.needsLatest || len(m.first.group) > 1 && !m.readOnly && !a.hasEffect()
 		r.add(m)
 	}
 	return true
-}
-
-// stepAside reruns a slow script outside its key queues. Later commands of its connection
-// reenter the queues after it.
-func (e *entry) stepAside() {
-	e.finished, e.again = true, true
-	e.apart = e.conn.stepAside(e.call)
 }
 
 // errPanicked closes the connection whose command panicked.

@@ -27,6 +27,7 @@ import (
 type gated struct {
 	backend.Backend
 	gate    chan struct{}
+	bypass  atomic.Bool // later writes are not held
 	written atomic.Int64
 	last    atomic.Pointer[[]api.Write] // the last command's writes
 }
@@ -34,7 +35,9 @@ type gated struct {
 func (b *gated) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	if c.Op == api.OpWrite {
 		b.written.Add(1)
-		<-b.gate
+		if !b.bypass.Load() {
+			<-b.gate
+		}
 		b.last.Store(&c.Writes)
 	}
 	return b.Backend.Do(ctx, c)

@@ -25,20 +25,20 @@ func (b *slowReader) Inspect(ctx context.Context, q backend.Query) (backend.View
 	return b.Backend.Inspect(ctx, q)
 }
 
-// When hundreds of connections pipeline hundreds of commands each, only about a thousand run
-// concurrently. Otherwise other clients would wait for the CPU behind a million goroutines. A
-// client can still authenticate, which might give it its own quota.
-func TestPipelinesTakeTurns(t *testing.T) {
+// When thousands of connections send commands, only about a thousand run concurrently. Otherwise
+// other clients would wait for the CPU behind all of them. A client can still authenticate, which
+// might give it its own quota.
+func TestConnectionsTakeTurns(t *testing.T) {
 	var b *slowReader
 	open := func() backend.Backend {
 		b = &slowReader{Backend: mem.New(), release: make(chan struct{})}
 		return b
 	}
 	inBubbleWith(t, open, options{}, func(t *testing.T, _ *server, connect func() *testClient) {
-		for i := range 40 {
+		for i := range 1200 {
 			greedy := connect()
 			go func() {
-				for k := range 100 {
+				for k := range 2 {
 					if _, err := fmt.Fprintf(greedy, "GET k%d-%d\r\n", i, k); err != nil {
 						return
 					}

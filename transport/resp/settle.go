@@ -8,7 +8,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
 // settle commits the members' writes and sets the outcomes of those that need not rerun.
@@ -17,16 +16,19 @@ func (s *server) settle(r *round, members []*entry) {
 		members[0].latest = true
 		return
 	}
-	reserved := members[0].tries > 1                               // the keys might be reserved, which only a write ends
-	if len(r.writes) == 0 || !r.changes && !r.moved && !reserved { // the reads form a consistent snapshot
+	reserved := slices.ContainsFunc(members, func(m *entry) bool { return m.reserved }) // only a write ends that
+	if len(r.writes) == 0 || !r.changes && !r.moved && !reserved {                      // the reads form a consistent snapshot
 		for _, m := range members {
 			m.finished = true
 		}
 		return
 	}
 	r.commit = commit{members[0].ctx, members}
-	result, err := s.write(&r.commit, r.identity, r.writes, earliestExpiry(members), members[0].tries > 0 &&
-		mayReserve(members))
+	reserves := members[0].tries > 0 && mayReserve(members)
+	for _, m := range members {
+		m.reserved = m.reserved || reserves
+	}
+	result, err := s.write(&r.commit, r.identity, r.writes, earliestExpiry(members), reserves)
 	r.concludeWrite(members, result, err)
 }
 
@@ -41,20 +43,33 @@ func (r *round) concludeWrite(members []*entry, result api.Result, err error) {
 	case result.Status == api.StatusOK:
 		r.committed(result.Index, tokensOf(result), members)
 	case result.Status == api.StatusBusy:
-		for _, m := range members {
-			m.latest = true
-			m.tries++
-		}
-		withdraw(members, (*entry).conflicted)
-		if n := members[0].tries; n > 1 && !members[0].finished {
-			wait.For(members[0].ctx, nil, wait.Backoff(n-2, time.Millisecond, busyPauseMax))
-		}
+		r.retry(members, result)
 	case len(members) == 1:
 		members[0].finished = true
 		members[0].void()
 		members[0].refused(result)
+	case r.refuseCreations(result, members):
 	default: // some members caused the rejection
 		r.separate(result, members)
+	}
+}
+
+// retry prepares the members' next attempt after their keys have changed, or were reserved for
+// another node.
+func (r *round) retry(members []*entry, busy api.Result) {
+	_, changed := busy.Blamed()
+	for _, m := range members {
+		m.latest = true
+		m.tries++
+		if changed {
+			m.lost(r)
+		}
+	}
+	withdraw(members, (*entry).conflicted)
+	first := members[0]
+	isNext := changed && first.reserved // a pause would only hold up the other nodes
+	if first.tries > 1 && !first.finished && !isNext {
+		wait.For(first.ctx, nil, wait.Backoff(first.tries-2, time.Millisecond, busyPauseMax))
 	}
 }
 
@@ -66,12 +81,34 @@ func mayReserve(members []*entry) bool {
 	})
 }
 
+// refuseCreations fails the first members if the quota has no room for the first one's key, and
+// they each only create a key that is at least as large. It reports whether there were any. Run one
+// by one, they would hold up their connection's renewals for a commit each.
+func (r *round) refuseCreations(refusal api.Result, members []*entry) bool {
+	if at, ok := refusal.Blamed(); !ok || at != 0 || refusal.Status != api.StatusLimit {
+		return false
+	}
+	for i, m := range members[:min(len(members), len(r.writes))] {
+		creates := r.origins[i].entry == m && r.origins[i].created && r.writes[i].Kind == api.WritePut
+		if !creates || len(m.attempt.keys) > 1 || m.identity() != r.identity ||
+			len(r.writes[i].Value) < len(r.writes[0].Value) {
+			break
+		}
+		m.finished = true
+		m.void()
+		m.refused(refusal)
+	}
+	return members[0].finished
+}
+
 // separate makes the members that caused a rejection run alone.
 func (r *round) separate(refusal api.Result, members []*entry) {
 	if at, ok := refusal.Blamed(); ok && at < len(r.origins) && r.origins[at].entry != nil {
 		reason := r.origins[at]
-		for _, o := range r.origins { // the same quota can reject them all
-			if o.entry != nil && o.created == reason.created && o.entry.identity() == reason.entry.identity() {
+		reason.entry.alone = true
+		for _, o := range r.origins { // the same quota can reject other connections' commands
+			isFirst := o.entry != nil && o.entry.first == o.entry
+			if isFirst && o.created == reason.created && o.entry.identity() == reason.entry.identity() {
 				o.entry.alone = true
 			}
 		}
@@ -120,7 +157,8 @@ func (e *entry) conflicted() (over bool) {
 		e.fail("TRYAGAIN too much contention on these keys")
 		return true
 	}
-	if e.apart || len(e.keys) == 0 && len(e.names) == 1 { // a single-key read
+	readsOne := len(e.keys) == 0 && len(e.names) == 1
+	if e.apart || e.first != e || readsOne { // it is in no key queue
 		return false
 	}
 	more := slices.Clip(e.keys)
@@ -129,7 +167,7 @@ func (e *entry) conflicted() (over bool) {
 			more = append(more, k.name)
 		}
 	}
-	if len(more) == len(e.keys) || !e.conn.mayRequeue(e.call) {
+	if len(more) == len(e.keys) {
 		return false
 	}
 	e.keys, e.again = more, true
@@ -162,26 +200,20 @@ func tokensOf(result api.Result) []api.Token {
 // committed records in the members that the entry at index has their writes. It takes their tokens
 // from the front of tokens, and returns the rest.
 func (r *round) committed(index api.Index, tokens []api.Token, members []*entry) []api.Token {
-	for _, m := range members {
+	for i, m := range members {
 		m.finished = true
 		m.at = index
-		m.changed = true
-		if m.tracks && slices.ContainsFunc(m.attempt.keys, func(k seenKey) bool {
-			return r.find(k.name).changedAfter(m, members)
-		}) {
+		m.changed = m.tracks && m.attempt.hasEffect()
+		if m.tracks && slices.ContainsFunc(m.attempt.keys, func(k seenKey) bool { return r.find(k.name).changedBy > i+1 }) {
 			m.at-- // it has not seen the latest change
 		}
 	}
-	for i := range r.writes {
-		w, from := &r.writes[i], &r.origins[i]
+	for _, from := range r.origins {
 		if !from.fresh {
 			continue
 		}
-		if from.created && r.find(w.Name).changed == from.entry && !data.IsList(w.Value) {
-			if from.entry.taken == nil {
-				from.entry.taken = from.entry.lock[:0]
-			}
-			from.entry.taken = append(from.entry.taken, w.Name)
+		if from.token != nil {
+			*from.token = tokens[0]
 		}
 		if m := from.entry; time.Since(m.arrived) > promptTime {
 			m.conn.server.lateWrites.add(tokens[0], m.arrived)
@@ -192,9 +224,4 @@ func (r *round) committed(index api.Index, tokens []api.Token, members []*entry)
 		}
 	}
 	return tokens
-}
-
-// changedAfter reports whether a member after m changed the key.
-func (k *roundKey) changedAfter(m *entry, members []*entry) bool {
-	return k != nil && k.changed != nil && slices.Index(members, k.changed) > slices.Index(members, m)
 }

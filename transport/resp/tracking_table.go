@@ -19,7 +19,7 @@ type trackingTable struct {
 // invalidation.
 type track struct {
 	running int       // the connection's running commands on this name
-	done    api.Index // log index of the last of them
+	done    api.Index // log index up to which their replies reflect all changes
 	changed api.Index // log index of the last change meanwhile
 	didRead bool      // the connection has read the lock since the last invalidation
 }
@@ -123,6 +123,11 @@ func (s *trackingTable) end(c *conn, name string, at api.Index, didRead, changed
 	s.update(c, name, func(t *track) {
 		noloop := s.trackers[c] != nil && s.trackers[c].noloop
 		t.running--
+		//fault:later-read-hides-change false
+		if t.didRead && !changed { // the client might still cache the earlier reply
+			t.done = min(t.done, at)
+			return
+		}
 		t.didRead = t.didRead || didRead
 		if t.didRead && changed && !noloop {
 			at--

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -36,6 +37,7 @@ type attempt struct {
 	keys       []seenKey           // the keys that tx has read
 	keyRoom    [1]seenKey          // backing array for the first key
 	changes    []data.Change       // tx's changes to keys, in the same order
+	oldest     api.Index           // of the oldest state that it depends on, or 0
 	reads      int                 // number of keys read from the state machine
 	lists      int                 // number of key listings
 	listings   []api.Write         // the conditions that its KEYS commands add
@@ -49,22 +51,20 @@ type attempt struct {
 // attempt on stale keys is pointless. If ok is false, x already holds an error reply, or the
 // outcome is unknown and the connection will close.
 func (x *call) transact(latest bool, f step) (reply any, ok bool) {
-	q, e := &x.conn.server.queue, x.entry
-	x.entry = nil
-	if e == nil {
-		e = newEntry(x, latest, f)
-		if x.readsOne() {
-			q.add(e, nil)
-		} else {
-			q.add(e, x.queueNames())
-		}
-	}
+	e := newEntry(x, latest, f)
+	x.conn.server.enqueue(e.self[:])
+	e.complete()
+	return e.result, e.ok
+}
+
+// complete returns once an entry that is in the key queues has an outcome.
+func (e *entry) complete() {
 	for {
 		if members := e.await(); members != nil {
-			x.conn.server.lead(members)
+			e.conn.server.lead(members)
 		}
 		if !e.again {
-			break
+			return
 		}
 		e.finished = false
 		if e.yieldsOn != "" {
@@ -73,15 +73,8 @@ func (x *call) transact(latest bool, f step) (reply any, ok bool) {
 		} else if e.apart {
 			e.keys = nil
 		}
-		for earlier := x.conn.behind(x); earlier != nil; earlier = x.conn.behind(x) {
-			x.leave()
-			<-earlier
-			x.resume()
-		}
-		q.add(e, e.keys)
+		e.conn.server.queue.add(e, e.keys)
 	}
-	x.acquired = e.taken
-	return e.result, e.ok
 }
 
 var errNoName = data.Error(fmt.Sprintf("LOCKD this key cannot be a lock: %s", api.LimitName))
@@ -129,7 +122,6 @@ func (a *attempt) find(name string) (*seenKey, error) {
 		if err != nil {
 			return nil, err
 		}
-		a.at = v.Index
 		k = &a.round.firstKey
 		if len(a.round.keys) > 0 {
 			k = new(roundKey)
@@ -138,9 +130,11 @@ func (a *attempt) find(name string) (*seenKey, error) {
 		if k.until != 0 && v.At < a.round.now {
 			k.Left = time.Duration(max(k.until.Sub(a.round.now), 1))
 		}
-		k.name = name
+		k.name, k.at = name, v.Index
 		a.round.keep(k)
 	}
+	a.uses(k.at)
+	a.at = a.round.at
 	if err := a.mayRead(&k.seenKey); err != nil {
 		return nil, err
 	}
@@ -177,8 +171,16 @@ func (r *round) readKey(x *call, name string) (backend.View, error) {
 
 // readAt records the index of a state that the round has read.
 func (r *round) readAt(index api.Index) {
-	r.moved = r.moved || r.at != 0 && index != r.at
+	r.moved = r.moved || index < r.at
 	r.at = index
+}
+
+// uses records that the attempt's reply depends on the state at an index.
+func (a *attempt) uses(index api.Index) { a.oldest = min(cmp.Or(a.oldest, index), index) }
+
+// hasEffect reports whether the attempt, which has finished, changes a key or publishes a message.
+func (a *attempt) hasEffect() bool {
+	return len(a.tx.Messages) > 0 || slices.ContainsFunc(a.changes, func(c data.Change) bool { return c.Effect != data.Keeps })
 }
 
 // took estimates the attempt's CPU time.

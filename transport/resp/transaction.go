@@ -16,7 +16,7 @@ type transaction struct {
 	unguarded bool            // a WATCH was refused, which a client with a pipeline learns too late
 	begun     bool
 	broken    bool // a command was rejected
-	ordered   bool // a command has no declared keys; see call.ordered
+	solitary  bool // a command has no declared keys; see call.solitary
 	keys      []string
 	steps     []step
 	args      []string // all its commands' arguments
@@ -91,7 +91,7 @@ func (t *transaction) add(x *call, k command) bool {
 		t.size += len(reply)
 		return true
 	}
-	t.ordered = t.ordered || len(keys) == 0
+	t.solitary = t.solitary || len(keys) == 0
 	t.keys = append(t.keys, keys...)
 	t.steps = append(t.steps, do)
 	t.args = append(t.args, x.args...)
@@ -131,7 +131,7 @@ func exec(x *call) ([]string, step) {
 		return nil, nil
 	}
 	x.args, x.sources = append(x.args, t.args...), t.sources
-	x.ordered = t.ordered || len(t.watched) > 0 // it also depends on the watched keys
+	x.solitary = t.solitary || len(t.watched) > 0 // it also depends on the watched keys
 	return t.keys, func(a *attempt) (any, error) {
 		if unwritten, err := t.watched.areUnwritten(a, t.guarded); !unwritten {
 			return data.NullArray{}, err

@@ -93,7 +93,6 @@ func (x *call) mustYield(k *seenKey) bool {
 // key queues, which they need.
 func (e *entry) yield() {
 	s, name := e.conn.server, e.yieldsOn
-	e.yieldsOn = ""
 	if e.yieldsUntil.IsZero() {
 		e.yieldsTo, e.yieldsUntil = s.lines.lastNumber(), time.Now().Add(yieldMax)
 	}

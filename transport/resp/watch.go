@@ -13,7 +13,7 @@ import (
 // history, so EXEC checks two periods in two ways:
 //
 //   - From WATCH to EXEC's own read, it searches the node's recent changes. That read is
-//     linearizable, and waits until earlier commands on the same keys are committed.
+//     linearizable, and waits until the connection's earlier commands are committed.
 //   - From that read to the commit, the state machine checks each key's token and expiry. A write
 //     of an equal value changes one of them: see round.write.
 //

@@ -31,9 +31,10 @@ type Tx struct {
 	Receivers func(channel string) int
 
 	// Prefix is prepended to keys to select a database; see PrefixOf.
-	Prefix   string
-	Messages []Message // published messages
-	DidRead  bool      // a read-only command has read keys
+	Prefix    string
+	Messages  []Message // published messages
+	DidRead   bool      // a read-only command has read keys
+	ReadClock bool      // a command has called Clock
 	// Work approximates the bytes read and the elements compared so far. A command that would
 	// exceed WorkMax fails with ErrCostly before it does the work. A WorkMax of 0 means no limit.
 	Work, WorkMax int
@@ -44,7 +45,6 @@ type Tx struct {
 	byName map[string]*key // index of keys, if there are many
 	first  key             // preallocated for a single key
 	room   [1]*key
-	clocks bool
 
 	anyForeign bool // a key is Foreign
 }
@@ -238,7 +238,7 @@ func (k *key) left() time.Duration {
 }
 
 func (tx *Tx) now() time.Time {
-	tx.clocks = true
+	tx.ReadClock = true
 	return tx.Clock()
 }
 

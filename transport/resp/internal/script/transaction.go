@@ -280,6 +280,7 @@ func (x *exchange) adopt(result *frame.Result) error {
 		}
 	}
 	x.tx.DidRead = x.tx.DidRead || result.DidRead
+	x.tx.ReadClock = x.tx.ReadClock || result.ReadClock
 	x.tx.Messages = append(x.tx.Messages, result.Messages...)
 	return nil
 }

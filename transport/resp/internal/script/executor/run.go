@@ -81,7 +81,9 @@ func (w *worker) run(id uint64, m *frame.Script) *frame.Result {
 	case err != nil:
 		return &frame.Result{Outcome: frame.Failed, Text: err.Error()}
 	}
-	return &frame.Result{Reply: reply, DidRead: tx.DidRead, Changes: x.changes(&tx), Messages: tx.Messages}
+	return &frame.Result{
+		Reply: reply, DidRead: tx.DidRead, ReadClock: tx.ReadClock, Changes: x.changes(&tx), Messages: tx.Messages,
+	}
 }
 
 // position returns a key's index, or -1. It starts searching after last, since most scripts use

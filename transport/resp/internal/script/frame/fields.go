@@ -55,6 +55,7 @@ func (m *Result) fields(c *coder) {
 	c.string(&m.Text)
 	c.reply(&m.Reply, 0)
 	c.bool(&m.DidRead)
+	c.bool(&m.ReadClock)
 	each(c, &m.Changes, listMax, (*Change).fields)
 	each(c, &m.Messages, listMax, func(m *data.Message, c *coder) { c.string(&m.Channel); c.string(&m.Text) })
 	c.duration(&m.Took)

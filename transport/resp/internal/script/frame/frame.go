@@ -81,14 +81,15 @@ type (
 
 	// Result is a script's final message.
 	Result struct {
-		Outcome  Outcome
-		Text     string // the error message, unless Outcome is Ran
-		Reply    any    // as for data.Tx.Run
-		DidRead  bool   // see data.Tx
-		Changes  []Change
-		Messages []data.Message
-		Took     time.Duration // CPU time
-		Size     int           // set by Read: the message's size, which any of its strings retains
+		Outcome   Outcome
+		Text      string // the error message, unless Outcome is Ran
+		Reply     any    // as for data.Tx.Run
+		DidRead   bool   // see data.Tx
+		ReadClock bool   // likewise
+		Changes   []Change
+		Messages  []data.Message
+		Took      time.Duration // CPU time
+		Size      int           // set by Read: the message's size, which any of its strings retains
 	}
 
 	// Change is the effect on a key.

@@ -1,0 +1,172 @@
+package resp
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/lockd-io/lockd/transport/resp/internal/script"
+)
+
+// A group is a connection's first unfinished command, and those directly behind it. It enters the
+// key queues as one entry, with all their keys, and runs in one round, so that a pipeline needs few
+// log entries. If the round has no room for a command, that one begins the next group.
+
+// nextGroup returns the commands that can share the round of the connection's first one, starting
+// with that.
+func (c *conn) nextGroup() []*entry {
+	c.mu.Lock()
+	calls := slices.Clone(c.calls[:min(len(c.calls), groupMax)])
+	c.mu.Unlock()
+	group := calls[0].prepare().self[:]
+	for _, x := range calls[1:] {
+		if !calls[0].mayShare() || !x.resume() || !x.mayShare() {
+			break
+		}
+		group = append(group, x.prepare())
+	}
+	return group
+}
+
+// mayShare reports whether the command can commit with others. It cannot if it is known to delay or
+// fail them.
+func (x *call) mayShare() bool {
+	wasRejected := x.entry != nil && x.entry.alone
+	isSlow := x.lua != nil && x.lua.WaitsForTurn()
+	return !x.solitary && !wasRejected && !isSlow && x.expires != tooLate
+}
+
+// prepare returns the entry for the call's own command. It keeps what earlier groups have learned.
+func (x *call) prepare() *entry {
+	if x.entry == nil {
+		x.entry = newEntry(x, x.readOnly, x.do)
+		if x.tracks {
+			x.conn.server.hub.tracking.begin(x.conn, x.names...)
+		}
+	}
+	x.entry.finished = false
+	return x.entry
+}
+
+// enqueue enters a group in the key queues.
+func (s *server) enqueue(group []*entry) {
+	first := group[0]
+	first.group = group
+	for _, m := range group {
+		m.first = first
+	}
+	s.queue.add(first, queueNames(group))
+}
+
+// queueNames returns the keys that a group queues for. Single-key reads need not wait for writers.
+func queueNames(group []*entry) []string {
+	if !slices.ContainsFunc(group, func(m *entry) bool { return !m.readOnly || len(m.names) > 1 }) {
+		return nil
+	}
+	names := slices.Clip(group[0].delayedNames())
+	for _, m := range group[1:] {
+		names = append(names, m.delayedNames()...)
+	}
+	return names
+}
+
+// lost records that a key of the entry's round has changed before the commit. A reservation
+// usually lets a later attempt through. But the client might lack the right to one, and it does not
+// stop another protocol's lock from changing hands.
+func (e *entry) lost(r *round) {
+	e.losses++
+	//fault:contended-group-starves false
+	if e.losses > lossesMax {
+		e.group = e.group[:(len(e.group)+1)/2]
+		e.reserved = e.reserved && r.changes // a read stops trying to end its reservation
+	}
+}
+
+// runGroup runs a group's commands in order, and reports whether the round has taken them all.
+func (r *round) runGroup(group []*entry) bool {
+	for n := 1; len(group) > 0; n = min(2*n, lookaheadMax) { // so that slow scripts end the round early
+		n = min(n, len(group))
+		if !r.admits(group[0]) || !r.runPart(group[:n]) {
+			return false
+		}
+		group = group[n:]
+	}
+	return true
+}
+
+// runPart is like runGroup, for commands whose scripts can run ahead together.
+func (r *round) runPart(commands []*entry) bool {
+	before := len(r.ran)
+	ahead, took := r.runAhead(commands)
+	overtaken := false // the remaining speculations have run before an earlier command
+	for _, m := range commands {
+		m.finished = false
+		taken := r.admits(m)
+		if s := ahead[m]; taken && s != nil && s.isValid(before, overtaken) {
+			taken = r.conclude(m, s.attempt, s.result, s.err)
+		} else if taken {
+			taken, overtaken = r.run(m), true
+		}
+		if !taken {
+			return false
+		}
+		r.ran = append(r.ran, m)
+		if m.quiet { // see conn.abandoned
+			return false
+		}
+	}
+	r.took += took
+	return true
+}
+
+// A speculation is a script's run ahead of its turn.
+type speculation struct {
+	*attempt
+	result any
+	err    error
+}
+
+// runAhead runs the scripts among some commands on the round's present keys, unless an earlier
+// command declares one of their keys. It returns their results and their CPU time. They share one
+// exchange with the worker, which costs more than a lock script does.
+func (r *round) runAhead(commands []*entry) (ahead map[*entry]*speculation, took time.Duration) {
+	if !slices.ContainsFunc(commands[1:], func(m *entry) bool { return m.lua != nil }) {
+		return nil, 0
+	}
+	var scripts script.Batch
+	ahead = make(map[*entry]*speculation)
+	declared := make(map[string]bool)
+	for _, m := range commands {
+		if m.lua != nil && !slices.ContainsFunc(m.names, func(name string) bool { return declared[name] }) {
+			a := r.newAttempt(m, workMax)
+			if m.conn.server.scripts.Start(m.ctx, &scripts, m.lua, &a.tx, a.peek) {
+				ahead[m] = &speculation{attempt: a}
+			}
+		}
+		for _, name := range m.names {
+			declared[name] = true
+		}
+	}
+	scripts.Close()
+	for _, m := range commands { // even those that the round will not take, or their time would be free
+		if s := ahead[m]; s != nil {
+			s.result, s.err = s.execute(m)
+			took += s.took()
+		}
+	}
+	return ahead, took
+}
+
+// isValid reports whether the script would have the same result now, in its turn. It ran after the
+// round's first n commands.
+func (s *speculation) isValid(n int, overtaken bool) bool {
+	switch {
+	case s.lists > 0, s.err != nil && !errors.Is(s.err, script.ErrQueued):
+		return false
+	//fault:time-runs-backward false
+	case s.tx.ReadClock && overtaken:
+		return false
+	}
+	//fault:script-misses-earlier-write true
+	return !slices.ContainsFunc(s.keys, func(k seenKey) bool { return s.round.find(k.name).changedBy > n })
+}
