@@ -130,8 +130,8 @@ func (x *call) await(do step) (reply any, ok bool) {
 	t := s.announcer.issue(slices.DeleteFunc(slices.Clone(lists), func(name string) bool { return !x.mayDelay(name) }))
 	defer s.announcer.end(t)
 	x.ticket = t.id
-	for woken := false; ; {
-		changed, forget := s.hub.waiters.wait(names)
+	for {
+		changed, forget := s.hub.waiters.waitIf(names, func(name string) bool { return s.pops.concerns(name, t.id) })
 		x.renew()
 		hasItems, hasTurn := x.survey(lists)
 		if hasTurn {
@@ -145,16 +145,14 @@ func (x *call) await(do step) (reply any, ok bool) {
 			x.undo = nil // nothing was popped
 			return []any{x.args[1], "1"}, true
 		}
-		pause := s.announcer.keep(t, woken)
+		var poll <-chan time.Time
 		if hasItems || signal.isExpected() { // no change says that another client is overdue
-			pause = pollInterval
+			poll = time.After(pollInterval)
 		}
 		x.conn.park(true)
 		select {
 		case <-changed:
-			woken = true
-		case <-time.After(pause):
-			woken = false
+		case <-poll:
 		case <-up:
 			forget()
 			return data.NullArray{}, true

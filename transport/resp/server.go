@@ -49,7 +49,7 @@ type server struct {
 	hub          *hub
 	refusalLog   refusalLog
 	queue        queue
-	lines        lineTable
+	pops         popTable
 	announcer    announcer
 	gatherer     gatherer
 	lateWrites   lateWrites
@@ -77,8 +77,9 @@ func newServer(svc *service.Service, o options) *server {
 		workers: wait.Workers{Idle: idleMax}, queue: queue{last: make(map[string]*entry)},
 	}
 	s.receivers = s.countReceivers
-	s.lines.server = s
+	s.pops.server = s
 	s.announcer.server, s.announcer.id = s, rand.Text()
+	s.announcer.work = make(chan struct{}, 1)
 	s.refusalLog.logger = s.logger
 	s.gatherer.byIdentity = make(map[string]*gathering)
 	s.hub = newHub(s, o.Follow, svc.Panics)

@@ -13,33 +13,32 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A node announces that a pop has blocked or ended on these channels, followed by its ticket's ID.
-// The message is the list's name. A node's ID stands for all its tickets. Clients can neither
-// publish nor receive there.
+// Nodes make announcements on these channels. Clients can neither publish nor receive there.
 const (
-	joinChannel  = "__redis__:join:"
-	leaveChannel = "__redis__:leave:"
+	joinChannel      = "__redis__:join:"      // and a ticket's ID; the message is the list's name
+	leaveChannel     = "__redis__:leave:"     // likewise
+	heartbeatChannel = "__redis__:heartbeat:" // and the sender's ID
+	evictChannel     = "__redis__:evict:"     // and a node's ID, or allNodes
+	allNodes         = ""                     // a prefix of every ID
 )
 
 const (
-	// announceInterval is how often a ticket is announced again, for the nodes that have missed it.
-	announceInterval = time.Minute
-	// announceIntervalMin applies instead if there is reason to suspect that.
-	announceIntervalMin = time.Second
+	heartbeatInterval = time.Second
+	// silenceMax is measured in machine time, which stops during an election.
+	silenceMax = 2 * api.Duration(heartbeatInterval)
+	// A commit with more than busyWrites is followed by busyPause, so that the next one is larger.
+	// Handing over an item needs only a leave, a join and a heartbeat.
+	busyWrites = 3
+	busyPause  = 10 * time.Millisecond
 	// announceBatchSize is how many announcements fit into one command, whatever their length.
 	announceBatchSize = 128
 )
 
 // A ticket identifies a blocked pop to all nodes.
 type ticket struct {
-	id        string    // the announcer's ID, a slash, and a number
-	lists     []string  // the lines that it joins
-	announced time.Time // zero at first; used only by the pop's goroutine
-
-	// Guarded by announcer.mu:
-	pending bool // it is in announcer.pending
-	sent    bool // other nodes might know it
-	ended   bool
+	id          string   // the announcer's ID, a slash, and a number
+	lists       []string // the queues that it joins
+	sent, ended bool     // guarded by announcer.mu
 }
 
 // nodeOf returns the ID of the announcer that has issued a ticket.
@@ -52,74 +51,57 @@ func nodeOf(ticket string) string {
 // time out or reply while there is no leader.
 type announcer struct {
 	server *server
-	id     string // random, so that a restarted node is a new one
+	id     string        // random, so that a restarted node is a new one
+	work   chan struct{} // wakes run; has room for one
 
 	mu      sync.Mutex // guards the fields below
 	issued  uint64
-	pending []*ticket
-	sending bool // a goroutine runs send
+	tickets []*ticket // oldest first, until their end is announced
+	evicted []string  // nodes whose eviction is not announced yet
+	rejoins bool      // all tickets must be announced again
 }
 
-// issue returns a ticket, which the caller must end.
+// change calls f with the mutex held, and then wakes run.
+func (a *announcer) change(f func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	f()
+	select {
+	case a.work <- struct{}{}:
+	default:
+	}
+}
+
+// issue announces a ticket, which the caller must end.
 func (a *announcer) issue(lists []string) *ticket {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.issued++
-	return &ticket{id: a.id + "/" + strconv.FormatUint(a.issued, 10), lists: lists}
+	a.server.pops.update() // the table starts run, and reports this node's eviction
+	t := &ticket{lists: lists}
+	a.change(func() {
+		a.issued++
+		t.id = a.id + "/" + strconv.FormatUint(a.issued, 10)
+		a.tickets = append(a.tickets, t)
+	})
+	return t
 }
 
-// keep announces a ticket if that is due, and returns the time until it must be called again. The
-// pop calls it whenever it has found no item. If a list has changed while the pop was first in its
-// line, a node that has missed the ticket might have taken the item.
-func (a *announcer) keep(t *ticket, changed bool) time.Duration {
-	interval := announceInterval
-	for _, name := range t.lists {
-		if placed, first := a.server.lines.find(name, t.id); !placed || first && changed {
-			interval = announceIntervalMin
-		}
-	}
-	if age := time.Since(t.announced); age < interval {
-		return interval - age
-	}
-	t.announced = time.Now()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.enqueue(t)
-	return interval
-}
-
-// skip removes all of a node's tickets from a line. If the node is alive, it announces them again.
-func (a *announcer) skip(node, list string) {
-	a.end(&ticket{id: node, lists: []string{list}, sent: true})
-}
-
-// end removes a ticket from its lines.
 func (a *announcer) end(t *ticket) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	t.ended = true
-	if t.sent {
-		a.enqueue(t)
-	} else if t.pending {
-		a.pending = slices.DeleteFunc(a.pending, func(other *ticket) bool { return other == t })
-	}
+	a.change(func() {
+		t.ended = true
+		if !t.sent { // or tickets would accumulate while there is no leader
+			a.tickets = slices.DeleteFunc(a.tickets, func(other *ticket) bool { return other == t })
+		}
+	})
 }
 
-func (a *announcer) enqueue(t *ticket) {
-	if !t.pending {
-		t.pending = true
-		a.pending = append(a.pending, t)
-	}
-	if !a.sending {
-		a.sending = true
-		a.server.hub.follower.spawn(a.send)
-	}
-}
+func (a *announcer) evict(node string) { a.change(func() { a.evicted = append(a.evicted, node) }) }
 
-// send commits announcements until none is pending. A duplicate is harmless.
-func (a *announcer) send() {
+func (a *announcer) rejoin() { a.change(func() { a.rejoins = true }) }
+
+// run commits announcements until Shutdown. A duplicate is harmless.
+func (a *announcer) run() {
 	s := a.server
-	for writes := a.next(); len(writes) > 0; writes = a.next() {
+	for wait.For(s.ctx, a.work, heartbeatInterval) {
+		writes := a.next()
 		for part := range slices.Chunk(writes, announceBatchSize) {
 			for n := 0; ; n++ {
 				_, err := s.write(s.ctx, "", part, 0, false)
@@ -129,24 +111,36 @@ func (a *announcer) send() {
 				}
 			}
 		}
+		if len(writes) > busyWrites {
+			wait.For(s.ctx, nil, busyPause)
+		}
 	}
 }
 
-// next takes the pending announcements. If there are none, send must return.
+// next takes the pending announcements.
 func (a *announcer) next() (writes []api.Write) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, t := range a.pending {
-		t.pending, t.sent = false, true
-		channel := joinChannel + t.id
-		if t.ended {
-			channel = leaveChannel + t.id
-		}
-		for _, name := range t.lists {
-			writes = append(writes, api.Write{Name: channel, Kind: api.WriteMessage, Value: name})
+	add := func(channel string, messages ...string) {
+		for _, text := range messages {
+			writes = append(writes, api.Write{Name: channel, Kind: api.WriteMessage, Value: text})
 		}
 	}
-	a.pending = nil
-	a.sending = len(writes) > 0
+	for _, node := range a.evicted {
+		add(evictChannel+node, "")
+	}
+	for _, t := range a.tickets {
+		if t.ended {
+			add(leaveChannel+t.id, t.lists...)
+		} else if !t.sent || a.rejoins {
+			add(joinChannel+t.id, t.lists...)
+			t.sent = true
+		}
+	}
+	a.tickets = slices.DeleteFunc(a.tickets, func(t *ticket) bool { return t.ended })
+	a.evicted, a.rejoins = nil, false
+	if len(a.tickets) > 0 {
+		add(heartbeatChannel+a.id, "")
+	}
 	return writes
 }

@@ -10,18 +10,21 @@ import (
 
 // Redis hands a pushed item to the oldest blocked pop before it runs another command. Here the pop
 // must fetch the item, and in a race the leader's clients would always win. So all nodes learn from
-// the log which pops are blocked on a list, and in which order (line_table.go, ticket.go):
+// the log which pops are blocked on a list, and in which order (pop_table.go, ticket.go):
 //
 //   - A blocking pop takes an item only if enough are left for the pops ahead of it.
 //   - Any other command that finds items in the list, except a push, waits until those pops have
 //     been served. Otherwise a poller would take the items, or a DEL would discard them.
 //
+// A node that misses a turn or stops sending heartbeats is evicted: its pops leave all queues. If
+// the node is alive, it announces them again.
+//
 // The order decides only who tries. Every pop is still a conditional write, so if nodes disagree
 // about the order, they lose fairness, but no item.
 
 const (
-	// turnTime is how long the first pop in a line can leave an item in its list before its node is
-	// presumed dead. It exceeds fsm.ReservationTime, for which a healthy node might have to wait,
+	// turnTime is how long the first pop in a queue can leave an item in its list before its node
+	// is evicted. It exceeds fsm.ReservationTime, for which a healthy node might have to wait,
 	// and is less than the second after which python-redis-lock's signal expires.
 	turnTime = 500 * time.Millisecond
 	// yieldMax limits a command's wait for blocked pops, so that it does not become overdue.
@@ -35,16 +38,16 @@ const pushedChannel = "__redis__:pushed"
 // A turnTaker is a call's part in those rules.
 type turnTaker struct {
 	moves  bool   // it is a blocking pop whose second key is the destination
-	ticket string // a blocked pop's ID in the lines
+	ticket string // a blocked pop's ID in the pop queues
 
 	yieldsOn    string    // the list at which its last attempt stopped, if any
-	yieldsTo    uint64    // it waits only for the places up to this number; 0 until it first waits
+	yieldsTo    uint64    // it waits only for the positions up to this one; 0 until it first waits
 	yieldsUntil time.Time // zero until it first waits
 }
 
 // hasTurn reports whether the call, a blocking pop, may take an item from a list.
 func (x *call) hasTurn(list *seenKey) bool {
-	return x.conn.server.lines.isWithin(list.name, x.ticket, data.LengthOf(list.Value))
+	return x.conn.server.pops.isWithin(list.name, x.ticket, data.LengthOf(list.Value))
 }
 
 // mayPop reports whether a pop may try a key. Between MULTI and EXEC it does not block, and yields
@@ -72,7 +75,7 @@ func (a *attempt) lessOwed(reply any) any {
 	if !is || !a.isPush() {
 		return reply
 	}
-	return max(length-int64(a.conn.server.lines.length(a.names[0])), int64(len(a.args)-2))
+	return max(length-int64(a.conn.server.pops.length(a.names[0])), int64(len(a.args)-2))
 }
 
 // mayYield reports whether blocked pops, if there are any, come before the call at a key.
@@ -85,8 +88,8 @@ func (x *call) mustYield(k *seenKey) bool {
 	if !x.mayYield(k) {
 		return false
 	}
-	first, found := x.conn.server.lines.first(k.name)
-	return found && (x.yieldsUntil.IsZero() || first <= x.yieldsTo && time.Now().Before(x.yieldsUntil))
+	first, _ := x.conn.server.pops.first(k.name)
+	return first != 0 && (x.yieldsUntil.IsZero() || first <= x.yieldsTo && time.Now().Before(x.yieldsUntil))
 }
 
 // yield waits for the pops that have stopped the entry's last attempt. The entry must have left the
@@ -94,7 +97,8 @@ func (x *call) mustYield(k *seenKey) bool {
 func (e *entry) yield() {
 	s, name := e.conn.server, e.yieldsOn
 	if e.yieldsUntil.IsZero() {
-		e.yieldsTo, e.yieldsUntil = s.lines.lastNumber(), time.Now().Add(yieldMax)
+		_, e.yieldsTo = s.pops.first(name)
+		e.yieldsUntil = time.Now().Add(yieldMax)
 	}
 	if e.tries > 1 { // this node might have reserved the next write, and then no pop could commit
 		e.yieldsTo = 0

@@ -227,7 +227,7 @@ func TestPopKeepsItsPosition(t *testing.T) {
 	})
 }
 
-// A node that has missed the announcement overtakes a pop only until that pop has noticed.
+// A node that has missed the announcement asks for another when it first uses a list.
 func TestMissedPopIsAnnouncedAgain(t *testing.T) {
 	withNearAndFar(t, func(t *testing.T, near, far *distantNode) {
 		first, c := far.block("BLPOP q 0"), near.connect()
@@ -237,8 +237,7 @@ func TestMissedPopIsAnnouncedAgain(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		c = startNode(t, near.Backend, 0).connect()
-		c.want("RPUSH q x", ":1")
-		c.want("LPOP q", `"x"`)
+		c.want("RPUSH other x", ":1")
 		time.Sleep(time.Second)
 		c.want("RPUSH q y", ":1")
 		c.want("LPOP q", "null")
@@ -256,5 +255,65 @@ func TestExpiredSignalStillWakes(t *testing.T) {
 		c.want(`EVAL "redis.call('lpush', KEYS[2], 1) redis.call('pexpire', KEYS[2], 1000) `+
 			`return redis.call('del', KEYS[1])" 2 lock:k lock-signal:k`, ":1")
 		waiting.wantReplies(`*["lock-signal:k" "1"]`)
+	})
+}
+
+// crash makes a node unreachable until the test ends.
+func (n *distantNode) crash() { n.distance.Store(int64(time.Hour)) }
+
+// A crashed node delays one list, and not each in turn. Otherwise the lock would expire first.
+//
+//fault:missed-turn-is-ignored
+func TestCrashedNodeDelaysOnce(t *testing.T) {
+	withNearAndFar(t, func(_ *testing.T, near, far *distantNode) {
+		for i := range 5 {
+			far.block(fmt.Sprintf("BLPOP q%d 0", i))
+		}
+		far.crash()
+		c := near.connect()
+		c.want("SET lock me PX 900", "+OK")
+		for i := range 5 {
+			c.want(fmt.Sprintf("RPUSH q%d x", i), ":1")
+			c.want(fmt.Sprintf("LPOP q%d", i), `"x"`)
+		}
+		c.want("PEXPIRE lock 900", ":1")
+	})
+}
+
+// The pops of nodes that have been silent for a while have no effect, even at a new node.
+//
+//fault:silent-node-stays
+func TestSilentNodesAreEvicted(t *testing.T) {
+	withNearAndFar(t, func(t *testing.T, near, _ *distantNode) {
+		for range 3 {
+			n := startNode(t, near.Backend, 0)
+			n.block("BLPOP signal q 0")
+			n.crash()
+		}
+		waiting := near.block("BLPOP signal 5")
+		time.Sleep(3 * time.Second)
+		c := startNode(t, near.Backend, 0).connect()
+		c.send("MULTI\r\nRPUSH signal x\r\nPEXPIRE signal 300\r\nEXEC\r\nRPUSH q x\r\nRPUSH q y\r\nBLPOP q 0.2\r\n")
+		c.wantReplies("+OK", "+QUEUED", "+QUEUED", "*[:1 :1]", ":1", ":2", `*["q" "x"]`)
+		waiting.wantReplies(`*["signal" "x"]`)
+	})
+}
+
+// A node that was only slow announces its pops again, in their order.
+//
+//fault:evicted-node-stays-out
+func TestEvictedNodeRejoins(t *testing.T) {
+	withNearAndFar(t, func(_ *testing.T, near, far *distantNode) {
+		clients := []*testClient{far.block("BLPOP q 9"), far.block("BLPOP q 9"), far.block("BLPOP q 9")}
+		far.distance.Store(int64(3 * time.Second))
+		time.Sleep(2 * time.Second)
+		far.distance.Store(int64(20 * time.Millisecond))
+		time.Sleep(3 * time.Second)
+		c := near.connect()
+		for i, blocked := range clients {
+			c.send(fmt.Sprintf("RPUSH q %d\r\nLPOP q\r\n", i))
+			c.wantReplies(":1", "null")
+			blocked.wantReplies(fmt.Sprintf(`*["q" "%d"]`, i))
+		}
 	})
 }

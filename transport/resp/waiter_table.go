@@ -12,8 +12,9 @@ const pollInterval = 100 * time.Millisecond
 
 // A waiter's channel is closed when one of its keys changes.
 type waiter struct {
-	changed chan struct{}
-	woken   sync.Once
+	changed  chan struct{}
+	concerns func(name string) bool
+	woken    sync.Once
 }
 
 func (w *waiter) wake() { w.woken.Do(func() { close(w.changed) }) }
@@ -33,7 +34,12 @@ func newWaiterTable(f *follower) *waiterTable {
 // wait returns a channel that is closed when one of the names changes, or spuriously. The caller
 // must call forget exactly once.
 func (s *waiterTable) wait(names []string) (changed <-chan struct{}, forget func()) {
-	w := &waiter{changed: make(chan struct{})}
+	return s.waitIf(names, func(string) bool { return true })
+}
+
+// waitIf is like wait, but ignores a change unless concerns then returns true.
+func (s *waiterTable) waitIf(names []string, concerns func(string) bool) (changed <-chan struct{}, forget func()) {
+	w := &waiter{changed: make(chan struct{}), concerns: concerns}
 	for _, name := range names {
 		s.add(name, w)
 	}
@@ -70,7 +76,9 @@ func (s *waiterTable) remove(name string, w *waiter) {
 // have a thousand keys, and removing them here would delay other clients' messages.
 func (s *waiterTable) wake(name string) {
 	for w := range walk(&s.mu, lookUp(&s.mu, s.awaited, name)) {
-		w.wake()
+		if w.concerns(name) {
+			w.wake()
+		}
 	}
 }
 
