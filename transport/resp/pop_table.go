@@ -21,7 +21,7 @@ const readInterval = 100 * time.Millisecond
 type popQueue struct {
 	tickets   []string          // oldest first
 	positions map[string]uint64 // by ticket; higher for later pops, in any queue
-	items     int               // the list's length, if it has changed since the queue began
+	items     int               // the list's length, cached for concerns; 0 if unknown
 	dueSince  time.Time         // when the first pop was seen to have an item waiting, or zero
 	endedAt   api.Index         // the last entry that replaced or deleted the list
 }
@@ -30,7 +30,7 @@ type popQueue struct {
 // behind all that have one.
 func (q *popQueue) isWithin(ticket string, n int) bool {
 	own := q.positions[ticket]
-	return len(q.tickets) < n || n > 0 && own != 0 && own <= q.positions[q.tickets[n-1]]
+	return len(q.tickets) < n || own != 0 && own <= q.positions[q.tickets[n-1]]
 }
 
 // A popTable derives the queues from the nodes' announcements (ticket.go). It reads the changes
@@ -72,7 +72,13 @@ func (t *popTable) concerns(name, ticket string) bool {
 	defer t.mu.Unlock()
 	t.catchUp()
 	q := t.queues[name]
-	if q == nil || q.positions[ticket] == 0 || q.isWithin(ticket, q.items) {
+	if q == nil || q.positions[ticket] == 0 {
+		return true
+	}
+	if q.items == 0 {
+		q.items = data.LengthOf(t.server.localKey(name).Value) // at least 1
+	}
+	if q.isWithin(ticket, q.items) {
 		return true
 	}
 	rest, node := q.tickets[q.items:], nodeOf(ticket)
@@ -170,11 +176,8 @@ func (t *popTable) apply(c *api.Change) {
 	case q == nil:
 	case c.Kind == api.ChangeEnded:
 		q.items, q.endedAt = 0, c.Index
-	case c.Kind == api.ChangeGranted && data.IsList(c.Owner):
-		q.items = data.LengthOf(c.Owner)
-		if c.Index != q.endedAt { // the list was empty until now
-			q.dueSince = time.Time{}
-		}
+	case c.Kind == api.ChangeGranted && c.Index != q.endedAt: // the list was empty until now
+		q.items, q.dueSince = 0, time.Time{}
 	}
 }
 

@@ -317,3 +317,19 @@ func TestEvictedNodeRejoins(t *testing.T) {
 		}
 	})
 }
+
+// Items that arrive together are fetched together. One at a time, the last pops would time out.
+func TestPushWakesOnePopPerItem(t *testing.T) {
+	withNearAndFar(t, func(_ *testing.T, near, far *distantNode) {
+		clients := make([]*testClient, 30)
+		for i := range clients {
+			clients[i] = far.connect()
+			clients[i].send("BLPOP q 0.5\r\n")
+		}
+		time.Sleep(100 * time.Millisecond)
+		near.connect().want("RPUSH q"+strings.Repeat(" item", len(clients)), ":30")
+		for _, c := range clients {
+			c.wantReplies(`*["q" "item"]`)
+		}
+	})
+}

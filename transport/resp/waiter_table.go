@@ -2,7 +2,7 @@ package resp
 
 import (
 	"iter"
-	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -14,10 +14,14 @@ const pollInterval = 100 * time.Millisecond
 type waiter struct {
 	changed  chan struct{}
 	concerns func(name string) bool
-	woken    sync.Once
+	woken    atomic.Bool
 }
 
-func (w *waiter) wake() { w.woken.Do(func() { close(w.changed) }) }
+func (w *waiter) wake() {
+	if !w.woken.Swap(true) {
+		close(w.changed)
+	}
+}
 
 // A waiterTable holds the commands that block on keys, such as BLPOP.
 type waiterTable struct {
@@ -76,7 +80,7 @@ func (s *waiterTable) remove(name string, w *waiter) {
 // have a thousand keys, and removing them here would delay other clients' messages.
 func (s *waiterTable) wake(name string) {
 	for w := range walk(&s.mu, lookUp(&s.mu, s.awaited, name)) {
-		if w.concerns(name) {
+		if !w.woken.Load() && w.concerns(name) {
 			w.wake()
 		}
 	}
