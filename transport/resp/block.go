@@ -130,18 +130,18 @@ func (x *call) await(do step) (reply any, ok bool) {
 	t := s.announcer.issue(slices.DeleteFunc(slices.Clone(lists), func(name string) bool { return !x.mayDelay(name) }))
 	defer s.announcer.end(t)
 	x.ticket = t.id
+	concerns := func(name string) bool { return s.pops.concerns(name, t.id) }
+	changed, forget := s.hub.waiters.wait(names, concerns)
+	defer func() { forget() }()
 	for {
-		changed, forget := s.hub.waiters.waitIf(names, func(name string) bool { return s.pops.concerns(name, t.id) })
 		x.renew()
 		hasItems, hasTurn := x.survey(lists)
 		if hasTurn {
 			if reply, ok = x.transact(false, do); !isNull(reply) || !ok {
-				forget()
 				return reply, ok
 			}
 		}
 		if signal.isDue(s) {
-			forget()
 			x.undo = nil // nothing was popped
 			return []any{x.args[1], "1"}, true
 		}
@@ -154,19 +154,17 @@ func (x *call) await(do step) (reply any, ok bool) {
 		case <-changed:
 		case <-poll:
 		case <-up:
-			forget()
 			return data.NullArray{}, true
 		case <-x.conn.reading.Done(): // the client will reconnect
-			forget()
 			x.quiet = true
 			return nil, false
 		case <-x.conn.ctx.Done():
-			forget()
 			x.quiet = true
 			return nil, false
 		}
 		x.conn.park(false)
 		forget()
+		changed, forget = s.hub.waiters.wait(names, concerns)
 	}
 }
 

@@ -92,7 +92,7 @@ func TestManyWaitersOfOneIdentity(t *testing.T) {
 func TestWakeLeavesOtherKeys(t *testing.T) {
 	h := newHub(nil, newFeed().follow, contain.New(nil))
 	defer h.follower.close()
-	changed, forget := h.waiters.wait([]string{"a", "b", "c"})
+	changed, forget := h.waiters.wait([]string{"a", "b", "c"}, nil)
 	h.deliver(t.Context(), []api.Change{{Kind: api.ChangeGranted, Name: "a"}})
 	<-changed
 	if len(h.waiters.awaited["b"])+len(h.waiters.awaited["c"]) != 2 {

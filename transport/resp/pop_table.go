@@ -3,6 +3,7 @@ package resp
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -224,13 +225,8 @@ func (t *popTable) drop(name string, matches func(ticket string) bool) {
 	if matches(q.tickets[0]) {
 		q.dueSince = time.Time{}
 	}
-	q.tickets = slices.DeleteFunc(q.tickets, func(id string) bool {
-		if !matches(id) {
-			return false
-		}
-		delete(q.positions, id)
-		return true
-	})
+	q.tickets = slices.DeleteFunc(q.tickets, matches)
+	maps.DeleteFunc(q.positions, func(id string, _ uint64) bool { return matches(id) })
 	if len(q.tickets) == 0 {
 		delete(t.queues, name)
 	}

@@ -82,7 +82,7 @@ func TestTablesRetainTheFollower(t *testing.T) {
 	check := func(what string, register, unregister func()) {
 		register()
 		register()
-		_, forget := h.waiters.wait([]string{"k", "k"})
+		_, forget := h.waiters.wait([]string{"k", "k"}, nil)
 		forget()
 		require.NotNil(t, h.follower.stop, "the stream for %s", what)
 		unregister()
@@ -145,7 +145,7 @@ func TestHubLetsOthersIn(t *testing.T) {
 	track()
 	steps("missed changes", many, 3*many, h.missed)
 	for range many {
-		h.waiters.wait([]string{"k"})
+		h.waiters.wait([]string{"k"}, nil)
 	}
 	steps("a change", many, many, func() { h.deliver(t.Context(), []api.Change{{Kind: api.ChangeGranted, Name: "k"}}) })
 }

@@ -105,7 +105,7 @@ func (e *entry) yield() {
 	}
 	e.leave()
 	for waits := true; waits; {
-		changed, forget := s.hub.waiters.wait([]string{name})
+		changed, forget := s.hub.waiters.wait([]string{name}, nil)
 		k := s.localKey(name)
 		waits = e.mustYield(&k) && wait.For(s.work, changed, pollInterval)
 		forget()

@@ -36,13 +36,8 @@ func newWaiterTable(f *follower) *waiterTable {
 }
 
 // wait returns a channel that is closed when one of the names changes, or spuriously. The caller
-// must call forget exactly once.
-func (s *waiterTable) wait(names []string) (changed <-chan struct{}, forget func()) {
-	return s.waitIf(names, func(string) bool { return true })
-}
-
-// waitIf is like wait, but ignores a change unless concerns then returns true.
-func (s *waiterTable) waitIf(names []string, concerns func(string) bool) (changed <-chan struct{}, forget func()) {
+// must call forget exactly once. If concerns is not nil, it selects the changes that count.
+func (s *waiterTable) wait(names []string, concerns func(string) bool) (changed <-chan struct{}, forget func()) {
 	w := &waiter{changed: make(chan struct{}), concerns: concerns}
 	for _, name := range names {
 		s.add(name, w)
@@ -80,7 +75,7 @@ func (s *waiterTable) remove(name string, w *waiter) {
 // have a thousand keys, and removing them here would delay other clients' messages.
 func (s *waiterTable) wake(name string) {
 	for w := range walk(&s.mu, lookUp(&s.mu, s.awaited, name)) {
-		if !w.woken.Load() && w.concerns(name) {
+		if !w.woken.Load() && (w.concerns == nil || w.concerns(name)) {
 			w.wake()
 		}
 	}
