@@ -20,8 +20,8 @@ var specified = map[string]string{
 	"container/heap": "*",      // only the minimum of a total order is read
 	"errors":         "New",    // an error is no outcome
 	"fmt":            "Errorf", // likewise
-	"slices": "AppendSeq Backward BinarySearchFunc Clone Compact Concat Contains ContainsFunc Delete DeleteFunc " +
-		"Equal Grow IndexFunc Insert Reverse SortStableFunc",
+	"slices": "AppendSeq Backward BinarySearch BinarySearchFunc Clone Compact Concat Contains ContainsFunc Delete " +
+		"DeleteFunc Equal Grow IndexFunc Insert IsSorted Reverse SortStableFunc",
 	"strconv": "AppendInt AppendUint FormatInt FormatUint Itoa QuoteToASCII",
 	"strings": "Clone CutPrefix HasPrefix IndexAny IndexByte LastIndexByte Trim TrimPrefix",
 }
@@ -29,6 +29,7 @@ var specified = map[string]string{
 // harmlessCalls lists the other calls, and why the version cannot matter.
 var harmlessCalls = map[string]string{
 	"(*fsm.State).endPiece calls slices.SortFunc":          "turns are distinct",
+	"(*fsm.State).reserve calls slices.Sort":               "equal strings cannot be told apart",
 	"(*fsm.window).kept calls slices.SortFunc":             "sequence numbers are distinct",
 	"(*fsm/keyspace.data).walkAt calls slices.SortFunc":    "keys are distinct",
 	"(fsm/internal/quota.Excess).String calls fmt.Sprintf": "it has only %s and %d",
