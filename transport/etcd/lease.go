@@ -161,7 +161,7 @@ func (s *server) sendRenewals(stream pb.Lease_LeaseKeepAliveServer, p *part) err
 
 const (
 	// batchInterval is the longest that a renewal waits for others to share its request: 1/20 of
-	// the minimum TTL. Without batching, 10,000 leases would cause thousands of requests per second.
+	// the minimum TTL. Without batching, 10,000 leases would cause thousands of requests a second.
 	batchInterval = keyspace.TTLMin * time.Second / 20
 	// renewalBurst is how many consecutive renewals an idle node sends without that wait.
 	renewalBurst = 50

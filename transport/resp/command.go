@@ -251,7 +251,9 @@ func (x *call) run() {
 	}
 	c.reclaim()
 	for _, m := range finished {
-		m.endTracking()
+		for _, name := range m.trackedNames() {
+			c.server.hub.tracking.end(c, name)
+		}
 	}
 }
 
@@ -273,6 +275,11 @@ func (x *call) finishGroup() (finished []*entry) {
 		n++
 	}
 	finished = e.group[:n]
+	for _, m := range finished {
+		for _, name := range m.trackedNames() {
+			c.server.hub.tracking.record(c, name, cmp.Or(m.validAt, m.at), m.didRead, m.changed)
+		}
+	}
 	abandon = slices.ContainsFunc(finished, func(m *entry) bool { return m.quiet }) || x.waits && c.isBroken()
 	return finished
 }
@@ -290,12 +297,12 @@ func (e *entry) sendReply() {
 	e.finish()
 }
 
-func (x *call) endTracking() {
-	if x.tracks {
-		for _, name := range x.names {
-			x.conn.server.hub.tracking.end(x.conn, name, cmp.Or(x.validAt, x.at), x.didRead, x.changed)
-		}
+// trackedNames returns the call's keys if its connection tracks them.
+func (x *call) trackedNames() []string {
+	if !x.tracks {
+		return nil
 	}
+	return x.names
 }
 
 // renew resets the call's expiry and deadline as if it had just arrived.

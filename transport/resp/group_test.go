@@ -228,6 +228,7 @@ func TestReleaseInGroupReadsTheLatestKeys(t *testing.T) {
 		}
 		b.pipeline(c, "DELIFEQ k me", "INCR n")
 		time.Sleep(time.Second)
+		synctest.Wait()
 		other.want("MGET k n", `*[null "1"]`)
 	})
 }
@@ -245,6 +246,7 @@ func TestReleaseOutlastsConflictInItsGroup(t *testing.T) {
 		}
 		assert.Equal(t, []string{"closed", "closed"}, b.pipeline(c, "INCR n", "DELIFEQ k me"))
 		time.Sleep(time.Second)
+		synctest.Wait()
 		other.want("MGET n k", `*["2" null]`)
 	})
 }
@@ -265,6 +267,7 @@ func TestRerunOfGroupSparesTheNextHold(t *testing.T) {
 		}
 		b.pipeline(c, "INCR n", "DELIFEQ k me")
 		time.Sleep(time.Second)
+		synctest.Wait()
 		other.want("GET k", `"me"`)
 	})
 }

@@ -142,7 +142,8 @@ func TestNotificationLimits(t *testing.T) {
 	for i := range tracksMax + 100 {
 		name := strconv.Itoa(i)
 		h.tracking.begin(tracking, name)
-		h.tracking.end(tracking, name, 1, true, false)
+		h.tracking.record(tracking, name, 1, true, false)
+		h.tracking.end(tracking, name)
 	}
 	if n := len(h.tracking.tracked); n > tracksMax {
 		t.Errorf("%d locks are tracked", n)

@@ -73,8 +73,8 @@ const (
 	workMax = int(2 * time.Millisecond / workTime)
 	// groupMax limits one connection's commands in the key queues. More would delay other clients.
 	groupMax = 256
-	// lookaheadMax limits the scripts that a group runs ahead of their turn. The round waits for all
-	// of them.
+	// lookaheadMax limits the scripts that a group runs ahead of their turn. The round waits for
+	// all of them.
 	lookaheadMax = 32
 	// lossesMax is how often a group's keys can change before each further conflict halves it.
 	// That leaves it several attempts with a reservation.

@@ -30,8 +30,8 @@ func (c *conn) begin(x *call) (first bool) {
 	return len(c.calls) == 1
 }
 
-// end removes the first n commands, which have finished, and starts the next one. If abandon is set,
-// no later command runs.
+// end removes the first n commands, which have finished, and starts the next one. If abandon is
+// set, no later command runs.
 func (c *conn) end(n int, abandon bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -12,10 +12,10 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
 )
 
-// A round runs commands on the same keys, or of one pipeline, in order. Each sees the uncommitted changes
-// of its predecessors. One state machine command then carries all their writes, and takes effect
-// only if every key is still as the round read it. No member replies before that, and on a conflict
-// all of them rerun.
+// A round runs commands on the same keys, or of one pipeline, in order. Each sees the uncommitted
+// changes of its predecessors. One state machine command then carries all their writes, and takes
+// effect only if every key is still as the round read it. No member replies before that, and on a
+// conflict all of them rerun.
 //
 // A reply is therefore never older than its command: a member joins either before the round reads a
 // key or before the writes are sent.

@@ -16,8 +16,9 @@ func (s *server) settle(r *round, members []*entry) {
 		members[0].latest = true
 		return
 	}
-	reserved := slices.ContainsFunc(members, func(m *entry) bool { return m.reserved }) // only a write ends that
-	if len(r.writes) == 0 || !r.changes && !r.moved && !reserved {                      // the reads form a consistent snapshot
+	// Only a write ends a reservation.
+	reserved := slices.ContainsFunc(members, func(m *entry) bool { return m.reserved })
+	if len(r.writes) == 0 || !r.changes && !r.moved && !reserved { // the reads are consistent
 		for _, m := range members {
 			m.finished = true
 		}

@@ -69,7 +69,8 @@ func TestNoPushAfterUnregistering(t *testing.T) {
 
 	h.tracking.enable(c, false)
 	h.tracking.begin(c, "k")
-	h.tracking.end(c, "k", 1, true, false)
+	h.tracking.record(c, "k", 1, true, false)
+	h.tracking.end(c, "k")
 	h.tracking.disable(c)
 	h.tracking.update(c, "k", func(t *track) { t.changed = lastIndex })
 	require.Empty(t, string(c.unsent))
@@ -136,7 +137,8 @@ func TestHubLetsOthersIn(t *testing.T) {
 		for i := range many {
 			name := strconv.Itoa(i)
 			h.tracking.begin(c, name)
-			h.tracking.end(c, name, 1, true, false)
+			h.tracking.record(c, name, 1, true, false)
+			h.tracking.end(c, name)
 		}
 	}
 	track()

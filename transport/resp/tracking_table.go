@@ -115,14 +115,13 @@ func (s *trackingTable) fits(n int) bool {
 	return len(s.tracked)+n <= tracksMax
 }
 
-// end records the log index of the command's reply, and whether it read and changed its keys. A
+// record notes the log index of the command's reply, and whether it read and changed its keys. A
 // connection is notified of its own change only if it had read the name and did not set NOLOOP.
 // rueidislock waits for that notification; with NOLOOP, it would respond to each extension with
-// another one, forever.
-func (s *trackingTable) end(c *conn, name string, at api.Index, didRead, changed bool) {
+// another one, forever. A connection's commands must be recorded in order.
+func (s *trackingTable) record(c *conn, name string, at api.Index, didRead, changed bool) {
 	s.update(c, name, func(t *track) {
 		noloop := s.trackers[c] != nil && s.trackers[c].noloop
-		t.running--
 		//fault:later-read-hides-change false
 		if t.didRead && !changed { // the client might still cache the earlier reply
 			t.done = min(t.done, at)
@@ -134,6 +133,11 @@ func (s *trackingTable) end(c *conn, name string, at api.Index, didRead, changed
 		}
 		t.done = max(t.done, at)
 	})
+}
+
+// end undoes begin, once the command has replied.
+func (s *trackingTable) end(c *conn, name string) {
+	s.update(c, name, func(t *track) { t.running-- })
 }
 
 // invalidate notifies the connections that track a name, unless their replies already reflect the

@@ -180,7 +180,8 @@ func (a *attempt) uses(index api.Index) { a.oldest = min(cmp.Or(a.oldest, index)
 
 // hasEffect reports whether the attempt, which has finished, changes a key or publishes a message.
 func (a *attempt) hasEffect() bool {
-	return len(a.tx.Messages) > 0 || slices.ContainsFunc(a.changes, func(c data.Change) bool { return c.Effect != data.Keeps })
+	isChange := func(c data.Change) bool { return c.Effect != data.Keeps }
+	return len(a.tx.Messages) > 0 || slices.ContainsFunc(a.changes, isChange)
 }
 
 // took estimates the attempt's CPU time.
