@@ -232,6 +232,9 @@ func (a *attempt) mayWrite() bool {
 	return true
 }
 
+const errFenceAfterWrite = data.Error("LOCKD a transaction that writes a key has no token for it yet: " +
+	"send LOCKD.FENCE after EXEC")
+
 // fence implements LOCKD.FENCE key value, since Redis has no fencing tokens. It replies with the
 // token, or with null if the value does not hold the lock. The token is a string because JavaScript
 // loses precision above 2^53.
@@ -241,6 +244,11 @@ func fence(x *call) ([]string, step) {
 			return nil, err
 		}
 		k := a.seen(a.tx.Prefix + x.args[1])
+		if slices.ContainsFunc(a.tx.Changes(), func(c data.Change) bool {
+			return c.Name == k.name && (c.Effect == data.Puts || c.Effect == data.Deletes)
+		}) {
+			return nil, errFenceAfterWrite
+		}
 		if k.Foreign || !k.Held || !k.Has(func(text string) bool { return text == x.args[2] }) {
 			return nil, nil
 		}

@@ -214,6 +214,20 @@ func TestFenceInGroup(t *testing.T) {
 	})
 }
 
+// A transaction's writes to a key become one, so there is no token for a state in between.
+func TestFenceAfterWriteInTransaction(t *testing.T) {
+	withInterception(t, func(t *testing.T, b *intercepted, c, _ *testClient) {
+		c.want("SET k me", "+OK")
+		token := c.ask("LOCKD.FENCE k me")
+		for write, want := range map[string]string{
+			"SET k me": "-" + string(errFenceAfterWrite), "DEL k": "-" + string(errFenceAfterWrite),
+			"PEXPIRE k 9000": "*[:1 " + token + "]",
+		} {
+			assert.Equal(t, want, b.pipeline(c, "MULTI", write, "LOCKD.FENCE k me", "EXEC")[3], write)
+		}
+	})
+}
+
 // A client that locked through another node releases here, before this node has seen that, and
 // exits.
 func TestReleaseInGroupReadsTheLatestKeys(t *testing.T) {
