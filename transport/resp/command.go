@@ -60,10 +60,11 @@ type call struct {
 	failure      data.Error // the error that has ended the call, if any
 	failedScript string     // the SHA-1 of the script that caused it, if any
 
-	at               api.Index // the log entry that the reply reflects
-	validAt          api.Index // replaces at for key tracking, unless it is 0: see validUntil
-	didRead, changed bool      // it has read, or changed, its keys
-	quiet            bool      // the outcome is unknown: close the connection without a reply
+	at      api.Index // the log entry up to which the reply reflects all changes
+	validAt api.Index // replaces at for key tracking, unless it is 0: see validUntil
+	didRead bool      // it has read its keys
+	wrote   []string  // the tracked keys to which it has made the last change in the entry after at
+	quiet   bool      // the outcome is unknown: close the connection without a reply
 
 	// For commands with keys:
 	do        step
@@ -277,7 +278,8 @@ func (x *call) finishGroup() (finished []*entry) {
 	finished = e.group[:n]
 	for _, m := range finished {
 		for _, name := range m.trackedNames() {
-			c.server.hub.tracking.record(c, name, cmp.Or(m.validAt, m.at), m.didRead, m.changed)
+			wrote := m.validAt == 0 && slices.Contains(m.wrote, name)
+			c.server.hub.tracking.record(c, name, cmp.Or(m.validAt, m.at), m.didRead, wrote)
 		}
 	}
 	abandon = slices.ContainsFunc(finished, func(m *entry) bool { return m.quiet }) || x.waits && c.isBroken()

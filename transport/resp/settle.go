@@ -201,12 +201,15 @@ func tokensOf(result api.Result) []api.Token {
 // committed records in the members that the entry at index has their writes. It takes their tokens
 // from the front of tokens, and returns the rest.
 func (r *round) committed(index api.Index, tokens []api.Token, members []*entry) []api.Token {
-	for i, m := range members {
+	for _, m := range members {
 		m.finished = true
-		m.at = index
-		m.changed = m.tracks && m.attempt.hasEffect()
-		if m.tracks && slices.ContainsFunc(m.attempt.keys, func(k seenKey) bool { return r.find(k.name).changedBy > i+1 }) {
-			m.at-- // it has not seen the latest change
+		// The entry can have later changes, by this round or by another node.
+		//fault:reply-hides-its-entry index - 1 -> index
+		m.at = index - 1
+		for _, name := range m.trackedNames() {
+			if k := r.find(name); k != nil && k.changed == m {
+				m.wrote = append(m.wrote, name)
+			}
 		}
 	}
 	for _, from := range r.origins {

@@ -115,10 +115,12 @@ func (s *trackingTable) fits(n int) bool {
 	return len(s.tracked)+n <= tracksMax
 }
 
-// record notes the log index of the command's reply, and whether it read and changed its keys. A
-// connection is notified of its own change only if it had read the name and did not set NOLOOP.
+// record notes the log index of the command's reply, whether it read the name, and whether it
+// changed it in the next entry. A connection's commands must be recorded in order.
+//
+// A connection is notified of its own change only if it had read the name and did not set NOLOOP.
 // rueidislock waits for that notification; with NOLOOP, it would respond to each extension with
-// another one, forever. A connection's commands must be recorded in order.
+// another one, forever.
 func (s *trackingTable) record(c *conn, name string, at api.Index, didRead, changed bool) {
 	s.update(c, name, func(t *track) {
 		noloop := s.trackers[c] != nil && s.trackers[c].noloop
@@ -128,8 +130,8 @@ func (s *trackingTable) record(c *conn, name string, at api.Index, didRead, chan
 			return
 		}
 		t.didRead = t.didRead || didRead
-		if t.didRead && changed && !noloop {
-			at--
+		if changed && (noloop || !t.didRead) {
+			at++ // its own change
 		}
 		t.done = max(t.done, at)
 	})
