@@ -251,11 +251,6 @@ func (x *call) run() {
 		m.sendReply()
 	}
 	c.reclaim()
-	for _, m := range finished {
-		for _, name := range m.trackedNames() {
-			c.server.hub.tracking.end(c, name)
-		}
-	}
 }
 
 // finishGroup returns the commands of the call's group that have an outcome once it has one itself.
@@ -296,6 +291,7 @@ func (e *entry) sendReply() {
 	if e.quiet {
 		e.bytes = nil
 	}
+	e.slot.tracked = e.trackedNames()
 	e.finish()
 }
 

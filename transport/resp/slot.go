@@ -14,6 +14,7 @@ type replySlot struct {
 	bytes    []byte
 	meter    *usage.Meter // charges a large command until it has a reply
 	taker    *call        // the call, if it popped an item for the client
+	tracked  []string     // keys whose invalidations must not overtake the reply
 	ready    bool
 	// subscribes marks the reply to a SUBSCRIBE. No message is pushed before it, because many
 	// clients would mistake the message for the reply to another command.
@@ -99,11 +100,14 @@ func (c *conn) flushReady() {
 		if len(c.unsent) > 0 && !slices.ContainsFunc(c.replies, func(a *replySlot) bool { return a.subscribes }) {
 			out, c.unsent = append(out, c.unsent...), nil
 		}
-		out = c.takeReady(out)
+		out, tracked := c.takeReady(out)
 		if len(out) == 0 {
 			break
 		}
 		c.mu.Unlock()
+		for _, name := range tracked {
+			c.server.hub.tracking.end(c, name)
+		}
 		_ = c.net.SetWriteDeadline(time.Now().Add(writeTimeout))
 		_, err := c.net.Write(out)
 		c.mu.Lock()
@@ -122,8 +126,8 @@ func (c *conn) flushReady() {
 }
 
 // takeReady appends the next ready replies to out, up to batchSizeMax. It returns a larger reply on
-// its own.
-func (c *conn) takeReady(out []byte) []byte {
+// its own. tracked has their tracked keys.
+func (c *conn) takeReady(out []byte) (_ []byte, tracked []string) {
 	n, size := 0, len(out)
 	for ; n < len(c.replies) && c.replies[n].ready; n++ {
 		if len(c.replies[n].bytes) == 0 || c.replies[n].taker != nil && c.ctx.Err() != nil { // see reclaim
@@ -137,6 +141,7 @@ func (c *conn) takeReady(out []byte) []byte {
 			break
 		}
 		size += next.size
+		tracked = append(tracked, next.tracked...)
 		if len(next.bytes) > batchSizeMax {
 			out = next.bytes
 			n++
@@ -150,7 +155,7 @@ func (c *conn) takeReady(out []byte) []byte {
 	}
 	c.sending = size
 	c.count(-size)
-	return out
+	return out, tracked
 }
 
 // terminate shuts the connection down and drops later replies. mu must be held.

@@ -137,7 +137,7 @@ func (s *trackingTable) record(c *conn, name string, at api.Index, didRead, chan
 	})
 }
 
-// end undoes begin, once the command has replied.
+// end undoes begin, once no push can overtake the command's reply.
 func (s *trackingTable) end(c *conn, name string) {
 	s.update(c, name, func(t *track) { t.running-- })
 }

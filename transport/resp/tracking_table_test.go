@@ -2,6 +2,7 @@ package resp
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -47,4 +48,21 @@ func TestCommitHidesNoChangeInItsEntry(t *testing.T) {
 	f.send(api.Change{Kind: api.ChangeGranted, Name: "written", Index: next.Index - 1},
 		api.Change{Kind: api.ChangeGranted, Name: "read", Index: next.Index - 1})
 	c.wantReplies(`>["invalidate" *["read"]]`)
+}
+
+// A reply waits for the client to read an earlier one. Its invalidation must not arrive first, or
+// the client would cache the reply forever.
+func TestInvalidationFollowsUnsentReply(t *testing.T) {
+	withTwoNodes(t, func(n *twoNodes) {
+		c := n.here()
+		c.ask("HELLO 3")
+		c.want("CLIENT TRACKING on", "+OK")
+		for _, line := range []string{"GET earlier", "GET k"} {
+			c.send(line + "\r\n")
+			synctest.Wait()
+		}
+		n.there().want("SET k v", "+OK")
+		synctest.Wait()
+		c.wantReplies("null (3)", "null (3)", `>["invalidate" *["k"]]`)
+	})
 }
