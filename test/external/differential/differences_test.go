@@ -22,13 +22,12 @@ type mask func(words command, reply value) value
 // listed has the entries of the reference's list, by their bold words, with the masks that each
 // needs. A comment says how the generator stays clear of the others.
 var listed = map[string]map[string]mask{
-	"`PUBLISH`":                            nil, // there is one node; see also inScript
-	"`WATCH`":                              nil, // the clients take turns
-	"A TTL counts from its commit":         nil, // see author.ttl
-	"Keyspace events":                      nil, // no client subscribes to them
-	"Each node has its own script cache":   nil, // see inTransaction and resetScriptCache
-	"Pipelined commands on different keys": nil, // only transactions are pipelined
-	"A blocked pop fetches its item":       nil, // the clients take turns
+	"`PUBLISH`":                          nil, // there is one node; see also inScript
+	"`WATCH`":                            nil, // the clients take turns
+	"A TTL counts from its commit":       nil, // see author.ttl
+	"Keyspace events":                    nil, // no client subscribes to them
+	"Each node has its own script cache": nil, // see inTransaction and resetScriptCache
+	"A blocked pop fetches its item":     nil, // the clients take turns
 	"`INFO`, `HELLO`, `COMMAND`, `CONFIG`, `ROLE`, `READONLY`, `CLUSTER` and `SENTINEL` describe lockd.": {
 		"info": onlyType, "hello": maskHello, "command": maskCommand, "config": onlyType, "role": maskRole,
 		"cluster": anything, "readonly": anything, "readwrite": anything, "sentinel": anything,
