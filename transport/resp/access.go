@@ -244,9 +244,7 @@ func fence(x *call) ([]string, step) {
 			return nil, err
 		}
 		k := a.seen(a.tx.Prefix + x.args[1])
-		if slices.ContainsFunc(a.tx.Changes(), func(c data.Change) bool {
-			return c.Name == k.name && (c.Effect == data.Puts || c.Effect == data.Deletes)
-		}) {
+		if a.tx.Wrote(k.name) {
 			return nil, errFenceAfterWrite
 		}
 		if k.Foreign || !k.Held || !k.Has(func(text string) bool { return text == x.args[2] }) {

@@ -50,6 +50,12 @@ func (tx *Tx) Changes() []Change {
 	return all
 }
 
+// Wrote reports whether a command has set or deleted a lock's value, and not only its expiry.
+func (tx *Tx) Wrote(name string) bool {
+	k := tx.find(name)
+	return k != nil && k.changed
+}
+
 // Current returns a key with the changes so far applied. ok is false if no command has read it.
 func (tx *Tx) Current(name string) (now Key, ok bool) {
 	k := tx.find(name)
