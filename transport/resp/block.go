@@ -2,6 +2,7 @@ package resp
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -16,6 +17,10 @@ import (
 func takeFirst(pop string) func(*call) ([]string, step) {
 	return func(x *call) ([]string, step) {
 		keys := x.args[1 : len(x.args)-1]
+		if len(keys) > popListsMax {
+			x.fail(fmt.Sprintf("LOCKD %s is limited to %d keys", strings.ToUpper(x.args[0]), popListsMax))
+			return nil, nil
+		}
 		x.undo = func(reply any) step {
 			return func(a *attempt) (any, error) {
 				taken := reply.([]any)
@@ -127,7 +132,7 @@ func (x *call) await(do step) (reply any, ok bool) {
 	if signal.lock != "" {
 		names = []string{x.names[0], signal.lock}
 	}
-	t := s.announcer.issue(slices.DeleteFunc(slices.Clone(lists), func(name string) bool { return !x.mayDelay(name) }))
+	t := s.announcer.issue(x.delayed(lists))
 	defer s.announcer.end(t)
 	x.ticket = t.id
 	concerns := func(name string) bool { return s.pops.concerns(name, t.id) }

@@ -63,9 +63,9 @@ func queueNames(group []*entry) []string {
 	if !slices.ContainsFunc(group, func(m *entry) bool { return !m.readOnly || len(m.names) > 1 }) {
 		return nil
 	}
-	names := slices.Clip(group[0].delayedNames())
+	names := slices.Clip(group[0].delayed(group[0].names))
 	for _, m := range group[1:] {
-		names = append(names, m.delayedNames()...)
+		names = append(names, m.delayed(m.names)...)
 	}
 	return names
 }

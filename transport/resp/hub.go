@@ -22,9 +22,11 @@ import (
 //   - No push follows the reply to UNSUBSCRIBE or CLIENT TRACKING OFF. A table checks the
 //     registration and pushes in one critical section.
 //   - No command waits for another's fan-out. Commands take only the tables' mutexes, which are
-//     held for one entry at a time (see tableMutex), and a push never blocks.
+//     held for one entry at a time (see tableMutex), and a push never blocks. Commands on lists
+//     also share popTable.mu with the hub.
 //
-// The lock order is announcing, then one table's mutex, then follower.mu or conn.mu.
+// The lock order is announcing, then one table's mutex, then follower.mu or conn.mu. The hub holds
+// no table's mutex when it takes popTable.mu.
 type hub struct {
 	server     *server
 	panics     *contain.Panics

@@ -74,8 +74,11 @@ const (
 	// groupMax limits one connection's commands in the key queues. More would delay other clients.
 	groupMax = 256
 	// lookaheadMax limits the scripts that a group runs ahead of their turn. The round waits for
-	// all of them.
-	lookaheadMax = 32
+	// all of them, and each can take 50 ms.
+	lookaheadMax = 8
+	// popListsMax limits the lists of one blocking pop. The node announces the pop once for each,
+	// ahead of other clients' announcements. Lock clients use one.
+	popListsMax = 16
 	// lossesMax is how often a group's keys can change before each further conflict halves it.
 	// That leaves it several attempts with a reservation.
 	lossesMax = 4

@@ -89,6 +89,26 @@ func TestLongScriptsEndRound(t *testing.T) {
 	})
 }
 
+// Scripts on different keys run ahead together. They still hold up their pipeline's other keys for
+// at most half a second.
+func TestLongScriptsAheadEndRound(t *testing.T) {
+	o, run := scriptsTaking(longTime)
+	inBubble(t, o, func(t *testing.T, connect func() *testClient) {
+		pipeline := strings.Repeat("INCR k\r\n", 63) // enough for the largest lookahead
+		for i := range 64 {
+			pipeline += fmt.Sprintf("EVAL \"return nil\" 1 k%d\r\n", i)
+		}
+		c := connect()
+		go func() { _, _ = c.Write([]byte(pipeline)) }()
+		for range 63 {
+			c.readReply()
+		}
+		if n := run.Load(); time.Duration(n)*longTime > 500*time.Millisecond {
+			t.Errorf("a command has waited for %d scripts behind it", n)
+		}
+	})
+}
+
 // A transaction blocks a key no longer than a single script can, however short its scripts are.
 func TestLongTransactionsLeaveQueues(t *testing.T) {
 	o, _ := scriptsTaking(1500 * time.Microsecond)

@@ -3,7 +3,7 @@ package resp
 import (
 	"context"
 	"errors"
-	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -22,7 +22,7 @@ const readInterval = 100 * time.Millisecond
 type popQueue struct {
 	tickets   []string          // oldest first
 	positions map[string]uint64 // by ticket; higher for later pops, in any queue
-	items     int               // the list's length, cached for concerns; 0 if unknown
+	wakesUpTo uint64            // the last position that a change wakes; 0 if not computed yet
 	dueSince  time.Time         // when the first pop was seen to have an item waiting, or zero
 	endedAt   api.Index         // the last entry that replaced or deleted the list
 }
@@ -32,6 +32,17 @@ type popQueue struct {
 func (q *popQueue) isWithin(ticket string, n int) bool {
 	own := q.positions[ticket]
 	return len(q.tickets) < n || own != 0 && own <= q.positions[q.tickets[n-1]]
+}
+
+// firstAfter returns the position of a node's first pop behind the oldest n, or the highest
+// possible one.
+func (q *popQueue) firstAfter(n int, node string) uint64 {
+	for _, id := range q.tickets[min(n, len(q.tickets)):] {
+		if strings.HasPrefix(id, node) {
+			return q.positions[id]
+		}
+	}
+	return math.MaxUint64
 }
 
 // A popTable derives the queues from the nodes' announcements (ticket.go). It reads the changes
@@ -76,25 +87,25 @@ func (t *popTable) concerns(name, ticket string) bool {
 	if q == nil || q.positions[ticket] == 0 {
 		return true
 	}
-	if q.items == 0 {
-		q.items = data.LengthOf(t.server.localKey(name).Value) // at least 1
+	if q.wakesUpTo == 0 {
+		items := data.LengthOf(t.server.localKey(name).Value) // at least 1
+		q.wakesUpTo = q.firstAfter(items, nodeOf(ticket))
 	}
-	if q.isWithin(ticket, q.items) {
-		return true
-	}
-	rest, node := q.tickets[q.items:], nodeOf(ticket)
-	return ticket == rest[slices.IndexFunc(rest, func(id string) bool { return strings.HasPrefix(id, node) })]
+	return q.positions[ticket] <= q.wakesUpTo
 }
 
-// length returns the number of pops that are blocked on a list.
-func (t *popTable) length(name string) int {
+// count returns the number of pops that are blocked on a list, up to a limit.
+func (t *popTable) count(name string, limit int) (n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.catchUp()
-	if q := t.queues[name]; q != nil {
-		return len(q.tickets)
+	q := t.queues[name]
+	for i := 0; q != nil && i < len(q.tickets) && n < limit; i++ {
+		if !t.server.announcer.hasEnded(q.tickets[i]) {
+			n++
+		}
 	}
-	return 0
+	return n
 }
 
 // due returns the queue of a list that has items, or nil. It evicts a node that has missed a turn.
@@ -176,9 +187,9 @@ func (t *popTable) apply(c *api.Change) {
 		t.applyMessage(c)
 	case q == nil:
 	case c.Kind == api.ChangeEnded:
-		q.items, q.endedAt = 0, c.Index
+		q.wakesUpTo, q.endedAt = 0, c.Index
 	case c.Kind == api.ChangeGranted && c.Index != q.endedAt: // the list was empty until now
-		q.items, q.dueSince = 0, time.Time{}
+		q.wakesUpTo, q.dueSince = 0, time.Time{}
 	}
 }
 
@@ -186,7 +197,8 @@ func (t *popTable) applyMessage(c *api.Change) {
 	if ticket, is := strings.CutPrefix(c.Name, joinChannel); is {
 		t.heard[nodeOf(ticket)] = c.At
 		t.join(c.Message, ticket)
-	} else if ticket, is := strings.CutPrefix(c.Name, leaveChannel); is && t.queues[c.Message] != nil {
+	} else if ticket, is := strings.CutPrefix(c.Name, leaveChannel); is {
+		t.heard[nodeOf(ticket)] = c.At
 		t.drop(c.Message, func(id string) bool { return id == ticket })
 	} else if node, is := strings.CutPrefix(c.Name, heartbeatChannel); is {
 		t.heard[node] = c.At
@@ -204,6 +216,7 @@ func (t *popTable) join(name, ticket string) {
 		t.last++
 		q.positions[ticket] = t.last
 		q.tickets = append(q.tickets, ticket)
+		q.wakesUpTo = 0
 	}
 }
 
@@ -219,14 +232,22 @@ func (t *popTable) evict(node string) {
 	}
 }
 
-// drop removes tickets from an existing queue.
+// drop removes tickets from a list's queue.
 func (t *popTable) drop(name string, matches func(ticket string) bool) {
 	q := t.queues[name]
+	if q == nil {
+		return
+	}
 	if matches(q.tickets[0]) {
 		q.dueSince = time.Time{}
 	}
+	for _, id := range q.tickets {
+		if matches(id) {
+			delete(q.positions, id)
+		}
+	}
 	q.tickets = slices.DeleteFunc(q.tickets, matches)
-	maps.DeleteFunc(q.positions, func(id string, _ uint64) bool { return matches(id) })
+	q.wakesUpTo = 0
 	if len(q.tickets) == 0 {
 		delete(t.queues, name)
 	}

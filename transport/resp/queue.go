@@ -64,13 +64,13 @@ type outcome struct {
 	again  bool // it must reenter the queues and rerun
 }
 
-// delayedNames returns the call's keys for which mayDelay is true.
-func (x *call) delayedNames() []string {
+// delayed returns the names for which mayDelay is true.
+func (x *call) delayed(names []string) []string {
 	isBarred := func(name string) bool { return !x.mayDelay(name) }
-	if !slices.ContainsFunc(x.names, isBarred) { // nearly always, and then without a copy
-		return x.names
+	if !slices.ContainsFunc(names, isBarred) { // nearly always, and then without a copy
+		return names
 	}
-	return slices.DeleteFunc(slices.Clone(x.names), isBarred)
+	return slices.DeleteFunc(slices.Clone(names), isBarred)
 }
 
 // mayDelay reports whether the call may block other clients' access to a key while it runs. That

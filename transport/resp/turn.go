@@ -75,7 +75,8 @@ func (a *attempt) lessOwed(reply any) any {
 	if !is || !a.isPush() {
 		return reply
 	}
-	return max(length-int64(a.conn.server.pops.length(a.names[0])), int64(len(a.args)-2))
+	earlier := int(length) - len(a.args[2:])
+	return length - int64(a.conn.server.pops.count(a.names[0], earlier))
 }
 
 // mayYield reports whether blocked pops, if there are any, come before the call at a key.

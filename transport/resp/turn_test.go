@@ -165,6 +165,24 @@ func TestPushCountsOnlyUnclaimedItems(t *testing.T) {
 	})
 }
 
+// A pop that has ended claims no item, even before the other nodes know of its end.
+func TestPushCountsItemsAfterAnEndedPop(t *testing.T) {
+	withNearAndFar(t, func(_ *testing.T, _, far *distantNode) {
+		c := far.connect()
+		c.send("BLPOP q 0.2\r\nRPUSH q x\r\nRPUSH q y\r\n")
+		c.wantReplies("null array", ":1", ":2")
+	})
+}
+
+// Each list costs the cluster two announcements, and those of all clients share a queue.
+func TestBlockingPopHasFewLists(t *testing.T) {
+	withNearAndFar(t, func(t *testing.T, near, _ *distantNode) {
+		c := near.connect()
+		c.want("BLPOP"+strings.Repeat(" q", popListsMax)+" 0.1", "null array")
+		assert.Contains(t, c.ask("BRPOP"+strings.Repeat(" q", popListsMax+1)+" 0.1"), "LOCKD BRPOP is limited to 16 keys")
+	})
+}
+
 // If the first client took the item of a, the second would wait although there were two items.
 func TestPopTakesTheFirstPush(t *testing.T) {
 	withNearAndFar(t, func(_ *testing.T, near, far *distantNode) {
