@@ -6,6 +6,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -99,7 +100,8 @@ func (s *server) leader(ctx context.Context, name string) (*lockpb.LeaderRespons
 }
 
 // Observe implements lockpb.ElectionServer. It reports a leader's values in order, from the one
-// that it finds. As in etcd, it can miss a leader whose term is brief.
+// that it finds, and fails if the history has lost some of a leader that still leads. As in etcd,
+// it can miss a leader whose term is brief.
 func (s *server) Observe(r *lockpb.LeaderRequest, stream grpc.ServerStreamingServer[lockpb.LeaderResponse]) error {
 	ctx, done, err := s.callers.begin(stream.Context())
 	if err != nil {
@@ -110,6 +112,9 @@ func (s *server) Observe(r *lockpb.LeaderRequest, stream grpc.ServerStreamingSer
 	report := func(l *lockpb.LeaderResponse) error {
 		if bytes.Equal(l.Kv.Key, last.GetKey()) && l.Kv.ModRevision == last.GetModRevision() {
 			return nil
+		}
+		if l.Kv.CreateRevision == last.GetCreateRevision() && l.Kv.Version > last.GetVersion()+1 {
+			return rpctypes.ErrGRPCCompacted
 		}
 		last = l.Kv
 		if err := check(s.service.Authorizer.CallerOf(ctx), actionObserve, r); err != nil { // policies can change

@@ -80,14 +80,14 @@ func (s *server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	if err != nil {
 		return err
 	}
-	parts, ended := make(chan *part), make(chan error, 1)
+	parts := make(chan *part, 1)     // so that the next batch fills while the current one is in flight
+	ended := rpctypes.ErrGRPCStopped // why parts was closed; this error stands for a panic
 	go func() {
-		err := rpctypes.ErrGRPCStopped // in case of a panic
-		defer func() { ended <- err }()
+		defer close(parts)
 		defer s.service.Panics.Contain(protocol, func() { calls.End(ctx) })
-		err = s.receiveRenewals(stream, parts)
+		ended = s.receiveRenewals(stream, parts)
 	}()
-	next, end := parts, ended // nil while current is pending
+	next := parts // nil while current is pending
 	var (
 		current *part
 		done    <-chan struct{}
@@ -95,18 +95,17 @@ func (s *server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	for {
 		select {
 		case current = <-next:
+			if current == nil {
+				return ended
+			}
 			next = nil
-			end = nil
 			done = current.done
 		case <-done:
 			if err := s.sendRenewals(stream, current); err != nil {
 				return err
 			}
 			next = parts
-			end = ended
 			done = nil
-		case err := <-end:
-			return err
 		case <-leader.changes:
 			leader.update()
 		case <-leader.late:

@@ -164,6 +164,25 @@ func TestRenewalsShareBatchBehindOneInFlight(t *testing.T) {
 	})
 }
 
+// etcd's Go client sends all renewals that are due in one clump, on one stream.
+func TestClumpOfRenewalsSharesBatch(t *testing.T) {
+	withFakeNode(t, func(t *testing.T, _ *fakeNode, s *server) {
+		sizes := make(chan int, renewalBurst)
+		run := s.renewals.run
+		s.renewals.run = func(ctx context.Context, batch *keyspace.Request) (*keyspace.Response, error) {
+			sizes <- len(batch.Renewals)
+			time.Sleep(commitTime)
+			return run(ctx, batch)
+		}
+		stream := openKeepAlive(t.Context(), s)
+		for range 20 {
+			stream.requests <- &pb.LeaseKeepAliveRequest{ID: 1}
+		}
+		time.Sleep(time.Second)
+		assert.Equal(t, []int{1, 19}, []int{<-sizes, <-sizes})
+	})
+}
+
 // A request that was sent to a failed leader can take seconds.
 func TestStuckBatchDelaysRenewalsByOneInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

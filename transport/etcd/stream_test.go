@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
@@ -96,6 +97,26 @@ func TestObserveSkipsNoValue(t *testing.T) {
 		}
 	}})
 	assert.Equal(t, []string{"one", "two", "three", "next"}, seen)
+}
+
+// An observer that has fallen behind the history learns that it has missed values.
+func TestObserveAfterCompaction(t *testing.T) {
+	t.Parallel()
+	n := startWeb(t)
+	n.lease(t, 1)
+	n.campaign(t, 1, "one")
+	ctx, cancel := context.WithCancel(contextOf(t))
+	defer cancel()
+	err := n.Observe(&lockpb.LeaderRequest{Name: []byte("e")}, &observing{ctx: ctx, sent: func(r *lockpb.LeaderResponse) {
+		if string(r.Kv.Value) != "one" {
+			cancel()
+			return
+		}
+		n.campaign(t, 1, "two")
+		n.campaign(t, 1, "three")
+		overflowHistory(t, n.server)
+	}})
+	assert.ErrorIs(t, err, rpctypes.ErrGRPCCompacted)
 }
 
 // An HTTP waiter that closes its connection stops waiting.

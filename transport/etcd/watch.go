@@ -206,7 +206,7 @@ func (w *watchStream) compacted(c *clientWatch) error {
 	if c.End == "" && len(found.Pairs) == 0 && !c.noDelete {
 		gone := &keyspace.Event{Revision: view.First() - 1, Before: &keyspace.Pair{Key: c.Key}}
 		err := w.Send(&pb.WatchResponse{
-			Header: w.header(view.Revision), WatchId: c.id, Events: []*mvccpb.Event{eventOf(gone, false)},
+			Header: w.header(gone.Revision), WatchId: c.id, Events: []*mvccpb.Event{eventOf(gone, false)},
 		})
 		if err != nil {
 			return err

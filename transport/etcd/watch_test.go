@@ -205,28 +205,32 @@ func TestWatchStream(t *testing.T) {
 	}
 }
 
+// overflowHistory writes other keys until the history has lost all earlier changes.
+func overflowHistory(t *testing.T, s *server) {
+	t.Helper()
+	var puts []*pb.RequestOp
+	for i := range 4 {
+		put := &pb.PutRequest{Key: fmt.Append(nil, "other", i), Value: bytes.Repeat([]byte("v"), keyspace.ValueSizeMax)}
+		puts = append(puts, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}})
+	}
+	for range keyspace.EventBytesMax/keyspace.ValueSizeMax/len(puts) + 1 {
+		require.NoError(t, errOf(s.Txn(t.Context(), &pb.TxnRequest{Success: puts})))
+	}
+}
+
 // A client that has fallen behind the history can still wait for a key's deletion. It is notified
 // if it might have missed anything else.
 func TestWatchAfterCompaction(t *testing.T) {
 	t.Parallel()
-	c := dial(t, startNodes(t, 1)[0])
-	ctx := contextOf(t)
+	node := startNodes(t, 1)[0]
+	c, ctx := dial(t, node), contextOf(t)
 	put(t, c, "kept", "1")
 	put(t, c, "gone", "1")
 	first := put(t, c, "changed", "1") + 1
 	_, err := c.Delete(ctx, "gone")
 	require.NoError(t, err)
 	put(t, c, "changed", "2")
-	value := strings.Repeat("v", keyspace.ValueSizeMax)
-	for range keyspace.EventBytesMax/keyspace.ValueSizeMax/4 + 1 {
-		var puts []clientv3.Op
-		for i := range 4 {
-			puts = append(puts, clientv3.OpPut(fmt.Sprint("other", i), value))
-		}
-		if _, err := c.Txn(ctx).Then(puts...).Commit(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	overflowHistory(t, node.server)
 	from := clientv3.WithRev(first)
 	gone := c.Watch(ctx, "gone", from)
 	if got := changes(t, gone, 1); got != "gone" {
