@@ -122,10 +122,7 @@ func servedCommands() map[string]command {
 }
 
 // runAlone runs the call's own command.
-func (x *call) runAlone(a *attempt) (any, error) {
-	reply, err := a.run(x.args...)
-	return a.lessOwed(reply), err
-}
+func (x *call) runAlone(a *attempt) (any, error) { return a.run(x.args...) }
 
 // dispatch replies to a command or starts it. It runs on the reader goroutine.
 func (c *conn) dispatch(args []string, now time.Time) {

@@ -155,6 +155,27 @@ func TestGroupReadsBlockedNameAfterItsWrites(t *testing.T) {
 	})
 }
 
+// Names that native clients hold cost a pipeline no commits of their own, until one changes hands.
+// The reply for that one is then as recent as the writes before it.
+func TestGroupWithNativeHolders(t *testing.T) {
+	withInterception(t, func(t *testing.T, b *intercepted, c, _ *testClient) {
+		native, err := lockapi.New(b.Another(), lockapi.Options{})
+		require.NoError(t, err)
+		defer native.Close(context.Background())
+		var last *lockapi.Grant
+		for _, name := range []string{"a", "b", "c"} {
+			last, err = native.Mutex(name).Acquire(t.Context())
+			require.NoError(t, err)
+		}
+		got := b.pipeline(c, "SETNX 1 me", "SETNX a me", "SETNX 2 me", "SETNX b me", "SETNX 3 me")
+		assert.Equal(t, []string{":1", ":0", ":1", ":0", ":1"}, got)
+		assert.EqualValues(t, 1, b.writes.Load(), "commits")
+
+		b.beforeWrite = func([]api.Write) { _ = last.Release(t.Context()) }
+		assert.Equal(t, []string{":1", ":1"}, b.pipeline(c, "SADD waiters me", "SETNX c me"))
+	})
+}
+
 // A renewal commits even if it is pipelined with a command whose key changes before every commit.
 //
 //fault:contended-group-starves

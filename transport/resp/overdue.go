@@ -17,7 +17,7 @@ import (
 //
 //   - If its client has disconnected, a command is withdrawn as soon as it has to wait, or to rerun
 //     on other holds. Otherwise it executes: a client can send a release and exit without reading
-//     the reply. A command that only adds to a counter or a list can rerun on any hold.
+//     the reply. A command that can end no hold reruns on any.
 //   - Some clients retry without disconnecting, and a network failure hides a disconnect. So a
 //     command that is older than caller.RetryAfter changes no key that was written after that age.
 
@@ -29,7 +29,12 @@ const (
 	lateWritesMax = 1 << 14
 )
 
-const errOverdue = data.Error("TRYAGAIN the key has changed while this command was delayed")
+const (
+	errOverdue = data.Error("TRYAGAIN the key has changed while this command was delayed")
+	// errWithdrawn is only logged.
+	errWithdrawn = data.Error("LOCKD the client disconnected before its command could take effect: " +
+		"read the reply first, or send QUIT")
+)
 
 // disconnected is called when the client's input has ended.
 func (c *conn) disconnected() {
@@ -52,9 +57,14 @@ func (x *call) isWithdrawn(waited bool) bool {
 	return c.withdrawn.Load()
 }
 
-// onlyAdds reports whether the command adds to a counter or a list, whatever that contains.
-func (x *call) onlyAdds() bool {
-	return isOneOf(x.args[0], "incr", "decr", "incrby", "decrby", "incrbyfloat", "hincrby", "zincrby", "lpush", "rpush")
+// mightEndHold reports whether the attempt takes something from a key. A plain decrement does not
+// count: it takes as much from any value, so its order among other commands does not matter.
+func (a *attempt) mightEndHold() bool {
+	//fault:rerun-takes-from-next-hold true
+	if isOneOf(a.args[0], "decr", "decrby", "incrby", "incrbyfloat", "hincrby", "zincrby") {
+		return false
+	}
+	return slices.ContainsFunc(a.changes, func(c data.Change) bool { return !c.OnlyAdds() })
 }
 
 // hasSameHolds reports whether the attempt has found the holds that an earlier one did. The

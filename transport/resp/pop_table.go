@@ -94,18 +94,12 @@ func (t *popTable) concerns(name, ticket string) bool {
 	return q.positions[ticket] <= q.wakesUpTo
 }
 
-// count returns the number of pops that are blocked on a list, up to a limit.
-func (t *popTable) count(name string, limit int) (n int) {
+// has reports whether a pop is blocked on a list.
+func (t *popTable) has(name string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.catchUp()
-	q := t.queues[name]
-	for i := 0; q != nil && i < len(q.tickets) && n < limit; i++ {
-		if !t.server.announcer.hasEnded(q.tickets[i]) {
-			n++
-		}
-	}
-	return n
+	return t.queues[name] != nil
 }
 
 // due returns the queue of a list that has items, or nil. It evicts a node that has missed a turn.

@@ -57,6 +57,20 @@ func (l *lineLog) take() (lines []string) {
 	return lines
 }
 
+// The client of a withdrawn command has left, so only the log can tell.
+func TestWithdrawalIsLogged(t *testing.T) {
+	var log lineLog
+	o, _ := scriptsTaking(longTime)
+	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	inBubble(t, o, func(t *testing.T, connect func() *testClient) {
+		gone := connect()
+		gone.send(strings.Repeat(longScript, 30) + "SET k secret\r\n")
+		_ = gone.Close()
+		time.Sleep(commandMax)
+		assert.Contains(t, strings.Join(log.take(), ""), "the client disconnected before its command could take effect")
+	})
+}
+
 func TestRefusalsAreLogged(t *testing.T) {
 	var log lineLog
 	inBubble(t, options{Logger: slog.New(slog.NewTextHandler(&log, nil))}, func(t *testing.T, connect func() *testClient) {

@@ -46,7 +46,7 @@ type round struct {
 	now         api.Instant   // the machine time of that read
 	at          api.Index     // index of the state read last
 	moved       bool          // a command has read a state other than the one read last by then
-	sawForeign  bool          // a command has read another protocol's lock
+	sawVolatile bool          // a command has read a name on which no change should depend
 }
 
 // A roundKey is a key with the members' changes so far applied.
@@ -226,18 +226,23 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	if err == nil {
 		err = data.CheckSizes(a.changes)
 	}
+	findsOthers := m.tries > 0 && !a.hasSameHolds(m.attempt)
+	endsOthers := findsOthers && a.mightEndHold()
 	// No write can require that a name is still blocked, or that a command would still fail. Such a
-	// reply must be read after the group's earlier changes are committed. And another protocol's
-	// lock can change hands with every log entry, so no change should depend on it.
-	foreign := slices.ContainsFunc(a.keys, func(k seenKey) bool { return k.Foreign })
+	// reply must be read after the group's earlier changes are committed. Nor should changes depend
+	// on another protocol's lock once it has changed hands, as it might with every log entry.
+	volatile := slices.ContainsFunc(a.keys, func(k seenKey) bool { return k.blocked || k.Foreign && findsOthers })
 	//fault:group-reads-before-its-writes false
-	if m.first != m && (r.changes && (foreign || err != nil) || r.sawForeign && a.hasEffect()) {
+	if m.first != m && (r.changes && (volatile || err != nil) || r.sawVolatile && a.hasEffect()) {
 		return false
 	}
-	r.sawForeign = r.sawForeign || foreign
+	//fault:withdrawal-reaches-back false
+	if m.first != m && endsOthers && m.conn.isBroken() { // the group's earlier commands must still execute
+		return false
+	}
+	r.sawVolatile = r.sawVolatile || volatile
 	//fault:group-reads-go-back skip
 	r.moved = r.moved || a.oldest != 0 && a.oldest != r.at
-	findsOthers := m.tries > 0 && !m.onlyAdds() && !a.hasSameHolds(m.attempt)
 	m.attempt = a
 	m.didRead = a.tx.DidRead
 	switch {
@@ -246,7 +251,8 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 		m.failWith(err)
 	case m.undo != nil && m.conn.isBroken(): // do not pop an item for a disconnected client
 		m.quiet = true
-	case !m.readOnly && m.isWithdrawn(findsOthers):
+	case !m.readOnly && m.isWithdrawn(endsOthers):
+		m.failure = errWithdrawn
 		m.quiet = true
 	case !a.mayWrite():
 		r.needsLatest = true
@@ -255,6 +261,7 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 		m.failWith(errOverdue)
 	default:
 		m.result, m.ok = reply, true
+		a.keepOwedLists()
 		// A release that finds no lock on a stale copy would fail its group's commit, and then be
 		// withdrawn if its client has exited.
 		r.needsLatest = r.needsLatest || len(m.first.group) > 1 && !m.readOnly && !a.hasEffect()

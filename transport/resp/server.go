@@ -78,7 +78,7 @@ func newServer(svc *service.Service, o options) *server {
 	}
 	s.receivers = s.countReceivers
 	s.pops.server = s
-	s.announcer = announcer{server: s, id: rand.Text(), work: make(chan struct{}, 1), blocked: make(map[string]bool)}
+	s.announcer = announcer{server: s, id: rand.Text(), work: make(chan struct{}, 1)}
 	s.refusalLog.logger = s.logger
 	s.gatherer.byIdentity = make(map[string]*gathering)
 	s.hub = newHub(s, o.Follow, svc.Panics)

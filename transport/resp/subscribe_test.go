@@ -116,6 +116,8 @@ func TestScriptCannotUsePublishCount(t *testing.T) {
 			"local n = redis.pcall('PUBLISH', 'c', 'm') return n":               true,
 			"redis.call('set', 'acks', redis.call('publish', 'c', 'm'))":        true,
 			"local function f() return redis.call('publish', 'c', 'm') end f()": true,
+			"local call = redis.call local n = call('publish', 'c', 'm')":       true,
+			"local call = redis.call call('publish', 'c', 'm')":                 false,
 			"redis.call('publish', 'c', 'm') return 1":                          false,
 			"local function f() redis.call('publish', 'c', 'm') end f()":        false,
 			"if true then return redis.call('publish', 'c', 'm') end":           false,

@@ -36,9 +36,9 @@ const (
 
 // A ticket identifies a blocked pop to all nodes.
 type ticket struct {
-	id    string   // the announcer's ID, a slash, and a number
-	lists []string // the queues that it joins
-	sent  bool     // guarded by announcer.mu
+	id          string   // the announcer's ID, a slash, and a number
+	lists       []string // the queues that it joins
+	sent, ended bool     // guarded by announcer.mu
 }
 
 // nodeOf returns the ID of the announcer that has issued a ticket.
@@ -56,10 +56,9 @@ type announcer struct {
 
 	mu      sync.Mutex // guards the fields below
 	issued  uint64
-	tickets []*ticket       // oldest first, until their end is announced
-	blocked map[string]bool // the IDs of those that have not ended
-	evicted []string        // nodes whose eviction is not announced yet
-	rejoins bool            // all tickets must be announced again
+	tickets []*ticket // oldest first, until their end is announced
+	evicted []string  // nodes whose eviction is not announced yet
+	rejoins bool      // all tickets must be announced again
 }
 
 // change calls f with the mutex held, and then wakes run.
@@ -81,25 +80,17 @@ func (a *announcer) issue(lists []string) *ticket {
 		a.issued++
 		t.id = a.id + "/" + strconv.FormatUint(a.issued, 10)
 		a.tickets = append(a.tickets, t)
-		a.blocked[t.id] = true
 	})
 	return t
 }
 
 func (a *announcer) end(t *ticket) {
 	a.change(func() {
-		delete(a.blocked, t.id)
+		t.ended = true
 		if !t.sent { // or tickets would accumulate while there is no leader
 			a.tickets = slices.DeleteFunc(a.tickets, func(other *ticket) bool { return other == t })
 		}
 	})
-}
-
-// hasEnded reports whether a ticket is this node's, and has ended. The table learns of that later.
-func (a *announcer) hasEnded(id string) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return strings.HasPrefix(id, a.id) && !a.blocked[id]
 }
 
 func (a *announcer) evict(node string) { a.change(func() { a.evicted = append(a.evicted, node) }) }
@@ -139,14 +130,14 @@ func (a *announcer) next() (writes []api.Write) {
 		add(evictChannel+node, "")
 	}
 	for _, t := range a.tickets {
-		if !a.blocked[t.id] {
+		if t.ended {
 			add(leaveChannel+t.id, t.lists...)
 		} else if !t.sent || a.rejoins {
 			add(joinChannel+t.id, t.lists...)
 			t.sent = true
 		}
 	}
-	a.tickets = slices.DeleteFunc(a.tickets, func(t *ticket) bool { return !a.blocked[t.id] })
+	a.tickets = slices.DeleteFunc(a.tickets, func(t *ticket) bool { return t.ended })
 	a.evicted, a.rejoins = nil, false
 	if len(a.tickets) > 0 {
 		add(heartbeatChannel+a.id, "")

@@ -29,6 +29,8 @@ const (
 	turnTime = 500 * time.Millisecond
 	// yieldMax limits a command's wait for blocked pops, so that it does not become overdue.
 	yieldMax = promptTime
+	// owedTTLMin is the shortest TTL of a list on which pops are blocked. It outlasts a missed turn.
+	owedTTLMin = 2 * turnTime
 )
 
 // pushedChannel carries an empty message in each commit that creates a list. The leader reports a
@@ -63,20 +65,21 @@ func (a *attempt) mayPop(key string) (bool, error) {
 	return false, a.tx.Touch(key) // only a write that names the key ends its reservation
 }
 
-// isPush reports whether the call only adds items, and so takes nothing from blocked pops.
+// isPush reports whether the call only adds items, and so takes nothing from blocked pops. It
+// does not wait for them, or a semaphore's releases would take turns with its acquires.
 func (x *call) isPush() bool {
 	return strings.EqualFold(x.args[0], "lpush") || strings.EqualFold(x.args[0], "rpush")
 }
 
-// lessOwed corrects the reply of a plain push. It does not wait for blocked pops, which would
-// serialize a pipeline of pushes, so the length includes earlier items that are theirs.
-func (a *attempt) lessOwed(reply any) any {
-	length, is := reply.(int64)
-	if !is || !a.isPush() {
-		return reply
+// keepOwedLists lengthens the TTL of each list that could expire before a blocked pop has its item.
+func (a *attempt) keepOwedLists() {
+	for i := range a.changes {
+		c := &a.changes[i]
+		isOwed := data.IsList(c.Value) && a.conn.server.pops.has(c.Name) // so any push starts the table
+		if isOwed && c.TTL != 0 {
+			c.TTL = max(c.TTL, owedTTLMin)
+		}
 	}
-	earlier := int(length) - len(a.args[2:])
-	return length - int64(a.conn.server.pops.count(a.names[0], earlier))
 }
 
 // mayYield reports whether blocked pops, if there are any, come before the call at a key.

@@ -154,23 +154,14 @@ func TestCommandAfterPushFindsNoItem(t *testing.T) {
 	}
 }
 
-// A push's reply does not count earlier items that are on their way to blocked pops.
-func TestPushCountsOnlyUnclaimedItems(t *testing.T) {
+// A client that gets 1 might take itself for the only one. So a push counts every item, even if a
+// pop seems to be waiting for it: that pop might have ended.
+func TestPushCountsEveryItem(t *testing.T) {
 	withNearAndFar(t, func(_ *testing.T, near, far *distantNode) {
-		far.block("BLPOP q 5")
-		far.block("BLPOP q 5")
-		c := near.connect()
-		c.send(strings.Repeat("RPUSH q x\r\n", 4))
-		c.wantReplies(":1", ":1", ":1", ":2")
-	})
-}
-
-// A pop that has ended claims no item, even before the other nodes know of its end.
-func TestPushCountsItemsAfterAnEndedPop(t *testing.T) {
-	withNearAndFar(t, func(_ *testing.T, _, far *distantNode) {
-		c := far.connect()
-		c.send("BLPOP q 0.2\r\nRPUSH q x\r\nRPUSH q y\r\n")
-		c.wantReplies("null array", ":1", ":2")
+		far.block("BLPOP q 0")
+		far.crash()
+		near.connect().want("RPUSH q x", ":1")
+		near.connect().want("RPUSH q y", ":2")
 	})
 }
 
@@ -180,6 +171,20 @@ func TestBlockingPopHasFewLists(t *testing.T) {
 		c := near.connect()
 		c.want("BLPOP"+strings.Repeat(" q", popListsMax)+" 0.1", "null array")
 		assert.Contains(t, c.ask("BRPOP"+strings.Repeat(" q", popListsMax+1)+" 0.1"), "LOCKD BRPOP is limited to 16 keys")
+	})
+}
+
+// In Redis, a blocked pop has its item before the list can expire.
+func TestListOutlastsItsPops(t *testing.T) {
+	withNearAndFar(t, func(_ *testing.T, near, far *distantNode) {
+		const pushBriefly = `EVAL "redis.call('lpush', KEYS[1], 1) redis.call('pexpire', KEYS[1], 1)" 1 q`
+		waiting, c := far.block("BLPOP q 5"), near.connect()
+		c.want(pushBriefly, "null")
+		waiting.wantReplies(`*["q" "1"]`)
+		time.Sleep(100 * time.Millisecond)
+		c.want(pushBriefly, "null")
+		time.Sleep(5 * time.Millisecond)
+		c.want("EXISTS q", ":0")
 	})
 }
 

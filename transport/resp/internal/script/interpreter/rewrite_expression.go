@@ -60,15 +60,16 @@ func (w *rewriter) expression(expression ast.Expr) ast.Expr {
 	return expression
 }
 
-// isPublish reports whether a call is redis.call('publish', ...), or the same with redis.pcall.
+// isPublish reports whether a call is redis.call('publish', channel, message), or the same with
+// redis.pcall or with a variable: many scripts give redis.call a shorter name.
 func isPublish(e *ast.FuncCallExpr) bool {
-	function, is := e.Func.(*ast.AttrGetExpr)
-	if !is || len(e.Args) == 0 {
+	if len(e.Args) < 2 || !isText(e.Args[0], "publish") {
 		return false
 	}
-	library, isName := function.Object.(*ast.IdentExpr)
-	return isName && library.Value == "redis" && isText(e.Args[0], "publish") &&
-		(isText(function.Key, "call") || isText(function.Key, "pcall"))
+	if function, is := e.Func.(*ast.AttrGetExpr); is {
+		return isText(function.Key, "call") || isText(function.Key, "pcall")
+	}
+	return true
 }
 
 func isText(e ast.Expr, text string) bool {
