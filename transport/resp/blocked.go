@@ -35,6 +35,7 @@ func keyIn(v *backend.View) (k seenKey) {
 	}
 	k.Value = h.Value
 	k.token = h.Token
+	k.stored, k.age = h.Token, time.Duration(h.Held)
 	k.identity = h.Identity
 	k.Foreign = !h.ByValue || l.Holds > 1
 	if k.Foreign { // a process runs under a manual hold

@@ -306,3 +306,45 @@ func TestRerunOfGroupSparesTheNextHold(t *testing.T) {
 		other.want("GET k", `"me"`)
 	})
 }
+
+// A client pipelines its release with a write, and exits. That write then conflicts.
+//
+//fault:withdrawal-reaches-back
+//fault:stale-copy-withdraws-command
+func TestReleaseOfClientThatHasLeft(t *testing.T) {
+	for name, test := range map[string]struct {
+		lines  []string
+		stale  bool // the other write precedes the pipeline, but the node has not applied it
+		status string
+	}{
+		"before a withdrawn write": {[]string{"DEL k", "SET k me NX", "DEL k", "SET status mine"}, false, `"other"`},
+		"after a stale read":       {[]string{"SET status mine", "DEL k"}, true, `"mine"`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withInterception(t, func(t *testing.T, b *intercepted, c, other *testClient) {
+				other.want("MSET k me status old", "+OK")
+				if test.stale {
+					old, err := b.Backend.Inspect(t.Context(), backend.Query{Name: "status", Optimistic: true})
+					require.NoError(t, err)
+					b.stale = map[string]backend.View{"status": old}
+					other.want("SET status other", "+OK")
+					time.Sleep(20 * time.Millisecond)
+				}
+				b.beforeWrite = func([]api.Write) {
+					if b.writes.Load() > 1 {
+						return
+					}
+					_ = c.Close()
+					b.stale = nil
+					if !test.stale {
+						other.want("SET status other", "+OK")
+					}
+					synctest.Wait()
+				}
+				b.pipeline(c, test.lines...)
+				time.Sleep(time.Second)
+				other.want("MGET k status", "*[null "+test.status+"]")
+			})
+		})
+	}
+}

@@ -15,9 +15,9 @@ import (
 // The first attempt must not end that hold (S28). A write names the token that it replaces, so it
 // cannot end a later hold, but a command that runs or reruns late finds that hold.
 //
-//   - If its client has disconnected, a command is withdrawn as soon as it has to wait, or to rerun
-//     on other holds. Otherwise it executes: a client can send a release and exit without reading
-//     the reply. A command that can end no hold reruns on any.
+//   - If its client has disconnected, a command is withdrawn as soon as it has to wait, or if its
+//     rerun could end a hold that is newer than the command. Otherwise it executes: a client can
+//     send a release and exit without reading the reply.
 //   - Some clients retry without disconnecting, and a network failure hides a disconnect. So a
 //     command that is older than caller.RetryAfter changes no key that was written after that age.
 
@@ -57,9 +57,25 @@ func (x *call) isWithdrawn(waited bool) bool {
 	return c.withdrawn.Load()
 }
 
-// mightEndHold reports whether the attempt takes something from a key. A plain decrement does not
-// count: it takes as much from any value, so its order among other commands does not matter.
-func (a *attempt) mightEndHold() bool {
+// mightEndNextHold reports whether a rerun takes something from its keys, one of which its client's
+// retry might have written.
+func (a *attempt) mightEndNextHold(earlier *attempt) bool {
+	return a.takesAway() && slices.ContainsFunc(a.keys, func(k seenKey) bool {
+		if by := a.round.find(k.name).changed; by != nil && by.conn != a.conn {
+			return true
+		}
+		//fault:stale-copy-withdraws-command false
+		if k.age > time.Since(a.arrived) { // the first attempt ran on a stale copy
+			return false
+		}
+		//fault:rerun-ends-next-hold false
+		return !earlier.hasSeen(&k)
+	})
+}
+
+// takesAway reports whether the attempt removes, replaces or shortens anything. A plain decrement
+// does not count: it takes as much from any value, so its order among other commands is irrelevant.
+func (a *attempt) takesAway() bool {
 	//fault:rerun-takes-from-next-hold true
 	if isOneOf(a.args[0], "decr", "decrby", "incrby", "incrbyfloat", "hincrby", "zincrby") {
 		return false
@@ -67,13 +83,9 @@ func (a *attempt) mightEndHold() bool {
 	return slices.ContainsFunc(a.changes, func(c data.Change) bool { return !c.OnlyAdds() })
 }
 
-// hasSameHolds reports whether the attempt has found the holds that an earlier one did. The
-// conflict was then about another command's key.
-func (a *attempt) hasSameHolds(earlier *attempt) bool {
-	//fault:rerun-ends-next-hold true
-	return slices.EqualFunc(a.keys, earlier.keys, func(now, was seenKey) bool {
-		return now.name == was.name && now.token == was.token && now.token != unsettled
-	})
+// hasSeen reports whether the attempt has found the same hold for a key, or also none.
+func (a *attempt) hasSeen(k *seenKey) bool {
+	return slices.ContainsFunc(a.keys, func(was seenKey) bool { return was.name == k.name && was.stored == k.stored })
 }
 
 // A commit is the context in which a round's writes are sent, and their caller.Caller.

@@ -116,7 +116,6 @@ func TestOverdueCommandsExecute(t *testing.T) {
 // own retry, so it reruns only if it can end no hold.
 //
 //fault:rerun-takes-from-next-hold
-//fault:withdrawal-reaches-back
 func TestConflictAfterDisconnect(t *testing.T) {
 	for _, test := range []struct{ line, meanwhile, check, want string }{
 		{"INCR n", "INCR n", "GET n", `"2"`},
@@ -128,7 +127,6 @@ func TestConflictAfterDisconnect(t *testing.T) {
 		{"HSET done a 1", "HSET done b 1", "HLEN done", ":2"},
 		{"ZADD done 1 a", "ZADD done 1 b", "ZCARD done", ":2"},
 		{"INCR n\r\nEXPIRE n 60", "INCR n; EXPIRE n 60", "GET n", `"2"`},
-		{"DEL k\r\nSET status mine", "SET status other", "EXISTS k", ":0"},
 		{"MULTI\r\nINCR n\r\nEXEC", "INCR n", "GET n", `"2"`},
 
 		{"DELIFEQ k me", "DEL k; SET k me NX", "GET k", `"me"`},

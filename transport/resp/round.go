@@ -226,18 +226,19 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	if err == nil {
 		err = data.CheckSizes(a.changes)
 	}
-	findsOthers := m.tries > 0 && !a.hasSameHolds(m.attempt)
-	endsOthers := findsOthers && a.mightEndHold()
 	// No write can require that a name is still blocked, or that a command would still fail. Such a
 	// reply must be read after the group's earlier changes are committed. Nor should changes depend
 	// on another protocol's lock once it has changed hands, as it might with every log entry.
-	volatile := slices.ContainsFunc(a.keys, func(k seenKey) bool { return k.blocked || k.Foreign && findsOthers })
+	volatile := slices.ContainsFunc(a.keys, func(k seenKey) bool {
+		return k.blocked || k.Foreign && m.tries > 0 && !m.attempt.hasSeen(&k)
+	})
 	//fault:group-reads-before-its-writes false
 	if m.first != m && (r.changes && (volatile || err != nil) || r.sawVolatile && a.hasEffect()) {
 		return false
 	}
+	unwanted := m.tries > 0 && m.conn.isBroken() && a.mightEndNextHold(m.attempt)
 	//fault:withdrawal-reaches-back false
-	if m.first != m && endsOthers && m.conn.isBroken() { // the group's earlier commands must still execute
+	if m.first != m && unwanted { // the group's earlier commands must still execute
 		return false
 	}
 	r.sawVolatile = r.sawVolatile || volatile
@@ -251,7 +252,7 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 		m.failWith(err)
 	case m.undo != nil && m.conn.isBroken(): // do not pop an item for a disconnected client
 		m.quiet = true
-	case !m.readOnly && m.isWithdrawn(endsOthers):
+	case !m.readOnly && m.isWithdrawn(unwanted):
 		m.failure = errWithdrawn
 		m.quiet = true
 	case !a.mayWrite():

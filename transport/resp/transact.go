@@ -21,6 +21,10 @@ type seenKey struct {
 	blocked  bool        // a waiter has taken the name
 	readAt   api.Index   // of the state in which it was blocked
 	watched  bool        // its expiry must also be unchanged
+
+	// These describe the hold in the state machine, whatever a round has changed since.
+	stored api.Token
+	age    time.Duration
 }
 
 // unsettled stands in for the token and expiry of a key that an earlier command in the round has
