@@ -38,6 +38,8 @@ const (
 	// outcomeSteps is the cost of hashing, encoding and delivering an outcome. Its body costs one
 	// more step per bodyStep bytes.
 	outcomeSteps, bodyStep = 2, 256
+	// tracesPerStep is how many traces of value holds a step reads. They are adjacent in memory.
+	tracesPerStep = 4
 )
 
 // stepLimits holds an entry's budgets for deferrable work.

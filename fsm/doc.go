@@ -159,4 +159,5 @@
 //	    has at most one success.
 //	I14 A grant that accepts recalls belongs to a session, and has been recalled, once, if a request
 //	    waits for it. A semaphore's waiters recall only enough grants to cover their permits.
+//	I15 The traces of value holds are in log order, and none is older than one that was dropped.
 package fsm

@@ -167,6 +167,7 @@ func TestGoldenLimits(t *testing.T) {
 		fmt.Fprintf(w, "time: %d\n", []api.Duration{
 			auditPeriod, DisconnectGrace, YieldMax, api.JobIntervalMax, api.TickSkewMax, keyspace.LeaseGrace,
 		})
+		fmt.Fprintln(w, "traces:", tracesMax, int64(traceTime), tracesPerStep)
 		fmt.Fprintf(w, "steps: %+v\n", nodeSteps)
 		fmt.Fprintln(w, "bytes:", api.NameSizeMax, api.ChannelSizeMax, api.OwnerSizeMax, api.ValueSizeMax,
 			api.StoredSizeMax, api.LabelSizeMax,

@@ -23,6 +23,9 @@ func (s *State) spanTo(until api.Instant) api.Duration { return max(0, until.Sub
 
 // moveEnd sets the deadline of all rows of g's grant; 0 means none.
 func (s *State) moveEnd(g *grant, until api.Instant) {
+	if g.kind == holderValue { // not plain
+		s.leaveTrace(g.name)
+	}
 	t := g.timer
 	switch {
 	case until == 0:

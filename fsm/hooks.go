@@ -82,6 +82,9 @@ func (s *State) afterGrant(r *request, name string, result *api.Result) {
 // beforeGrantEnds precedes the removal of the rows of g's grant.
 func (s *State) beforeGrantEnds(g *grant, rows []*grant, why api.Status) {
 	s.endKey(g)
+	if g.kind == holderValue {
+		s.leaveTrace(g.name)
+	}
 	s.jobTable.Lose(g.id, why)
 	if s.listeners.Len() > 0 {
 		s.removeListener(rows)

@@ -55,6 +55,7 @@ func (s *State) Check() (err error) {
 		broken("I2: %d of %d postponed wakeups are known", len(s.postponed), s.backlog.Len())
 	}
 	c.stored()
+	c.traces()
 	c.jobs()
 	c.accounts()
 	if len(s.wakeups) > 0 {

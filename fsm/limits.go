@@ -10,6 +10,10 @@ const (
 	// ReservationsMax bounds key reservations, which every write checks. More would help only if
 	// more commands competed for keys at a time.
 	ReservationsMax = 16
+	// tracesMax bounds the traces of value holds, of 24 bytes each, and traceTime their age. They
+	// must outlast a write's way from its node's read to its commit, or that write has to be
+	// retried. At 50,000 releases per second, they last 1.3 s.
+	tracesMax, traceTime = 1 << 16, 5 * api.Second
 	// WaitersMax bounds the entries in all queues and, separately, their references to enclosing
 	// grants.
 	WaitersMax = quota.WaitersMax

@@ -66,6 +66,9 @@ func (g *generator) firstWrite(name string) api.Write {
 		}
 	}
 	w.NewToken = w.Kind == api.WritePut && w.TTL <= 0 && g.uses(withNewTokens, 2)
+	if w.Kind.HasKey() && g.uses(withTraces, 3) {
+		w.Since = api.Index(1 + g.intN(int(g.s.applied)+1))
+	}
 	return w
 }
 

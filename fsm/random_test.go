@@ -44,6 +44,7 @@ const (
 	withWindDowns   // each lasts until the next takeover, so they need withNodes
 	withReclaims
 	withNewTokens
+	withTraces
 	featuresEnd
 
 	allFeatures      = featuresEnd - 1

@@ -59,6 +59,7 @@ const (
 	recordGaps
 	recordCanceledLease
 	recordWindDown
+	recordTraces
 )
 
 // A snapshotWriter buffers records for large writes.
@@ -104,6 +105,9 @@ func (v *View) write(w io.Writer, ids *identityTable, code secretCoders) (int64,
 	}
 	if v.winding.begun {
 		write(sw, recordWindDown, &v.winding, codeWindDown)
+	}
+	if len(v.traces.recent) > 0 {
+		write(sw, recordTraces, &v.traces, codeTraces)
 	}
 	writeAll(sw, recordPostponed, v.backlog.Ascend, codePostponed)
 	writeAll(sw, recordTombstone, v.tombstonesByEnd.Ascend, codeTombstone)

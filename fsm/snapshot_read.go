@@ -169,6 +169,9 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte], ids *identityTable) bool
 	case recordWindDown:
 		codeWindDown(x, &s.winding)
 		return true
+	case recordTraces:
+		codeTraces(x, &s.traces)
+		return len(s.traces.recent) > 0
 	case recordTombstone:
 		return s.loadTombstone(read(x, codeTombstone))
 	case recordEnded:

@@ -95,6 +95,7 @@ type content struct {
 	recovery recovery
 	winding  windDown
 	audit    audit
+	traces   traces
 	// reservations of contended keys, earliest first; replaced, never modified
 	reservations []reservation
 

@@ -70,6 +70,8 @@ func ParseWith(
 //fault:reported-hold-is-withdrawn
 //fault:loser-keeps-its-reservation
 //fault:reservation-blocks-renewal
+//fault:undone-change-passes
+//fault:dropped-trace-is-forgotten
 func TestStories(t *testing.T) { runStories(t, false) }
 
 // TestStoriesAcrossRestore runs each storybook again. It encodes and decodes every entry, and

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
 // A value hold is an exclusive hold that has a value instead of a session and an owner. It lasts
@@ -25,8 +26,9 @@ func (s *State) write(c *api.Command) api.Result {
 		}
 		return api.Result{Status: api.StatusBusy}
 	}
+	traced := s.lastTraces(c.Writes)
 	for i := range c.Writes {
-		if refusal := s.checkWrite(&c.Writes[i]); refusal.Status != 0 {
+		if refusal := s.checkWrite(&c.Writes[i], traced); refusal.Status != 0 {
 			if c.Reserve && refusal.Status == api.StatusBusy && c.Writes[i].Kind.HasKey() {
 				s.reserve(c, false)
 			}
@@ -94,7 +96,7 @@ func (s *State) firstHold(name string) (first *grant) {
 	return first
 }
 
-func (s *State) checkWrite(w *api.Write) api.Result {
+func (s *State) checkWrite(w *api.Write, traced map[uint64]api.Index) api.Result {
 	//fault:listing-is-not-checked false
 	if w.Kind == api.WriteListing && !s.isAsListed(w) {
 		return api.Result{Status: api.StatusBusy}
@@ -104,6 +106,10 @@ func (s *State) checkWrite(w *api.Write) api.Result {
 	}
 	if w.Chained {
 		return s.checkChained(w)
+	}
+	//fault:undone-change-passes false
+	if w.Since != 0 && traced[codec.MixString(s.traces.salt, w.Name)] >= w.Since {
+		return api.Result{Status: api.StatusBusy}
 	}
 	if w.Token != 0 {
 		g := s.valueHoldOf(w.Name)

@@ -107,6 +107,9 @@ func (w *Write) hash(h uint64) uint64 {
 	if w.NewToken {
 		h = codec.Mix(h, 3)
 	}
+	if w.Since != 0 {
+		h = codec.Mix(codec.Mix(h, 4), uint64(w.Since))
+	}
 	return h
 }
 

@@ -14,20 +14,23 @@ type Write struct {
 	// Token is the token that the key must still have; each new value gets a new one. 0
 	// requires that the key does not exist and the name has no holders or waiters.
 	Token Token
+	// Since, unless 0, requires that no value hold of the name has ended or had its expiry set in
+	// the log entry with this index, or a later one. It also fails if that entry is too old.
+	Since Index
 	// Until is the expiry that the key must still have, if Timed is set.
 	Until Instant
 	Timed bool
 	Kind  WriteKind
-	Value string // WritePut: any bytes; WriteMessage: the message; WriteListing: see ListingOf
-	// TTL is the key's TTL from now, for WritePut and WriteEnd. 0 means no expiry, and KeepTTL
-	// keeps the current one.
-	TTL Duration
 	// Chained means that this Write modifies the result of an earlier one in the same command. It
-	// has no condition (no Token, not Timed), because nothing can intervene. This lets a node
-	// commit several clients' scripts in one command.
+	// has no condition (no Token or Since, not Timed), because nothing can intervene. This lets a
+	// node commit several clients' scripts in one command.
 	Chained bool
 	// NewToken makes a WritePut issue a token even if the key has that value already.
 	NewToken bool
+	Value    string // WritePut: any bytes; WriteMessage: the message; WriteListing: see ListingOf
+	// TTL is the key's TTL from now, for WritePut and WriteEnd. 0 means no expiry, and KeepTTL
+	// keeps the current one.
+	TTL Duration
 	// Identity, if set, overrides Command.Identity for a WritePut, since a node can batch several
 	// clients' writes.
 	Identity string
@@ -64,7 +67,7 @@ func ListingOf(prefix string, held []string) Write {
 const KeepTTL Duration = -1
 
 // writeOverhead bounds a Write's encoded size apart from its strings.
-const writeOverhead = 40
+const writeOverhead = 50
 
 func (c *Command) codeWrites(x *codec.Coder[string]) {
 	for i := range codec.Length(x, &c.Writes, WritesMax) {
@@ -83,6 +86,7 @@ func codeWrite(x *codec.Coder[string], w *Write) {
 	}
 	if w.Kind.HasKey() && !w.Chained {
 		codec.Number(x, &w.Token)
+		codec.Number(x, &w.Since)
 		x.Flag(&w.Timed)
 		if w.Timed {
 			codec.Number(x, &w.Until)
@@ -150,7 +154,7 @@ func (w *Write) needsKey() bool {
 // follow WriteNothing, which does not establish who owns the key.
 func (w *Write) follows(before WriteKind) bool {
 	switch {
-	case w.Kind == WriteNothing, !w.Kind.HasKey(), w.Token != 0, w.Timed:
+	case w.Kind == WriteNothing, !w.Kind.HasKey(), w.Token != 0, w.Since != 0, w.Timed:
 		return false
 	case before == WriteDelete:
 		return !w.needsKey()

@@ -103,6 +103,8 @@ func parseWrites(t testing.TB, c *api.Command, words []string) {
 		switch key {
 		case "token":
 			w.Token = api.Token(1<<48 + Number(t, value, "t"))
+		case "since":
+			w.Since = api.Index(Number(t, value, ""))
 		case "until":
 			w.Timed, w.Until = true, api.Instant(parseDuration(t, value))
 		case "put":

@@ -213,7 +213,7 @@ func (x *call) start(keys []string) {
 		}
 	}
 	x.readOnly = data.IsReadOnly(x.args[0])
-	if x.readOnly && !x.allowed(actionRead) || !x.conn.transaction.noteKeys(x) {
+	if x.readOnly && !x.allowed(actionRead) {
 		x.leave()
 		x.finish()
 		return

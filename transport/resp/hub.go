@@ -67,9 +67,7 @@ func (h *hub) deliver(ctx context.Context, changes []api.Change) {
 		case api.ChangeGranted, api.ChangeEnded, api.ChangeExtended:
 			h.announceHold(change)
 		case api.ChangeMessage:
-			if change.Name == transientChannel {
-				h.subscriptions.publishKeyEvents(change.Message, "set", "del")
-			} else if !data.IsNodeChannel(change.Name) {
+			if !data.IsNodeChannel(change.Name) {
 				h.subscriptions.publish(publication{channel: change.Name, text: change.Message})
 			} else if strings.HasPrefix(change.Name, leaveChannel) { // it might be the next pop's turn
 				h.waiters.wake(change.Message)

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -45,21 +46,20 @@ func (r *round) add(m *entry) {
 			r.needsLatest = true
 			continue // no write can require that a name is blocked
 		}
-		timed := (c.Timed || a.keys[i].watched) && k.Held && !k.Foreign && !k.ends
+		timed, until := c.Timed && k.Held && !k.Foreign && !k.ends, k.until
 		r.needsLatest = r.needsLatest || c.Timed && !k.ends
-		r.write(m, k, c)
-		if first := &r.writes[k.write-1]; timed {
-			first.Timed, first.Until = true, k.until
-		}
-		if c.Effect != data.Keeps {
-			r.changes = true
-			k.change(m, c)
-			k.changedBy = len(r.ran) + 1
-		}
 		//fault:watch-misses-transient-key false
 		if c.Transient {
-			r.changes = true
-			r.append(api.Write{Name: transientChannel, Kind: api.WriteMessage, Value: c.Name}, origin{})
+			r.write(m, k, &data.Change{Effect: data.Puts, NewExpiry: true})
+			c = &data.Change{Effect: data.Deletes}
+		}
+		r.write(m, k, c)
+		first := &r.writes[k.write-1]
+		if timed {
+			first.Timed, first.Until = true, until
+		}
+		if since := a.keys[i].since; since != 0 {
+			first.Since = min(cmp.Or(first.Since, since), since)
 		}
 	}
 	for _, listing := range a.listings {
@@ -75,7 +75,8 @@ func (r *round) add(m *entry) {
 	}
 }
 
-// write appends a key's change to the writes. The first write to each key carries its precondition.
+// write applies a change to a key, and appends it to the writes. The first write to each key
+// carries its precondition.
 func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 	w := api.Write{Name: k.name, Token: k.token}
 	from := origin{entry: m, created: !k.Held}
@@ -98,9 +99,7 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 	if c.Effect == data.Puts && !c.NewExpiry && k.Held {
 		w.TTL = api.KeepTTL
 	}
-	// A renewal keeps its token, and moves the expiry. Any other write of an equal value needs a
-	// new token, or an EXEC that another node has already sent would not notice it.
-	//fault:equal-write-passes-watch false
+	// A renewal keeps its token, and moves the expiry. Any other write of an equal value gets a new one.
 	if c.Effect == data.Puts && !from.fresh && w.TTL <= 0 {
 		w.NewToken, from.fresh = true, true
 	}
@@ -115,6 +114,8 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 	default: // earlier members have only read it
 		first := &r.writes[k.write-1]
 		w.Timed, w.Until = first.Timed, first.Until
+		//fault:later-member-drops-watch skip
+		w.Since = first.Since
 		*first, r.origins[k.write-1] = w, from
 		r.size += len(w.Value)
 	}
@@ -122,6 +123,11 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 		k.fresh = k.write
 	} else if from.fresh {
 		k.fresh = len(r.writes)
+	}
+	if c.Effect != data.Keeps {
+		r.changes = true
+		k.change(m, c)
+		k.changedBy = len(r.ran) + 1
 	}
 }
 

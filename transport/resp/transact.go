@@ -20,7 +20,7 @@ type seenKey struct {
 	identity string      // the writer, or "" if unknown
 	blocked  bool        // a waiter has taken the name
 	readAt   api.Index   // of the state in which it was blocked
-	watched  bool        // its expiry must also be unchanged
+	since    api.Index   // if it is watched: see api.Write.Since
 
 	// These describe the hold in the state machine, whatever a round has changed since.
 	stored api.Token

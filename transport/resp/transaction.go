@@ -12,8 +12,7 @@ import (
 // A transaction is a connection's WATCH and MULTI state. Only the reader goroutine uses it.
 type transaction struct {
 	watched   watchedKeys
-	guarded   map[string]bool // the other names that commands have used since WATCH
-	unguarded bool            // a WATCH was refused, which a client with a pipeline learns too late
+	unguarded bool // a WATCH was refused, which a client with a pipeline learns too late
 	begun     bool
 	broken    bool // a command was rejected
 	solitary  bool // a command has no declared keys; see call.solitary
@@ -126,14 +125,11 @@ func exec(x *call) ([]string, step) {
 	case t.unguarded:
 		x.fail("LOCKD the transaction was discarded because its WATCH was refused")
 		return nil, nil
-	case t.hasTooManyKeys():
-		x.fail(fmt.Sprintf("LOCKD the transaction was discarded: more than %d keys were used since WATCH", watchedMax))
-		return nil, nil
 	}
 	x.args, x.sources = append(x.args, t.args...), t.sources
 	x.solitary = t.solitary || len(t.watched) > 0 // it also depends on the watched keys
 	return t.keys, func(a *attempt) (any, error) {
-		if unwritten, err := t.watched.areUnwritten(a, t.guarded); !unwritten {
+		if unwritten, err := t.watched.areUnwritten(a); !unwritten {
 			return data.NullArray{}, err
 		}
 		replies := make([]any, 0, len(t.steps))

@@ -9,22 +9,13 @@ import (
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 )
 
-// WATCH must notice every write, even one that leaves its key as it was. The state machine keeps no
-// history, so EXEC checks two periods in two ways:
+// WATCH must notice every write, even one that leaves its key as it was. The state machine keeps
+// little history, so EXEC checks two periods in two ways:
 //
 //   - From WATCH to EXEC's own read, it searches the node's recent changes. That read is
 //     linearizable, and waits until the connection's earlier commands are committed.
-//   - From that read to the commit, the state machine checks each key's token and expiry. A write
-//     of an equal value changes one of them: see round.write.
-//
-// The second check misses a write that is undone again. A watches the missing key "mutex", reads
-// "a", and sends an EXEC that writes "b". Before that commits, B creates "mutex", writes "a", and
-// deletes "mutex". So the keys that A has read since WATCH are conditions of the commit too. If one
-// changes, EXEC reruns, and its search finds B's write of "mutex".
-
-// transientChannel carries the name of a key that one command has created and deleted again, which
-// would otherwise leave no change. Only nodes publish there, and subscribers get keyspace events.
-const transientChannel = "__redis__:transient"
+//   - From that read to the commit, the state machine checks each key's token, and that no write
+//     has been undone (api.Write.Since). If that fails, EXEC reruns, and its search decides.
 
 // A watchedKey is a key as WATCH saw it. It has no value, because a new value has a new token.
 type watchedKey struct {
@@ -94,32 +85,9 @@ func (t *transaction) watch(x *call) watchedKeys {
 	return keys
 }
 
-// noteKeys records the keys of a command between WATCH and MULTI. If it returns false, it has
-// replied with an error.
-func (t *transaction) noteKeys(x *call) bool {
-	if len(t.watched) == 0 {
-		return true
-	}
-	if t.guarded == nil {
-		t.guarded = make(map[string]bool)
-	}
-	for _, name := range x.names {
-		if t.watched[name] != nil || t.guarded[name] || !api.ValidName(name) || t.hasTooManyKeys() {
-			continue
-		}
-		if !x.retain(&t.kept, keyOverhead+len(name)) {
-			return false
-		}
-		t.guarded[name] = true
-	}
-	return true
-}
-
-func (t *transaction) hasTooManyKeys() bool { return len(t.watched)+len(t.guarded) > watchedMax }
-
 // areUnwritten reports whether the keys are known to be unwritten since WATCH, and makes that a
 // condition of the attempt's commit. All WATCH commands must have finished.
-func (keys watchedKeys) areUnwritten(a *attempt, guarded map[string]bool) (bool, error) {
+func (keys watchedKeys) areUnwritten(a *attempt) (bool, error) {
 	if len(keys) == 0 {
 		return true, nil
 	}
@@ -127,8 +95,7 @@ func (keys watchedKeys) areUnwritten(a *attempt, guarded map[string]bool) (bool,
 	if a.round.changes {
 		return false, errUnsettled
 	}
-	//fault:watch-trusts-stale-copy skip
-	a.round.needsLatest = true
+	a.round.needsLatest = true // a copy from before WATCH would look like a write
 	oldest := lastIndex
 	for name, was := range keys {
 		if err := a.tx.TouchLock(name); err != nil {
@@ -138,14 +105,11 @@ func (keys watchedKeys) areUnwritten(a *attempt, guarded map[string]bool) (bool,
 		if now.token != was.token || now.isTaken() != was.taken || now.until != was.until {
 			return false, nil
 		}
-		now.watched = true
 		oldest = min(oldest, was.at)
 	}
-	for name := range guarded {
-		//fault:watch-ignores-guarded-reads skip
-		if err := a.tx.TouchLock(name); err != nil {
-			return false, err
-		}
+	for name := range keys {
+		//fault:watch-ends-at-its-read skip
+		a.seen(name).since = a.round.at + 1
 	}
 	//fault:watch-compares-only-states true
 	if oldest >= a.round.at {
@@ -199,12 +163,9 @@ const (
 // areWrittenBy reports whether a change is a write to one of the keys after its WATCH. The end of a
 // hold need not count: either the key's token differs, or the hold began after WATCH.
 func (keys watchedKeys) areWrittenBy(c *api.Change) bool {
-	var w *watchedKey
-	switch {
-	case c.Kind == api.ChangeGranted, c.Kind == api.ChangeExtended:
-		w = keys[c.Name]
-	case c.Kind == api.ChangeMessage && c.Name == transientChannel:
-		w = keys[c.Message]
+	if c.Kind != api.ChangeGranted && c.Kind != api.ChangeExtended {
+		return false
 	}
+	w := keys[c.Name]
 	return w != nil && c.Index > w.at
 }

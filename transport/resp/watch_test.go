@@ -2,7 +2,6 @@ package resp
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -85,8 +84,6 @@ func withSlowNode(t *testing.T, test func(t *testing.T, b *gated, slow, fast fun
 }
 
 // Two nodes' transactions write the same value to their guard. Both have found it unwritten.
-//
-//fault:equal-write-passes-watch
 func TestWatchOnTwoNodes(t *testing.T) {
 	withSlowNode(t, func(t *testing.T, b *gated, slow, fast func() *testClient) {
 		loser, winner := slow(), fast()
@@ -102,40 +99,42 @@ func TestWatchOnTwoNodes(t *testing.T) {
 	})
 }
 
-// While an EXEC is on its way, another node's client takes the guard, changes what the first client
-// has read, and restores the guard.
+// While an EXEC is on its way, another node's client writes the guard and restores it. What the
+// guard protects need not be known to the node, or be in lockd at all.
 //
-//fault:watch-ignores-guarded-reads
-func TestWatchProtectsReads(t *testing.T) {
-	for _, test := range []struct{ before, meanwhile, want string }{
-		{"del guard", "set guard v nx; incr data; del guard", watchFailed},
-		{"set guard v", "pexpire guard 5000; incr data; persist guard", watchFailed},
-		{"del guard", "incr data", "*[+OK]"}, // a read is no WATCH
+//fault:watch-ends-at-its-read
+func TestWatchNoticesUndoneWrites(t *testing.T) {
+	const (
+		underGuard = "set guard v nx; incr data; del guard"
+		undeclared = `eval "return redis.call('get', 'data')" 0`
+	)
+	for name, test := range map[string]struct{ before, meanwhile, want string }{
+		"declared key":    {"watch guard; get data", underGuard, watchFailed},
+		"undeclared key":  {"watch guard; " + undeclared, underGuard, watchFailed},
+		"KEYS":            {"watch guard; keys d*", underGuard, watchFailed},
+		"data elsewhere":  {"watch guard", "set guard v; del guard", watchFailed},
+		"removed expiry":  {"set guard v; watch guard", "pexpire guard 5000; persist guard", watchFailed},
+		"restored expiry": {"set guard v px 5000; watch guard", "pexpire guard 9000; pexpire guard 5000", watchFailed},
+		"transient key":   {"watch guard", "multi; set guard v; del guard; exec", watchFailed},
+		"script":          {"watch k", transientKey, watchFailed},
+		"written key":     {"watch copy", "set copy v; del copy", watchFailed},
+		"other key":       {"watch guard; get data", "incr data; del data", "*[+OK]"}, // a read is no WATCH
+		"earlier write":   {"set guard v; del guard; watch guard", "set k v; del k", "*[+OK]"},
 	} {
-		withSlowNode(t, func(t *testing.T, b *gated, slow, fast func() *testClient) {
-			c, other := slow(), fast()
-			other.askAll("select 3; " + test.before)
-			c.askAll("select 3; watch guard; get data; multi; set copy 0")
-			c.send("exec\r\n")
-			synctest.Wait()
-			other.askAll(test.meanwhile)
-			close(b.gate)
-			c.wantReplies(test.want)
+		t.Run(name, func(t *testing.T) {
+			withSlowNode(t, func(t *testing.T, b *gated, slow, fast func() *testClient) {
+				c, other := slow(), fast()
+				setup, watch, _ := strings.Cut(test.before, "watch ")
+				other.askAll("select 3; " + setup + "ping")
+				c.askAll("select 3; watch " + watch + "; multi; set copy 0")
+				c.send("exec\r\n")
+				synctest.Wait()
+				other.askAll(test.meanwhile)
+				close(b.gate)
+				c.wantReplies(test.want)
+			})
 		})
 	}
-}
-
-func TestWatchLimitsReads(t *testing.T) {
-	inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
-		c := connect()
-		for keys, want := range map[int]string{watchedMax: "*[+OK]", watchedMax + 1: "-LOCKD"} {
-			c.ask("watch 0")
-			for i := range keys {
-				c.ask(fmt.Sprint("get ", i))
-			}
-			assert.Contains(t, c.askAll("multi; set k v; exec"), want)
-		}
-	})
 }
 
 //fault:watch-misses-its-round
@@ -157,6 +156,30 @@ func TestWatchWithinRound(t *testing.T) {
 	})
 }
 
+// A later member of the round writes the watched key, and its write replaces the condition.
+//
+//fault:later-member-drops-watch
+func TestWatchBeforeWriteInRound(t *testing.T) {
+	withSlowNode(t, func(t *testing.T, b *gated, slow, fast func() *testClient) {
+		first, watcher, writer := slow(), slow(), slow()
+		watcher.askAll("watch k; multi; incr n")
+		writer.askAll("multi; set k v; incr n")
+		first.send("incr n\r\n") // the two transactions share the round after this one
+		for _, c := range []*testClient{watcher, writer} {
+			synctest.Wait()
+			c.send("exec\r\n")
+		}
+		synctest.Wait()
+		b.gate <- struct{}{}
+		first.wantReplies(":1")
+		synctest.Wait()
+		fast().askAll("set k v; del k")
+		close(b.gate)
+		watcher.wantReplies(watchFailed)
+		writer.wantReplies("*[+OK :2]")
+	})
+}
+
 // A lagging backend gives stale reads the index of its first read.
 type lagging struct {
 	backend.Backend
@@ -174,7 +197,6 @@ func (b *lagging) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	return v, err
 }
 
-//fault:watch-trusts-stale-copy
 func TestWatchOnStaleCopy(t *testing.T) {
 	withSlowNode(t, func(t *testing.T, b *gated, slow, fast func() *testClient) {
 		b.Backend = &lagging{Backend: b.Backend}

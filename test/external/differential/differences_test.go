@@ -23,7 +23,6 @@ type mask func(words command, reply value) value
 // needs. A comment says how the generator stays clear of the others.
 var listed = map[string]map[string]mask{
 	"`PUBLISH`":                          nil, // there is one node; see also inScript
-	"`WATCH`":                            nil, // the clients take turns
 	"A TTL counts from its commit":       nil, // see author.ttl
 	"Keyspace events":                    nil, // no client subscribes to them
 	"Each node has its own script cache": nil, // see inTransaction and resetScriptCache
