@@ -65,7 +65,6 @@ func (g *generator) firstWrite(name string) api.Write {
 			w.TTL = api.KeepTTL
 		}
 	}
-	w.NewToken = w.Kind == api.WritePut && w.TTL <= 0 && g.uses(withNewTokens, 2)
 	if w.Kind.HasKey() && g.uses(withTraces, 3) {
 		w.Since = api.Index(1 + g.intN(int(g.s.applied)+1))
 	}

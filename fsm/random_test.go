@@ -43,7 +43,6 @@ const (
 	withTinyBudgets // most work is deferred, and there is little room for the history of jobs
 	withWindDowns   // each lasts until the next takeover, so they need withNodes
 	withReclaims
-	withNewTokens
 	withTraces
 	featuresEnd
 

@@ -181,7 +181,7 @@ func (s *State) applyWrite(w *api.Write) api.Token {
 		s.endGrant(g, api.StatusOK)
 	case w.Kind == api.WriteEnd:
 		s.moveEnd(g, s.endAfter(ttl))
-	case w.Kind == api.WritePut && !w.NewToken && g != nil && g.owner == w.Value:
+	case w.Kind == api.WritePut && g != nil && g.owner == w.Value:
 		from := len(s.changes)
 		s.moveEnd(g, s.endAfter(ttl))
 		s.noteRewritten(from, w.Name)

@@ -46,7 +46,7 @@ func (s *State) checkWriteQuotas(c *api.Command) (kept []bool, refusal api.Resul
 		after := writtenValue{}
 		if w.Kind == api.WritePut {
 			after = writtenValue{holds: 1, identity: cmp.Or(w.Identity, c.Identity), value: w.Value}
-			if before.holds == 1 && before.value == after.value && !w.NewToken {
+			if before.holds == 1 && before.value == after.value {
 				continue // only its expiry changes
 			}
 			sum := added[after.identity].plus(&after, 1)

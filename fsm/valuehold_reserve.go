@@ -62,7 +62,7 @@ func (s *State) setsNewValue(w *api.Write) bool {
 		return false
 	}
 	g := s.valueHoldOf(w.Name)
-	return g == nil || g.owner != w.Value || w.NewToken || w.Chained
+	return g == nil || g.owner != w.Value || w.Chained
 }
 
 // reserve reserves a command's names. If its session has a reservation for one of them, the new one

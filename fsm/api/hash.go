@@ -104,11 +104,8 @@ func (w *Write) hash(h uint64) uint64 {
 	if w.Chained {
 		h = codec.Mix(h, 2)
 	}
-	if w.NewToken {
-		h = codec.Mix(h, 3)
-	}
 	if w.Since != 0 {
-		h = codec.Mix(codec.Mix(h, 4), uint64(w.Since))
+		h = codec.Mix(codec.Mix(h, 3), uint64(w.Since))
 	}
 	return h
 }

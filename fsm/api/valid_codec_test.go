@@ -63,7 +63,7 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 			c.Writes = append(c.Writes, api.Write{
 				Name: texts[r.IntN(len(texts))], Token: api.Token(pick(0, 0, 1, -1)), Until: api.Instant(pick(0, 1, -1)),
 				Timed: r.IntN(2) == 0, Kind: api.WriteKind(r.IntN(int(api.WriteKindEnd) + 1)),
-				Value: texts[r.IntN(len(texts))], TTL: span(), Chained: r.IntN(4) == 0, NewToken: r.IntN(4) == 0,
+				Value: texts[r.IntN(len(texts))], TTL: span(), Chained: r.IntN(4) == 0,
 				Since: api.Index(pick(0, 0, 1, -1)),
 			})
 		}

@@ -25,9 +25,7 @@ type Write struct {
 	// has no condition (no Token or Since, not Timed), because nothing can intervene. This lets a
 	// node commit several clients' scripts in one command.
 	Chained bool
-	// NewToken makes a WritePut issue a token even if the key has that value already.
-	NewToken bool
-	Value    string // WritePut: any bytes; WriteMessage: the message; WriteListing: see ListingOf
+	Value   string // WritePut: any bytes; WriteMessage: the message; WriteListing: see ListingOf
 	// TTL is the key's TTL from now, for WritePut and WriteEnd. 0 means no expiry, and KeepTTL
 	// keeps the current one.
 	TTL Duration
@@ -100,7 +98,6 @@ func codeWrite(x *codec.Coder[string], w *Write) {
 	}
 	if w.Kind == WritePut {
 		x.Text(&w.Identity, IdentitySizeMax)
-		x.Flag(&w.NewToken)
 	}
 }
 

@@ -99,10 +99,6 @@ func (r *round) write(m *entry, k *roundKey, c *data.Change) {
 	if c.Effect == data.Puts && !c.NewExpiry && k.Held {
 		w.TTL = api.KeepTTL
 	}
-	// A renewal keeps its token, and moves the expiry. Any other write of an equal value gets a new one.
-	if c.Effect == data.Puts && !from.fresh && w.TTL <= 0 {
-		w.NewToken, from.fresh = true, true
-	}
 	switch {
 	case k.write == 0:
 		r.append(w, from)

@@ -115,6 +115,7 @@ func TestWatchNoticesUndoneWrites(t *testing.T) {
 		"data elsewhere":  {"watch guard", "set guard v; del guard", watchFailed},
 		"removed expiry":  {"set guard v; watch guard", "pexpire guard 5000; persist guard", watchFailed},
 		"restored expiry": {"set guard v px 5000; watch guard", "pexpire guard 9000; pexpire guard 5000", watchFailed},
+		"equal value":     {"set guard v px 5000; watch guard", "set guard v keepttl", watchFailed},
 		"transient key":   {"watch guard", "multi; set guard v; del guard; exec", watchFailed},
 		"script":          {"watch k", transientKey, watchFailed},
 		"written key":     {"watch copy", "set copy v; del copy", watchFailed},
@@ -219,12 +220,12 @@ func TestWatchWithoutHistory(t *testing.T) {
 	})
 }
 
-func TestOnlyRenewalKeepsToken(t *testing.T) {
+func TestEqualValueKeepsToken(t *testing.T) {
 	inBubble(t, options{}, func(t *testing.T, connect func() *testClient) {
 		c := connect()
 		token := c.askAll("set k v px 5000; lockd.fence k v")
 		assert.Equal(t, token, c.askAll("set k v xx px 9000; pexpire k 7000; lockd.fence k v"))
-		assert.Greater(t, c.askAll("set k v keepttl; lockd.fence k v"), token)
+		assert.Equal(t, token, c.askAll("set k v keepttl; lockd.fence k v"))
 		c.want("pttl k", ":7000")
 	})
 }
