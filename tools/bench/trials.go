@@ -44,6 +44,7 @@ var trials = []trial{
 	{[]string{"Redis port, 1 connection: cycles/s"}, redisPort(1), 0},
 	{[]string{"Redis port, 64 connections: cycles/s"}, redisPort(64), 0},
 	{[]string{"Redis port, 1,024 connections: cycles/s"}, redisPort(1024), 0},
+	{[]string{"Redis port, pipelines of 1,000: cycles/s"}, redisPipelines, 0},
 	{[]string{"etcd port, 64 clients: cycles/s"}, etcdPort, 0},
 	{[]string{"new cluster: seconds to the first lock"}, firstLock, 0},
 	{[]string{"100,000 locks held: memory of a node, MB"}, heldMemory, 1},
@@ -116,6 +117,28 @@ func redisPort(connections int) measureFunc {
 		plan := loadgen.Plan{Clients: connections, Streams: connections}
 		return b.Cycles(b.name, plan, bench.RedisSetNX(leader.Address)).Measure(ctx)
 	}
+}
+
+// redisPipelines measures one connection that acquires 1,000 locks in a pipeline, and releases them
+// in another.
+func redisPipelines(ctx context.Context, b *build) ([]float64, error) {
+	leader, err := b.leader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r, err := bench.DialRedis(ctx, leader.Address, "")
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	const locks = 1000
+	cycles, began := 0, time.Now()
+	for ; time.Since(began) < b.Duration; cycles += locks {
+		if err := r.CycleInPipelines(locks); err != nil {
+			return nil, err
+		}
+	}
+	return []float64{float64(cycles) / time.Since(began).Seconds()}, nil
 }
 
 func etcdPort(ctx context.Context, b *build) ([]float64, error) {

@@ -112,6 +112,35 @@ func (r *RedisConn) Want(reply string, words ...string) error {
 	return nil
 }
 
+// CycleInPipelines acquires n locks in one pipeline, and releases them in another.
+func (r *RedisConn) CycleInPipelines(n int) error {
+	err := r.wantAll(n, "OK", func(key string) { r.Queue("SET", key, "v", "NX", "PX", "60000") })
+	if err != nil {
+		return err
+	}
+	return r.wantAll(n, "1", func(key string) { r.Queue("EVAL", releaseScript, "1", key, "v") })
+}
+
+// wantAll queues a command for each of n keys, and returns an error unless all get the given reply.
+func (r *RedisConn) wantAll(n int, reply string, queue func(key string)) error {
+	for i := range n {
+		queue("pipelined:" + strconv.Itoa(i))
+	}
+	if err := r.Flush(); err != nil {
+		return err
+	}
+	for range n {
+		got, err := r.Reply()
+		if err != nil {
+			return err
+		}
+		if got != reply {
+			return fmt.Errorf("%q instead of %q in a pipeline", got, reply)
+		}
+	}
+	return nil
+}
+
 // RedisOnce is Want on a connection of its own.
 func RedisOnce(ctx context.Context, address, reply string, words ...string) error {
 	r, err := DialRedis(ctx, address, "")
