@@ -15,7 +15,7 @@ import (
 // another one each time. The earliest reservation wins.
 //
 // A reservation blocks only new values, which could defeat its node again and again. It is not a
-// hold, so it blocks no acquire, and it never keeps a holder from renewing or releasing.
+// hold, so it blocks no acquire, and no command that only renews or releases.
 
 // ReservationTime is how long a node has to use its reservation. It needs a few milliseconds to
 // reread the hold and write it.
@@ -30,8 +30,11 @@ type reservation struct {
 
 // covers reports whether a reservation is in force for a name that a Write has.
 func (s *State) covers(r *reservation, w *api.Write) bool {
+	if r.until <= s.now || !w.Kind.HasKey() {
+		return false
+	}
 	_, found := slices.BinarySearch(r.names, w.Name)
-	return found && w.Kind.HasKey() && r.until > s.now
+	return found
 }
 
 // isOwn reports whether a reservation belongs to a command's session, and covers one of its names.

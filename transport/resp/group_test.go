@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
 )
 
 // An intercepted backend calls a function before each write and each read.
@@ -33,6 +34,9 @@ func (b *intercepted) Do(ctx context.Context, c api.Command) (api.Result, error)
 	if c.Op == api.OpWrite && c.Writes[0].Name == "gate" {
 		<-b.gate
 	} else if c.Op == api.OpWrite {
+		if !caller.Of(ctx).Wants(c.Op, caller.New) { // as a cluster's node asks
+			return api.Result{}, caller.ErrGone
+		}
 		b.writes.Add(1)
 		b.beforeWrite(c.Writes)
 	}
