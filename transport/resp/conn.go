@@ -50,6 +50,7 @@ type conn struct {
 
 	withdrawn      atomic.Bool  // see isWithdrawn
 	unbatchedUntil atomic.Int64 // Unix milliseconds; see unbatchedTime
+	contendedUntil atomic.Int64 // likewise; see contendedTime
 	readWindow     readWindow
 	running        sync.WaitGroup // unfinished commands with keys
 

@@ -55,6 +55,11 @@ func (s *server) enqueue(group []*entry) {
 	for _, m := range group {
 		m.first = first
 	}
+	writes := slices.ContainsFunc(group, func(m *entry) bool { return !m.readOnly })
+	//fault:leading-read-hides-next-hold false
+	if writes && first.attempt == nil && len(group) > 1 {
+		first.latest = false // by the time of that read, a release could find its client's next hold
+	}
 	s.queue.add(first, queueNames(group))
 }
 
@@ -75,12 +80,18 @@ func queueNames(group []*entry) []string {
 // stop another protocol's lock from changing hands.
 func (e *entry) lost(r *round) {
 	e.losses++
+	if r.latest { // otherwise the node's copy might only have been stale
+		e.conn.contendedUntil.Store(time.Now().Add(contendedTime).UnixMilli())
+	}
 	//fault:contended-group-starves false
 	if e.losses > lossesMax {
 		e.group = e.group[:(len(e.group)+1)/2]
 		e.reserved = e.reserved && r.changes // a read stops trying to end its reservation
 	}
 }
+
+// isContended reports whether the connection has recently lost a race for a key.
+func (x *call) isContended() bool { return x.arrived.UnixMilli() < x.conn.contendedUntil.Load() }
 
 // runGroup runs a group's commands in order, and reports whether the round has taken them all.
 func (r *round) runGroup(group []*entry) bool {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -159,8 +160,8 @@ func TestGroupReadsBlockedNameAfterItsWrites(t *testing.T) {
 	})
 }
 
-// Names that native clients hold cost a pipeline no commits of their own, until one changes hands.
-// The reply for that one is then as recent as the writes before it.
+// Names that native clients hold cost a pipeline no commits of their own. If one changes hands,
+// its reply is still as recent as the writes before it.
 func TestGroupWithNativeHolders(t *testing.T) {
 	withInterception(t, func(t *testing.T, b *intercepted, c, _ *testClient) {
 		native, err := lockapi.New(b.Another(), lockapi.Options{})
@@ -349,6 +350,33 @@ func TestReleaseOfClientThatHasLeft(t *testing.T) {
 				time.Sleep(time.Second)
 				other.want("MGET k status", "*[null "+test.status+"]")
 			})
+		})
+	}
+}
+
+// A pipeline waits for the latest keys. Meanwhile its client gives up, releases the lock through
+// another node, and locks again with the same value.
+//
+//fault:read-hides-next-hold
+//fault:leading-read-hides-next-hold
+func TestSlowReadSparesTheNextHold(t *testing.T) {
+	for _, lines := range [][]string{{"GET data", "DELIFEQ k me"}, {"DELIFEQ k me", "DEL missing"}} {
+		withInterception(t, func(_ *testing.T, b *intercepted, c, other *testClient) {
+			other.want("SET k me", "+OK")
+			retry := sync.OnceFunc(func() {
+				_ = c.Close()
+				other.askAll("DEL k; SET k me NX")
+				synctest.Wait()
+			})
+			b.beforeRead = func(string) {
+				if b.asks.Load() > 0 {
+					retry()
+				}
+			}
+			b.beforeWrite = func([]api.Write) { retry() }
+			b.pipeline(c, lines...)
+			time.Sleep(time.Second)
+			other.want("GET k", `"me"`)
 		})
 	}
 }

@@ -62,6 +62,9 @@ const (
 	// unbatchedTime is how long a connection stays out of batches after the state machine has
 	// rejected one of its commands, since each rejection costs a batch another commit.
 	unbatchedTime = 10 * time.Second
+	// contendedTime is how long a connection's groups end at other protocols' locks after one has
+	// lost although it had read the latest keys.
+	contendedTime = commandMax
 	// roundMax limits the groups in a round. The first one has to wait for the last.
 	roundMax = 128
 	// roundTime is the CPU time after which a round admits no more commands.

@@ -16,8 +16,8 @@ import (
 // cannot end a later hold, but a command that runs or reruns late finds that hold.
 //
 //   - If its client has disconnected, a command is withdrawn as soon as it has to wait, or if its
-//     rerun could end a hold that is newer than the command. Otherwise it executes: a client can
-//     send a release and exit without reading the reply.
+//     rerun finds a key that is newer than the command. Otherwise it executes: a client can send
+//     a release and exit without reading the reply.
 //   - Some clients retry without disconnecting, and a network failure hides a disconnect. So a
 //     command that is older than caller.RetryAfter changes no key that was written after that age.
 
@@ -57,10 +57,15 @@ func (x *call) isWithdrawn(waited bool) bool {
 	return c.withdrawn.Load()
 }
 
-// mightEndNextHold reports whether a rerun takes something from its keys, one of which its client's
-// retry might have written.
-func (a *attempt) mightEndNextHold(earlier *attempt) bool {
-	return a.takesAway() && slices.ContainsFunc(a.keys, func(k seenKey) bool {
+// mightUndoRetry reports whether a rerun writes, and has found a key that its client might have
+// written after it gave up on the earlier attempt. A command that had nothing to do on a stale copy
+// is no such rerun: it might be the release of a hold that has only just begun.
+func (a *attempt) mightUndoRetry(earlier *attempt, conflicted bool) bool {
+	//fault:read-hides-next-hold !conflicted && !earlier.hasEffect() -> !conflicted
+	if earlier == nil || !conflicted && !earlier.hasEffect() || !a.hasEffect() || a.commutes() {
+		return false
+	}
+	return slices.ContainsFunc(a.keys, func(k seenKey) bool {
 		if by := a.round.find(k.name).changed; by != nil && by.conn != a.conn {
 			return true
 		}
@@ -73,14 +78,10 @@ func (a *attempt) mightEndNextHold(earlier *attempt) bool {
 	})
 }
 
-// takesAway reports whether the attempt removes, replaces or shortens anything. A plain decrement
-// does not count: it takes as much from any value, so its order among other commands is irrelevant.
-func (a *attempt) takesAway() bool {
-	//fault:rerun-takes-from-next-hold true
-	if isOneOf(a.args[0], "decr", "decrby", "incrby", "incrbyfloat", "hincrby", "zincrby") {
-		return false
-	}
-	return slices.ContainsFunc(a.changes, func(c data.Change) bool { return !c.OnlyAdds() })
+// commutes reports whether the command adds to a counter or a list, whatever that contains. Its
+// changes could not tell: a SET of a higher number looks like an increment.
+func (x *call) commutes() bool {
+	return isOneOf(x.args[0], "incr", "decr", "incrby", "decrby", "incrbyfloat", "hincrby", "zincrby", "lpush", "rpush")
 }
 
 // hasSeen reports whether the attempt has found the same hold for a key, or also none.

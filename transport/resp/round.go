@@ -228,15 +228,13 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	}
 	// No write can require that a name is still blocked, or that a command would still fail. Such a
 	// reply must be read after the group's earlier changes are committed. Nor should changes depend
-	// on another protocol's lock once it has changed hands, as it might with every log entry.
-	volatile := slices.ContainsFunc(a.keys, func(k seenKey) bool {
-		return k.blocked || k.Foreign && m.tries > 0 && !m.attempt.hasSeen(&k)
-	})
+	// on another protocol's lock under contention, since it might change hands with every log entry.
+	volatile := slices.ContainsFunc(a.keys, func(k seenKey) bool { return k.blocked || k.Foreign && m.isContended() })
 	//fault:group-reads-before-its-writes false
 	if m.first != m && (r.changes && (volatile || err != nil) || r.sawVolatile && a.hasEffect()) {
 		return false
 	}
-	unwanted := m.tries > 0 && m.conn.isBroken() && a.mightEndNextHold(m.attempt)
+	unwanted := m.conn.isBroken() && a.mightUndoRetry(m.attempt, m.tries > 0)
 	//fault:withdrawal-reaches-back false
 	if m.first != m && unwanted { // the group's earlier commands must still execute
 		return false

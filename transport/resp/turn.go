@@ -29,7 +29,7 @@ const (
 	turnTime = 500 * time.Millisecond
 	// yieldMax limits a command's wait for blocked pops, so that it does not become overdue.
 	yieldMax = promptTime
-	// owedTTLMin is the shortest TTL of a list on which pops are blocked. It outlasts a missed turn.
+	// owedTTLMin is the shortest TTL of a list with blocked pops. It outlasts a missed turn.
 	owedTTLMin = 2 * turnTime
 )
 
