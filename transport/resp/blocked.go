@@ -34,8 +34,7 @@ func keyIn(v *backend.View) (k seenKey) {
 		k.Left, k.until = time.Duration(max(h.Expires, 1)), v.At.Add(h.Expires)
 	}
 	k.Value = h.Value
-	k.token = h.Token
-	k.stored, k.age = h.Token, time.Duration(h.Held)
+	k.token, k.stored = h.Token, h.Token
 	k.identity = h.Identity
 	k.Foreign = !h.ByValue || l.Holds > 1
 	if k.Foreign { // a process runs under a manual hold

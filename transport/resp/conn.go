@@ -48,9 +48,10 @@ type conn struct {
 	transaction transaction
 	unread      backlog
 
-	withdrawn      atomic.Bool  // see isWithdrawn
-	unbatchedUntil atomic.Int64 // Unix milliseconds; see unbatchedTime
-	contendedUntil atomic.Int64 // likewise; see contendedTime
+	withdrawn      atomic.Bool               // see isWithdrawn
+	unbatchedUntil atomic.Int64              // Unix milliseconds; see unbatchedTime
+	contendedUntil atomic.Int64              // likewise; see contendedTime
+	leftAt         atomic.Pointer[time.Time] // when the client's input ended
 	readWindow     readWindow
 	running        sync.WaitGroup // unfinished commands with keys
 

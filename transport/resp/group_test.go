@@ -312,44 +312,32 @@ func TestRerunOfGroupSparesTheNextHold(t *testing.T) {
 	})
 }
 
-// A client pipelines its release with a write, and exits. That write then conflicts.
+// A client pipelines its release with a write, and leaves. That write then conflicts, or is refused.
 //
 //fault:withdrawal-reaches-back
-//fault:stale-copy-withdraws-command
 func TestReleaseOfClientThatHasLeft(t *testing.T) {
-	for name, test := range map[string]struct {
+	for _, test := range []struct {
 		lines  []string
-		stale  bool // the other write precedes the pipeline, but the node has not applied it
+		waited time.Duration
 		status string
 	}{
-		"before a withdrawn write": {[]string{"DEL k", "SET k me NX", "DEL k", "SET status mine"}, false, `"other"`},
-		"after a stale read":       {[]string{"SET status mine", "DEL k"}, true, `"mine"`},
+		{[]string{"DEL k", "SET k me NX", "DEL k", "SET status mine"}, exitTime, `"other"`},
+		{[]string{"SET status mine", "DEL k"}, 0, `"mine"`},
+		{[]string{"INCR n", "PUBLISH +reserved x", "DEL k"}, 0, `"other"`},
 	} {
-		t.Run(name, func(t *testing.T) {
-			withInterception(t, func(t *testing.T, b *intercepted, c, other *testClient) {
-				other.want("MSET k me status old", "+OK")
-				if test.stale {
-					old, err := b.Backend.Inspect(t.Context(), backend.Query{Name: "status", Optimistic: true})
-					require.NoError(t, err)
-					b.stale = map[string]backend.View{"status": old}
-					other.want("SET status other", "+OK")
-					time.Sleep(20 * time.Millisecond)
-				}
-				b.beforeWrite = func([]api.Write) {
-					if b.writes.Load() > 1 {
-						return
-					}
+		withInterception(t, func(_ *testing.T, b *intercepted, c, other *testClient) {
+			other.want("SET k me", "+OK")
+			b.beforeWrite = func([]api.Write) {
+				if b.writes.Load() == 1 {
+					time.Sleep(test.waited)
 					_ = c.Close()
-					b.stale = nil
-					if !test.stale {
-						other.want("SET status other", "+OK")
-					}
+					other.want("SET status other", "+OK")
 					synctest.Wait()
 				}
-				b.pipeline(c, test.lines...)
-				time.Sleep(time.Second)
-				other.want("MGET k status", "*[null "+test.status+"]")
-			})
+			}
+			b.pipeline(c, test.lines...)
+			time.Sleep(time.Second)
+			other.want("MGET k status", "*[null "+test.status+"]")
 		})
 	}
 }

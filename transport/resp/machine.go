@@ -56,9 +56,10 @@ func (x *call) inspect(q backend.Query) (backend.View, error) {
 // node is stopping.
 func (x *call) failWith(err error) {
 	reply := data.Error("TRYAGAIN " + err.Error())
-	if !errors.As(err, &reply) && errors.Is(err, errTooMany) {
+	if errors.Is(err, errTooMany) {
 		reply = data.Error("LOCKD " + err.Error())
+	} else if !errors.As(err, &reply) { // the command itself is not at fault
+		x.quiet = errors.Is(err, backend.ErrClosed) || x.conn.ctx.Err() != nil
 	}
-	x.quiet = errors.Is(err, backend.ErrClosed) || x.conn.ctx.Err() != nil
 	x.fail(string(reply))
 }

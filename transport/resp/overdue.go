@@ -15,9 +15,10 @@ import (
 // The first attempt must not end that hold (S28). A write names the token that it replaces, so it
 // cannot end a later hold, but a command that runs or reruns late finds that hold.
 //
-//   - If its client has disconnected, a command is withdrawn as soon as it has to wait, or if its
-//     rerun finds a key that is newer than the command. Otherwise it executes: a client can send
-//     a release and exit without reading the reply.
+//   - If its client has disconnected, a command is withdrawn as soon as it has to wait. Otherwise
+//     it executes: a client can send a release and exit without reading the reply.
+//   - A client that waited for the reply before it disconnected has given up. Its command is also
+//     withdrawn if a rerun finds other holds.
 //   - Some clients retry without disconnecting, and a network failure hides a disconnect. So a
 //     command that is older than caller.RetryAfter changes no key that was written after that age.
 
@@ -25,6 +26,9 @@ const (
 	// promptTime is the age up to which a command does not count as having waited. A node cannot
 	// detect shorter delays of its own either.
 	promptTime = time.Second
+	// exitTime is how soon after a command a client must disconnect to count as not wanting the
+	// reply. It is shorter than any timeout that works with a cluster.
+	exitTime = 10 * time.Millisecond
 	// lateWritesMax bounds lateWrites. If it is exceeded, some overdue commands fail needlessly.
 	lateWritesMax = 1 << 14
 )
@@ -38,6 +42,7 @@ const (
 
 // disconnected is called when the client's input has ended.
 func (c *conn) disconnected() {
+	c.leftAt.Store(new(time.Now()))
 	if c.server.service.Health() != nil {
 		c.withdrawn.Store(true)
 	}
@@ -62,31 +67,25 @@ func (x *call) isWithdrawn(waited bool) bool {
 // is no such rerun: it might be the release of a hold that has only just begun.
 func (a *attempt) mightUndoRetry(earlier *attempt, conflicted bool) bool {
 	//fault:read-hides-next-hold !conflicted && !earlier.hasEffect() -> !conflicted
-	if earlier == nil || !conflicted && !earlier.hasEffect() || !a.hasEffect() || a.commutes() {
+	if earlier == nil || !conflicted && !earlier.hasEffect() || !a.hasEffect() {
 		return false
 	}
-	return slices.ContainsFunc(a.keys, func(k seenKey) bool {
-		if by := a.round.find(k.name).changed; by != nil && by.conn != a.conn {
+	left := a.conn.leftAt.Load()
+	//fault:exit-counts-as-timeout exitTime -> 0
+	exited := left != nil && left.Sub(a.arrived) < exitTime
+	for i, k := range a.keys {
+		at := slices.IndexFunc(earlier.keys, func(was seenKey) bool { return was.name == k.name })
+		//fault:rerun-ends-next-hold true
+		if at >= 0 && earlier.keys[at].stored == k.stored {
+			continue
+		}
+		// A reset by a proxy looks like an exit, so a new hold with the same value is never ended.
+		relocked := at >= 0 && earlier.keys[at].Value == k.Value && k.stored != 0 && a.changes[i].Effect == data.Deletes
+		if !exited || relocked {
 			return true
 		}
-		//fault:stale-copy-withdraws-command false
-		if k.age > time.Since(a.arrived) { // the first attempt ran on a stale copy
-			return false
-		}
-		//fault:rerun-ends-next-hold false
-		return !earlier.hasSeen(&k)
-	})
-}
-
-// commutes reports whether the command adds to a counter or a list, whatever that contains. Its
-// changes could not tell: a SET of a higher number looks like an increment.
-func (x *call) commutes() bool {
-	return isOneOf(x.args[0], "incr", "decr", "incrby", "decrby", "incrbyfloat", "hincrby", "zincrby", "lpush", "rpush")
-}
-
-// hasSeen reports whether the attempt has found the same hold for a key, or also none.
-func (a *attempt) hasSeen(k *seenKey) bool {
-	return slices.ContainsFunc(a.keys, func(was seenKey) bool { return was.name == k.name && was.stored == k.stored })
+	}
+	return false
 }
 
 // A commit is the context in which a round's writes are sent, and their caller.Caller.

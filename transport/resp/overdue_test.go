@@ -112,31 +112,33 @@ func TestOverdueCommandsExecute(t *testing.T) {
 	})
 }
 
-// A client sends a command and exits. It conflicts with another node's write, which could be its
-// own retry, so it reruns only if the order of the two does not matter.
+// A command conflicts with another node's write after its client has disconnected. If the client has
+// waited for the reply first, that write could be its retry. Otherwise it has only exited.
+//
+//fault:exit-counts-as-timeout
 func TestConflictAfterDisconnect(t *testing.T) {
-	for _, test := range []struct{ line, meanwhile, check, want string }{
-		{"INCR n", "INCR n", "GET n", `"2"`},
-		{"RPUSH done a", "RPUSH done b", "LLEN done", ":2"},
-		{"DECR n", "DECR n", "GET n", `"-2"`},
-		{"LPUSH done a", "LPUSH done b", "LLEN done", ":2"},
-
-		{"DELIFEQ k me", "DEL k; SET k me NX", "GET k", `"me"`},
-		{"SET n 9", "SET n 9; SET n 8", "GET n", `"8"`},
-		{"SADD s mine", "SADD s mine; SREM s mine", "SCARD s", ":1"},
-		{"EXPIRE k 1", "DEL k; SET k me EX 60", "TTL k", ":60"},
+	for _, test := range []struct{ lines, meanwhile, check, afterExit, afterTimeout string }{
+		{"INCR n", "INCR n", "GET n", `"2"`, `"1"`},
+		{"SET n 9", "SET n 9; SET n 8", "GET n", `"9"`, `"8"`},
+		{"RPUSH done a", "RPUSH done b", "LLEN done", ":2", ":1"},
+		{"SREM readers me", "SADD readers other", "SCARD readers", ":2", ":3"},
+		{"INCR n\r\nEXPIRE n 60", "INCR n", "GET n", `"2"`, `"1"`},
+		{"DELIFEQ k me", "DEL k; SET k me NX", "GET k", `"me"`, `"me"`},
 	} {
-		withSlowNode(t, func(_ *testing.T, b *gated, slow, fast func() *testClient) {
-			gone, other := slow(), fast()
-			other.askAll("SET k me; SADD s other")
-			gone.send(test.line + "\r\n")
-			synctest.Wait()
-			_ = gone.Close()
-			other.askAll(test.meanwhile)
-			synctest.Wait()
-			close(b.gate)
-			synctest.Wait()
-			other.want(test.check, test.want)
-		})
+		for waited, want := range map[time.Duration]string{0: test.afterExit, exitTime: test.afterTimeout} {
+			withSlowNode(t, func(_ *testing.T, b *gated, slow, fast func() *testClient) {
+				gone, other := slow(), fast()
+				other.askAll("SET k me; SADD readers me you")
+				gone.send(test.lines + "\r\n")
+				time.Sleep(waited)
+				synctest.Wait()
+				_ = gone.Close()
+				other.askAll(test.meanwhile)
+				synctest.Wait()
+				close(b.gate)
+				synctest.Wait()
+				other.want(test.check, want)
+			})
+		}
 	}
 }

@@ -21,10 +21,7 @@ type seenKey struct {
 	blocked  bool        // a waiter has taken the name
 	readAt   api.Index   // of the state in which it was blocked
 	since    api.Index   // if it is watched: see api.Write.Since
-
-	// These describe the hold in the state machine, whatever a round has changed since.
-	stored api.Token
-	age    time.Duration
+	stored   api.Token   // its token in the state machine, whatever a round has changed since
 }
 
 // unsettled stands in for the token and expiry of a key that an earlier command in the round has
