@@ -312,7 +312,7 @@ func TestRerunOfGroupSparesTheNextHold(t *testing.T) {
 	})
 }
 
-// A client pipelines its release with a write, and leaves. That write then conflicts, or is refused.
+// A client pipelines its release with a write, and leaves. That write conflicts, or is refused.
 //
 //fault:withdrawal-reaches-back
 func TestReleaseOfClientThatHasLeft(t *testing.T) {

@@ -112,7 +112,7 @@ func TestOverdueCommandsExecute(t *testing.T) {
 	})
 }
 
-// A command conflicts with another node's write after its client has disconnected. If the client has
+// A command conflicts with another node's write after its client has disconnected. If the client
 // waited for the reply first, that write could be its retry. Otherwise it has only exited.
 //
 //fault:exit-counts-as-timeout

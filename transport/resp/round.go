@@ -228,13 +228,13 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 	}
 	// No write can require that a name is still blocked, or that a command would still fail. Such a
 	// reply must be read after the group's earlier changes are committed. Nor should changes depend
-	// on another protocol's lock under contention, since it might change hands with every log entry.
+	// on another protocol's lock under contention, since it might change hands in every entry.
 	volatile := slices.ContainsFunc(a.keys, func(k seenKey) bool { return k.blocked || k.Foreign && m.isContended() })
 	//fault:group-reads-before-its-writes false
 	if m.first != m && (r.changes && (volatile || err != nil) || r.sawVolatile && a.hasEffect()) {
 		return false
 	}
-	unwanted := m.conn.isBroken() && a.mightUndoRetry(m.attempt, m.tries > 0)
+	unwanted := err == nil && m.conn.isBroken() && a.mightUndoRetry(m.attempt, m.tries > 0)
 	//fault:withdrawal-reaches-back false
 	if m.first != m && unwanted { // the group's earlier commands must still execute
 		return false
@@ -262,7 +262,7 @@ func (r *round) conclude(m *entry, a *attempt, reply any, err error) bool {
 		m.result, m.ok = reply, true
 		a.keepOwedLists()
 		// A release that finds no lock on a stale copy would fail its group's commit, and then be
-		// withdrawn if its client has exited.
+		// withdrawn if its client has left.
 		r.needsLatest = r.needsLatest || len(m.first.group) > 1 && !m.readOnly && !a.hasEffect()
 		r.add(m)
 	}
