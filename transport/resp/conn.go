@@ -51,7 +51,7 @@ type conn struct {
 	withdrawn      atomic.Bool               // see isWithdrawn
 	unbatchedUntil atomic.Int64              // Unix milliseconds; see unbatchedTime
 	contendedUntil atomic.Int64              // likewise; see contendedTime
-	leftAt         atomic.Pointer[time.Time] // when the client's input ended
+	leftAt         atomic.Pointer[time.Time] // see disconnected
 	readWindow     readWindow
 	running        sync.WaitGroup // unfinished commands with keys
 

@@ -40,9 +40,9 @@ const (
 		"read the reply first, or send QUIT")
 )
 
-// disconnected is called when the client's input has ended.
+// disconnected is called when a read or a write shows that the client has left.
 func (c *conn) disconnected() {
-	c.leftAt.Store(new(time.Now()))
+	c.leftAt.CompareAndSwap(nil, new(time.Now()))
 	if c.server.service.Health() != nil {
 		c.withdrawn.Store(true)
 	}

@@ -3,10 +3,13 @@ package resp
 import (
 	"context"
 	"errors"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -141,4 +144,21 @@ func TestConflictAfterDisconnect(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A client sends a transaction and exits. Writing QUEUED fails, which stops the reader before it
+// sees the input end.
+//
+//fault:failed-reply-hides-exit
+func TestFailedReplyShowsExit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _, stop := serveInBubble(t, newBackend(t), options{})
+		defer stop()
+		client, server := net.Pipe()
+		require.NoError(t, client.Close())
+		c, slot := newConn(s, server, 1), new(replySlot)
+		c.expect(slot)
+		c.send(slot, []byte("+QUEUED\r\n"))
+		require.Equal(t, new(time.Now()), c.leftAt.Load())
+	})
 }

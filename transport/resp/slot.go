@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"errors"
+	"os"
 	"slices"
 	"time"
 
@@ -110,6 +112,10 @@ func (c *conn) flushReady() {
 		}
 		_ = c.net.SetWriteDeadline(time.Now().Add(writeTimeout))
 		_, err := c.net.Write(out)
+		//fault:failed-reply-hides-exit skip
+		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) { // the reader might never see the input end
+			c.disconnected()
+		}
 		c.mu.Lock()
 		c.sending = 0
 		c.count(0)
