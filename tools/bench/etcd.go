@@ -38,7 +38,7 @@ func etcdMutex(c bench.Cluster) loadgen.Dial {
 func etcd(ctx context.Context, e *bench.Env) error {
 	binary := e.Flags.String("etcd", installed.Etcd("etcd"), "`path` of the etcd binary; make deps builds one")
 	items := e.Flags.Int("items", 20_000, "number of held keys and of idle leases in the memory table")
-	if err := e.Parse(2*time.Second, "tables: speed, connections, run, memory, library"); err != nil {
+	if err := e.Parse(2*time.Second, "tables: speed, connections, run, memory, large, library"); err != nil {
 		return err
 	}
 	lockd, etcd := bench.Lockd(e.Lockd, nil), bench.Etcd(*binary)
@@ -87,6 +87,7 @@ func etcd(ctx context.Context, e *bench.Env) error {
 		bench.Table{Name: "connections", Title: "a connection each", Columns: speedColumns, Cases: connections},
 		runTable(e, etcd),
 		bench.Table{Name: "memory", Title: "memory per server", Columns: bytesColumn, Cases: memory},
+		largeTable(e, *binary),
 		bench.Table{Name: "library", Title: "etcd servers", Columns: speedColumns, Cases: onEtcd})
 }
 

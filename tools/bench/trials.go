@@ -19,6 +19,7 @@ type build struct {
 	*bench.Env
 	name, binary string
 	nodes        bench.Cluster // started on first use
+	large        *largeServer  // likewise
 }
 
 // A trial measures some figures of a build in one run.
@@ -48,6 +49,8 @@ var trials = []trial{
 	{[]string{"etcd port, 64 clients: cycles/s"}, etcdPort, 0},
 	{[]string{"new cluster: seconds to the first lock"}, firstLock, 0},
 	{[]string{"100,000 locks held: memory of a node, MB"}, heldMemory, 1},
+	{[]string{"256,000 locks held: CPU time of a restart, s", "256,000 locks held: CPU time of a snapshot, s",
+		"256,000 locks held: peak memory during a snapshot, MB"}, largeState, 0},
 }
 
 func (t *trial) on(b *build) bench.Contender {
@@ -162,14 +165,10 @@ func firstLock(ctx context.Context, b *build) ([]float64, error) {
 	return []float64{time.Since(began).Seconds()}, err
 }
 
-const (
-	heldLocks   = 100_000
-	heldClients = 50 // each has its own IP address, because nodes enforce per-client quotas
-	heldBatch   = 20
-)
+const heldLocks = 100_000
 
 // heldMemory measures the leader's heap after a garbage collection; resident memory would depend on
-// when the last one ran. The locks are Redis keys, which every build understands.
+// when the last one ran.
 func heldMemory(ctx context.Context, b *build) ([]float64, error) {
 	pprof := func(s *bench.Server) []string { return []string{"--pprof", s.Spare} }
 	nodes, err := b.Start(ctx, bench.Lockd(b.binary, pprof))
@@ -181,7 +180,7 @@ func heldMemory(ctx context.Context, b *build) ([]float64, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := loadgen.Parallel(heldClients, func(i int) error { return hold(ctx, leader.Address, i) }); err != nil {
+	if err := holdRedisKeys(ctx, leader.Address, heldLocks); err != nil {
 		return nil, fmt.Errorf("holding %d locks: %w", heldLocks, err)
 	}
 	text, err := launcher.Get(ctx, "http://"+leader.Spare+"/debug/pprof/heap?gc=1&debug=1")
@@ -194,28 +193,10 @@ func heldMemory(ctx context.Context, b *build) ([]float64, error) {
 	return []float64{bytes / 1e6}, err
 }
 
-// hold acquires one client's share of the locks. It retries a batch that an overloaded node rejects
-// in part; SET NX leaves the keys of an earlier attempt as they are.
-func hold(ctx context.Context, address string, client int) error {
-	r, err := bench.DialRedis(ctx, address, fmt.Sprint("127.0.1.", client+1))
-	if err != nil {
-		return err
+// largeState measures the restart and the snapshot of a node that holds many locks.
+func largeState(ctx context.Context, b *build) ([]float64, error) {
+	if b.large == nil {
+		b.large = largeLockd(b.binary, largeLocks)
 	}
-	defer r.Close()
-	for first := 0; first < heldLocks/heldClients && err == nil; first += heldBatch {
-		err = bench.Retry(ctx, func(context.Context) error {
-			for i := range heldBatch {
-				name := fmt.Sprintf("held/%d/%d", client, first+i)
-				r.Queue("SET", name, name, "NX", "PX", "3600000") // distinct values are distinct holders
-			}
-			failure := r.Flush()
-			for range heldBatch {
-				if _, err := r.Reply(); err != nil {
-					failure = err
-				}
-			}
-			return failure
-		})
-	}
-	return err
+	return b.large.measure(ctx, b.Env)
 }

@@ -1,12 +1,15 @@
 package bench
 
 import (
+	"errors"
+	"fmt"
+	"os"
 	"slices"
 
 	"github.com/prometheus/procfs"
 )
 
-// Processes are process IDs. Each method returns a total, read from Linux's /proc. They ignore
+// Processes are process IDs. Their totals are read from Linux's /proc, and ignore
 // errors, because a process or a thread can exit at any time, and then counts as zero.
 type Processes []int
 
@@ -44,6 +47,15 @@ func (p Processes) PeakMemory() (bytes float64) {
 		bytes += float64(status.VmHWM)
 	}
 	return bytes
+}
+
+// ResetPeakMemory makes PeakMemory start again from the current resident set size.
+func (p Processes) ResetPeakMemory() (err error) {
+	const resetPeak = "5" // see proc_pid_clear_refs(5)
+	for _, pid := range p {
+		err = errors.Join(err, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte(resetPeak), 0))
+	}
+	return err
 }
 
 // Children returns the processes that these have started.
