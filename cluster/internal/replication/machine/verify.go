@@ -46,11 +46,12 @@ func (m *Machine) Unrestorable() error {
 // writeVerified writes a snapshot, and fails unless those bytes can be restored.
 func (m *Machine) writeVerified(view *fsm.View, to io.Writer) error {
 	err := fsmbug.Catch("writing a snapshot", func() error {
-		size, _ := view.WriteTo(io.Discard) // which never fails
-		m.snapshotSize.Store(size)          // even if it is discarded: see countEntry
-		defer makeRoom(size)()
+		defer makeRoom(view)()
 		return durable.WriteVerified(to, func(w io.Writer) error {
-			_, err := view.WriteTo(w)
+			size, err := view.WriteTo(w)
+			if err == nil {
+				m.snapshotSize.Store(size) // even if it is discarded: see countEntry
+			}
 			return err
 		}, m.Verify)
 	})
@@ -74,12 +75,24 @@ func (m *Machine) writeVerified(view *fsm.View, to io.Writer) error {
 // alive, which would double the heap until the next collection. Both are skipped if the copy is
 // small next to the rest of the process, so they never cost a program with a large heap much more
 // than the restore does.
-func makeRoom(snapshotSize int64) (giveBack func()) {
+func makeRoom(snapshot io.WriterTo) (giveBack func()) {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(live)
-	if uint64(snapshotSize)*largeCopyRatio < live[0].Value.Uint64() {
+	small := sizeLimit(live[0].Value.Uint64() / largeCopyRatio)
+	if _, err := snapshot.WriteTo(&small); err == nil {
 		return func() {}
 	}
 	runtime.GC()
 	return debug.FreeOSMemory
+}
+
+// A sizeLimit discards that many bytes and then fails, so a large snapshot is not encoded twice.
+type sizeLimit int64
+
+func (left *sizeLimit) Write(b []byte) (int, error) {
+	*left -= sizeLimit(len(b))
+	if *left < 0 {
+		return 0, io.ErrShortWrite
+	}
+	return len(b), nil
 }

@@ -97,10 +97,11 @@ func TestOnlyALargeCopyForcesCollections(t *testing.T) {
 		metrics.Read(sample)
 		return sample[0].Value.Uint64()
 	}
+	content := make([]byte, 64<<20)
 	runtime.GC() // measures the live heap
-	for size, want := range map[int64]uint64{100: 0, 1 << 30: 2} {
+	for size, want := range map[int]uint64{100: 0, len(content): 2} {
 		before := forced()
-		makeRoom(size)()
+		makeRoom(bytes.NewReader(content[:size]))()
 		if got := forced() - before; got != want {
 			t.Errorf("a snapshot of %d bytes: %d collections, want %d", size, got, want)
 		}
