@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
 )
 
 // Suppose s1 holds a, s2 waits for a and b at once, and s1 then requests b. Both follow a rule that
@@ -51,11 +52,27 @@ func (s *State) isInside(w *waiter, l *lock) bool {
 // nextPasser returns a waiter that can pass now, and for which the first one in a lock's line is
 // waiting, or nil. That one wants several names.
 func (s *State) nextPasser(l *lock, first *waiter) *waiter {
-	if l.waiting == 1 || s.audited.Len() == 0 {
+	if l.waiting == 1 || !s.mightHavePasser() {
 		return nil
 	}
 	g := newWaitGraph(s)
 	return g.passerFor(g.search(first, passSearchSteps))
+}
+
+// mightHavePasser is a cheap test that spares most handovers their search: a passer is audited, and
+// wants one name, which has room for it.
+func (s *State) mightHavePasser() (found bool) {
+	if s.audited.Len() > passScanMax {
+		//fault:crowd-hides-passer true -> false
+		return true
+	}
+	ordered.Ascend(s.audited, func(w *waiter) bool {
+		s.steps++
+		spec := &w.specs[0]
+		found = len(w.specs) == 1 && s.lock(spec.Name).fits(spec.Mode, spec.Permits, spec.Limit)
+		return !found
+	})
+	return found
 }
 
 // passerFor returns a waiter that can pass now, in a cycle that n is in or behind, or nil. One that

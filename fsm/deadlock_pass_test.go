@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -51,6 +52,22 @@ func TestNestedRequestPassesASet(t *testing.T) {
 			s.run(row.lines...)
 			wantPrinted(t, row.want, s.holding())
 		})
+	}
+}
+
+// The passer is the last of the audited waiters, whether they are scanned or too many for that.
+//
+//fault:crowd-hides-passer
+func TestRequestPassesInACrowd(t *testing.T) {
+	for _, crowd := range []int{passScanMax - 1, passScanMax} {
+		s := newScript(t)
+		s.audit = audit{spent: auditSteps, periodEnd: api.InstantMax}
+		s.run("s3# acquire b", "s1# acquire a", "s5# acquire z")
+		for i := range crowd {
+			s.run(fmt.Sprintf("s4# acquire z owner=o%d", i) + declared)
+		}
+		s.run("s2# acquire a,b wait=forever", "s1# acquire b"+declared, "s3# release g1")
+		wantPrinted(t, "[a:1 b:1 z:5]", s.holding())
 	}
 }
 

@@ -17,14 +17,10 @@ func (s *State) ownHold(l *lock, h *holder) *grant {
 	p.session = h.session
 	p.kind = h.kind
 	p.owner = h.owner
-	var first *grant
-	l.holders.each(p, func(g *grant) bool {
-		if sameHold(g, p) && g.mode != api.Counted {
-			first = g
-		}
-		return false
-	})
-	return first
+	if g := l.holders.first(p); g != nil && sameHold(g, p) && g.mode != api.Counted {
+		return g
+	}
+	return nil
 }
 
 // remainingHold returns the first remaining grant of a hold that has lost one, or nil. The

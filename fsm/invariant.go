@@ -16,7 +16,7 @@ func (s *State) Check() (err error) {
 		}
 		return false
 	}
-	c := &checker{s: s, broken: broken, tokens: make(map[api.Token]bool, s.locks.Len())}
+	c := &checker{s: s, broken: broken, tokens: make(map[api.Token]*grant, s.locks.Len())}
 	s.locks.Ascend(c.lock)
 	s.grants.Ascend(c.grant)
 	s.queues.Ascend(c.entry)
@@ -67,11 +67,11 @@ func (s *State) Check() (err error) {
 type checker struct {
 	s      *State
 	broken func(format string, args ...any) bool
-	tokens map[api.Token]bool
-	grants int    // counted by lock
-	last   *grant // the previous grant, in ID order
-	keys   int    // idempotency keys of grants
-	timed  int    // deadlines that need a timer
+	tokens map[api.Token]*grant // the first grant of each hold
+	grants int                  // counted by lock
+	last   *grant               // the previous grant, in ID order
+	keys   int                  // idempotency keys of grants
+	timed  int                  // deadlines that need a timer
 
 	entries  int    // queue entries, counted by waiter
 	waiting  int    // queue entries, counted by lock
@@ -132,18 +132,14 @@ func (c *checker) held(counted *lock, g, last *grant) bool {
 		return c.broken("I1: grant %d of %q in mode %d", g.id, l.name, g.mode)
 	case again && (last.token != g.token || last.mode != g.mode):
 		return c.broken("I3: a hold of %q has tokens %d and %d", l.name, last.token, g.token)
-	case !again && (c.tokens[g.token] || g.token == 0 || g.token > c.s.lastToken):
+	case !again && (c.tokens[g.token] != nil || g.token == 0 || g.token > c.s.lastToken):
 		return c.broken("I3: token %d of %q", g.token, l.name)
 	case !again && !guest && !l.fits(g.mode, g.permits, g.limit):
 		return c.broken("I1: %q is held by more than it admits", l.name)
 	}
-	if row, found := c.s.grants.Get(g); !found || row != g || !c.s.isKnown(g.session) || g.id > c.s.lastGrant ||
-		g.kind != holderClient && g.session != api.ReservedSession {
-		return c.broken("I4: grant %d of %q has no session", g.id, l.name)
-	}
 	if !again {
 		l.take(g.mode, g.permits, g.limit)
-		c.tokens[g.token] = true
+		c.tokens[g.token] = g
 	}
 	l.grants++
 	c.grants++
@@ -211,6 +207,13 @@ func (c *checker) parked(w *waiter) bool {
 
 // grant checks one row of a grant. It is called for a grant's rows consecutively.
 func (c *checker) grant(g *grant) bool {
+	switch {
+	//fault:check-trusts-rows !c.isHolder(g) -> false
+	case !c.isHolder(g):
+		return c.broken("I4: grant %d is not among the holders of %q", g.id, g.name)
+	case !c.s.isKnown(g.session) || g.id > c.s.lastGrant || g.kind != holderClient && g.session != api.ReservedSession:
+		return c.broken("I4: grant %d of %q has no session", g.id, g.name)
+	}
 	first := c.last == nil || c.last.session != g.session || c.last.id != g.id
 	if !first && (c.last.timer != g.timer || c.last.until != g.until || c.last.holder() != g.holder() ||
 		c.last.key != g.key) {
@@ -229,6 +232,15 @@ func (c *checker) grant(g *grant) bool {
 	return c.timer(g.timer, g.until, timerGrant, uint64(g.id))
 }
 
+// isHolder reports whether a row is among its lock's holders. Only a re-entry needs a search.
+func (c *checker) isHolder(g *grant) bool {
+	if c.tokens[g.token] == g {
+		return true
+	}
+	l := c.s.lock(g.name)
+	return l != nil && l.holders.first(g) == g
+}
+
 func (c *checker) endQueue() bool {
 	if l := c.s.lock(c.queue); l != nil && l.waiting != c.length {
 		return c.broken("I5: %q counts %d waiters of %d", l.name, l.waiting, c.length)
@@ -241,8 +253,11 @@ func (c *checker) session(ss *session) bool {
 	for _, w := range c.s.waitersOf(ss.id) {
 		waiting += len(w.specs)
 	}
-	for _, g := range c.s.grantsOf(ss.id) {
-		grants += len(c.s.namesOf(ss.id, g.id))
+	for g := range from(c.s.grants, &grant{session: ss.id}) {
+		if g.session != ss.id {
+			break
+		}
+		grants++
 	}
 	if int(ss.grants) != grants {
 		return c.broken("I4: session %d counts %d grants of %d", ss.id, ss.grants, grants)

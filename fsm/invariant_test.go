@@ -46,14 +46,7 @@ func exampleState(t testing.TB) *State {
 }
 
 // firstGrant is the first grant of a name.
-func firstGrant(s *State, name string) *grant {
-	var found *grant
-	s.lock(name).holders.each(nil, func(g *grant) bool {
-		found = g
-		return false
-	})
-	return found
-}
+func firstGrant(s *State, name string) *grant { return s.lock(name).holders.first(nil) }
 
 // addSecondHold adds a hold of x by s2 to that of s1, with correct counters.
 func addSecondHold(s *State, mode api.Mode) {
@@ -62,6 +55,8 @@ func addSecondHold(s *State, mode api.Mode) {
 }
 
 // TestCheck violates each invariant. Check must report the right one.
+//
+//fault:check-trusts-rows
 func TestCheck(t *testing.T) {
 	for _, c := range []struct {
 		name, invariant string
@@ -97,6 +92,11 @@ func TestCheck(t *testing.T) {
 			s.locks.Delete(s.lock("z"))
 		}},
 		{"a hold without a grant", "I4", func(s *State) { s.grants.Delete(firstGrant(s, "y")) }},
+		{"a row that is a copy of its holder", "I4", func(s *State) { s.grants.ReplaceOrInsert(new(*firstGrant(s, "y"))) }},
+		{"such a copy of a re-entry", "I4", func(s *State) {
+			reentry := s.grant(1, firstGrant(s, "x").id+1)
+			s.grants.ReplaceOrInsert(new(*reentry))
+		}},
 		{"a grant of an ended session", "I4", func(s *State) {
 			s.grants.ReplaceOrInsert(&grant{id: 1, session: 77, name: "x", terms: noTerms})
 		}},

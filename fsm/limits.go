@@ -42,6 +42,8 @@ const (
 	auditSearchSteps = StepsMax / 5
 	// passSearchSteps bounds the same search during a handover.
 	passSearchSteps = 256
+	// passScanMax is the most audited waiters that a handover scans in order to avoid that search.
+	passScanMax = passSearchSteps / 4
 	// auditScanMax bounds the holds that the audit passes over at one lock because they are going
 	// to end.
 	auditScanMax = 64

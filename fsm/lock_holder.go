@@ -154,6 +154,15 @@ func (h *holders) clone() holders {
 	return *h
 }
 
+// first returns the first grant that is not less than from, or nil.
+func (h *holders) first(from *grant) (found *grant) {
+	h.each(from, func(g *grant) bool {
+		found = g
+		return false
+	})
+	return found
+}
+
 // each visits the grants starting at from, or all if it is nil, until visit returns false.
 func (h *holders) each(from *grant, visit func(*grant) bool) {
 	switch {

@@ -81,14 +81,14 @@ func (s *State) carry(holds []*carriedHold) {
 	s.steps += changeSteps * len(holds)
 	for _, h := range holds {
 		s.lastGrant = max(s.lastGrant, h.id)
-		s.useLock(&h.spec)
+		l := s.useLock(&h.spec)
 		s.own(s.session(api.ReservedSession)) // loadGrant counts in it
 		t := terms{key: h.key, proof: h.proof, span: h.span, identity: s.quotas.Identify(h.identity), doubt: doubtCarried}
 		g := &grant{
 			era: s.era, id: h.id, kind: h.kind, owner: h.owner, token: h.token, since: s.now, terms: s.terms.keep(t),
 			name: h.spec.Name, mode: h.spec.Mode, permits: h.spec.Permits, limit: h.spec.Limit,
 		}
-		s.loadGrant(g)
+		s.loadGrant(g, l)
 		s.noteGrant(api.ChangeGranted, g, api.StatusOK)
 	}
 }

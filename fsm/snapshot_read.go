@@ -34,11 +34,11 @@ func (sr *snapshotReader) read(b []byte) error {
 
 // record reads the next record. The body is valid until the next call.
 func (sr *snapshotReader) record() (kind byte, body []byte, err error) {
-	var size [4]byte
-	if err := sr.read(size[:]); err != nil {
+	sr.buf = append(sr.buf[:0], 0, 0, 0, 0)
+	if err := sr.read(sr.buf); err != nil {
 		return 0, nil, err
 	}
-	n := binary.LittleEndian.Uint32(size[:])
+	n := binary.LittleEndian.Uint32(sr.buf)
 	if n < 1 || n > recordSizeMax {
 		return 0, nil, fmt.Errorf("%w: snapshot record of %d bytes", api.ErrCorrupt, n)
 	}
@@ -70,13 +70,14 @@ func Restore(from io.Reader) (*State, error) {
 		return nil, err
 	}
 	s := New()
-	ids := &identityTable{terms: s.terms}
+	ids, grants := &identityTable{terms: s.terms}, &grantLoader{s: s}
+	x := new(codec.Coder[[]byte])
 	for {
 		kind, body, err := sr.record()
 		if err != nil {
 			return nil, err
 		}
-		x := &codec.Coder[[]byte]{In: body, Reads: true}
+		*x = codec.Coder[[]byte]{In: body, Reads: true}
 		if kind == recordEnd {
 			if err := sr.finish(x); err != nil {
 				return nil, err
@@ -87,7 +88,7 @@ func Restore(from io.Reader) (*State, error) {
 			level > api.LevelLatest {
 			return nil, cmp.Or(sr.skipToEnd(), errLevel(level)) // a flipped bit must not pass for a newer build
 		}
-		if (kind == recordHeader) != (sr.count == 1) || !s.load(kind, x, ids) || x.Bad || len(x.In) > 0 {
+		if (kind == recordHeader) != (sr.count == 1) || !s.load(kind, x, ids, grants) || x.Bad || len(x.In) > 0 {
 			return nil, fmt.Errorf("%w: snapshot record %d of kind %d", api.ErrCorrupt, sr.count, kind)
 		}
 	}
@@ -130,7 +131,7 @@ func (sr *snapshotReader) finish(x *codec.Coder[[]byte]) error {
 
 // load adds one record to the state. It returns false if the record contradicts earlier ones, and
 // sets x.Bad if the record is malformed.
-func (s *State) load(kind byte, x *codec.Coder[[]byte], ids *identityTable) bool {
+func (s *State) load(kind byte, x *codec.Coder[[]byte], ids *identityTable, grants *grantLoader) bool {
 	switch kind {
 	case recordHeader:
 		codeContent(x, &s.content)
@@ -150,7 +151,7 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte], ids *identityTable) bool
 	case recordGrant:
 		g := &grant{terms: noTerms}
 		ids.codeGrant(x, g)
-		return s.loadGrant(g)
+		return grants.load(g)
 	case recordWaiter:
 		return s.loadWaiter(read(x, ids.codeWaiter))
 	case recordGuest:
@@ -239,23 +240,39 @@ func (s *State) loadSession(ss *session) bool {
 }
 
 func (s *State) loadLock(l *lock) bool {
-	if s.lock(l.name) != nil || (l.kind == api.KindSemaphore) != (l.limit > 0) {
-		return false
-	}
-	s.putLock(l)
-	return true
+	twice := s.putLock(l)
+	return !twice && (l.kind == api.KindSemaphore) == (l.limit > 0)
 }
 
-func (s *State) loadGrant(g *grant) bool {
-	ss, l := s.session(g.session), s.lock(g.name)
-	if ss == nil && !s.hasEnded(g.session) || l == nil {
-		return false
+// A grantLoader loads a snapshot's grants, which follow all of its locks.
+type grantLoader struct {
+	s *State
+	// locks indexes s.locks. Grants are not ordered by name, so a search of the tree would miss the
+	// cache at each step.
+	locks map[string]*lock
+	last  *grant // the rows of a grant are consecutive, and share a timer
+}
+
+func (gl *grantLoader) load(g *grant) bool {
+	s := gl.s
+	if gl.last == nil {
+		gl.locks = make(map[string]*lock, s.locks.Len())
+		for l := range s.locks.Ascend {
+			gl.locks[l.name] = l
+		}
 	}
-	if first := s.grant(g.session, g.id); first != nil {
-		g.timer = first.timer
+	if gl.last != nil && gl.last.ref() == g.ref() {
+		g.timer = gl.last.timer
 	} else if g.until > 0 {
 		g.timer = s.timers.add(g.until, timerGrant, uint64(g.id), g.session)
 	}
+	gl.last = g
+	l := gl.locks[g.name]
+	return l != nil && s.isKnown(g.session) && s.loadGrant(g, l)
+}
+
+// loadGrant adds a row to its lock, and reports whether it is new.
+func (s *State) loadGrant(g *grant, l *lock) bool {
 	if g.key != (api.Nonce{}) {
 		s.keys[g.idempotencyKey()] = g.id
 	}
@@ -267,7 +284,7 @@ func (s *State) loadGrant(g *grant) bool {
 		g.join(again)
 	}
 	l.grants++
-	if ss != nil {
+	if ss := s.session(g.session); ss != nil {
 		ss.grants++
 	}
 	l.holders.put(g)

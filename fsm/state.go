@@ -272,9 +272,10 @@ func (s *State) lock(name string) *lock {
 }
 
 // putLock adds a lock to the tree, or replaces an older copy of it.
-func (s *State) putLock(l *lock) {
+func (s *State) putLock(l *lock) (replaced bool) {
 	s.found = found{l.name, l}
-	s.locks.ReplaceOrInsert(l)
+	_, replaced = s.locks.ReplaceOrInsert(l)
+	return replaced
 }
 
 func (s *State) waiter(id api.SessionID, seq api.Seq) *waiter {

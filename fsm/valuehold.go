@@ -89,11 +89,11 @@ func (s *State) valueHoldOf(name string) *grant {
 }
 
 // firstHold returns a name's first hold of any kind, in View order, or nil.
-func (s *State) firstHold(name string) (first *grant) {
+func (s *State) firstHold(name string) *grant {
 	if l := s.lock(name); l != nil {
-		l.holders.each(nil, func(g *grant) bool { first = g; return false })
+		return l.holders.first(nil)
 	}
-	return first
+	return nil
 }
 
 func (s *State) checkWrite(w *api.Write, traced map[uint64]api.Index) api.Result {

@@ -17,7 +17,7 @@ const (
 	// FormatNumber is the low byte of FormatVersion. A log entry carries only this byte.
 	FormatNumber = 1
 	// formatHash is the other three bytes.
-	formatHash = 0xa45f18
+	formatHash = 0x3c71d6
 	// FormatSize is the size of the encoded FormatVersion.
 	FormatSize = 4
 )
