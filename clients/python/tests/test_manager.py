@@ -1,10 +1,13 @@
-"""What only Python's manager does: it takes any `BaseLock`, one at a time."""
+"""What only Python's manager does: it takes any `BaseLock`, each with its own request."""
 
 import asyncio
+import itertools
+import json
+import sys
 import time
 from unittest import mock
 
-from world import PATIENCE, Case, FakeCase, expire, in_thread, lockd, outage
+from world import PATIENCE, Case, FakeCase, expire, in_thread, lockd, outage, until
 
 
 class Own(lockd.BaseLock):
@@ -48,6 +51,51 @@ def manage(kind=lockd.LockManager, **locks):
 
 def counts(manager):
     return {name: count for name, count in manager.stats.items() if count}
+
+
+class Wire:
+    """Records a connected client's requests, and holds back the steps in `blocked`."""
+
+    def __init__(self, client, *blocked):
+        self.engine = client._engine
+        self.window = self.engine._session.window
+        self.blocked = blocked
+        self.steps = []  # such as "try a", "wait a" or "release a"
+        self.round_trips = 0
+        self.requests = {}  # the latest for each step
+        self._send = self.window.send
+        self.window.send = self._record
+
+    def _record(self, request):
+        pending = [r for r in self.window.unanswered.values() if r.op != "renew"]
+        written = len(self.window.output)
+        self._send(request)
+        if request.op == "acquire":
+            verb = "wait" if json.loads(request.line)["wait_ms"] else "try"
+            step = f"{verb} {request.spec.name[-1]}"
+        elif request.op == "release":
+            step = f"release {request.hold.spec.name[-1]}"
+        elif request.op == "abandon":
+            step = f"abandon {request.target.spec.name[-1]}"
+        else:
+            return
+        if step in self.blocked:
+            del self.window.output[written:]
+        self.round_trips += not pending
+        self.requests[step] = request
+        self.steps.append(step)
+
+    def unblock(self):
+        self.blocked = ()
+        self.engine._post(self.window.open)  # it resends what has no response
+
+    def respond(self, step, **response):
+        message = {"id": self.requests[step].id, **response}
+        self.engine._post(lambda: self.engine._session.receive(message))
+
+
+async def soon(condition):
+    await asyncio.to_thread(until, condition)
 
 
 class ManagerTests:
@@ -166,7 +214,8 @@ class ManagerTests:
                 self.until_lock_has(holders=1, waiters=1, name=a)
 
         client = self.client(on_report=intervene)
-        manager = manage(one=client.lock(a), rest=client.all([b, c]))
+        # With its own timeout, the first lock is not tried together with the rest.
+        manager = manage(one=client.lock(a)(PATIENCE), rest=client.all([b, c]))
         self.assertTrue(manager.acquire_all(["one", "rest"]))
         self.assertEqual([rival() for rival in rivals], [True, True])
         manager.release_all(["one"])
@@ -201,9 +250,192 @@ class ManagerTests:
         self.until_lock_has(holders=0, waiters=0)
 
 
-class NodeTest(ManagerTests, Case):
+class TryTests:
+    """The manager first tries its locks together."""
+
+    def names(self, suffixes):
+        return [self.name + suffix for suffix in suffixes]
+
+    def rival(self, suffix):
+        lock = self.client().lock(self.name + suffix)
+        lock.acquire()
+        return lock.grant
+
+    def connected(self, *blocked, **options):
+        client = self.client(**options)
+        client.lock(self.name + "z")(lambda: None)()
+        return client, Wire(client, *blocked)
+
+    async def start(self, suffixes, *blocked):
+        """Starts a task that acquires these locks, and returns it and its client's wire."""
+        client = self.client(kind=lockd.asyncio.Client)
+        self.probe = client.lock(self.name + "z")
+        async with self.probe:
+            pass
+        wire = Wire(client, *blocked)
+        self.addCleanup(wire.unblock)  # or a failed test would wait in close
+        manager = lockd.asyncio.LockManager(client)
+        return asyncio.ensure_future(manager.acquire_all(self.names(suffixes))), wire
+
+    async def assert_stops_at(self, wire, *steps):
+        await soon(lambda: len(wire.steps) >= len(steps))
+        for _ in range(2):  # the task gets its responses, and its next requests are sent
+            await self.probe.is_locked()
+        self.assertEqual(wire.steps, list(steps))
+
+    def test_free_locks_take_one_round_trip(self):
+        reports = []
+        client, wire = self.connected(on_report=reports.append)
+        a, b, c, d, e = self.names("abcde")
+        locks = {
+            "a": client.lock(a, max_hold=3600),
+            "b": client.rwlock(b).read,
+            "c": client.semaphore(c, 2),
+            "de": client.all([d, e]),
+        }
+        manager = manage(**locks)
+        with mock.patch("lockd._core.manager._HOLD_AGE_MAX", PATIENCE):
+            self.assertTrue(manager.acquire_all(locks))
+        self.assertEqual((wire.steps, wire.round_trips), (["try a", "try b", "try c", "try e"], 1))
+        self.assertEqual([report.outcome for report in reports[1:]], ["acquired"] * 4)
+        manager.release_all(["b"])
+        self.assertEqual([lock.owned() for lock in locks.values()], [True, False, True, True])
+
+    def test_some_locks_are_not_tried_ahead_of_their_turn(self):
+        for i, (special, steps) in enumerate(
+            [
+                (lambda client, name: client.lock(name, min_hold=3600), ["wait c"]),
+                (lambda client, name: client.lock(name)(PATIENCE), ["wait c"]),
+                (lambda client, name: client.election(name, "me"), ["wait c"]),
+                (lambda client, name: client.rlock(name), ["wait c"]),
+                (lambda _, name: self.client().lock(name), []),
+            ]
+        ):
+            client, wire = self.connected()
+            a, b, c, d = (f"{self.name}{i}{suffix}" for suffix in "abcd")
+            manager = lockd.LockManager(client)
+            manager.register_lock(c, special(client, c))
+            self.assertTrue(manager.acquire_all([a, b, c, d]))
+            self.assertEqual(wire.steps, ["try a", "try b", *steps, "wait d"])
+
+    def test_call_that_only_tries_stops_at_the_first_busy_lock(self):
+        self.rival("a")
+        client, wire = self.connected()
+        self.assertFalse(lockd.LockManager(client).acquire_all(self.names("ab"), 0))
+        self.assertEqual(wire.steps, ["try a"])
+
+    # fault:python-manager-waits-with-later-lock
+    def test_no_later_lock_is_held_during_a_wait(self):
+        async def main():
+            task, wire = await self.start("abc", "release c")
+            await self.assert_stops_at(wire, "try a", "try b", "try c", "release c")
+            wire.unblock()
+            await soon(lambda: wire.steps[-1] == "wait b")
+            for suffix, holders, waiters in ("a", 1, 0), ("b", 1, 1), ("c", 0, 0):
+                self.until_lock_has(holders, waiters, self.name + suffix)
+            busy.release()
+            self.assertTrue(await task)
+            self.assertEqual(wire.steps[4:], ["wait b", "wait c"])
+
+        busy = self.rival("b")
+        asyncio.run(main())
+
+    def test_wait_follows_the_undoing_of_a_refused_try(self):
+        async def main():
+            task, wire = await self.start("ab", "try b", "abandon b")
+            await self.assert_stops_at(wire, "try a", "try b")
+            wire.respond("try b", status="limit", error="an earlier attempt might be granted")
+            await self.assert_stops_at(wire, "try a", "try b", "abandon b")
+            wire.unblock()
+            busy.release()
+            self.assertTrue(await task)
+
+        busy = self.rival("a")
+        asyncio.run(main())
+
+    def test_try_that_is_lost_is_released_and_repeated(self):
+        async def main():
+            task, wire = await self.start("abc", "try b", "release a")
+            await soon(lambda: len(wire.steps) == 3 and wire.requests["try c"].done)
+            await soon(lambda: wire.requests["try a"].done)
+            expire(mock.Mock(_hold=wire.requests["try a"].hold, _engine=wire.engine))
+            await soon(lambda: "release a" in wire.steps)
+            wire.respond("try b", status="busy")
+            await self.assert_stops_at(wire, "try a", "try b", "try c", "release a", "release c")
+            wire.unblock()
+            self.assertTrue(await task)
+            self.assertEqual(wire.steps[5:], ["wait a", "wait b", "wait c"])
+
+        asyncio.run(main())
+
+    def test_tries_without_a_response_end_with_the_timeout(self):
+        reports = []
+        client, wire = self.connected("try a", on_report=reports.append)
+        manager = lockd.LockManager(client)
+        with mock.patch("lockd._core.manager._OVERRUN_MAX", 0):
+            self.assertRaises(lockd.Unavailable, manager.acquire_all, self.names("ab"), 0.05)
+        self.assertEqual([report.outcome for report in reports[1:]], ["failed"])
+        until(lambda: "abandon a" in wire.steps)
+        self.until_lock_has(holders=0, waiters=0, name=self.name + "b")
+
+    def test_enclosing_lock_is_still_watched_and_declared(self):
+        client, wire = self.connected("try d")
+        manager = lockd.LockManager(client)
+        with self.assertRaises(lockd.LockLost), client.lock(self.name + "b"):
+            self.assertRaises(lockd.Deadlock, manager.acquire_all, self.names("abc"))
+            in_thread(lambda: until(lambda: "try d" in wire.steps) and self.revoke(self.name + "b"))
+            self.assertRaises(lockd.LockLost, manager.acquire_all, self.names("cd"))
+        for name in self.names("abcd"):
+            self.until_lock_has(holders=0, waiters=0, name=name)
+
+    def test_cancellation_undoes_the_tries(self):
+        async def main(blocked):
+            task, wire = await self.start("abc", blocked)
+            await soon(lambda: blocked in wire.steps)
+            task.cancel()
+            await asyncio.wait([task])
+            wire.unblock()
+            await self.probe.is_locked()
+            for name in self.names("ac"):
+                self.until_lock_has(holders=0, waiters=0, name=name)
+
+        self.rival("b")
+        for blocked in "try a", "try c", "release c":
+            asyncio.run(main(blocked))
+
+    def test_interrupt_at_any_line_leaves_no_lock(self):
+        def trace(frame, event, _):
+            nonlocal left
+            if frame.f_code.co_name not in ("_take_free", "_give_up", "wait_for_all"):
+                return None
+            left -= event == "line"
+            if left == 0:
+                raise KeyboardInterrupt
+            return trace
+
+        self.rival("c")
+        client = self.client()
+        manager = lockd.LockManager(client)
+        for line in itertools.count(1):
+            left = line
+            tracer = sys.gettrace()
+            sys.settrace(trace)
+            try:
+                with mock.patch("lockd._core.manager._OVERRUN_MAX", PATIENCE):
+                    self.assertFalse(manager.acquire_all(self.names("abcd"), 0.001))
+                break
+            except KeyboardInterrupt:
+                pass
+            finally:
+                sys.settrace(tracer)
+            with client.all(self.names("abd"))(PATIENCE):
+                pass
+        self.assertGreater(line, 20)
+
+
+class NodeTest(ManagerTests, TryTests, Case):
     pass
 
 
-class FakeTest(ManagerTests, FakeCase):
+class FakeTest(ManagerTests, TryTests, FakeCase):
     pass

@@ -36,10 +36,10 @@ class LockManager(BaseLockManager[Grant]):
     ) -> Coroutine[Any, Any, bool]:
         """Acquires up to 64 locks, each with its own options. After a failure, it leaves none held.
 
-        It takes them one at a time, in the order of their names in the cluster, and locks of your
-        own classes last. So the order of `names` cannot cause a deadlock. It holds the earlier
-        locks while it waits: `Client.all` acquires in one step instead. Their max holds must
-        outlast that wait, and start over when it returns.
+        It waits for them one at a time, in the order of their names in the cluster, and locks of
+        your own classes last. So the order of `names` cannot cause a deadlock. It holds the
+        earlier locks while it waits: `Client.all` acquires in one step instead. Their max holds
+        must outlast that wait, and start over when it returns.
 
         The timeout covers the whole call. The result and errors are as for a lock's `acquire`.
 

@@ -84,7 +84,8 @@ def call(
     engine: Engine, request: Request, timeout: float, enclosing: Sequence[Hold] = ()
 ) -> Steps[None]:
     """Submits a request, and returns once it has succeeded, unless an enclosing grant is lost."""
-    engine.submit(request)
+    if not request.done:  # a manager tries its locks beforehand
+        engine.submit(request)
     if engine.is_ending:  # checked second, because the engine can stop at any time
         raise Closed("the client was closed")
     if enclosing:
@@ -97,6 +98,20 @@ def call(
         raise Unavailable(engine.failover.describe())
     if request.error:
         raise copy.copy(request.error)  # threads can share an error, but not its traceback
+
+
+def wait_for_all(
+    engine: Engine, requests: Iterable[Promise], deadline: float, enclosing: Sequence[Hold]
+) -> Steps[None]:
+    """Is `call` for submitted requests, except that it does not raise their own errors."""
+    if engine.is_ending:
+        raise Closed("the client was closed")
+    watched = stretches_of(enclosing)
+    for request in requests:
+        yield from wait_inside(engine, request, deadline - now(), watched)
+        check_enclosing(enclosing, watched)
+        if not request.done:
+            raise Unavailable(engine.failover.describe())
 
 
 def refuse_pickling(what: object) -> NoReturn:

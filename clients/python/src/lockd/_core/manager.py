@@ -1,4 +1,4 @@
-"""Named locks that are acquired one at a time, in an order that all managers share.
+"""Named locks that are acquired in an order that all managers share.
 
 A user's own asynchronous lock must be awaited, which `Steps` cannot do. So the operations here are
 coroutines, and those of the synchronous manager never suspend.
@@ -10,22 +10,25 @@ import logging
 import threading
 import weakref
 from collections import Counter
-from collections.abc import Coroutine, Iterable
+from collections.abc import Coroutine, Iterable, Sequence
 from dataclasses import dataclass
+from itertools import dropwhile
 from math import inf
 from typing import Any, ClassVar, Generic, Protocol, TypeVar
 
 from .._native import now
+from .._protocol.engine import Engine
 from .._protocol.lease import MARGIN_MIN, Hold
-from .._protocol.requests import WITHIN_MAX, Acquire, Extend
+from .._protocol.requests import WITHIN_MAX, Acquire, Extend, Release
 from .._records import LockStats
 from .._waiting import Steps, run, run_async
 from ..errors import Conflict, Deadlock, Invalid, LockLost, NotHeld, Unavailable
-from .calls import call, check_enclosing, logger
+from .calls import call, check_enclosing, logger, wait_for_all
 from .grant import BaseGrant
 from .lock import Handle, wait_seconds
 from .nesting import holds_of
 from .owner import Claim, Owner, current_owner, enclosing_blocks
+from .reentrant import ReentrantHandle
 
 G = TypeVar("G", bound=BaseGrant)
 T = TypeVar("T")
@@ -193,7 +196,10 @@ class BaseLockManager(Generic[G]):
     ) -> bool:
         """Adds each lock to `taken`, and returns whether the caller now holds them all."""
         enclosing = holds_of(enclosing_blocks(owner))
-        for name, lock in locks.items():
+        # Of two calls that only try, each could get one lock, and both would fail.
+        if deadline is not None:
+            await self._run(self._take_free(locks, owner, deadline, taken))
+        for name, lock in list(locks.items())[len(taken) :]:
             if deadline is not None and now() > deadline + _OVERRUN_MAX:
                 raise Unavailable(f"the timeout ended before {name!r} was requested: increase it")
             wait = 0 if deadline is None else max(deadline - now(), _WAIT_MIN)
@@ -215,6 +221,43 @@ class BaseLockManager(Generic[G]):
         for grant in _grants(taken):
             grant._check_held()
         return True
+
+    def _take_free(
+        self, locks: dict[str, _Lock], owner: Owner, deadline: float, taken: list[_Entry]
+    ) -> Steps[None]:
+        """Tries the first locks in one round trip, and takes those before the first failure.
+
+        It returns only once the cluster has released the others. A session's requests execute in
+        any order, so the caller could otherwise wait for one lock while it holds a later one.
+        """
+        wait = max(deadline - now(), _WAIT_MIN)
+        handles = _worth_trying(locks.values(), wait)
+        if len(handles) < 2:
+            return
+        claims = [handle._claim(owner, wait, self._is_synchronous) for handle in handles]
+        engine, enclosing = claims[0].engine, claims[0].enclosing
+        deadline += _OVERRUN_MAX
+        tries = [claim.request for claim in claims]
+        for request in tries:
+            request.may_queue = False
+        try:
+            check_enclosing(enclosing)
+            engine.submit(*tries)
+            yield from wait_for_all(engine, tries, deadline, enclosing)
+            # This repeats if an earlier lock is lost in the meantime.
+            while later := list(dropwhile(lambda t: t.hold and t.hold.remaining(), tries)):
+                del tries[-len(later) :]
+                yield from _give_up(engine, later, deadline, enclosing)
+            for name, handle, claim in zip(locks, handles, claims[: len(tries)]):
+                taken.append(_Entry(name, locks[name], claim, taken_at=claim.start))
+                yield from handle._take_plain(claim, owner)
+        except BaseException:
+            for claim in claims:
+                if claim.grant is None:  # the others are in `taken`
+                    claim.withdraw()
+            if not taken:
+                handles[0]._report(claims[0], "failed")
+            raise
 
     def _keep(self, owner: Owner, taken: list[_Entry]) -> None:
         holds = {grant._acquire: grant._hold for grant in _grants(taken) if grant._acquire}
@@ -316,6 +359,34 @@ def _in_order(locks: dict[str, _Lock]) -> dict[str, _Lock]:
                 raise Invalid(f"{listed_as[key]!r} and {name!r} are the same lock: list only one")
         ranks[name] = (not keys, keys, name)
     return {name: locks[name] for name in sorted(locks, key=ranks.__getitem__)}
+
+
+def _worth_trying(locks: Iterable[_Lock], wait: float) -> list[Handle[Any]]:
+    """Returns the locks before the first that must not be tried ahead of its turn."""
+    handles: list[Handle[Any]] = []
+    for lock in locks:
+        if not isinstance(lock, Handle) or isinstance(lock, ReentrantHandle):
+            break
+        # Others would see a leader or skip a run, or the lock has its own timeout.
+        if lock._spec.terms.candidate or lock._spec.leaves_trace or lock._timeout < wait:
+            break
+        if handles and lock._client is not handles[0]._client:  # one can have an outage alone
+            break
+        handles.append(lock)
+    return handles
+
+
+def _give_up(
+    engine: Engine, tries: list[Acquire], deadline: float, enclosing: Sequence[Hold]
+) -> Steps[None]:
+    """Returns once the cluster has released whatever the finished tries got."""
+    releases = [Release(request.hold) for request in tries if request.hold]
+    engine.submit(*releases)
+    # fault:python-manager-waits-with-later-lock releases -> []
+    yield from wait_for_all(engine, releases, deadline, enclosing)
+    # The engine itself undoes a try whose grant has expired, or whose outcome is unknown.
+    undos = [request.hold.release if request.hold else request.abandon for request in tries]
+    yield from wait_for_all(engine, filter(None, undos), deadline, enclosing)
 
 
 def _grants(entries: list[_Entry]) -> list[BaseGrant]:

@@ -115,8 +115,8 @@ class Engine:
             and len(self._inbox) + len(self._releases.pending) < PENDING_MAX
         )
 
-    def submit(self, request: Request) -> None:
-        self._post(request)
+    def submit(self, *requests: Request) -> None:
+        self._post(*requests)
 
     def withdraw(self, acquire: Acquire) -> None:
         """Undoes an acquire, even one that has been granted or was never submitted."""
@@ -154,16 +154,16 @@ class Engine:
         self._connector.disown()
         self._close_wakeup()
 
-    def _post(self, item: Request | Callable[[], None]) -> None:
-        if self.stopped.done or self.pid != os.getpid():
+    def _post(self, *items: Request | Callable[[], None]) -> None:
+        if not items or self.stopped.done or self.pid != os.getpid():
             return
-        self._inbox.append(item)
+        self._inbox.extend(items)
         if not self._started.locked():
             start_thread(partial(self._run, socket_pair()))
         elif self._asleep and self._wakeup is not None:
             self._asleep = False
             waker = None
-            if isinstance(item, Release) and item.is_background:
+            if isinstance(items[0], Release) and items[0].is_background:
                 waker = new_mutex()
             with waker or nullcontext(), suppress(OSError):  # a full buffer wakes the thread too
                 self._waker = waker  # only now, because the thread locks it for good

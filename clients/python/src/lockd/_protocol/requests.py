@@ -46,10 +46,12 @@ class Acquire(Request):
     """If it succeeds without a `hold`, another holder has the lock, or its job is not due."""
 
     __slots__ = (
+        "abandon",
         "chain",
         "deadline",
         "early_result",
         "hold",
+        "may_queue",
         "parents",
         "queued",
         "salt",
@@ -63,6 +65,7 @@ class Acquire(Request):
         super().__init__()
         self.spec = spec
         self.deadline = deadline
+        self.may_queue = True  # otherwise it only tries, and its deadline is for outages
         self.within = within
         self.chain: Sequence[str] = ()  # the grants of enclosing `lockd run` commands
         self.parents: Sequence[Acquire] = ()  # of the work that makes it, which `close` lets finish
@@ -70,6 +73,7 @@ class Acquire(Request):
         self.queued = False  # at any time
         self.early_result: Message | None = None  # a `done` event that overtook the response
         self.hold: Hold | None = None
+        self.abandon: Abandon | None = None  # undoes it after an error
 
     @property
     def outlasts_outages(self) -> bool:
@@ -87,7 +91,7 @@ class Acquire(Request):
         return error_for(result["status"], text)
 
     def fields(self) -> str:
-        if self.deadline is None:
+        if self.deadline is None or not self.may_queue:
             wait_ms = 0
         elif self.deadline == inf:
             wait_ms = -1
