@@ -264,11 +264,21 @@ func (gl *grantLoader) load(g *grant) bool {
 	if gl.last != nil && gl.last.ref() == g.ref() {
 		g.timer = gl.last.timer
 	} else if g.until > 0 {
+		gl.growTimers()
 		g.timer = s.timers.add(g.until, timerGrant, uint64(g.id), g.session)
 	}
 	gl.last = g
 	l := gl.locks[g.name]
 	return l != nil && s.isKnown(g.session) && s.loadGrant(g, l)
+}
+
+// growTimers doubles a full heap, but by no more than the remaining locks are likely to need.
+// Growing by a quarter, as append does, would leave four times the heap's size as garbage.
+func (gl *grantLoader) growTimers() {
+	s := gl.s
+	if remaining := s.locks.Len() - s.grants.Len(); len(s.timers) == cap(s.timers) && remaining > 0 {
+		s.timers = slices.Grow(s.timers, min(len(s.timers), remaining))
+	}
 }
 
 // loadGrant adds a row to its lock, and reports whether it is new.
