@@ -138,14 +138,17 @@ func (s *session) validUntil() time.Duration {
 // check is the client's check of its grant. The engine decides when to release one that has
 // expired: see TestLockOutlastsTheWork.
 func (s *session) check() {
-	s.deadline = s.validUntil()
-	s.promised = max(s.promised, s.deadline)
-	s.valid = s.local < s.deadline
+	if s.grant.Until != 0 { // as the engine does, even if the session's lease ends earlier
+		s.deadline = s.lease.HoldDeadline(s.grant.Until, s.deadline)
+	}
+	until := s.validUntil()
+	s.promised = max(s.promised, until)
+	s.valid = s.local < until
 	s.working = s.working || s.valid
 	switch {
 	case !s.working:
 		s.release()
-	case !s.valid && s.deadline == s.lease.Deadline():
+	case !s.valid && until == s.lease.Deadline():
 		s.since = s.local
 	}
 }
