@@ -119,6 +119,7 @@ func FuzzRestore(f *testing.F) {
 	}
 	f.Add(snapshot(f, exampleState(f)))
 	f.Add(snapshot(f, keyspaceState(f)))
+	f.Add(append(api.AppendFormat([]byte(snapshotMagic)), 0, 0, 0, 1, 0, 0, 0, 0)) // a record claims 16 MiB
 	f.Fuzz(func(t *testing.T, b []byte) {
 		b = fixChecksum(bytes.Clone(b))
 		var s *State

@@ -24,7 +24,7 @@ const (
 	// session has no keyspace responses, which leaves room for its recalls.
 	recordSizeMax = api.WindowSize*2*keyspace.ResponseSizeMax + 64<<20
 	// recordPart is how far a reader allocates ahead of the data it has read.
-	recordPart = 1 << 20
+	recordPart = 64 << 10
 )
 
 const (
