@@ -90,7 +90,7 @@ func (l *largeServer) measure(ctx context.Context, e *bench.Env) ([]float64, err
 	return []float64{restart, process.CPUTime() - before, process.PeakMemory() / 1e6}, err
 }
 
-// fill ends with a snapshot, so that no restart replays a log whose length is a matter of chance.
+// fill ends with a snapshot, or lockd would replay a log whose length is a matter of chance.
 func (l *largeServer) fill(ctx context.Context, e *bench.Env) (err error) {
 	l.service.Servers = 1
 	if l.servers, err = e.Start(ctx, l.service); err != nil {
