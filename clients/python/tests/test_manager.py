@@ -5,6 +5,7 @@ import itertools
 import json
 import sys
 import time
+from math import inf
 from unittest import mock
 
 from world import PATIENCE, Case, FakeCase, expire, in_thread, lockd, outage, until
@@ -60,7 +61,7 @@ class Wire:
         self.engine = client._engine
         self.window = self.engine._session.window
         self.blocked = blocked
-        self.steps = []  # such as "try a", "wait a" or "release a"
+        self.steps = []  # such as "try a", "wait a" or "undo a"
         self.round_trips = 0
         self.requests = {}  # the latest for each step
         self._send = self.window.send
@@ -74,9 +75,9 @@ class Wire:
             verb = "wait" if json.loads(request.line)["wait_ms"] else "try"
             step = f"{verb} {request.spec.name[-1]}"
         elif request.op == "release":
-            step = f"release {request.hold.spec.name[-1]}"
+            step = f"undo {request.hold.spec.name[-1]}"
         elif request.op == "abandon":
-            step = f"abandon {request.target.spec.name[-1]}"
+            step = f"undo {request.target.spec.name[-1]}"
         else:
             return
         if step in self.blocked:
@@ -88,10 +89,6 @@ class Wire:
     def unblock(self):
         self.blocked = ()
         self.engine._post(self.window.open)  # it resends what has no response
-
-    def respond(self, step, **response):
-        message = {"id": self.requests[step].id, **response}
-        self.engine._post(lambda: self.engine._session.receive(message))
 
 
 async def soon(condition):
@@ -318,17 +315,31 @@ class TryTests:
             self.assertTrue(manager.acquire_all([a, b, c, d]))
             self.assertEqual(wire.steps, ["try a", "try b", *steps, "wait d"])
 
-    def test_call_that_only_tries_stops_at_the_first_busy_lock(self):
+    def test_short_call_stops_at_the_first_busy_lock(self):
         self.rival("a")
         client, wire = self.connected()
-        self.assertFalse(lockd.LockManager(client).acquire_all(self.names("ab"), 0))
-        self.assertEqual(wire.steps, ["try a"])
+        for timeout in 0, 0.01:
+            self.assertFalse(lockd.LockManager(client).acquire_all(self.names("ab"), timeout))
+        self.assertEqual(wire.steps, ["try a", "wait a"])
+
+    def test_later_lock_is_released_while_the_event_loop_is_blocked(self):
+        async def main():
+            rival.acquire_all(self.names("a"))
+            task, wire = await self.start("ab", "try a")
+            await soon(lambda: "try b" in wire.steps and wire.requests["try b"].hold)
+            wire.unblock()
+            self.assertTrue(rival.acquire_all(self.names("b"), PATIENCE))
+            rival.release_all()
+            self.assertTrue(await task)
+
+        rival = lockd.LockManager(self.client())
+        asyncio.run(main())
 
     # fault:python-manager-waits-with-later-lock
     def test_no_later_lock_is_held_during_a_wait(self):
         async def main():
-            task, wire = await self.start("abc", "release c")
-            await self.assert_stops_at(wire, "try a", "try b", "try c", "release c")
+            task, wire = await self.start("abc", "undo c")
+            await self.assert_stops_at(wire, "try a", "try b", "try c", "undo c")
             wire.unblock()
             await soon(lambda: wire.steps[-1] == "wait b")
             for suffix, holders, waiters in ("a", 1, 0), ("b", 1, 1), ("c", 0, 0):
@@ -340,12 +351,10 @@ class TryTests:
         busy = self.rival("b")
         asyncio.run(main())
 
-    def test_wait_follows_the_undoing_of_a_refused_try(self):
+    def test_wait_follows_the_undoing_of_an_unanswered_try(self):
         async def main():
-            task, wire = await self.start("ab", "try b", "abandon b")
-            await self.assert_stops_at(wire, "try a", "try b")
-            wire.respond("try b", status="limit", error="an earlier attempt might be granted")
-            await self.assert_stops_at(wire, "try a", "try b", "abandon b")
+            task, wire = await self.start("ab", "try b", "undo b")
+            await self.assert_stops_at(wire, "try a", "try b", "undo b")
             wire.unblock()
             busy.release()
             self.assertTrue(await task)
@@ -355,16 +364,16 @@ class TryTests:
 
     def test_try_that_is_lost_is_released_and_repeated(self):
         async def main():
-            task, wire = await self.start("abc", "try b", "release a")
+            task, wire = await self.start("abc", "try b", "undo a")
             await soon(lambda: len(wire.steps) == 3 and wire.requests["try c"].done)
             await soon(lambda: wire.requests["try a"].done)
             expire(mock.Mock(_hold=wire.requests["try a"].hold, _engine=wire.engine))
-            await soon(lambda: "release a" in wire.steps)
-            wire.respond("try b", status="busy")
-            await self.assert_stops_at(wire, "try a", "try b", "try c", "release a", "release c")
+            await soon(lambda: len(wire.steps) == 6)
+            self.assertCountEqual(wire.steps[3:], ["undo a", "undo b", "undo c"])
+            await self.assert_stops_at(wire, *wire.steps)
             wire.unblock()
             self.assertTrue(await task)
-            self.assertEqual(wire.steps[5:], ["wait a", "wait b", "wait c"])
+            self.assertEqual(wire.steps[6:], ["wait a", "wait b", "wait c"])
 
         asyncio.run(main())
 
@@ -372,10 +381,10 @@ class TryTests:
         reports = []
         client, wire = self.connected("try a", on_report=reports.append)
         manager = lockd.LockManager(client)
-        with mock.patch("lockd._core.manager._OVERRUN_MAX", 0):
+        with mock.patch.multiple("lockd._core.manager", _OVERRUN_MAX=0, _TRIES_WAIT_MIN=-inf):
             self.assertRaises(lockd.Unavailable, manager.acquire_all, self.names("ab"), 0.05)
         self.assertEqual([report.outcome for report in reports[1:]], ["failed"])
-        until(lambda: "abandon a" in wire.steps)
+        until(lambda: "undo a" in wire.steps)
         self.until_lock_has(holders=0, waiters=0, name=self.name + "b")
 
     def test_enclosing_lock_is_still_watched_and_declared(self):
@@ -400,13 +409,24 @@ class TryTests:
                 self.until_lock_has(holders=0, waiters=0, name=name)
 
         self.rival("b")
-        for blocked in "try a", "try c", "release c":
+        for blocked in "try a", "try c", "undo c":
             asyncio.run(main(blocked))
+
+    def test_tries_for_a_closed_loop_are_undone(self):
+        loop = asyncio.new_event_loop()
+        loop.set_exception_handler(lambda *_: None)  # the task is destroyed while it is pending
+        self.task, wire = loop.run_until_complete(self.start("ab", "try b"))
+        loop.run_until_complete(soon(lambda: "try b" in wire.steps))
+        loop.close()
+        wire.unblock()
+        until(lambda: "undo b" in wire.steps)
+        for name in self.names("ab"):
+            self.until_lock_has(holders=0, waiters=0, name=name)
 
     def test_interrupt_at_any_line_leaves_no_lock(self):
         def trace(frame, event, _):
             nonlocal left
-            if frame.f_code.co_name not in ("_take_free", "_give_up", "wait_for_all"):
+            if frame.f_code.co_name not in ("_take_free", "call"):
                 return None
             left -= event == "line"
             if left == 0:
@@ -421,7 +441,9 @@ class TryTests:
             tracer = sys.gettrace()
             sys.settrace(trace)
             try:
-                with mock.patch("lockd._core.manager._OVERRUN_MAX", PATIENCE):
+                with mock.patch.multiple(
+                    "lockd._core.manager", _OVERRUN_MAX=PATIENCE, _TRIES_WAIT_MIN=-inf
+                ):
                     self.assertFalse(manager.acquire_all(self.names("abcd"), 0.001))
                 break
             except KeyboardInterrupt:

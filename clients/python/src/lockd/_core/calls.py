@@ -100,20 +100,6 @@ def call(
         raise copy.copy(request.error)  # threads can share an error, but not its traceback
 
 
-def wait_for_all(
-    engine: Engine, requests: Iterable[Promise], deadline: float, enclosing: Sequence[Hold]
-) -> Steps[None]:
-    """Is `call` for submitted requests, except that it does not raise their own errors."""
-    if engine.is_ending:
-        raise Closed("the client was closed")
-    watched = stretches_of(enclosing)
-    for request in requests:
-        yield from wait_inside(engine, request, deadline - now(), watched)
-        check_enclosing(enclosing, watched)
-        if not request.done:
-            raise Unavailable(engine.failover.describe())
-
-
 def refuse_pickling(what: object) -> NoReturn:
     raise TypeError(
         f"cannot pickle or copy a lockd {type(what).__name__}, which belongs to one process: "

@@ -10,20 +10,19 @@ import logging
 import threading
 import weakref
 from collections import Counter
-from collections.abc import Coroutine, Iterable, Sequence
+from collections.abc import Coroutine, Iterable
 from dataclasses import dataclass
-from itertools import dropwhile
 from math import inf
 from typing import Any, ClassVar, Generic, Protocol, TypeVar
 
 from .._native import now
-from .._protocol.engine import Engine
 from .._protocol.lease import MARGIN_MIN, Hold
-from .._protocol.requests import WITHIN_MAX, Acquire, Extend, Release
+from .._protocol.requests import WITHIN_MAX, Acquire, Extend
+from .._protocol.tries import Tries
 from .._records import LockStats
 from .._waiting import Steps, run, run_async
 from ..errors import Conflict, Deadlock, Invalid, LockLost, NotHeld, Unavailable
-from .calls import call, check_enclosing, logger, wait_for_all
+from .calls import call, check_enclosing, logger
 from .grant import BaseGrant
 from .lock import Handle, wait_seconds
 from .nesting import holds_of
@@ -35,6 +34,9 @@ T = TypeVar("T")
 
 _WAIT_MIN = 0.001  # after the deadline. A try could take the client's whole timeout
 _OVERRUN_MAX = 1  # seconds after the deadline in which it still takes free locks
+# Seconds. A shorter call has no time for tries that fail, and two such calls could each get one
+# lock and both give up.
+_TRIES_WAIT_MIN = 1
 _HOLD_AGE_MAX = 0.05  # seconds; a max hold that has run for less is not worth an extension
 _ROLLBACK_TIMEOUT = 1  # seconds, after which its releases continue in the background
 
@@ -196,7 +198,6 @@ class BaseLockManager(Generic[G]):
     ) -> bool:
         """Adds each lock to `taken`, and returns whether the caller now holds them all."""
         enclosing = holds_of(enclosing_blocks(owner))
-        # Of two calls that only try, each could get one lock, and both would fail.
         if deadline is not None:
             await self._run(self._take_free(locks, owner, deadline, taken))
         for name, lock in list(locks.items())[len(taken) :]:
@@ -225,30 +226,17 @@ class BaseLockManager(Generic[G]):
     def _take_free(
         self, locks: dict[str, _Lock], owner: Owner, deadline: float, taken: list[_Entry]
     ) -> Steps[None]:
-        """Tries the first locks in one round trip, and takes those before the first failure.
-
-        It returns only once the cluster has released the others. A session's requests execute in
-        any order, so the caller could otherwise wait for one lock while it holds a later one.
-        """
-        wait = max(deadline - now(), _WAIT_MIN)
+        """Tries the first locks in one round trip, and takes those before the first failure."""
+        wait = deadline - now()
         handles = _worth_trying(locks.values(), wait)
-        if len(handles) < 2:
+        if len(handles) < 2 or wait < _TRIES_WAIT_MIN:
             return
         claims = [handle._claim(owner, wait, self._is_synchronous) for handle in handles]
-        engine, enclosing = claims[0].engine, claims[0].enclosing
-        deadline += _OVERRUN_MAX
-        tries = [claim.request for claim in claims]
-        for request in tries:
-            request.may_queue = False
+        tries = Tries([claim.request for claim in claims])
         try:
-            check_enclosing(enclosing)
-            engine.submit(*tries)
-            yield from wait_for_all(engine, tries, deadline, enclosing)
-            # This repeats if an earlier lock is lost in the meantime.
-            while later := list(dropwhile(lambda t: t.hold and t.hold.remaining(), tries)):
-                del tries[-len(later) :]
-                yield from _give_up(engine, later, deadline, enclosing)
-            for name, handle, claim in zip(locks, handles, claims[: len(tries)]):
+            check_enclosing(claims[0].enclosing)
+            yield from call(claims[0].engine, tries, wait + _OVERRUN_MAX, claims[0].enclosing)
+            for name, handle, claim in zip(locks, handles, claims[: len(tries.kept)]):
                 taken.append(_Entry(name, locks[name], claim, taken_at=claim.start))
                 yield from handle._take_plain(claim, owner)
         except BaseException:
@@ -374,19 +362,6 @@ def _worth_trying(locks: Iterable[_Lock], wait: float) -> list[Handle[Any]]:
             break
         handles.append(lock)
     return handles
-
-
-def _give_up(
-    engine: Engine, tries: list[Acquire], deadline: float, enclosing: Sequence[Hold]
-) -> Steps[None]:
-    """Returns once the cluster has released whatever the finished tries got."""
-    releases = [Release(request.hold) for request in tries if request.hold]
-    engine.submit(*releases)
-    # fault:python-manager-waits-with-later-lock releases -> []
-    yield from wait_for_all(engine, releases, deadline, enclosing)
-    # The engine itself undoes a try whose grant has expired, or whose outcome is unknown.
-    undos = [request.hold.release if request.hold else request.abandon for request in tries]
-    yield from wait_for_all(engine, filter(None, undos), deadline, enclosing)
 
 
 def _grants(entries: list[_Entry]) -> list[BaseGrant]:

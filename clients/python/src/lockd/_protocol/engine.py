@@ -37,6 +37,7 @@ from .running import RunningWork
 from .search import Rank
 from .session import Session
 from .spec import Spec
+from .tries import Tries, advance_tries
 
 SLEEP_MAX = 1.0
 """Every wait is split into steps of this many seconds, because timers stop in system sleep."""
@@ -79,6 +80,7 @@ class Engine:
         self.fleet = self._connector.fleet
         self._session = Session(options.session, partial(log_soon, self.notices))
         self._releases = PendingReleases(partial(log, logging.WARNING))
+        self._tries: list[Tries] = []
         self._close_timeout: float | None = None  # set while `close` waits for work
         self._stop_at = inf
 
@@ -115,8 +117,8 @@ class Engine:
             and len(self._inbox) + len(self._releases.pending) < PENDING_MAX
         )
 
-    def submit(self, *requests: Request) -> None:
-        self._post(*requests)
+    def submit(self, request: Request) -> None:
+        self._post(request)
 
     def withdraw(self, acquire: Acquire) -> None:
         """Undoes an acquire, even one that has been granted or was never submitted."""
@@ -154,16 +156,16 @@ class Engine:
         self._connector.disown()
         self._close_wakeup()
 
-    def _post(self, *items: Request | Callable[[], None]) -> None:
-        if not items or self.stopped.done or self.pid != os.getpid():
+    def _post(self, item: Request | Callable[[], None]) -> None:
+        if self.stopped.done or self.pid != os.getpid():
             return
-        self._inbox.extend(items)
+        self._inbox.append(item)
         if not self._started.locked():
             start_thread(partial(self._run, socket_pair()))
         elif self._asleep and self._wakeup is not None:
             self._asleep = False
             waker = None
-            if isinstance(items[0], Release) and items[0].is_background:
+            if isinstance(item, Release) and item.is_background:
                 waker = new_mutex()
             with waker or nullcontext(), suppress(OSError):  # a full buffer wakes the thread too
                 self._waker = waker  # only now, because the thread locks it for good
@@ -203,6 +205,8 @@ class Engine:
         self._give_up(Closed("the client was closed"))
         for request in self._releases.advance():
             request.fail(Closed("the client was closed"))
+        for tries in self._tries:
+            tries.fail(Closed("the client was closed"))
         self.relay.run()
 
     def _drain_inbox(self) -> None:
@@ -210,6 +214,9 @@ class Engine:
             item = self._inbox.popleft()
             if not isinstance(item, Request):
                 item()
+            elif isinstance(item, Tries):
+                self._inbox.extendleft(reversed(item.kept))
+                self._tries.append(item)
             elif self.closed and isinstance(item, Acquire) and self.refuses(item):
                 item.fail(Closed("the client was closed"))
             elif not (self._releases.pending and self._releases.defers(item)):
@@ -217,6 +224,8 @@ class Engine:
         if self._releases.pending:
             for request in self._releases.advance():
                 self._submit(request)
+        if self._tries:
+            self._tries = advance_tries(self._tries, self._session)
         if self.unreferenced and not self._session.holds and not self.closed:
             self.close(self.options.timeout)
         self._session.retention.is_closing = self.closed

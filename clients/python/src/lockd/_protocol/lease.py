@@ -126,7 +126,6 @@ class Hold:
         "lease",
         "outer",
         "promised",
-        "release",
         "released",
         "sentinel",
         "spec",
@@ -161,7 +160,6 @@ class Hold:
         # A reentrant lock's unreleased acquires, and whether each is a block's.
         self.entries: dict[Promise, bool] | None = None
         self.enclosed: tuple[Promise, ...] = ()  # acquires within it, with background releases
-        self.release: Promise | None = None  # if the engine has started one itself
         self.released = False
         self.error: Error | None = None  # why it is lost for good, or Closed if a close released it
         self.wanted = Wanted()

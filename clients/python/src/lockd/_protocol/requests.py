@@ -46,7 +46,6 @@ class Acquire(Request):
     """If it succeeds without a `hold`, another holder has the lock, or its job is not due."""
 
     __slots__ = (
-        "abandon",
         "chain",
         "deadline",
         "early_result",
@@ -73,7 +72,6 @@ class Acquire(Request):
         self.queued = False  # at any time
         self.early_result: Message | None = None  # a `done` event that overtook the response
         self.hold: Hold | None = None
-        self.abandon: Abandon | None = None  # undoes it after an error
 
     @property
     def outlasts_outages(self) -> bool:

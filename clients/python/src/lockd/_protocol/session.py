@@ -247,9 +247,7 @@ class Session:
                 request.finish_without_hold(loss)
                 if isinstance(request, Release) and request.report:
                     unfinished.append(request.report)
-            elif isinstance(request, Abandon):
-                request.settle()
-            elif not isinstance(request, (Renew, Close)) and not request.done:
+            elif not isinstance(request, (Renew, Abandon, Close)) and not request.done:
                 unfinished.append(request)
         return unfinished
 
@@ -257,8 +255,7 @@ class Session:
         """Notifies the holders of lost grants, and releases those that are not retained."""
         if self.holds and time >= self.lease.next_expiry:
             for hold in self.retention.expire(list(self.holds.values()), time):
-                hold.release = release = Release(hold)
-                self.submit(release)
+                self.submit(Release(hold))
 
     def _handle_event(self, message: Message) -> None:
         self.window.seen = message.get("seen", self.window.seen)
@@ -394,8 +391,7 @@ class Session:
     def _abandon(self, acquire: Acquire) -> None:
         self._forget(acquire)
         self.window.unanswered.pop(acquire.id, None)
-        acquire.abandon = Abandon(acquire)
-        self.window.backlog.append(acquire.abandon)
+        self.window.backlog.append(Abandon(acquire))
 
     def _forget(self, acquire: Acquire) -> None:
         del self._acquires[acquire.id]
