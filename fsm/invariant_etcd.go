@@ -31,6 +31,8 @@ func (c *checker) etcdKeys() {
 	s.locks.Ascend(func(l *lock) bool {
 		if l.named {
 			named++
+			//fault:check-only-counts-placeholders skip
+			c.placeholderKey(l.name)
 		}
 		return !l.shown || c.shownQueue(l, &placeholders)
 	})
@@ -38,6 +40,13 @@ func (c *checker) etcdKeys() {
 		keys[keyspace.Placeholder] != placeholders+named {
 		c.broken("I10: %v keys by use; %d hold or wait, %d of %d placeholders have an owner, %d are names",
 			keys, owners, placeholders, s.placeholders.Len(), named)
+	}
+}
+
+// placeholderKey checks that a lock will delete a placeholder, and not some other key, when it ends.
+func (c *checker) placeholderKey(key string) {
+	if p := c.s.space.Pair(key); p == nil || p.Use != keyspace.Placeholder {
+		c.broken("I10: %q is not a placeholder", key)
 	}
 }
 
@@ -57,6 +66,7 @@ func (c *checker) shownQueue(l *lock, placeholders *int) bool {
 			}
 			*placeholders++
 			key = t.key
+			c.placeholderKey(key)
 		}
 		if p := s.space.Pair(key); p != nil {
 			return p.Created

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/ordered"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
@@ -173,4 +175,15 @@ func TestCheck(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The counts of keys stay right, but ending g would leave y's key behind.
+//
+//fault:check-only-counts-placeholders
+func TestCheckMatchesPlaceholders(t *testing.T) {
+	s := keyspaceState(t)
+	(*keyspaceLocks)(s).ShowHeld("y")
+	require.NoError(t, s.Check())
+	s.lock("y").named, s.lock("g").named = false, true
+	require.ErrorContains(t, s.Check(), `I10: "g" is not a placeholder`)
 }
