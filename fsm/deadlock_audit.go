@@ -164,7 +164,7 @@ func (v *View) auditedWaiters(visit func(*waiter) bool) {
 
 func (s *State) loadAuditedWaiter(record *waiter) bool {
 	w := s.waiter(record.sender, record.seq)
-	if w == nil || w.isKeyspaceKey() || w.turn == 0 {
+	if w == nil || w.isKeyspaceKey() {
 		return false
 	}
 	w.detect = true

@@ -167,7 +167,7 @@ func (c *checker) entry(e *queueEntry) bool {
 		return c.broken("I5: waiter %d waits for the idle name %q", w.turn, name)
 	case c.s.lines.Has(e) == (c.s.reenters(c.s.lock(name), &w.holder, e.spec.Mode) || c.s.isSkipped(c.s.lock(name), w)):
 		return c.broken("I6: waiter %d is in line for %q but must not be, or the reverse", w.turn, name)
-	case w.turn > c.s.lastWaiter:
+	case w.turn == 0 || w.turn > c.s.lastWaiter:
 		return c.broken("I6: waiter %d was never numbered", w.turn)
 	case !w.isConversion() && w.since < c.since:
 		return c.broken("I6: waiter %d of %q came before the one ahead of it", w.turn, name)

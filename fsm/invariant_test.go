@@ -139,6 +139,7 @@ func TestCheck(t *testing.T) {
 		{"a wrong count of waits", "I5", func(s *State) { s.session(2).waiting++ }},
 		{"a waiter that others can overtake", "I6", func(s *State) { s.lines.Delete(&s.waiter(3, 2).entries[0]) }},
 		{"a waiter above the last one", "I6", func(s *State) { s.lastWaiter = 1 }},
+		{"a waiter without a turn", "I6", func(s *State) { s.waiter(4, 1).turn = 0 }},
 		{"a queue out of order", "I6", func(s *State) { s.waiter(2, 1).since = api.Instant(api.Hour) }},
 		{"a wait without a timer", "I7", func(s *State) { s.timers.remove(s.waiter(2, 1).timer) }},
 		{"a timer without a grant", "I7", func(s *State) { s.timers.add(1, timerGrant, 99, 1) }},
