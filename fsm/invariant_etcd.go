@@ -17,16 +17,22 @@ func (c *checker) etcdKeys() {
 		keys[p.Use]++
 	}
 	owners := 0
-	count := func(h holder, name string) bool {
+	count := func(h holder, name string, isTimed bool) bool {
 		if h.kind != holderKey {
 			return true
+		}
+		if isTimed {
+			return c.broken("I10: the hold or wait of %q can expire without its key", h.owner)
 		}
 		owners++
 		p := s.space.Pair(h.owner)
 		return p != nil && p.Lock() == name || c.broken("I10: %q holds or waits for %q, and is no such key", h.owner, name)
 	}
-	s.grants.Ascend(func(g *grant) bool { return count(g.holder(), g.name) })
-	s.queues.Ascend(func(e *queueEntry) bool { return count(e.waiter.holder, e.spec.Name) })
+	s.grants.Ascend(func(g *grant) bool { return count(g.holder(), g.name, g.until > 0) })
+	s.queues.Ascend(func(e *queueEntry) bool {
+		w := e.waiter
+		return count(w.holder, e.spec.Name, w.deadline > 0 || w.maxHold > 0)
+	})
 	placeholders, named := 0, 0
 	s.locks.Ascend(func(l *lock) bool {
 		if l.named {

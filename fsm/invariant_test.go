@@ -188,3 +188,11 @@ func TestCheckMatchesPlaceholders(t *testing.T) {
 	s.lock("y").named, s.lock("g").named = false, true
 	require.ErrorContains(t, s.Check(), `I10: "g" is not a placeholder`)
 }
+
+func TestCheckRejectsAKeyThatOutlivesItsHold(t *testing.T) {
+	s := keyspaceState(t)
+	g := firstGrant(s, "b")
+	g.until = api.Instant(api.Hour)
+	g.timer = s.timers.add(g.until, timerGrant, uint64(g.id), g.session)
+	require.ErrorContains(t, s.Check(), "can expire without its key")
+}
