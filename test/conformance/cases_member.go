@@ -53,7 +53,7 @@ func (c *client) keepBusy() {
 func learnsMembers(t *trial) {
 	c := t.client(knowsOnlyFirst(0, 1), leads(0))
 	g := c.acquire("held")
-	t.require(c.net.dialsOfMembers() == 0, "the client dialed a member, although its endpoint was the leader")
+	t.expect(c.net.dialsOfMembers() == 0, "the client dialed a member, although its endpoint was the leader")
 	c.net.set(0, dead)
 	c.release(g)
 
