@@ -49,7 +49,7 @@ func (c *checker) etcdKeys() {
 	}
 }
 
-// placeholderKey checks that a lock will delete a placeholder, and not some other key, when it ends.
+// placeholderKey checks that the key which a lock will delete is a placeholder.
 func (c *checker) placeholderKey(key string) {
 	if p := c.s.space.Pair(key); p == nil || p.Use != keyspace.Placeholder {
 		c.broken("I10: %q is not a placeholder", key)
