@@ -337,6 +337,7 @@ func TestReleaseOfClientThatHasLeft(t *testing.T) {
 			}
 			b.pipeline(c, test.lines...)
 			time.Sleep(time.Second)
+			synctest.Wait() // the interception has used other too
 			other.want("MGET k status", "*[null "+test.status+"]")
 		})
 	}
@@ -364,6 +365,7 @@ func TestSlowReadSparesTheNextHold(t *testing.T) {
 			b.beforeWrite = func([]api.Write) { retry() }
 			b.pipeline(c, lines...)
 			time.Sleep(time.Second)
+			synctest.Wait() // the interception has used other too
 			other.want("GET k", `"me"`)
 		})
 	}
