@@ -196,3 +196,16 @@ func TestCheckRejectsAKeyThatOutlivesItsHold(t *testing.T) {
 	g.timer = s.timers.add(g.until, timerGrant, uint64(g.id), g.session)
 	require.ErrorContains(t, s.Check(), "can expire without its key")
 }
+
+func TestCheckRejectsAKeyThatWaitsForATimedHold(t *testing.T) {
+	s := keyspaceState(t)
+	s.firstInLine(s.lock("a")).maxHold = api.Hour
+	require.ErrorContains(t, s.Check(), `"a/8" can expire without its key`)
+}
+
+func TestCheckRejectsAPlaceholderWithAClientsKey(t *testing.T) {
+	s := keyspaceState(t)
+	first, _ := s.placeholders.Min()
+	first.key = "c/1"
+	require.ErrorContains(t, s.Check(), `I10: "c/1" is not a placeholder`)
+}
