@@ -263,8 +263,9 @@ func TestRestOfGroupIsKilled(t *testing.T) {
 	out := outputOf(t, &c)
 	done := startRun(t, g, c)
 	grandchild := readLine(t, out)
+	command := readLine(t, out) // before SIGTERM can end the shell
 	g.renew(20 * time.Minute)
-	awaitDeath(t, readLine(t, out))
+	awaitDeath(t, command)
 	g.renew(0)
 	if result := awaitEnd(t, done); result != (Result{Code: 0, Forced: true, Lost: true}) {
 		t.Errorf("got %+v; want code 0, and a lost lock", result)
