@@ -22,7 +22,8 @@ func atLeader(f fault) step {
 	return step{events: []event{{fault: f, atLeader: true, pause: 2 * lockapi.DefaultTTL}}}
 }
 
-// It takes one election, and costs no lock.
+// The leadership moves once, and that costs no lock. Terms are no measure: a follower's own timeout
+// can fall into the few milliseconds of another's campaign, and split the vote.
 //
 //fault:stalled-leader-stays
 func TestStalledLeaderMakesWay(t *testing.T) {
@@ -31,9 +32,10 @@ func TestStalledLeaderMakesWay(t *testing.T) {
 		bubble.Run(t, p.String(), func(t *testing.T) {
 			w := newWorld(t, p)
 			old := w.leader()
-			term := old.status().Term
+			witness := w.others(old)[0].Server().Admin()
+			changes := witness.Metrics().LeaderChanges
 			w.take(atLeader(wrongMTU))
-			assert.Equal(t, term+1, old.status().Term)
+			assert.Equal(t, changes+1, witness.Metrics().LeaderChanges)
 			assert.EqualValues(t, 1, old.Server().Admin().Metrics().Stalls)
 		})
 	}
@@ -143,10 +145,11 @@ func TestThinLinksEverywhere(t *testing.T) {
 func TestStallEverywhere(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, threeNodes)
-		term := w.leader().status().Term
+		witness := w.leader().Server().Admin()
+		changes := witness.Metrics().LeaderChanges
 		wrongMTUEverywhere.begin(w, nil)
 		time.Sleep(90 * time.Second) // the patience of six leaders, less a few seconds
-		assert.LessOrEqual(t, w.leader().status().Term, term+6)
+		assert.LessOrEqual(t, witness.Metrics().LeaderChanges, changes+6)
 		assert.ErrorContains(t, w.leader().Server().Ready(), "without any commit")
 		assert.Equal(t, "stall", w.doctor(w.leader())[0].Check)
 		w.repair()
