@@ -68,7 +68,7 @@ func isOverloaded(findings []Finding, node string) bool {
 func unreachable(p *Probe) (problem, remedy string) {
 	switch {
 	case p.Err != nil && p.Alive && !errors.Is(p.Err, lockapi.ErrForbidden):
-		problem = fmt.Sprintf("running, but unreachable at %s: %v", p.Address, p.Err)
+		problem = fmt.Sprintf("unreachable at %s, although the cluster was just in contact with it: %v", p.Address, p.Err)
 	case p.Second.Fleet != nil && !p.Alive: // a new replica can have a dead one's address
 	case p.Err == nil && p.Second.Node != p.ID:
 		problem = fmt.Sprintf("its address %s leads to node %s", p.Address, p.Second.Node)
@@ -76,7 +76,11 @@ func unreachable(p *Probe) (problem, remedy string) {
 	if errors.As(p.Err, new(*pki.Problem)) {
 		return problem, "correct the CA file or the certificate, of the node or of this client"
 	}
-	return problem, "make the address reachable for clients, or advertise another one (lockd serve --advertise)"
+	remedy = "make the address reachable for clients, or advertise another one (lockd serve --advertise)"
+	if p.Err != nil { // p.Alive is older than the probe
+		remedy = "if the node has just stopped, start it; if it is running, " + remedy
+	}
+	return problem, remedy
 }
 
 // emptied finds a member that has lost its data. Other nodes only see that it is down, because they

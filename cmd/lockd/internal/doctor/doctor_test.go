@@ -269,7 +269,7 @@ func TestChecks(t *testing.T) {
 		}, "fleet : discovery omits"},
 		{"one node", func(w *fakeCluster) { w.Nodes = w.Nodes[:1] }, ""},
 		{"a firewall", func(w *fakeCluster) { w.silent["n2"] = true },
-			"address n2: running, but unreachable at n2:7600: connection refused"},
+			"address n2: unreachable at n2:7600, although the cluster was just in contact with it: connection refused"},
 		{"a proxy", (*fakeCluster).hide, ""},
 		{"a proxy, and a node is down", func(w *fakeCluster) { w.hide(); w.die("n3") }, "down : no response from n3"},
 		{"a proxy, and a slow node", func(w *fakeCluster) { w.hide(); w.applied["n2"] = 900 }, "lag n2: lags behind"},
