@@ -18,7 +18,7 @@ PREVIOUS = $(if $(TEST_PREVIOUS),,needs-clone)
 
 .PHONY: build run install test test-full test-race test-upgrade test-redis test-system jepsen spec faults fuzz
 .PHONY: bench nightly coverage compile-race lint lint-adapters apidiff fmt proto deps package release clean help
-.PHONY: docs needs-clone
+.PHONY: docs api needs-clone
 
 build: ## build bin/lockd and bin/lockd-jepsen
 	@.ci/build ./cmd/lockd ./cmd/lockd-jepsen
@@ -110,6 +110,9 @@ fmt: ## format the Go, Python and JavaScript source
 
 docs: ## build the documentation's site in bin/site, and check its links; needs npm
 	@tools/site/build
+
+api: ## regenerate the clients' pages in docs/reference/api, which make lint checks
+	.ci/clients api
 
 proto: ## regenerate the protobuf code
 	go generate ./...

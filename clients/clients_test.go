@@ -52,8 +52,7 @@ func testPython(t *testing.T, s size) {
 	t.Parallel()
 	const dir = "python/tests"
 	python := needPython(t)
-	dependOn(t, "python/src", dir, "testdata", "../docs/guide/python.md",
-		"../docs/reference/libraries.md", "../docs/reference/tested-clients.md")
+	dependOn(t, "python/src", dir, "testdata", "../docs/guide/python.md")
 	command := append([]string{python, "run.py"}, s.files(t, dir, "test_*.py")...)
 	out, err := run(t, dir, s, command...)
 	require.NoError(t, err, out)
@@ -65,7 +64,7 @@ func testJavaScript(t *testing.T, s size) {
 	const dir = "javascript/test"
 	node := needNode(t)
 	dependOn(t, "javascript/src", dir, "javascript/package.json", "javascript/README.md",
-		"testdata", "../docs/guide/javascript.md", "../docs/reference/libraries.md")
+		"testdata", "../docs/guide/javascript.md")
 	var running sync.WaitGroup
 	for _, file := range s.files(t, dir, "*.test.js") {
 		running.Go(func() {

@@ -21,6 +21,29 @@ import (
 	"github.com/lockd-io/lockd/test/kit/porttest"
 )
 
+const goStep = `if _, err := os.Stat(%q); err != nil { return err }; fmt.Println("scheduling with token", token)`
+
+// goMain completes the Go guide's sample.
+const goMain = `package main
+import (
+	"context"; "errors"; "fmt"; "log/slog"; "net/http"; "os"; "os/signal"; "syscall"; "time"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/election"
+	_ "github.com/lockd-io/lockd/lockapi/remote"
+)
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	client, err := lockapi.Open(ctx, "", lockapi.Options{})
+	if err != nil {
+		panic(err)
+	}
+	defer client.Close(context.Background())
+	go http.ListenAndServe(":"+os.Getenv("PORT"), http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	campaign(ctx, client, "web-1")
+}
+`
+
 // In each language, the worker leads again after its work has failed and after it has lost its
 // lock, and exits cleanly on SIGTERM.
 func TestWorkers(t *testing.T) {
@@ -29,14 +52,21 @@ func TestWorkers(t *testing.T) {
 	t.Run("Go", func(t *testing.T) {
 		t.Parallel()
 		w := newWorker(t)
-		source := w.save("main.go", read(t, "fleet/main.go"),
-			`if _, err := os.Stat(%q); err != nil { return err }; fmt.Println("scheduling with token", token)`)
+		source := w.save("main.go", read(t, "fleet/main.go"), goStep)
 		program := filepath.Join(w.dir, "fleet")
 		kit.Run(t, "go", "build", "-ldflags=-s -w", "-o", program, source)
 		node := porttest.Address(t)
 		w.env = append(w.env, "LOCKD_FLEET_KEY="+strings.Repeat("k", 32), "TMPDIR="+t.TempDir(),
 			"LOCKD_LISTEN="+node, "LOCKD_PEERS="+node, "LOCKD_ENDPOINTS="+node)
 		w.checkLeader(program, w.address)
+	})
+	t.Run("GoClient", func(t *testing.T) {
+		t.Parallel()
+		w := newWorker(t)
+		sample := markdown.Read(t, "../docs/guide/go.md").Section("Elect a leader").Sample("go")
+		program := filepath.Join(w.dir, "worker")
+		kit.Run(t, "go", "build", "-ldflags=-s -w", "-o", program, w.save("main.go", goMain+sample, goStep))
+		w.checkClient(program)
 	})
 	t.Run("Python", func(t *testing.T) {
 		t.Parallel()

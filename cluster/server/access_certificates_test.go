@@ -23,7 +23,7 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
-// The rows of the table in docs/reference/rights.md that are not in access.Needs.
+// The rows of the table in testdata/certificate-rights.md that are not in access.Needs.
 const (
 	actionStream = "open a session on the WebSocket"
 	actionJoin   = "connect as a node"
@@ -144,11 +144,11 @@ func (s *policyServer) connectsAsNode(t *testing.T) bool {
 	return false
 }
 
-// checkDocumentedRights compares the reference with what the node did. It must list every operator
+// checkDocumentedRights compares the table with what the node did. It must list every operator
 // action.
 func checkDocumentedRights(t *testing.T, allowed map[string]map[string]bool) {
 	listed := make(map[string]bool)
-	for _, row := range markdown.Read(t, "../../docs/reference/rights.md").Rows("over", "request") {
+	for _, row := range markdown.Read(t, "testdata/certificate-rights.md").Rows("over", "request") {
 		for action := range strings.SplitSeq(strings.ReplaceAll(row[1], "`", ""), ", ") {
 			listed[action] = true
 			for i, rights := range []string{pki.RightsRead, pki.RightsAcquire, pki.RightsAll} {

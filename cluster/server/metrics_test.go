@@ -61,14 +61,20 @@ func exposition(t *testing.T, full []any) string {
 }
 
 // A metricRow is what docs/reference/metrics.md says of a metric.
-type metricRow struct{ kind, labels, meaning string }
+type metricRow struct {
+	kind, labels string
+	experimental bool
+}
 
 func documentedMetrics(t *testing.T) map[string]metricRow {
 	rows := make(map[string]metricRow)
-	for _, row := range markdown.Read(t, "../../docs/reference/metrics.md").Rows("metric", "type", "labels", "meaning") {
-		name := strings.Trim(row[0], "`")
-		require.NotContains(t, rows, name, "want one row for each metric")
-		rows[name] = metricRow{kind: row[1], labels: strings.Trim(row[2], "`"), meaning: row[3]}
+	page := markdown.Read(t, "../../docs/reference/metrics.md")
+	for heading, experimental := range map[string]bool{"Stable metrics": false, "Experimental metrics": true} {
+		for _, row := range page.Section(heading).Rows("metric", "type", "labels") {
+			name := strings.Trim(row[0], "`")
+			require.NotContains(t, rows, name, "want one row for each metric")
+			rows[name] = metricRow{kind: row[1], labels: strings.Trim(row[2], "`"), experimental: experimental}
+		}
 	}
 	return rows
 }
@@ -126,7 +132,7 @@ func TestOnlyUsedMetricsAreStable(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^# HELP (lockd_\w+) (.*)`).FindAllStringSubmatch(text, -1) {
 		name, want := m[1], !slices.Contains(used, m[1])
 		inHelp := strings.HasPrefix(m[2], experimentalMark)
-		inPage := strings.HasPrefix(rows[name].meaning, experimentalMark)
+		inPage := rows[name].experimental
 		if inHelp != want || inPage != want {
 			t.Errorf("%s is experimental in its help: %t, and in metrics.md: %t; want %t", name, inHelp, inPage, want)
 		}

@@ -55,7 +55,7 @@ locks. A failure names the broken rule, and shows the exchange. Without
 
 PROGRAM is a shell command that drives the library, in any language.
 For the rules, and to write one, see
-` + docs.At + `docs/reference/client-protocol.md
+` + docs.At + `test/conformance/PROTOCOL.md
 
 ` + exitCodesHelp,
 		RunE: func(command *cobra.Command, args []string) error { return f.runProgram(command, args[0], f.run) },
@@ -262,7 +262,7 @@ func (f *clientFlags) report(w io.Writer, cases []conformance.Result) error {
 		count[r.Verdict]++
 		if r.Verdict == verdict.Violated || r.Verdict == verdict.Undecided {
 			fmt.Fprint(w, cli.PrintableLines(fmt.Sprintf("\n%s: %s\n  %s (%s)\n  %s\n", r.Case, r.Detail,
-				r.Rule, docs.At+"docs/reference/client-protocol.md", strings.Join(r.Exchange, "\n  "))))
+				r.Rule, docs.At+"test/conformance/PROTOCOL.md", strings.Join(r.Exchange, "\n  "))))
 		}
 	}
 	summary := fmt.Sprintf("%s: %d passed, %d violated, %d undecided, %d not supported", result.Verdict,

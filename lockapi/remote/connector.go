@@ -11,7 +11,7 @@ import (
 
 var errOtherCluster = errors.New("the node is not in the client's cluster")
 
-// A connector keeps a Backend connected, by the rules in docs/reference/client-protocol.md#dial.
+// A connector keeps a Backend connected, by the rules in test/conformance/PROTOCOL.md#dial.
 // One goroutine runs it.
 //
 // It dials for three reasons: to search for a node that can serve the client, to move to the

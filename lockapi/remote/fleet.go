@@ -13,7 +13,7 @@ import (
 )
 
 // A fleet that restarts without its directories is a new cluster, which knows of no predecessor.
-// Its clients join it by the rules in docs/reference/client-protocol.md#a-new-fleet. Until they
+// Its clients join it by the rules in test/conformance/PROTOCOL.md#a-new-fleet. Until they
 // can, it is an outage to them.
 //
 // # Safety

@@ -1,7 +1,7 @@
-// Package conformance tests whether a client follows docs/reference/client-protocol.md. The client
-// can be in any language: clientdriver controls it. Each case starts its own client process,
-// which reaches the cluster only through proxies that inject faults. The Go client is the rival for
-// the locks, and reports what the cluster really holds.
+// Package conformance tests whether a client follows PROTOCOL.md. The client can be in any
+// language: clientdriver controls it. Each case starts its own client process, which reaches the
+// cluster only through proxies that inject faults. The Go client is the rival for the locks, and
+// reports what the cluster really holds.
 //
 // The suite can also test a library's in-memory fake. The rival is then another client of that
 // fake, and only the cases that need no network apply.

@@ -282,15 +282,15 @@ func TestUndeclaredFeatures(t *testing.T) {
 }
 
 func TestDocumentListsEveryCase(t *testing.T) {
-	page := markdown.Read(t, "../../docs/reference/client-protocol.md")
+	page := markdown.Read(t, "PROTOCOL.md")
 	cases := page.Section("Cases").Text()
 	_, fakeCases, _ := strings.Cut(page.Section("Test a fake").Text(), "These cases apply")
 	for _, c := range selectCases(nil) {
 		if !strings.Contains(cases, "`"+c.name+"`") {
-			t.Errorf("docs/reference/client-protocol.md does not list %s", c.name)
+			t.Errorf("PROTOCOL.md does not list %s", c.name)
 		}
 		if strings.Contains(fakeCases, "`"+c.name+"`") != c.fake {
-			t.Errorf("docs/reference/client-protocol.md is wrong about whether %s applies to a fake", c.name)
+			t.Errorf("PROTOCOL.md is wrong about whether %s applies to a fake", c.name)
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
-// A subject is a client for the suite to test, written from docs/reference/client-protocol.md, with
+// A subject is a client for the suite to test, written from PROTOCOL.md, with
 // its driver. It can have one planted bug. All its methods run under mu.
 type subject struct {
 	mu  sync.Mutex

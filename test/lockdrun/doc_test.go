@@ -1,3 +1,3 @@
-// Package lockdrun checks the table of how a run ends, in docs/reference/lockd-run.md, on real
-// processes, terminals and units.
+// Package lockdrun checks the table of how a run ends, in testdata/endings.md, on real processes,
+// terminals and units.
 package lockdrun

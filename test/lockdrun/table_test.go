@@ -40,7 +40,7 @@ const (
 type row struct{ event, command, scriptGets, toolGets, allowed, code, record string }
 
 func readTable(t *testing.T) (rows []row) {
-	for _, cells := range markdown.Read(t, "../../docs/reference/lockd-run.md").Rows("event") {
+	for _, cells := range markdown.Read(t, "testdata/endings.md").Rows("event") {
 		for i := range cells {
 			cells[i] = strings.Trim(cells[i], "`")
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // citation matches a page's path, with the start of its URL and its anchor if it has them.
-var citation = regexp.MustCompile(`(` + regexp.QuoteMeta(docs.At) + `)?(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
+var citation = regexp.MustCompile(`(` + regexp.QuoteMeta(docs.At) + `)?((?:docs|test)/[\w/-]+\.md)(?:#([\w-]+))?`)
 
 // A string that can reach a user cites a page by its URL, and the page and its heading exist.
 func TestMessagesCitePages(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -127,13 +128,20 @@ func TestLinks(t *testing.T) {
 	}, ".md")
 }
 
-// anchorsOf returns the anchors of a document's headings.
+// anchorsOf returns the anchors of a document's headings. As on GitHub, repeated ones are numbered.
 func anchorsOf(t *testing.T, path string) (anchors []string) {
 	t.Helper()
 	notInAnchor := regexp.MustCompile(`[^\p{L}\p{N}\s_-]`)
+	seen := make(map[string]int)
 	for _, heading := range markdown.Read(t, path).Headings() {
 		words := notInAnchor.ReplaceAllString(strings.ToLower(heading), "")
-		anchors = append(anchors, strings.ReplaceAll(words, " ", "-"))
+		anchor := strings.ReplaceAll(words, " ", "-")
+		repeats := seen[anchor]
+		seen[anchor]++
+		if repeats > 0 {
+			anchor += "-" + strconv.Itoa(repeats)
+		}
+		anchors = append(anchors, anchor)
 	}
 	return anchors
 }
@@ -167,9 +175,9 @@ func TestCommentsQuoteDocuments(t *testing.T) {
 	t.Chdir(treeRoot)
 	markup := strings.NewReplacer("//", "", "#", "", "*", "", "`", "", `\`, "") // of comments, Markdown and strings
 	plain := func(text []byte) string { return strings.Join(strings.Fields(markup.Replace(string(text))), " ") }
-	quoted := regexp.MustCompile(`"((?:[^"]+" and ")*[^"]+)" in (docs/[\w/-]+\.md)`)
+	quoted := regexp.MustCompile(`"((?:[^"]+" and ")*[^"]+)" in ((?:docs|test)/[\w/-]+\.md)`)
 	eachFile(t, func(path string, source []byte) {
-		if !bytes.Contains(source, []byte("docs/")) { // far cheaper than the regular expression
+		if !bytes.Contains(source, []byte(".md")) { // far cheaper than the regular expression
 			return
 		}
 		for _, m := range quoted.FindAllStringSubmatch(plain(source), -1) {

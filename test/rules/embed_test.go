@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit"
@@ -67,10 +66,10 @@ var inFleet = []string{
 	"google.golang.org/protobuf",
 }
 
-// packagesPage lists those modules for users.
+// packagesPage tells users what importing lockd does to their go.mod.
 const packagesPage = "docs/reference/go-packages.md"
 
-// The README's Go sample compiles.
+// The README's sample of a fleet compiles.
 func TestReadme(t *testing.T) {
 	t.Chdir(treeRoot)
 	kit.Large(t)
@@ -78,18 +77,18 @@ func TestReadme(t *testing.T) {
 import ("context"; "github.com/lockd-io/lockd/cluster/fleet"; "github.com/lockd-io/lockd/lockapi")
 func sample(ctx context.Context, key []byte, bill func(context.Context, lockapi.Token) error) error {
 %s}`
-	sample := markdown.Read(t, "README.md").Sample("go")
+	sample := markdown.Read(t, "README.md").Section("Embed it").Sample("go")
 	dir := writeFiles(t, map[string]string{"sample.go": fmt.Sprintf(program, sample)})
 	run(t, ".", "list", "-export", filepath.Join(dir, "sample.go"))
 }
 
-// Each line of Go in these pages is in a program that a test runs.
+// Each line of Go in these pages and sections is in a program that a test runs.
 func TestEmbeddingSnippets(t *testing.T) {
 	t.Chdir(treeRoot)
 	for page, paths := range map[string][]string{
-		"docs/guide/embedding.md":          {"examples/fleet/main.go", "examples/linearizable_test.go"},
-		"docs/reference/embedded-nodes.md": {"examples/embed/main.go", "test/external/linked/hclog/hclog_test.go"},
-		"docs/guide/go.md":                 {"test/external/linked/postgresql/guide_test.go"},
+		"docs/guide/embedding.md":                    {"examples/fleet/main.go", "examples/linearizable_test.go"},
+		"docs/reference/embedded-nodes.md":           {"examples/embed/main.go", "test/external/linked/hclog/hclog_test.go"},
+		"docs/guide/go.md#Fence a row in PostgreSQL": {"test/external/linked/postgresql/guide_test.go"},
 	} {
 		var source []byte
 		for _, path := range paths {
@@ -98,7 +97,12 @@ func TestEmbeddingSnippets(t *testing.T) {
 			source = append(source, program...)
 		}
 		words := func(code string) string { return strings.Join(strings.Fields(code), " ") }
-		snippets := markdown.Read(t, page).Samples("go")
+		file, heading, _ := strings.Cut(page, "#")
+		document := markdown.Read(t, file)
+		if heading != "" {
+			document = document.Section(heading)
+		}
+		snippets := document.Samples("go")
 		for line := range strings.Lines(strings.Join(snippets, "")) {
 			if !strings.Contains(words(string(source)), words(line)) {
 				t.Errorf("%s does not have this line of %s: %s", paths, page, line)
@@ -107,15 +111,11 @@ func TestEmbeddingSnippets(t *testing.T) {
 	}
 }
 
-// An example in a module of its own requires exactly the modules that the documents list.
+// An example in a module of its own requires exactly the modules that are listed above.
 func TestEmbedding(t *testing.T) {
 	t.Chdir(treeRoot)
 	kit.Large(t)
-	page := markdown.Read(t, packagesPage)
-	for _, modules := range [][]string{embedded, inFleet} {
-		assert.Contains(t, page.Samples(""), strings.Join(modules, "\n")+"\n", "update "+packagesPage)
-	}
-	checkMinimumVersions(t, page)
+	checkMinimumVersions(t, markdown.Read(t, packagesPage))
 	for example, listed := range map[string][]string{
 		"cluster/example_test.go": embedded,
 		"examples/embed/main.go":  slices.Concat(embedded, inFleet),

@@ -10,19 +10,16 @@ import (
 	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
-// Each line of code in these sections of the frameworks guide and its reference page is run by a
-// nightly test.
+// Each line of code in these sections of the frameworks guide is run by a nightly test.
 func TestAdapterSnippets(t *testing.T) {
 	t.Chdir(treeRoot)
 	guide := markdown.Read(t, "docs/guide/frameworks.md")
-	reference := markdown.Read(t, "docs/reference/integrations.md")
 	for _, c := range []struct {
 		section markdown.Document
 		path    string
 	}{
 		{guide.Section("Go adapters"), "lockapi/gocronlockd/replicas_test.go"},
 		{guide.Section("gocron"), "lockapi/gocronlockd/task_test.go"},
-		{reference.Section("gocron's locker and elector"), "lockapi/gocronlockd/replicas_test.go"},
 		{guide.Section("tusd"), "lockapi/tusdlockd/replicas_test.go"},
 		{guide.Section("controller-runtime and client-go"), "lockapi/kubelockd/replicas_test.go"},
 		{guide.Section("Vault"), "test/external/etcdclients/vault_test.go"},

@@ -23,7 +23,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
-const page = "../../docs/reference/ticks.md"
+const page = "testdata/ticks.md"
 
 // impossible is the cell of a client whose ticks cannot end in that way.
 const impossible = "n/a"

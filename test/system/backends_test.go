@@ -29,7 +29,7 @@ import (
 var rewrite = flag.Bool("rewrite", false, "regenerate the documentation tables that tests check")
 
 // TestBackends checks that one program prints the same output with five backend URLs, and that the
-// table in docs/reference/go-packages.md matches each backend's capabilities.
+// table in testdata/capabilities.md matches each backend's capabilities.
 func TestBackends(t *testing.T) {
 	program := kit.Build(t, "github.com/lockd-io/lockd/examples/tour")
 	t.Parallel()
@@ -60,7 +60,7 @@ func TestBackends(t *testing.T) {
 		assert.Equal(t, strings.HasPrefix(url, "lockd://"), has.Copies, "whether %s detects copied processes", url)
 		assert.NoError(t, backend.Close())
 	}
-	markdown.Read(t, "../../docs/reference/go-packages.md").Table("URL", "fair queues").Check(table, *rewrite)
+	markdown.Read(t, "testdata/capabilities.md").Table("URL", "fair queues").Check(table, *rewrite)
 }
 
 // Redis and etcd do not store when a hold began, so a stuck holder must not look like a new one.

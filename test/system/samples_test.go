@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/internal/pki"
@@ -165,4 +166,40 @@ func TestSamples(t *testing.T) {
 		"python": markdown.Read(t, "../../clients/python/README.md").Sample("python"),
 		"js":     markdown.Read(t, "../../clients/javascript/README.md").Sample("js"),
 	})
+}
+
+// The first samples that a reader meets run as they stand, and wait for each other.
+func TestFirstSamples(t *testing.T) {
+	t.Parallel()
+	dir := sampleDirectory(t)
+	require.NoError(t, os.Mkdir(filepath.Join(dir, "bin"), 0o700))
+	require.NoError(t, os.Symlink(binary, filepath.Join(dir, "bin/lockd")))
+	readme := markdown.Read(t, "../../README.md").Section("Take a lock")
+	quickStart := markdown.Read(t, "../../docs/quickstart.md")
+	commands := [][]string{{"node", "--input-type=module", "-e", quickStart.Sample("js")}}
+	for _, page := range []markdown.Document{readme, quickStart} {
+		source := filepath.Join(t.TempDir(), "demo.go")
+		writeFile(t, source, page.Sample("go"))
+		commands = append(commands,
+			[]string{kit.Build(t, source)},
+			[]string{"python3", "-B", "-c", page.Sample("python")},
+			[]string{"sh", "-ec", page.Sample("sh")})
+	}
+
+	c := startCluster(t)
+	address := c.endpoints()
+	mustLockd(t, "hold", "demo", "--endpoints", address)
+	var samples []*process
+	for _, command := range commands {
+		cmd := exec.Command(command[0], command[1:]...)
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), "LOCKD_ENDPOINTS="+address, "PATH="+dir+"/bin:"+os.Getenv("PATH"))
+		samples = append(samples, start(t, cmd))
+	}
+	c.awaitWaiters("demo", len(samples))
+	mustLockd(t, "free", "demo", "--endpoints", address)
+	for _, p := range samples {
+		p.assertExit(t, 0)
+		assert.Contains(t, p.Stdout.String()+p.Stderr.String(), "working with token")
+	}
 }

@@ -87,7 +87,7 @@ export default {
             // A whole page on the subject comes first, and pages for contributors come last. The
             // browser runs this function, so it cannot use this file's names.
             boostDocument: (id, term, { titles }) =>
-              /internals|ARCHITECTURE|CONTRIBUTING/.test(id) ? 0.3 : titles.length > 0 ? 1 : 2,
+              /internals|ARCHITECTURE|CONTRIBUTING|PROTOCOL/.test(id) ? 0.3 : titles.length > 0 ? 1 : 2,
           },
         },
       },

@@ -6,7 +6,7 @@
 //
 //	s, err := server.Open(server.Config{Node: node, Protocols: []server.Protocol{etcd.Protocol{}}})
 //
-// docs/reference/etcd-protocol.md says which keys are locks, and lists the differences from etcd.
+// docs/guide/etcd.md says which calls take locks, and lists the main differences from etcd.
 // To use an etcd cluster from lockd's client instead, see package lockapi/etcd.
 //
 // # Safety

@@ -269,8 +269,7 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 	}
 }
 
-// Releasing by script needs only the script right, as docs/reference/rights.md says. The read right
-// is not enough.
+// Releasing by script needs only the script right. The read right is not enough.
 func TestReleaseByScriptAlone(t *testing.T) {
 	b := newBackend(t)
 	for _, c := range []struct{ rights, want string }{{"acquire", "+OK"}, {"read", "-NOPERM"}, {"script", ":1"}} {

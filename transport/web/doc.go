@@ -13,7 +13,7 @@ package web
 // belongs to this node, on behalf of the client's session if it has one. A wait is tied to its
 // request, and ends when the connection closes.
 //
-// Client libraries use a session stream instead (stream.go, docs/reference/client-protocol.md):
+// Client libraries use a session stream instead (stream.go, test/conformance/PROTOCOL.md):
 // they send JSON lines on one WebSocket, and number their own commands, like the Go client.
 //
 // Third-party web pages cannot use this API through a visitor's browser. To prevent DNS rebinding,

@@ -18,7 +18,7 @@ import (
 )
 
 // A sessionStream serves one session over a WebSocket, as
-// docs/reference/client-protocol.md describes. It translates JSON lines to the commands that a Go
+// test/conformance/PROTOCOL.md describes. It translates JSON lines to the commands that a Go
 // client would send, so the client has the same guarantees. The handler's goroutine reads, and a
 // second one writes.
 type sessionStream struct {

@@ -6,7 +6,7 @@ const { InvalidError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { Nesting, withEnclosing } = require('./nesting.js');
 const { LIMITS } = require('./protocol.js');
-const { RELEASED, errorOf, isRefusal, lost } = require('./results.js');
+const { RELEASED, errorOf, isRefusal, lost, namesOf } = require('./results.js');
 const { messageOf, timers, warn } = require('./runtime.js');
 const { newSalt } = require('./unique.js');
 const { validateDuration, validateOptions, validateSignal } = require('./validate.js');
@@ -145,7 +145,7 @@ class Acquisition {
           continue;
         }
         if (!isRefusal(result)) {
-          throw errorOf(this.#withAdvice(result));
+          throw errorOf(this.#explain(result));
         }
         outcome = result.status === 'bad_tick' ? 'failed' : 'not_acquired';
         return result;
@@ -165,9 +165,10 @@ class Acquisition {
   }
 
   /** @param {Result} failure */
-  #withAdvice(failure) {
+  #explain(failure) {
     const mightBeChain = failure.status === 'deadlock' && this.#core.chain.length > 0;
-    return mightBeChain ? { ...failure, error: `${failure.error}; ${CHAIN_ADVICE}` } : failure;
+    const advice = mightBeChain ? `; ${CHAIN_ADVICE}` : '';
+    return { ...failure, error: `${namesOf(this.#target.locks)}: ${failure.error}${advice}` };
   }
 
   /** @param {number} change */

@@ -13,6 +13,8 @@ const ADDRESS_PAUSE = { min: 50, max: 1000 };
 const REPEAT_PAUSE = { min: 250, max: 4000 };
 /** In a message, after those of the endpoints. */
 const MEMBER_ERRORS_MAX = 3;
+const NO_ENDPOINT =
+  'no endpoint is configured: run `lockd dev` to try lockd, or set LOCKD_ENDPOINTS';
 
 /** All maps are by the address's label. */
 class Attempts {
@@ -133,8 +135,10 @@ class Attempts {
     const endpoints = latest.filter(({ isLearned }) => !isLearned);
     const learned = latest.filter(({ isLearned }) => isLearned).flatMap(describeOne);
     const errors = [...endpoints.flatMap(describeOne), ...learned.slice(0, MEMBER_ERRORS_MAX)];
+    const needsAdvice = this.#cluster.network.isDefault && isRefused(endpoints[0]?.failure);
+    const advice = needsAdvice ? ` (${NO_ENDPOINT})` : '';
     return {
-      error: errors.join('; ') || 'no response',
+      error: (errors.join('; ') || 'no response') + advice,
       cause: endpoints.map(({ failure }) => failure?.cause).find(Boolean),
     };
   }

@@ -200,7 +200,8 @@ class Client {
   }
 
   /**
-   * Not public. Returns the client's core, for adapters.
+   * Returns the client's core, for adapters.
+   * @internal
    * @param {Client} client
    */
   static coreOf(client) {

@@ -31,6 +31,7 @@ const { warn } = require('./runtime.js');
  * @typedef {object} Network
  * @property {() => Address[]} addresses The endpoints' last known ones.
  * @property {boolean} [endpointsOnly] Whether to ignore the members that nodes name.
+ * @property {boolean} [isDefault] Whether the user has named no endpoint.
  * @property {boolean} [isFake]
  * @property {string} [diagnosis] Why the store behind a bridge fails, if it does.
  * @property {string} [noValues] Why stored values cannot be read, if the backend has none.

@@ -20,8 +20,13 @@ const { describeReadError, fs, isDenied, net, path } = require('./runtime.js');
  */
 
 /**
- * @typedef {Credentials & { endpoints: Endpoint[], endpointsOnly: boolean, usesTls: boolean }} Config
+ * @typedef {object} Route
+ * @property {Endpoint[]} endpoints
+ * @property {boolean} endpointsOnly
+ * @property {boolean} [isDefault] Whether the user has named no endpoint.
+ * @property {boolean} usesTls
  */
+/** @typedef {Credentials & Route} Config */
 /** @typedef {{ name: string, settings: FileSettings }} ConfigFile */
 
 const DEFAULT_ENDPOINT = '127.0.0.1:7600';
@@ -71,9 +76,8 @@ function resolveConfig(givenEndpoints, options) {
   const fromFile = credentialsIn(file);
   const { cert, key, authTokenFile } = hasIdentity(given) ? given : fromFile;
   const ca = given.ca ?? fromFile.ca;
-  const endpoints = parseEndpoints(
-    addresses ?? backend ?? file.settings.endpoints ?? DEFAULT_ENDPOINT,
-  );
+  const named = addresses ?? backend ?? file.settings.endpoints;
+  const endpoints = parseEndpoints(named ?? DEFAULT_ENDPOINT);
   const usesTls = Boolean(ca || cert);
   if (!usesTls && (env.LOCKD_FLEET_KEY || env.LOCKD_FLEET_KEY_FILE)) {
     throw new InvalidError(`the environment has a fleet key, but ${NEEDS_FILES}`);
@@ -86,7 +90,7 @@ function resolveConfig(givenEndpoints, options) {
   }
   const endpointsOnly =
     givenEndpointsOnly(options) ?? Boolean(!addresses && file.settings['endpoints-only']);
-  return { endpoints, endpointsOnly, usesTls, ca, cert, key, authTokenFile };
+  return { endpoints, endpointsOnly, isDefault: !named, usesTls, ca, cert, key, authTokenFile };
 }
 
 /**

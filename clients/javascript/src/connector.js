@@ -1,5 +1,5 @@
 // A session's connection, and when it is unhealthy: see "Reconnect" in
-// docs/reference/client-protocol.md. Times are in milliseconds, on the session's awake clock.
+// test/conformance/PROTOCOL.md. Times are in milliseconds, on the session's awake clock.
 'use strict';
 
 const { now } = require('./clock.js');

@@ -1,5 +1,5 @@
 // When a client joins its fleet's next cluster: see "A new fleet" in
-// docs/reference/client-protocol.md.
+// test/conformance/PROTOCOL.md.
 //
 // # Safety
 //

@@ -42,7 +42,8 @@ class Grant {
   #released;
 
   /**
-   * Not public: acquire a lock to get a grant.
+   * Acquire a lock to get a grant.
+   * @internal
    * @param {Session} session
    * @param {Hold} hold
    * @param {RunningWork} work
@@ -223,7 +224,8 @@ class Grant {
   }
 
   /**
-   * Not public. Records that the grant's function has returned: see RunningWork.finish.
+   * Records that the grant's function has returned: see RunningWork.finish.
+   * @internal
    * @param {Grant} grant
    * @param {Promise<void>} release
    */
@@ -232,8 +234,9 @@ class Grant {
   }
 
   /**
-   * Not public. Releases a grant whose work has ended. A release that continues in the background
+   * Releases a grant whose work has ended. A release that continues in the background
    * is no failure here: the work ran under the lock, and an error would make callers repeat it.
+   * @internal
    * @param {Grant} grant
    * @param {{ cause: unknown }} [errorOptions] Carries the work's exception, if any.
    */
@@ -246,7 +249,8 @@ class Grant {
   }
 
   /**
-   * Not public. Returns why the grant is not valid, if it is not.
+   * Returns why the grant is not valid, if it is not.
+   * @internal
    * @param {Grant} grant
    */
   static failureOf(grant) {
@@ -254,7 +258,8 @@ class Grant {
   }
 
   /**
-   * Not public. Returns the grant's session and hold.
+   * Returns the grant's session and hold.
+   * @internal
    * @param {Grant} grant
    */
   static stateOf(grant) {

@@ -16,7 +16,7 @@
 //   network, resolver, credentials look up addresses and read files, off the event loop
 //   connection, upgrade, frames    JSON lines in a WebSocket, over TCP or TLS
 //
-// The manual is docs/guide/javascript.md, and the protocol is docs/reference/client-protocol.md.
+// The manual is docs/guide/javascript.md, and the protocol is test/conformance/PROTOCOL.md.
 
 /// <reference lib="esnext.disposable" preserve="true" />
 'use strict';

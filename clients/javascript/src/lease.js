@@ -1,4 +1,4 @@
-// The local lease, as docs/reference/client-protocol.md defines it. Times are in milliseconds.
+// The local lease, as test/conformance/PROTOCOL.md defines it. Times are in milliseconds.
 'use strict';
 
 const { now } = require('./clock.js');

@@ -41,7 +41,8 @@ class Lock {
   #target;
 
   /**
-   * Not public: get a lock from a client.
+   * Get a lock from a client.
+   * @internal
    * @param {Core} core
    * @param {Target} target
    */
@@ -189,7 +190,8 @@ class Lock {
   }
 
   /**
-   * Not public. Returns what the lock adds to `client.all`, unless that would drop its options.
+   * Returns what the lock adds to `client.all`, unless that would drop its options.
+   * @internal
    * @param {Lock} lock
    * @param {Core} core
    * @param {Omit<Target, 'locks'>} common The options of all the locks together.
@@ -210,7 +212,8 @@ class Lock {
   }
 
   /**
-   * Not public. Returns the lock's name.
+   * Returns the lock's name.
+   * @internal
    * @param {Lock} lock
    */
   static nameOf(lock) {
@@ -250,7 +253,8 @@ class RWLock {
   write;
 
   /**
-   * Not public: use `client.rwlock`.
+   * Use `client.rwlock`.
+   * @internal
    * @param {Lock} read
    * @param {Lock} write
    */
@@ -290,7 +294,8 @@ class Election extends Lock {
   #core;
 
   /**
-   * Not public: use `client.election`.
+   * Use `client.election`.
+   * @internal
    * @param {Core} core
    * @param {Target} target
    */

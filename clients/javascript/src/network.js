@@ -17,6 +17,8 @@ class SocketNetwork {
   ownTurn = () => new Promise(resolve => timers.setImmediate(resolve));
   /** @readonly */
   endpointsOnly;
+  /** @readonly */
+  isDefault;
 
   #usesTls;
   #resolver;
@@ -28,6 +30,7 @@ class SocketNetwork {
     // Without TLS, nothing shows who listens at a member's address before it has the auth token.
     // fault:javascript-auth-token-goes-to-members config.authTokenFile -> false
     this.endpointsOnly = config.endpointsOnly || Boolean(config.authTokenFile && !config.usesTls);
+    this.isDefault = config.isDefault;
     this.#usesTls = config.usesTls;
     this.#resolver = new Resolver(config.endpoints);
     this.#credentials = new CredentialReader(config);

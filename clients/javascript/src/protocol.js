@@ -1,4 +1,4 @@
-// The messages of docs/reference/client-protocol.md, which explains each field.
+// The messages of test/conformance/PROTOCOL.md, which explains each field.
 'use strict';
 
 /**

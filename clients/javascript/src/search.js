@@ -1,4 +1,4 @@
-// Finds a better connection than the current one: see "Dial" in docs/reference/client-protocol.md.
+// Finds a better connection than the current one: see "Dial" in test/conformance/PROTOCOL.md.
 // It has at most one dial per address, and waits for it, because a client that replaced a slow
 // handshake would make every other one slower. Times are in milliseconds.
 'use strict';

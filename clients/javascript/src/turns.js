@@ -1,4 +1,4 @@
-// Whose turn it is in a search: see "Dial" in docs/reference/client-protocol.md.
+// Whose turn it is in a search: see "Dial" in test/conformance/PROTOCOL.md.
 'use strict';
 
 /** @import { Address, Cluster } from './cluster.js' */

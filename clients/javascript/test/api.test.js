@@ -60,7 +60,8 @@ both('a name has one kind at a time, and the lowest limit of its holders', async
     return (
       error instanceof ConflictError &&
       error instanceof InvalidError &&
-      error.code === 'kind_conflict'
+      error.code === 'kind_conflict' &&
+      error.message.startsWith('"kind": ')
     );
   });
   assert.ok(await client.semaphore('kind', 3).tryAcquire());

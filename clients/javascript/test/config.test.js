@@ -52,6 +52,8 @@ test('invalid UTF-8 is rejected', () => {
 
 test('an empty file means the default endpoint', () => {
   assert.deepEqual(addresses(fromFile('')), ['127.0.0.1:7600']);
+  assert.equal(fromFile('').isDefault, true);
+  assert.equal(fromFile('', '127.0.0.1:7600').isDefault, false);
 });
 
 test('an IPv6 endpoint is dialed without its brackets', () => {

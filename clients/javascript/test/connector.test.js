@@ -31,6 +31,7 @@ class World {
   members = '';
   unlisted = '';
   endpointsOnly = false;
+  isDefault = false;
 
   constructor(t, nodes) {
     this.nodes = nodes;
@@ -73,6 +74,7 @@ class World {
         return resolver.isPending;
       },
       endpointsOnly: this.endpointsOnly,
+      isDefault: this.isDefault,
       addresses: () => resolver.addresses(),
       lookUp: onAnswer => resolver.refresh(onAnswer),
       connect: (address, handler) => this.#dial(address, handler),
@@ -673,6 +675,15 @@ for (const endpointsOnly of [false, true]) {
     const dialed = await world.dialed(20_000, () => world.connect());
     assert.match(dialed, endpointsOnly ? /^a{2,11}$/ : /^ax$/);
     assert.match(world.connector.describeFailures().error, /a spare.* such as member-x:1$/);
+  });
+}
+
+for (const isDefault of [false, true]) {
+  test(`a client ${isDefault ? 'without' : 'with'} endpoints explains a refusal`, async t => {
+    const world = new World(t, { a: REFUSED });
+    world.isDefault = isDefault;
+    await world.dialed(1000, () => world.connect());
+    assert.equal(world.connector.describeFailures().error.includes('`lockd dev`'), isDefault);
   });
 }
 

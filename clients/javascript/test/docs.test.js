@@ -3,11 +3,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from './timed.js';
 import { freeAddress, large, root, runProgram, startNodes } from './world.js';
-import api from '../src/index.js';
-import testing from '../src/testing.js';
 
 const GUIDE = '../../docs/guide/javascript.md';
-const REFERENCE = '../../docs/reference/libraries.md';
 /** Later samples use the client from the first one. */
 const PRELUDE = "import { Client } from 'lockd';\nconst client = new Client();\n";
 const hasUsing = Number.parseInt(process.versions.node) >= 24;
@@ -20,7 +17,7 @@ function samplesIn(page) {
   return [...read(page).matchAll(/^```js\n(.*?)^```/gms)].map(match => match[1]);
 }
 
-for (const page of ['README.md', GUIDE, REFERENCE]) {
+for (const page of ['README.md', GUIDE]) {
   test(`the samples in ${page} run`, large, async () => {
     const [{ address }] = await startNodes([freeAddress()]);
     // TestWorkers in examples runs the one that waits for SIGTERM.
@@ -70,10 +67,3 @@ test("the guide's request handler gives up behind a holder, and leaves nothing h
     assert.deepEqual([statuses, await lock.isLocked()], [[409, 409, 200], false]);`,
   ),
 );
-
-test('the reference covers every export', () => {
-  const reference = read(REFERENCE);
-  for (const name of Object.keys({ ...api, ...testing })) {
-    assert.ok(reference.includes(name), name);
-  }
-});

@@ -1,5 +1,5 @@
 // Lets `lockd-jepsen client` drive this package through JSON lines: see "Write a driver" in
-// docs/reference/client-protocol.md.
+// test/conformance/PROTOCOL.md.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import dns from 'node:dns';
 import { createInterface } from 'node:readline';

@@ -11,7 +11,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 
 function printMembers(path, type) {
   const source = type.toString();
-  const notPublic = /Not public[^]*?\*\/\s*(?:static |async |get )*(\w+)/g;
+  const notPublic = /@internal[^]*?\*\/\s*(?:static |async |get )*(\w+)/g;
   const hidden = ['constructor', 'prototype', 'length'];
   hidden.push(...[...source.matchAll(notPublic)].map(match => match[1]));
   const fields = [...source.matchAll(/^ {2}(\w+)(?: = .*)?;$/gm)].map(match => match[1]);

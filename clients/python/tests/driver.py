@@ -1,4 +1,4 @@
-"""Lets `lockd-jepsen client` drive this package: see docs/reference/client-protocol.md.
+"""Lets `lockd-jepsen client` drive this package: see test/conformance/PROTOCOL.md.
 
 With --asyncio, each request is a task. Otherwise each gets a thread, which runs the same coroutine
 without ever suspending it.

@@ -268,3 +268,22 @@ class SecurityTest(Case):
             return re.search(f"{nodes[0]}: .*refused.*{nodes[1]}", str(caught.exception))
 
         until(names_both)
+
+    def test_only_a_client_without_endpoints_suggests_a_trial_cluster(self):
+        dead = free_address()
+        config = self.dir / "empty.json"
+        config.write_text("{}")
+        default = mock.patch("lockd._config._DEFAULT_ENDPOINT", dead)
+        with default, mock.patch.dict(os.environ, clear=True):
+            unconfigured = lockd.Client(config=config, timeout=0.1)
+        self.addCleanup(unconfigured.close)
+
+        def error_of(client):
+            with self.assertRaises(lockd.Unavailable) as caught:
+                client.lock(self.name).acquire(0)
+            return str(caught.exception)
+
+        until(lambda: "lockd dev" in error_of(unconfigured))
+        configured = self.client([dead], timeout=0.1)
+        until(lambda: "refused" in error_of(configured))
+        self.assertNotIn("lockd dev", error_of(configured))

@@ -1,12 +1,11 @@
-"""The samples in the documentation run."""
+"""The samples in the guide run."""
 
 import pathlib
 import re
 
-from world import ROOT, Case, large, lockd
+from world import ROOT, Case, large
 
-PAGES = ["guide/python.md", "reference/libraries.md", "reference/tested-clients.md"]
-TEXT = "".join(pathlib.Path(ROOT, "../../docs", page).read_text() for page in PAGES)
+TEXT = pathlib.Path(ROOT, "../../docs/guide/python.md").read_text()
 
 
 class DocsTest(Case):
@@ -19,6 +18,3 @@ class DocsTest(Case):
         self.assertGreater(len(samples), 0)
         for sample in samples:  # later ones use the client from the first
             self.assertNotIn("Traceback", self.finish(self.program(sample)))
-
-    def test_pages_cover_every_export(self):
-        self.assertEqual([name for name in lockd.__all__ if f"`{name}`" not in TEXT], [])

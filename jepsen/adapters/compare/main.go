@@ -121,7 +121,7 @@ func (c *comparison) plan(ctx context.Context) (cells []cell, err error) {
 		}
 	}
 	if !matched {
-		return nil, fmt.Errorf("-only %s matches no ID/FAULT; %s lists them", c.only, "docs/reference/comparison.md")
+		return nil, fmt.Errorf("-only %s matches no ID/FAULT; %s lists them", c.only, "compare/results.md")
 	}
 	rand.Shuffle(len(cells), func(i, j int) { cells[i], cells[j] = cells[j], cells[i] })
 	return cells, nil

@@ -6,6 +6,7 @@ import (
 	"embed"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"text/template"
@@ -18,7 +19,7 @@ import (
 //go:embed *.tmpl
 var templates embed.FS
 
-// pages lists the generated files: the summary, and the figures and timelines that it links to.
+// pages lists the generated files: the summary, and the details that it links to.
 var pages = []struct{ template, file string }{
 	{"page.tmpl", rootModule + "/docs/reference/comparison.md"},
 	{"results.tmpl", "compare/results.md"},
@@ -86,8 +87,9 @@ func render(name string, all results) ([]byte, error) {
 		page.Rows = append(page.Rows, r)
 	}
 	t, err := template.New(name).Funcs(template.FuncMap{
-		"join":    strings.Join,
-		"seconds": seconds,
+		"adviceLink": adviceLink,
+		"join":       strings.Join,
+		"seconds":    seconds,
 	}).ParseFS(templates, name)
 	if err != nil {
 		return nil, err
@@ -95,6 +97,15 @@ func render(name string, all results) ([]byte, error) {
 	var text bytes.Buffer
 	err = t.Execute(&text, page)
 	return text.Bytes(), err
+}
+
+// adviceLink returns the link from results.md to a service's advice, which is a URL or a path
+// relative to docs/reference.
+func adviceLink(advice string) string {
+	if strings.Contains(advice, "://") {
+		return advice
+	}
+	return filepath.ToSlash(filepath.Join("../../../docs/reference", advice))
 }
 
 func seconds(millis int64) string { return fmt.Sprintf("%.1f s", float64(millis)/1000) }

@@ -2,7 +2,7 @@
 // lockd command and lockapi.Open("") share it, so that they always agree.
 //
 // Flags take precedence over LOCKD_* variables, and those over the client configuration file.
-// docs/reference/client-configuration.md specifies both that order and the file.
+// docs/reference/client-configuration.md describes both that order and the file.
 package clientconfig
 
 import (
@@ -151,8 +151,9 @@ func Resolve(given Settings, path string) (Config, error) {
 func (c *Config) Source() string {
 	switch {
 	case c.isDefault:
-		return "No address is configured: set --endpoints or LOCKD_ENDPOINTS, " +
-			"or install a client.json (" + docs.At + "docs/operate/install.md#configure-clients)"
+		return `No address is configured. To try lockd, run "lockd dev" in another terminal. To use a cluster, ` +
+			"set --endpoints or LOCKD_ENDPOINTS, or install a client.json (" +
+			docs.At + "docs/operate/install.md#configure-clients)"
 	case c.File != "":
 		return "The client configuration is " + c.File
 	}

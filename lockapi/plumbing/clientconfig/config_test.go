@@ -124,7 +124,7 @@ func TestURLAddsAuthTokenFile(t *testing.T) {
 }
 
 func TestErrorsNameTheSource(t *testing.T) {
-	for text, want := range map[string]string{"": "No address is configured", `{"endpoints": ["a:1"]}`: FileName} {
+	for text, want := range map[string]string{"": `run "lockd dev"`, `{"endpoints": ["a:1"]}`: FileName} {
 		path := write(t, t.TempDir(), FileName, text)
 		c, err := Resolve(Settings{}, path)
 		require.NoError(t, c.Blame(err))

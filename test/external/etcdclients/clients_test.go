@@ -109,7 +109,7 @@ func etcdctl(binary string) func(string, string, ...string) []string {
 }
 
 // TestClients runs each client against each server. With -update it records the results for the
-// table in the documentation.
+// table in testdata/clients.md.
 func TestClients(t *testing.T) {
 	all := clients(t)
 	t.Run("etcd 3.4", func(t *testing.T) {

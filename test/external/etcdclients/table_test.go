@@ -15,7 +15,7 @@ import (
 
 const (
 	resultsFile = "testdata/clients.txt"
-	manual      = "../../../docs/reference/tested-clients.md"
+	manual      = "testdata/clients.md"
 )
 
 // A row is the result of one client against one server.
@@ -58,7 +58,7 @@ func record(t *testing.T, r row) {
 	require.NoError(t, os.WriteFile(resultsFile, []byte(text.String()), 0o644))
 }
 
-// TestTable compares the table in the documentation with the recording. With -update it rewrites
+// TestTable compares the table in testdata/clients.md with the recording. With -update it rewrites
 // it.
 func TestTable(t *testing.T) {
 	table := "| client | server | counted to 200 | lock of a killed process free after | leaders seen |\n" +

@@ -37,7 +37,7 @@ func lockOnce(args []string) error {
 
 // A refused client must exit by itself, and print the reason.
 func TestMatrix(t *testing.T) {
-	table := markdown.Read(t, "../../../docs/reference/combinations.md").Table("client")
+	table := markdown.Read(t, "testdata/combinations.md").Table("client")
 	require.Len(t, table.Columns[1:], len(deployments), "want a column for each deployment")
 	require.Len(t, table.Rows, len(clients), "want a row for each client")
 	for i, column := range table.Columns[1:] {

@@ -7,7 +7,7 @@
 // Each client has a program that uses it as its README shows. To add one, write the program, add a
 // row to a table (go_test.go, python_test.go, php_test.go, npm_test.go), and run the test with
 // -update, which records redis-server's results in testdata. Install the library in .ci/deps, and
-// run TestTable with -update to list it in the documentation.
+// run TestTable with -update to list it in testdata/clients.md.
 //
 // HOST and PORT are the server's address, and the third argument selects the action:
 //

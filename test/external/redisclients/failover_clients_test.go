@@ -16,7 +16,7 @@ import (
 // A failoverClient is a client that is configured with several nodes.
 type failoverClient struct {
 	client
-	constructor string // as the documentation's table spells it
+	constructor string // as the table in clients.md spells it
 	caveat      string // why it does not fail over, or takes more than two seconds
 }
 
@@ -32,7 +32,7 @@ func (p failoverProgram) client(kind string, l library, constructor, caveat stri
 	return failoverClient{client{p.prefix + kind, []library{l}, p.version, command}, constructor, caveat}
 }
 
-// failoverClients returns the clients in the order of the documentation's table.
+// failoverClients returns the clients in the order of the table in clients.md.
 func failoverClients(t *testing.T) []failoverClient {
 	binary := filepath.Join(t.TempDir(), "failover")
 	servers.Build(t, binary, "../upstream", "./redisfailover")

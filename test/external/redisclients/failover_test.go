@@ -21,7 +21,7 @@ const failoverTimeout = 15 * time.Second
 const settleTime = time.Second
 
 // TestFailover kills successive leaders while multi-node clients lock and release, and prints the
-// results as the table in the documentation. With -update it rewrites that table.
+// results as the table in testdata/clients.md. With -update it rewrites that table.
 func TestFailover(t *testing.T) {
 	cluster := servers.StartLockd(t, 3)
 	var rows []string

@@ -60,7 +60,7 @@ func (o outcome) row(title, constructor, caveat string) string {
 		title, constructor, o.failsOver, o.cycles, o.errors, o.gap.Seconds(), last, caveat)
 }
 
-// documentedRow returns the client's row in the documentation, ignoring its version.
+// documentedRow returns the client's row in testdata/clients.md, ignoring its version.
 func documentedRow(t *testing.T, c failoverClient) string {
 	text, err := os.ReadFile(manual)
 	require.NoError(t, err)

@@ -14,7 +14,7 @@ import (
 )
 
 var update = flag.Bool("update", false,
-	"write what the clients print with redis-server to testdata, and the table in docs/reference/tested-clients.md")
+	"write what the clients print with redis-server to testdata, and the tables in testdata/clients.md")
 
 // operations are the table's columns. A program's step belongs to the last one that it matches.
 var operations = []struct {
@@ -32,10 +32,10 @@ var operations = []struct {
 	{"expire", regexp.MustCompile(`loss|lost it|^\w+ for (500 ms|a short time|a second)`)},
 }
 
-const manual = "../../../docs/reference/tested-clients.md"
+const manual = "testdata/clients.md"
 
-// TestTable compares the table in the documentation with the recordings. With -update it rewrites
-// it.
+// TestTable compares the table in testdata/clients.md with the recordings. With -update it
+// rewrites it.
 func TestTable(t *testing.T) {
 	markdown.Read(t, manual).Table("client", "acquire").Check(table(t), *update)
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
-var update = flag.Bool("update", false, "rewrite the tables of hosts in docs/reference")
+var update = flag.Bool("update", false, "rewrite the tables of hosts in testdata/hosts.md")
 
 const tableHead = "| host | tested with | what it needs |\n|---|---|---|\n"
 
 // TestGuides compares each language's table with the rows and their pinned versions.
 func TestGuides(t *testing.T) {
 	for language, hosts := range map[string][]host{"Python": pythonHosts(), "JavaScript": javascriptHosts()} {
-		page := markdown.Read(t, "../../../docs/reference/tested-clients.md")
+		page := markdown.Read(t, "testdata/hosts.md")
 		page.Section(language).Table("host", "tested with").Check(table(t, hosts), *update)
 	}
 }

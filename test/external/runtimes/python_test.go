@@ -58,7 +58,7 @@ func pythonServers() []host {
 	}, {
 		name: "FastAPI", title: "FastAPI: a dependency with `yield`, and `lockd.asyncio`",
 		packages: []string{"fastapi", "uvicorn"},
-		setting:  "[`with lock():`](#shared-handles) in a dependency, and `lockd.asyncio` if many requests can wait",
+		setting:  "`with lock():` in a dependency, and `lockd.asyncio` if many requests can wait",
 		rows: []row{
 			web("dependency", uvicorn+"fastapi_app:with_dependency", 0),
 			web("asyncio", uvicorn+"fastapi_app:with_asyncio", cooperative),

@@ -102,7 +102,7 @@ func (s scheduler) fire(t *testing.T, zone string) map[string][]firing {
 	return all
 }
 
-// checkDialect compares the scheduler's row in the guide's table with its firings in Berlin.
+// checkDialect compares the scheduler's row in testdata/schedulers.md with its firings in Berlin.
 func (s scheduler) checkDialect(t *testing.T, all map[string][]firing) {
 	during := func(expression, prefix string) []firing {
 		return slices.DeleteFunc(slices.Clone(all[expression]), func(f firing) bool {
@@ -123,5 +123,5 @@ func (s scheduler) checkDialect(t *testing.T, all map[string][]firing) {
 		s.title, days("0 3 13 * fri"), days("0 3 */2 * fri"), spring,
 		repeated("30 2 * * *", "30"), repeated("30 * * * sun", "30"), repeated("*/20 * * 3,4,10,11 sun", "20"),
 	}
-	assert.Contains(t, markdown.Read(t, "../../../docs/reference/jobs.md").Rows("scheduler"), want)
+	assert.Contains(t, markdown.Read(t, "testdata/schedulers.md").Rows("scheduler"), want)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit/storetest"
 )
 
-// A chore is periodic work that "Idle work" in docs/reference/performance.md documents.
+// A chore is periodic work that an idle system is allowed to do.
 type chore struct {
 	period time.Duration
 	cost   counts

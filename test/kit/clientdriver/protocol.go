@@ -1,6 +1,6 @@
 // Package clientdriver controls a lock client that runs in another process, in any language. That
 // program reads requests from stdin and writes responses to stdout, one JSON object per line.
-// docs/reference/client-protocol.md and docs/reference/jepsen-adapters.md specify them.
+// test/conformance/PROTOCOL.md and docs/reference/jepsen-adapters.md specify them.
 //
 //	p, err := Start(Options{Command: []string{"node", "driver.js"}})
 //	defer p.Kill()

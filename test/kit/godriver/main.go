@@ -1,5 +1,5 @@
 // Command godriver is the driver of the Go client: see "Write a driver" in
-// docs/reference/client-protocol.md. Instead of endpoints, it also accepts the URL of a backend.
+// test/conformance/PROTOCOL.md. Instead of endpoints, it also accepts the URL of a backend.
 package main
 
 import (

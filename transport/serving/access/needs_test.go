@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit/markdown"
 )
 
-// The table in docs/reference/rights.md matches the code.
+// The table in testdata/rights.md matches the code.
 func TestRightsInDocumentation(t *testing.T) {
 	table := "| protocol | what | needs |\n|---|---|---|\n"
 	all := Needs()
@@ -21,7 +21,7 @@ func TestRightsInDocumentation(t *testing.T) {
 		}
 		table += fmt.Sprintf("| %s | %s | %s |\n", first.Protocol, strings.Join(actions, ", "), needed(&first))
 	}
-	markdown.Read(t, "../../../docs/reference/rights.md").Table("protocol", "what").Check(table, golden.Rewriting())
+	markdown.Read(t, "testdata/rights.md").Table("protocol", "what").Check(table, golden.Rewriting())
 }
 
 // needed describes what an action needs.

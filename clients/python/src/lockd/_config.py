@@ -1,4 +1,4 @@
-"""Finds the nodes and credentials, as docs/reference/client-configuration.md specifies."""
+"""Finds the nodes and credentials, as docs/reference/client-configuration.md describes."""
 
 from __future__ import annotations
 
@@ -56,7 +56,9 @@ def resolve(
     if settings.backend:
         _check_backend(settings, has_options=any(files.values()) or endpoints_only is not None)
         return Settings(backend=settings.backend)
-    settings.endpoints = settings.endpoints or [_DEFAULT_ENDPOINT]
+    if not settings.endpoints:
+        settings.endpoints = [_DEFAULT_ENDPOINT]
+        settings.is_default = True
     if not all(map(is_endpoint, settings.endpoints)):
         raise Invalid("endpoints must be a list of HOST:PORT, such as 10.0.0.1:7600")
     if any(map(os.getenv, _FLEET_KEY_VARIABLES)) and not settings.files.keys() & {"ca", "cert"}:

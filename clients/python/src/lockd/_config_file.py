@@ -1,4 +1,4 @@
-"""The reader of the file that docs/reference/client-configuration.md specifies."""
+"""The reader of the file that docs/reference/client-configuration.md describes."""
 
 from __future__ import annotations
 
@@ -38,6 +38,7 @@ class Settings:
     files: dict[str, str] = field(default_factory=dict)
     backend: str = ""
     endpoints_only: bool | None = None
+    is_default: bool = False  # no source has named an endpoint
 
 
 def is_endpoint(text: object) -> bool:

@@ -1,6 +1,6 @@
 // Package bridge implements lockd bridge, a hidden command through which the Python and JavaScript
 // clients use local://, Redis and etcd. A client starts it as a child, and dials it like a node:
-// see "The bridge" in docs/reference/client-protocol.md.
+// see "The bridge" in test/conformance/PROTOCOL.md.
 //
 // # Safety
 //

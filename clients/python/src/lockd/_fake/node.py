@@ -1,4 +1,4 @@
-"""Serves docs/reference/client-protocol.md from a table in memory. It does no I/O.
+"""Serves test/conformance/PROTOCOL.md from a table in memory. It does no I/O.
 
 This repeats a small part of the state machine, so that an application's tests need no binary. The
 conformance suite (test/conformance) runs the same cases on it and on a real node.

@@ -1,4 +1,4 @@
-"""Runs `lockd bridge` for a backend's URL: see "The bridge" in docs/reference/client-protocol.md.
+"""Runs `lockd bridge` for a backend's URL: see "The bridge" in test/conformance/PROTOCOL.md.
 
 Safety:
     Invariant: only the client's own bridge can grant it a lock.

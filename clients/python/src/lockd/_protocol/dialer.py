@@ -59,6 +59,8 @@ class Dialer(ABC):
     """Whether it is a fake, whose silent connections need no replacement."""
     pending_lookup = PENDING_LOOKUP
     """What errors say while the first `look_up` is in progress."""
+    is_default = False
+    """Whether the user has named no endpoint."""
     diagnosis = ""
     """Why the store behind a bridge fails, if it does."""
     no_values = ""
@@ -154,6 +156,7 @@ class _Response(NamedTuple):
 class NetworkDialer(Dialer):
     def __init__(self, settings: Settings) -> None:
         self.endpoints = settings.endpoints
+        self.is_default = settings.is_default
         self.files = settings.files
         # Without TLS, nothing shows who listens at a member's address before it has the auth token.
         # fault:python-auth-token-goes-to-members "auth-token-file" in self.files -> False

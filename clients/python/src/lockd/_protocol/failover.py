@@ -26,6 +26,7 @@ _FAILURE_MEMORY = 10.0
 _QUIET_OUTAGE = 1.0  # a failover is shorter, and is not worth a warning
 _RESTART_MAX = 2.5  # a try outlasts a quick restart, and fails within another pause
 
+_NO_ENDPOINT = "no endpoint is configured: run `lockd dev` to try lockd, or set LOCKD_ENDPOINTS"
 _MEMBER_ERRORS_MAX = 3  # in a message, after those of the endpoints
 _GROWTH_STEPS_MAX = 10  # enough for every pause and timeout to reach its limit
 
@@ -188,9 +189,10 @@ class Failover:
         errors = [f"{address}: {error}" for address, error in latest if not address.is_learned]
         errors += [f"{name}: {error}" for name, error in self.directory.unresolved.items()]
         learned = sorted(f"{address}: {error}" for address, error in latest if address.is_learned)
-        return (
-            "; ".join(sorted(errors) + learned[:_MEMBER_ERRORS_MAX]) or "no node responded in time"
-        )
+        text = "; ".join(sorted(errors) + learned[:_MEMBER_ERRORS_MAX])
+        if self.dialer.is_default and any(isinstance(error, Refused) for _, error in latest):
+            return f"{text} ({_NO_ENDPOINT})"
+        return text or "no node responded in time"
 
 
 def _backoff(first: float, count: int, longest: float) -> float:

@@ -1,6 +1,6 @@
 """Decides when a client joins its fleet's next cluster.
 
-See "A new fleet" in docs/reference/client-protocol.md.
+See "A new fleet" in test/conformance/PROTOCOL.md.
 
 Safety:
     Invariant: a client never relies on two clusters, and leaves its own only for a fleet that a

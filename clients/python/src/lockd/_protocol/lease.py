@@ -1,6 +1,6 @@
 """How long a session's grants are certainly valid, by the local clock.
 
-See "The local lease" in docs/reference/client-protocol.md. Names that end in `_ms` are machine
+See "The local lease" in test/conformance/PROTOCOL.md. Names that end in `_ms` are machine
 time, the cluster's own clock. All other times are seconds on the clock `now`.
 """
 

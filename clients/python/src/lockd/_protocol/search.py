@@ -1,4 +1,4 @@
-"""Dials for a better connection, by the rules of "Dial" in docs/reference/client-protocol.md."""
+"""Dials for a better connection, by the rules of "Dial" in test/conformance/PROTOCOL.md."""
 
 from __future__ import annotations
 
