@@ -33,7 +33,8 @@ type Grant struct {
 	// Name is the name of the lock, or the first of several.
 	Name string
 	// Token is the fencing token for Name. Send it with every write to the protected resource,
-	// which must reject tokens lower than the highest that it has seen.
+	// which must reject tokens lower than the highest that it has seen. Only an exclusive
+	// lock's token can fence: the holders of a semaphore or a read lock would reject each other.
 	Token Token
 
 	state *session.Grant

@@ -13,8 +13,10 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/lockd-io/lockd/cluster/fleet"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/election"
 )
 
@@ -35,12 +37,16 @@ func main() {
 	}
 
 	go replica.Client().Job("report", reportSpec).Run(ctx, sendReport)
-	err = election.New(replica.Client(), "invoicer", replica.ID()).Run(ctx, lead)
-	if ctx.Err() != nil {
-		err = nil // a signal has ended the campaign
+	for {
+		err := election.New(replica.Client(), "invoicer", replica.ID()).Run(ctx, lead)
+		if ctx.Err() != nil || errors.Is(err, lockapi.ErrClosed) {
+			break
+		}
+		log.Println("invoicing has failed:", err)
+		time.Sleep(time.Second) // another replica leads meanwhile
 	}
 
-	if err := errors.Join(err, replica.Close(context.Background())); err != nil {
+	if err := replica.Close(context.Background()); err != nil {
 		log.Fatal(err)
 	}
 	log.Println("left the fleet")

@@ -146,10 +146,11 @@ func TestStallEverywhere(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, threeNodes)
 		witness := w.leader().Server().Admin()
-		changes := witness.Metrics().LeaderChanges
+		changes, term := witness.Metrics().LeaderChanges, w.leader().status().Term
 		wrongMTUEverywhere.begin(w, nil)
 		time.Sleep(90 * time.Second) // the patience of six leaders, less a few seconds
 		assert.LessOrEqual(t, witness.Metrics().LeaderChanges, changes+6)
+		assert.LessOrEqual(t, w.leader().status().Term, term+2*6, "with a split vote in each election")
 		assert.ErrorContains(t, w.leader().Server().Ready(), "without any commit")
 		assert.Equal(t, "stall", w.doctor(w.leader())[0].Check)
 		w.repair()

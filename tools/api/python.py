@@ -3,7 +3,6 @@
 import griffe
 
 MODULES = ["lockd", "lockd.asyncio", "lockd.testing"]
-SPECIAL_METHODS = ["__call__"]  # the others mean what the language says
 
 
 def print_docstring(member):
@@ -43,12 +42,19 @@ def print_class(path, cls, exported):
         print_signature(cls.name, constructor)
         print_docstring(constructor)
     for name, member in members.items():
-        is_public = not name.startswith("_") or name in SPECIAL_METHODS
+        # The other special methods mean what the language says.
+        is_public = not name.startswith("_") or (name == "__call__" and member.docstring)
         is_listed = member.inherited and any(name in base.all_members for base in public_bases)
-        if is_public and not is_listed and member.docstring:
+        if is_public and not is_listed:
             print(f"#### `{cls.name}.{name}`", end="\n\n")
             print_signature(name, member)
             print_docstring(member)
+
+
+def rank(member):
+    """Orders the client, its grants and its locks before the records and the errors."""
+    path = member.canonical_path
+    return not path.startswith(("lockd._sync", "lockd._async")), path
 
 
 def main():
@@ -58,7 +64,7 @@ def main():
     for module in modules:
         print(f"## `{module.path}`", end="\n\n")
         print_docstring(module)
-        for name in sorted(module.exports, key=lambda name: module[name].canonical_path):
+        for name in sorted(module.exports, key=lambda name: rank(module[name])):
             member = module[name].final_target if module[name].is_alias else module[name]
             if member.is_class:
                 print_class(f"{module.path}.{name}", member, exported)

@@ -23,7 +23,7 @@ func (e protocolError) Error() string { return "Protocol error: " + string(e) }
 var errForbidden = errors.New("resp: HTTP request on a Redis connection")
 
 var errCommandTooLarge = fmt.Errorf("the command exceeds %d bytes or %d arguments, and a value or a message is "+
-	"limited to %d KiB: lockd is not a job queue or a message bus", commandSizeMax, argsMax, api.ValueSizeMax>>10)
+	"limited to %d KiB: lockd is not a task queue or a message bus", commandSizeMax, argsMax, api.ValueSizeMax>>10)
 
 // A reader reads commands.
 type reader struct {

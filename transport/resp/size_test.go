@@ -23,7 +23,7 @@ func TestTooLarge(t *testing.T) {
 		} {
 			for _, x := range []string{"string.rep('x', 32769)", "string.rep(string.char(0), 32000)"} {
 				got := c.ask(`EVAL "local x = ` + x + ` redis.call('set', 'other', 1) redis.pcall(` + command + `)" 0`)
-				assert.Regexp(t, "^-LOCKD "+want+" is limited to 32 KiB.*not a job queue or a message bus", got, x)
+				assert.Regexp(t, "^-LOCKD "+want+" is limited to 32 KiB.*not a task queue or a message bus", got, x)
 			}
 		}
 		c.want("EXISTS k other", ":0")

@@ -97,7 +97,7 @@ class Client {
    * Returns a lock whose acquires each take `permits` of a semaphore, or one by default.
    * @param {string} name
    * @param {number} limit How many permits there are. The lowest limit among the holders applies.
-   * @param {LockOptions & { permits?: number }} [options]
+   * @param {LockOptions & { permits?: number }} [options] As for `lock`, and `permits`.
    * @returns {Lock}
    */
   semaphore(name, limit, options = {}) {

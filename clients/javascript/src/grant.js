@@ -24,7 +24,8 @@ const GONE = lost('the cluster no longer has the grant');
 class Grant {
   /**
    * The fencing token of the first lock, which is higher than any earlier holder's. Send it with
-   * every write, so that the resource can reject an older one.
+   * every write, so that the resource can reject an older one. Only an exclusive lock's token can
+   * fence, and not a semaphore's or a read lock's.
    * @readonly
    * @type {bigint}
    */

@@ -286,9 +286,9 @@ class RWLock {
  * rejects with the code `leading`.
  *
  * After an outage, a leader's grant becomes valid again like any other, unless the leader was told
- * to stop: its `grant.signal` has aborted, or it has campaigned again without releasing a plain
- * grant. It then stays lost, and the client resigns for it after the grace period: three TTLs, and
- * at least 30 s. A new campaign waits while the candidate's lost term is not released.
+ * to stop: its `grant.signal` has aborted, or it has campaigned again without releasing the grant
+ * that `acquire` gave it. It then stays lost, and the client resigns for it after the grace period:
+ * three TTLs, and at least 30 s. So release a lost grant first: a new campaign waits for that.
  */
 class Election extends Lock {
   #core;

@@ -94,12 +94,17 @@ func noEffect(flag string) error {
 
 // WithSource adds where the connection settings came from, if err says that no node was reachable.
 func WithSource(flags *pflag.FlagSet, err error) error {
-	unreached, is := errors.AsType[*remote.UnreachedError](err)
-	if file := configFileOf(flags); is && unreached.Failed() && file != nil && file.resolved.Source() != "" {
+	if unreached, is := errors.AsType[*remote.UnreachedError](err); !is || !unreached.Failed() {
+		return err
+	}
+	if file := configFileOf(flags); file != nil && file.resolved.Source() != "" {
 		return fmt.Errorf("%w. %s", err, file.resolved.Source())
 	}
 	return err
 }
+
+// WithSource is the function of that name, for an error that a command prints while it runs.
+func (s *Service) WithSource(err error) error { return WithSource(s.flags, err) }
 
 // NoLog returns the logger for a command's lockapi.Client. Commands report outages in their own
 // words, and not through slog.Default.

@@ -11,7 +11,7 @@ import (
 )
 
 // The table in testdata/rights.md matches the code.
-func TestRightsInDocumentation(t *testing.T) {
+func TestRightsTable(t *testing.T) {
 	table := "| protocol | what | needs |\n|---|---|---|\n"
 	all := Needs()
 	for i := 0; i < len(all); {

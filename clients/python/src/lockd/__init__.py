@@ -7,7 +7,7 @@
         write(data, token=grant.token)
 
 All times are in seconds. `lockd.asyncio` has the same classes for asyncio, and `lockd.testing` has
-a cluster in memory for tests.
+a cluster in memory for tests. `lockd.__version__` is the package's version.
 """
 
 from ._core.job import Job

@@ -57,7 +57,7 @@ func (f *runFlags) waitReason(ctx context.Context, b backend.Backend) string {
 	case why != "": // the queue's head would look like a holder, even if it cannot get the lock
 		return "retrying" + why
 	case err != nil:
-		return fmt.Sprintf("no response yet from %s: %v", f, err)
+		return fmt.Sprintf("no response yet from %s: %v", f, f.WithSource(err))
 	case by != "" && len(f.request.names) == 1:
 		return by
 	case by != "":

@@ -22,7 +22,7 @@ func UnknownCommand(name string) Error {
 // tooLarge returns the refusal of something above bytesMax. Job queues and message buses work until
 // they meet it, so it says what lockd is for.
 func tooLarge(what, counting string) Error {
-	return Error(fmt.Sprintf("LOCKD %s is limited to %d KiB%s. lockd is a lock service, not a job queue or a "+
+	return Error(fmt.Sprintf("LOCKD %s is limited to %d KiB%s. lockd is a lock service, not a task queue or a "+
 		"message bus: see %s", what, bytesMax>>10, counting, docs.At+"docs/reference/redis-protocol.md#limits"))
 }
 

@@ -207,8 +207,8 @@ class Election(DistributedLock):
     def campaign(self, timeout: float | None = None) -> Coroutine[Any, Any, bool]:
         """Waits to be elected, like `acquire`. Raises Invalid if this candidate already leads.
 
-        If an outage has interrupted the candidate's last term, and that is not a block's, the term
-        stays lost. This call then waits for its `resign`, or for the grace period: see `Lost`.
+        If you campaigned without a `with` block and lost the lock, call `resign` first. Otherwise
+        that term stays lost, and this call waits for the grace period: see `Lost`.
         """
         return self.acquire(timeout)
 

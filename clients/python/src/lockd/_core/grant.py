@@ -62,8 +62,9 @@ class BaseGrant:
     def token(self) -> int:
         """The fencing token, which is higher than any earlier holder's.
 
-        Send it with each write, so that the resource can reject a lower one. If the grant has
-        several locks, this is the first one's.
+        Send it with each write, so that the resource can reject a lower one. Only an exclusive
+        lock's token can fence, and not a semaphore's or a read lock's. If the grant has several
+        locks, this is the first one's.
         """
         return int(self._hold.tokens[0])
 

@@ -292,7 +292,8 @@ class Engine:
             self._replace_session(LockLost("a copy of this process uses the same session"))
             return False
         if event == "ended":
-            self._replace_session(LockLost("its session expired, or an operator ended it"))
+            why = "its session expired, an operator ended it, or a new policy renamed this client"
+            self._replace_session(LockLost(why))
             return False
         if event == "opened":
             self.has_connected = True
