@@ -28,9 +28,9 @@ var (
 	ErrNotHeld = errors.New("not held: no such grant; nothing was changed")
 	// ErrSessionGone: the session has ended, and its grants with it.
 	ErrSessionGone = errors.New("session gone: it expired, was closed, or was ended by an operator")
-	// ErrBadSecret: the session's secret is wrong. A secret is bound to an identity, so this is also
-	// the result if the client's identity has changed. For a command on behalf of another session,
-	// it can also mean that the session does not exist.
+	// ErrBadSecret: the session's secret is wrong. A secret is bound to an identity, so this is
+	// also the result if the client's identity has changed. For a command on behalf of another
+	// session, it can also mean that the session does not exist.
 	ErrBadSecret = errors.New("denied: the session was opened under another identity, as before a change of " +
 		"the access policy, or with another secret")
 	// ErrForbidden: the access policy denies the request or does not know the client.
