@@ -61,5 +61,5 @@ scripted('a timeout that arrives behind others is no outage', async node => {
   }
   assert.ok(batch.slice(0, 20).every(({ outcome }) => outcome.error instanceof NotAcquiredError));
   assert.match(batch[0].outcome.error.message, /timeout: 100 ms/);
-  assert.match(batch[21].outcome.error.message, /^no response within 10000 ms/);
+  assert.match(batch[21].outcome.error.message, /^"a": no response within 10000 ms/);
 });
