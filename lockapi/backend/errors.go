@@ -32,7 +32,7 @@ var (
 	// also the result if the client's identity has changed. For a command on behalf of another
 	// session, it can also mean that the session does not exist.
 	ErrBadSecret = errors.New("denied: the session was opened under another identity, as before a change of " +
-		"the access policy, or with another secret")
+		"the access policy, or this is the wrong secret")
 	// ErrForbidden: the access policy denies the request or does not know the client.
 	ErrForbidden = errors.New("forbidden by the cluster's access policy")
 	// ErrLimit: a limit or a quota would be exceeded. See LimitError.
