@@ -57,7 +57,7 @@ func (t *trial) recoverAsPlanned() {
 	t.Helper()
 	script := t.commands(recoverFleet)
 	plan := t.shell(recoverFleet, script)
-	advice := regexp.MustCompile(`(?m)^dry run: .* run: lockd fleet recover(.*)$`).FindStringSubmatch(plan)
+	advice := regexp.MustCompile(`repeat this command without --dry-run(?:, and with( --dead \S+))?`).FindStringSubmatch(plan)
 	require.NotNil(t, advice, "the dry run advises no command")
 	t.shell("lockd fleet recover"+advice[1], strings.Replace(script, " --dry-run", advice[1], 1))
 }
