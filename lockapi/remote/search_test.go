@@ -201,6 +201,7 @@ func TestSearchPassesManyNodesThatCannotServe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSwitchboard(t)
 		b := s.open("a:1", "b:1", "c:1", "d:1", "e:1", "f:1", "g:1", "h:1")
+		pass(checkInterval) // the connector forgets its first dials once it notices a response
 		s.reroute(func(_ string, nth int) route { return route{draining: nth < 6} })
 		b.responsiveLink().close()
 		synctest.Wait()
