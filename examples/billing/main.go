@@ -39,8 +39,11 @@ func main() {
 	go replica.Client().Job("report", reportSpec).Run(ctx, sendReport)
 	for {
 		err := election.New(replica.Client(), "invoicer", replica.ID()).Run(ctx, lead)
-		if ctx.Err() != nil || errors.Is(err, lockapi.ErrClosed) {
-			break
+		if ctx.Err() != nil {
+			break // a signal has ended the campaign
+		}
+		if errors.Is(err, lockapi.ErrClosed) {
+			log.Fatal(err) // this replica can never lead again
 		}
 		log.Println("invoicing has failed:", err)
 		time.Sleep(time.Second) // another replica leads meanwhile

@@ -687,6 +687,10 @@ for (const isDefault of [false, true]) {
   });
 }
 
+test('the network knows whether the user has named an endpoint', () => {
+  assert.equal(new SocketNetwork({ endpoints: [], isDefault: true }).isDefault, true);
+});
+
 // fault:javascript-auth-token-goes-to-members
 test('without TLS, an auth token goes only to the endpoints', () => {
   const config = { endpoints: [], endpointsOnly: false, authTokenFile: 'token' };
