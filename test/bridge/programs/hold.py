@@ -1,13 +1,12 @@
 """hold.py TTL [METHOD]: holds the lock "parent" until it is interrupted.
 
 With a start method of multiprocessing, two workers first take the lock "worker" in turn.
-With "leak", a forked child that runs no fork hooks keeps the bridge's input open.
+With "leak", a child keeps the bridge's input open, as one that runs no fork hooks does.
 """
 
-import ctypes
 import multiprocessing
-import os
 import signal
+import subprocess
 import sys
 
 import lockd
@@ -30,15 +29,19 @@ def run_workers(method):
         assert worker.exitcode == 0
 
 
+def leak_input():
+    """The child is not Python, which can hang after a fork without hooks if it had threads."""
+    [dialer] = lockd._protocol.bridge.own_bridges()
+    subprocess.Popen(["cat"], pass_fds=[dialer._process._socket.fileno()])
+
+
 if __name__ == "__main__":
     signal.signal(signal.SIGINT, signal.default_int_handler)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     lockd._protocol.process._EXIT_TIMEOUT = 120  # for a busy host
     with client.lock("parent") as grant:
         if sys.argv[2:] == ["leak"]:
-            if ctypes.PyDLL(None).fork() == 0:
-                os.read(0, 1)
-                os._exit(0)
+            leak_input()
         elif sys.argv[2:]:
             run_workers(sys.argv[2])
             grant.check()
