@@ -5,6 +5,8 @@ package fleetbed
 import (
 	"slices"
 	"time"
+
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // platformEvents are what real platforms do to a fleet with their DNS, disks and ports.
@@ -32,12 +34,13 @@ func (t *Trial) emptyDNS() error { return t.breakDNS(DNSFault{Empty: true}) }
 
 func (t *Trial) slowDNS() error { return t.breakDNS(DNSFault{Delay: t.upTo(7 * time.Second)}) }
 
-// breakDNS replaces a replica while the name server fails, for longer than forming a cluster takes.
+// breakDNS replaces a replica while the name server fails. That lasts until a cluster that the new
+// replica had formed by mistake would grant locks, which is one TTL after its start.
 func (t *Trial) breakDNS(fault DNSFault) error {
 	t.SetDNS(fault)
 	defer t.SetDNS(DNSFault{})
 	t.replace(t.victim())
-	t.endure(8 * time.Second)
+	t.endure(backend.DefaultTTL + 4*time.Second)
 	return nil
 }
 
