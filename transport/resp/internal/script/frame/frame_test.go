@@ -5,6 +5,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
+	"math"
 	"reflect"
 	"runtime"
 	"strings"
@@ -94,16 +96,23 @@ func FuzzRead(f *testing.F) {
 	for _, m := range messages() {
 		f.Add(Append(nil, 7, m)[sizeBytes:])
 	}
+	f.Add(Append(nil, 7, &Result{Reply: data.Double(math.NaN())})[sizeBytes:])
 	f.Fuzz(func(t *testing.T, text []byte) {
 		id, m, err := read(append(binary.LittleEndian.AppendUint32(nil, uint32(len(text))), text...))
 		if err != nil {
 			return
 		}
 		again, same, err := read(Append(nil, id, m))
-		if again != id || err != nil || !reflect.DeepEqual(same, m) {
+		if again != id || err != nil || !isSame(same, m) {
 			t.Errorf("%+v is read as %+v, %v", m, same, err)
 		}
 	})
+}
+
+// isSame is reflect.DeepEqual, except that NaN equals itself. The text has every field, and the
+// encoding has the types of a reply.
+func isSame(a, b Message) bool {
+	return fmt.Sprintf("%#v", a) == fmt.Sprintf("%#v", b) && bytes.Equal(Append(nil, 0, a), Append(nil, 0, b))
 }
 
 // A node retains requested names until the script ends, so it rejects long ones.
