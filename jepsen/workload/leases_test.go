@@ -135,8 +135,8 @@ func TestLeasesOfBadLocks(t *testing.T) {
 		"unlocks whatever is there", "renews what is over"} {
 		t.Run(bug, func(t *testing.T) {
 			_, found := judged(t, bug, 5*time.Second)
-			// The scheduler orders simultaneous calls at random, and in about one short history of a
-			// hundred, no client notices a late renewal.
+			// The scheduler orders simultaneous calls at random, and in about one short history
+			// of a hundred, no client notices a late renewal.
 			if found.Verdict == verdict.Pass {
 				_, found = judged(t, bug, 30*time.Second)
 			}
