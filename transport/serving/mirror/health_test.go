@@ -90,7 +90,8 @@ func TestRedialsAfterReadOnly(t *testing.T) {
 
 // With appendfsync always, each probe would otherwise cost an fsync.
 func TestProbeIsNotPersisted(t *testing.T) {
-	r := redistest.Start(t, true)
+	// With everysec, Redis can respond before it appends, so the size would lag behind the check.
+	r := redistest.Start(t, true, "--appendfsync", "always")
 	size := func() string {
 		return r.Client.InfoMap(t.Context(), "persistence").Item("Persistence", "aof_current_size")
 	}
