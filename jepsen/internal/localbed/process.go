@@ -35,7 +35,7 @@ func (t *Trial) start(slot int) error {
 	}
 	defer file.Close()
 	p.cmd = exec.Command(t.Program, "-dir", t.Locks, "-workload", t.Workload, "-clients", fmt.Sprint(clientsEach),
-		"-seed", fmt.Sprint(t.random.Uint32()))
+		"-ttl", ttl.String(), "-seed", fmt.Sprint(t.random.Uint32()))
 	p.cmd.Stdout = file
 	p.cmd.Stderr = &p.stderr
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // no Ctrl-C
@@ -125,6 +125,9 @@ func (t *Trial) add(p *process, h history.History, from, to int64) {
 		if o.Return != 0 {
 			o.Return -= t.origin
 		}
+		if mayBeReclaimed(&o, to) {
+			o.Code = history.Abandoned
+		}
 		t.History = append(t.History, o)
 		if o.Kind == history.Open && o.Status == history.OK {
 			t.History = append(t.History, history.Op{
@@ -133,4 +136,11 @@ func (t *Trial) add(p *process, h history.History, from, to int64) {
 			})
 		}
 	}
+}
+
+// mayBeReclaimed reports whether another process could have withdrawn o without its client ever
+// learning that, because the client's process exited at time end. A grant that a waiter does not
+// collect passes on after the TTL. A waiter that survives records that withdrawal itself.
+func mayBeReclaimed(o *history.Op, end int64) bool {
+	return o.Kind == history.Acquire && o.Status == history.Unknown && o.Wait > 0 && end-o.Call >= int64(ttl)
 }

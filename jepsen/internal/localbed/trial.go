@@ -27,6 +27,8 @@ const (
 	// Clients is the number of clients at a time.
 	Clients = processCount * clientsEach
 
+	// ttl is how long a paused waiter keeps a grant that it has not collected.
+	ttl = 200 * time.Millisecond
 	// callTimeout is how long a call may take in the absence of faults before it counts as a hang.
 	callTimeout = time.Minute
 	// faultsInARow is the number of faults injected before waiting for all pending calls to return.

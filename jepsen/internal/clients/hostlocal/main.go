@@ -22,7 +22,7 @@ import (
 
 func main() {
 	load := workload.Load{
-		Time: time.Hour, TTL: 200 * time.Millisecond, Wait: 50 * time.Millisecond,
+		Time: time.Hour, Wait: 50 * time.Millisecond,
 		Rest: time.Millisecond, RenameEvery: 200 * time.Millisecond,
 		// Longer than the suite waits for a response: a client that gave up first would hide a
 		// hang.
@@ -31,6 +31,7 @@ func main() {
 	dir := flag.String("dir", "", "lock directory")
 	kind := flag.String("workload", "mixed", "workload to run")
 	flag.IntVar(&load.Clients, "clients", 1, "number of clients")
+	flag.DurationVar(&load.TTL, "ttl", time.Second, "how long a paused waiter keeps a grant")
 	flag.Uint64Var(&load.Seed, "seed", 1, "random seed")
 	flag.Parse()
 	if err := run(*dir, *kind, &load); err != nil {
