@@ -16,6 +16,9 @@ import (
 // fromEnvironment fills in the flags that the command line does not set: first from LOCKD_*
 // variables, then, for a client, from its configuration file.
 func fromEnvironment(command *cobra.Command, _ []string) error {
+	if err := refuseRemoved(command); err != nil {
+		return err
+	}
 	unknown := unknownVariables(command, os.Environ())
 	if len(unknown) > 0 { // only then are the other commands needed: see rootFor
 		unknown = unknownVariables(completeRoot(), unknown)
