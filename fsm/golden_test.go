@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/quota"
@@ -153,7 +154,11 @@ func TestGoldenHistories(t *testing.T) {
 	})
 }
 
+// The version is a literal too, because a golden file can be deleted and written again.
 func TestGoldenVersion(t *testing.T) {
+	require.Equal(t, "3c71d601", fmt.Sprintf("%08x", api.FormatVersion),
+		"Format 1-3c71d6 is final: with another version, lockd would refuse its users' data, nodes and clients. "+
+			"Undo the change, and use a feature level: see docs/internals/feature-levels.md.")
 	golden.Check(t, "version", func(w io.Writer) { fmt.Fprintf(w, "%x\n", api.AppendFormat(nil)) })
 }
 

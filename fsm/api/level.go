@@ -10,7 +10,8 @@ import "errors"
 // node supports it. fsm/level.go has the invariant, and docs/internals/feature-levels.md the steps.
 const LevelFirst Level = 1
 
-// levelNewest is the highest level that the state machine implements.
+// levelNewest is the highest level that the state machine implements. All changes between two
+// releases share one level, so only the first of them raises it.
 const levelNewest = LevelFirst
 
 // LevelLatest is the highest level that this build supports.

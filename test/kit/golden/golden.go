@@ -1,7 +1,7 @@
 // Package golden holds what lockd has promised not to change: its formats, and its stable names.
 //
-// A golden file only grows. The flag -rewrite adds lines to it, but never changes or removes one,
-// so a promise can be broken only by editing the file, which a reviewer sees.
+// A golden file only grows. The flag -rewrite adds lines to it, but never changes or removes one.
+// [CheckRelease] notices if a line that was released is removed in any other way.
 package golden
 
 import (
@@ -20,6 +20,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+const (
+	formatsDir   = "fsm/testdata/golden/"
+	formatAdvice = "The format is frozen. Make the change at a new feature level, or put a new case in a " +
+		"new storybook: see docs/internals/feature-levels.md."
+
+	namesDir    = "test/stable/"
+	namesAdvice = "Users rely on these. Keep them, unless users gain from the break, and CHANGELOG.md quotes " +
+		"each line in an upgrade step: see CONTRIBUTING.md#stay-compatible."
+)
+
 // Rewriting reports whether the test runs with -rewrite.
 func Rewriting() bool { return flag.Lookup("rewrite").Value.String() == "true" }
 
@@ -27,11 +37,9 @@ func Rewriting() bool { return flag.Lookup("rewrite").Value.String() == "true" }
 // builds in one cluster must agree on.
 func Check(t *testing.T, name string, print func(w io.Writer)) {
 	t.Helper()
-	const advice = "The format is frozen. Make the change at a new feature level, or put a new case in a " +
-		"new storybook: see docs/internals/feature-levels.md."
 	got := linesOf(print)
 	if !t.Failed() {
-		compare(t, "fsm/testdata/golden/"+name+".txt", got, advice)
+		compare(t, formatsDir+name+".txt", got, formatAdvice)
 	}
 }
 
@@ -39,11 +47,10 @@ func Check(t *testing.T, name string, print func(w io.Writer)) {
 // something that docs/reference/stability.md promises.
 func Names(t *testing.T, name string, print func(w io.Writer)) {
 	t.Helper()
-	const advice = "Users rely on these. Keep them, and deprecate them: see docs/reference/stability.md."
 	got := linesOf(print)
 	slices.Sort(got)
 	if !t.Failed() {
-		compare(t, "test/stable/"+name+".txt", slices.Compact(got), advice)
+		compare(t, namesDir+name+".txt", slices.Compact(got), namesAdvice)
 	}
 }
 

@@ -11,6 +11,6 @@ func Layout(t *testing.T, name string, print func(w io.Writer)) {
 	const advice = "Earlier releases share this store. Extend its layout only as docs/internals/stores.md allows."
 	got := linesOf(print)
 	if !t.Failed() {
-		compare(t, "fsm/testdata/golden/"+name+".txt", got, advice)
+		compare(t, formatsDir+name+".txt", got, advice)
 	}
 }
