@@ -3,7 +3,7 @@ module github.com/lockd-io/lockd/lockapi/otellockd
 go 1.26.0
 
 require (
-	github.com/lockd-io/lockd v0.1.0
+	github.com/lockd-io/lockd v0.2.0
 	github.com/stretchr/testify v1.12.1
 	go.opentelemetry.io/otel v1.43.0
 	go.opentelemetry.io/otel/metric v1.43.0

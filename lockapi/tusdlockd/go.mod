@@ -3,7 +3,7 @@ module github.com/lockd-io/lockd/lockapi/tusdlockd
 go 1.26.0
 
 require (
-	github.com/lockd-io/lockd v0.1.0
+	github.com/lockd-io/lockd v0.2.0
 	github.com/stretchr/testify v1.12.1
 	github.com/tus/tusd/v2 v2.9.1
 )

@@ -62,7 +62,7 @@ const {
  * The version of this package.
  * @type {string}
  */
-const version = '0.1.0';
+const version = '0.2.0';
 
 module.exports = {
   version,
