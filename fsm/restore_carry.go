@@ -125,10 +125,14 @@ type Carried struct {
 // Carried returns the holds that a recovery from this state carries, oldest first.
 func (s *State) Carried() (all []Carried) {
 	for h := range s.carriedHolds {
-		shown := api.HolderView{Identity: h.identity, Owner: holder{kind: h.kind, owner: h.owner}.shown(), Token: h.token}
-		all = append(all, Carried{Name: h.spec.Name, Holder: shown, Lasts: h.span})
+		all = append(all, h.describe())
 	}
 	return all
+}
+
+func (h *carriedHold) describe() Carried {
+	shown := api.HolderView{Identity: h.identity, Owner: holder{kind: h.kind, owner: h.owner}.shown(), Token: h.token}
+	return Carried{Name: h.spec.Name, Holder: shown, Lasts: h.span}
 }
 
 // Unconfirmed calls visit for the carried holds that never expire, and that their holders have not

@@ -43,10 +43,11 @@ func CheckFormat(found uint64) error {
 		return nil
 	}
 	return fmt.Errorf("from %w: format version %s, but this build has %s",
-		ErrFormat, formatName(found), formatName(FormatVersion))
+		ErrFormat, FormatName(found), FormatName(FormatVersion))
 }
 
-func formatName(version uint64) string {
+// FormatName returns a format version as messages and documents write it, such as "1-3c71d6".
+func FormatName(version uint64) string {
 	switch number := byte(version); number {
 	case 0:
 		return "unknown"

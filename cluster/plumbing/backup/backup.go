@@ -5,7 +5,8 @@
 //	lockdsnp...
 //
 // VERSION is api.FormatVersion. CRC is the hexadecimal CRC-32C of the JSON; the snapshot has its
-// own checksum. `head -1 FILE` prints the header.
+// own checksum. `head -1 FILE` prints the header. A backup of an earlier format is converted as it
+// is read.
 //
 // # Safety
 //
@@ -80,41 +81,78 @@ func Write(to io.Writer, o Origin, state *fsm.View) error {
 	return err
 }
 
-// Read reads and verifies a whole backup. The error wraps api.ErrCorrupt if the file is corrupt,
-// truncated or not a backup, api.ErrFormat if it requires a different build of lockd, and
-// fsmbug.Err if it is intact but cannot be restored.
-func Read(from io.Reader) (o Origin, state *fsm.State, err error) {
-	r := bufio.NewReaderSize(from, originSizeMax)
-	line, err := r.ReadSlice('\n')
-	if _, isFileError := errors.AsType[*fs.PathError](err); isFileError { // as for a directory
-		return o, nil, err
+// Read reads and verifies a whole backup, of this format or an earlier one. The error wraps
+// api.ErrCorrupt if the file is corrupt, truncated or not a backup, api.ErrFormat if it requires a
+// different build of lockd, fsmbug.Err if it is intact but cannot be restored, and ErrUncarried if
+// the state would lack a hold.
+func Read(from io.Reader) (Origin, *fsm.State, error) {
+	b, err := Decode(from)
+	if err == nil {
+		err = b.CheckDropped(nil)
 	}
 	if err != nil {
-		return o, nil, fmt.Errorf("not a lockd backup (%w)", api.ErrCorrupt)
+		return b.Origin, nil, err
 	}
+	return b.Origin, b.State, nil
+}
+
+// A Backup is a decoded backup.
+type Backup struct {
+	Origin Origin
+	State  *fsm.State
+	// Conversion is nil unless the backup has an earlier format.
+	Conversion *fsm.Conversion
+}
+
+// Decode is like Read, but accepts holds that cannot be carried. Call CheckDropped before restoring
+// the result.
+func Decode(from io.Reader) (b Backup, err error) {
+	r := bufio.NewReaderSize(from, originSizeMax)
 	var format uint64
+	if b.Origin, format, err = readOrigin(r); err != nil {
+		return b, err
+	}
+	if format == api.FormatVersion {
+		b.State, err = fsmbug.Restore(r)
+	} else {
+		err = b.convert(r)
+	}
+	switch {
+	case errors.Is(err, api.ErrLevel): // its own advice is for a node among upgraded ones
+		return b, fmt.Errorf("the backup of cluster %s is above feature level %d, so %w: "+
+			"install the version that saved it", b.Origin.ClusterID, api.LevelLatest, api.ErrLevel)
+	case errors.Is(err, api.ErrFormat):
+		return b, fmt.Errorf("backup of cluster %s: %w: %s", b.Origin.ClusterID, err, adviceFormat)
+	case err != nil:
+		return b, fmt.Errorf("backup of cluster %s: %w", b.Origin.ClusterID, err)
+	}
+	return b, nil
+}
+
+const adviceFormat = "keep it, and restore it with the build that saved it"
+
+// readOrigin reads the first line, of this format or an earlier one.
+func readOrigin(r *bufio.Reader) (o Origin, format uint64, err error) {
+	line, err := r.ReadSlice('\n')
+	if _, isFileError := errors.AsType[*fs.PathError](err); isFileError { // as for a directory
+		return o, 0, err
+	}
+	if err != nil {
+		return o, 0, fmt.Errorf("not a lockd backup (%w)", api.ErrCorrupt)
+	}
 	var sum uint32
 	text := string(line)
 	if n, _ := fmt.Sscanf(text, magic+" %d %x {", &format, &sum); n < 1 {
-		return o, nil, fmt.Errorf("not a lockd backup (%w)", api.ErrCorrupt)
+		return o, 0, fmt.Errorf("not a lockd backup (%w)", api.ErrCorrupt)
 	}
-	if err := api.CheckFormat(format); err != nil {
-		return o, nil, fmt.Errorf("backup: %w: restore it with the build that saved it", err)
+	if err := api.CheckFormat(format); err != nil && !fsm.IsEarlierBackup(format) {
+		return o, 0, fmt.Errorf("backup: %w: %s", err, adviceFormat)
 	}
-	content, exact := strings.CutPrefix(strings.TrimSuffix(text, "\n"), fmt.Sprintf("%s %d %08x ",
-		magic, uint32(api.FormatVersion), sum))
+	content, exact := strings.CutPrefix(strings.TrimSuffix(text, "\n"), fmt.Sprintf("%s %d %08x ", magic, format, sum))
 	if !exact || crc32.Checksum([]byte(content), castagnoli) != sum || json.Unmarshal([]byte(content), &o) != nil {
-		return o, nil, fmt.Errorf("the first line of the backup is damaged (%w)", api.ErrCorrupt)
+		return o, 0, fmt.Errorf("the first line of the backup is damaged (%w)", api.ErrCorrupt)
 	}
-	state, err = fsmbug.Restore(r)
-	if errors.Is(err, api.ErrLevel) { // its own advice is for a node among upgraded ones
-		return o, nil, fmt.Errorf("the backup of cluster %s is above feature level %d, so %w: "+
-			"install the version that saved it", o.ClusterID, api.LevelLatest, api.ErrLevel)
-	}
-	if err != nil {
-		return o, nil, fmt.Errorf("backup of cluster %s: %w", o.ClusterID, err)
-	}
-	return o, state, nil
+	return o, format, nil
 }
 
 // Detect reports whether from begins like a backup of any format version. It verifies nothing.

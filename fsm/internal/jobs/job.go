@@ -24,6 +24,9 @@ type Job struct {
 	used    api.Index // the entry that last changed it
 }
 
+// New returns an empty job, for which the identity owner is charged.
+func New(name, owner string) *Job { return &Job{Name: name, owner: owner} }
+
 // A Run is a run, and what no view reveals about it. It is immutable.
 type Run struct {
 	api.Run

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -152,20 +154,20 @@ func checkReplaceable(path string) error {
 	return nil
 }
 
-func readBackup(path string) (backup.Origin, *fsm.State, error) {
+func readBackup(path string) (backup.Backup, error) {
 	file, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return backup.Origin{}, nil, cli.Usagef("%v", err)
+		return backup.Backup{}, cli.Usagef("%v", err)
 	}
 	if err != nil {
-		return backup.Origin{}, nil, err
+		return backup.Backup{}, err
 	}
 	defer file.Close()
-	origin, state, err := backup.Read(file)
+	b, err := backup.Decode(file)
 	if err != nil {
-		return origin, nil, cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w", path, err))
+		return b, cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w", path, err))
 	}
-	return origin, state, nil
+	return b, nil
 }
 
 // contents summarizes a backup. Scripts read its JSON.
@@ -198,11 +200,11 @@ names grouped by their first path segment. Then show what a restore would keep,
 which names would stay held, and how long nothing would be granted. This needs
 no cluster.`,
 		RunE: func(command *cobra.Command, args []string) error {
-			origin, state, err := readBackup(args[0])
+			b, err := readBackup(args[0])
 			if err != nil {
 				return err
 			}
-			c := contentsOf(origin, state)
+			c := contentsOf(b)
 			if asJSON {
 				return cli.PrintJSON(command.OutOrStdout(), c)
 			}
@@ -213,28 +215,51 @@ no cluster.`,
 	return command
 }
 
-func contentsOf(origin backup.Origin, state *fsm.State) contents {
-	c := contents{Origin: origin, Index: state.Applied(), Level: state.Level(), Token: state.LastToken()}
+func contentsOf(b backup.Backup) contents {
+	state := b.State
+	c := contents{Origin: b.Origin, Index: state.Applied(), Level: state.Level(), Token: state.LastToken()}
+	c.Restore = planOf(b, admin.Restore{})
+	if all := b.Conversion; all != nil { // the state lacks what a restore omits
+		c.Sessions, c.Held, c.Waiting, c.Keys = all.Sessions, all.Held, all.Waiting, all.EtcdKeys
+		c.Names = countPrefixes(slices.Values(all.Names))
+		return c
+	}
 	c.Sessions, c.Held, c.Waiting = state.Sizes()
 	c.Keys, _ = state.Keyspace().Sizes()
-	c.Names, c.Restore = []prefixCount{}, planOf(state, admin.Restore{})
-	view, after := state.View(), ""
-	for more := true; more; {
-		var page []api.LockView
-		page, more = view.Locks("", after, pageSize)
-		for _, lock := range page {
-			prefix, _, found := strings.Cut(lock.Name, "/")
-			if found {
-				prefix += "/"
+	c.Names = countPrefixes(namesInUse(state.View()))
+	return c
+}
+
+// namesInUse yields the names in use, in order.
+func namesInUse(view *fsm.View) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for after, more := "", true; more; {
+			var page []api.LockView
+			page, more = view.Locks("", after, pageSize)
+			for _, lock := range page {
+				after = lock.Name
+				if !yield(after) {
+					return
+				}
 			}
-			if n := len(c.Names); n == 0 || c.Names[n-1].Prefix != prefix {
-				c.Names = append(c.Names, prefixCount{Prefix: prefix})
-			}
-			c.Names[len(c.Names)-1].Names++
-			after = lock.Name
 		}
 	}
-	return c
+}
+
+// countPrefixes groups sorted names by their first path segment. The result is not nil.
+func countPrefixes(names iter.Seq[string]) []prefixCount {
+	counts := []prefixCount{}
+	for name := range names {
+		prefix, _, found := strings.Cut(name, "/")
+		if found {
+			prefix += "/"
+		}
+		if n := len(counts); n == 0 || counts[n-1].Prefix != prefix {
+			counts = append(counts, prefixCount{Prefix: prefix})
+		}
+		counts[len(counts)-1].Names++
+	}
+	return counts
 }
 
 // listedPrefixes is how many prefixes the human-readable output shows.

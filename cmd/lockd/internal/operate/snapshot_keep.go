@@ -31,7 +31,7 @@ func rotateBackups(command *cobra.Command, dir string, keep uint, write func(io.
 	if err := saveBackup(command, newest, write); err != nil {
 		return err
 	}
-	own, _, err := readBackup(newest)
+	own, err := readBackup(newest)
 	if err != nil {
 		return err
 	}
@@ -41,11 +41,11 @@ func rotateBackups(command *cobra.Command, dir string, keep uint, write func(io.
 		if _, err := time.Parse(datedBackup, entry.Name()); err != nil || path == newest {
 			continue
 		}
-		origin, _, err := readBackup(path)
+		b, err := readBackup(path)
 		switch {
 		case err != nil:
-			fmt.Fprintf(command.ErrOrStderr(), "lockd: warning: %v; delete it if you do not need it\n", err)
-		case origin.ClusterID != own.ClusterID:
+			fmt.Fprintf(command.ErrOrStderr(), "lockd: warning: kept %v\n", err)
+		case b.Origin.ClusterID != own.Origin.ClusterID:
 			fmt.Fprintf(command.OutOrStdout(), "kept %s: it is from another cluster\n", path)
 		case path > newest: // counting it would displace newer backups until that date
 			fmt.Fprintf(command.ErrOrStderr(), "lockd: warning: kept %s, whose date is in the future; check the clock\n", path)

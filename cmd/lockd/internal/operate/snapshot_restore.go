@@ -1,7 +1,7 @@
 package operate
 
 import (
-	"cmp"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +20,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
-	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 )
 
 const restoreHelp = `Make a new cluster the successor of a lost one. Values, jobs and etcd keys
@@ -53,11 +52,16 @@ new cluster's clocks are not behind the lost one's, which lockd cannot check.
 Unless you know that both were right, set --min-token to the highest token that
 a fenced resource has seen.
 
+A backup of an earlier format is converted, and the file stays unchanged. A
+prefix lock without a session cannot be carried, and stops the restore. Make
+sure that its holder has finished, and name it with --drop-hold.
+
 Without any backup, pass --no-backup, and restart all clients.`
 
 func newSnapshotRestore() *cobra.Command {
 	var f operatorFlags
 	var o admin.Restore
+	var dropped []string
 	var dryRun, asJSON bool
 	command := &cobra.Command{
 		Use:   "restore [FILE]",
@@ -67,16 +71,16 @@ func newSnapshotRestore() *cobra.Command {
   lockd snapshot restore /var/backups/lockd-2026-12-01
   lockd snapshot restore --no-backup --longest-ttl 5m`,
 		RunE: func(command *cobra.Command, args []string) error {
-			origin, state, err := chosenBackup(o, args)
+			b, err := chosenBackup(o, args, dropped)
 			if isUnreadable(err) && !dryRun {
-				return sendUnreadable(command, &f, args, o, err)
+				return sendUnreadable(command, &f, args[0], o, err)
 			}
 			if err != nil {
 				return err
 			}
-			r := restoreReport{DryRun: dryRun, Origin: origin, plan: planOf(state, o)}
+			r := restoreReport{DryRun: dryRun, Origin: b.Origin, plan: planOf(b, o)}
 			if !dryRun {
-				if r.Floor, err = sendBackup(command.Context(), &f, args, o); err != nil {
+				if r.Floor, err = sendChosen(command.Context(), &f, args, b, o); err != nil {
 					return err
 				}
 			}
@@ -91,6 +95,9 @@ func newSnapshotRestore() *cobra.Command {
 	addLeaseFlags(flags, &o)
 	flags.BoolVar(&o.Force, "force", false, "restore into a cluster that has been used, if it is empty now")
 	flags.Lookup("force").Annotations = map[string][]string{cli.TypedOnly: {}}
+	flags.StringArrayVar(&dropped, "drop-hold", nil,
+		"restore without the hold of this `name`, which cannot be carried; repeat it for each")
+	flags.Lookup("drop-hold").Annotations = map[string][]string{cli.TypedOnly: {}}
 	flags.BoolVar(&o.NoBackup, "no-backup", false, "restore without a FILE, only waiting for the old leases")
 	flags.BoolVar(&dryRun, "dry-run", false, "only show what would be kept, and how long nothing would be granted")
 	flags.BoolVar(&asJSON, "json", false, "print one JSON object")
@@ -108,33 +115,45 @@ func addLeaseFlags(flags *pflag.FlagSet, o *admin.Restore) {
 }
 
 // chosenBackup validates the options, and reads the backup. Without one, the state is empty.
-func chosenBackup(o admin.Restore, args []string) (origin backup.Origin, state *fsm.State, err error) {
+func chosenBackup(o admin.Restore, args, dropped []string) (b backup.Backup, err error) {
 	switch err := backup.CheckOptions(o); {
 	case err != nil:
-		return origin, nil, cli.WithExitCode(err)
+		return b, cli.WithExitCode(err)
 	case o.NoBackup && len(args) > 0:
-		return origin, nil, cli.Usagef("--no-backup cannot be used with a FILE")
-	case o.NoBackup:
-		return origin, fsm.New(), nil
-	case len(args) == 0:
-		return origin, nil, cli.Usagef("missing FILE: specify a backup from lockd snapshot save")
+		return b, cli.Usagef("--no-backup cannot be used with a FILE")
+	case !o.NoBackup && len(args) == 0:
+		return b, cli.Usagef("missing FILE: specify a backup from lockd snapshot save")
 	}
-	return readBackup(args[0])
+	if o.NoBackup {
+		b.State = fsm.New()
+	} else if b, err = readBackup(args[0]); err != nil {
+		return b, err
+	}
+	for _, name := range dropped {
+		if !slices.ContainsFunc(b.Uncarried(), func(h fsm.Carried) bool { return h.Name == name }) {
+			return b, cli.Usagef("--drop-hold %q: the backup has no such hold that cannot be carried: "+
+				"see lockd snapshot inspect", name)
+		}
+	}
+	if err := b.CheckDropped(dropped); err != nil {
+		return b, cli.Error(cli.ExitFailure, fmt.Errorf("%s: %w", args[0], err))
+	}
+	return b, nil
 }
 
 // isUnreadable reports whether err is about the contents of a backup.
 func isUnreadable(err error) bool {
-	return slices.ContainsFunc([]error{api.ErrCorrupt, api.ErrFormat, api.ErrLevel, fsmbug.Err},
+	return slices.ContainsFunc([]error{api.ErrCorrupt, api.ErrFormat, api.ErrLevel, fsmbug.Err, backup.ErrUncarried},
 		func(kind error) bool { return errors.Is(err, kind) })
 }
 
-// sendUnreadable sends a backup that this build cannot read. Otherwise a new cluster would not
+// sendUnreadable sends a backup that this build cannot restore. Otherwise a new cluster would not
 // learn that it replaces another, and would grant the locks that the old clients still hold.
-func sendUnreadable(command *cobra.Command, f *operatorFlags, args []string, o admin.Restore, why error) error {
+func sendUnreadable(command *cobra.Command, f *operatorFlags, path string, o admin.Restore, why error) error {
 	fmt.Fprintf(command.ErrOrStderr(),
 		"lockd: %s; sending it anyway, so that an unused cluster with fixed members stops granting\n",
 		cli.PrintableLines(why.Error()))
-	if _, err := sendBackup(command.Context(), f, args, o); err != nil {
+	if _, err := sendFile(command.Context(), f, path, o); err != nil {
 		return cli.Error(cli.ExitFailure, err)
 	}
 	fmt.Fprintln(command.ErrOrStderr(), "lockd: the cluster has restored the backup: to see what it has kept, run "+
@@ -142,17 +161,36 @@ func sendUnreadable(command *cobra.Command, f *operatorFlags, args []string, o a
 	return nil
 }
 
-// sendBackup restores the file that args names, if any, and returns the new cluster's token floor.
-func sendBackup(ctx context.Context, f *operatorFlags, args []string, o admin.Restore) (floor api.Token, err error) {
-	var file *os.File
-	if !o.NoBackup {
-		if file, err = os.Open(args[0]); err != nil {
-			return 0, err
-		}
-		defer file.Close()
+// sendChosen restores the result of chosenBackup, and returns the new cluster's token floor. It
+// sends an earlier backup as converted, without the dropped holds, which a node would refuse.
+func sendChosen(
+	ctx context.Context, f *operatorFlags, args []string, b backup.Backup, o admin.Restore,
+) (api.Token, error) {
+	switch {
+	case o.NoBackup:
+		return sendBackup(ctx, f, nil, o)
+	case b.Conversion == nil:
+		return sendFile(ctx, f, args[0], o)
 	}
+	var converted bytes.Buffer
+	if err := backup.Write(&converted, b.Origin, b.State.View()); err != nil {
+		return 0, err
+	}
+	return sendBackup(ctx, f, &converted, o)
+}
+
+func sendFile(ctx context.Context, f *operatorFlags, path string, o admin.Restore) (api.Token, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return 0, err
+	}
+	defer file.Close()
+	return sendBackup(ctx, f, file, o)
+}
+
+func sendBackup(ctx context.Context, f *operatorFlags, from io.Reader, o admin.Restore) (floor api.Token, err error) {
 	err = f.operate(ctx, func(ctx context.Context, cluster *operator.Client) error {
-		done, err := cluster.RestoreSnapshot(ctx, file, o)
+		done, err := cluster.RestoreSnapshot(ctx, from, o)
 		floor = done.Floor
 		return err
 	})
@@ -189,81 +227,4 @@ func (r *restoreReport) print(out io.Writer) error {
 			"as JavaScript does, cannot tell them apart")
 	}
 	return r.plan.print(out)
-}
-
-// A plan is a backup.Plan for people and scripts.
-type plan struct {
-	GraceMS int64      `json:"grace_ms"` // nothing is granted for this long
-	Values  int        `json:"values"`
-	Jobs    int        `json:"jobs"`
-	Keys    int        `json:"keys"`  // etcd keys without a lease
-	Holds   []keptHold `json:"holds"` // those without an expiry first, then the longest; never null
-}
-
-// A keptHold is a name that stays held after a restore.
-type keptHold struct {
-	Name   string    `json:"name"`
-	Holder string    `json:"holder"`
-	Detail string    `json:"detail,omitempty"`
-	Token  api.Token `json:"token,string"`
-	// LastsMS counts from the end of the grace period. It is absent if the hold never expires.
-	LastsMS int64 `json:"lasts_ms,omitempty"`
-}
-
-func planOf(state *fsm.State, o admin.Restore) plan {
-	from := backup.PlanOf(state, o)
-	p := plan{GraceMS: millisUp(from.Grace), Values: from.Values, Jobs: from.Jobs, Keys: from.Keys, Holds: []keptHold{}}
-	slices.SortStableFunc(from.Holds, func(a, b fsm.Carried) int {
-		return cmp.Compare(cmp.Or(b.Lasts, api.KeyTTLMax+1), cmp.Or(a.Lasts, api.KeyTTLMax+1))
-	})
-	for _, h := range from.Holds {
-		p.Holds = append(p.Holds, keptHold{
-			Name: h.Name, Holder: display.Holder(&h.Holder), Detail: display.Detail(&h.Holder),
-			Token: h.Holder.Token, LastsMS: millisUp(time.Duration(h.Lasts)),
-		})
-	}
-	return p
-}
-
-// millisUp rounds up, so that only zero becomes 0.
-func millisUp(d time.Duration) int64 { return (d + time.Millisecond - 1).Milliseconds() }
-
-// listedHolds is how many holds the human-readable output shows.
-const listedHolds = 50
-
-// printKept prints what a restore and a fleet's recovery have in common.
-func printKept(out io.Writer, p admin.RecoveryPlan) {
-	fmt.Fprintf(out, "kept: %d values, %d jobs, %d etcd keys, %d holds without a session\n",
-		p.Values, p.Jobs, p.Keys, p.Holds)
-	if p.GraceMS > 0 {
-		fmt.Fprintf(out, `nothing is granted for %v, until the lost cluster's leases have expired
-note: if clients hold locks that last longer than that, stop them now
-`, time.Duration(p.GraceMS)*time.Millisecond)
-	}
-}
-
-func (p *plan) print(out io.Writer) error {
-	printKept(out, admin.RecoveryPlan{
-		GraceMS: p.GraceMS, Values: p.Values, Jobs: p.Jobs, Keys: p.Keys, Holds: len(p.Holds),
-	})
-	if len(p.Holds) == 0 {
-		return nil
-	}
-	w := cli.Table(out)
-	fmt.Fprintln(w, "\nSTAYS HELD\tFOR\tTOKEN\tHOLDER\tDETAIL")
-	for _, h := range p.Holds[:min(len(p.Holds), listedHolds)] {
-		name, lasts := cli.Printable(h.Name), "no expiry"
-		if h.LastsMS > 0 {
-			lasts = (time.Duration(h.LastsMS) * time.Millisecond).String()
-		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%.60s\n", name, lasts, h.Token, cli.Printable(h.Holder), cli.Printable(h.Detail))
-	}
-	if more := len(p.Holds) - listedHolds; more > 0 {
-		fmt.Fprintf(w, "%d more (--json lists all)\n", more)
-	}
-	if p.Holds[0].LastsMS == 0 {
-		fmt.Fprintln(w, "\nA hold that was released after the backup is held again. If it has no expiry, ask its\n"+
-			"holder, and end it with: lockd revoke --force NAME --token TOKEN")
-	}
-	return w.Flush()
 }
