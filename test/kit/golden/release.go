@@ -14,7 +14,7 @@ import (
 
 // CheckRelease fails if this tree lacks a line that the golden files have in release, the source
 // of the previous release. Unlike Check and Names, it notices a file that was edited by hand, or
-// deleted and written again. A stable name can go if the changelog's newest section quotes its line.
+// deleted and written again. A stable name can go if the changelog's newest section quotes it.
 func CheckRelease(t *testing.T, release string) {
 	t.Helper()
 	tree := moduleRoot(t)
