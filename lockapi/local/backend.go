@@ -32,6 +32,7 @@ import (
 // watch.go waits for events, and checker.go detects dead processes. directory.go keeps cleanup
 // tools away and detects deletion, and reset.go starts over after that or a reboot. leased.go has
 // the sessions that outlive their process, and collect.go takes a grant back from a paused waiter.
+// level.go raises the feature level.
 
 // Backend is this process's handle on a lock directory. It implements backend.Backend.
 type Backend struct {
@@ -47,7 +48,7 @@ type Backend struct {
 
 	mu      sync.Mutex // guards the fields below; taken after the order lock, never before
 	replica *replica
-	level   api.Level // of the directory; never changes
+	level   api.Level // of the directory; never changes while this process has it open
 	readers delivery.Table
 	calls   []*call             // the calls in the entry being applied, if it is ours
 	woken   map[uint32]struct{} // slots of the processes that an entry affects
@@ -71,12 +72,13 @@ var _ backend.Backend = (*Backend)(nil)
 // After a reset, Capabilities has a Caveat for every process until one has opened a session, so a
 // process that only inspects the directory does not use up the warning. lockapi.New logs it.
 //
-// A new directory gets the lowest feature level. To ask for more, open local:///DIRECTORY?level=N.
+// A new directory gets the lowest feature level, and Open never raises a directory's. To ask for
+// more, open local:///DIRECTORY?level=N.
 func Open(ctx context.Context, dir string) (*Backend, error) {
 	return openAt(ctx, dir, api.LevelFirst)
 }
 
-// openAt is Open with the feature level for a directory that is new, or must be reset.
+// openAt is Open with the lowest feature level that the directory should have.
 func openAt(ctx context.Context, dir string, level api.Level) (*Backend, error) {
 	c, err := (*control)(nil), errDeleted
 	for errors.Is(err, errDeleted) && ctx.Err() == nil {
@@ -115,21 +117,13 @@ func openAt(ctx context.Context, dir string, level api.Level) (*Backend, error) 
 // caveat returns the warnings for a process that has just opened the directory.
 func (c *control) caveat(level, wanted api.Level) string {
 	var all []string
-	var lower string
-	if level < wanted {
-		lower = fmt.Sprintf("it has feature level %d, not %d: %s", level, wanted, adviceToRaise("it", wanted))
-	}
+	lower := c.levelWarning(level, wanted)
 	for _, warning := range []string{loss(c.unreported.Load()).warning(), confined(c.dir), lower} {
 		if warning != "" {
 			all = append(all, c.dir.Name()+": "+warning)
 		}
 	}
 	return strings.Join(all, "; ")
-}
-
-func adviceToRaise(dir string, to api.Level) string {
-	return fmt.Sprintf("upgrade all programs that use %s, add ?level=%d to their URLs, "+
-		"and delete the directory once none is running", dir, to)
 }
 
 // Do implements backend.Backend. If another process is paused in the middle of an append, Do waits

@@ -65,29 +65,6 @@ func TestDeletedDirectory(t *testing.T) {
 	}
 }
 
-// TestOtherFormat: a directory of another version is refused, and not changed.
-func TestOtherFormat(t *testing.T) {
-	dir := t.TempDir()
-	b, err := local.Open(t.Context(), dir)
-	require.NoError(t, err)
-	require.NoError(t, b.Close())
-	path := filepath.Join(dir, "control")
-	file, err := os.OpenFile(path, os.O_RDWR, 0)
-	require.NoError(t, err)
-	defer file.Close()
-	_, err = file.WriteAt([]byte("lockd-l1"), 0)
-	require.NoError(t, err)
-	before, err := os.ReadFile(path)
-	require.NoError(t, err)
-	if _, err := local.Open(t.Context(), dir); !errors.Is(err, lockapi.ErrInvalid) ||
-		!strings.Contains(err.Error(), "delete "+dir+" once no process uses it") {
-		t.Errorf("got %v; want ErrInvalid that says to delete the directory", err)
-	}
-	if after, err := os.ReadFile(path); err != nil || string(after) != string(before) {
-		t.Errorf("it was changed: %v", err)
-	}
-}
-
 // Members of a group open a new directory concurrently. Any process that finds the control file can
 // use it, even if its creator dies at that moment.
 func TestFilesAppearWithPermissions(t *testing.T) {

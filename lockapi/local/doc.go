@@ -51,13 +51,15 @@
 //   - Another program modifies or truncates a log: processes that need to read it fail, and the
 //     rest continue. The control file must never be truncated.
 //   - The host reboots: the next process resets the directory, with a warning. All locks are free.
-//   - The directory has a feature level that this build lacks, or another format version: Open
-//     fails. Upgrade, or delete the directory once no process uses it.
+//   - The directory has a feature level that this build lacks: Open fails. Upgrade the program.
+//   - The directory has an earlier format version: Open fails, and changes nothing. Use a new
+//     directory, and copy the values as docs/operate/upgrades.md describes.
 //
 // # Upgrades
 //
 // A new directory has the lowest feature level, whichever build creates it, so programs of all
 // releases can share it. Newer features are rejected, and fixes of the state machine are off. To
-// enable them, add ?level=N to the URL of every program. A directory keeps its level until it is
-// deleted or the host reboots, and a program that asks for more gets a warning.
+// enable them, add ?level=N to the URL of every program. Such a program raises the level if no
+// other process has the directory open, and otherwise gets a warning. The directory keeps its whole
+// state, and builds that lack the level can no longer open it. Only a reset lowers the level.
 package local

@@ -5,6 +5,7 @@ package local
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -47,12 +48,39 @@ func TestInvalidLevel(t *testing.T) {
 	}
 }
 
-// A build whose state machine differs would derive other holders from the same log.
-func TestDirectoryOfAnotherFormat(t *testing.T) {
+// The other process would keep applying the log at the old level. Every build lacks the level that
+// this test asks for, so a raise that begins fails, with another warning.
+//
+//fault:level-raised-under-a-user
+func TestNoRaiseWhileInUse(t *testing.T) {
 	dir := t.TempDir()
-	mustOpen(t, dir).control.magic[7]++
-	_, err := Open(t.Context(), dir)
-	if !errors.Is(err, api.ErrFormat) || !errors.Is(err, backend.ErrInvalid) {
-		t.Errorf("%v, want a refusal of the format version", err)
+	warning := func() string {
+		b, err := openAt(t.Context(), dir, api.LevelLatest+1)
+		require.NoError(t, err)
+		defer b.Close()
+		return b.Capabilities().Caveat
+	}
+	user := mustOpen(t, dir)
+	require.Contains(t, warning(), errInUse.Error())
+	require.NoError(t, user.Close())
+	require.Contains(t, warning(), "has refused the level")
+}
+
+// A build whose state machine differs would derive other holders from the same log. The magics are
+// those of all earlier formats.
+func TestDirectoryOfAnEarlierFormat(t *testing.T) {
+	for _, magic := range []string{
+		"lockd-l3", "lockd-l5", "lockd-l<",
+		"lkdl\x01\xe8\x43\xac", "lkdl\x01\xc7\x52\x9e", "lkdl\x01\x5e\xc6\x92", "lkdl\x01\xd3\x91\x5c",
+	} {
+		dir := t.TempDir()
+		require.NoError(t, os.WriteFile(controlPath(dir), []byte(magic+"its fields"), 0o600))
+		require.NoError(t, os.WriteFile(logPath(dir, 8), []byte("its values"), 0o600))
+		before := contents(t, dir)
+		_, err := Open(t.Context(), dir)
+		require.ErrorIs(t, err, api.ErrFormat, "%q", magic)
+		require.ErrorIs(t, err, backend.ErrInvalid)
+		require.ErrorContains(t, err, `copy its values with that build's "lockd value"`)
+		require.Equal(t, before, contents(t, dir), "%q", magic)
 	}
 }

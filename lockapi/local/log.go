@@ -165,7 +165,7 @@ func (l *logFile) snapshot() (*fsm.State, sessionOwners, error) {
 		return nil, nil, err
 	}
 	if errors.Is(err, api.ErrLevel) {
-		return nil, nil, fmt.Errorf("%w: a newer program has started %s: upgrade this one: %w",
+		return nil, nil, fmt.Errorf("%w: a newer program has raised the feature level of %s: upgrade this one: %w",
 			backend.ErrInvalid, filepath.Dir(l.file.Name()), api.ErrLevel)
 	}
 	if err != nil || crc32.Checksum(l.data[at:at+ownerSize*l.ownerCount()], castagnoli) != uint32(l.long(24)>>32) {
@@ -221,7 +221,7 @@ func removeLogs(dir string, before uint64) {
 func noRoom(dir string, err error) error {
 	if errors.Is(err, fsmbug.Err) {
 		return fmt.Errorf("%s cannot start its next log: %w (report this, and install a fixed build; or stop every "+
-			"process that uses the directory, and delete it)", dir, err)
+			"process that uses the directory, and move it aside)", dir, err)
 	}
 	return fmt.Errorf("%s needs %d MiB of free space for its next log: %w", dir, logSize>>20, err)
 }

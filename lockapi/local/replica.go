@@ -38,7 +38,7 @@ type replica struct {
 	background func(func())
 }
 
-// advance applies every record. The order lock is held.
+// advance applies every record. The order lock is held, or no other process uses the directory.
 func (r *replica) advance() error {
 	if err := r.catchUp(); err != nil {
 		return err

@@ -97,17 +97,23 @@ func contents(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// A limit on the size of files stands for a full disk.
-func TestFailedResetChangesNothing(t *testing.T) {
-	dir := rebooted(t)
-	before := contents(t, dir)
+// withFullDisk runs an action without room for a log. A limit on the size of files stands for that.
+func withFullDisk(t *testing.T, action func()) {
+	t.Helper()
 	signal.Ignore(unix.SIGXFSZ)
 	defer signal.Reset(unix.SIGXFSZ)
 	var limit unix.Rlimit
 	require.NoError(t, unix.Getrlimit(unix.RLIMIT_FSIZE, &limit))
 	require.NoError(t, unix.Setrlimit(unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: logSize / 2, Max: limit.Max}))
-	_, err := Open(t.Context(), dir)
-	require.NoError(t, unix.Setrlimit(unix.RLIMIT_FSIZE, &limit))
+	defer func() { require.NoError(t, unix.Setrlimit(unix.RLIMIT_FSIZE, &limit)) }()
+	action()
+}
+
+func TestFailedResetChangesNothing(t *testing.T) {
+	dir := rebooted(t)
+	before := contents(t, dir)
+	var err error
+	withFullDisk(t, func() { _, err = Open(t.Context(), dir) })
 	if !errors.Is(err, lockapi.ErrUnavailable) || !errors.Is(err, unix.EFBIG) {
 		t.Errorf("got %v; want no room for the log", err)
 	}

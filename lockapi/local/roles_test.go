@@ -15,7 +15,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/local"
 )
@@ -26,6 +28,10 @@ const roleVar = "LOCAL_TEST_ROLE"
 // childMain is such a process.
 func childMain(role string) error {
 	arguments := strings.Fields(role)
+	if arguments[0] == "raise" {
+		_, err := backend.Open(context.Background(), fmt.Sprintf("local://%s?level=%d", arguments[1], api.LevelLatest))
+		return err
+	}
 	b, err := local.Open(context.Background(), arguments[1])
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ import (
 var stepped = []string{"commit.go", "compact.go", "control.go", "log.go", "open.go", "order.go", "replica.go",
 	"reset.go", "slots.go", "tail.go"}
 
-// stepCode is added to the package: each statement in the files above calls it before.
+// stepCode is added to the package: each statement in the stepped files calls it before.
 const stepCode = `package local
 
 import ("os"; "strconv"; "strings"; "sync/atomic"; "syscall")
@@ -56,9 +56,9 @@ var smaller = map[string]string{
 	"before >= half ||": "stepFull || before >= half ||",
 }
 
-// buildSteps builds this test with a call of step before each statement. It returns where each call
-// is.
-func buildSteps(t *testing.T) (binary string, steps []string) {
+// buildSteps builds this test with a call of step before each statement of the named files. It
+// returns where each call is.
+func buildSteps(t *testing.T, tags string, names []string) (binary string, steps []string) {
 	t.Helper()
 	dir := t.TempDir()
 	here, err := os.Getwd()
@@ -69,7 +69,7 @@ func buildSteps(t *testing.T) (binary string, steps []string) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), text, 0o600))
 	}
 	add("step.go", []byte(stepCode))
-	for _, name := range stepped {
+	for _, name := range names {
 		text, err := os.ReadFile(name)
 		require.NoError(t, err)
 		files := token.NewFileSet()
@@ -122,7 +122,7 @@ func buildSteps(t *testing.T) (binary string, steps []string) {
 	require.NoError(t, os.WriteFile(config, overlay, 0o600))
 	binary = filepath.Join(dir, "steps.test")
 	if out, err := exec.Command("go", "test", "-c", "-race=false", "-vet=off", "-ldflags=-s -w",
-		"-overlay", config, "-o", binary, ".").CombinedOutput(); err != nil {
+		"-tags="+tags, "-overlay", config, "-o", binary, ".").CombinedOutput(); err != nil {
 		t.Fatalf("got %v\n%s\nwant no error", err, out)
 	}
 	return binary, steps

@@ -4,6 +4,7 @@ package local_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ import (
 // A stepTrial runs a process that sends itself a signal at one of its passes of a step.
 type stepTrial struct {
 	binary string
+	role   string // "" for workInSteps
 	dir    string
 	step   int
 	pass   int
@@ -36,8 +38,8 @@ type stepTrial struct {
 // run reports whether the process reached the step, and returns its grant's token, if any.
 func (s *stepTrial) run() (reached bool, last uint64, err error) {
 	c := exec.Command(s.binary)
-	c.Env = append(os.Environ(), roleVar+"=steps "+s.dir, fmt.Sprintf("LOCAL_TEST_STEP=%d %d %d",
-		s.step, s.pass, s.signal))
+	c.Env = append(os.Environ(), roleVar+"="+cmp.Or(s.role, "steps")+" "+s.dir,
+		fmt.Sprintf("LOCAL_TEST_STEP=%d %d %d", s.step, s.pass, s.signal))
 	if s.full {
 		c.Env = append(c.Env, "LOCAL_TEST_FULL=yes")
 	}
@@ -75,7 +77,7 @@ const cldStopped = 5
 // return. Without -thorough, the test tries one step in 32, or in 64 with -short.
 func TestKilledAtEachStep(t *testing.T) {
 	kit.Large(t)
-	binary, steps := buildSteps(t)
+	binary, steps := buildSteps(t, "", stepped)
 	stride := kit.Size(32, 64)
 	if *thorough {
 		stride = 1

@@ -27,7 +27,7 @@ const (
 // errDamaged means that a file is corrupt and what was read is discarded. Processes that have
 // already applied the records continue, and the next log is intact.
 var errDamaged = errors.New("a file is damaged, possibly by another program: stop all processes that use the " +
-	"directory, and delete it")
+	"directory, and move it aside")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
