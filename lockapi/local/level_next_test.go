@@ -82,12 +82,21 @@ func TestUpgradeLeavesOnlyASnapshot(t *testing.T) {
 	b := mustOpen(t, dir)
 	take(t, b, "x", 1)
 	require.NoError(t, b.Close())
-	b = openLevel(t, dir, api.LevelLatest)
+	b = unwatch(openLevel(t, dir, api.LevelLatest))
 	start := b.control.current.Load()
 	require.Equal(t, start, b.control.published.Load())
 	logs, err := filepath.Glob(filepath.Join(dir, "*.*"))
 	require.NoError(t, err)
 	require.Equal(t, []string{logPath(dir, start)}, logs)
+
+	take(t, b, "y", 2)
+	b.control.lock()
+	b.mu.Lock()
+	err = b.control.flush(b.replica.log) // a stale tail would overwrite the snapshot
+	b.mu.Unlock()
+	b.control.unlock()
+	require.NoError(t, err)
+	require.Equal(t, api.StatusBusy, take(t, mustOpen(t, dir), "y", 3).Status)
 }
 
 // Both processes have died, one of them with the order lock. Only the leased session has a client.

@@ -66,7 +66,7 @@ func TestUpgradeKilledAtEachStep(t *testing.T) {
 			continue
 		}
 		for _, records := range []bool{true, false} { // without records, the new log has the old one's name
-			t.Run(fmt.Sprint(at, " ", records), func(t *testing.T) {
+			t.Run(fmt.Sprint(step, " ", at, " ", records), func(t *testing.T) {
 				dir := t.TempDir()
 				url, names := "local://"+dir, []string{"after"}
 				require.NoError(t, open(t, dir).Close())
