@@ -28,7 +28,7 @@ import (
 //   - A process of any build uses the log only while it owns a slot, and takes that slot under
 //     the opening lock. Enforced by openControl and Backend.stop. So a raise, which holds that lock
 //     and has found every slot free, is alone, and can ignore the order lock.
-//   - A raise takes effect in one step, so a process can die at any point. Enforced by installAlone.
+//   - A raise takes effect in one step, so its process may die anywhere. Enforced by installAlone.
 //   - A build that lacks the level refuses the directory before it appends. Enforced by
 //     logFile.snapshot, which Open calls.
 //   - A session can outlast a raise without its process, as a leased one does. The new log keeps

@@ -26,7 +26,7 @@ func withClient(t *testing.T, url string, use func(*lockapi.Client)) {
 	require.NoError(t, client.Close(t.Context()))
 }
 
-// storeData leaves a value, a minimum hold and a job's run under a name, and returns the last token.
+// storeData leaves a value, a min hold and a job's run under a name. It returns the last token.
 func storeData(t *testing.T, url, name string) (last lockapi.Token) {
 	t.Helper()
 	withClient(t, url, func(client *lockapi.Client) {
