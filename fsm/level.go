@@ -21,7 +21,8 @@ import (
 //   - The version of Go does not matter. Enforced by TestMachineIgnoresTheToolchain.
 //   - A command above the state's level stays out of the log. Enforced by [api.Command.Validate]
 //     before each append, if [api.Command.Needs] knows of it; otherwise TestPreviousRelease fails.
-//   - Every member supports a level before it is raised. Enforced by cluster/upgrade.go.
+//   - Every member supports a level before it is raised. Enforced by cluster/upgrade.go, and for
+//     a directory by lockapi/local/level.go.
 //   - A build that is too old for a state refuses it, and keeps its log and snapshots. Enforced by
 //     [DecodeEntry] and [Restore], whose callers never take [api.ErrLevel] for damage, and for
 //     peers by cluster/internal/links/peers/check.go.
