@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // A defaultDir is the state of a data directory that SetDefaults has chosen. No operator would
@@ -83,7 +84,8 @@ func (n *Node) disposeOfDir() error {
 // be damaged. Any other cause, such as a new ID or a bug, can hit all replicas at once, and they
 // would all give up an intact log.
 func (n *Node) failedToOpen(err error) error {
-	if n.dir.Default == nil || !n.dir.Used() || errors.Is(err, ErrBug) {
+	isIntact := errors.Is(err, ErrBug) || errors.Is(err, api.ErrFormat) || errors.Is(err, api.ErrLevel)
+	if n.dir.Default == nil || !n.dir.Used() || isIntact { // another build reads it
 		return failure.Advise(err)
 	}
 	//fault:any-error-sets-directory-aside false

@@ -135,7 +135,9 @@ func testOnlyDamageIsSetAside(t *testing.T) {
 	renamed.ID = "other"
 	check("another ID", renamed, "the same ID at every start")
 	changeFormat(t, c.DataDir)
-	check("another format", c, "install the build")
+	_, err := openOnce(c)
+	require.NotContains(t, fmt.Sprint(err), "delete", "the data is intact")
+	check("another format", c, "lockd snapshot save --data-dir")
 	makeUnrestorable(t, inDir(t, c, "snapshots/*"), "poison")
 	check("a bug", c, "#recover-from-a-bug")
 	for _, file := range essentialFiles() {

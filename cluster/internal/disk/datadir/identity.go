@@ -33,6 +33,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/internal/durable"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
@@ -348,12 +349,21 @@ func checkVersion(identity []byte) error {
 		Version uint64 `json:"version"`
 	}
 	_ = json.Unmarshal(identity, &found) // a missing version is 0
-	if err := api.CheckFormat(found.Version); err != nil {
-		return fmt.Errorf("%w: nothing was changed: install the build that the node ran before, "+
-			"or form a new cluster in empty directories", err)
+	err := api.CheckFormat(found.Version)
+	if err == nil {
+		return nil
 	}
-	return nil
+	save := `run "lockd snapshot save --data-dir DIRECTORY FILE" with the build that wrote it`
+	if found.Version == formatWithoutSalvage {
+		save = `start the nodes with the build that wrote it, and run its "lockd snapshot save FILE"`
+	}
+	return fmt.Errorf("%w. Nothing was changed. To move its data, %s; then start this build in new directories with "+
+		`--await-backup, and run "lockd snapshot restore FILE". For all steps, and for a fleet, see %s`,
+		err, save, docs.At+"docs/operate/upgrades.md#upgrade-from-an-earlier-format")
 }
+
+// formatWithoutSalvage is the earlier format whose build saves a backup only from running nodes.
+const formatWithoutSalvage = 2
 
 // OpenToRead reads the identity of a stopped node without modifying its directory. No node can
 // start there until the caller closes lock.
