@@ -4,10 +4,13 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"iter"
+	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 	"github.com/lockd-io/lockd/fsm/internal/earlier"
+	"github.com/lockd-io/lockd/fsm/internal/jobs"
 )
 
 // A Conversion describes what a backup of an earlier format has beyond the state that was converted
@@ -20,8 +23,8 @@ type Conversion struct {
 	Uncarried []Carried
 	// Guarded are the prefixes of the names that the old cluster also locked in a Redis server.
 	Guarded []string
-	// OmittedRuns counts the oldest runs of jobs, which exceed today's limits on history.
-	OmittedRuns int
+	// HistoryTrimmed means that the oldest runs of jobs, or their output, exceed today's limits.
+	HistoryTrimmed bool
 }
 
 // IsEarlierBackup reports whether the version in a backup's first line is one for RestoreEarlier.
@@ -40,17 +43,20 @@ func RestoreEarlier(from io.Reader) (*State, *Conversion, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	s := NewAt(api.LevelFirst)
+	unconvertible := func(why error) error {
+		return fmt.Errorf("%w, and cannot convert it: %v", api.CheckFormat(version), why)
+	}
 	c, err := d.Contents()
-	if err == nil {
-		err = s.loadEarlier(c)
-	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w, and cannot convert this one: %v", api.CheckFormat(version), err)
+		return nil, nil, unconvertible(err)
 	}
-	conversion := &Conversion{Format: api.FormatName(version), Counts: c.Counts, Guarded: c.Guarded, OmittedRuns: c.Runs}
-	for j := range s.jobs.Ascend {
-		conversion.OmittedRuns -= len(j.Runs)
+	s, history := NewAt(api.LevelFirst), sizeOfHistory(slices.Values(c.Jobs))
+	if err := s.loadEarlier(c); err != nil {
+		return nil, nil, unconvertible(err)
+	}
+	conversion := &Conversion{
+		Format: api.FormatName(version), Counts: c.Counts, Guarded: c.Guarded,
+		HistoryTrimmed: sizeOfHistory(func(visit func(*jobs.Job) bool) { s.jobs.Ascend(visit) }) < history,
 	}
 	for _, h := range c.Prefixes {
 		conversion.Uncarried = append(conversion.Uncarried, carriedFrom(h).describe())
@@ -58,7 +64,7 @@ func RestoreEarlier(from io.Reader) (*State, *Conversion, error) {
 	return s, conversion, nil
 }
 
-// earlierVersion reads the start of a snapshot. A version has one byte, unless that is FormatNumber.
+// earlierVersion reads the start of a snapshot. Before FormatNumber, a version had one byte.
 func (sr *snapshotReader) earlierVersion() (uint64, error) {
 	start := make([]byte, len(snapshotMagic)+1)
 	if err := sr.read(start); err != nil {
@@ -132,6 +138,16 @@ func (s *State) loadEarlier(c *earlier.Contents) error {
 	}
 	s.recovery.graceEnd = s.now.Add(longest)
 	return s.Check()
+}
+
+// sizeOfHistory returns a number that falls if a run or its output is removed.
+func sizeOfHistory(all iter.Seq[*jobs.Job]) (size int) {
+	for j := range all {
+		for _, r := range j.Runs {
+			size += 1 + len(r.Output)
+		}
+	}
+	return size
 }
 
 func carriedFrom(h earlier.Hold) *carriedHold {

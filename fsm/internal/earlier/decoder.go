@@ -2,7 +2,6 @@ package earlier
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -21,8 +20,8 @@ type Contents struct {
 	Floor     api.Token // 0 if the format has none
 	Clusters  []string  // those that the backup's cluster had replaced
 
-	// Lease is the longest time for which a session, an etcd lease or a client of a replaced cluster
-	// stays valid without contact.
+	// Lease is the longest time for which a session, an etcd lease or a client of a replaced
+	// cluster stays valid without contact.
 	Lease api.Duration
 	// Spans are the durations for which locks without a session were held or requested.
 	Spans []api.Duration
@@ -43,8 +42,8 @@ type Contents struct {
 
 // Counts describe a backup, including the parts that a restore omits.
 type Counts struct {
-	Sessions, Held, Waiting, EtcdKeys, Runs int
-	Names                                   []string // all that are held or awaited, in order
+	Sessions, Held, Waiting, EtcdKeys int
+	Names                             []string // all that are held or awaited, in order
 }
 
 // A Value is a lock's stored value.
@@ -123,7 +122,7 @@ func (d *Decoder) Contents() (*Contents, error) {
 	}
 	d.carryHolds()
 	d.orderJobs()
-	d.contents.Names = slices.Sorted(maps.Keys(d.locks))
+	slices.Sort(d.contents.Names) // dormant locks have a table of their own
 	return &d.contents, nil
 }
 

@@ -48,6 +48,7 @@ type grant struct {
 
 func (d *Decoder) lock(r *record) {
 	name := r.text(api.NameSizeMax)
+	d.contents.Names = append(d.contents.Names, name)
 	d.locks[name] = lock{number[api.Kind](r), number[api.Permits](r)}
 }
 

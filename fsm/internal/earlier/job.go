@@ -32,7 +32,6 @@ func (d *Decoder) orderJobs() {
 	slices.SortStableFunc(d.jobs, func(a, b usedJob) int { return cmp.Compare(a.used, b.used) })
 	for _, j := range d.jobs {
 		d.contents.Jobs = append(d.contents.Jobs, j.Job)
-		d.contents.Runs += len(j.Runs)
 	}
 }
 

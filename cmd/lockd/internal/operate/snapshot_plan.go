@@ -28,10 +28,10 @@ type plan struct {
 
 // A conversion says what a restore omits of a backup of an earlier format.
 type conversion struct {
-	Format      string        `json:"format"`
-	Uncarried   []plannedHold `json:"uncarried"`    // holds that only --drop-hold omits; never null
-	Guarded     []string      `json:"guarded"`      // prefixes of names that were also locked in Redis; never null
-	OmittedRuns int           `json:"omitted_runs"` // job history beyond today's limit
+	Format         string        `json:"format"`
+	Uncarried      []plannedHold `json:"uncarried"`       // holds that only --drop-hold omits; never null
+	Guarded        []string      `json:"guarded"`         // prefixes of names that were also locked in Redis; never null
+	HistoryTrimmed bool          `json:"history_trimmed"` // some jobs have lost their oldest runs, or their output
 }
 
 // A plannedHold is one name of a hold without a session.
@@ -52,7 +52,7 @@ func planOf(b backup.Backup, o admin.Restore) plan {
 	if c := b.Conversion; c != nil {
 		p.Conversion = &conversion{
 			Format: c.Format, Uncarried: holdsOf(c.Uncarried), Guarded: append([]string{}, c.Guarded...),
-			OmittedRuns: c.OmittedRuns,
+			HistoryTrimmed: c.HistoryTrimmed,
 		}
 	}
 	return p
@@ -112,9 +112,8 @@ func (c *conversion) print(table io.Writer) {
 		fmt.Fprintf(table, "warning: the names that begin with %q were also locked in Redis, and are no longer: "+
 			"a Redis client can hold one at the same time as a lockd client\n", c.Guarded)
 	}
-	if c.OmittedRuns > 0 {
-		fmt.Fprintf(table, "warning: the %d oldest runs of jobs are omitted, because less history is kept now\n",
-			c.OmittedRuns)
+	if c.HistoryTrimmed {
+		fmt.Fprintln(table, "warning: job history exceeds its limits, so the oldest runs or their output are omitted")
 	}
 	printHolds(table, "NOT CARRIED", c.Uncarried)
 	if len(c.Uncarried) > 0 {
