@@ -16,9 +16,9 @@ RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)
 # The previous release's source comes from the git history, unless TEST_PREVIOUS has it.
 PREVIOUS = $(if $(TEST_PREVIOUS),,needs-clone)
 
-.PHONY: build run install test test-full test-race test-upgrade test-redis test-system jepsen spec faults fuzz
+.PHONY: build run install test test-full test-race test-upgrade test-previous test-redis test-system jepsen spec
 .PHONY: bench nightly coverage compile-race lint lint-adapters apidiff fmt proto deps package release clean help
-.PHONY: docs api needs-clone
+.PHONY: faults fuzz docs api needs-clone compile-previous
 
 build: ## build bin/lockd and bin/lockd-jepsen
 	@.ci/build ./cmd/lockd ./cmd/lockd-jepsen
@@ -29,7 +29,7 @@ run: build ## run a three-node cluster in this terminal until Ctrl-C
 install: ## install both programs in Go's bin directory
 	go install ./cmd/lockd ./cmd/lockd-jepsen
 
-test test-full test-race test-redis test-system coverage: export TEST_LOCKD = $(CURDIR)/bin/lockd
+test test-full test-race test-previous test-redis test-system coverage: export TEST_LOCKD = $(CURDIR)/bin/lockd
 
 test: ## unit and in-process tests; needs no root and no other servers
 	@.ci/build ./cmd/lockd
@@ -63,12 +63,22 @@ test-upgrade: $(PREVIOUS) ## compare the state machine with the previous release
 		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap \
 		./cluster/internal/replication/forward ./lockapi/local
 
+# make test-system has this test too.
+test-previous: $(PREVIOUS) ## roll the previous release's cluster to this tree and back, under its clients (root)
+	@.ci/build ./cmd/lockd
+	go test -tags=root -vet=off -count=1 -v -run='^TestFromPreviousReleaseAndBack$$' ./test/system $(ARGS)
+
+# Like compile-race, for that test.
+compile-previous: $(PREVIOUS)
+	source=$$(go run ./test/kit/revision/previous) && \
+		go list -C "$$source" -deps -export ./cmd/lockd ./test/kit/godriver >/dev/null
+
 # Their parallel tests wait for leases to end.
 test-redis: build ## the Redis backend, mirror and protocol, with a real redis-server (make deps)
 	@rest=$$(go run ./tools/fullsize -tags=external ./lockapi/redis ./transport/serving/mirror \
 		./test/external/differential) && $(GO_TEST) -tags=external -vet=off -count=1 -parallel=32 $$rest $(ARGS)
 
-# ARGS can select tests that need no history, as -short does.
+# ARGS can select tests that need no history.
 test-system: $(if $(ARGS),,$(PREVIOUS)) build ## real processes under upgrades, kills, pauses and partitions (root; make deps)
 	@rest=$$(go run ./tools/fullsize -tags=root ./test/system ./test/kit/netns ./test/kit/volume \
 		./jepsen/internal/blackbox ./lockapi/local) && \
@@ -137,4 +147,4 @@ clean: ## delete everything that was built
 	rm -rf bin
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-12s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-13s %s\n", $$1, $$2 }' Makefile

@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/redistest"
+	"github.com/lockd-io/lockd/test/kit/sample"
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
@@ -44,40 +45,41 @@ func (n *node) change(program string) {
 	n.start()
 }
 
-// workers contend for one lock at a backend URL until stop is called, half of them using another
-// build. Each run writes its token and increments a counter. stop fails the test if a client
-// failed, a run is missing, or the tokens do not increase.
-func workers(t *testing.T, url string, programs ...string) (runs func() int, stop func()) {
-	dir := t.TempDir()
-	writeFile(t, filepath.Join(dir, "n"), "0\n")
-	writeFile(t, filepath.Join(dir, "tokens"), "")
-	var all []*process
-	for i := range 4 {
-		script := `while [ ! -e $D/stop ]; do "$0" run --backend ` + url +
-			` counter -- sh -c 'echo $LOCKD_TOKEN >> $D/tokens; ` + increment + `' || exit 1; done`
-		cmd := exec.Command("sh", "-c", script, programs[i%len(programs)])
-		cmd.Env = append(os.Environ(), "D="+dir)
-		all = append(all, start(t, cmd))
-	}
-	tokens := func() []string { return strings.Fields(readFile(t, filepath.Join(dir, "tokens"))) }
-	return func() int { return len(tokens()) }, func() {
-		t.Helper()
-		writeFile(t, filepath.Join(dir, "stop"), "")
-		for _, p := range all {
-			p.assertExit(t, 0)
-		}
-		last := uint64(0)
-		for _, token := range tokens() {
-			if now := number(t, token); now <= last {
-				t.Errorf("token %d comes after %d", now, last)
-			} else {
-				last = now
-			}
-		}
-		checkIncrements(t, filepath.Join(dir, "n"), len(tokens()))
-		t.Logf("%d runs", len(tokens()))
+// storeSample has a build's command store every kind of data through the first node.
+func (c *cluster) storeSample(program string) *sample.Data {
+	c.t.Helper()
+	var data sample.Data
+	require.NoError(c.t, data.Store(c.t.Context(), c.nodes[0].service(program), sample.All...))
+	return &data
+}
+
+// service returns the node as a build's command sees it.
+func (n *node) service(program string) sample.Service {
+	return sample.Service{Program: program, Address: n.Address}
+}
+
+// requireSample checks that the node, and its own build's command, report the data as it was stored.
+func (n *node) requireSample(data *sample.Data) {
+	n.t.Helper()
+	require.NoError(n.t, data.Compare(n.t.Context(), n.service(n.Program)), "%s runs %s", n.ID, n.Program)
+}
+
+// roll changes the build of one node at a time, under load. After each, all clients must make
+// progress and the data must be unchanged. Each build reads a snapshot and a log of the other.
+func (c *cluster) roll(program string, load *counter, data *sample.Data, afterEach func(*node)) {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		applied := statusOf(c.t, n.Address).AppliedIndex
+		kit.WaitFor(c.t, "a snapshot of "+n.ID, func() bool { return n.hasSnapshot(applied) })
+		n.change(program)
+		load.awaitProgress()
+		n.requireSample(data)
+		afterEach(n)
 	}
 }
+
+// frequentSnapshots are the flags of a cluster that is rolled.
+var frequentSnapshots = []string{"--snapshot-interval", "1s", "--trailing-logs", "16"}
 
 // useNextLevel runs a command that needs the level of servers.NextLevel, and returns the rejection
 // or nil. All nodes must run that build.
@@ -98,23 +100,19 @@ func useNextLevel(t *testing.T, url string) error {
 }
 
 // A cluster of the previous release is upgraded node by node, rolled back, upgraded again, and
-// finalized, while old and new clients work. No client fails, and one lock stays held
-// throughout. Afterwards the old build is rejected, and says why.
+// finalized, while old and new clients work. No client fails, no data changes, and one lock stays
+// held throughout. Afterwards the old build is rejected, and says why.
 func TestRollingUpgrade(t *testing.T) {
 	first, next := builds(t)
 	t.Parallel()
-	c := prepareCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
+	c := prepareCluster(t, frequentSnapshots...)
 	c.startWith(first)
 	holder, token, release := c.holdingRun("kept", "30s")
 	url := "lockd://" + c.endpoints()
-	runs, stop := workers(t, url, next, first)
+	data := c.storeSample(first)
+	load := countWithCommands(t, url, next, first)
 	for _, program := range []string{next, first, next} {
-		for _, n := range c.nodes {
-			before := runs()
-			n.change(program)
-			kit.WaitFor(t, fmt.Sprintf("work continues with %s as %s", n.ID, program),
-				func() bool { return runs() > before+4 })
-		}
+		c.roll(program, load, data, func(*node) {})
 	}
 	if err := useNextLevel(t, url); !strings.Contains(fmt.Sprint(err), "lockd upgrade finalize") {
 		t.Errorf("a feature of the new level, before finalize: %v", err)
@@ -157,7 +155,11 @@ func TestRollingUpgrade(t *testing.T) {
 		fmt.Sprintf("feature level %d, and this build of lockd only supports level", api.LevelLatest+1)) {
 		t.Errorf("a new node of the first build exits %d:\n%s", code, tail(empty.Stderr.String(), 30))
 	}
-	stop()
+	load.stop()
+	for _, n := range c.nodes {
+		n.requireSample(data)
+	}
+	require.NoError(t, data.Use(t.Context(), last.service(next)))
 	if held := c.show("kept").Holders; len(held) != 1 || number(t, held[0].Token) != token {
 		t.Errorf("the lock with token %d: %+v", token, held)
 	}
@@ -170,20 +172,22 @@ func TestRollingUpgrade(t *testing.T) {
 func TestClusterOfTwoBuilds(t *testing.T) {
 	first, next := builds(t)
 	t.Parallel()
-	c := prepareCluster(t, "--snapshot-interval", "1s", "--trailing-logs", "16")
+	c := prepareCluster(t, frequentSnapshots...)
 	c.startWith(next, first, first)
 	url := "lockd://" + c.endpoints()
-	runs, stop := workers(t, url, first, next)
+	data := c.storeSample(next)
+	load := countWithCommands(t, url, first, next)
 	for _, n := range c.nodes[:2] {
 		mustLockd(t, "members", "transfer", "--to", n.ID, "--endpoints", c.endpoints())
 		c.nodes[2].change(n.Program) // on the other build's data directory
-		before := runs()
-		kit.WaitFor(t, "work continues", func() bool { return runs() > before+4 })
+		load.awaitProgress()
+		c.nodes[2].requireSample(data)
 	}
-	stop()
+	load.stop()
 	for _, n := range c.nodes {
-		require.True(t, n.Running(), n.ID+" has stopped")
+		n.requireSample(data)
 	}
+	require.NoError(t, data.Use(t.Context(), c.nodes[1].service(first)))
 }
 
 // The next build restores a backup of the previous release, at that release's level.
@@ -192,6 +196,7 @@ func TestRestoreBackupOfOlderBuild(t *testing.T) {
 	t.Parallel()
 	c := prepareCluster(t)
 	c.startWith(first)
+	data := c.storeSample(first)
 	holder, before, _ := c.holdingRun("x", "30s")
 	backup := filepath.Join(t.TempDir(), "backup")
 	kit.Run(t, first, "snapshot", "save", backup, "--endpoints", c.endpoints())
@@ -204,12 +209,15 @@ func TestRestoreBackupOfOlderBuild(t *testing.T) {
 	c.awaitBackup()
 	restore := []string{"snapshot", "restore", backup, "--clients-stopped", "--endpoints", c.endpoints()}
 	mustLockd(t, restore...)
+	delete(data.Contents, sample.EtcdRevisions) // a restore puts each key anew
+	c.nodes[0].requireSample(data)
 	if _, token, _ := c.holdingRun("x", "30s"); token <= before {
 		t.Errorf("token %d after %d", token, before)
 	}
 	require.Error(t, useNextLevel(t, "lockd://"+c.endpoints()), "the restore has finalized the upgrade")
 	mustLockd(t, "upgrade", "finalize", "--endpoints", c.endpoints())
 	require.NoError(t, useNextLevel(t, "lockd://"+c.endpoints()))
+	require.NoError(t, data.Use(t.Context(), c.nodes[0].service(next)))
 }
 
 // Both builds share a local:// directory, even if the newer one has started it. The older one stays
@@ -217,15 +225,21 @@ func TestRestoreBackupOfOlderBuild(t *testing.T) {
 func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
 	first, next := builds(t)
 	t.Parallel()
-	url, level := "local://"+t.TempDir(), fmt.Sprint("?level=", api.LevelLatest+1)
+	dir := t.TempDir()
+	url, level := "local://"+dir, fmt.Sprint("?level=", api.LevelLatest+1)
 	kit.Run(t, next, "run", "--backend", url, "x", "--", "true")
-	runs, stop := workers(t, url, next, first)
-	kit.WaitFor(t, "both builds to work", func() bool { return runs() > 20 })
+	var data sample.Data
+	require.NoError(t, data.Store(t.Context(), sample.Service{Program: first, Directory: dir}, sample.Local...))
+	load := countWithCommands(t, url, next, first)
+	load.awaitProgress()
 	out, err := exec.Command(next, "run", "--backend", url, "next-level", "--", "true").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), level) {
 		t.Errorf("a feature of the new level: %v, want advice to add %s\n%s", err, level, out)
 	}
-	stop()
+	load.stop()
+	for _, program := range []string{next, first} {
+		require.NoError(t, data.Compare(t.Context(), sample.Service{Program: program, Directory: dir}), program)
+	}
 
 	url = "local://" + t.TempDir()
 	kit.Run(t, next, "run", "--backend", url+level, "x", "--", "true")
@@ -239,7 +253,7 @@ func TestLocalDirectoryOfTwoBuilds(t *testing.T) {
 func TestRedisServerOfTwoBuilds(t *testing.T) {
 	first, next := builds(t)
 	t.Parallel()
-	runs, stop := workers(t, redistest.Start(t, false).URL(), next, first)
-	kit.WaitFor(t, "both builds to work", func() bool { return runs() > 20 })
-	stop()
+	load := countWithCommands(t, redistest.Start(t, false).URL(), next, first)
+	load.awaitProgress()
+	load.stop()
 }

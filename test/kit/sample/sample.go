@@ -41,6 +41,8 @@ var (
 	ByProtocol = []Kind{Terraform, HTTPLock, RedisString, RedisTypes, Etcd}
 	// Local has the kinds that a local:// directory can store.
 	Local = []Kind{Value, Jobs}
+	// Rewritable has the kinds that can be stored over themselves.
+	Rewritable = []Kind{Value, RedisString, RedisTypes, Etcd}
 	// All has every kind.
 	All = slices.Concat(ByCommand, ByProtocol)
 )

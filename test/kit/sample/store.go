@@ -28,8 +28,8 @@ var stores = map[Kind]func(*user, *Data){
 	HTTPLock: storeHTTPLock, RedisString: storeRedisStrings, RedisTypes: storeRedisTypes, Etcd: storeEtcd,
 }
 
-// Store adds kinds to the sample, which the service must not have yet, and records what the service
-// then reports. SavedKey must follow Hold in the same call.
+// Store adds kinds to the sample, and records what the service then reports. SavedKey must follow
+// Hold in the same call. Only the Rewritable kinds can be stored twice.
 func (d *Data) Store(ctx context.Context, s Service, kinds ...Kind) error {
 	return asUser(ctx, s, func(u *user) {
 		for _, k := range kinds {

@@ -66,6 +66,14 @@ func PreviousRelease(t testing.TB) string {
 	return program
 }
 
+// PreviousGoDriver is like PreviousRelease, for that release's test/kit/godriver.
+func PreviousGoDriver(t testing.TB) string {
+	t.Helper()
+	program, err := buildPreviousGoDriver()
+	require.NoError(t, err, "build the previous release's Go driver")
+	return program
+}
+
 // FindProgram is Program for TestMain. The test cache records only what happens during m.Run, so a
 // test must also call Program if its cached result is to expire when lockd changes.
 func FindProgram() (string, error) {
@@ -91,13 +99,21 @@ var (
 		return build("lockd-next", "cmd/lockd", "-tags=nextlevel")
 	})
 	buildPrevious = sync.OnceValues(func() (string, error) {
-		source, err := revision.PreviousRelease()
-		if err != nil {
-			return "", err
-		}
-		return buildFrom(source, "lockd-previous", "cmd/lockd")
+		return buildReleased("lockd-previous", "cmd/lockd")
+	})
+	buildPreviousGoDriver = sync.OnceValues(func() (string, error) {
+		return buildReleased("godriver-previous", "test/kit/godriver")
 	})
 )
+
+// buildReleased builds a program of the previous release.
+func buildReleased(name, dir string) (string, error) {
+	source, err := revision.PreviousRelease()
+	if err != nil {
+		return "", err
+	}
+	return buildFrom(source, name, dir)
+}
 
 // build builds a program of this tree.
 func build(name, dir string, flags ...string) (string, error) {
