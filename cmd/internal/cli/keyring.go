@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/durable"
@@ -18,6 +19,9 @@ const savedKeysMax = 1000
 type keyring struct {
 	// scope separates those that share an account, such as two jobs on one CI host.
 	scope string
+	// pipelineScope is the scope under which formats 12 and 1-ac43e8 saved keys. A restore keeps
+	// their holds, so those files are still read.
+	pipelineScope string
 }
 
 func keyringDir() (string, error) {
@@ -28,15 +32,15 @@ func keyringDir() (string, error) {
 	return filepath.Join(home, ".local", "state", "lockd", "holds"), err
 }
 
-// path returns the file for a hold whose key has this hash. The hash comes from the network, so it
-// is not used as a file name directly.
-func (k keyring) path(name, hash string) (string, error) {
+// keyPath returns the file for a scope, a lock's name and its key's hash. The hash comes from the
+// network, so it is not used as a file name directly.
+func keyPath(parts ...string) (string, error) {
 	dir, err := keyringDir()
-	return filepath.Join(dir, api.HashHoldKey(k.scope+"\x00"+name+"\x00"+hash)), err
+	return filepath.Join(dir, api.HashHoldKey(strings.Join(parts, "\x00"))), err
 }
 
 func (k keyring) save(name, key string) error {
-	path, err := k.path(name, api.HashHoldKey(key))
+	path, err := keyPath(k.scope, name, api.HashHoldKey(key))
 	if err != nil {
 		return err
 	}
@@ -49,19 +53,20 @@ func (k keyring) save(name, key string) error {
 
 // find returns the saved key with this hash, or "".
 func (k keyring) find(name, hash string) string {
-	path, err := k.path(name, hash)
-	if err != nil {
-		return ""
+	for _, parts := range [][]string{{k.scope, name, hash}, {k.pipelineScope, name, hash}, {k.pipelineScope, hash}} {
+		path, err := keyPath(parts...)
+		if err != nil {
+			return ""
+		}
+		if key, err := os.ReadFile(path); err == nil && api.HashHoldKey(string(key)) == hash {
+			return string(key)
+		}
 	}
-	key, err := os.ReadFile(path)
-	if err != nil || api.HashHoldKey(string(key)) != hash {
-		return ""
-	}
-	return string(key)
+	return ""
 }
 
 func (k keyring) remove(name, key string) {
-	if path, err := k.path(name, api.HashHoldKey(key)); err == nil {
+	if path, err := keyPath(k.scope, name, api.HashHoldKey(key)); err == nil {
 		_ = os.Remove(path) // a key without its hold is harmless
 	}
 }

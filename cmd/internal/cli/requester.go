@@ -85,7 +85,7 @@ func userName() string {
 
 func (r *Requester) keyring() keyring {
 	p := currentPipeline(os.Getenv)
-	return keyring{scope: p.url + "\x00" + p.job + "\x00" + r.who}
+	return keyring{scope: p.url + "\x00" + p.job + "\x00" + r.who, pipelineScope: p.url + "\x00" + r.who}
 }
 
 // usesJobKeys reports whether the requester has only the keys that its CI job has saved.

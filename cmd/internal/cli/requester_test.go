@@ -67,14 +67,14 @@ func TestSavedKeyBelongsToOneJob(t *testing.T) {
 // A saved key is found only in its own scope, and old ones do not pile up.
 func TestKeyring(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
-	mine, hash := keyring{"pipeline 1"}, api.HashHoldKey("k")
+	mine, hash := keyring{scope: "pipeline 1"}, api.HashHoldKey("k")
 	require.NoError(t, mine.save("x", "k"))
 	require.NoError(t, mine.save("sibling", "k"))
 	mine.remove("sibling", "k")
-	if mine.find("x", hash) != "k" || (keyring{"pipeline 2"}).find("x", hash) != "" || mine.find("x", "../x") != "" {
+	if mine.find("x", hash) != "k" || (keyring{scope: "pipeline 2"}).find("x", hash) != "" || mine.find("x", "../x") != "" {
 		t.Error("the key is not found, or is found by another pipeline or hash")
 	}
-	path, err := mine.path("x", hash)
+	path, err := keyPath(mine.scope, "x", hash)
 	require.NoError(t, err)
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("got %v, %v; want mode 0600", info, err)
