@@ -11,7 +11,7 @@ import (
 )
 
 // A node of 3102c1440 with --guard legacy/ saved this file. It has manual holds of the prefixes
-// "deploy/" and "db:" and of the name "report", all with the key k; a value; and a job. A session
+// "deploy/" and "db:" and of the name "report", all with the key k; a value; and four jobs. A session
 // holds the prefix "cache/". Another, with a TTL of 45 s, holds a guarded name that has a waiter.
 const prefixLocks = "testdata/prefix-locks.backup"
 
@@ -30,7 +30,7 @@ func TestRestoreStopsAtPrefixLocks(t *testing.T) {
 	term.run("status", 0, "until a backup is restored")
 
 	term.run(restore+" --drop-hold deploy/ --drop-hold db: --json", 0,
-		`(?s)"jobs": 1.*"name": "report".*"format": "1-5c91d3".*"name": "deploy/".*"guarded": \[\s*"legacy/"`)
+		`(?s)"jobs": 4.*"name": "report".*"format": "1-5c91d3".*"name": "deploy/".*"guarded": \[\s*"legacy/"`)
 	term.run("value import", 0, "^page 18$")
 	term.run("hold deploy/web --for 1m --hold-key other", 0, "")
 	term.run("free report --hold-key other", 75, "do not have its key")
