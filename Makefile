@@ -37,8 +37,8 @@ test: ## unit and in-process tests; needs no root and no other servers
 	@test "$$(uname)" = Linux || echo 'WARNING: THE PYTHON AND JAVASCRIPT CLIENTS ARE TESTED ONLY ON LINUX'
 	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null || \
 		echo 'WARNING: THE PYTHON CLIENT WAS NOT TESTED: install Python 3.9 or later'
-	@node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' 2>/dev/null || \
-		echo 'WARNING: THE JAVASCRIPT CLIENT WAS NOT TESTED: install Node.js 20 or later'
+	@node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' 2>/dev/null || \
+		echo 'WARNING: THE JAVASCRIPT CLIENT WAS NOT TESTED: install Node.js 26 or later'
 
 test-full: build ## what make test skips or scales down
 	@rest=$$(go run ./tools/fullsize $(PACKAGES)) && $(GO_TEST) $(TESTFLAGS) $$rest $(ARGS)

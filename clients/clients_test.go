@@ -103,8 +103,8 @@ func needPython(t *testing.T) string {
 
 func needNode(t *testing.T) string {
 	t.Helper()
-	return needInterpreter(t, "Node.js 20", "node", "-e",
-		"console.log(process.execPath); process.exitCode = parseInt(process.versions.node) < 20 ? 1 : 0")
+	return needInterpreter(t, "Node.js 26", "node", "-e",
+		"console.log(process.execPath); process.exitCode = parseInt(process.versions.node) < 26 ? 1 : 0")
 }
 
 // needInterpreter skips the test unless the command succeeds. In CI, the test fails instead. It

@@ -27,7 +27,10 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       # The system tests create network namespaces and mount file systems.
       - run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.part }}
 
@@ -40,7 +43,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - name: Check that every module is tidy
         run: |

@@ -41,7 +41,7 @@ jobs:
     # The third-party clients and servers are Debian's packages. The tests create network namespaces
     # and loop devices.
     container: &container
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --volume /dev:/dev
     strategy:
       fail-fast: false
@@ -54,7 +54,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5 # Debian 12 has Node.js 18
         with:
-          node-version: 22
+          node-version: 26
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2 # for programs from conda-forge
       - run: .ci/nightly ${SIZE:+"$SIZE"} ${{ matrix.group }}

@@ -113,7 +113,7 @@ func TestFromJepsenRefuses(t *testing.T) {
 			text: `{:process 1 :type :invoke :f :acquire :value "x"}` + granted + "}", want: "no check reads the :value x",
 		},
 		"JSON with a key twice": {text: `{"process":1,"f":"acquire","f":"release"}`, want: `line 1: "f" appears twice`},
-		"truncated JSON":        {text: "[{\"process\":1},\n{\"process\":", want: "line 2: unexpected EOF"},
+		"truncated JSON":        {text: "[{\"process\":1},\n{\"process\":", want: "line 2: unexpected end of JSON input"},
 		"JSON nested too deep":  {text: `{"f":` + strings.Repeat("[", 100), want: "too deep"},
 	} {
 		if h, err := FromJepsen(strings.NewReader(c.text), c.lock); err == nil || !strings.Contains(err.Error(), c.want) {

@@ -233,7 +233,7 @@ func newModule(t *testing.T, program string) (dir string) {
 	dir = writeFiles(t, map[string]string{
 		"main.go": program,
 		"go.sum":  string(sums),
-		"go.mod": "module example.com/program\n\ngo 1.26.0\n\nrequire " + module + " v0.0.0\n\nreplace " +
+		"go.mod": "module example.com/program\n\ngo 1.27.0\n\nrequire " + module + " v0.0.0\n\nreplace " +
 			module + " => " + root + "\n",
 	})
 	// tidy needs -e because it also wants the test dependencies of intermediate packages, which are

@@ -76,7 +76,7 @@ func sampleRunner(t *testing.T) (*runner, *strings.Builder) {
 	t.Helper()
 	root, out := t.TempDir(), new(strings.Builder)
 	require.NoError(t, os.Mkdir(filepath.Join(root, "p"), 0o700))
-	files := map[string]string{"go.mod": "module m\ngo 1.26\n", "p/p.go": sample, "p/p_test.go": sampleTests}
+	files := map[string]string{"go.mod": "module m\ngo 1.27\n", "p/p.go": sample, "p/p_test.go": sampleTests}
 	for name, text := range files {
 		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(text), 0o600))
 	}

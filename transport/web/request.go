@@ -55,7 +55,7 @@ func decode(r *http.Request, to any) error {
 	case isUnknownField(err):
 		return invalid(orNewer("invalid body: " + err.Error()))
 	case err != nil:
-		return invalid("invalid body: " + explainJSON(err, body, to, `IDs, tokens and "seen"`))
+		return invalid("invalid body: " + explainJSON(err, to, `IDs, tokens and "seen"`))
 	}
 	return nil
 }

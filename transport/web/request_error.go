@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/lockd-io/lockd/transport/serving/service"
@@ -23,33 +24,26 @@ func isUnknownField(err error) bool {
 	return err != nil && strings.HasPrefix(err.Error(), "json: unknown field")
 }
 
-// explainJSON says why data could not be decoded into the struct to. decimals names its numbers
-// that are written as strings.
-func explainJSON(err error, data []byte, to any, decimals string) string {
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		field := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:] // without embedded types
-		return fmt.Sprintf("field %s must be %s, not a %s", field, describeType(wrong.Type), wrong.Value)
+// explainJSON says why the struct to could not be decoded. decimals names its numbers that are
+// written as strings.
+func explainJSON(err error, to any, decimals string) string {
+	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	if !ok {
+		return err.Error()
 	}
-	if hasBadDecimal(data, to) {
+	field := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:] // without the enclosing fields
+	if isDecimal(to, field) {
 		return decimals + ` must be decimal strings, such as "7"`
 	}
-	return err.Error()
+	return fmt.Sprintf("field %s must be %s, not a %s", field, describeType(wrong.Type), wrong.Value)
 }
 
-// hasBadDecimal reports whether data is wrong for a field of the struct to that has the option
-// ",string". The decoder's error for that has no type, so it decodes those fields alone.
-//
-// A type with UnmarshalText could return a typed error, but that stops the decoder, and the
-// response would lack a request ID that comes later in the line.
-func hasBadDecimal(data []byte, to any) bool {
-	var decimals []reflect.StructField
-	for _, field := range reflect.VisibleFields(reflect.TypeOf(to).Elem()) {
-		if strings.Contains(field.Tag.Get("json"), ",string") {
-			decimals = append(decimals, field)
-		}
-	}
-	onlyDecimals := reflect.New(reflect.StructOf(decimals)).Interface()
-	return json.Valid(data) && json.Unmarshal(data, onlyDecimals) != nil
+// isDecimal reports whether a field of the struct to has the option ",string".
+func isDecimal(to any, name string) bool {
+	return slices.ContainsFunc(reflect.VisibleFields(reflect.TypeOf(to).Elem()), func(field reflect.StructField) bool {
+		tag := strings.Split(field.Tag.Get("json"), ",")
+		return tag[0] == name && slices.Contains(tag[1:], "string")
+	})
 }
 
 // describeType says what JSON a field of a Go type takes.

@@ -14,7 +14,7 @@ func TestBadFieldDoesNotHideALaterID(t *testing.T) {
 		`"grant":7`:             decimals,
 		`"grant":""`:            decimals,
 		`"token":[]`:            decimals,
-		`"grant":"-1"`:          "field grant must be a whole number",
+		`"grant":"-1"`:          decimals,
 		`"grant":"7","other":1`: "unknown field",
 		`"session":7`:           "unknown field", // a decimal string only in the first line
 	} {

@@ -99,7 +99,7 @@ func decodeLine(line []byte, to any) error {
 	case isUnknownField(err):
 		return notUnderstood(err.Error())
 	case err != nil:
-		return invalid("invalid line: " + explainJSON(err, line, to, "session and grant"))
+		return invalid("invalid line: " + explainJSON(err, to, "session and grant"))
 	case !utf8.Valid(line) || len(bytes.TrimSpace(line[d.InputOffset():])) > 0:
 		return invalid("a line must be one JSON object, in UTF-8")
 	}

@@ -1,5 +1,5 @@
 // WebSocket frames, as a client needs them: see RFC 6455, section 5. The runtimes' own WebSocket
-// is missing in Node.js 20, takes no credentials, and would keep the process alive.
+// takes no credentials, and would keep the process alive.
 'use strict';
 
 const { crypto } = require('./runtime.js');

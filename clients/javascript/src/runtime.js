@@ -1,7 +1,7 @@
 // What this package takes from Node.js, Bun or Deno.
 'use strict';
 
-// A bundle in ES module format has no `require`, so prefer getBuiltinModule (Node.js 20.16).
+// A bundle in ES module format has no `require`, so prefer getBuiltinModule.
 const childProcess =
   process.getBuiltinModule?.('node:child_process') ?? require('node:child_process');
 const crypto = process.getBuiltinModule?.('node:crypto') ?? require('node:crypto');

@@ -125,7 +125,7 @@ class Caller {
       this.#grants.set(step.hold, grant);
       return;
     }
-    // A block does what `await using` does, which Node.js 20 cannot parse.
+    // A block does what `await using` does.
     const end = step.form === 'block' ? grant[Symbol.asyncDispose] : () => release(grant);
     let response;
     try {

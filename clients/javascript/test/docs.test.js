@@ -7,7 +7,6 @@ import { freeAddress, large, root, runProgram, startNodes } from './world.js';
 const GUIDE = '../../docs/guide/javascript.md';
 /** Later samples use the client from the first one. */
 const PRELUDE = "import { Client } from 'lockd';\nconst client = new Client();\n";
-const hasUsing = Number.parseInt(process.versions.node) >= 24;
 
 function read(name) {
   return readFileSync(join(root, name), 'utf8');
@@ -23,7 +22,7 @@ for (const page of ['README.md', GUIDE]) {
     // TestWorkers in examples runs the one that waits for SIGTERM.
     const samples = samplesIn(page).filter(text => !text.includes('SIGTERM'));
     assert.notEqual(samples.length, 0);
-    for (const sample of samples.filter(text => hasUsing || !text.includes('await using'))) {
+    for (const sample of samples) {
       const program = sample.includes('const client =') ? sample : PRELUDE + sample;
       const { stderr } = await runProgram(program, address);
       assert.equal(stderr, '', sample);

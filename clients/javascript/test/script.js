@@ -18,7 +18,7 @@ export const FORMS = {
   run: (client, work) => client.lock('a').run(work),
   job: (client, work) => client.job('a', {}, work)(),
   election: (client, work) => client.election('a', 'ann').run(work),
-  // The steps of `await using`, which Node.js 20 cannot parse.
+  // The steps of `await using`.
   async block(client, work) {
     const grant = await client.lock('a').acquire();
     const dispose = grant[Symbol.asyncDispose];

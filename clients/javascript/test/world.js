@@ -130,7 +130,7 @@ export async function until(condition) {
   assert.fail(`never true: ${condition}`);
 }
 
-/** Calls the HTTP API, and retries while there is no leader. fetch can hang in Node.js 20. */
+/** Calls the HTTP API, and retries while there is no leader. */
 function call(address, path, method, body) {
   const [host, port] = address.split(':');
   const headers = { 'Content-Type': 'application/json' };

@@ -59,7 +59,7 @@ func shiftClock(program []byte, years int) error {
 	}
 	right := sinceEpoch(1885)
 	if bytes.Count(code, right) != 1 {
-		return errors.New("time.Now does not contain the constant that it has on amd64 with Go 1.26")
+		return errors.New("time.Now does not contain the constant that it has on amd64 with Go 1.27")
 	}
 	copy(code[bytes.Index(code, right):], sinceEpoch(1885-years))
 	return nil

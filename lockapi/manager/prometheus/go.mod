@@ -1,6 +1,6 @@
 module github.com/lockd-io/lockd/lockapi/manager/prometheus
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/lockd-io/lockd v0.2.0
@@ -16,7 +16,7 @@ require (
 	github.com/prometheus/client_model v0.6.3 // indirect
 	github.com/prometheus/common v0.72.0 // indirect
 	github.com/prometheus/procfs v0.22.0 // indirect
-	golang.org/x/sys v0.50.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
 

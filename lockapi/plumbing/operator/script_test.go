@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -38,6 +39,8 @@ type script struct {
 func scripted(t *testing.T, test func(*testing.T, *script, *Client)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &script{t: t, steps: make(chan http.HandlerFunc, 8), silent: map[string]bool{}}
+		// A server lingers after a request whose body it has not read, even once it is closed.
+		t.Cleanup(func() { time.Sleep(time.Second) })
 		s.set(map[string]admin.Status{"a:1": member("c1", "a", "a")})
 		test(t, s, s.open(remote.Options{}, "a:1"))
 		require.Empty(t, s.steps, "an expected request was not made")

@@ -18,9 +18,6 @@ func javascriptRuntimes() []host {
 		name: "Node", title: "Node.js: `import`, `require`, worker threads and `cluster`",
 		packages: []string{"nodejs"},
 		rows: []row{
-			program("oldest-import", "node-oldest", "node app.mjs"),
-			// Before 20.19, require cannot load an ES module.
-			program("oldest-require", "node-oldest", "node --no-experimental-require-module app.cjs"),
 			program("newest-import", "node-newest", "node app.mjs"),
 			program("newest-require", "node-newest", "node app.cjs"),
 			program("worker_threads", "node-newest", "node workers.mjs"),
@@ -29,9 +26,8 @@ func javascriptRuntimes() []host {
 	}, {
 		name: "permission", title: "`node --permission`",
 		packages: []string{"nodejs"},
-		setting:  "`--allow-net` from Node.js 25, and `--allow-fs-read` for any configuration or credential file",
+		setting:  "`--allow-net`, and `--allow-fs-read` for any configuration or credential file",
 		rows: []row{
-			program("oldest", "node-oldest", "node --experimental-permission"+files),
 			program("newest", "node-newest", "node --permission --allow-net"+files),
 			refused("no-network", "node --permission"+files, "--allow-net"),
 			refused("no-endpoints", "env -u LOCKD_ENDPOINTS node --permission --allow-net"+files, "give the endpoints"),
@@ -64,7 +60,7 @@ func javascriptTools() []host {
 	return []host{{
 		name: "Jest", title: "Jest, in its default setup",
 		packages: []string{"jest"},
-		rows:     []row{program("default", "node-oldest", "jest jest.test.js")},
+		rows:     []row{program("default", "node-newest", "jest jest.test.js")},
 	}, {
 		name: "Vitest", title: "Vitest",
 		packages: []string{"vitest"},

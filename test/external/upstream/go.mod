@@ -2,7 +2,7 @@
 // require lockd, whose requirements would change the versions that they are built with.
 module github.com/lockd-io/lockd/test/external/upstream
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/bsm/redislock v0.9.4

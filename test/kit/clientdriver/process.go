@@ -111,7 +111,7 @@ func (p *Process) read(stdout io.Reader) error {
 		p.trace("<", lines.Bytes())
 		var r Response
 		err := json.Unmarshal(lines.Bytes(), &r)
-		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field == "tokens" {
+		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && strings.HasPrefix(wrong.Field, "tokens") {
 			return fmt.Errorf(`it wrote %.200q, but tokens must be strings in a list, such as ["7"]`, lines.Bytes())
 		}
 		if err != nil {
