@@ -131,6 +131,12 @@ func Decode(from io.Reader) (b Backup, err error) {
 
 const adviceFormat = "keep it, and restore it with the build that saved it"
 
+// ReadOrigin reads and verifies only the first line of a backup. The errors are those of Read.
+func ReadOrigin(from io.Reader) (Origin, error) {
+	o, _, err := readOrigin(bufio.NewReaderSize(from, originSizeMax))
+	return o, err
+}
+
 // readOrigin reads the first line, of this format or an earlier one.
 func readOrigin(r *bufio.Reader) (o Origin, format uint64, err error) {
 	line, err := r.ReadSlice('\n')

@@ -50,10 +50,11 @@ func newSnapshotSave() *cobra.Command {
 		Use:   "save FILE",
 		Short: "Save a backup",
 		Long: `Save a backup that includes every acknowledged change. Any node can serve it.
-An earlier backup in FILE is replaced once the new one is verified; any other
-file is an error. FILE is readable only by its owner, because it contains the
-values of Redis and Terraform locks. With -, the backup goes to standard
-output, and the exit code says whether it is usable.
+An earlier backup in FILE is replaced once the new one is verified. If it is
+another cluster's, it is kept as FILE.aside-TIME. A FILE that is no backup is
+an error. FILE is readable only by its owner, because it contains the values of
+Redis and Terraform locks. With -, the backup goes to standard output, and the
+exit code says whether it is usable.
 
 With --keep N, FILE is a directory. The backup gets a name with the time in it.
 Once it is verified, all but this cluster's newest N such backups are deleted.
@@ -106,9 +107,10 @@ func warnOfDamage(to io.Writer, dir string, damage error) {
 // saveBackup replaces a file with a backup once that is verified, and prints a summary. With "-",
 // it writes the backup to standard output, and fails afterwards if it is unusable.
 func saveBackup(command *cobra.Command, path string, write func(io.Writer) error) error {
+	var origin backup.Origin
 	var state *fsm.State
 	verify := func(from io.Reader) (err error) {
-		if _, state, err = backup.Read(from); err != nil {
+		if origin, state, err = backup.Read(from); err != nil {
 			return cli.Error(cli.ExitFailure, fmt.Errorf("the new backup is unusable, so keep the earlier one: %w", err))
 		}
 		return nil
@@ -123,12 +125,43 @@ func saveBackup(command *cobra.Command, path string, write func(io.Writer) error
 	if err != nil {
 		return err
 	}
-	if err := (durable.File{Path: target, Perm: 0o600, Verify: verify}).Replace(write); err != nil {
+	beforeReplacing := func(from io.Reader) error {
+		if err := verify(from); err != nil {
+			return err
+		}
+		return setAside(command.ErrOrStderr(), target, origin.ClusterID)
+	}
+	if err := (durable.File{Path: target, Perm: 0o600, Verify: beforeReplacing}).Replace(write); err != nil {
 		return err
 	}
 	sessions, held, _ := state.Sizes()
 	fmt.Fprintf(command.OutOrStdout(), "saved %s: entry %d, token %d, %d sessions, %d locks held\n",
 		path, state.Applied(), state.LastToken(), sessions, held)
+	return nil
+}
+
+// setAside renames the backup at path, unless it is certain to be this cluster's. After a loss of
+// all disks, a nightly job would otherwise replace the only copy with an empty cluster's backup.
+func setAside(warnings io.Writer, path, cluster string) error {
+	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+		return nil
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	earlier, err := backup.ReadOrigin(file)
+	_ = file.Close() // it was only read
+	//fault:save-destroys-other-backup true
+	if err == nil && earlier.ClusterID == cluster {
+		return nil
+	}
+	aside := path + ".aside-" + time.Now().UTC().Format("20060102T150405.000Z")
+	if err := os.Rename(path, aside); err != nil {
+		return err
+	}
+	fmt.Fprintf(warnings, "lockd: warning: %s was not a backup of this cluster, %s, so it is kept as %s. "+
+		"If this cluster has replaced a lost one by mistake, restore that file\n", path, cluster, aside)
 	return nil
 }
 

@@ -44,3 +44,25 @@ func TestKeepBackups(t *testing.T) {
 	remain(1, foreign, corrupt, manual, future)
 	own.run("snapshot save --keep 1 "+manual, cli.ExitUsage, "existing directory")
 }
+
+// A nightly job goes on saving after the cluster was replaced by an empty one.
+//
+//fault:save-destroys-other-backup
+func TestSaveSetsAnotherClustersBackupAside(t *testing.T) {
+	lost, empty, dir := serveNode(t), serveNode(t), t.TempDir()
+	file := filepath.Join(dir, "nightly")
+	lost.run("snapshot save "+file, 0, "")
+	theirs, err := os.ReadFile(file)
+	require.NoError(t, err)
+	for i, content := range []string{string(theirs), "lockd-backup 99 of an unknown format\n"} {
+		require.NoError(t, os.WriteFile(file, []byte(content), 0o600))
+		empty.run("snapshot save "+file, 0, "kept as .*nightly.aside-")
+		empty.run("snapshot save "+file, 0, "^saved")
+		aside, err := filepath.Glob(file + ".aside-*")
+		require.NoError(t, err)
+		require.Len(t, aside, i+1)
+		kept, err := os.ReadFile(aside[i])
+		require.NoError(t, err)
+		require.Equal(t, content, string(kept))
+	}
+}
