@@ -84,12 +84,13 @@ func (m fleetMode) newPilot() *autopilot.Pilot {
 	if n.cfg.isAlone() {
 		discover = func(context.Context) ([]string, error) { return []string{n.address}, nil }
 	}
+	minReplicas, isDefault := n.cfg.minReplicas()
 	return autopilot.New(autopilot.Options{
 		Config: autopilot.Config{
 			Address: n.address, Zone: n.cfg.Zone, Level: n.peers.MaxLevel,
 			Goal:        autopilot.Goal{Voters: n.cfg.Voters, Standbys: cmp.Or(n.cfg.StandbysMax, member.Max)},
-			MinReplicas: max(1, n.cfg.BootstrapExpect),
-			Interval:    n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
+			MinReplicas: minReplicas, MinIsDefault: isDefault,
+			Interval: n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
 			Unconfirmed: n.dir.unconfirmed(), BootstrapWait: cmp.Or(n.cfg.BootstrapWait, backend.DefaultTTL),
 		},
 		Node: piloted, Discover: discover, Locate: piloted.ownAddresses, Dial: n.peers.DialFleet,

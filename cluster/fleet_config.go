@@ -31,4 +31,14 @@ func (c *Config) invalidForFleet() (wrong []FieldError) {
 	return wrong
 }
 
+// minReplicas returns how many nodes must form a cluster together, and whether that is the default.
+// A node that finds only itself might have the wrong discovery, as might each of the others.
+func (c *Config) minReplicas() (n int, isDefault bool) {
+	//fault:lone-replica-forms true
+	if c.BootstrapExpect > 0 || c.isAlone() {
+		return max(1, c.BootstrapExpect), false
+	}
+	return 2, true
+}
+
 func (c *Config) isAlone() bool { return len(c.Join) == 0 && c.Discover == nil }

@@ -42,12 +42,17 @@ func (l fleetLifecycle) recover(r admin.Recovery) (admin.RecoveryPlan, error) {
 	} else {
 		plan = backup.PlanOf(fsm.New(), o) // the restore adds the leases in the log
 		l.pilot.Accept(autopilot.Claim{
-			Dead: strings.Split(r.Dead, ","), Lost: lost, Quiet: plan.Grace, Token: o.MinToken, Clean: o.ClientsStopped,
+			Dead: strings.FieldsFunc(r.Dead, func(c rune) bool { return c == ',' }),
+			Lost: lost, Quiet: plan.Grace, Token: o.MinToken, Clean: o.ClientsStopped,
 		})
+	}
+	minReplicas, isDefault := n.cfg.minReplicas()
+	if isDefault && r.Dead != "" {
+		minReplicas = 1
 	}
 	return admin.RecoveryPlan{
 		GraceMS: plan.Grace.Milliseconds(), Values: plan.Values, Jobs: plan.Jobs, Keys: plan.Keys,
-		Holds: len(plan.Holds), MinReplicas: max(1, n.cfg.BootstrapExpect),
+		Holds: len(plan.Holds), MinReplicas: minReplicas,
 	}, nil
 }
 

@@ -52,7 +52,8 @@ func TestWorkers(t *testing.T) {
 	t.Run("Go", func(t *testing.T) {
 		t.Parallel()
 		w := newWorker(t)
-		source := w.save("main.go", read(t, "fleet/main.go"), goStep)
+		single := strings.Replace(read(t, "fleet/main.go"), "fleet.Config{", "fleet.Config{MinReplicas: 1,", 1)
+		source := w.save("main.go", single, goStep)
 		program := filepath.Join(w.dir, "fleet")
 		kit.Run(t, "go", "build", "-ldflags=-s -w", "-o", program, source)
 		node := porttest.Address(t)

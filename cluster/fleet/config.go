@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"strings"
 	"time"
 
@@ -57,10 +58,14 @@ type Config struct {
 	// Voters is how many replicas vote if there are enough: 3, the default, or 5 or 7.
 	Voters int
 
-	// MinReplicas is how many replicas must find each other to form a cluster. The default is 1. If
-	// it is more than half of all replicas that can run at once, even during a deployment, no two
-	// groups can each form one. A running cluster can shrink below it. Forming also waits for every
-	// listed address to respond, or to be declared dead: a silent one might have a cluster.
+	// MinReplicas is how many replicas must find each other to form a cluster. If it is more than
+	// half of all replicas that can run at once, even during a deployment, no two groups can each
+	// form one. A running cluster can shrink below it. Forming also waits for every listed address
+	// to respond, or to be declared dead: a silent one might have a cluster.
+	//
+	// The default is 2, because a replica that finds only itself might have the wrong Join. Set 1
+	// for a service with a single replica. "lockd fleet recover --dead" waives the default, but not
+	// a value that is set.
 	MinReplicas int
 
 	// BootstrapWait is how long a new cluster grants nothing: see [cluster.Config.BootstrapWait].
@@ -94,6 +99,10 @@ type Config struct {
 	// HeartbeatTimeout is [cluster.Config.HeartbeatTimeout]. Most of a fleet's other delays are
 	// proportional to it.
 	HeartbeatTimeout time.Duration
+
+	// PublicHandler lets every client of [Replica.Handler] read the metrics, the dashboard, and all
+	// locks, values and jobs, without the Key. Set it only if untrusted clients cannot reach that.
+	PublicHandler bool
 
 	// ExternalURLs are where browsers reach [Replica.Handler] under a host name, such as
 	// "https://billing.example.com". An IP address or localhost needs none.
@@ -141,7 +150,17 @@ func (c *Config) validate() error {
 	if wrong != nil {
 		return &cluster.ConfigError{Fields: wrong}
 	}
-	return nil
+	return c.checkBackend(os.Getenv("LOCKD_BACKEND"))
+}
+
+// checkBackend refuses a URL that sends the fleet's workers to another store. They would share the
+// replica's environment, but not its locks. The error omits the URL, which can have a password.
+func (c *Config) checkBackend(url string) error {
+	if url == "" || c.Alone || strings.HasPrefix(strings.ToLower(url), "lockd://") {
+		return nil
+	}
+	return errors.New("LOCKD_BACKEND names another store, so the programs that read it would not exclude this " +
+		"replica, whose locks are always in its fleet: unset it, or call lockapi.Open instead of fleet.Open")
 }
 
 func (c *Config) join() []string {

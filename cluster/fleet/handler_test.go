@@ -73,12 +73,12 @@ func (f *testFleet) awaitPage(r *testReplica, accept func(*overview.Page) bool) 
 
 // A server's handler and a replica's respond alike, wherever they are mounted.
 func TestHandlersMountAlike(t *testing.T) {
-	replica, err := Open(t.Context(), Config{Alone: true})
+	replica, err := Open(t.Context(), Config{Alone: true, PublicHandler: true})
 	require.NoError(t, err)
 	defer replica.Close(t.Context())
 	fixed, err := server.Open(server.Config{
 		Node: cluster.Config{ID: "a", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1},
-		Key:  []byte(testKey),
+		Key:  []byte(testKey), PublicHandler: true,
 	})
 	require.NoError(t, err)
 	defer fixed.Abort()

@@ -44,7 +44,8 @@ type Replica struct {
 //
 // ctx bounds only the lookup that finds the default for Config.Advertise. For invalid fields, the
 // error is a *cluster.ConfigError. Open also fails if it cannot listen, or write to the data
-// directory. On error, nothing is left running.
+// directory, or if LOCKD_BACKEND names a store other than lockd, which workers would use instead of
+// the fleet. On error, nothing is left running.
 func Open(ctx context.Context, c Config) (*Replica, error) {
 	r := new(Replica)
 	if err := r.open(ctx, &c); err != nil {
@@ -69,7 +70,7 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	keys := c.keys()
 	served := server.Config{
 		Node: node, Key: keys.Key, OtherKeys: keys.OtherKeys, Name: keys.Name,
-		ExternalURLs: c.ExternalURLs,
+		PublicHandler: c.PublicHandler, ExternalURLs: c.ExternalURLs,
 	}
 	if r.node, err = supervisor.Open(served); err != nil {
 		return err

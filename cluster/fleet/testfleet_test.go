@@ -76,6 +76,7 @@ func (f *testFleet) list() Config {
 	c := Config{
 		Discover: f.discover, Key: []byte(testKey), ID: id, Listen: address, DataDir: f.t.TempDir(),
 		LeaveOnClose: true, Logger: slog.New(slog.NewTextHandler(&f.log, nil)).With("replica", id),
+		MinReplicas: 1, PublicHandler: true, // defaults_test.go has the tests of their defaults
 		wiring: wiring.Extras{Network: f.host, Clock: bubble.Clock},
 	}
 	if f.config != nil {

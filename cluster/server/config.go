@@ -51,8 +51,8 @@ type Config struct {
 	// balancer, such as https://locks.example.com. Their host names are added to Hosts, and pages
 	// from their origins can make changes.
 	ExternalURLs []string
-	// PublicHandler lets every client of [Server.Handler] read the node's state, even with
-	// Node.Credentials. PolicyFile must be empty: a policy can grant that right itself.
+	// PublicHandler lets every client of [Server.Handler] read the metrics, the dashboard, and all
+	// locks, values and jobs. PolicyFile must be empty: a policy can grant that right itself.
 	PublicHandler bool
 
 	// PolicyFile is the path of the YAML policy that authorizes clients of every protocol. It is

@@ -17,7 +17,7 @@ import (
 // Browsers can use the configured host names and the node's own, and no others.
 func TestBrowserHosts(t *testing.T) {
 	t.Parallel()
-	c := Config{Node: cluster.Config{Credentials: credentials(t)}}
+	c := Config{Node: cluster.Config{Credentials: credentials(t)}, PublicHandler: true}
 	c.Hosts = []string{"proxy.example.com"}
 	s := start(t, c)
 	for name, want := range map[string]bool{"proxy": true, "locks": true, "other": false} {

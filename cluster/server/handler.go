@@ -10,13 +10,9 @@ import (
 //
 //	mux.Handle("/debug/lockd/", locks.Handler())
 //
-// Below that path it serves readyz, healthz, metrics, and the dashboard at ui.
-//
-// Like package net/http/pprof, it has no authentication. It changes nothing, but shows lock names,
-// holders and stored values, so keep it from untrusted clients.
-//
-// The exception is a server with a policy or with your own CA. A request then has only the rights
-// that it would have at the node's port without a certificate: see [Config.PublicHandler].
+// Below that path it serves the probes readyz and healthz to every client. The metrics, the
+// dashboard at ui and the rest show lock names, holders and stored values. They need an auth token
+// that the policy accepts, or [Config.PublicHandler].
 func (s *Server) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		http.StripPrefix(mountPoint(r), s.handler).ServeHTTP(w, r)

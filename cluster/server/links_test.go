@@ -72,7 +72,7 @@ func startGray(t *testing.T, roundTrip time.Duration) (network *memnet.Network, 
 			ID: h.id, DataDir: t.TempDir(), Listen: h.address, Join: addresses, BootstrapExpect: 3,
 			Wiring: wiring.Extras{Network: h, Clock: bubble.Clock},
 		}
-		s, err := Open(Config{Node: node, Key: fleetOf("a").Key})
+		s, err := Open(Config{PublicHandler: true, Node: node, Key: fleetOf("a").Key})
 		require.NoError(t, err)
 		t.Cleanup(func() { assert.NoError(t, s.Abort()) })
 		h.Server = s

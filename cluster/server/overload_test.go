@@ -19,7 +19,7 @@ func TestFloodIsAFinding(t *testing.T) {
 	config := cluster.Config{
 		ID: "a", DataDir: t.TempDir(), Listen: porttest.Address(t), BootstrapExpect: 1, ClusterKey: porttest.ClusterKey(),
 	}
-	s, err := Open(Config{Node: config})
+	s, err := Open(Config{PublicHandler: true, Node: config})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Abort() })
 	kit.WaitFor(t, "a healthy node", func() bool { return s.Health() == nil })

@@ -20,7 +20,7 @@ func TestRivalsReportEachOther(t *testing.T) {
 	configs := make(map[string]*cluster.Config)
 	servers := make(map[string]*Server)
 	open := func(id string) {
-		s, err := Open(Config{Node: *configs[id]})
+		s, err := Open(Config{PublicHandler: true, Node: *configs[id]})
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = s.Abort() })
 		kit.WaitFor(t, id+" to be healthy", func() bool { return s.Health() == nil })

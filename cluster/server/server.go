@@ -238,8 +238,7 @@ func (s *Server) startProtocols(c *Config) error {
 	if err != nil {
 		return err
 	}
-	public := c.PublicHandler || len(c.Key) > 0 // as in a fleet; a policy still applies
-	s.handler = pages.ReadOnly(s.port.Credentials() != nil && !public)
+	s.handler = pages.ReadOnly(c.PublicHandler)
 	calls := rpc.New(&s.host, rpc.Options{Register: c.RegisterGRPC})
 	// These drain first, because their clients move to another node when they are asked to.
 	s.host.Extensions = slices.Insert(s.host.Extensions, 0,

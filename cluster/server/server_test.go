@@ -169,10 +169,11 @@ func TestRejectedConfigs(t *testing.T) {
 	require.NoError(t, s.Abort())
 }
 
-// The program's own HTTP server is no way around the node's own CA or policy, and changes nothing.
+// The program's own HTTP server shows a stranger only the probes, and changes nothing.
 func TestHandlerRights(t *testing.T) {
 	t.Parallel()
 	open := start(t, Config{})
+	withKey := start(t, Config{Key: fleetOf("a").Key})
 	secure := start(t, Config{Node: cluster.Config{Credentials: credentials(t)}})
 	public := start(t, Config{Node: cluster.Config{Credentials: credentials(t)}, PublicHandler: true})
 	withPolicy := start(t, Config{PolicyFile: readerPolicy(t)})
@@ -184,13 +185,16 @@ func TestHandlerRights(t *testing.T) {
 		method, url, token string
 		want               int
 	}{
-		{open, "GET", "http://localhost/metrics", "", 200},
-		{open, "GET", "http://localhost/v1/stream", "", 403},
-		{open, "POST", "http://localhost/v1/locks/x/revoke", "", 403},
+		{open, "GET", "http://localhost/healthz", "", 200},
+		{open, "GET", "http://localhost/metrics", "", 403},
+		{withKey, "GET", "http://localhost/healthz", "", 200},
+		{withKey, "GET", "http://localhost/v1/locks", "", 403},
+		{public, "GET", "http://localhost/v1/stream", "", 403},
+		{public, "POST", "http://localhost/v1/locks/x/revoke", "", 403},
 		{secure, "GET", "http://localhost/healthz", "", 200},
-		{secure, "GET", "http://localhost/v1/status", "", 401},
-		{secure, "GET", "http://localhost/ui", "", 403},
-		{secure, "GET", "https://localhost/ui", "", 200},
+		{secure, "GET", "http://localhost/v1/status", "", 403},
+		{keyAndPolicy, "GET", "http://localhost/ui", "", 403},
+		{keyAndPolicy, "GET", "https://localhost/ui", "", 200},
 		{withPolicy, "GET", "http://localhost/v1/status", "", 401},
 		{withPolicy, "GET", "http://localhost/v1/status", "reader", 200},
 		{public, "GET", "http://localhost/v1/status", "", 200},

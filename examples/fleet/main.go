@@ -27,16 +27,17 @@ import (
 func main() {
 	log.SetFlags(log.LstdFlags | log.Lmicroseconds)
 	alone := flag.Bool("alone", false, "share no locks with other processes")
+	public := flag.Bool("public", false, "show metrics and all locks to every client of HOST:PORT")
 	flag.Parse()
 	if flag.NArg() != 1 {
-		log.Fatal("usage: fleet [-alone] HOST:PORT")
+		log.Fatal("usage: fleet [-alone] [-public] HOST:PORT")
 	}
-	if err := run(flag.Arg(0), *alone); err != nil {
+	if err := run(flag.Arg(0), *alone, *public); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(address string, alone bool) (err error) {
+func run(address string, alone, public bool) (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	locks, err := fleet.Open(ctx, fleet.Config{
@@ -47,6 +48,8 @@ func run(address string, alone bool) (err error) {
 		Listen: os.Getenv("LOCKD_LISTEN"),     // needed only if replicas share a host's address
 		Alone:  alone,
 		Logger: slog.Default(),
+
+		PublicHandler: public,
 	})
 	if err != nil {
 		return err
@@ -72,7 +75,7 @@ func run(address string, alone bool) (err error) {
 
 func routes(locks *fleet.Replica) http.Handler {
 	mux := http.NewServeMux()                    // imported packages add routes to the default one
-	mux.Handle("/debug/lockd/", locks.Handler()) // no authentication: do not route it to the public
+	mux.Handle("/debug/lockd/", locks.Handler()) // readyz and healthz
 	mux.HandleFunc("GET /prices", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintln(w, "10 EUR a month") // takes no lock, so it works without a quorum
 	})

@@ -57,7 +57,7 @@ func (w *world) start(n *node) {
 		c.BootstrapExpect = w.shape.voters
 	}
 	var err error
-	n.Supervisor, err = supervisor.Open(server.Config{Node: c, Key: []byte(key)})
+	n.Supervisor, err = supervisor.Open(server.Config{Node: c, Key: []byte(key), PublicHandler: true})
 	require.NoError(w.t, err, "starting %s", n.id)
 }
 

@@ -17,7 +17,7 @@ import (
 func configWith(t *testing.T, p mirror.Protocol) server.Config {
 	return server.Config{
 		Node:      cluster.Config{ID: "a", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1},
-		Protocols: []server.Protocol{p},
+		Protocols: []server.Protocol{p}, PublicHandler: true,
 	}
 }
 

@@ -14,9 +14,9 @@ import (
 type mountedKey struct{}
 
 // ReadOnly returns a handler for the paths that change nothing, to mount on another HTTP server.
-// secure says whether its clients count as TLS clients without a certificate. Otherwise they count
-// as plaintext clients, which can read everything unless there is a policy.
-func (s *Server) ReadOnly(secure bool) http.Handler {
+// A policy decides what its clients may read. Without one they get only the probes, unless public
+// is set.
+func (s *Server) ReadOnly(public bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.stopping.Err() != nil {
 			s.fail(w, r, newHTTPError(http.StatusServiceUnavailable, "the node has stopped"))
@@ -27,11 +27,21 @@ func (s *Server) ReadOnly(secure bool) http.Handler {
 			return
 		}
 		from, _ := netip.ParseAddrPort(r.RemoteAddr) // clients without an IP address share a quota
-		who := s.service.Authorizer.Caller(protocolName, net.TCPAddrFromAddrPort(from), mountedConn{secure})
+		who := s.service.Authorizer.Caller(protocolName, net.TCPAddrFromAddrPort(from), mountedConn{!public})
+		//fault:mounted-handler-is-public false
+		if !public && !who.HasPolicy() && !isProbe(r.URL.Path) {
+			s.fail(w, r, errNotPublic)
+			return
+		}
 		ctx := context.WithValue(who.Context(r.Context()), mountedKey{}, true)
 		s.handle(w, r.WithContext(ctx))
 	})
 }
+
+var errNotPublic = &httpError{http.StatusForbidden, "forbidden", "this address serves only readyz and healthz: " +
+	"use the node's own port, or set PublicHandler to show its locks, values and jobs to every client of this address"}
+
+func isProbe(path string) bool { return path == "/readyz" || path == "/healthz" }
 
 // isRead reports whether ReadOnly serves a method and a path.
 func isRead(method, path string) bool {
@@ -41,8 +51,8 @@ func isRead(method, path string) bool {
 // isMounted reports whether a request came through ReadOnly.
 func isMounted(ctx context.Context) bool { return ctx.Value(mountedKey{}) != nil }
 
-// A mountedConn gives a client the rights that it would have at the node's port without a
-// certificate. Its real connection must not decide: plaintext would bypass the node's TLS, and a
+// A mountedConn gives a client the rights of a TLS client without a certificate, or of a plaintext
+// one. Its real connection must not decide: plaintext would bypass the node's TLS, and a
 // certificate might be from another CA.
 type mountedConn struct{ secure bool }
 

@@ -21,7 +21,7 @@ import (
 func getMounted(s *Server, path string) *httptest.ResponseRecorder {
 	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "http://localhost/debug/lockd"+path, nil)
 	r.RemoteAddr = "127.0.0.1:5"
-	http.StripPrefix("/debug/lockd", s.ReadOnly(false)).ServeHTTP(w, r)
+	http.StripPrefix("/debug/lockd", s.ReadOnly(true)).ServeHTTP(w, r)
 	return w
 }
 
@@ -49,7 +49,7 @@ func TestMountedIndexListsOnlyReads(t *testing.T) {
 func TestMountedOverviewOffersNoActions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, s := newOperated(t)
-		for mayAct, h := range map[bool]http.Handler{true: s.Handler(), false: s.ReadOnly(false)} {
+		for mayAct, h := range map[bool]http.Handler{true: s.Handler(), false: s.ReadOnly(true)} {
 			for _, accept := range []string{typeJSON, typeEvents} {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/v1/overview?lock=x", nil)

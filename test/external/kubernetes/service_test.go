@@ -39,12 +39,12 @@ func startService(t *testing.T) *service {
 	importBusybox(t)
 	programs := map[string][]byte{"fleet": build(t, "../../../examples/fleet"), "release": build(t, "./testdata/release")}
 	importImages(t, programs, map[string]image{
-		"example.com/billing:1": {Entrypoint: []string{"/fleet"}},
+		"example.com/billing:1": {Entrypoint: []string{"/fleet", "-public"}},
 		"localhost/plain:1":     {Entrypoint: []string{"/release", "plain"}},
-		"localhost/crash:0s":    {Entrypoint: []string{"/release", "crash", "0s", "/fleet"}},
-		"localhost/crash:2.5s":  {Entrypoint: []string{"/release", "crash", "2.5s", "/fleet"}},
-		"localhost/crash:20s":   {Entrypoint: []string{"/release", "crash", "20s", "/fleet"}},
-		"localhost/fragile:1":   {Entrypoint: []string{"/release", "fragile", "/fleet"}},
+		"localhost/crash:0s":    {Entrypoint: []string{"/release", "crash", "0s", "/fleet", "-public"}},
+		"localhost/crash:2.5s":  {Entrypoint: []string{"/release", "crash", "2.5s", "/fleet", "-public"}},
+		"localhost/crash:20s":   {Entrypoint: []string{"/release", "crash", "20s", "/fleet", "-public"}},
+		"localhost/fragile:1":   {Entrypoint: []string{"/release", "fragile", "/fleet", "-public"}},
 	})
 	importLockd(t, build(t, "../../../cmd/lockd"), "registry.example.com/lockd:VERSION")
 	for _, name := range []string{"billing-lockd", "wrong"} {

@@ -71,7 +71,7 @@ func embeddedNode(t *testing.T) *deployment {
 	address := porttest.Address(t)
 	s, err := server.Open(server.Config{
 		Node: cluster.Config{ID: "n1", DataDir: t.TempDir(), Listen: address, BootstrapExpect: 1},
-		Key:  key, Protocols: []server.Protocol{resp.Protocol{}, etcd.Protocol{}},
+		Key:  key, Protocols: []server.Protocol{resp.Protocol{}, etcd.Protocol{}}, PublicHandler: true,
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Abort() })
@@ -82,7 +82,9 @@ func embeddedNode(t *testing.T) *deployment {
 func embeddedFleet(t *testing.T) *deployment {
 	key, _, files := newKey(t)
 	address := porttest.Address(t)
-	replica, err := fleet.Open(t.Context(), fleet.Config{Join: []string{address}, Listen: address, Key: key})
+	replica, err := fleet.Open(t.Context(), fleet.Config{
+		Join: []string{address}, Listen: address, Key: key, MinReplicas: 1, PublicHandler: true,
+	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = replica.Close(context.Background()) })
 	kit.WaitFor(t, "the fleet has formed", func() bool { return replica.Health() == nil })

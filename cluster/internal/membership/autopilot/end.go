@@ -196,7 +196,8 @@ func (s *State) Suspension() Suspension {
 		p.Until, p.Reason = forever, fmt.Sprintf("found a second cluster, whose leader is at %s", rival.Address)
 	//fault:grants-before-established false
 	case !s.Established && s.MinReplicas > 1:
-		p.Until, p.Reason = forever, fmt.Sprintf("waiting until %d replicas know of the new cluster", s.MinReplicas)
+		p.Until, p.Reason = forever, fmt.Sprintf("waiting until %d replicas know of the new cluster%s", s.MinReplicas,
+			s.adviceIfLone())
 	case s.facts.LastToken < s.Floor():
 		p.Until, p.Reason = forever, "raising the tokens above an earlier cluster's"
 	case s.now < p.Until:

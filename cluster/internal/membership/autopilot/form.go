@@ -19,7 +19,7 @@ import (
 //   - F3. No replica that has responded or called knows of a cluster.
 //   - F4. The view has not grown, and each replica has been running, for long enough that a
 //     cluster would have reached them.
-//   - F5. There are at least MinReplicas.
+//   - F5. There are at least MinReplicas, unless an operator waives its default: see recover.go.
 //   - F6. Each of them has promised itself to this replica alone. Two replicas with different views
 //     that overlap then cannot both proceed.
 //
@@ -107,6 +107,7 @@ func (s *State) MayForm() (level api.Level, ok bool) {
 	}
 	//fault:promise-while-forming skip
 	s.forming.decided = true
+	s.Established = s.Established || s.waivesMinimum() // the claim ends once there is a leader
 	s.awaitUnknownLeases()
 	//fault:recovery-takes-the-builds-level false
 	if kept := s.kept(); kept.Exists() {
@@ -194,10 +195,19 @@ func (s *State) absence() string {
 		}
 	}
 	//fault:forms-with-too-few false
-	if len(replicas) < s.MinReplicas {
-		return fmt.Sprintf("found %d of the %d replicas that are needed to form a cluster", len(replicas), s.MinReplicas)
+	if len(replicas) < s.MinReplicas && !s.waivesMinimum() {
+		return fmt.Sprintf("found %d of the %d replicas that are needed to form a cluster%s", len(replicas),
+			s.MinReplicas, s.adviceIfLone())
 	}
 	return ""
+}
+
+// adviceIfLone ends the message of a replica that waits only because of the default MinReplicas.
+func (s *State) adviceIfLone() string {
+	if !s.MinIsDefault {
+		return ""
+	}
+	return "; check that discovery lists the others, or if there are none, set MinReplicas: 1 (--bootstrap-expect 1)"
 }
 
 // awaitingAddress is obstacle for F2. At first it advises nothing, because replicas start in turn.

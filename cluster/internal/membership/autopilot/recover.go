@@ -97,6 +97,10 @@ func (s *State) isDismissed(address string) bool {
 		!isRejection(s.discovery.listings[address].failure)
 }
 
+// waivesMinimum reports whether one replica may form a cluster, because an operator has explained
+// the absence of the others.
+func (s *State) waivesMinimum() bool { return s.MinIsDefault && len(s.claim.Dead) > 0 }
+
 // doubtOfLoss says why this replica does not end its cluster on an operator's word, or returns "".
 func (s *State) doubtOfLoss() string {
 	//fault:loss-without-a-successor false

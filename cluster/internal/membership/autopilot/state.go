@@ -16,6 +16,8 @@ type Config struct {
 	Level   api.Level // the highest feature level that the build supports
 	Goal
 	MinReplicas int // at least 1
+	// MinIsDefault means that no user has chosen MinReplicas, so a Claim can waive it.
+	MinIsDefault bool
 	// Interval is the time between two reports to the leader, and between two lookups. All other
 	// periods are multiples of it.
 	Interval time.Duration

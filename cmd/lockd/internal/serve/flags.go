@@ -65,7 +65,7 @@ address is permanently gone. Otherwise there can be two leaders.
 With --voters, the nodes manage their own membership, as a fleet: they add new
 nodes and replace dead ones, without "lockd members". --join must then list
 every running node, for example as one DNS name, and --bootstrap-expect is the
-fewest nodes that form a cluster (default 1). --node-id, --data-dir and --listen
+fewest nodes that form a cluster (default 2). --node-id, --data-dir and --listen
 are optional. A node with --leave-on-close, or without --data-dir, does not
 expect to return: on SIGTERM it hands over its vote and leaves, or exits with 69
 if it cannot. It waits up to 60 s for a slow successor, and otherwise 20 s. The

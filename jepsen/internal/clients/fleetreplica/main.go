@@ -80,7 +80,8 @@ func (r *replica) run() (err error) {
 	signal.Notify(floods, syscall.SIGALRM)
 	r.Replica, err = fleet.Open(ctx, fleet.Config{
 		Join: strings.Split(os.Getenv("LOCKD_PEERS"), ","), Key: []byte(os.Getenv("LOCKD_FLEET_KEY")),
-		Logger: slog.Default(),
+		MinReplicas: 1, // so that the other rules alone must prevent a second cluster
+		Logger:      slog.Default(),
 	})
 	if ctx.Err() != nil && err != nil {
 		return nil
