@@ -29,8 +29,8 @@ func testGuess(t *testing.T, dir string) {
 	given := Config{
 		DataDir: dir,
 		Voters:  3, Listen: ":" + port, ClusterKey: []byte(rand.Text()), HeartbeatTimeout: 200 * time.Millisecond,
-		BootstrapWait: time.Millisecond,
-		Discover:      func(context.Context) ([]string, error) { return []string{listed}, nil },
+		BootstrapWait: time.Millisecond, BootstrapExpect: 1,
+		Discover: func(context.Context) ([]string, error) { return []string{listed}, nil },
 	}
 	c := given
 	require.NoError(t, c.SetDefaults(t.Context(), ""))
@@ -59,8 +59,8 @@ func TestOnlyVoterCorrectsItsGuess(t *testing.T) {
 	c := Config{
 		DataDir: t.TempDir(), Advertise: wrong,
 		Voters: 3, Listen: ":" + port, ClusterKey: []byte(rand.Text()), HeartbeatTimeout: 200 * time.Millisecond,
-		BootstrapWait: time.Millisecond,
-		Discover:      func(context.Context) ([]string, error) { return []string{wrong}, nil },
+		BootstrapWait: time.Millisecond, BootstrapExpect: 1,
+		Discover: func(context.Context) ([]string, error) { return []string{wrong}, nil },
 	}
 	require.NoError(t, c.SetDefaults(t.Context(), ""))
 	c.defaults.guess = &guess{address: wrong} // unconfirmed, because it is no interface's address
@@ -83,8 +83,8 @@ func TestListedGuessIsKept(t *testing.T) {
 	c := Config{
 		DataDir: t.TempDir(), Advertise: own,
 		Voters: 3, Listen: ":" + port, ClusterKey: []byte(rand.Text()), HeartbeatTimeout: 200 * time.Millisecond,
-		BootstrapWait: time.Millisecond,
-		Discover:      func(context.Context) ([]string, error) { return []string{own}, nil },
+		BootstrapWait: time.Millisecond, BootstrapExpect: 1,
+		Discover: func(context.Context) ([]string, error) { return []string{own}, nil },
 	}
 	require.NoError(t, c.SetDefaults(t.Context(), ""))
 	c.defaults.guess = &guess{address: own}

@@ -109,7 +109,7 @@ func newSurvivor(t *testing.T, level api.Level) *survivor {
 	s := &survivor{t: t}
 	s.config = Config{
 		ID: "survivor", DataDir: t.TempDir(), Listen: listed[0], ClusterKey: make([]byte, 32), Voters: 1,
-		Join: listed, Wiring: h.wiring(), Logger: slog.New(slog.NewTextHandler(&s.log, nil)),
+		BootstrapExpect: 1, Join: listed, Wiring: h.wiring(), Logger: slog.New(slog.NewTextHandler(&s.log, nil)),
 	}
 	s.restart(level)
 	kit.WaitFor(t, "the value", func() bool { return s.machine.AppliedIndex() >= stored })
