@@ -144,9 +144,9 @@ test('a running client warns about its certificate, and presents its renewal', a
   const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
   const intervals = t.mock.method(timers, 'setInterval').mock;
   const [cert, key] = [file('ending/cert.pem'), file('ending/key.pem')];
-  await clientFor(t, address, { ca, cert, key, authTokenFile: file('token') })
-    .lock('app/d')
-    .acquire();
+  const client = clientFor(t, address, { ca, cert, key, authTokenFile: file('token') });
+  const grant = await client.lock('app/d').acquire();
+  t.after(() => grant); // the collection of a grant would be a warning too
   await until(() => warnings.callCount() > 0);
   assert.match(warnings.calls[0].arguments[0], /^the certificate of this client expires at 20/);
   const [recheck] = intervals.calls.findLast(call => call.arguments[1] === 60_000).arguments;
