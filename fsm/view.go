@@ -175,7 +175,7 @@ func (v *View) holders(l *lock, listed, counted int) []api.HolderView {
 		}
 		shown.ByValue = g.kind == holderValue
 		if shown.ByValue {
-			shown.Value = g.owner
+			shown.Value, shown.Manual = g.owner, g.isManual()
 		}
 		showListener(&shown, v.listenerOf(g))
 		all, last = append(all, shown), g

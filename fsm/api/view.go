@@ -30,8 +30,9 @@ type HolderView struct {
 	// Identity is the party charged for the hold: see Command.Identity.
 	Identity string
 	Owner    string // printable; a long value is truncated
-	ByValue  bool   // it is a value hold, which any client that knows the value can end
+	ByValue  bool   // it is a value hold
 	Value    string // raw bytes; only in a node's own view
+	Manual   bool   // the value is a manual hold's or a Terraform lock's, not a Redis key's; only in a node's own view
 	Mode     Mode
 	Permits  Permits
 	Count    uint32 // grants in the hold

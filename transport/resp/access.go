@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/service"
@@ -184,13 +182,8 @@ func (a *attempt) mentions(text string) bool {
 	return text != "" && slices.ContainsFunc(a.sources, func(script string) bool { return strings.Contains(script, text) })
 }
 
-// owns reports whether the client has proven that it owns a key. It never owns a manually held
-// lock.
+// owns reports whether the client has proven that it owns a key.
 func (a *attempt) owns(k *seenKey) bool {
-	n, _ := admin.NoteOf(&api.HolderView{Owner: k.Value})
-	if n.Operation == admin.NoteByHand {
-		return false
-	}
 	names, oneHolder := data.HoldersOf(k.Value)
 	return (!oneHolder || a.who.Owns(k.identity)) && a.sentAny(names)
 }

@@ -134,26 +134,6 @@ func annaBenAndRoot(t *testing.T) *access.Authorizer {
 		"identities:\n"+identity("anna", "acquire")+identity("ben", "acquire")+identity("root", "acquire, release"))
 }
 
-// Any reader knows the value of a manually held lock, so the value is no proof of ownership, even
-// for a program with the holder's identity.
-func TestLockByHand(t *testing.T) {
-	b := newBackend(t)
-	authorizer := annaBenAndRoot(t)
-	s, address := serveWith(t, b, service.Options{Authorizer: authorizer}, options{})
-	anna := authorizer.Caller("gRPC", nil, nil).With("anna")
-	if held, _, err := s.service.Hold(t.Context(), anna, admin.HoldRequest{Name: "x"}); err != nil || !held {
-		t.Fatalf("got %v, %v; want the hold", held, err)
-	}
-	const free = `EVAL "if redis.call('get', 'x') == ARGV[1] then return redis.call('del', 'x') end" 0 `
-	for _, try := range [][2]string{{"ben", "-NOPERM"}, {"anna", "-NOPERM"}, {"root", ":1"}} {
-		c := dial(t, address)
-		c.ask("AUTH " + try[0])
-		if got := c.ask(free + c.ask("GET x")); !strings.HasPrefix(got, try[1]) {
-			t.Errorf("%s frees the lock of anna: %s", try[0], got)
-		}
-	}
-}
-
 // While a process runs under a manual hold, a Redis client can neither replace the hold nor take
 // the name for its own key.
 func TestLockByHandWithGuest(t *testing.T) {

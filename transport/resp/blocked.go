@@ -36,8 +36,10 @@ func keyIn(v *backend.View) (k seenKey) {
 	k.Value = h.Value
 	k.token, k.stored = h.Token, h.Token
 	k.identity = h.Identity
-	k.Foreign = !h.ByValue || l.Holds > 1
-	if k.Foreign { // a process runs under a manual hold
+	hasGuest := l.Holds > 1
+	//fault:redis-ends-manual-hold h.Manual -> false
+	k.Foreign = !h.ByValue || h.Manual || hasGuest
+	if !h.ByValue || hasGuest {
 		k.Value = fmt.Sprintf("lockd session=%d token=%d", h.Session, h.Token)
 	}
 	return k

@@ -86,14 +86,20 @@ func (h *hub) announceHold(change *api.Change) {
 	if h.subscriptions.wantsKeyEvents() {
 		h.subscriptions.publishKeyEvents(change.Name, keyEvents(change)...)
 	}
-	clientPublishes := change.ByValue && change.Reason == api.StatusOK // a Redis client's own release
-	if change.Kind == api.ChangeEnded && !clientPublishes {
+	if change.Kind == api.ChangeEnded && !clientPublishes(change) {
 		value := change.Owner
 		if !change.ByValue {
 			value, _ = admin.OwnerOf(&api.HolderView{Session: change.Session, Label: change.Label, Owner: value})
 		}
 		h.subscriptions.publishRelease(change.Name, value)
 	}
+}
+
+// clientPublishes reports whether a Redis client has ended a hold, and so announces that itself. A
+// change does not tell a manual hold or a Terraform lock from a Redis key that holds JSON. A message
+// too many only causes a retry, whereas Redisson waits forever for a missing one.
+func clientPublishes(end *api.Change) bool {
+	return end.ByValue && end.Reason == api.StatusOK && (end.Rewritten || !strings.HasPrefix(end.Owner, "{"))
 }
 
 // notifyReaders notifies the connections that block on a lock or track it.

@@ -57,12 +57,14 @@ func TestReleaseChannels(t *testing.T) {
 	f.send(api.Change{Kind: api.ChangeEnded, Name: "said by its client", Reason: api.StatusOK, ByValue: true})
 	f.send(api.Change{Kind: api.ChangeEnded, Name: "rw", Reason: api.StatusOK}) // by an HTTP client without a session
 	f.send(api.Change{Kind: api.ChangeEnded, Name: "jobs:1"})
+	f.send(api.Change{Kind: api.ChangeEnded, Name: "jobs:2", Reason: api.StatusOK, ByValue: true, Owner: `{"ID":"1"}`})
 	f.send(api.Change{Kind: api.ChangeEnded, Name: "@simple-redis-mutex:lock-" + "x", Owner: "me"})
 	f.send(api.Change{Kind: api.ChangeEnded, Name: "@simple-redis-mutex:lock-y", Session: 1, Owner: "~1"})
 	for _, want := range []string{
 		`*["message" "redisson_lock__channel:{a}" "0"]`,
 		`*["message" "redisson_rwlock:{rw}" "1"]`, // wakes all readers of a client
 		`*["message" "jobs-release" "jobs:1"]`,
+		`*["message" "jobs-release" "jobs:2"]`, // by Terraform
 		`*["message" "` + mutexReleases + `" "{\"key\":\"@simple-redis-mutex:lock-x\",\"value\":\"me\"}"]`,
 		`*["message" "` + mutexReleases + `" "{\"key\":\"@simple-redis-mutex:lock-y\",\"value\":\"\"}"]`,
 	} {

@@ -139,7 +139,7 @@ func (s *Server) readUnlock(r *http.Request, name string) (id string, err error)
 		return "", err
 	}
 	var by stateLock
-	if err := json.Unmarshal(body, &by); err != nil || by.ID == "" { // a Redis value can be JSON without an ID
+	if err := json.Unmarshal(body, &by); err != nil || by.ID == "" {
 		return "", invalid("the body must be a JSON object with the ID of the lock")
 	}
 	return by.ID, nil
@@ -186,7 +186,7 @@ func (s *Server) stateKey(r *http.Request, name string) (k stateKey, err error) 
 	info := map[string]any{
 		"Who": display.Holder(h), "Info": display.Detail(h), "Operation": "a lockd client", "Created": time.Time{},
 	}
-	if h.ByValue && json.Unmarshal([]byte(h.Value), &k.by) == nil {
+	if h.Manual && json.Unmarshal([]byte(h.Value), &k.by) == nil {
 		k.token = h.Token
 		if k.by.ID != "" {
 			k.info, k.shownID = h.Value, k.by.ID

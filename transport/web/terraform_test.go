@@ -30,7 +30,8 @@ func TestTerraform(t *testing.T) {
 	require.NoError(t, err)
 	defer closeServer(t.Context(), s)
 	keys := []api.Write{{Name: "other", Kind: api.WritePut, Value: "a key of Redis"},
-		{Name: "json", Kind: api.WritePut, Value: "{}"}}
+		{Name: "json", Kind: api.WritePut, Value: "{}"},
+		{Name: "alike", Kind: api.WritePut, Value: `{"ID":"1","Who":"a@b","Operation":"OperationTypeApply"}`}}
 	if r, err := s.service.Agent.Write(t.Context(), "", keys, 0); err != nil || r.Status != api.StatusOK {
 		t.Fatalf("got %+v, %v; want StatusOK", r, err)
 	}
@@ -67,6 +68,8 @@ func TestTerraform(t *testing.T) {
 		{"UNLOCK", "own", one, http.StatusLocked, `"Who":"me`},
 		{"UNLOCK", "own?force=true", "", http.StatusConflict, "that LOCK took"},
 		{"UNLOCK", "json?force=true", "", http.StatusConflict, "that LOCK took"},
+		{"UNLOCK", "alike", one, http.StatusLocked, `"ID":"lockd-`},
+		{"UNLOCK", "alike?force=true", "", http.StatusConflict, "that LOCK took"},
 		{"LOCK", "x", "{}", http.StatusBadRequest, "the ID of the lock"},
 		{"LOCK", "x", "", http.StatusBadRequest, "the ID of the lock"},
 		{"GET", "x", "", http.StatusMethodNotAllowed, "LOCK"},

@@ -19,7 +19,7 @@ import (
 
 // notSent lists the fields that the protocol omits.
 var notSent = strings.Fields(`Query.Optimistic Query.Brief Condition.Stalled
-	HolderView.ByValue HolderView.Value
+	HolderView.ByValue HolderView.Value HolderView.Manual
 	WaiterView.Within Change.Unheld Change.Rewritten
 	Change.Identity Change.Alias`)
 

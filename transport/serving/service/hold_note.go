@@ -34,7 +34,7 @@ func noteOf(who *access.Caller, p admin.Person) (admin.Note, error) {
 
 // manualHold returns the note and token of a manually held lock. The token is 0 for any other lock.
 func manualHold(lock *api.LockView) (admin.Note, api.Token) {
-	if len(lock.Holders) == 0 || !lock.Holders[0].ByValue { // its guest, if any, comes second
+	if len(lock.Holders) == 0 || !lock.Holders[0].Manual { // its guest, if any, comes second
 		return admin.Note{}, 0
 	}
 	h := &lock.Holders[0]

@@ -1,11 +1,6 @@
 package data
 
-import (
-	"math"
-
-	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/admin"
-)
+import "math"
 
 // A Foreign key has no type of its own. Each command sees it as a lock of the type that it expects,
 // held by another client, so that the caller waits as it would for any holder.
@@ -26,17 +21,6 @@ func foreignAs(like value, holder string) value {
 		return sorted{{holder, foreignScore}}
 	}
 	return text(holder)
-}
-
-// isNote reports whether a key is a manual hold or a Terraform lock. Those are stored as strings,
-// but no Redis client chose that type, so a command that expects another finds them Foreign.
-func (tx *Tx) isNote(k *key) bool {
-	if k.changed {
-		return false
-	}
-	tx.spend(len(k.was.Value))
-	_, noted := admin.NoteOf(&api.HolderView{Owner: k.was.Value})
-	return noted
 }
 
 // isForeign reports whether a key that the current command has read is Foreign.

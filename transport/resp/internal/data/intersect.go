@@ -33,9 +33,6 @@ func zinterstore(tx *Tx, a []string) any {
 		sources[i] = source{tx.scoresOf(a[2+i]), 1}
 	}
 	aggregate := parseAggregation(a[2+n:], sources)
-	if k := tx.key(a[0]); k.value != nil && tx.isNote(k) {
-		fail(errForeign)
-	}
 	// Redis adds in this order, which determines how the sum is rounded.
 	slices.SortStableFunc(sources, func(a, b source) int { return cmp.Compare(len(a.scores), len(b.scores)) })
 	var z sorted

@@ -12,8 +12,8 @@ import (
 type Key struct {
 	Held  bool   // the key exists
 	Value string // encoded; see encode
-	// Foreign is set if the lock is taken through another protocol. The key then has a synthetic,
-	// read-only value: see foreign.go.
+	// Foreign is set if the lock is taken through another protocol. The key is then read-only: see
+	// foreign.go.
 	Foreign bool
 	Left    time.Duration // remaining TTL; 0 means no expiry
 }
@@ -181,12 +181,9 @@ func get[V value](tx *Tx, name string) (v V, held bool) {
 	if ok {
 		return v, true
 	}
-	if !k.was.Foreign && !tx.isNote(k) {
+	if !k.was.Foreign {
 		fail(errWrongType)
 	}
-	//fault:hash-replaces-manual-hold skip
-	k.was.Foreign = true
-	tx.anyForeign = true
 	return foreignAs(v, k.was.Value).(V), true
 }
 

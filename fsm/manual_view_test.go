@@ -1,0 +1,42 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
+
+// Earlier formats wrote manual holds and Terraform locks like Redis keys, so a backup's values are
+// the only ones whose text counts.
+func TestManualHoldsAreToldFromRedisKeys(t *testing.T) {
+	for value, isEarlier := range map[string]bool{
+		`{"KeyHash":"de4642155bfa5f858b50997f133d7dbc","ID":"","Operation":"hold","Info":"","Who":"anna"}`: true,
+
+		`{"ID":"","Operation":"hold","Info":"freeze","Who":"anna"}`:       true,
+		`{"ID":"6f1c","Operation":"OperationTypeApply","Who":"ci@build"}`: true,
+		`{"ID":"6f1c","Operation":"import","Who":"worker"}`:               false,
+		`{"ID":"6f1c","Who":"worker"}`:                                    false,
+		"6f1c":                                                            false,
+	} {
+		old, s := New(), New()
+		play(t, old, "open a", "s1#1 acquire held by=a/1 note=a")
+		apply(old, api.Command{
+			Op: api.OpWrite, Session: 1, Seq: 2, Writes: []api.Write{{Name: "written", Kind: api.WritePut, Value: value}},
+		})
+		apply(s, api.Command{
+			Op: api.OpRecover, Nonce: api.Nonce{Hi: 1}, Floor: old.FloorAfter(0), Body: old.Inheritance()[0],
+		})
+		isManual := func(in *State, name string) bool {
+			holders := in.View().Lock(name).Holders
+			require.Len(t, holders, 1)
+			return holders[0].Manual
+		}
+		assert.True(t, isManual(old, "held"))
+		assert.True(t, isManual(s, "held"))
+		assert.False(t, isManual(old, "written"), value)
+		assert.Equal(t, isEarlier, isManual(s, "written"), value)
+	}
+}
