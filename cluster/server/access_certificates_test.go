@@ -210,14 +210,3 @@ func TestReaderCannotUseItsNamesakesSession(t *testing.T) {
 	reader.post(t, "", renew, secret, "{}", http.StatusNotFound)
 	worker.post(t, "", renew, secret, "{}", http.StatusOK)
 }
-
-// With the password, a worker could connect without its certificate, and have all rights.
-func TestLimitedClientNeedsNoRedisPassword(t *testing.T) {
-	t.Parallel()
-	f := fleetOf("a")
-	node := start(t, Config{Key: f.Key, Name: f.Name, Protocols: []Protocol{resp.Protocol{Password: "secret"}}})
-	require.NoError(t, node.node.WaitHealthy(t.Context()))
-
-	assert.Equal(t, "+OK\r\n", reachAs(t, node, "worker", pki.RightsAcquire).redisCommand(t, "", "SET", "a", "v", "NX"))
-	assert.Contains(t, reachAs(t, node, "admin", pki.RightsAll).redisCommand(t, "", "GET", "a"), "-NOAUTH")
-}

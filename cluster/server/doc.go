@@ -23,8 +23,8 @@
 // Without TLS or a policy, every client that reaches the port may do everything, even release other
 // clients' locks. So an address other than loopback requires [Config.Insecure] or TLS: from
 // [Config.Key], or from your own CA, with [cluster.Config.Credentials] and a ClusterKey. With TLS,
-// a client needs the key, a certificate from that CA, or the Redis password if there is one. With
-// [Config.PolicyFile], it has the rights that the policy gives it.
+// a client needs the key, or a certificate from that CA. With [Config.PolicyFile], it has the
+// rights that the policy gives it.
 //
 // # Closing
 //

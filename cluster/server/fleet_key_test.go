@@ -24,7 +24,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/transport"
-	"github.com/lockd-io/lockd/transport/resp"
+	"github.com/lockd-io/lockd/transport/mirror"
 )
 
 // fleetOf returns a fleet whose keys repeat the given letters. The first one issues.
@@ -218,7 +218,7 @@ func TestPrintedConfigOmitsSecrets(t *testing.T) {
 		key := []byte(secret)
 		c := Config{
 			Node: cluster.Config{ClusterKey: key}, Key: key, OtherKeys: [][]byte{key},
-			Protocols: []Protocol{resp.Protocol{Password: secret}},
+			Protocols: []Protocol{mirror.Protocol{URL: "redis://:" + secret + "@127.0.0.1"}},
 		}
 		var out strings.Builder
 		fmt.Fprintf(&out, "%v %+v %#v %s %x", c, &c, c, c, c)

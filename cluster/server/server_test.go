@@ -110,19 +110,6 @@ func TestServedByDefault(t *testing.T) {
 	exchange(t, s, get("/version"), "404 Not Found") // etcd's
 }
 
-func TestRedisPassword(t *testing.T) {
-	t.Parallel()
-	s := start(t, Config{Protocols: []Protocol{resp.Protocol{Password: "secret"}}})
-	for request, want := range map[string]string{
-		"DEL x":               "-NOAUTH",
-		"AUTH secre":          "-WRONGPASS",
-		"AUTH other secret":   "-WRONGPASS",
-		"AUTH secret\r\nPING": "+OK\r\n+PONG",
-	} {
-		exchange(t, s, request+"\r\nQUIT\r\n", want)
-	}
-}
-
 func TestCredentialsProtectEveryProtocol(t *testing.T) {
 	t.Parallel()
 	s := start(t, Config{Node: cluster.Config{Credentials: credentials(t)}, Protocols: []Protocol{resp.Protocol{}}})
@@ -140,7 +127,7 @@ func TestRejectedConfigs(t *testing.T) {
 	require.NoError(t, err)
 	defer plaintext.Close()
 	missing := filepath.Join(t.TempDir(), "missing", "file")
-	valid := alone(t, Config{Protocols: []Protocol{etcd.Protocol{}, resp.Protocol{Password: "secret"}}})
+	valid := alone(t, Config{Protocols: []Protocol{etcd.Protocol{}, resp.Protocol{}}})
 	valid.Node.Listen = porttest.Addresses(t, 1)[0]
 	for want, change := range map[string]func(*Config){
 		"Listen: required":  func(c *Config) { c.Node.Listen = "" },
@@ -149,7 +136,6 @@ func TestRejectedConfigs(t *testing.T) {
 			c.Node.Wiring, c.Node.Credentials = wiring.Extras{Port: plaintext}, credentials(t)
 		},
 		"PolicyFile: ":    func(c *Config) { c.PolicyFile = missing },
-		"Password cannot": func(c *Config) { c.PolicyFile = readerPolicy(t) },
 		"AuditFile: open": func(c *Config) { c.AuditFile = missing },
 		"AuditFile: not":  func(c *Config) { c.AuditFile = "-" },
 		"AuditWriter: ":   func(c *Config) { c.AuditFile, c.AuditWriter = missing, io.Discard },

@@ -61,7 +61,7 @@ func TestEveryFlagHasOneGroup(t *testing.T) {
 			}
 		}
 		command.Flags().VisitAll(func(f *pflag.Flag) {
-			if n := listings["--"+f.Name]; n != 1 {
+			if n := listings["--"+f.Name]; n != 1 && !f.Hidden {
 				t.Errorf("%s: --%s is listed %d times, want once", command.Name(), f.Name, n)
 			}
 		})

@@ -43,3 +43,14 @@ func TestVariablesOfRemovedProtections(t *testing.T) {
 		})
 	}
 }
+
+func TestRemovedRedisPassword(t *testing.T) {
+	refused := func(args ...string) {
+		var stderr strings.Builder
+		assert.Equal(t, cli.ExitUsage, execute(append([]string{"serve", "--check"}, args...), io.Discard, &stderr))
+		assert.Regexp(t, `password was removed.* Use --policy.* lockd auth-token FILE`, stderr.String())
+	}
+	refused("--redis-password-file", "secret")
+	t.Setenv("LOCKD_REDIS_PASSWORD_FILE", "secret")
+	refused()
+}

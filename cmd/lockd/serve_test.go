@@ -116,20 +116,24 @@ func TestDevRefusesOtherAddresses(t *testing.T) {
 	}
 }
 
-// With --redis-password-file, Redis clients must authenticate.
+// A former Redis password works as an auth token.
 func TestRedisPassword(t *testing.T) {
 	t.Parallel()
-	file := filepath.Join(t.TempDir(), "password")
+	file, policy := filepath.Join(t.TempDir(), "password"), filepath.Join(t.TempDir(), "policy")
 	require.NoError(t, os.WriteFile(file, []byte("tr0ub4dor\n"), 0o600))
+	var printed strings.Builder
+	require.Zero(t, execute([]string{"auth-token", file}, &printed, os.Stderr))
+	require.NoError(t, os.WriteFile(policy, fmt.Appendf(nil,
+		"identities: [{name: redis, auth-tokens: [%s], rules: [{prefix: '', rights: [acquire]}]}]\n",
+		strings.Fields(printed.String())[1]), 0o600))
 	node, lines := lockd(t, "serve", "--node-id", "a", "--data-dir", t.TempDir(), "--listen", "127.0.0.1:0",
-		"--bootstrap-expect", "1", "--redis-password-file", file)
+		"--bootstrap-expect", "1", "--policy", policy)
 	client, err := net.Dial("tcp", awaitLine(t, lines, "ready node=a listen="))
 	require.NoError(t, err)
 	defer client.Close()
 	answers := bufio.NewReader(client)
 	for _, c := range []struct{ line, want string }{
-		{"SET a 1 NX", "-NOAUTH"}, {"AUTH wrong", "-WRONGPASS"}, {"AUTH admin tr0ub4dor", "-WRONGPASS"},
-		{"SET a 1 NX", "-NOAUTH"},
+		{"SET a 1 NX", "-NOAUTH"}, {"AUTH wrong", "-WRONGPASS"}, {"SET a 1 NX", "-NOAUTH"},
 		{"AUTH tr0ub4dor", "+OK"}, {"SET a 1 NX", "+OK"},
 	} {
 		got, err := "-TRYAGAIN", error(nil) // after a pause, a node briefly rejects commands as too old

@@ -69,16 +69,11 @@ func (x *call) identity() string { return x.who.IdentityOrAddress() }
 // password is an identity's auth token and the user is ignored.
 func (x *call) login(user, password string) bool {
 	c := x.conn
-	who, check := c.who.Load(), c.server.authenticate
-	known := false
-	switch {
-	case who.HasPolicy():
+	who := c.who.Load()
+	known := user == "default" // like a Redis server without a password
+	if who.HasPolicy() {
 		who = who.With(password)
 		known = password != "" && who.Check("login") == nil
-	case check != nil:
-		known, who = check(user, password), who.Proven()
-	default:
-		known = user == "default" // like a Redis server without a password
 	}
 	if !known {
 		x.fail("WRONGPASS invalid username-password pair or user is disabled.")

@@ -91,10 +91,6 @@ func newConn(s *server, nc net.Conn, id int64) *conn {
 // identifyPeer sets the client's initial identity, before any command.
 func (c *conn) identifyPeer() {
 	c.identify(c.server.service.Authorizer.Caller(protocolName, c.net.RemoteAddr(), c.net))
-	// A limited client must not need the password, with which it could connect without its limits.
-	if who := c.who.Load(); c.server.authenticate != nil && !who.HasPolicy() && !who.IsLimited() {
-		c.trust(false)
-	}
 }
 
 // trust sets whether the client may send any command, including large ones.

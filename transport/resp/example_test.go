@@ -23,7 +23,7 @@ func Example() {
 	defer os.RemoveAll(dir)
 	s, err := server.Open(server.Config{
 		Node:      cluster.Config{ID: "a", DataDir: dir, Listen: "127.0.0.1:0", BootstrapExpect: 1},
-		Protocols: []server.Protocol{resp.Protocol{Password: "open sesame"}},
+		Protocols: []server.Protocol{resp.Protocol{}},
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -33,7 +33,7 @@ func Example() {
 	if err := s.Node().WaitHealthy(context.Background()); err != nil {
 		log.Fatal(err)
 	}
-	client := redis.NewClient(&redis.Options{Addr: s.Addr().String(), Password: "open sesame"})
+	client := redis.NewClient(&redis.Options{Addr: s.Addr().String()})
 	defer client.Close()
 	for _, owner := range []string{"first", "second"} {
 		acquired, err := client.SetNX(context.Background(), "invoice/17", owner, time.Hour).Result()

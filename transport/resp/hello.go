@@ -138,7 +138,7 @@ func auth(x *call) {
 	case len(x.args) > 3:
 		x.fail("ERR syntax error")
 		return
-	case x.conn.server.authenticate == nil && !x.who.HasPolicy():
+	case !x.who.HasPolicy():
 		x.fail("ERR AUTH <password> called without any password configured for the default user. Are you sure your " +
 			"configuration is correct?")
 		return

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/stretchr/testify/require"
 )
 
 // Each case checks how earlier commands affect a connection's next reply.
@@ -77,11 +75,4 @@ func TestNotificationsEnd(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestPasswordIsForTheDefaultUser(t *testing.T) {
-	accepts := requirePassword("secret")
-	require.True(t, accepts("default", "secret"), "the password is rejected")
-	require.False(t, accepts("default", "secre"), "another password is accepted")
-	require.False(t, accepts("anna", "secret"), "another user is accepted")
 }

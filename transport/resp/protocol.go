@@ -1,10 +1,6 @@
 package resp
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
-	"errors"
-
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
@@ -12,13 +8,11 @@ import (
 )
 
 // Protocol adds the Redis protocol to a node's port, as an element of server.Config.Protocols. The
-// zero value is valid.
+// zero value is valid. To require a password, set server.Config.PolicyFile: a Redis client sends its
+// auth token as the password.
 //
 // Experimental: it can change or be removed in a minor release.
 type Protocol struct {
-	// Password, if not empty, is required from Redis clients, as with Redis's requirepass. It does
-	// not protect the node's other protocols: a policy does. The two cannot be combined.
-	Password string
 	// Scripts enables Lua scripts, with which most lock libraries release their locks. They run in
 	// worker processes, for which the node re-executes this program, so main must first call
 	// [github.com/lockd-io/lockd/transport/resp/worker.Main]. Without Scripts, EVAL fails.
@@ -32,13 +26,6 @@ func (p Protocol) Start(port *transport.Port, h *host.Host) (host.Extension, err
 		Follow: func() (changeStream, error) { return h.Node.Follow(0) },
 		Replay: func(after api.Index) (changeStream, error) { return h.Node.Follow(after) },
 	}
-	if p.Password != "" {
-		if h.Service.Authorizer.HasPolicy() {
-			return host.Extension{}, errors.New(
-				"resp: Password cannot be used with a policy: add it to the policy as an auth token")
-		}
-		o.Authenticate = requirePassword(p.Password)
-	}
 	if p.Scripts {
 		o.StartWorker = script.Self
 	}
@@ -48,14 +35,4 @@ func (p Protocol) Start(port *transport.Port, h *host.Host) (host.Extension, err
 		Listener: port.Listener(transport.RESP),
 		Metrics:  func() any { return s.Scripts() },
 	}, nil
-}
-
-// requirePassword returns a function that accepts only the default user with a password. It
-// compares hashes, so that its time reveals neither the password nor its length.
-func requirePassword(password string) func(user, given string) bool {
-	want := sha256.Sum256([]byte(password))
-	return func(user, given string) bool {
-		got := sha256.Sum256([]byte(given))
-		return subtle.ConstantTimeCompare(got[:], want[:]) == 1 && user == "default"
-	}
 }

@@ -20,10 +20,6 @@ import (
 
 // options configures a server.
 type options struct {
-	// Authenticate checks AUTH and HELLO ... AUTH. The user is "default" if the client names none.
-	// It must be nil if the service has a policy. Without either, any client is accepted as the
-	// default user, as by a Redis server without a password.
-	Authenticate func(user, password string) bool
 	// Follow returns a stream of future changes. If it is nil, clients are not notified of releases
 	// and fall back on their timers.
 	Follow func() (changeStream, error)
@@ -39,28 +35,27 @@ type options struct {
 
 // A server serves the Redis protocol with a service.Service.
 type server struct {
-	service      *service.Service
-	authenticate func(user, password string) bool
-	replay       func(after api.Index) (changeStream, error)
-	receivers    func(channel string) int // countReceivers, which would allocate for each command
-	logger       *slog.Logger
-	scripts      *script.Runner
-	commands     map[string]command
-	hub          *hub
-	refusalLog   refusalLog
-	queue        queue
-	pops         popTable
-	announcer    announcer
-	gatherer     gatherer
-	lateWrites   lateWrites
-	bookmarks    bookmarks
-	leaders      sync.Once // starts announceLeaders
-	lastID       atomic.Int64
-	ctx, work    context.Context // canceled when Shutdown starts, and when it times out
-	stop, abort  context.CancelFunc
-	latest       atomic.Pointer[sharedDeadline]
-	workers      wait.Workers // run commands with keys
-	costly       wait.Slot    // serializes commands that exceed workMax
+	service     *service.Service
+	replay      func(after api.Index) (changeStream, error)
+	receivers   func(channel string) int // countReceivers, which would allocate for each command
+	logger      *slog.Logger
+	scripts     *script.Runner
+	commands    map[string]command
+	hub         *hub
+	refusalLog  refusalLog
+	queue       queue
+	pops        popTable
+	announcer   announcer
+	gatherer    gatherer
+	lateWrites  lateWrites
+	bookmarks   bookmarks
+	leaders     sync.Once // starts announceLeaders
+	lastID      atomic.Int64
+	ctx, work   context.Context // canceled when Shutdown starts, and when it times out
+	stop, abort context.CancelFunc
+	latest      atomic.Pointer[sharedDeadline]
+	workers     wait.Workers // run commands with keys
+	costly      wait.Slot    // serializes commands that exceed workMax
 
 	mu      sync.Mutex // guards the fields below
 	closed  bool
@@ -71,7 +66,7 @@ type server struct {
 // newServer returns a server. The caller retains ownership of the service.
 func newServer(svc *service.Service, o options) *server {
 	s := &server{
-		service: svc, authenticate: o.Authenticate, replay: o.Replay, logger: logqueue.New(o.Logger),
+		service: svc, replay: o.Replay, logger: logqueue.New(o.Logger),
 		scripts:  script.NewRunner(script.Options{Start: o.StartWorker, Logger: o.Logger, Panics: svc.Panics}),
 		commands: servedCommands(), conns: make(map[*conn]struct{}),
 		workers: wait.Workers{Idle: idleMax}, queue: queue{last: make(map[string]*entry)},

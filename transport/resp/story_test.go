@@ -20,9 +20,11 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/accesstest"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 	"github.com/lockd-io/lockd/transport/resp/internal/script/scripttest"
 	"github.com/lockd-io/lockd/transport/resp/worker"
+	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
@@ -105,7 +107,13 @@ func inBubbleWith(
 
 // serveInBubble starts a server inside a synctest bubble.
 func serveInBubble(t *testing.T, b backend.Backend, o options) (s *server, connect func() *testClient, stop func()) {
-	svc, err := service.New(b, service.Options{})
+	return serveInBubbleWith(t, b, service.Options{}, o)
+}
+
+func serveInBubbleWith(
+	t *testing.T, b backend.Backend, so service.Options, o options,
+) (s *server, connect func() *testClient, stop func()) {
+	svc, err := service.New(b, so)
 	require.NoError(t, err)
 	s = newServer(svc, withDefaults(o, b))
 	stop = func() {
@@ -227,7 +235,11 @@ func readFull(r *bufio.Reader, b []byte) (n int, err error) {
 // its lines is a command, which is printed with its reply.
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata/talks", func(t *testing.T, path string) {
-		inBubble(t, options{Authenticate: passwordOf(path)}, func(t *testing.T, connect func() *testClient) {
+		synctest.Test(t, func(t *testing.T) {
+			b := mem.New()
+			defer b.Close()
+			_, connect, stop := serveInBubbleWith(t, b, service.Options{Authorizer: authorizerOf(t, path)}, options{})
+			defer stop()
 			talkers := make(map[string]*testClient)
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 				c := talkers[d.Cmd]
@@ -246,9 +258,11 @@ func TestStories(t *testing.T) {
 	})
 }
 
-func passwordOf(path string) func(user, password string) bool {
+// authorizerOf returns a policy with the auth token "secret" for the story about authentication.
+func authorizerOf(t *testing.T, path string) *access.Authorizer {
 	if !strings.Contains(path, "auth") {
 		return nil
 	}
-	return func(user, password string) bool { return user == "default" && password == "secret" }
+	return accesstest.Open(t, "identities: [{name: a, auth-tokens: ["+access.HashAuthToken("secret")+
+		"], rules: [{prefix: '', rights: [acquire]}]}]\n")
 }

@@ -32,7 +32,6 @@ type client struct {
 	names      []string           // the names in its certificate
 	withheld   Rights             // by its certificate, whatever else it presents
 	authToken  *[sha256.Size]byte // nil if it sent none
-	proven     bool               // see Proven
 	usage      *usage.Conn        // nil if its connection is not metered
 }
 
@@ -92,22 +91,14 @@ func (c *Caller) With(authToken string) *Caller {
 	return &Caller{client: now}
 }
 
-// Proven returns the caller after it has passed a password check outside any policy. Without a
-// policy it may then do everything that its certificate, if any, does not withhold.
-func (c *Caller) Proven() *Caller {
-	now := c.client
-	now.proven = true
-	return &Caller{client: now}
-}
-
 // decide returns the client's identity under the current policy. It is the only source of rights.
 //
 // # Safety
 //
 // Invariant: a client never has a right that its certificate withholds.
 //
-// It assumes that every Caller of a connection derives from Authorizer.Caller: With and Proven copy
-// the withheld rights.
+// It assumes that every Caller of a connection derives from Authorizer.Caller: With copies the
+// withheld rights.
 func (c *Caller) decide() *decision {
 	var policy *Policy
 	if c.authorizer.policy != nil {
@@ -121,7 +112,7 @@ func (c *Caller) decide() *decision {
 	switch {
 	case policy == nil:
 		d.identity = &Identity{Name: cmp.Or(c.names...)}
-		if !c.secure || len(c.names) > 0 || c.proven {
+		if !c.secure || len(c.names) > 0 {
 			d.identity.rules = everything()
 			//fault:limited-client-owns-all c.withheld == 0 -> true
 			d.ownsAll = c.withheld == 0
@@ -154,9 +145,6 @@ func (c *Caller) Outdated() bool { return c.decide().outdated }
 // HasPolicy reports whether the node has a policy. Auth tokens are meaningless without one. It
 // says nothing about the client's rights.
 func (c *Caller) HasPolicy() bool { return c.authorizer.HasPolicy() }
-
-// IsLimited reports whether the client's certificate withholds any right.
-func (c *Caller) IsLimited() bool { return c.withheld != 0 }
 
 // Identity returns the name of the client's identity, or "" if the client is anonymous.
 func (c *Caller) Identity() string { return c.decide().identity.Name }

@@ -174,7 +174,6 @@ func TestCallers(t *testing.T) {
 		{"no policy, in clear", none.Caller("", nil, nil), "", ""},
 		{"no policy, an auth token", none.Caller("", nil, nil).With("x"), "", ""},
 		{"no policy, TLS without certificate", none.Caller("", nil, fakeConn{}), "", "does not know this client"},
-		{"no policy, TLS with a password", none.Caller("", nil, fakeConn{}).Proven(), "", ""},
 		{"no policy, TLS with a certificate", none.Caller("", nil, app), "some", ""},
 		{"anonymous", some.Caller("", nil, nil), "", "does not know this client"},
 		{"a certificate", some.Caller("", nil, app), "app", ""},

@@ -1,13 +1,13 @@
 package serve
 
 import (
+	"errors"
 	"io"
-	"log/slog"
 
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cluster/server"
-	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/docs"
 )
 
 // accessFlags configure authorization and auditing.
@@ -20,30 +20,28 @@ func (f *accessFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.policy, "policy", "",
 		"authorize clients by the YAML policy in `FILE`, which is reloaded when it changes")
 	flags.StringVar(&f.audit, "audit-log", "-", "append denied requests and operator actions to `FILE`; - is stderr")
+	flags.AddFlag(&pflag.Flag{Name: "redis-password-file", Value: removedPassword{}, Hidden: true})
 }
 
 // apply sets the policy and the audit log.
-func (f *accessFlags) apply(c *server.Config, stderr io.Writer) error {
+func (f *accessFlags) apply(c *server.Config, stderr io.Writer) {
 	c.PolicyFile = f.policy
-	switch f.audit {
-	case "":
-		return cli.Usagef("--audit-log: must be a file, or - for stderr")
-	case "-":
+	if f.audit == "-" {
 		c.AuditWriter = stderr
-	default:
+	} else {
 		c.AuditFile = f.audit
 	}
-	return nil
 }
 
-// readPassword returns the Redis clients' password, or "" if path is "".
-func readPassword(path string, logger *slog.Logger) (string, error) {
-	if path == "" {
-		return "", nil
-	}
-	password, err := readKey(path, logger)
-	if err != nil {
-		return "", cli.Usagef("--redis-password-file: %w", err)
-	}
-	return string(password), nil
+// A removedPassword is the value of --redis-password-file. As a flag, it also catches the YAML key and
+// the variable, which would otherwise get only a warning and leave the port open.
+type removedPassword struct{}
+
+func (removedPassword) String() string { return "" }
+func (removedPassword) Type() string   { return "string" }
+
+func (removedPassword) Set(string) error {
+	return errors.New("the Redis password was removed, because it left the other protocols open. Use --policy, " +
+		"with the password as an auth token: lockd auth-token FILE prints its hash. See " +
+		docs.At + "docs/guide/redis.md#authenticate")
 }

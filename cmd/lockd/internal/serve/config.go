@@ -2,6 +2,7 @@ package serve
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -21,13 +22,21 @@ import (
 func (f *serveFlags) readConfig(flags *pflag.FlagSet) error {
 	f.given = make(map[string]string)
 	flags.Visit(func(flag *pflag.Flag) {
-		text := flag.Value.String()
-		if _, isList := flag.Value.(pflag.SliceValue); isList {
-			text = text[1 : len(text)-1] // without the brackets
-		}
-		f.given[flag.Name] = text
+		f.given[flag.Name] = textOf(flag)
 	})
+	if err := checkGiven(flags); err != nil {
+		return err
+	}
 	return fromFile(flags)
+}
+
+// textOf returns a flag's value in its command-line form.
+func textOf(flag *pflag.Flag) string {
+	text := flag.Value.String()
+	if _, isList := flag.Value.(pflag.SliceValue); isList {
+		return text[1 : len(text)-1] // without the brackets
+	}
+	return text
 }
 
 // reread returns the flags that the same command line and environment would yield now.
@@ -69,10 +78,13 @@ func fromFile(flags *pflag.FlagSet) error {
 		}
 		text, err := flagText(&value)
 		source := fmt.Sprintf("--config %s:%d", path, value.Line)
-		if err != nil {
+		switch isEmptyList := value.Kind == yaml.SequenceNode && len(value.Content) == 0; {
+		case err != nil:
 			wrong = append(wrong, fmt.Errorf("%s: %w", source, err))
-		} else if !f.Changed {
-			wrong = append(wrong, cli.ValueError(source+": "+key, flags.Set(key, text)))
+		case f.Changed, isEmptyList && f.Value.Type() == "stringSlice":
+		default:
+			source += ": " + key
+			wrong = append(wrong, cmp.Or(checkValue(source, text), cli.ValueError(source, flags.Set(key, text))))
 		}
 	}
 	return errors.Join(wrong...)
@@ -82,6 +94,9 @@ func fromFile(flags *pflag.FlagSet) error {
 func flagText(n *yaml.Node) (string, error) {
 	switch n.Kind {
 	case yaml.ScalarNode:
+		if n.Tag == "!!null" {
+			return "", nil
+		}
 		return n.Value, nil
 	case yaml.SequenceNode:
 		var items []string

@@ -54,6 +54,9 @@ When a leader is elected, it prints "ready endpoints=...". Ctrl-C stops it.`,
   lockd dev --listen 127.0.0.1:9000 # on 9000, 9010 and 9020
   lockd dev --mirror redis://127.0.0.1:6379/0 --publish '*'`,
 		RunE: func(command *cobra.Command, _ []string) error {
+			if err := checkGiven(command.Flags()); err != nil {
+				return cli.Usagef("%w", err)
+			}
 			return cli.WithExitCode(dev(command.Context(), &f, command.OutOrStdout(), command.ErrOrStderr()))
 		},
 	}
@@ -116,7 +119,7 @@ func dev(ctx context.Context, f *devFlags, stdout, stderr io.Writer) (err error)
 	}()
 	for i, port := range ports {
 		id := "n" + strconv.Itoa(i+1)
-		s, err := server.Open(server.Config{Protocols: protocols("", &f.mirror), Node: cluster.Config{
+		s, err := server.Open(server.Config{Protocols: protocols(&f.mirror), Node: cluster.Config{
 			ID: id, DataDir: filepath.Join(dir, id), Join: addresses, BootstrapExpect: devNodes, ClusterKey: key,
 			Wiring: wiring.Extras{Port: port}, Logger: logger.With("node", id),
 		}})

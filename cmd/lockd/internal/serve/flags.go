@@ -30,7 +30,6 @@ type serveFlags struct {
 	journal        string             // file; "" writes none
 	log            logFlags
 	mirror         mirrorFlags
-	passwordFile   string // for Redis clients; "" requires none
 	externalURLs   []string
 	access         accessFlags
 	temporary      bool              // the data directory is the default one
@@ -120,7 +119,7 @@ func Command() *cobra.Command {
 			Title: "Keys and TLS",
 			Flags: "cluster-key-file tls-ca tls-cert tls-key fleet-key-file fleet-other-key-file fleet-name insecure",
 		},
-		{Title: "Access control", Flags: "policy redis-password-file audit-log"},
+		{Title: "Access control", Flags: "policy audit-log"},
 		{Title: "Logging", Flags: "log-level log-format"},
 		{Title: "Mirroring to Redis", Flags: "mirror publish"},
 		{
@@ -170,8 +169,6 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 	flags.Uint64Var(&f.config.TrailingLogs, "trailing-logs", 0, "log entries to keep after a snapshot (default 1024)")
 	flags.StringVar(&f.journal, "journal", "",
 		"append a hash of each state to this `FILE`, outside --data-dir, to compare nodes")
-	flags.StringVar(&f.passwordFile, "redis-password-file", "",
-		"require the password in `FILE` from Redis clients (and no other protocol)"+cli.Experimental)
 	flags.StringSliceVar(&f.externalURLs, "external-url", nil,
 		"`URL,...` at which browsers reach this node through a proxy or a DNS name")
 	f.access.add(flags)
@@ -195,12 +192,9 @@ func (f *serveFlags) check() error {
 	if _, _, err := splitListen(f.config.Listen); err != nil {
 		return err
 	}
-	if err := cmp.Or(f.checkMoved(), f.checkVoters(), f.mirror.check(), checkProfileAddress(f.pprof)); err != nil {
+	if err := cmp.Or(f.checkEmptyVariables(), f.checkMoved(), f.checkVoters(), f.mirror.check(),
+		checkProfileAddress(f.pprof)); err != nil {
 		return err
-	}
-	if f.access.policy != "" && f.passwordFile != "" {
-		return cli.Usagef("--redis-password-file cannot be used with --policy; add the password to the policy "+
-			"as an auth token: lockd auth-token %s prints its hash", f.passwordFile)
 	}
 	for _, text := range f.externalURLs {
 		if _, err := web.ParseExternalURL(text); err != nil {

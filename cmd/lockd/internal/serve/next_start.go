@@ -46,7 +46,7 @@ func (n *nextStart) problem() error {
 // the caller must not wait for it.
 func (n *nextStart) watch(ctx context.Context, s *supervisor.Supervisor) {
 	f := n.running
-	files := []string{f.given["config"], f.clusterKeyFile, f.passwordFile, f.fleet.KeyFile, f.fleet.OtherKeyFile}
+	files := []string{f.given["config"], f.clusterKeyFile, f.fleet.KeyFile, f.fleet.OtherKeyFile}
 	if slices.ContainsFunc(files, isPipe) {
 		return // its content is gone, and the next start will get a new one
 	}
@@ -128,9 +128,6 @@ func (f *serveFlags) validate(running *serveFlags) error {
 		return err
 	}
 	if err := f.check(); err != nil {
-		return err
-	}
-	if _, err := readPassword(f.passwordFile, f.config.Logger); err != nil {
 		return err
 	}
 	if f.access.policy != "" && f.access.policy != running.access.policy {

@@ -29,8 +29,8 @@ import (
 const stopTimeout = 5 * time.Second
 
 // protocols returns what the lockd command serves in addition to gRPC and HTTP.
-func protocols(redisPassword string, mirror *mirrorFlags) []server.Protocol {
-	all := []server.Protocol{resp.Protocol{Password: redisPassword, Scripts: true}, etcd.Protocol{}}
+func protocols(mirror *mirrorFlags) []server.Protocol {
+	all := []server.Protocol{resp.Protocol{Scripts: true}, etcd.Protocol{}}
 	if mirror.options.URL != "" {
 		all = append(all, mirror.options)
 	}
@@ -53,17 +53,11 @@ func serve(command *cobra.Command, f *serveFlags) error {
 	if err := f.check(); err != nil {
 		return err
 	}
-	password, err := readPassword(f.passwordFile, f.config.Logger)
-	if err != nil {
-		return err
-	}
 	c := server.Config{
-		Protocols:    protocols(password, &f.mirror),
+		Protocols:    protocols(&f.mirror),
 		ExternalURLs: f.externalURLs,
 	}
-	if err := f.access.apply(&c, cli.Direct(command.ErrOrStderr())); err != nil {
-		return err
-	}
+	f.access.apply(&c, cli.Direct(command.ErrOrStderr()))
 	stopProfiles, err := serveProfiles(f.pprof, f.config.Logger)
 	if err != nil {
 		return err
