@@ -71,10 +71,8 @@ current-context: test
 // With the CRDs of cert-manager and the Prometheus operator, it also accepts the chart with every
 // value changed, without a warning.
 func TestChartOnAnAPIServer(t *testing.T) {
-	api, config := startAPIServer(t), filepath.Join(t.TempDir(), "kubeconfig")
-	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, kubeconfig, api.url), 0o600))
-	_, _, err := api.do(http.MethodPost, "/api/v1/namespaces", namespace)
-	require.NoError(t, err)
+	api := startAPIServer(t)
+	config := api.prepare(t)
 	api.define(t, "github.com/cert-manager/cert-manager@v1.21.3", "deploy/crds/cert-manager.io_*.yaml")
 	for _, kind := range []string{"podmonitors", "prometheusrules"} {
 		api.define(t, "github.com/prometheus-operator/prometheus-operator@v0.93.0",
@@ -91,6 +89,15 @@ func TestChartOnAnAPIServer(t *testing.T) {
 	if out, err := install(); err != nil || strings.Contains(strings.ToLower(string(out)), "warn") {
 		t.Errorf("got %v\n%s\nwant no error and no warning", err, out)
 	}
+}
+
+// prepare creates the namespace, and returns a kubeconfig file for it.
+func (a *apiServer) prepare(t *testing.T) (config string) {
+	config = filepath.Join(t.TempDir(), "kubeconfig")
+	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, kubeconfig, a.url), 0o600))
+	_, _, err := a.do(http.MethodPost, "/api/v1/namespaces", namespace)
+	require.NoError(t, err)
+	return config
 }
 
 // define installs the CRDs in a Go module's files.
@@ -171,7 +178,7 @@ func (a *apiServer) send(method, path, yaml string) (problem string) {
 	return strings.Join(warnings, "\n")
 }
 
-// do sends YAML.
+// do sends YAML, or a merge patch in JSON.
 func (a *apiServer) do(method, path, text string) (body []byte, warnings []string, err error) {
 	request, err := http.NewRequest(method, a.url+path, strings.NewReader(text))
 	if err != nil {
@@ -179,6 +186,9 @@ func (a *apiServer) do(method, path, text string) (body []byte, warnings []strin
 	}
 	request.Header.Set("Authorization", "Bearer test")
 	request.Header.Set("Content-Type", "application/yaml")
+	if method == http.MethodPatch {
+		request.Header.Set("Content-Type", "application/merge-patch+json")
+	}
 	response, err := a.client.Do(request)
 	if err != nil {
 		return nil, nil, err

@@ -35,7 +35,7 @@ func TestManifestsAreCurrent(t *testing.T) {
 		"# go test -C packaging/kubernetes -tags external -run TestManifestsAreCurrent -update\n"
 	// The version label would be wrong as soon as kustomization.yaml sets another tag.
 	onlyForHelm := regexp.MustCompile(`(?m)^ *(# Source|helm.sh/chart|app.kubernetes.io/(managed-by|version)): .*\n`)
-	for _, name := range strings.Fields("serviceaccount config services statefulset disruption network backup") {
+	for _, name := range strings.Fields("guard serviceaccount config services statefulset disruption network backup") {
 		name += ".yaml"
 		text, err := render("--set tls.secretName=lockd --show-only templates/" + name)
 		require.NoError(t, err, text)
@@ -124,7 +124,7 @@ func TestPodValues(t *testing.T) {
 		"backup.podAnnotations": backup.Annotations["example.com/inject"] == "false",
 		"serviceAccount":        node.Spec.ServiceAccountName == "locks" && backup.Spec.ServiceAccountName == "locks",
 		"affinity":              node.Spec.Affinity.NodeAffinity != nil,
-		"podAntiAffinityPreset": node.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution != nil,
+		"podAntiAffinityPreset": node.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution == nil,
 		"topologySpread":        spread.TopologyKey == "rack" && spread.LabelSelector != nil,
 		"extraEnv":              c.Env[len(c.Env)-1].Name == "GOMEMLIMIT",
 		"extraVolumeMounts":     c.VolumeMounts[len(c.VolumeMounts)-1].Name == "audit",
@@ -140,7 +140,7 @@ func TestPodValues(t *testing.T) {
 func TestAntiAffinity(t *testing.T) {
 	const own = `{"preferredDuringSchedulingIgnoredDuringExecution":[{"weight":1}]}`
 	for value, preset := range map[string]bool{"{}": true, "null": true, own: false} {
-		flags := `--set podAntiAffinityPreset=hard --set-json affinity={"podAntiAffinity":` + value + "}"
+		flags := `--set-json affinity={"podAntiAffinity":` + value + "}"
 		got := object[appsv1.StatefulSet](t, "statefulset.yaml", flags).Spec.Template.Spec.Affinity.PodAntiAffinity
 		if got == nil || (got.RequiredDuringSchedulingIgnoredDuringExecution != nil) != preset {
 			t.Errorf("%s: got %v; want the preset to apply: %v", value, got, preset)
@@ -165,6 +165,7 @@ func TestWrongValues(t *testing.T) {
 		{"--set tls.certManager.enabled=true", "cert-manager is not installed"},
 		{set + "tls.certManager.enabled=true,tls.secretName=s", "exclude each other"},
 		{set + "prometheusRule.enabled=true", "set prometheusRule.enabled=false"},
+		{"--kube-version 1.29.4-eks", "set quorumGuard=false"},
 		{set + "image.digest=abc", "pattern"},
 		{set + "podMonitor.enabled=true", "the Prometheus operator is not installed"},
 		{set + "replicas=2", "1, 3, 5"},

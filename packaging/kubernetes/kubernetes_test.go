@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -29,6 +30,8 @@ type manifests struct {
 	nodes      *appsv1.StatefulSet
 	services   []*corev1.Service
 	disruption *policyv1.PodDisruptionBudget
+	guard      *admissionv1.ValidatingAdmissionPolicy
+	binding    *admissionv1.ValidatingAdmissionPolicyBinding
 }
 
 func (m *manifests) pod() *corev1.PodSpec         { return &m.nodes.Spec.Template.Spec }
@@ -39,7 +42,7 @@ func decode(t *testing.T, text []byte) runtime.Object {
 	t.Helper()
 	scheme := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{appsv1.AddToScheme, batchv1.AddToScheme, corev1.AddToScheme,
-		networkingv1.AddToScheme, policyv1.AddToScheme} {
+		networkingv1.AddToScheme, policyv1.AddToScheme, admissionv1.AddToScheme} {
 		if err := add(scheme); err != nil {
 			t.Fatal(err)
 		}
@@ -71,6 +74,10 @@ func read(t *testing.T) *manifests {
 			m.services = append(m.services, object)
 		case *policyv1.PodDisruptionBudget:
 			m.disruption = object
+		case *admissionv1.ValidatingAdmissionPolicy:
+			m.guard = object
+		case *admissionv1.ValidatingAdmissionPolicyBinding:
+			m.binding = object
 		case *corev1.ConfigMap:
 			m.config = object
 		case *batchv1.CronJob, *corev1.PersistentVolumeClaim, *corev1.ServiceAccount, *networkingv1.NetworkPolicy:
@@ -78,7 +85,8 @@ func read(t *testing.T) *manifests {
 			t.Errorf("%T is not expected", object)
 		}
 	}
-	if m.nodes == nil || len(m.services) != 4 || m.disruption == nil || m.config == nil {
+	if m.nodes == nil || len(m.services) != 4 || m.disruption == nil || m.config == nil ||
+		m.guard == nil || m.binding == nil {
 		t.Fatalf("something is missing: %+v", m)
 	}
 	return m
@@ -87,7 +95,10 @@ func read(t *testing.T) *manifests {
 // Every selector matches the node pods.
 func TestSelectors(t *testing.T) {
 	m := read(t)
-	selectors := map[string]*metav1.LabelSelector{"nodes": m.nodes.Spec.Selector, "disruption": m.disruption.Spec.Selector}
+	selectors := map[string]*metav1.LabelSelector{
+		"nodes": m.nodes.Spec.Selector, "disruption": m.disruption.Spec.Selector,
+		"guard": m.guard.Spec.MatchConstraints.ObjectSelector, "binding": m.binding.Spec.ParamRef.Selector,
+	}
 	for _, s := range m.services {
 		selectors[s.Name] = &metav1.LabelSelector{MatchLabels: s.Spec.Selector}
 		if s.Name != m.nodes.Name { // a node's own Service
@@ -97,14 +108,14 @@ func TestSelectors(t *testing.T) {
 			delete(s.Spec.Selector, appsv1.StatefulSetPodNameLabel) // the controller adds that label
 		}
 	}
-	for _, term := range m.pod().Affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution {
-		selectors[term.PodAffinityTerm.TopologyKey] = term.PodAffinityTerm.LabelSelector
+	for _, term := range m.pod().Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
+		selectors[term.TopologyKey] = term.LabelSelector
 	}
 	for _, spread := range m.pod().TopologySpreadConstraints {
 		selectors[spread.TopologyKey] = spread.LabelSelector
 	}
-	if len(selectors) != 8 {
-		t.Errorf("got %d selectors; want 8", len(selectors))
+	if len(selectors) != 10 {
+		t.Errorf("got %d selectors; want 10", len(selectors))
 	}
 	for name, s := range selectors {
 		selector, err := metav1.LabelSelectorAsSelector(s)

@@ -11,6 +11,7 @@ metadata:
     app.kubernetes.io/name: lockd
   annotations:
     lockd.io/certificates: own
+    lockd.io/quorum-guard: "true"
 spec:
   replicas: 3
   serviceName: lockd
@@ -44,15 +45,13 @@ spec:
           type: RuntimeDefault
       affinity:
         podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                labelSelector:
-                  matchLabels:
-                    app.kubernetes.io/component: node
-                    app.kubernetes.io/instance: lockd
-                    app.kubernetes.io/name: lockd
-                topologyKey: kubernetes.io/hostname
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - labelSelector:
+                matchLabels:
+                  app.kubernetes.io/component: node
+                  app.kubernetes.io/instance: lockd
+                  app.kubernetes.io/name: lockd
+              topologyKey: kubernetes.io/hostname
       topologySpreadConstraints:
         - labelSelector:
             matchLabels:

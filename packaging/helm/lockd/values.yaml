@@ -17,6 +17,7 @@ image:
 replicas: 3
 scaleDownFrom: 0
 awaitBackup: false
+quorumGuard: true
 
 storage:
   size: 2Gi
@@ -77,7 +78,7 @@ backup:
 resources:
   requests: {cpu: 250m, memory: 256Mi}
   limits: {memory: 2Gi} # no CPU limit: a throttled leader loses leadership
-podAntiAffinityPreset: soft
+podAntiAffinityPreset: hard # with fewer hosts than replicas, as in kind or minikube: soft
 affinity: {}
 topologySpreadConstraints:
   - {topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}

@@ -36,7 +36,7 @@ extraArgs: [--log-format=json]
 extraEnv: [{name: GOMEMLIMIT, value: 1GiB}]
 extraVolumes: [{name: audit, emptyDir: {}}]
 extraVolumeMounts: [{name: audit, mountPath: /audit}]
-podAntiAffinityPreset: hard
+podAntiAffinityPreset: soft
 affinity:
   nodeAffinity:
     requiredDuringSchedulingIgnoredDuringExecution:

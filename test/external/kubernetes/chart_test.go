@@ -18,15 +18,17 @@ import (
 const (
 	upgrade = "helm upgrade lockd " + chart + " --reuse-values "
 	secrets = "kubectl get secrets -l app.kubernetes.io/name=lockd -o jsonpath={..data}"
+	oneHost = "podAntiAffinityPreset: soft"
 	forward = "kubectl port-forward pod/lockd-0 7600"
 )
 
-// TestChart installs the chart without any value, and then does what the guide describes.
+// TestChart installs the chart for one host, and then does what the guide describes.
 func TestChart(t *testing.T) {
 	importImages(t, map[string][]byte{"client": build(t, "./testdata/client")},
 		map[string]image{"localhost/client:1": {Entrypoint: []string{"/client"}, User: "65532"}})
 	o := newOperator(t)
-	o.timed("installation", "helm install lockd "+chart+"\n"+rollout)
+	o.run("echo '" + oneHost + "' >my-values.yaml")
+	o.timed("installation", "helm install lockd "+chart+" -f my-values.yaml\n"+rollout)
 	disconnect := o.connect()
 	o.runExample()
 	o.checkKeys(secret("lockd-node-1", "tls.key"))
@@ -159,7 +161,7 @@ func (o *operator) restore(token uint64) {
 	require.Len(o, backups, 2, "want the newest two of three backups")
 
 	reinstall := markdown.Read(o.T, guide).Section("Restore a backup").Samples("")[0]
-	o.run("touch my-values.yaml\n" + reinstall)
+	o.run(reinstall)
 	o.await("kubectl get pod lockd-0 -o jsonpath={..started} | grep true")
 	disconnect := o.forward(forward) // with the old cluster's certificate
 	o.await("lockd status 2>&1 | grep 'until a backup is restored'")
@@ -176,7 +178,10 @@ func (o *operator) restore(token uint64) {
 func TestPlainManifests(t *testing.T) {
 	o := newOperator(t)
 	o.run(o.section("Use your own certificates"))
-	o.run("kubectl apply -k packaging/kubernetes\n" + rollout)
+	o.run(`cp -rL packaging/kubernetes one-host
+		sed -i '/^      affinity:/,/^      topologySpread/{/topologySpread/!d}' one-host/statefulset.yaml
+		kubectl apply -k one-host`)
+	o.run(rollout)
 	o.run("kubectl create job --from=cronjob/lockd-backup manual")
 	o.runExample()
 	o.checkKeys("cat secret/lockd-1-key.pem")

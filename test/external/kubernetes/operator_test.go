@@ -64,7 +64,8 @@ func newOperator(t *testing.T) *operator {
 				kubectl logs -l app.kubernetes.io/name=lockd --prefix --tail=30`)
 			t.Log(out)
 		}
-		o.run("kubectl delete namespace lockd --timeout=5m")
+		o.run(`kubectl delete namespace lockd --timeout=5m
+			kubectl delete validatingadmissionpolicy,validatingadmissionpolicybinding lockd.lockd --ignore-not-found`)
 	})
 	return o
 }

@@ -106,6 +106,11 @@ backup: {rules: [{prefix: "", rights: [backup]}]}
 {{ if .Values.tls.secretName }}own{{ else if .Values.tls.certManager.enabled }}cert-manager{{ else }}helm{{ end }}
 {{- end }}
 
+{{/* Is "true" or empty. Under --reuse-values, a release that predates the value lacks it. */}}
+{{- define "lockd.quorumGuard" -}}
+{{ if ne (toString .Values.quorumGuard) "false" }}true{{ end }}
+{{- end }}
+
 {{/* The source of ca.pem in a projected volume. Takes (list $ SECRET). */}}
 {{- define "lockd.caSource" -}}
 {{- $ := first . -}}

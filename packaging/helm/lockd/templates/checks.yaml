@@ -29,6 +29,10 @@
   {{- end }}
 {{- end }}
 
+{{- if and (include "lockd.quorumGuard" .) (semverCompare "<1.30-0" .Capabilities.KubeVersion.Version) }}
+  {{- fail "quorumGuard needs Kubernetes 1.30 or later: upgrade Kubernetes, or set quorumGuard=false" }}
+{{- end }}
+
 {{- /* Running nodes ignore an invalid policy, and then fail at their next start, perhaps months later. */}}
 {{- range $client, $application := .Values.applications }}
   {{- if and $application (has $client (list "admin" "backup" "prometheus")) }}
@@ -76,5 +80,29 @@
   {{- if and (gt $running $replicas) (ne $running (int $.Values.scaleDownFrom)) }}
     {{- fail (print "stopped members still count toward the quorum: first run lockd members remove for " $name "-"
       $replicas " and all higher nodes, and then set scaleDownFrom=" $running) }}
+  {{- end }}
+
+  {{- /* Helm creates guard.yaml's policy only after it has changed the StatefulSet, which then stops its last pod. */}}
+  {{- if ne (dig "metadata" "annotations" "lockd.io/quorum-guard" "" .) "true" }}
+    {{- $last := print $name "-" (sub (min $running $replicas) 1) }}
+    {{- $down := list }}
+    {{- $confirmed := false }}
+    {{- range until (min $running $replicas | int) }}
+      {{- $node := print $name "-" . }}
+      {{- $pod := lookup "v1" "Pod" $.Release.Namespace $node }}
+      {{- $ready := false }}
+      {{- range dig "status" "conditions" list $pod }}
+        {{- $ready = or $ready (and (eq .type "Ready") (eq .status "True")) }}
+      {{- end }}
+      {{- if or (not $ready) (dig "metadata" "deletionTimestamp" "" $pod) }}
+        {{- $down = append $down $node }}
+      {{- else if eq $node $last }}
+        {{- $confirmed = eq (dig "metadata" "annotations" "lockd.io/stop-anyway" "" $pod) "true" }}
+      {{- end }}
+    {{- end }}
+    {{- if and $down (not (has $last $down)) (not $confirmed) }}
+      {{- fail (print (first $down) " is not ready, so stopping " $last " could end the quorum. First repair that pod. "
+        "To upgrade anyway, annotate the pod " $last " with lockd.io/stop-anyway=true") }}
+    {{- end }}
   {{- end }}
 {{- end }}

@@ -9,6 +9,7 @@ kind: StatefulSet
 {{ include "lockd.metadata" (list . "") }}
   annotations:
     lockd.io/certificates: {{ include "lockd.certificateSource" . }}
+    lockd.io/quorum-guard: {{ include "lockd.quorumGuard" . | default "false" | quote }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}
