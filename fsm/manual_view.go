@@ -14,8 +14,8 @@ func (g *grant) isManual() bool {
 	return g.kind == holderValue && (g.key != api.Nonce{} || g.doubt == doubtCarried && isEarlierNote(g.owner))
 }
 
-// isEarlierNote reports whether a value is exactly what earlier formats stored, without a key, for a
-// manual hold or a Terraform run.
+// isEarlierNote reports whether a value is exactly what earlier formats stored, without a key, for
+// a manual hold or a Terraform run.
 func isEarlierNote(value string) bool {
 	return (strings.HasPrefix(value, keyHashMark) || strings.HasPrefix(value, `{"ID":"`)) &&
 		strings.Contains(value, `,"Who":"`) &&

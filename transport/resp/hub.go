@@ -96,8 +96,8 @@ func (h *hub) announceHold(change *api.Change) {
 }
 
 // clientPublishes reports whether a Redis client has ended a hold, and so announces that itself. A
-// change does not tell a manual hold or a Terraform lock from a Redis key that holds JSON. A message
-// too many only causes a retry, whereas Redisson waits forever for a missing one.
+// change does not tell a manual hold or a Terraform lock from a Redis key that holds JSON. A
+// message too many only causes a retry, whereas Redisson waits forever for a missing one.
 func clientPublishes(end *api.Change) bool {
 	return end.ByValue && end.Reason == api.StatusOK && (end.Rewritten || !strings.HasPrefix(end.Owner, "{"))
 }

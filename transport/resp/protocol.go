@@ -8,8 +8,8 @@ import (
 )
 
 // Protocol adds the Redis protocol to a node's port, as an element of server.Config.Protocols. The
-// zero value is valid. To require a password, set server.Config.PolicyFile: a Redis client sends its
-// auth token as the password.
+// zero value is valid. To require a password, set server.Config.PolicyFile: a Redis client sends
+// its auth token as the password.
 //
 // Experimental: it can change or be removed in a minor release.
 type Protocol struct {

@@ -33,8 +33,8 @@ func (f *accessFlags) apply(c *server.Config, stderr io.Writer) {
 	}
 }
 
-// A removedPassword is the value of --redis-password-file. As a flag, it also catches the YAML key and
-// the variable, which would otherwise get only a warning and leave the port open.
+// A removedPassword is the value of --redis-password-file. As a flag, it also catches the YAML
+// key and the variable, which would otherwise get only a warning and leave the port open.
 type removedPassword struct{}
 
 func (removedPassword) String() string { return "" }
