@@ -100,7 +100,7 @@ type Config struct {
 
 	// StandbysMax is how many nodes besides the voters keep the log. The rest are spares, which
 	// direct their gRPC clients to the members, relay HTTP reads, and serve nothing else. 0 means
-	// that every node keeps the log, up to 64. It requires Voters, like the next four fields.
+	// that every node keeps the log, up to 64. It requires Voters, like the next five fields.
 	//
 	// Experimental: it can change or be removed in a minor release.
 	StandbysMax int
@@ -109,7 +109,7 @@ type Config struct {
 	// it, because the leases of one that has crashed might still be valid. The default is the
 	// default TTL, 10 s. Raise it for longer TTLs, or for time to restore a backup; only a test
 	// should shorten it. It does not apply with BootstrapAlone, or if the nodes know that the
-	// previous cluster has left no holder behind.
+	// previous cluster has left no holder behind. See also Ephemeral.
 	//
 	// Experimental: it can change or be removed in a minor release.
 	BootstrapWait time.Duration
@@ -135,6 +135,19 @@ type Config struct {
 	//
 	// Experimental: it can change or be removed in a minor release.
 	LeaveOnClose bool
+
+	// Ephemeral accepts that the cluster loses its state when all nodes leave, as they do with
+	// LeaveOnClose or a default DataDir. Without it, such a node refuses what would not be kept:
+	//
+	//   - a TTL, a min hold or a hold without a session that is longer than both BootstrapWait and
+	//     10 s, such as a manual hold or a Terraform lock;
+	//   - a stored value, unless its caller says that it may be lost.
+	//
+	// In any case, a job with a limit on attempts refuses a slot that began before the cluster did.
+	// A node that is alone refuses nothing.
+	//
+	// Experimental: it can change or be removed in a minor release.
+	Ephemeral bool
 
 	// ClusterKey is the shared secret with which nodes authenticate each other on every connection:
 	// at least 16 random bytes. Required unless the node listens on and advertises only loopback

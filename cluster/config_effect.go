@@ -27,6 +27,8 @@ func (c *Config) conflicts() (wrong []FieldError) {
 	refuse(c.Voters == 0 && c.StandbysMax != 0, "StandbysMax", "requires Voters")
 	refuse(c.Voters == 0 && c.BootstrapWait != 0, "BootstrapWait", "requires Voters")
 	refuse(c.Voters == 0 && c.LeaveOnClose, "LeaveOnClose", "requires Voters")
+	refuse(c.Ephemeral && !c.LeaveOnClose && !c.hasDefaultDir(), "Ephemeral",
+		"has no effect on a node that keeps its DataDir")
 	refuse(c.Voters == 0 && c.Zone != "", "Zone", "requires Voters")
 	refuse(c.Voters == 0 && c.Discover != nil, "Discover", "requires Voters")
 	refuse(c.Discover != nil && len(c.Join) > 0, "Discover", "cannot be used with Join")

@@ -37,8 +37,8 @@ func (n *Node) do(ctx context.Context, c api.Command) (api.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return api.Result{}, forward.NeverSent(context.Cause(ctx))
 	}
-	if n.mayBeBehind(&c) {
-		if err := n.learnLevel(ctx); err != nil {
+	if n.needsLatestState(&c) {
+		if err := n.learnState(ctx); err != nil {
 			return api.Result{}, err
 		}
 	}
@@ -57,6 +57,9 @@ func (n *Node) do(ctx context.Context, c api.Command) (api.Result, error) {
 		return forward.NeverSent(context.Cause(ctx))
 	})
 }
+
+// needsLatestState reports whether this node must not judge c by a state that might be behind.
+func (n *Node) needsLatestState(c *api.Command) bool { return n.mayBeBehind(c) || n.mayForget(c) }
 
 // commit runs one of this node's own commands, and returns its rejection as an error.
 func (n *Node) commit(ctx context.Context, c api.Command) error {
@@ -83,13 +86,13 @@ func (n internalNode) Submit(c api.Command, respond func(api.Key, api.Result, er
 		respond(c.Key(), api.Result{}, errInternalCommand)
 		return
 	}
-	if !n.mayBeBehind(&c) {
+	if !n.needsLatestState(&c) {
 		n.submitOrFail(&c, respond)
 		return
 	}
 	later := c // if the goroutine captured c, every call would move it to the heap
 	go func() {
-		if err := n.learnLevel(n.ctx); err != nil {
+		if err := n.learnState(n.ctx); err != nil {
 			respond(later.Key(), api.Result{}, err)
 			return
 		}
@@ -103,9 +106,9 @@ func (n *Node) submitOrFail(c *api.Command, respond pending.Func) {
 	}
 }
 
-// submit validates c, hashes its secret and sends it. If c is malformed, respond is called
-// immediately and the ticket is zero. If view is not nil, the response waits until this node has
-// applied c, and *view is set to the resulting state.
+// submit validates c, hashes its secret and sends it. If c is malformed or would not be kept,
+// respond is called immediately and the ticket is zero. If view is not nil, the response waits
+// until this node has applied c, and *view is set to the resulting state.
 func (n *Node) submit(
 	client caller.Caller, c *api.Command, view **fsm.View, respond pending.Func,
 ) (pending.Ticket, error) {
@@ -113,8 +116,12 @@ func (n *Node) submit(
 		respond(c.Key(), refusal, nil)
 		return pending.Ticket{}, nil
 	}
+	if refusal := n.checkKept(c); refusal.Status != 0 {
+		respond(c.Key(), refusal, nil)
+		return pending.Ticket{}, nil
+	}
 	backend.Admit(c, schedule.Evaluate, n.wallTime)
-	return n.pending.Submit(client, c, view, respond)
+	return n.pending.Submit(client, c, view, n.closeLostSlot(c, respond))
 }
 
 var _ backend.Backend = internalNode{}

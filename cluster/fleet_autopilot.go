@@ -97,7 +97,11 @@ func (n pilotedNode) WindDown(ctx context.Context) (holding int, err error) {
 		}
 		more = r.Unfinished()
 	}
-	return n.machine.View().Holding(), nil
+	var kept api.Duration
+	if n.cfg.refusesLoss() { // an end without holders spares the next cluster its wait
+		kept = n.cfg.keptFor()
+	}
+	return n.machine.View().Holding(kept), nil
 }
 
 func (n pilotedNode) BeforeEnd() {

@@ -154,11 +154,11 @@ func (n *Node) mayBeBehind(c *api.Command) bool {
 	return c.Needs() > n.machine.Level()
 }
 
-// learnLevel waits until this node has applied everything acknowledged before the call, and so
+// learnState waits until this node has applied everything acknowledged before the call, and so
 // knows the cluster's feature level. After an error, the caller's command has not been sent.
-func (n *Node) learnLevel(ctx context.Context) error {
+func (n *Node) learnState(ctx context.Context) error {
 	if _, err := n.readThroughLog(ctx); err != nil {
-		return fmt.Errorf("cluster: %w: this node does not know the feature level: %v", backend.ErrUnavailable, err)
+		return fmt.Errorf("cluster: %w: this node does not know the latest state: %v", backend.ErrUnavailable, err)
 	}
 	return nil
 }

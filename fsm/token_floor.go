@@ -66,6 +66,15 @@ func FloorAt(now api.WallTime) api.Token {
 	return floor
 }
 
+// TimeOfFloor returns the wall-clock time at which the floor reaches a token, or 0 if it starts
+// above that.
+func TimeOfFloor(t api.Token) api.WallTime {
+	if t < floorMin {
+		return 0
+	}
+	return floorStart + api.WallTime(min(t, floorMax)-floorMin)*api.WallTime(FloorInterval)
+}
+
 // FloorOf returns the floor by the lower median of the plausible clocks, one for each node. It is 0
 // if none is plausible, or if there are fewer clocks than a quorum of that many voters.
 //

@@ -97,14 +97,15 @@ func (s *State) withholds(c *api.Command) bool {
 }
 
 // Holding returns how many held names a cluster should wait for before it ends. It omits the rest
-// of a minimum hold, and the long holds without a session, which [View.Stores] reports.
-func (v *View) Holding() int {
+// of a minimum hold, and the long holds without a session, which [View.Stores] reports, unless they
+// last at most kept.
+func (v *View) Holding(kept api.Duration) int {
 	n := v.grants.Len()
 	for g := range v.grants.Ascend {
 		if g.session != api.ReservedSession {
 			break // ReservedSession sorts first
 		}
-		if g.kind == holderNobody || g.isLongHold() {
+		if (g.kind == holderNobody || g.isLongHold()) && g.outlasts(kept) {
 			n--
 		}
 	}

@@ -39,7 +39,7 @@ func TestWindDownTellsEveryHolderOnce(t *testing.T) {
 		s = restored(t, s)
 		commands++
 	}
-	wantPrinted(t, "3 500 500 3000", commands, len(s.session(1).events), len(s.session(2).events), s.View().Holding())
+	wantPrinted(t, "3 500 500 3000", commands, len(s.session(1).events), len(s.session(2).events), s.View().Holding(0))
 }
 
 //fault:wind-down-outlasts-takeover
@@ -52,7 +52,7 @@ func TestTakeoverEndsWindDown(t *testing.T) {
 func TestHoldingOmitsWhatNoHolderWouldEnd(t *testing.T) {
 	s := New()
 	play(t, s, "open a", "s1#1 acquire done min=1m", "s1#2 release g1", "s1#3 acquire maintenance for=none max=1h key=m")
-	wantPrinted(t, "2 0", s.grants.Len(), s.View().Holding())
+	wantPrinted(t, "2 0", s.grants.Len(), s.View().Holding(0))
 	play(t, s, "s1#4 acquire script for=none max=1m key=s")
-	wantPrinted(t, "1", s.View().Holding())
+	wantPrinted(t, "1", s.View().Holding(0))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster"
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
@@ -69,7 +70,7 @@ type Config struct {
 	MinReplicas int
 
 	// BootstrapWait is how long a new cluster grants nothing: see [cluster.Config.BootstrapWait].
-	// Only a test should shorten it.
+	// The default is 10 s, or Client.TTL if that is longer. Only a test should shorten it.
 	BootstrapWait time.Duration
 
 	// Listen is the HOST:PORT to listen on. The default is all addresses, at the port in Join or
@@ -92,6 +93,11 @@ type Config struct {
 	// without one. The next start on that directory is then empty. Set it if the fleet can shrink
 	// below three replicas, or lose several at once: absent voters still count toward the quorum.
 	LeaveOnClose bool
+
+	// Ephemeral accepts that a fleet without a DataDir, or with LeaveOnClose, loses its state when
+	// all replicas stop. Without it, such a fleet refuses stored values, manual holds, and TTLs and
+	// holds that are longer than BootstrapWait: see [cluster.Config.Ephemeral].
+	Ephemeral bool
 
 	// ID names this replica in listings. The default is the host name with a random suffix.
 	ID string
@@ -163,6 +169,11 @@ func (c *Config) checkBackend(url string) error {
 		"replica, whose locks are always in its fleet: unset it, or call lockapi.Open instead of fleet.Open")
 }
 
+// leaseTTL returns the valid TTL that a new cluster must wait for by default.
+func (c *Config) leaseTTL() time.Duration {
+	return min(max(c.Client.TTL, lockapi.DefaultTTL), time.Duration(api.TTLMax))
+}
+
 func (c *Config) join() []string {
 	return strings.Fields(strings.Join(c.Join, " "))
 }
@@ -182,7 +193,7 @@ func (c *Config) node() cluster.Config {
 		Join: c.join(), Discover: c.Discover, Zone: c.Zone, LeaderPriority: c.LeaderPriority,
 		Voters: cmp.Or(c.Voters, votersDefault), StandbysMax: standbys, BootstrapAlone: c.Alone,
 		LeaveOnClose: c.LeaveOnClose, BootstrapExpect: c.MinReplicas, BootstrapWait: c.BootstrapWait,
-		HeartbeatTimeout: c.HeartbeatTimeout, Logger: c.Logger, Wiring: c.wiring,
+		Ephemeral: c.Ephemeral, HeartbeatTimeout: c.HeartbeatTimeout, Logger: c.Logger, Wiring: c.wiring,
 	}
 }
 

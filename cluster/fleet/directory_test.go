@@ -35,7 +35,7 @@ func (f *testFleet) listDefault() (c Config, dir string) {
 func (f *testFleet) store(r *testReplica) {
 	f.t.Helper()
 	held := f.hold(r, "x")
-	require.NoError(f.t, held.Store(f.context(), "kept"))
+	require.NoError(f.t, held.StoreEphemeral(f.context(), "kept"))
 	require.NoError(f.t, held.Release(f.context()))
 }
 

@@ -2,11 +2,13 @@ package fleet
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/plumbing/supervisor"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/outage"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -22,6 +24,7 @@ type connection struct {
 	node    *supervisor.Supervisor
 	outages outage.Reporter
 	onEnd   atomic.Pointer[func()] // nil until there is a client
+	refusal atomic.Pointer[error]  // of the last attempt to open a session, or nil
 }
 
 var (
@@ -39,6 +42,23 @@ func (c *connection) endCluster() {
 	}
 }
 
+// Do implements backend.Backend. This replica's own node accepts its TTL, so another refuses it only
+// until a deployment that raises the TTL has replaced it. A final error would outlast that: it
+// stops a job's Run for good.
+func (c *connection) Do(ctx context.Context, command api.Command) (api.Result, error) {
+	r, err := c.Backend.Do(ctx, command)
+	if command.Op != api.OpOpen || err != nil {
+		return r, err
+	}
+	if r.Status != api.StatusLevel {
+		c.refusal.Store(nil)
+		return r, nil
+	}
+	err = fmt.Errorf("%w: a replica with other settings refuses Client.TTL: %s", backend.ErrUnavailable, r.Advice())
+	c.refusal.Store(new(err))
+	return api.Result{}, err
+}
+
 // Capabilities implements backend.Backend. A remote backend assumes a cluster of several nodes.
 func (c *connection) Capabilities() capability.Set {
 	has, ofNode := c.Backend.Capabilities(), c.node.Server().Node().Capabilities()
@@ -51,21 +71,24 @@ func (c *connection) Diagnose() error {
 	if err := c.node.Server().Node().Serving().Diagnose(); err != nil {
 		return err
 	}
+	if refusal := c.refusal.Load(); refusal != nil {
+		return *refusal
+	}
 	return c.Backend.Diagnose()
 }
 
 // ReportOutages implements backend.Diagnoser.
 func (c *connection) ReportOutages(l *slog.Logger) (stop func()) { return c.outages.Subscribe(l) }
 
-// startFor covers the forming of a cluster, and its first wait.
-const startFor = backend.DefaultTTL + 5*time.Second
+// formFor covers the forming of a cluster.
+const formFor = 5 * time.Second
 
 // watchOutages runs until the node has stopped. Looking for a cluster is part of every start, so it
-// is no outage until the replica is ready, and has run for startFor.
-func (c *connection) watchOutages() {
+// is no outage until the replica is ready, and a new cluster's first wait has passed.
+func (c *connection) watchOutages(firstWait time.Duration) {
 	ctx, done := wait.Until(context.Background(), c.node.Done())
 	defer done()
-	wait.For(ctx, nil, startFor)
+	wait.For(ctx, nil, formFor+firstWait)
 	c.outages.Run(ctx, func() error {
 		if c.node.Server().Ready() != nil {
 			return nil

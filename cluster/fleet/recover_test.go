@@ -39,7 +39,10 @@ func TestSecondLossKeepsTheRestoredLog(t *testing.T) {
 }
 
 func testSecondLossKeepsTheRestoredLog(t *testing.T) {
-	f := newTestFleet(t, func(c *Config) { c.Voters, c.Client.TTL = 1, time.Hour })
+	f := newTestFleet(t, func(c *Config) {
+		withLongLeases(c)
+		c.Voters = 1
+	})
 	all := f.start(3)
 	voter := f.awaitShape(all, 1, 2)[0]
 	survivors := without(all, voter)
@@ -109,7 +112,7 @@ func TestRecoveryTakesARestoresOptions(t *testing.T) {
 }
 
 func testRecoveryTakesARestoresOptions(t *testing.T) {
-	f := newTestFleet(t, func(c *Config) { c.Client.TTL = time.Hour })
+	f := newTestFleet(t, withLongLeases)
 	voter, survivor := f.loseTheVoter()
 	survivor.kill()
 	survivor = f.launch(survivor.config)
@@ -141,7 +144,7 @@ func TestLastReplicaClosesInTheGracePeriod(t *testing.T) {
 }
 
 func testLastReplicaClosesInTheGracePeriod(t *testing.T) {
-	f := newTestFleet(t, func(c *Config) { c.Client.TTL = time.Hour })
+	f := newTestFleet(t, withLongLeases)
 	voter, survivor := f.loseTheVoter()
 	f.unlist(voter)
 	f.recover(survivor, admin.Recovery{})
@@ -216,7 +219,7 @@ func testNewClusterOutwaitsAHolder(t *testing.T) {
 func TestMistakenRecoveryIsUndone(t *testing.T) { bubble.Test(t, testMistakenRecoveryIsUndone) }
 
 func testMistakenRecoveryIsUndone(t *testing.T) {
-	f := newTestFleet(t, func(c *Config) { c.Client.TTL = time.Hour })
+	f := newTestFleet(t, withLongLeases)
 	voter := f.start(1)[0]
 	held, cluster := f.hold(voter, "x"), voter.status().ClusterID
 	near := f.host

@@ -71,6 +71,7 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	served := server.Config{
 		Node: node, Key: keys.Key, OtherKeys: keys.OtherKeys, Name: keys.Name,
 		PublicHandler: c.PublicHandler, ExternalURLs: c.ExternalURLs,
+		Client: lockapi.Options{TTL: c.leaseTTL()}, // for BootstrapWait
 	}
 	if r.node, err = supervisor.Open(served); err != nil {
 		return err
@@ -102,7 +103,7 @@ func (r *Replica) connect(c *Config, node *cluster.Config, keys certs.Fleet, con
 	}
 	c.Client.Logger = cmp.Or(c.Client.Logger, c.Logger)
 	conn.Backend, conn.node = r.backend, r.node
-	go conn.watchOutages()
+	go conn.watchOutages(c.leaseTTL())
 	r.client, err = lockapi.New(session.WithClock(conn, node.Wiring.Clock), c.Client)
 	return err
 }

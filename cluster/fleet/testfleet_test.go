@@ -36,6 +36,8 @@ type testFleet struct {
 	config  func(*Config)
 	log     kit.LogBuffer
 
+	isStrict bool // its replicas are not Ephemeral by default
+
 	mu      sync.Mutex // guards the fields below
 	listed  []string
 	started int
@@ -81,6 +83,9 @@ func (f *testFleet) list() Config {
 	}
 	if f.config != nil {
 		f.config(&c)
+	}
+	if !f.isStrict {
+		c.Ephemeral = c.LeaveOnClose || c.DataDir == ""
 	}
 	return c
 }
@@ -151,6 +156,9 @@ func (f *testFleet) crash(all ...*testReplica) {
 }
 
 func withoutLeaveOnClose(c *Config) { c.LeaveOnClose = false }
+
+// withLongLeases gives the replicas a TTL that their first wait does not cover.
+func withLongLeases(c *Config) { c.Client.TTL, c.BootstrapWait = time.Hour, lockapi.DefaultTTL }
 
 // leave closes replicas together, and unlists them.
 func (f *testFleet) leave(all ...*testReplica) {

@@ -5,10 +5,12 @@ import (
 	"io"
 	"net"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/host"
@@ -19,7 +21,8 @@ import (
 type Config struct {
 	// Node configures the node. Its address, Credentials and Logger also apply to every protocol.
 	Node cluster.Config
-	// Client configures [Server.Client]. Its Logger defaults to Node.Logger.
+	// Client configures [Server.Client]. Its Logger defaults to Node.Logger. With Node.Voters,
+	// Node.BootstrapWait defaults to at least its TTL.
 	Client lockapi.Options
 
 	// Key encrypts and authenticates all traffic, so that Node needs no ClusterKey, and must have
@@ -94,7 +97,8 @@ func (c Config) Validate() error {
 	return c.Node.Validate()
 }
 
-// prepare checks the server's own fields, and applies Key. The error is a *cluster.ConfigError.
+// prepare checks the server's own fields, and applies Key and Client.TTL to Node. The error is a
+// *cluster.ConfigError.
 func (c *Config) prepare() error {
 	var wrong []cluster.FieldError
 	refuse := func(bad bool, field, problem string) {
@@ -122,6 +126,9 @@ func (c *Config) prepare() error {
 			err := v.Validate()
 			refuse(err != nil, "Protocols", fmt.Sprint(name, ": ", err))
 		}
+	}
+	if ttl := c.Client.TTL; c.Node.Voters > 0 && c.Node.BootstrapWait == 0 && ttl > lockapi.DefaultTTL {
+		c.Node.BootstrapWait = min(ttl, time.Duration(api.TTLMax)) // checkClient rejects a longer one
 	}
 	if wrong == nil {
 		return c.useKey()

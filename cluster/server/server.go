@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -161,7 +163,14 @@ func (s *Server) checkClient(c *Config) (err error) {
 	if s.client, err = lockapi.New(s.node.Backend(), c.Client); err != nil {
 		return fieldError("Client", err)
 	}
-	return s.client.Close(context.Background())
+	if err := s.client.Close(context.Background()); err != nil {
+		return err
+	}
+	wait := max(c.Node.BootstrapWait, lockapi.DefaultTTL)
+	if why := backend.Forgets(s.node.Serving()); why != "" && c.Client.TTL > wait {
+		return fieldError("BootstrapWait", fmt.Errorf("must be at least Client.TTL, %v, because %s", c.Client.TTL, why))
+	}
+	return nil
 }
 
 // openHost starts what the protocols share.

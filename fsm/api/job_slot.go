@@ -94,6 +94,10 @@ func (s Slot) Covers(o Slot) bool {
 // Matches reports whether either slot covers the other.
 func (s Slot) Matches(o Slot) bool { return s.Covers(o) || o.Covers(s) }
 
+// IsWithheld reports whether a backend has emptied the slot's window, because it cannot tell how
+// many attempts the slot has used.
+func (s Slot) IsWithheld() bool { return s.Deadline <= s.At }
+
 // CodeSchedule encodes or decodes a schedule.
 func CodeSchedule[T string | []byte](x *codec.Coder[T], s *Schedule) {
 	codeGivenSchedule(x, s)

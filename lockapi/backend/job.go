@@ -51,6 +51,9 @@ func (e *TickError) Error() string {
 	case api.TickPredates:
 		return "not due: " + slot + " is older than the job's schedule"
 	case api.TickExhausted:
+		if t.Cause != "" {
+			return "not run: " + slot + ": " + t.Cause + "; only a forced run (lockd run --force) can start it"
+		}
 		return "not run: " + slot + " has not succeeded, and has no attempts left"
 	case api.TickForgotten:
 		return "not run: the job was forgotten while this tick waited for " + slot

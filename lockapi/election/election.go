@@ -87,8 +87,11 @@ func (l *Leadership) Valid() bool { return l.grant.Valid() }
 
 // Store stores a value of at most 4 KiB, such as the leader's address. Observe reports it until the
 // leadership ends; the next leader can still read it with lockapi.Client.Load and the election's
-// name. Store returns the errors of lockapi.Grant.Store.
-func (l *Leadership) Store(ctx context.Context, value string) error { return l.grant.Store(ctx, value) }
+// name. It may be lost with the leadership: see lockapi.Grant.StoreEphemeral, whose errors Store
+// returns.
+func (l *Leadership) Store(ctx context.Context, value string) error {
+	return l.grant.StoreEphemeral(ctx, value)
+}
 
 // Resign ends the leadership, and the next candidate takes over immediately. Stop the leader's work
 // first. This candidate no longer leads afterwards, regardless of the result. lockapi.ErrLost means

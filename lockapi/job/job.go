@@ -32,8 +32,9 @@ type Spec struct {
 	// is half of that, but two minutes to three hours. With Every, it is the whole interval.
 	Window time.Duration
 	// Attempts limits how often a slot's work is started, so 1 means at most once, even if that run
-	// is lost or stopped. It is at most 255, and 0 means no limit. The count ends with the
-	// job's history, as when all replicas of a fleet leave.
+	// is lost or stopped. It is at most 255, and 0 means no limit. A fleet without a DataDir, and
+	// local://, forget the count when they restart. They refuse a slot that began before their
+	// start, with TickExhausted: only Force runs it.
 	Attempts int
 	// MaxRun, if not 0, is the timeout of a run's context. The locks are held until its function
 	// returns, and a run that takes a minute longer is hung. Slots that begin during a run, within

@@ -171,7 +171,7 @@ func (l *Lock) store(ctx context.Context, r resourcelock.LeaderElectionRecord) e
 	if err != nil {
 		return err
 	}
-	if err := l.grant.Store(ctx, string(raw)); err != nil {
+	if err := l.grant.StoreEphemeral(ctx, string(raw)); err != nil {
 		return err
 	}
 	l.seen = observation{next, string(raw), time.Now()}

@@ -32,7 +32,7 @@ import (
 // watch.go waits for events, and checker.go detects dead processes. directory.go keeps cleanup
 // tools away and detects deletion, and reset.go starts over after that or a reboot. leased.go has
 // the sessions that outlive their process, and collect.go takes a grant back from a paused waiter.
-// level.go raises the feature level.
+// level.go raises the feature level, and forget.go refuses what a reboot would undo.
 
 // Backend is this process's handle on a lock directory. It implements backend.Backend.
 type Backend struct {
@@ -45,6 +45,10 @@ type Backend struct {
 	watcher sync.WaitGroup // goroutines that never take the order lock
 	end     func()         // ends logOutages
 	outages outage.Reporter
+
+	// See forget.go.
+	ephemeral bool               // its user accepts the loss of stored values
+	uptime    func() api.Instant // of the host
 
 	mu      sync.Mutex // guards the fields below; taken after the order lock, never before
 	replica *replica
@@ -93,6 +97,7 @@ func openAt(ctx context.Context, dir string, level api.Level) (*Backend, error) 
 	if b.leased = leased.Requested(ctx); b.leased {
 		c.me |= leasedWriter
 	}
+	b.uptime = c.machineTime
 	b.queue.direct[0] = new(call)
 	b.replica = &replica{
 		dir: dir, control: c, applied: b.deliver, restored: b.deliverMissed, background: b.work.Go,
@@ -152,6 +157,9 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (r api.Result, _ error)
 			c.TTL = api.TTLMax // the session ends with this process
 		}
 		b.control.unreported.Store(0)
+	}
+	if schedule.LimitsAttempts(&c) {
+		return b.doLimited(ctx, &c)
 	}
 	if done, err := b.doDirectly(&c, &r); done {
 		return r, err

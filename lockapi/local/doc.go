@@ -50,7 +50,10 @@
 //     fail, including releases, and a Client retries until there is space.
 //   - Another program modifies or truncates a log: processes that need to read it fail, and the
 //     rest continue. The control file must never be truncated.
-//   - The host reboots: the next process resets the directory, with a warning. All locks are free.
+//   - The host reboots: the next process resets the directory, with a warning. All locks are free,
+//     and values and job history are lost. So a store is refused unless its caller, or
+//     ?ephemeral=true in the URL, accepts that. A job with a limit on attempts refuses a slot that
+//     began before the boot.
 //   - The directory has a feature level that this build lacks: Open fails. Upgrade the program.
 //   - The directory has an earlier format version: Open fails, and changes nothing. Use a new
 //     directory, and copy the values as docs/operate/upgrades.md describes.

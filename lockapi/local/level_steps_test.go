@@ -32,7 +32,7 @@ func storeData(t *testing.T, url, name string) (last lockapi.Token) {
 	withClient(t, url, func(client *lockapi.Client) {
 		g, err := client.Mutex(name).WithMinHold(time.Hour).TryAcquire(t.Context())
 		require.NoError(t, err)
-		require.NoError(t, g.Store(t.Context(), "value of "+name))
+		require.NoError(t, g.StoreEphemeral(t.Context(), "value of "+name))
 		require.NoError(t, g.Release(t.Context()))
 		run, err := client.Job("job/"+name, yearly()).Start(t.Context(), lockapi.StartOptions{})
 		require.NoError(t, err)

@@ -53,7 +53,8 @@ func TestContractOfLeasedSessions(t *testing.T) {
 }
 
 func checkContract(ctx context.Context, t *testing.T) {
-	url := fmt.Sprintf("local://%s?level=%d", t.TempDir(), api.LevelLatest) // the contract is the newest level's
+	// The contract is the newest level's.
+	url := fmt.Sprintf("local://%s?level=%d&ephemeral=true", t.TempDir(), api.LevelLatest)
 	backendtest.Run(t, func(t *testing.T) backend.Backend {
 		b, err := backend.Open(ctx, url)
 		require.NoError(t, err)

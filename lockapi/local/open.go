@@ -27,11 +27,13 @@ func init() { backend.Register("local", openURL) }
 func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
 	query, err := url.ParseQuery(u.RawQuery)
 	levels, asks := query["level"]
+	accepts := query["ephemeral"]
 	query.Del("level")
+	query.Del("ephemeral")
 	if u.Host != "" || u.Opaque != "" || u.User != nil || u.Fragment != "" || u.Path == "" ||
-		err != nil || len(query) > 0 || len(levels) > 1 {
+		err != nil || len(query) > 0 || len(levels) > 1 || len(accepts) > 1 {
 		return nil, fmt.Errorf("local: %w: the URL must be local:///DIRECTORY, with an absolute path and "+
-			"at most ?level=N after it", backend.ErrInvalid)
+			"at most level=N and ephemeral=true in its query", backend.ErrInvalid)
 	}
 	level := api.LevelFirst
 	if asks {
@@ -39,7 +41,18 @@ func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
 			return nil, err
 		}
 	}
-	return openAt(ctx, u.Path, level)
+	ephemeral := false
+	if accepts != nil {
+		if ephemeral, err = strconv.ParseBool(accepts[0]); err != nil {
+			return nil, fmt.Errorf("local: %w: ephemeral=%q: use true or false", backend.ErrInvalid, accepts[0])
+		}
+	}
+	b, err := openAt(ctx, u.Path, level)
+	if err != nil {
+		return nil, err
+	}
+	b.ephemeral = ephemeral
+	return b, nil
 }
 
 func parseLevel(text string) (api.Level, error) {

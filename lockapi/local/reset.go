@@ -110,6 +110,7 @@ func (c *control) reset(boot bootID, level api.Level, why loss) error {
 	}
 	//fault:silent-reset skip
 	c.unreported.Store(uint32(why))
+	c.lost.Store(int64(c.lostUntil(why, now)))
 	c.order.Store(0)
 	c.deaths.Store(0)
 	c.checker.Store(0)

@@ -62,6 +62,7 @@ type Backend struct {
 	pruneAt     int           // session count at which unused sessions are removed
 	link        *link         // where commands are sent; nil while there is none
 	linkChanged chan struct{} // closed and replaced when link is set or clusters conflict
+	forgets     string        // of the latest link
 	attachNonce api.Nonce     // used by the last attach
 }
 
@@ -119,6 +120,13 @@ func newBackend(known *addressBook, o Options) *Backend {
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.work.Go(b.run)
 	return b
+}
+
+// Forgets implements backend.Forgetter, for the node that the backend uses or has last used.
+func (b *Backend) Forgets() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.forgets
 }
 
 // Capabilities implements backend.Backend.

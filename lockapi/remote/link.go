@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -35,6 +36,7 @@ type link struct {
 
 	handshakeTook time.Duration // without connecting, which can span a partition
 	addressFailed bool          // see target.failed
+	forgets       string        // see wire.ForgetsKey
 
 	established time.Time                     // when useLink was called
 	hello       atomic.Pointer[lockdv1.Hello] // the latest from the node
@@ -132,7 +134,8 @@ func (l *link) handshake() (err error) {
 	}
 	f, err := l.stream.Recv()
 	// Only a node sends the key. Any other server's error says more than its absence.
-	if header, _ := l.stream.Header(); err == nil || len(header.Get(wire.FormatKey)) > 0 {
+	header, _ := l.stream.Header()
+	if err == nil || len(header.Get(wire.FormatKey)) > 0 {
 		if other := wire.CheckFormat(header); other != nil {
 			return fmt.Errorf("the node is %w", other)
 		}
@@ -144,6 +147,7 @@ func (l *link) handshake() (err error) {
 		return errors.New("the server did not identify itself as a lockd node")
 	}
 	l.hello.Store(f.GetHello())
+	l.forgets = strings.Join(header.Get(wire.ForgetsKey), ", ")
 	return nil
 }
 
@@ -159,7 +163,7 @@ func (b *Backend) useLink(l *link) {
 	l.established = time.Now()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.link = l
+	b.link, b.forgets = l, l.forgets
 	close(b.linkChanged)
 	b.linkChanged = make(chan struct{})
 	for _, s := range b.sessions {

@@ -78,6 +78,8 @@ func errorOf(err error) error {
 		return rpctypes.ErrGRPCStopped
 	case errors.Is(err, backend.ErrUnavailable), errors.Is(err, backend.ErrUnknown):
 		return rpctypes.ErrGRPCTimeout
+	case errors.Is(err, backend.ErrUnsupported):
+		return status.Error(codes.FailedPrecondition, "lockd: "+err.Error())
 	case errors.Is(err, backend.ErrInvalid):
 		return rpctypes.ErrGRPCRequestTooLarge
 	default:

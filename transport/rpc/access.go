@@ -36,9 +36,14 @@ func (s *Server) allow(ctx context.Context, method string, request any) error {
 	}
 }
 
-// exchangeFormats sends this build's format version, and rejects a client with another.
+// exchangeFormats sends the stream's header, with this build's format version, and rejects a
+// client with another.
 func (s *Server) exchangeFormats(stream grpc.ServerStream) error {
-	if err := stream.SetHeader(wire.Format()); err != nil {
+	header := wire.Format()
+	if why := s.service.Forgets(); why != "" {
+		header.Set(wire.ForgetsKey, why)
+	}
+	if err := stream.SetHeader(header); err != nil {
 		return err
 	}
 	sent, _ := metadata.FromIncomingContext(stream.Context())

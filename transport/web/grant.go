@@ -45,6 +45,7 @@ type grantRequest struct {
 	MaxHoldMillis int64   `json:"max_hold_ms"`  // extend only
 	Value         *string `json:"value"`        // store only
 	Base64        []byte  `json:"value_base64"` // store only
+	Ephemeral     bool    `json:"ephemeral"`    // store only
 }
 
 // parseGrantRequest parses a release, extend or store request.
@@ -66,6 +67,8 @@ func parseGrantRequest(
 		err = invalid("max_hold_ms is not allowed: it is for acquire and extend")
 	case verb != "store" && (q.Value != nil || q.Base64 != nil):
 		err = invalid("value is not allowed: it is for store")
+	case verb != "store" && q.Ephemeral:
+		err = invalid("ephemeral is not allowed: it is for store")
 	}
 	return q, to, g, err
 }

@@ -83,7 +83,7 @@ func routes() []route {
 			`"converts","session","within","notify"}`, waitMax + changeTimeout, (*Server).acquire},
 		{releaseLock, `{"grant","session"}`, changeTimeout, (*Server).release},
 		{"POST /v1/locks/{name}/extend", `{"grant","max_hold_ms","session"}`, changeTimeout, (*Server).extend},
-		{"POST /v1/locks/{name}/store", `{"grant","value","session"}`, changeTimeout, (*Server).store},
+		{"POST /v1/locks/{name}/store", `{"grant","value","session","ephemeral"}`, changeTimeout, (*Server).store},
 		{"GET /v1/sessions",
 			"for operators: sessions and quota usage: ?identity= &label= &after= &after_identity= &limit=",
 			readTimeout, (*Server).clients},

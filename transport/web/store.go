@@ -31,6 +31,11 @@ func (s *Server) store(w http.ResponseWriter, r *http.Request, name string) erro
 	case len(text) > api.StoredSizeMax:
 		return invalid(api.LimitStored.String())
 	}
+	if !q.Ephemeral {
+		if err := s.service.CheckKept(text, `"ephemeral": true`); err != nil {
+			return err
+		}
+	}
 	result, err := s.service.Agent.Store(r.Context(), to, name, g, text, expires)
 	if err := outcome(nil, result, err); err != nil {
 		return err

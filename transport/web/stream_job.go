@@ -43,6 +43,7 @@ type streamTick struct {
 	Slot     int64  `json:"slot_ms"`
 	Deadline int64  `json:"deadline_ms"`
 	Next     int64  `json:"next_ms"`
+	Cause    string `json:"cause,omitempty"`
 }
 
 // newStreamTick returns nil unless the result is a tick's.
@@ -54,7 +55,7 @@ func newStreamTick(r *api.Result) *streamTick {
 	const unit = api.WallTime(time.Millisecond)
 	return &streamTick{
 		Verdict: t.Verdict.String(), Slot: int64(t.Slot.At / unit), Deadline: int64(t.Slot.Deadline / unit),
-		Next: int64(t.Slot.Next / unit),
+		Next: int64(t.Slot.Next / unit), Cause: t.Cause,
 	}
 }
 

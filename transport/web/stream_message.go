@@ -30,6 +30,7 @@ type streamMessage struct {
 	Retry   int64           `json:"retry_ms,omitempty"`
 	Session api.SessionID   `json:"session,omitempty,string"`
 	Cluster string          `json:"cluster,omitempty"`
+	Forgets string          `json:"forgets,omitempty"`
 	At      int64           `json:"at_ms,omitempty"`
 	Last    *api.EventID    `json:"last_event,omitempty"` // of a renewal, even if it is 0
 	Stamp   stamp           `json:"stamp,omitempty"`
@@ -129,7 +130,9 @@ func (st *sessionStream) Respond(k api.Key, r api.Result, err error) {
 		st.send(streamMessage{Event: "error", Status: r.Status.String(), Error: why.Error()})
 	case opening:
 		if r.Session == 0 { // the attach; its events follow
-			st.send(streamMessage{Event: "opened", Session: st.session, Cluster: st.cluster})
+			st.send(streamMessage{
+				Event: "opened", Session: st.session, Cluster: st.cluster, Forgets: st.server.service.Forgets(),
+			})
 		}
 		st.opening <- r
 	case k.Class == api.ClassRenewal && errors.Is(err, backend.ErrForbidden):

@@ -4,7 +4,7 @@ const { InvalidError } = require('./errors.js');
 const { INTERRUPTED, RELEASED, errorOf, isFromNode, lost, namesOf } = require('./results.js');
 const { warn } = require('./runtime.js');
 const { StoreQueue } = require('./stores.js');
-const { validateMaxHold, validateValue } = require('./validate.js');
+const { validateMaxHold, validateOptions, validateValue } = require('./validate.js');
 
 /** @import { Hold } from './hold.js' */
 /** @import { Result } from './protocol.js' */
@@ -159,22 +159,34 @@ class Grant {
    * Only an exclusive holder can store, so a delayed call never overwrites a later holder's value.
    * Values take effect in the order of the calls. Any client that can read the lock can read them.
    * @param {string | Uint8Array} value At most 4,096 bytes. An empty one deletes the value.
-   * @param {string} [name] Which lock. A grant of several locks needs it.
+   * @param {string | { name?: string, ephemeral?: boolean }} [options] A string is the `name` of
+   *   the lock, which a grant of several locks needs. `ephemeral` says that the value may be lost,
+   *   as a leader's always may. Without it, `local://` and a fleet without a data directory refuse
+   *   the value, because a restart would lose it.
    * @returns {Promise<void>}
    * @throws {LockLostError | NotHeldError | ClosedError} The grant is not valid. If it was lost
    *   during the call, the value might have been stored before that.
    * @throws {UnavailableError} The outcome is unknown. The client keeps trying in the background.
    * @throws {ConflictError} The grant is not exclusive.
-   * @throws {LockdError} With the code `limit` if the cluster has no room for the value.
+   * @throws {LockdError} With the code `limit` if the cluster has no room for the value, and
+   *   `unsupported` if the service would not keep it.
    */
-  async store(value, name) {
-    if (name === undefined && this.#hold.locks.length === 1) {
-      name = this.#hold.locks[0].name;
-    }
-    if (name === undefined || !this.#hold.locks.some(lock => lock.name === name)) {
+  async store(value, options = {}) {
+    const given = typeof options === 'object' ? options : { name: options };
+    validateOptions(given, ['name', 'ephemeral']);
+    const { locks, candidacy } = this.#hold;
+    const name = given.name ?? (locks.length === 1 ? locks[0].name : undefined);
+    if (name === undefined || !locks.some(lock => lock.name === name)) {
       throw new InvalidError("store needs the name of one of the grant's locks");
     }
     const fields = validateValue(value);
+    const { forgets } = this.#session;
+    if (forgets && value.length > 0 && given.ephemeral !== true && !candidacy) {
+      this.#throwIfInvalid();
+      const advice = 'If only this value may be lost, pass { ephemeral: true }';
+      const error = `the value would not be kept: ${forgets}. ${advice}`;
+      this.#throwIfFailed({ status: 'unsupported', error });
+    }
     this.#stores ??= new StoreQueue(this.#session, this.#hold);
     this.#throwIfFailed(
       await this.#stores.add({ op: 'store', grant: this.#hold.id, name, ...fields }),

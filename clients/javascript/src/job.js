@@ -91,6 +91,7 @@ const TERMS = ['schedule', ...SCHEDULE_OPTIONS, 'lock', 'maxRun'];
  */
 const ADVICE = new Map([
   ['closed', '; to run it now, call its force()'],
+  ['exhausted', '; to run it now, call its force()'],
   [
     'other_work',
     '; define each job once and give each its own name, which you can build from its arguments',

@@ -160,7 +160,7 @@
  *   | ({ event?: undefined, id: number } & Result)
  *   | ({ event: 'done', id: number } & Result)
  *   | ({ event: 'error' } & Result)
- *   | { event: 'opened', session: string, cluster?: string }
+ *   | { event: 'opened', session: string, cluster?: string, forgets?: string }
  *   | { event: 'lost', grant: string, status: string }
  *   | { event: 'wanted', grant: string }
  *   | { event: 'behind' }

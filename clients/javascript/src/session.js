@@ -51,6 +51,11 @@ class Session {
   ended;
   /** A clock that stops while the event loop is blocked, which is no node's fault. */
   awakeTime = 0;
+  /**
+   * Why the latest node would lose a stored value, if it would.
+   * @type {string | undefined}
+   */
+  forgets;
 
   #cluster;
   #connector;
@@ -226,9 +231,10 @@ class Session {
     }
   }
 
-  /** @param {{ session: string, cluster?: string }} event */
-  #onOpened({ session, cluster }) {
+  /** @param {{ session: string, cluster?: string, forgets?: string }} event */
+  #onOpened({ session, cluster, forgets }) {
     this.#id = session;
+    this.forgets = forgets;
     this.#cluster.id = cluster ?? this.#cluster.id;
     this.#cluster.wasReached = true;
     this.#window.resendAll();

@@ -36,11 +36,26 @@ function clientOf(t, url, timeout = PATIENCE) {
   return client;
 }
 
+test('a value needs consent to its loss', async t => {
+  const url = `local://${directory(t, '/dev/shm')}`;
+  install(t);
+  const client = clientOf(t, url);
+  await client.lock('a').run(async grant => {
+    const refusal = { code: 'unsupported', message: /DataDir.*ephemeral: true/ };
+    await assert.rejects(grant.store('refused'), refusal);
+    await assert.rejects(grant.store('refused', 'a'), refusal);
+    await grant.store('');
+  });
+  await client.election('b', 'me').run(grant => grant.store('address'));
+  const accepting = clientOf(t, `${url}?ephemeral=true`);
+  await accepting.lock('a').run(grant => grant.store('accepted'));
+});
+
 test('a closed client ends its bridge', async t => {
   const dir = directory(t, '/dev/shm');
   install(t, `${resolve(process.env.LOCKD)} bridge && echo '{"warning":"ended"}'`);
   const client = clientOf(t, `local://${dir}`);
-  await client.lock('a').run(grant => grant.store('value'));
+  await client.lock('a').run(grant => grant.store('value', { ephemeral: true }));
   assert.equal((await client.lock('a').load()).value, 'value');
   let hasEnded = false;
   process.on('warning', ({ message }) => (hasEnded ||= message === 'ended'));

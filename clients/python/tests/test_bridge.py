@@ -51,10 +51,22 @@ class BridgeTest(unittest.TestCase):
             first.stop()
             until(lambda: is_reaped(first._pid))
             self.assertFalse(self.client().lock("a").acquire(timeout=0))
-            grant.store(b"the session continues")
+            grant.store(b"the session continues", ephemeral=True)
         self.assertEqual(client.lock("a").load().value, b"the session continues")
         client.close()
         until(lambda: is_reaped(bridge_of(client)._pid))
+
+    def test_value_needs_consent_to_its_loss(self):
+        client = self.client()
+        with client.lock("a") as grant:
+            with self.assertRaisesRegex(lockd.Unsupported, "DataDir.*ephemeral=True"):
+                grant.store("refused")
+            self.assertIsNone(client.lock("a").load())
+            grant.store("")
+        with client.election("b", "me") as leadership:
+            leadership.store("address")
+        with self.client(f"local://{self.dir}?ephemeral=true").lock("a") as grant:
+            grant.store("accepted")
 
     def test_program_and_its_workers_wait_for_their_bridges(self):
         source = f"""if True:
@@ -93,7 +105,7 @@ class BridgeTest(unittest.TestCase):
             first = bridge_of(client)
             for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT:
                 os.kill(first._pid, number)
-                grant.store(number.name.encode())
+                grant.store(number.name.encode(), ephemeral=True)
         self.assertIs(bridge_of(client), first)
 
     def test_keeps_no_descriptor_of_the_program(self):

@@ -34,6 +34,9 @@ func cause(r *api.Refusal) string {
 	case api.TickExhausted:
 		return "its slot had no attempts left"
 	case api.TickClosed, api.TickPredates:
+		if r.Slot.IsWithheld() {
+			return "its slot began before the job's history, so its attempts are unknown"
+		}
 		late, early := time.Duration(r.At-r.Slot.Deadline), time.Duration(r.Slot.Next-r.At)
 		if early < late {
 			return fmt.Sprintf("it arrived %s before the next slot", FormatDuration(roundGap(early)))

@@ -204,8 +204,8 @@ func (s *Session) settle(a *pendingAcquire, r *api.Result) {
 	a.settled = true
 	if r.Status == api.StatusOK {
 		s.granted(a, r)
-	} else if !r.Status.Known() {
-		s.undo(a)
+	} else if !r.Status.Known() || r.Status == api.StatusLevel && a.cmd.MinHold != 0 {
+		s.undo(a) // a fleet's replicas can differ in the min holds that they accept
 	}
 	if a.grant == nil {
 		final := *r

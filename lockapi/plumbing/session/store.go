@@ -11,8 +11,17 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
+// A Durability says whether a stored value may be lost.
+type Durability uint8
+
+const (
+	_         Durability = iota
+	Durable              // a backend.Forgetter refuses it
+	Ephemeral            // it may be lost
+)
+
 // Store stores the value of the grant's only lock.
-func (g *Grant) Store(ctx context.Context, value string) error {
+func (g *Grant) Store(ctx context.Context, value string, d Durability) error {
 	s := g.session
 	if len(g.rest) > 0 {
 		return fmt.Errorf("%w: the grant has several locks: name one with Client.StoreWithin", backend.ErrInvalid)
@@ -23,7 +32,7 @@ func (g *Grant) Store(ctx context.Context, value string) error {
 	if g.spec.Mode != api.Exclusive {
 		return errNotExclusive
 	}
-	r, sent, err := s.store(ctx, g.spec.Name, value, []api.GrantRef{g.ref()})
+	r, sent, err := s.store(ctx, g.spec.Name, value, d, []api.GrantRef{g.ref()})
 	if err == nil && r.Status == api.StatusOK {
 		return nil
 	}
@@ -39,7 +48,7 @@ func (g *Grant) Store(ctx context.Context, value string) error {
 }
 
 // Store stores the value of a lock that is held by a grant in which ctx is nested.
-func (c *Client) Store(ctx context.Context, name, value string) error {
+func (c *Client) Store(ctx context.Context, name, value string, d Durability) error {
 	enclosing := chainOf(ctx).open()
 	if lost := enclosing.lossOf(name); lost != nil {
 		return lost
@@ -49,7 +58,7 @@ func (c *Client) Store(ctx context.Context, name, value string) error {
 	var r api.Result
 	var sent bool
 	if err == nil {
-		r, sent, err = s.store(ctx, name, value, within)
+		r, sent, err = s.store(ctx, name, value, d, within)
 	}
 	if err != nil || r.Status != api.StatusOK {
 		err = cmp.Or(enclosing.lossOf(name), err)
@@ -87,10 +96,15 @@ func (c *Client) CheckValue(name, value string) error {
 // store sends the values for one name in order. sent reports whether the value might have been
 // stored despite an error.
 func (s *Session) store(
-	ctx context.Context, name, value string, within []api.GrantRef,
+	ctx context.Context, name, value string, d Durability, within []api.GrantRef,
 ) (r api.Result, sent bool, err error) {
 	if err := s.client.CheckValue(name, value); err != nil {
 		return r, false, err
+	}
+	if d != Ephemeral {
+		if err := backend.CheckKept(s.backend, value, "StoreEphemeral (lockd value --ephemeral)"); err != nil {
+			return r, false, err
+		}
 	}
 	over, err := s.awaitEarlierStore(ctx, name)
 	if err != nil {

@@ -11,6 +11,9 @@ import (
 // FormatKey is the gRPC metadata key for api.FormatVersion.
 const FormatKey = "lockd-format"
 
+// ForgetsKey is the key of a stream's header in which a node sends backend.Forgetter's text, if any.
+const ForgetsKey = "lockd-forgets"
+
 // Format returns the metadata that both ends of a stream send. Its commands and outcomes are in the
 // log's encoding, so another build could take them for different ones.
 func Format() metadata.MD {

@@ -28,11 +28,12 @@ func Each(t *testing.T, test func(t *testing.T, url string)) {
 }
 
 // Local returns the URL of a new directory, on a filesystem that local:// accepts on any host.
+// It accepts values.
 func Local(t *testing.T) string {
 	dir, err := os.MkdirTemp("/dev/shm", "lockd-test-")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return "local://" + dir
+	return "local://" + dir + "?ephemeral=true"
 }
 
 // Path returns the setting of PATH with which a Python or JavaScript client runs the lockd under

@@ -42,7 +42,11 @@ func (d *Data) Store(ctx context.Context, s Service, kinds ...Kind) error {
 }
 
 func storeValue(u *user, _ *Data) {
-	u.lockd(0, "run", valueLock, "--", "sh", "-c", `"$PROGRAM" value `+valueLock+` --set 'page 18, größe 4'`)
+	script := `"$PROGRAM" value ` + valueLock + ` --set 'page 18, größe 4'`
+	if u.Directory != "" { // only builds that have the flag need it
+		script += " || " + script + " --ephemeral"
+	}
+	u.lockd(0, "run", valueLock, "--", "sh", "-c", script)
 }
 
 func storeHold(u *user, _ *Data) { u.lockd(0, "hold", holdLock, "--why", "release freeze") }

@@ -178,6 +178,14 @@ func (s *Service) Close(ctx context.Context) error {
 	return err
 }
 
+// Forgets returns what clients need to refuse a value that would be lost: see backend.Forgetter.
+func (s *Service) Forgets() string { return backend.Forgets(s.backend) }
+
+// CheckKept is backend.CheckKept, for a client that cannot check by itself.
+func (s *Service) CheckKept(value, option string) error {
+	return backend.CheckKept(s.backend, value, option)
+}
+
 // Inspect calls the backend's Inspect.
 func (s *Service) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	return s.backend.Inspect(ctx, q)

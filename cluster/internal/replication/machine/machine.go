@@ -290,6 +290,20 @@ func (m *Machine) TTL(id api.SessionID) time.Duration {
 	return time.Duration(m.state.TTL(id))
 }
 
+// Continues is fsm.State.Continues.
+func (m *Machine) Continues(c *api.Command, d api.Duration) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state.Continues(c, d)
+}
+
+// KeyOutlasts is fsm.State.KeyOutlasts.
+func (m *Machine) KeyOutlasts(name string, d api.Duration) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state.KeyOutlasts(name, d)
+}
+
 // SetProposing sets whether this node proposes entries. If so, Apply returns their outcomes.
 func (m *Machine) SetProposing(on bool) { m.proposing.Store(on) }
 

@@ -62,8 +62,8 @@ func (f *alertFlags) check(
 	if err != nil {
 		return err
 	}
-	store := func(next record) error {
-		return inTime(ctx, func(ctx context.Context) error { return grant.Store(ctx, next.value()) })
+	store := func(next record) error { // its loss at worst repeats a message
+		return inTime(ctx, func(ctx context.Context) error { return grant.StoreEphemeral(ctx, next.value()) })
 	}
 	next := last.afterCheck(r)
 	why := f.reasonToSend(last, r)

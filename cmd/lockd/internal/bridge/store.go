@@ -70,6 +70,9 @@ func (s *store) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	return r, nil
 }
 
+// Forgets implements backend.Forgetter.
+func (s *store) Forgets() string { return backend.Forgets(s.Backend) }
+
 // lacks names a feature that c needs and the backend lacks, or returns "".
 func (s *store) lacks(c *api.Command) string {
 	switch {

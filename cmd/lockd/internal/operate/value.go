@@ -20,6 +20,7 @@ import (
 func newValue() *cobra.Command {
 	var l readFlags
 	var text, file string
+	var ephemeral bool
 	command := &cobra.Command{
 		Use:   "value NAME",
 		Short: "Print or store a lock's value",
@@ -34,6 +35,9 @@ must use the same service as lockd run, whose connection flags it inherits.
 A value is at most 4096 arbitrary bytes, and an empty one deletes it. Any client
 that may read the lock can read it, so do not store secrets. It is printed
 verbatim; on a terminal, a newline is added and control characters are replaced.
+
+A fleet without --data-dir, and local://, lose their values in a restart. They
+refuse one unless --ephemeral says that it may be lost.
 
 Exits with 66, changing nothing, if no enclosing lockd run holds the lock.` + cli.ReadHelp + cli.ReadLocalHelp,
 		Example: `  lockd run import -- ./import.sh               # which contains
@@ -51,6 +55,8 @@ Exits with 66, changing nothing, if no enclosing lockd run holds the lock.` + cl
 				return cli.Usagef("use either --set or --from, not both")
 			case (set || from) && l.asJSON:
 				return cli.Usagef("--json cannot be used with --set or --from")
+			case ephemeral && !set && !from:
+				return cli.Usagef("--ephemeral requires --set or --from")
 			case from:
 				var err error
 				if text, err = readValue(command.InOrStdin(), file); err != nil {
@@ -64,7 +70,7 @@ Exits with 66, changing nothing, if no enclosing lockd run holds the lock.` + cl
 				}
 				defer client.Close(ctx)
 				if set || from {
-					return storeValue(ctx, client, args[0], text)
+					return storeValue(ctx, client, args[0], text, ephemeral)
 				}
 				return printValue(ctx, client, args[0], l.asJSON, command.OutOrStdout())
 			})
@@ -74,7 +80,8 @@ Exits with 66, changing nothing, if no enclosing lockd run holds the lock.` + cl
 	flags := command.Flags()
 	flags.StringVar(&text, "set", "", "store `VALUE`")
 	flags.StringVar(&file, "from", "", "store the content of `FILE`; - is the standard input")
-	for _, name := range []string{"set", "from"} {
+	flags.BoolVar(&ephemeral, "ephemeral", false, "store the value even where a restart would lose it")
+	for _, name := range []string{"set", "from", "ephemeral"} {
 		flags.Lookup(name).Annotations = map[string][]string{cli.TypedOnly: {}}
 	}
 	return command
@@ -111,8 +118,12 @@ func printValue(ctx context.Context, client *lockapi.Client, name string, asJSON
 }
 
 // storeValue stores a value under the enclosing lockd run.
-func storeValue(ctx context.Context, client *lockapi.Client, name, value string) error {
-	err := client.StoreWithin(ctx, name, value)
+func storeValue(ctx context.Context, client *lockapi.Client, name, value string, ephemeral bool) error {
+	store := client.StoreWithin
+	if ephemeral {
+		store = client.StoreEphemeralWithin
+	}
+	err := store(ctx, name, value)
 	switch {
 	case errors.Is(err, lockapi.ErrNotHeld):
 		return cli.Error(cli.ExitNotHeld,

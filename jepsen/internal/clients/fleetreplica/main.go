@@ -155,7 +155,7 @@ func (r *replica) flood(ctx context.Context, name string) {
 			wait.For(ctx, nil, period)
 			continue
 		}
-		for r.flooded.Load() < floodSize && grant.Store(ctx, value) == nil {
+		for r.flooded.Load() < floodSize && grant.StoreEphemeral(ctx, value) == nil {
 			r.flooded.Add(int64(len(value)))
 		}
 		_ = grant.Release(ctx) // fails if the lock is lost

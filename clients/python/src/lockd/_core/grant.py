@@ -146,7 +146,7 @@ class BaseGrant:
         yield from self._call(request)
         self._check_held()
 
-    def _store(self, value: str | bytes, name: str | None) -> Steps[None]:
+    def _store(self, value: str | bytes, name: str | None, *, ephemeral: bool) -> Steps[None]:
         if name is None and len(self._spec.parts) == 1:
             name = self._spec.name
         if name not in self.tokens:
@@ -156,7 +156,7 @@ class BaseGrant:
         data = value.encode() if isinstance(value, str) else value
         if len(data) > _VALUE_SIZE_MAX:
             raise Invalid(f"a value has at most {_VALUE_SIZE_MAX} bytes")
-        yield from self._call(Store(self._hold, name, data))
+        yield from self._call(Store(self._hold, name, data, ephemeral=ephemeral))
 
     def _call(self, request: Extend | Store) -> Steps[None]:
         self._check_held()

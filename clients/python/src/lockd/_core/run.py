@@ -118,6 +118,8 @@ class Attempt:
                 "a success. Check that the scheduler has the same schedule and time zone, increase "
                 "`window`, or call the function's force()"
             )
+        if tick["verdict"] == "exhausted" and "cause" in tick:
+            return f"its slot {slot}: {tick['cause']}. To run it, call the function's force()"
         if tick["verdict"] == "exhausted":
             return (
                 f"its slot {slot} has used all its attempts. To run it, call the function's force()"

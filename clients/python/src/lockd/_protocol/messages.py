@@ -45,7 +45,11 @@ class LockView(TypedDict, total=False):
     stored: StoredValue
 
 
-class Tick(TypedDict):
+class _TickCause(TypedDict, total=False):
+    cause: str
+
+
+class Tick(_TickCause):
     """What became of an acquire for a scheduled job. Times are in Unix milliseconds."""
 
     verdict: str
@@ -76,6 +80,7 @@ class Message(TypedDict, total=False):
     retry_ms: int
     session: str
     cluster: str
+    forgets: str
     stamp: str
     at_ms: int
     until_ms: int

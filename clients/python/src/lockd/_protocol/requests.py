@@ -212,12 +212,13 @@ class Watch(HoldRequest):
 
 
 class Store(HoldRequest):
-    __slots__ = ("_value", "name")
+    __slots__ = ("_value", "must_be_kept", "name")
     op = "store"
 
-    def __init__(self, hold: Hold, name: str, value: bytes) -> None:
+    def __init__(self, hold: Hold, name: str, value: bytes, *, ephemeral: bool = False) -> None:
         super().__init__(hold)
         self.name = name
+        self.must_be_kept = bool(value) and not ephemeral and not hold.spec.terms.candidate
         self._value = value
 
     def fields(self) -> str:

@@ -26,7 +26,7 @@ from math import inf
 from typing import NamedTuple
 
 from .._native import now
-from ..errors import Closed, Error, Invalid, LockLost
+from ..errors import Closed, Error, Invalid, LockLost, Unsupported
 from .campaigns import Campaigns
 from .lease import Hold, Lease
 from .messages import Message, error_for
@@ -82,6 +82,7 @@ class Session:
         self._unconfirmed: dict[int, _Unconfirmed] = {}  # by the id of the acquire
         self._early_losses: dict[str, _EarlyLoss] = {}  # by grant
         self._stores = Stores(self.window)
+        self._forgets = ""  # why the latest node would lose a stored value
         self._campaigns = Campaigns(self.holds)
         self._renewal: Renew | None = None  # in flight
         self._renewal_interval = min(options.ttl / 3, _RENEWAL_INTERVAL_MAX)
@@ -133,6 +134,10 @@ class Session:
             request.finish_without_hold(hold.loss() or LockLost("it is not valid"))
             if isinstance(request, Release) and request.report:
                 self.submit(request.report)
+            return
+        if isinstance(request, Store) and request.must_be_kept and self._forgets:
+            advice = "If only this value may be lost, pass ephemeral=True"
+            request.fail(Unsupported(f"the value would not be kept: {self._forgets}. {advice}"))
             return
         if isinstance(request, Store):
             self._stores.add(request)
@@ -260,6 +265,8 @@ class Session:
     def _handle_event(self, message: Message) -> None:
         self.window.seen = message.get("seen", self.window.seen)
         event = message["event"]
+        if event == "opened":
+            self._forgets = message.get("forgets", "")
         if event == "opened" and not self.id:
             self.id = message["session"]
             self.window.open()

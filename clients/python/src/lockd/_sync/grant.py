@@ -83,7 +83,9 @@ class Grant(BaseGrant):
         """
         run(self._extend(ttl))
 
-    def store(self, value: str | bytes, *, name: str | None = None) -> None:
+    def store(
+        self, value: str | bytes, *, name: str | None = None, ephemeral: bool = False
+    ) -> None:
         """Replaces the lock's value, which outlives the grant: see `DistributedLock.load`.
 
         Only an exclusive holder can store, so a delayed store never overwrites a later holder's
@@ -92,15 +94,18 @@ class Grant(BaseGrant):
         Args:
             value: At most 4,096 bytes. An empty value deletes it. Other clients can read it.
             name: Which lock's value to replace, if the grant has several.
+            ephemeral: The value may be lost, as a leader's always may. Without that, `local://`
+                and a fleet without a data directory refuse it, because a restart would lose it.
 
         Raises:
             LockLost: The grant was lost. If that happened during the call, either value remains.
             NotHeld: The grant was released.
             Invalid: The value is too large.
             Conflict: The lock is not held exclusively.
+            Unsupported: The service would not keep the value.
             Unavailable: No node responded. The lock has either the old value or the new one.
         """
-        run(self._store(value, name))
+        run(self._store(value, name, ephemeral=ephemeral))
 
     def release(self) -> bool:
         """Releases the grant, which is no longer valid whatever happens. A second call is harmless.
