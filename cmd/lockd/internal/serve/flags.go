@@ -68,7 +68,9 @@ fewest nodes that form a cluster (default 2). --node-id, --data-dir and --listen
 are optional. A node with --leave-on-close, or without --data-dir, does not
 expect to return: on SIGTERM it hands over its vote and leaves, or exits with 69
 if it cannot. It waits up to 60 s for a slow successor, and otherwise 20 s. The
-last node to leave ends the cluster, with its stored values.
+last node to leave ends the cluster, with its stored values. So such a node
+refuses values, manual holds, and TTLs and holds that are longer than
+--bootstrap-wait, unless --ephemeral accepts their loss.
 
 Every flag can also be set as a LOCKD_* variable or as a key in the YAML file.`
 
@@ -113,7 +115,7 @@ func Command() *cobra.Command {
 		{Title: "This node", Flags: "node-id data-dir log-store listen advertise moved external-url"},
 		{Title: "Configuration and checks", Flags: "config check probe"},
 		{Title: "Forming a cluster", Flags: "join bootstrap-expect bootstrap-alone await-backup"},
-		{Title: "Automatic membership and upgrades", Flags: "voters zone bootstrap-wait leave-on-close auto-finalize"},
+		{Title: "Automatic membership and upgrades", Flags: "voters zone bootstrap-wait leave-on-close ephemeral auto-finalize"},
 		{Title: "Leadership", Flags: "leader-priority heartbeat-timeout"},
 		{
 			Title: "Keys and TLS",

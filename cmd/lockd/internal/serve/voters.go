@@ -18,6 +18,8 @@ func (f *serveFlags) addVoters(flags *pflag.FlagSet) {
 		"with --voters: a new cluster grants nothing for this long (default 10s; less is only for tests)")
 	flags.BoolVar(&f.config.LeaveOnClose, "leave-on-close", false,
 		"with --voters: leave the cluster on SIGTERM (always without --data-dir)")
+	flags.BoolVar(&f.config.Ephemeral, "ephemeral", false,
+		"with --voters: accept values, long TTLs and long holds, although a restart of all nodes would lose them")
 }
 
 // setDefaults fills in what differs between the otherwise identical nodes of a fleet.
@@ -43,8 +45,8 @@ func (f *serveFlags) keepDefaults(running *serveFlags) {
 	if now.Listen == was.Listen {
 		now.Advertise = cmp.Or(now.Advertise, was.Advertise)
 	}
-	if running.temporary {
-		now.DataDir = cmp.Or(now.DataDir, was.DataDir)
+	if running.temporary && now.DataDir == "" {
+		now.DataDir, now.LeaveOnClose = was.DataDir, true
 	}
 }
 
