@@ -76,7 +76,7 @@ func (f *runFlags) acquireLocks(
 		return nil, err
 	}
 	locks := f.request.lock(client).WithMinHold(f.minHold).WithMaxWaiters(int(f.maxWaiters))
-	grant, err := f.acquireAsJob(ctx, client, locks, stderr)
+	grant, err := f.acquireAsJob(ctx, client, locks, b.Capabilities().Jobs, stderr)
 	if tick, is := errors.AsType[*lockapi.TickError](err); is {
 		return nil, f.tickError(ctx, b, client, tick)
 	}

@@ -90,7 +90,7 @@ func (f *runFlags) isJob() bool { return f.schedule.isSet() || f.job.name != "" 
 // acquireAsJob acquires the locks for a run, within --wait. A service that has no jobs still
 // provides the locks, unless the job depends on its history.
 func (f *runFlags) acquireAsJob(
-	ctx context.Context, client *lockapi.Client, locks *lockapi.All, stderr io.Writer,
+	ctx context.Context, client *lockapi.Client, locks *lockapi.All, hasJobs bool, stderr io.Writer,
 ) (*lockapi.Grant, error) {
 	if f.wait.set {
 		var cancel context.CancelFunc
@@ -108,7 +108,7 @@ func (f *runFlags) acquireAsJob(
 			f.jobName())
 	}
 	switch {
-	case !errors.Is(err, lockapi.ErrUnsupported):
+	case hasJobs, !errors.Is(err, lockapi.ErrUnsupported):
 		return grant, err
 	case f.schedule.isSet():
 		return nil, fmt.Errorf("a schedule: %w", err)

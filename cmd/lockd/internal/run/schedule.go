@@ -106,6 +106,8 @@ func (f *runFlags) whyNotRun(ctx context.Context, b backend.Backend, j *job.Info
 	switch {
 	case e.Verdict == job.TickClosed:
 		return "it could start only until " + f.schedule.Format(e.Deadline) + force
+	case e.Verdict == job.TickExhausted && tickCause(e) != "":
+		return tickCause(e) + force
 	case e.Verdict == job.TickExhausted:
 		return fmt.Sprintf("it has used up --attempts %d without a success%s", f.schedule.attempts, force)
 	case e.Verdict == job.TickForgotten:
@@ -119,6 +121,14 @@ func (f *runFlags) whyNotRun(ctx context.Context, b backend.Backend, j *job.Info
 		return fmt.Sprintf("%q is held by %s; see lockd jobs", lock, strings.TrimPrefix(by, "held by "))
 	}
 	return "it did not get its lock in time; see lockd jobs"
+}
+
+// tickCause returns the backend's explanation of a verdict, or "".
+func tickCause(e *lockapi.TickError) string {
+	if tick, ok := errors.AsType[*backend.TickError](e.Unwrap()); ok {
+		return tick.Result().Cause
+	}
+	return ""
 }
 
 // notDue explains a tick that has nothing to do, or returns nil because cron would mail that. A
