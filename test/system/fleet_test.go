@@ -4,7 +4,9 @@ package system
 
 import (
 	"fmt"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -49,7 +51,7 @@ func (c *cluster) awaitVoters() (s admin.Status) {
 // keeps its lock throughout.
 func TestFleetRollingReplacement(t *testing.T) {
 	t.Parallel()
-	c := startFleet(t, "--leave-on-close")
+	c := startFleet(t, "--leave-on-close", "--ephemeral")
 	id := c.awaitVoters().ClusterID
 	client := c.client(t, lockapi.Options{TTL: time.Minute})
 	held, err := client.Mutex("held").Acquire(t.Context())
@@ -57,7 +59,7 @@ func TestFleetRollingReplacement(t *testing.T) {
 	last := held.Token
 	for i := range 3 {
 		address := porttest.Address(t)
-		next := c.replica(fmt.Sprint("n", i+4), address, c.endpoints()+","+address, "--leave-on-close")
+		next := c.replica(fmt.Sprint("n", i+4), address, c.endpoints()+","+address, "--leave-on-close", "--ephemeral")
 		next.start()
 		c.nodes[i].terminate()
 		c.nodes[i] = next
@@ -70,6 +72,33 @@ func TestFleetRollingReplacement(t *testing.T) {
 	}
 	require.NoError(t, held.Store(t.Context(), "still held"))
 	mustLockd(t, "doctor", "--endpoints", c.endpoints())
+}
+
+// A fleet that ends with its last node tells each command what it would not keep.
+func TestFleetRefusesWhatItWouldForget(t *testing.T) {
+	t.Parallel()
+	endpoints := startFleet(t, "--leave-on-close").endpoints()
+	const setting = "--data-dir.*--ephemeral"
+	for _, test := range []struct {
+		line string
+		exit int
+		says string
+	}{
+		{"run --ttl 1m a -- true", 64, `^lockd: acquire "a": .*a TTL of 1m0s.*` + setting},
+		{"run --job a --min-hold 1m a -- true", 64, `^lockd: acquire "a": .*a min hold.*` + setting},
+		{"hold a", 64, setting},
+		{"run a -- " + binary + " value a --set v", 64, setting},
+		{"run a -- " + binary + " value a --set v --ephemeral", 0, "^$"},
+		{"run --schedule @yearly --window 400d --attempts 1 b -- true", 75, "keeps no history.*--force"},
+		{"run --schedule @yearly --window 400d c -- false", 1, ""},
+		{"alert alerts -- true", 0, ""},
+	} {
+		args := strings.Fields(test.line)
+		p := start(t, exec.Command(binary, slices.Insert(args, 1, "--endpoints", endpoints)...))
+		p.requireExit(t, test.exit)
+		require.Regexp(t, test.says, p.Stderr.String(), test.line)
+	}
+	require.NotEmpty(t, mustLockd(t, "value", "alerts", "--endpoints", endpoints), "the alert's record")
 }
 
 // lockd fleet recover changes nothing until quorum is lost. In one run, the survivor then forms a
