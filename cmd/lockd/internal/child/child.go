@@ -37,8 +37,11 @@ type Command struct {
 	RetainedGrace time.Duration
 	// Limit, if not 0, is how long the command may run before it gets SIGTERM.
 	Limit time.Duration
-	// AwaitAll makes Run end the command's remaining processes even after a normal exit.
-	AwaitAll bool
+	// EndAll makes Run end all of the command's remaining processes even after a normal exit.
+	EndAll bool
+	// Enclosed says that this process's exit would end them, as in a container. Run then ends the
+	// background processes after a second, instead of waiting for them.
+	Enclosed bool
 	// Signals are forwarded to the command; those of a terminal to its group. See Notify.
 	Signals <-chan os.Signal
 	// OnWanted is sent to the command, but not its group, once Wanted, which can be nil, is closed.
@@ -51,7 +54,8 @@ type Command struct {
 
 // A Result describes how the command ended.
 type Result struct {
-	// Code is the command's exit code, or 128+n if signal n killed it.
+	// Code is the command's exit code, or 128+n if signal n killed it, or ended the wait for its
+	// background processes.
 	Code int
 	// Signaled reports that a signal killed it.
 	Signaled bool
@@ -61,7 +65,8 @@ type Result struct {
 	// TimedOut reports that it was terminated because of Command.Limit.
 	TimedOut bool
 	// Forced reports that its work was cut short, whatever Code says: it got SIGTERM because the
-	// lease was expiring, or one of its processes was killed at the end of Command.Grace.
+	// lease was expiring, one of its processes was killed at the end of Command.Grace, or the grant
+	// was lost while its background processes ran.
 	Forced bool
 	// Lost reports that the lease expired, or was about to, before the command ended.
 	Lost bool

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -25,6 +24,9 @@ import (
 // runner or give it a terminal. validVar is the grant's validity. If renewedVar is set, the grant
 // is renewed unless the runner is stopped.
 const runnerVar, validVar, renewedVar = "CHILD_TEST_SCRIPT", "CHILD_TEST_VALID", "CHILD_TEST_RENEWED"
+
+// warningVar names a file for that runner's latest warning, which it also prints.
+const warningVar = "CHILD_TEST_WARNING"
 
 func TestMain(m *testing.M) {
 	if IsHelper() {
@@ -52,6 +54,10 @@ func runScript(script string) int {
 	c := shell(script)
 	c.Signals, c.LeaseGrace = signals, min(c.LeaseGrace, valid/4)
 	c.Grace = time.Second
+	c.Warn = func(text string) {
+		fmt.Fprintln(os.Stderr, text)
+		_ = os.WriteFile(os.Getenv(warningVar), []byte(text), 0o600) // most tests name no file
+	}
 	c.Mark = markOf(os.Getpid())
 	c.Env = append(c.Env, c.Mark)
 	g := newGrant(valid)
@@ -271,18 +277,6 @@ func TestRestOfGroupIsKilled(t *testing.T) {
 		t.Errorf("got %+v; want code 0, and a lost lock", result)
 	}
 	awaitDeath(t, grandchild)
-}
-
-// A command that exits on its own may leave processes running.
-func TestBackgroundProcessSurvivesExit(t *testing.T) {
-	c := shell(`sleep 60 >&- 2>&- & echo $!`)
-	out := outputOf(t, &c)
-	result, err := Run(newGrant(time.Hour), c)
-	if err != nil || result != (Result{}) {
-		t.Fatalf("got %+v, %v; want success", result, err)
-	}
-	pid, _ := strconv.Atoi(readLine(t, out))
-	assert.NoError(t, syscall.Kill(pid, syscall.SIGKILL), "the background process")
 }
 
 // A signal reaches only the command, which can then stop its child in its own way.

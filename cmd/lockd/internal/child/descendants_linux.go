@@ -21,15 +21,11 @@ func (p *process) descendants() []processInfo {
 // It can miss a process that was forked during the scan by a parent that then exited. That parent
 // remains a zombie until the runner reaps it, so a later scan notices.
 func (p *process) search() (live, zombies []processInfo) {
-	scan := p.scan
-	if scan == nil {
-		scan = processesAndZombies
-	}
-	all, self := scan(), os.Getpid()
+	all, self := p.table(), os.Getpid()
 	for _, r := range all {
 		// If a parent exited during the scan, its children are found only if they are in the
 		// command's group.
-		if r.group != p.pid && !p.descends(r, all) {
+		if r.group != p.pid && !p.descends(r, all) || p.isSpared(r, all) {
 			continue
 		}
 		if r.session != all[self].session {
@@ -42,6 +38,14 @@ func (p *process) search() (live, zombies []processInfo) {
 		}
 	}
 	return live, zombies
+}
+
+// table returns all processes, including zombies.
+func (p *process) table() map[int]processInfo {
+	if p.scan != nil {
+		return p.scan()
+	}
+	return processesAndZombies()
 }
 
 // descends reports whether a process descends from the command, and not through a daemon.
@@ -85,7 +89,7 @@ func (p *process) killAll() (left, refused int) {
 	for _, r := range slices.Concat(live, zombies) {
 		if !done[r.group] {
 			done[r.group] = true
-			_ = p.send(-r.group, unix.SIGKILL)
+			_ = p.signal(-r.group, unix.SIGKILL)
 		}
 	}
 	if errors.Is(err, unix.EPERM) && left == 0 && !p.hasEnded() {

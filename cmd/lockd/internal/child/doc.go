@@ -69,8 +69,17 @@
 // If it exits on or after a signal, Run waits for its remaining processes, such as the tool that a
 // shell script was running. Each gets SIGTERM when it becomes an orphan, unless it has been asked
 // to exit, and all get SIGKILL after Command.Grace or on a further interrupt. The same applies if
-// the command had the terminal and failed, because the runner cannot know what was typed. A command
-// that exits normally can leave processes running without the lock, except with AwaitAll.
+// the command had the terminal and failed, because the runner cannot know what was typed, and always
+// with Command.EndAll.
+//
+// # Background processes
+//
+// If the command exits by itself, Run waits for the processes that it has left behind, as flock(1)
+// keeps its lock for them. A signal, the limit or an expiring lease ends them as it would end the
+// steps of a script that waits for them. Run neither waits for nor ends those that are meant to
+// outlive the command: daemons, processes that run under nohup or have chosen to ignore SIGHUP,
+// and those that read their input from either. Only Linux shows the difference, so elsewhere it
+// waits for none.
 //
 // # The command's processes
 //

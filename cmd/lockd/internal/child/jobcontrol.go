@@ -56,7 +56,7 @@ func (s *supervisor) jobSignal(sig unix.Signal) {
 // when they resume. The session can expire meanwhile, so it checks the grant before resuming the
 // command.
 func (s *supervisor) suspend(by unix.Signal) {
-	if s.process.hasEnded() {
+	if !s.isRunning() {
 		return
 	}
 	typed := s.terminal.foreground() == s.process.pid

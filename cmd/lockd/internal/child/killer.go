@@ -22,14 +22,16 @@ type killer struct {
 	pipe    *os.File
 	last    killerUpdate
 	known   map[processID]bool // those that add has sent
+	spared  map[processID]bool // those that spare has sent
 	warn    func(text string)
 }
 
 // A killerUpdate is what the runner sends to its killer.
 type killerUpdate struct {
-	Until int64     // the end of the lease, by killerClock
-	Group int64     // the command's process group, once it has one
-	Other processID // unless zero, a process of the command in another session
+	Until  int64     // the end of the lease, by killerClock
+	Group  int64     // the command's process group, once it has one
+	Other  processID // unless zero, a process of the command in another session
+	Spared processID // unless zero, a process that may outlive the lock
 }
 
 // A processID is a pid and the time at which its process started.
@@ -60,7 +62,7 @@ func (u killerUpdate) pollTimeout(now int64) int {
 // startKiller starts a killer for the processes that have the mark in their environment,
 // and for the command's group.
 func startKiller(mark string, warn func(text string)) *killer {
-	k := &killer{warn: warn, known: map[processID]bool{}}
+	k := &killer{warn: warn, known: map[processID]bool{}, spared: map[processID]bool{}}
 	if err := k.start(mark); err != nil {
 		k.fail(err)
 	}
@@ -112,6 +114,18 @@ func (k *killer) add(id processID) {
 	k.send(killerUpdate{Until: k.last.Until, Group: k.last.Group, Other: id})
 }
 
+// spare tells the killer of a process that may outlive the lock, with its descendants.
+func (k *killer) spare(id processID) {
+	if k == nil || k.pipe == nil || k.spared[id] {
+		return
+	}
+	k.spared[id] = true
+	k.send(killerUpdate{Until: k.last.Until, Group: k.last.Group, Spared: id})
+}
+
+// is reports whether the killer has this pid.
+func (k *killer) is(pid int) bool { return k != nil && k.pipe != nil && k.process.Pid == pid }
+
 func (k *killer) send(u killerUpdate) {
 	k.last = u
 	if err := k.write(u); err != nil {
@@ -157,22 +171,31 @@ func runKiller() {
 	if err != nil {
 		return
 	}
-	others := map[processID]bool{}
-	find := func(group int) []int { return commandProcesses(group, session, os.Args[2], others) }
+	others, spared := map[processID]bool{}, map[processID]bool{}
+	find := func(group int) []int { return commandProcesses(group, session, os.Args[2], others, spared) }
+	send := func(to int, sig unix.Signal) error {
+		if to < 0 && len(spared) > 0 {
+			sig = 0 // the group might have a spared process, and find returns its other members
+		}
+		return unix.Kill(to, sig)
+	}
 	var last killerUpdate
 	for {
 		// Drain the updates before reading the clock, because this process might have been stopped.
 		for awaitUpdate(last.pollTimeout(killerClock())) {
 			if binary.Read(os.Stdin, binary.LittleEndian, &last) != nil {
 				//fault:killer-ignores-runner-exit skip
-				killCommand(int(last.Group), find, unix.Kill)
+				killCommand(int(last.Group), find, send)
 				return
 			}
 			others[last.Other] = true
+			if last.Spared != (processID{}) {
+				spared[last.Spared] = true
+			}
 		}
 		//fault:killer-ignores-deadline false
 		if last.due(killerClock()) {
-			killCommand(int(last.Group), find, unix.Kill)
+			killCommand(int(last.Group), find, send)
 			last.Until = 0 // the runner starts no other command
 		}
 	}

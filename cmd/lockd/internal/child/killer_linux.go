@@ -3,6 +3,7 @@ package child
 import (
 	"bytes"
 	"os"
+	"slices"
 	"strconv"
 
 	"golang.org/x/sys/unix"
@@ -22,8 +23,9 @@ func killerClock() int64 {
 
 // commandProcesses finds a command's processes without its runner: its group, processes of its
 // session with the mark in their environment, others, and their descendants except daemons. One in
-// another session stands for that whole session, and is added to others.
-func commandProcesses(group, session int, mark string, others map[processID]bool) (pids []int) {
+// another session stands for that whole session, and is added to others. The spared processes and
+// their descendants are left out.
+func commandProcesses(group, session int, mark string, others, spared map[processID]bool) (pids []int) {
 	all := processTable()
 	delete(all, os.Getpid())
 	ours, sessions := map[int]bool{}, map[int]bool{}
@@ -46,7 +48,7 @@ func commandProcesses(group, session int, mark string, others map[processID]bool
 			}
 		}
 	}
-	return pids
+	return slices.DeleteFunc(pids, func(pid int) bool { return descendsFrom(spared, all[pid], all) })
 }
 
 // hasMark reports whether a process has the mark in its environment. Nothing else identifies an

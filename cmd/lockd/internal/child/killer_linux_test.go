@@ -94,14 +94,15 @@ func TestRunnerKilledWithItsKiller(t *testing.T) {
 	awaitDeath(t, pid)
 }
 
-// The killer kills neither unrelated processes nor those left by a command that exited on its own.
+// The killer kills neither unrelated processes nor a server that the command has left behind.
 func TestKillerKillsOnlyTheCommand(t *testing.T) {
 	beside := exec.Command("sleep", "60")
 	beside.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	require.NoError(t, beside.Start())
 	defer func() { _ = beside.Process.Kill(); _ = beside.Wait() }()
 	seen := filepath.Join(t.TempDir(), "seen")
-	runner, out := startRunner(t, "sleep 60 >&- 2>&- & echo $!; until [ -e "+seen+" ]; do sleep .01; done")
+	runner, out := startRunner(t,
+		"trap '' HUP; sleep 60 >&- 2>&- & echo $!; until [ -e "+seen+" ]; do sleep .01; done")
 	left := readLine(t, out)
 	killer := killerOf(t, runner) // exits with the command
 	require.NoError(t, os.WriteFile(seen, nil, 0o600))

@@ -15,20 +15,32 @@ import (
 // These systems have no /proc, subreapers or parent-death signal, so only the command's process
 // group is known to belong to it.
 
-func dieWithParent() *syscall.SysProcAttr                         { return &syscall.SysProcAttr{} }
-func becomeSubreaper()                                            {}
-func ownChildren() map[int]bool                                   { return nil }
-func signalOthers(int, unix.Signal)                               {}
-func commandProcesses(int, int, string, map[processID]bool) []int { return nil }
-func ownPath() (string, error)                                    { return os.Executable() }
-func ignored(unix.Signal) bool                                    { return false }
-func disableCoreDump()                                            {}
-func (p *process) noteSessions()                                  {}
-func (p *process) keepInputsOpen()                                {}
-func (p *process) reapOrphans()                                   {}
-func (p *process) reap()                                          {} // awaitChange has reaped it
-func (p *process) stopAll() bool                                  { return p.signalGroup(unix.SIGSTOP) == nil }
-func (p *process) continueAll()                                   { _ = p.signalGroup(unix.SIGCONT) }
+func dieWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{} }
+func becomeSubreaper()                    {}
+func ownChildren() map[int]bool           { return nil }
+func signalOthers(int, unix.Signal)       {}
+func ownPath() (string, error)            { return os.Executable() }
+func ignored(unix.Signal) bool            { return false }
+func disableCoreDump()                    {}
+func (p *process) noteSessions()          {}
+func (p *process) keepInputsOpen()        {}
+func (p *process) reapOrphans()           {}
+func (p *process) reap()                  {} // awaitChange has reaped it
+func (p *process) stopAll() bool          { return p.signalGroup(unix.SIGSTOP) == nil }
+func (p *process) continueAll()           { _ = p.signalGroup(unix.SIGCONT) }
+
+func (p *process) signal(to int, sig unix.Signal) error { return p.send(to, sig) }
+
+func commandProcesses(_, _ int, _ string, _, _ map[processID]bool) []int { return nil }
+
+// Nothing here tells a background step from a server under nohup, and macOS has no setsid command
+// with which to detach one. So the runner waits for neither.
+
+func (p *process) mightHaveOrphans() bool            { return false }
+func (p *process) background() ([]processInfo, bool) { return nil, false }
+
+// IsContainerMain reports false: only Linux has containers.
+func IsContainerMain() bool { return false }
 
 // Check returns nil: the limits are unknown here.
 func Check(string, []string, []string) error { return nil }

@@ -5,6 +5,8 @@ package child
 import (
 	"os"
 	"runtime"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -13,14 +15,15 @@ import (
 // reap, so signals never reach an unrelated group.
 type process struct {
 	pid           int
-	stopped       chan unix.Signal // the latest signal that stopped it
-	ended         chan struct{}    // closed when it has ended
-	status        unix.WaitStatus  // once ended
-	suspended     []processInfo    // see stopAll
-	zombies       int              // see newZombies
-	sessions      map[int]bool     // see noteSession
-	killer        *killer          // learns of the processes in those sessions
-	otherChildren map[int]bool     // children of the runner that are not the command's
+	stopped       chan unix.Signal   // the latest signal that stopped it
+	ended         chan struct{}      // closed when it has ended
+	status        unix.WaitStatus    // once ended
+	suspended     []processInfo      // see stopAll
+	zombies       int                // see newZombies
+	sessions      map[int]bool       // see noteSession
+	killer        *killer            // learns of the processes in those sessions
+	otherChildren map[int]bool       // children of the runner that are not the command's
+	spared        map[processID]bool // see background
 	// told has the latest request to exit that a process (pid) or a group (-pid) has had. No
 	// forwarded signal replaces SIGTERM, which a process that ignores the later one would get
 	// again.
@@ -35,6 +38,7 @@ type processInfo struct {
 	pid, parent, group, session int
 	state                       byte
 	zombie                      bool // it has ended, and its parent has not reaped it yet
+	isFork                      bool // it still runs its parent's program, as a subshell does
 	name                        string
 	started                     int64 // in clock ticks since boot
 	ignored                     signalMask
@@ -61,7 +65,8 @@ func start(c Command, t *terminal, otherChildren map[int]bool) (*process, error)
 		if t.forCommand && t.foreground() == unix.Getpgrp() {
 			attributes.Foreground, attributes.Ctty = true, t.fd // before the command can use the terminal
 		}
-		begun, err := os.StartProcess(c.Path, c.Args, &os.ProcAttr{Env: c.Env, Files: c.Files[:], Sys: attributes})
+		env := slices.DeleteFunc(slices.Clone(c.Env), isNohupTrace) // the runner's own would mark every process
+		begun, err := os.StartProcess(c.Path, c.Args, &os.ProcAttr{Env: env, Files: c.Files[:], Sys: attributes})
 		if err != nil {
 			started <- err
 			return
@@ -85,6 +90,13 @@ func start(c Command, t *terminal, otherChildren map[int]bool) (*process, error)
 	return p, <-started
 }
 
+// isNohupTrace reports whether an environment variable shows that nohup or setsid has started a
+// process. bash and zsh set "_" to the path of each program that they run.
+func isNohupTrace(variable string) bool {
+	path, ok := strings.CutPrefix(variable, "_=")
+	return ok && (strings.HasSuffix(path, "/nohup") || strings.HasSuffix(path, "/setsid"))
+}
+
 func (p *process) hasEnded() bool {
 	select {
 	case <-p.ended:
@@ -99,7 +111,7 @@ func (p *process) isExiting() bool { return IsInterrupt(p.told[p.pid]) || IsInte
 
 // signalGroup signals the processes that remain in the group, if any. The error is
 // EPERM if this user may signal none of them.
-func (p *process) signalGroup(sig unix.Signal) error { return p.send(-p.pid, sig) }
+func (p *process) signalGroup(sig unix.Signal) error { return p.signal(-p.pid, sig) }
 
 // exitCode is the exit code that a shell shows for a status.
 func exitCode(status unix.WaitStatus) int {

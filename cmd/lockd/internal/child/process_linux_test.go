@@ -62,7 +62,7 @@ func TestKillerFindsGroupAndMark(t *testing.T) {
 		{0, session, mark, []int{marked}},
 		{leader, commandPID, mark, nil},
 	} {
-		got := commandProcesses(c.group, c.session, c.mark, map[processID]bool{})
+		got := commandProcesses(c.group, c.session, c.mark, map[processID]bool{}, nil)
 		slices.Sort(got)
 		if !slices.Equal(got, slices.Sorted(slices.Values(c.want))) {
 			t.Errorf("%+v: found %v", c, got)

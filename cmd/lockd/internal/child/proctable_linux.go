@@ -14,7 +14,10 @@ import (
 )
 
 // These are fields of /proc/PID/stat, counted after the name.
-const threadsField, startedField, ignoredField = 17, 19, 30
+const flagsField, threadsField, startedField, ignoredField = 6, 17, 19, 30
+
+// forkNoExec is the kernel's flag PF_FORKNOEXEC.
+const forkNoExec = 0x40
 
 // processTable returns all live processes by pid. It is empty without /proc.
 func processTable() map[int]processInfo {
@@ -48,6 +51,8 @@ func processesAndZombies() map[int]processInfo {
 		r := processInfo{pid: pid, state: f[0][0], ignored: parseMask(f[ignoredField])}
 		r.name = string(stat[bytes.IndexByte(stat, '(')+1 : nameEnd])
 		r.started, _ = strconv.ParseInt(string(f[startedField]), 10, 64)
+		flags, _ := strconv.ParseUint(string(f[flagsField]), 10, 64)
+		r.isFork = flags&forkNoExec != 0
 		// A zombie with several threads has lost only its main thread, and is still running.
 		r.zombie = f[0][0] == 'Z' && string(f[threadsField]) == "1"
 		for i, field := range []*int{&r.parent, &r.group, &r.session} {

@@ -92,8 +92,8 @@ func TestChildrenResumeBeforeParents(t *testing.T) {
 func TestKillerSparesAReusedPID(t *testing.T) {
 	pid := startInGroup(t, 0, nil, "sleep", "60")
 	r := processTable()[pid]
-	assert.Equal(t, []int{pid}, commandProcesses(0, r.session, "", map[processID]bool{r.id(): true}))
+	assert.Equal(t, []int{pid}, commandProcesses(0, r.session, "", map[processID]bool{r.id(): true}, nil))
 	require.Positive(t, r.started)
 	r.started--
-	assert.Empty(t, commandProcesses(0, r.session, "", map[processID]bool{r.id(): true}))
+	assert.Empty(t, commandProcesses(0, r.session, "", map[processID]bool{r.id(): true}, nil))
 }

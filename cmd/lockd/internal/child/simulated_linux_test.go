@@ -24,6 +24,7 @@ const commandPID = 1 << 30
 //	stopped   it is stopped already
 //	stubborn  it handles SIGTERM, and keeps running
 //	async     it ignores SIGINT and SIGQUIT
+//	nohup     it ignores SIGHUP
 //	child     it is a child of the previous process, and in its group
 //	blocked   it is in a system call, and does not stop
 //	denied    it belongs to another user
@@ -55,6 +56,9 @@ func simulate(t *testing.T, valid time.Duration, processes string, test func(*te
 				}
 				if h.is(r.pid, "async") {
 					r.ignored = 1<<(unix.SIGINT-1) | 1<<(unix.SIGQUIT-1)
+				}
+				if h.is(r.pid, "nohup") {
+					r.ignored = 1 << (unix.SIGHUP - 1)
 				}
 				if h.is(r.pid, "job") {
 					r.group = r.pid

@@ -59,7 +59,7 @@ func Run(grant Grant, c Command) (Result, error) {
 	s := &supervisor{
 		grant: grant, leaseGrace: c.LeaseGrace, warn: c.Warn, process: p, terminal: t, runnerGroup: own, jobSignals: job,
 		signals: c.Signals, killer: k, limit: c.Limit, grace: c.Grace,
-		wanted: c.Wanted, onWanted: c.OnWanted, awaitAll: c.AwaitAll,
+		wanted: c.Wanted, onWanted: c.OnWanted, endAll: c.EndAll, enclosed: c.Enclosed,
 		retained: c.Retained, retainedGrace: min(c.RetainedGrace, c.LeaseGrace), until: until,
 	}
 	defer s.restoreTerminal()
@@ -72,7 +72,8 @@ type supervisor struct {
 	leaseGrace  time.Duration
 	limit       time.Duration
 	grace       time.Duration
-	awaitAll    bool
+	endAll      bool
+	enclosed    bool
 	warn        func(text string)
 	process     *process
 	terminal    *terminal
@@ -85,6 +86,10 @@ type supervisor struct {
 
 	retained      func(loss error) bool
 	retainedGrace time.Duration
+
+	began        time.Time        // when the command started
+	limitReached <-chan time.Time // ready when the limit must be enforced
+	inBackground bool             // see awaitBackground
 
 	until       time.Time // the lease's end, as last read
 	terminating bool      // SIGTERM was sent because the lease is expiring
@@ -103,9 +108,9 @@ func (s *supervisor) supervise() Result {
 	lost := s.grant.Done()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var limit <-chan time.Time
+	s.began = time.Now()
 	if s.limit > 0 {
-		limit = time.After(s.limit)
+		s.limitReached = time.After(s.limit)
 	}
 	var started <-chan time.Time
 	var wanted <-chan struct{}
@@ -119,8 +124,8 @@ func (s *supervisor) supervise() Result {
 		case <-wanted:
 			wanted = nil
 			s.ask()
-		case <-limit:
-			limit = time.After(s.enforceLimit())
+		case <-s.limitReached:
+			s.limitReached = time.After(s.enforceLimit())
 		case <-s.process.ended:
 			return s.result()
 		case sig := <-s.signals:
@@ -180,7 +185,7 @@ func (s *supervisor) deliver(to int, sig unix.Signal) {
 	if to == s.process.pid {
 		s.process.keepInputsOpen()
 	}
-	s.warnIfDenied(sig, s.process.send(to, sig))
+	s.warnIfDenied(sig, s.process.signal(to, sig))
 	if needsContinue(sig) {
 		s.signal(unix.SIGCONT) // a stopped command cannot exit, nor can one that waits for a stopped child
 	}
@@ -255,7 +260,7 @@ func (s *supervisor) checkGrant() time.Duration {
 		return checkIntervalMax
 	case left > s.leaseGrace:
 		return min(left-s.leaseGrace, next)
-	case !s.terminating && !s.process.hasEnded() && s.terminate(-s.process.pid):
+	case !s.terminating && s.isRunning() && s.terminate(-s.process.pid):
 		s.terminating, s.killAt, s.forced = true, s.until, true
 	}
 	return min(left, next)
@@ -270,6 +275,9 @@ func (s *supervisor) kill() (more bool) {
 	s.refused = refused > 0
 	return left > refused
 }
+
+// isRunning reports whether the command runs, or the background processes that stand in for it.
+func (s *supervisor) isRunning() bool { return s.inBackground || !s.process.hasEnded() }
 
 // killed reports whether the command was killed, and so must not be resumed.
 func (s *supervisor) killed() bool { return s.terminating && s.killAt.IsZero() }
@@ -297,14 +305,22 @@ func (s *supervisor) result() Result {
 	if fromTerminal {
 		s.stopped, s.process.told[-s.process.pid] = true, sig
 	}
-	if s.stopped && result.Signaled && IsInterrupt(sig) {
-		result.Signal, result.FromTerminal = sig, fromTerminal
-	}
 	result.Stopped = s.stopped || s.asked
 	isDisturbed := result.Stopped || s.signaled || s.timedOut || s.terminating
-	if s.awaitAll || isDisturbed || result.Signaled || hadTerminal && status != 0 {
+	diedOfStop := s.stopped && result.Signaled
+	switch {
+	case s.endAll || isDisturbed || result.Signaled || hadTerminal && status != 0:
 		//fault:release-precedes-shutdown skip
 		s.awaitRemaining()
+	case !s.lost():
+		if by := s.awaitBackground(); by != 0 {
+			result.Code, result.Signaled, result.Stopped = 128+int(by), true, s.stopped || s.asked
+			sig, diedOfStop = by, s.stopped
+		}
+		result.TimedOut = s.timedOut
+	}
+	if diedOfStop && IsInterrupt(sig) {
+		result.Signal, result.FromTerminal = sig, fromTerminal
 	}
 	if result.Lost = s.lost(); result.Lost {
 		s.killAll()

@@ -49,7 +49,9 @@ type runFlags struct {
 	unit    *unit    // nil unless run is a systemd service
 }
 
-const runHelp = `Acquire the named locks, run COMMAND, and release them when it exits.
+const runHelp = `Acquire the named locks, run COMMAND, and release them when it and its
+background processes have exited. Start a server that should outlive the lock
+with setsid -f.
 
 Examples:
   lockd run deploy -- ./deploy.sh
@@ -72,7 +74,8 @@ Exit codes: COMMAND's own, 128+n if signal n killed it, or
   74   the lock was lost before COMMAND exited
   75   another client holds the lock, or the job's slot has not succeeded and
        can no longer start (or --busy-exit)
-  76   an enclosing lockd run holds the lock, or waiting would deadlock
+  76   an enclosing lockd run holds the lock, --shared would wait for your own
+       lockd hold, or waiting would deadlock
   77   the cluster's policy denies the request
   124  COMMAND was terminated after --max-run
   126  COMMAND cannot be executed

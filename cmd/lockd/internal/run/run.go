@@ -153,7 +153,8 @@ func (f *runFlags) supervise(
 		Files: files, Grace: grace, Limit: f.job.maxRun, LeaseGrace: leaseGrace, Signals: signals,
 		Retained: isEnding, RetainedGrace: endingGrace,
 		Wanted: f.wanted(grant), OnWanted: f.onWanted.signal,
-		AwaitAll: f.unit != nil, // systemd would kill them too, but only after a standby has the lock
+		EndAll:   f.unit != nil, // systemd would kill them too, but only after a standby has the lock
+		Enclosed: isMainProcess() || child.IsContainerMain(),
 		Warn:     func(text string) { fmt.Fprintf(stderr, "lockd: %s: %s\n", f.request, text) },
 	})
 	return result, output, err
