@@ -1,11 +1,15 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
 // describeHolder puts --who, --why and --hold-key into the request.
@@ -21,14 +25,34 @@ func (f *runFlags) describeHolder() error {
 // findHoldKey puts the saved key into the request, if --mine asks for it. Without a hold of its
 // own, run acquires the locks like any other client, unless FindKey refuses that.
 func (f *runFlags) findHoldKey(ctx context.Context, b backend.Backend) (err error) {
-	if !f.by.Mine || f.by.Key != "" {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, f.ConnectTimeout())
 	defer cancel()
-	f.request.holdKey, err = f.by.FindKey(ctx, b, int(f.request.need), f.request.names...)
-	if err != nil && ctx.Err() != nil {
+	if f.by.Mine && f.by.Key == "" {
+		f.request.holdKey, err = f.by.FindKey(ctx, b, int(f.request.need), f.request.names...)
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
 		return cli.Error(cli.ExitUnavailable, fmt.Errorf("%s: cannot find your hold: %w%s", f.request, err, f.statusHint()))
+	case err == nil && f.request.shared && f.request.holdKey != "":
+		return f.refuseReaderUnderHold(ctx, b)
 	}
 	return err
+}
+
+// refuseReaderUnderHold fails if a shared run needs a name that its own manual hold has. A hold
+// admits no readers, so the script that would later free it would wait for itself. Taking the lock
+// exclusively instead would keep other readers out, even after the hold has ended.
+func (f *runFlags) refuseReaderUnderHold(ctx context.Context, b backend.Backend) error {
+	usable := len(f.request.names)
+	for _, name := range f.request.names {
+		view, _ := session.Inspect(ctx, b, backend.Query{Name: name}) // the acquire reports an outage
+		if !slices.ContainsFunc(view.Locks, func(lock api.LockView) bool { return f.by.KeyOf(&lock) != "" }) {
+			continue
+		}
+		if usable--; usable < cmp.Or(int(f.request.need), len(f.request.names)) {
+			return cli.Error(cli.ExitDeadlock, fmt.Errorf(
+				"%q: --shared would wait for your own manual hold: omit --shared to run under the hold", name))
+		}
+	}
+	return nil
 }
