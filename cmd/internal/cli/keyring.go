@@ -24,31 +24,32 @@ type keyring struct {
 	pipelineScope string
 }
 
-func keyringDir() (string, error) {
+// statePath returns the file for some strings, in one of lockd's state directories.
+func statePath(dir string, parts ...string) (string, error) {
+	file := filepath.Join("lockd", dir, api.HashHoldKey(strings.Join(parts, "\x00")))
 	if state := os.Getenv("XDG_STATE_HOME"); state != "" {
-		return filepath.Join(state, "lockd", "holds"), nil
+		return filepath.Join(state, file), nil
 	}
 	home, err := os.UserHomeDir()
-	return filepath.Join(home, ".local", "state", "lockd", "holds"), err
+	return filepath.Join(home, ".local", "state", file), err
 }
 
 // keyPath returns the file for a scope, a lock's name and its key's hash. The hash comes from the
 // network, so it is not used as a file name directly.
-func keyPath(parts ...string) (string, error) {
-	dir, err := keyringDir()
-	return filepath.Join(dir, api.HashHoldKey(strings.Join(parts, "\x00"))), err
-}
+func keyPath(parts ...string) (string, error) { return statePath("holds", parts...) }
 
 func (k keyring) save(name, key string) error {
 	path, err := keyPath(k.scope, name, api.HashHoldKey(key))
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := makeRoom(filepath.Dir(path)); err != nil {
 		return err
 	}
-	removeOldest(filepath.Dir(path), savedKeysMax-1)
-	return durable.Write(path, []byte(key), 0o600)
+	if err := durable.Write(path, []byte(key), 0o600); err != nil {
+		return err
+	}
+	return k.addTakers(name, key)
 }
 
 // find returns the saved key with this hash, or "".
@@ -69,6 +70,15 @@ func (k keyring) remove(name, key string) {
 	if path, err := keyPath(k.scope, name, api.HashHoldKey(key)); err == nil {
 		_ = os.Remove(path) // a key without its hold is harmless
 	}
+	if path, err := statePath(takersDir, k.scope, name, api.HashHoldKey(key)); err == nil {
+		_ = os.Remove(path)
+	}
+}
+
+// makeRoom prepares a state directory for one more file.
+func makeRoom(dir string) error {
+	removeOldest(dir, savedKeysMax-1)
+	return os.MkdirAll(dir, 0o700)
 }
 
 // removeOldest removes all but the newest files of a directory, as far as it can.

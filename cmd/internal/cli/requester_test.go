@@ -2,6 +2,7 @@ package cli
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -81,9 +82,7 @@ func TestKeyring(t *testing.T) {
 	}
 	require.NoError(t, os.Chtimes(path, time.Time{}, time.Unix(1, 0)))
 	require.NoError(t, mine.save("x", "newer"))
-	dir, err := keyringDir()
-	require.NoError(t, err)
-	removeOldest(dir, 1)
+	removeOldest(filepath.Dir(path), 1)
 	if mine.find("x", hash) != "" || mine.find("x", api.HashHoldKey("newer")) == "" {
 		t.Error("the wrong key was removed")
 	}

@@ -30,6 +30,9 @@ free presents the key that hold saved, or --hold-key. Without the key it needs
 --force and, if a policy says that the hold is another identity's, the right
 "release". To take a lock from a process, use "lockd revoke".
 
+In a script that has run "lockd hold NAME", free ends only a hold that this script
+took. So it is safe in a cleanup that also runs after hold has failed.
+
 Exits with 66 if the lock is not held, and with 75 if another client holds it.
 In both cases nothing changes.`,
 		Example: `  lockd free deploy
@@ -55,6 +58,10 @@ func (f *holdFlags) free(ctx context.Context, cluster *operator.Client, q admin.
 	key := f.by.KeyOf(new(before.View()))
 	if errors.Is(err, lockapi.ErrOverloaded) && f.by.Key == "" && !q.Force {
 		return fmt.Errorf("cannot look up the hold's saved key, so use --force: %w", err)
+	}
+	if key != "" && f.by.Key == "" && !q.Force && f.by.IsAnotherScripts(q.Name, key) {
+		return notMine(new(before.View()), "; this script's lockd hold did not take that hold, so it stays: "+
+			"use --force to free it anyway")
 	}
 	q.By = f.by.Person(cmp.Or(key, f.by.Key))
 	freed, document, err := cluster.Free(ctx, q)

@@ -75,6 +75,9 @@ func newHold() *cobra.Command {
 
 func (h *holdCommand) run(command *cobra.Command, args []string) error {
 	h.Name = args[0]
+	if !h.by.Mine {
+		h.by.NoteAttempt(h.Name)
+	}
 	if err := h.setExpiry(command.Flags().Changed("for")); err != nil {
 		return err
 	}
@@ -137,7 +140,10 @@ func (h *holdCommand) chooseKey(ctx context.Context, cluster manualHolder) (must
 	switch key := h.by.KeyOf(&lock); {
 	case key != "":
 		h.By, h.Why = h.by.Person(key), h.by.GivenWhy() // a default would replace the reason
-		return false, nil
+		if h.by.Key == "" {
+			err = h.by.Claim(h.Name, key)
+		}
+		return false, err
 	case !h.by.Mine: // a new hold with the given key
 		h.By, h.Why = h.by.Person(h.by.Key), h.by.Why()
 		return false, nil
