@@ -14,8 +14,8 @@ import (
 // hold fails, and its cleanup would find the first one's key.
 //
 // So hold notes its callers: the script that runs it, that script's own caller, and so on. free
-// finds its nearest caller that has ever tried to hold the lock, and uses the saved key only if that
-// caller also took the current hold. If none has tried, as in a later login, it uses the key.
+// finds its nearest caller that has ever tried to hold the lock, and uses the saved key only if
+// that caller also took the current hold. If none has tried, as in a later login, it uses the key.
 //
 // The notes have their own directories, so that a script that fails every minute displaces no key.
 const (

@@ -72,7 +72,8 @@ func TestKeyring(t *testing.T) {
 	require.NoError(t, mine.save("x", "k"))
 	require.NoError(t, mine.save("sibling", "k"))
 	mine.remove("sibling", "k")
-	if mine.find("x", hash) != "k" || (keyring{scope: "pipeline 2"}).find("x", hash) != "" || mine.find("x", "../x") != "" {
+	if mine.find("x", hash) != "k" || (keyring{scope: "pipeline 2"}).find("x", hash) != "" ||
+		mine.find("x", "../x") != "" {
 		t.Error("the key is not found, or is found by another pipeline or hash")
 	}
 	path, err := keyPath(mine.scope, "x", hash)

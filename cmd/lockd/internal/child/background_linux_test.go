@@ -82,6 +82,7 @@ func TestReaderOfAnotherPipeIsAwaited(t *testing.T) {
 // Process 1 is a step, and process 2 a server in the same process group.
 func TestEndOfBackgroundWait(t *testing.T) {
 	const term, kill = "1 TERM@2s", "1 KILL@2s"
+	revoke := func(s *supervisor) { time.AfterFunc(2*time.Second, s.grant.(*grant).cancel) }
 	signal := func(sig unix.Signal) func(*supervisor) {
 		return func(s *supervisor) {
 			signals := make(chan os.Signal, 1)
@@ -98,7 +99,7 @@ func TestEndOfBackgroundWait(t *testing.T) {
 		{signal(unix.SIGUSR1), Result{Code: 138, Signaled: true}, term},
 		{func(s *supervisor) { s.limitReached = time.After(2 * time.Second) }, Result{TimedOut: true}, term},
 		{func(s *supervisor) { s.grant = newGrant(3 * time.Second) }, Result{Forced: true, Lost: true}, term},
-		{func(s *supervisor) { time.AfterFunc(2*time.Second, s.grant.(*grant).cancel) }, Result{Forced: true, Lost: true}, kill},
+		{revoke, Result{Forced: true, Lost: true}, kill},
 		{func(s *supervisor) { s.enclosed = true }, Result{}, "1 TERM@1s"},
 		{wantedWith(unix.SIGTERM), Result{Code: 143, Signaled: true, Stopped: true}, term},
 		{func(s *supervisor) {

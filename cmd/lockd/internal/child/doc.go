@@ -69,8 +69,8 @@
 // If it exits on or after a signal, Run waits for its remaining processes, such as the tool that a
 // shell script was running. Each gets SIGTERM when it becomes an orphan, unless it has been asked
 // to exit, and all get SIGKILL after Command.Grace or on a further interrupt. The same applies if
-// the command had the terminal and failed, because the runner cannot know what was typed, and always
-// with Command.EndAll.
+// the command had the terminal and failed, because the runner cannot know what was typed, and
+// always with Command.EndAll.
 //
 // # Background processes
 //

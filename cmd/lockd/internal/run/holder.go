@@ -49,7 +49,8 @@ func (f *runFlags) refuseReaderUnderHold(ctx context.Context, b backend.Backend)
 		if !slices.ContainsFunc(view.Locks, func(lock api.LockView) bool { return f.by.KeyOf(&lock) != "" }) {
 			continue
 		}
-		if usable--; usable < cmp.Or(int(f.request.need), len(f.request.names)) {
+		usable--
+		if usable < cmp.Or(int(f.request.need), len(f.request.names)) {
 			return cli.Error(cli.ExitDeadlock, fmt.Errorf(
 				"%q: --shared would wait for your own manual hold: omit --shared to run under the hold", name))
 		}
