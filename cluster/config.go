@@ -46,9 +46,9 @@ type Config struct {
 
 	// Join lists the HOST:PORT of every member, and can include the node's own. The node
 	// uses them to find its cluster, or the empty nodes to bootstrap one with, and learns of other
-	// nodes by gossip. A shorter list works too, but then a node that has lost its disk can form a
-	// second cluster with new nodes. No cluster is bootstrapped until every address has responded,
-	// except with BootstrapAlone or AwaitBackup.
+	// nodes by gossip. One member's address is enough to find a running cluster. But a node takes
+	// part in a bootstrap only once every address has responded, and they lead to BootstrapExpect
+	// nodes, counting its own. BootstrapAlone and AwaitBackup waive that.
 	Join []string
 
 	// Moved confirms that this node has moved and that the process at its old address has stopped

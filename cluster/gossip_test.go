@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -52,9 +53,9 @@ func testLateJoinerFindsTheCluster(t *testing.T) {
 	addresses := h.addresses(6)
 	dead := h.Address()
 	f := h.openJoining(t, nil, "f", addresses[5], 0) // a bootstraps only if it responds
-	a := h.openJoining(t, nil, "a", addresses[0], 3, addresses[5])
-	b := h.openJoining(t, nil, "b", addresses[1], 3, addresses[0])
-	c := h.openJoining(t, nil, "c", addresses[2], 3, addresses[0])
+	a := h.openJoining(t, nil, "a", addresses[0], 3, addresses[1], addresses[2], addresses[5])
+	b := h.openJoining(t, nil, "b", addresses[1], 3, addresses[:3]...)
+	c := h.openJoining(t, nil, "c", addresses[2], 3, addresses[:3]...)
 	for _, n := range []*Node{a, b, c} {
 		clustertest.Eventually(t, n.cfg.ID+" to be ready", isReady(n))
 	}
@@ -111,7 +112,7 @@ func testGossipMembers(t *testing.T) {
 	}
 }
 
-// All nodes join through a, which restarts empty. It refuses all streams, and so learns of its
+// Node a restarts empty, and lists only itself. It refuses all streams, and so learns of its
 // cluster only from their handshakes.
 //
 //fault:handshake-is-no-sighting
@@ -124,14 +125,14 @@ func testWipedSeedRemembersItsCluster(t *testing.T) {
 	at := h.addresses(3)
 	var nodes []*Node
 	for i, id := range []string{"a", "b", "c"} {
-		nodes = append(nodes, h.openJoining(t, nil, id, at[i], 3, at[0]))
+		nodes = append(nodes, h.openJoining(t, nil, id, at[i], 3, at...))
 	}
 	for _, n := range nodes {
 		clustertest.Eventually(t, "three voters", func() bool { return len(n.members.Voters()) == 3 })
 	}
 	require.NoError(t, nodes[0].Abort())
 	empty := nodes[0].cfg
-	empty.DataDir = t.TempDir()
+	empty.DataDir, empty.Join = t.TempDir(), at[:1]
 	wiped, err := openNode(empty, testHooks{refuseStream: func(transport.Kind, string) bool { return true }})
 	require.NoError(t, err)
 	defer wiped.Abort()
@@ -141,16 +142,40 @@ func testWipedSeedRemembersItsCluster(t *testing.T) {
 	clustertest.Eventually(t, "its status", func() bool { return strings.Contains(wiped.driver.Status(), "contacted by") })
 }
 
+// These could as well be one member that has lost its disk, and two new nodes.
+//
+//fault:short-join-bootstraps
+func TestOneSeedFormsNoCluster(t *testing.T) { bubble.Test(t, testOneSeedFormsNoCluster) }
+
+func testOneSeedFormsNoCluster(t *testing.T) {
+	h := newTestHost()
+	at := h.addresses(3)
+	var nodes []*Node
+	for i, id := range []string{"a", "b", "c"} {
+		nodes = append(nodes, h.openJoining(t, nil, id, at[i], 3, at[0]))
+	}
+	time.Sleep(time.Minute)
+	for _, n := range nodes {
+		require.ErrorContains(t, n.Health(), "list every member in join", n.cfg.ID)
+	}
+}
+
+// A member keeps running with a list that is too short to bootstrap.
 func TestShortJoinListIsReported(t *testing.T) { bubble.Test(t, testShortJoinListIsReported) }
 
 func testShortJoinListIsReported(t *testing.T) {
 	h := newTestHost()
 	at := h.addresses(3)
-	for n, want := range map[*Node]string{
-		h.openJoining(t, nil, "a", at[0], 3, at...):        "^$",
-		h.openJoining(t, nil, "b", at[1], 3, at[0], at[2]): "^$",
-		h.openJoining(t, nil, "c", at[2], 3, at[0], at[2]): "no entry of its own for " + at[1] + ":",
-	} {
+	a, b := h.openJoining(t, nil, "a", at[0], 3, at...), h.openJoining(t, nil, "b", at[1], 3, at[0], at[2])
+	first := h.openJoining(t, nil, "c", at[2], 3, at...)
+	clustertest.Eventually(t, "three voters", func() bool { return len(first.members.Voters()) == 3 })
+	require.NoError(t, first.Abort())
+	short := first.cfg
+	short.Join = []string{at[0], at[2]}
+	c, err := Open(short)
+	require.NoError(t, err)
+	defer c.Abort()
+	for n, want := range map[*Node]string{a: "^$", b: "^$", c: "no entry of its own for " + at[1] + ":"} {
 		clustertest.Eventually(t, "three voters", func() bool { return len(n.members.Voters()) == 3 })
 		require.Regexp(t, want, n.driver.SeedProblem(n.members.Voters()), n.cfg.ID)
 	}

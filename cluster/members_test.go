@@ -319,12 +319,12 @@ func TestInitialMemberAsNonVoter(t *testing.T) { bubble.Test(t, testInitialMembe
 func testInitialMemberAsNonVoter(t *testing.T) {
 	h := newTestHost()
 	at := h.addresses(3)
-	a := h.openJoining(t, nil, "a", at[0], 3)
+	a := h.openJoining(t, nil, "a", at[0], 3, at...)
 	if _, taken := a.members.Lock.Acquire(api.Nonce{Hi: 1}, "the operator's change", a.now()); !taken {
 		t.Fatal("no turn")
 	}
-	b := h.openJoining(t, nil, "b", at[1], 3, at[0])
-	c := h.openJoining(t, nil, "c", at[2], 3, at[0])
+	b := h.openJoining(t, nil, "b", at[1], 3, at...)
+	c := h.openJoining(t, nil, "c", at[2], 3, at...)
 	clustertest.Eventually(t, "a to wait for the operator", func() bool {
 		return strings.Contains(a.driver.Status(), "the operator's change")
 	})

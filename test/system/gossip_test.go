@@ -50,7 +50,9 @@ func TestWipedSeedAndNewNodesWait(t *testing.T) {
 	t.Parallel()
 	c := prepareCluster(t)
 	seed := c.nodes[0]
+	c.start()
 	for _, n := range c.nodes {
+		n.Kill()
 		n.SetFlag("--join", seed.Address)
 	}
 	c.start()

@@ -162,6 +162,9 @@ func (f *formation) waitingFor(now time.Duration) string {
 				f.expect, s.ID, s.Address, s.Expect)
 		}
 	}
+	if why := f.shortJoin(now); why != "" {
+		return why
+	}
 	switch p := f.self.Promised; {
 	case f.expect == 0:
 		return "no cluster found yet: to be added to one, give the address of a member in join; to form one, set " +

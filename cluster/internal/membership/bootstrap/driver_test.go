@@ -73,7 +73,7 @@ type nodeConfig struct {
 	ClusterKey                     []byte
 }
 
-// testConfigs returns the configurations of n nodes that expect each other and join the first.
+// testConfigs returns the configurations of n nodes that expect and list each other.
 func testConfigs(t *testing.T, n int) []nodeConfig {
 	t.Helper()
 	clustertest.Parallel(t)
@@ -85,10 +85,14 @@ func testConfigs(t *testing.T, n int) []nodeConfig {
 			ID: id, DataDir: filepath.Join(root, id), Listen: porttest.Address(t), BootstrapExpect: n,
 			ClusterKey: keyOf(t),
 		}
-		if i > 0 {
-			c.Join = []string{all[0].Listen}
-		}
 		all = append(all, c)
+	}
+	for i := range all {
+		for k, other := range all {
+			if k != i {
+				all[i].Join = append(all[i].Join, other.Listen)
+			}
+		}
 	}
 	return all
 }
@@ -337,12 +341,13 @@ func TestInitialLevel(t *testing.T) {
 	}
 }
 
-// Two nodes without Join form a cluster if one learns of the other by gossip.
+// A node without Join finds a cluster by gossip.
 func TestDriverUsesGossip(t *testing.T) {
 	configs := testConfigs(t, 2)
-	configs[1].Join = nil
-	startNode(t, configs[0], nodeTweaks{})
-	wantFormed(t, startNode(t, configs[1], nodeTweaks{hints: func() []string { return []string{configs[0].Listen} }}))
+	configs[0].BootstrapExpect, configs[0].Join, configs[1].Join = 1, nil, nil
+	wantFormed(t, startNode(t, configs[0], nodeTweaks{}))
+	late := startNode(t, configs[1], nodeTweaks{hints: func() []string { return []string{configs[0].Listen} }})
+	untilStatus(t, late, "waits to be added to it")
 }
 
 func TestDriverFormsOneNode(t *testing.T) {
@@ -360,7 +365,6 @@ func TestDriverFormsOneNode(t *testing.T) {
 
 func TestDriverFormsThreeNodes(t *testing.T) {
 	configs := testConfigs(t, 3)
-	configs[2].Join = []string{configs[1].Listen} // each node knows only one other
 	var nodes []*testNode
 	for _, cfg := range configs {
 		nodes = append(nodes, startNode(t, cfg, nodeTweaks{}))
@@ -731,7 +735,7 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 // A driver refuses requests from nodes that are not entitled to them.
 func TestDriverRefusesStrangers(t *testing.T) {
 	configs := testConfigs(t, 2)
-	configs[0].BootstrapExpect, configs[1].BootstrapExpect, configs[1].Join = 1, 1, nil
+	configs[0].BootstrapExpect, configs[1].BootstrapExpect, configs[0].Join, configs[1].Join = 1, 1, nil, nil
 	a := startNode(t, configs[0], nodeTweaks{})
 	wantFormed(t, a)
 	stranger, err := datadir.Open(filepath.Join(t.TempDir(), "x"), "x")

@@ -18,8 +18,8 @@
 //     excludes bootstrapping. Enforced by [formation.step] (F3, F4).
 //   - A promise or an abdication is durable before it is revealed. Enforced by [Driver.save].
 //   - A member that loses its disk, with its promise, forms no second cluster with new nodes.
-//     Enforced by [formation.silentSeeds] (F7) if Join lists the other members, and otherwise by
-//     [Sightings] (F6) once they have dialed it.
+//     Enforced by [formation.silentSeeds] (F7) and [formation.shortJoin] (F8). If Join is long
+//     enough but lists no surviving member, by [Sightings] (F6) once one has dialed it.
 //   - The nodes know of each other. Left to the user: "Neither knows of the other" in
 //     docs/reference/limits.md.
 package bootstrap
@@ -62,6 +62,7 @@ import (
 //     a cluster counts.
 //   - F7. A node neither bootstraps nor promises until all its Join addresses respond, except with
 //     BootstrapAlone or AwaitBackup (see seeds.go).
+//   - F8. Nor does it unless those addresses lead to E-1 other nodes, except with AwaitBackup.
 //
 // Liveness, if all nodes can reach each other: promises go to nodes that propose or have abdicated,
 // and abdications go to lower IDs. So the lowest proposer remains, and gets every promise that it
@@ -139,6 +140,9 @@ func (f *formation) step(now time.Duration) (next datadir.Record, ask []string) 
 		return next, nil
 	}
 	if _, found := f.cluster(now); found || f.remembered() != "" || f.silentSeeds(now) != nil { // F6, F7
+		return next, nil
+	}
+	if f.shortJoin(now) != "" { // F8
 		return next, nil
 	}
 	switch f.self.Promised {
@@ -221,6 +225,9 @@ func (f *formation) promise(now time.Duration, r peers.NodeReport) (next datadir
 	}
 	if f.silentSeeds(now) != nil { // F7
 		return next, "has join addresses that do not respond"
+	}
+	if why := f.shortJoin(now); why != "" { // F8
+		return next, why
 	}
 	switch {
 	case f.self.Promised == r.Ref:

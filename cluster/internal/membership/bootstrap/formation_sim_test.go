@@ -81,6 +81,9 @@ func newSimWorld(seed uint64, nodes, expect int, fault simFault) *simWorld {
 		for range w.rng.IntN(3) {
 			node.join = append(node.join, simAddress(w.rng.IntN(nodes)))
 		}
+		for next := 1; next < expect && !w.awaitBackup; next++ { // F8
+			node.join = append(node.join, simAddress((n+next)%nodes))
+		}
 		w.nodes = append(w.nodes, node)
 	}
 	for _, node := range w.nodes {
@@ -371,7 +374,8 @@ func TestFormationSplitsWithoutMajority(t *testing.T) {
 	w := newSimWorld(1, 6, 3, noFault)
 	for _, n := range w.nodes {
 		n.up = nil
-		n.join = []string{simAddress(n.number / 3 * 3)} // 0, 1, 2 and 3, 4, 5
+		first := n.number / 3 * 3 // 0, 1, 2 and 3, 4, 5
+		n.join = []string{simAddress(first), simAddress(first + 1), simAddress(first + 2)}
 	}
 	for range 10 {
 		w.heal()

@@ -34,10 +34,12 @@ func testFormation(id, promised string) *formation {
 	if promised != "" {
 		me.Promised = testRef(promised)
 	}
-	return newFormation(me, formationOptions{
+	f := newFormation(me, formationOptions{
 		boot: member.Instance{Hi: 2, Lo: uint64(id[1])}, address: testAddress(id), expect: 3,
-		newClusterID: member.ClusterID{1},
+		newClusterID: member.ClusterID{1}, join: []string{"all:1"},
 	})
+	f.recordSeed("all:1", seedState{size: 3, nodes: []member.Ref{me.Ref, testRef("nx"), testRef("ny")}})
+	return f
 }
 
 // Each rule of step: the nodes that were contacted, and the resulting decision.

@@ -36,6 +36,31 @@ func (f *formation) silentSeeds(now time.Duration) (silent []string) {
 	return silent
 }
 
+// shortJoin implements F8. It describes a Join list that leads to fewer nodes than a cluster is to
+// have, or returns "". All nodes join through n1, say, which loses its disk while the others are
+// down. With two new nodes, it would form a second cluster, and F7 would have nothing to wait for.
+//
+// Only a node that would bootstrap can tell: one that finds a cluster needs no other address.
+func (f *formation) shortJoin(now time.Duration) string {
+	named := map[member.Ref]bool{f.self.Ref: true}
+	for _, address := range f.join {
+		for _, r := range f.seeds[address].nodes {
+			named[r] = true
+		}
+	}
+	for _, o := range f.contacted(now) {
+		if slices.Contains(f.join, o.Address) {
+			named[o.Ref] = true
+		}
+	}
+	//fault:short-join-bootstraps true
+	if len(named) >= f.expect || f.replacesLostCluster(now) {
+		return ""
+	}
+	return fmt.Sprintf("found no cluster, and forms none, because join leads to only %d of the other %d nodes "+
+		"(bootstrap-expect is %d): list every member in join, and restart this node", len(named)-1, f.expect-1, f.expect)
+}
+
 // hasSilentNode reports whether a node behind a name has responded at none of its addresses.
 func (s seedState) hasSilentNode() bool {
 	heard := make(map[member.Ref]bool)

@@ -43,8 +43,9 @@ func TestSilentSeedPreventsBootstrap(t *testing.T) {
 		"one is silent":            {seeds: map[string]seedState{"n2:1": silent}},
 		"the cluster is lost":      {seeds: name(2, n1), awaitBackup: true, forms: true},
 	} {
-		f := testFormation("n1", "n1")
-		f.seeds, f.join, f.awaitBackup = c.seeds, slices.Collect(maps.Keys(c.seeds)), c.awaitBackup
+		f, tested := testFormation("n1", "n1"), slices.Collect(maps.Keys(c.seeds))
+		maps.Copy(f.seeds, c.seeds)
+		f.join, f.awaitBackup = append(f.join, tested...), c.awaitBackup
 		f.observe(0, testReport("n4", "n1"))
 		f.observe(0, testReport("n5", "n1"))
 		next, _ := f.step(0)
@@ -52,8 +53,44 @@ func TestSilentSeedPreventsBootstrap(t *testing.T) {
 		_, refusal := f.promise(0, testReport("n0", "n0")) // whose own seeds might all respond
 		require.Equal(t, c.forms, refusal == "", what)
 		if !c.forms {
-			require.Contains(t, f.waitingFor(0), "a response from "+strings.Join(f.join, ", ")+": ", what)
+			require.Contains(t, f.waitingFor(0), "a response from "+strings.Join(tested, ", ")+": ", what)
 		}
+	}
+}
+
+// n1 has lost its disk, and two new nodes have found it.
+//
+//fault:short-join-bootstraps
+func TestShortJoinPreventsBootstrap(t *testing.T) {
+	for what, c := range map[string]struct {
+		join               map[string][]string // the nodes that respond at each address
+		awaitBackup, forms bool
+	}{
+		"no address":             {},
+		"only itself":            {join: map[string][]string{"a:1": {"n1"}}},
+		"one other":              {join: map[string][]string{"a:1": {"n1"}, "b:1": {"n4"}}},
+		"one other by two names": {join: map[string][]string{"a:1": {"n4"}, "b:1": {"n4"}}},
+		"both others":            {join: map[string][]string{"a:1": {"n4"}, "b:1": {"n5"}}, forms: true},
+		"a name for all":         {join: map[string][]string{"a:1": {"n1", "n4", "n5"}}, forms: true},
+		"one of them has called": {join: map[string][]string{"a:1": {"n4"}, testAddress("n5"): nil}, forms: true},
+		"the cluster is lost":    {awaitBackup: true, forms: true},
+	} {
+		f := testFormation("n1", "n1")
+		f.join, f.awaitBackup = slices.Collect(maps.Keys(c.join)), c.awaitBackup
+		for address, ids := range c.join {
+			var seed seedState
+			for _, id := range ids {
+				seed.nodes = append(seed.nodes, testRef(id))
+			}
+			f.recordSeed(address, seed)
+		}
+		f.observe(0, testReport("n4", "n1"))
+		f.observe(0, testReport("n5", "n1"))
+		next, _ := f.step(0)
+		require.Equal(t, c.forms, next.Cluster.Known(), what)
+		_, refusal := f.promise(0, testReport("n0", "n0"))
+		require.Equal(t, c.forms, refusal == "", what)
+		require.Equal(t, !c.forms, strings.Contains(f.waitingFor(0), "list every member in join"), what)
 	}
 }
 
