@@ -25,7 +25,7 @@ func (n pilotedNode) Facts() autopilot.Facts {
 		Cluster: n.identity.ClusterID(), Leader: current.Address, Leads: current.Proposer != nil,
 		CaughtUp: n.caughtUp.Load() != nil || n.hasRestoredPrevious(),
 		Founding: len(n.identity.Record().InitialMembers) > 0, Full: n.diskFull.Load(), InGrace: n.machine.InGracePeriod(),
-		Level: n.machine.Level(), LastToken: api.Token(n.machine.KeyspaceRevision()),
+		Level: n.machine.Level(), LastToken: api.Token(n.machine.KeyspaceRevision()), WindsDown: n.machine.WindsDown(),
 	}
 	f.LastTerm, f.LastIndex = n.lastTerm(), api.Index(n.lastIndex())
 	var ranks map[string]int
@@ -103,6 +103,13 @@ func (n pilotedNode) WindDown(ctx context.Context) (holding int, err error) {
 	}
 	return n.machine.View().Holding(kept), nil
 }
+
+func (n pilotedNode) Sessions() int {
+	sessions, _, _ := n.machine.View().Sizes()
+	return sessions
+}
+
+func (n pilotedNode) TakeOver() { n.leadership.TakeOver(n.proposers()) }
 
 func (n pilotedNode) BeforeEnd() {
 	if notify := n.cfg.Wiring.BeforeEnd; notify != nil {

@@ -33,9 +33,12 @@ func (n *Node) newProposer() *leader.Proposer {
 }
 
 // pausesTime reports whether machine time must stop for a suspension. It keeps running during a
-// grace period, in which no lock can change hands, or a recovery would wait for the lost cluster's
-// leases twice.
-func (n *Node) pausesTime() bool { return n.suspended() && !n.machine.InGracePeriod() }
+// grace period and a wind-down, in which no lock can change hands. Otherwise a recovery would wait
+// for the lost cluster's leases twice, and a cluster that has found its successor could end no
+// session.
+func (n *Node) pausesTime() bool {
+	return n.suspended() && !n.machine.InGracePeriod() && !n.machine.WindsDown()
+}
 
 // routeCommands is the leader.Dependent that sends this node's commands to the leader.
 func (n *Node) routeCommands(ctx context.Context, current *leader.Leader) {

@@ -14,7 +14,8 @@ import (
 // positions, and new acquires get no response: their clients send them again, to the next cluster.
 //
 // A takeover ends the wind-down, because a replica has then arrived in time, or the last one has
-// restarted with its log.
+// restarted with its log. A cluster that finds its own successor winds down too, and takes over
+// once its sessions have expired.
 //
 // # Safety
 //
@@ -47,6 +48,9 @@ func codeWindDown(x *codec.Coder[[]byte], w *windDown) {
 	codec.Number(x, &w.session)
 	codec.Number(x, &w.grant)
 }
+
+// WindsDown reports whether an OpWindDown has stopped all granting.
+func (s *State) WindsDown() bool { return s.winding.begun }
 
 // windDown executes OpWindDown.
 func (s *State) windDown() api.Result {

@@ -216,6 +216,7 @@ func testNewClusterOutwaitsAHolder(t *testing.T) {
 // without a wait for the leases that the successor has copied from it.
 //
 //fault:undone-recovery-leaves-its-wait
+//fault:unused-successor-ends-sessions
 func TestMistakenRecoveryIsUndone(t *testing.T) { bubble.Test(t, testMistakenRecoveryIsUndone) }
 
 func testMistakenRecoveryIsUndone(t *testing.T) {

@@ -34,7 +34,8 @@ func (s *State) Calls(random func(n int) int) (due []string) {
 	if s.leader != "" && !s.owns(s.leader) {
 		call(s.leader, period)
 	}
-	for _, address := range slices.Concat(s.hints(), s.toGreet(), s.toReach(), s.toConfirm(), s.toSearch(random)) {
+	others := slices.Concat(s.hints(), s.toGreet(), s.toReach(), s.toConfirm(), s.toAccountFor(), s.toSearch(random))
+	for _, address := range others {
 		if address != "" && !s.owns(address) {
 			call(address, s.Interval)
 		}

@@ -19,7 +19,8 @@
 //     problems.go what an operator should repair.
 //   - end.go ends a cluster and suspends the leader, and rival.go settles which of two yields.
 //     The last replica first waits for the holders: see [Pilot.windDown].
-//   - recover.go continues without dead hosts, on an operator's word.
+//   - recover.go continues without dead hosts, on an operator's word. If they return after all,
+//     successor.go ends their sessions.
 //   - level.go says which feature level a successor has.
 //   - moved.go checks that a default directory at a new address is not a copy.
 //
@@ -65,4 +66,6 @@
 //     recovery uses the best log among the replicas that discovery lists.
 //   - A8. No recovery ends a cluster that has kept its quorum. With MinReplicas above half, none
 //     even begins while that quorum is in contact with that many replicas.
+//   - A9. A cluster that returns to find a successor renews no session from before that successor's
+//     grants.
 package autopilot

@@ -27,6 +27,9 @@ func (e ending) asOf(now time.Duration) member.Ending {
 
 // resume continues from what the data directory says.
 func (s *State) resume() {
+	if s.Resumed {
+		s.returnedAt = 0
+	}
 	if s.Awaited.Cluster.Known() {
 		s.End(s.Awaited) // first, because the first word of an end decides its wait
 	} else {
@@ -184,6 +187,10 @@ func (s *State) Suspension() Suspension {
 			p.Until = max(p.Until, s.awake+settleFor*s.Interval)
 		}
 	}
+	quietUntil, looking := p.Until, s.isLooking()
+	if looking {
+		p.Until = max(p.Until, s.returnedAt+settleFor*s.Interval)
+	}
 	rival := s.Rival()
 	switch {
 	case s.hasEnded(s.facts.Cluster):
@@ -191,6 +198,9 @@ func (s *State) Suspension() Suspension {
 	//fault:twin-voters-grant false
 	case s.isDuplicate():
 		p.Until, p.Reason = forever, s.duplication()
+	case s.successor.Known():
+		p.Until, p.Reason = forever, "this cluster was declared lost, and another might have granted its locks: "+
+			"waiting until all sessions have expired"
 	//fault:rivals-keep-granting false
 	case rival != nil:
 		p.Until, p.Reason = forever, fmt.Sprintf("found a second cluster, whose leader is at %s", rival.Address)
@@ -200,8 +210,10 @@ func (s *State) Suspension() Suspension {
 			s.adviceIfLone())
 	case s.facts.LastToken < s.Floor():
 		p.Until, p.Reason = forever, "raising the tokens above an earlier cluster's"
-	case s.now < p.Until:
+	case s.now < quietUntil:
 		p.Reason = "waiting until no other cluster's leases can be valid"
+	case looking:
+		p.Reason = "checking that the cluster has not been replaced during its outage"
 	}
 	return p
 }

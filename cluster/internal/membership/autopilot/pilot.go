@@ -46,8 +46,11 @@ type Node interface {
 	// Stores reports whether the cluster has stored values, jobs or long holds without a session.
 	Stores() bool
 	// WindDown stops all granting for as long as this node leads, and tells the holders to stop. It
-	// returns how many locks are still held.
+	// returns how many locks are still held. Sessions then expire even during a suspension.
 	WindDown(context.Context) (holding int, err error)
+	Sessions() int // that are open
+	// TakeOver begins a new leadership, which ends a wind-down, and the context of Pilot.Lead.
+	TakeOver()
 	// BeforeEnd precedes the record that the cluster has ended.
 	BeforeEnd()
 	// Ending describes the cluster as of now. It fails unless this node is the only voter.
@@ -144,6 +147,9 @@ func (p *Pilot) wasPaused(from, to time.Time) bool {
 	return gap(from, to) > freshFor*p.options.Interval
 }
 
+// wasOut reports whether a pause was long enough for a recovery to begin.
+func (p *Pilot) wasOut(from, to time.Time) bool { return gap(from, to) > deadAfter*p.options.Interval }
+
 // with calls f with the state as of now, and publishes what has changed.
 func (p *Pilot) with(f func(*State)) {
 	p.mu.Lock()
@@ -152,6 +158,9 @@ func (p *Pilot) with(f func(*State)) {
 	p.state.Advance(p.now())
 	if last := p.suspension.Load(); last != nil && p.wasPaused(last.at, now) {
 		p.state.Paused()
+		if p.wasOut(last.at, now) {
+			p.state.returnedAt = p.state.now
+		}
 		//fault:suspended-cluster-looks-steady false
 		if gap(last.at, now) > steadyFor*p.options.Interval {
 			p.state.steadyAt = forever
@@ -318,6 +327,10 @@ func (p *Pilot) Suspended() bool {
 	last, now := p.suspension.Load(), p.options.clock()
 	//fault:thawed-voter-grants false
 	if last.IfPaused && p.wasPaused(last.at, now) {
+		return true
+	}
+	//fault:thawed-leader-renews false
+	if p.wasOut(last.at, now) {
 		return true
 	}
 	return p.ending.Load() || last.Covers(p.now())

@@ -28,6 +28,9 @@ func (p *Pilot) lead(ctx context.Context) time.Duration {
 	if !p.committed && p.node.Barrier(ctx) != nil {
 		return p.options.Interval / leavingCalls
 	}
+	if p.outlive(ctx) != nil {
+		return p.options.Interval / 4
+	}
 	pause, err := p.step(ctx)
 	p.committed = err == nil
 	return pause

@@ -43,6 +43,8 @@ type ReplicaReport struct {
 	Roster *Roster `json:"roster,omitempty"`
 	// Leaderless means that it has no leader now.
 	Leaderless bool `json:"leaderless,omitempty"`
+	// Unused means that its cluster is still waiting to grant its first lock. See successor.go.
+	Unused bool `json:"unused,omitempty"`
 
 	// Steady is how long its cluster has run without a break of steadyFor, as far as it has seen
 	// or heard.

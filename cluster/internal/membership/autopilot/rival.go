@@ -76,9 +76,8 @@ func (s *State) judge() {
 // outranks reports whether this cluster is no smaller than a younger one. If that was to replace
 // this one, the question is instead whether this one was really lost.
 func (s *State) outranks(younger *ReplicaReport) bool {
-	claimsLoss := func(e member.Ending) bool { return e.Cluster == s.cluster && e.Lost }
 	//fault:size-decides-after-a-recovery false
-	if supersedes(younger.Roster.Predecessors, s.cluster) || slices.ContainsFunc(younger.Endings, claimsLoss) {
+	if s.replaces(younger) {
 		return s.steady() > time.Unix(0, int64(younger.Clock)).Sub(younger.Cluster.Created())
 	}
 	//fault:older-cluster-always-wins true
@@ -95,6 +94,9 @@ func supersedes(predecessors []string, loser member.ClusterID) bool {
 
 // Verdict returns a rival that this leader must commit as a predecessor, if there is one.
 func (s *State) Verdict() (loser member.ClusterID, ok bool) {
+	if s.successor.Known() {
+		return member.ClusterID{}, false // it must stay, for the next leader to find
+	}
 	for _, rival := range s.rivals() {
 		if s.term != nil && s.term.prevails[rival.Cluster] && !supersedes(s.facts.Predecessors, rival.Cluster) {
 			return rival.Cluster, true

@@ -138,6 +138,17 @@ func (w *world) checkGrant(c *simCluster) {
 	}
 }
 
+// checkRenewal checks A9, for a successor that has yielded, or that nothing has hidden.
+func (w *world) checkRenewal(c *simCluster) {
+	for _, next := range w.clusters {
+		l := next.leader
+		visible := l != nil && w.cutAt < next.formedAt && l.wakesAt < next.formedAt && w.canReach(c, l)
+		if next.inherited == c.id && next.grantedAt > c.heldSince && (visible || next.yieldedTo == c.id) {
+			w.failf("%v revives a grant from %v, although %v has granted at %v", c, c.heldSince, next, next.grantedAt)
+		}
+	}
+}
+
 // checkEnd checks A6 when the last voter ends a cluster.
 func (w *world) checkEnd(c *simCluster, last *replica) {
 	for _, winner := range w.clusters {

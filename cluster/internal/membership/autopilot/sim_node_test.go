@@ -115,8 +115,19 @@ func (n simNode) LongestLease() time.Duration { return leaseTTL }
 
 func (n simNode) Stores() bool { return true }
 
-// WindDown finds no holders.
-func (n simNode) WindDown(context.Context) (int, error) { return 0, n.commit(func(*simCluster) {}) }
+// WindDown waits for no holder.
+func (n simNode) WindDown(context.Context) (int, error) {
+	return 0, n.commit(func(c *simCluster) { c.windsDown, c.heldSince = true, forever })
+}
+
+func (n simNode) Sessions() int {
+	if n.r.disk.cluster.sessionLeft > 0 {
+		return 1
+	}
+	return 0
+}
+
+func (n simNode) TakeOver() { n.w.elect(n.r.disk.cluster, n.r) }
 
 func (n simNode) BeforeEnd() {}
 

@@ -28,6 +28,11 @@ type simCluster struct {
 	predecessors []string
 	votersMax    int // the highest odd number of voters so far, up to three
 
+	// Each cluster has one session, which holds a lock from the first tick at which it can.
+	sessionLeft time.Duration // of its TTL, in machine time
+	heldSince   time.Duration // forever if it has no grant, or has been told of its loss
+	windsDown   bool
+
 	grantedAt, endedAt time.Duration
 	weakAt             time.Duration // when it last had no quorum among MinReplicas
 	yieldedTo          member.ClusterID
@@ -75,7 +80,7 @@ func (w *world) elect(c *simCluster, r *replica) {
 	c.leader = r
 	if r != nil {
 		w.trace("%s leads %v", r.disk.ID, c)
-		r.pilot.committed = false
+		r.pilot.committed, c.windsDown = false, false
 	}
 }
 
@@ -132,8 +137,12 @@ func (w *world) replicate(c *simCluster) {
 			r.members, r.changes, r.tail = c.members, c.changes, 0
 		}
 	}
-	if len(c.leader.facts.Members) > 0 && !c.leader.pilot.Suspended() { // a node first reads its log
+	if c.windsDown {
+		c.sessionLeft -= tick
+	} else if len(c.leader.facts.Members) > 0 && !c.leader.pilot.Suspended() { // a node first reads its log
 		w.checkGrant(c)
+		w.checkRenewal(c)
+		c.sessionLeft, c.heldSince = leaseTTL, min(c.heldSince, w.now)
 		c.grantedAt = w.now
 		c.token += api.Token(1+w.rng.IntN(2)) * api.Token(tick) // sometimes faster than the floor
 	}
@@ -154,7 +163,7 @@ func (w *world) facts(r *replica) Facts {
 	if !f.Leads {
 		return f
 	}
-	f.Members, f.Predecessors = slices.Clone(c.members), c.predecessors
+	f.Members, f.Predecessors, f.WindsDown = slices.Clone(c.members), c.predecessors, c.windsDown
 	for i := range f.Members {
 		m := &f.Members[i]
 		running := w.member(c, *m)
@@ -198,7 +207,7 @@ func (w *world) form(r *replica) {
 		members:  []Replica{{Ref: r.disk.Ref, Address: r.address, Voter: true}},
 		token:    api.Token(w.now) + api.Token(w.rng.Int64N(int64(time.Minute))), // the floor, by a clock that is ahead
 		joinedAt: make(map[member.Ref]time.Duration), knownTo: make(map[*replica]bool), grantedAt: never, endedAt: forever,
-		formedAt: w.now, id: r.disk.Cluster,
+		formedAt: w.now, id: r.disk.Cluster, heldSince: forever,
 	}
 	if r.disk.AwaitBackup {
 		c.inherited = r.disk.aside.cluster.id

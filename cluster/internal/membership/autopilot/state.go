@@ -86,6 +86,7 @@ type Facts struct {
 	LastToken api.Token
 	Full      bool // the disk, so the node stores nothing
 	InGrace   bool // the cluster has been restored, and has granted nothing yet
+	WindsDown bool // see Node.WindDown
 	// Predecessors are the clusters that this one has replaced, or is to replace, by its log.
 	Predecessors []string
 }
@@ -130,6 +131,10 @@ type State struct {
 	endings []ending
 	unknown ending // of any predecessor that no replica knows of
 	twin    twin
+
+	returnedAt time.Duration // from the last outage or restart; see successor.go
+	// successor has outdated this cluster's sessions, and outlived is the last one that had.
+	successor, outlived member.ClusterID
 }
 
 // A contact is the last report from an address.
@@ -149,7 +154,7 @@ const never = -1000 * time.Hour
 // NewState returns the state of a replica that has just started.
 func NewState(c Config) *State {
 	s := &State{
-		Config: c, cluster: c.Seen, rosterAt: never, steadyAt: forever,
+		Config: c, cluster: c.Seen, rosterAt: never, steadyAt: forever, returnedAt: never,
 		discovery: discovery{at: never, answered: forever, listings: make(map[string]*listing)},
 		contacts:  make(map[string]*contact), called: make(map[string]time.Duration),
 	}
@@ -172,6 +177,9 @@ func (s *State) Advance(now time.Duration) {
 	//fault:returned-cluster-looks-steady false
 	if !s.within(s.leaderAt, steadyFor) {
 		s.steadyAt = forever
+	}
+	if s.isLeaderless() {
+		s.returnedAt = now
 	}
 	s.advanceLeave()
 }
@@ -217,7 +225,7 @@ func (s *State) Report() ReplicaReport {
 	if !s.cluster.Known() {
 		return r
 	}
-	r.Member, r.Leader, r.Leaderless = s.isMember(), s.leader, !s.hasLeader()
+	r.Member, r.Leader, r.Leaderless, r.Unused = s.isMember(), s.leader, !s.hasLeader(), s.isUnused()
 	if s.term != nil && s.hasQuorum() {
 		r.Roster = s.term.roster
 	}
@@ -249,6 +257,7 @@ func (s *State) observe(address string, r ReplicaReport) *contact {
 	}
 	s.discount(&r)
 	s.learnCluster(&r)
+	s.noteSuccessor(&r)
 	s.considerPromise(&r)
 	c := s.contacts[address]
 	switch {
@@ -324,7 +333,7 @@ func (s *State) adopt(cluster member.ClusterID) {
 	s.leader = ""
 	s.roster = nil
 	s.rosterAt, s.leaderAt, s.steadyAt = never, s.now, forever
-	s.forming = forming{}
+	s.forming, s.successor = forming{}, member.ClusterID{}
 	clear(s.called)
 }
 

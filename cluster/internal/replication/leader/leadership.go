@@ -39,7 +39,7 @@ func (l *Leader) Context() context.Context { return l.ctx }
 type Dependent func(ctx context.Context, current *Leader)
 
 // Proposers creates the proposers of a Leadership. A proposer uses most parts of its node, and they
-// need the Leadership in turn, so only [Leadership.Watch] and [Leadership.Run] get this.
+// need the Leadership in turn, so only the methods that start a proposer get this.
 type Proposers struct {
 	New   func() *Proposer
 	OnEnd func() // called after a proposer has ended and its inbox is discarded
@@ -152,6 +152,15 @@ func (l *Leadership) loseLocked() {
 func (l *Leadership) stopProposerLocked() {
 	if old := l.current.Proposer; old != nil {
 		old.stop()
+	}
+}
+
+// TakeOver replaces this node's proposer by a new one, if it leads.
+func (l *Leadership) TakeOver(proposers Proposers) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.current.Proposer != nil {
+		l.gainLocked(proposers)
 	}
 }
 

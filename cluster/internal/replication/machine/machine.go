@@ -96,6 +96,7 @@ type Machine struct {
 	level          atomic.Uint32 // copy of facts.Level, readable without the lock
 	index          atomic.Uint64 // copy of facts.Applied, likewise
 	gracePeriod    atomic.Bool   // see Quiet
+	windsDown      atomic.Bool
 	gaps           atomic.Pointer[publishedGaps]
 	proposing      atomic.Bool   // this node is the leader, so Apply returns outcomes
 	outcomeBuffers sync.Pool     // of *[]api.Outcome; see Applied.Recycle
@@ -185,6 +186,7 @@ func (m *Machine) publishLocked() {
 	m.level.Store(uint32(m.facts.Level))
 	m.index.Store(uint64(m.facts.Applied))
 	m.gracePeriod.Store(m.facts.GracePeriodEnd > m.facts.Now)
+	m.windsDown.Store(m.state.WindsDown())
 }
 
 // hasMessage reports whether an entry has published a message, for which Redis clients at any node
@@ -206,6 +208,9 @@ func (m *Machine) AppliedIndex() api.Index { return api.Index(m.index.Load()) }
 
 // InGracePeriod reports whether grants are suspended because a backup was recently restored.
 func (m *Machine) InGracePeriod() bool { return m.gracePeriod.Load() }
+
+// WindsDown is fsm.State.WindsDown. It does not block.
+func (m *Machine) WindsDown() bool { return m.windsDown.Load() }
 
 // AwaitApplied waits until entry i is applied. It returns false if ctx ends first.
 func (m *Machine) AwaitApplied(ctx context.Context, i api.Index) bool {
