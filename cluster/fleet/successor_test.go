@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -9,14 +10,16 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
+	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/test/kit/memnet"
 )
 
-// An outdatedHolder is a fleet whose first two voters were taken for dead. The first holds a lock,
-// which another client has held in the successor. They return, elect a leader, and reach that
-// successor only a little later.
+// An outdatedHolder is a fleet whose first two voters were taken for dead. A worker on the first
+// host holds a lock, which another client has held in the successor. They return, elect a leader,
+// and reach that successor only a little later.
 type outdatedHolder struct {
 	*testFleet
 	all     []*testReplica
@@ -33,7 +36,8 @@ func newOutdatedHolder(t *testing.T) outdatedHolder {
 	}
 	all := f.open(configs...)
 	f.awaitShape(all, 3, 0)
-	o := outdatedHolder{testFleet: f, all: all, held: f.hold(all[0], "x")}
+	cluster := all[0].status().ClusterID
+	o := outdatedHolder{testFleet: f, all: all, cluster: cluster, held: f.acquire(f.loyalWorker(all[0], hosts[0]), "x")}
 	isolate := func(host memnet.Host) {
 		for _, other := range hosts {
 			if other != host {
@@ -44,7 +48,7 @@ func newOutdatedHolder(t *testing.T) outdatedHolder {
 	}
 	isolate(hosts[0])
 	isolate(hosts[2])
-	o.cluster = f.recover(all[2], admin.Recovery{Dead: configs[0].Listen + "," + configs[1].Listen})
+	f.recover(all[2], admin.Recovery{Dead: configs[0].Listen + "," + configs[1].Listen})
 	require.NoError(t, f.hold(all[2], "x").Release(f.context()))
 
 	f.network.Heal()
@@ -54,6 +58,24 @@ func newOutdatedHolder(t *testing.T) outdatedHolder {
 	o.await("the meeting", func() bool { return time.Now().After(meeting) })
 	f.network.Heal()
 	return o
+}
+
+// loyalWorker returns a client that dials only r, and so never learns of a successor, as a
+// replica's own client would. Its session outlasts the wait for that successor's leases.
+func (f *testFleet) loyalWorker(r *testReplica, from memnet.Host) *lockapi.Client {
+	credentials, err := r.config.keys().Node("worker")
+	require.NoError(f.t, err)
+	b, err := remote.Open([]string{r.config.Listen},
+		remote.Options{Credentials: credentials, Dial: from.Dial, EndpointsOnly: true})
+	require.NoError(f.t, err)
+	c, err := lockapi.New(session.WithClock(b, bubble.Clock),
+		lockapi.Options{TTL: 2 * lockapi.DefaultTTL, Logger: r.config.Logger})
+	require.NoError(f.t, err)
+	f.t.Cleanup(func() {
+		_ = b.Close()
+		_ = c.Close(context.Background())
+	})
+	return c
 }
 
 // await is kit.WaitFor, and requires the old grant to stay lost meanwhile.
