@@ -66,31 +66,6 @@ const (
 // contactsMax bounds the reports that a replica keeps. It far exceeds the size of any fleet.
 const contactsMax = 4096
 
-// Facts are what a node knows from its own data directory and from Raft.
-type Facts struct {
-	Cluster member.ClusterID // of the data directory; zero until the node forms or is admitted
-	Leader  string           // Raft's leader's address, or ""
-	Leads   bool
-	// Founding means that the node has formed the cluster, and is still setting it up.
-	Founding bool
-	// CaughtUp means that this process has applied a leader's log, or its restore of what is kept.
-	CaughtUp bool
-	// LongestLease is how long a client's lease can last. Only Plan needs it.
-	LongestLease time.Duration
-	// Members is the latest configuration. Ref, Address, Voter and Leader are always set; Alive and
-	// CaughtUp only on the leader.
-	Members   []Replica
-	Level     api.Level
-	LastIndex api.Index
-	LastTerm  uint64 // of the entry at LastIndex
-	LastToken api.Token
-	Full      bool // the disk, so the node stores nothing
-	InGrace   bool // the cluster has been restored, and has granted nothing yet
-	WindsDown bool // see Node.WindDown
-	// Predecessors are the clusters that this one has replaced, or is to replace, by its log.
-	Predecessors []string
-}
-
 // A State is one replica's knowledge of its fleet. Times are durations since the replica started,
 // and never decrease from one call to the next. It is not safe for concurrent use.
 type State struct {
