@@ -69,9 +69,10 @@ func TestEndIsReported(t *testing.T) {
 // A request can be the first thing that a woken process sees.
 //
 //fault:thawed-voter-grants
+//fault:grants-after-pause
 func TestSoleVoterIsSuspendedByAPause(t *testing.T) {
 	w, r := soleVoter(t)
-	w.now += time.Minute
+	w.now += (deadAfter - 1) * second // after a longer pause, any leader is suspended
 	require.True(t, r.pilot.Suspended(), "it grants before it has noticed the pause")
 	w.run(second)
 	require.True(t, r.pilot.Suspended(), "it grants before another cluster can have reached it")

@@ -265,7 +265,6 @@ func TestSimulation(t *testing.T) {
 //fault:live-voter-demoted-first
 //fault:shared-address-unnoticed
 //fault:view-is-last-answer
-//fault:grants-after-pause
 //fault:unsound-replica-votes
 //fault:unsound-replica-ready
 //fault:leavers-keep-quorum
