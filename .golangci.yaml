@@ -55,7 +55,7 @@ linters:
     exhaustive:
       default-signifies-exhaustive: true
       # A constant such as opEnd marks the end of its enumeration and is never a value.
-      ignore-enum-members: '\.([a-z]\w*|Behalf)End$'
+      ignore-constants: '\.([a-z]\w*|Behalf)End$'
     forbidigo:
       forbid:
         - pattern: ^(t|b|tb)\.Skip(f|Now)?$

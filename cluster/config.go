@@ -93,7 +93,8 @@ type Config struct {
 	//
 	// Join or Discover must then list every running node, unless BootstrapAlone is set.
 	// BootstrapExpect is the minimum number of nodes to form a cluster, and defaults to 2 unless
-	// the node is alone. There is no gossip. A node that is no longer a member stops with ErrRetired.
+	// the node is alone. There is no gossip. A node that is no longer a member stops with
+	// ErrRetired.
 	//
 	// Experimental: it can change or be removed in a minor release.
 	Voters int

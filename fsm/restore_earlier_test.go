@@ -130,7 +130,7 @@ func TestDamagedEarlierSnapshotIsCorrupt(t *testing.T) {
 	}
 }
 
-// Format 12 kept four times as much history. The jobs that were used last stay, whatever their names.
+// Format 12 kept four times as much history. The jobs that were used last stay.
 func TestEarlierHistoryIsEvictedInOrder(t *testing.T) {
 	t.Parallel()
 	c := &earlier.Contents{LastToken: tokenStart}

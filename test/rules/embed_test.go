@@ -42,11 +42,8 @@ var embedded = []string{
 	"github.com/netresearch/go-cron", // parses the schedules of jobs
 	"github.com/sean-/seed",
 	"go.etcd.io/bbolt",
-	"golang.org/x/mod",  // for dns's generators: required, not linked
-	"golang.org/x/net",  // for dns
-	"golang.org/x/sync", // for dns's tests: required, not linked
+	"golang.org/x/net", // for dns
 	"golang.org/x/sys",
-	"golang.org/x/tools", // for dns's generators: required, not linked
 }
 
 // inFleet lists the further modules of a program with a fleet, or with a node that serves clients.

@@ -129,7 +129,7 @@ class SocketConnection {
       socket.setNoDelay(true);
       socket.write(upgradeRequest(address.endpoint.address, this.#key, secrets.authToken));
     });
-    socket.on('data', chunk => this.#read(chunk));
+    socket.on('data', (/** @type {Buffer} */ chunk) => this.#read(chunk));
     socket.on('error', error => this.#fail(failureOf(socket, error)));
     socket.on('close', () => this.#fail(CLOSED));
   }

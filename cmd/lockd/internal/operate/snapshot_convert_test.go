@@ -11,8 +11,9 @@ import (
 )
 
 // A node of 3102c1440 with --guard legacy/ saved this file. It has manual holds of the prefixes
-// "deploy/" and "db:" and of the name "report", all with the key k; a value; and four jobs. A session
-// holds the prefix "cache/". Another, with a TTL of 45 s, holds a guarded name that has a waiter.
+// "deploy/" and "db:" and of the name "report", all with the key k; a value; and four jobs. A
+// session holds the prefix "cache/". Another, with a TTL of 45 s, holds a guarded name that has a
+// waiter.
 const prefixLocks = "testdata/prefix-locks.backup"
 
 // The holder of a prefix lock would go on relying on it, so only the operator can give it up.
