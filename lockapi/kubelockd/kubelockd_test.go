@@ -127,6 +127,25 @@ func TestTerm(t *testing.T) {
 	}
 }
 
+// forgetful is a backend that refuses values which must be kept, like a fleet without a DataDir.
+type forgetful struct{ backend.Backend }
+
+func (forgetful) Forgets() string { return "it forgets" }
+
+func TestRecordMayBeLost(t *testing.T) {
+	service := mem.New()
+	defer service.Close()
+	client, err := lockapi.New(forgetful{service}, lockapi.Options{})
+	require.NoError(t, err)
+	defer client.Close(t.Context())
+	lock := kubelockd.New(client, name)
+	record := resourcelock.LeaderElectionRecord{HolderIdentity: lock.Identity(), LeaseDurationSeconds: 60}
+	require.NoError(t, lock.Create(t.Context(), record))
+	stored, err := client.Load(t.Context(), name)
+	require.NoError(t, err)
+	require.Contains(t, stored.Value, lock.Identity())
+}
+
 func TestLeaderOutlastsSlowResponses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		service := mem.New()
