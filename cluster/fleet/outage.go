@@ -42,8 +42,8 @@ func (c *connection) endCluster() {
 	}
 }
 
-// Do implements backend.Backend. This replica's own node accepts its TTL, so another refuses it only
-// until a deployment that raises the TTL has replaced it. A final error would outlast that: it
+// Do implements backend.Backend. This replica's own node accepts its TTL, so another refuses it
+// only until a deployment that raises the TTL has replaced it. A final error would outlast that: it
 // stops a job's Run for good.
 func (c *connection) Do(ctx context.Context, command api.Command) (api.Result, error) {
 	r, err := c.Backend.Do(ctx, command)

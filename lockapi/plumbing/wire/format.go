@@ -11,7 +11,7 @@ import (
 // FormatKey is the gRPC metadata key for api.FormatVersion.
 const FormatKey = "lockd-format"
 
-// ForgetsKey is the key of a stream's header in which a node sends backend.Forgetter's text, if any.
+// ForgetsKey is the gRPC metadata key with which a node sends the text of backend.Forgetter.
 const ForgetsKey = "lockd-forgets"
 
 // Format returns the metadata that both ends of a stream send. Its commands and outcomes are in the
