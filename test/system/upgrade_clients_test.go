@@ -20,7 +20,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
-// keptTTL is the TTL of the sessions that must survive an upgrade. It outlasts a busy host's stalls.
+// keptTTL is the TTL of sessions that must survive an upgrade. It outlasts a busy host's stalls.
 const keptTTL = 30 * time.Second
 
 // A library is a program that uses one of the previous release's client libraries. It holds one

@@ -58,7 +58,7 @@ func (n *node) service(program string) sample.Service {
 	return sample.Service{Program: program, Address: n.Address}
 }
 
-// requireSample checks that the node, and its own build's command, report the data as it was stored.
+// requireSample checks that the node, and its own build's command, report the data as stored.
 func (n *node) requireSample(data *sample.Data) {
 	n.t.Helper()
 	require.NoError(n.t, data.Compare(n.t.Context(), n.service(n.Program)), "%s runs %s", n.ID, n.Program)

@@ -83,7 +83,8 @@ func embeddedFleet(t *testing.T) *deployment {
 	key, _, files := newKey(t)
 	address := porttest.Address(t)
 	replica, err := fleet.Open(t.Context(), fleet.Config{
-		Join: []string{address}, Listen: address, Key: key, MinReplicas: 1, PublicHandler: true, Ephemeral: true, // for Terraform
+		Join: []string{address}, Listen: address, Key: key, MinReplicas: 1, PublicHandler: true,
+		Ephemeral: true, // for Terraform
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = replica.Close(context.Background()) })

@@ -44,8 +44,8 @@ func (d *Data) Use(ctx context.Context, s Service) error {
 // proofDigits is the length of the secret at the end of an HTTP lock's handle.
 const proofDigits = 20
 
-// releaseHTTPLock releases the lock with its handle. In formats 2 and 5, that was the grant's public
-// ID, which proves nothing now. Such a lock must stay held until an operator revokes it.
+// releaseHTTPLock releases the lock with its handle. In formats 2 and 5, that was the grant's
+// public ID, which proves nothing now. Such a lock must stay held until an operator revokes it.
 func (d *Data) releaseHTTPLock(u *user) {
 	path, body := "/v1/locks/"+httpLock+"/release", `{"grant":"`+d.HTTPGrant+`"}`
 	if len(d.HTTPGrant) > proofDigits {

@@ -115,7 +115,10 @@ func Command() *cobra.Command {
 		{Title: "This node", Flags: "node-id data-dir log-store listen advertise moved external-url"},
 		{Title: "Configuration and checks", Flags: "config check probe"},
 		{Title: "Forming a cluster", Flags: "join bootstrap-expect bootstrap-alone await-backup"},
-		{Title: "Automatic membership and upgrades", Flags: "voters zone bootstrap-wait leave-on-close ephemeral auto-finalize"},
+		{
+			Title: "Automatic membership and upgrades",
+			Flags: "voters zone bootstrap-wait leave-on-close ephemeral auto-finalize",
+		},
 		{Title: "Leadership", Flags: "leader-priority heartbeat-timeout"},
 		{
 			Title: "Keys and TLS",
