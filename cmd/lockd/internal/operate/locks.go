@@ -28,7 +28,7 @@ func newList() *cobra.Command {
 		Long:  "List the locks that are held or waited for, sorted by name." + cli.ReadHelp + cli.ReadLocalHelp,
 		Example: `  lockd ls
   lockd ls jobs/
-  lockd ls --backend local:///dev/shm/locks        # host-local locks
+  lockd ls --backend local:///run/locks            # host-local locks
   lockd ls --json | jq -r 'select(.waiters != []) | .name'`,
 		ValidArgsFunction: l.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
@@ -106,7 +106,7 @@ holder is itself waiting for. --why prints only that chain.
 
 A free lock is not an error: the exit code is 0, and its JSON kind is "".` + cli.ReadHelp + cli.ReadLocalHelp,
 		Example: `  lockd show deploy
-  lockd show deploy --backend local:///dev/shm/locks   # a host-local lock
+  lockd show deploy --backend local:///run/locks       # a host-local lock
   lockd show deploy --json | jq -r '.holders[0].token'`,
 		ValidArgsFunction: l.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
