@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -19,20 +20,56 @@ func FlagError(_ *cobra.Command, err error) error {
 }
 
 // ValueError rewrites an error from setting a flag to say which values the flag accepts. source is
-// where the value came from, such as an environment variable.
+// where the value came from, such as an environment variable. Our own flag types already say what
+// they accept.
 func ValueError(source string, err error) error {
 	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {
 		return err
 	}
 	cause := errors.Unwrap(err)
-	if _, isList := errors.AsType[*csv.ParseError](cause); isList {
-		cause = errors.New("must be a comma-separated list")
-	}
-	// pflag would say that such a number must be an integer.
-	_, asNumber := strconv.ParseInt(invalid.GetValue(), 0, 64)
-	if errors.Is(asNumber, strconv.ErrRange) && strings.Contains(invalid.GetFlag().Value.Type(), "int") {
+	_, isNumber := errors.AsType[*strconv.NumError](cause)
+	_, isList := errors.AsType[*csv.ParseError](cause)
+	switch {
+	case isOutOfRange(invalid):
 		cause = errors.New("the number is out of range")
+	case isNumber, isList, isMalformedDuration(invalid):
+		cause = errors.New(accepts(invalid.GetFlag().Value.Type()))
 	}
 	return Usagef("%s %s: %w", source, invalid.GetValue(), cause)
+}
+
+// isOutOfRange reports whether the value is an integer that its flag cannot hold. pflag drops that
+// cause, so this parses the value again.
+func isOutOfRange(invalid *pflag.InvalidValueError) bool {
+	_, err := strconv.ParseInt(invalid.GetValue(), 0, 64)
+	return errors.Is(err, strconv.ErrRange) && strings.Contains(invalid.GetFlag().Value.Type(), "int")
+}
+
+// isMalformedDuration reports whether time.ParseDuration has rejected the value. Its error has no
+// exported type, so this parses the value again.
+func isMalformedDuration(invalid *pflag.InvalidValueError) bool {
+	value := invalid.GetFlag().Value
+	if _, acceptsDays := value.(*Duration); acceptsDays || value.Type() != "duration" {
+		return false
+	}
+	_, err := time.ParseDuration(invalid.GetValue())
+	return err != nil
+}
+
+// accepts describes the values that a pflag type accepts.
+func accepts(kind string) string {
+	switch {
+	case kind == "duration":
+		return "must be a duration, such as 30s or 5m"
+	case kind == "bool":
+		return "must be true or false"
+	case kind == "stringSlice":
+		return "must be a comma-separated list"
+	case strings.HasPrefix(kind, "uint"):
+		return "must be a non-negative integer"
+	case strings.HasPrefix(kind, "int"):
+		return "must be an integer"
+	}
+	return "must be a number"
 }

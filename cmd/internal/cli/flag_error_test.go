@@ -11,8 +11,8 @@ func TestDurationFlagsSayWhatTheyAccept(t *testing.T) {
 	var flags pflag.FlagSet
 	flags.Duration("plain", 0, "")
 	flags.Var(new(Duration), "days", "")
-	for name, examples := range map[string]string{"plain": ` like "30s" or "5m"`, "days": ", such as 90m, 12h or 2d"} {
+	for name, examples := range map[string]string{"plain": "30s or 5m", "days": "90m, 12h or 2d"} {
 		err := FlagError(nil, flags.Set(name, "soon"))
-		require.EqualError(t, err, "--"+name+" soon: must be a duration"+examples)
+		require.EqualError(t, err, "--"+name+" soon: must be a duration, such as "+examples)
 	}
 }
