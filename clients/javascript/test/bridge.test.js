@@ -13,15 +13,19 @@ import { freeAddress, runProgram, until } from './world.js';
 const ACCEPT_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
 const PATIENCE = 600_000;
 
-function directory(t, parent) {
+// They outlast the tests' clients, which could not close their sessions without them.
+const directories = [];
+process.once('exit', () => directories.forEach(dir => rmSync(dir, { recursive: true })));
+
+function directory(parent) {
   const dir = mkdtempSync(join(parent, 'lockd-'));
-  t.after(() => rmSync(dir, { recursive: true, force: true }));
+  directories.push(dir);
   return dir;
 }
 
 /** Makes a shell script the only program in PATH. An empty one stands for none. */
-function install(t, script) {
-  process.env.PATH = directory(t, tmpdir());
+function install(script) {
+  process.env.PATH = directory(tmpdir());
   const program = join(process.env.PATH, 'lockd');
   if (script === undefined) {
     symlinkSync(resolve(process.env.LOCKD), program);
@@ -37,8 +41,8 @@ function clientOf(t, url, timeout = PATIENCE) {
 }
 
 test('a value needs consent to its loss', async t => {
-  const url = `local://${directory(t, '/dev/shm')}`;
-  install(t);
+  const url = `local://${directory('/dev/shm')}`;
+  install();
   const client = clientOf(t, url);
   await client.lock('a').run(async grant => {
     const refusal = { code: 'unsupported', message: /DataDir.*ephemeral: true/ };
@@ -52,8 +56,8 @@ test('a value needs consent to its loss', async t => {
 });
 
 test('a closed client ends its bridge', async t => {
-  const dir = directory(t, '/dev/shm');
-  install(t, `${resolve(process.env.LOCKD)} bridge && echo '{"warning":"ended"}'`);
+  const dir = directory('/dev/shm');
+  install(`${resolve(process.env.LOCKD)} bridge && echo '{"warning":"ended"}'`);
   const client = clientOf(t, `local://${dir}`);
   await client.lock('a').run(grant => grant.store('value', { ephemeral: true }));
   assert.equal((await client.lock('a').load()).value, 'value');
@@ -64,8 +68,8 @@ test('a closed client ends its bridge', async t => {
 });
 
 test('a worker that never closes its client leaves no zombie', async t => {
-  install(t);
-  const url = `local://${directory(t, '/dev/shm')}`;
+  install();
+  const url = `local://${directory('/dev/shm')}`;
   const { stdout } = await runProgram(`
     import { once } from 'node:events';
     import { readdirSync, readFileSync } from 'node:fs';
@@ -82,7 +86,7 @@ test('a worker that never closes its client leaves no zombie', async t => {
 });
 
 test('a crash at startup is temporary', async t => {
-  install(t, 'echo fatal error >&2; exit 2');
+  install('echo fatal error >&2; exit 2');
   const acquire = clientOf(t, 'local:///run/locks', 1000).lock('a').acquire({ timeout: 1000 });
   await assert.rejects(acquire, { name: 'UnavailableError' });
 });
@@ -92,7 +96,7 @@ test('a missing or old program is an error', async t => {
     ['', /needs the program lockd/],
     ['echo unknown command >&2', /is no bridge.*unknown command/],
   ]) {
-    install(t, script);
+    install(script);
     const acquire = clientOf(t, 'local:///run/locks').lock('a').acquire();
     await assert.rejects(acquire, { name: 'UnsupportedError', message });
   }
@@ -104,7 +108,7 @@ test("another program at the bridge's port gets no session", async t => {
   t.after(() => impostor.close());
   await once(impostor, 'listening');
   const hello = { port: impostor.address().port, auth_token: 'token', proof: 'proof' };
-  install(t, `echo '${JSON.stringify(hello)}'; read url; read end`);
+  install(`echo '${JSON.stringify(hello)}'; read url; read end`);
   const lock = clientOf(t, 'local:///run/locks').lock('a');
   lock.acquire().catch(() => {}); // until the client is closed
   const [socket] = await once(impostor, 'connection');
@@ -118,7 +122,7 @@ test("another program at the bridge's port gets no session", async t => {
 });
 
 test('errors name the backend and its last response, but no password', async t => {
-  install(t);
+  install();
   await assert.rejects(clientOf(t, 'redis://:hunter2@host?mode=wrong').lock('a').acquire(), {
     name: 'InvalidError',
     message: /^(?!.*hunter2).*mode/,
