@@ -27,7 +27,7 @@ const (
 // citing lists the packages that implement the rules.
 var citing = []string{
 	"fsm", "cluster/plumbing/backup", "lockapi/plumbing/session/lease", "cluster/internal/replication/clock",
-	"cluster/internal/replication/leader", "lockapi/plumbing/session",
+	"cluster/internal/replication/leader", "lockapi/plumbing/session", "cluster/internal/membership/autopilot",
 }
 
 // matches returns the first group of each match in a file.

@@ -12,10 +12,10 @@ import (
 // cluster. The hosts thaw, with a quorum and the worker's session. A renewal would now revive its
 // grant (C2 in docs/internals/leases.md).
 //
-// So after an outage, a leader renews nothing until it has looked for a successor. If it finds one
-// that might have granted a lock, it winds its cluster down, which tells every holder that its
-// grant is lost. It stays suspended, but machine time runs, so every session expires. Only then
-// does it commit a verdict. A takeover ends the wind-down.
+// So after an outage, a leader renews nothing until it has looked for a successor (C3). If it
+// finds one that might have granted a lock, it winds its cluster down, which tells every holder
+// that its grant is lost (C4). It stays suspended, but machine time runs, so every session expires.
+// Only then does it commit a verdict. A takeover ends the wind-down.
 //
 // # Safety
 //
