@@ -26,6 +26,12 @@ func addRefusals(j *job.Info, c *api.Calendar) {
 	}
 }
 
+// isWithheld reports whether a tick was refused because its slot's attempts are unknown. That slot
+// precedes the job's history, so it never makes the job late.
+func isWithheld(r *api.Refusal) bool {
+	return (r.Verdict == api.TickClosed || r.Verdict == api.TickPredates) && r.Slot.IsWithheld()
+}
+
 // cause says why a tick did not run.
 func cause(r *api.Refusal) string {
 	switch r.Verdict {

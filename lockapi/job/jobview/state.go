@@ -98,6 +98,7 @@ func FromView(v api.JobView, now api.Stamp, withOutput bool) job.Info {
 	}
 	j.State = stateOf(j)
 	j.NeedsAttention = j.State == job.StateHung || j.Problem != "" || j.Late() || IsInterrupted(j) ||
+		isWithheld(&v.TurnedAway) && j.Pause == nil ||
 		j.Judged && j.State == job.StateFailed
 	return *j
 }

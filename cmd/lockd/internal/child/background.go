@@ -114,7 +114,7 @@ func (s *supervisor) reportBackground(running []processInfo) {
 		names = append(names, fmt.Sprintf("and %d more", more))
 	}
 	format := "the command has exited; keeping the lock while these processes run: %s. " +
-		"If one should outlive the lock, start it with setsid -f"
+		"The run succeeds only if they end in time. Kill leftovers in the script, and start a server with setsid -f"
 	if s.enclosed {
 		format = "the command has exited; ending the processes that it left behind: %s. " +
 			"To let them finish, end the script with wait"

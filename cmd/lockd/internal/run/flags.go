@@ -51,7 +51,7 @@ type runFlags struct {
 
 const runHelp = `Acquire the named locks, run COMMAND, and release them when it and its
 background processes have exited. Start a server that should outlive the lock
-with setsid -f.
+with setsid -f. Processes under nohup outlive it too.
 
 Examples:
   lockd run deploy -- ./deploy.sh

@@ -86,7 +86,9 @@ func (f *runFlags) tickError(
 	case !errors.Is(e, lockapi.ErrNotRun):
 		return cli.Error(cli.ExitUsage, fmt.Errorf("%q: %w", name, e))
 	}
-	mayBeQuiet := !f.job.manual                            // a person always gets the reason, even from a crontab's line
+	// A person always gets the reason, even from a crontab's line. And if the attempts are unknown,
+	// no failed run has reported the slot.
+	mayBeQuiet := !f.job.manual && (e.Verdict != job.TickExhausted || tickCause(e) == "")
 	if mayBeQuiet && f.quiet && e.Verdict != job.TickDue { // every later tick would repeat it
 		return cli.Error(int(f.busyExit), nil)
 	}
