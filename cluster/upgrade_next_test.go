@@ -238,7 +238,7 @@ func (h testHost) startReplica(t *testing.T, id string, build testHooks, others 
 	var err error
 	r.Node, err = openNode(Config{
 		ID: id, DataDir: t.TempDir(), Listen: listed[0], ClusterKey: make([]byte, 32), Voters: 1, StandbysMax: 1,
-		LeaveOnClose: true, BootstrapExpect: 1,
+		LeaveOnClose: true, Ephemeral: true, BootstrapExpect: 1,
 		Discover: func(context.Context) ([]string, error) { return listed, nil },
 		Wiring:   h.wiring(), Logger: slog.New(slog.NewTextHandler(&r.log, nil)),
 	}, build)
