@@ -110,7 +110,7 @@ linters:
       # These tests are older than errcheck's check of the errors that a channel or an iterator yields.
       - linters: [errcheck]
         path: (storage/storage|peers/(peers|rival)|raftpatch/backoff|bootstrap/driver|lockapi/(inspect|job_run)|locktest/locktest|operator/quota|redis/trouble|remote/status|transport/handshake|web/(overview|subhandler|web))_test\.go$
-        source: '<-|for range'
+        source: '<-|for .*range'
       # Job.Run logs every error that is not a shutdown.
       - linters: [errcheck]
         text: 'lockapi\.Job\)\.Run'
