@@ -125,8 +125,5 @@ func offsetAt(location *time.Location, t time.Time) time.Duration {
 // periodEnd returns a time after t until which the offset stays the same, or zero for forever.
 func periodEnd(location *time.Location, t time.Time) time.Time {
 	_, end := t.In(location).ZoneBounds()
-	if !end.IsZero() && !end.After(t) {
-		return t.Add(day) // Go 1.26 ends a leap year's last period a day early
-	}
 	return end
 }
