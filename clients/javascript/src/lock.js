@@ -4,6 +4,7 @@ const { Acquisition } = require('./acquire.js');
 const { callWork } = require('./caller.js');
 const { InvalidError, UnsupportedError } = require('./errors.js');
 const { Grant } = require('./grant.js');
+const { hasFreePermit } = require('./protocol.js');
 const { errorOf, namesOf } = require('./results.js');
 
 /** @import { AcquireOptions, Target, Use } from './acquire.js' */
@@ -134,10 +135,9 @@ class Lock {
    */
   async isLocked() {
     const views = await this.#inspect();
-    return views.some(({ blocker, holders, limit }, i) => {
-      const capacity = this.#target.locks[i].mode === 'permits' && limit ? limit : 1;
-      const used = holders.reduce((sum, { permits }) => sum + (permits || 1), 0);
-      return Boolean(blocker) || used >= capacity;
+    return views.some((view, i) => {
+      const hasRoom = this.#target.locks[i].mode === 'permits' && hasFreePermit(view);
+      return Boolean(view.blocker) || (view.holders.length > 0 && !hasRoom);
     });
   }
 

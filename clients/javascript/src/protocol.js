@@ -129,7 +129,9 @@
  * What `inspect` reports.
  * @typedef {object} LockState
  * @property {HolderState[]} holders
+ * @property {number} [holder_count]
  * @property {number} [limit]
+ * @property {number} [permits_held]
  * @property {object} [blocker]
  * @property {StoredValue} [stored]
  */
@@ -195,4 +197,16 @@ const LIMITS = Object.freeze({
   skew: 120_000,
 });
 
-module.exports = { LIMITS };
+/**
+ * Reports whether a semaphore's holders are known to leave a permit.
+ * @param {LockState} lock
+ */
+function hasFreePermit({ holders, holder_count: count = 0, limit = 0, permits_held: held }) {
+  if (held !== undefined) {
+    return held < limit;
+  }
+  // An older node, whose list proves nothing if it is truncated.
+  return holders.length >= count && holders.reduce((sum, { permits }) => sum + permits, 0) < limit;
+}
+
+module.exports = { LIMITS, hasFreePermit };

@@ -234,6 +234,7 @@ class FakeSession {
     return {
       holders,
       limit: lock.limit,
+      permits_held: holders.reduce((sum, { permits }) => sum + permits, 0),
       blocker: lock.waiters.size > 0 ? { who: 'an earlier waiter' } : undefined,
       stored: this.#values.load(name),
     };

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, NoReturn, TypeVar
 from .._native import now
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
-from .._protocol.messages import HolderView, LockView
+from .._protocol.messages import HolderView, LockView, has_free_permit
 from .._protocol.requests import Acquire, Inspect
 from .._protocol.spec import YEAR, Spec
 from .._records import Holder, Outcome, Report, Stored
@@ -291,8 +291,7 @@ class Handle(Generic[G]):
     def _is_locked(self) -> Steps[bool]:
         for part in self._spec.parts:
             lock = yield from self._inspect(part.name)
-            permits = sum(holder["permits"] for holder in lock["holders"])
-            has_room = part.mode == "permits" and permits < lock.get("limit", 0)
+            has_room = part.mode == "permits" and has_free_permit(lock)
             if "blocker" in lock or (lock["holders"] and not has_room):
                 return True
         return False

@@ -234,7 +234,7 @@ class Node:
         return Message(status="ok")
 
     def _inspect(self, name: str) -> LockView:
-        view = LockView(holders=[], limit=0)
+        view = LockView(holders=[], limit=0, permits_held=0)
         for entry in self.table.holders(name):
             part = entry.part(name)
             token = entry.tokens[entry.parts.index(part)]
@@ -250,7 +250,8 @@ class Node:
             )
             view["holders"].append(holder)
             view["limit"] = min(view["limit"] or part.limit, part.limit)
-        if self.table.waiters(name) and not view["holders"]:
+            view["permits_held"] += part.permits
+        if self.table.waiters(name):
             view["blocker"] = "an earlier waiter"
         if name in self._values:
             value, stored_at = self._values[name]

@@ -40,9 +40,21 @@ class LockView(TypedDict, total=False):
     """The result of `inspect`."""
 
     holders: list[HolderView]
+    holder_count: int
     limit: int
+    permits_held: int
     blocker: object
     stored: StoredValue
+
+
+def has_free_permit(lock: LockView) -> bool:
+    """Reports whether a semaphore's holders are known to leave a permit."""
+    held, listed = lock.get("permits_held"), lock["holders"]
+    if held is None:  # an older node, whose list proves nothing if it is truncated
+        if len(listed) < lock.get("holder_count", 0):
+            return False
+        held = sum(holder["permits"] for holder in listed)
+    return held < lock.get("limit", 0)
 
 
 class _TickCause(TypedDict, total=False):
