@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/filesys"
 )
 
 const (
@@ -106,7 +107,7 @@ func (l *Log) grow(wanted int64) error {
 	}
 	wanted = max(wanted, min(share, size+max(growthMin, size/4)))
 	l.progress()
-	if err := raftlog.Allocate(l.file, wanted); err != nil {
+	if err := filesys.Allocate(l.file, wanted); err != nil {
 		l.SetAvailable(0)
 		return errors.Join(raftlog.OrFull(err), l.file.Truncate(size)) // ext4 keeps a partial allocation
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/internal/filesys"
 )
 
 // lockDir locks the file at path until it is closed or the process exits. It fails immediately if
@@ -44,7 +46,7 @@ func lock(path string, flag, kind int, held error) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := unix.Flock(int(file.Fd()), kind|unix.LOCK_NB); err != nil {
+	if err := filesys.Flock(file, kind|unix.LOCK_NB); err != nil {
 		file.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {
 			return nil, held

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
 	"github.com/lockd-io/lockd/internal/docs"
+	"github.com/lockd-io/lockd/internal/filesys"
 )
 
 // Errors with which a node stops itself. Package cluster re-exports them.
@@ -63,7 +64,7 @@ func Advise(err error) error {
 		return nil
 	case errors.As(err, &already):
 		return err
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case filesys.IsFull(err):
 		advice = "the disk is full: free some space and restart the node; no acknowledged data was lost"
 	case errors.Is(err, syscall.EROFS):
 		advice = "the file system is mounted read-only: remount it read-write (check the kernel log, since disk errors can " +

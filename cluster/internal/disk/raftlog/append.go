@@ -8,6 +8,8 @@ import (
 	"syscall"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/lockd-io/lockd/internal/filesys"
 )
 
 // StoreLog appends one entry; see StoreLogs.
@@ -38,7 +40,7 @@ func (l *Log) syncWritten() error {
 		return l.failed
 	}
 	//fault:ack-before-fsync skip
-	if err := syncData(l.tail.file); err != nil {
+	if err := filesys.SyncData(l.tail.file); err != nil {
 		return l.fail(err)
 	}
 	l.unsynced = false
@@ -148,7 +150,7 @@ func (l *Log) write(data []byte, durable bool) error {
 	}
 	//fault:ack-before-fsync false
 	if durable {
-		if err := syncData(l.tail.file); err != nil {
+		if err := filesys.SyncData(l.tail.file); err != nil {
 			return err
 		}
 	}
@@ -204,7 +206,7 @@ var ErrFull = errors.New("no disk space for the log")
 
 // OrFull wraps err in ErrFull if it indicates a full disk.
 func OrFull(err error) error {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if filesys.IsFull(err) {
 		return fmt.Errorf("%w: %w", ErrFull, err)
 	}
 	return err

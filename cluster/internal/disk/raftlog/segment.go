@@ -13,6 +13,7 @@ import (
 	"runtime"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/filesys"
 )
 
 // Segment header layout, little-endian:
@@ -90,7 +91,7 @@ func createFile(path string, size int64, at step) (_ *os.File, err error) {
 	}
 	err = at.do("allocate")
 	if err == nil {
-		err = Allocate(file, size)
+		err = filesys.Allocate(file, size)
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("allocate a segment: %w", err), file.Close(), os.Remove(path))

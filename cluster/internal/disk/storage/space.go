@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/disk/raftlog"
+	"github.com/lockd-io/lockd/internal/filesys"
 )
 
 // reserveDivisor limits the reserve to 1/reserveDivisor of the disk.
@@ -69,15 +70,15 @@ func (s *space) check(snaps raft.SnapshotStore) (Space, error) {
 // measure returns the disk's free and total bytes, and the latest snapshot's size, and limits the
 // log accordingly. All are 0 on unsupported platforms.
 func (s *space) measure(snaps raft.SnapshotStore) (disk Space, snapshot int64, err error) {
-	free, total, err := datadir.DiskSpace(s.dir)
-	if err != nil || total == 0 {
+	v, err := filesys.VolumeOf(s.dir)
+	if err != nil || v.Total == 0 {
 		return Space{}, 0, err
 	}
 	if list, err := snaps.List(); err == nil && len(list) > 0 {
 		snapshot = list[0].Size
 	}
-	s.limitLog(free, snapshot)
-	return Space{Free: free, Size: total}, snapshot, nil
+	s.limitLog(v.Free, snapshot)
+	return Space{Free: v.Free, Size: v.Total}, snapshot, nil
 }
 
 // update records the disk's free and total bytes. It creates the reserve if there is room for twice
@@ -119,7 +120,7 @@ func (s *space) makeReserve(size int64) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(raftlog.Allocate(file, size), file.Close())
+	return errors.Join(filesys.Allocate(file, size), file.Close())
 }
 
 // release frees the reserve if space is low.
