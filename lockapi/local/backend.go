@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -84,6 +85,7 @@ func Open(ctx context.Context, dir string) (*Backend, error) {
 
 // openAt is Open with the lowest feature level that the directory should have.
 func openAt(ctx context.Context, dir string, level api.Level) (*Backend, error) {
+	dir = filepath.Clean(dir) // as filepath.Join does for its files: after a symlink, .. leads elsewhere
 	c, err := (*control)(nil), errDeleted
 	for errors.Is(err, errDeleted) && ctx.Err() == nil {
 		if err = prepare(dir); err == nil {

@@ -11,31 +11,33 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockd-io/lockd/internal/filesys"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 const bootIDPath = "/proc/sys/kernel/random/boot_id"
 
 // thisBoot identifies the host's boot. LXC and systemd-nspawn mount an ID of their own over the
-// kernel's. Such a container cannot recognize a reboot, so it may only use a directory that does
-// not survive one.
+// kernel's, and systemd's ProcSubset=pid hides it. Such a process cannot recognize a reboot, so it
+// may only use a directory that does not survive one.
 func thisBoot(dir string) (bootID, error) {
 	id, err := os.ReadFile(bootIDPath)
-	var source, locks unix.Statfs_t
-	if err := errors.Join(err, unix.Statfs(bootIDPath, &source)); err != nil {
+	why := "this process cannot detect because it cannot read " + bootIDPath + ", as under systemd's ProcSubset=pid"
+	switch {
+	case err == nil:
+		if source, err := filesys.VolumeOf(bootIDPath); err != nil || source.Magic == unix.PROC_SUPER_MAGIC {
+			return sha256.Sum256(id), err
+		}
+		why = "this container cannot detect because it has its own boot ID"
+	case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission):
 		return bootID{}, err
 	}
-	if source.Type == unix.PROC_SUPER_MAGIC {
-		return sha256.Sum256(id), nil
+	locks, err := filesys.VolumeOf(dir)
+	if err == nil && locks.Magic != unix.TMPFS_MAGIC && locks.Magic != unix.RAMFS_MAGIC {
+		err = fmt.Errorf("%w: %s survives a reboot, which %s: choose a directory on a tmpfs, such as /run",
+			backend.ErrInvalid, dir, why)
 	}
-	if err := unix.Statfs(dir, &locks); err != nil {
-		return bootID{}, err
-	}
-	if kind := uint32(locks.Type); kind != unix.TMPFS_MAGIC && kind != unix.RAMFS_MAGIC {
-		return bootID{}, fmt.Errorf("%w: %s survives a reboot, which this container cannot detect because it has its "+
-			"own boot ID: choose a directory on a tmpfs, such as /run", backend.ErrInvalid, dir)
-	}
-	return bootID{}, nil
+	return bootID{}, err
 }
 
 // bootClockOffset returns how far this process's time namespace sets CLOCK_BOOTTIME ahead of the

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/filesys"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -74,7 +75,7 @@ func leadsTo(path string, d *os.File) bool {
 }
 
 func tryFlock(file *os.File, how int) bool {
-	return unix.Flock(int(file.Fd()), how|unix.LOCK_NB) == nil
+	return filesys.Flock(file, how|unix.LOCK_NB) == nil
 }
 
 // unchanged reports whether no file in a directory was created or deleted for the given time. It is

@@ -15,7 +15,7 @@ import (
 func TestNoRoomForTheNextLog(t *testing.T) {
 	kit.Large(t)
 	c, out := startChild(t, "full", t.TempDir())
-	if line, _ := out.ReadString('\n'); !strings.Contains(line, "MiB of free space") {
+	if line, _ := out.ReadString('\n'); !strings.Contains(line, "cannot create its next log") {
 		t.Errorf("a full disk: %s", line)
 	}
 	assert.NoError(t, c.Wait())

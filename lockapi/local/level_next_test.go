@@ -126,7 +126,7 @@ func TestUpgradeOnAFullDisk(t *testing.T) {
 	var b *Backend
 	withFullDisk(t, func() { b = openLevel(t, dir, api.LevelLatest) })
 	require.Equal(t, api.LevelFirst, b.level)
-	require.Contains(t, b.Capabilities().Caveat, "free space")
+	require.Contains(t, b.Capabilities().Caveat, "next log")
 	require.Equal(t, api.StatusBusy, take(t, b, "x", 2).Status)
 }
 

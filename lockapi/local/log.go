@@ -14,12 +14,12 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/filesys"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
 )
@@ -85,7 +85,7 @@ func createLog(path string, start uint64, v *fsm.View, h sessionOwners) (l *logF
 		return nil, err
 	}
 	records := align(logHeader + uint64(size) + uint64(len(b)))
-	if err := allocate(file, int64(records+max(logSize, records))); err != nil {
+	if err := filesys.Reserve(file, int64(records+max(logSize, records))); err != nil {
 		return nil, err
 	}
 	b = make([]byte, 16, logHeader)
@@ -206,12 +206,12 @@ func (l *logFile) finish(end, next uint64) error {
 // processes. A process that is still reading one has it open, and one that is still writing one
 // will fail to install it.
 func removeLogs(dir string, before uint64) {
-	for _, names := range [...]string{"log.%d", "next.%d."} {
-		files, _ := filepath.Glob(filepath.Join(dir, strings.ReplaceAll(names, "%d", "*")+"*"))
-		for _, path := range files {
+	entries, _ := os.ReadDir(dir) // the next call removes what this one misses
+	for _, e := range entries {
+		for _, names := range [...]string{"log.%d", "next.%d."} {
 			var start uint64
-			if n, _ := fmt.Sscanf(filepath.Base(path), names, &start); n == 1 && start < before {
-				_ = os.Remove(path)
+			if n, _ := fmt.Sscanf(e.Name(), names, &start); n == 1 && start < before {
+				_ = os.Remove(filepath.Join(dir, e.Name()))
 			}
 		}
 	}
@@ -223,5 +223,8 @@ func noRoom(dir string, err error) error {
 		return fmt.Errorf("%s cannot start its next log: %w (report this, and install a fixed build; or stop every "+
 			"process that uses the directory, and move it aside)", dir, err)
 	}
-	return fmt.Errorf("%s needs %d MiB of free space for its next log: %w", dir, logSize>>20, err)
+	if filesys.IsFull(err) {
+		return fmt.Errorf("%s needs %d MiB of free space for its next log: %w", dir, logSize>>20, err)
+	}
+	return fmt.Errorf("%s cannot create its next log: %w", dir, err)
 }

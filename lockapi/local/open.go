@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/filesys"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -190,5 +191,9 @@ func share(file *os.File) error {
 	if above.Mode&0o020 != 0 {
 		group, mode = int(above.Gid), 0o660
 	}
-	return errors.Join(file.Chmod(mode), unix.Fchown(int(file.Fd()), owner, group))
+	if err := filesys.Chown(file, owner, group); err != nil {
+		return fmt.Errorf("this process cannot give its files to the other users of %s: make root its owner, "+
+			"with a group that they share and mode 2770: %w", filepath.Dir(file.Name()), err)
+	}
+	return file.Chmod(mode)
 }

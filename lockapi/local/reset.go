@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A bootID identifies a boot of the host's kernel. It is zero in a container that hides the ID.
+// A bootID identifies a boot of the host's kernel. It is zero if a container or a sandbox hides it.
 type bootID [32]byte
 
 // differs reports whether two IDs prove that the host has rebooted.

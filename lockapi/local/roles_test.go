@@ -185,7 +185,7 @@ func fillLog(client *lockapi.Client, dir string) error {
 		}
 		return err
 	}
-	for err == nil || errors.Is(err, context.DeadlineExceeded) && !strings.Contains(err.Error(), "free space") {
+	for err == nil || errors.Is(err, context.DeadlineExceeded) && !strings.Contains(err.Error(), "next log") {
 		err = cycle() // may also time out on a busy host
 	}
 	fmt.Println(err)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/internal/filesys"
 )
 
 // Darwin has no public futex and no public open file description locks. Processes therefore poll
@@ -21,11 +23,9 @@ const (
 	pollMax = 10 * time.Millisecond
 )
 
-func lockOpening(file *os.File) bool {
-	return unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil
-}
+func lockOpening(file *os.File) bool { return tryFlock(file, unix.LOCK_EX) }
 
-func unlockOpening(file *os.File) { _ = unix.Flock(int(file.Fd()), unix.LOCK_UN) }
+func unlockOpening(file *os.File) { tryFlock(file, unix.LOCK_UN) }
 
 func (c *control) slotPath(slot uint32) string {
 	return filepath.Join(filepath.Dir(c.path), fmt.Sprintf("slot.%d", slot))
@@ -81,25 +81,12 @@ func futexWait(w *atomic.Uint32, value uint32, d time.Duration) {
 
 func futexWake(*atomic.Uint32, int) {}
 
-// allocate extends a file to the given size and reserves its disk space.
-func allocate(file *os.File, size int64) error {
-	space := unix.Fstore_t{Flags: unix.F_ALLOCATEALL, Posmode: unix.F_PEOFPOSMODE, Length: size}
-	if info, err := file.Stat(); err != nil || info.Size() >= size {
-		return err
-	}
-	if err := unix.FcntlFstore(file.Fd(), unix.F_PREALLOCATE, &space); err != nil {
-		return err
-	}
-	return file.Truncate(size)
-}
-
 // confined returns a warning if the directory is known to be private.
 func confined(*os.File) string { return "" }
 
 // unsuitable describes a directory's filesystem if it cannot hold locks.
 func unsuitable(dir string) (string, error) {
-	var at unix.Statfs_t
-	if err := unix.Statfs(dir, &at); err != nil || at.Flags&unix.MNT_LOCAL != 0 {
+	if at, err := filesys.VolumeOf(dir); err != nil || at.Local {
 		return "", err
 	}
 	return "a disk that other hosts may share: run a cluster instead", nil

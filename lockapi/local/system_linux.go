@@ -7,6 +7,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockd-io/lockd/internal/filesys"
 )
 
 // Kernel locks cover bytes beyond the end of the control file: one for opening or resetting the
@@ -65,20 +67,17 @@ func futexWake(w *atomic.Uint32, sleepers int) {
 	_, _, _ = unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(w)), futexOpWake, uintptr(sleepers), 0, 0, 0)
 }
 
-// allocate extends a file to the given size and reserves its disk space.
-func allocate(file *os.File, size int64) error { return unix.Fallocate(int(file.Fd()), 0, 0, size) }
-
 const (
 	shared  = ", which other hosts may share: run a cluster instead"
 	copying = ", where writes can fail for lack of space: choose a directory in /run or /dev/shm"
-	strange = "a filesystem that is neither tmpfs nor ext4, XFS, F2FS or overlayfs"
+	strange = "a filesystem that is not tmpfs, ramfs, ext4, XFS, F2FS or overlayfs"
 )
 
 // filesystems gives the problem with each known filesystem, or "" if there is none. On a suitable
 // one, a preallocated file stays writable when the disk is full. Copy-on-write filesystems need new
 // space for each write, and without it the kernel kills a process that writes through a mapping.
 // Network filesystems do not share mappings between hosts, so each host would grant the same locks.
-var filesystems = map[int64]string{
+var filesystems = map[uint32]string{
 	unix.TMPFS_MAGIC: "", unix.RAMFS_MAGIC: "", unix.OVERLAYFS_SUPER_MAGIC: "",
 	unix.EXT4_SUPER_MAGIC: "", unix.XFS_SUPER_MAGIC: "", unix.F2FS_SUPER_MAGIC: "",
 	unix.BTRFS_SUPER_MAGIC: "Btrfs" + copying, 0x2fc12fc1: "ZFS" + copying,
@@ -88,9 +87,8 @@ var filesystems = map[int64]string{
 
 // unsuitable describes a directory's filesystem if it cannot hold locks.
 func unsuitable(dir string) (string, error) {
-	var at unix.Statfs_t
-	err := unix.Statfs(dir, &at)
-	if wrong, known := filesystems[int64(at.Type)]; known {
+	at, err := filesys.VolumeOf(dir)
+	if wrong, known := filesystems[at.Magic]; known {
 		return wrong, err
 	}
 	return strange, err
