@@ -115,6 +115,9 @@ func (c *Config) ownHost(ctx context.Context) (netip.Addr, error) {
 // interfaceAddresses returns this host's addresses, IPv4 first.
 func interfaceAddresses() (own []netip.Addr, err error) {
 	all, err := net.InterfaceAddrs()
+	if err != nil {
+		own, err = addressesWithoutNetlink(err)
+	}
 	for _, a := range all {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
 			own = append(own, prefix.Addr())
