@@ -79,6 +79,10 @@ func (f fields) explain() error {
 	}
 	for i := range f {
 		for text := range strings.SplitSeq(f[i], ",") {
+			if strings.Contains(text, "~") {
+				return fmt.Errorf("invalid %s %.20q: cronie draws another value for ~ on each host, but all must agree "+
+					"on a slot: give the range's first value, and a window that covers the range", names[i], text)
+			}
 			alone := fields{"*", "*", "*", "*", "*", "*"}
 			alone[i] = text
 			if _, err := alone.parse(0); err != nil {

@@ -119,6 +119,7 @@ func TestInvalidSchedules(t *testing.T) {
 		"TZ=UTC":                        "need five fields",
 		"0 3 * *":                       "need five fields",
 		"61 3 * * *":                    `invalid minute "61": use 0 to 59`,
+		"0~30 3 * * *":                  `invalid minute "0~30": cronie draws`,
 		"0 noon * * *":                  `invalid hour "noon"`,
 		"0 3 * * mon,funday":            `invalid weekday "funday"`,
 		"*/0 3 * * *":                   `invalid minute "*/0"`,
