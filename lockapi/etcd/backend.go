@@ -32,6 +32,7 @@ type Backend struct {
 	cancel  func()
 	trouble trouble.Log
 	writing chan struct{} // one element for each write in flight
+	batch   batchLimit
 
 	account     *account           // nil without a user
 	credentials *certs.Credentials // nil without TLS
@@ -161,7 +162,11 @@ func (b *Backend) decide(c *api.Command, valid bool) (api.Result, error) {
 		return api.Result{}, err
 	}
 	var a *acquire
-	if s := b.sessions[c.Session]; valid && c.Op == api.OpAcquire && s != nil {
+	switch s := b.sessions[c.Session]; {
+	case !valid || s == nil:
+	case c.Op == api.OpRelease, c.Op == api.OpExtend:
+		return b.vouch(s, c)
+	case c.Op == api.OpAcquire:
 		if b.needsKeys(c) {
 			b.mu.Unlock()
 			return b.acquire(s, c)

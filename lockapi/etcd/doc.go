@@ -27,7 +27,9 @@
 //     exclude each other. Their keys count as an exclusive lock, or as all permits of a semaphore.
 //   - Fencing tokens are etcd revisions, and increase with each holder.
 //   - A session is an etcd lease. If a process dies, its locks are free after 1.25 times its TTL
-//     (at least the TTL plus a second, in whole seconds). A new etcd leader restarts that period.
+//     (at least the TTL plus a second, and 1.5 times etcd's --election-timeout, in whole seconds).
+//     A new etcd leader restarts that period.
+//   - A release or an extension fails with ErrLost if etcd no longer has the lock's key.
 //
 // # Safety
 //

@@ -13,9 +13,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// opsMax is etcd's default limit of operations per transaction.
-const opsMax = 128
-
 // abandon queues keys for deletion by flush. b.mu is held.
 func (b *Backend) abandon(places ...*queueKey) {
 	for _, p := range places {
@@ -77,24 +74,43 @@ func (b *Backend) forget(places []*queueKey) {
 // delete deletes queue keys of a session. It retries even a refusal, because the keys block other
 // processes for as long as the session is renewed.
 func (b *Backend) delete(s *session, places []*queueKey) {
-	for some := range slices.Chunk(places, opsMax-1) { // etcd adds a nested transaction's size
-		c := change{work: workDelete}
-		for _, p := range some {
-			if p.created > 0 { // otherwise write has left none, and might have lacked the permission
-				c.do = append(c.do, p.opDelete())
+	// Without a revision, write has left no key, and might have lacked the permission.
+	written := slices.DeleteFunc(slices.Clone(places), func(p *queueKey) bool { return p.created == 0 })
+	err := inBatches(&b.batch, written, func(some []*queueKey) error {
+		for n := 0; ; n++ {
+			err := b.deleteBatch(s, some)
+			if err == nil || !refused(err) || isTooLarge(err) && len(some) > 1 ||
+				!wait.For(b.ctx, nil, backend.PauseAfter(err, n)) {
+				return err
 			}
 		}
-		for n := 0; len(c.do) > 0; n++ {
-			_, err := b.write(s, c)
-			b.check(s, err)
-			if err == nil || !refused(err) || !wait.For(b.ctx, nil, backend.PauseAfter(err, n)) {
-				break
-			}
-		}
-		b.mu.Lock()
-		b.forget(some)
-		b.mu.Unlock()
+	})
+	b.check(s, err)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.forget(places)
+}
+
+// deleteBatch deletes keys in one transaction, and records which of them were missing. That is
+// unknown after an unanswered attempt, which might have deleted them.
+func (b *Backend) deleteBatch(s *session, some []*queueKey) error {
+	unanswered := false
+	c := change{work: workDelete, unanswered: &unanswered}
+	for _, p := range some {
+		c.do = append(c.do, p.opDelete())
 	}
+	r, err := b.write(s, c)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for i, p := range some {
+		switch {
+		case unanswered, err == nil && r.Responses[i].GetResponseTxn().GetSucceeded():
+			p.deletion = api.StatusOK
+		case err == nil && p.deletion != api.StatusOK:
+			p.deletion = api.StatusNotHeld
+		}
+	}
+	return err
 }
 
 // await waits for the result of flush.

@@ -47,11 +47,16 @@ func blamesCredentials(err error) bool {
 }
 
 // badCertificate reports whether TLS has rejected a handshake, as opposed to a server that stopped
-// during one. Only the error string reveals that.
+// during one. Only the error string reveals that. In TLS 1.3, the server's alert about the client's
+// certificate follows the handshake, but still precedes any request's effect.
 func badCertificate(err error) bool {
-	_, cause, _ := strings.Cut(err.Error(), "authentication handshake failed")
-	return strings.Contains(cause, "tls: ")
+	_, cause, _ := strings.Cut(err.Error(), handshakeFailed)
+	_, alert, _ := strings.Cut(err.Error(), "remote error: tls: ")
+	return strings.Contains(cause, "tls: ") || strings.Contains(alert, "certificate")
 }
+
+// handshakeFailed is in gRPC's error if TLS could not be set up.
+const handshakeFailed = "authentication handshake failed"
 
 // isFull reports whether etcd has exceeded its quota. The request that exceeds it takes effect.
 func isFull(err error) bool { return errors.Is(rpctypes.Error(err), rpctypes.ErrNoSpace) }
@@ -82,11 +87,22 @@ func (b *Backend) advise(err error) error {
 		return fmt.Errorf("%w; check ca, cert and key in the URL", explained)
 	case isFull(err):
 		return fmt.Errorf("%w; compact and defragment etcd, then run etcdctl alarm disarm", rpctypes.ErrNoSpace)
+	case errors.Is(rpctypes.Error(err), rpctypes.ErrTooManyOps):
+		return fmt.Errorf("%w: %w; an acquire needs two for each name: raise etcd's --max-txn-ops",
+			backend.ErrLimit, rpctypes.ErrTooManyOps)
+	case isTooLarge(err):
+		return fmt.Errorf("%w: %w; raise etcd's --max-request-bytes", backend.ErrLimit, rpctypes.ErrRequestTooLarge)
 	case blamesCredentials(err):
-		return fmt.Errorf("%w; check the credentials in the URL and the user's permissions", rpctypes.Error(err))
+		return fmt.Errorf("%w; check the credentials in the URL, and that the user may read and write its prefix",
+			rpctypes.Error(err))
 	case strings.Contains(err.Error(), "unsupported operations in txn"): // kine's response to every acquire
 		return fmt.Errorf("%w: the server implements only a part of etcd, as kine does: %s; use etcd or another backend",
 			backend.ErrUnsupported, rpctypes.ErrorDesc(err))
+	// etcd hangs up on the wrong scheme, but so does a proxy whose servers are down: keep retrying.
+	case b.credentials == nil && strings.Contains(err.Error(), "error reading server preface"):
+		return fmt.Errorf("%w; if etcd uses TLS, use etcds://", err)
+	case strings.Contains(err.Error(), handshakeFailed):
+		return fmt.Errorf("%w; if etcd does not use TLS, use etcd:// without ca, cert and key", err)
 	}
 	return err
 }

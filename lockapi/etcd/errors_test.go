@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -35,4 +36,24 @@ func TestPartialEtcdIsUnsupported(t *testing.T) {
 	err := newStore().open(t).failure(refusal)
 	assert.ErrorIs(t, err, backend.ErrUnsupported)
 	assert.NotContains(t, err.Error(), "credentials")
+}
+
+func TestMistakeNamesItsSetting(t *testing.T) {
+	b := newStore().open(t)
+	for _, c := range []struct {
+		cause, setting string
+		retried        bool
+	}{
+		{"error reading server preface: remote error: tls: bad certificate", "cert and key", false},
+		{"error reading server preface: remote error: tls: certificate required", "cert and key", false},
+		{"error reading from server: remote error: tls: bad record MAC", "", true},
+		{"error reading server preface: EOF", "use etcds://", true},
+		{"transport: authentication handshake failed: EOF", "use etcd://", true},
+	} {
+		err := b.failure(status.Errorf(codes.Unavailable, "connection error: desc = %q", c.cause))
+		assert.ErrorContains(t, err, c.setting)
+		assert.Equal(t, c.retried, errors.Is(err, backend.ErrUnavailable), "%v", err)
+	}
+	_, err := backend.Open(t.Context(), "etcd://https://127.0.0.1:2379")
+	assert.ErrorContains(t, err, "without http:// or https://")
 }

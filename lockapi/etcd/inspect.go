@@ -107,20 +107,21 @@ func (b *Backend) page(ctx context.Context, q backend.Query) (names []string, mo
 
 // readQueues reads the queues of names.
 func (b *Backend) readQueues(ctx context.Context, names []string) (all []queueAt, err error) {
-	for some := range slices.Chunk(names, opsMax) {
+	err = inBatches(&b.batch, names, func(some []string) error {
 		var looks []clientv3.Op
 		for _, name := range some {
 			looks = append(looks, b.opReadQueue(name))
 		}
 		r, err := b.client.Txn(ctx).Then(looks...).Commit()
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for i, name := range some {
 			all = append(all, b.seenQueue(name, r.Header.Revision, r.Responses[i].GetResponseRange().Kvs))
 		}
-	}
-	return all, nil
+		return nil
+	})
+	return all, err
 }
 
 // othersIn reports whether another process is in a queue.

@@ -128,6 +128,8 @@ func parseURL(u *url.URL) (s settings, err error) {
 		s.endpoints = append(s.endpoints, scheme+host)
 	}
 	switch {
+	case strings.HasSuffix(u.Host, ":") && strings.HasPrefix(u.Path, "//"):
+		return s, errors.New("list the servers without http:// or https://, and use etcds:// for TLS")
 	case u.Path != "" && u.Path != "/":
 		return s, fmt.Errorf("unexpected path; to set a key prefix, use ?prefix=%s", strings.TrimPrefix(u.Path, "/")+"/")
 	case len(query) > 0:

@@ -29,6 +29,9 @@ type queueKey struct {
 	created int64     // create revision; 0 until etcd has responded
 	granted api.Index // the entry that granted it, or 0
 	ended   api.Index // the entry after which it is deleted, or 0
+	// deletion is StatusOK once this process has or might have deleted the key, and StatusNotHeld if
+	// it was missing. Until then it is StatusSessionGone: only the session's end prevents an attempt.
+	deletion api.Status
 }
 
 // A content is the value of a queue key, which other processes and releases read. It is a format:
@@ -63,7 +66,7 @@ func (b *Backend) newQueueKeys(s *session, c *api.Command) []*queueKey {
 	all := make([]*queueKey, len(c.Specs))
 	for i, w := range c.Specs {
 		all[i] = &queueKey{
-			name: w.Name, key: b.freeKey(s, w.Name), session: s,
+			name: w.Name, key: b.freeKey(s, w.Name), session: s, deletion: api.StatusSessionGone,
 			content: content{
 				Process: b.process, Owner: c.Owner, Label: s.label, Mode: w.Mode,
 				Permits: w.Permits, Limit: w.Limit,

@@ -37,6 +37,8 @@ type session struct {
 	renewed time.Duration // a time just before the last renewal
 	end     *api.Outcome  // set if the lease must be revoked; delivered afterwards
 	left    []*queueKey   // keys that end with the lease
+
+	failed map[api.Seq]api.Status // releases that the state machine has executed, but etcd has not confirmed
 }
 
 // spare returns how much a lease outlives the TTL: at least a second, because leases count whole

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
@@ -38,6 +39,8 @@ type store struct {
 	renewed func()
 	// lagging makes new watches start at the first revision, as on a server that is far behind.
 	lagging bool
+	// opsMax, if set, is like --max-txn-ops.
+	opsMax int
 }
 
 func newStore() *store {
@@ -108,6 +111,9 @@ func (t *transaction) Commit() (*clientv3.TxnResponse, error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.opsMax > 0 && len(t.then) > t.opsMax {
+		return nil, rpctypes.ErrTooManyOps
+	}
 	r := &clientv3.TxnResponse{Succeeded: t.allHold(t.conditions)}
 	todo := t.then
 	if !r.Succeeded {
@@ -122,9 +128,12 @@ func (t *transaction) Commit() (*clientv3.TxnResponse, error) {
 		case o.IsPut():
 			t.put(o)
 		case o.IsTxn(): // a conditional delete
-			if conditions, then, _ := o.Txn(); t.allHold(conditions) {
+			conditions, then, _ := o.Txn()
+			nested := &pb.TxnResponse{Succeeded: t.allHold(conditions)}
+			if nested.Succeeded {
 				t.delete(string(then[0].KeyBytes()))
 			}
+			answer.Response = &pb.ResponseOp_ResponseTxn{ResponseTxn: nested}
 		default:
 			found := t.find(o.KeyBytes(), o.RangeBytes())
 			answer.Response = &pb.ResponseOp_ResponseRange{ResponseRange: &pb.RangeResponse{Kvs: found,

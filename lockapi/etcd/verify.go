@@ -23,7 +23,12 @@ func (b *Backend) verify(s *session) error {
 		}
 	}
 	b.mu.Unlock()
-	for some := range slices.Chunk(places, opsMax) {
+	return b.verifyKeys(s, places)
+}
+
+// verifyKeys reads keys of a session, and ends what depends on the missing ones.
+func (b *Backend) verifyKeys(s *session, places []*queueKey) error {
+	return inBatches(&b.batch, places, func(some []*queueKey) error {
 		c := change{work: workVerify}
 		for _, p := range some {
 			c.do = append(c.do, clientv3.OpGet(p.key, clientv3.WithCountOnly()))
@@ -37,8 +42,8 @@ func (b *Backend) verify(s *session) error {
 				b.miss(p)
 			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // miss handles a queue key that is missing from etcd. The grants that depend on it are lost. So is

@@ -38,6 +38,8 @@ type change struct {
 	// waiter, if set, is the key for whose sake the change is made. It is not retried once that key
 	// has been abandoned.
 	waiter *queueKey
+	// unanswered, if not nil, is set when an attempt fails that might have taken effect.
+	unanswered *bool
 }
 
 // write runs a transaction, retrying until a server responds or the session has ended. The
@@ -67,6 +69,9 @@ func (b *Backend) write(s *session, c change) (*clientv3.TxnResponse, error) {
 		cancel()
 		leave()
 		b.note(c.work, err)
+		if c.unanswered != nil && err != nil && !refused(err) {
+			*c.unanswered = true
+		}
 		switch {
 		case errors.Is(err, rpctypes.ErrLeaseNotFound):
 			return nil, errGone
