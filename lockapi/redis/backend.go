@@ -68,7 +68,8 @@ func newBackend(m masters, servers *redisurl.Servers, now func() time.Duration) 
 	defer b.mu.Unlock()
 	b.machine.OpenOwn()
 	b.machine.Go(func() { b.trouble.LogOutages(ctx, "Redis") })
-	for _, s := range m {
+	for i, s := range m {
+		s.index = i
 		n := newSubscription(ctx, s)
 		b.subscriptions = append(b.subscriptions, n)
 		b.machine.Go(func() { n.subscribe(ctx) })
@@ -126,7 +127,7 @@ func (b *Backend) execute(ctx context.Context, c api.Command) (api.Result, error
 	if c.Op == api.OpClose {
 		id = 0 // its keys need no renewal
 	}
-	if err := b.lockFresh(ctx, id); err != nil {
+	if err := b.lockVerified(ctx, id, &c); err != nil {
 		return api.Result{}, b.failure(err)
 	}
 	response := b.apply(c)

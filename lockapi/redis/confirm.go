@@ -26,6 +26,7 @@ type ending struct {
 // A confirmation is what a response waits for. The zero value waits for nothing.
 type confirmation struct {
 	done    <-chan struct{}
+	ended   []*localHold  // by the release that is confirmed
 	expires time.Duration // if not 0, when the keys have expired anyway
 }
 
@@ -59,16 +60,20 @@ func (b *Backend) confirmationOf(c *api.Command, flushed <-chan struct{}) confir
 	if withdrawn := b.withdrawn.Awaited(c); withdrawn != nil {
 		return confirmation{done: withdrawn}
 	}
-	if a := b.grants[c.Grant]; c.Op == api.OpRelease && a != nil && a.release.done != nil && a.release.done != flushed {
-		return a.release // a retry
+	a := b.grants[c.Grant]
+	switch {
+	case c.Op != api.OpRelease || a == nil || a.release.done == nil:
+		return confirmation{done: flushed}
+	case a.release.done == flushed:
+		return confirmation{done: flushed, ended: a.release.ended}
 	}
-	return confirmation{done: flushed}
+	return a.release // a retry
 }
 
 // confirm returns the response once Redis has confirmed it.
 func (b *Backend) confirm(ctx context.Context, response api.Result, c confirmation) (api.Result, error) {
 	if c.done == nil || isClosed(c.done) {
-		return response, nil
+		return c.judge(response), nil
 	}
 	var expired <-chan time.Time
 	if c.expires != 0 {
@@ -76,15 +81,25 @@ func (b *Backend) confirm(ctx context.Context, response api.Result, c confirmati
 	}
 	select {
 	case <-c.done:
-		return response, nil
+		return c.judge(response), nil
 	case <-expired: // a command that never gets a response would fill the session's window
-		response.Status = api.StatusNotHeld
+		if response.Status == api.StatusOK {
+			response.Status = statusUnknown
+		}
 		return response, nil
 	case <-ctx.Done():
 		return api.Result{}, fmt.Errorf("redis: %w: %w", backend.ErrUnknown, ctx.Err())
 	case <-b.ctx.Done():
 		return api.Result{}, fmt.Errorf("redis: %w", backend.ErrUnknown)
 	}
+}
+
+// judge replaces the state machine's success with what Redis has found.
+func (c confirmation) judge(response api.Result) api.Result {
+	if response.Status == api.StatusOK {
+		response.Status = verdictOf(c.ended)
+	}
+	return response
 }
 
 func isClosed(c <-chan struct{}) bool {

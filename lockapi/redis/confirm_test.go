@@ -77,7 +77,9 @@ func TestRetriedReleaseAwaitsRedis(t *testing.T) {
 func TestRetriedReleaseEndsWithItsKey(t *testing.T) {
 	whileRefusing(t, func(t *testing.T, r *refusing) {
 		assert.Error(t, r.grant.Release(within(t, time.Second)))
-		assert.ErrorIs(t, r.grant.Release(within(t, time.Hour)), lockapi.ErrLost)
+		began := time.Now()
+		assert.ErrorIs(t, r.grant.Release(within(t, time.Hour)), lockapi.ErrUnknown)
+		assert.Less(t, time.Since(began), time.Hour)
 	})
 }
 

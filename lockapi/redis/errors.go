@@ -47,9 +47,10 @@ func (b *Backend) failure(err error) error {
 }
 
 var (
-	workList  = trouble.Work{Kind: "list"}
-	workRead  = trouble.Work{Kind: "read"}
-	workRenew = trouble.Work{Kind: "renew", Vital: true} // a stale session is granted nothing
+	workList   = trouble.Work{Kind: "list"}
+	workVerify = trouble.Work{Kind: "verify"}
+	workRead   = trouble.Work{Kind: "read"}
+	workRenew  = trouble.Work{Kind: "renew", Vital: true} // a stale session is granted nothing
 )
 
 func workAcquire(name string) trouble.Work { return trouble.Work{Kind: "acquire", Awaited: name} }

@@ -45,7 +45,10 @@ func (p *lossy) pass(c *tcpproxy.Conn) {
 	})
 }
 
-// If a reply is lost, the command is retried and gets the lock that it already holds.
+// If a reply is lost, the command is retried and gets the lock that it already holds. A
+// release then finds no key, which is no loss.
+//
+//fault:redis-unanswered-release-is-lost
 func TestLostReplies(t *testing.T) {
 	s := startServer(t)
 	p, ctx := startLossy(t, s.address), storetest.Context(t)

@@ -86,8 +86,8 @@ func (b *Backend) follow(a *acquire, change *api.Change) (left bool) {
 		if change.Reason != api.StatusAbandoned { // otherwise the client never saw the grant
 			a.keep()
 		}
-		b.leave(a)
-		a.release = confirmation{done: b.returned, expires: time.Duration(b.machine.Now()) + a.session.life}
+		ended := b.leave(a)
+		a.release = confirmation{done: b.returned, ended: ended, expires: time.Duration(b.machine.Now()) + a.session.life}
 		b.finish(a)
 	case api.ChangeExtended, api.ChangeLine, api.ChangeMessage:
 		// The holders and waiters stay the same.

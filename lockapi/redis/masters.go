@@ -124,7 +124,7 @@ func (m masters) renew(ctx context.Context, holds []*localHold, life time.Durati
 func (m masters) renewWithin(
 	ctx context.Context, grace time.Duration, holds []*localHold, life time.Duration,
 ) (lost []*localHold, err error) {
-	responses, err := broadcastWithin(ctx, m, grace,
+	responses, err := broadcastWithin(ctx, m, func() time.Duration { return grace },
 		func(ctx context.Context, s *server) ([]*localHold, error) { return s.renew(ctx, holds, life) })
 	if err != nil {
 		return nil, err
@@ -164,9 +164,17 @@ func (m masters) restore(
 	})
 }
 
-// release ends the holds.
+// release ends the holds. It waits longer for a slow server on which a verdict depends.
 func (m masters) release(ctx context.Context, holds []*localHold) error {
-	_, err := broadcast(ctx, m, func(_ context.Context, s *server) (struct{}, error) {
+	grace := func() time.Duration {
+		for _, h := range holds {
+			if h.findings != nil && h.verdict() == statusUnknown {
+				return max(stragglerTimeout, h.session.spare/2)
+			}
+		}
+		return stragglerTimeout
+	}
+	_, err := broadcastWithin(ctx, m, grace, func(_ context.Context, s *server) (struct{}, error) {
 		return struct{}{}, s.release(holds)
 	})
 	return err
@@ -177,12 +185,13 @@ func (m masters) release(ctx context.Context, holds []*localHold) error {
 func broadcast[T any](
 	ctx context.Context, m masters, call func(context.Context, *server) (T, error),
 ) (map[*server]T, error) {
-	return broadcastWithin(ctx, m, stragglerTimeout, call)
+	return broadcastWithin(ctx, m, func() time.Duration { return stragglerTimeout }, call)
 }
 
-// broadcastWithin is like broadcast, and waits up to grace for the servers beyond a quorum.
+// broadcastWithin is like broadcast, and waits up to grace for the servers beyond a quorum. It
+// calls grace again after each further response.
 func broadcastWithin[T any](
-	ctx context.Context, m masters, grace time.Duration, call func(context.Context, *server) (T, error),
+	ctx context.Context, m masters, grace func() time.Duration, call func(context.Context, *server) (T, error),
 ) (map[*server]T, error) {
 	if len(m) == 1 { // the common case: avoid a goroutine and its stack growth
 		value, err := call(ctx, m[0])
@@ -208,6 +217,7 @@ func broadcastWithin[T any](
 	responses := make(map[*server]T)
 	var failures []error
 	var late <-chan time.Time
+	var reached time.Time // when a quorum had responded
 	for len(responses)+len(failures) < len(m) {
 		select {
 		case r := <-all:
@@ -217,7 +227,10 @@ func broadcastWithin[T any](
 			}
 			responses[r.from] = r.value
 			if len(responses) == m.quorum() {
-				late = time.After(grace)
+				reached = time.Now()
+			}
+			if len(responses) >= m.quorum() {
+				late = time.After(grace() - time.Since(reached))
 			}
 		case <-late:
 			return responses, nil

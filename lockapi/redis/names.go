@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -23,6 +24,8 @@ type localHold struct {
 	least   time.Duration // when the last MinHold of its ended grants expires
 	left    time.Duration // MinHold remaining at the last release; the name stays locked that long
 	silent  bool          // its release wakes no waiter
+	// findings has an element per server, once the hold has ended: see verdict.go.
+	findings []atomic.Uint32
 }
 
 // A name is this process's state for a lock. It is dropped when idle.

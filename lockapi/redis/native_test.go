@@ -111,7 +111,7 @@ func TestReleaseOfALostKey(t *testing.T) {
 	g, err := u.Mutex("x").Acquire(ctx)
 	require.NoError(t, err)
 	s.client.Set(ctx, "x", "theirs", 0)
-	_ = g.Release(ctx)
+	assert.ErrorIs(t, g.Release(ctx), lockapi.ErrLost)
 	if value := s.client.Get(ctx, "x").Val(); value != "theirs" {
 		t.Errorf("after the release the key is %q", value)
 	}

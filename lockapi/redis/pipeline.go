@@ -69,7 +69,7 @@ func (q *pipeliner) send(ctx context.Context, process *redis.Client, p *pipeline
 	commands := process.Pipeline()
 	for _, c := range q.seal(p) {
 		if c.ctx.Err() == nil {
-			c.reply = c.script.EvalSha(ctx, commands, c.keys, c.arguments...)
+			c.reply = c.addTo(ctx, process, commands, c.script.EvalSha)
 		}
 	}
 	_, err := commands.Exec(ctx)

@@ -21,12 +21,40 @@ func TestMain(m *testing.M) {
 }
 
 func TestContract(t *testing.T) {
-	for name, url := range map[string]string{
-		"server": startServer(t).url(), "redlock": urlOf(startServers(t, 3)), "cluster": startCluster(t),
-	} {
+	for name, d := range deployments(t) {
 		t.Run(name, func(t *testing.T) {
-			backendtest.Run(t, func(t *testing.T) backend.Backend { return storetest.Open(t, url) })
+			backendtest.Run(t, func(t *testing.T) backend.Backend { return storetest.Open(t, d.url) })
 		})
+	}
+}
+
+//fault:redis-release-ignores-reply
+//fault:redis-vouches-without-request
+func TestLosses(t *testing.T) {
+	for name, d := range deployments(t) {
+		t.Run(name, func(t *testing.T) {
+			open := func(t *testing.T) backend.Backend { return storetest.Open(t, d.url) }
+			backendtest.RunLosses(t, open, func(t *testing.T, name string) {
+				for _, s := range d.servers {
+					s.client.Del(t.Context(), name) // in a Cluster, all but one respond with MOVED
+				}
+			})
+		})
+	}
+}
+
+// A deployment is the servers behind a URL.
+type deployment struct {
+	url     string
+	servers []*server
+}
+
+func deployments(t *testing.T) map[string]deployment {
+	one, independent, masters := startServer(t), startServers(t, 3), startMasters(t)
+	return map[string]deployment{
+		"server":  {one.url(), []*server{one}},
+		"redlock": {urlOf(independent), independent},
+		"cluster": {clusterURL(masters), masters},
 	}
 }
 

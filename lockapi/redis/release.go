@@ -6,10 +6,9 @@ import (
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
-// leave exits a's holds and releases in Redis those that no other acquire has entered. b.mu is
-// held.
-func (b *Backend) leave(a *acquire) {
-	var ended []*localHold
+// leave exits a's holds and releases in Redis those that no other acquire has entered, which it
+// returns. b.mu is held.
+func (b *Backend) leave(a *acquire) (ended []*localHold) {
 	for _, h := range a.entered {
 		if h == nil {
 			continue // its request is still in flight
@@ -19,6 +18,7 @@ func (b *Backend) leave(a *acquire) {
 			continue
 		}
 		h.left = max(0, h.least-b.now())
+		b.expectVerdict(h)
 		ended = append(ended, h)
 		delete(a.session.holds, h)
 		n := b.names[h.want.Name]
@@ -26,6 +26,7 @@ func (b *Backend) leave(a *acquire) {
 	}
 	a.entered = nil
 	b.releaseLater(ended)
+	return ended
 }
 
 // withdraw makes a, which will not be granted, leave its holds without waiting for its request. Its
@@ -75,7 +76,9 @@ func (b *Backend) releaseLater(holds []*localHold) {
 		if h.session != nil {
 			h.session.returning++
 		}
-		delete(b.positions, h.id)
+		if h.findings == nil { // otherwise a late handoff message would start a second release
+			delete(b.positions, h.id)
+		}
 		b.nameOf(h.want.Name).returning = b.returned
 		b.returning = append(b.returning, h)
 	}
@@ -101,6 +104,9 @@ func (b *Backend) flush() <-chan struct{} {
 		for _, h := range holds {
 			if n := b.names[h.want.Name]; n != nil && n.returning == done { // otherwise a later release is pending
 				n.returning = nil
+			}
+			if h.findings != nil {
+				delete(b.positions, h.id)
 			}
 			b.wake(h.want.Name)
 			b.tidy(h.want.Name)

@@ -18,6 +18,20 @@ const callTimeout = 5 * time.Second
 type call struct {
 	keys      []string
 	arguments []any
+	ran       func(reply []any) // may be nil: see watchedCmd
+}
+
+// An evaluator is a script's Eval or EvalSha.
+type evaluator func(context.Context, redis.Scripter, []string, ...any) *redis.Cmd
+
+// addTo adds the call to p, which is a pipeline of client, and returns its future reply.
+func (c *call) addTo(ctx context.Context, client redis.Cmdable, p redis.Pipeliner, eval evaluator) *redis.Cmd {
+	if c.ran == nil {
+		return eval(ctx, p, c.keys, c.arguments...)
+	}
+	reply := eval(ctx, client.Pipeline(), c.keys, c.arguments...) // only builds the command
+	_ = p.Process(ctx, watchedCmd{reply, c.ran})                  // Exec reports errors
+	return reply
 }
 
 // run runs a script once per call, in a pipeline of its own. It sends the source only if the server
@@ -26,10 +40,10 @@ func (s *server) run(ctx context.Context, script *redis.Script, calls ...call) (
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	replies := make([]*redis.Cmd, len(calls))
-	send := func(how func(context.Context, redis.Scripter, []string, ...any) *redis.Cmd) error {
+	send := func(how evaluator) error {
 		_, err := s.client.Pipelined(ctx, func(p redis.Pipeliner) error {
-			for i, c := range calls {
-				replies[i] = how(ctx, p, c.keys, c.arguments...)
+			for i := range calls {
+				replies[i] = calls[i].addTo(ctx, s.client, p, how)
 			}
 			return nil
 		})

@@ -52,6 +52,9 @@ func (c *congested) process(ctx context.Context, commands []redis.Cmder) (first 
 		c.mu.Unlock()
 	}
 	for i, command := range commands {
+		if watched, is := command.(watchedCmd); is {
+			command = watched.Cmd
+		}
 		switch command := command.(*redis.Cmd); {
 		case ctx.Err() != nil:
 			command.SetErr(ctx.Err())

@@ -71,9 +71,10 @@ func (h hook) each(_ context.Context, commands []redis.Cmder) (first error) {
 			c.SetErr(answer)
 			first = cmp.Or(first, answer)
 		default:
-			if c, ok := c.(*redis.Cmd); ok {
+			if c, ok := c.(interface{ SetVal(any) }); ok {
 				c.SetVal(answer)
 			}
+			c.SetErr(nil)
 		}
 	}
 	return first

@@ -101,10 +101,11 @@ end`
 	// still publishes, because Redlock's waiters are in no queue.
 	releaseUnwanted = `
 if #KEYS == 3 and ARGV[2] == '0' and redis.call('EXISTS', KEYS[2]) == 0 then
-  if tokenOf(redis.pcall('GET', KEYS[1]), ARGV[1]) then
+  local token = tokenOf(redis.pcall('GET', KEYS[1]), ARGV[1])
+  if token then
     redis.call('DEL', KEYS[1])
     if ARGV[3] ~= '' then redis.call('PUBLISH', ARGV[3] .. KEYS[1], '') end
-    return 0
+    return {token}
   end
 end`
 	// acquireScript sets all locks or none. ARGV: the id; the TTL in ms; the first token or 0; what
@@ -253,9 +254,9 @@ return lost`
 
 	// releaseScript removes the ids from their locks and queues. ARGV: the ids; each id's remaining
 	// MinHold in ms; then handoff's. During a MinHold, a placeholder (see minHoldOwner) holds the
-	// name with its own token.
+	// name with its own token. It returns the token with which each id held its lock, or 0.
 	releaseScript = numbers + releaseUnwanted + scale + records + times + handoff + `
-local keys = (#KEYS - 1) / 2
+local keys, found = (#KEYS - 1) / 2, {}
 local function keep(key, id, permits, left)
   local token = draw()
   local placeholder = string.gsub(id, '^lockd:(%w+):(%d+):.*', 'lockd:minhold:%1.%2::') -- the same on several servers
@@ -271,7 +272,8 @@ for i = 1, keys do
   local value = redis.pcall('GET', key)
   local fields = type(value) ~= 'string' and redis.pcall('HMGET', key, id, 'lockd:limit') or {}
   local whole = tokenOf(value, id)
-  local _, permits = record(fields[1])
+  local _, permits, part = record(fields[1])
+  found[i] = whole or part or '0'
   local released, queued = whole or permits, redis.call('EXISTS', queue) == 1
   if queued or left > 0 then
     -- A full server accepts this write, and then all later ones.
@@ -290,5 +292,5 @@ for i = 1, keys do
     redis.call('PUBLISH', channel .. key, '')
   end
 end
-return 0`
+return found`
 )

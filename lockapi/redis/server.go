@@ -45,6 +45,7 @@ type server struct {
 	client redis.UniversalClient
 	prefix string
 	label  string // for errors
+	index  int    // among the backend's masters
 	spread bool   // keys are in different slots, and a script can use only one slot
 
 	acquiring, renewing, releasing *redis.Script
@@ -273,6 +274,7 @@ func (s *server) release(holds []*localHold) error {
 			}
 		}
 		s.addOwn(&calls[i], channel)
+		calls[i].ran = func(tokens []any) { s.record(batches[i], tokens) }
 	}
 	if len(calls) == 1 {
 		_, err := s.runShared(s.ctx, s.releasing, calls[0])

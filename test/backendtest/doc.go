@@ -11,4 +11,6 @@
 // All clauses run concurrently against one backend, with their own names and sessions; only those
 // about Close open another. They check order and results, never speed. A test fails if it takes a
 // minute.
+//
+// A backend that keeps its locks in another service must also pass RunLosses.
 package backendtest
