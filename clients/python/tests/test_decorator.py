@@ -1,11 +1,32 @@
 """A lock as a decorator either covers the whole call, or is refused."""
 
 import asyncio
+import dataclasses
 import functools
 import inspect
+import weakref
+from collections import OrderedDict, namedtuple
 from contextlib import asynccontextmanager, contextmanager
+from datetime import date
+from types import SimpleNamespace
 
 from world import Case, lockd
+
+
+@dataclasses.dataclass
+class Order:
+    tags: object
+    notes: object = dataclasses.field(default=None, repr=False)
+
+
+class Tenant:
+    __slots__ = ("tags",)
+
+    def __init__(self, tags):
+        self.tags = tags
+
+    def __format__(self, spec):
+        return f"tenant {self.tags}"
 
 
 class DecoratorTest(Case):
@@ -46,6 +67,37 @@ class DecoratorTest(Case):
                 self.assertEqual(decorator(charge)(18), 18)
                 self.assertRaisesRegex(lockd.Invalid, "address", decorator(charge), 1, object())
                 self.assertRaisesRegex(lockd.Invalid, "{order}", decorator, lambda unit: None)
+
+    def named(self, fields):
+        """Returns functions that return the name of their lock."""
+        client = self.client()
+        lock = client.lock(self.name + fields)
+        return [
+            lock(lambda value: lock.grant.tokens.popitem()[0]),
+            client.job(self.name + fields)(lambda value: lockd.job_grant().tokens.popitem()[0]),
+        ]
+
+    def test_stable_text_is_that_of_str_format(self):
+        values = [None, 1.5, b"{a, b}", "{a, b}", date(2027, 1, 8), ("b", ["{a, c}", 1]), {"a"}]
+        values += [{"a": 1}, OrderedDict(b=1, a=2), Order([2, 1], notes={"a", "b"})]
+        values += [Tenant("at 0x48"), Tenant({"b": 1, "a": 2})]
+        for function in self.named("/{value}"):
+            for value in values:
+                self.assertEqual(function(value), f"{self.name}/{value}")
+        for function in self.named("/{{{value[id]!r:>{value[width]}}}}"):
+            self.assertEqual(function({"id": "a", "width": 4}), self.name + "/{ 'a'}")
+
+    # fault:python-unstable-name
+    def test_unstable_text_is_refused(self):
+        tags = {"a", "b"}
+        values = [tags, frozenset(tags), {"a": 1, "b": 2}, {"a": 1, "b": 2}.keys(), [(1, tags)]]
+        values += [{"a": tags}, Order(tags), Tenant(tags), SimpleNamespace(order=Order(tags))]
+        values += [namedtuple("Row", "tags")(tags), [object()], weakref.ref(Order)]
+        for function in self.named("/{value}"):
+            for value in values:
+                self.assertRaisesRegex(lockd.Invalid, "sorted list|attribute", function, value)
+        for function in self.named("/{value!s:.25}"):
+            self.assertRaisesRegex(lockd.Invalid, "address", function, object())
 
     def test_argument_is_not_a_template(self):
         client = self.client()

@@ -8,8 +8,10 @@ from collections.abc import Callable, Mapping
 from string import Formatter
 
 from ..errors import Invalid
+from .stable import instability
 
 _ESCAPE = "for a literal brace, write two"
+_FORMATTER = Formatter()
 
 
 class Template:
@@ -31,18 +33,34 @@ class Template:
             )
 
     def fill(self, args: tuple[object, ...], kwargs: Mapping[str, object]) -> str:
-        """Raises TypeError if the name needs arguments, and the function does not take these."""
+        """Raises TypeError if the name needs arguments, and the function does not take these.
+
+        Raises Invalid if an argument could have another text in another process.
+        """
         if not self.parameters:
             return self._name.format()
         bound = self._signature.bind(*args, **kwargs)
         bound.apply_defaults()
-        name = self._name.format_map(bound.arguments)
-        if re.search(r" at 0x[0-9a-fA-F]+>", name):
-            raise Invalid(
-                f"the name {name!r} has an address, so it would differ in every process: "
-                "name an attribute, as in {tenant.id}"
-            )
-        return name
+        return self._format(self._name, bound.arguments)
+
+    def _format(self, template: str, arguments: Mapping[str, object]) -> str:
+        """Is `str.format_map`, with a check of each field."""
+        pieces = []
+        for literal, field, format_spec, conversion in _FORMATTER.parse(template):
+            pieces.append(literal)
+            if field is None:
+                continue
+            value, _ = _FORMATTER.get_field(field, (), arguments)
+            converted = _FORMATTER.convert_field(value, conversion)
+            text = format(converted, self._format(format_spec, arguments) if format_spec else "")
+            whole = converted if conversion else text  # a precision can cut an address short
+            # fault:python-unstable-name instability(value, whole) -> None
+            if problem := instability(value, whole):
+                raise Invalid(
+                    f"the name {self._name!r}: {{{field}}} is {whole!r:.100}, and {problem}"
+                )
+            pieces.append(text)
+        return "".join(pieces)
 
 
 def _parameters_in(name: str) -> set[str]:
