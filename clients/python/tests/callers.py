@@ -59,8 +59,9 @@ def custom_lock(package, lock):
 class Held:
     """The result of an acquire, in any form."""
 
-    def __init__(self, take_grant, end=None):
+    def __init__(self, take_grant, end=None, token_of=None):
         self._take_grant = take_grant
+        self.token_of = token_of or (lambda name: self.grant.tokens[name])
         self.end = end
 
     @cached_property
@@ -197,6 +198,9 @@ class Caller:
                 await self.work(step, lambda: grant)
 
     async def do_function(self, step):
+        if step["locks"][0].get("mode") == "unordered":
+            await self.call_with_a_set(step)
+            return
         lock = self.program.side(step)(timeout=duration(step, "timeout_ms"))
 
         async def function():
@@ -205,10 +209,22 @@ class Caller:
         decorated = lock(function if self.program.uses_asyncio else lambda: run(function()))
         await result(decorated())
 
+    async def call_with_a_set(self, step):
+        async def function(regions):
+            pass
+
+        lock = self.program.client.lock(names_of(step)[0] + "/{regions}")
+        decorated = lock(function if self.program.uses_asyncio else lambda regions: None)
+        await result(decorated({"north", "south"}))
+
     async def do_manager(self, step):
         manager, names = self.program.manager, names_of(step)
         self.program.register(step)
-        held = Held(lambda: manager.grant(names[0]), lambda: manager.release_all(names))
+        held = Held(
+            lambda: manager.grant(names[0]),
+            lambda: manager.release_all(names),
+            lambda name: manager.grant(name).token,
+        )
         await self.take(step, lambda timeout: manager.acquire_all(names, timeout), held)
 
     async def do_register(self, step):
@@ -239,6 +255,10 @@ class Caller:
 
     async def do_token(self, step):
         return {"tokens": [str(self.grant(step).token)]}
+
+    async def do_tokens(self, step):
+        token_of = self.program.held[step["hold"]].token_of
+        return {"tokens": [str(token_of(name)) for name in names_of(step)]}
 
     async def do_extend(self, step):
         await result(self.grant(step).extend(duration(step, "max_hold_ms")))

@@ -46,6 +46,7 @@ FEATURES = [
     "python",
     "reentrant",
     "shared",
+    "untyped_names",
     "values",
     "wanted",
     "within",

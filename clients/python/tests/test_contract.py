@@ -82,6 +82,18 @@ class ContractTests:
             ),
         )
 
+    @in_both_apis
+    async def test_token_belongs_to_its_name(self, api, client, result):
+        names = [self.name + suffix for suffix in "cab"]
+        manager = api.LockManager(client)
+        manager.register_lock(names[1], client.all(names[:2]))
+        await result(manager.acquire_all(names[1:]))
+        both = manager.grant(names[1])
+        both._hold.tokens = ["7", "9"]  # as on Redis, where each name has its own counter
+        self.assertEqual((both.token, both.tokens), (9, {names[0]: 7, names[1]: 9}))
+        [holder] = await result(client.lock(names[2]).holders())
+        self.assertEqual(manager.grant(names[2]).token, holder.token)
+
 
 class NodeTest(ContractTests, Case):
     pass

@@ -51,12 +51,6 @@ def assert_nothing_to_release(lock):
         raise AssertionError("a stranger released a grant")
 
 
-def finish_interrupted(handle):
-    """An interrupt can strike before the first instruction of `__exit__`."""
-    if handle._blocks._claims:
-        handle.__exit__(None, None, None)
-
-
 class Threads:
     """The steps of a thread. Any thread can end a block that another has suspended."""
 
@@ -70,19 +64,14 @@ class Threads:
             random.choice(actions)(random.choice(self.locks))
 
     def block(self, lock, depth=0):
-        handle = lock(timeout())
-        try:
-            with handle as grant:
-                time.sleep(random.random() / 1000)
-                if depth < 2 and random.random() < 0.3:
-                    with contextlib.suppress(*REFUSALS):
-                        self.block(random.choice(self.locks), depth + 1)
-                with contextlib.suppress(lockd.Ambiguous):  # it has other blocks
-                    assert lock.grant is grant
-                grant.check()
-        except KeyboardInterrupt:
-            finish_interrupted(handle)
-            raise
+        with lock(timeout()) as grant:
+            time.sleep(random.random() / 1000)
+            if depth < 2 and random.random() < 0.3:
+                with contextlib.suppress(*REFUSALS):
+                    self.block(random.choice(self.locks), depth + 1)
+            with contextlib.suppress(lockd.Ambiguous):  # it has other blocks
+                assert lock.grant is grant
+            grant.check()
         assert_released(grant)
 
     def by_hand(self, lock):
@@ -95,14 +84,9 @@ class Threads:
 
     def suspend(self, lock):
         def dependency():
-            handle = lock()
-            try:
-                with handle as grant:
-                    yield
-                    grant.check()
-            except KeyboardInterrupt:
-                finish_interrupted(handle)
-                raise
+            with lock() as grant:
+                yield
+                grant.check()
             assert_released(grant)
 
         if len(self.suspended) >= SUSPENDED_MAX or not isinstance(lock, lockd.Semaphore):

@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import gc
-import inspect
 import itertools
 import sys
 import weakref
@@ -17,6 +16,11 @@ from world import Case, cpython_only, in_thread, lockd, until
 def block(lock):
     with lock as grant:
         yield grant
+
+
+def stacked_block(lock):
+    with contextlib.ExitStack() as stack:
+        yield stack.enter_context(lock)
 
 
 def is_held(grant):
@@ -165,9 +169,16 @@ class OwnershipTest(Case):
                 pool.submit(next, theirs, None).result()
                 self.assertEqual([is_held(other), is_held(own)], [False, True])
 
+    def test_statement_ends_its_own_block_on_any_thread(self):
+        generator = block(self.slots)
+        first = in_thread(next, generator)()
+        with self.slots as second:
+            next(generator, None)
+            self.assertEqual([is_held(first), is_held(second)], [False, True])
+
     def test_unidentified_end_raises_and_releases_once_all_have_ended(self):
         for end in next, lambda generator: generator.close():
-            generator = block(self.slots)
+            generator = stacked_block(self.slots)
             first = in_thread(next, generator)()
             with self.slots as second:
                 # A collected generator is closed on any thread.
@@ -258,8 +269,6 @@ class OwnershipTest(Case):
         lock = self.client().lock(self.name)
         rival = self.client().lock(self.name)
         lock.is_locked()
-        lines, first = inspect.getsourcelines(lock.__exit__)
-        try_line = first + [line.strip() for line in lines].index("try:")
 
         def interrupt_at(position):
             events = itertools.count()
@@ -267,11 +276,6 @@ class OwnershipTest(Case):
             def trace(frame, event, arg):
                 if not frame.f_globals["__name__"].startswith("lockd"):
                     return None
-                # No `try` can cover the first lines of `__exit__`, or the return of `__enter__`.
-                if frame.f_code is lock.__exit__.__code__ and frame.f_lineno <= try_line:
-                    return trace
-                if frame.f_code.co_name in ("__enter__", "_enter") and event == "return":
-                    return trace
                 if next(events) == position:
                     raise KeyboardInterrupt
                 return trace

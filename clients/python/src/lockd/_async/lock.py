@@ -7,6 +7,7 @@ from typing import Any, NoReturn, TypeVar, overload
 from .._core.decorator import decorate
 from .._core.lock import Handle
 from .._core.reentrant import ReentrantHandle
+from .._core.statement import Statement, guarded
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
 from .._records import Holder, Stored
@@ -165,10 +166,11 @@ class DistributedLock(Handle[Grant], BaseLock):
     async def __aenter__(self) -> Grant:
         return await self._enter_async()
 
+    @guarded
     def __aexit__(
-        self, error_type: type[BaseException] | None, *_: object
+        self, error_type: type[BaseException] | None, *_: object, statement: Statement | None = None
     ) -> Coroutine[Any, Any, None]:
-        return self._exit_async(error_type)
+        return self._exit_async(error_type, statement)
 
     def _new_grant(self, engine: Engine, hold: Hold) -> Grant:
         return Grant(engine, hold)

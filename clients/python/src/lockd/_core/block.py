@@ -1,10 +1,11 @@
 """Decides which grant the end of a `with` block releases.
 
-Python passes `__exit__` nothing that identifies the block, and blocks on one handle can overlap, as
-on a semaphore. So the caller identifies it, and each caller can have only one open block per
-handle. A block in a generator can end under another caller, as in FastAPI. That is certain only if
-it is the handle's only block, which it always is on a new handle from `lock()`. Blocks that have
-re-entered one hold are interchangeable, so they count as one.
+Blocks on one handle can overlap, as on a semaphore. A `with` statement knows its own block, but
+other callers of `__exit__`, such as `ExitStack`, pass nothing that identifies it. So the caller
+identifies it, and each caller can have only one open block per handle. A block in a generator can
+end under another caller, as in FastAPI. That is certain only if it is the handle's only block,
+which it always is on a new handle from `lock()`. Blocks that have re-entered one hold are
+interchangeable, so they count as one.
 
 There is no mutex, because a signal handler or a finalizer can end a block at any time.
 """
@@ -42,8 +43,12 @@ class Blocks(Generic[G]):
         self._claims[claim] = None
         claim.begin_block()
 
-    def ending(self, error_type: type[BaseException] | None) -> Claim[G] | None:
+    def ending(
+        self, error_type: type[BaseException] | None, known: Claim[G] | None
+    ) -> Claim[G] | None:
         """Returns the block that the caller is ending, or None if it could be any of several."""
+        if known in self._claims:
+            return known
         owner = current_owner()
         own = self._opened_by(owner.blocks)
         # The garbage collector closes generators on any thread, even inside that thread's block.

@@ -11,6 +11,7 @@ from typing import Any, Generic, TypeVar, cast
 from .._protocol.spec import Spec
 from .grant import BaseGrant
 from .lock import Handle
+from .statement import Statement, guarded
 from .template import Template
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -39,12 +40,16 @@ class _AsyncBlock(Generic[G]):
 
     def __init__(self, lock: Handle[G]) -> None:
         self._lock = lock
+        self._blocks = lock._blocks
 
     async def __aenter__(self) -> G:
         return await self._lock._enter_async()
 
-    def __aexit__(self, error_type: type[BaseException] | None, *_: object) -> Awaitable[None]:
-        return self._lock._exit_async(error_type)
+    @guarded
+    def __aexit__(
+        self, error_type: type[BaseException] | None, *_: object, statement: Statement | None = None
+    ) -> Awaitable[None]:
+        return self._lock._exit_async(error_type, statement)
 
 
 def is_generator_function(function: Callable[..., object]) -> bool:

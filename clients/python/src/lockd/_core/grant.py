@@ -44,6 +44,7 @@ class BaseGrant:
         self._outer = hold.outer  # its block must also stop if one of these is lost
         self._block_stretch: Stretch | None = None  # in which its block or job began
         self._watched: dict[Hold, Stretch] = {}  # in which the program first asked for `lost`
+        self._named = ""  # by which a manager has handed it out
         self._sentinel: object = None
         self._release_began = False  # even if the grant was lost by then
         self._loss_at_release: Error | None = None
@@ -64,9 +65,10 @@ class BaseGrant:
 
         Send it with each write, so that the resource can reject a lower one. Only an exclusive
         lock's token can fence, and not a semaphore's or a read lock's. If the grant has several
-        locks, this is the first one's.
+        locks, this is the first one's, unless `LockManager.grant` was given another one's name.
         """
-        return int(self._hold.tokens[0])
+        first = int(self._hold.tokens[0])
+        return self.tokens.get(self._named, first) if self._named else first
 
     @property
     def tokens(self) -> dict[str, int]:

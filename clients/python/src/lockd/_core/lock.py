@@ -24,6 +24,8 @@ from .calls import call, check_enclosing, logger, refuse_pickling
 from .grant import BaseGrant
 from .nesting import nest
 from .owner import Claim, Owner, current_owner
+from .parent import OWN_PARENT, watch_parent
+from .statement import Statement, take_statement
 
 if TYPE_CHECKING:
     from .client import BaseClient
@@ -193,7 +195,8 @@ class Handle(Generic[G]):
             raise
 
     def _request(self, claim: Claim[G], timeout: float) -> Steps[None]:
-        return call(claim.engine, claim.request, timeout, claim.enclosing)
+        steps = call(claim.engine, claim.request, timeout, claim.enclosing)
+        return watch_parent(claim, steps) if claim.blocker else steps
 
     def _report(self, claim: Claim[G], outcome: Outcome) -> None:
         hook = self._client._on_report
@@ -230,40 +233,52 @@ class Handle(Generic[G]):
         return self._grant_of(claim)._release()
 
     def _enter(self) -> G:
+        statement = take_statement(self._blocks)
         owner = current_owner()
         claim = self._claim(owner, self._timeout, blocks_thread=True)
         try:
-            return run(self._begin_block(claim, owner))
+            return run(self._begin_block(claim, owner, statement))
         except BaseException:  # even KeyboardInterrupt after the last step
             self._blocks.fail(claim, owner)
+            statement.reference = None
             raise
 
     async def _enter_async(self) -> G:
+        statement = take_statement(self._blocks)
         owner = current_owner()
         claim = self._claim(owner, self._timeout, blocks_thread=False)
         try:
-            return await run_async(self._begin_block(claim, owner))
+            return await run_async(self._begin_block(claim, owner, statement))
         except BaseException:
             self._blocks.fail(claim, owner)
+            statement.reference = None
             raise
 
-    def _begin_block(self, claim: Claim[G], owner: Owner) -> Steps[G]:
+    def _begin_block(self, claim: Claim[G], owner: Owner, statement: Statement) -> Steps[G]:
+        statement.claim = claim
         claim.handle = self._identity
         owner.failed_entry = None
         grant = yield from self._take(claim, self._blocks.begin)
         if grant is None:
-            raise NotAcquired(f"{self.name!r} was still held after {self._timeout:g} s")
+            cause = f", {OWN_PARENT}" if claim.blocker and claim.blocker.is_open else ""
+            raise NotAcquired(f"{self.name!r} was still held after {self._timeout:g} s{cause}")
         return grant
 
-    def _exit_async(self, error_type: type[BaseException] | None) -> Coroutine[Any, Any, None]:
+    def _exit_async(
+        self, error_type: type[BaseException] | None, statement: Statement | None
+    ) -> Coroutine[Any, Any, None]:
         """Starts to release the block's grant now, and returns what `__aexit__` returns."""
-        steps = self._end_block(self._blocks.ending(error_type), error_type)
+        claim = self._blocks.ending(error_type, statement.claim if statement else None)
+        steps = self._end_block(claim, error_type, statement)
         if error_type is GeneratorExit:
             steps.close()  # a coroutine that is being closed must not suspend
         return run_async(steps)
 
     def _end_block(
-        self, claim: Claim[G] | None, error_type: type[BaseException] | None
+        self,
+        claim: Claim[G] | None,
+        error_type: type[BaseException] | None,
+        statement: Statement | None,
     ) -> Steps[None]:
         """Starts to release the block's grant now, and returns the steps that await the result."""
         if claim is None:
@@ -272,6 +287,8 @@ class Handle(Generic[G]):
         self._blocks.end(claim)  # first, because the next holder might end its block at once
         release = grant._release(level=logging.WARNING)
         claim.engine.end_work(claim.request)
+        if statement:
+            statement.reference = None
         return _await_release(release, error_type)
 
     def _extend(self, grant: G, ttl: float) -> Steps[bool]:

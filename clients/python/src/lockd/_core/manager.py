@@ -80,6 +80,7 @@ class BaseLockManager(Generic[G]):
         self._locks: dict[str, _Lock] = {}
         # Only an owner changes its list.
         self._entries: weakref.WeakKeyDictionary[Owner, list[_Entry]] = weakref.WeakKeyDictionary()
+        self._waiting: dict[object, int] = {}  # the number of locks of each call
         self._mutex = threading.RLock()  # guards the fields below; a signal handler can re-enter
         self._counts: Counter[str] = Counter()
         self._holds: dict[Acquire, Hold] = {}  # not yet counted as released or lost
@@ -93,7 +94,7 @@ class BaseLockManager(Generic[G]):
             counts = self._counts
             return LockStats(
                 held=counts["acquisitions"] - counts["releases"] - counts["lost"],
-                waiting=counts["waiting"],
+                waiting=sum(self._waiting.copy().values()),
                 acquisitions=counts["acquisitions"],
                 timeouts=counts["timeouts"],
                 failures=counts["failures"],
@@ -113,6 +114,7 @@ class BaseLockManager(Generic[G]):
         if grant is None:
             raise Invalid(f"{name!r} is not one of lockd's locks, so it has no grant")
         grant._hold.is_exposed = True
+        grant._named = name
         return grant
 
     def _register(self, name: str, lock: _Lock) -> None:
@@ -156,8 +158,9 @@ class BaseLockManager(Generic[G]):
 
     async def _acquire(self, locks: dict[str, _Lock], owner: Owner, wait: float) -> bool:
         deadline = now() + wait if wait else None
-        self._count("waiting", len(locks))
+        key = object()
         try:
+            self._waiting[key] = len(locks)
             is_acquired = None
             while is_acquired is None:
                 is_acquired = await self._attempt(locks, owner, deadline)
@@ -165,8 +168,8 @@ class BaseLockManager(Generic[G]):
             if isinstance(error, Conflict) or not isinstance(error, Invalid):
                 self._count("failures", len(locks))
             raise
-        finally:
-            self._count("waiting", -len(locks))
+        finally:  # without a call, in which an interrupt could strike while the locks are held
+            del self._waiting[key]
         if not is_acquired:
             self._count("timeouts", len(locks))
         return is_acquired

@@ -17,6 +17,7 @@ from .._native import green_library
 from .._protocol.lease import Hold
 from .._protocol.requests import WITHIN_MAX, Acquire
 from .owner import Claim, Owner, current_owner, enclosing_blocks
+from .parent import blocking_parent
 
 
 def nest(claim: Claim[Any], owner: Owner, blocks_thread: bool, earlier: Sequence[Hold]) -> None:
@@ -26,7 +27,9 @@ def nest(claim: Claim[Any], owner: Owner, blocks_thread: bool, earlier: Sequence
     blocks = enclosing_blocks(owner)
     if blocks or earlier:
         claim.enclosing = [*holds_of(blocks), *earlier]
-        claim.outer = holds_of(owner.own_blocks())
+        own = owner.own_blocks()
+        claim.outer = holds_of(own)
+        claim.blocker = blocking_parent(claim, blocks[len(own) :])
         if request.spec.job is None:  # a closed client starts no run
             request.parents = [block.request for block in blocks]
     if owner.plain:

@@ -23,6 +23,8 @@ G = TypeVar("G", bound=BaseGrant)
 _Blocks = dict["Claim[Any]", None]
 """Open `with` blocks, in order. Unlike a list's, a dict's removal is fast and atomic."""
 
+_Ref = Optional["weakref.ref[Any]"]
+
 _probe: ContextVar[None] = ContextVar("lockd.probe")
 # Some of these blocks might have ended. A task inherits only those from before its creation.
 _entered: ContextVar[tuple[Claim[Any], ...]] = ContextVar("lockd.entered", default=())
@@ -43,9 +45,13 @@ class Owner:
         "loop_blocks",
         "plain",
         "reentrant",
+        "task",
     )
 
-    def __init__(self, loop_blocks: _Blocks | None = None, host: Owner | None = None) -> None:
+    def __init__(
+        self, loop_blocks: _Blocks | None = None, host: Owner | None = None, task: _Ref = None
+    ) -> None:
+        self.task = task
         self.blocks: _Blocks = {}
         self.plain: dict[Hold, Engine] = {}  # its latest holds from `acquire`, from any handle
         self.host = host  # for a task, the caller that runs its event loop
@@ -75,6 +81,7 @@ class Claim(Generic[G]):
     """One acquire, from before it is submitted until its grant is released."""
 
     __slots__ = (
+        "blocker",
         "blocks",
         "enclosing",
         "engine",
@@ -86,6 +93,7 @@ class Claim(Generic[G]):
         "reentrant",
         "request",
         "start",
+        "task",
     )
 
     def __init__(self, owner: Owner, engine: Engine, request: Acquire, start: float) -> None:
@@ -95,6 +103,8 @@ class Claim(Generic[G]):
         self.reentrant = owner.reentrant
         self.enclosing: Sequence[Hold] = ()  # the acquire fails if one of these is lost
         self.outer: Sequence[Hold] = ()  # those of them that also enclose its work
+        self.blocker: Claim[Any] | None = None  # another caller's enclosing block, which it awaits
+        self.task = owner.task
         self.engine = engine
         self.request = request
         self.start = start
@@ -167,7 +177,7 @@ class Claim(Generic[G]):
 
 # References to a thread's marker, its greenlet and its task. They are equal only while their
 # referents live, so a new thread or task never has the identity of an old one.
-_Caller = tuple[Optional["weakref.ref[Any]"], ...]
+_Caller = tuple[_Ref, ...]
 
 
 class _Marker:
@@ -192,7 +202,8 @@ def current_owner() -> Owner:
     owners = _owners.get({})
     owner = owners.get(caller)
     if owner is None or not owner.is_in_its_context():
-        owner = Owner(_thread.loop_blocks, owners.get((*caller[:2], None))) if task else Owner()
+        host = owners.get((*caller[:2], None))
+        owner = Owner(_thread.loop_blocks, host, task) if task else Owner()
         if caller in owners:  # it is still the holder in a copy of its context
             owner.reentrant.update(owners[caller].reentrant)
         living = {other: owners[other] for other in owners if _is_alive(other)}

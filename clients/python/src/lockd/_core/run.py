@@ -10,7 +10,7 @@ import threading
 import time
 import traceback
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager
 from contextvars import ContextVar
 from typing import Any, TypeVar
 
@@ -180,9 +180,11 @@ class Attempt:
             raise
         finally:
             _running.discard(grant)
-            self._end["took_ms"] = int((now() - began) * 1000)
-            with suppress(ValueError):  # a coroutine can be closed in any context
+            try:
                 _innermost.reset(previous)
+            except ValueError:  # a coroutine can be closed in any context
+                pass
+            self._end["took_ms"] = int((now() - began) * 1000)
 
     def finish(self) -> Steps[None]:
         """Releases the grant, if any, and waits until the cluster has recorded the run's end."""

@@ -131,8 +131,12 @@ class Engine:
         """
         self.closed = True
         if self._started.acquire(blocking=False):  # no thread has started, and now none can
-            self._shut_down(0)
-            self._stop()
+            self.is_ending = True
+            try:
+                self._shut_down(0)
+                self._stop()
+            finally:  # or a call after a KeyboardInterrupt would wait for a thread
+                self.stopped.settle()
         elif is_exit:
             self.is_exiting = True
             self._post(partial(self._exit, timeout, this_thread()))

@@ -8,6 +8,7 @@ from typing import Any, NoReturn, TypeVar, overload
 from .._core.decorator import decorate
 from .._core.lock import Handle
 from .._core.reentrant import ReentrantHandle
+from .._core.statement import Statement, guarded
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
 from .._records import Holder, Stored
@@ -160,17 +161,21 @@ class DistributedLock(Handle[Grant], BaseLock):
     def __enter__(self) -> Grant:
         return self._enter()
 
-    def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
+    @guarded
+    def __exit__(
+        self, error_type: type[BaseException] | None, *_: object, statement: Statement | None = None
+    ) -> None:
         claim = None
         try:
-            claim = self._blocks.ending(error_type)
-            run(self._end_block(claim, error_type))
+            claim = self._blocks.ending(error_type, statement.claim if statement else None)
+            run(self._end_block(claim, error_type, statement))
         except Error:
             raise
         except BaseException:
             # Wherever KeyboardInterrupt has struck, the grant is released, without waiting.
             with suppress(Error):
-                if claim := claim or self._blocks.ending(error_type):
+                known = statement.claim if statement else None
+                if claim := claim or self._blocks.ending(error_type, known):
                     self._blocks.end(claim)
                     claim.withdraw()
             raise
