@@ -24,18 +24,15 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 // The context is also canceled, with ErrLost, when an enclosing lock is lost. This lock then stays
 // held until f returns. If f returns the cancellation, Do returns ErrLost instead.
 //
-// Do returns f's result unchanged if the release confirms that the lock was held throughout.
-// Otherwise the error is never nil, and matches both f's error and one of these:
+// Do returns f's result unchanged if the grant was valid until f returned. Otherwise, or if the
+// service responds to the release that it has revoked the grant, the error matches both ErrLost and
+// f's error. Another holder might have worked concurrently, so check the token at the resource. If
+// f's error is a cancellation, it is only quoted: a loss must not pass for a shutdown.
 //
-//   - ErrLost: the grant was lost while f ran, even if it was valid again later. Another holder
-//     might have worked concurrently, so check the token at the resource. If f's error is a
-//     cancellation, it is only quoted: a loss must not pass for a shutdown.
-//   - ErrUnknown: the service did not confirm the release within a TTL, or 100 ms after ctx ended.
-//     The lease was valid throughout, but an operator might have forced a release. The client
-//     continues to release in the background.
-//
-// With Options.BackgroundRelease, Do does not wait for that confirmation: it returns f's result if
-// the grant was still valid when f returned.
+// An outage that begins after f has returned is no loss. Do waits for the release for at most half
+// of what is left of the lease, and 100 ms after ctx has ended. It waits less inside another Do (see
+// Grant.Release), and not at all with Options.BackgroundRelease. The release then continues in the
+// background, and the client logs a revocation that it learns of later.
 //
 // To tell f's errors from the acquire's, or to skip the work if the lock is held, call Acquire or
 // TryAcquire, and then Grant.Do.
@@ -149,10 +146,7 @@ func endUnder(work context.Context, result error) job.End {
 
 // conclude releases the grant after work that had the given result, and returns the result of Do.
 func (g *Grant) conclude(ctx context.Context, result error, end job.End) error {
-	// Without a limit, an outage would block the caller, or its panic, indefinitely.
-	ctx, cancel := context.WithTimeout(ctx, g.state.TTL())
-	defer cancel()
-	err := g.wrapError("release", g.state.Finish(ctx, jobclient.EndOf(end)))
+	err := g.wrapError("release", g.state.Conclude(ctx, jobclient.EndOf(end)))
 	switch {
 	//fault:do-ignores-loss true
 	case err == nil:

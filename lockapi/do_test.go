@@ -136,7 +136,7 @@ func TestDoReportsALoss(t *testing.T) {
 	}
 }
 
-// Only the response to the release, or its absence, can show that an operator ended the grant.
+// Only the response to the release can show that an operator ended the grant.
 func TestDoReportsALossThatTheClientMissed(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		c, line := w.Client(lockapi.Options{})
@@ -146,21 +146,7 @@ func TestDoReportsALossThatTheClientMissed(t *testing.T) {
 			return nil
 		})
 		assert.ErrorIs(t, err, lockapi.ErrLost)
-
-		err = c.Mutex("a").Do(context.Background(), func(context.Context, lockapi.Token) error {
-			line.Behave(hangReleases, func(api.Outcome) bool { return false })
-			w.forceRelease("a")
-			return nil
-		})
-		assert.ErrorIs(t, err, lockapi.ErrUnknown)
 	})
-}
-
-func hangReleases(ctx context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
-	if c.Op == api.OpRelease {
-		return sessiontest.Hang(ctx)
-	}
-	return pass()
 }
 
 func TestCloseUnderDoTakesEffectAfterwards(t *testing.T) {

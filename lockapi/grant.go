@@ -30,7 +30,8 @@ type Token = token.Token
 // Release a lost grant too, once its work has stopped. The client keeps the lock until then, and
 // logs warnings. Only for a leader does it ever resign by itself: see package election.
 type Grant struct {
-	// Name is the name of the lock, or the first of several.
+	// Name is the name of the lock. Of several, it is the first, or the one that a manager was
+	// asked for.
 	Name string
 	// Token is the fencing token for Name. Send it with every write to the protected resource,
 	// which must reject tokens lower than the highest that it has seen. Only an exclusive
@@ -64,6 +65,14 @@ func publicGrant(g *session.Grant) *Grant {
 	return g.Public.(*Grant)
 }
 
+// successor returns the grant to which g was converted, with the token for g's Name, or nil.
+func (g *Grant) successor(next *session.Grant) *Grant {
+	if public := publicGrant(next); public == nil || public.Name == g.Name {
+		return public
+	}
+	return &Grant{g.Name, Token(next.TokenOf(g.Name)), next}
+}
+
 func publicGrants(all []*session.Grant) []*Grant { return convertAll(all, publicGrant) }
 
 // Release ends the grant. The lock is free once every grant of the hold has ended. Whatever
@@ -76,6 +85,9 @@ func publicGrants(all []*session.Grant) []*Grant { return convertAll(all, public
 // holder might have worked concurrently. If there is no response within 100 ms after ctx ends, the
 // error matches ErrUnknown and ctx's error; another call waits for the same response. With
 // Options.BackgroundRelease, the release of a valid grant does not wait for the response.
+//
+// If ctx or the grant's acquire is nested in a running Do, Release waits for at most a tenth of the
+// time that the enclosing grant has left, so that its function can still end in time.
 //
 // The release of an interrupted grant waits for at most a TTL, even if the interruption has
 // canceled ctx. It returns nil if the service still had the grant. But for a job's run, and for a
@@ -163,7 +175,7 @@ func (g *Grant) Count() int { return g.state.Count() }
 func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 	next, err := g.state.Downgrade(ctx)
 	next.ReportLoss(ctx)
-	return publicGrant(next), g.wrapError("downgrade", err)
+	return g.successor(next), g.wrapError("downgrade", err)
 }
 
 // Upgrade turns a read lock into a write lock once the other readers have released. It waits at the
@@ -176,7 +188,7 @@ func (g *Grant) Downgrade(ctx context.Context) (*Grant, error) {
 func (g *Grant) Upgrade(ctx context.Context) (*Grant, error) {
 	next, err := g.state.Upgrade(ctx, true)
 	next.ReportLoss(ctx)
-	return publicGrant(next), g.wrapError("upgrade", err)
+	return g.successor(next), g.wrapError("upgrade", err)
 }
 
 // TryUpgrade is like Upgrade but does not wait: if there are other readers, the error is
@@ -184,7 +196,7 @@ func (g *Grant) Upgrade(ctx context.Context) (*Grant, error) {
 func (g *Grant) TryUpgrade(ctx context.Context) (*Grant, error) {
 	next, err := g.state.Upgrade(ctx, false)
 	next.ReportLoss(ctx)
-	return publicGrant(next), g.wrapError("upgrade", err)
+	return g.successor(next), g.wrapError("upgrade", err)
 }
 
 // Chain returns a string that identifies the grant, preceded by the grants in which it is nested,

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/lockd-io/lockd/fsm/api"
 )
 
 // unlockTimeout is how long Unlock waits for a response.
@@ -106,12 +108,12 @@ func (l *locker) Unlock() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), unlockTimeout)
 	defer cancel()
-	err := h.grant.Release(ctx)
+	err := h.grant.state.Conclude(ctx, api.RunEnd{})
 	switch cause := h.grant.state.Cause(); {
 	case !errors.Is(cause, ErrNotHeld): // ended before Release
 		l.notify(h, cause)
-	case errors.Is(err, ErrLost) && !errors.Is(err, ErrClosed): // only the service knew
-		l.notify(h, err)
+	case errors.Is(err, ErrLost): // only the service knew
+		l.notify(h, h.grant.wrapError("release", err))
 	}
 }
 

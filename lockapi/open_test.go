@@ -106,12 +106,12 @@ func TestLog(t *testing.T) {
 	})
 	text := log.String()
 	for _, want := range []string{`msg="session opened" session=1 `, `msg="grant lost" name=x token=`,
-		`msg="session ended" session=1 `, `msg="session opened" session=2 `} {
+		`msg="lockd: still retrying a request"`, `msg="session ended" session=1 `, `msg="session opened" session=2 `} {
 		if strings.Count(text, want) != 1 {
 			t.Errorf("not once %q in\n%s", want, text)
 		}
 	}
-	if strings.Count(text, "\n") != 4 {
+	if strings.Count(text, "\n") != 5 {
 		t.Errorf("more than that:\n%s", text)
 	}
 }

@@ -60,6 +60,10 @@ func (e *Election) wrapError(err error) error {
 //
 // Such a leader stays lost. If it does not resign, the client does so after a grace period of three
 // TTLs, and at least 30 s. Work that takes longer to stop can overlap with the next leader's.
+//
+// The client also resigns for a leader whose last check has failed, and that does not check again
+// once it is valid: after the grace period, and at least three of its longest intervals between
+// checks. One successful check, on any goroutine, keeps the leadership.
 type Leadership struct {
 	// Token is higher than every earlier leader's token. Send it with every write, so that the
 	// resource can reject writes from earlier leaders.

@@ -2,7 +2,6 @@ package election
 
 import (
 	"context"
-	"errors"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
@@ -30,8 +29,7 @@ func (e *Election) Run(ctx context.Context, lead func(ctx context.Context, token
 			result = lead(ctx, token)
 			return session.LossOf(ctx) // if it is an enclosing lock's, the next campaign fails
 		})
-		// An unconfirmed resignation is no loss.
-		if err == nil || errors.Is(err, lockapi.ErrUnknown) && !errors.Is(err, lockapi.ErrLost) {
+		if err == nil {
 			return result
 		}
 	}

@@ -28,12 +28,12 @@ func TestAcquireAll(t *testing.T) {
 	register(t, m, "both", west.service("west"), lockapi.Permits("p", 2, 3), lockapi.Exclusive("e"))
 
 	h := acquire(t, m, "reader", "writer")
-	if !h.Atomic() || !h.Valid() || h.Grant("reader") != h.Grant("writer") {
+	if !h.Atomic() || !h.Valid() || h.Grant("reader").Done() != h.Grant("writer").Done() {
 		t.Errorf("got %+v; want one valid grant for both locks", h)
 	}
 	release(t, h)
 	h = acquire(t, m, "both", "reader", "writer")
-	if h.Atomic() || !h.Valid() || h.Grant("reader") == h.Grant("both") || kit.GrantContext(h).Err() != nil {
+	if h.Atomic() || !h.Valid() || h.Grant("reader").Done() == h.Grant("both").Done() || kit.GrantContext(h).Err() != nil {
 		t.Errorf("got %+v; want a valid hold of several grants", h)
 	}
 	for _, c := range []struct {
@@ -167,4 +167,23 @@ type looked struct {
 func (l *looked) Inspect(_ context.Context, q backend.Query) (backend.View, error) {
 	l.before()
 	return l.Backend.Inspect(context.Background(), q) // even if the manager has noticed the loss
+}
+
+//fault:manager-passes-first-token
+func TestGrantHasTheTokenOfItsName(t *testing.T) {
+	m, service := manager.New(), newMachine(t).service("east")
+	register(t, m, "schema", service, lockapi.Shared("s"))
+	register(t, m, "books", service, lockapi.Shared("b"))
+	h := acquire(t, m, "schema", "books")
+	g := h.Grant("books")
+	require.NotEqual(t, h.Token("schema"), h.Token("books"))
+	require.Equal(t, "b", g.Name)
+	require.Equal(t, h.Token("books"), g.Token)
+
+	g, err := g.Upgrade(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, g.Do(t.Context(), func(_ context.Context, token lockapi.Token) error {
+		require.Equal(t, g.TokenOf("b"), token)
+		return nil
+	}))
 }

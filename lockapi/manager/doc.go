@@ -23,8 +23,8 @@
 // Hold.Release frees the locks of one acquire, and no other caller's. Call it after a loss too: see
 // lockapi.Grant.
 //
-// For the guarantees of lockapi.Mutex.Do, call hold.Grant("shelf").Do, which covers all the hold's
-// locks of that service.
+// For the guarantees of lockapi.Mutex.Do, call hold.Grant("shelf").Do, which passes the token of
+// "shelf", and covers all the hold's locks of that service.
 //
 // A manager registers specs rather than Mutexes, because it acquires a service's locks in one
 // request, which cannot have several max holds or reentrant owners. For either, use

@@ -25,12 +25,18 @@ type Hold struct {
 func (h *Hold) Atomic() bool { return len(h.grants) == 1 }
 
 // Grant returns the grant for the lock with this registered name, or nil if h does not include it.
-// All locks of one service share a grant.
+// Its Name and Token, and the token that its Do passes, are that lock's: see Token. But all locks of
+// one service are one grant, so they are checked, extended and released together.
 func (h *Hold) Grant(name string) *lockapi.Grant {
-	if g, _ := h.find(name); g != nil {
-		return g.Grant
+	g, l := h.find(name)
+	if g == nil {
+		return nil
 	}
-	return nil
+	own := *g.Grant
+	own.Name = l.wants[0].Name
+	//fault:manager-passes-first-token skip
+	own.Token = g.TokenOf(own.Name)
+	return &own
 }
 
 // Token returns the fencing token of the lock with this registered name, or 0 (never a valid token)

@@ -231,7 +231,10 @@ func (s *Session) granted(a *pendingAcquire, r *api.Result) {
 		return // the grant belongs to another session
 	}
 	g := newGrant(s, &a.cmd, r)
-	g.within, g.isTerm = a.within, a.isCampaign
+	g.within = a.within
+	if a.isCampaign {
+		g.term = &term{checked: s.now()}
+	}
 	if a.cmd.Job != nil {
 		tick, _ := r.Tick()
 		g.run = &jobRun{name: a.cmd.Job.Name, token: r.Token, slot: tick.Slot, began: s.now()}

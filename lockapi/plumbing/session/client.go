@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -21,19 +22,22 @@ import (
 // A Client opens a session on first use, and a new one whenever the last has ended. It is safe for
 // concurrent use.
 type Client struct {
-	backend      backend.Backend
-	async        *async.Backend       // nil if the backend has none
-	config       Config               // with defaults
-	now          func() time.Duration // monotonic; should keep running while the host sleeps
-	capabilities capability.Set       // read once
-	inherited    chain                // Config.Within
-	warnings     warningQueue
-	diagnoser    backend.Diagnoser // nil if the backend is none, or without Config.OutageLogger
-	dialer       dialer            // nil if the backend is none
-	store        externalStore     // nil if the backend is none
-	stopReports  func()            // ends the logging of outages
-	alertLog     *slog.Logger      // see AlertLog
-	releaseLog   *slog.Logger      // gets the failures of pending releases
+	backend       backend.Backend
+	async         *async.Backend       // nil if the backend has none
+	config        Config               // with defaults
+	now           func() time.Duration // monotonic; should keep running while the host sleeps
+	capabilities  capability.Set       // read once
+	inherited     chain                // Config.Within
+	warnings      warningQueue
+	diagnoser     backend.Diagnoser // nil if the backend is none, or without Config.OutageLogger
+	dialer        dialer            // nil if the backend is none
+	store         externalStore     // nil if the backend is none
+	stopReports   func()            // ends the logging of outages
+	alertLog      *slog.Logger      // see AlertLog
+	backgroundLog *slog.Logger      // gets the failures that no caller sees; it never blocks
+
+	refusals   refusals
+	hasOverdue atomic.Bool // some function's release has become a pending one
 
 	running      *running
 	closeLater   sync.Once // starts the goroutine that closes a drained client
@@ -76,9 +80,9 @@ func NewClient(b backend.Backend, o Config) (*Client, error) {
 	c.dialer, _ = c.backend.(dialer)
 	c.store, _ = c.backend.(externalStore)
 	c.config, c.warnings.call = o.withDefaults(), o.OnWarning
-	c.releaseLog = c.config.Logger
-	if o.BackgroundRelease && o.Logger == nil { // the application might have no other way to notice
-		c.releaseLog = logqueue.New(o.OutageLogger)
+	c.backgroundLog = c.config.Logger
+	if o.Logger == nil { // the application might have no other way to notice
+		c.backgroundLog = logqueue.New(o.OutageLogger)
 	}
 	if d, ok := c.backend.(backend.Diagnoser); ok && o.OutageLogger != nil {
 		c.diagnoser, c.stopReports = d, d.ReportOutages(o.OutageLogger)
@@ -174,8 +178,8 @@ func (c *Client) closeDrained(ctx context.Context) error {
 	c.err = err
 	var flushes sync.WaitGroup // each can wait a second for the same blocked logger
 	flushes.Go(c.stopReports)
-	if c.releaseLog != c.config.Logger {
-		flushes.Go(func() { logqueue.Flush(c.releaseLog) })
+	if c.backgroundLog != c.config.Logger {
+		flushes.Go(func() { logqueue.Flush(c.backgroundLog) })
 	}
 	logqueue.Flush(c.config.Logger)
 	flushes.Wait()

@@ -93,9 +93,12 @@ func (p *period) cancel() {
 	p.closeDone.Do(func() { close(p.done) })
 }
 
-// contextsLocked checks the clock, and returns the grant's contexts. Session.mu must be held.
+// contextsLocked checks the grant for the program, and returns its contexts. Session.mu must be
+// held.
 func (g *Grant) contextsLocked() *grantContexts {
-	g.session.expire(g.session.now())
+	now := g.session.now()
+	g.session.expire(now)
+	g.noteCheck(now)
 	if g.contexts == nil {
 		g.contexts = newGrantContexts(g.cause)
 	}

@@ -16,12 +16,16 @@ type externalStore interface {
 	Stalled(name string) error
 }
 
-// Explain is backend.Explain for the client's backend, if that can diagnose.
+// Explain adds to the error of a call without a response why it got none: the backend's diagnosis,
+// or the refusal that the client was retrying.
 func (c *Client) Explain(err error) error {
-	if err == nil || c.diagnoser == nil {
-		return err
+	if err == nil {
+		return nil
 	}
-	return backend.Explain(c.diagnoser, err)
+	if c.diagnoser != nil {
+		err = backend.Explain(c.diagnoser, err)
+	}
+	return c.nameRefusal(err)
 }
 
 // Explain is Client.Explain for the grant's client.

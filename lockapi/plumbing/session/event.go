@@ -20,16 +20,19 @@ type earlyLoss struct {
 
 // attach subscribes to the session's events, retrying as necessary. An error is permanent.
 func (s *Session) attach() (subscription, error) {
+	var retries retrier
 	for n := 0; ; n++ {
 		events, err := s.attachOnce()
 		switch {
 		case err == nil:
+			retries.succeeded(s.client)
 			return events, nil
 		case s.ctx.Err() != nil:
 			return subscription{}, s.cause()
 		case isPermanent(err), s.deniedByPolicy(err):
 			return subscription{}, err
 		}
+		retries.retrying(s.client, err)
 		if !wait.For(s.ctx, nil, min(backend.PauseAfter(err, n), s.ttl/renewDivisor)) {
 			return subscription{}, s.cause()
 		}

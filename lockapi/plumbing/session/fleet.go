@@ -29,13 +29,15 @@ func (c *Client) membership() context.Context {
 	return context.Background()
 }
 
+var errClusterEnded = fmt.Errorf("%w: this replica has ended its cluster", backend.ErrSessionGone)
+
 // endSession ends the current session, if there is one, because its cluster ends.
 func (c *Client) endSession() {
 	c.mu.Lock()
 	s := c.current
 	c.mu.Unlock()
 	if s != nil {
-		s.end(fmt.Errorf("%w: this replica has ended its cluster", backend.ErrSessionGone))
+		s.end(errClusterEnded)
 	}
 }
 

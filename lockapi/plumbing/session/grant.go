@@ -25,8 +25,8 @@ type Grant struct {
 	owner   string
 	within  chain   // the grants in which it is nested
 	run     *jobRun // nil unless it is for a job
+	term    *term   // nil unless it is a leadership
 	count   uint32  // next to the booleans, which keeps the allocation in its size class
-	isTerm  bool    // it is a leadership
 
 	functions atomic.Int32 // that run under it: see Begin
 	finishing atomic.Int32 // how many of them have returned, and are in Finish
@@ -35,6 +35,7 @@ type Grant struct {
 	confirmed bool           // handed to the application
 	unused    bool           // discarded before the application saw it
 	recalled  bool           // wanted is closed
+	knownLost bool           // the program's latest news is that it is not valid
 	wanted    chan struct{}  // nil until Wanted is called
 	until     api.Instant    // end of its MaxHold, or 0
 	ends      time.Duration  // until on the local clock; it never decreases
@@ -101,7 +102,9 @@ func (g *Grant) endedError() error {
 	s := g.session
 	s.mu.Lock()
 	defer s.unlock()
-	s.expire(s.now())
+	now := s.now()
+	s.expire(now)
+	g.noteCheck(now)
 	return useError(g.cause)
 }
 

@@ -91,6 +91,7 @@ func (s *Session) revive(g *Grant, now time.Duration) bool {
 	}
 	close(r.changed)
 	r.changed = make(chan struct{})
+	s.awaitCheck(r)
 	g.acceptRecalls() // it has ignored those that arrived meanwhile
 	return true
 }

@@ -226,7 +226,7 @@ func TestReleaseDoesNotOutlastAnOutage(t *testing.T) {
 		err := g.Release(w.Ctx)
 		require.ErrorIs(t, err, lockapi.ErrUnknown)
 		require.NotErrorIs(t, err, lockapi.ErrLost)
-		require.Equal(t, ttl+sessiontest.Grace, time.Since(began))
+		require.Equal(t, ttl, time.Since(began))
 		l.Heal()
 		w.Release(g)
 	})

@@ -76,6 +76,8 @@ func (g *Grant) Finish(ctx context.Context, end api.RunEnd) error {
 	}
 	ctx, cancel := g.outlast(ctx)
 	defer cancel()
+	ctx, stop := g.spareEnclosing(ctx)
+	defer stop()
 	unreported := &g.session.client.unreported
 	unreported.add()
 	defer unreported.done()

@@ -95,15 +95,10 @@ func (s *Session) leavePending(g *Grant, c *api.Command, sent time.Duration) (st
 	return nil
 }
 
-// confirm waits for the result of the release, and logs a failure.
+// confirm waits for the result of the release.
 func (p *pendingRelease) confirm() {
-	g, s := p.grant, p.grant.session
 	r, over := p.complete()
-	if err := releaseError(&r, over); err != nil {
-		//fault:failed-release-not-logged skip
-		s.client.releaseLog.Warn("background release failed", "name", g.spec.Name, "token", g.token, "cause", err)
-	}
-	g.released(&r, over)
+	p.grant.released(&r, over)
 }
 
 // complete is Session.complete, after the first attempt if there is one.
@@ -132,7 +127,7 @@ func (p *pendingRelease) complete() (api.Result, error) {
 // ones do not count, or workers in a loop would starve a listing. It fails only if ctx ends.
 func (c *Client) awaitReleases(ctx context.Context, matches func(*api.LockSpec) bool) error {
 	//fault:pending-release-visible true
-	if !c.config.BackgroundRelease {
+	if !c.config.BackgroundRelease && !c.hasOverdue.Load() {
 		return nil
 	}
 	c.mu.Lock()

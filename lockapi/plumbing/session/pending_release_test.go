@@ -226,7 +226,7 @@ func TestBackgroundReleaseOfALostGrant(t *testing.T) {
 		}, nil)
 		w.Release(forced)
 		require.NoError(t, c.Close(w.Ctx))
-		if want := `msg="background release failed" name=forced`; !strings.Contains(log.String(), want) {
+		if want := `msg="lockd: background release failed" name=forced`; !strings.Contains(log.String(), want) {
 			t.Errorf("the log is %s; want %s", &log, want)
 		}
 	})

@@ -19,10 +19,13 @@ type releaseState struct {
 	waits bool // deferred until an abandoned upgrade is withdrawn
 	late  bool // of an interrupted grant
 	over  bool
+	// overdue means that a caller has stopped waiting for the response.
+	overdue bool
 	// enclosed means that an acquire has been nested in the grant.
 	enclosed bool
 	// background means that Release has not waited for the response. It can be read without mu.
 	background atomic.Bool
+	validUntil time.Duration // the grant's deadline, if it was valid when its function returned
 	err        error         // the result
 	done       chan struct{} // closed when over; nil until a caller waits
 }
@@ -40,6 +43,8 @@ func (r *releaseState) await() <-chan struct{} {
 func (g *Grant) Release(ctx context.Context) error {
 	ctx, cancel := g.outlast(ctx)
 	defer cancel()
+	ctx, stop := g.spareEnclosing(ctx)
+	defer stop()
 	s := g.session
 	s.mu.Lock()
 	now := s.now()
@@ -93,7 +98,7 @@ func (g *Grant) awaitLateRelease(ctx context.Context) error {
 	if LossOf(ctx) != nil {
 		ctx = context.WithoutCancel(ctx)
 	}
-	ctx, cancel := context.WithTimeout(ctx, g.TTL())
+	ctx, cancel := withPatience(ctx, g.TTL())
 	defer cancel()
 	return g.awaitRelease(ctx)
 }
@@ -140,16 +145,32 @@ func (g *Grant) released(r *api.Result, over error) {
 	s := g.session
 	s.mu.Lock()
 	defer s.unlock()
-	g.release.err = releaseError(r, over)
+	err := releaseError(r, over)
+	if err != nil && g.endedAfterWork(r, over) {
+		err = fmt.Errorf("%w: %w", errEndedAfterWork, err)
+	} else if err != nil {
+		g.reportFailedRelease(err)
+	}
+	g.release.err = err
 	if i := slices.Index(s.pendingReleases, g); i >= 0 {
 		s.pendingReleases = slices.Delete(s.pendingReleases, i, i+1)
-	}
-	if g.release.err != nil && !s.closing { // Close ends a release that has no response yet
-		g.lost(g.release.err)
 	}
 	g.release.over = true
 	if g.release.done != nil {
 		close(g.release.done)
+	}
+}
+
+// reportFailedRelease reports a loss that only the release has shown, and logs it if no caller
+// waits for that. mu must be held.
+func (g *Grant) reportFailedRelease(err error) {
+	s := g.session
+	if !s.closing { // Close ends a release that has no response yet
+		g.lost(err)
+	}
+	if g.release.background.Load() || g.release.overdue && !s.closing {
+		//fault:failed-release-not-logged skip
+		s.client.backgroundLog.Warn("lockd: background release failed", "name", g.spec.Name, "token", g.token, "cause", err)
 	}
 }
 
@@ -180,14 +201,19 @@ func (g *Grant) awaitRelease(ctx context.Context) error {
 		return r.err
 	case <-ctx.Done():
 	}
-	timer := time.NewTimer(withdrawTimeout)
+	timer := time.NewTimer(afterEnd(ctx))
 	defer timer.Stop()
 	select {
 	case <-done:
-		return r.err
 	case <-timer.C:
-		return fmt.Errorf("%w: %w", backend.ErrUnknown, ctx.Err())
 	}
+	s.mu.Lock()
+	defer s.unlock()
+	if r.over {
+		return r.err
+	}
+	r.overdue = true
+	return fmt.Errorf("%w: %w", backend.ErrUnknown, ctx.Err())
 }
 
 // Discard releases a grant that the application never received, so that its min hold does not

@@ -95,7 +95,7 @@ func (c *Client) acquireWithin(
 // re-entered was lost while the acquire was in flight.
 func (g *Grant) checkDelivery(q *Request, enclosing chain) error {
 	err := enclosing.loss()
-	if err == nil && q.Owner != "" && !g.isTerm && g.session.hasRetained.Load() {
+	if err == nil && q.Owner != "" && g.term == nil && g.session.hasRetained.Load() {
 		_, err = g.session.lostEntry(q, false)
 	}
 	switch {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -17,7 +16,8 @@ import (
 // holder (R1), and the session retains the lock until Release.
 //
 // The exception is a leader whose context has been canceled. It might never work again, and never
-// resign. So it stays lost, and the client resigns for it after a grace period (R2).
+// resign. So it stays lost, and the client resigns for it after a grace period (R2). leader.go has
+// the same rule for a leader that only checks.
 
 const (
 	// graceTTLs and graceMin make up the grace period. The minimum is what Kubernetes gives a
@@ -38,6 +38,7 @@ type retention struct {
 	cause   error
 	since   time.Duration // on the session's clock
 	grace   *time.Timer   // set once a leader has been told to stop
+	silence *time.Timer   // see awaitCheck
 	changed chan struct{} // closed when the grant is revived, or the retention ends
 }
 
@@ -45,26 +46,37 @@ type retention struct {
 func (s *Session) retain(g *Grant) {
 	s.retained[g.id] = &retention{grant: g, cause: g.cause, since: s.now(), changed: make(chan struct{})}
 	s.hasRetained.Store(true)
-	if len(s.retained) == 1 || s.remindAfter > s.ttl { // a series of losses must not postpone it
+	if len(s.retained) == 1 || s.remindAfter != s.ttl { // a series of losses must not postpone it
 		s.remindAfter = s.ttl
 		s.reminder.Reset(s.remindAfter)
 	}
 	//fault:lost-leader-stays false
 	if g.contexts != nil && g.contexts.hasListener() {
+		g.knownLost = true
 		s.tellToStop(g)
 	}
 }
 
 // remind warns of the retained locks, at doubling intervals. A program that has stopped without a
-// release looks the same as one that still works.
+// release looks the same as one that still works, unless that has found its grant valid again or
+// has never learned of the loss.
 func (s *Session) remind() {
 	s.mu.Lock()
-	count := len(s.retained)
+	var oldest *Grant
+	count := 0
+	for _, r := range s.retained {
+		if g := r.grant; g.cause != nil || g.knownLost {
+			count++
+			if oldest == nil || g.id < oldest.id {
+				oldest = g
+			}
+		}
+	}
 	if count == 0 {
+		s.remindAfter = 0
 		s.unlock()
 		return
 	}
-	oldest := s.retained[slices.Min(slices.Collect(maps.Keys(s.retained)))].grant
 	s.remindAfter *= 2
 	s.reminder.Reset(s.remindAfter)
 	s.unlock()
@@ -82,8 +94,8 @@ func (s *Session) gracePeriod() time.Duration { return max(graceTTLs*s.ttl, grac
 // held.
 func (s *Session) tellToStop(g *Grant) {
 	r := s.retained[g.id]
-	//fault:any-holder-is-resigned !g.isTerm -> false
-	if !g.isTerm || r == nil || r.grace != nil {
+	//fault:any-holder-is-resigned g.term == nil -> false
+	if g.term == nil || r == nil || r.grace != nil {
 		return
 	}
 	period := s.gracePeriod()
@@ -113,6 +125,9 @@ func (s *Session) endRetention(g *Grant) {
 	}
 	if r.grace != nil {
 		r.grace.Stop()
+	}
+	if r.silence != nil {
+		r.silence.Stop()
 	}
 	close(r.changed)
 	if i, is := errors.AsType[*interruption](g.cause); is {
@@ -186,7 +201,7 @@ func (s *Session) lostEntry(q *Request, isCampaign bool) (changed <-chan struct{
 			continue
 		}
 		//fault:campaign-leaves-term false
-		if isCampaign && g.isTerm {
+		if isCampaign && g.term != nil {
 			s.expireGrant(g, r.cause)
 			s.tellToStop(g)
 		}

@@ -39,9 +39,11 @@ func neverSent(err error) bool { return errors.As(err, new(neverSentError)) }
 // that the access policy denies.
 func (s *Session) do(ctx context.Context, c *api.Command, retry retryPolicy) (api.Result, error) {
 	sent := false
+	var retries retrier
 	for n := 0; ; n++ {
 		r, err := s.backend.Do(ctx, *c)
 		if err == nil {
+			retries.succeeded(s.client)
 			return r, nil
 		}
 		unavailable := errors.Is(err, backend.ErrUnavailable)
@@ -58,6 +60,7 @@ func (s *Session) do(ctx context.Context, c *api.Command, retry retryPolicy) (ap
 		case retry == failFast && !sent && errors.Is(err, backend.ErrOverloaded):
 			// The command's own client decides whether to retry.
 		case ctx.Err() == nil && (retry == retryAlways || unavailable || sent):
+			retries.retrying(s.client, err)
 			if wait.For(ctx, nil, s.retryDelay(c, err, n)) {
 				continue
 			}

@@ -232,10 +232,16 @@ func (s *Session) unlock() {
 	for _, e := range ended { // cancel every context before logging
 		e.period.cancel()
 	}
-	for _, e := range ended {
-		if g := e.grant; errors.Is(e.cause, backend.ErrLost) {
-			s.client.config.Logger.Warn("grant lost", "name", g.spec.Name, "token", g.token, "cause", e.cause)
+	for len(ended) > 0 { // one line for all the grants of an outage
+		first, n := ended[0], 1
+		for n < len(ended) && errors.Is(ended[n].cause, first.cause) {
+			n++
 		}
+		if g := first.grant; errors.Is(first.cause, backend.ErrLost) {
+			s.client.config.Logger.Warn("grant lost",
+				"name", g.spec.Name, "token", g.token, "cause", first.cause, "others", n-1)
+		}
+		ended = ended[n:]
 	}
 }
 
@@ -278,9 +284,10 @@ func (s *Session) end(cause error) {
 	s.timer.Stop()
 	s.reminder.Stop()
 	awaited := s.closing && errors.Is(cause, backend.ErrSessionGone)
-	s.warnLost(fmt.Errorf("%w: %w", backend.ErrLost, cause))
+	loss := fmt.Errorf("%w: %w", backend.ErrLost, cause)
+	s.warnLost(loss)
 	for _, g := range s.grants {
-		s.finish(g, fmt.Errorf("%w: %w", backend.ErrLost, cause))
+		s.finish(g, loss)
 	}
 	for _, r := range s.retained {
 		s.endRetention(r.grant)

@@ -9,7 +9,9 @@ func (g *Grant) check() (until time.Duration, err error) {
 	var enclosing chain
 	var ended *period
 	s.mu.Lock()
-	s.expire(s.now())
+	now := s.now()
+	s.expire(now)
+	g.noteCheck(now)
 	cause := g.cause
 	if cause == nil {
 		until = s.validUntil(g)
