@@ -26,6 +26,9 @@ type Work struct {
 	// Passed is the start of the last check that passed, before any close.
 	Passed int64 `json:"passed,omitempty"`
 
+	// Succeeded means that the library returned the function's result, and reported no loss.
+	Succeeded bool `json:"succeeded,omitempty"`
+
 	// Held is the start of the last read before To that showed the grant, and Gone is the end of
 	// the first one that did not.
 	Held int64 `json:"held,omitempty"`

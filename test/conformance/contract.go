@@ -23,7 +23,10 @@ var contractText string
 // pass. More would only take the CPU from those.
 const busyMax = 2
 
-var timedPattern = regexp.MustCompile(`\dT\b|outage`)
+var timedPattern = regexp.MustCompile(`\dT\b|outage|(?m:^cut$)`)
+
+// faultPattern matches the steps that need the node inside the suite.
+var faultPattern = regexp.MustCompile(`(?m)^(outage|cut|overload)$`)
 
 // featurePatterns match the steps that need a feature.
 var featurePatterns = map[string]*regexp.Regexp{
@@ -42,6 +45,7 @@ var featurePatterns = map[string]*regexp.Regexp{
 	"reentrant":       regexp.MustCompile(`:reentrant`),
 	"reentrant_sets":  regexp.MustCompile(`:reentrant\+`),
 	"shared":          regexp.MustCompile(`:(read|write)`),
+	"untyped_names":   regexp.MustCompile(`:unordered`),
 	"values":          regexp.MustCompile(` store `),
 	"wanted":          regexp.MustCompile(` wanted `),
 	"work":            regexp.MustCompile(` function `),
@@ -130,7 +134,7 @@ func (c *contract) languageOf(features []string) (string, error) {
 // caseOf returns a case that plays an expanded scenario. It calls idle when it starts to wait.
 func (r *topicRun) caseOf(name string, s scenario, idle func()) testCase {
 	text := s.text()
-	c := testCase{name: name, ownNode: strings.Contains(text, "outage")}
+	c := testCase{name: name, ownNode: faultPattern.MatchString(text)}
 	c.run = func(t *trial) { newPlay(t, r, idle).run(s) }
 	if timedPattern.MatchString(text) {
 		c.ttl = time.Second

@@ -55,6 +55,8 @@ func (p *play) checkBackend(s clientdriver.Step) {
 	case !p.t.suite.Backend:
 	case s.Verb == "revoke" && p.t.suite.Operator == nil:
 		p.endUnsupported("an operator")
+	case s.Verb == "cut", s.Verb == "overload":
+		p.endUnsupported("a node inside the suite")
 	case s.Verb == "outage":
 		p.endUnsupported("a lease clock that stops during an outage")
 	}

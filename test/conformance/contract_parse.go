@@ -57,10 +57,10 @@ var (
 	exceptPattern   = regexp.MustCompile(`^except ([a-z ]+) -> (.+?) \((?:idiom|lacks): \S.*\)$`)
 	withoutPattern  = regexp.MustCompile(`^without (\w+)((?: [a-z]+)*) -> (.+)$`)
 	variablePattern = regexp.MustCompile(`\$\w+`)
-	lockPattern     = regexp.MustCompile(`^([a-z]+|"")(?::(read|write|reentrant|leader|custom)|:(\d+)/(\d+))?$`)
-	stepPattern     = regexp.MustCompile(`^(outage|recovery|mute|unmute|(pause|state|revoke|under) \S+|` +
+	lockPattern     = regexp.MustCompile(`^([a-z]+|"")(?::(read|write|reentrant|leader|custom|unordered)|:(\d+)/(\d+))?$`)
+	stepPattern     = regexp.MustCompile(`^(outage|cut|overload|recovery|mute|unmute|(pause|state|revoke|under) \S+|` +
 		`[ABCX] (close|stats|resume)|[ABCX] (` + strings.Join(forms, "|") +
-		`|end|fail|release|check|recheck|token|extend|store|listen|await|wanted|status|register|free) .+)$`)
+		`|end|fail|release|check|recheck|tokens?|extend|store|listen|await|wanted|status|register|free) .+)$`)
 )
 
 func parseContract(text string) (*contract, error) {

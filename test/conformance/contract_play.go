@@ -89,11 +89,19 @@ func (p *play) perform(s clientdriver.Step, want string) string {
 		p.idle()
 		p.net.setAll(dead)
 		t.sleep(t.ttl)
+	case "cut":
+		p.net.setAll(dead)
+	case "overload":
+		p.idle()
+		t.node.overloaded.Store(true)
+	case "tokens":
+		return p.ownership(s)
 	case "mute", "unmute":
 		t.node.mute.Store(s.Verb == "mute")
 	case "recheck":
 		return p.recheck(s, want)
 	case "recovery":
+		t.node.overloaded.Store(false)
 		p.net.heal()
 		return p.call(clientdriver.Step{
 			Caller: helper, Verb: "acquire", Form: "plain", Hold: helper,
@@ -126,6 +134,27 @@ func (p *play) recheck(s clientdriver.Step, want string) string {
 	}
 }
 
+// ownership reports whether the token that the program gets for each name is the service's for that
+// lock.
+func (p *play) ownership(s clientdriver.Step) string {
+	ctx, cancel := p.t.step()
+	defer cancel()
+	r, err := p.clientOf(s.Caller).send(clientdriver.Request{Op: "step", Step: &s}).Wait(ctx)
+	if err != nil {
+		return err.Error()
+	}
+	var own []clientdriver.Token
+	for _, l := range s.Locks {
+		for _, h := range p.t.inspect(p.nameOf(l)).Holders {
+			own = append(own, clientdriver.Token(h.Token))
+		}
+	}
+	if !slices.Equal(r.Tokens, own) {
+		return fmt.Sprintf("%v instead of %v", r.Tokens, own)
+	}
+	return "own"
+}
+
 // call has a caller perform a step.
 func (p *play) call(s clientdriver.Step, want string) string {
 	var before int
@@ -156,6 +185,8 @@ func (p *play) outcome(call *clientdriver.Call) string {
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return "no response"
+	case err != nil && strings.Contains(err.Error(), fullQueue):
+		return "overloaded"
 	case err != nil:
 		p.t.note("client", "%v", err)
 		return cmp.Or(clientdriver.Code(err), err.Error())

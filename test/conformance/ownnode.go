@@ -25,6 +25,9 @@ import (
 // eventsMax is more than a case's session gets. A renewal would redeliver the rest.
 const eventsMax = 64
 
+// fullQueue is what an overloaded ownNode names in its refusals.
+const fullQueue = "the suite's queue"
+
 // An ownNode is one trial's state machine, behind a clock that the case controls. A client cannot
 // tell a fast clock from its own being slow, so no driver has to slew one. And a stopped clock is
 // what a cluster has during an outage.
@@ -37,6 +40,7 @@ type ownNode struct {
 	cluster string // its ID, or "" if it claims to be no cluster
 
 	mute            atomic.Bool // it delivers no events
+	overloaded      atomic.Bool // it refuses acquires
 	windDownAtGrant atomic.Bool // it winds down between each grant and its response
 
 	mu    sync.Mutex // guards the fields below
@@ -123,6 +127,9 @@ func (n *ownNode) timeAt(now time.Time) api.Instant {
 }
 
 func (n *ownNode) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpAcquire && n.overloaded.Load() {
+		return api.Result{}, &backend.OverloadError{What: fullQueue}
+	}
 	response, err := n.apply(c)
 	switch {
 	case err != nil:

@@ -4,7 +4,7 @@
 const { now } = require('./clock.js');
 const { InvalidError } = require('./errors.js');
 const { Grant } = require('./grant.js');
-const { Nesting, withEnclosing } = require('./nesting.js');
+const { Nesting, noteInnerLoss, withEnclosing } = require('./nesting.js');
 const { LIMITS } = require('./protocol.js');
 const { RELEASED, errorOf, isRefusal, lost, namesOf } = require('./results.js');
 const { messageOf, timers, warn } = require('./runtime.js');
@@ -150,7 +150,11 @@ class Acquisition {
         outcome = result.status === 'bad_tick' ? 'failed' : 'not_acquired';
         return result;
       }
-      throw this.#outerLoss ? errorOf(this.#outerLoss) : this.#signal?.reason;
+      if (!this.#outerLoss) {
+        throw this.#signal?.reason;
+      }
+      noteInnerLoss(this.#within);
+      throw errorOf(this.#outerLoss);
     } finally {
       this.#nesting?.end();
       this.#countAsEnclosed(-1);
@@ -263,6 +267,7 @@ class Acquisition {
     const grant = new Grant(session, hold, this.#core.work);
     hold.isDelivered = true;
     hold.within = this.#within;
+    hold.noteCheck(false);
     if (use === 'work') {
       this.#core.work.begin(hold); // a close can come before the caller resumes
     } else {

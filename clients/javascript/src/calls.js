@@ -2,6 +2,7 @@
 // event loop is not blocked.
 'use strict';
 
+const { now } = require('./clock.js');
 const { namesOf } = require('./results.js');
 const { warn } = require('./runtime.js');
 
@@ -39,6 +40,9 @@ const LAST_DIAL = 200;
 /** A node that responds to acquires at least this often is busy, but not unavailable. */
 const SILENCE_MAX = 1000;
 
+/** How often a session logs that it retries a refusal. */
+const REFUSAL_LOG_INTERVAL = 60_000;
+
 /** A session's waiting callers. */
 class Calls {
   /**
@@ -57,6 +61,7 @@ class Calls {
   /** How long every address has refused connections. */
   #refusal = 0;
   #hasWarned = false;
+  #refusalLoggedAt = -Infinity;
 
   /**
    * @param {Cluster} cluster
@@ -88,6 +93,23 @@ class Calls {
   }
 
   /**
+   * Records the response `retry`. A node that refuses is not down, so no outage would be logged.
+   * @param {Request} request
+   * @param {string} refusal
+   */
+  refused(request, refusal) {
+    request.refusal = refusal;
+    const time = now();
+    const isDue =
+      time - request.sent >= OUTAGE_MIN && time - this.#refusalLoggedAt >= REFUSAL_LOG_INTERVAL;
+    // fault:javascript-retry-is-silent isDue -> false
+    if (isDue && !this.#hasWarned) {
+      this.#refusalLoggedAt = time;
+      warn(`still retrying a request that the node refuses: ${refusal}`);
+    }
+  }
+
+  /**
    * Advances the time, and yields the requests whose callers give up.
    * @param {number} time The local time.
    * @param {number} step The time since the last tick.
@@ -113,9 +135,21 @@ class Calls {
 
   /**
    * Returns the result of a call to which no node has responded in time.
+   * @param {Request} [request]
    * @returns {Result}
    */
-  unavailable() {
+  unavailable(request) {
+    const result = this.#silenceResult();
+    const refusal = request?.refusal;
+    if (refusal && !result.error?.includes(refusal)) {
+      const named = `a node has refused the request: ${refusal}`;
+      result.error = this.#connector.isServed ? named : `${result.error}; before that, ${named}`;
+    }
+    return result;
+  }
+
+  /** @returns {Result} */
+  #silenceResult() {
     const { error, cause } = this.#connector.describeFailures();
     const { diagnosis } = this.#cluster.network;
     if (diagnosis) {
@@ -151,10 +185,11 @@ class Calls {
   }
 
   /** @param {Request} request */
-  #warnOfOutage({ command }) {
+  #warnOfOutage(request) {
+    const { command } = request;
     if (!this.#hasWarned && this.#outage >= OUTAGE_MIN && command.op === 'acquire') {
       this.#hasWarned = true;
-      warn(`still waiting for ${namesOf(command.locks)}: ${this.unavailable().error}`);
+      warn(`still waiting for ${namesOf(command.locks)}: ${this.unavailable(request).error}`);
     }
   }
 }

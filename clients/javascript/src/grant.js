@@ -1,6 +1,9 @@
 'use strict';
 
+const { now } = require('./clock.js');
 const { InvalidError } = require('./errors.js');
+const { noteInnerLoss } = require('./nesting.js');
+const { patienceOf } = require('./patience.js');
 const { INTERRUPTED, RELEASED, errorOf, isFromNode, lost, namesOf } = require('./results.js');
 const { warn } = require('./runtime.js');
 const { StoreQueue } = require('./stores.js');
@@ -41,6 +44,8 @@ class Grant {
    * @type {Promise<Result | undefined> | undefined}
    */
   #released;
+  /** The grant's deadline when its work returned. */
+  #validUntil = Infinity;
 
   /**
    * Acquire a lock to get a grant.
@@ -87,7 +92,7 @@ class Grant {
    */
   get signal() {
     const hold = this.#hold;
-    const failure = this.#failure();
+    const failure = hold.holds.checkForProgram(hold);
     const reason = failure ?? hold.nesting?.check() ?? hold.stoppedBy;
     const controller = (hold.endController ??= new AbortController());
     if (failure) {
@@ -199,7 +204,8 @@ class Grant {
    * @returns {Promise<boolean>} True once the cluster has confirmed the release or `client.close()`
    *   has released the grant, or immediately with the option `backgroundRelease`. False if it
    *   has not responded within the client's timeout, or within a TTL once the lease has run out. The
-   *   client then warns, and continues in the background.
+   *   client then warns, and continues in the background. While work runs under another grant, the
+   *   wait is as short as at the end of `lock.run`.
    * @throws {LockLostError} The lock was revoked, its session or max hold has expired, or the client
    *   has resigned. Under `run`, a job or `await using`, any loss during the work counts.
    */
@@ -262,6 +268,17 @@ class Grant {
   }
 
   /**
+   * Returns how long the end of a job's function may wait, and its loss so far, if any.
+   * @internal
+   * @param {Grant} grant
+   */
+  static endOfRun(grant) {
+    const hold = grant.#hold;
+    const patience = patienceOf(hold, grant.#work.runsBesides(hold));
+    return { patience, loss: hold.isReleased ? undefined : grant.#lossOfWork() };
+  }
+
+  /**
    * Returns why the grant is not valid, if it is not.
    * @internal
    * @param {Grant} grant
@@ -283,8 +300,12 @@ class Grant {
     return this.#session.holds.check(this.#hold);
   }
 
+  #lossOfWork() {
+    return this.#failure() ?? (this.#hold.wasWorkInterrupted ? INTERRUPTED : undefined);
+  }
+
   #throwIfInvalid() {
-    const failure = this.#failure();
+    const failure = this.#session.holds.checkForProgram(this.#hold);
     if (failure) {
       throw errorOf(failure);
     }
@@ -321,18 +342,22 @@ class Grant {
     if (failure === INTERRUPTED && !hold.hasWork && holds.has(hold)) {
       return this.#releaseInterrupted();
     }
-    const loss = failure ?? (hold.wasWorkInterrupted ? INTERRUPTED : undefined);
+    const loss = this.#lossOfWork();
+    if (loss === INTERRUPTED) {
+      noteInnerLoss(hold.within);
+    }
     const hasResult = hold.runEnd !== undefined && holds.has(hold);
     if (failure && !hasResult) {
       holds.drop(hold, failure);
       return failure.status === 'closed' ? undefined : failure;
     }
+    this.#validUntil = hold.hasWork ? holds.deadlineOf(hold) : Infinity;
     holds.end(hold, RELEASED);
     if (settings.backgroundRelease && releases.admits(hold)) {
       this.#session.call(hold.releaseCommand(), { released: hold.locks });
       return loss;
     }
-    const result = await this.#session.call(hold.releaseCommand());
+    const result = await this.#callRelease();
     hold.isReported = hasResult && result.status === 'ok';
     return loss ?? this.#releaseFailureOf(result);
   }
@@ -345,15 +370,35 @@ class Grant {
     const { holds, settings } = this.#session;
     holds.end(this.#hold, RELEASED);
     const grace = Math.min(settings.timeout, settings.ttl);
-    const result = await this.#session.call(this.#hold.releaseCommand(), { grace });
+    const result = await this.#callRelease(grace);
     if (result.status === 'closed') {
       return { ...result, status: 'unavailable' }; // nothing has shown that the lock was kept
     }
     return result.status === 'lost' ? result : this.#releaseFailureOf(result);
   }
 
-  /** @param {Result} result Of a release. */
+  /** @param {number} [grace] */
+  #callRelease(grace) {
+    const hold = this.#hold;
+    // The last work of a closed client waits for the close anyway.
+    const sparesLease = hold.holds.isClosing ? this.#work.runsBesides(hold) : this.#work.isRunning;
+    // A run has a report to wait for as well, so Run limits both.
+    const patience = hold.isRun ? Infinity : patienceOf(hold, sparesLease);
+    return this.#session.release(hold, { grace, patience }, late => {
+      const failure = this.#releaseFailureOf(late);
+      // fault:javascript-late-revocation-is-silent failure?.status === 'lost' -> false
+      if (failure?.status === 'lost') {
+        warn(`the background release of ${namesOf(hold.locks)} failed: ${failure.error}`);
+      }
+    });
+  }
+
+  /**
+   * Work that has returned under a valid lease fails only for a revocation (R6).
+   * @param {Result} result Of a release.
+   */
   #releaseFailureOf(result) {
+    const { hasWork, locks, until } = this.#hold;
     switch (result.status) {
       case 'lost': // within its lease, a session ends only by force, perhaps before the release
         return this.#session.holds.lease.covers() ? result : undefined;
@@ -361,9 +406,13 @@ class Grant {
       case 'closed':
         return undefined;
       case 'not_held':
-        return GONE;
+        // fault:javascript-run-hides-revocation until < Infinity && now() >= this.#validUntil -> true
+        return until < Infinity && now() >= this.#validUntil ? undefined : GONE;
       default:
-        return isFromNode(result) ? result : { ...result, status: 'unavailable' };
+        if (isFromNode(result) && hasWork) {
+          warn(`the release of ${namesOf(locks)} failed: ${result.error}`);
+        }
+        return isFromNode(result) && !hasWork ? result : { ...result, status: 'unavailable' };
     }
   }
 }

@@ -1,5 +1,7 @@
 'use strict';
 
+const { now } = require('./clock.js');
+
 /** @import { Holds } from './holds.js' */
 /** @import { Nesting } from './nesting.js' */
 /** @import { AcquireCommand, Command, Granted, Result, RunEnd } from './protocol.js' */
@@ -35,6 +37,12 @@ class Hold {
    * @type {Retention | undefined}
    */
   retention;
+  /** Whether the program's latest news is that the grant is not valid. */
+  isKnownLost = false;
+  /** The local time of a term's last check. Its delivery is the first. */
+  checkedAt = Infinity;
+  /** The longest time between two of a term's checks. */
+  longestInterval = 0;
   /** Whether the program has released the grant, even after a loss. */
   isReleased = false;
   /** How many unfinished acquires the grant encloses. */
@@ -122,6 +130,22 @@ class Hold {
   /** Whether the release must cancel a min hold or a run, because no work has begun. */
   get isVoid() {
     return this.leavesTrace && !this.isDelivered;
+  }
+
+  /**
+   * Records that the program learns whether the grant is valid.
+   * @param {boolean} hasFailed
+   */
+  noteCheck(hasFailed) {
+    this.isKnownLost = hasFailed;
+    if (this.candidacy) {
+      const time = now();
+      this.longestInterval = Math.max(this.longestInterval, time - this.checkedAt);
+      this.checkedAt = time;
+    }
+    if (hasFailed) {
+      this.retention?.doubt();
+    }
   }
 
   /** Records the program's release. */

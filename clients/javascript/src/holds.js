@@ -6,7 +6,7 @@ const { Hold, candidacyOf } = require('./hold.js');
 const { LeakWatch } = require('./leaks.js');
 const { Lease } = require('./lease.js');
 const { INTERRUPTED, errorOf, lost, namesOf } = require('./results.js');
-const { Retention, gracePeriod } = require('./retention.js');
+const { RetainedHolds, gracePeriod, summaryOf } = require('./retention.js');
 const { warn } = require('./runtime.js');
 
 /** @import { AcquireCommand, Granted, Result } from './protocol.js' */
@@ -36,12 +36,8 @@ class Holds {
   #release;
   /** @type {Map<string, Hold>} */
   #active = new Map();
-  /**
-   * Holds that were lost, and that the cluster might still have. Code might still run under them,
-   * so a release would let the next holder start next to it (R1). A revived hold is active too.
-   * @type {Map<string, Retention>}
-   */
-  #retained = new Map();
+  /** A revived hold is active too. */
+  #retained;
   /**
    * How many valid or retained holds have each name. A search would be too slow for a large batch.
    * @type {Map<string, number>}
@@ -63,6 +59,7 @@ class Holds {
     this.lease = new Lease(ttl);
     this.#ttl = ttl;
     this.#release = release;
+    this.#retained = new RetainedHolds(ttl);
   }
 
   /**
@@ -89,9 +86,9 @@ class Holds {
    * @returns {Result | undefined} Why the hold is not valid, if it is not.
    */
   check(hold) {
-    if (!hold.failure && hold.isDelivered && now() >= this.#deadlineOf(hold)) {
+    if (!hold.failure && hold.isDelivered && now() >= this.deadlineOf(hold)) {
       // After a pause, both deadlines can have passed. The earlier one counts.
-      const isMaxHold = this.#deadlineOf(hold) < this.lease.deadline();
+      const isMaxHold = this.deadlineOf(hold) < this.lease.deadline();
       // fault:javascript-max-hold-revived isMaxHold -> this.lease.covers()
       this.#retain(hold, isMaxHold ? MAX_HOLD_EXPIRED : INTERRUPTED);
     }
@@ -99,20 +96,25 @@ class Holds {
   }
 
   /**
+   * Is `check` for a call whose result the program sees.
+   * @param {Hold} hold
+   */
+  checkForProgram(hold) {
+    const failure = this.check(hold);
+    hold.noteCheck(Boolean(failure));
+    return failure;
+  }
+
+  /**
    * @param {Hold} hold A valid one.
    * @param {Result} reason
    */
   #retain(hold, reason) {
-    hold.retention ??= new Retention(hold, this.#ttl);
-    hold.retention.lostAt = now();
+    // fault:javascript-release-under-work #retained.add -> #release
+    this.#retained.add(hold, reason === INTERRUPTED); // first: an abort listener can release it
     if (reason === INTERRUPTED) {
-      this.interruptedAt = hold.retention.lostAt;
+      this.interruptedAt = now();
     }
-    if (hold.endController) {
-      hold.retention.tell();
-    }
-    // fault:javascript-release-under-work #retained.set(hold.id, hold.retention) -> #release(hold)
-    this.#retained.set(hold.id, hold.retention); // first, because an abort listener can release it
     this.#invalidate(hold, reason);
   }
 
@@ -121,9 +123,19 @@ class Holds {
    * @param {number} seen The last event that the session has applied.
    */
   revive(seen) {
-    for (const { hold, isRevivable, lostAt } of this.#retained.values()) {
-      // fault:javascript-closing-client-revives this.isClosing -> false
-      if (!isRevivable || this.isClosing || !this.lease.revives(lostAt, seen)) {
+    const { interrupted } = this.#retained;
+    // fault:javascript-closing-client-revives this.isClosing -> false
+    if (interrupted.size === 0 || this.isClosing) {
+      return;
+    }
+    const revived = [];
+    for (const retention of interrupted) {
+      const { hold, isRevivable, lostAt } = retention;
+      if (!this.lease.revives(lostAt, seen)) {
+        break; // nor the later ones
+      }
+      interrupted.delete(retention);
+      if (!isRevivable) {
         continue;
       }
       if (!this.lease.covers(hold.until)) {
@@ -135,7 +147,11 @@ class Holds {
       hold.wasWorkInterrupted = hold.hasWork;
       this.#active.set(hold.id, hold);
       this.#earliestUntil = Math.min(this.#earliestUntil, hold.until);
-      warn(`grant is valid again: ${namesOf(hold.locks)}`);
+      retention.revivedAt = now();
+      revived.push(hold);
+    }
+    if (revived.length > 0) {
+      warn(`grant is valid again: ${summaryOf(revived)}`);
     }
   }
 
@@ -143,7 +159,7 @@ class Holds {
    * Returns when a valid hold expires. It never decreases.
    * @param {Hold} hold
    */
-  #deadlineOf(hold) {
+  deadlineOf(hold) {
     return Math.max(this.lease.deadline(hold.until), hold.promised);
   }
 
@@ -161,14 +177,12 @@ class Holds {
   }
 
   /**
-   * Warns of the retained holds, and resigns for the leaders whose grace period has ended (R2).
+   * Warns of the retained holds, and resigns for the leaders that have had their time (R2).
    * @param {number} time The local time.
    */
   reviewRetained(time) {
-    for (const retention of this.#retained.values()) {
-      if (!retention.review(time)) {
-        this.drop(retention.hold, RESIGNED);
-      }
+    for (const hold of this.#retained.review(time)) {
+      this.drop(hold, RESIGNED);
     }
   }
 
@@ -236,8 +250,8 @@ class Holds {
     const first = this.#earliestUntil;
     if (first < Infinity && this.lease.bound({ sent, at }, first) < this.lease.deadline(first)) {
       for (const hold of this.#active.values()) {
-        // fault:javascript-deadline-moves-back #deadlineOf(hold) -> lease.deadline(hold.until)
-        hold.promised = this.#deadlineOf(hold);
+        // fault:javascript-deadline-moves-back deadlineOf(hold) -> lease.deadline(hold.until)
+        hold.promised = this.deadlineOf(hold);
       }
     }
     this.lease.credit(sent, at, lastEvent);
@@ -252,7 +266,7 @@ class Holds {
     if (this.has(hold)) {
       this.#countNames(hold, -1);
     }
-    this.#retained.delete(hold.id);
+    this.#retained.delete(hold);
     this.#invalidate(hold, reason);
   }
 
@@ -297,7 +311,9 @@ class Holds {
       this.check(hold);
       this.end(hold, reason);
     }
-    this.#retained.forEach(({ hold }) => this.end(hold, reason));
+    for (const { hold } of this.#retained.values()) {
+      this.end(hold, reason);
+    }
   }
 
   /**
@@ -382,7 +398,7 @@ class Holds {
       return false;
     }
     this.checkAll();
-    const term = [...this.#retained.values()].find(({ hold }) => hold.candidacy === candidacy);
+    const term = this.#retained.termOf(candidacy);
     // fault:javascript-campaign-frees-work !term.hold.hasWork -> true
     if (term && !term.hold.hasWork) {
       term.tell();

@@ -99,7 +99,11 @@ class Lock {
 
   /**
    * Acquires the lock, calls `work`, releases the lock, and settles as `work` did. It also has the
-   * errors of `acquire`. If no node confirms the release in time, that continues in the background.
+   * errors of `acquire`.
+   *
+   * An outage after `work` has returned is no loss. It waits for the release for at most half of
+   * what is left of the lease, and a tenth of what any running work in `within` has left. The
+   * release then continues in the background, and a revocation that it finds causes a warning.
    *
    * A loss or `client.close()` aborts `grant.signal`, but the client releases the lock only when
    * `work` has returned, or for a leader after the grace period: see Election.
@@ -107,8 +111,8 @@ class Lock {
    * @param {(grant: Grant) => Value} work
    * @param {AcquireOptions} [options]
    * @returns {Promise<Awaited<Value>>}
-   * @throws {LockLostError} The lock was lost during the work, even if it became valid again. If
-   *   `work` threw, `cause` has that.
+   * @throws {LockLostError} The lock was lost during the work, even if it became valid again, or
+   *   the release has found it revoked. If `work` threw, `cause` has that.
    * @throws {ClosedError} The client was closed before the work started.
    */
   async run(work, options) {
@@ -289,6 +293,10 @@ class RWLock {
  * to stop: its `grant.signal` has aborted, or it has campaigned again without releasing the grant
  * that `acquire` gave it. It then stays lost, and the client resigns for it after the grace period:
  * three TTLs, and at least 30 s. So release a lost grant first: a new campaign waits for that.
+ *
+ * The client also resigns for a leader whose last check or nested acquire has failed, and that does
+ * not ask again once it is valid: after the grace period, and at least three of its longest
+ * intervals between checks. One successful check, by any task, keeps the leadership.
  */
 class Election extends Lock {
   #core;

@@ -34,10 +34,15 @@ class Nesting {
     }
   }
 
-  /** Reads the clock, and returns the loss of an enclosing hold, if one is lost now. */
+  /** Checks the enclosing holds for the program, and returns the loss of one, if one is lost now. */
   check() {
-    const hold = this.#holds.find(isLost);
-    return hold && lossOf(hold);
+    let loss;
+    for (const hold of this.#holds) {
+      if (hold.holds.checkForProgram(hold)?.status === 'lost') {
+        loss ??= lossOf(hold);
+      }
+    }
+    return loss;
   }
 
   /** @param {Hold} hold An enclosing one that is no longer valid. */
@@ -66,6 +71,15 @@ function lossOf({ locks, failure }) {
 }
 
 /**
+ * Records that an inner call fails for an interruption. That ends a worker as a failed check does,
+ * even if the enclosing holds are valid again by now.
+ * @param {readonly Hold[]} within
+ */
+function noteInnerLoss(within) {
+  within.filter(hold => hold.retention).forEach(hold => hold.noteCheck(true));
+}
+
+/**
  * Returns the holds, and the unreleased ones that enclose them at any depth, outermost first.
  * @param {readonly Hold[]} holds
  */
@@ -91,4 +105,4 @@ function inheritedChain() {
   });
 }
 
-module.exports = { Nesting, inheritedChain, withEnclosing };
+module.exports = { Nesting, inheritedChain, noteInnerLoss, withEnclosing };

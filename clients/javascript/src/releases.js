@@ -13,8 +13,11 @@ const PENDING_MAX = 256;
 
 /** A session's background releases, and the requests that wait for them. */
 class PendingReleases {
-  /** @type {Set<Request>} */
-  #pending = new Set();
+  /**
+   * The locks of each release.
+   * @type {Map<Request, readonly LockSpec[]>}
+   */
+  #pending = new Map();
   /**
    * The releases for which each request still waits. Later ones do not prolong its wait.
    * @type {Map<Request, Set<Request>>}
@@ -35,20 +38,31 @@ class PendingReleases {
   }
 
   /**
+   * Keeps later requests from overtaking a release whose caller has stopped waiting.
+   * @param {Request} request
+   * @param {readonly LockSpec[]} locks
+   */
+  adopt(request, locks) {
+    if (this.hasRoom) {
+      this.#pending.set(request, locks);
+    }
+  }
+
+  /**
    * Notes a new request, and reports whether it must wait.
    * @param {Request} request
    */
   defers(request) {
     if (request.released) {
-      this.#pending.add(request);
+      this.#pending.set(request, request.released);
       return false;
     }
     if (this.#pending.size === 0) {
       return false;
     }
-    const earlier = [...this.#pending].filter(({ released = [] }) =>
-      wouldSee(request.command, released),
-    );
+    const earlier = [...this.#pending]
+      .filter(([, released]) => wouldSee(request.command, released))
+      .map(([release]) => release);
     if (earlier.length > 0) {
       this.#deferred.set(request, new Set(earlier));
     }

@@ -33,6 +33,8 @@ class Request {
   written = 0;
   /** The local time at which to send the line again, if the node has asked for that. */
   retryAt = Infinity;
+  /** Why a node last asked for that. */
+  refusal = '';
   /**
    * A `done` event that has overtaken the response.
    * @type {Result | undefined}

@@ -1,5 +1,5 @@
 // A client frees no lock that its program has not released, because code might still run under it.
-// The exception is a leader that was told to stop (R2). Times are in milliseconds.
+// The exception is a leader that was told to stop, or has stopped (R2). Times are in milliseconds.
 'use strict';
 
 const { now } = require('./clock.js');
@@ -11,6 +11,8 @@ const { warn } = require('./runtime.js');
 const GRACE_TTLS = 3;
 /** A short TTL does not make work stop sooner. */
 const GRACE_MIN = 30_000;
+/** How many of its longest intervals between checks a leader can stay silent after a failed one. */
+const SILENT_INTERVALS = 3;
 
 /** @param {number} ttl */
 function gracePeriod(ttl) {
@@ -23,21 +25,22 @@ class Retention {
   hold;
   /** The local time at which the client noticed the latest loss. */
   lostAt = now();
+  /** The local time of the latest revival. */
+  revivedAt = -Infinity;
 
   #grace;
+  #doubted;
   #resignAt = Infinity;
-  #warnAt;
-  #warnInterval;
 
   /**
    * @param {Hold} hold
    * @param {number} ttl
+   * @param {Set<Retention>} doubted Gets this retention whenever its leader might have stopped.
    */
-  constructor(hold, ttl) {
+  constructor(hold, ttl, doubted) {
     this.hold = hold;
     this.#grace = gracePeriod(ttl);
-    this.#warnAt = this.lostAt + ttl;
-    this.#warnInterval = ttl;
+    this.#doubted = doubted;
   }
 
   /** Whether the hold waits for proof that the cluster has kept it. */
@@ -48,38 +51,181 @@ class Retention {
     return this.hold.failure === INTERRUPTED && !this.hold.isRun && !isTold;
   }
 
+  /** Whether the client might yet resign for it. */
+  get isDoubted() {
+    return this.#resignAt < Infinity || this.hold.isKnownLost;
+  }
+
   /** Records that the holder was told to stop. That starts the grace period of a term. */
   tell() {
+    this.hold.isKnownLost = true;
     // fault:javascript-signal-frees-work this.hold.candidacy -> true
     if (this.hold.candidacy) {
       // fault:javascript-lost-leader-stays this.#grace -> 1e12
       this.#resignAt = Math.min(this.#resignAt, now() + this.#grace);
+      this.#doubted.add(this);
+    }
+  }
+
+  /** Records that a check has failed. */
+  doubt() {
+    // fault:javascript-stopped-leader-stays this.hold.candidacy -> false
+    if (this.hold.candidacy) {
+      this.#doubted.add(this);
     }
   }
 
   /**
-   * Reports whether to keep the hold. It warns if not, and otherwise at doubling intervals.
+   * Returns why the client must resign for a doubted leader now, if it must. One that only checks
+   * has stopped if it stays silent for much longer than it ever has, although it could ask again.
    * @param {number} time The local time.
    */
-  review(time) {
-    const { locks, hasWork } = this.hold;
+  reasonToResign(time) {
     if (time >= this.#resignAt) {
-      warn(
-        `resigned for a leader that did not stop within the grace period of ${this.#grace} ms: ` +
-          namesOf(locks),
-      );
-      return false;
+      return `did not stop within the grace period of ${this.#grace} ms`;
     }
-    if (time >= this.#warnAt) {
-      this.#warnInterval *= 2;
-      this.#warnAt = time + this.#warnInterval;
-      const reason = hasWork
-        ? 'its block or function has not returned'
-        : 'the program has not released it';
-      warn(`still holding a lock that was reported lost, because ${reason}: ${namesOf(locks)}`);
-    }
-    return true;
+    const { failure, checkedAt, longestInterval } = this.hold;
+    // fault:javascript-slow-leader-is-resigned SILENT_INTERVALS -> 0
+    const period = Math.ceil(Math.max(this.#grace, SILENT_INTERVALS * longestInterval));
+    const hasStopped = !failure && time >= Math.max(this.revivedAt, checkedAt) + period;
+    return hasStopped ? `has not checked again within ${period} ms of a failed check` : undefined;
   }
 }
 
-module.exports = { Retention, gracePeriod };
+/**
+ * A session's holds that were lost, and that the cluster might still have. Code might still run
+ * under them, so a release would let the next holder start next to it (R1). Revived holds can be
+ * many, and last for months, so neither a message nor a tick visits them.
+ */
+class RetainedHolds {
+  /**
+   * Those that no renewal has revived yet, in the order of their losses.
+   * @readonly
+   * @type {Set<Retention>}
+   */
+  interrupted = new Set();
+
+  #ttl;
+  /** @type {Map<string, Retention>} */
+  #all = new Map();
+  /**
+   * The terms among them, by candidacy.
+   * @type {Map<string, Retention>}
+   */
+  #terms = new Map();
+  /** @type {Set<Retention>} */
+  #doubted = new Set();
+  #remindAt = Infinity;
+  #remindAfter = 0;
+
+  /** @param {number} ttl */
+  constructor(ttl) {
+    this.#ttl = ttl;
+  }
+
+  /** @param {string} id */
+  get(id) {
+    return this.#all.get(id);
+  }
+
+  /** @param {string} candidacy */
+  termOf(candidacy) {
+    return this.#terms.get(candidacy);
+  }
+
+  values() {
+    return this.#all.values();
+  }
+
+  /**
+   * Retains a hold that has just been lost.
+   * @param {Hold} hold
+   * @param {boolean} isInterruption
+   */
+  add(hold, isInterruption) {
+    const retention = (hold.retention ??= new Retention(hold, this.#ttl, this.#doubted));
+    retention.lostAt = now();
+    this.#all.set(hold.id, retention);
+    if (hold.candidacy) {
+      this.#terms.set(hold.candidacy, retention);
+    }
+    if (isInterruption) {
+      this.interrupted.add(retention);
+    }
+    // A series of losses must not postpone the reminder.
+    if (this.#all.size === 1 || this.#remindAfter !== this.#ttl) {
+      this.#remindAfter = this.#ttl;
+      this.#remindAt = retention.lostAt + this.#ttl;
+    }
+    if (hold.endController) {
+      retention.tell();
+    }
+  }
+
+  /** @param {Hold} hold */
+  delete({ id, candidacy, retention }) {
+    if (!retention || !this.#all.delete(id)) {
+      return;
+    }
+    this.interrupted.delete(retention);
+    this.#doubted.delete(retention);
+    if (candidacy && this.#terms.get(candidacy) === retention) {
+      this.#terms.delete(candidacy);
+    }
+  }
+
+  /**
+   * Warns of the holds at doubling intervals, and yields the terms for which to resign now.
+   * @param {number} time The local time.
+   */
+  *review(time) {
+    for (const retention of this.#doubted) {
+      // fault:javascript-asking-leader-is-resigned !retention.isDoubted -> false
+      if (!retention.isDoubted || !this.#all.has(retention.hold.id)) {
+        this.#doubted.delete(retention);
+        continue;
+      }
+      const reason = retention.reasonToResign(time);
+      if (reason) {
+        warn(`resigned for a leader that ${reason}: ${namesOf(retention.hold.locks)}`);
+        yield retention.hold;
+      }
+    }
+    if (time >= this.#remindAt) {
+      this.#remind(time);
+    }
+  }
+
+  /**
+   * A program that has stopped without a release looks the same as one that still works, unless that
+   * has found its grant valid again, or has never learned of the loss.
+   * @param {number} time The local time.
+   */
+  #remind(time) {
+    const holds = [...this.#all.values()]
+      .map(({ hold }) => hold)
+      .filter(hold => hold.failure || hold.isKnownLost);
+    if (holds.length === 0) {
+      this.#remindAfter = 0;
+      this.#remindAt = Infinity;
+      return;
+    }
+    this.#remindAfter *= 2;
+    this.#remindAt = time + this.#remindAfter;
+    const reason = holds[0].hasWork
+      ? 'its block or function has not returned'
+      : 'the program has not released it';
+    warn(`still holding a lock that was reported lost, because ${reason}: ${summaryOf(holds)}`);
+  }
+}
+
+/**
+ * Names the first of some holds, and counts the others.
+ * @param {readonly Hold[]} holds
+ */
+function summaryOf(holds) {
+  const others = holds.length > 1 ? ` and ${holds.length - 1} more` : '';
+  return namesOf(holds[0].locks) + others;
+}
+
+module.exports = { RetainedHolds, Retention, gracePeriod, summaryOf };

@@ -4,6 +4,9 @@ const { now } = require('./clock.js');
 const { ClosedError, NotRunError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { outputOf } = require('./output.js');
+const { afterPatience } = require('./patience.js');
+const { errorOf } = require('./results.js');
+const { messageOf, warn } = require('./runtime.js');
 
 /** @import { JobSpec, RunEnd } from './protocol.js' */
 /** @import { Reports } from './reports.js' */
@@ -56,7 +59,29 @@ class Run {
   finish(result, failure) {
     const details = failure && { code: 1, output: outputOf(failure.cause) };
     const end = { result, ...details, took_ms: Math.round(now() - this.#began) };
-    return Grant.finishWork(this.grant, this.#reports.track(this.#deliver(end, failure)));
+    return Grant.finishWork(this.grant, this.#awaitDelivery(end, failure));
+  }
+
+  /**
+   * Settles like the delivery, unless other work needs the lease first.
+   * @param {RunEnd} end
+   * @param {{ cause: unknown }} [failure]
+   * @returns {Promise<void>}
+   */
+  #awaitDelivery(end, failure) {
+    const { patience, loss } = Grant.endOfRun(this.grant);
+    const delivery = this.#reports.track(this.#deliver(end, failure));
+    return new Promise((resolve, reject) => {
+      const cancel = afterPatience(patience, () => {
+        if (loss) {
+          reject(errorOf(loss, failure));
+          return;
+        }
+        delivery.catch(error => warn(describe(this.#spec.name, messageOf(error))));
+        resolve();
+      });
+      delivery.then(resolve, reject).finally(cancel);
+    });
   }
 
   /**

@@ -27,6 +27,14 @@ class RunningWork {
     return this.#running.size > 0;
   }
 
+  /**
+   * Reports whether any work but a hold's own has yet to return.
+   * @param {Hold} hold
+   */
+  runsBesides(hold) {
+    return this.#running.size > Number(this.#running.has(hold));
+  }
+
   /** Whether all work has returned, released and reported. */
   get isIdle() {
     return this.#unfinished === 0;

@@ -23,6 +23,7 @@ const { TICK, now } = require('./clock.js');
 const { cancelCloseAtExit, closeAtExit } = require('./exit.js');
 const { Holds } = require('./holds.js');
 const { Connector } = require('./connector.js');
+const { afterPatience } = require('./patience.js');
 const { PendingReleases } = require('./releases.js');
 const { Request, RequestWindow } = require('./requests.js');
 const { isFromNode, isRefusal, lost } = require('./results.js');
@@ -112,6 +113,33 @@ class Session {
    */
   call(command, options = {}) {
     return this.ended ? Promise.resolve(this.ended) : this.#call(command, options);
+  }
+
+  /**
+   * Is `call` for a hold's release, which continues if its caller gives up.
+   * @param {Hold} hold
+   * @param {{ grace?: number, patience: number }} limits `patience` ends the wait in any case.
+   * @param {(result: Result) => void} onLateResult Gets the results after the first.
+   * @returns {Promise<Result>}
+   */
+  release(hold, { grace, patience }, onLateResult) {
+    if (this.ended) {
+      return Promise.resolve(this.ended);
+    }
+    const { promise, resolve } = Promise.withResolvers();
+    let deliver = resolve;
+    /** @param {Result} result */
+    const settle = result => {
+      cancel();
+      deliver(result);
+      deliver = onLateResult;
+    };
+    const cancel = afterPatience(patience, () => {
+      this.releases.adopt(request, hold.locks);
+      settle(this.#calls.unavailable(request));
+    });
+    const request = this.#start(hold.releaseCommand(), { grace }, settle);
+    return promise;
   }
 
   /**
@@ -251,6 +279,7 @@ class Session {
     }
     if (response.status === 'retry') {
       request.retryAt = now() + (response.retry_ms ?? 0);
+      this.#calls.refused(request, response.error ?? 'no reason was given');
       return;
     }
     if (response.status === 'old_seq') {
@@ -298,15 +327,23 @@ class Session {
    * @returns {Promise<Result>}
    */
   #call(command, options) {
-    return new Promise(resolve => {
-      const request = new Request(command, options);
-      request.resolve = resolve;
-      this.#calls.add(request, options);
-      if (!this.#isBackground) {
-        this.#timer.ref(); // nothing else keeps the process alive
-      }
-      this.#window.add(request);
-    });
+    return new Promise(resolve => this.#start(command, options, resolve));
+  }
+
+  /**
+   * @param {Command} command
+   * @param {CallOptions} options
+   * @param {(result: Result) => void} onResult
+   */
+  #start(command, options, onResult) {
+    const request = new Request(command, options);
+    request.resolve = onResult;
+    this.#calls.add(request, options);
+    if (!this.#isBackground) {
+      this.#timer.ref(); // nothing else keeps the process alive
+    }
+    this.#window.add(request);
+    return request;
   }
 
   /**
@@ -361,7 +398,7 @@ class Session {
     this.#window.retry(time);
     this.#connector.tick(this.#window.oldestWritten());
     for (const request of this.#calls.tick(time, step)) {
-      this.#finish(request, this.unavailable());
+      this.#finish(request, this.#calls.unavailable(request));
     }
     // A handshake outlives its caller, or calls with a short timeout would each start another.
     this.#connector.needsNode = Boolean(this.#id) || this.#calls.waiting.size > 0;

@@ -26,6 +26,8 @@ function lockOf(client, { caller, locks, max_hold_ms: maxHold, min_hold_ms: minH
       return client.rwlock(name, options)[mode];
     case 'permits':
       return client.semaphore(name, limit, { ...options, permits });
+    case 'unordered':
+      return client.lock(new Set([name, 'other']));
     case 'leader':
       return client.election(name, caller);
     default:
@@ -50,6 +52,7 @@ const uses = {
   release,
   check: grant => grant.check(),
   token: grant => ({ tokens: [String(grant.token)] }),
+  tokens: (grant, { locks }) => ({ tokens: locks.map(({ name }) => String(grant.tokens[name])) }),
   extend: (grant, step) => grant.extend(step.max_hold_ms),
   store: grant => grant.store('value'),
   listen: grant => ({ value: grant.signal.aborted ? 'told' : 'untold' }),

@@ -37,6 +37,7 @@ const FEATURES = [
   'passed',
   'permits',
   'shared',
+  'untyped_names',
   'values',
   'wanted',
   'within',

@@ -257,13 +257,27 @@ outage("the session's end makes an interrupted grant's release throw", async nod
   await assert.rejects(grant.release(), /lost: expired/);
 });
 
-for (const [name, form] of Object.entries({ ...FORMS, plain, plainTerm })) {
+const { election, ...holders } = { ...FORMS, plain };
+
+for (const [name, form] of Object.entries({ election, plainTerm })) {
+  outage(
+    `${name}: a leader that never looks keeps its lock, in silence`,
+    async (node, warnings) => {
+      const { grant } = await node.begin(form);
+      await survive(node);
+      warnings.length = 0;
+      assert.deepEqual([await node.serve(70_000), warnings, isValid(grant)], [[], [], true]);
+    },
+  );
+}
+
+for (const [name, form] of Object.entries(holders)) {
   // fault:javascript-signal-frees-work
   outage(`${name}: an unreleased lock only causes warnings`, async (node, warnings) => {
     const { grant } = await node.begin(form);
     const renewal = await interrupt(node);
     assert.equal(isValid(grant), false);
-    assert.ok(form === FORMS.election || form === plainTerm || grant.signal.aborted);
+    assert.ok(grant.signal.aborted);
     await node.respond(renewal, { last_event: 0 });
     warnings.length = 0;
     for (const [ms, count] of [

@@ -347,7 +347,7 @@ scripted('run returns its result even if no node confirms the release', async no
   const outcome = track(node.client.lock('a').run(() => 7));
   await node.grant(await node.next('acquire'));
   await node.next('release');
-  await node.pass(9900);
+  await node.pass(4400);
   assert.deepEqual(outcome, {});
   await node.pass(200);
   assert.deepEqual(outcome, { value: 7 });

@@ -36,6 +36,7 @@ type WorkResult struct {
 //   - No check passes after the service has freed the lock, unless an operator has revoked it.
 //   - A grant that was revoked before any renewal could prove it is never revived. Nor is a job's
 //     run, or the term of a leader that was told to stop.
+//   - No function succeeds if a check has failed under it, or if its session has expired under it.
 //
 // The verdict is Undecided unless a lock has outlasted a close. With outages, it also takes a lock
 // that has outlasted a lease, a revived grant, and a revoked one that has stayed lost.
@@ -72,6 +73,8 @@ func violationOf(w *history.Work) string {
 		return fmt.Sprintf("passed a check %.1f s after the service had freed it", seconds(w.Passed-w.Gone))
 	case w.IsRevived() && (w.IsLeader() || w.Form == "job"):
 		return "was revived, although its work had been told to stop for good"
+	case w.Succeeded && (w.Failed != 0 || isGone):
+		return "was lost under its function, which the library reported as a success"
 	case w.Overstayed:
 		return "was not released after the grace period"
 	case isGone && w.Gone < w.Expiry && !hasResigned(w):

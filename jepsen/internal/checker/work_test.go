@@ -50,6 +50,7 @@ func TestOneWork(t *testing.T) {
 		"its client frees it":        {work: history.Work{Gone: 15}, finding: "freed by its client"},
 		"even after a grace period":  {work: history.Work{Gone: grace + 20}, finding: "freed by its client"},
 		"it outlasts a grace period": {work: history.Work{Held: grace + 11}, counts: result{Retained: 1}},
+		"its loss is not reported":   {work: history.Work{Succeeded: true}, finding: "reported as a success"},
 		"it is never released":       {work: history.Work{Leaked: true}, finding: "never released"},
 
 		"a leader resigns": {

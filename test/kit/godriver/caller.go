@@ -121,6 +121,7 @@ type held struct {
 	check   func() error
 	done    func() <-chan struct{}
 	release func(context.Context) error
+	tokenOf func(name string) lockapi.Token
 }
 
 // checkOf returns a check that asks Valid first, because Err stays set once Done is closed.
@@ -142,6 +143,10 @@ func (h *held) use(s step) (r response, err error) {
 		err = h.check()
 	case "token":
 		r.Tokens = []clientdriver.Token{clientdriver.Token(h.grant.Token)}
+	case "tokens":
+		for _, l := range s.Locks {
+			r.Tokens = append(r.Tokens, clientdriver.Token(h.tokenOf(l.Name)))
+		}
 	case "extend":
 		err = h.grant.Extend(ctx, optional(s.MaxHoldMillis))
 	case "store":

@@ -35,18 +35,10 @@ func (c *caller) acquire(ctx context.Context, s step) error {
 	if err != nil {
 		return err
 	}
-	h := &held{g, checkOf(g.Valid, g.Err), g.Done, g.Release}
+	h := &held{g, checkOf(g.Valid, g.Err), g.Done, g.Release, g.TokenOf}
 	switch s.Form {
 	case "function":
-		var result error
-		err := g.Do(ctx, func(work context.Context, _ lockapi.Token) error {
-			result = c.work(work, s, h)
-			return result
-		})
-		if errors.Is(err, lockapi.ErrUnknown) && ctx.Err() != nil {
-			return result // the release continues, and the table checks its effect
-		}
-		return err
+		return g.Do(ctx, func(work context.Context, _ lockapi.Token) error { return c.work(work, s, h) })
 	case "passed":
 		work, cancel := g.Context(ctx)
 		defer cancel()
@@ -76,7 +68,8 @@ func (c *caller) acquireNames(ctx context.Context, s step, tries bool) error {
 	}
 	h, err := acquire(ctx, names...)
 	if err == nil {
-		c.held.Store(s.Hold, &held{h.Grant(names[0]), checkOf(h.Valid, h.Err), h.Done, h.Release})
+		tokenOf := func(name string) lockapi.Token { return h.Grant(name).Token }
+		c.held.Store(s.Hold, &held{h.Grant(names[0]), checkOf(h.Valid, h.Err), h.Done, h.Release, tokenOf})
 	}
 	return err
 }
@@ -90,7 +83,7 @@ func (c *caller) campaign(ctx context.Context, s step) error {
 	}
 	l, err := candidate.Campaign(ctx)
 	if err == nil {
-		c.held.Store(s.Hold, &held{nil, checkOf(l.Valid, l.Err), l.Done, l.Resign})
+		c.held.Store(s.Hold, &held{nil, checkOf(l.Valid, l.Err), l.Done, l.Resign, nil})
 	}
 	return err
 }

@@ -57,9 +57,11 @@ func (w *work) run(running context.Context) (err error) {
 		return err
 	}
 	w.To = history.HostClock()
-	if _, err := w.grant.Release(ctx); isUnexpected(err) {
+	isOK, err := w.grant.Release(ctx)
+	if isUnexpected(err) {
 		return err
 	}
+	w.Succeeded = isOK && w.Form == "block"
 	return w.awaitFree(ctx)
 }
 
