@@ -42,11 +42,7 @@ func (b *Backend) inspect(ctx context.Context, q backend.Query) (backend.View, e
 	if q.Jobs {
 		return backend.View{}, fmt.Errorf("etcd: %w: jobs need a lockd cluster, or local://", backend.ErrUnsupported)
 	}
-	names, more, err := b.page(ctx, q)
-	if err != nil {
-		return backend.View{}, b.failure(err)
-	}
-	queues, err := b.readQueues(ctx, names)
+	queues, more, err := b.page(ctx, q)
 	if err != nil {
 		return backend.View{}, b.failure(err)
 	}
@@ -56,7 +52,7 @@ func (b *Backend) inspect(ctx context.Context, q backend.Query) (backend.View, e
 	}
 	v := backend.View{Index: view.Applied(), At: view.Now(), More: more}
 	for i := range queues {
-		l := view.Lock(names[i])
+		l := view.Lock(queues[i].name)
 		if b.othersIn(&queues[i]) {
 			l = b.merge(ctx, &queues[i], l)
 		}
@@ -78,11 +74,29 @@ func (b *Backend) read(ctx context.Context) (*fsm.View, error) {
 	return b.machine.State.View(), nil
 }
 
-// page returns one page of names, sorted.
-func (b *Backend) page(ctx context.Context, q backend.Query) (names []string, more bool, err error) {
+// page returns the queues of one page of names, sorted. It omits those with only other programs'
+// data, so a page can be short. Only the last can be empty.
+func (b *Backend) page(ctx context.Context, q backend.Query) (queues []queueAt, more bool, err error) {
 	if q.Name != "" {
-		return []string{q.Name}, false, nil
+		queues, err = b.readQueues(ctx, []string{q.Name})
+		return queues, false, err
 	}
+	all, err := b.candidates(ctx, q)
+	for more = true; err == nil && more && len(queues) == 0; {
+		var names []string
+		names, more = q.Page(slices.Clone(all))
+		queues, err = b.readQueues(ctx, names)
+		queues = slices.DeleteFunc(queues, func(q queueAt) bool { return !slices.ContainsFunc(q.keys, isRequest) })
+		if more {
+			q.After = names[len(names)-1]
+		}
+	}
+	return queues, more, err
+}
+
+// candidates returns the names under a query's prefix that have a key whose name could be a
+// request's. It reads no values.
+func (b *Backend) candidates(ctx context.Context, q backend.Query) (names []string, err error) {
 	from, to := b.prefix+q.Prefix, clientv3.GetPrefixRangeEnd(b.prefix+q.Prefix)
 	if from == "" {
 		from = "\x00" // the first key
@@ -90,16 +104,16 @@ func (b *Backend) page(ctx context.Context, q backend.Query) (names []string, mo
 	for {
 		r, err := b.client.Get(ctx, from, clientv3.WithRange(to), clientv3.WithKeysOnly(), clientv3.WithLimit(listPageSize))
 		if err != nil {
-			return nil, false, err
+			return nil, err
 		}
 		for _, kv := range r.Kvs {
-			if name, queued := b.lockOf(string(kv.Key)); queued {
+			if name, queued := b.lockOf(string(kv.Key)); queued && leaseIn(kv.Key) != 0 {
 				names = append(names, name)
 			}
 		}
 		if !r.More {
-			names, more = q.Page(names)
-			return names, more, nil
+			slices.Sort(names)
+			return slices.Compact(names), nil
 		}
 		from = string(r.Kvs[len(r.Kvs)-1].Key) + "\x00"
 	}
@@ -149,6 +163,9 @@ func (b *Backend) merge(ctx context.Context, q *queueAt, ours api.LockView) api.
 			continue
 		}
 		h.Held = api.NotRecorded
+		if key, isForeign := other.foreign[h.Owner]; isForeign {
+			h.Label, h.Owner = describeForeign(key), ""
+		}
 		if h.Session == noLease {
 			h.Session, h.Expires = 0, 0
 			continue
@@ -156,7 +173,11 @@ func (b *Backend) merge(ctx context.Context, q *queueAt, ours api.LockView) api.
 		h.Expires = b.remainingTTL(ctx, h.Session)
 	}
 	for i := range l.Waiters {
-		l.Waiters[i].Waiting = api.NotRecorded
+		w := &l.Waiters[i]
+		w.Waiting = api.NotRecorded
+		if key, isForeign := other.foreign[w.Owner]; isForeign {
+			w.Label, w.Owner = describeForeign(key), ""
+		}
 	}
 	return l
 }

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"crypto/rand"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -17,10 +18,11 @@ const noLease api.SessionID = 1
 type observer struct {
 	state    *fsm.State
 	sessions map[api.SessionID]api.Seq // each session's last sequence number
+	foreign  map[string]string         // the keys that are not requests, by the owner that stands for each
 }
 
 func newObserver() *observer {
-	return &observer{state: fsm.New(), sessions: make(map[api.SessionID]api.Seq)}
+	return &observer{state: fsm.New(), sessions: make(map[api.SessionID]api.Seq), foreign: make(map[string]string)}
 }
 
 func (o *observer) apply(c api.Command) api.Result {
@@ -30,7 +32,11 @@ func (o *observer) apply(c api.Command) api.Result {
 // add adds the next key in the queue. Its lease ID is the session ID.
 func (o *observer) add(name string, kv *mvccpb.KeyValue) {
 	c, ours := contentOf(kv)
-	if !ours {
+	switch {
+	case !isRequest(kv): // its name might not be a valid owner
+		c.Owner = rand.Text()
+		o.foreign[c.Owner] = string(kv.Key)
+	case !ours:
 		c.Owner = string(kv.Key[strings.LastIndexByte(string(kv.Key), '/')+1:])
 	}
 	id := max(api.SessionID(kv.Lease), noLease)
