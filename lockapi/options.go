@@ -89,8 +89,8 @@ type Options struct {
 	// two seconds, a warning says that no node responds, at which address, and the likely cause.
 	// Others warn before the client's certificate expires, and of a backend's Caveat. If Logger is
 	// nil, these three go to slog.Default, as do the errors of jobs, of background releases and of
-	// an unfinished Close, and the lost locks that the program does not release (see Grant). To log
-	// nothing, use slog.New(slog.DiscardHandler).
+	// an unfinished Close, the refusals that the client keeps retrying, and the lost locks that the
+	// program does not release (see Grant). To log nothing, use slog.New(slog.DiscardHandler).
 	//
 	// Except for Enabled, its handler is called on another goroutine and may block: up to 1,024
 	// records wait for it, and further ones are dropped and counted. Close waits at most a second

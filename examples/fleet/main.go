@@ -83,12 +83,14 @@ func routes(locks *fleet.Replica) http.Handler {
 		waiting, cancel := context.WithTimeout(r.Context(), 5*time.Second)
 		defer cancel()
 		grant, err := locks.Client().Mutex("invoice/" + r.PathValue("id")).Acquire(waiting)
-		if err == nil {
-			err = grant.Do(r.Context(), bill)
-		}
 		if err != nil {
 			slog.Info("not billed", "error", err) // it says what the fleet is waiting for
 			http.Error(w, "try again later", http.StatusServiceUnavailable)
+			return
+		}
+		if err := grant.Do(r.Context(), bill); err != nil {
+			slog.Error("perhaps billed", "error", err) // bill has failed, or the lock was lost under it
+			http.Error(w, "check the invoice before you try again", http.StatusInternalServerError)
 			return
 		}
 		fmt.Fprintln(w, "billed with fencing token", grant.Token)
