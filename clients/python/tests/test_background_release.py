@@ -3,41 +3,9 @@
 import asyncio
 import unittest
 
-from world import PATIENCE, Case, lockd, until
+from world import PATIENCE, Case, SlowNode, lockd, until
 
 from lockd._protocol.releases import PENDING_MAX
-
-
-class SlowNode:
-    def __init__(self, test):
-        self.cluster = lockd.testing.FakeCluster()
-        self.ops = []
-        self.held_back = []
-        self._is_slow = True
-        self._dialer = self.cluster._dialer
-        self._execute = self._dialer.node.handle
-        self._dialer.node.handle = self._handle
-        test.addCleanup(self.cluster.close)
-        test.addCleanup(self.recover)
-
-    def _handle(self, session, line):
-        if line["op"] != "renew":
-            self.ops.append(line["op"])
-        if self._is_slow and line["op"] == "release":
-            self.held_back.append((session, line))
-        else:
-            self._execute(session, line)
-
-    def execute_oldest(self):
-        until(lambda: self.held_back)
-        with self._dialer.mutex:
-            self._execute(*self.held_back.pop(0))
-
-    def recover(self):
-        with self._dialer.mutex:
-            self._is_slow = False
-            while self.held_back:
-                self._execute(*self.held_back.pop(0))
 
 
 class TaskTest(unittest.IsolatedAsyncioTestCase):

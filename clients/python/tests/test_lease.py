@@ -7,6 +7,7 @@ from unittest import mock
 import world  # noqa: F401  # it makes lockd importable
 
 from lockd._protocol.lease import Hold, Lease
+from lockd._protocol.retention import Retention
 
 HOURS = 3 * 3600
 
@@ -18,7 +19,7 @@ class LeaseTest(unittest.TestCase):
         """Renews every 3 s until machine time `end`. The clock has lost `lost_by(at)` by `at`."""
         lease = Lease(10)
         for at in range(0, end + 1, 3):
-            lease.renew(at - lost_by(at), at * 1000, [])
+            lease.renew(at - lost_by(at), at * 1000, lambda _: [])
         present = end - lost_by(end)
         self.assertAlmostEqual(lease.deadline() - present, 9)
         self.assertAlmostEqual(lease.deadline((end + 5) * 1000) - present, 4.5)
@@ -42,25 +43,27 @@ class LeaseTest(unittest.TestCase):
         for seed in range(100):
             draw = random.Random(seed).randrange
             lease = Lease(10)
-            lease.renew(0, 0, [])
+            lease.renew(0, 0, lambda _: [])
             ends = [{}, *({"until_ms": draw(1000, 15_000)} for _ in range(3))]
-            holds = [Hold(lease, None, {"grant": "1", "tokens": ["1"], **end}) for end in ends]
+            results = [{"grant": str(i), "tokens": ["1"], **end} for i, end in enumerate(ends)]
+            holds = [Hold(lease, None, result) for result in results]
+            retention = Retention(lease, {hold.id: hold for hold in holds}, None)
             for hold in holds:
-                lease.track(hold)
+                retention.track(hold)
             for step in range(10):
                 before = [hold.deadline() for hold in holds]
                 sent_ms = 300 * step + draw(1000)
-                lease.renew(sent_ms / 1000, sent_ms + draw(3000), holds)
+                lease.renew(sent_ms / 1000, sent_ms + draw(3000), retention.ending_by)
                 for hold, promised in zip(holds, before):
                     self.assertGreaterEqual(hold.deadline(), promised, f"seed {seed}")
 
     def test_check_that_is_interrupted_across_a_renewal_ends_nothing(self):
         lease = Lease(10)
-        lease.renew(0, 0, [])
+        lease.renew(0, 0, lambda _: [])
         hold = Hold(lease, None, {"grant": "1", "tokens": ["1"]})
 
         def late_clock():
-            lease.renew(8, 8000, [hold])  # on the engine's thread, in time
+            lease.renew(8, 8000, lambda _: [hold])  # on the engine's thread, in time
             return 10
 
         with mock.patch("lockd._protocol.lease.now", late_clock):

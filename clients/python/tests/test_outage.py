@@ -14,7 +14,7 @@ class OutageTests:
     def test_release_returns_false_and_logs_once(self):
         lock = self.client().lock(self.name)
         grant = self.plain(lock)
-        unanswered = mock.patch("lockd._core.grant.wait_for", return_value=iter(()))
+        unanswered = mock.patch("lockd._core.calls.wait_for", return_value=iter(()))
         unsent = mock.patch.object(type(grant._engine), "submit")
         with outage(grant), unanswered, unsent, self.assertLogs("lockd", "ERROR") as logs:
             self.assertEqual([lock.release(), grant.release()], [False, False])
@@ -28,7 +28,7 @@ class OutageTests:
             release = grant._release()  # as in asyncio, which can await it later
         client.close()
         until(lambda: grant._engine.stopped.done)
-        unanswered = mock.patch("lockd._core.grant.wait_for", return_value=iter(()))
+        unanswered = mock.patch("lockd._core.calls.wait_for", return_value=iter(()))
         with unanswered, self.assertLogs("lockd", "ERROR"):
             self.assertIs(run(release), False)
 

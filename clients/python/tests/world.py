@@ -230,6 +230,40 @@ class FakeCase(unittest.TestCase):
         until(lambda: self.cluster.waiters(name or self.name) == waiters)
 
 
+class SlowNode:
+    """A fake node that holds back every release."""
+
+    def __init__(self, test):
+        self.cluster = lockd.testing.FakeCluster()
+        self.ops = []
+        self.held_back = []
+        self._is_slow = True
+        self._dialer = self.cluster._dialer
+        self._execute = self._dialer.node.handle
+        self._dialer.node.handle = self._handle
+        test.addCleanup(self.cluster.close)
+        test.addCleanup(self.recover)
+
+    def _handle(self, session, line):
+        if line["op"] != "renew":
+            self.ops.append(line["op"])
+        if self._is_slow and line["op"] == "release":
+            self.held_back.append((session, line))
+        else:
+            self._execute(session, line)
+
+    def execute_oldest(self):
+        until(lambda: self.held_back)
+        with self._dialer.mutex:
+            self._execute(*self.held_back.pop(0))
+
+    def recover(self):
+        with self._dialer.mutex:
+            self._is_slow = False
+            while self.held_back:
+                self._execute(*self.held_back.pop(0))
+
+
 def expire(grant):
     """Ends a grant for good, as its max hold would, while the cluster still has the grant."""
     hold = grant._hold
@@ -237,7 +271,7 @@ def expire(grant):
     def pass_deadline():
         hold.until_ms = -1e9
         hold.promised = 0
-        hold.lease.next_expiry = 0
+        hold.lease.changed[hold] = None
 
     grant._engine._post(pass_deadline)
     until(lambda: hold.stretch.done)
@@ -252,10 +286,11 @@ def outage(*grants):
     engine = grants[0]._engine
     retention = engine._session.retention
     stretches = [grant._hold.stretch for grant in grants]
-    with mock.patch.object(retention, "revive"):
+    with mock.patch.object(retention, "revive", return_value=[]):
         for stretch in stretches:
             stretch.is_interrupted = True
-        engine._post(lambda: setattr(retention._lease, "next_expiry", 0))
+        retention._lease.changed.update({grant._hold: None for grant in grants})
+        engine._wake()
         until(lambda: all(stretch.done for stretch in stretches))
         yield
     engine._wake()

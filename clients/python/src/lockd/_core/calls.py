@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 import logging
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NoReturn
 
 from .._native import now, on_own_thread
@@ -12,11 +12,13 @@ from .._protocol.engine import SLEEP_MAX, Engine
 from .._protocol.lease import Hold, Stretch
 from .._protocol.notices import log_notices
 from .._protocol.promise import Promise
-from .._protocol.requests import Request
+from .._protocol.requests import Release, Request
 from .._waiting import Steps
 from ..errors import Closed, LockLost, Unavailable
 
 logger = logging.getLogger("lockd")
+
+RESIGNING = "the client is resigning, because the leader has not checked since its loss"
 
 
 def wait_for(engine: Engine, promise: Promise, timeout: float) -> Steps[None]:
@@ -33,6 +35,23 @@ def wait_for(engine: Engine, promise: Promise, timeout: float) -> Steps[None]:
             left = deadline - now()
     if engine.notices:  # the promise might have been done from the start
         log_notices(engine.notices)
+
+
+def wait_or_detach(
+    engine: Engine, release: Release, promise: Promise, timeout: float
+) -> Steps[bool]:
+    """Waits for a release or its report, and returns whether the release is done.
+
+    Otherwise it continues in the background, where the engine logs a revocation.
+    """
+    is_done = False
+    try:
+        yield from wait_for(engine, promise, timeout)
+        is_done = release.done
+    finally:
+        if not is_done:
+            engine.detach(release)
+    return is_done
 
 
 class _First(Promise):
@@ -72,12 +91,37 @@ def wait_inside(
     log_notices(engine.notices)
 
 
-def check_enclosing(enclosing: Iterable[Hold], since: Mapping[Hold, Stretch] | None = None) -> None:
-    """Raises LockLost if any of the grants is lost, or has been since its stretch in `since`."""
-    for hold in enclosing:
+def check_enclosing(
+    enclosing: Collection[Hold],
+    since: Mapping[Hold, Stretch] | None = None,
+    *,
+    ends_interval: bool = True,
+) -> None:
+    """Raises LockLost if any of the grants is lost, or has been since its stretch in `since`.
+
+    It counts as the program's check of them. Without `ends_interval`, it is part of an earlier one.
+    """
+    lost = fail_checks(enclosing, since)
+    if lost is None:
+        for hold in enclosing:
+            if not hold.pass_check(ends_interval=ends_interval):
+                hold.fail_check()
+                lost = hold, LockLost(RESIGNING)
+    if lost:
+        raise LockLost(f"the outer lock {lost[0].spec.name!r} is no longer held: {lost[1]}")
+
+
+def fail_checks(
+    holds: Iterable[Hold], since: Mapping[Hold, Stretch] | None = None
+) -> tuple[Hold, LockLost] | None:
+    """Notes that the program learns of the losses among these grants, and returns the first."""
+    first = None
+    for hold in holds:
         loss = hold.loss(since[hold] if since else None)
         if isinstance(loss, LockLost):
-            raise LockLost(f"the outer lock {hold.spec.name!r} is no longer held: {loss}")
+            hold.fail_check()
+            first = first or (hold, loss)
+    return first
 
 
 def call(
@@ -91,11 +135,13 @@ def call(
     if enclosing:
         watched = stretches_of(enclosing)
         yield from wait_inside(engine, request, timeout, watched)
-        check_enclosing(enclosing, watched)
+        check_enclosing(enclosing, watched, ends_interval=False)
     else:
         yield from wait_for(engine, request, timeout)
     if not request.done:
-        raise Unavailable(engine.failover.describe())
+        raise Unavailable(request.explain(engine.failover.describe()))
+    if isinstance(request.error, Unavailable):
+        raise Unavailable(request.explain(str(request.error)))
     if request.error:
         raise copy.copy(request.error)  # threads can share an error, but not its traceback
 

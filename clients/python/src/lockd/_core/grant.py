@@ -18,14 +18,17 @@ from .._protocol.spec import to_milliseconds
 from .._waiting import Steps
 from ..errors import Ambiguous, Closed, Error, Invalid, LockLost, NotHeld, Unavailable
 from .calls import (
+    RESIGNING,
     call,
     check_enclosing,
+    fail_checks,
     logger,
     refuse_pickling,
     stretches_of,
-    wait_for,
     wait_inside,
+    wait_or_detach,
 )
+from .enclosing import release_deadline
 
 _VALUE_SIZE_MAX = 4096
 _UNCONFIRMED = "the release of %r is not confirmed, and continues in the background: %s"
@@ -50,7 +53,7 @@ class BaseGrant:
         self._loss_at_release: Error | None = None
         self._has_left = False  # other entries kept the hold after its release
         self._unconfirmed: Release | None = None  # until a caller has waited for it
-        self._confirm_by = inf  # the end of that wait, if its lease had run out
+        self._confirm_by = inf  # the end of that wait, if a lease limits it
         self._outcome: bool | Error = True  # of its release
 
     def __repr__(self) -> str:
@@ -126,9 +129,17 @@ class BaseGrant:
         hold = self._hold
         since = since or hold.stretch  # or a revival during this call would look like a release
         left = hold.remaining()
+        loss: Error | None
         if left and not (self._release_began or since.is_interrupted):
-            return left
-        if loss := self._loss_at_release or (None if self._has_left else hold.loss(since)):
+            if hold.pass_check():
+                return left
+            loss = LockLost(RESIGNING)
+        else:
+            loss = self._loss_at_release or (None if self._has_left else hold.loss(since))
+        if isinstance(loss, LockLost) and not self._release_began:
+            hold.fail_check()
+            fail_checks(self._outer)
+        if loss:
             if not on_own_thread():
                 log_notices(self._engine.notices)  # the program might make no other call
             raise self._loss(loss)
@@ -166,20 +177,35 @@ class BaseGrant:
             yield from call(self._engine, request, self._engine.options.timeout)
         except (Closed, LockLost):
             self._check_held()  # its error names the lock
+            self._hold.fail_check()  # it has been revived since
             raise
 
-    def _release(self, deadline: float | None = None, level: int = logging.ERROR) -> Steps[bool]:
+    def _end_block(self) -> Steps[bool]:
+        """Is `_release` for the end of its block, whose result does not depend on a response.
+
+        The other half of the lease is for the program's next step, which might need other locks.
+        """
+        steps = self._release(level=None)
+        time = now()
+        self._confirm_by = min(self._confirm_by, (time + self._hold.lease.deadline()) / 2)
+        return steps
+
+    def _release(
+        self, deadline: float | None = None, level: int | None = logging.ERROR
+    ) -> Steps[bool]:
         """Starts the release now, so that it proceeds even if the steps are never run.
 
         They wait for its confirmation until the deadline, or by default for the client's timeout.
-        Without one, they log that at `level`, and return False.
+        Inside other work they give up earlier. They then log that at `level`, and return False.
         """
         if self._spec.job is not None:  # its slot would be due again while the function runs
             raise Ambiguous(
                 f"the job releases {self._spec.name!r} itself: return from its function"
             )
         if not self._release_began:
-            self._begin_release(level)
+            self._begin_release(level or logging.WARNING)
+        if self._unconfirmed is not None:
+            self._confirm_by = min(self._confirm_by, release_deadline())
         return self._confirm_release(deadline, level)
 
     def _begin_release(self, level: int) -> None:
@@ -187,6 +213,7 @@ class BaseGrant:
         engine = self._engine
         # fault:python-block-hides-interruption self._block_stretch -> None
         since = self._block_stretch or hold.stretch
+        valid_until = hold.deadline()
         was_valid = hold.remaining() > 0
         loss = hold.loss(since)
         self._loss_at_release = loss
@@ -201,6 +228,8 @@ class BaseGrant:
         self._has_left = hold.outlives(self._acquire)
         if not self._has_left:
             request = Release(hold)
+            if self._block_stretch:
+                request.valid_until = valid_until
             if is_late:
                 request.is_background = False
             elif not was_valid:
@@ -217,24 +246,33 @@ class BaseGrant:
             self._outcome = False
             logger.log(level, _UNCONFIRMED, self._spec.name, loss)
 
-    def _confirm_release(self, deadline: float | None, level: int) -> Steps[bool]:
+    def _confirm_release(self, deadline: float | None, level: int | None) -> Steps[bool]:
         engine = self._engine
         request = self._unconfirmed
         # A close releases a valid grant, but does not show that an interrupted one was kept.
         if request is not None and (request.was_lost or not engine.stopped.done):
             timeout = engine.options.timeout if deadline is None else deadline - now()
-            yield from wait_for(engine, request, min(timeout, self._confirm_by - now()))
+            timeout = min(timeout, self._confirm_by - now())
+            is_done = yield from wait_or_detach(engine, request, request, timeout)
             if self._outcome is True:
-                self._outcome = self._outcome_of(request, level)
+                self._outcome = self._outcome_of(request, level, is_done=is_done)
             self._unconfirmed = None
         if isinstance(self._outcome, Error):
             raise copy.copy(self._outcome)  # a traceback would keep the grant in a cycle
         return self._outcome
 
-    def _outcome_of(self, request: Release, level: int) -> bool | Error:
-        if not request.done or isinstance(request.error, Unavailable):
-            logger.log(level, _UNCONFIRMED, self._spec.name, self._engine.failover.describe())
+    def _outcome_of(self, request: Release, level: int | None, *, is_done: bool) -> bool | Error:
+        name = self._spec.name
+        if not is_done or isinstance(request.error, Unavailable):
+            if level or is_done:
+                outage = request.explain(self._engine.failover.describe())
+                logger.log(level or logging.WARNING, _UNCONFIRMED, name, outage)
             return False
+        if isinstance(request.error, LockLost) and not request.is_revoked:
+            logger.warning(
+                "%r has ended after its work, and before its release: %s", name, request.error
+            )
+            return True
         if isinstance(request.error, LockLost):
             self._hold.error = request.error
             return self._loss(request.error)
@@ -267,6 +305,7 @@ class BaseLost:
         # fault:python-signal-resets s.is_interrupted -> False
         if not (self._must_stop() or any(s.is_interrupted for s in watched.values())):
             return False
+        fail_checks(watched, watched)
         if grant._hold.is_lost(watched.get(grant._hold)):
             grant._hold.tell()
         return True

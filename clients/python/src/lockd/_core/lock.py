@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import weakref
 from base64 import b64decode
 from collections.abc import Callable, Coroutine, Sequence
@@ -17,7 +16,7 @@ from .._protocol.requests import Acquire, Inspect
 from .._protocol.spec import YEAR, Spec
 from .._records import Holder, Outcome, Report, Stored
 from .._waiting import Steps, run, run_async
-from ..errors import Ambiguous, Closed, Invalid, LockLost, NotAcquired, NotHeld, Unsupported
+from ..errors import Ambiguous, Error, Invalid, LockLost, NotAcquired, NotHeld, Unsupported
 from . import leaks
 from .block import Blocks
 from .calls import call, check_enclosing, logger, refuse_pickling
@@ -285,11 +284,13 @@ class Handle(Generic[G]):
             raise self._blocks.end_unknown()
         grant = self._grant_of(claim)
         self._blocks.end(claim)  # first, because the next holder might end its block at once
-        release = grant._release(level=logging.WARNING)
+        release = grant._end_block()
         claim.engine.end_work(claim.request)
+        if issubclass(error_type or type(grant._loss_at_release), LockLost):
+            claim.end_with_loss()
         if statement:
             statement.reference = None
-        return _await_release(release, error_type)
+        return _await_release(self.name, release, error_type)
 
     def _extend(self, grant: G, ttl: float) -> Steps[bool]:
         try:
@@ -372,14 +373,16 @@ def _holder(name: str, view: HolderView) -> Holder:
     )
 
 
-def _await_release(release: Steps[bool], error_type: type[BaseException] | None) -> Steps[None]:
+def _await_release(
+    name: str, release: Steps[bool], error_type: type[BaseException] | None
+) -> Steps[None]:
     try:
         yield from release
-    except Closed as error:
-        # The block ran under a valid lease, so its work has not failed.
-        logger.warning("%s", error)
     except LockLost as error:
         if error_type is None:
             raise
         if issubclass(error_type, Exception) and error_type is not LockLost:
             logger.warning("%s", error)  # raising would hide the block's own exception
+    except Error as error:
+        # The block ran under a valid lease, so its work has not failed.
+        logger.warning("the release of %r has failed: %s", name, error)

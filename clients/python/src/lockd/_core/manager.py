@@ -18,6 +18,7 @@ from typing import Any, ClassVar, Generic, Protocol, TypeVar
 from .._native import now
 from .._protocol.lease import MARGIN_MIN, Hold
 from .._protocol.requests import WITHIN_MAX, Acquire, Extend
+from .._protocol.retries import Streak
 from .._protocol.tries import Tries
 from .._records import LockStats
 from .._waiting import Steps, run, run_async
@@ -158,24 +159,24 @@ class BaseLockManager(Generic[G]):
 
     async def _acquire(self, locks: dict[str, _Lock], owner: Owner, wait: float) -> bool:
         deadline = now() + wait if wait else None
-        key = object()
+        restarts = Streak()  # it also identifies this call
         try:
-            self._waiting[key] = len(locks)
+            self._waiting[restarts] = len(locks)
             is_acquired = None
             while is_acquired is None:
-                is_acquired = await self._attempt(locks, owner, deadline)
+                is_acquired = await self._attempt(locks, owner, deadline, restarts)
         except BaseException as error:
             if isinstance(error, Conflict) or not isinstance(error, Invalid):
                 self._count("failures", len(locks))
             raise
         finally:  # without a call, in which an interrupt could strike while the locks are held
-            del self._waiting[key]
+            del self._waiting[restarts]
         if not is_acquired:
             self._count("timeouts", len(locks))
         return is_acquired
 
     async def _attempt(
-        self, locks: dict[str, _Lock], owner: Owner, deadline: float | None
+        self, locks: dict[str, _Lock], owner: Owner, deadline: float | None, restarts: Streak
     ) -> bool | None:
         """Acquires all locks or none. Returns None if the caller must start over."""
         taken: list[_Entry] = []
@@ -191,6 +192,8 @@ class BaseLockManager(Generic[G]):
                 logger.error("a release failed after acquire_all had failed", exc_info=other)
             if not starts_over:
                 raise
+            if restarts.should_log():
+                logger.warning("acquire_all(%s) keeps starting over: %s", list(locks), error)
             return None if deadline is not None and now() < deadline else False
         if errors := await self._roll_back(taken, waits=True):
             raise errors[0]

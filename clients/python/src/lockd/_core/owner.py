@@ -11,11 +11,12 @@ from typing import Any, Generic, Optional, TypeVar
 
 from .._native import this_thread
 from .._protocol.engine import Engine
-from .._protocol.lease import Hold
+from .._protocol.lease import Hold, Stretch
 from .._protocol.requests import Acquire
 from ..errors import Closed
 from . import leaks
-from .calls import check_enclosing
+from .calls import check_enclosing, fail_checks, stretches_of
+from .enclosing import entered
 from .grant import BaseGrant
 
 G = TypeVar("G", bound=BaseGrant)
@@ -26,8 +27,6 @@ _Blocks = dict["Claim[Any]", None]
 _Ref = Optional["weakref.ref[Any]"]
 
 _probe: ContextVar[None] = ContextVar("lockd.probe")
-# Some of these blocks might have ended. A task inherits only those from before its creation.
-_entered: ContextVar[tuple[Claim[Any], ...]] = ContextVar("lockd.entered", default=())
 
 
 class Owner:
@@ -93,6 +92,7 @@ class Claim(Generic[G]):
         "reentrant",
         "request",
         "start",
+        "stretches",
         "task",
     )
 
@@ -103,6 +103,7 @@ class Claim(Generic[G]):
         self.reentrant = owner.reentrant
         self.enclosing: Sequence[Hold] = ()  # the acquire fails if one of these is lost
         self.outer: Sequence[Hold] = ()  # those of them that also enclose its work
+        self.stretches: dict[Hold, Stretch] | None = None  # of `enclosing`, when its work began
         self.blocker: Claim[Any] | None = None  # another caller's enclosing block, which it awaits
         self.task = owner.task
         self.engine = engine
@@ -130,8 +131,10 @@ class Claim(Generic[G]):
             if hold.entries is None:  # each entry of a reentrant lock has its own
                 hold.outer = grant._outer
             grant._block_stretch = hold.stretch
+            if self.enclosing:
+                self.stretches = stretches_of(self.enclosing)
             hold.has_work = True
-            self.engine.work[self.request] = hold
+            self.engine.work.begin(self.request, hold)
         else:
             grant._sentinel = leaks.watch(self.engine, hold)
             self.plain[hold] = self.engine
@@ -148,8 +151,14 @@ class Claim(Generic[G]):
             raise Closed("the client was closed")
         # fault:python-starts-inside-lost-lock self.enclosing -> False
         if self.enclosing:
-            check_enclosing(self.enclosing)
+            check_enclosing(self.enclosing, ends_interval=False)
         grant._check_held()
+
+    def end_with_loss(self) -> None:
+        """Notes that its work ends with LockLost, which tells of the enclosing grants' outages."""
+        # fault:python-inner-loss-is-no-check self.stretches -> False
+        if self.stretches:
+            fail_checks(self.stretches, self.stretches)
 
     def withdraw(self) -> None:
         """Leaves the queue or releases the grant, without waiting. Any thread can call it."""
@@ -164,7 +173,7 @@ class Claim(Generic[G]):
         self.end_block()
 
     def begin_block(self) -> None:
-        _entered.set((*[block for block in _entered.get() if block in block.blocks], self))
+        entered.set((*[block for block in entered.get() if block in block.blocks], self))
         self.blocks[self] = None
         if self.loop_blocks is not None:
             self.loop_blocks[self] = None
@@ -214,7 +223,7 @@ def current_owner() -> Owner:
 def enclosing_blocks(owner: Owner) -> list[Claim[Any]]:
     """Returns the caller's open blocks and jobs, and those in which its context was copied."""
     blocks = owner.own_blocks()
-    for block in _entered.get():
+    for block in entered.get():
         if block in block.blocks and block not in blocks:
             blocks.append(block)
     return blocks

@@ -19,11 +19,12 @@ from .._protocol.engine import Engine
 from .._protocol.lease import Hold
 from .._protocol.messages import End, Message, Tick
 from .._protocol.process import spare_engine
-from .._protocol.requests import Release, RunReport
+from .._protocol.requests import Release, Request, RunReport
 from .._protocol.spec import JobTerms, Spec
 from .._waiting import Steps
 from ..errors import BadTick, Closed, LockLost, NotHeld, NotRun, Unavailable
-from .calls import logger, wait_for
+from .calls import logger, wait_for, wait_or_detach
+from .enclosing import release_deadline
 from .grant import BaseGrant, slot_time
 from .lock import Handle
 from .owner import Claim, current_owner
@@ -192,9 +193,12 @@ class Attempt:
         if claim is None or claim.grant is None:
             return
         hold = claim.grant._hold
+        valid_until = hold.deadline()
         was_valid = hold.remaining() > 0
+        loss = None if was_valid else hold.loss()
         report = RunReport(self._job.name, hold, self._end)
         release = Release(hold, report)
+        release.valid_until = valid_until
         submit = claim.engine.submit
         # fault:python-release-precedes-result submit -> submit(Release(hold)) or submit
         submit(release)  # R3: even an expired grant's release carries the result
@@ -206,12 +210,18 @@ class Attempt:
         # A coroutine that is being closed must not suspend, and a fork's parent owns the run.
         if self._is_closing or claim.engine.pid != os.getpid():
             return
+        is_ok = self._end["result"] == "ok"
+        if self._end["result"] == "interrupted" or (is_ok and loss):
+            claim.end_with_loss()
+        engine = claim.engine
         if was_exiting:
-            yield from self._report_after_close(claim.engine, hold)
+            yield from self._report_after_close(engine, hold)
         else:
-            yield from self._confirm(claim.engine, report)
-        loss = release.error if isinstance(release.error, LockLost) else hold.loss()
-        if loss and self._end["result"] == "ok":  # otherwise it would hide the function's exception
+            timeout = min(engine.options.timeout, release_deadline() - now())
+            yield from wait_or_detach(engine, release, report, timeout)
+            self._warn_unless_recorded(engine, report, report if release.done else release)
+        loss = release.error if release.done and release.is_revoked else loss
+        if loss and is_ok:  # otherwise it would hide the function's exception
             raise claim.grant._loss(loss)
 
     def __enter__(self) -> Attempt:
@@ -232,12 +242,12 @@ class Attempt:
                 engine.submit(report)
             except RuntimeError as error:  # no thread can start while the program exits
                 report.fail(Unavailable(str(error)))
-            yield from self._confirm(engine, report)
+            yield from wait_for(engine, report, engine.options.timeout)
+            self._warn_unless_recorded(engine, report, report)
         finally:
             engine.close(engine.options.timeout)
 
-    def _confirm(self, engine: Engine, report: RunReport) -> Steps[None]:
-        yield from wait_for(engine, report, engine.options.timeout)
+    def _warn_unless_recorded(self, engine: Engine, report: RunReport, carrier: Request) -> None:
         if report.response.get("status") in ("ok", "not_held"):  # the latter: reported before
             return
         # It is not raised, because a scheduler might then retry work that has succeeded.
@@ -245,7 +255,7 @@ class Attempt:
             "the result of job %r (%s) might not be recorded, so its slot might run again: %s",
             self._job.name,
             self._end["result"],
-            report.error or engine.failover.describe(),
+            report.error or carrier.explain(engine.failover.describe()),
         )
 
 

@@ -14,6 +14,7 @@ from .engine import SLEEP_MAX, Engine
 from .notices import Notice
 from .promise import Promise
 from .requests import Declare
+from .retries import Streak
 from .spec import JobTerms
 
 _ATTEMPT = 10  # seconds; the clock in an older request could look skewed
@@ -38,6 +39,7 @@ class Declarer:
         self._pending: deque[JobTerms] = deque()
         self._clusters: dict[JobTerms, str] = {}  # in which the other jobs were declared
         self._running = new_mutex()
+        self._failures = Streak()
         client.on_open = WeakMethod(self._declare_in)
 
     def add(self, job: JobTerms) -> None:
@@ -89,6 +91,9 @@ class Declarer:
                 engine.submit(request)
                 self._wait(engine, request, _ATTEMPT)
                 if not request.done or isinstance(request.error, (Closed, Unavailable)):
+                    if self._is_wanted() and self._failures.should_log():
+                        why = request.explain(engine.failover.describe())
+                        self._warn(f"job {self._pending[0].name!r} is not registered yet: {why}")
                     return False
                 job = self._pending.popleft()
                 self._clusters[job] = engine.cluster

@@ -23,6 +23,7 @@ from .._native import (
     wait_for_io,
 )
 from ..errors import Closed, Error, LockLost, Unavailable
+from .campaigns import candidate_of
 from .connection import Connection, Role
 from .connector import Connector
 from .lease import Hold
@@ -33,6 +34,7 @@ from .promise import Promise
 from .relay import Relay
 from .releases import PENDING_MAX, PendingReleases, is_forked_worker
 from .requests import Acquire, Release, Request
+from .retries import Retries
 from .running import RunningWork
 from .search import Rank
 from .session import Session
@@ -79,7 +81,8 @@ class Engine:
         self.failover = self._connector.failover
         self.fleet = self._connector.fleet
         self._session = Session(options.session, partial(log_soon, self.notices))
-        self._releases = PendingReleases(partial(log, logging.WARNING))
+        self._releases = PendingReleases(self.notices)
+        self._retries = Retries(partial(log_soon, self.notices))
         self._tries: list[Tries] = []
         self._close_timeout: float | None = None  # set while `close` waits for work
         self._stop_at = inf
@@ -94,10 +97,13 @@ class Engine:
 
     def holds(self, spec: Spec) -> list[Hold]:
         """Returns the valid or retained grants that callers have acquired with an equal spec."""
+        if spec.terms.candidate:  # a leader can ask at every step
+            term = self._session.campaigns.terms.get(candidate_of(spec))
+            holds = [term] if term else []
+        else:
+            holds = list(self._session.holds.copy().values())
         return [
-            hold
-            for hold in self._session.holds.copy().values()
-            if hold.spec.fields == spec.fields and hold.is_delivered and not hold.released
+            h for h in holds if h.spec.fields == spec.fields and h.is_delivered and not h.released
         ]
 
     def has(self, hold: Hold) -> bool:
@@ -119,6 +125,10 @@ class Engine:
 
     def submit(self, request: Request) -> None:
         self._post(request)
+
+    def detach(self, release: Release) -> None:
+        """Makes a submitted release a background release, once its caller has stopped waiting."""
+        self._post(partial(self._releases.add, release))
 
     def withdraw(self, acquire: Acquire) -> None:
         """Undoes an acquire, even one that has been granted or was never submitted."""
@@ -145,7 +155,7 @@ class Engine:
 
     def end_work(self, acquire: Acquire) -> None:
         """Lets a postponed `close` continue, after the release. A second call is harmless."""
-        self.work.pop(acquire, None)
+        self.work.end(acquire)
         if self.closed:
             self._wake()
 
@@ -225,7 +235,7 @@ class Engine:
                 item.fail(Closed("the client was closed"))
             elif not (self._releases.pending and self._releases.defers(item)):
                 self._submit(item)
-        if self._releases.pending:
+        if self._releases.done:
             for request in self._releases.advance():
                 self._submit(request)
         if self._tries:
@@ -233,7 +243,7 @@ class Engine:
         if self.unreferenced and not self._session.holds and not self.closed:
             self.close(self.options.timeout)
         self._session.retention.is_closing = self.closed
-        if self._close_timeout is not None:
+        if self._close_timeout is not None and self.work.needs_wake:
             self.work.wake()
         # fault:python-close-releases-under-work not self.work -> True
         if self._close_timeout is not None and not self.work and not self._inbox:
@@ -308,7 +318,9 @@ class Engine:
             self._connector.change_members(message.get("cluster", ""), message.get("members"))
         elif event == "role":
             self._connector.change_role(Role.parse(message["role"]))
-        elif request is not None and status != "retry":
+        elif request is not None and status == "retry":
+            self._retries.record_refusal(request, message.get("error", ""))
+        elif request is not None:
             self._connector.record_response(request, self._session.window)
         self._session.receive(message)
         return True
@@ -352,6 +364,7 @@ class Engine:
         if failover.should_warn():
             text = f"lockd is unavailable; waiting and retrying: {failover.describe()}"
             self.notices.append(Notice(logging.WARNING, text))
+            self._retries.record_outage(text)
         rejection = self._connector.rejection(has_connected=self.has_connected)
         if rejection and now() >= self._session.lease.deadline():
             self._connector.search.stop()  # the next call reads the credentials again
@@ -379,8 +392,11 @@ class Engine:
     def _replace_session(self, loss: Error) -> None:
         """Continues the unfinished acquires, reads and reports in a new session."""
         self._session.revoke(loss)
-        for request in self._end_session(loss):
+        unfinished = self._end_session(loss)
+        for request in unfinished:
             self._session.submit(request)
+        if unfinished:
+            self._retries.record_new_session(loss)
         if self._stop_at < inf:  # the old one was closing
             self._shut_down(inf)
 
@@ -394,6 +410,7 @@ class Engine:
     def _stop_work(self, timeout: float) -> None:
         """Releases nothing, because work can rely on any of the client's grants."""
         self._close_timeout = timeout
+        self.work.needs_wake = True
         if self.work or self._releases.deferred:  # otherwise the session's end is enough
             self._fail_acquires(self.refuses, Closed("the client was closed"))
 

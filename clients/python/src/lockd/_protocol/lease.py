@@ -7,17 +7,19 @@ time, the cluster's own clock. All other times are seconds on the clock `now`.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from math import inf
 from typing import NamedTuple
 
 from .._native import ThreadRef, now
 from ..errors import Error, LockLost
+from .checks import Checks
 from .messages import Message
 from .promise import Promise
 from .spec import Spec
 
 MARGIN_MIN = 0.2  # enough time to check the clock and then take one action
+_SAMPLE_GAP_MAX = 0.1  # seconds
 
 
 def _margin(span: float) -> float:
@@ -41,7 +43,8 @@ class Lease:
         self.ttl_ms = int(ttl * 1000)
         self.secret = ""  # the session's, which a late report needs after the session has ended
         self.renew_at = inf  # when the next renewal is due
-        self.next_expiry = inf  # the engine must look for expired holds by then
+        self.has_ended = False  # with its session
+        self.changed: dict[Hold, None] = {}  # any thread adds those that the engine must look at
         self.next_max_hold_ms = inf  # no hold's max hold ends earlier
         self._newest = _Sample(-inf, 0)  # replaced as a whole, so readers never see half of one
 
@@ -50,8 +53,11 @@ class Lease:
         """The machine time until which the session is certainly open."""
         return self._newest.at_ms + self.ttl_ms
 
-    def renew(self, sent: float, at_ms: int, holds: Iterable[Hold]) -> None:
-        """Records that a request, which was first sent at `sent`, renewed the session."""
+    def renew(self, sent: float, at_ms: int, ending: Callable[[int], Iterable[Hold]]) -> None:
+        """Records that a request, which was first sent at `sent`, renewed the session.
+
+        `ending` returns at least the holds whose max holds end by a machine time.
+        """
         newest = self._newest
         if sent < newest.sent or (sent == newest.sent and at_ms >= newest.at_ms):
             return
@@ -60,18 +66,13 @@ class Lease:
         # L6: a slow request must not take back a deadline. If it spares the first max hold, it
         # spares all. The holds change before the sample does, because other threads read both.
         if self._bound(sample, self.next_max_hold_ms) < self.deadline(self.next_max_hold_ms):
-            for hold in holds:
+            # Half of a burst's responses come here. Each would visit the holds, and gain little.
+            if sent - newest.sent < min(self.ttl_ms / 100_000, _SAMPLE_GAP_MAX):
+                return
+            for hold in ending(at_ms + self.ttl_ms):
                 # fault:python-deadline-moves-back hold.deadline() -> self.deadline(hold.until_ms)
                 hold.promised = hold.deadline()
         self._newest = sample
-
-    def track(self, hold: Hold) -> None:
-        """Includes a valid hold in `next_expiry` and `next_max_hold_ms`."""
-        deadline = hold.deadline()
-        if deadline < self.next_expiry:
-            self.next_expiry = deadline
-        if hold.until_ms < self.next_max_hold_ms:
-            self.next_max_hold_ms = hold.until_ms
 
     def deadline(self, until_ms: float = inf) -> float:
         """Returns when the lease ends for a new grant with the given max hold (L4)."""
@@ -115,6 +116,7 @@ class Hold:
     """
 
     __slots__ = (
+        "checks",
         "enclosed",
         "entries",
         "error",
@@ -136,7 +138,6 @@ class Hold:
         "told_at",
         "until_ms",
         "wanted",
-        "warn_at",
     )
 
     def __init__(self, lease: Lease, spec: Spec, result: Message) -> None:
@@ -154,7 +155,7 @@ class Hold:
         self.is_exposed = False  # the program has its grant, which any thread could release
         self.stretch = Stretch()  # the latest; only the engine replaces it
         self.first_lost_at = inf  # when the engine first noticed that it was lost
-        self.warn_at = inf  # that the program has still not released it
+        self.checks = Checks()
         self.told_at = inf  # when its leader was told to stop
         self.sentinel: Callable[[], object] | None = None  # a weak reference that warns of a leak
         # A reentrant lock's unreleased acquires, and whether each is a block's.
@@ -192,7 +193,21 @@ class Hold:
             # fault:python-told-leader-revived now() -> inf
             self.told_at = now()
             self.stretch.is_interrupted = True
-            self.lease.next_expiry = -inf
+            self.lease.changed[self] = None
+
+    def pass_check(self, *, ends_interval: bool = True) -> bool:
+        """Precedes telling the program that the grant is valid. False means that it is not."""
+        if ends_interval and self.spec.terms.candidate:
+            self.checks.end_interval()
+        return self.checks.succeed()
+
+    def fail_check(self) -> None:
+        """Notes that the program learns of the grant's loss, perhaps after its revival."""
+        self.checks.end_interval()
+        # fault:python-stopped-leader-stays now() -> inf
+        self.checks.failed_at = now()
+        if not (self.released or self.lease.has_ended):
+            self.lease.changed[self] = None
 
     def outlives(self, entry: Promise | None) -> bool:
         """Ends one acquire, or all for None. Returns whether others keep a reentrant lock held."""
@@ -231,7 +246,7 @@ class Hold:
             return 0
         else:
             stretch.is_interrupted = True
-        self.lease.next_expiry = -inf  # notify its holder, even if a renewal has just arrived
+        self.lease.changed[self] = None  # notify its holder, even if a renewal has just arrived
         return 0
 
     def end(self, error: Error | None) -> None:
@@ -249,6 +264,12 @@ class Hold:
         """Ends a grant that the cluster has taken away, even if its release has just begun."""
         self.error = self.error or error
         self.end(error)
+
+
+def name_all(holds: Collection[Hold]) -> str:
+    """Names the first hold and counts the others, because an outage can affect thousands."""
+    first = repr(next(iter(holds)).spec.name)
+    return first if len(holds) == 1 else f"{first} and {len(holds) - 1} more"
 
 
 class Wanted(Promise):

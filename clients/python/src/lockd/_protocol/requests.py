@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from math import ceil, inf
 from typing import ClassVar
 
-from ..errors import Error
+from .._native import now
+from ..errors import Error, LockLost
 from .lease import Hold
 from .messages import End, Message, error_for
 from .promise import Promise
@@ -21,7 +22,7 @@ WITHIN_MAX = 64
 class Request(Promise):
     """Once it is done, `error` is set unless it succeeded."""
 
-    __slots__ = ("error", "id", "line", "response", "sent")
+    __slots__ = ("error", "id", "line", "refused_for", "refused_since", "response", "sent")
     op: ClassVar[str]
 
     def __init__(self) -> None:
@@ -31,6 +32,13 @@ class Request(Promise):
         self.line = b""  # every retry repeats it unchanged
         self.response: Message = {}
         self.error: Error | None = None
+        self.refused_for = ""  # why the last response was `retry`, if it was
+        self.refused_since = inf
+
+    def explain(self, outage: str) -> str:
+        """Adds the reason of its last refusal to the description of an outage."""
+        reason = self.refused_for
+        return outage if reason in outage else f"lockd refused the request: {reason} ({outage})"
 
     def fields(self) -> str:
         """Returns the JSON members that are specific to the op, each with a leading comma."""
@@ -134,11 +142,8 @@ class HoldRequest(Request):
         return self.hold.loss() is not None
 
     def finish_without_hold(self, loss: Error) -> None:
-        """Finishes after its grant has ended. A release succeeds unless the grant was lost."""
-        if isinstance(self, Release) and not (self.hold.error or self.was_lost):
-            self.settle()
-        else:
-            self.fail(loss)
+        """Finishes after its grant has ended."""
+        self.fail(loss)
 
 
 class RunReport(Request):
@@ -169,19 +174,41 @@ class Declare(Request):
 
 
 class Release(HoldRequest):
-    __slots__ = ("is_background", "report", "void", "was_lost")
+    __slots__ = ("is_background", "is_revoked", "report", "valid_until", "void", "was_lost")
     op = "release"
 
     def __init__(self, hold: Hold, report: RunReport | None = None) -> None:
         super().__init__(hold)
         self.report = report
         self.is_background = False  # its caller does not wait for it
+        self.valid_until = inf  # its grant's deadline when its block or job ended
+        self.is_revoked = False  # it has failed, and the work might have overlapped with another's
         self.was_lost = hold.error is not None or hold.stretch.is_interrupted
         # A grant that no caller has received must not leave its min hold or a lost run behind.
         self.void = hold.spec.leaves_trace and not hold.is_delivered
 
     def is_too_late(self) -> bool:
         return False
+
+    def finish_without_hold(self, loss: Error) -> None:
+        """Succeeds unless the grant was lost."""
+        if not (self.hold.error or self.was_lost):
+            self.settle()
+            return
+        if isinstance(loss, LockLost):
+            self.judge_loss()
+        self.fail(loss)
+
+    def judge_loss(self) -> None:
+        """Follows the news that the grant has ended. An expiry after its work is no loss.
+
+        Nothing expires before the deadline. Later, the session or a max hold might have.
+        """
+        job = self.hold.spec.job
+        has_limit = self.hold.until_ms < inf or bool(job and job.max_run_ms)
+        might_have_expired = now() >= self.valid_until and (has_limit or self.hold.lease.has_ended)
+        # fault:python-revocation-passes-for-expiry not might_have_expired -> False
+        self.is_revoked = not might_have_expired
 
     def fields(self) -> str:
         if self.report is not None:

@@ -21,6 +21,22 @@ class RunningWork(dict[Acquire, Hold]):
           empty, and then its inbox. Enforced by `Engine.end_work` and `Engine._drain_inbox`.
     """
 
+    def __init__(self) -> None:
+        self.jobs: dict[Acquire, None] = {}  # a caller adds its job here first, and removes it last
+        self.needs_wake = False  # a close has begun, or its last job has ended
+
+    def begin(self, acquire: Acquire, hold: Hold) -> None:
+        if hold.spec.job:
+            self.jobs[acquire] = None
+        self[acquire] = hold
+
+    def end(self, acquire: Acquire) -> None:
+        self.pop(acquire, None)
+        if acquire.spec.job:
+            self.jobs.pop(acquire, None)
+            if not self.jobs:
+                self.needs_wake = True
+
     def includes_any(self, acquires: Iterable[Acquire]) -> bool:
         return any(acquire in self for acquire in acquires)
 
@@ -30,10 +46,11 @@ class RunningWork(dict[Acquire, Hold]):
         Any thread's loop might be a part of that job. If it ended, the job would return, and half
         a run would be recorded as a success.
         """
-        return any(hold.spec.job for hold in self.copy().values())
+        return bool(self.jobs)
 
     def wake(self) -> None:
         """Ends the waits that a close affects by now."""
+        self.needs_wake = False
         sets_flags = not self.has_job()
         for hold in self.copy().values():
             hold.wanted.settle()

@@ -74,7 +74,8 @@ class Session:
         self.lease = Lease(options.ttl)
         self.window = Window()
         self.holds: dict[str, Hold] = {}  # valid, or lost and retained
-        self.retention = Retention(self.lease, log)
+        self.retention = Retention(self.lease, self.holds, log)
+        self.campaigns = Campaigns()
         self.closing: Close | None = None
         self._label = options.label()
         self._stamp = ""  # the highest so far, by which a cluster notices that it was rolled back
@@ -83,14 +84,13 @@ class Session:
         self._early_losses: dict[str, _EarlyLoss] = {}  # by grant
         self._stores = Stores(self.window)
         self._forgets = ""  # why the latest node would lose a stored value
-        self._campaigns = Campaigns(self.holds)
         self._renewal: Renew | None = None  # in flight
         self._renewal_interval = min(options.ttl / 3, _RENEWAL_INTERVAL_MAX)
 
     @property
     def waiting(self) -> list[Request]:
         """The unfinished acquires, and the requests that have not been sent."""
-        return [*self._acquires.values(), *self.window.backlog, *self._campaigns.waiting]
+        return [*self._acquires.values(), *self.window.backlog, *self.campaigns.waiting]
 
     def connected(self, cluster: str) -> None:
         """Starts the output for a new connection."""
@@ -120,7 +120,7 @@ class Session:
         elif self.closing is None and isinstance(request, Acquire):
             if request.within:
                 request.within = [h for h in request.within if self.holds.get(h.id) is h]
-            if not (request.spec.terms.candidate and self._campaigns.intercepts(request)):
+            if not (request.spec.terms.candidate and self.campaigns.intercepts(request)):
                 self.window.backlog.append(request)
         elif self.closing is None or (isinstance(request, RunReport) and not self.closing.id):
             self.window.backlog.append(request)
@@ -143,7 +143,7 @@ class Session:
             self._stores.add(request)
             return
         if isinstance(request, Release):
-            del self.holds[hold.id]
+            self._remove(hold)
             hold.end(None)
         self.window.backlog.append(request)
 
@@ -160,9 +160,10 @@ class Session:
         """Does what is due, and returns when to call it again."""
         time = now()
         self._expire(time)
-        self.retention.revive(time, self.window.seen)
-        if self._campaigns.waiting:
-            for campaign in self._campaigns.clear():
+        for hold in self.retention.revive(time, self.window.seen):
+            self.campaigns.wake(hold)
+        if time >= self.campaigns.due:
+            for campaign in self.campaigns.take(time):
                 self.submit(campaign)
         if self._renewal is None and time >= self.lease.renew_at:
             self._renewal = Renew()
@@ -179,10 +180,10 @@ class Session:
                 return time
             self.window.send(self.closing)
 
-        due = min(self.window.retry_at, self._campaigns.due)
+        due = min(self.window.retry_at, self.campaigns.due)
         if self._renewal is None:
             due = min(due, self.lease.renew_at)
-        return min(due, self.lease.next_expiry) if self.holds else due
+        return min(due, self.retention.due) if self.holds else due
 
     def receive(self, message: Message) -> None:
         if "stamp" in message:
@@ -235,11 +236,13 @@ class Session:
 
     def end(self, loss: Error) -> list[Request]:
         """Ends all grants, and returns the unfinished requests that another session can serve."""
+        self.lease.has_ended = True
         for hold in self.holds.values():
             hold.end(loss)
         sent: dict[int, Request] = {**self.window.unanswered, **self._acquires}
         requests = [sent[request_id] for request_id in sorted(sent)]
-        requests += [*self.window.backlog, *self._stores.clear(), *self._campaigns.clear()]
+        requests += [*self.window.backlog, *self._stores.clear(), *self.campaigns.take(inf)]
+        self.campaigns.terms.clear()
         self.holds.clear()
         self.window.unanswered.clear()
         self.window.backlog.clear()
@@ -258,9 +261,14 @@ class Session:
 
     def _expire(self, time: float) -> None:
         """Notifies the holders of lost grants, and releases those that are not retained."""
-        if self.holds and time >= self.lease.next_expiry:
-            for hold in self.retention.expire(list(self.holds.values()), time):
+        if time >= self.retention.due or self.lease.changed:
+            for hold in self.retention.expire(time):
                 self.submit(Release(hold))
+
+    def _remove(self, hold: Hold) -> Hold:
+        if hold.spec.terms.candidate:
+            self.campaigns.end_term(hold)
+        return self.holds.pop(hold.id)
 
     def _handle_event(self, message: Message) -> None:
         self.window.seen = message.get("seen", self.window.seen)
@@ -290,9 +298,9 @@ class Session:
         elif event.get("status") == "ending":  # the cluster waits for its release: retain it
             # fault:python-wind-down-revived end(error) -> stretch.is_interrupted = True
             self.holds[grant].end(error)
-            self.lease.next_expiry = -inf
+            self.lease.changed[self.holds[grant]] = None
         else:
-            self.holds.pop(grant).revoke(error)
+            self._remove(self.holds[grant]).revoke(error)
 
     def _handle_response(self, request: Request, response: Message) -> None:
         status = response["status"]
@@ -300,11 +308,12 @@ class Session:
             self.window.retry_later(request, response["retry_ms"] / 1000)
             return
         del self.window.unanswered[request.id]
+        request.refused_for = ""
         if "at_ms" in response:
             # fault:python-response-hides-interruption now() -> -inf
             self._expire(now())  # first, so that no grant is valid again without its events
             # fault:python-lease-from-response request.sent -> now()
-            self.lease.renew(request.sent, response["at_ms"], self.holds.values())
+            self.lease.renew(request.sent, response["at_ms"], self.retention.ending_by)
 
         if isinstance(request, Acquire):
             if status != "queued":
@@ -337,8 +346,9 @@ class Session:
     def _update_hold(self, request: HoldRequest) -> None:
         hold = request.hold
         if isinstance(request.error, LockLost) and self.holds.get(hold.id) is hold:
-            del self.holds[hold.id]  # the response has overtaken the `lost` event
-            hold.revoke(request.error)
+            self._remove(hold).revoke(request.error)  # the response has overtaken the `lost` event
+        if isinstance(request.error, LockLost) and isinstance(request, Release):
+            request.judge_loss()
         if isinstance(request, Extend) and "until_ms" in request.response:
             hold.until_ms = max(hold.until_ms, request.response["until_ms"])
         elif isinstance(request, Release) and request.report:
@@ -381,7 +391,9 @@ class Session:
         elif not needs_renewal and time < self.lease.deadline(hold.until_ms):
             self._forget(acquire)
             self.holds[hold.id] = hold
-            self.lease.track(hold)
+            self.retention.track(hold)
+            if hold.spec.terms.candidate:
+                self.campaigns.begin_term(hold)
             acquire.hold = hold
             if not acquire.settle():
                 self.withdraw(acquire)

@@ -16,14 +16,18 @@ class Tries(Request):
     it, because the caller's event loop might be blocked by a wait for such a lock.
     """
 
-    __slots__ = ("_undone", "kept")
+    __slots__ = ("kept", "undone")
 
     def __init__(self, acquires: Sequence[Acquire]) -> None:
         super().__init__()
         self.kept = list(acquires)  # once it is done, those that have their locks
-        self._undone: list[Acquire] = []
+        self.undone: list[Acquire] = []
         for acquire in acquires:
             acquire.may_queue = False
+
+    def explain(self, outage: str) -> str:
+        refused = [acquire for acquire in self.kept.copy() if acquire.refused_for]
+        return refused[0].explain(outage) if refused else outage
 
     def undo_after_failure(self, session: Session) -> None:
         """A try has also failed if its lock is lost while the others are still unanswered."""
@@ -31,13 +35,13 @@ class Tries(Request):
             if acquire.done and not (acquire.hold and acquire.hold.remaining()):
                 for later in self.kept[i:]:
                     session.withdraw(later)
-                self._undone += self.kept[i:]
+                self.undone += self.kept[i:]
                 del self.kept[i:]
                 return
 
     def is_decided(self, undoing: set[object]) -> bool:
-        # fault:python-manager-waits-with-later-lock self._undone -> []
-        might_hold = any(a in undoing or a.hold in undoing for a in self._undone)
+        # fault:python-manager-waits-with-later-lock self.undone -> []
+        might_hold = any(a in undoing or a.hold in undoing for a in self.undone)
         return not might_hold and all(acquire.done for acquire in self.kept)
 
 
@@ -45,7 +49,9 @@ def advance_tries(pending: list[Tries], session: Session) -> list[Tries]:
     """Returns those that are not done yet."""
     for tries in pending:
         tries.undo_after_failure(session)
-    requests = [*session.window.unanswered.values(), *session.window.backlog]
+    requests: list[Request] = []
+    if any(tries.undone for tries in pending):
+        requests = [*session.window.unanswered.values(), *session.window.backlog]
     undoing: set[object] = {r.hold for r in requests if isinstance(r, Release)}
     undoing.update(r.target for r in requests if isinstance(r, Abandon))
     for tries in pending:
