@@ -21,6 +21,7 @@ import (
 //     overtaken meanwhile.
 //   - The waits and grants of ended sessions (State.ended). Commands treat such a session as gone
 //     immediately. Its locks are released incrementally, and it gets no new ones.
+//   - Skipping a disconnected session's waiters, and putting them back (State.presenceUpdates).
 //   - The search for cycles among waiters (State.audit), which has a budget per second.
 //
 // All deferred work is included in snapshots. Steps are counted only where every node takes the
@@ -49,12 +50,12 @@ type stepLimits struct {
 	entry    int
 	commands int // reserved for commands, whatever the entry has already cost
 	expiry   int // for expiries: enough for SweepMax waiting sessions
-	backlog  int // for ended sessions, and again for wakeups, so that neither starves the other
+	backlog  int // for sessions' batches, and again for wakeups, so that neither starves the other
 	// command is reserved for each command's consequences, and covers a few grants. An expensive
 	// command then does not delay the grants that other commands cause.
 	command int
 	scan    int // not steps: the most grants and events to scan without a seqIndex
-	waits   int // not steps: the queue entries that an ended session gives up per batch
+	waits   int // not steps: the queue entries per batch of a session that has ended, gone or returned
 }
 
 // standardSteps are the limits on every node. Only tests use others.
@@ -112,12 +113,20 @@ func (s *State) addPostponed(p *postponed) (twice bool) {
 	return twice
 }
 
+// defersWakeups reports whether a later entry might grant a waiter without any command (I2).
+func (c *content) defersWakeups() bool { return c.backlog.Len() > 0 || c.presenceUpdates.Len() > 0 }
+
 // continueBacklog continues the work that earlier entries deferred.
 func (s *State) continueBacklog() {
 	s.allow(s.budget.backlog)
 	for s.ended.Len() > 0 && !s.isSpent() {
 		first, _ := s.ended.Min()
 		s.endPiece(first)
+		s.handOver()
+		s.steps += s.space.Steps()
+	}
+	for s.presenceUpdates.Len() > 0 && !s.isSpent() {
+		s.continuePresence()
 		s.handOver()
 		s.steps += s.space.Steps()
 	}

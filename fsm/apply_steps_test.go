@@ -281,9 +281,12 @@ var costly = []struct {
 		return failure("x", api.RunOutputSizeMax)
 	}},
 	{api.OpDisconnect, "disconnect", func(c *costs) api.Command { return c.attachWithWaits() }},
-	{api.OpRenew, "return of a session with as many skipped waits as possible", func(c *costs) api.Command {
+	{api.OpRenew, "return of a session with 20,000 skipped waits", func(c *costs) api.Command {
 		c.do(c.attachWithWaits())
 		c.s.Apply(c.s.Applied()+1, 1, &Entry{Term: 1, Now: api.Instant(DisconnectGrace)})
+		for c.s.defersWakeups() {
+			c.do()
+		}
 		return api.Command{Op: api.OpRenew, Session: 1, Seq: 1}
 	}},
 	{api.OpReclaim, "reclaim of a grant of 64 names", func(c *costs) api.Command {
@@ -380,10 +383,10 @@ var costly = []struct {
 	}},
 }
 
-// attachWithWaits gives session 1 as many waits as can be skipped, and returns its disconnect.
+// attachWithWaits gives session 1 more waits than an entry could update, and returns its disconnect.
 func (c *costs) attachWithWaits() api.Command {
-	c.do(api.Command{Op: api.OpAttach, Session: 1, Seq: 1, Secret: api.Secret{1}, Nonce: api.Nonce{Lo: 1}})
-	for _, name := range names(disconnectedWaitsMax, api.Exclusive) {
+	c.attach()
+	for _, name := range names(2*StepsMax/changeSteps, api.Exclusive) {
 		one := []api.LockSpec{name}
 		c.do(api.Command{Op: api.OpAcquire, Session: 2, Specs: one},
 			api.Command{Op: api.OpAcquire, Session: 1, Specs: one, Wait: api.Forever})

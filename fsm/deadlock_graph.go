@@ -73,7 +73,7 @@ func (g *waitGraph) node(w *waiter) *waitNode {
 	g.s.steps++
 	n := g.nodes[w]
 	if n == nil {
-		n = &waitNode{waiter: w, cleared: g.s.isEnding(w) || g.s.disconnectionOf(w.sender) != nil}
+		n = &waitNode{waiter: w, cleared: g.s.isEnding(w) || g.s.disconnectionOf(w.sender) != nil || g.s.isAbsent(w)}
 		g.nodes[w] = n
 		g.hasSet = g.hasSet || len(w.specs) > 1
 		g.schedule(n)

@@ -139,7 +139,7 @@
 //	    manual hold can have one guest alongside it, which is exclusive or has permits.
 //	I2  No waiter is grantable: each is disconnected, or needs a name that is held in a
 //	    conflicting mode or that an earlier waiter needs. This holds once no handover is
-//	    postponed and no session is ending.
+//	    postponed and no session is ending or returning.
 //	I3  Tokens never repeat and always increase, across all names.
 //	I4  Every grant belongs to one hold of an open session, and every hold has a grant.
 //	I5  Every waiter belongs to open sessions, and is in the queue of each of its names.

@@ -74,7 +74,7 @@ func (s *State) NextDeadline() (api.Instant, bool) {
 	if s.audit.next != 0 && !s.winding.begun {
 		next = min(next, s.audit.periodEnd)
 	}
-	if s.ended.Len() > 0 || s.backlog.Len() > 0 && !s.winding.begun {
+	if s.ended.Len() > 0 || s.presenceUpdates.Len() > 0 || s.backlog.Len() > 0 && !s.winding.begun {
 		return s.now, true
 	}
 	_, leases := s.space.Sizes()

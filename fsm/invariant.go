@@ -24,6 +24,7 @@ func (s *State) Check() (err error) {
 	s.parked.Ascend(c.parked)
 	s.sessions.Ascend(c.session)
 	s.disconnections.Ascend(c.disconnection)
+	s.presenceUpdates.Ascend(c.presenceUpdate)
 	if c.grants != s.grants.Len() || c.keys != len(s.keys) {
 		broken("I4: %d grants, of which names know %d; %d keys of %d", s.grants.Len(), c.grants, len(s.keys), c.keys)
 	}
@@ -199,7 +200,7 @@ func (c *checker) parked(w *waiter) bool {
 		(c.s.grant(old.Session, old.Grant) == nil || len(w.within) == 0 || w.within[0] != old) {
 		return c.broken("I5: waiter %d converts grant %d, which has ended", w.turn, w.converts)
 	}
-	if c.s.backlog.Len() == 0 && c.s.grantable(w) {
+	if !c.s.defersWakeups() && c.s.grantable(w) {
 		return c.broken("I2: waiter %d waits, but can be granted", w.turn)
 	}
 	return c.timer(w.timer, w.deadline, timerWait, uint64(w.turn))

@@ -73,8 +73,8 @@ const (
 	// DisconnectGrace is how long a disconnected waiter still blocks later requests. A live client
 	// reconnects within milliseconds.
 	DisconnectGrace = api.Second
-	// disconnectedWaitsMax bounds the queue entries of a session that is marked as disconnected,
-	// since one command changes them all. A session with more is treated as connected.
+	// disconnectedWaitsMax applies below api.LevelSkipsAll, where one command updates all queue
+	// entries of a disconnected session. A session with more is treated as connected.
 	disconnectedWaitsMax = 1024
 	// YieldMax bounds how long a semaphore's waiter with a much lower limit lets others go first. A
 	// rollout usually takes less.

@@ -13,6 +13,9 @@ import (
 //   - After DisconnectGrace, they are skipped: they block no other request. A client that only
 //     moves to another node is back sooner, and is never overtaken.
 //
+// The first takes effect immediately. The queues of a session with thousands of waiters are updated
+// over several entries: see queue_absence_pieces.go.
+//
 // A report names the attach that the connection served, and counts only for the session's last one,
 // and only once. A lost report costs the idle time. A node that still serves the session undoes a
 // wrong one by attaching it again. If the node itself dies, the leader sends the reports.
@@ -42,10 +45,18 @@ func (c *content) disconnectionOf(id api.SessionID) *disconnection {
 	return d
 }
 
-// isAbsent reports whether a waiter has been disconnected for DisconnectGrace.
-func (c *content) isAbsent(w *waiter) bool {
-	d := c.disconnectionOf(w.sender)
+// isGone reports whether a session has been disconnected for DisconnectGrace.
+func (c *content) isGone(id api.SessionID) bool {
+	d := c.disconnectionOf(id)
 	return d != nil && d.absentAt == 0
+}
+
+// isAbsent reports whether a waiter's session is gone, as far as its queues have been updated.
+func (c *content) isAbsent(w *waiter) bool {
+	if u := c.presenceUpdateOf(w.sender); u != nil {
+		return w.seq >= u.absentFrom
+	}
+	return c.isGone(w.sender)
 }
 
 // isSkipped reports whether a waiter is out of line for a lock: it is absent, or stands aside.
@@ -69,7 +80,8 @@ func (s *State) disconnect(c *api.Command) api.Result {
 	if ss := s.session(c.For); ss != nil && ss.attachment == c.Proof {
 		ss = s.own(ss)
 		ss.attachment, ss.detached = 0, true
-		if ss.waiting > 0 && ss.waiting <= disconnectedWaitsMax {
+		//fault:crowd-is-not-skipped s.level >= api.LevelSkipsAll -> false
+		if ss.waiting > 0 && (s.level >= api.LevelSkipsAll || ss.waiting <= disconnectedWaitsMax) {
 			ss.lastInterrupted = s.lastWaiter
 			s.addDisconnection(&disconnection{session: ss.id, absentAt: s.now.Add(DisconnectGrace)})
 		}
@@ -101,27 +113,26 @@ func (s *State) removeDisconnection(id api.SessionID) bool {
 func (s *State) becomeAbsent(id api.SessionID) {
 	s.removeDisconnection(id)
 	s.addDisconnection(&disconnection{session: id})
-	s.updatePresence(id)
+	s.updatePresence(id, false)
 }
 
 // reconnect precedes each of a session's commands.
 func (s *State) reconnect(id api.SessionID) {
-	if s.disconnections.Len() > 0 && s.removeDisconnection(id) {
-		s.updatePresence(id)
+	if d := s.disconnectionOf(id); d != nil {
+		s.removeDisconnection(id)
+		s.updatePresence(id, d.absentAt == 0)
 	}
 }
 
-// updatePresence updates the queues of a session's waiters, which have become absent or returned.
-func (s *State) updatePresence(id api.SessionID) {
-	for _, w := range s.waitersOf(id) {
-		s.unindexGuest(w)
-		s.indexGuest(w)
-		for i := range w.entries {
-			s.updateLine(&w.entries[i])
-			s.wakeQueue(w.specs[i].Name)
-			if s.reenters(s.lock(w.specs[i].Name), &w.holder, w.specs[i].Mode) {
-				s.wakeups = append(s.wakeups, wakeup{name: w.specs[i].Name, entered: true, holder: w.holder})
-			}
+// updateQueues updates the queues of a waiter, which has become absent or returned.
+func (s *State) updateQueues(w *waiter) {
+	s.unindexGuest(w)
+	s.indexGuest(w)
+	for i := range w.entries {
+		s.updateLine(&w.entries[i])
+		s.wakeQueue(w.specs[i].Name)
+		if s.reenters(s.lock(w.specs[i].Name), &w.holder, w.specs[i].Mode) {
+			s.wakeups = append(s.wakeups, wakeup{name: w.specs[i].Name, entered: true, holder: w.holder})
 		}
 	}
 }

@@ -301,7 +301,7 @@ func (h *history) checkSessions(out []api.Outcome) {
 
 // finishBacklog applies entries until no work is deferred. Until then, an entry must be due.
 func (h *history) finishBacklog() {
-	for n := 0; h.s.ended.Len()+h.s.backlog.Len() > 0; n++ {
+	for n := 0; h.s.ended.Len() > 0 || h.s.defersWakeups(); n++ {
 		if at, due := h.s.NextDeadline(); !due || at > h.s.now || n > 10_000 {
 			h.fail("%d sessions and %d wakeups are left, and the next deadline is %v", h.s.ended.Len(), h.s.backlog.Len(), at)
 		}

@@ -71,6 +71,9 @@ func (s *State) endPiece(e *endedSession) (done bool) {
 	if done {
 		s.ended.Delete(e)
 		s.removeDisconnection(e.id)
+		if u := s.presenceUpdateOf(e.id); u != nil {
+			s.presenceUpdates.Delete(u)
+		}
 	}
 	return done
 }

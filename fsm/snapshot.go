@@ -60,6 +60,7 @@ const (
 	recordCanceledLease
 	recordWindDown
 	recordTraces
+	recordPresenceUpdate // from api.LevelSkipsAll
 )
 
 // A snapshotWriter buffers records for large writes.
@@ -87,6 +88,7 @@ func (v *View) write(w io.Writer, ids *identityTable, code secretCoders) (int64,
 	writeAll(sw, recordEnded, v.ended.Ascend, codeEnded)
 	writeAll(sw, recordAttachment, v.attachedSessions, codeAttachment)
 	writeAll(sw, recordDisconnection, v.disconnections.Ascend, codeDisconnection)
+	writeAll(sw, recordPresenceUpdate, v.presenceUpdates.Ascend, codePresenceUpdate)
 	writeAll(sw, recordLock, v.locks.Ascend, codeLock)
 	//fault:snapshot-drops-grants skip
 	writeAll(sw, recordGrant, v.grants.Ascend, code.grant)

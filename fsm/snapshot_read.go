@@ -183,9 +183,10 @@ func (s *State) load(kind byte, x *codec.Coder[[]byte], ids *identityTable, gran
 		return s.loadAttachment(read(x, codeAttachment))
 	case recordDisconnection:
 		return !s.addDisconnection(read(x, codeDisconnection))
+	case recordPresenceUpdate:
+		return s.loadPresenceUpdate(read(x, codePresenceUpdate))
 	case recordPostponed:
-		p := read(x, codePostponed)
-		return !s.addPostponed(p)
+		return !s.addPostponed(read(x, codePostponed))
 	case recordStored:
 		return !s.putStored(read(x, ids.codeStoredOf))
 	case recordJob:

@@ -112,8 +112,9 @@ type content struct {
 	stored          ordered.Tree[*stored]      // stored values, by name
 	jobs            ordered.Tree[*jobs.Job]    // by name; only jobTable changes it
 	ended           ordered.Tree[*endedSession]
-	disconnections  ordered.Tree[*disconnection] // by session
-	listeners       ordered.Tree[*listener]      // by session, grant
+	disconnections  ordered.Tree[*disconnection]  // by session
+	presenceUpdates ordered.Tree[*presenceUpdate] // by session
+	listeners       ordered.Tree[*listener]       // by session, grant
 	backlog         ordered.Tree[*postponed]
 }
 
@@ -172,6 +173,7 @@ func NewAt(level api.Level) *State {
 			stored:          ordered.New(storedLess),
 			ended:           ordered.New(endedLess),
 			disconnections:  ordered.New(disconnectionLess),
+			presenceUpdates: ordered.New(presenceUpdateLess),
 			listeners:       ordered.New(listenerLess),
 			backlog:         ordered.New(postponedLess),
 		},

@@ -10,9 +10,13 @@ import "errors"
 // node supports it. fsm/level.go has the invariant, and docs/internals/feature-levels.md the steps.
 const LevelFirst Level = 1
 
+// LevelSkipsAll is the level from which a disconnected session's waiters are skipped however many
+// there are. Below it, a session with more than 1,024 queue entries is treated as connected.
+const LevelSkipsAll Level = 2
+
 // levelNewest is the highest level that the state machine implements. All changes between two
 // releases share one level, so only the first of them raises it.
-const levelNewest = LevelFirst
+const levelNewest Level = 2
 
 // LevelLatest is the highest level that this build supports.
 const LevelLatest = levelNewest + testLevels
