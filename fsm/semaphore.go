@@ -72,6 +72,16 @@ func (l *lock) canCountLimit(limit api.Permits) bool {
 	return len(uses) != LimitsMax || slices.ContainsFunc(uses, func(u limitUse) bool { return u.limit == limit })
 }
 
+// onlyLimits returns the limits that canCountLimit accepts, or nil if it accepts any.
+func (l *lock) onlyLimits() (limits []api.Permits) {
+	if uses := l.limitUses(); len(uses) == LimitsMax {
+		for _, u := range uses {
+			limits = append(limits, u.limit)
+		}
+	}
+	return limits
+}
+
 // countLimit adds more to the number of holds with this limit.
 func (l *lock) countLimit(limit api.Permits, more int) {
 	uses := slices.Clone(l.limitUses()) // the old slice might be in a View

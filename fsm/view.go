@@ -130,7 +130,7 @@ func (v *View) show(name string, listed, counted int) api.LockView {
 func (v *View) showLock(l *lock, listed, counted int) api.LockView {
 	shown := api.LockView{
 		Name: l.name, Kind: l.kind, Limit: l.limit, Holds: l.holds, Waits: l.waiting,
-		Holders: v.holders(l, listed, counted),
+		Holders: v.holders(l, listed, counted), PermitsHeld: l.taken, OnlyLimits: l.onlyLimits(),
 	}
 	if l.waiting > 0 {
 		shown.Waiters = v.waiters(l, listed)
@@ -192,18 +192,24 @@ func (v *View) holders(l *lock, listed, counted int) []api.HolderView {
 
 func (v *View) waiters(l *lock, listed int) []api.WaiterView {
 	var all []api.WaiterView
+	yielding := 0
 	for e := range from(v.queues, firstOf(l.name)) {
 		if e.spec.Name != l.name || len(all) == listed {
 			break
 		}
 		shown := v.showWaiter(e, uint32(len(all))+1)
-		shown.Skipped = v.isSkipped(l, e.waiter) || len(all) < yieldingMax && v.yields(l, e)
+		shown.Skipped = v.isSkipped(l, e.waiter)
+		shown.Reenters = !shown.Skipped && !v.lines.Has(e)
+		if !shown.Skipped && yielding < yieldingMax && v.yields(l, e) { // as in State.firstInLine
+			shown.Skipped = true
+			yielding++
+		}
 		all = append(all, shown)
 	}
 	return all
 }
 
-// showWaiter returns a queue entry, without Skipped.
+// showWaiter returns a queue entry, without Skipped and Reenters.
 func (v *View) showWaiter(e *queueEntry, position uint32) api.WaiterView {
 	w := e.waiter
 	label, _ := v.client(&w.holder)

@@ -81,7 +81,13 @@ func otherKind(l *api.LockView, wanted api.Kind) api.Kind {
 
 // reenters reports whether the request's owner already holds l in the requested mode.
 func (q *request) reenters(l *LockInfo, s LockSpec) bool {
-	return q.Owner != "" && s.Mode != ModePermits && slices.ContainsFunc(l.Holders, func(h Holder) bool {
+	if q.Owner == "" || s.Mode == ModePermits {
+		return false
+	}
+	if len(l.Holders) < l.HolderCount { // readers, among which the owner might not be listed
+		return q.engine.Holds(q.Owner, s.internal())
+	}
+	return slices.ContainsFunc(l.Holders, func(h Holder) bool {
 		return h.Owner == q.Owner && h.Session == uint64(q.engine.SessionID()) && h.Mode == publicMode(s.internal().Mode)
 	})
 }

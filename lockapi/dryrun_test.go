@@ -117,3 +117,23 @@ func TestDryRunPassesOnlyItsOwnHolds(t *testing.T) {
 		}
 	})
 }
+
+// A reader re-enters past a waiting writer, even if a read does not list it.
+func TestDryRunOfAnUnlistedReader(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		others, _ := w.Client(lockapi.Options{})
+		for range api.ListedMax {
+			w.Take(others.RWMutex("r").RAcquire)
+		}
+		c, _ := w.Client(lockapi.Options{})
+		read := c.All(lockapi.Shared("r"))
+		w.Take(read.WithReentrantOwner("me").Acquire)
+		others.Mutex("r").AcquireAsync(w.Ctx)
+		synctest.Wait()
+		for owner, free := range map[string]bool{"me": true, "another": false} {
+			p, err := read.WithReentrantOwner(owner).DryRun(w.Ctx)
+			require.NoError(t, err)
+			require.Equal(t, free, p.Free, owner)
+		}
+	})
+}

@@ -86,6 +86,5 @@ func (s *Semaphore) WithMaxWaiters(n int) *Semaphore {
 // Holders lists who holds permits, and how many: see Mutex.Holders.
 func (s *Semaphore) Holders(ctx context.Context) ([]Holder, error) { return s.q.holders(ctx) }
 
-// IsLocked reports whether a request for one permit would have to wait: see Mutex.IsLocked. Beyond
-// the first 1,000 holders, it counts one permit per holder.
+// IsLocked reports whether a request for one permit would have to wait: see Mutex.IsLocked.
 func (s *Semaphore) IsLocked(ctx context.Context) (bool, error) { return s.q.isTaken(ctx) }

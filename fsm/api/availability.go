@@ -7,6 +7,10 @@ import "slices"
 // answer as a node. The answer agrees with fsm.State.checkSpec, except while wakeups are deferred
 // (fsm/apply_steps.go).
 //
+// A view's lists can be truncated, so the answer rests on what the state machine has put into the
+// view, and needs only one holder and one waiter. A view from an older node lacks some of that. The
+// lists then decide, and what they cannot prove to be available is taken.
+//
 // For an exclusive lock, the answer flips only with a Change: one of the name's own grants, or one
 // of its waits with Change.Unheld.
 
@@ -38,29 +42,41 @@ func (l *LockView) AvailabilityFor(want LockSpec) Availability {
 	return Availability{Waiter: l.FirstInLine()}
 }
 
-// hasRoom is lock.fits for a view with holders. It counts one permit for each that is not listed.
+// hasRoom is lock.fits for a view with holders.
 func (l *LockView) hasRoom(want *LockSpec) bool {
 	if want.Mode != Counted || l.Holders[0].Mode != Counted {
 		return want.Mode == Shared && l.Holders[0].Mode == Shared
 	}
-	permits := uint64(want.Permits) + uint64(max(int(l.Holds)-len(l.Holders), 0))
-	for i := range l.Holders {
-		permits += uint64(l.Holders[i].Permits)
+	if len(l.OnlyLimits) > 0 && !slices.Contains(l.OnlyLimits, want.Limit) {
+		return false
 	}
-	return permits <= uint64(min(want.Limit, l.Limit))
+	held := uint64(l.PermitsHeld)
+	if held == 0 { // from an older node
+		if !l.ListsAllHolders() {
+			return false
+		}
+		for i := range l.Holders {
+			held += uint64(l.Holders[i].Permits)
+		}
+	}
+	return held+uint64(want.Permits) <= uint64(min(want.Limit, l.Limit))
 }
+
+// ListsAllHolders reports whether Holders is complete. Otherwise a hold that it lacks might exist.
+func (l *LockView) ListsAllHolders() bool { return len(l.Holders) >= int(l.Holds) }
 
 // FirstInLine returns the first waiter that a new request cannot pass, or nil.
 func (l *LockView) FirstInLine() *WaiterView {
 	for i := range l.Waiters {
-		if w := &l.Waiters[i]; !w.Skipped && !l.reenters(w) {
+		if w := &l.Waiters[i]; !w.Skipped && !w.Reenters && !l.reenters(w) {
 			return w
 		}
 	}
 	return nil
 }
 
-// reenters is fsm.State.reenters for a reader. Any other hold keeps new requests out anyway.
+// reenters is WaiterView.Reenters for a view from an older node. It considers only readers, since
+// any other hold keeps new requests out anyway.
 func (l *LockView) reenters(w *WaiterView) bool {
 	return w.Mode == Shared && w.Session != ReservedSession && slices.ContainsFunc(l.Holders, func(h HolderView) bool {
 		return h.Session == w.Session && h.Owner == w.Owner && h.Mode == Shared && h.Count < ReentryMax

@@ -14,6 +14,12 @@ type LockView struct {
 	// list, it replaces the last, and its Position is an upper bound.
 	Waiters []WaiterView
 
+	// PermitsHeld is the sum over all holders, listed or not. An older node leaves it 0.
+	PermitsHeld Permits
+	// OnlyLimits is set if a semaphore's holders state so many different limits that a request must
+	// state one of these, or wait.
+	OnlyLimits []Permits
+
 	// Set only when a single name is requested.
 	WaitChain []Link // what keeps it held, if a holder is waiting for another lock
 	Stored    Stored // its stored value, even while it is free
@@ -67,6 +73,9 @@ type WaiterView struct {
 	// Skipped means that later requests go first: it has been disconnected for fsm.DisconnectGrace,
 	// or has recently asked for a semaphore with at most half of the holders' limit.
 	Skipped bool
+	// Reenters means that its owner holds this name, and waits only for its others. It blocks no
+	// request here. An older node leaves it false.
+	Reenters bool
 
 	// Only in a node's own view.
 	Within []SessionID // sessions of the enclosing grants: see Command.Within

@@ -3,6 +3,7 @@ package locktest
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -18,6 +19,9 @@ func (s *Service) force(name string) error {
 	var holders []api.HolderView
 	if name != "" { // which would list all locks
 		holders = view.Locks[0].Holders
+		if !view.Locks[0].ListsAllHolders() {
+			return fmt.Errorf("the lock has more than %d holders", api.ListedMax)
+		}
 	}
 	if len(holders) == 0 {
 		return errors.New("the lock is not held")

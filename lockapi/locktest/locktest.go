@@ -83,8 +83,8 @@ func (s *Service) ClientWith(o lockapi.Options) *lockapi.Client {
 }
 
 // Lose takes the lock from all its holders, as an operator's forced release does, and the next
-// waiter gets it. A grant of several locks ends as a whole. If the lock is not held, the test
-// fails.
+// waiter gets it. A grant of several locks ends as a whole. If the lock is not held, or has more
+// than 1,000 holders, the test fails.
 //
 // When Lose returns, the grants are invalid, and their contexts are canceled with lockapi.ErrLost.
 // Callbacks such as Options.OnReport run later. A partitioned holder is the exception: it considers

@@ -160,5 +160,10 @@ func TestMistakesFailTheTest(t *testing.T) {
 	locks.Lose("misspelled")
 	locks.Lose("")
 	locks.Partition(locktest.New(t).Client())
-	require.Len(t, r.errors, 3)
+	readers := locks.Client().RWMutex("crowded")
+	for range 1001 { // more than Lose can list
+		acquire(t, readers.RAcquire)
+	}
+	locks.Lose("crowded")
+	require.Len(t, r.errors, 4)
 }

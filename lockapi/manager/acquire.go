@@ -189,14 +189,17 @@ func (m *Manager) checkOthers(ctx context.Context, h *Hold, next *service) error
 		if known {
 			continue
 		}
-		same, err := next.shows(ctx, held.wants[0].Name, h.owner)
+		same, complete, err := next.shows(ctx, held.wants[0].Name, h.owner)
 		if err != nil {
 			return err
 		}
 		if same {
 			return fmt.Errorf("%w: %q and %q", ErrSameService, held.service.Name, next.Name)
 		}
-		if different, _ := held.service.shows(ctx, held.wants[0].Name, h.owner); different {
+		if !complete { // the hold might be among those that are not listed
+			continue
+		}
+		if different, _, _ := held.service.shows(ctx, held.wants[0].Name, h.owner); different {
 			m.mu.Lock()
 			next.others[held.service], held.service.others[next] = true, true
 			m.mu.Unlock()
@@ -205,11 +208,12 @@ func (m *Manager) checkOthers(ctx context.Context, h *Hold, next *service) error
 	return nil
 }
 
-// shows reports whether an owner holds a lock on the service.
-func (s *service) shows(ctx context.Context, name, owner string) (bool, error) {
+// shows reports whether the service lists an owner among a lock's holders, and whether it lists all.
+func (s *service) shows(ctx context.Context, name, owner string) (listed, complete bool, err error) {
 	view, err := s.Client.Inspect(ctx, name)
 	if err != nil {
-		return false, err
+		return false, false, err
 	}
-	return slices.ContainsFunc(view.Holders, func(h lockapi.Holder) bool { return h.Owner == owner }), nil
+	listed = slices.ContainsFunc(view.Holders, func(h lockapi.Holder) bool { return h.Owner == owner })
+	return listed, len(view.Holders) == view.HolderCount, nil
 }

@@ -158,6 +158,30 @@ func TestSameServiceIsFoundAfterALoss(t *testing.T) {
 	assert.ErrorIs(t, err, manager.ErrSameService, "two names of one service are acquired separately")
 }
 
+// A truncated list of holders does not prove that two services are distinct.
+func TestSameServiceIsFoundAfterACrowd(t *testing.T) {
+	machine, m := newMachine(t), manager.New()
+	register(t, m, "a", machine.service("1"), lockapi.Exclusive("x"))
+	register(t, m, "b", machine.serviceOver(&truncatesOnce{Backend: machine}, "2"), lockapi.Exclusive("y"))
+	h, err := m.AcquireAll(timed(t), "a", "b")
+	require.NoError(t, err)
+	require.NoError(t, h.Release(timed(t)))
+	_, err = m.AcquireAll(timed(t), "a", "b")
+	assert.ErrorIs(t, err, manager.ErrSameService)
+}
+
+// A truncatesOnce is a backend whose first read of a lock lists none of its holders.
+type truncatesOnce struct {
+	backend.Backend
+	once sync.Once
+}
+
+func (b *truncatesOnce) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
+	v, err := b.Backend.Inspect(ctx, q)
+	b.once.Do(func() { v.Locks[0].Holders = nil })
+	return v, err
+}
+
 // A looked is a backend that calls a function before each Inspect.
 type looked struct {
 	backend.Backend

@@ -106,6 +106,7 @@ func (b *Backend) view(of string, parts []holder) api.LockView {
 		}
 		l.Kind, l.Limit = p.want.Kind, p.want.Limit
 		l.Holders = append(l.Holders, v)
+		l.PermitsHeld += v.Permits
 	}
 	waiters := slices.Concat(slices.Collect(maps.Values(n.waits))...)
 	slices.SortFunc(waiters, func(a, b *acquire) int { return cmp.Compare(a.arrival, b.arrival) })

@@ -12,6 +12,7 @@ import (
 func inspectClauses() []clause {
 	return []clause{
 		{"inspect shows what was acknowledged", 0, inspectOne},
+		{"inspect has a semaphore's total of permits", semaphores, inspectPermits},
 		{"inspect pages through names", 0, inspectPages},
 		{"waiters are shown in their order", fair, inspectWaiters},
 		{"a name that no client uses is in no list", 0, idleNames},
@@ -51,6 +52,18 @@ func inspectOne(t *testing.T, b backend.Backend) {
 		if _, err := s.b.Inspect(s.ctx, q); !errors.Is(err, lockapi.ErrInvalid) {
 			t.Errorf("%+v: got %v; want ErrInvalid", q, err)
 		}
+	}
+}
+
+// The list of holders can be truncated, so readers rely on the total.
+func inspectPermits(t *testing.T, b backend.Backend) {
+	s, n := openSession(t, b, api.Hour), name("permits")
+	for _, permits := range []api.Permits{2, 3} {
+		want := api.LockSpec{Name: n, Kind: api.KindSemaphore, Mode: api.Counted, Permits: permits, Limit: 9}
+		s.want(s.do(s.acquireAs("o", 0, want)), api.StatusOK)
+	}
+	if v := s.inspect(n); v.PermitsHeld != 5 {
+		t.Errorf("got %+v; want 5 permits held", v)
 	}
 }
 

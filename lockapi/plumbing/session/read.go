@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
@@ -68,4 +69,23 @@ func (c *Client) Watch(ctx context.Context, prefix string, after api.Index, yiel
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// Holds reports whether, as far as the client knows, an owner holds a name in the wanted mode.
+func (c *Client) Holds(owner string, want api.LockSpec) bool {
+	c.mu.Lock()
+	s := c.current
+	c.mu.Unlock()
+	if s == nil {
+		return false
+	}
+	isWanted := func(h api.HeldView) bool { return h.Name == want.Name && h.Mode == want.Mode }
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, g := range s.grants {
+		if g.owner == owner && (isWanted(api.HeldView{LockSpec: g.spec}) || slices.ContainsFunc(g.rest, isWanted)) {
+			return true
+		}
+	}
+	return false
 }

@@ -46,6 +46,10 @@ func ViewResponse(v backend.View) *lockdv1.InspectResponse {
 func LockMessage(l *api.LockView) *lockdv1.Lock {
 	m := &lockdv1.Lock{
 		Name: l.Name, Kind: lockdv1.Kind(l.Kind), Limit: uint32(l.Limit), Holds: l.Holds, Waits: l.Waits,
+		PermitsHeld: uint32(l.PermitsHeld),
+	}
+	for _, limit := range l.OnlyLimits {
+		m.OnlyLimits = append(m.OnlyLimits, uint32(limit))
 	}
 	for i := range l.Holders {
 		h := &l.Holders[i]
@@ -61,7 +65,7 @@ func LockMessage(l *api.LockView) *lockdv1.Lock {
 		m.Waiters = append(m.Waiters, &lockdv1.Waiter{
 			Session: uint64(w.Session), Label: w.Label, Owner: w.Owner, Mode: lockdv1.Mode(w.Mode),
 			Permits: uint32(w.Permits), Position: w.Position, WaitingNanos: int64(w.Waiting),
-			Disconnected: w.Disconnected, Skipped: w.Skipped,
+			Disconnected: w.Disconnected, Skipped: w.Skipped, Reenters: w.Reenters,
 		})
 	}
 	for _, link := range l.WaitChain {
@@ -90,7 +94,10 @@ func ViewOf(m *lockdv1.InspectResponse) backend.View {
 func LockOf(m *lockdv1.Lock) api.LockView {
 	l := api.LockView{
 		Name: m.GetName(), Kind: api.Kind(m.GetKind()), Limit: api.Permits(m.GetLimit()),
-		Holds: m.GetHolds(), Waits: m.GetWaits(),
+		Holds: m.GetHolds(), Waits: m.GetWaits(), PermitsHeld: api.Permits(m.GetPermitsHeld()),
+	}
+	for _, limit := range m.GetOnlyLimits() {
+		l.OnlyLimits = append(l.OnlyLimits, api.Permits(limit))
 	}
 	for _, h := range m.GetHolders() {
 		l.Holders = append(l.Holders, api.HolderView{
@@ -104,7 +111,7 @@ func LockOf(m *lockdv1.Lock) api.LockView {
 		l.Waiters = append(l.Waiters, api.WaiterView{
 			Session: api.SessionID(w.GetSession()), Label: w.GetLabel(), Owner: w.GetOwner(), Mode: api.Mode(w.GetMode()),
 			Permits: api.Permits(w.GetPermits()), Position: w.GetPosition(), Waiting: api.Duration(w.GetWaitingNanos()),
-			Disconnected: w.GetDisconnected(), Skipped: w.GetSkipped(),
+			Disconnected: w.GetDisconnected(), Skipped: w.GetSkipped(), Reenters: w.GetReenters(),
 		})
 	}
 	for _, link := range m.GetWhy() {

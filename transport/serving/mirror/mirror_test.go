@@ -98,11 +98,16 @@ func TestNotice(t *testing.T) {
 		{token: 5, label: "app (no session)", mode: "exclusive"}: {
 			{Token: 5, Identity: "app", Owner: "secret", ByValue: true, Mode: api.Exclusive},
 		},
-		{token: 6, label: "b", owner: "import", mode: "permits", permits: 5}: {
+		{token: 6, label: "b", owner: "import", mode: "permits"}: {
 			{Session: 1, Token: 6, Label: "b", Owner: "import", Mode: api.Counted, Permits: 2},
 			{Session: 2, Token: 5, Label: "a", Mode: api.Counted, Permits: 3},
 		},
 	} {
 		assert.Equal(t, want, noticeOf(&api.LockView{Holders: holders}, 0))
 	}
+}
+
+func TestNoticeCountsUnlistedPermits(t *testing.T) {
+	crowded := api.LockView{Holds: 3, PermitsHeld: 6, Holders: []api.HolderView{{Mode: api.Counted, Permits: 2}}}
+	assert.EqualValues(t, 6, noticeOf(&crowded, 0).permits)
 }

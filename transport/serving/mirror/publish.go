@@ -145,7 +145,7 @@ type notice struct {
 	name    string
 	index   api.Index // of the state that it describes
 	holders uint32
-	permits uint64 // of the listed holders of a semaphore
+	permits uint64 // in use, of a semaphore
 	limit   api.Permits
 
 	// These describe the latest holder, and are zero if the name is free.
@@ -154,11 +154,10 @@ type notice struct {
 }
 
 func noticeOf(l *api.LockView, index api.Index) notice {
-	n := notice{name: l.Name, index: index, holders: l.Holds, limit: l.Limit}
+	n := notice{name: l.Name, index: index, holders: l.Holds, permits: uint64(l.PermitsHeld), limit: l.Limit}
 	var latest *api.HolderView
 	for i := range l.Holders {
 		h := &l.Holders[i]
-		n.permits += uint64(h.Permits)
 		if h.Token > n.token {
 			latest, n.token = h, h.Token
 		}

@@ -33,7 +33,11 @@ func (s *Service) Ask(ctx context.Context, who *access.Caller, name string) (api
 		case lock.Holds == 0: // it was acquired in between
 			continue
 		}
-		access.SetEffect(ctx, fmt.Sprintf("holders asked: %d of %d", listeners(&lock), lock.Holds))
+		atLeast := ""
+		if !lock.ListsAllHolders() {
+			atLeast = "at least "
+		}
+		access.SetEffect(ctx, fmt.Sprintf("holders asked: %s%d of %d", atLeast, listeners(&lock), lock.Holds))
 		return lock, nil
 	}
 }

@@ -31,9 +31,10 @@ Only a holder that listens can be asked: "lockd run --on-wanted SIGNAL", a Go
 program that calls Grant.Wanted, or an HTTP acquire with "notify". It is
 notified once per hold, and can ignore that.
 
-Exits with 0 if every holder has been asked, with 1 if one does not listen, and
-with 66 if the lock is not held. With a policy, ask needs the right to acquire
-NAME. It is recorded in the audit log.`,
+Exits with 0 if every holder has been asked, with 1 if one does not listen or
+there are too many to check (over 1,000), and with 66 if the lock is not held.
+With a policy, ask needs the right to acquire NAME. It is recorded in the audit
+log.`,
 		Example: `  lockd run --on-wanted TERM reindex -- ./reindex   # a holder that listens
   lockd ask reindex                                 # in another terminal
   lockd ask reindex --json | jq -r '.not_listening[].label'`,
@@ -66,6 +67,10 @@ func reportAsked(out io.Writer, asked *jsondoc.Asked, asJSON bool) (err error) {
 	if err == nil && len(asked.NotListening) > 0 {
 		return cli.Error(cli.ExitFailure, fmt.Errorf(
 			"%q has a holder that does not listen: wait for it, or use lockd revoke --force", asked.Name))
+	}
+	if unlisted := int(asked.HolderCount) - len(asked.Asked); err == nil && unlisted > 0 {
+		return cli.Error(cli.ExitFailure, fmt.Errorf(
+			"%q has %d more holders than can be listed, which might not listen", asked.Name, unlisted))
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/test/kit"
 )
 
@@ -138,6 +140,12 @@ func TestAsk(t *testing.T) {
 	})
 	term.run("ask y", 0, "^asked: worker")
 	<-wanted
+}
+
+// That every listed holder listens says nothing about the others.
+func TestAskACrowd(t *testing.T) {
+	asked := jsondoc.Asked{Name: "x", HolderCount: api.ListedMax + 1, Asked: make([]jsondoc.Holder, api.ListedMax)}
+	require.ErrorContains(t, reportAsked(io.Discard, &asked, true), "might not listen")
 }
 
 // A failingReads backend fails reads as scripted, and records the identities of manual holds.

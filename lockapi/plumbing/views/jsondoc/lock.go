@@ -15,6 +15,8 @@ type Lock struct {
 	Name  string      `json:"name"`
 	Kind  string      `json:"kind"`  // lock, semaphore; empty if it is free
 	Limit api.Permits `json:"limit"` // 0 unless a semaphore
+	// PermitsHeld is the sum over all of a semaphore's holders, listed or not.
+	PermitsHeld api.Permits `json:"permits_held,omitempty"`
 	// HolderCount and WaiterCount are totals. Each list has at most 1,000 entries.
 	HolderCount uint32   `json:"holder_count"`
 	WaiterCount uint32   `json:"waiter_count"`
@@ -115,6 +117,7 @@ type Waiter struct {
 
 	Disconnected bool `json:"disconnected,omitempty"` // it is not granted until its client returns
 	Skipped      bool `json:"skipped,omitempty"`      // later requests go first
+	Reenters     bool `json:"reenters,omitempty"`     // its owner holds this lock, and waits for its others
 }
 
 // NewLock converts a lock to its JSON form.
@@ -123,7 +126,7 @@ func NewLock(v api.LockView) Lock {
 		Name: v.Name, Kind: backend.KindName(v.Kind), Limit: v.Limit, HolderCount: v.Holds, WaiterCount: v.Waits,
 		Holders: make([]Holder, 0, len(v.Holders)),
 		Waiters: make([]Waiter, 0, len(v.Waiters)),
-		Blocker: newBlocker(v.Availability()),
+		Blocker: newBlocker(v.Availability()), PermitsHeld: v.PermitsHeld,
 	}
 	for i := range v.Holders {
 		h := &v.Holders[i]
@@ -144,6 +147,7 @@ func NewLock(v api.LockView) Lock {
 			Session: w.Session, Label: w.Label, Owner: owner, Mode: backend.ModeName(w.Mode),
 			Permits: w.Permits, Who: n.Holder(), Why: n.Why(),
 			Position: w.Position, WaitingMS: millis(w.Waiting), Disconnected: w.Disconnected, Skipped: w.Skipped,
+			Reenters: w.Reenters,
 		})
 	}
 	for _, link := range backend.ShownLinks(v.WaitChain) {

@@ -9,11 +9,11 @@ import (
 )
 
 // View converts a lock back, so that a client can describe it and ask about its availability. The
-// result has no wait chain and no stored value, and its times are whole milliseconds.
+// result has no wait chain, stored value or OnlyLimits, and its times are whole milliseconds.
 func (d *Lock) View() api.LockView {
 	v := api.LockView{
 		Name: d.Name, Kind: named(d.Kind, backend.KindName, api.KindLock, api.KindSemaphore),
-		Limit: d.Limit, Holds: d.HolderCount, Waits: d.WaiterCount,
+		Limit: d.Limit, Holds: d.HolderCount, Waits: d.WaiterCount, PermitsHeld: d.PermitsHeld,
 	}
 	for i := range d.Holders {
 		v.Holders = append(v.Holders, d.Holders[i].View())
@@ -23,6 +23,7 @@ func (d *Lock) View() api.LockView {
 			Session: w.Session, Label: w.Label, Mode: modeOf(w.Mode), Permits: w.Permits,
 			Owner:    encodeOwner(w.Owner, w.Label, admin.Note{Who: w.Who, Info: w.Why}),
 			Position: w.Position, Waiting: duration(w.WaitingMS), Disconnected: w.Disconnected, Skipped: w.Skipped,
+			Reenters: w.Reenters,
 		})
 	}
 	return v

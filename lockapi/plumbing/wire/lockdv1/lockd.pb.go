@@ -1901,8 +1901,12 @@ type Lock struct {
 	Waits   uint32                 `protobuf:"varint,7,opt,name=waits,proto3" json:"waits,omitempty"`                  // total
 	// The chain of waits that keeps the lock from being released, if a holder is waiting for
 	// something else. Only set for a query by name.
-	Why           []*Link `protobuf:"bytes,8,rep,name=why,proto3" json:"why,omitempty"`
-	Stored        *Stored `protobuf:"bytes,9,opt,name=stored,proto3" json:"stored,omitempty"` // the lock's value, even while it is free; only set for a query by name
+	Why         []*Link `protobuf:"bytes,8,rep,name=why,proto3" json:"why,omitempty"`
+	Stored      *Stored `protobuf:"bytes,9,opt,name=stored,proto3" json:"stored,omitempty"`                                // the lock's value, even while it is free; only set for a query by name
+	PermitsHeld uint32  `protobuf:"varint,10,opt,name=permits_held,json=permitsHeld,proto3" json:"permits_held,omitempty"` // by all of a semaphore's holders, listed or not; 0 from an older node
+	// Set if a semaphore's holders state so many different limits that a request must state one of
+	// these, or wait.
+	OnlyLimits    []uint32 `protobuf:"varint,11,rep,packed,name=only_limits,json=onlyLimits,proto3" json:"only_limits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1996,6 +2000,20 @@ func (x *Lock) GetWhy() []*Link {
 func (x *Lock) GetStored() *Stored {
 	if x != nil {
 		return x.Stored
+	}
+	return nil
+}
+
+func (x *Lock) GetPermitsHeld() uint32 {
+	if x != nil {
+		return x.PermitsHeld
+	}
+	return 0
+}
+
+func (x *Lock) GetOnlyLimits() []uint32 {
+	if x != nil {
+		return x.OnlyLimits
 	}
 	return nil
 }
@@ -2206,6 +2224,7 @@ type Waiter struct {
 	WaitingNanos  int64                  `protobuf:"varint,7,opt,name=waiting_nanos,json=waitingNanos,proto3" json:"waiting_nanos,omitempty"`
 	Disconnected  bool                   `protobuf:"varint,8,opt,name=disconnected,proto3" json:"disconnected,omitempty"` // it is not granted until its client returns
 	Skipped       bool                   `protobuf:"varint,9,opt,name=skipped,proto3" json:"skipped,omitempty"`           // later requests go first
+	Reenters      bool                   `protobuf:"varint,10,opt,name=reenters,proto3" json:"reenters,omitempty"`        // its owner holds this lock and waits only for its others, so it blocks no request here
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2299,6 +2318,13 @@ func (x *Waiter) GetDisconnected() bool {
 func (x *Waiter) GetSkipped() bool {
 	if x != nil {
 		return x.Skipped
+	}
+	return false
+}
+
+func (x *Waiter) GetReenters() bool {
+	if x != nil {
+		return x.Reenters
 	}
 	return false
 }
@@ -2950,7 +2976,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05Stamp\x12\x1d\n" +
 	"\n" +
 	"unix_nanos\x18\x01 \x01(\x03R\tunixNanos\x12\x19\n" +
-	"\bat_nanos\x18\x02 \x01(\x03R\aatNanos\"\xa4\x02\n" +
+	"\bat_nanos\x18\x02 \x01(\x03R\aatNanos\"\xe8\x02\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x0e.lockd.v1.KindR\x04kind\x12\x14\n" +
@@ -2960,7 +2986,11 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05holds\x18\x06 \x01(\rR\x05holds\x12\x14\n" +
 	"\x05waits\x18\a \x01(\rR\x05waits\x12 \n" +
 	"\x03why\x18\b \x03(\v2\x0e.lockd.v1.LinkR\x03why\x12(\n" +
-	"\x06stored\x18\t \x01(\v2\x10.lockd.v1.StoredR\x06stored\"V\n" +
+	"\x06stored\x18\t \x01(\v2\x10.lockd.v1.StoredR\x06stored\x12!\n" +
+	"\fpermits_held\x18\n" +
+	" \x01(\rR\vpermitsHeld\x12\x1f\n" +
+	"\vonly_limits\x18\v \x03(\rR\n" +
+	"onlyLimits\"V\n" +
 	"\x06Stored\x12\x19\n" +
 	"\x05value\x18\x01 \x01(\fB\x03\x80\x01\x01R\x05value\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x1b\n" +
@@ -2979,7 +3009,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\bidentity\x18\n" +
 	" \x01(\tR\bidentity\x12\x18\n" +
 	"\alistens\x18\f \x01(\bR\alistens\x12\x1a\n" +
-	"\brecalled\x18\r \x01(\bR\brecalled\"\x8b\x02\n" +
+	"\brecalled\x18\r \x01(\bR\brecalled\"\xa7\x02\n" +
 	"\x06Waiter\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x14\n" +
@@ -2989,7 +3019,9 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\bposition\x18\x06 \x01(\rR\bposition\x12#\n" +
 	"\rwaiting_nanos\x18\a \x01(\x03R\fwaitingNanos\x12\"\n" +
 	"\fdisconnected\x18\b \x01(\bR\fdisconnected\x12\x18\n" +
-	"\askipped\x18\t \x01(\bR\askipped\"\x0f\n" +
+	"\askipped\x18\t \x01(\bR\askipped\x12\x1a\n" +
+	"\breenters\x18\n" +
+	" \x01(\bR\breenters\"\x0f\n" +
 	"\rStatusRequest\"\xe6\x03\n" +
 	"\x0eStatusResponse\x12\x1d\n" +
 	"\n" +
