@@ -158,7 +158,7 @@ func (w *slowWorker) judge(t *trial, works []history.Work) {
 const redisPort = "6379"
 
 func (t *trial) redisAddress() string { return net.JoinHostPort(t.Rig.ClientsHost(), redisPort) }
-func (t *trial) redisURL() string     { return "redis://" + t.redisAddress() + "/0" }
+func (t *trial) redisURL() string     { return "redis://" + t.redisAddress() + "/0?ephemeral=true" }
 
 // startRedis starts a server on the clients' host, and waits until it listens.
 func (t *trial) startRedis(ctx context.Context) error {

@@ -88,9 +88,13 @@ func (e *LimitError) Result() api.Result {
 func (e *LimitError) Is(target error) bool { return target == ErrLimit }
 
 // A lateError is the ErrUnavailable of a request that expired before it was executed.
-type lateError struct{}
+// An external store gives its own reason.
+type lateError struct{ reason string }
 
-func (lateError) Error() string {
+func (e lateError) Error() string {
+	if e.reason != "" {
+		return "unavailable: " + e.reason
+	}
 	return "unavailable: the request expired before it was executed, because its node was paused, partitioned or " +
 		"overloaded; nothing was done: retry it"
 }
@@ -132,7 +136,7 @@ func ErrorOf(r api.Result) error {
 	case api.StatusLimitConflict:
 		return &ConflictError{Kind: api.KindSemaphore, Limit: r.SemaphoreLimit()}
 	case api.StatusLate:
-		return lateError{}
+		return lateError{r.Advice()}
 	case api.StatusLevel:
 		if r.RequiredLevel() > 0 {
 			return fmt.Errorf("%w: this needs feature level %d: %s", ErrUnsupported, r.RequiredLevel(),

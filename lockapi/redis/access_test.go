@@ -19,7 +19,7 @@ import (
 func TestACLUser(t *testing.T) {
 	s, ctx := startServer(t), storetest.Context(t)
 	err := s.client.Do(ctx, "ACL", "SETUSER", "locker", "on", ">p@ss/word", "~locks:*", "&lockd:released:locks:*",
-		"+@read", "+@write", "+@scripting", "+@pubsub", "+@connection", "+time").Err()
+		"+@read", "+@write", "+@scripting", "+@pubsub", "+@connection", "+time", "+info").Err()
 	require.NoError(t, err)
 	as := func(user, prefix string) string { return "redis://" + user + "@" + s.address + "?prefix=" + prefix }
 	u, other := storetest.User(t, as("locker:p%40ss%2Fword", "locks:"), lockapi.Options{}),

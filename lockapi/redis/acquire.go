@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -137,6 +138,10 @@ func (b *Backend) newAcquire(s *session, c *api.Command, gate []api.LockSpec, mi
 func (b *Backend) decide(a *acquire, c api.Command) {
 	defer close(a.decided)
 	err := b.take(a)
+	var notYet error // the client would retry an error, and so wait
+	if !a.waits && errors.As(err, new(startError)) {
+		notYet, err = err, nil
+	}
 	if err == nil {
 		err = b.lockFresh(b.ctx, a.session.id)
 	}
@@ -144,6 +149,10 @@ func (b *Backend) decide(a *acquire, c api.Command) {
 		b.mu.Lock()
 	}
 	defer b.mu.Unlock()
+	if notYet != nil {
+		a.refusal = api.Result{Status: api.StatusLate}
+		a.refusal.SetAdvice(notYet.Error())
+	}
 	if a.entered == nil && a.refusal.Status != api.StatusBusy {
 		a.definite, c.Wait = true, 0
 	}

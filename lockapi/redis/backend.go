@@ -29,7 +29,6 @@ type Backend struct {
 	now           func() time.Duration // includes system suspend, like key TTLs
 	asked         atomic.Uint64        // number of acquires sent to Redis
 	listen        sync.Once            // subscribes to handoffs to this process
-	eviction      evictionCheck
 	trouble       trouble.Log
 
 	mu        machine.Mutex // guards the fields below; never held during a request to Redis
@@ -56,7 +55,6 @@ func newBackend(m masters, servers *redisurl.Servers, now func() time.Duration) 
 		sessions: make(map[api.SessionID]*session),
 		names:    make(map[string]*name), gates: make(map[string]*acquire), positions: make(map[string]*acquire),
 		grants: make(map[api.GrantID]*acquire), endings: make(map[api.SessionID]*ending),
-		eviction: evictionCheck{done: make(chan struct{})},
 	}
 	b.machine = machine.New(&b.mu, b.now, func() {
 		b.apply()
@@ -133,7 +131,6 @@ func (b *Backend) execute(ctx context.Context, c api.Command) (api.Result, error
 	response := b.apply(c)
 	if c.Op == api.OpOpen && response.Status == api.StatusOK && b.sessions[response.Session] == nil {
 		b.sessions[response.Session] = newSession(response.Session, &c)
-		b.eviction.start.Do(func() { b.machine.Go(b.checkEviction) })
 	}
 	if s := b.sessions[c.Session]; s != nil && c.Op == api.OpAbandon && response.Status == api.StatusOK {
 		if a := s.acquires[c.Target]; a != nil && !a.accepted { // the state machine has yet to see it

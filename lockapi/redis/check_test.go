@@ -105,8 +105,8 @@ func TestCheckUnderACLs(t *testing.T) {
 	for _, rules := range [][]any{
 		{"~x", "~lockd:token", "~lockd:queue:x", "+@all"},
 		{"~*", "+@all", "-@write", "(~x ~lockd:token ~lockd:queue:x +@write)"}, // denied within the script
-		{"~*", "+@all", "-@hash", "-info", "-pubsub"},
-		{"~*", "+@all", "-@dangerous", "-script"},
+		{"~*", "+@all", "-@hash", "-pubsub"},
+		{"~*", "+@all", "-@dangerous", "+info", "-script"},
 	} {
 		command := append([]any{"ACL", "SETUSER", "app", "reset", "on", ">secret", "&*"}, rules...)
 		require.NoError(t, s.client.Do(ctx, command...).Err())

@@ -39,6 +39,9 @@ func (b *Backend) failure(err error) error {
 	case strings.Contains(err.Error(), "this is a lockd node"): // see identity
 		return fmt.Errorf("redis: %w: the server is a lockd node, not Redis; use a lockd:// URL", backend.ErrInvalid)
 	}
+	if wrong, is := errors.AsType[*mistake](err); is {
+		return fmt.Errorf("redis: %w: %w", wrong.kind, err)
+	}
 	err = b.explain(err)
 	if isAccessError(err) || isTLSError(err) {
 		return fmt.Errorf("redis: %w", err)

@@ -237,7 +237,22 @@ func broadcastWithin[T any](
 		}
 	}
 	if len(responses) < m.quorum() {
-		return nil, errors.Join(failures...)
+		return nil, m.join(failures)
 	}
 	return responses, nil
+}
+
+// join returns the error of servers that have left no quorum. It is a mistake only if the others
+// could never form one.
+func (m masters) join(failures []error) error {
+	curable := slices.DeleteFunc(slices.Clone(failures), isMistake)
+	if len(m)-(len(failures)-len(curable)) < m.quorum() {
+		return errors.Join(failures...)
+	}
+	for i, err := range failures {
+		if isMistake(err) {
+			failures[i] = errors.New(err.Error())
+		}
+	}
+	return errors.Join(failures...)
 }

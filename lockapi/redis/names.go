@@ -189,6 +189,11 @@ func (b *Backend) request(
 		p := b.identify(a)
 		b.mu.Unlock()
 		if p.handedOff() && p.shown == a.shown { // otherwise the script replaces a predecessor's owner
+			s := b.masters[0]
+			//fault:redis-handoff-after-restart s.mayGrant(b.ctx, s.prefix+missing[0].Name, a.session.life) -> error(nil)
+			if err = s.mayGrant(b.ctx, s.prefix+missing[0].Name, a.session.life); err != nil {
+				return p.id, p.since, acquireReply{}, s.labeled(err)
+			}
 			return p.id, p.since, acquireReply{tokens: []api.Token{p.handed}}, nil
 		}
 		who := ""
@@ -228,7 +233,8 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 		b.names[missing[i].Name].asking = nil
 	}
 	a.failed = err != nil
-	a.rejected = denied(err) || taken.refusal.Status != 0 && taken.refusal.Status != api.StatusBusy
+	a.rejected = denied(err) || isMistake(err) ||
+		taken.refusal.Status != 0 && taken.refusal.Status != api.StatusBusy
 	if refusal := taken.refusal; refusal.Status != 0 {
 		blamed, _ := refusal.Blamed()
 		want := missing[blamed]

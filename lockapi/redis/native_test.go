@@ -157,7 +157,7 @@ func TestPrefix(t *testing.T) {
 func TestURL(t *testing.T) {
 	for _, bad := range []string{
 		"redis://x/notadatabase", "redis://x/0?nonsense=1", "redis://x,y,z", "redis://x?mode=nonsense", "redis://x?prefix={",
-		"rediss://x?ca=/missing",
+		"rediss://x?ca=/missing", "redis://x?ephemeral=maybe", "redis://x?ephemeral=true&ephemeral=false",
 		// These would have no effect.
 		"redis://x?prefix=a&prefix=b", "redis://x?prefix=a;pool_size=1", "redis://x?prefix=a#b", "rediss://x?ca=",
 		"redis://x/1?mode=cluster", "redis://x?mode=cluster&read_only=true", "redis://x?mode=cluster&addr=y:1",

@@ -1,9 +1,11 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/lockd-io/lockd/internal/bootclock"
@@ -27,16 +29,28 @@ func open(_ context.Context, u *url.URL) (backend.Backend, error) {
 	if strings.Contains(prefix, "{") && tagOf(prefix) == "" {
 		return nil, fmt.Errorf("redis: %w: prefix: contains a brace but no {TAG}", backend.ErrInvalid)
 	}
+	ephemeral, err := strconv.ParseBool(cmp.Or(query.Get("ephemeral"), "false"))
+	if err != nil {
+		return nil, fmt.Errorf("redis: %w: ephemeral: use true or false", backend.ErrInvalid)
+	}
 	query.Del("prefix")
+	query.Del("ephemeral")
 	rest := *u
 	rest.RawQuery = query.Encode()
-	servers, err := redisurl.Open(&rest, redisurl.Options{Identity: identity})
+	now, options := bootclock.System(), redisurl.Options{Identity: identity}
+	var read *memories
+	if !ephemeral {
+		read = newMemories(now)
+		options.OnConnect = read.read
+	}
+	servers, err := redisurl.Open(&rest, options)
 	if err != nil {
 		return nil, fmt.Errorf("redis: %w: %w", backend.ErrInvalid, err)
 	}
 	var m masters
 	for _, s := range servers.All {
 		m = append(m, newServer(s.Client, prefix, s.Address, servers.Mode == redisurl.Cluster && tagOf(prefix) == ""))
+		m[len(m)-1].memories = read
 	}
-	return newBackend(m, servers, bootclock.System()), nil
+	return newBackend(m, servers, now), nil
 }

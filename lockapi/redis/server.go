@@ -53,8 +53,9 @@ type server struct {
 	ctx    context.Context // of shared pipelines and releases; canceled by Backend.Close
 	cancel func()
 
-	refusal atomic.Pointer[error] // why check has refused it
-	warning sync.Once             // logs that
+	memories *memories             // nil if the user accepts that it forgets
+	refusal  atomic.Pointer[error] // why check or mayGrant has refused it
+	warning  sync.Once             // logs that
 
 	mu        sync.Mutex               // guards processes
 	processes map[string]*processState // by address
@@ -126,7 +127,14 @@ func (s *server) acquire(
 		}
 		who = "" // a handoff is a grant
 	}
+	if err := s.mayGrant(ctx, s.prefix+wants[0].Name, life); err != nil {
+		return acquireReply{}, err
+	}
 	command, err := s.runShared(ctx, s.acquiring, s.acquireCall(id, wants, life, first, who, owner))
+	if err == nil { // the reply might have come from a new process
+		//fault:redis-judges-only-before-request skip
+		err = s.mayGrant(ctx, s.prefix+wants[0].Name, life)
+	}
 	if err != nil {
 		return acquireReply{}, err
 	}

@@ -14,12 +14,14 @@ import (
 
 	_ "github.com/lockd-io/lockd/lockapi/redis"
 	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/redistest"
 )
 
 // A server is a test's redis-server, with its own directory.
 type server struct {
 	t         *testing.T
 	address   string
+	dir       string
 	arguments []string
 	process   *exec.Cmd
 	client    *redis.Client
@@ -27,18 +29,19 @@ type server struct {
 
 func freePort(t *testing.T) string { return strconv.Itoa(porttest.Port(t)) }
 
-// startServer starts redis-server without persistence, and stops it when the test ends.
+// startServer starts redis-server, and stops it when the test ends. It has an append-only file, so
+// that it grants locks at once.
 func startServer(t *testing.T, arguments ...string) *server {
 	t.Helper()
-	return launch(t, append([]string{"--save", "", "--appendonly", "no"}, arguments...))
+	return launch(t, append([]string{"--save", "", "--appendonly", "yes", "--appendfsync", "no"}, arguments...))
 }
 
 // launch starts redis-server on a port of its own.
 func launch(t *testing.T, arguments []string) *server {
 	t.Helper()
 	port := freePort(t)
-	s := &server{t: t, address: "127.0.0.1:" + port}
-	s.arguments = append(arguments, "--port", port, "--bind", "127.0.0.1", "--dir", t.TempDir())
+	s := &server{t: t, address: "127.0.0.1:" + port, dir: t.TempDir()}
+	s.arguments = append(arguments, "--port", port, "--bind", "127.0.0.1", "--dir", s.dir)
 	s.client = redis.NewClient(&redis.Options{Addr: s.address})
 	t.Cleanup(func() { _ = s.client.Close() })
 	s.start()
@@ -48,6 +51,7 @@ func launch(t *testing.T, arguments []string) *server {
 
 func (s *server) start() {
 	s.t.Helper()
+	redistest.DeleteAppendOnlyFile(s.t, s.dir)
 	s.process = exec.Command("redis-server", s.arguments...)
 	var log strings.Builder
 	s.process.Stdout, s.process.Stderr = &log, &log

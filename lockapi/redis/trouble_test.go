@@ -4,11 +4,9 @@ package redis_test
 
 import (
 	"context"
-	"log/slog"
 	"net"
 	"os"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,7 +15,6 @@ import (
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/redis"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/storetest"
 )
@@ -142,40 +139,10 @@ func TestRenewedCertificate(t *testing.T) {
 	kit.WaitFor(t, "the client uses the new files", func() bool { return inspect(b) == nil })
 }
 
-func TestEvictionWarning(t *testing.T) {
-	for settings, warns := range map[string]bool{
-		"--maxmemory 1gb --maxmemory-policy volatile-lru": true,
-		"--maxmemory 1gb":                false,
-		"--maxmemory-policy allkeys-lru": false,
-		"--maxmemory 1gb --maxmemory-policy allkeys-lru --rename-command INFO OTHER": false,
-	} {
-		b := storetest.Open(t, startServer(t, strings.Fields(settings)...).url())
-		openSession(t, b)
-		caveat := b.(*redis.Backend).AwaitCaveat(storetest.Context(t))
-		assert.Equal(t, warns, caveat != "", "%s: %q", settings, caveat)
-	}
-}
-
 // lines is a log's destination.
 type lines chan string
 
 func (l lines) Write(line []byte) (int, error) {
 	l <- string(line)
 	return len(line), nil
-}
-
-func TestEvictingShardIsLoggedOnce(t *testing.T) {
-	t.Parallel()
-	all, ctx := startMasters(t), storetest.Context(t)
-	for _, s := range all[1:] {
-		require.NoError(t, s.client.Do(ctx, "CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lfu").Err())
-	}
-	log := make(lines, 100)
-	logger := slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	u := storetest.User(t, clusterURL(all), lockapi.Options{TTL: time.Minute, Logger: logger})
-	storetest.Hold(t, u.Mutex("x"))
-	kit.WaitFor(t, "the client warns", func() bool { return len(log) > 0 })
-	require.NoError(t, u.Close(ctx))
-	assert.Contains(t, <-log, "allkeys-lfu")
-	assert.Empty(t, log)
 }

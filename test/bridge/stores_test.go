@@ -21,7 +21,7 @@ func TestRedisIsExplained(t *testing.T) {
 	for _, driver := range drivers() {
 		t.Run(filepath.Base(driver[0]), func(t *testing.T) {
 			ctx := t.Context()
-			server := redistest.Start(t, false, "--maxmemory", "1gb", "--maxmemory-policy", "volatile-lru")
+			server := redistest.Start(t, false)
 			start := func(url string) *clientdriver.Process {
 				p, err := clientdriver.Start(clientdriver.Options{Command: driver, Env: newFamily(t, url).env})
 				require.NoError(t, err)
@@ -35,10 +35,6 @@ func TestRedisIsExplained(t *testing.T) {
 			_, err := p.Send(clientdriver.Request{Op: "load", Name: "a"}).Wait(ctx)
 			assert.Equal(t, "unsupported", clientdriver.Code(err))
 			assert.ErrorContains(t, err, `"redis" does not support lock values`)
-			kit.WaitFor(t, "the warning of eviction", func() bool {
-				_, err := p.Inspect(ctx, "a") // Python logs during calls
-				return err == nil && strings.Contains(p.Stderr(), "volatile-lru")
-			})
 
 			// A full server passes no lock on, so a timeout does not mean that there is a holder.
 			kit.WaitFor(t, "a wait to end in a full server", func() bool {
@@ -53,6 +49,11 @@ func TestRedisIsExplained(t *testing.T) {
 			})
 			assert.Equal(t, "unavailable", clientdriver.Code(err))
 			assert.ErrorContains(t, err, "OOM")
+
+			evicting := redistest.Start(t, false, "--maxmemory", "1gb", "--maxmemory-policy", "volatile-lru")
+			_, err = start(evicting.URL()).Acquire(ctx, clientdriver.Request{Locks: lock})
+			assert.Equal(t, "unsupported", clientdriver.Code(err))
+			assert.ErrorContains(t, err, "noeviction")
 
 			_, err = start("redis://nobody:hunter2@"+server.Address).Acquire(ctx, clientdriver.Request{Locks: lock})
 			require.ErrorContains(t, err, "WRONGPASS")

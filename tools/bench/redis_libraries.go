@@ -26,7 +26,7 @@ func redisLibraryTable(e *bench.Env) bench.Table {
 		add := func(name string, plan loadgen.Plan) {
 			plan.Counter = func() float64 { return socketReads(ctx, address) }
 			all = append(all, bench.Case{Name: name, Contenders: []bench.Contender{
-				e.Cycles("lockapi/redis", plan, loadgen.URL("redis://"+address)),
+				e.Cycles("lockapi/redis", plan, loadgen.URL("redis://"+address+"?ephemeral=true")),
 				e.Cycles("redsync", plan, goRedis(address, redsyncMutex)),
 				e.Cycles("redislock", plan, goRedis(address, redislockMutex)),
 			}})

@@ -3,6 +3,7 @@
 package redisurl
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -34,6 +35,9 @@ const (
 type Options struct {
 	Logger   *slog.Logger // reports reloaded certificate files; nil logs nothing
 	Identity string       // added to the library name that the server sees; may be empty
+	// OnConnect, if set, runs on each new connection to a Redis process, but not to a sentinel,
+	// before any other command. address is the Options().Addr of that process's client.
+	OnConnect func(ctx context.Context, address string, connection redis.Cmdable) error
 }
 
 // A Server is a Redis server, the master that sentinels name, or a Redis Cluster.
@@ -48,6 +52,7 @@ type Servers struct {
 	All  []Server // one, except in mode Redlock, where they are sorted by address
 
 	identity    string
+	onConnect   func(context.Context, string, redis.Cmdable) error
 	credentials *certs.Credentials // nil without TLS
 }
 
@@ -59,7 +64,7 @@ func Open(u *url.URL, o Options) (*Servers, error) {
 		return nil, err
 	}
 	query := u.Query()
-	s := &Servers{Mode: Mode(take(query, "mode")), identity: o.Identity}
+	s := &Servers{Mode: Mode(take(query, "mode")), identity: o.Identity, onConnect: o.OnConnect}
 	groups, err := groupHosts(s.Mode, strings.Split(u.Host, ","))
 	if err != nil {
 		return nil, err
@@ -151,6 +156,14 @@ func take(query url.Values, key string) string {
 	return value
 }
 
+// newClient returns the client of one Redis process.
+func (s *Servers) newClient(o *redis.Options) *redis.Client {
+	if s.onConnect != nil {
+		o.OnConnect = func(ctx context.Context, c *redis.Conn) error { return s.onConnect(ctx, o.Addr, c) }
+	}
+	return redis.NewClient(o)
+}
+
 // connect creates a single-server, Sentinel or Cluster client. go-redis parses the rest of the URL.
 func (s *Servers) connect(u url.URL, hosts []string, query url.Values) (redis.UniversalClient, error) {
 	// Only some cloud services support maintenance notifications.
@@ -171,7 +184,7 @@ func (s *Servers) connect(u url.URL, hosts []string, query url.Values) (redis.Un
 		}
 		o.MaintNotificationsConfig, o.IdentitySuffix = quiet, s.identity
 		o.Dialer = s.dialer(o.TLSConfig, o.DialTimeout)
-		return redis.NewClient(o), nil
+		return s.newClient(o), nil
 	case Cluster:
 		u.RawQuery = query.Encode()
 		o, err := redis.ParseClusterURL(u.String())
@@ -180,6 +193,7 @@ func (s *Servers) connect(u url.URL, hosts []string, query url.Values) (redis.Un
 		}
 		o.MaintNotificationsConfig, o.IdentitySuffix = quiet, s.identity
 		o.Dialer = s.dialer(o.TLSConfig, o.DialTimeout)
+		o.NewClient = s.newClient
 		return redis.NewClusterClient(o), nil
 	case Sentinel:
 		// go-redis would use the URL's credentials for the sentinels.
@@ -197,7 +211,7 @@ func (s *Servers) connect(u url.URL, hosts []string, query url.Values) (redis.Un
 		}
 		o.IdentitySuffix = s.identity
 		o.Dialer = s.dialer(o.TLSConfig, o.DialTimeout)
-		return newFailoverClient(o), nil
+		return s.newFailoverClient(o), nil
 	}
 	return nil, fmt.Errorf("mode=%s: must be redlock, sentinel or cluster", s.Mode)
 }

@@ -15,12 +15,15 @@ import (
 const silenceMax = time.Second
 
 // newFailoverClient returns a client of the master. It keeps o.
-func newFailoverClient(o *redis.FailoverOptions) *redis.Client {
-	client := redis.NewFailoverClient(o)
+func (s *Servers) newFailoverClient(o *redis.FailoverOptions) (client *redis.Client) {
+	if s.onConnect != nil {
+		o.OnConnect = func(ctx context.Context, c *redis.Conn) error { return s.onConnect(ctx, client.Options().Addr, c) }
+	}
+	client = redis.NewFailoverClient(o)
 	// go-redis has copied the master's options, and reads o again for each sentinel. It waits for a
 	// silent one three times in a dial, which would time out before it has tried the master.
 	o.DialTimeout, o.ReadTimeout = cmp.Or(o.DialTimeout, silenceMax), cmp.Or(o.ReadTimeout, silenceMax)
-	o.MaxRetries = -1
+	o.MaxRetries, o.OnConnect = -1, nil
 	client.AddHook(&masterCheck{options: client.Options()})
 	return client
 }

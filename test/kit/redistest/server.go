@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -40,6 +41,9 @@ type Server struct {
 
 // Start starts a server that stops when the test ends. If persist is set, its keys survive Kill.
 // The arguments come first on its command line.
+//
+// It always has an append-only file, so the Redis backend of any release grants locks at once, and
+// with any TTL. Without persist, that file is never fsynced, and Restart deletes it.
 func Start(t *testing.T, persist bool, arguments ...string) *Server {
 	t.Helper()
 	return StartProgram(t, "redis-server", persist, arguments...)
@@ -71,14 +75,14 @@ func (s *Server) URL() string { return "redis://" + s.Address + "/0" }
 // Restart starts the server after Kill and waits until it responds.
 func (s *Server) Restart() {
 	s.t.Helper()
-	keep := "no"
-	if s.persist {
-		keep = "yes"
-	}
 	_, port, _ := net.SplitHostPort(s.Address)
 	s.process = exec.Command(s.program, s.arguments...)
 	s.process.Args = append(s.process.Args,
-		"--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", keep, "--dir", s.dir)
+		"--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "yes", "--dir", s.dir)
+	if !s.persist {
+		s.process.Args = append(s.process.Args, "--appendfsync", "no")
+		DeleteAppendOnlyFile(s.t, s.dir)
+	}
 	s.process.Stdout, s.process.Stderr = &s.output, &s.output
 	if err := s.process.Start(); err != nil {
 		s.t.Fatalf("%v: install redis-server", err)
@@ -87,6 +91,16 @@ func (s *Server) Restart() {
 		if time.Since(began) > startTimeout {
 			s.Kill()
 			s.t.Fatalf("redis-server on port %s does not respond:\n%s", port, s.output.String())
+		}
+	}
+}
+
+// DeleteAppendOnlyFile makes the stopped server in dir forget its keys.
+func DeleteAppendOnlyFile(t *testing.T, dir string) {
+	t.Helper()
+	for _, name := range []string{"appendonlydir", "appendonly.aof"} { // since Redis 7, and before
+		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
 		}
 	}
 }
