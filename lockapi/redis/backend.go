@@ -3,7 +3,6 @@ package redis
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -68,9 +67,8 @@ func newBackend(m masters, servers *redisurl.Servers, now func() time.Duration) 
 	b.machine.Go(func() { b.trouble.LogOutages(ctx, "Redis") })
 	for i, s := range m {
 		s.index = i
-		n := newSubscription(ctx, s)
+		n := newSubscription(s)
 		b.subscriptions = append(b.subscriptions, n)
-		b.machine.Go(func() { n.subscribe(ctx) })
 		b.machine.Go(func() { n.run(ctx, b.onMessage) })
 	}
 	return b
@@ -177,11 +175,10 @@ func (b *Backend) Close() error {
 	b.readers.Close()
 	var err error
 	if first {
-		for i, s := range b.masters {
+		for _, s := range b.masters {
 			s.cancel()
-			err = errors.Join(err, b.subscriptions[i].pubsub.Close())
 		}
-		err = errors.Join(err, b.servers.Close())
+		err = b.servers.Close()
 	}
 	b.machine.Wait()
 	return err

@@ -205,8 +205,11 @@ func (b *Backend) request(
 		}
 		sent = b.now()
 		taken, err = b.masters.acquire(b.ctx, p.id, missing, a.session.life, who, a.shown)
-		if err == nil && len(b.masters) > 1 {
+		switch {
+		case err == nil && len(b.masters) > 1:
 			b.warnOfRefusal()
+		case taken.refusal.Status == api.StatusBusy && who != "":
+			b.subscriptions[0].noteSeen(!taken.unseen, sent)
 		}
 		if err == nil && len(b.masters) > 1 && b.now()-sent > min(a.session.life-a.session.spare, acquireTimeout) {
 			// Between the two rounds, the keys might have expired and gone to a higher token, or

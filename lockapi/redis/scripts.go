@@ -53,6 +53,10 @@ local function draw()
   redis.call('SET', KEYS[#KEYS], token .. appended)
   return token
 end
+local function channelOf(id) return channel .. prefix .. (string.match(id, '^lockd:%w+') or '') end
+local function listens(id) -- as far as this server can tell
+  return spread or redis.pcall('PUBSUB', 'NUMSUB', channelOf(id))[2] ~= 0
+end
 local function dequeue(queue, id, entry)
   if not entry or waiter(id, entry) then redis.pcall('HDEL', queue, id) end
 end
@@ -75,7 +79,7 @@ local function pass(key, queue, caller)
   table.sort(waiting, function(a, b) return a.since < b.since end)
   for _, first in ipairs(waiting) do
     if first.id == caller then return end
-    local process = channel .. prefix .. string.match(first.id, '^lockd:%w+')
+    local process = channelOf(first.id)
     if spread or redis.call('PUBSUB', 'NUMSUB', process)[2] > 0 then
       local token = others and '0' or draw()
       if not others then
@@ -112,7 +116,7 @@ end`
 	// to enqueue for a busy lock (the id, 'others' or ''), and for how many ms; for how many ms a
 	// reader claims a given token, or 0; each lock's limit (limitOf) and permits; an ownerField;
 	// then handoff's. It returns 0 and the tokens, or the index of the first conflicting lock, the
-	// reason, that lock's limit and the last token.
+	// reason, that lock's limit, the last token, and 1 if it has queued a process that is not subscribed.
 	acquireScript = numbers + scale + acquireFree + records + times + handoff + `
 look()
 local id, life, who, keys = ARGV[1], ARGV[2], ARGV[4], (#KEYS - 1) / 2
@@ -194,8 +198,9 @@ local function enter(queue) -- or extend the entry
 end
 for i = 1, keys do
   local why, there = obstacle(i)
-  if why == 'busy' and who ~= '' then enter(KEYS[keys + i]) end
-  if why then return {i, why, there or 0, (counter())} end
+  local queued = why == 'busy' and who ~= ''
+  if queued then enter(KEYS[keys + i]) end
+  if why then return {i, why, there or 0, (counter()), queued and not listens(id) and 1 or 0} end
 end
 local last, appended = counter()
 local next = tonumber(ARGV[3])

@@ -96,6 +96,7 @@ type acquireReply struct {
 	tokens  []api.Token
 	refusal api.Result
 	last    api.Token // the last token issued before the refusal
+	unseen  bool      // it was queued, but the master does not have this process's subscription
 	// With Redlock, after a refusal:
 	split     bool // some server granted the request, so another attempt might succeed
 	unanimous bool // every server refused it, so there is nothing to undo
@@ -157,7 +158,7 @@ func parseAcquireReply(command *redis.Cmd) (acquireReply, error) {
 			why = api.LimitConflict(api.Permits(reply[2].(int64)))
 		}
 		why.Blame(int(place) - 1)
-		return acquireReply{refusal: why, last: api.Token(last)}, err
+		return acquireReply{refusal: why, last: api.Token(last), unseen: len(reply) > 4 && reply[4] == int64(1)}, err
 	}
 	var t acquireReply
 	for _, one := range reply[1:] {

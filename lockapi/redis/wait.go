@@ -14,9 +14,10 @@ var pollAfter = 500 * time.Millisecond
 
 // wait tries to take a's names whenever one may have become free, until a is granted or ends.
 func (b *Backend) wait(a *acquire) {
-	if a.queues {
+	if len(b.masters) == 1 { // even without handoffs, this channel shows where the subscription is
 		b.listen.Do(func() { b.subscriptions[0].follow(b.own(), 1) })
-	} else {
+	}
+	if !a.queues {
 		for _, n := range b.subscriptions {
 			for _, w := range a.wants {
 				n.follow(w.Name, 1)
