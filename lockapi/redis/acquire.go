@@ -26,6 +26,9 @@ type acquire struct {
 	minHold time.Duration
 	waits   bool // if Redis refuses it
 	queues  bool // it waits in the Redis queue
+	nested  bool // it reads a lock within another grant
+	yields  bool // it reads a lock, and is not nested
+	began   time.Duration
 
 	decided chan struct{} // closed when result or err is set
 	result  api.Result
@@ -92,7 +95,7 @@ func gateOf(c *api.Command) []api.LockSpec {
 }
 
 // acquire executes a valid OpAcquire. The Redis request continues even if ctx is done.
-func (b *Backend) acquire(ctx context.Context, c api.Command, minHold time.Duration) (api.Result, error) {
+func (b *Backend) acquire(ctx context.Context, c api.Command, minHold time.Duration, nested bool) (api.Result, error) {
 	inner := c
 	inner.Specs = gateOf(&c)
 	if err := b.lockFresh(ctx, 0); err != nil {
@@ -104,6 +107,8 @@ func (b *Backend) acquire(ctx context.Context, c api.Command, minHold time.Durat
 		a = s.acquires[c.Seq]
 		if a == nil {
 			first, a = true, b.newAcquire(s, &c, inner.Specs, minHold)
+			reads := slices.ContainsFunc(c.Specs, func(w api.LockSpec) bool { return limitOf(&w) == 0 })
+			a.nested, a.yields = reads && nested, reads && !nested
 			b.machine.Go(func() { b.decide(a, inner) })
 		}
 	}
@@ -127,7 +132,7 @@ func (b *Backend) acquire(ctx context.Context, c api.Command, minHold time.Durat
 func (b *Backend) newAcquire(s *session, c *api.Command, gate []api.LockSpec, minHold time.Duration) *acquire {
 	a := &acquire{
 		session: s, seq: c.Seq, owner: c.Owner, wants: slices.Clone(c.Specs), gate: gate, minHold: minHold,
-		shown: ownerFieldOf(c.Owner), waits: c.Wait != 0, queues: b.queues(c),
+		shown: ownerFieldOf(c.Owner), waits: c.Wait != 0, queues: b.queues(c), began: b.now(),
 		decided: make(chan struct{}), over: make(chan struct{}), wake: make(chan struct{}, 1), last: c.Seq,
 	}
 	s.acquires[c.Seq], b.gates[gate[0].Name] = a, a

@@ -87,6 +87,10 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 		}
 		c.MinHold = 0
 	}
+	nested := c.Op == api.OpAcquire && len(c.Within) > 0 && !c.Detect
+	if nested { // the state machine has only gates, and so no use for it
+		c.Within = nil
+	}
 	valid := b.machine.State.Validate(&c).Status == 0
 	switch {
 	case c.Session == b.machine.Own():
@@ -94,7 +98,7 @@ func (b *Backend) Do(ctx context.Context, c api.Command) (api.Result, error) {
 	case c.Op == api.OpStore, valid && !b.supports(&c):
 		return api.Result{Status: api.StatusLevel}, nil
 	case valid && c.Op == api.OpAcquire:
-		return b.acquire(ctx, c, minHold)
+		return b.acquire(ctx, c, minHold, nested)
 	}
 	return b.execute(ctx, c)
 }

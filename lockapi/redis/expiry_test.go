@@ -80,7 +80,8 @@ func TestPollKeepsOrder(t *testing.T) {
 	storetest.Granted(t, second)
 }
 
-// While readers wait, they compete with the first writer, and later writers do not.
+// While readers wait, the first writer gets no handoff. Later writers and readers still do not
+// overtake it.
 func TestWritersKeepOrderAmongReaders(t *testing.T) {
 	s, ctx := startServer(t), storetest.Context(t)
 	u := storetest.User(t, s.url(), lockapi.Options{})
@@ -88,8 +89,8 @@ func TestWritersKeepOrderAmongReaders(t *testing.T) {
 	s.client.HSet(ctx, queueOfX, "others", fmt.Sprintf("2 %d 1", time.Now().Add(time.Hour).UnixMilli()))
 	_, err := u.Mutex("x").TryAcquire(ctx)
 	require.ErrorIs(t, err, lockapi.ErrNotAcquired, "a later writer")
-	_, err = u.RWMutex("x").RAcquire(ctx)
-	assert.NoError(t, err, "a waiting reader")
+	_, err = u.RWMutex("x").TryRAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a later reader")
 }
 
 // Waiters whose process is gone, or whose position has expired, keep no request from a free lock.

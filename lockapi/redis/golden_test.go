@@ -89,7 +89,7 @@ func printQueue(t *testing.T, w io.Writer) {
 
 	storetest.Queue(t, user("second").Mutex("x"))
 	storetest.Queue(t, user("reader").All(lockapi.Shared("x")))
-	awaitChannels(3)
+	awaitChannels(4) // one per waiting process, and the reader's
 	printKeys(t, w, "queue", s.client)
 	require.NoError(t, held.Release(ctx))
 	printMessages(t, w, "release", messages, 2)

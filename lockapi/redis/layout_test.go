@@ -57,7 +57,7 @@ func (s sharedStore) content(key string) string {
 // ask requests a lock for an hour, and enqueues who if it is busy.
 func (s sharedStore) ask(id string, w api.LockSpec, who string) acquireReply {
 	s.t.Helper()
-	reply, err := s.acquire(s.t.Context(), id, []api.LockSpec{w}, time.Hour, 0, who, "")
+	reply, err := s.acquire(s.t.Context(), id, []api.LockSpec{w}, time.Hour, 0, asker{who: who}, "")
 	require.NoError(s.t, err)
 	return reply
 }
@@ -191,7 +191,7 @@ func TestLayoutUnparsableCounter(t *testing.T) {
 	s := newSharedStore(t)
 	for _, value := range []string{"unknown", "1e3", "-5"} {
 		s.reset([]any{"set", counterKey, value}, []any{"set", "x", ownID + "7"})
-		_, err := s.acquire(t.Context(), ownID, []api.LockSpec{backend.Exclusive("y")}, time.Hour, 0, "", "")
+		_, err := s.acquire(t.Context(), ownID, []api.LockSpec{backend.Exclusive("y")}, time.Hour, 0, asker{}, "")
 		assert.ErrorContains(t, err, "cannot parse the token counter")
 		assert.True(t, s.renews())
 		s.end(0)
@@ -205,7 +205,7 @@ func TestLayoutUnparsableClaim(t *testing.T) {
 	const claim = counterKey + ":7:x"
 	for _, setup := range [][]any{{"set", claim, "unknown"}, {"hset", claim, "a", "b"}} {
 		s.keepsTTL(claim, setup, func() {
-			reply, err := s.acquire(t.Context(), ownID, []api.LockSpec{backend.Shared("x")}, time.Hour, 7, "", "")
+			reply, err := s.acquire(t.Context(), ownID, []api.LockSpec{backend.Shared("x")}, time.Hour, 7, asker{}, "")
 			assert.NoError(t, err)
 			assert.Equal(t, api.StatusBusy, reply.refusal.Status)
 		})

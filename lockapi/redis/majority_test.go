@@ -147,7 +147,7 @@ func TestSecondRoundClaimsToken(t *testing.T) {
 		}))
 	}
 	reader := []api.LockSpec{{Name: "x", Kind: api.KindLock, Mode: api.Shared}}
-	if got, err := m.acquire(t.Context(), "id", reader, time.Minute, "", ""); err != nil || got.refusal.Status != 0 {
+	if got, err := m.acquire(t.Context(), "id", reader, time.Minute, asker{}, ""); err != nil || got.refusal.Status != 0 {
 		t.Errorf("got %+v, %v; want a grant from servers that insist on a lasting claim", got, err)
 	}
 }

@@ -38,16 +38,16 @@ type masters []*server
 func (m masters) quorum() int { return len(m)/2 + 1 }
 
 // acquire takes all the names for the given TTL, or none. After an error the outcome is unknown. A
-// single server enqueues who if a name is busy. Redlock has no queues, because each server could
+// single server enqueues the asker if a name is busy. Redlock has no queues, because each server could
 // hand the name to a different waiter.
 //
 // An id that Redlock has refused must not be reused: its release may reach one server late and
 // would delete the key of a later acquire.
 func (m masters) acquire(
-	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, who string, owner ownerField,
+	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, from asker, owner ownerField,
 ) (t acquireReply, err error) {
 	if len(m) == 1 {
-		t, err = m[0].acquire(ctx, id, wants, life, 0, who, owner)
+		t, err = m[0].acquire(ctx, id, wants, life, 0, from, owner)
 		return t, m[0].labeled(err)
 	}
 	t, err = m.take(ctx, id, wants, life, 0, owner)
@@ -87,7 +87,7 @@ func (m masters) take(
 	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, first api.Token, owner ownerField,
 ) (result acquireReply, err error) {
 	responses, err := broadcast(ctx, m, func(ctx context.Context, s *server) (acquireReply, error) {
-		return s.acquire(ctx, id, wants, life, first, "", owner)
+		return s.acquire(ctx, id, wants, life, first, asker{}, owner)
 	})
 	if err != nil {
 		return result, err

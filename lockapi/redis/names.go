@@ -73,7 +73,9 @@ func (n *name) admits(a *acquire, w *api.LockSpec, began time.Duration) (own *lo
 		switch {
 		case h.want.Kind != api.KindLock || w.Kind != api.KindLock:
 		case h.session != a.session || h.owner != a.owner:
-			others = others || h.want.Mode == api.Exclusive || w.Mode == api.Exclusive
+			// A writer behind readers needs its position in Redis, to hold back new ones.
+			//fault:redis-writer-waits-unseen && !a.queues -> && true
+			others = others || h.want.Mode == api.Exclusive || w.Mode == api.Exclusive && !a.queues
 		case h.want.Mode != w.Mode:
 			return nil, api.Result{Status: api.StatusModeConflict}
 		case h.count >= api.ReentryMax:
@@ -179,6 +181,23 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []api.LockSpec
 	return missing, nil
 }
 
+// asker returns a's place among the waiters, for a request with the id that is sent now.
+//
+// A reader waits for every writer that has waited longer, or a stream of readers would keep a
+// writer out forever. It passes later writers, so those cannot do the same to it. A nested reader
+// passes all: a writer might be waiting for a grant that encloses it, in any process.
+func (a *acquire) asker(id string, now time.Duration) asker {
+	//fault:redis-readers-starve-writer a.yields -> false
+	from := asker{yields: a.yields, waited: now - a.began}
+	switch {
+	case a.queues:
+		from.who = id
+	case a.waits:
+		from.who = someOthers
+	}
+	return from
+}
+
 // request acquires names in Redis, unless the only name was already handed off to a. It returns the
 // id and a time before the keys were set. Each attempt uses a new id.
 func (b *Backend) request(
@@ -196,19 +215,13 @@ func (b *Backend) request(
 			}
 			return p.id, p.since, acquireReply{tokens: []api.Token{p.handed}}, nil
 		}
-		who := ""
-		switch {
-		case a.queues:
-			who = p.id
-		case a.waits:
-			who = someOthers
-		}
 		sent = b.now()
-		taken, err = b.masters.acquire(b.ctx, p.id, missing, a.session.life, who, a.shown)
+		from := a.asker(p.id, sent)
+		taken, err = b.masters.acquire(b.ctx, p.id, missing, a.session.life, from, a.shown)
 		switch {
 		case err == nil && len(b.masters) > 1:
 			b.warnOfRefusal()
-		case taken.refusal.Status == api.StatusBusy && who != "":
+		case taken.refusal.Status == api.StatusBusy && from.who != "":
 			b.subscriptions[0].noteSeen(!taken.unseen, sent)
 		}
 		if err == nil && len(b.masters) > 1 && b.now()-sent > min(a.session.life-a.session.spare, acquireTimeout) {
@@ -241,7 +254,9 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 	if refusal := taken.refusal; refusal.Status != 0 {
 		blamed, _ := refusal.Blamed()
 		want := missing[blamed]
-		b.names[want.Name].refused = refused{want, sent}
+		if !taken.personal {
+			b.names[want.Name].refused = refused{want, sent}
+		}
 		for i := range a.wants {
 			if a.wants[i].Name == want.Name {
 				a.refuse(i, refusal)

@@ -30,7 +30,8 @@ import (
 //
 // Readers, semaphores and multi-name acquires listen on lockd:released:KEY and add the field
 // "others" to the queue. While that field exists there is no handoff: they and the first waiter are
-// notified and compete. With Redlock, all waiters are notified and compete.
+// notified and compete, but a reader only if it has waited for longer: see acquire.asker. With
+// Redlock, all waiters are notified and compete.
 type position struct {
 	id     string        // in Redis; "" means not queued
 	since  time.Duration // before the last refused request; a key handed off later counts as set then

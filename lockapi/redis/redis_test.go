@@ -43,6 +43,18 @@ func TestLosses(t *testing.T) {
 	}
 }
 
+// Redlock has no queues.
+//
+//fault:redis-readers-starve-writer
+//fault:redis-writer-waits-unseen
+func TestWriterAmongReaders(t *testing.T) {
+	for name, url := range map[string]string{"server": startServer(t).url(), "cluster": startCluster(t)} {
+		t.Run(name, func(t *testing.T) {
+			backendtest.RunWriters(t, func(t *testing.T) backend.Backend { return storetest.Open(t, url) })
+		})
+	}
+}
+
 // A deployment is the servers behind a URL.
 type deployment struct {
 	url     string

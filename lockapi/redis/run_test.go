@@ -78,7 +78,7 @@ var errDenied = errors.New("NOPERM")
 func (c *congested) start(ctx context.Context, name string) <-chan any {
 	result := make(chan any, 1)
 	go func() {
-		reply, err := c.acquire(ctx, "id", []api.LockSpec{backend.Exclusive(name)}, time.Minute, 0, "", "")
+		reply, err := c.acquire(ctx, "id", []api.LockSpec{backend.Exclusive(name)}, time.Minute, 0, asker{}, "")
 		if err != nil {
 			result <- err
 			return

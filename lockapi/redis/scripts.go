@@ -115,7 +115,7 @@ end`
 	// acquireScript sets all locks or none. ARGV: the id; the TTL in ms; the first token or 0; what
 	// to enqueue for a busy lock (the id, 'others' or ''), and for how many ms; for how many ms a
 	// reader claims a given token, or 0; each lock's limit (limitOf) and permits; an ownerField;
-	// then handoff's. It returns 0 and the tokens, or the index of the first conflicting lock, the
+	// asker.waited in microseconds, or ''; then handoff's. It returns 0 and the tokens, or the index of the first conflicting lock, the
 	// reason, that lock's limit, the last token, and 1 if it has queued a process that is not subscribed.
 	acquireScript = numbers + scale + acquireFree + records + times + handoff + `
 look()
@@ -125,15 +125,29 @@ local joins = {} -- the locks whose hash exists
 local stalled -- a queue entry that does not parse blocks the request, so its key must expire
 local function owned(appended) -- with this request's owner
   appended = appended or ''
-  return ARGV[#ARGV - 3] .. string.sub(appended, #ownerIn(appended) + 1)
+  return ARGV[#ARGV - 4] .. string.sub(appended, #ownerIn(appended) + 1)
 end
 local function claimOf(i) -- the key with which lock i claims its token, if it must
   if ARGV[6] == '0' or ARGV[5 + 2 * i] ~= '0' then return end
   return string.format('%s:%.0f:%s', KEYS[#KEYS], ARGV[3] + i - 1, KEYS[i])
 end
+local function behindWriter(i) -- lock i is read, and a live process has waited longer to write it
+  local waited = tonumber(ARGV[#ARGV - 3])
+  if not waited or ARGV[5 + 2 * i] ~= '0' or redis.call('EXISTS', KEYS[keys + i]) == 0 then return end
+  local fields = redis.pcall('HGETALL', KEYS[keys + i])
+  for k = 1, #fields, 2 do
+    local since, ends = waiter(fields[k], fields[k + 1])
+    if since and fields[k] ~= 'others' and tonumber(ends) > now and
+        since + waited <= clock[1] * 1000000 + clock[2] and listens(fields[k]) then
+      return true
+    end
+  end
+end
 local function awaited(i, limit) -- the obstacle to a lock that has no holder
-  local passed = pass(KEYS[i], KEYS[keys + i], who)
+  local behind = behindWriter(i)
+  local passed = pass(KEYS[i], KEYS[keys + i], behind and '' or who)
   stalled = passed == 'unparsable'
+  if behind and passed == 'notified' then return 'writer' end
   return passed and (passed == 'handed' and limit > 0 and 'kind' or 'busy')
 end
 local function scan(i) -- drops dead holds; returns the others' permits, if any, and whether all parse
@@ -167,8 +181,10 @@ local function obstacle(i)
   local there = number(redis.pcall('HGET', key, 'lockd:limit'))
   if not there then return 'busy' end
   there, joins[i] = tonumber(there), true
-  -- A new reader can always join readers. It scans only to drop dead ones: 8 fields on average.
-  if limit == 0 and there == 0 and clock[2] % redis.call('HLEN', key) >= 8 and not redis.call('HGET', key, id) then
+  local behind = there == 0 and behindWriter(i)
+  -- Any other reader can join readers. It scans only to drop dead ones: 8 fields on average.
+  if limit == 0 and there == 0 and not behind and
+      clock[2] % redis.call('HLEN', key) >= 8 and not redis.call('HGET', key, id) then
     return
   end
   local taken, parsed = scan(i)
@@ -185,6 +201,8 @@ local function obstacle(i)
     return 'limit', there
   elseif limit < 0 or limit > 0 and taken + permits > limit then
     return 'busy'
+  elseif behind and not tokens[i] then
+    return 'writer'
   end
 end
 local function enter(queue) -- or extend the entry
@@ -198,7 +216,7 @@ local function enter(queue) -- or extend the entry
 end
 for i = 1, keys do
   local why, there = obstacle(i)
-  local queued = why == 'busy' and who ~= ''
+  local queued = (why == 'busy' or why == 'writer') and who ~= ''
   if queued then enter(KEYS[keys + i]) end
   if why then return {i, why, there or 0, (counter()), queued and not listens(id) and 1 or 0} end
 end
@@ -280,9 +298,10 @@ for i = 1, keys do
   local _, permits, part = record(fields[1])
   found[i] = whole or part or '0'
   local released, queued = whole or permits, redis.call('EXISTS', queue) == 1
+  local entry = queued and redis.pcall('HGET', queue, id)
   if queued or left > 0 then
     -- A full server accepts this write, and then all later ones.
-    dequeue(queue, id, queued and redis.pcall('HGET', queue, id))
+    dequeue(queue, id, entry)
     if not now then look() end
   end
   if released and left > 0 then keep(key, id, permits, left) end
@@ -295,6 +314,8 @@ for i = 1, keys do
   local free = not permits and left == 0 or redis.call('EXISTS', key) == 0
   if released and channel ~= '' and not (free and queued and pass(key, queue, '') == 'handed') then
     redis.call('PUBLISH', channel .. key, '')
+  elseif entry and channel ~= '' and redis.pcall('HEXISTS', queue, 'others') == 1 then
+    redis.pcall('PUBLISH', channel .. key, '') -- readers might have waited behind it
   end
 end
 return found`

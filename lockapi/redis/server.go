@@ -91,12 +91,22 @@ func limitOf(w *api.LockSpec) int64 {
 	return -1
 }
 
+// An asker is what acquireScript knows about a request's place among the waiters.
+type asker struct {
+	// who is enqueued if a name is busy: the request's id, someOthers, or "" for nothing.
+	who string
+	// yields means that its shared locks wait for the writers that have waited for longer than it.
+	yields bool
+	waited time.Duration
+}
+
 // An acquireReply is a token for each name, or a refusal whose Position identifies the name.
 type acquireReply struct {
-	tokens  []api.Token
-	refusal api.Result
-	last    api.Token // the last token issued before the refusal
-	unseen  bool      // it was queued, but the master does not have this process's subscription
+	tokens   []api.Token
+	refusal  api.Result
+	last     api.Token // the last token issued before the refusal
+	personal bool      // the refusal says nothing about other requests for the same lock
+	unseen   bool      // it was queued, but the master does not have this process's subscription
 	// With Redlock, after a refusal:
 	split     bool // some server granted the request, so another attempt might succeed
 	unanimous bool // every server refused it, so there is nothing to undo
@@ -104,14 +114,14 @@ type acquireReply struct {
 
 // refusals maps acquireScript's reasons to statuses.
 var refusals = map[any]api.Status{
-	"busy": api.StatusBusy, "kind": api.StatusKindConflict, "limit": api.StatusLimitConflict,
+	"busy": api.StatusBusy, "writer": api.StatusBusy,
+	"kind": api.StatusKindConflict, "limit": api.StatusLimitConflict,
 }
 
 // acquire takes all the names for the given TTL, or none. It may be retried with the same id.
-// Tokens start at first or, if that is 0, above all earlier tokens. If a name is busy, who is
-// enqueued: the id, someOthers, or "" for nothing.
+// Tokens start at first or, if that is 0, above all earlier tokens.
 func (s *server) acquire(
-	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, first api.Token, who string,
+	ctx context.Context, id string, wants []api.LockSpec, life time.Duration, first api.Token, from asker,
 	owner ownerField,
 ) (acquireReply, error) {
 	if i := slices.IndexFunc(wants, s.isReserved); i >= 0 {
@@ -126,12 +136,12 @@ func (s *server) acquire(
 		if !isReply(unchecked) {
 			return acquireReply{}, unchecked
 		}
-		who = "" // a handoff is a grant
+		from.who = "" // a handoff is a grant
 	}
 	if err := s.mayGrant(ctx, s.prefix+wants[0].Name, life); err != nil {
 		return acquireReply{}, err
 	}
-	command, err := s.runShared(ctx, s.acquiring, s.acquireCall(id, wants, life, first, who, owner))
+	command, err := s.runShared(ctx, s.acquiring, s.acquireCall(id, wants, life, first, from, owner))
 	if err == nil { // the reply might have come from a new process
 		//fault:redis-judges-only-before-request skip
 		err = s.mayGrant(ctx, s.prefix+wants[0].Name, life)
@@ -158,7 +168,10 @@ func parseAcquireReply(command *redis.Cmd) (acquireReply, error) {
 			why = api.LimitConflict(api.Permits(reply[2].(int64)))
 		}
 		why.Blame(int(place) - 1)
-		return acquireReply{refusal: why, last: api.Token(last), unseen: len(reply) > 4 && reply[4] == int64(1)}, err
+		return acquireReply{
+			refusal: why, last: api.Token(last), personal: reply[1] == "writer",
+			unseen: len(reply) > 4 && reply[4] == int64(1),
+		}, err
 	}
 	var t acquireReply
 	for _, one := range reply[1:] {
@@ -179,7 +192,7 @@ func (s *server) isReserved(w api.LockSpec) bool {
 
 // acquireCall returns the keys and arguments of acquireScript.
 func (s *server) acquireCall(
-	id string, wants []api.LockSpec, life time.Duration, first api.Token, who string, owner ownerField,
+	id string, wants []api.LockSpec, life time.Duration, first api.Token, from asker, owner ownerField,
 ) call {
 	claim := time.Duration(0)
 	if first != 0 {
@@ -188,20 +201,24 @@ func (s *server) acquireCall(
 	}
 	c := newCall(len(wants))
 	c.arguments = append(c.arguments,
-		id, life.Milliseconds(), uint64(first), who, positionTTL.Milliseconds(), claim.Milliseconds())
+		id, life.Milliseconds(), uint64(first), from.who, positionTTL.Milliseconds(), claim.Milliseconds())
 	for i := range wants {
 		w := &wants[i]
 		c.keys = append(c.keys, s.prefix+w.Name)
 		c.arguments = append(c.arguments, limitOf(w), uint32(max(1, w.Permits)))
 	}
-	c.arguments = append(c.arguments, string(owner))
+	var waited any = ""
+	if from.yields {
+		waited = from.waited.Microseconds()
+	}
+	c.arguments = append(c.arguments, string(owner), waited)
 	s.addOwn(&c, channelPrefix)
 	return c
 }
 
 // newCall returns an empty call with room for any script's keys and arguments for n locks.
 func newCall(n int) call {
-	const fixed = 10 // acquireScript has the most
+	const fixed = 11 // acquireScript has the most
 	return call{keys: make([]string, 0, 2*n+1), arguments: make([]any, 0, 2*n+fixed)}
 }
 
@@ -233,7 +250,7 @@ func (s *server) restore(ctx context.Context, holds []*localHold, life time.Dura
 		if err := s.check(ctx, s.prefix+h.want.Name); err != nil {
 			return err // the next renewal would count this key
 		}
-		calls = append(calls, s.acquireCall(h.id, []api.LockSpec{h.want}, life, h.token, "", ownerFieldOf(h.owner)))
+		calls = append(calls, s.acquireCall(h.id, []api.LockSpec{h.want}, life, h.token, asker{}, ownerFieldOf(h.owner)))
 	}
 	_, err := s.run(ctx, s.acquiring, calls...)
 	return err

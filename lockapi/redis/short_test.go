@@ -66,11 +66,11 @@ func shortPathCalls() map[string][]call {
 	}
 	return map[string][]call{
 		acquireFree: {
-			s.acquireCall(ownID, []api.LockSpec{x}, time.Hour, 0, "", ""),
-			s.acquireCall(ownID, []api.LockSpec{x}, time.Hour, 0, ownID, ownerFieldOf("anna")),
-			s.acquireCall(ownID, []api.LockSpec{x}, time.Hour, 77, "", ""),
-			s.acquireCall(ownID, []api.LockSpec{x, backend.Exclusive("y")}, time.Hour, 0, "", ""),
-			s.acquireCall(ownID, []api.LockSpec{backend.Shared("x")}, time.Hour, 0, "", ""),
+			s.acquireCall(ownID, []api.LockSpec{x}, time.Hour, 0, asker{}, ""),
+			s.acquireCall(ownID, []api.LockSpec{x}, time.Hour, 0, asker{who: ownID}, ownerFieldOf("anna")),
+			s.acquireCall(ownID, []api.LockSpec{x}, time.Hour, 77, asker{}, ""),
+			s.acquireCall(ownID, []api.LockSpec{x, backend.Exclusive("y")}, time.Hour, 0, asker{}, ""),
+			s.acquireCall(ownID, []api.LockSpec{backend.Shared("x")}, time.Hour, 0, asker{}, ""),
 		},
 		releaseUnwanted: {release(0, "x"), release(3600000, "x"), release(0, "x", "y")},
 	}

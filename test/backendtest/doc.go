@@ -12,5 +12,5 @@
 // about Close open another. They check order and results, never speed. A test fails if it takes a
 // minute.
 //
-// A backend that keeps its locks in another service must also pass RunLosses.
+// A backend that keeps its locks in another service must also pass RunLosses and RunWriters.
 package backendtest

@@ -17,6 +17,9 @@ func readerClauses() []clause {
 		{"readers behind a writer are granted together", shared | fair, readersWaitBehindWriter},
 		{"a withdrawn writer lets the readers behind it in", shared | fair, withdrawnWriterLetsReadersIn},
 		{"a reader gets its lock again although a writer waits", shared | fair, readerPassesWriter},
+		{"a stream of readers does not starve a writer", shared | fair, func(t *testing.T, b backend.Backend) {
+			writerAmongReaders(t, b, b)
+		}},
 		{"an owner cannot be both a reader and a writer", shared, modesConflict},
 	}
 }

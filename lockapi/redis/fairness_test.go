@@ -1,0 +1,92 @@
+//go:build external
+
+package redis_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/storetest"
+)
+
+func readX(u *lockapi.Client) *lockapi.All { return u.All(lockapi.Shared("x")) }
+
+func TestDeadWriterHoldsBackNoReader(t *testing.T) {
+	s, ctx := startServer(t), storetest.Context(t)
+	u := storetest.User(t, s.url(), longTTL)
+	storetest.Hold(t, readX(u))
+	addPosition(t, s, "lockd:DEAD:1::")
+	_, err := readX(u).TryAcquire(ctx)
+	require.NoError(t, err, "its process is not subscribed")
+
+	_, id := enqueue(t, s, storetest.User(t, s.url(), longTTL))
+	_, err = readX(u).TryAcquire(ctx)
+	require.ErrorIs(t, err, lockapi.ErrNotAcquired, "it lives")
+
+	storetest.Hold(t, u.All(lockapi.Shared("y")))
+	s.client.HSet(ctx, "lockd:queue:y", id, fmt.Sprintf("1 %d 1000", time.Now().Add(-time.Second).UnixMilli()))
+	_, err = u.All(lockapi.Shared("y")).TryAcquire(ctx)
+	assert.NoError(t, err, "its position has expired")
+}
+
+func TestWithdrawnWriterWakesReaders(t *testing.T) {
+	withoutPolls(t)
+	s := startServer(t)
+	u := storetest.User(t, s.url(), longTTL)
+	storetest.Hold(t, readX(u))
+	writer, _ := enqueue(t, s, storetest.User(t, s.url(), longTTL))
+	reader := storetest.Queue(t, readX(u))
+	s.awaitChannel("lockd:released:x")
+	writer.Cancel()
+	storetest.Granted(t, reader)
+}
+
+// A writer that never takes the lock stands for a stream of later ones.
+func TestReadersPassLaterWriters(t *testing.T) {
+	s, ctx := startServer(t), storetest.Context(t)
+	g := storetest.Hold(t, storetest.User(t, s.url(), longTTL).Mutex("x"))
+	u := storetest.User(t, s.url(), longTTL)
+	readers := queueMany(t, readX(u), 3)
+	addIdleWaiter(t, s)
+	for id := range s.client.HGetAll(ctx, queueOfX).Val() {
+		if id != "others" {
+			now := time.Now()
+			s.client.HSet(ctx, queueOfX, id, fmt.Sprintf("%d %d 1000", now.UnixMicro(), now.Add(time.Hour).UnixMilli()))
+		}
+	}
+	require.NoError(t, g.Release(ctx))
+	for _, reader := range readers {
+		storetest.Granted(t, reader)
+	}
+	_, err := readX(u).TryAcquire(ctx)
+	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a reader that came after the writer")
+}
+
+// The writer waits for the enclosing grant, and so do the readers in this process's line.
+//
+//fault:redis-nested-reader-stays-in-line
+func TestNestedReaderPassesWriter(t *testing.T) {
+	s, ctx := startServer(t), storetest.Context(t)
+	b := storetest.Open(t, s.url())
+	u, err := lockapi.New(b, longTTL)
+	require.NoError(t, err)
+	defer u.Close(ctx)
+	storetest.Hold(t, readX(u))
+	enqueue(t, s, storetest.User(t, s.url(), longTTL))
+	storetest.Queue(t, readX(u))
+	kit.WaitFor(t, "the reader is queued", func() bool { return s.client.HExists(ctx, queueOfX, "others").Val() })
+
+	c := acquireX(openSession(t, b))
+	c.Specs, c.Wait, c.Within = []api.LockSpec{backend.Shared("x")}, api.Forever, []api.GrantRef{{Session: 1, Grant: 1}}
+	r, err := b.Do(ctx, c)
+	require.NoError(t, err)
+	assert.Equal(t, api.StatusOK, r.Status)
+}
