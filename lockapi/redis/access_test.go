@@ -4,8 +4,11 @@ package redis_test
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -15,36 +18,81 @@ import (
 	"github.com/lockd-io/lockd/test/kit/storetest"
 )
 
-// A user with the ACL from the package comment can lock, and only under its prefix.
+// documentedACL returns the rules in the package comment's line that begins with first.
+func documentedACL(t *testing.T, first string) []string {
+	doc, err := os.ReadFile("doc.go")
+	require.NoError(t, err)
+	_, rules, found := strings.Cut(string(doc), "//\t"+first)
+	require.True(t, found)
+	rules, _, _ = strings.Cut(first+rules, "\n//\n")
+	return strings.Fields(strings.NewReplacer("//", "", "PREFIX", "locks:").Replace(rules))
+}
+
+func (s *server) addUser(rules []string) {
+	command := []any{"ACL", "SETUSER", "locker", "on", ">p@ss/word", "resetchannels"}
+	for _, rule := range rules {
+		command = append(command, rule)
+	}
+	require.NoError(s.t, s.client.Do(s.t.Context(), command...).Err())
+}
+
+// In every mode, a user with the ACL from the package comment is denied nothing, and can lock only
+// under its prefix.
 func TestACLUser(t *testing.T) {
-	s, ctx := startServer(t), storetest.Context(t)
-	err := s.client.Do(ctx, "ACL", "SETUSER", "locker", "on", ">p@ss/word", "~locks:*", "&lockd:released:locks:*",
-		"+@read", "+@write", "+@scripting", "+@pubsub", "+@connection", "+time", "+info").Err()
-	require.NoError(t, err)
-	as := func(user, prefix string) string { return "redis://" + user + "@" + s.address + "?prefix=" + prefix }
-	u, other := storetest.User(t, as("locker:p%40ss%2Fword", "locks:"), lockapi.Options{}),
-		storetest.User(t, as("locker:p%40ss%2Fword", "locks:"), lockapi.Options{})
-	g, err := u.All(lockapi.Exclusive("x"), lockapi.Shared("y"), lockapi.Permits("z", 1, 2)).Acquire(ctx)
-	require.NoError(t, err)
-	waiting := other.Mutex("x").AcquireAsync(ctx)
-	if place, err := waiting.Position(ctx); place != 1 || err != nil {
-		t.Errorf("place %d, %v", place, err)
+	const password = "p%40ss%2Fword"
+	all := deployments(t)
+	sentinel := startSentinel(t, all["server"].servers[0])
+	sentinel.addUser(documentedACL(t, "&*"))
+	all["sentinel"] = deployment{
+		sentinel.url() + "?mode=sentinel&master_name=locks&sentinel_username=locker&sentinel_password=" + password,
+		all["server"].servers,
 	}
+	for mode, d := range all {
+		t.Run(mode, func(t *testing.T) {
+			for _, s := range d.servers {
+				s.addUser(documentedACL(t, "~PREFIX"))
+			}
+			as := func(password, prefix string) *lockapi.Client {
+				hosts, query, _ := strings.Cut(strings.TrimPrefix(d.url, "redis://"), "?")
+				return storetest.User(t, "redis://locker:"+password+"@"+hosts+"?prefix="+prefix+"&"+query, longTTL)
+			}
+			useEveryCommand(t, as(password, "locks:"), as(password, "locks:"))
+			for _, s := range append([]*server{sentinel}, d.servers...) {
+				for _, denial := range s.client.ACLLog(t.Context(), 100).Val() {
+					assert.NotEqual(t, "command", denial.Reason, denial.Object)
+					assert.NotEqual(t, "channel", denial.Reason, denial.Object)
+				}
+			}
+			for what, u := range map[string]*lockapi.Client{
+				"another prefix": as(password, ""), "a wrong password": as("wrong", "locks:"),
+			} {
+				if _, err := u.Inspect(storetest.Context(t), "x"); err == nil || errors.Is(err, lockapi.ErrUnavailable) {
+					t.Errorf("%s: got %v; want a definite error", what, err)
+				}
+			}
+		})
+	}
+}
+
+func useEveryCommand(t *testing.T, u, other *lockapi.Client) {
+	ctx := storetest.Context(t)
+	g := storetest.Hold(t, u.All(lockapi.Exclusive("{a}x"), lockapi.Shared("{a}y")).WithMaxHold(time.Hour))
+	writer, reader := storetest.Queue(t, other.Mutex("{a}y")), storetest.Queue(t, other.All(lockapi.Shared("{a}x")))
+	assert.NoError(t, g.Extend(ctx, 2*time.Hour))
+	locks, err := storetest.List(ctx, u, "")
+	assert.NoError(t, err)
+	assert.Len(t, locks, 2)
 	assert.NoError(t, g.Release(ctx))
-	if _, err := waiting.Result(); err != nil {
-		t.Error(err)
-	}
-	if _, err := storetest.List(ctx, other, ""); err != nil {
-		t.Error(err)
-	}
-	for what, url := range map[string]string{
-		"another prefix": as("locker:p%40ss%2Fword", ""), "a wrong password": as("locker:wrong", "locks:"),
-	} {
-		if _, err := storetest.User(t, url, lockapi.Options{}).Inspect(ctx, "x"); err == nil ||
-			errors.Is(err, lockapi.ErrUnavailable) {
-			t.Errorf("%s: got %v; want a definite error", what, err)
-		}
-	}
+	assert.NoError(t, storetest.Granted(t, writer).Release(ctx))
+	assert.NoError(t, storetest.Granted(t, reader).Release(ctx))
+}
+
+// startSentinel starts a sentinel that knows the master as "locks".
+func startSentinel(t *testing.T, master *server) *server {
+	config := filepath.Join(t.TempDir(), "sentinel.conf")
+	text := "sentinel monitor locks " + strings.Replace(master.address, ":", " ", 1) + " 1\n"
+	require.NoError(t, os.WriteFile(config, []byte(text), 0o600))
+	return launch(t, []string{config, "--sentinel"})
 }
 
 // With rediss://, client and server check each other's certificates.

@@ -29,6 +29,7 @@ type Backend struct {
 	asked         atomic.Uint64        // number of acquires sent to Redis
 	listen        sync.Once            // subscribes to handoffs to this process
 	trouble       trouble.Log
+	warnOfData    sync.Once // see noteForeign
 
 	mu        machine.Mutex // guards the fields below; never held during a request to Redis
 	machine   *machine.Machine

@@ -11,7 +11,8 @@
 //
 // Use rediss:// for TLS. These parameters are recognized; all others are passed to go-redis:
 //
-//	prefix     prepended to all keys
+//	prefix     prepended to all keys; without it, a lock's key is its name
+//	ephemeral  true accepts a server that can forget held locks, as for a test
 //	ca         PEM file with the CA that issued the server's certificate
 //	cert, key  PEM files with the client's certificate and private key
 //	sentinel_username, sentinel_password
@@ -21,14 +22,24 @@
 // The server must run Redis 5 or later (tested with 6.2 to 8.8), or Valkey. For a lockd node, use
 // lockd://HOST:PORT and package remote instead. With ACLs, the user needs
 //
-//	~PREFIX* &lockd:released:PREFIX* +@read +@write +@scripting +@pubsub +@connection +time
+//	~PREFIX* &lockd:released:PREFIX* +@read +@write +@scripting +@pubsub +@connection
+//	+time +info +cluster|shards +cluster|slots
+//
+// and a sentinel's user needs
+//
+//	&* +@connection +subscribe +sentinel|get-master-addr-by-name +sentinel|sentinels
 //
 // Before its first grant, a client checks the store. If the keyspace is split, as behind a sharding
 // proxy, or a command behaves wrongly, its acquires return ErrUnsupported.
 //
-// With +info too, the client warns if a server can evict locks. It reloads changed PEM files.
+// Unless the URL has ephemeral=true, each new connection also reads the server's settings. Acquires
+// return ErrUnsupported if it has a maxmemory and a policy other than noeviction. Without an
+// append-only file, they do so for a TTL above 10 s, and nothing is granted for 12.5 s after the
+// server's start: an acquire waits, and a try returns ErrUnavailable. Renewals and releases
+// continue. Redlock counts such a server as down.
 //
-// Share one client between all goroutines: their acquires and releases then share round trips.
+// Share one client between all goroutines: their acquires and releases then share round trips. It
+// reloads changed PEM files.
 //
 // # Guarantees
 //
@@ -43,7 +54,10 @@
 //     has died, except with Redlock. A client keeps its position if its oldest wait times out.
 //   - A client's goroutines that wait with the same request are served in order, except an owner
 //     that already holds one of the locks.
+//   - Such a process holds back the readers that come after it, except reentrant and nested ones.
 //   - Redlock tolerates the failure of a minority of its servers.
+//
+// If Redis has lost a key, the holder's next renewal, release or extension reports that.
 //
 // # Safety
 //
@@ -63,8 +77,10 @@
 //   - A client learns of a loss before it counts the response that follows. Left to the user: "A
 //     ValidUntil that was read at that very moment" in docs/reference/backends.md.
 //   - Redlock writes a token to a quorum before any of its keys can expire. Enforced by request.
-//   - No restart, failover, eviction, DEL or clock jump ends a key early. Left to the user: "It
-//     does not hold if" in docs/reference/backends.md.
+//   - No eviction or empty restart ends a key that a new grant would contradict. Enforced by
+//     server.mayGrant.
+//   - No failover, lost write, DEL or clock jump ends a key early. Left to the user: "It does not
+//     hold if" in docs/reference/backends.md.
 //   - A server that has lost its counter has a clock that is ahead of all earlier tokens. Left to
 //     the user: "After a loss, tokens come from the clock" in docs/reference/backends.md.
 //   - A paused holder does no harm. Left to the user: "Protect a resource" in
@@ -72,15 +88,19 @@
 //
 // # Limitations
 //
-//   - Other waits are not fair between processes, and readers can starve a writer.
+//   - Other waits are not fair between processes. Readers can starve a writer that uses Redlock or
+//     waits for several locks.
 //   - Redlock does not support semaphores.
 //   - In a Redis Cluster, names that are acquired together must share a {TAG}. A tag in the prefix
 //     puts all names on one server.
 //   - While a slot moves key by key, its locks are renewed, but cannot be acquired or released.
 //   - If the network silently drops a client's connections, its acquires and releases can stall for
 //     5 s.
-//   - Inspect shows all holders, but only this process's waiters. It does not show how long other
-//     processes have been holding, or how long any has been waiting.
+//   - Inspect shows all holders and this process's waiters. Of another process, it shows only the
+//     first waiter for a single exclusive lock, and with Redlock none. It does not show how long
+//     other processes have been holding, or how long any has been waiting.
+//   - A list scans the whole database, and reads the start of each key under the prefix that has a
+//     TTL. It omits a hold whose TTL was removed.
 //   - go-redis logs connection failures to stderr. Disable in its logging package turns that off
 //     for the whole program.
 package redis

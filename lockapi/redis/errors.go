@@ -57,6 +57,7 @@ var (
 )
 
 func workAcquire(name string) trouble.Work { return trouble.Work{Kind: "acquire", Awaited: name} }
+func workForeign(name string) trouble.Work { return trouble.Work{Kind: "wait", Blocked: name} }
 func workRelease(name string) trouble.Work { return trouble.Work{Kind: "release", Awaited: name} }
 
 // note records the outcome of a request, for the errors that end waits and leases.
@@ -102,8 +103,7 @@ func (b *Backend) explain(err error) error {
 }
 
 func isAccessError(err error) bool {
-	return redis.HasErrorPrefix(err, "WRONGPASS") || redis.HasErrorPrefix(err, "NOAUTH") ||
-		redis.HasErrorPrefix(err, "NOPERM")
+	return redis.HasErrorPrefix(err, "WRONGPASS") || redis.HasErrorPrefix(err, "NOAUTH") || isDenial(err)
 }
 
 func isTLSError(err error) bool {

@@ -107,3 +107,25 @@ func TestHeirOfARequestInFlight(t *testing.T) {
 		assert.Equal(t, owner, holderOf(t, s.url(), "x").Owner)
 	}
 }
+
+// The lock is handed to a waiter whose process has not heard of it. Another lock then returns a
+// higher token, and only afterwards does the heir begin.
+//
+//fault:redis-heir-keeps-earlier-token
+func TestHeirGetsALaterToken(t *testing.T) {
+	withoutPolls(t)
+	s, ctx := startServer(t), storetest.Context(t)
+	s.client.Set(ctx, "x", "theirs", 0)
+	u := storetest.User(t, s.url(), longTTL)
+	first, id := enqueue(t, s, u)
+	kit.WaitFor(t, "its subscription has made it ask again", func() bool { return s.calls("hset") >= 3 }) // one is the check's
+	early := storetest.Hold(t, u.Mutex("early")).Token
+	s.client.HDel(ctx, queueOfX, id)
+	s.client.Set(ctx, "x", id+early.String(), time.Hour)
+	y := storetest.Hold(t, storetest.User(t, s.url(), longTTL).Mutex("y"))
+	heir := storetest.Queue(t, u.Mutex("x"))
+	giveUp(first)
+	g := storetest.Granted(t, heir)
+	assert.Greater(t, g.Token, y.Token)
+	assert.NoError(t, g.Release(ctx), "the key has the new token")
+}

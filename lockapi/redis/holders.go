@@ -12,13 +12,18 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
+// scanCount is about how many keys a page of SCAN visits. It blocks the server for a few
+// milliseconds, and a million keys take 200 pages.
+const scanCount = 5000
+
 // A holder is one hold of a name, as stored in Redis.
 type holder struct {
-	id    string // if it does not parse, the key's value or the hash field
-	owner string // if it shows one
-	want  api.LockSpec
-	token api.Token // 0 if it does not parse
-	life  time.Duration
+	id      string // if it does not parse, the key's value or the hash field
+	owner   string // if it shows one
+	want    api.LockSpec
+	token   api.Token // 0 if it does not parse
+	life    time.Duration
+	foreign bool // the key is another program's
 }
 
 // readHolders returns the holders on which a quorum agrees. Free names are omitted.
@@ -85,6 +90,8 @@ func (s *server) readHolders(ctx context.Context, names []string) (map[string][]
 				whole.owner = parseOwner(whole.id)
 				whole.id, whole.token = id, token
 			}
+			_, hasLimit := fields[limitField]
+			whole.foreign = !hasLimit && !strings.HasPrefix(whole.id, mark)
 			all[name] = []holder{whole}
 		}
 	}
@@ -136,8 +143,6 @@ func parseHolders(whole holder, limit api.Permits, fields map[string]string, now
 
 // names lists the names with the prefix that lockd holds, unordered.
 func (s *server) names(ctx context.Context, prefix string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	pattern := strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`, "]", `\]`).Replace(s.prefix+prefix) + "*"
 	cluster, ok := s.client.(*redis.ClusterClient)
 	if !ok {
@@ -155,31 +160,59 @@ func (s *server) names(ctx context.Context, prefix string) ([]string, error) {
 	return all, err
 }
 
-// scan lists the names on one Redis server.
+// scan lists the names on one Redis server. That takes as many requests as the database is large,
+// even with a pattern, so a timeout bounds only each page.
 func (s *server) scan(ctx context.Context, one redis.Cmdable, pattern string) (all []string, err error) {
 	for cursor := uint64(0); ; {
-		keys, next, err := one.Scan(ctx, cursor, pattern, batchMax).Result()
+		keys, next, err := scanPage(ctx, one, cursor, pattern)
 		if err != nil {
 			return nil, err
 		}
-		begins, limits := make([]*redis.StringCmd, len(keys)), make([]*redis.StringCmd, len(keys))
-		commands, _ := one.Pipelined(ctx, func(p redis.Pipeliner) error {
-			for i, key := range keys {
-				begins[i], limits[i] = p.GetRange(ctx, key, 0, int64(len(mark)-1)), p.HGet(ctx, key, limitField)
-			}
-			return nil
-		})
-		if err := firstError(commands); err != nil {
-			return nil, err
-		}
-		for i, key := range keys {
-			if begins[i].Val() == mark || limits[i].Val() != "" {
-				all = append(all, key[len(s.prefix):])
-			}
+		for _, key := range keys {
+			all = append(all, key[len(s.prefix):])
 		}
 		cursor = next
 		if cursor == 0 {
 			return all, nil
 		}
 	}
+}
+
+// scanPage returns lockd's keys in one page of SCAN. Every hold has a TTL, so it does not read a key
+// without one. PTTL does not count as a use of the key.
+func scanPage(ctx context.Context, one redis.Cmdable, cursor uint64, pattern string) (ours []string, next uint64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	keys, next, err := one.Scan(ctx, cursor, pattern, scanCount).Result()
+	if err != nil {
+		return nil, 0, err
+	}
+	lives, err := one.Pipelined(ctx, func(p redis.Pipeliner) error {
+		for _, key := range keys {
+			p.PTTL(ctx, key)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, 0, err
+	}
+	var expiring []string
+	for i, key := range keys {
+		if lives[i].(*redis.DurationCmd).Val() >= 0 {
+			expiring = append(expiring, key)
+		}
+	}
+	begins, limits := make([]*redis.StringCmd, len(expiring)), make([]*redis.StringCmd, len(expiring))
+	commands, _ := one.Pipelined(ctx, func(p redis.Pipeliner) error {
+		for i, key := range expiring {
+			begins[i], limits[i] = p.GetRange(ctx, key, 0, int64(len(mark)-1)), p.HGet(ctx, key, limitField)
+		}
+		return nil
+	})
+	for i, key := range expiring {
+		if begins[i].Val() == mark || limits[i].Val() != "" {
+			ours = append(ours, key)
+		}
+	}
+	return ours, next, firstError(commands)
 }

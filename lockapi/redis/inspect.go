@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -14,7 +13,8 @@ import (
 
 // Inspect implements backend.Backend. Holders are read from Redis, even if q.Stale is set. For
 // other processes it shows the label and the owner (for a hold that it cannot parse, its text as
-// the owner), and no waiters. Lists include only names that lockd holds.
+// the owner), and one waiter for each that has a position. Lists include only names that lockd
+// holds.
 func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if err := ctx.Err(); err != nil {
 		return backend.View{}, fmt.Errorf("redis: %w: %w", backend.ErrUnavailable, err)
@@ -31,6 +31,10 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 		return backend.View{}, b.failure(err)
 	}
 	held, err := b.masters.readHolders(ctx, names)
+	var queues map[string][]queueEntry
+	if err == nil {
+		queues, err = b.masters.readQueues(ctx, held)
+	}
 	b.note(workRead, err)
 	if err != nil {
 		return backend.View{}, b.failure(err)
@@ -43,7 +47,7 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	b.flush()
 	v := backend.View{Index: read.Index, At: read.At, More: more}
 	for _, of := range names {
-		l := b.view(of, held[of])
+		l := b.view(of, held[of], queues[of])
 		if l.Kind != 0 || q.Name != "" {
 			v.Locks = append(v.Locks, l)
 		}
@@ -70,8 +74,8 @@ func (b *Backend) page(ctx context.Context, q backend.Query) (names []string, mo
 	return names, more, nil
 }
 
-// view describes a name, given its holders in Redis. b.mu is held.
-func (b *Backend) view(of string, parts []holder) api.LockView {
+// view describes a name, given its holders and its queue in Redis. b.mu is held.
+func (b *Backend) view(of string, parts []holder, queue []queueEntry) api.LockView {
 	l := api.LockView{Name: of}
 	n := b.names[of]
 	if n == nil {
@@ -92,6 +96,9 @@ func (b *Backend) view(of string, parts []holder) api.LockView {
 		} else {
 			v.Owner = p.id
 		}
+		if p.foreign {
+			v.Label = describeForeign(b.masters[0].prefix + of)
+		}
 		if p.token != 0 && strings.HasPrefix(p.id, b.own()+":") {
 			at := slices.IndexFunc(n.holds, func(h *localHold) bool { return h.id == p.id })
 			if at < 0 {
@@ -108,16 +115,7 @@ func (b *Backend) view(of string, parts []holder) api.LockView {
 		l.Holders = append(l.Holders, v)
 		l.PermitsHeld += v.Permits
 	}
-	waiters := slices.Concat(slices.Collect(maps.Values(n.waits))...)
-	slices.SortFunc(waiters, func(a, b *acquire) int { return cmp.Compare(a.arrival, b.arrival) })
-	for i, a := range waiters {
-		w := a.wants[slices.IndexFunc(a.wants, func(w api.LockSpec) bool { return w.Name == of })]
-		l.Kind, l.Limit = w.Kind, w.Limit
-		l.Waiters = append(l.Waiters, api.WaiterView{
-			Session: a.session.id, Label: a.session.label, Owner: a.owner, Mode: w.Mode, Permits: w.Permits,
-			Position: uint32(i + 1), Waiting: api.NotRecorded,
-		})
-	}
+	b.addWaiters(&l, n, queue)
 	l.Holds, l.Waits = uint32(len(l.Holders)), uint32(len(l.Waiters))
 	slices.SortFunc(l.Holders, func(a, b api.HolderView) int { return cmp.Compare(a.Token, b.Token) })
 	l.Holders, l.Waiters = l.Holders[:min(len(l.Holders), api.ListedMax)], l.Waiters[:min(len(l.Waiters), api.ListedMax)]

@@ -139,7 +139,7 @@ func TestSecondRoundClaimsToken(t *testing.T) {
 			if script.Hash() != m[0].acquiring.Hash() {
 				return nil
 			}
-			first, claim := arguments[2].(uint64), time.Duration(arguments[5].(int64))*time.Millisecond
+			first, claim := arguments[2].(int64), time.Duration(arguments[5].(int64))*time.Millisecond
 			if first != 0 && claim <= 2*acquireTimeout {
 				return []any{int64(1), "busy", int64(0), "0"}
 			}

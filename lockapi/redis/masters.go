@@ -76,10 +76,10 @@ func (m masters) acquire(
 	return t, nil
 }
 
-// denied reports whether a request was rejected before it could run: by an ACL, or because the
-// store has failed its check.
+// denied reports whether a request was rejected before it could run: by an ACL, because the store
+// has failed its check, or for a mistake that the store has reported.
 func denied(err error) bool {
-	return redis.HasErrorPrefix(err, "NOPERM") || errors.Is(err, redischeck.ErrRefused)
+	return redis.HasErrorPrefix(err, "NOPERM") || errors.Is(err, redischeck.ErrRefused) || isMistake(err) && isReply(err)
 }
 
 // take sends one request to every server and returns the highest tokens.
@@ -96,7 +96,7 @@ func (m masters) take(
 	for _, t := range responses {
 		switch {
 		case t.refusal.Status != 0:
-			result.refusal, result.last = t.refusal, t.last
+			result.refusal, result.last, result.reason = t.refusal, t.last, t.reason
 			continue
 		case granted == 0 || slices.Max(t.tokens) > slices.Max(result.tokens):
 			result.tokens = t.tokens

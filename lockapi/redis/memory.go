@@ -60,22 +60,26 @@ func (e startError) Error() string {
 		e.left.Truncate(time.Second)+time.Second, acceptLoss)
 }
 
+func unsafeSetting(format string, arguments ...any) error {
+	return &mistake{kind: backend.ErrUnsupported, text: fmt.Sprintf(format, arguments...)}
+}
+
 // judge returns why the process must not grant a key that lives for life, or nil.
 func (m *memory) judge(now, life time.Duration) error {
 	switch {
 	case m.unread != nil && !isDenial(m.unread) && !isUnknownCommand(m.unread):
 		return m.unread
 	case m.unread != nil:
-		return &mistake{backend.ErrUnsupported, fmt.Sprintf("cannot tell whether Redis keeps its keys (%s): "+
-			"allow the command INFO, as with +info in the ACL; %s", strings.TrimSpace(m.unread.Error()), acceptLoss)}
+		return unsafeSetting("cannot tell whether Redis keeps its keys (%s): "+
+			"allow the command INFO, as with +info in the ACL; %s", strings.TrimSpace(m.unread.Error()), acceptLoss)
 	//fault:redis-grants-on-evicting-server false
 	case m.evicts != "":
-		return &mistake{backend.ErrUnsupported, fmt.Sprintf("set maxmemory-policy to noeviction: with %s, "+
-			"Redis deletes held locks when it is full; %s", m.evicts, acceptLoss)}
+		return unsafeSetting("set maxmemory-policy to noeviction: with %s, "+
+			"Redis deletes held locks when it is full; %s", m.evicts, acceptLoss)
 	//fault:redis-volatile-long-ttl false
 	case m.volatile && life > startDelay:
-		return &mistake{backend.ErrUnsupported, fmt.Sprintf("set appendonly yes, or use a TTL of at most %v: "+
-			"after a restart, Redis would grant this lock again while it is in use; %s", volatileTTLMax, acceptLoss)}
+		return unsafeSetting("set appendonly yes, or use a TTL of at most %v: "+
+			"after a restart, Redis would grant this lock again while it is in use; %s", volatileTTLMax, acceptLoss)
 	//fault:redis-grants-after-restart false
 	case m.volatile && now < m.ready:
 		return startError{m.ready - now}

@@ -2,12 +2,10 @@ package redis
 
 import (
 	"context"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -181,67 +179,13 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []api.LockSpec
 	return missing, nil
 }
 
-// asker returns a's place among the waiters, for a request with the id that is sent now.
-//
-// A reader waits for every writer that has waited longer, or a stream of readers would keep a
-// writer out forever. It passes later writers, so those cannot do the same to it. A nested reader
-// passes all: a writer might be waiting for a grant that encloses it, in any process.
-func (a *acquire) asker(id string, now time.Duration) asker {
-	//fault:redis-readers-starve-writer a.yields -> false
-	from := asker{yields: a.yields, waited: now - a.began}
-	switch {
-	case a.queues:
-		from.who = id
-	case a.waits:
-		from.who = someOthers
-	}
-	return from
-}
-
-// request acquires names in Redis, unless the only name was already handed off to a. It returns the
-// id and a time before the keys were set. Each attempt uses a new id.
-func (b *Backend) request(
-	a *acquire, missing []api.LockSpec,
-) (id string, sent time.Duration, taken acquireReply, err error) {
-	for attempt := 1; ; attempt++ {
-		b.mu.Lock()
-		p := b.identify(a)
-		b.mu.Unlock()
-		if p.handedOff() && p.shown == a.shown { // otherwise the script replaces a predecessor's owner
-			s := b.masters[0]
-			//fault:redis-handoff-after-restart s.mayGrant(b.ctx, s.prefix+missing[0].Name, a.session.life) -> error(nil)
-			if err = s.mayGrant(b.ctx, s.prefix+missing[0].Name, a.session.life); err != nil {
-				return p.id, p.since, acquireReply{}, s.labeled(err)
-			}
-			return p.id, p.since, acquireReply{tokens: []api.Token{p.handed}}, nil
-		}
-		sent = b.now()
-		from := a.asker(p.id, sent)
-		taken, err = b.masters.acquire(b.ctx, p.id, missing, a.session.life, from, a.shown)
-		switch {
-		case err == nil && len(b.masters) > 1:
-			b.warnOfRefusal()
-		case taken.refusal.Status == api.StatusBusy && from.who != "":
-			b.subscriptions[0].noteSeen(!taken.unseen, sent)
-		}
-		if err == nil && len(b.masters) > 1 && b.now()-sent > min(a.session.life-a.session.spare, acquireTimeout) {
-			// Between the two rounds, the keys might have expired and gone to a higher token, or
-			// another reader's claim to the same token might have expired.
-			return p.id, sent, acquireReply{}, context.DeadlineExceeded
-		}
-		if err != nil || taken.refusal.Status != api.StatusBusy || !taken.split || attempt == attemptsMax {
-			return p.id, sent, taken, err
-		}
-		wait.For(b.ctx, nil, rand.N(attemptBackoff))
-	}
-}
-
 // acquireMissing acquires the missing names, which enter has reserved.
 func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 	id, sent, taken, err := b.request(a, missing)
 	for i := range missing {
 		b.note(workAcquire(missing[i].Name), err)
 	}
+	b.noteForeign(a, missing, &taken)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	close(b.names[missing[0].Name].asking)
@@ -254,7 +198,7 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 	if refusal := taken.refusal; refusal.Status != 0 {
 		blamed, _ := refusal.Blamed()
 		want := missing[blamed]
-		if !taken.personal {
+		if taken.reason != reasonWriter {
 			b.names[want.Name].refused = refused{want, sent}
 		}
 		for i := range a.wants {
@@ -273,7 +217,7 @@ func (b *Backend) acquireMissing(a *acquire, missing []api.LockSpec) error {
 			})
 		}
 		switch {
-		case b.handToHeir(a, id, sent, taken.tokens):
+		case b.handToHeir(a, id, sent, &taken):
 			b.leave(a)
 		case denied(err): // a release would be denied too
 			delete(b.positions, id)

@@ -35,6 +35,7 @@ import (
 type position struct {
 	id     string        // in Redis; "" means not queued
 	since  time.Duration // before the last refused request; a key handed off later counts as set then
+	drawn  time.Duration // a time before any token that the id can hold was drawn
 	last   api.Token     // the highest token issued as of that refusal
 	handed api.Token     // the token in the handoff message
 	shown  ownerField    // of the last refused request; a handoff shows it
@@ -56,6 +57,7 @@ func (b *Backend) identify(a *acquire) position {
 	p := a.position
 	if p.id == "" {
 		p.id = fmt.Sprintf("%s%s:%d:%s:", mark, b.process, b.asked.Add(1), a.session.label)
+		p.drawn = b.now()
 	}
 	if a.queues {
 		a.position, b.positions[p.id] = p, a
@@ -73,7 +75,7 @@ func (b *Backend) recordPosition(a *acquire, id string, sent time.Duration, t *a
 		b.clearPosition(a)
 		b.releaseLater([]*localHold{{want: a.wants[0], id: id}})
 	default:
-		a.position.since, a.position.last = sent, t.last
+		a.position.since, a.position.drawn, a.position.last = sent, sent, t.last
 		a.position.shown = shown
 		b.nameOf(a.wants[0].Name).queued = a
 	}
@@ -108,18 +110,21 @@ func (b *Backend) bequeath(a *acquire) {
 // handToHeir handles a request of a that Redis has not refused, if a has since bequeathed its
 // position. It reports whether the heir takes the key as a handoff. Otherwise the position ends,
 // and the caller must release the key. b.mu is held.
-func (b *Backend) handToHeir(a *acquire, id string, sent time.Duration, tokens []api.Token) bool {
+func (b *Backend) handToHeir(a *acquire, id string, sent time.Duration, t *acquireReply) bool {
 	heir := b.positions[id]
 	if heir == nil || heir == a {
 		return false
 	}
-	// If the heir asked again to show its own owner, a chain of heirs could keep the key forever.
-	if len(tokens) == 0 || heir.shown != a.shown {
+	// If the heir asked again to show its own owner, or for yet another token, a chain of heirs could
+	// keep the key forever.
+	if len(t.tokens) == 0 || heir.shown != a.shown || t.redrawn && t.drawn < heir.began {
 		//fault:redis-heir-keeps-released-key skip
 		b.clearPosition(heir)
 		return false
 	}
-	heir.position = position{id: id, since: sent, last: tokens[0] - 1, handed: tokens[0], shown: a.shown}
+	heir.position = position{
+		id: id, since: sent, drawn: t.drawn, last: t.tokens[0] - 1, handed: t.tokens[0], shown: a.shown,
+	}
 	heir.wakeUp()
 	return true
 }

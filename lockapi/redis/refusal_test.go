@@ -86,12 +86,14 @@ func TestFailedReleaseKeepsMinHold(t *testing.T) {
 	}
 }
 
-// A full server renews and releases locks, even if a MinHold needs another key.
+// A full server renews and releases locks, even if a MinHold needs another key, or a shared key
+// already outlasts the renewal.
 func TestFullServer(t *testing.T) {
 	t.Parallel()
 	s, ctx := startServer(t), storetest.Context(t)
 	u := storetest.User(t, s.url(), lockapi.Options{TTL: 5 * time.Second})
 	kept := storetest.Hold(t, u.All(lockapi.Shared("y")))
+	storetest.Hold(t, storetest.User(t, s.url(), lockapi.Options{TTL: time.Hour}).All(lockapi.Shared("y")))
 	g := storetest.Hold(t, u.Mutex("x").WithMinHold(time.Hour))
 	require.NoError(t, s.client.ConfigSet(ctx, "maxmemory", "1").Err())
 	require.NoError(t, g.Release(ctx))

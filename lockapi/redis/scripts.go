@@ -112,11 +112,12 @@ if #KEYS == 3 and ARGV[2] == '0' and redis.call('EXISTS', KEYS[2]) == 0 then
     return {token}
   end
 end`
-	// acquireScript sets all locks or none. ARGV: the id; the TTL in ms; the first token or 0; what
-	// to enqueue for a busy lock (the id, 'others' or ''), and for how many ms; for how many ms a
-	// reader claims a given token, or 0; each lock's limit (limitOf) and permits; an ownerField;
-	// asker.waited in microseconds, or ''; then handoff's. It returns 0 and the tokens, or the index of the first conflicting lock, the
-	// reason, that lock's limit, the last token, and 1 if it has queued a process that is not subscribed.
+	// acquireScript sets all locks or none. ARGV: the id; the TTL in ms; the first token, or 0, or
+	// asker.stale negated; what to enqueue for a busy lock (the id, 'others' or ''), and for how
+	// many ms; for how many ms a reader claims a given token, or 0; each lock's limit (limitOf) and
+	// permits; an ownerField; asker.waited in microseconds, or ''; then handoff's. It returns 0 and
+	// the tokens, or the index of the first conflicting lock, the reason, that lock's limit, the
+	// last token, and 1 if it has queued a process that is not subscribed.
 	acquireScript = numbers + scale + acquireFree + records + times + handoff + `
 look()
 local id, life, who, keys = ARGV[1], ARGV[2], ARGV[4], (#KEYS - 1) / 2
@@ -167,6 +168,7 @@ local function scan(i) -- drops dead holds; returns the others' permits, if any,
   end
   return taken, parsed
 end
+local function foreign(key) return redis.call('PTTL', key) < 0 and 'data' or 'foreign' end
 local function obstacle(i)
   local key, limit, permits = KEYS[i], tonumber(ARGV[5 + 2 * i]), tonumber(ARGV[6 + 2 * i])
   local claim = claimOf(i) and redis.pcall('GET', claimOf(i))
@@ -176,9 +178,12 @@ local function obstacle(i)
   if type(value) == 'string' then
     tokens[i], suffixes[i] = tokenOf(value, id)
     if limit < 0 and tokens[i] then return end
+    if string.sub(value, 1, 6) ~= 'lockd:' then return foreign(key) end
     return limit > 0 and number(string.match(value, '^lockd:%w+:[^:]+:.*:(.*)$')) and 'kind' or 'busy'
   end
-  local there = number(redis.pcall('HGET', key, 'lockd:limit'))
+  local stated = redis.pcall('HGET', key, 'lockd:limit')
+  if type(stated) ~= 'string' then return foreign(key) end
+  local there = number(stated)
   if not there then return 'busy' end
   there, joins[i] = tonumber(there), true
   local behind = there == 0 and behindWriter(i)
@@ -216,12 +221,13 @@ local function enter(queue) -- or extend the entry
 end
 for i = 1, keys do
   local why, there = obstacle(i)
-  local queued = (why == 'busy' or why == 'writer') and who ~= ''
+  local queued = why and why ~= 'kind' and why ~= 'limit' and who ~= ''
   if queued then enter(KEYS[keys + i]) end
   if why then return {i, why, there or 0, (counter()), queued and not listens(id) and 1 or 0} end
 end
 local last, appended = counter()
 local next = tonumber(ARGV[3])
+if next < 0 and tonumber(tokens[1] or 0) == -next then tokens = {} end
 if next > 0 then tokens = {} else next = tokenAfter(last, clock) end
 for i = 1, keys do
   if not tokens[i] then
@@ -266,6 +272,7 @@ for i, key in ipairs(KEYS) do
   if tokenOf(value, id) == token then
     live(key, ARGV[1], math.max(redis.call('PTTL', key), 0)) -- without a TTL, it would outlast a crash
   elseif held == token then
+    redis.call('HDEL', key, 'lockd:none') -- a full server accepts this write, and then the others
     live(key, ARGV[1])
     local later = string.format('%.0f', math.max(tonumber(ends), now + ARGV[1]))
     redis.call('HSET', key, id, later .. string.sub(part, #ends + 1))

@@ -71,12 +71,12 @@ func newServer(client redis.UniversalClient, prefix, label string, spread bool) 
 	}
 }
 
-// labeled adds the server's address to an error. It returns nil for nil.
+// labeled adds the server's address to an error, and the remedy to a mistake. It returns nil for nil.
 func (s *server) labeled(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s: %w", s.label, err)
+	return fmt.Errorf("%s: %w", s.label, s.classify(err))
 }
 
 // limitOf encodes a spec's mode for the scripts: -1 for exclusive, 0 for shared, or a semaphore's
@@ -98,23 +98,34 @@ type asker struct {
 	// yields means that its shared locks wait for the writers that have waited for longer than it.
 	yields bool
 	waited time.Duration
+	// stale, if not 0, is a token of its only lock that must be replaced: see Backend.ask.
+	stale api.Token
 }
 
 // An acquireReply is a token for each name, or a refusal whose Position identifies the name.
 type acquireReply struct {
-	tokens   []api.Token
-	refusal  api.Result
-	last     api.Token // the last token issued before the refusal
-	personal bool      // the refusal says nothing about other requests for the same lock
-	unseen   bool      // it was queued, but the master does not have this process's subscription
+	tokens  []api.Token
+	refusal api.Result
+	last    api.Token     // the last token issued before the refusal
+	reason  string        // acquireScript's, for the refusal
+	unseen  bool          // it was queued, but the master does not have this process's subscription
+	drawn   time.Duration // a time before the tokens were drawn
+	redrawn bool          // by a request that replaced a stale one
 	// With Redlock, after a refusal:
 	split     bool // some server granted the request, so another attempt might succeed
 	unanimous bool // every server refused it, so there is nothing to undo
 }
 
+// Some of acquireScript's reasons for a busy lock.
+const (
+	reasonWriter  = "writer"  // this reader must wait for one, but another reader might not
+	reasonForeign = "foreign" // the key is another program's, and expires as a lock does
+	reasonData    = "data"    // the same, but it never expires
+)
+
 // refusals maps acquireScript's reasons to statuses.
 var refusals = map[any]api.Status{
-	"busy": api.StatusBusy, "writer": api.StatusBusy,
+	"busy": api.StatusBusy, reasonWriter: api.StatusBusy, reasonForeign: api.StatusBusy, reasonData: api.StatusBusy,
 	"kind": api.StatusKindConflict, "limit": api.StatusLimitConflict,
 }
 
@@ -137,6 +148,9 @@ func (s *server) acquire(
 			return acquireReply{}, unchecked
 		}
 		from.who = "" // a handoff is a grant
+	}
+	if isMistake(s.classify(unchecked)) { // a sentinel, for one, would also seem to lack an append-only file
+		return acquireReply{}, unchecked
 	}
 	if err := s.mayGrant(ctx, s.prefix+wants[0].Name, life); err != nil {
 		return acquireReply{}, err
@@ -169,7 +183,7 @@ func parseAcquireReply(command *redis.Cmd) (acquireReply, error) {
 		}
 		why.Blame(int(place) - 1)
 		return acquireReply{
-			refusal: why, last: api.Token(last), personal: reply[1] == "writer",
+			refusal: why, last: api.Token(last), reason: fmt.Sprint(reply[1]),
 			unseen: len(reply) > 4 && reply[4] == int64(1),
 		}, err
 	}
@@ -201,7 +215,7 @@ func (s *server) acquireCall(
 	}
 	c := newCall(len(wants))
 	c.arguments = append(c.arguments,
-		id, life.Milliseconds(), uint64(first), from.who, positionTTL.Milliseconds(), claim.Milliseconds())
+		id, life.Milliseconds(), int64(first)-int64(from.stale), from.who, positionTTL.Milliseconds(), claim.Milliseconds())
 	for i := range wants {
 		w := &wants[i]
 		c.keys = append(c.keys, s.prefix+w.Name)

@@ -6,6 +6,7 @@
 package trouble
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -35,6 +36,9 @@ type Work struct {
 	Awaited string
 	// Vital says that this is true of every lock.
 	Vital bool
+	// Blocked is set instead if the store works, but has something unexpected in this lock's way.
+	// That is no outage, and Diagnose returns it only if nothing fails.
+	Blocked string
 }
 
 // A Log holds the last failure of each Work. It implements backend.Diagnoser. The zero value is
@@ -95,7 +99,8 @@ func (f failure) outranks(other failure) bool {
 // Diagnose returns the last failure of work that has not succeeded since, or nil. The error wraps
 // nothing, so it cannot change the kind of the error that it explains.
 func (l *Log) Diagnose() error {
-	return l.find(func(Work, failure) bool { return true })
+	return cmp.Or(l.find(func(w Work, _ failure) bool { return w.Blocked == "" }),
+		l.find(func(Work, failure) bool { return true }))
 }
 
 // Stalled is Diagnose for the work that a lock's waiters depend on.
@@ -130,6 +135,6 @@ func (l *Log) Warn(text string) { l.outages.SetWarning(text) }
 func (l *Log) LogOutages(ctx context.Context, store string) {
 	l.outages.Service = store
 	l.outages.Run(ctx, func() error {
-		return l.find(func(_ Work, f failure) bool { return f.last.Sub(f.first) >= outageMin })
+		return l.find(func(w Work, f failure) bool { return w.Blocked == "" && f.last.Sub(f.first) >= outageMin })
 	})
 }

@@ -62,7 +62,7 @@ func list(ctx context.Context, b backend.Backend, q backend.Query, asJSON bool, 
 				}
 				continue
 			}
-			printLock(w, lock)
+			printLock(w, lock, b.Capabilities().Fair)
 		}
 		if !view.More {
 			return w.Flush()
@@ -72,8 +72,8 @@ func list(ctx context.Context, b backend.Backend, q backend.Query, asJSON bool, 
 }
 
 // printLock prints a lock's first holder and the number of other holders. Holds and Waits are
-// totals; the lists are capped at api.ListedMax.
-func printLock(w io.Writer, lock api.LockView) {
+// totals; the lists are capped at api.ListedMax. Only a backend with fair queues knows all waiters.
+func printLock(w io.Writer, lock api.LockView, knowsWaiters bool) {
 	holder := "-"
 	token := "-"
 	held := "-"
@@ -86,7 +86,14 @@ func printLock(w io.Writer, lock api.LockView) {
 	if lock.Holds > 1 {
 		holder += fmt.Sprintf(" and %d more", lock.Holds-1)
 	}
-	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\n", cli.Printable(lock.Name), holder, token, held, lock.Waits)
+	waiting := "-"
+	switch {
+	case knowsWaiters:
+		waiting = fmt.Sprint(lock.Waits)
+	case lock.Waits > 0:
+		waiting = fmt.Sprint(lock.Waits, "+")
+	}
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", cli.Printable(lock.Name), holder, token, held, waiting)
 }
 
 func newShow() *cobra.Command {
