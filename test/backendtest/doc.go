@@ -12,5 +12,6 @@
 // about Close open another. They check order and results, never speed. A test fails if it takes a
 // minute.
 //
-// A backend that keeps its locks in another service must also pass RunLosses and RunWriters.
+// A backend that keeps its locks in another service must also pass RunLosses, and without
+// fair queues RunWriters.
 package backendtest
