@@ -24,17 +24,18 @@ func TestCommand(t *testing.T) {
 	if n := s.client.Exists(ctx, "x").Val(); n != 0 {
 		t.Error("the lock is still held")
 	}
-	if code, _, log := run("--wait", "0", "theirs", "--", "true"); code != 75 {
+	if code, _, log := run("--wait", "0", "theirs", "--", "true"); code != 75 || !strings.Contains(log, "prefix=") {
 		t.Errorf("another client's lock: code %d: %s", code, log)
+	}
+	if _, out, log := run("x", "--", program, "ls"); !strings.HasSuffix(out, " -\n") {
+		t.Errorf("ls claims to know the waiters: %s%s", out, log)
 	}
 	if code, _, log := run("x", "--", program, "run", "--wait", "100ms", "x", "--", "true"); code != 75 {
 		t.Errorf("a run within a run, which Redis does not know: code %d: %s", code, log)
 	}
 	s.client.Do(ctx, "CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "volatile-lru")
-	for flag, want := range map[string]int{"--quiet=false": 1, "--quiet": 0} {
-		if _, _, log := run(flag, "--wait", "3s", "theirs", "--", "true"); strings.Count(log, "can evict") != want {
-			t.Errorf("%s: want %d warnings of eviction: %s", flag, want, log)
-		}
+	if code, _, log := run("--quiet", "x", "--", "true"); code != 64 || !strings.Contains(log, "noeviction") {
+		t.Errorf("a server that evicts: code %d: %s", code, log)
 	}
 	s.stop()
 	if code, _, log := run("--connect-timeout", "1s", "x", "--", "true"); code != 69 ||
