@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -45,6 +46,7 @@ type Backend struct {
 	work    sync.WaitGroup // all goroutines
 	waiters pending.Waiters
 	outages outage.Reporter
+	refused atomic.Pointer[refusal]
 
 	openSlots chan struct{}    // limits concurrent opens
 	dns       *dnscache.Cache  // nil if the caller's Dial resolves names
@@ -210,6 +212,9 @@ func (b *Backend) callNode(
 		silent := within.Err() != nil && ctx.Err() == nil
 		cancel()
 		if err == nil {
+			if n > 0 {
+				b.refused.Store(nil)
+			}
 			return nil
 		}
 		definite := wire.ErrorOf(err)
@@ -224,7 +229,11 @@ func (b *Backend) callNode(
 		if silent {
 			l.markFailed()
 		}
-		if !wait.For(ctx, nil, max(wait.Backoff(n, backoffMin, backoffMax), backend.PauseAfter(definite, n))) {
+		if errors.Is(definite, backend.ErrOverloaded) {
+			if !wait.For(ctx, nil, b.pauseAfterRefusal(definite, n)) {
+				return fmt.Errorf("%s: %w: %w", what, definite, ctx.Err())
+			}
+		} else if !wait.For(ctx, nil, max(wait.Backoff(n, backoffMin, backoffMax), backend.PauseAfter(nil, n))) {
 			return fmt.Errorf("%s: %w", what, b.unreachedError(ctx.Err()))
 		}
 	}

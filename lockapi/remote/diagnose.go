@@ -47,7 +47,7 @@ func (b *Backend) Diagnose() error {
 	case h.GetInGracePeriod():
 		return errGracePeriod
 	}
-	return nil
+	return b.currentRefusal()
 }
 
 // ReportOutages implements backend.Diagnoser.

@@ -80,6 +80,23 @@ func testClientRetriesAfterOverload(t *testing.T) {
 	assert.NoError(t, <-acquired)
 }
 
+func TestRetriedReadIsDiagnosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, b := standaloneNode(t)
+		_, err := b.Inspect(t.Context(), backend.Query{Name: "x"})
+		require.NoError(t, err)
+		n.setFault(healthy, backend.Overloaded("widgets", 7))
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		_, err = b.Inspect(ctx, backend.Query{Name: "x"})
+		require.ErrorContains(t, err, "widgets: 7")
+		require.ErrorContains(t, b.Diagnose(), "widgets: 7")
+		n.setFault(healthy, nil)
+		time.Sleep(5 * time.Second)
+		require.NoError(t, b.Diagnose())
+	})
+}
+
 // A client can neither act on behalf of others nor send node-only commands.
 func TestNoBehalf(t *testing.T) {
 	w := newWorld(t, 1)

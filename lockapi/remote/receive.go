@@ -83,7 +83,7 @@ func (b *Backend) handleReattach(l *link, sent pendingAttach, o *wire.Outcome, o
 	}
 	switch status := o.Result.Status; {
 	case o.Refusal == lockdv1.Refusal_REFUSAL_OVERLOADED:
-		time.AfterFunc(backend.PauseAfter(o.Overload, 0), func() {
+		time.AfterFunc(b.pauseAfterRefusal(o.Overload, 0), func() {
 			b.mu.Lock()
 			defer b.mu.Unlock()
 			b.reattachIfNeeded(s, l)
@@ -97,6 +97,7 @@ func (b *Backend) handleReattach(l *link, sent pendingAttach, o *wire.Outcome, o
 		l.markFailed()
 	case status == api.StatusOK:
 		l.markResponded()
+		b.refused.Store(nil)
 		b.markAttached(s, l)
 	case sent.secret != s.secret: // attached with the right secret since
 		b.markAttached(s, s.attachedOn)

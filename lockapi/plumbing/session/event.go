@@ -25,7 +25,7 @@ func (s *Session) attach() (subscription, error) {
 		events, err := s.attachOnce()
 		switch {
 		case err == nil:
-			retries.succeeded(s.client)
+			retries.end(s.client)
 			return events, nil
 		case s.ctx.Err() != nil:
 			return subscription{}, s.cause()

@@ -13,12 +13,17 @@ import (
 
 // Inspect runs a query, retrying until there is a response or ctx ends. It needs no session.
 func Inspect(ctx context.Context, b backend.Backend, q backend.Query) (backend.View, error) {
+	return inspect(ctx, b, q, func(error) {})
+}
+
+func inspect(ctx context.Context, b backend.Backend, q backend.Query, retrying func(error)) (backend.View, error) {
 	for n := 0; ; n++ {
 		view, err := b.Inspect(ctx, q)
 		again := errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrUnknown)
 		if err == nil || !again || errors.Is(err, backend.ErrClosed) || ctx.Err() != nil {
 			return view, err
 		}
+		retrying(err)
 		if !wait.For(ctx, nil, backend.PauseAfter(err, n)) {
 			return backend.View{}, unsentError(ctx, err)
 		}
@@ -31,7 +36,12 @@ func (c *Client) Inspect(ctx context.Context, q backend.Query) (backend.View, er
 	if err := c.awaitReleases(ctx, func(w *api.LockSpec) bool { return shows(&q, w.Name) }); err != nil {
 		return backend.View{}, err
 	}
-	return Inspect(ctx, c.backend, q)
+	var retries retrier
+	view, err := inspect(ctx, c.backend, q, func(err error) { retries.retrying(c, err) })
+	if err == nil {
+		retries.end(c)
+	}
+	return view, err
 }
 
 // Watch passes batches of changes to yield, and resumes the watch when a node fails. It returns nil
@@ -45,6 +55,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, after api.Index, yiel
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitName)
 	}
 	cluster := ""
+	var retries retrier
 	for n := 0; ; n++ {
 		var failed error
 		for events, err := range b.Watch(ctx, prefix, after) {
@@ -56,6 +67,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, after api.Index, yiel
 				return backend.ErrCompacted
 			}
 			n = 0
+			retries.end(c)
 			after = events.Index
 			cluster = events.Cluster
 			if !yield(events) {
@@ -65,6 +77,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, after api.Index, yiel
 		if !errors.Is(failed, backend.ErrUnavailable) || errors.Is(failed, backend.ErrClosed) || ctx.Err() != nil {
 			return failed
 		}
+		retries.retrying(c, failed)
 		if !wait.For(ctx, nil, backend.PauseAfter(failed, n)) {
 			return context.Cause(ctx)
 		}

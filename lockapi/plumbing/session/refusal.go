@@ -59,9 +59,10 @@ func (r *retrier) retrying(c *Client, err error) {
 	}
 }
 
-// succeeded records the call's response.
-func (r *retrier) succeeded(c *Client) {
+// end records that the call has had a response.
+func (r *retrier) end(c *Client) {
 	if r.hasFailed {
+		r.hasFailed = false
 		c.refusals.mu.Lock()
 		defer c.refusals.mu.Unlock()
 		c.refusals.latest = nil

@@ -43,7 +43,7 @@ func (s *Session) do(ctx context.Context, c *api.Command, retry retryPolicy) (ap
 	for n := 0; ; n++ {
 		r, err := s.backend.Do(ctx, *c)
 		if err == nil {
-			retries.succeeded(s.client)
+			retries.end(s.client)
 			return r, nil
 		}
 		unavailable := errors.Is(err, backend.ErrUnavailable)
