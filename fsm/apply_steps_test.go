@@ -383,7 +383,7 @@ var costly = []struct {
 	}},
 }
 
-// attachWithWaits gives session 1 more waits than an entry could update, and returns its disconnect.
+// attachWithWaits gives session 1 more waits than an entry can update, and returns its disconnect.
 func (c *costs) attachWithWaits() api.Command {
 	c.attach()
 	for _, name := range names(2*StepsMax/changeSteps, api.Exclusive) {

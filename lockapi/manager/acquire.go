@@ -208,7 +208,7 @@ func (m *Manager) checkOthers(ctx context.Context, h *Hold, next *service) error
 	return nil
 }
 
-// shows reports whether the service lists an owner among a lock's holders, and whether it lists all.
+// shows reports whether the service lists an owner as a lock's holder, and whether it lists all.
 func (s *service) shows(ctx context.Context, name, owner string) (listed, complete bool, err error) {
 	view, err := s.Client.Inspect(ctx, name)
 	if err != nil {

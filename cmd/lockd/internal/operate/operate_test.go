@@ -21,7 +21,7 @@ func TestShowCountsUnlisted(t *testing.T) {
 	}
 	var shown, listed bytes.Buffer
 	require.NoError(t, show(&shown, lock))
-	printLock(&listed, lock)
+	printLock(&listed, lock, true)
 	for _, want := range []string{" 1 of 3 ", " 2 of 3 ", "held by   1499 more", "wait      2499 more"} {
 		if !strings.Contains(shown.String(), want) {
 			t.Errorf("show has no %q:\n%s", want, &shown)
