@@ -17,6 +17,8 @@ def interrupt_at(point, action):
     calls = itertools.count()
 
     def trace(frame, *_):
+        if sys.version_info < (3, 11) and frame.f_lasti >= 0:
+            return  # it resumes a `yield from`, where CPython runs no handler
         if frame.f_globals.get("__name__", "").startswith("lockd") and next(calls) == point:
             raise KeyboardInterrupt(frame.f_code.co_name)
 

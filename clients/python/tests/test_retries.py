@@ -4,7 +4,7 @@ from math import inf
 from unittest import mock
 
 from scripted import ScriptedCase, acquire
-from world import FakeCase, in_thread, lockd, until
+from world import Case, FakeCase, free_address, in_thread, lockd, until
 
 from lockd._protocol.lease import Hold
 from lockd._protocol.requests import Acquire, Inspect, Release
@@ -39,6 +39,16 @@ class RefusalTest(ScriptedCase):
             self.time += 1
         [notice] = self.logged
         self.assertRegex(notice.text, "session has ended again")
+
+
+class DeclarationTest(Case):
+    def test_declaration_that_keeps_failing_is_logged(self):
+        quick = mock.patch.multiple("lockd._protocol.declarer", _ATTEMPT=0, _PAUSE=0)
+        client = self.client([free_address()])
+        with quick, mock.patch("lockd._protocol.retries._QUIET", 0), self.assertLogs() as logs:
+            client.job("report", schedule="0 3 * * *", tz="UTC")(lambda: None)
+            until(lambda: "job 'report' is not registered yet" in str(logs.output))
+            client.close()
 
 
 class ManagerTest(FakeCase):

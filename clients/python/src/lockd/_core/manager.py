@@ -106,6 +106,8 @@ class BaseLockManager(Generic[G]):
     def grant(self, name: str) -> G:
         """Returns the caller's latest grant of the lock with this registered name.
 
+        If that lock is a set that includes the name, the grant's `token` is that name's.
+
         Raises:
             NotHeld: This thread or task has not acquired it through this manager.
             Invalid: The lock is not one of lockd's, so it has no grant.

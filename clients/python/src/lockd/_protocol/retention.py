@@ -167,9 +167,8 @@ class Retention:
         self._lease.renew_at = 0
 
     def _keeps_valid(self, hold: Hold, time: float, notices: list[Notice]) -> bool:
-        grace = grace_period(self._lease)
-        # fault:python-any-holder-resigned hold.spec.terms.candidate -> True
-        if hold.spec.terms.candidate and hold.checks.resign(time, grace):
+        grace = self._silence_allowed(hold)
+        if hold.checks.resign(time, grace):
             why = (
                 "its last check failed, and it has not checked again in the "
                 f"{hold.checks.wait(grace):.0f} s since its grant was valid again"
@@ -184,9 +183,14 @@ class Retention:
             self._await_check(hold)
         return True
 
+    def _silence_allowed(self, hold: Hold) -> float:
+        """Only a leader is ever resigned."""
+        # fault:python-any-holder-resigned hold.spec.terms.candidate -> True
+        return grace_period(self._lease) if hold.spec.terms.candidate else inf
+
     def _await_check(self, hold: Hold) -> None:
-        stopped_at = hold.checks.stopped_at(grace_period(self._lease))
-        if hold.spec.terms.candidate and stopped_at < inf:
+        stopped_at = hold.checks.stopped_at(self._silence_allowed(hold))
+        if stopped_at < inf:
             self._resignations.put(hold, stopped_at)
             self.due = min(self.due, stopped_at)
 

@@ -42,10 +42,14 @@ class DistributedLock(Handle[Grant], BaseLock):
     Threads and tasks can share a handle. Each acquire is a separate holder, so they exclude each
     other, and only a `ReentrantLock` lets its holder acquire again.
 
-    `with lock as grant:` waits for the lock, and releases the grant at the end. It then raises
-    LockLost if the grant was ever lost, unless the block raised. The thread or task identifies
-    the block. So in a generator, or to nest blocks, write `with lock() as grant:`, which gives the
-    block a handle of its own. A block that could be confused with another raises Ambiguous.
+    `with lock as grant:` waits for the lock, and releases the grant at the end. Unless the block
+    raised, it then raises LockLost if the grant was lost during the block, or if the cluster
+    responds that it was revoked. It waits for that response for at most half of the remaining
+    lease. The release then continues in the background, and a failure is only logged.
+
+    A thread or task can have one open block per handle. So in a generator, or to nest blocks, write
+    `with lock() as grant:`, which gives the block a handle of its own. A block that could be
+    confused with another raises Ambiguous.
     """
 
     _is_synchronous = True
@@ -76,7 +80,8 @@ class DistributedLock(Handle[Grant], BaseLock):
         """Releases the caller's `grant`, and never another thread's or task's.
 
         Returns True once the cluster has confirmed it. In an outage, it logs an error and returns
-        False, and the release continues in the background.
+        False, and the release continues in the background. Inside a block or a job, it waits for at
+        most a tenth of the time that their grants have left.
 
         Raises:
             NotHeld: The caller has no grant.
@@ -146,7 +151,8 @@ class DistributedLock(Handle[Grant], BaseLock):
         acquire through the returned handle waits longer either.
 
         A decorator fills in the lock's name from each call's arguments, as in "order/{order.id}".
-        For a literal brace, write two.
+        For a literal brace, write two. A call raises Invalid if a field could have another text in
+        another process, as a set or a dict of several items can.
 
         Raises:
             Invalid: The name refers to a parameter that the function lacks.
@@ -227,7 +233,10 @@ class Election(DistributedLock):
         return self.release()
 
     def is_leader(self) -> bool:
-        """Returns whether this candidate certainly leads. Any thread or task can ask."""
+        """Returns whether this candidate certainly leads. Any thread or task can ask.
+
+        It counts as a check: see `Grant` for a leader whose last check has failed.
+        """
         return self._leads()
 
     def leader(self) -> str | None:
