@@ -86,6 +86,7 @@ func TestCrowdReturnsInTheMiddleOfAnUpdate(t *testing.T) {
 			require.Equal(t, c.s.lines.Len(), restored(t, c.s).lines.Len())
 		}
 		c.attach()
+		require.NoError(t, c.s.Check(), "after %d entries", entries)
 		c.finish(t)
 		require.Len(t, c.lockOfCrowd().Holders, 1, "after %d entries", entries)
 		assert.Equal(t, "0", c.lockOfCrowd().Holders[0].Owner, "after %d entries", entries)
