@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,6 +34,7 @@ type Backend struct {
 	trouble trouble.Log
 	writing chan struct{} // one element for each write in flight
 	batch   batchLimit
+	warning sync.Once // about another program's key
 
 	account     *account           // nil without a user
 	credentials *certs.Credentials // nil without TLS

@@ -32,6 +32,9 @@ func workHandOver(name string) trouble.Work { return trouble.Work{Kind: "hand ov
 // clear the failure of a handoff: a full etcd still serves reads.
 func workAwait(name string) trouble.Work { return trouble.Work{Kind: "await", Awaited: name} }
 
+// workForeign is the wait for another program's key.
+func workForeign(name string) trouble.Work { return trouble.Work{Kind: "wait", Blocked: name} }
+
 // note records the outcome of an attempt.
 func (b *Backend) note(w trouble.Work, err error) {
 	switch {

@@ -59,6 +59,8 @@
 //   - MinHold is not supported, because all of a client's keys end with its lease.
 //   - Other etcd clients treat the lock a and the locks under a/ as one: etcdctl lock a waits for
 //     them all. To lockd they are independent.
+//   - Another program's key directly under NAME/ counts as a holder of that lock. Set a prefix if
+//     the etcd cluster has other data.
 //   - Inspect does not show how long other processes have been holding or waiting. A list reads all
 //     lock names with its prefix.
 package etcd

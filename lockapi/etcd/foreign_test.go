@@ -3,14 +3,20 @@
 package etcd_test
 
 import (
+	"context"
+	"errors"
+	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/logbuffer"
 	"github.com/lockd-io/lockd/test/kit/storetest"
 )
 
@@ -34,6 +40,24 @@ func TestForeignKeyIsNamed(t *testing.T) {
 		s.must(s.client.Delete(ctx, key))
 		require.NoError(t, storetest.Granted(t, waiting).Release(ctx))
 	}
+}
+
+// The key is named even if another waiter is in between.
+func TestWaitNamesForeignKey(t *testing.T) {
+	const named = `etcd key "app/deploy/version" (keep locks apart with ?prefix=`
+	s, ctx := startServers(t, 1), storetest.Context(t)
+	s.must(s.client.Put(ctx, "app/deploy/version", "1.2"))
+	url := s.url() + "?prefix=app/"
+	storetest.Queue(t, storetest.User(t, url, patient).Mutex("deploy"))
+	var log logbuffer.Buffer
+	u := storetest.User(t, url, lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	kit.WaitFor(t, "a wait that names the key", func() bool {
+		brief, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+		defer cancel()
+		_, err := u.Mutex("deploy").Acquire(brief)
+		return errors.Is(err, lockapi.ErrNotAcquired) && strings.Contains(err.Error(), named)
+	})
+	kit.WaitFor(t, "the warning", func() bool { return strings.Contains(log.String(), "app/deploy/version") })
 }
 
 // A name is listed once a client requests it. Pages of other keys do not end the list.

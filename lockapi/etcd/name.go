@@ -32,6 +32,8 @@ type remoteWaiter struct {
 	watchedKey
 	want api.LockSpec
 	seq  api.Seq // of the own session's acquire
+	// foreign is set if the key is another program's data, and lasting if it also has no lease.
+	foreign, lasting bool
 }
 
 // nameOf returns the state of a name, creating it if needed. b.mu is held.
@@ -135,6 +137,7 @@ func (b *Backend) addOther(n *name, q *queueAt, kv *mvccpb.KeyValue) error {
 	//fault:etcd-key-without-revision kv.CreateRevision -> 0
 	owner := sha256.Sum256(fmt.Appendf(nil, "%s/%d", kv.Key, kv.CreateRevision))
 	s := &remoteWaiter{watchedKey: watchedKey{key: string(kv.Key), created: kv.CreateRevision}}
+	s.foreign, s.lasting = !isRequest(kv), kv.Lease == 0
 	want, r := enterAs(c.want(q.name), func(w api.LockSpec) api.Result {
 		c := b.machine.Number(api.Command{
 			Op: api.OpAcquire, Specs: []api.LockSpec{w}, Owner: fmt.Sprintf("%x", owner), Wait: api.Forever,

@@ -29,8 +29,8 @@ type queueKey struct {
 	created int64     // create revision; 0 until etcd has responded
 	granted api.Index // the entry that granted it, or 0
 	ended   api.Index // the entry after which it is deleted, or 0
-	// deletion is StatusOK once this process has or might have deleted the key, and StatusNotHeld if
-	// it was missing. Until then it is StatusSessionGone: only the session's end prevents an attempt.
+	// deletion is StatusOK once this process has or might have deleted the key, and StatusNotHeld
+	// if it was missing. Until then it is StatusSessionGone, because only that prevents an attempt.
 	deletion api.Status
 }
 

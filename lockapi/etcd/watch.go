@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -47,11 +48,12 @@ func (b *Backend) watch(of string, n *name) {
 			return
 		}
 		var ahead []remoteWaiter
+		var foreign error
 		if first != nil {
-			ahead = n.blockersOf(first)
+			ahead, foreign = n.blockersOf(first), b.foreignAhead(n, first)
 		}
 		b.mu.Unlock()
-		if !b.awaitBlockers(of, ahead, n.wakeup) {
+		if !b.awaitBlockers(of, ahead, foreign, n.wakeup) {
 			continue
 		}
 		if err := b.handOver(first); err == nil {
@@ -97,7 +99,8 @@ func (n *name) blockersOf(p *queueKey) (all []remoteWaiter) {
 }
 
 // awaitBlockers waits until one of the keys is deleted. It returns false if it is woken first.
-func (b *Backend) awaitBlockers(of string, waiters []remoteWaiter, changed <-chan struct{}) bool {
+// foreign, if not nil, is for the error of a wait that ends meanwhile.
+func (b *Backend) awaitBlockers(of string, waiters []remoteWaiter, foreign error, changed <-chan struct{}) bool {
 	ctx, cancel := context.WithCancel(b.ctx)
 	defer cancel()
 	gone := make(chan struct{}, 1)
@@ -108,13 +111,22 @@ func (b *Backend) awaitBlockers(of string, waiters []remoteWaiter, changed <-cha
 			}
 		})
 	}
-	select {
-	case <-gone:
-		return b.ctx.Err() == nil
-	case <-changed:
-		return false
-	case <-b.ctx.Done():
-		return false
+	var again <-chan time.Time
+	if foreign != nil {
+		again = time.Tick(foreignNoteInterval)
+	}
+	for {
+		b.trouble.Note(workForeign(of), foreign)
+		select {
+		case <-again:
+		case <-gone:
+			b.trouble.Note(workForeign(of), nil)
+			return b.ctx.Err() == nil
+		case <-changed:
+			return false
+		case <-b.ctx.Done():
+			return false
+		}
 	}
 }
 
