@@ -102,7 +102,7 @@ func (g *Grant) Finish(ctx context.Context, end job.End) error {
 
 // FinishAndClose is Finish followed by Client.Close, in a single command if nothing else runs. The
 // errors are ErrInvalid and those of Close; ErrUnknown also means that the result might not have
-// been reported.
+// been reported. On Redis and etcd, the error is ErrLost if the store no longer had the lock.
 //
 // Experimental: it can change or be removed in a minor release.
 func (g *Grant) FinishAndClose(ctx context.Context, end job.End) error {

@@ -116,6 +116,10 @@ func TestCommand(t *testing.T) {
 	if all := s.keys(); len(all) != 1 {
 		t.Errorf("keys %q", all)
 	}
+	if code, _, log := run("--ttl", "10m", "x", "--", installed.Etcd("etcdctl"), "--endpoints", s.members[0].address,
+		"del", "--prefix", "x/"); code != 74 {
+		t.Errorf("a deleted key: code %d: %s", code, log)
+	}
 	if code, _, log := run("--wait", "0", "theirs", "--", "true"); code != 75 {
 		t.Errorf("another client's lock: code %d: %s", code, log)
 	}

@@ -132,6 +132,9 @@ func (g *Grant) FinishAndClose(ctx context.Context, end api.RunEnd) error {
 		return errors.Join(g.Finish(ctx, end), c.Close(ctx))
 	}
 	if g.run == nil {
+		if c.store != nil && g.Valid() { // a store can lose a key in silence, and only a release asks
+			return cmp.Or(g.Release(ctx), c.Close(ctx))
+		}
 		return c.Close(ctx)
 	}
 	report, reported := g.endRun(end), false

@@ -125,6 +125,10 @@ func (f *runFlags) execute(b backend.Backend, grant *lockapi.Grant, signals chan
 		err = cli.Error(result.Code, nil)
 	}
 	failed := f.finish(grant, end, result, signals)
+	if errors.Is(failed, lockapi.ErrLost) && !result.Lost {
+		return cli.Error(cli.ExitLost, fmt.Errorf("%s: lock lost (the store no longer had it); %s had already ended",
+			f.request, f.args[0]))
+	}
 	if failed != nil && !result.Lost {
 		fmt.Fprintf(stderr, "lockd: %s: cannot release: the lock will expire after its TTL: %v\n", f.request, failed)
 	}
