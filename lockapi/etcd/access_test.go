@@ -59,12 +59,9 @@ func TestRestrictedUser(t *testing.T) {
 		if err == nil || errors.Is(err, lockapi.ErrUnavailable) || !strings.Contains(err.Error(), "credentials") {
 			t.Errorf("%s: got %v; want a definite error about the credentials", what, err)
 		}
-		short, cancel := context.WithTimeout(ctx, 3*time.Second)
-		if _, err := storetest.User(t, url, lockapi.Options{}).Mutex("x").TryAcquire(short); err == nil ||
-			errors.Is(err, lockapi.ErrNotAcquired) {
-			t.Errorf("%s, acquire: %v", what, err)
-		}
-		cancel()
+		_, err = storetest.User(t, url, lockapi.Options{}).Mutex("x").Acquire(ctx)
+		assert.ErrorContains(t, err, "credentials", what)
+		require.NoError(t, ctx.Err(), "%s: the acquire was retried", what)
 	}
 }
 

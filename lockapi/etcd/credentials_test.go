@@ -5,11 +5,13 @@ package etcd_test
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"regexp"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -185,12 +187,34 @@ func TestRenewedCertificates(t *testing.T) {
 	}
 	ca, _ := storetest.Certificate(t)
 	ownCert, ownKey := storetest.Certificate(t)
-	c, await := diagnosed(t, "etcds://"+s.members[0].address+"?ca="+ca+"&cert="+ownCert+"&key="+ownKey)
-	waiting := c.Mutex("x").AcquireAsync(storetest.Context(t))
+	c := storetest.User(t, "etcds://"+s.members[0].address+"?ca="+ca+"&cert="+ownCert+"&key="+ownKey, patient)
+	await := func(result string) {
+		t.Helper()
+		kit.WaitFor(t, result, func() bool {
+			_, err := c.Mutex("x").Acquire(storetest.Context(t))
+			return strings.Contains(fmt.Sprint(err), result)
+		})
+	}
 	await("unknown authority")
 	replace(ca, cert)
 	await("this side's certificate")
 	replace(ownCert, cert)
 	replace(ownKey, key)
+	await("<nil>")
+}
+
+// A client that has worked waits for its permission to return, even if it needs a new session.
+func TestRefusedReopening(t *testing.T) {
+	s, url := startWithPassword(t)
+	c, await := diagnosed(t, url)
+	g := storetest.Hold(t, c.Mutex("x"))
+	s.permit(clientv3.PermissionType(clientv3.PermRead))
+	s.must(s.client.Revoke(storetest.Context(t), clientv3.LeaseID(c.Session())))
+	storetest.AwaitLost(t, g)
+	revoked := s.received("LeaseRevoke")
+	waiting := c.Mutex("y").AcquireAsync(storetest.Context(t))
+	await("permission denied")
+	kit.WaitFor(t, "retries", func() bool { return s.received("LeaseRevoke") > revoked+2 || isOver(waiting) })
+	s.permit(clientv3.PermissionType(clientv3.PermReadWrite))
 	storetest.Granted(t, waiting)
 }

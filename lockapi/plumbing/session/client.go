@@ -38,6 +38,7 @@ type Client struct {
 
 	refusals   refusals
 	hasOverdue atomic.Bool // some function's release has become a pending one
+	hasOpened  atomic.Bool // some session has opened
 
 	running      *running
 	closeLater   sync.Once // starts the goroutine that closes a drained client

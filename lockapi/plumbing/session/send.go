@@ -56,6 +56,8 @@ func (s *Session) do(ctx context.Context, c *api.Command, retry retryPolicy) (ap
 		case c.Op == api.OpAcquire && errors.Is(err, backend.ErrForbidden) && !errors.Is(err, backend.ErrUnknown):
 			// An earlier attempt might have taken effect before the policy changed: the caller
 			// withdraws it.
+		case rejected && c.Op == api.OpOpen && s.client.store != nil && !s.client.hasOpened.Load():
+			// The URL or the store's set-up is wrong. A client that has worked waits for a repair.
 		case errors.Is(err, caller.ErrGone):
 		case retry == failFast && !sent && errors.Is(err, backend.ErrOverloaded):
 			// The command's own client decides whether to retry.

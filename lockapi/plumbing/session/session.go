@@ -139,6 +139,7 @@ func (s *Session) run(rest time.Duration) {
 		s.end(err)
 		return
 	}
+	s.client.hasOpened.Store(true)
 	close(s.opened)
 	s.client.config.Logger.Info("session opened", "session", s.currentID(), "ttl", s.ttl)
 	s.beginRenewals()
