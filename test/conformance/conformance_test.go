@@ -91,7 +91,8 @@ func TestCorrectClientPasses(t *testing.T) {
 	t.Parallel()
 	cases := selectCases(nil)
 	for i, r := range run(t, startNode(t), "none", "") {
-		if cases[i].topic != nil || slices.Contains(cases[i].needs, "fleet") { // the subject has no API, and no fleet
+		lacks := func(feature string) bool { return feature == "callers" || feature == "fleet" }
+		if cases[i].topic != nil || slices.ContainsFunc(cases[i].needs, lacks) { // the subject has no API, and no fleet
 			assert.Equal(t, verdict.Unsupported, r.Verdict, r.Case)
 		} else if r.Verdict != verdict.Pass {
 			t.Errorf("got %v; want a pass", describe(r))
