@@ -14,7 +14,6 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
-	"github.com/lockd-io/lockd/test/kit/sessiontest"
 )
 
 var errWork = errors.New("the work failed")

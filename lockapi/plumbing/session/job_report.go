@@ -133,7 +133,10 @@ func (g *Grant) FinishAndClose(ctx context.Context, end api.RunEnd) error {
 	}
 	if g.run == nil {
 		if c.store != nil && g.Valid() { // a store can lose a key in silence, and only a release asks
-			return cmp.Or(g.Release(ctx), c.Close(ctx))
+			g.endWork()
+			if err := g.Release(ctx); !errors.Is(err, errEndedAfterWork) {
+				return cmp.Or(err, c.Close(ctx))
+			}
 		}
 		return c.Close(ctx)
 	}
