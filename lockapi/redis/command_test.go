@@ -30,6 +30,9 @@ func TestCommand(t *testing.T) {
 	if _, out, log := run("x", "--", program, "ls"); !strings.HasSuffix(out, " -\n") {
 		t.Errorf("ls claims to know the waiters: %s%s", out, log)
 	}
+	if _, out, log := run("x", "--", program, "show", "x"); !strings.Contains(out, "might be waiting") {
+		t.Errorf("show claims to know the waiters: %s%s", out, log)
+	}
 	if code, _, log := run("x", "--", program, "run", "--wait", "100ms", "x", "--", "true"); code != 75 {
 		t.Errorf("a run within a run, which Redis does not know: code %d: %s", code, log)
 	}

@@ -4,6 +4,7 @@ package redis_test
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -68,6 +69,27 @@ func TestReadersPassLaterWriters(t *testing.T) {
 	}
 	_, err := readX(u).TryAcquire(ctx)
 	assert.ErrorIs(t, err, lockapi.ErrNotAcquired, "a reader that came after the writer")
+}
+
+// Without polls, a reader that is held back hangs unless some release wakes it.
+func TestReadersAndWritersMissNoWakeup(t *testing.T) {
+	withoutPolls(t)
+	s, ctx := startServer(t), storetest.Context(t)
+	var all sync.WaitGroup
+	for range 3 {
+		u := storetest.User(t, s.url(), longTTL)
+		for _, spec := range []lockapi.LockSpec{lockapi.Shared("x"), lockapi.Shared("x"), lockapi.Exclusive("x")} {
+			all.Go(func() {
+				for range 40 {
+					g, err := u.All(spec).Acquire(ctx)
+					if !assert.NoError(t, err) || !assert.NoError(t, g.Release(ctx)) {
+						return
+					}
+				}
+			})
+		}
+	}
+	all.Wait()
 }
 
 // The writer waits for the enclosing grant, and so do the readers in this process's line.

@@ -132,7 +132,11 @@ A free lock is not an error: the exit code is 0, and its JSON kind is "".` + cli
 				if why {
 					return showWhy(command.OutOrStdout(), &lock)
 				}
-				return show(command.OutOrStdout(), lock)
+				err = show(command.OutOrStdout(), lock)
+				if err == nil && len(lock.Holders) > 0 && !b.Capabilities().Fair {
+					_, err = fmt.Fprintln(command.OutOrStdout(), "more clients might be waiting: Redis does not record them all")
+				}
+				return err
 			})
 		},
 	}
