@@ -35,6 +35,7 @@ func TestFullMemory(t *testing.T) {
 		adapter := clientdriver.Options{Command: []string{program, variant}}
 		service, err := blackbox.Describe(t.Context(), adapter)
 		require.NoError(t, err)
+		service.Start = "export AOF=yes; " + service.Start // or the backend would refuse this TTL
 		// With a short TTL, a holder without a key would renew, and so notice, before a second
 		// waiter could pass its queue position.
 		trial := blackbox.Trial{Program: adapter, Service: *service, Fault: fault, TTL: 16 * time.Second}
