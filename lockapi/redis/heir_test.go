@@ -118,7 +118,8 @@ func TestHeirGetsALaterToken(t *testing.T) {
 	s.client.Set(ctx, "x", "theirs", 0)
 	u := storetest.User(t, s.url(), longTTL)
 	first, id := enqueue(t, s, u)
-	kit.WaitFor(t, "its subscription has made it ask again", func() bool { return s.calls("hset") >= 3 }) // one is the check's
+	// One HSET is from the check of the store.
+	kit.WaitFor(t, "its subscription has made it ask again", func() bool { return s.calls("hset") >= 3 })
 	early := storetest.Hold(t, u.Mutex("early")).Token
 	s.client.HDel(ctx, queueOfX, id)
 	s.client.Set(ctx, "x", id+early.String(), time.Hour)

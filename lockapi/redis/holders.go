@@ -178,9 +178,9 @@ func (s *server) scan(ctx context.Context, one redis.Cmdable, pattern string) (a
 	}
 }
 
-// scanPage returns lockd's keys in one page of SCAN. Every hold has a TTL, so it does not read a key
-// without one. PTTL does not count as a use of the key.
-func scanPage(ctx context.Context, one redis.Cmdable, cursor uint64, pattern string) (ours []string, next uint64, err error) {
+// scanPage returns lockd's keys in one page of SCAN. Every hold has a TTL, so it does not read a
+// key without one. PTTL does not count as a use of the key.
+func scanPage(ctx context.Context, one redis.Cmdable, cursor uint64, pattern string) ([]string, uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	keys, next, err := one.Scan(ctx, cursor, pattern, scanCount).Result()
@@ -196,7 +196,7 @@ func scanPage(ctx context.Context, one redis.Cmdable, cursor uint64, pattern str
 	if err != nil {
 		return nil, 0, err
 	}
-	var expiring []string
+	var expiring, ours []string
 	for i, key := range keys {
 		if lives[i].(*redis.DurationCmd).Val() >= 0 {
 			expiring = append(expiring, key)

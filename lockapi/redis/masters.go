@@ -38,8 +38,8 @@ type masters []*server
 func (m masters) quorum() int { return len(m)/2 + 1 }
 
 // acquire takes all the names for the given TTL, or none. After an error the outcome is unknown. A
-// single server enqueues the asker if a name is busy. Redlock has no queues, because each server could
-// hand the name to a different waiter.
+// single server enqueues the asker if a name is busy. Redlock has no queues, because each server
+// could hand the name to a different waiter.
 //
 // An id that Redlock has refused must not be reused: its release may reach one server late and
 // would delete the key of a later acquire.

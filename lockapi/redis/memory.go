@@ -52,12 +52,11 @@ type memory struct {
 }
 
 // A startError means that a server without an append-only file has only just started.
-type startError struct{ left time.Duration }
+type startError struct{}
 
-func (e startError) Error() string {
+func (startError) Error() string {
 	return fmt.Sprintf("Redis has just started without an append-only file, so it might have forgotten locks that "+
-		"are still in use, and grants none for another %v: set appendonly yes; %s",
-		e.left.Truncate(time.Second)+time.Second, acceptLoss)
+		"are still in use, and grants none in its first %v: set appendonly yes; %s", startDelay, acceptLoss)
 }
 
 func unsafeSetting(format string, arguments ...any) error {
@@ -82,7 +81,7 @@ func (m *memory) judge(now, life time.Duration) error {
 			"after a restart, Redis would grant this lock again while it is in use; %s", volatileTTLMax, acceptLoss)
 	//fault:redis-grants-after-restart false
 	case m.volatile && now < m.ready:
-		return startError{m.ready - now}
+		return startError{}
 	}
 	return nil
 }
@@ -142,7 +141,8 @@ func parseMemory(info string, now time.Duration) *memory {
 	if policy := fields["maxmemory_policy"]; fields["maxmemory"] != "0" && policy != "noeviction" {
 		m.evicts = policy
 	}
-	// The uptime is a difference of whole seconds, so the start can be at the very end of its second.
+	// The uptime is a difference of whole seconds, so the start can be at the very end of its
+	// second.
 	seconds, _ := strconv.ParseInt(fields["uptime_in_seconds"], 10, 32)
 	micros, _ := strconv.ParseInt(fields["server_time_usec"], 10, 64)
 	up := time.Duration(seconds-1)*time.Second + time.Duration(micros%1e6)*time.Microsecond

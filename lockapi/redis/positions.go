@@ -115,8 +115,8 @@ func (b *Backend) handToHeir(a *acquire, id string, sent time.Duration, t *acqui
 	if heir == nil || heir == a {
 		return false
 	}
-	// If the heir asked again to show its own owner, or for yet another token, a chain of heirs could
-	// keep the key forever.
+	// If the heir asked again to show its own owner, or for yet another token, a chain of heirs
+	// could keep the key forever.
 	if len(t.tokens) == 0 || heir.shown != a.shown || t.redrawn && t.drawn < heir.began {
 		//fault:redis-heir-keeps-released-key skip
 		b.clearPosition(heir)

@@ -71,7 +71,8 @@ func newServer(client redis.UniversalClient, prefix, label string, spread bool) 
 	}
 }
 
-// labeled adds the server's address to an error, and the remedy to a mistake. It returns nil for nil.
+// labeled adds the server's address to an error, and the remedy to a mistake. It returns nil for
+// nil.
 func (s *server) labeled(err error) error {
 	if err == nil {
 		return nil

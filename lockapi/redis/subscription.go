@@ -28,10 +28,10 @@ var pingInterval = 3 * time.Second
 
 // A subscription receives one server's release messages for the keys that this process waits for.
 //
-// Other processes take this one for dead unless the master has its subscription. But a former master
-// does not close its subscribers' connections, and go-redis redials only one that breaks. So the
-// connection is replaced if it is silent, or if the master's reply to a waiter says that it does not
-// see it.
+// Other processes take this one for dead unless the master has its subscription. But a former
+// master does not close its subscribers' connections, and go-redis redials only one that breaks. So
+// the connection is replaced if it is silent, or if the master's reply to a waiter says that it
+// does not see it.
 type subscription struct {
 	server *server
 	ping   time.Duration // pingInterval
@@ -104,8 +104,8 @@ func (n *subscription) follow(name string, readers int) {
 	wait.Wake(n.more)
 }
 
-// subscribe keeps a connection's channels up to date until ctx is done. An unresponsive Redis blocks
-// only this goroutine; go-redis resubscribes when it reconnects.
+// subscribe keeps a connection's channels up to date until ctx is done. An unresponsive Redis
+// blocks only this goroutine; go-redis resubscribes when it reconnects.
 func (n *subscription) subscribe(ctx context.Context, pubsub *redis.PubSub) {
 	n.mu.Lock()
 	n.changed = slices.AppendSeq(n.changed, maps.Keys(n.readers))
