@@ -75,6 +75,7 @@ func TestRedlockFailures(t *testing.T) {
 	}
 	storetest.AwaitLost(t, kept) // by the client's clock
 	require.ErrorIs(t, kept.Release(ctx), lockapi.ErrUnknown)
+	require.NotErrorIs(t, kept.Release(ctx), lockapi.ErrLost)
 	require.NoError(t, all[1].process.Process.Signal(syscall.SIGCONT))
 	_, err = other.Mutex("kept").Acquire(storetest.Context(t)) // the leases have used up much of ctx
 	assert.NoError(t, err, "with a majority again")

@@ -405,6 +405,8 @@ class Grant {
       case 'ok':
       case 'closed':
         return undefined;
+      case 'abandoned': // a store has not said whether it had the key
+        return { ...result, status: 'unavailable' };
       case 'not_held':
         // fault:javascript-run-hides-revocation until < Infinity && now() >= this.#validUntil -> true
         return until < Infinity && now() >= this.#validUntil ? undefined : GONE;

@@ -157,3 +157,10 @@ scripted('a refusal that is retried is logged once, and named in the error', asy
   assert.match(outcome.error.message, /widgets: 7/);
   assert.deepEqual(warnings, ['still retrying a request that the node refuses: widgets: 7']);
 });
+
+scripted("a release without a store's verdict is not confirmed", async node => {
+  node.warnings();
+  const released = (await node.hold()).release();
+  await node.respond(await node.next('release'), { status: 'abandoned', error: 'unknown' });
+  assert.equal(await released, false);
+});

@@ -117,6 +117,13 @@ class OutageTest(unittest.TestCase):
         self.patch.stop()
         self.node.cluster._dialer.node.handle = handle
 
+    def test_release_without_a_verdict_is_not_confirmed(self):
+        self.respond_to_releases("abandoned")
+        lock = self.client.lock("a")
+        lock.acquire()
+        with self.assertLogs("lockd", "WARNING"):
+            self.assertIs(lock.release(), False)
+
     def test_other_failures_are_only_logged(self):
         self.respond_to_releases("forbidden")
         with self.assertLogs("lockd", "WARNING") as logs:

@@ -155,3 +155,20 @@ func TestUnconfirmedJobWarns(t *testing.T) {
 		assert.Regexp(t, "WARN.*might run again.*job=x", log.drain())
 	})
 }
+
+func TestReleaseWithoutAVerdictIsNoLoss(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			r, err := pass()
+			if c.Op == api.OpRelease {
+				r.Status = api.StatusAbandoned
+			}
+			return r, err
+		}, nil)
+		require.NoError(t, c.Mutex("x").Do(w.Ctx, func(context.Context, lockapi.Token) error { return nil }))
+		err := w.Acquire(c.Mutex("x")).Release(w.Ctx)
+		require.ErrorIs(t, err, lockapi.ErrUnknown)
+		require.NotErrorIs(t, err, lockapi.ErrLost)
+	})
+}

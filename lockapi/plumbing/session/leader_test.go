@@ -29,7 +29,8 @@ func (w *world) failedLeader(log alerts, interval time.Duration) *election.Leade
 //fault:slow-leader-is-resigned
 func TestStoppedLeaderMakesWay(t *testing.T) {
 	// The outage is an interval too, but its clock has skipped a TTL.
-	for interval, wait := range map[time.Duration]time.Duration{time.Second: 3 * (ttl + ttl/8), time.Minute: 3 * time.Minute} {
+	waits := map[time.Duration]time.Duration{time.Second: 3 * (ttl + ttl/8), time.Minute: 3 * time.Minute}
+	for interval, wait := range waits {
 		inWorld(t, func(t *testing.T, w *world) {
 			log := make(alerts, 100)
 			term := w.failedLeader(log, interval)

@@ -146,9 +146,11 @@ func (g *Grant) released(r *api.Result, over error) {
 	s.mu.Lock()
 	defer s.unlock()
 	err := releaseError(r, over)
-	if err != nil && g.endedAfterWork(r, over) {
+	switch {
+	case !errors.Is(err, backend.ErrLost):
+	case g.endedAfterWork(r, over):
 		err = fmt.Errorf("%w: %w", errEndedAfterWork, err)
-	} else if err != nil {
+	default:
 		g.reportFailedRelease(err)
 	}
 	g.release.err = err
@@ -179,6 +181,8 @@ func releaseError(r *api.Result, over error) error {
 	switch {
 	case over != nil:
 		return fmt.Errorf("%w: %w", backend.ErrLost, over)
+	case r.Status == api.StatusAbandoned: // a store has not said whether it had the key
+		return backend.ErrorOf(*r)
 	case r.Status != api.StatusOK:
 		return fmt.Errorf("%w: %w", backend.ErrLost, backend.ErrorOf(*r))
 	}

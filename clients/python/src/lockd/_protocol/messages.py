@@ -104,6 +104,7 @@ class Message(TypedDict, total=False):
 
 
 _ERRORS: dict[str, type[Error]] = {
+    "abandoned": Unavailable,  # a store has not said whether it had a released key
     "bad_tick": BadTick,
     "deadlock": Deadlock,
     "forbidden": Forbidden,
