@@ -30,9 +30,9 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 // f's error is a cancellation, it is only quoted: a loss must not pass for a shutdown.
 //
 // An outage that begins after f has returned is no loss. Do waits for the release for at most half
-// of what is left of the lease, and 100 ms after ctx has ended. It waits less inside another Do (see
-// Grant.Release), and not at all with Options.BackgroundRelease. The release then continues in the
-// background, and the client logs a revocation that it learns of later.
+// of what is left of the lease, and 100 ms after ctx has ended. Inside another Do, it waits for a
+// tenth of the time that this has left, and with Options.BackgroundRelease not at all. The release
+// then continues in the background, and the client logs a revocation that it learns of later.
 //
 // To tell f's errors from the acquire's, or to skip the work if the lock is held, call Acquire or
 // TryAcquire, and then Grant.Do.

@@ -86,7 +86,7 @@ func publicGrants(all []*session.Grant) []*Grant { return convertAll(all, public
 // error matches ErrUnknown and ctx's error; another call waits for the same response. With
 // Options.BackgroundRelease, the release of a valid grant does not wait for the response.
 //
-// If ctx or the grant's acquire is nested in a running Do, Release waits for at most a tenth of the
+// If ctx or the grant's acquire is nested in a running Do, Release waits for at most half of the
 // time that the enclosing grant has left, so that its function can still end in time.
 //
 // The release of an interrupted grant waits for at most a TTL, even if the interruption has

@@ -63,7 +63,8 @@ func (e *Election) wrapError(err error) error {
 //
 // The client also resigns for a leader whose last check has failed, and that does not check again
 // once it is valid: after the grace period, and at least three of its longest intervals between
-// checks. One successful check, on any goroutine, keeps the leadership.
+// checks, which count as a minute until three have passed. One successful check, on any
+// goroutine, keeps the leadership.
 type Leadership struct {
 	// Token is higher than every earlier leader's token. Send it with every write, so that the
 	// resource can reject writes from earlier leaders.

@@ -204,8 +204,8 @@ class Grant {
    * @returns {Promise<boolean>} True once the cluster has confirmed the release or `client.close()`
    *   has released the grant, or immediately with the option `backgroundRelease`. False if it
    *   has not responded within the client's timeout, or within a TTL once the lease has run out. The
-   *   client then warns, and continues in the background. While work runs under another grant, the
-   *   wait is as short as at the end of `lock.run`.
+   *   client then warns, and continues in the background. While work runs under another grant, it
+   *   waits for at most half of the time that this has left.
    * @throws {LockLostError} The lock was revoked, its session or max hold has expired, or the client
    *   has resigned. Under `run`, a job or `await using`, any loss during the work counts.
    */
@@ -271,10 +271,11 @@ class Grant {
    * Returns how long the end of a job's function may wait, and its loss so far, if any.
    * @internal
    * @param {Grant} grant
+   * @param {boolean} isEnclosed Whether other work awaits it.
    */
-  static endOfRun(grant) {
+  static endOfRun(grant, isEnclosed) {
     const hold = grant.#hold;
-    const patience = patienceOf(hold, grant.#work.runsBesides(hold));
+    const patience = patienceOf(hold, isEnclosed);
     return { patience, loss: hold.isReleased ? undefined : grant.#lossOfWork() };
   }
 
@@ -398,7 +399,7 @@ class Grant {
    * @param {Result} result Of a release.
    */
   #releaseFailureOf(result) {
-    const { hasWork, locks, until } = this.#hold;
+    const { hasWork, holds, locks, until } = this.#hold;
     switch (result.status) {
       case 'lost': // within its lease, a session ends only by force, perhaps before the release
         return this.#session.holds.lease.covers() ? result : undefined;
@@ -407,9 +408,15 @@ class Grant {
         return undefined;
       case 'abandoned': // a store has not said whether it had the key
         return { ...result, status: 'unavailable' };
-      case 'not_held':
+      case 'not_held': {
         // fault:javascript-run-hides-revocation until < Infinity && now() >= this.#validUntil -> true
-        return until < Infinity && now() >= this.#validUntil ? undefined : GONE;
+        const mightHaveExpired = until < Infinity && now() >= this.#validUntil;
+        if (!mightHaveExpired || holds.wasRevoked(this.#hold)) {
+          return GONE;
+        }
+        warn(`${namesOf(locks)} had ended before its release, probably at its max hold`);
+        return undefined;
+      }
       default:
         if (isFromNode(result) && hasWork) {
           warn(`the release of ${namesOf(locks)} failed: ${result.error}`);

@@ -43,6 +43,8 @@ class Hold {
   checkedAt = Infinity;
   /** The longest time between two of a term's checks. */
   longestInterval = 0;
+  /** How many of a term's checks have passed. */
+  passes = 0;
   /** Whether the program has released the grant, even after a loss. */
   isReleased = false;
   /** How many unfinished acquires the grant encloses. */
@@ -141,6 +143,7 @@ class Hold {
     if (this.candidacy) {
       const time = now();
       this.longestInterval = Math.max(this.longestInterval, time - this.checkedAt);
+      this.passes += Number(!hasFailed && this.checkedAt < Infinity);
       this.checkedAt = time;
     }
     if (hasFailed) {

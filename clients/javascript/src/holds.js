@@ -163,6 +163,19 @@ class Holds {
     return Math.max(this.lease.deadline(hold.until), hold.promised);
   }
 
+  /** Returns a time before which no valid hold expires. */
+  earliestDeadline() {
+    return this.lease.deadline(this.#earliestUntil);
+  }
+
+  /**
+   * Reports whether an operator has revoked a hold that is being released.
+   * @param {Hold} hold
+   */
+  wasRevoked({ id }) {
+    return this.#earlyLosses.get(id)?.reason === FORCED;
+  }
+
   /** Checks every hold, unless none can have expired. */
   checkAll() {
     if (this.lease.covers(this.#earliestUntil)) {

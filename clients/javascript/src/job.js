@@ -2,7 +2,7 @@
 'use strict';
 
 const { Acquisition, TICK_AGE_MAX } = require('./acquire.js');
-const { callWork } = require('./caller.js');
+const { callWork, isAwaitedByWork } = require('./caller.js');
 const { ClosedError, InvalidError, NotRunError, UnavailableError } = require('./errors.js');
 const { workOf } = require('./fingerprint.js');
 const { Grant } = require('./grant.js');
@@ -183,6 +183,7 @@ class Job {
    * @param {TickOptions} options
    */
   async start(name, { force, catchUp, work, args = [], isNameBuilt, time }) {
+    const isEnclosed = isAwaitedByWork(); // before the caller's frames are gone
     /** @type {JobSpec} */
     const spec = { name, ...this.#terms };
     const core = this.#core.acting();
@@ -216,7 +217,7 @@ class Job {
       warn(describe(name, LATER_SLOT)); // a retry after an outage has the current time
     }
     if (result instanceof Grant) {
-      return new Run(spec, result, core.reports);
+      return new Run(spec, result, core.reports, isEnclosed);
     }
     if (result.tick?.verdict === 'predates' && core.joins !== joins) {
       throw new NotRunError(describe(name, FORGOTTEN_IN_RESTART));

@@ -296,7 +296,8 @@ class RWLock {
  *
  * The client also resigns for a leader whose last check or nested acquire has failed, and that does
  * not ask again once it is valid: after the grace period, and at least three of its longest
- * intervals between checks. One successful check, by any task, keeps the leadership.
+ * intervals between checks, which count as a minute until three have passed. One successful check,
+ * by any task, keeps the leadership.
  */
 class Election extends Lock {
   #core;

@@ -3,6 +3,7 @@
 // of what is left (R7). Times are in milliseconds.
 'use strict';
 
+const { isAwaitedByWork } = require('./caller.js');
 const { now } = require('./clock.js');
 const { timers } = require('./runtime.js');
 
@@ -10,8 +11,10 @@ const { timers } = require('./runtime.js');
 
 /** The share of the session's lease. The rest is for enclosing work that `within` does not name. */
 const LEASE_SHARE = 1 / 2;
-/** The share of the time that an enclosing grant has left. */
-const ENCLOSING_SHARE = 1 / 10;
+/** For the end of a block, the share of the time that an enclosing grant has left. */
+const BLOCK_SHARE = 1 / 10;
+/** The same for a plain release. Giving up makes that return false, so it outlasts an election. */
+const PLAIN_SHARE = 1 / 2;
 
 /**
  * Returns how long to wait for a hold's release, or Infinity if no work is at stake.
@@ -20,15 +23,26 @@ const ENCLOSING_SHARE = 1 / 10;
  */
 function patienceOf(hold, sparesLease) {
   const time = now();
-  const left = hold.holds.lease.deadline() - time;
-  let patience = sparesLease && left > 0 ? left * LEASE_SHARE : Infinity;
+  const left = (sparesLease ? deadlineToSpare(hold) : time) - time;
+  const share = hold.hasWork ? BLOCK_SHARE : PLAIN_SHARE;
+  let patience = left > 0 ? left * LEASE_SHARE : Infinity;
   for (const outer of hold.within) {
     // fault:javascript-inner-release-spends-outer-lease outer.hasWork -> false
     if (outer.hasWork && !outer.holds.check(outer)) {
-      patience = Math.min(patience, (outer.holds.deadlineOf(outer) - time) * ENCLOSING_SHARE);
+      patience = Math.min(patience, (outer.holds.deadlineOf(outer) - time) * share);
     }
   }
   return patience;
+}
+
+/**
+ * Returns the end of the lease or, if work awaits the caller, of the session's first max hold. That
+ * might be the work's. The stack trace is taken only if it matters.
+ * @param {Hold} hold
+ */
+function deadlineToSpare({ holds, within }) {
+  const [first, last] = [holds.earliestDeadline(), holds.lease.deadline()];
+  return first < last && first > now() && within.length === 0 && isAwaitedByWork() ? first : last;
 }
 
 /**

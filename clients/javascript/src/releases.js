@@ -24,6 +24,11 @@ class PendingReleases {
    */
   #deferred = new Map();
 
+  /** @param {Request} request */
+  has(request) {
+    return this.#pending.has(request);
+  }
+
   get hasRoom() {
     return this.#pending.size < PENDING_MAX;
   }

@@ -184,7 +184,7 @@ class RequestWindow {
    */
   clear(sparesReleases) {
     // Deferred requests come first, so forgetting a release resumes none.
-    const cleared = this.requests().filter(({ released }) => !(sparesReleases && released));
+    const cleared = this.requests().filter(each => !(sparesReleases && this.#releases.has(each)));
     cleared.forEach(request => this.#forget(request));
     this.#advance();
     return cleared;

@@ -13,6 +13,12 @@ const GRACE_TTLS = 3;
 const GRACE_MIN = 30_000;
 /** How many of its longest intervals between checks a leader can stay silent after a failed one. */
 const SILENT_INTERVALS = 3;
+/**
+ * Until this many checks have passed, its intervals count as at least ASSUMED_INTERVAL. A slow
+ * probe's first check can come soon after the election, and would pass for a fast one's.
+ */
+const PASSES_MIN = 3;
+const ASSUMED_INTERVAL = 60_000;
 
 /** @param {number} ttl */
 function gracePeriod(ttl) {
@@ -84,9 +90,10 @@ class Retention {
     if (time >= this.#resignAt) {
       return `did not stop within the grace period of ${this.#grace} ms`;
     }
-    const { failure, checkedAt, longestInterval } = this.hold;
+    const { failure, checkedAt, longestInterval, passes } = this.hold;
+    const interval = Math.max(longestInterval, passes < PASSES_MIN ? ASSUMED_INTERVAL : 0);
     // fault:javascript-slow-leader-is-resigned SILENT_INTERVALS -> 0
-    const period = Math.ceil(Math.max(this.#grace, SILENT_INTERVALS * longestInterval));
+    const period = Math.ceil(Math.max(this.#grace, SILENT_INTERVALS * interval));
     const hasStopped = !failure && time >= Math.max(this.revivedAt, checkedAt) + period;
     return hasStopped ? `has not checked again within ${period} ms of a failed check` : undefined;
   }

@@ -18,17 +18,20 @@ class Run {
 
   #spec;
   #reports;
+  #isEnclosed;
   #began = now();
 
   /**
    * @param {JobSpec} spec
    * @param {Grant} grant
    * @param {Reports} reports
+   * @param {boolean} isEnclosed Whether other work awaits the run.
    */
-  constructor(spec, grant, reports) {
+  constructor(spec, grant, reports, isEnclosed) {
     this.grant = grant;
     this.#spec = spec;
     this.#reports = reports;
+    this.#isEnclosed = isEnclosed;
   }
 
   /**
@@ -69,7 +72,7 @@ class Run {
    * @returns {Promise<void>}
    */
   #awaitDelivery(end, failure) {
-    const { patience, loss } = Grant.endOfRun(this.grant);
+    const { patience, loss } = Grant.endOfRun(this.grant, this.#isEnclosed);
     const delivery = this.#reports.track(this.#deliver(end, failure));
     return new Promise((resolve, reject) => {
       const cancel = afterPatience(patience, () => {
@@ -77,6 +80,9 @@ class Run {
           reject(errorOf(loss, failure));
           return;
         }
+        warn(
+          describe(this.#spec.name, 'it might run again, because its result is not confirmed yet'),
+        );
         delivery.catch(error => warn(describe(this.#spec.name, messageOf(error))));
         resolve();
       });

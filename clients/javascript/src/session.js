@@ -136,7 +136,8 @@ class Session {
     };
     const cancel = afterPatience(patience, () => {
       this.releases.adopt(request, hold.locks);
-      settle(this.#calls.unavailable(request));
+      const error = `no response within ${Math.ceil(patience)} ms, and running work needs the lease`;
+      settle(request.refusal ? this.#calls.unavailable(request) : { status: 'unavailable', error });
     });
     const request = this.#start(hold.releaseCommand(), { grace }, settle);
     return promise;

@@ -15,17 +15,16 @@ async function survive(node, meanwhile = () => {}) {
 }
 
 /** Resolves to a leader whose last check has failed, after one that passed. */
-async function failedLeader(node, interval) {
+async function failedLeader(node, interval, passes = 3) {
   const { grant } = await node.begin((client, work) => campaign(client).then(work));
   await node.serve(interval);
-  grant.check();
+  Array.from({ length: passes }, () => grant.check());
   await survive(node, () => assert.throws(() => grant.check(), LockLostError));
   return grant;
 }
 
 const INNER = {
   run: (client, within, work) => client.lock('b').run(work, { within }),
-  job: (client, within, work) => client.job('b', {}, work)(),
   async plain(client, within, work) {
     const grant = await client.lock('b').acquire({ within });
     await work(grant);
@@ -35,7 +34,7 @@ const INNER = {
 
 for (const [name, form] of Object.entries(INNER)) {
   scripted(`${name}: a release leaves other work half of its lease`, async node => {
-    const warnings = node.warnings();
+    node.warnings();
     const outer = await node.begin(FORMS.run);
     const inner = await node.begin((client, work) => form(client, undefined, work));
     inner.finish();
@@ -44,10 +43,63 @@ for (const [name, form] of Object.entries(INNER)) {
     outer.finish('done');
     await node.pass(2300);
     assert.deepEqual(outer.outcome, { value: 'done' });
-    await node.pass(20_000);
-    assert.equal(/might run again/.test(warnings.join()), name === 'job');
   });
 }
+
+scripted('a job gives up on its result only inside other work, and warns', async node => {
+  const warnings = node.warnings();
+  const job = client => client.job('b', {}, () => 'done')();
+  const outer = await node.begin((client, work) =>
+    client.lock('a').run(async grant => {
+      await work(grant);
+      return await job(client);
+    }),
+  );
+  const beside = track(job(node.client));
+  await node.grant(await node.next('acquire'));
+  await node.next('release');
+  outer.finish();
+  await node.grant(await node.next('acquire'));
+  await node.pass(4550);
+  assert.deepEqual(beside, {});
+  assert.match(warnings.join(), /might run again/);
+  await node.pass(2300);
+  assert.deepEqual(outer.outcome, { value: 'done' });
+});
+
+scripted("a release spares the enclosing work's max hold, even without within", async node => {
+  const outcome = track(
+    node.client.lock('a').run(async () => await node.client.lock('b').run(() => 'done')),
+  );
+  await node.grant(await node.next('acquire'), { until_ms: node.time + 3000 });
+  await node.grant(await node.next('acquire'));
+  await node.pass(6000);
+  assert.deepEqual(outcome, { value: 'done' });
+});
+
+scripted('a revocation is not taken for the max hold', async node => {
+  const work = await node.begin(FORMS.run, { until_ms: node.time + 1000 });
+  work.finish();
+  const release = await node.next('release');
+  await node.send({ event: 'lost', seen: 1, grant: work.id, status: 'forced' });
+  await node.pass(1000);
+  await node.respond(release, { status: 'not_held' });
+  assert.equal(work.outcome.error?.code, 'lost');
+});
+
+scripted('a close does not hide a late revocation', async node => {
+  const warnings = node.warnings();
+  const work = await node.begin(FORMS.run);
+  work.finish();
+  const release = await node.next('release');
+  await node.pass(4550);
+  await node.reconnect().then(() => node.sent());
+  track(node.client.close());
+  assert.deepEqual(await node.sent(), []);
+  await node.respond(release, { status: 'not_held' });
+  await node.next('close');
+  assert.match(warnings.join(), /background release of "a" failed/);
+});
 
 // fault:javascript-inner-release-spends-outer-lease
 scripted('a release takes a tenth of what the enclosing work has left', async node => {
@@ -90,15 +142,16 @@ scripted('a try waits for an overdue release, whose revocation is logged', async
   assert.match(warnings.join(), /background release of "a" failed/);
 });
 
-for (const [interval, wait] of [
-  [1000, 30_000],
-  [60_000, 180_000],
+for (const [interval, wait, passes] of [
+  [1000, 30_000, 3],
+  [2000, 180_000, 2],
+  [61_000, 183_000, 3],
 ]) {
   // fault:javascript-stopped-leader-stays
   // fault:javascript-slow-leader-is-resigned
   scripted(`a leader that checked after ${interval} ms makes way after ${wait} ms`, async node => {
     const warnings = node.warnings();
-    const grant = await failedLeader(node, interval);
+    const grant = await failedLeader(node, interval, passes);
     assert.deepEqual(await node.serve(wait - 500), []);
     const [release] = await node.serve(1000);
     assert.equal(release.op, 'release');

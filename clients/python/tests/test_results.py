@@ -35,6 +35,17 @@ class VerdictTest(ScriptedCase):
         self.assertTrue(self.is_revoked(9.1, not_held))
         self.assertFalse(self.is_revoked(9.1, ended))
 
+    def test_revocation_is_not_taken_for_the_max_hold(self):
+        hold = self.delivered(until_ms=1_002_000)
+        release = Release(hold)
+        release.valid_until = hold.deadline()
+        hold.released = True
+        self.request(release)
+        self.receive(event="lost", seen=1, grant=hold.id, status="forced", error="revoked")
+        self.time += 3
+        self.receive(id=release.id, status="not_held", error="gone")
+        self.assertTrue(release.is_revoked)
+
 
 class OutageTest(unittest.TestCase):
     """No release gets a response, and each wait for one runs out at once."""
@@ -79,7 +90,8 @@ class OutageTest(unittest.TestCase):
             self.assertEqual([plain.release(), manager.release_all()], [False, False])
             asyncio.run(in_task())
             self.assertEqual(len(self.waits), 6)
-            self.assertLessEqual(max(self.waits), 0.9 * PATIENCE / 10)
+            self.assertLessEqual(max(self.waits), 0.9 * PATIENCE / 2)
+            self.assertLessEqual(max(self.waits[0], self.waits[-1]), 0.9 * PATIENCE / 10)
         self.assertRegex(logs.output[0], "job 'job' .* might run again")
 
     def test_plain_release_of_other_callers_waits_as_long_as_it_can(self):

@@ -16,7 +16,8 @@ class WaitTest(ScriptedCase):
         super().setUp()
         self.hold = self.delivered(candidate="anna")
         self.leader = lockd.Grant(self.engine, self.hold)
-        self.leader.check()  # as its delivery does
+        for _ in range(4):  # the first stands for its delivery
+            self.leader.check()
 
     def outage(self, *, checks=True):
         renewal = self.renewal_after(9.5)
@@ -59,6 +60,13 @@ class WaitTest(ScriptedCase):
     def test_wait_is_three_of_the_longest_intervals(self):
         self.idle(60)  # until its first check
         self.leader.check()
+        self.outage()
+        self.assertEqual(self.idle(300), 180)
+
+    def test_leader_of_unknown_pace_has_three_minutes(self):
+        self.hold.checks = Checks()
+        for _ in range(3):
+            self.leader.check()
         self.outage()
         self.assertEqual(self.idle(300), 180)
 

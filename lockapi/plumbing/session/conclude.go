@@ -20,9 +20,12 @@ const (
 	// leaseShare: the end of a function waits for 1/leaseShare of what is left of the session's
 	// lease. The rest is for enclosing work that the context does not show.
 	leaseShare = 2
-	// enclosingShare: a release inside a function waits for 1/enclosingShare of the time that the
-	// function's grant has left.
-	enclosingShare = 10
+	// blockShare: inside another function, it waits for 1/blockShare of the time that the enclosing
+	// grant has left.
+	blockShare = 10
+	// plainShare is the same for a plain release or a job's. Giving up makes those report an
+	// unknown outcome, so they outlast an election.
+	plainShare = 2
 )
 
 // errEndedAfterWork accompanies ErrLost if the grant was valid until its function returned, and
@@ -40,6 +43,11 @@ func (g *Grant) Conclude(ctx context.Context, end api.RunEnd) error {
 	}
 	ctx, cancel := withPatience(ctx, limit)
 	defer cancel()
+	if g.run == nil {
+		var stop context.CancelFunc
+		ctx, stop = g.spareEnclosing(ctx, blockShare)
+		defer stop()
+	}
 	err := g.Finish(ctx, end)
 	isUnconfirmed, hasEndedSince := errors.Is(err, backend.ErrUnknown), errors.Is(err, errEndedAfterWork)
 	switch {
@@ -75,7 +83,7 @@ func (g *Grant) endWork() time.Duration {
 // end over, says nothing about the function that has returned. mu must be held.
 func (g *Grant) endedAfterWork(r *api.Result, over error) bool {
 	switch {
-	case g.release.validUntil == 0:
+	case g.release.validUntil == 0, g.session.lostEarly[g.id].isForced:
 		return false
 	case errors.Is(over, backend.ErrClosed), errors.Is(over, errClusterEnded):
 		return true
@@ -94,6 +102,20 @@ func (g *Grant) leaveOverdue() {
 	if !g.release.over && len(s.pendingReleases) < pendingReleasesMax {
 		s.client.hasOverdue.Store(true)
 		s.pendingReleases = append(s.pendingReleases, g)
+	}
+}
+
+// awaitOverdue keeps a close from overtaking the overdue releases, which would hide a revocation.
+func (s *Session) awaitOverdue(ctx context.Context) {
+	if !s.client.hasOverdue.Load() {
+		return
+	}
+	for _, done := range s.pendingOn(func(*api.LockSpec) bool { return true }) {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
@@ -118,8 +140,9 @@ func afterEnd(ctx context.Context) time.Duration {
 	return withdrawTimeout
 }
 
-// spareEnclosing limits the wait for g's release if a function is running around it.
-func (g *Grant) spareEnclosing(ctx context.Context) (context.Context, context.CancelFunc) {
+// spareEnclosing limits the wait for g's release to 1/share of the time that the functions around it
+// have left.
+func (g *Grant) spareEnclosing(ctx context.Context, share time.Duration) (context.Context, context.CancelFunc) {
 	var left time.Duration
 	for _, links := range [...]chain{g.within, chainOf(ctx)} {
 		for _, l := range links {
@@ -135,7 +158,7 @@ func (g *Grant) spareEnclosing(ctx context.Context) (context.Context, context.Ca
 	if left == 0 {
 		return ctx, func() {}
 	}
-	return withPatience(ctx, left/enclosingShare)
+	return withPatience(ctx, left/share)
 }
 
 // timeLeft returns for how long the grant is certainly valid, or 0.

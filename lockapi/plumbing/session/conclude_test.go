@@ -75,7 +75,7 @@ func TestInnerReleaseLeavesTheOuterWorkItsLease(t *testing.T) {
 					outer := w.Acquire(c.Mutex("x").WithMaxHold(maxHold))
 					left := time.Until(outer.ValidUntil())
 					require.NoError(t, outer.Do(w.Ctx, func(ctx context.Context, _ lockapi.Token) error {
-						defer time.Sleep(left * 8 / 10)
+						defer time.Sleep(left * map[bool]time.Duration{true: 8, false: 4}[name == "function"] / 10)
 						return inner(ctx, c, func(context.Context, lockapi.Token) error {
 							l.Cut()
 							return nil
@@ -124,6 +124,35 @@ func TestLateRevocationIsLogged(t *testing.T) {
 		require.NoError(t, stop())
 		letThrough()
 		w.wantHeldAfter(ttl, "x", false)
+		assert.Regexp(t, "WARN.*release failed.*name=x", log.drain())
+	})
+}
+
+func TestRevocationIsNotTakenForTheMaxHold(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		c, l := w.Client(lockapi.Options{})
+		_, stop := running(func(f function) error { return c.Mutex("x").WithMaxHold(time.Second).Do(w.Ctx, f) })
+		l.Behave(func(_ context.Context, c api.Command, pass sessiontest.Pass) (api.Result, error) {
+			if c.Op == api.OpRelease {
+				w.revoke("x")
+				time.Sleep(2 * time.Second)
+			}
+			return pass()
+		}, nil)
+		require.ErrorIs(t, stop(), lockapi.ErrLost)
+	})
+}
+
+func TestCloseDoesNotHideALateRevocation(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		log := make(alerts, 100)
+		c, l := w.Client(lockapi.Options{Logger: log.logger()})
+		_, stop := running(func(f function) error { return c.Mutex("x").Do(w.Ctx, f) })
+		letThrough := delayReleases(l)
+		w.revoke("x")
+		require.NoError(t, stop())
+		time.AfterFunc(time.Second, letThrough)
+		require.NoError(t, c.Close(w.Ctx))
 		assert.Regexp(t, "WARN.*release failed.*name=x", log.drain())
 	})
 }

@@ -11,11 +11,13 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// An earlyLoss is a loss event for a grant that the client has not received yet.
+// An earlyLoss is a loss event for a grant that the client has not received yet, or is releasing.
 type earlyLoss struct {
 	cause error
 	event api.EventID // the loss event
 	next  api.Seq     // acquires from this number on were sent after it
+	// isForced says that an operator has revoked the grant. The response to a release does not.
+	isForced bool
 }
 
 // attach subscribes to the session's events, retrying as necessary. An error is permanent.
@@ -207,5 +209,7 @@ func (s *Session) handleLoss(o *api.Outcome) {
 			delete(s.lostEarly, id)
 		}
 	}
-	s.lostEarly[o.Result.Grant] = earlyLoss{cause: cause, event: o.Event, next: s.window.next}
+	s.lostEarly[o.Result.Grant] = earlyLoss{
+		cause: cause, event: o.Event, next: s.window.next, isForced: o.Result.Status == api.StatusForced,
+	}
 }

@@ -76,7 +76,7 @@ func (g *Grant) Finish(ctx context.Context, end api.RunEnd) error {
 	}
 	ctx, cancel := g.outlast(ctx)
 	defer cancel()
-	ctx, stop := g.spareEnclosing(ctx)
+	ctx, stop := g.spareEnclosing(ctx, plainShare)
 	defer stop()
 	unreported := &g.session.client.unreported
 	unreported.add()

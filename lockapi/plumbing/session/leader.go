@@ -12,8 +12,14 @@ import (
 // probe, asks again. So the client resigns for one whose last check has failed, if it then stays
 // silent for much longer than it ever has (R2).
 
-// silentIntervals is how many of its longest intervals between checks a leader can stay silent.
-const silentIntervals = 3
+const (
+	// silentIntervals is how many of its longest intervals between checks a leader can stay silent.
+	silentIntervals = 3
+	// Until passesMin checks have passed, its intervals count as at least assumedInterval. A slow
+	// probe's first check can come soon after the election, and would pass for a fast one's.
+	passesMin       = 3
+	assumedInterval = time.Minute
+)
 
 var errStopped = fmt.Errorf("%w: the client resigned for this leader, which had not checked again after a loss",
 	backend.ErrLost)
@@ -22,6 +28,16 @@ var errStopped = fmt.Errorf("%w: the client resigned for this leader, which had 
 type term struct {
 	checked time.Duration // when the program last checked it; the delivery counts
 	longest time.Duration // interval between checks
+	passes  int           // checks that have passed
+}
+
+// interval returns how long the leader might go without a check.
+func (t *term) interval() time.Duration {
+	//fault:young-leader-is-resigned false
+	if t.passes < passesMin {
+		return max(t.longest, assumedInterval)
+	}
+	return t.longest
 }
 
 // noteCheck records that the program learns now whether the grant is valid. mu must be held.
@@ -31,6 +47,9 @@ func (g *Grant) noteCheck(now time.Duration) {
 		//fault:slow-leader-is-resigned skip
 		t.longest = max(t.longest, now-t.checked)
 		t.checked = now
+		if !g.knownLost {
+			t.passes = min(t.passes+1, passesMin)
+		}
 	}
 }
 
@@ -42,7 +61,7 @@ func (s *Session) awaitCheck(r *retention) {
 	if g.term == nil || !g.knownLost {
 		return
 	}
-	period := max(s.gracePeriod(), silentIntervals*g.term.longest)
+	period := max(s.gracePeriod(), silentIntervals*g.term.interval())
 	r.silence = time.AfterFunc(period, func() {
 		s.mu.Lock()
 		s.expire(s.now())

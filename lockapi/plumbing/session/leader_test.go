@@ -13,12 +13,14 @@ import (
 
 // failedLeader returns a leader that checks at the given interval, and whose last check has failed
 // in an outage that has just ended.
-func (w *world) failedLeader(log alerts, interval time.Duration) *election.Leadership {
+func (w *world) failedLeader(log alerts, interval time.Duration, passes int) *election.Leadership {
 	c, _ := w.Client(lockapi.Options{Logger: log.logger()})
 	term, err := election.New(c, "x", "me").Campaign(w.Ctx)
 	require.NoError(w.T, err)
-	time.Sleep(interval)
-	require.True(w.T, term.Valid())
+	for range passes {
+		time.Sleep(interval)
+		require.True(w.T, term.Valid())
+	}
 	end := w.Outage()
 	require.False(w.T, term.Valid())
 	end()
@@ -33,7 +35,7 @@ func TestStoppedLeaderMakesWay(t *testing.T) {
 	for interval, wait := range waits {
 		inWorld(t, func(t *testing.T, w *world) {
 			log := make(alerts, 100)
-			term := w.failedLeader(log, interval)
+			term := w.failedLeader(log, interval, 3)
 			w.wantHeldAfter(wait-ttl/4-1, "x", true)
 			w.wantHeldAfter(ttl/4+1, "x", false)
 			assert.Regexp(t, "ERROR.*has not checked again.*name=x period="+wait.String(), log.drain())
@@ -54,7 +56,7 @@ func TestLeaderThatAsksAgainKeepsItsLock(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				log := make(alerts, 100)
-				term := w.failedLeader(log, time.Minute)
+				term := w.failedLeader(log, time.Minute, 3)
 				time.Sleep(2 * time.Minute)
 				ask(w, term)
 				log.drain()
@@ -65,9 +67,18 @@ func TestLeaderThatAsksAgainKeepsItsLock(t *testing.T) {
 	}
 }
 
+//fault:young-leader-is-resigned
+func TestLeaderOfUnknownPaceHasThreeMinutes(t *testing.T) {
+	inWorld(t, func(_ *testing.T, w *world) {
+		w.failedLeader(make(alerts, 100), time.Second, 2)
+		w.wantHeldAfter(3*time.Minute-ttl, "x", true)
+		w.wantHeldAfter(ttl, "x", false)
+	})
+}
+
 func TestSecondOutageRestartsTheWait(t *testing.T) {
 	inWorld(t, func(_ *testing.T, w *world) {
-		w.failedLeader(make(alerts, 100), time.Minute)
+		w.failedLeader(make(alerts, 100), time.Minute, 3)
 		time.Sleep(2 * time.Minute)
 		w.Outage()()
 		w.wantHeldAfter(3*time.Minute-ttl, "x", true)

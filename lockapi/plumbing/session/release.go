@@ -43,7 +43,7 @@ func (r *releaseState) await() <-chan struct{} {
 func (g *Grant) Release(ctx context.Context) error {
 	ctx, cancel := g.outlast(ctx)
 	defer cancel()
-	ctx, stop := g.spareEnclosing(ctx)
+	ctx, stop := g.spareEnclosing(ctx, plainShare)
 	defer stop()
 	s := g.session
 	s.mu.Lock()
@@ -150,6 +150,10 @@ func (g *Grant) released(r *api.Result, over error) {
 	case !errors.Is(err, backend.ErrLost):
 	case g.endedAfterWork(r, over):
 		err = fmt.Errorf("%w: %w", errEndedAfterWork, err)
+		if r.Status == api.StatusNotHeld { // a revocation's event might still be on its way
+			s.client.backgroundLog.Warn("lockd: a grant had ended before its release, probably at its max hold",
+				"name", g.spec.Name, "token", g.token)
+		}
 	default:
 		g.reportFailedRelease(err)
 	}
@@ -170,7 +174,7 @@ func (g *Grant) reportFailedRelease(err error) {
 	if !s.closing { // Close ends a release that has no response yet
 		g.lost(err)
 	}
-	if g.release.background.Load() || g.release.overdue && !s.closing {
+	if g.release.background.Load() || g.release.overdue {
 		//fault:failed-release-not-logged skip
 		s.client.backgroundLog.Warn("lockd: background release failed", "name", g.spec.Name, "token", g.token, "cause", err)
 	}

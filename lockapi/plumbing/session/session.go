@@ -321,6 +321,7 @@ func (s *Session) close(ctx context.Context, report *api.JobReport) (reported bo
 		return false, nil // never used; it will expire
 	}
 	s.withdrawUnanswered(ctx)
+	s.awaitOverdue(ctx)
 	c := api.Command{Op: api.OpClose, Job: report}
 	sent, err := s.issue(ctx, &c, nil, Urgent)
 	if err == nil {

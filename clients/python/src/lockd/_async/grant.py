@@ -56,7 +56,8 @@ class Grant(BaseGrant):
     The client keeps a lost grant's lock until the release, except for a leader that was told to
     stop (see `Lost`), or whose last check has failed. Once its grant is valid again, that leader
     has three TTLs, at least 30 seconds, and at least three of its longest intervals between checks,
-    to check again. Any call that shows whether the grant is valid is a check, on any thread.
+    to check again. An interval counts as a minute until three checks have passed. Any call that
+    shows whether the grant is valid is a check, on any thread.
     """
 
     @property
@@ -115,7 +116,7 @@ class Grant(BaseGrant):
 
         It waits for the cluster's confirmation, unless the client has `background_release`. In an
         outage, it logs an error and returns False, and the release continues in the background.
-        Inside other blocks or jobs, it waits for at most a tenth of the time that they have left.
+        Inside other blocks or jobs, it waits for at most half of the time that they have left.
 
         Raises:
             Ambiguous: The grant is a job's, which releases it itself.

@@ -28,7 +28,7 @@ from .calls import (
     wait_inside,
     wait_or_detach,
 )
-from .enclosing import release_deadline
+from .enclosing import BLOCK_SHARE, release_deadline
 
 _VALUE_SIZE_MAX = 4096
 _UNCONFIRMED = "the release of %r is not confirmed, and continues in the background: %s"
@@ -175,6 +175,9 @@ class BaseGrant:
         self._check_held()
         try:
             yield from call(self._engine, request, self._engine.options.timeout)
+        except Unavailable:
+            self._check_held()  # the lease has often run out meanwhile
+            raise
         except (Closed, LockLost):
             self._check_held()  # its error names the lock
             self._hold.fail_check()  # it has been revived since
@@ -187,7 +190,8 @@ class BaseGrant:
         """
         steps = self._release(level=None)
         time = now()
-        self._confirm_by = min(self._confirm_by, (time + self._hold.lease.deadline()) / 2)
+        halfway = (time + self._hold.lease.deadline()) / 2
+        self._confirm_by = min(self._confirm_by, halfway, release_deadline(BLOCK_SHARE))
         return steps
 
     def _release(
@@ -270,7 +274,7 @@ class BaseGrant:
             return False
         if isinstance(request.error, LockLost) and not request.is_revoked:
             logger.warning(
-                "%r has ended after its work, and before its release: %s", name, request.error
+                "%r had ended before its release, probably after its work: %s", name, request.error
             )
             return True
         if isinstance(request.error, LockLost):

@@ -147,7 +147,7 @@ class Job:
         that is interrupted. For a method, pass the instance: `Service.report.force(service)`.
 
         All three record the result or the exception, and pass it on. If the cluster does not
-        confirm the record within the client's `timeout`, or a tenth of the time that enclosing work
+        confirm the record within the client's `timeout`, or half of the time that enclosing work
         has left, they log a warning, and the client keeps trying. Besides the errors of
         `DistributedLock.acquire`, they raise:
 

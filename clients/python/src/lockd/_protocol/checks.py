@@ -15,12 +15,16 @@ from math import inf
 from .._native import now
 
 _INTERVALS = 3
+# Until this many checks have passed, an interval counts as at least a minute. A slow probe's first
+# check can come soon after the election, and would pass for a fast one's.
+_PASSES_MIN = 3
+_ASSUMED_INTERVAL = 60.0
 
 
 class Checks:
     """Any thread can record a check."""
 
-    __slots__ = ("_checked_at", "_longest_interval", "failed_at", "is_resigning", "revived_at")
+    __slots__ = ("_checked_at", "_longest_interval", "_passes", "failed_at", "is_resigning", "revived_at")
 
     def __init__(self) -> None:
         self.failed_at = inf  # when the last check has failed, if it has
@@ -28,9 +32,12 @@ class Checks:
         self.is_resigning = False
         self._checked_at = inf  # the delivery is the first check
         self._longest_interval = 0.0
+        self._passes = 0
 
-    def end_interval(self) -> None:
+    def end_interval(self, *, has_passed: bool = False) -> None:
         time = now()
+        if has_passed and self._checked_at < inf:
+            self._passes += 1
         if time - self._checked_at > self._longest_interval:
             self._longest_interval = time - self._checked_at
         self._checked_at = time  # last, so that another thread cannot store a shorter interval
@@ -44,8 +51,9 @@ class Checks:
 
     def wait(self, grace: float) -> float:
         """Returns for how many seconds a leader can be silent after a failed check."""
+        assumed = _ASSUMED_INTERVAL if self._passes < _PASSES_MIN else 0.0
         # fault:python-slow-leader-resigned self._longest_interval -> 0
-        return max(grace, _INTERVALS * self._longest_interval)
+        return max(grace, _INTERVALS * max(self._longest_interval, assumed))
 
     def stopped_at(self, grace: float) -> float:
         """Returns when the leader of a valid grant counts as stopped, unless it checks again."""

@@ -64,6 +64,7 @@ class _EarlyLoss(NamedTuple):
 
     error: Error
     next_id: int  # the grant belongs to a request with a lower id
+    is_forced: bool  # the response to a release does not tell that from an expiry
 
 
 class Session:
@@ -294,7 +295,7 @@ class Session:
 
     def _handle_loss(self, event: Message, error: Error) -> None:
         if (grant := event["grant"]) not in self.holds:
-            self._early_losses[grant] = _EarlyLoss(error, self.window.next_id)
+            self._early_losses[grant] = _EarlyLoss(error, self.window.next_id, event.get("status") == "forced")
         elif event.get("status") == "ending":  # the cluster waits for its release: retain it
             # fault:python-wind-down-revived end(error) -> stretch.is_interrupted = True
             self.holds[grant].end(error)
@@ -349,6 +350,8 @@ class Session:
             self._remove(hold).revoke(request.error)  # the response has overtaken the `lost` event
         if isinstance(request.error, LockLost) and isinstance(request, Release):
             request.judge_loss()
+            if (loss := self._early_losses.get(hold.id)) and loss.is_forced:
+                request.is_revoked = True
         if isinstance(request, Extend) and "until_ms" in request.response:
             hold.until_ms = max(hold.until_ms, request.response["until_ms"])
         elif isinstance(request, Release) and request.report:

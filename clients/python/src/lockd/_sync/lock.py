@@ -81,7 +81,7 @@ class DistributedLock(Handle[Grant], BaseLock):
 
         Returns True once the cluster has confirmed it. In an outage, it logs an error and returns
         False, and the release continues in the background. Inside a block or a job, it waits for at
-        most a tenth of the time that their grants have left.
+        most half of the time that their grants have left.
 
         Raises:
             NotHeld: The caller has no grant.
