@@ -11,10 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/storetest"
 )
 
@@ -95,20 +92,15 @@ func TestReadersAndWritersMissNoWakeup(t *testing.T) {
 // The writer waits for the enclosing grant, and so do the readers in this process's line.
 //
 //fault:redis-nested-reader-stays-in-line
+//fault:redis-hides-nesting
 func TestNestedReaderPassesWriter(t *testing.T) {
 	s, ctx := startServer(t), storetest.Context(t)
-	b := storetest.Open(t, s.url())
-	u, err := lockapi.New(b, longTTL)
-	require.NoError(t, err)
-	defer u.Close(ctx)
-	storetest.Hold(t, readX(u))
+	u := storetest.User(t, s.url(), longTTL)
+	g := storetest.Hold(t, readX(u))
 	enqueue(t, s, storetest.User(t, s.url(), longTTL))
 	storetest.Queue(t, readX(u))
-	kit.WaitFor(t, "the reader is queued", func() bool { return s.client.HExists(ctx, queueOfX, "others").Val() })
-
-	c := acquireX(openSession(t, b))
-	c.Specs, c.Wait, c.Within = []api.LockSpec{backend.Shared("x")}, api.Forever, []api.GrantRef{{Session: 1, Grant: 1}}
-	r, err := b.Do(ctx, c)
-	require.NoError(t, err)
-	assert.Equal(t, api.StatusOK, r.Status)
+	for where, inner := range map[string]*lockapi.Client{"this": u, "another": storetest.User(t, s.url(), longTTL)} {
+		_, err := readX(inner).Acquire(lockapi.Within(ctx, g.Chain()))
+		require.NoError(t, err, "in %s process", where)
+	}
 }

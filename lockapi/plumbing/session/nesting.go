@@ -127,14 +127,18 @@ func (g *Grant) ref() api.GrantRef { return backend.Ref(g.session.id, g.session.
 
 // nest records in which grants the acquire is nested, and enables deadlock detection if its owner
 // might hold other locks. A backend without deadlock detection is not told, but the chain is kept,
-// because locks from another backend can be nested further in.
+// because locks from another backend can be nested further in. The exception is a store without fair
+// queues, which lets a nested reader pass the writers that wait for its enclosing grants.
 func (a *pendingAcquire) nest(ctx context.Context, in *Client, holds bool) {
 	a.within = in.chainOf(ctx)
+	c := &a.cmd
+	//fault:redis-hides-nesting in.store != nil -> false
+	if in.capabilities.Deadlocks || in.store != nil && !in.capabilities.Fair {
+		c.Within = a.within.refs(in)
+	}
 	if !in.capabilities.Deadlocks {
 		return
 	}
-	c := &a.cmd
-	c.Within = a.within.refs(in)
 	c.Detect = !in.config.WaitInDeadlocks && (holds && c.Wait != 0 || len(c.Within) > 0)
 }
 

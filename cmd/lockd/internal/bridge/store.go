@@ -52,7 +52,10 @@ func (s *store) Do(ctx context.Context, c api.Command) (api.Result, error) {
 		if cycle := s.ledger.begin(&c); cycle != nil {
 			return api.Deadlocked(cycle, api.NoSpec), nil
 		}
-		c.Within, c.Detect = nil, false
+		c.Detect = false
+		if s.has.Fair { // Redis lets a nested reader pass writers
+			c.Within = nil
+		}
 	}
 	if s.external != nil {
 		c.Salt = 0 // see api.Command.FitsExternalStore
