@@ -150,26 +150,6 @@ func (s *Service) Open(ctx context.Context, at ...string) (backend.Backend, erro
 	return b, nil
 }
 
-// WatchCaveat prints a caveat that b learns from its servers only after Open. The caller must call
-// stop, which does not wait for them.
-func (s *Service) WatchCaveat(ctx context.Context, b backend.Backend) (stop func()) {
-	late, is := b.(interface{ AwaitCaveat(context.Context) string })
-	if !is {
-		return func() {}
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	var watcher sync.WaitGroup
-	watcher.Go(func() {
-		if caveat := late.AwaitCaveat(ctx); caveat != "" {
-			s.warn(caveat)
-		}
-	})
-	return func() {
-		cancel()
-		watcher.Wait()
-	}
-}
-
 // url returns --backend, with the auth token file and --endpoints-only added for a cluster.
 func (s *Service) url() string {
 	given := clientconfig.Settings{Backend: s.backend, AuthTokenFile: s.authTokenFile, EndpointsOnly: &s.endpointsOnly}

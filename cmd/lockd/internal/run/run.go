@@ -57,9 +57,6 @@ func run(ctx context.Context, f *runFlags, stderr io.Writer) error {
 		return err
 	}
 	defer b.Close()
-	if !f.quiet {
-		defer f.WatchCaveat(ctx, b)()
-	}
 	client, err := f.newClient(b)
 	if err != nil {
 		return cli.Usagef("%w", err)
