@@ -24,7 +24,14 @@ _ASSUMED_INTERVAL = 60.0
 class Checks:
     """Any thread can record a check."""
 
-    __slots__ = ("_checked_at", "_longest_interval", "_passes", "failed_at", "is_resigning", "revived_at")
+    __slots__ = (
+        "_checked_at",
+        "_longest_interval",
+        "_passes",
+        "failed_at",
+        "is_resigning",
+        "revived_at",
+    )
 
     def __init__(self) -> None:
         self.failed_at = inf  # when the last check has failed, if it has

@@ -295,7 +295,9 @@ class Session:
 
     def _handle_loss(self, event: Message, error: Error) -> None:
         if (grant := event["grant"]) not in self.holds:
-            self._early_losses[grant] = _EarlyLoss(error, self.window.next_id, event.get("status") == "forced")
+            self._early_losses[grant] = _EarlyLoss(
+                error, self.window.next_id, event.get("status") == "forced"
+            )
         elif event.get("status") == "ending":  # the cluster waits for its release: retain it
             # fault:python-wind-down-revived end(error) -> stretch.is_interrupted = True
             self.holds[grant].end(error)
