@@ -57,7 +57,8 @@
 //   - Such a process holds back the readers that come after it, except reentrant and nested ones.
 //   - Redlock tolerates the failure of a minority of its servers.
 //
-// If Redis has lost a key, the holder's next renewal, release or extension reports that.
+// If Redis has lost a key, the holder's next renewal, release or extension reports that, unless an
+// earlier attempt of that release went unanswered.
 //
 // # Safety
 //

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -39,12 +40,15 @@ const (
 	// startDelay is how long such a server grants nothing: the life of a key with that TTL.
 	startDelay = volatileTTLMax + volatileTTLMax/4
 
+	// A server that is restarted with the new setting ignores its snapshot, and starts empty.
+	enableAOF = "set appendonly yes while the server runs, as in " +
+		docs.At + "docs/guide/backends.md#turn-on-the-append-only-file"
 	acceptLoss = "if two holders are acceptable, as in a test, add ephemeral=true to the URL"
 )
 
 // A memory is what a Redis process has said about keeping its keys.
 type memory struct {
-	unread   error         // its reply, if it refused INFO
+	unread   error         // its reply, if it refused INFO; or errLoading
 	evicts   string        // its eviction policy, if that can take effect
 	volatile bool          // it has no append-only file
 	run      string        // its run_id
@@ -56,7 +60,7 @@ type startError struct{}
 
 func (startError) Error() string {
 	return fmt.Sprintf("Redis has just started without an append-only file, so it might have forgotten locks that "+
-		"are still in use, and grants none in its first %v: set appendonly yes; %s", startDelay, acceptLoss)
+		"are still in use, and grants none in its first %v: %s; %s", startDelay, enableAOF, acceptLoss)
 }
 
 func unsafeSetting(format string, arguments ...any) error {
@@ -77,8 +81,8 @@ func (m *memory) judge(now, life time.Duration) error {
 			"Redis deletes held locks when it is full; %s", m.evicts, acceptLoss)
 	//fault:redis-volatile-long-ttl false
 	case m.volatile && life > startDelay:
-		return unsafeSetting("set appendonly yes, or use a TTL of at most %v: "+
-			"after a restart, Redis would grant this lock again while it is in use; %s", volatileTTLMax, acceptLoss)
+		return unsafeSetting("after a restart, Redis would grant this lock again while it is in use: "+
+			"use a TTL of at most %v, or %s; %s", volatileTTLMax, enableAOF, acceptLoss)
 	//fault:redis-grants-after-restart false
 	case m.volatile && now < m.ready:
 		return startError{}
@@ -137,6 +141,9 @@ func parseMemory(info string, now time.Duration) *memory {
 		fields[name] = value
 	}
 	m := &memory{volatile: fields["aof_enabled"] != "1", run: fields["run_id"]}
+	if fields["loading"] == "1" { // it reports no append-only file until it has read that
+		m.unread = errLoading
+	}
 	// All locks have a TTL, so the volatile policies evict them too.
 	if policy := fields["maxmemory_policy"]; fields["maxmemory"] != "0" && policy != "noeviction" {
 		m.evicts = policy
@@ -150,7 +157,10 @@ func parseMemory(info string, now time.Duration) *memory {
 	return m
 }
 
-var errUnread = errors.New("the server's settings have not been read")
+var (
+	errUnread  = errors.New("the server's settings have not been read")
+	errLoading = errors.New("the server is loading its data")
+)
 
 // judge is memory.judge for the last reading of a process. It sends nothing.
 func (ms *memories) judge(process *redis.Client, life time.Duration) error {

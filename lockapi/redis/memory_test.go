@@ -48,3 +48,10 @@ func TestReadingsOfOneAddress(t *testing.T) {
 	readAs(t, ms, "run_id:new\r\nuptime_in_seconds:-3600\r\n")
 	assert.NoError(t, ms.all["a"].judge(now, time.Second), "its clock has gone back")
 }
+
+func TestLoadingServerIsNoMistake(t *testing.T) {
+	loading := parseMemory("loading:1\r\naof_enabled:0\r\nuptime_in_seconds:100\r\n", 0)
+	err := loading.judge(time.Hour, time.Hour)
+	require.Error(t, err)
+	assert.False(t, isMistake(err), err)
+}

@@ -315,6 +315,9 @@ class Grant {
   /** @param {Result} result Of a command that needs the grant. */
   #throwIfFailed(result) {
     if (result.status === 'ok') {
+      if (!this.#failure()) {
+        this.#hold.noteCheck(false);
+      }
       return;
     }
     if (result.status === 'not_held') {

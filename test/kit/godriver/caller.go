@@ -121,6 +121,7 @@ type held struct {
 	check   func() error
 	done    func() <-chan struct{}
 	release func(context.Context) error
+	store   func(context.Context, string) error
 	tokenOf func(name string) lockapi.Token
 }
 
@@ -150,7 +151,7 @@ func (h *held) use(s step) (r response, err error) {
 	case "extend":
 		err = h.grant.Extend(ctx, optional(s.MaxHoldMillis))
 	case "store":
-		err = h.grant.Store(ctx, "value")
+		err = h.store(ctx, "value")
 	case "await":
 		<-h.done()
 		r.Value = "told"

@@ -35,7 +35,7 @@ func (c *caller) acquire(ctx context.Context, s step) error {
 	if err != nil {
 		return err
 	}
-	h := &held{g, checkOf(g.Valid, g.Err), g.Done, g.Release, g.TokenOf}
+	h := &held{g, checkOf(g.Valid, g.Err), g.Done, g.Release, g.Store, g.TokenOf}
 	switch s.Form {
 	case "function":
 		return g.Do(ctx, func(work context.Context, _ lockapi.Token) error { return c.work(work, s, h) })
@@ -69,7 +69,8 @@ func (c *caller) acquireNames(ctx context.Context, s step, tries bool) error {
 	h, err := acquire(ctx, names...)
 	if err == nil {
 		tokenOf := func(name string) lockapi.Token { return h.Grant(name).Token }
-		c.held.Store(s.Hold, &held{h.Grant(names[0]), checkOf(h.Valid, h.Err), h.Done, h.Release, tokenOf})
+		first := h.Grant(names[0])
+		c.held.Store(s.Hold, &held{first, checkOf(h.Valid, h.Err), h.Done, h.Release, first.Store, tokenOf})
 	}
 	return err
 }
@@ -83,7 +84,7 @@ func (c *caller) campaign(ctx context.Context, s step) error {
 	}
 	l, err := candidate.Campaign(ctx)
 	if err == nil {
-		c.held.Store(s.Hold, &held{nil, checkOf(l.Valid, l.Err), l.Done, l.Resign, nil})
+		c.held.Store(s.Hold, &held{nil, checkOf(l.Valid, l.Err), l.Done, l.Resign, l.Store, nil})
 	}
 	return err
 }
