@@ -26,7 +26,7 @@ func TestForgetfulSettingsAreRefused(t *testing.T) {
 	t.Parallel()
 	for settings, remedy := range map[string]string{
 		"--maxmemory 1gb --maxmemory-policy volatile-lru": "set maxmemory-policy to noeviction",
-		"--appendonly no":                "set appendonly yes, or use a TTL of at most 10s",
+		"--appendonly no":                "use a TTL of at most 10s, or set appendonly yes",
 		"--rename-command INFO OTHER":    "allow the command INFO",
 		"--maxmemory 1gb":                "",
 		"--maxmemory-policy allkeys-lru": "",
