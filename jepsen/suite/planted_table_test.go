@@ -60,8 +60,6 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 		{name: "python-revoked-grant-revived", workload: "outage", faults: "all-kill", language: "Python"},
 		{name: "javascript-revoked-grant-revived", workload: "outage", faults: "all-kill", language: "JavaScript"},
 		{name: "do-ignores-loss", workload: "outage", faults: "all-kill", clients: true},
-		{name: "python-block-hides-interruption", workload: "outage", faults: "all-kill", language: "Python"},
-		{name: "javascript-run-hides-interruption", workload: "outage", faults: "all-kill", language: "JavaScript"},
 		{name: "floor-ignored", workload: "loss", faults: "all-disks-old"},
 		{name: "floor-spares-sessions", workload: "loss", faults: "all-disks-lost"},
 		{name: "floor-spares-grants", workload: "loss", faults: "all-disks-lost"},

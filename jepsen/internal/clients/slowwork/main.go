@@ -98,7 +98,7 @@ func (s *subject) prepareRevokes() (err error) {
 		return err
 	}
 	s.name += ", revoked"
-	s.endpoints, s.forms = s.link.addresses, []string{"plain", "block"}
+	s.endpoints, s.forms = s.link.addresses, []string{"block", "plain"}
 	s.driver.Env = []string{"LOCKD_ENDPOINTS_ONLY=1"} // or it would go around the link
 	return nil
 }
