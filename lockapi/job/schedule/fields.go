@@ -1,8 +1,10 @@
 package schedule
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,6 +36,18 @@ func fieldsOf(texts []string) (fields, bool) {
 	}
 	copy(f[len(f)-len(texts):], texts)
 	return f, true
+}
+
+// checkQuestionMarks refuses a ? outside the two day fields of an expression as it was given. The
+// canonical form reads each as *, so AWS's daily "0 3 * * ? *" would run every hour.
+func checkQuestionMarks(expression string) error {
+	isZone := func(text string) bool { return strings.Contains(text, "=") }
+	f, _ := fieldsOf(slices.DeleteFunc(strings.Fields(expression), isZone)) // parse reports a wrong number
+	if strings.Contains(f[seconds]+f[minutes]+f[hours]+f[months], "?") {
+		return errors.New("? is only for the day of the month and the weekday. Six fields begin with the second: " +
+			"if yours end with the year, as on AWS, remove it, and write weekdays as names")
+	}
+	return nil
 }
 
 func (f fields) String() string { return strings.TrimPrefix(strings.Join(f[:], " "), "0 ") }

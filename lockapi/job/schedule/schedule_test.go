@@ -182,3 +182,17 @@ func FuzzResolve(f *testing.F) {
 		}
 	})
 }
+
+func TestQuestionMarkIsOnlyForDays(t *testing.T) {
+	at := utc(t, "2031-01-06 03:00:00")
+	for _, text := range []string{"0 3 * * ? *", "0 3 ? * MON *", "TZ=UTC 0 3 * * ? *", "? 3 * * *", "? 0 3 * * *"} {
+		tick, given := resolve(text, "UTC", at), api.Schedule{Expression: text, TZ: "UTC", Days: api.DaysCron}
+		require.Equal(t, api.TickBadExpression, tick.Invalid, text)
+		require.Contains(t, tick.Cause, "? is only for", text)
+		require.Equal(t, canonical(given).Expression, tick.Expression, "every build must hash the command alike")
+		require.ErrorContains(t, Check(given), "? is only for", text)
+	}
+	for _, text := range []string{"0 3 * * ?", "0 0 3 ? * MON", "CRON_TZ=UTC 0 3 ? * *"} {
+		require.Zero(t, resolve(text, "UTC", at).Invalid, text)
+	}
+}

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"time"
@@ -14,13 +15,16 @@ import (
 // It leaves even an invalid schedule for the state machine to reject and record. The command might
 // also be a retry of one that another node, which knows the zone, has had granted.
 func Evaluate(t api.Tick) api.Tick {
-	givenZone := t.TZ
+	givenZone, misplaced := t.TZ, checkQuestionMarks(t.Expression)
 	t.Schedule = canonical(t.Schedule)
 	if t.TZ != canonicalZone(givenZone) {
 		t.Offset = api.Offset{} // it belongs to the zone that the expression's prefix has replaced
 	}
 	t.Rules = findZone(t.TZ).rules
 	slot, err := findSlot(t)
+	if misplaced != nil {
+		slot, err = api.Slot{}, misplaced
+	}
 	t.Slot, t.Invalid, t.Cause = slot, 0, ""
 	switch {
 	case errors.Is(err, ErrZone):
@@ -36,7 +40,7 @@ func Evaluate(t api.Tick) api.Tick {
 // wrong with the expression, or matches ErrZone.
 func Check(given api.Schedule) error {
 	_, err := findSlot(api.Tick{Schedule: canonical(given), At: wall(time.Now())})
-	return err
+	return cmp.Or(checkQuestionMarks(given.Expression), err)
 }
 
 // findSlot returns the slot of a tick whose schedule is canonical.
