@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/placement"
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -305,7 +306,7 @@ func (c *Config) Validate() error {
 	} else {
 		refuse(member.Unspecified(c.bound()), "Advertise", "", "required when listening on all addresses (%s)", c.bound())
 	}
-	for _, other := range c.Join {
+	for _, other := range setting.Trim(c.Join) {
 		address("Join", other, member.ValidAddress(other, member.Dialable))
 	}
 	refuse(c.BootstrapExpect < 0 || c.BootstrapExpect > bootstrapExpectMax && c.Voters == 0, "BootstrapExpect",

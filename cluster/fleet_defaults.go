@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/internal/abspath"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/transport"
 )
 
@@ -52,6 +53,7 @@ const (
 //
 // Experimental: it can change or be removed in a minor release.
 func (c *Config) SetDefaults(ctx context.Context, fleetName string) error {
+	c.Join = setting.Trim(c.Join)
 	if c.Listen == "" && c.Wiring.Port == nil {
 		port := portDefault
 		if len(c.Join) > 0 {

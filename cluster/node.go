@@ -27,6 +27,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/abspath"
 	"github.com/lockd-io/lockd/internal/logging/outage"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
@@ -162,6 +163,7 @@ func openNode(cfg Config, hooks testHooks) (*Node, error) {
 	if err := abspath.Resolve(&cfg.DataDir); err != nil {
 		return nil, &ConfigError{[]FieldError{{Field: "DataDir", Problem: err.Error()}}}
 	}
+	cfg.Join = setting.Trim(cfg.Join)
 	cfg = cfg.withDefaults()
 	n := &Node{
 		cfg: cfg, hooks: hooks, startedAt: time.Now(), unslewed: cfg.Wiring.LeaderClock(), port: cfg.Wiring.Port,

@@ -45,7 +45,11 @@ func TestInvalidFlagValues(t *testing.T) {
 				}
 				checked++
 				said := command.FlagErrorFunc()(command, err).Error()
-				cause, ok := strings.CutPrefix(said, "--"+f.Name+" "+value+": ")
+				quoted := " " + value
+				if strings.HasPrefix(f.Value.Type(), "string") { // it could be a secret
+					quoted = ""
+				}
+				cause, ok := strings.CutPrefix(said, "--"+f.Name+quoted+": ")
 				if !ok || strings.Contains(cause, `"`) {
 					t.Errorf("%s: got %s; want a cause without quotes", command.CommandPath(), said)
 				}

@@ -85,7 +85,7 @@ func TestPackaging(t *testing.T) {
 	command := serve.Command()
 	command.SetArgs([]string{"--config", "../../packaging/lockd.yaml", "--check", "--cluster-key-file", "missing"})
 	command.SilenceErrors, command.SilenceUsage = true, true
-	if err := command.Execute(); err == nil || !strings.HasPrefix(err.Error(), "--cluster-key-file: open missing") {
+	if err := command.Execute(); err == nil || !strings.HasPrefix(err.Error(), "--cluster-key-file: cannot open") {
 		t.Errorf("only the key should be missing: %v", err)
 	}
 	set := 0

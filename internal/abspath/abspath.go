@@ -19,7 +19,7 @@ func Resolve(paths ...*string) error {
 		}
 		resolved, err := absolute(*path)
 		if err != nil {
-			return fmt.Errorf("cannot resolve %s, so use an absolute path: working directory: %w", *path, err)
+			return fmt.Errorf("cannot resolve a name, so use an absolute path: working directory: %w", err)
 		}
 		*path = resolved
 	}

@@ -6,6 +6,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/lockd-io/lockd/internal/setting"
 )
 
 // Remedy is the advice for every client whose certificate is due.
@@ -27,7 +29,7 @@ func Read(file string) (all []*x509.Certificate) {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	text, _ := os.ReadFile(file)
+	text, _ := setting.ReadText(file)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
 			all = append(all, c)

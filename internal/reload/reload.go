@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/internal/wait"
 )
 
@@ -120,7 +121,7 @@ func (v *Value[T]) stamps() []stamp {
 		info, err := os.Stat(file)
 		if err == nil && !info.Mode().IsRegular() {
 			all[i].changed = info.ModTime()
-		} else if text, err := os.ReadFile(file); err == nil {
+		} else if text, err := setting.ReadFile(file); err == nil {
 			all[i].content = sha256.Sum256(text)
 		}
 	}

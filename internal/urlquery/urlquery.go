@@ -9,10 +9,18 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 )
 
+// nameSizeMax is above any parameter's name, and below the size of an auth token or a key.
+const nameSizeMax = 31
+
+// needValues are the parameters whose default is not a safe substitute for an empty value.
+var needValues = []string{"ca", "cert", "key", "auth-token-file", "prefix", "db"}
+
 // Check returns an error if u has a fragment, or a parameter that is malformed, is repeated, or
-// should name a file but is empty.
+// is empty although it selects a file or a set of locks. After that, errors can quote the
+// parameters' names.
 func Check(u *url.URL) error {
 	if u.Fragment != "" {
 		return errors.New("the part after # would have no effect: remove it, or write # as %23")
@@ -23,9 +31,11 @@ func Check(u *url.URL) error {
 	}
 	for _, key := range slices.Sorted(maps.Keys(query)) {
 		switch {
+		case len(key) > nameSizeMax || strings.ContainsAny(key, ",+/ "):
+			return errors.New("a parameter has an invalid name: write each as NAME=VALUE, and separate them with &")
 		case len(query[key]) > 1:
 			return fmt.Errorf("the parameter %s is repeated: give it once", key)
-		case query.Get(key) == "" && slices.Contains([]string{"ca", "cert", "key", "auth-token-file"}, key):
+		case query.Get(key) == "" && slices.Contains(needValues, key):
 			return fmt.Errorf("the parameter %s is empty: check for an unset variable", key)
 		}
 	}

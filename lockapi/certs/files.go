@@ -1,18 +1,19 @@
 package certs
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/abspath"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/reload"
+	"github.com/lockd-io/lockd/internal/setting"
 )
 
 // Files names PEM files. CA can contain several CA certificates, which are all trusted. Cert
@@ -122,13 +123,9 @@ func (c *Credentials) Close() {
 func (f Files) read() (*material, error) {
 	m := new(material)
 	if f.CA != "" {
-		text, err := os.ReadFile(f.CA)
+		authorities, err := readAuthorities(f.CA)
 		if err != nil {
 			return nil, err
-		}
-		authorities, err := pki.ParseCertificates(text)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", f.CA, err)
 		}
 		m.roots, m.trusted = x509.NewCertPool(), authorities
 		for _, a := range authorities {
@@ -141,7 +138,15 @@ func (f Files) read() (*material, error) {
 	if f.Cert == "" || f.Key == "" {
 		return nil, errors.New("a certificate and its key must be given together")
 	}
-	pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+	cert, err := setting.ReadSecret("the certificate file", f.Cert) // one file can have both
+	if err != nil {
+		return nil, err
+	}
+	key, err := setting.ReadSecret("the private key file", f.Key)
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
 		return nil, fmt.Errorf("%s and %s: %w", f.Cert, f.Key, err)
 	}
@@ -150,6 +155,28 @@ func (f Files) read() (*material, error) {
 		return nil, fmt.Errorf("%s: %w", f.Cert, err)
 	}
 	return m, nil
+}
+
+// readAuthorities returns the certificates in a CA file.
+func readAuthorities(name string) ([]*x509.Certificate, error) {
+	content, err := setting.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	text, err := setting.Text(name, content)
+	if err != nil {
+		return nil, err
+	}
+	all, err := pki.ParseCertificates(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	// To other PEM readers, a mark hides the first certificate. Dropping it must not add trust.
+	if len(text) < len(content) && len(all) > 1 && bytes.HasPrefix(text, []byte("-----BEGIN CERTIFICATE")) {
+		return nil, fmt.Errorf("%s has a byte order mark before the first of several certificates: "+
+			"remove the mark to trust that CA, or else the certificate too", name)
+	}
+	return all, nil
 }
 
 // Accept returns the server configuration for a ClientHello. A peer that claims to be a node must

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/balancer"
 
+	"github.com/lockd-io/lockd/internal/urlquery"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/internal/grpctls"
@@ -118,20 +119,19 @@ func parseURL(u *url.URL) (s settings, err error) {
 	if s.secure = u.Scheme == "etcds" || s.files.Given(); s.secure {
 		scheme = "https://"
 	}
-	for _, host := range strings.Split(u.Host, ",") {
-		if host == "" {
-			return s, errors.New("the URL must name the servers: etcd://HOST:PORT,HOST:PORT,HOST:PORT")
-		}
+	hosts, err := urlquery.Hosts(u)
+	if err != nil {
+		return s, fmt.Errorf("%w; the form is etcd://HOST:PORT,HOST:PORT, or etcds:// for TLS", err)
+	}
+	for _, host := range hosts {
 		if !strings.Contains(host[strings.LastIndexByte(host, ']')+1:], ":") {
 			host += ":2379"
 		}
 		s.endpoints = append(s.endpoints, scheme+host)
 	}
 	switch {
-	case strings.HasSuffix(u.Host, ":") && strings.HasPrefix(u.Path, "//"):
-		return s, errors.New("list the servers without http:// or https://, and use etcds:// for TLS")
 	case u.Path != "" && u.Path != "/":
-		return s, fmt.Errorf("unexpected path; to set a key prefix, use ?prefix=%s", strings.TrimPrefix(u.Path, "/")+"/")
+		return s, errors.New("unexpected path; to set a key prefix, use ?prefix=PREFIX/")
 	case len(query) > 0:
 		names := strings.Join(slices.Sorted(maps.Keys(query)), ", ") // a value could be a password
 		return s, fmt.Errorf("unknown parameters: %s; supported: prefix, ca, cert, key", names)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -89,7 +90,7 @@ func TestMigratingSlot(t *testing.T) {
 			t.Parallel()
 			const ttl = 10 * time.Second
 			all, ctx := startMasters(t), storetest.Context(t)
-			u := storetest.User(t, clusterURL(all)+"&prefix="+prefix, lockapi.Options{TTL: ttl})
+			u := storetest.User(t, strings.TrimSuffix(clusterURL(all)+"&prefix="+prefix, "&prefix="), lockapi.Options{TTL: ttl})
 			moved, left := storetest.Hold(t, u.Mutex("{b}moved")), storetest.Hold(t, u.Mutex("{b}left"))
 			ended := storetest.Hold(t, u.Mutex("{b}ended"))
 			from, to := all[0].client, all[1].client

@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/internal/logging/outage"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -79,6 +80,7 @@ var _ backend.Backend = (*Backend)(nil)
 // a *ClustersError.
 func Open(endpoints []string, o Options) (*Backend, error) {
 	logger := o.Logger // before prepare wraps it: a client might subscribe the same one
+	endpoints = setting.Trim(endpoints)
 	if err := o.prepare(endpoints); err != nil {
 		return nil, err
 	}

@@ -7,10 +7,10 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/internal/urlquery"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
@@ -103,7 +103,7 @@ func ParseURL(u *url.URL) (endpoints []string, o Options, err error) {
 		return nil, Options{}, fmt.Errorf("%w: the URL must be lockd://HOST:PORT,HOST:PORT, without a user or a path",
 			backend.ErrInvalid)
 	}
-	return strings.Split(u.Host, ","), o, nil
+	return setting.List(u.Host), o, nil
 }
 
 // prepare validates the endpoints and options, and loads the TLS files into Credentials. The error
@@ -130,7 +130,7 @@ func (o *Options) prepare(endpoints []string) error {
 
 // Check returns the error that Open would, without connecting to any node.
 func Check(endpoints []string, o Options) error {
-	if err := o.prepare(endpoints); err != nil {
+	if err := o.prepare(setting.Trim(endpoints)); err != nil {
 		return err
 	}
 	o.closeFiles()
@@ -153,25 +153,16 @@ func (o *Options) dialClear(ctx context.Context, address string) (net.Conn, erro
 	return o.Dial(ctx, address)
 }
 
-// checkEndpoints reports all invalid endpoints in one error.
+// checkEndpoints returns an error that quotes no endpoint: an invalid one might be a secret.
 func checkEndpoints(endpoints []string) error {
-	if strings.ContainsAny(strings.Join(endpoints, ""), "@/") { // not quoted: any of them could be part of a password
-		return fmt.Errorf("%w: an endpoint is not HOST:PORT: it has an @ or a /", backend.ErrInvalid)
-	}
-	var wrong []error
-	if len(endpoints) == 0 {
-		wrong = append(wrong, errors.New("no endpoint was given"))
-	}
-	if len(endpoints) > endpointsMax {
-		wrong = append(wrong, fmt.Errorf("%d endpoints, at most %d", len(endpoints), endpointsMax))
-	}
-	for _, e := range endpoints {
-		if host, port, err := net.SplitHostPort(e); err != nil || host == "" || port == "" {
-			wrong = append(wrong, fmt.Errorf("endpoint %q is not HOST:PORT", e))
-		}
-	}
-	if len(wrong) == 0 {
+	err := setting.CheckEndpoints(endpoints)
+	switch {
+	case len(endpoints) == 0:
+		err = errors.New("no endpoint was given")
+	case len(endpoints) > endpointsMax:
+		err = fmt.Errorf("%d endpoints, at most %d", len(endpoints), endpointsMax)
+	case err == nil:
 		return nil
 	}
-	return fmt.Errorf("%w: %w", backend.ErrInvalid, errors.Join(wrong...))
+	return fmt.Errorf("%w: %w", backend.ErrInvalid, err)
 }

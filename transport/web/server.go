@@ -47,7 +47,7 @@ func (o *Options) validate(h *host.Host) error {
 func ParseExternalURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.Contains(u.Host, "*") {
-		return nil, fmt.Errorf("%q is not a URL such as https://locks.example.com", text)
+		return nil, errors.New("not a URL such as https://locks.example.com") // text can have a password
 	}
 	return u, nil
 }

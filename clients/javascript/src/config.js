@@ -4,6 +4,7 @@
 
 const { NEEDS_FILES, isSecret, parseConfigFile, parseEndpoint } = require('./config-file.js');
 const { InvalidError, UnsupportedError } = require('./errors.js');
+const { readTextSync } = require('./files.js');
 const { describeReadError, fs, isDenied, net, path } = require('./runtime.js');
 
 /** @import { Endpoint } from './cluster.js' */
@@ -129,10 +130,10 @@ function givenEndpointsOnly({ endpointsOnly }) {
     throw new InvalidError('endpointsOnly must be true or false');
   }
   const text = process.env.LOCKD_ENDPOINTS_ONLY;
-  if (text && !TRUE.includes(text) && !FALSE.includes(text)) {
+  if (text && ![...TRUE, ...FALSE].includes(text.trim())) {
     throw new InvalidError('LOCKD_ENDPOINTS_ONLY must be true or false');
   }
-  return text ? TRUE.includes(text) : undefined;
+  return text ? TRUE.includes(text.trim()) : undefined;
 }
 
 /** @param {Credentials} credentials */
@@ -148,10 +149,13 @@ function isLoopback({ host }) {
 /** @param {string | readonly string[]} addresses Each can be a list with commas. */
 function parseEndpoints(addresses) {
   const list = [addresses].flat().join(',').replace(NODES_URL, '$1');
-  return list.split(',').map(address => {
+  return list.split(',').map((address, index, { length }) => {
     const endpoint = parseEndpoint(address.trim());
     if (!endpoint) {
-      throw new InvalidError('endpoints must be a list of HOST:PORT, and options come second');
+      throw new InvalidError(
+        `endpoint ${index + 1} of ${length} is not HOST:PORT: ` + // it might be a secret
+          'endpoints must be a list of HOST:PORT, and options come second',
+      );
     }
     return endpoint;
   });
@@ -247,7 +251,7 @@ function readFile(name) {
     if (fs.statSync(name).isDirectory()) {
       name = path.join(name, 'client.json');
     }
-    bytes = fs.readFileSync(name);
+    bytes = readTextSync(name);
   } catch (cause) {
     throw new InvalidError(`${name}: ${describeReadError(name, cause)}`, 'invalid', { cause });
   }

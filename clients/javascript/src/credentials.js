@@ -1,7 +1,8 @@
 // The auth token and the PEM files. Each dial rereads them, so they can be rotated.
 'use strict';
 
-const { describeReadError, fs, messageOf, timers, tls, warn } = require('./runtime.js');
+const { readText } = require('./files.js');
+const { describeReadError, isDenied, messageOf, timers, tls, warn } = require('./runtime.js');
 
 /** @import { Config } from './config.js' */
 /** @import { Result } from './protocol.js' */
@@ -92,16 +93,16 @@ class CredentialReader {
 
   /** @returns {Promise<Result | undefined>} */
   async #readAll() {
-    const { usesTls, ca, cert, key, authTokenFile } = this.#config;
+    const { usesTls, authTokenFile } = this.#config;
     try {
-      const authToken = (await this.#readFile(authTokenFile))?.trim();
+      const authToken = (await this.#readFile('authTokenFile'))?.trim();
       if (authToken !== undefined && !/^[!-~]+$/.test(authToken)) {
         throw new Error(`${authTokenFile} must contain one auth token`);
       }
       const pem = {
-        ca: await this.#readFile(ca),
-        cert: await this.#readFile(cert),
-        key: await this.#readFile(key),
+        ca: await this.#readFile('ca'),
+        cert: await this.#readFile('cert'),
+        key: await this.#readFile('key'),
       };
       const content = JSON.stringify(pem);
       let context = this.#latest?.tls;
@@ -116,23 +117,52 @@ class CredentialReader {
     }
   }
 
-  /** @param {string | undefined} file */
-  async #readFile(file) {
+  /** @param {'ca' | 'cert' | 'key' | 'authTokenFile'} option */
+  async #readFile(option) {
+    const file = this.#config[option];
     if (file === undefined) {
       return undefined;
     }
-    this.#file = file;
+    this.#file = `the file in ${option}`;
     let text;
     try {
-      text = await fs.promises.readFile(file, 'utf8');
+      text = await readText(file);
     } catch (cause) {
-      throw new Error(`${file}: ${describeReadError(file, cause)}`, { cause });
+      throw option === 'ca' ? readError(file, cause) : secretReadError(option, file, cause);
     }
     if (text === '') {
       throw new Error(`${file} is empty`); // an empty `ca` would select the system's CAs
     }
     return text;
   }
+}
+
+/**
+ * @param {string} file
+ * @param {unknown} cause
+ */
+function readError(file, cause) {
+  return new Error(`${file}: ${describeReadError(file, cause)}`, { cause });
+}
+
+/**
+ * Omits the name of a file that cannot be opened, and the cause, which has that name too. It might
+ * be the secret itself.
+ * @param {string} option
+ * @param {string} file
+ * @param {any} cause
+ */
+function secretReadError(option, file, cause) {
+  if (isDenied(cause)) {
+    const flag = process.versions.deno ? '--allow-read' : '--allow-fs-read';
+    return new Error(
+      `the permission model denies reading the file in ${option}: name it in ${flag}`,
+    );
+  }
+  if (cause.code) {
+    return new Error(`cannot read the file in ${option}: ${cause.code}`);
+  }
+  return readError(file, cause);
 }
 
 module.exports = { CredentialReader };

@@ -1,6 +1,7 @@
 // Warns before the client's certificate expires, by the rule of docs/operate/access.md.
 'use strict';
 
+const { readText } = require('./files.js');
 const { crypto, fs, warn } = require('./runtime.js');
 
 /** @import { Config } from './config.js' */
@@ -64,7 +65,7 @@ class CertificateWatch {
       if (file === undefined || !(await fs.promises.stat(file)).isFile()) {
         return [];
       }
-      const text = await fs.promises.readFile(file, 'utf8');
+      const text = await readText(file);
       const last = this.#parsed.get(file);
       const periods = last?.text === text ? last.periods : parseValidity(text);
       this.#parsed.set(file, { text, periods });

@@ -4,12 +4,18 @@ import { fs, tls } from '../src/runtime.js';
 import { VirtualTime, track } from './script.js';
 import test from './timed.js';
 
+/** Returns an open file with a short content. */
+function opened(content) {
+  const chunks = [content, ''];
+  return { read: async buffer => ({ bytesRead: buffer.write(chunks.shift()) }), close() {} };
+}
+
 /** Returns a reader of one auth token, whose reads of the file the test completes. */
 function start(t) {
   const time = new VirtualTime(t);
   const reads = [];
   const readFile = () => new Promise((resolve, reject) => reads.push({ resolve, reject }));
-  time.replace(fs.promises, 'readFile', readFile);
+  time.replace(fs.promises, 'open', () => readFile().then(opened));
   const reader = new CredentialReader({ authTokenFile: '/token' });
   const read = async complete => {
     const outcome = track(reader.read());
@@ -42,7 +48,7 @@ test('a failed read is an error only without earlier credentials', async t => {
 
 test('certificates are parsed once for each content', async t => {
   let content = 'old';
-  t.mock.method(fs.promises, 'readFile', async () => content);
+  t.mock.method(fs.promises, 'open', async () => opened(content));
   t.mock.method(tls, 'createSecureContext', ({ ca }) => ({ parsed: ca }));
   const reader = new CredentialReader({ usesTls: true, ca: '/ca' });
   const first = (await reader.readCurrent()).tls;

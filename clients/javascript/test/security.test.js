@@ -76,8 +76,8 @@ test('a refusal of old credentials is not final while the new ones are being rea
   const lock = clientFor(t, address, { ca, authTokenFile }).lock('app/h');
   await assert.rejects(lock.acquire(), ForbiddenError);
   writeFileSync(authTokenFile, token);
-  const { readFile } = fs.promises;
-  t.mock.method(fs.promises, 'readFile', (...args) => sleep(500).then(() => readFile(...args)));
+  const { open } = fs.promises;
+  t.mock.method(fs.promises, 'open', (...args) => sleep(500).then(() => open(...args)));
   await lock.acquire();
 });
 
@@ -178,7 +178,7 @@ test('a stalled disk blocks only one check of the certificate', async t => {
   const intervals = t.mock.method(timers, 'setInterval').mock;
   const client = clientFor(t, undefined, { config: file('app') });
   const grant = await client.lock('app/f').acquire();
-  const blocking = t.mock.method(fs, 'readFileSync').mock;
+  const blocking = t.mock.method(fs, 'openSync').mock;
   const [recheck] = intervals.calls.findLast(call => call.arguments[1] === 60_000).arguments;
   recheck();
   recheck();

@@ -5,18 +5,21 @@ import (
 	"math"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 )
 
 const day = 24 * time.Hour
 
-// A Duration is a flag value like time.Duration that also accepts days, as in 2d or 1d12h. A day is
-// always 24 hours. Register it with flags.Var((*cli.Duration)(&d), ...).
+// A Duration is a flag value like time.Duration that also prints whole days as such. Register it
+// with flags.Var((*cli.Duration)(&d), ...).
 type Duration time.Duration
 
-// ParseDuration is time.ParseDuration with an optional leading whole number of days.
+// ParseDuration is time.ParseDuration with an optional leading whole number of days, as in 2d or
+// 1d12h. A day is always 24 hours. White space around the text is ignored.
 func ParseDuration(text string) (time.Duration, error) {
-	invalid := errors.New("must be a duration, such as 90m, 12h or 2d")
+	invalid := errors.New("must be a duration, such as 30s, 5m, 12h or 2d")
+	text = strings.TrimSpace(text)
 	parts := regexp.MustCompile(`^(\d+)d([\d.].*)?$`).FindStringSubmatch(text)
 	days, rest := "0", text
 	if parts != nil {

@@ -2,12 +2,12 @@ package cli
 
 import (
 	"fmt"
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/internal/expiry"
+	"github.com/lockd-io/lockd/internal/urlquery"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 
@@ -15,7 +15,7 @@ import (
 func (s *Service) Expiring(now time.Time) (text string, step int) {
 	files := s.tls
 	if s.backend != "" {
-		u, err := url.Parse(s.backend)
+		u, err := urlquery.Parse(s.backend)
 		if err != nil || u.Scheme != remote.Scheme {
 			return "", 0
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -33,8 +32,11 @@ func ValueError(source string, err error) error {
 	switch {
 	case isOutOfRange(invalid):
 		cause = errors.New("the number is out of range")
-	case isNumber, isList, isMalformedDuration(invalid):
+	case isNumber, isList:
 		cause = errors.New(accepts(invalid.GetFlag().Value.Type()))
+	}
+	if strings.HasPrefix(invalid.GetFlag().Value.Type(), "string") { // it could be a URL with a password
+		return Usagef("%s: %w", source, cause)
 	}
 	return Usagef("%s %s: %w", source, invalid.GetValue(), cause)
 }
@@ -42,26 +44,13 @@ func ValueError(source string, err error) error {
 // isOutOfRange reports whether the value is an integer that its flag cannot hold. pflag drops that
 // cause, so this parses the value again.
 func isOutOfRange(invalid *pflag.InvalidValueError) bool {
-	_, err := strconv.ParseInt(invalid.GetValue(), 0, 64)
+	_, err := strconv.ParseInt(strings.TrimSpace(invalid.GetValue()), 0, 64)
 	return errors.Is(err, strconv.ErrRange) && strings.Contains(invalid.GetFlag().Value.Type(), "int")
-}
-
-// isMalformedDuration reports whether time.ParseDuration has rejected the value. Its error has no
-// exported type, so this parses the value again.
-func isMalformedDuration(invalid *pflag.InvalidValueError) bool {
-	value := invalid.GetFlag().Value
-	if _, acceptsDays := value.(*Duration); acceptsDays || value.Type() != "duration" {
-		return false
-	}
-	_, err := time.ParseDuration(invalid.GetValue())
-	return err != nil
 }
 
 // accepts describes the values that a pflag type accepts.
 func accepts(kind string) string {
 	switch {
-	case kind == "duration":
-		return "must be a duration, such as 30s or 5m"
 	case kind == "bool":
 		return "must be true or false"
 	case kind == "stringSlice":

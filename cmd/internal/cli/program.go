@@ -19,6 +19,10 @@ func Program(root *cobra.Command) *cobra.Command {
 	root.SilenceUsage = true
 	root.SetFlagErrorFunc(FlagError)
 	Walk(root, CheckArguments)
+	Walk(root, func(command *cobra.Command) {
+		ReadAsTyped(command.Flags())
+		ReadAsTyped(command.PersistentFlags())
+	})
 	return root
 }
 

@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -203,7 +202,7 @@ func (s *Service) checkExists() error {
 	if err := s.Check(); err != nil {
 		return err
 	}
-	u, err := url.Parse(s.backend)
+	u, err := urlquery.Parse(s.backend)
 	if err != nil || u.Scheme != localScheme || u.Host != "" || u.Path == "" {
 		return nil // Open will report any problem
 	}

@@ -41,9 +41,9 @@ func TestServicesThatCannotBeRead(t *testing.T) {
 		"--endpoints https://h:1":                          "without http://",
 		"--backend lockd://h:1 --ca a":                     "are for --endpoints",
 		"--backend local://" + t.TempDir():                 "no process has used",
-		"--auth-token-file /no/such":                       "/no/such",
+		"--auth-token-file /no/such":                       "the auth token file: no such file",
 		"--ca /no/such --cert /no/such --key /no/such":     "/no/such",
-		"--backend lockd://h:1 --auth-token-file /no/such": "/no/such",
+		"--backend lockd://h:1 --auth-token-file /no/such": "the auth token file: no such file",
 	} {
 		err := configured(t, line).Read(t.Context(), func(context.Context, backend.Backend) error { return nil })
 		if !strings.Contains(fmt.Sprint(err), want) {

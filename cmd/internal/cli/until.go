@@ -2,12 +2,14 @@ package cli
 
 import (
 	"errors"
+	"strings"
 	"time"
 )
 
 // ParseUntil returns the future time that text names: the next occurrence of a time of day such as
 // 16:00, or a date and time. Both are in now's time zone, unless text has an offset.
 func ParseUntil(text string, now time.Time) (time.Time, error) {
+	text = strings.TrimSpace(text)
 	if t, err := time.Parse("15:04", text); err == nil {
 		at := func(days int) time.Time {
 			return time.Date(now.Year(), now.Month(), now.Day()+days, t.Hour(), t.Minute(), 0, 0, now.Location())

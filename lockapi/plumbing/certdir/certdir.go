@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -72,14 +73,14 @@ func saveNew(path string, text []byte, mode fs.FileMode) error {
 
 // OpenCA loads the files that SaveCA wrote to a directory.
 func OpenCA(dir string) (*pki.CA, error) {
-	cert, err := os.ReadFile(filepath.Join(dir, fileCA))
+	cert, err := setting.ReadText(filepath.Join(dir, fileCA))
 	if errors.Is(err, syscall.ENOTDIR) {
 		return nil, fmt.Errorf("%s is a file: specify the directory with %s and %s", dir, fileCA, fileCAKey)
 	}
 	if err != nil {
 		return nil, err
 	}
-	key, err := os.ReadFile(filepath.Join(dir, fileCAKey))
+	key, err := setting.ReadText(filepath.Join(dir, fileCAKey))
 	if err != nil {
 		return nil, err
 	}

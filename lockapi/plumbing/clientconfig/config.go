@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/internal/docs"
+	"github.com/lockd-io/lockd/internal/setting"
 )
 
 // EndpointDefault is the endpoint if none is configured: the first node of lockd dev.
@@ -50,10 +51,10 @@ func FromEnvironment() (Settings, error) {
 		},
 	}
 	if list := os.Getenv("LOCKD_ENDPOINTS"); list != "" {
-		s.Endpoints = strings.Split(list, ",")
+		s.Endpoints = setting.List(list)
 	}
 	if text := os.Getenv("LOCKD_ENDPOINTS_ONLY"); text != "" {
-		only, err := strconv.ParseBool(text)
+		only, err := strconv.ParseBool(strings.TrimSpace(text))
 		if err != nil {
 			return Settings{}, errors.New("LOCKD_ENDPOINTS_ONLY must be true or false")
 		}

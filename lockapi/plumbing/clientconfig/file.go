@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/lockd-io/lockd/internal/docs"
+	"github.com/lockd-io/lockd/internal/setting"
 )
 
 // FileName is the name of a client configuration file within a directory.
@@ -63,7 +64,7 @@ func read(path string) (s Settings, name string, err error) {
 	if name, err = filepath.Abs(fileAt(path)); err != nil {
 		return s, "", err
 	}
-	text, err := os.ReadFile(name)
+	text, err := setting.ReadText(name)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return s, "", fmt.Errorf("client configuration: %w: run as its owner, or install your own in "+

@@ -1,11 +1,11 @@
 package clientconfig
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
 
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -38,7 +38,7 @@ func (f Fleet) Given() bool {
 
 // Load reads and validates the keys, and trims their white space. The error never contains a key.
 func (f Fleet) Load() (certs.Fleet, error) {
-	key, given, err := readFleetKey(f.KeyFile, FleetKeyVariable)
+	key, given, err := readFleetKey(f.KeyFile, "--fleet-key-file", FleetKeyVariable)
 	if err != nil {
 		return certs.Fleet{}, err
 	}
@@ -46,7 +46,7 @@ func (f Fleet) Load() (certs.Fleet, error) {
 		return certs.Fleet{}, errNoFleetKey
 	}
 	fleet := certs.Fleet{Name: f.Name, Key: key}
-	other, given, err := readFleetKey(f.OtherKeyFile, FleetOtherKeyVariable)
+	other, given, err := readFleetKey(f.OtherKeyFile, "--fleet-other-key-file", FleetOtherKeyVariable)
 	if err != nil {
 		return certs.Fleet{}, err
 	}
@@ -73,16 +73,15 @@ func (f Fleet) Client() (*certs.Credentials, error) {
 
 // readFleetKey returns the key in a file or, if file is "", in a variable. A file overrides the
 // variable, unless it comes from a variable too.
-func readFleetKey(file, variable string) (key []byte, given bool, err error) {
+func readFleetKey(file, flag, variable string) (key []byte, given bool, err error) {
 	text := os.Getenv(variable)
 	switch {
 	case file == "":
-		return bytes.TrimSpace([]byte(text)), text != "", nil
+		key, err = setting.Key(variable, []byte(text))
+		return key, text != "", err
 	case text != "" && file == os.Getenv(variable+"_FILE"):
 		return nil, false, fmt.Errorf("set either %s or %[1]s_FILE, not both", variable)
 	}
-	if key, err = os.ReadFile(file); err != nil {
-		return nil, false, fmt.Errorf("fleet key: %w", err)
-	}
-	return bytes.TrimSpace(key), true, nil
+	key, err = setting.ReadKey("the file in "+flag+" or "+variable+"_FILE", file)
+	return key, true, err
 }

@@ -8,10 +8,11 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"unicode/utf8"
+
+	"github.com/lockd-io/lockd/internal/setting"
 )
 
 // The Python and JavaScript clients read the same file, and all three must pass the cases in
@@ -31,10 +32,7 @@ var (
 	nodeKey    = pattern(`(?m)^([^#\n]*[{,])? *["']?(node-id|data-dir|listen)["']? *:`)
 	serviceKey = pattern(`(?m)^([^#\n]*[{,])? *["']?(endpoints|backend)["']? *:`)
 
-	endpoint = pattern(`^(?:[\w.-]+|\[[\w.:%-]+\]):(\d{1,5})$`)
-
 	// secretValue matches an auth token or a PEM block that was pasted where a file name belongs.
-	// The error for opening such a file would reveal the secret.
 	secretValue = pattern(`^lockd_[A-Z2-7]{26,}$|-----BEGIN|\n`)
 	// quotableKey matches a key that is too short to be a pasted secret.
 	quotableKey = pattern(`^[\w-]{1,20}$`)
@@ -48,7 +46,6 @@ func pattern(expression string) func() *regexp.Regexp {
 
 // parse returns the settings in a file, with file names as written.
 func parse(text []byte) (s Settings, err error) {
-	text = bytes.TrimPrefix(text, []byte("\ufeff"))
 	if nodeKey().Match(text) && !serviceKey().Match(text) {
 		return Settings{}, errNodeFile
 	}
@@ -112,14 +109,10 @@ func (s *Settings) setEndpoints(value any) error {
 	}
 	for _, item := range items {
 		text, _ := item.(string)
-		match := endpoint().FindStringSubmatch(text)
-		if match == nil {
-			return errEndpoints
-		}
-		if port, err := strconv.ParseUint(match[1], 10, 16); err != nil || port == 0 {
-			return errEndpoints
-		}
 		s.Endpoints = append(s.Endpoints, text)
+	}
+	if err := setting.CheckEndpoints(s.Endpoints); err != nil {
+		return fmt.Errorf("%w: %w", errEndpoints, err)
 	}
 	return nil
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/internal/setting"
 )
 
 // The Python and JavaScript clients pass the same cases.
@@ -27,7 +29,9 @@ func TestSharedCases(t *testing.T) {
 	require.NoError(t, errors.Join(err, json.Unmarshal(text, &cases)))
 	require.NotEmpty(t, cases, "want some cases")
 	for _, c := range cases {
-		got, err := parse([]byte(c.File))
+		content, err := setting.ReadText(write(t, t.TempDir(), FileName, c.File))
+		require.NoError(t, err)
+		got, err := parse(content)
 		s := c.Settings
 		want := Settings{s.Endpoints, s.Backend, s.EndpointsOnly, s.CA, s.Cert, s.Key, s.AuthTokenFile, Fleet{}}
 		switch {

@@ -8,11 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"syscall"
 
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -56,7 +56,7 @@ func ReadAuthToken(file string) (string, error) {
 	if file == "" {
 		return "", nil
 	}
-	text, err := os.ReadFile(file)
+	text, err := setting.ReadSecret("the auth token file", file)
 	if err != nil {
 		return "", err
 	}

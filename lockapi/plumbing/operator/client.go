@@ -25,6 +25,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
@@ -66,7 +67,7 @@ func Open(endpoints []string, o remote.Options) (*Client, error) {
 	if err := remote.Check(endpoints, o); err != nil {
 		return nil, err
 	}
-	c := &Client{endpoints: slices.Clone(endpoints), options: o}
+	c := &Client{endpoints: setting.Trim(endpoints), options: o}
 	if o.Dial == nil {
 		c.names = dnscache.New(dnscache.System)
 		c.options.Dial = dial.TCP

@@ -3,6 +3,7 @@
 package redisurl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,12 +61,16 @@ type Servers struct {
 // contexts' deadlines. The caller must first remove its own parameters from u, and can add those of
 // go-redis. It must close the result.
 func Open(u *url.URL, o Options) (*Servers, error) {
-	if err := checkEffective(u); err != nil {
+	hosts, err := urlquery.Hosts(u)
+	if u.Scheme == "unix" || u.Opaque != "" { // these have no hosts
+		hosts, err = []string{u.Host}, nil
+	}
+	if err = cmp.Or(err, checkEffective(u)); err != nil {
 		return nil, err
 	}
 	query := u.Query()
 	s := &Servers{Mode: Mode(take(query, "mode")), identity: o.Identity, onConnect: o.OnConnect}
-	groups, err := groupHosts(s.Mode, strings.Split(u.Host, ","))
+	groups, err := groupHosts(s.Mode, hosts)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +87,7 @@ func Open(u *url.URL, o Options) (*Servers, error) {
 	for _, hosts := range groups {
 		client, err := s.connect(*u, hosts, query)
 		if err != nil {
-			return nil, errors.Join(err, s.Close())
+			return nil, errors.Join(withoutValue(err), s.Close())
 		}
 		s.All = append(s.All, Server{Address: strings.Join(hosts, ","), Client: client})
 	}
@@ -134,6 +139,8 @@ func checkEffective(u *url.URL) error {
 	}
 	switch database := strings.Trim(u.Path, "/"); {
 	case u.Scheme == "unix": // the path is a socket
+	case strings.Trim(database, "0123456789") != "":
+		wrong = append(wrong, errors.New("invalid database number: the path must be like /0; for a key prefix, use ?prefix="))
 	case database != "" && query.Has("db"):
 		wrong = append(wrong, errors.New("both the path and db= select a database: remove one"))
 	case database != "" && database != "0" && query.Get("mode") == "cluster":
@@ -147,6 +154,16 @@ func checkEffective(u *url.URL) error {
 		}
 	}
 	return errors.Join(wrong...)
+}
+
+// withoutValue drops the value that go-redis quotes after "redis: invalid NAME KIND". With a wrong
+// separator, that value includes the later parameters, such as a password.
+func withoutValue(err error) error {
+	if problem, is := strings.CutPrefix(err.Error(), "redis: invalid "); is {
+		problem, _, _ = strings.Cut(problem, ": ")
+		return errors.New("invalid " + problem)
+	}
+	return err
 }
 
 // take removes and returns a query parameter that go-redis does not know.
@@ -213,5 +230,5 @@ func (s *Servers) connect(u url.URL, hosts []string, query url.Values) (redis.Un
 		o.Dialer = s.dialer(o.TLSConfig, o.DialTimeout)
 		return s.newFailoverClient(o), nil
 	}
-	return nil, fmt.Errorf("mode=%s: must be redlock, sentinel or cluster", s.Mode)
+	return nil, errors.New("mode must be redlock, sentinel or cluster")
 }

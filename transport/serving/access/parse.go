@@ -7,23 +7,23 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/setting"
 )
 
 // Policy limits, which keep decisions fast and catch the wrong file.
 const (
-	policySizeMax = 8 << 20
+	policySizeMax = setting.FileSizeMax
 	rulesMax      = 256 // per identity; a decision might scan them all
 )
 
 // Load reads a policy from a file. The error has one line per problem.
 func Load(file string) (*Policy, error) {
-	text, err := os.ReadFile(file)
+	text, err := setting.ReadFile(file) // YAML has its own rules for byte order marks
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Union
 
 from ._config_file import FILE_KEYS, NEEDS_FILES, NodeFile, Settings, is_endpoint, parse
+from ._files import read_text
 from .errors import Invalid, Unsupported
 
 FileName = Union[str, "os.PathLike[str]"]
@@ -59,8 +60,7 @@ def resolve(
     if not settings.endpoints:
         settings.endpoints = [_DEFAULT_ENDPOINT]
         settings.is_default = True
-    if not all(map(is_endpoint, settings.endpoints)):
-        raise Invalid("endpoints must be a list of HOST:PORT, such as 10.0.0.1:7600")
+    _check_endpoints(settings.endpoints)
     if any(map(os.getenv, _FLEET_KEY_VARIABLES)) and not settings.files.keys() & {"ca", "cert"}:
         raise Invalid(f"the environment has a fleet key, but {NEEDS_FILES}")
     if "key" in settings.files and "cert" not in settings.files:
@@ -80,6 +80,16 @@ def inherited_chain() -> tuple[str, ...]:
 def _is_backend_url(endpoint: str) -> bool:
     scheme, separator, _ = endpoint.partition("://")
     return bool(separator) and scheme not in _CLUSTER_SCHEMES
+
+
+def _check_endpoints(endpoints: list[str]) -> None:
+    """Its error omits the endpoint, which might be a misplaced secret."""
+    for position, endpoint in enumerate(endpoints, 1):
+        if not is_endpoint(endpoint):
+            raise Invalid(
+                f"endpoint {position} of {len(endpoints)} is not HOST:PORT: "
+                "endpoints must be a list such as 10.0.0.1:7600,10.0.0.2:7600"
+            )
 
 
 def _check_backend(settings: Settings, *, has_options: bool) -> None:
@@ -104,7 +114,7 @@ def _check_backend(settings: Settings, *, has_options: bool) -> None:
 def _from_variables() -> Settings:
     settings = Settings(backend=os.getenv("LOCKD_BACKEND", ""))
     if endpoints := os.getenv("LOCKD_ENDPOINTS"):
-        settings.endpoints = [endpoint.strip() for endpoint in endpoints.split(",")]
+        settings.endpoints = _split(endpoints)
     for key in FILE_KEYS:
         if name := os.getenv("LOCKD_" + key.upper().replace("-", "_")):
             settings.files[key] = name
@@ -117,9 +127,9 @@ def _endpoints_only(argument: object) -> bool | None:
     if argument is not None:
         raise Invalid("endpoints_only must be True, False or None")
     text = os.getenv("LOCKD_ENDPOINTS_ONLY")
-    if text and text not in _TRUE + _FALSE:
+    if text and text.strip() not in _TRUE + _FALSE:
         raise Invalid("LOCKD_ENDPOINTS_ONLY must be true or false")
-    return text in _TRUE if text else None
+    return text.strip() in _TRUE if text else None
 
 
 def _split(endpoints: str | Sequence[str]) -> list[str]:
@@ -165,7 +175,7 @@ def _read(name: FileName) -> Settings:
     if os.path.isdir(path):
         path /= _FILE_NAME
     try:
-        content = path.read_bytes()
+        content = read_text(path)
     except OSError as error:
         raise Invalid(f"cannot read the client configuration: {error}") from error
     settings = parse(str(path), content)

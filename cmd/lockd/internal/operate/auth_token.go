@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
@@ -48,7 +49,7 @@ func authTokenFile(path string, stdout io.Writer) error {
 	} else if !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	text, err := os.ReadFile(path)
+	text, err := setting.ReadText(path)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/lockapi/plumbing/clientconfig"
 )
@@ -43,7 +44,7 @@ func (c *clientFile) around(save saver) saver {
 		if err != nil || c.endpoints == nil {
 			return nil, cli.Usagef("--endpoints must list the nodes as HOST:PORT,..., such as 10.0.0.1:7600")
 		}
-		old, _ := os.ReadFile(path) // any other file is rejected below
+		old, _ := setting.ReadFile(path) // any other file is rejected below
 		isThere := bytes.Equal(old, text)
 		if _, err := os.Lstat(path); !isThere && !errors.Is(err, fs.ErrNotExist) {
 			return nil, cli.Usagef("%s exists and will not be overwritten: use another directory", path)

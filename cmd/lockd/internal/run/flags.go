@@ -261,7 +261,7 @@ type optionalDuration struct {
 }
 
 func (p *optionalDuration) Set(text string) error {
-	d, err := time.ParseDuration(text)
+	d, err := cli.ParseDuration(text)
 	if err == nil && d < 0 {
 		err = errors.New("must not be negative")
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/setting"
 )
 
 // readConfig records the flags from the command line and the environment, which reread needs, and
@@ -57,17 +57,13 @@ func fromFile(flags *pflag.FlagSet) error {
 	if path == "" {
 		return nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := setting.ReadFile(path) // YAML has its own rules for byte order marks
 	if err != nil {
 		return fmt.Errorf("--config: %w", err)
 	}
-	var keys map[string]yaml.Node
-	documents := yaml.NewDecoder(bytes.NewReader(text))
-	if err := documents.Decode(&keys); err != nil && !errors.Is(err, io.EOF) {
+	keys, err := parseYAML(text)
+	if err != nil {
 		return fmt.Errorf("--config %s: %w", path, err)
-	}
-	if !errors.Is(documents.Decode(new(yaml.Node)), io.EOF) {
-		return fmt.Errorf("--config %s: only the first YAML document would count: remove the --- after it", path)
 	}
 	var wrong []error
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
@@ -88,6 +84,24 @@ func fromFile(flags *pflag.FlagSet) error {
 		}
 	}
 	return errors.Join(wrong...)
+}
+
+// parseYAML returns the settings in a configuration file.
+func parseYAML(text []byte) (keys map[string]yaml.Node, err error) {
+	var document yaml.Node
+	documents := yaml.NewDecoder(bytes.NewReader(text))
+	switch err := documents.Decode(&document); {
+	case errors.Is(err, io.EOF):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case document.Content[0].Tag == "!!str": // such as a key file, which the decoder's error would quote
+		return nil, errors.New("the file must have one setting on each line, such as node-id: n1")
+	case !errors.Is(documents.Decode(new(yaml.Node)), io.EOF):
+		return nil, errors.New("only the first YAML document would count: remove the --- after it")
+	}
+	err = document.Decode(&keys)
+	return keys, err
 }
 
 // flagText converts a YAML value to its command-line form.

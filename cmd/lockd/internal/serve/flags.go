@@ -179,6 +179,7 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 	f.access.add(flags)
 	f.mirror.add(flags)
 	f.log.add(flags, "info")
+	cli.ReadAsTyped(flags) // reread has no program that would
 }
 
 // check validates the flags that cluster.Open does not.

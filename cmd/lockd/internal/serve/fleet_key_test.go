@@ -36,7 +36,7 @@ func TestFleetKeyIsEnoughOffLoopback(t *testing.T) {
 	for line, want := range map[string]string{
 		"--fleet-name prod":                         "but not its key",
 		"--fleet-key-file a --tls-ca ca.pem":        "not both",
-		"--fleet-key-file missing":                  "missing",
+		"--fleet-key-file missing":                  "no such file",
 		"--insecure --fleet-key-file " + os.DevNull: "0 bytes",
 	} {
 		if err := parsed(t, line).validate(new(serveFlags)); !strings.Contains(fmt.Sprint(err), want) {

@@ -14,6 +14,7 @@ func (f *mirrorFlags) add(flags *pflag.FlagSet) {
 		"mirror locks to the Redis server at `URL` (redis://HOST:PORT/DB); must match on all nodes")
 	flags.StringSliceVar(&f.options.Publish, "publish", nil,
 		"with --mirror: publish the holders of names that start with `PREFIX,...`; '*' for all")
+	flags.Lookup("publish").Annotations = map[string][]string{cli.ListsNames: {}}
 }
 
 func (f *mirrorFlags) check() error {

@@ -24,7 +24,7 @@ func TestNextStart(t *testing.T) {
 		{"lockd.yaml", base + "bootstrap-expect: 99", "fail: --bootstrap-expect 99"},
 		{"lockd.yaml", base + "policy: bad.yaml", "fail: --policy: bad.yaml"},
 		{"lockd.yaml", base + "tls-ca: a\ntls-cert: b\ntls-key: c", "fail: --tls-ca, --tls-cert, --tls-key: open "},
-		{"lockd.yaml", base + "redis-password-file: missing", "redis-password-file missing: the Redis password was removed"},
+		{"lockd.yaml", base + "redis-password-file: missing", "redis-password-file: the Redis password was removed"},
 		{"lockd.yaml", base + "policy:", "fail: --config lockd.yaml:5: policy has no value"},
 		{"lockd.yaml", base + "audit-log: missing/audit.log", "fail: --audit-log"},
 		{"lockd.yaml", base + "journal: good.yaml", "fail: --journal: good.yaml exists"},

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"bytes"
 	"fmt"
 	"log/slog"
 	"net"
@@ -10,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -93,11 +93,10 @@ func warnReadable(path string, logger *slog.Logger) {
 // readKey reads a key and trims surrounding white space.
 func readKey(path string, logger *slog.Logger) ([]byte, error) {
 	warnReadable(path, logger)
-	key, err := os.ReadFile(path)
+	key, err := setting.ReadKey("the file", path)
 	if err != nil {
 		return nil, err
 	}
-	key = bytes.TrimSpace(key)
 	if len(key) == 0 {
 		return nil, fmt.Errorf("%s is empty", path)
 	}

@@ -7,6 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from .._files import read_text
 from .._native import native_call
 from ..errors import Invalid, Unavailable
 from .refreshed import Refreshed
@@ -78,15 +79,15 @@ def _digest(files: Mapping[str, str]) -> int | None:
     paths = [Path(files[key]) for key in ("ca", "cert", "key") if key in files]
     with suppress(OSError):
         if all(path.is_file() for path in paths):
-            return hash(tuple(path.read_bytes() for path in paths))
+            return hash(tuple(map(read_text, paths)))
     return None
 
 
 def _read_auth_token(file: str) -> str:
     try:
-        words = Path(file).read_bytes().split()
+        words = read_text(file).split()
     except OSError as error:
-        raise Invalid(f"cannot read the auth token: {error}") from None
+        raise Invalid(f"cannot read the auth token file: {error.strerror}") from None
     if len(words) != 1 or not words[0].isascii():
         raise Invalid("the auth token file must contain exactly one auth token")
     return words[0].decode()
@@ -97,6 +98,9 @@ def _read_certificates(files: Mapping[str, str]) -> ssl.SSLContext:
     import ssl
 
     try:
+        for key in files.keys() & {"ca", "cert", "key"}:
+            if Path(files[key]).is_file():
+                read_text(files[key])  # OpenSSL takes only a name, and has no limit
         context = ssl.create_default_context(cafile=files.get("ca"))
         if "cert" in files:
             # With a password, OpenSSL never prompts for one.

@@ -13,6 +13,7 @@ from pathlib import Path
 from time import time
 from typing import NamedTuple
 
+from .._files import read_text
 from .._native import green_library, now, start_thread
 from ..errors import Error
 from .addresses import Address
@@ -98,7 +99,7 @@ def _read(file: str | None) -> list[_Validity]:
     """Ignores errors, which connecting reports, and leaves a pipe unread."""
     with suppress(OSError, ValueError, IndexError):
         if file and Path(file).is_file():
-            blocks = _PEM.findall(Path(file).read_bytes())
+            blocks = _PEM.findall(read_text(file))
             return [_validity(binascii.a2b_base64(block)) for block in blocks]
     return []
 
