@@ -5,6 +5,7 @@
 const { fakes } = require('./open-fakes.js');
 const { isFromNode } = require('./results.js');
 const { timers, warn } = require('./runtime.js');
+const { quote } = require('./text.js');
 
 /** @import { JobSpec } from './protocol.js' */
 /** @import { Session } from './session.js' */
@@ -107,7 +108,7 @@ class Declarations {
     }
     this.#pending.delete(withTime);
     if (result.status !== 'ok') {
-      warn(`job ${JSON.stringify(job.name)} was rejected: ${result.error}`);
+      warn(`job ${quote(job.name)} was rejected: ${result.error}`);
     }
   }
 }

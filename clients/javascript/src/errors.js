@@ -1,5 +1,7 @@
 'use strict';
 
+const { printable } = require('./text.js');
+
 /** The base class of every error that this package creates. */
 class LockdError extends Error {
   name = 'LockdError';
@@ -17,7 +19,7 @@ class LockdError extends Error {
    * @param {{ cause?: unknown }} [options]
    */
   constructor(message, code, options) {
-    super(message, options);
+    super(printable(message), options);
     this.code = code;
   }
 }

@@ -6,6 +6,7 @@ const { InvalidError, UnsupportedError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { hasFreePermit } = require('./protocol.js');
 const { errorOf, namesOf } = require('./results.js');
+const { quote } = require('./text.js');
 
 /** @import { AcquireOptions, Target, Use } from './acquire.js' */
 /** @import { Core } from './core.js' */
@@ -201,7 +202,7 @@ class Lock {
    * @param {Omit<Target, 'locks'>} common The options of all the locks together.
    */
   static specsOf(lock, core, common) {
-    const name = JSON.stringify(Lock.nameOf(lock));
+    const name = quote(Lock.nameOf(lock));
     if (lock.#core !== core) {
       throw new InvalidError(`${name} belongs to another client`);
     }

@@ -6,6 +6,7 @@
 const { InvalidError } = require('./errors.js');
 const { describe } = require('./run.js');
 const { messageOf, timers, warn } = require('./runtime.js');
+const { quote } = require('./text.js');
 
 /** @import { Job } from './job.js' */
 /** @import { Run } from './run.js' */
@@ -103,7 +104,7 @@ class Firing {
     const { slot } = this.#run.grant;
     if (this.#time !== undefined && slot?.getTime() !== this.#time) {
       const cause = new InvalidError(
-        `the task "${this.#task.name}" fired for ${new Date(this.#time).toISOString()}, but its ` +
+        `the task ${quote(this.#task.name)} fired for ${new Date(this.#time).toISOString()}, but its ` +
           `job's slot is ${slot?.toISOString()}: unless an outage delayed it, correct the schedule`,
       );
       await this.#end(run => run.finish('not_started', { cause }));

@@ -7,6 +7,7 @@ const { Job, TERMS } = require('./job.js');
 const { Firing } = require('./node-cron-firing.js');
 const { LIMITS } = require('./protocol.js');
 const { messageOf, timers, warn } = require('./runtime.js');
+const { quote } = require('./text.js');
 const { validateOptions } = require('./validate.js');
 
 /** @import { Grant } from './grant.js' */
@@ -159,7 +160,7 @@ class LockdCoordinator {
         new Job(this.#core, this.#optionsOf(task)).declare(String(task.name));
         this.#taskNamed(task.name);
       } catch (error) {
-        warn(`the task "${task.name}" cannot run: ${messageOf(error)}`);
+        warn(`the task ${quote(task.name)} cannot run: ${messageOf(error)}`);
       }
     }
   }
@@ -177,7 +178,9 @@ class LockdCoordinator {
   #taskNamed(name) {
     const tasks = [...this.#cron.getTasks().values()].filter(task => task.name === name);
     if (tasks.length !== 1) {
-      throw new InvalidError(`${tasks.length} tasks are named "${name}": give each its own name`);
+      throw new InvalidError(
+        `${tasks.length} tasks are named ${quote(name)}: give each its own name`,
+      );
     }
     return tasks[0];
   }
@@ -194,7 +197,9 @@ class LockdCoordinator {
       ...rest
     } = this.#jobs.get(String(task.name)) ?? {};
     if (!tz && !task.timeMatcher) {
-      throw new InvalidError(`cannot read the time zone of the task "${task.name}": set its tz`);
+      throw new InvalidError(
+        `cannot read the time zone of the task ${quote(task.name)}: set its tz`,
+      );
     }
     return { schedule, tz, days, ...rest };
   }

@@ -4,6 +4,7 @@
 
 const { now } = require('./clock.js');
 const { warn } = require('./runtime.js');
+const { quote } = require('./text.js');
 
 /** @import { ReportCommand, Result } from './protocol.js' */
 /** @import { Session } from './session.js' */
@@ -80,7 +81,7 @@ class Reports {
 function warnIfUnconfirmed({ name, end }, { status, error }) {
   if (status !== 'ok' && status !== 'not_held') {
     warn(
-      `job ${JSON.stringify(name)} might run again, because its result "${end.result}" ` +
+      `job ${quote(name)} might run again, because its result "${end.result}" ` +
         `is not confirmed: ${error}`,
     );
   }

@@ -3,6 +3,7 @@
 
 const errors = require('./errors.js');
 const { isDenied, messageOf } = require('./runtime.js');
+const { quote } = require('./text.js');
 
 /** @import { LockSpec, Result } from './protocol.js' */
 
@@ -89,7 +90,7 @@ function errorOf({ status, error = status, cause }, options = cause ? { cause } 
  * @param {readonly LockSpec[]} locks
  */
 function namesOf(locks) {
-  return locks.map(({ name }) => JSON.stringify(name)).join(', ');
+  return locks.map(({ name }) => quote(name)).join(', ');
 }
 
 module.exports = {

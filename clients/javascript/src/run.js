@@ -7,6 +7,7 @@ const { outputOf } = require('./output.js');
 const { afterPatience } = require('./patience.js');
 const { errorOf } = require('./results.js');
 const { messageOf, warn } = require('./runtime.js');
+const { quote } = require('./text.js');
 
 /** @import { JobSpec, RunEnd } from './protocol.js' */
 /** @import { Reports } from './reports.js' */
@@ -139,7 +140,7 @@ class Run {
  * @param {string} problem
  */
 function describe(name, problem) {
-  return `job ${JSON.stringify(name)}: ${problem}`;
+  return `job ${quote(name)}: ${problem}`;
 }
 
 module.exports = { Run, describe };

@@ -1,6 +1,8 @@
 // What this package takes from Node.js, Bun or Deno.
 'use strict';
 
+const { printable } = require('./text.js');
+
 // A bundle in ES module format has no `require`, so prefer getBuiltinModule.
 const childProcess =
   process.getBuiltinModule?.('node:child_process') ?? require('node:child_process');
@@ -35,7 +37,7 @@ Symbol.asyncDispose ??= Symbol.for('nodejs.asyncDispose');
  * @param {string} message
  */
 function warn(message) {
-  process.emitWarning(message, 'LockdWarning');
+  process.emitWarning(printable(message), 'LockdWarning');
 }
 
 /**

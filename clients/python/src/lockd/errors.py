@@ -1,8 +1,13 @@
 """The exceptions of lockd. All of them extend `Error`."""
 
+from ._text import printable
+
 
 class Error(Exception):
     """The base of this package's exceptions."""
+
+    def __str__(self) -> str:
+        return printable(super().__str__())
 
 
 class NotAcquired(Error, TimeoutError):

@@ -21,6 +21,7 @@ from .._protocol.requests import WITHIN_MAX, Acquire, Extend
 from .._protocol.retries import Streak
 from .._protocol.tries import Tries
 from .._records import LockStats
+from .._text import quote
 from .._waiting import Steps, run, run_async
 from ..errors import Conflict, Deadlock, Invalid, LockLost, NotHeld, Unavailable
 from .calls import call, check_enclosing, logger
@@ -122,7 +123,7 @@ class BaseLockManager(Generic[G]):
 
     def _register(self, name: str, lock: _Lock) -> None:
         if self._locks.setdefault(name, lock) is not lock:
-            raise Invalid(f"{name!r} is already registered")
+            raise Invalid(f"{quote(name)} is already registered")
 
     def _open_entries(self, owner: Owner) -> list[_Entry]:
         return [entry for entry in self._entries.get(owner, ()) if entry.is_open]
@@ -130,14 +131,15 @@ class BaseLockManager(Generic[G]):
     def _latest(self, names: list[str]) -> list[_Entry]:
         latest = {entry.name: entry for entry in self._open_entries(current_owner())}
         if missing := [name for name in names if name not in latest]:
-            raise NotHeld(f"this thread or task has not acquired {missing}")
+            listed = ", ".join(map(quote, missing))
+            raise NotHeld(f"this thread or task has not acquired [{listed}]")
         return [entry for name, entry in latest.items() if name in names]
 
     def _look_up(self, name: str) -> _Lock:
         if name in self._locks:
             return self._locks[name]
         if self._client is None:
-            raise Invalid(f"{name!r} is not registered: call register_lock first")
+            raise Invalid(f"{quote(name)} is not registered: call register_lock first")
         return self._client.lock(name)
 
     async def _run(self, steps: Steps[T]) -> T:

@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable, Mapping
 from string import Formatter
 
+from .._text import quote
 from ..errors import Invalid
 from .stable import instability
 
@@ -23,12 +24,12 @@ class Template:
         try:
             self.parameters = _parameters_in(name)
         except ValueError as error:
-            raise Invalid(f"the name {name!r}: {error}: {_ESCAPE}") from None
+            raise Invalid(f"the name {quote(name)}: {error}: {_ESCAPE}") from None
         # Some built-in functions have no signature.
         self._signature = inspect.signature(function) if self.parameters else inspect.Signature()
         if unknown := self.parameters - self._signature.parameters.keys():
             raise Invalid(
-                f"the name {name!r} has {{{min(unknown)}}}, but the function has no such "
+                f"the name {quote(name)} has {{{min(unknown)}}}, but the function has no such "
                 f"parameter: {_ESCAPE}"
             )
 
@@ -57,7 +58,7 @@ class Template:
             # fault:python-unstable-name instability(value, whole) -> None
             if problem := instability(value, whole):
                 raise Invalid(
-                    f"the name {self._name!r}: {{{field}}} is {whole!r:.100}, and {problem}"
+                    f"the name {quote(self._name)}: {{{field}}} is {whole!r:.100}, and {problem}"
                 )
             pieces.append(text)
         return "".join(pieces)

@@ -9,6 +9,7 @@ from functools import partial
 from typing import NamedTuple
 
 from .._native import green_library, start_thread
+from .._text import printable
 
 
 class Notice(NamedTuple):
@@ -40,4 +41,5 @@ def log_notices(notices: deque[Notice]) -> None:
             notice = notices.popleft()
         except IndexError:
             return
-        logging.getLogger("lockd").log(notice.level, "%s", notice.text, exc_info=notice.error)
+        text = printable(notice.text)
+        logging.getLogger("lockd").log(notice.level, "%s", text, exc_info=notice.error)
