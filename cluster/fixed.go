@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
@@ -110,7 +111,8 @@ func (r fixedReporter) checkDataDir() error {
 	n := r.node
 	if _, err := os.Stat(filepath.Join(n.cfg.DataDir, datadir.IdentityFile)); errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("the data directory %s was emptied while the node was running, so it will need "+
-			"lockd members replace %s %s %s after its next start", n.cfg.DataDir, n.cfg.ID, n.cfg.ID, n.address)
+			"%s after its next start", n.cfg.DataDir,
+			usertext.Command("lockd members replace", n.cfg.ID, n.cfg.ID, n.address))
 	}
 	return nil
 }

@@ -2,8 +2,8 @@ package lockapi
 
 import (
 	"errors"
-	"strconv"
 
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
@@ -94,7 +94,7 @@ func wrapError(op, name string, err error) error {
 		return nil
 	}
 	if name != "" {
-		op += " " + strconv.Quote(name)
+		op += " " + usertext.Quote(name)
 	}
 	return opError{op, err}
 }
@@ -110,5 +110,5 @@ func (g *Grant) wrapError(op string, err error) error {
 	return wrapError(op, g.Name, g.state.Explain(err))
 }
 
-func (e opError) Error() string { return "lockapi: " + e.op + ": " + e.err.Error() }
+func (e opError) Error() string { return usertext.Message("lockapi: " + e.op + ": " + e.err.Error()) }
 func (e opError) Unwrap() error { return e.err }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
@@ -40,10 +41,11 @@ func (s LockSpec) checkPermits() error {
 	switch {
 	case s.Mode == ModePermits:
 		if err := session.CheckPermits(int64(s.Permits), int64(s.Limit)); err != nil {
-			return fmt.Errorf("%w: semaphore %q", err, s.Name)
+			return fmt.Errorf("%w: semaphore %s", err, usertext.Quote(s.Name))
 		}
 	case s.Permits != 0 || s.Limit != 0:
-		return fmt.Errorf("%w: lock %q has Permits or a Limit, which need ModePermits", ErrInvalid, s.Name)
+		return fmt.Errorf("%w: lock %s has Permits or a Limit, which need ModePermits", ErrInvalid,
+			usertext.Quote(s.Name))
 	}
 	return nil
 }

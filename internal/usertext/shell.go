@@ -39,7 +39,7 @@ func Word(s string) string {
 }
 
 func needsQuotes(r rune) bool {
-	return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_./:@+-", r)
+	return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_./:@+,-", r)
 }
 
 // escapeBytes uses octal, in which an escape has a fixed length and does not depend on the locale.

@@ -1,6 +1,7 @@
 package usertext_test
 
 import (
+	"encoding/json"
 	"os/exec"
 	"strings"
 	"testing"
@@ -66,4 +67,14 @@ func TestShellsReadWordsBack(t *testing.T) {
 			require.Equal(t, word, got[i], shell)
 		}
 	}
+}
+
+func TestJSONLogIsPrintableAndExact(t *testing.T) {
+	const text = "größe\n\x7f\u009b\\\u202e\U000e0001"
+	var log strings.Builder
+	require.NoError(t, json.NewEncoder(usertext.JSONLog{To: &log}).Encode(text))
+	require.Equal(t, `"größe\n\u007f\u009b\\\u202e\udb40\udc01"`+"\n", log.String())
+	var decoded string
+	require.NoError(t, json.Unmarshal([]byte(log.String()), &decoded))
+	require.Equal(t, text, decoded)
 }

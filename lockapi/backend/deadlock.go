@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -19,7 +20,7 @@ type DeadlockError struct {
 func (e *DeadlockError) Error() string {
 	text := ErrDeadlock.Error()
 	for _, l := range e.Cycle {
-		text += "\n  " + l.String()
+		text += "\n  " + usertext.Line(l.String())
 	}
 	return text
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 )
 
 // The errors of backends. lockapi exports those that an application can get, and documents what it
@@ -68,7 +69,7 @@ func (e *LimitError) Error() string {
 	if e.Identity == "" {
 		return fmt.Sprintf("limit exceeded (%s); asked for %d", e.Limit, e.Value)
 	}
-	remedy := "release or close what it does not need: lockd sessions --identity " + e.Identity
+	remedy := "release or close what it does not need: lockd sessions --identity " + usertext.Word(e.Identity)
 	if e.Limit == api.LimitJobs {
 		remedy = "retire jobs with lockd jobs forget"
 	}
@@ -76,7 +77,7 @@ func (e *LimitError) Error() string {
 		remedy = "start fewer acquires at a time"
 	}
 	return fmt.Sprintf("quota of %s exceeded (%s): it may have %d now, and asked for %d; %s",
-		e.Identity, e.Limit, e.Allowed, e.Value, remedy)
+		usertext.Line(e.Identity), e.Limit, e.Allowed, e.Value, remedy)
 }
 
 // Result returns the result for which ErrorOf returns e.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 )
 
 // A TickError says why a tick did not start its job. It matches ErrNotDue if there was nothing to
@@ -52,7 +53,8 @@ func (e *TickError) Error() string {
 		return "not due: " + slot + " is older than the job's schedule"
 	case api.TickExhausted:
 		if t.Cause != "" {
-			return "not run: " + slot + ": " + t.Cause + "; only a forced run (lockd run --force) can start it"
+			return "not run: " + slot + ": " + usertext.Line(t.Cause) +
+				"; only a forced run (lockd run --force) can start it"
 		}
 		return "not run: " + slot + " has not succeeded, and has no attempts left"
 	case api.TickForgotten:
@@ -67,9 +69,10 @@ func (e *TickError) Error() string {
 		return "clock skew: the job's last successful slot is in the node's future; " +
 			"synchronize the clocks, and then run lockd jobs schedule if this persists"
 	case api.TickBadTZ:
-		return cmp.Or(t.Cause, fmt.Sprintf("unknown time zone %q", t.Given.TZ))
+		return cmp.Or(usertext.Line(t.Cause), fmt.Sprintf("unknown time zone %q", t.Given.TZ))
 	default:
-		return fmt.Sprintf("invalid schedule %q: %s", t.Given.Expression, cmp.Or(t.Cause, "the node cannot evaluate it"))
+		return fmt.Sprintf("invalid schedule %q: %s", t.Given.Expression,
+			cmp.Or(usertext.Line(t.Cause), "the node cannot evaluate it"))
 	}
 }
 

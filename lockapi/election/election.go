@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
@@ -51,7 +52,7 @@ func (e *Election) Campaign(ctx context.Context) (*Leadership, error) {
 }
 
 func (e *Election) wrapError(err error) error {
-	return fmt.Errorf("election %q: campaign of %q: %w", e.name, e.candidate, err)
+	return fmt.Errorf("election %s: campaign of %s: %w", usertext.Quote(e.name), usertext.Quote(e.candidate), err)
 }
 
 // A Leadership is a candidate's term as leader. Like a lockapi.Grant, it is valid again after an

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 )
@@ -55,7 +56,7 @@ type Leader struct {
 func Observe(ctx context.Context, client *lockapi.Client, name string) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		if err := observe(ctx, client, name, yield); err != nil {
-			yield(Leader{}, fmt.Errorf("election %q: observe: %w", name, err))
+			yield(Leader{}, fmt.Errorf("election %s: observe: %w", usertext.Quote(name), err))
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -25,7 +26,8 @@ func TokenOf(h http.Header) (lockapi.Token, error) {
 	}
 	n, err := strconv.ParseUint(values[0], 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%w: the header %s is %q, not a number", lockapi.ErrInvalid, Header, values[0])
+		return 0, fmt.Errorf("%w: the header %s is %s, not a number", lockapi.ErrInvalid, Header,
+			usertext.Quote(values[0]))
 	}
 	return lockapi.Token(n), checkToken(lockapi.Token(n))
 }

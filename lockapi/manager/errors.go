@@ -2,9 +2,9 @@ package manager
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -81,7 +81,7 @@ func (e *AcquireError) Unwrap() []error {
 func quoted(names []string) string {
 	all := make([]string, len(names))
 	for i, name := range names {
-		all[i] = strconv.Quote(name)
+		all[i] = usertext.Quote(name)
 	}
 	return strings.Join(all, ", ")
 }

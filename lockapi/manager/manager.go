@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 )
 
@@ -60,7 +61,7 @@ func New() *Manager {
 // service has one client, and needs a name if there are several.
 func (m *Manager) Register(name string, s Service, wants ...lockapi.LockSpec) error {
 	if err := m.register(name, s, append([]lockapi.LockSpec(nil), wants...)); err != nil {
-		return fmt.Errorf("manager: register %q: %w", name, err)
+		return fmt.Errorf("manager: register %s: %w", usertext.Quote(name), err)
 	}
 	return nil
 }

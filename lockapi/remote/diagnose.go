@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/internal/docs"
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
@@ -105,7 +106,7 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 		return "no member was found", e.connected + " is a spare, which has no log: add a member to the endpoints, " +
 			"such as " + e.spareOf
 	case !e.Failed():
-		return "no node with a leader was found", "run lockd status --endpoints " + e.responder()
+		return "no node with a leader was found", "run lockd status --endpoints " + usertext.Word(e.responder())
 	case some(is(api.ErrFormat)):
 		return "no node of this build was found", "build the client and the nodes from the same version of lockd"
 	case some(needsTLS), some(is(dial.ErrClear)):

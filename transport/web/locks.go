@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -157,7 +158,7 @@ func parse(r *http.Request, known ...string) (p parameters, err error) {
 		}
 	}
 	for name := range given {
-		return p, errors.New(orNewer(fmt.Sprintf("unknown parameter %q", name)))
+		return p, errors.New(orNewer("unknown parameter " + usertext.Quote(name)))
 	}
 	return p, nil
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
@@ -80,7 +81,7 @@ func checkFields(body []byte) error {
 		case err != nil:
 			return err
 		case strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_") != "":
-			return fmt.Errorf("unknown field %q", name)
+			return fmt.Errorf("unknown field %s", usertext.Quote(name))
 		case seen[name]:
 			return fmt.Errorf("field %s occurs twice", name)
 		case value == nil || nested:

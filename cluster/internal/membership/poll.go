@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/internal/docs"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -88,7 +89,8 @@ func (m *Manager) ConfirmMember(ctx context.Context, who member.Ref) peers.Refus
 	}
 	return peers.Refusal{Code: peers.RefusedRemoved,
 		Reason: fmt.Sprintf("says that node %s was removed from the cluster. "+
-			"To add it again, empty its data directory, start it, and run lockd members add %s HOST:PORT", who.ID, who.ID)}
+			"To add it again, empty its data directory, start it, and run %s HOST:PORT",
+			who.ID, usertext.Command("lockd members add", who.ID))}
 }
 
 // wasMember reports whether this node has ever seen itself in the configuration. A joining node

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 )
 
 // CheckArguments makes a command validate its arguments against its usage line (Use), unless it has
@@ -55,9 +56,9 @@ func checkArguments(command *cobra.Command, args []string) error {
 	case len(args) < least:
 		return Usagef("%s is missing: %s", strings.Join(words[len(args):least], " "), usage)
 	case len(args) > most && command.HasSubCommands():
-		return Usagef("unknown command %q for %s", args[most], command.CommandPath())
+		return Usagef("unknown command %s for %s", usertext.Quote(args[most]), command.CommandPath())
 	case len(args) > most:
-		return Usagef("unexpected argument %q: %s", args[most], usage)
+		return Usagef("unexpected argument %s: %s", usertext.Quote(args[most]), usage)
 	}
 	return nil
 }
@@ -65,7 +66,7 @@ func checkArguments(command *cobra.Command, args []string) error {
 // checkArgument validates an argument according to its name in the usage line.
 func checkArgument(word, value string) error {
 	if word == "NAME" && !api.ValidName(value) || word == "PREFIX" && !api.ValidText(value, api.NameSizeMax) {
-		return Usagef("%s %q is not valid (%s)", word, value, api.LimitName)
+		return Usagef("%s %s is not valid (%s)", word, usertext.Quote(value), api.LimitName)
 	}
 	return nil
 }

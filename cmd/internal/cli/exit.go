@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -98,6 +100,14 @@ type userError struct {
 func (e userError) Error() string { return e.text }
 func (e userError) Unwrap() error { return e.error }
 
+// An exactError has no links to remove, and unquoted names that could be taken for some.
+type exactError struct{ error }
+
+// Exactf returns an error with an exit code, whose message is printed as it is.
+func Exactf(code int, format string, args ...any) error {
+	return Error(code, exactError{fmt.Errorf(format, args...)})
+}
+
 // unreachedError reports which endpoints did not respond, and what to do about it.
 func unreachedError(e *remote.UnreachedError) error {
 	return Error(ExitUnavailable, userError{e.Diagnosis(), e})
@@ -107,7 +117,7 @@ func unreachedError(e *remote.UnreachedError) error {
 // message, because part of the chain can come from a node.
 func plain(message string) string {
 	var kept []string
-	links := strings.Split(message, ": ")
+	links := splitLinks(message)
 	for i, link := range links {
 		switch link {
 		case "lockapi", "cluster", "transport", "remote", "open", "inspect": // packages, and calls without a subject
@@ -124,6 +134,18 @@ func plain(message string) string {
 	return strings.Join(slices.Compact(kept), ": ")
 }
 
+// splitLinks splits a message at each ": " that is not in a quoted name or shell word.
+func splitLinks(message string) (links []string) {
+	const quoted, shellWord = `"(?:[^"\\]|\\.)*"`, `\B'(?:'\\.'|[^'])*'`
+	start := 0
+	for _, at := range regexp.MustCompile(quoted+"|"+shellWord+"|: ").FindAllStringIndex(message, -1) {
+		if message[at[0]] == ':' {
+			links, start = append(links, message[start:at[0]]), at[1]
+		}
+	}
+	return append(links, message[start:])
+}
+
 // End prints the final error of the named command and returns the exit code. For a SignalError it
 // first calls raise to terminate the process with the signal.
 func End(command string, err error, stderr *logqueue.Writer, raise func(sig syscall.Signal, fromTerminal bool)) int {
@@ -138,7 +160,11 @@ func End(command string, err error, stderr *logqueue.Writer, raise func(sig sysc
 		return exit.code
 	}
 	program, _, _ := strings.Cut(command, " ")
-	fmt.Fprintln(stderr, program+":", PrintableLines(plain(err.Error())))
+	message := err.Error()
+	if !errors.As(err, new(exactError)) {
+		message = plain(message)
+	}
+	fmt.Fprintln(stderr, program+":", usertext.Message(message))
 	if ExitCode(err) == ExitUsage {
 		fmt.Fprintf(stderr, "See '%s --help'.\n", command)
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
 )
@@ -36,7 +37,7 @@ func PrintMembers(w io.Writer, s admin.Status) {
 		fmt.Fprintf(w, "%s\t%s\t%s\n", Printable(d.ID), Printable(d.Address), Printable(waitsFor(d, &s)))
 	}
 	if fleet := diagnose.FleetOf(&s); fleet != nil {
-		fmt.Fprintf(w, "\n%s\n", fleet.Summary)
+		fmt.Fprintf(w, "\n%s\n", Printable(fleet.Summary))
 	}
 }
 
@@ -47,10 +48,10 @@ func waitsFor(d admin.DiscoveredNode, s *admin.Status) string {
 	case s.Leader == "": // only a leader can change the members
 		return "a leader: see lockd doctor"
 	case i < 0:
-		return fmt.Sprintf("lockd members add %s %s", d.ID, d.Address)
+		return usertext.Command("lockd members add", d.ID, d.Address)
 	case members[i].Alive && members[i].Address != d.Address:
 		return "an ID that no running member has"
 	default:
-		return fmt.Sprintf("lockd members replace %s %s %s", d.ID, d.ID, d.Address)
+		return usertext.Command("lockd members replace", d.ID, d.ID, d.Address)
 	}
 }

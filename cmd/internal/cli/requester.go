@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
@@ -105,6 +106,14 @@ func (r *Requester) MissingKey(advice string) string {
 // SaveKey saves the key of a lock's hold for later commands with the same account, CI job and
 // --who.
 func (r *Requester) SaveKey(name, key string) error { return r.keyring().save(name, key) }
+
+// FreeCommand returns the command that frees the requester's hold with its saved key.
+func (r *Requester) FreeCommand(name string) string {
+	if r.who == "" {
+		return usertext.Command("lockd free", name)
+	}
+	return usertext.Command("lockd free --who "+usertext.Word(r.who), name)
+}
 
 // RemoveKey removes the saved key of a lock's hold, if there is one.
 func (r *Requester) RemoveKey(name, key string) { r.keyring().remove(name, key) }

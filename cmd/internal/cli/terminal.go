@@ -5,30 +5,20 @@ import (
 	"encoding/json"
 	"io"
 	"os"
-	"strings"
 	"text/tabwriter"
-	"unicode"
 
 	"golang.org/x/term"
 
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/usertext"
 )
 
 // Printable replaces control characters in untrusted strings (names, labels, owners, node
 // responses), which could otherwise control the terminal.
-func Printable(s string) string { return printable(s, "") }
+func Printable(s string) string { return usertext.Line(s) }
 
 // PrintableLines is like Printable but keeps newlines and tabs.
-func PrintableLines(s string) string { return printable(s, "\n\t") }
-
-func printable(s, also string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) || strings.ContainsRune(also, r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, s)
-}
+func PrintableLines(s string) string { return usertext.Lines(s) }
 
 // PrintJSON prints an indented JSON document.
 func PrintJSON(w io.Writer, document any) error {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 )
 
 // Hosts update their zone databases at different times. A scheduler ticks by its own, so a tick's
@@ -90,7 +91,7 @@ func chooseZone(name string, at api.WallTime, offset api.Offset) (*time.Location
 	case name == "":
 		return nil, fmt.Errorf("%w: the host cannot tell its zone's name, so give one, such as Europe/Berlin", ErrZone)
 	case location == nil:
-		return nil, fmt.Errorf("%w %q: use an IANA name, such as Europe/Berlin or UTC", ErrZone, name)
+		return nil, fmt.Errorf("%w %s: use an IANA name, such as Europe/Berlin or UTC", ErrZone, usertext.Quote(name))
 	}
 	return location, nil
 }

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job/jobclient"
 )
@@ -160,7 +160,7 @@ func QuoteNames(specs []api.LockSpec) string {
 	const shown = 3
 	var names []string
 	for i := range specs[:min(len(specs), shown)] {
-		names = append(names, strconv.Quote(specs[i].Name))
+		names = append(names, usertext.Quote(specs[i].Name))
 	}
 	if more := len(specs) - shown; more > 0 {
 		names = append(names, fmt.Sprintf("and %d more", more))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 )
 
 const (
@@ -192,7 +193,7 @@ func (a *Audit) write(l auditLine) {
 
 func (a *Audit) print(l *auditLine) error {
 	text, _ := json.Marshal(l) // cannot fail for these field types
-	_, err := a.out.Write(append(text, '\n'))
+	_, err := a.out.Write(append(usertext.EscapeJSON(text), '\n'))
 	return err
 }
 

@@ -6,11 +6,11 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
@@ -206,12 +206,12 @@ func (c *Caller) CheckRange(action, from, to string) error {
 	if d.identity.MayAll(need.Rights, from, to) {
 		return nil
 	}
-	names := fmt.Sprintf("all names from %q to %q", from, to)
+	names := fmt.Sprintf("all names from %s to %s", usertext.Quote(from), usertext.Quote(to))
 	switch {
 	case from == "" && to == afterAll:
 		names = "all names"
 	case to == after(from):
-		names = fmt.Sprintf("all names that begin with %q", from)
+		names = fmt.Sprintf("all names that begin with %s", usertext.Quote(from))
 	}
 	return c.deny(d, need, names, []string{names})
 }
@@ -256,7 +256,7 @@ func (i *Identity) allows(need *Need, names []string) (missing string, ok bool) 
 	case need.Scope == Named:
 		for _, name := range names {
 			if !i.May(need.Rights, name) {
-				return strconv.Quote(name), false
+				return usertext.Quote(name), false
 			}
 		}
 		return "", true

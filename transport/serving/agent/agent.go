@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
@@ -167,7 +168,7 @@ func wrapError(op, name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s %q: %w", op, name, err)
+	return fmt.Errorf("%s %s: %w", op, usertext.Quote(name), err)
 }
 
 func (q *Request) command(wait api.Duration) api.Command {

@@ -2,13 +2,15 @@ package diagnose
 
 import (
 	"fmt"
+
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 )
 
 func refusedTicks(s *Survey) (all []Finding) {
 	for _, p := range s.jobs.Refused {
 		all = append(all, Finding{
 			Locks: []string{p.Job}, Problem: p.String(),
-			Remedy: fmt.Sprintf("correct what ticks it; lockd jobs %q has the details", p.Job),
+			Remedy: fmt.Sprintf("correct what ticks it; %s has the details", display.JobCommand(p.Job)),
 		})
 	}
 	return all

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
@@ -91,7 +92,8 @@ func emptied(p *Probe) (problem, remedy string) {
 	}
 	return "running with an empty data directory, so it is not part of the cluster",
 		fmt.Sprintf("if --data-dir is wrong or its disk is not mounted, fix that and restart the node; if the data is "+
-			"lost, and the other nodes have a quorum, run lockd members replace %s %s %s", p.ID, p.ID, p.Address)
+			"lost, and the other nodes have a quorum, run %s",
+			usertext.Command("lockd members replace", p.ID, p.ID, p.Address))
 }
 
 func accessDenied(p *Probe) (problem, remedy string) {

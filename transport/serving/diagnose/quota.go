@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -52,7 +53,7 @@ func quotaFinding(node string, q admin.QuotaUse) Finding {
 	return Finding{
 		Node:    node,
 		Problem: fmt.Sprintf("%q uses %d of its quota of %d %s", q.Identity, q.Used, q.Allowed, q.Resource),
-		Remedy: fmt.Sprintf("reduce that client's usage: it cannot exceed the quota (lockd sessions --identity %q)",
-			q.Identity),
+		Remedy: fmt.Sprintf("reduce that client's usage: it cannot exceed the quota (lockd sessions --identity %s)",
+			usertext.Word(q.Identity)),
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 )
 
@@ -43,9 +44,9 @@ func unconfirmedHolds(s *Survey) (all []Finding) {
 		all = append(all, Finding{
 			Locks: []string{h.Name},
 			Problem: fmt.Sprintf("%q is held by %s without an expiry, and was restored from a backup: "+
-				"it might have been released since", h.Name, display.Holder(&h.Holder)),
-			Remedy: fmt.Sprintf("ask the holder to release or renew it, or run lockd revoke --force %q --token %d",
-				h.Name, h.Holder.Token),
+				"it might have been released since", h.Name, usertext.Line(display.Holder(&h.Holder))),
+			Remedy: "ask the holder to release or renew it, or run " +
+				usertext.Command(fmt.Sprintf("lockd revoke --force --token %d", h.Holder.Token), h.Name),
 		})
 	}
 	if more := s.restored.all - len(all); more > 0 {

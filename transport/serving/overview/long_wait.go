@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 )
 
@@ -54,7 +55,7 @@ func findLongWaits(v fsm.BriefView) (all []Contention) {
 }
 
 func (w *longWait) explain() (problem, remedy string) {
-	waiter := display.Holder(display.OfWaiter(&w.Waiter))
+	waiter := usertext.Line(display.Holder(display.OfWaiter(&w.Waiter)))
 	waited := fmt.Sprintf("%s has waited for %q for %s", waiter, w.name, duration(w.waits))
 	switch {
 	case w.Waiter.Disconnected:
@@ -67,7 +68,8 @@ func (w *longWait) explain() (problem, remedy string) {
 		if w.Patient {
 			remedy += ", unless the waiter is its standby"
 		}
-		return fmt.Sprintf("%s, and %s has held it for %s", waited, display.Holder(w.Holder), duration(w.Holder.Held)),
+		return fmt.Sprintf("%s, and %s has held it for %s", waited, usertext.Line(display.Holder(w.Holder)),
+				duration(w.Holder.Held)),
 			remedy
 	default:
 		return waited + "; the lock is free, but the request needs other locks too",

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 )
 
 // Joining is always safe. Forming is not: a second cluster would grant the same locks. A replica
@@ -221,7 +222,7 @@ func (s *State) awaitingAddress(address string) string {
 	case s.within(s.leaderAt, deadAfter):
 		return why
 	}
-	return why + "; if that replica is known to be dead, run lockd fleet recover --dead " + address
+	return why + "; if that replica is known to be dead, run lockd fleet recover --dead " + usertext.Word(address)
 }
 
 // viewObstacle is obstacle for F1. It advises a change only once a cache is no explanation.

@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/docs"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
@@ -94,7 +95,7 @@ func (f *alertFlags) parse(words []string, dash int) error {
 func (f *alertFlags) validate() error {
 	switch {
 	case !api.ValidName(f.name):
-		return cli.Usagef("NAME %q is not valid (%s)", f.name, api.LimitName)
+		return cli.Usagef("NAME %s is not valid (%s)", usertext.Quote(f.name), api.LimitName)
 	case f.failures < 1:
 		return cli.Usagef("--failures %d: must be at least 1", f.failures)
 	case f.repeat < 0:

@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/docs"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job"
@@ -231,7 +232,8 @@ func (f *jobsFlags) verdict(worstFirst ...job.Info) error {
 	case !f.check:
 		return nil
 	case len(worstFirst) == 0 && f.prefix != "":
-		return cli.Error(cli.ExitNotHeld, fmt.Errorf("no job begins with %q: lockd jobs lists them", f.prefix))
+		return cli.Error(cli.ExitNotHeld,
+			fmt.Errorf("no job begins with %s: lockd jobs lists them", usertext.Quote(f.prefix)))
 	case len(worstFirst) == 0:
 		return cli.Error(cli.ExitNotHeld, errors.New("there is no job to check: none has run, or has a schedule"))
 	case worstFirst[0].NeedsAttention:

@@ -5,14 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 )
 
@@ -59,7 +60,7 @@ func printJobs(out io.Writer, all []job.Info, asJSON bool, zone *time.Location) 
 		fmt.Fprintln(w, "Slots, "+legend)
 	}
 	if all[0].NeedsAttention {
-		fmt.Fprintf(w, "See the runs and their output: lockd jobs %s\n", shellWord(all[0].Name))
+		fmt.Fprintf(w, "See the runs and their output: %s\n", display.JobCommand(all[0].Name))
 	}
 	if at := slices.IndexFunc(all, func(j job.Info) bool { return j.State == job.StateHung }); at >= 0 {
 		fmt.Fprint(w, hungHint(&all[at]))
@@ -103,19 +104,7 @@ func headline(listed []job.Info) string {
 }
 
 func hungHint(j *job.Info) string {
-	return fmt.Sprintf("End a hung run: lockd revoke --force %s\n", shellWord(cmp.Or(j.Lock, j.Name)))
-}
-
-// shellWord quotes another client's name for a command that the user might paste.
-func shellWord(name string) string {
-	word := cli.Printable(name)
-	if !regexp.MustCompile(`^[\w./:@+-]+$`).MatchString(word) {
-		word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	if strings.HasPrefix(name, "-") || name == "schedule" || name == "expect" || name == "forget" {
-		return "-- " + word
-	}
-	return word
+	return fmt.Sprintf("End a hung run: %s\n", usertext.Command("lockd revoke --force", cmp.Or(j.Lock, j.Name)))
 }
 
 // printJob prints a job's runs, and then the output of its failures.
@@ -179,8 +168,8 @@ func printSchedule(w io.Writer, j *job.Info, now time.Time) {
 		fmt.Fprintf(w, "Zone databases differ: %s.\n", cli.Printable(j.TZProblem))
 	}
 	if j.Problem != "" {
-		fmt.Fprintf(w, "Correct the hosts. The alarm then ends by itself, or with: lockd jobs schedule %s EXPRESSION\n",
-			shellWord(j.Name))
+		fmt.Fprintf(w, "Correct the hosts. The alarm then ends by itself, or with: %s EXPRESSION\n",
+			usertext.Command("lockd jobs schedule", j.Name))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobclient"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
@@ -64,8 +65,8 @@ func (s *Schedule) Check() error {
 	case errors.Is(err, schedule.ErrZone):
 		return cli.Usagef("--tz: %w", err)
 	case err != nil:
-		return cli.Usagef("invalid schedule %q: %w; for example, --schedule '0 3 1 * *' is 03:00 on the first of each month",
-			s.Expression, err)
+		return cli.Usagef("invalid schedule %s: %w; for example, --schedule '0 3 1 * *' is 03:00 on the first of each month",
+			usertext.Quote(s.Expression), err)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/lockapi/plumbing/clientconfig"
 )
@@ -72,7 +73,7 @@ func newCertClient() *cobra.Command {
 // issueFromKey issues a certificate from the fleet's keys in the flags or the environment.
 func (f *certClientFlags) issueFromKey(valid pki.Period) (saver, error) {
 	if !slices.Contains([]string{pki.RightsRead, pki.RightsAcquire, pki.RightsAll}, f.rights) {
-		return nil, cli.Usagef("--rights %q: must be read, acquire or all", f.rights)
+		return nil, cli.Usagef("--rights %s: must be read, acquire or all", usertext.Quote(f.rights))
 	}
 	// Those are the identities of the key's own users and of anonymous clients.
 	if _, err := netip.ParseAddr(f.name); err == nil || f.name == clientconfig.FleetClient {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -119,7 +120,8 @@ func (r *recovery) run(ctx context.Context, nodes *operator.Client) error {
 	unnamed := func(address string) bool { return !slices.Contains(r.dead, address) }
 	advice := "repeat this command without --dry-run"
 	if len(r.Silent) > 0 {
-		advice = "if those hosts are gone for good, " + advice + ", and with --dead " + strings.Join(r.Silent, ",")
+		advice = "if those hosts are gone for good, " + advice + ", and with --dead " +
+			usertext.Word(strings.Join(r.Silent, ","))
 	}
 	switch {
 	case r.DryRun:
@@ -196,7 +198,7 @@ func (r *recovery) plan(ctx context.Context, nodes *operator.Client, found *surv
 
 func (r *recovery) request(dryRun bool) admin.Recovery {
 	return admin.Recovery{
-		Dead: strings.Join(r.Silent, ","), DryRun: dryRun,
+		Dead: usertext.Word(strings.Join(r.Silent, ",")), DryRun: dryRun,
 		MinToken: r.options.MinToken, ClientsStopped: r.options.ClientsStopped, LongestTTLMS: millisUp(r.options.LongestTTL),
 	}
 }

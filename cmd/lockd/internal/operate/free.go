@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
@@ -68,7 +69,7 @@ func (f *holdFlags) free(ctx context.Context, cluster *operator.Client, q admin.
 	lock := document.View()
 	switch {
 	case errors.Is(err, lockapi.ErrUnknown):
-		return fmt.Errorf("%w. The lock might be free: check with lockd show %s", err, q.Name)
+		return fmt.Errorf("%w. The lock might be free: check with %s", err, usertext.Command("lockd show", q.Name))
 	case err != nil:
 		return err
 	case !freed && len(lock.Holders) == 0:

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -106,7 +107,7 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 	lock := document.View()
 	switch {
 	case errors.Is(err, lockapi.ErrUnknown):
-		return fmt.Errorf("%w. You might hold the lock: to start over, run lockd free %s", err, h.Name)
+		return fmt.Errorf("%w. You might hold the lock: to start over, run %s", err, h.by.FreeCommand(h.Name))
 	case err != nil:
 		return err
 	case !held:
@@ -117,12 +118,12 @@ func (h *holdCommand) hold(ctx context.Context, cluster manualHolder, out, stder
 	}
 	if saveErr != nil {
 		fmt.Fprintf(stderr, "lockd: warning: cannot save the hold's key (%v): pass --hold-key %s to hold, run and free\n",
-			saveErr, h.By.Key)
+			saveErr, usertext.Word(h.By.Key))
 	}
 	if h.asJSON {
 		return cli.PrintJSON(out, document)
 	}
-	return printHeld(out, &lock)
+	return printHeld(out, &lock, h.by.FreeCommand(lock.Name))
 }
 
 // chooseKey sets the request's holder and reason, and reports whether the key must be saved:
@@ -168,17 +169,17 @@ func (h *holdCommand) hint(lock *api.LockView) string {
 // notMine returns the error for a lock that is not the caller's manual hold.
 func notMine(lock *api.LockView, hint string) error {
 	who := cmp.Or(cli.Blocker(lock, backend.Exclusive(lock.Name), "", time.Now()), "other clients are waiting for it")
-	return cli.Error(cli.ExitNotAcquired, fmt.Errorf("%s: %s%s", cli.Printable(lock.Name), who, hint))
+	return cli.Exactf(cli.ExitNotAcquired, "%s: %s%s", cli.Printable(lock.Name), who, hint)
 }
 
-func printHeld(out io.Writer, lock *api.LockView) error {
+func printHeld(out io.Writer, lock *api.LockView, freeCommand string) error {
 	if len(lock.Holders) == 0 { // freed immediately
 		return cli.Error(cli.ExitFailure, fmt.Errorf("%s was acquired but is already free again: "+
 			"another user freed it, or --for has elapsed", cli.Printable(lock.Name)))
 	}
 	holder, advice := &lock.Holders[0], ""
 	if !holder.Ends() {
-		advice = fmt.Sprintf("It does not expire; end it with lockd free %s\n", cli.Printable(lock.Name))
+		advice = fmt.Sprintf("It does not expire; end it with %s\n", freeCommand)
 	}
 	_, err := fmt.Fprintf(out, "%s is held by %s\n%s", cli.Printable(lock.Name), cli.Holding(holder, time.Now()), advice)
 	return err

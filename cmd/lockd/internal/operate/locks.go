@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
@@ -229,8 +230,8 @@ func printStored(out io.Writer, lock *api.LockView) error {
 	if v.Value == "" {
 		return nil
 	}
-	_, err := fmt.Fprintf(out, "has a value of %d bytes, stored %s ago with token %s: lockd value %s\n",
-		len(v.Value), formatDuration(v.Age), v.Token, cli.Printable(lock.Name))
+	_, err := fmt.Fprintf(out, "has a value of %d bytes, stored %s ago with token %s: %s\n",
+		len(v.Value), formatDuration(v.Age), v.Token, usertext.Command("lockd value", lock.Name))
 	return err
 }
 

@@ -46,7 +46,7 @@ func TestLockOutput(t *testing.T) {
 		"3 bytes, stored 4s ago with token 6")
 	wantPrinted(t, out, show(out, api.LockView{Name: "a", Stored: lock.Stored}), "is free has a value")
 	wantPrinted(t, out, showWhy(out, &lock), "a?/ is held by h?")
-	wantPrinted(t, out, printHeld(out, &lock), "a?/ is held by h?")
+	wantPrinted(t, out, printHeld(out, &lock, "lockd free"), "a?/ is held by h?")
 	printLock(out, lock, true)
 	out.WriteString(describeAsked(new(jsondoc.NewAsked(lock)), time.Now()))
 	wantPrinted(t, out, nil, "a?/ h? (wanted) and 1 more 7 1s 1", "already asked: h?", "1 more, which")

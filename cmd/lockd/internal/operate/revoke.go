@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 )
@@ -18,7 +19,7 @@ import (
 const revokeTimeout = 10 * time.Second
 
 func ownHoldHint(name string) string {
-	return "To end your own manual hold, use lockd free " + cli.Printable(name)
+	return "To end your own manual hold, use " + usertext.Command("lockd free", name)
 }
 
 const revokeHelp = `Revoke a lock from its holder. The next waiter gets it immediately.
@@ -78,7 +79,8 @@ func newRevoke() *cobra.Command {
 				case ended.Grants == 0:
 					return cli.Error(cli.ExitFailure, fmt.Errorf("%q is not held, so nothing was changed", name))
 				case !asJSON:
-					fmt.Fprintf(command.OutOrStdout(), "revoked %s: tokens up to %s are dead\n", name, ended.Token)
+					fmt.Fprintf(command.OutOrStdout(), "revoked %s: tokens up to %s are dead\n",
+						cli.Printable(name), ended.Token)
 				}
 				return nil
 			})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
@@ -191,7 +192,7 @@ func parseSessions(args []string) (ids []api.SessionID, err error) {
 	for _, arg := range args {
 		id, err := strconv.ParseUint(arg, 10, 64)
 		if err != nil || id == 0 {
-			return nil, cli.Usagef("%q is not a session ID: see lockd sessions", arg)
+			return nil, cli.Usagef("%s is not a session ID: see lockd sessions", usertext.Quote(arg))
 		}
 		ids = append(ids, api.SessionID(id))
 	}
@@ -260,17 +261,19 @@ func printSessions(out io.Writer, all jsondoc.Clients) error {
 	for _, s := range all.Sessions {
 		age := (time.Duration(s.AgeMillis) * time.Millisecond).Round(time.Second)
 		fmt.Fprintf(t, "%s\t%s\t%s\t%v\t%s\t%s\n",
-			s.Session, s.Label, cmp.Or(s.Identity, "-"), age, namesOf(s.Holds, s.HoldNames), namesOf(s.Waits, s.WaitNames))
+			s.Session, cli.Printable(s.Label), cli.Printable(cmp.Or(s.Identity, "-")), age,
+			namesOf(s.Holds, s.HoldNames), namesOf(s.Waits, s.WaitNames))
 	}
 	if len(all.HoldNames) > 0 {
-		fmt.Fprintf(t, "\nheld without a session: %s\n", strings.Join(all.HoldNames, " "))
+		fmt.Fprintf(t, "\nheld without a session: %s\n", cli.Printable(strings.Join(all.HoldNames, " ")))
 	}
 	if len(all.Identities) > 0 {
 		fmt.Fprintln(t, "\nIDENTITY\tUSES\tOF ITS QUOTA\tRESOURCE")
 	}
 	for _, i := range all.Identities {
 		for _, q := range i.Quotas {
-			fmt.Fprintf(t, "%s\t%d\t%d%%\t%s\n", i.Identity, q.Used, q.Used*100/max(q.Allowed, 1), q.Resource)
+			fmt.Fprintf(t, "%s\t%d\t%d%%\t%s\n",
+				cli.Printable(i.Identity), q.Used, q.Used*100/max(q.Allowed, 1), q.Resource)
 		}
 	}
 	return t.Flush()
@@ -281,7 +284,7 @@ func namesOf(n uint32, first []string) string {
 	if n == 0 {
 		return "-"
 	}
-	shown := strings.Join(slices.Compact(first), " ")
+	shown := cli.Printable(strings.Join(slices.Compact(first), " "))
 	if int(n) > len(first) {
 		shown = fmt.Sprintf("%d: %s ...", n, shown)
 	}

@@ -302,8 +302,8 @@ func (c *contents) print(out io.Writer) error {
 	w := cli.Table(out)
 	fmt.Fprintf(w, "cluster\t%s\nsaved\t%s by %s\nentry\t%d\nfeature level\t%d\ntoken\t%d\nsessions\t%d\nlocks "+
 		"held\t%d\nwaiting\t%d\netcd keys\t%d\n",
-		c.ClusterID, c.SavedAt.Format(time.DateTime), c.Node, c.Index, c.Level, c.Token, c.Sessions, c.Held,
-		c.Waiting, c.Keys)
+		cli.Printable(c.ClusterID), c.SavedAt.Format(time.DateTime), cli.Printable(c.Node), c.Index, c.Level, c.Token,
+		c.Sessions, c.Held, c.Waiting, c.Keys)
 	if len(c.Names) > 0 {
 		fmt.Fprintln(w, "\nPREFIX\tNAMES")
 	}

@@ -71,7 +71,7 @@ func printUpgrade(out io.Writer, u admin.Upgrade) error {
 		if n.Latest == 0 {
 			knows = "no response"
 		}
-		fmt.Fprintf(w, "%s\t%s\n", n.ID, knows)
+		fmt.Fprintf(w, "%s\t%s\n", cli.Printable(n.ID), knows)
 	}
 	if err := w.Flush(); err != nil {
 		return err

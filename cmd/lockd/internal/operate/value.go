@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
@@ -128,9 +129,10 @@ func storeValue(ctx context.Context, client *lockapi.Client, name, value string,
 	case errors.Is(err, lockapi.ErrNotHeld):
 		return cli.Error(cli.ExitNotHeld,
 			fmt.Errorf("%q is not currently held by an enclosing lockd run, so nothing was stored: "+
-				"use lockd run %s -- COMMAND, with the same --endpoints or --backend", name, cli.Printable(name)))
+				"use %s -- COMMAND, with the same --endpoints or --backend", name, usertext.Command("lockd run", name)))
 	case errors.Is(err, lockapi.ErrUnknown):
-		return fmt.Errorf("%w. The value might have been stored: check with lockd value %s", err, name)
+		return fmt.Errorf("%w. The value might have been stored: check with %s", err,
+			usertext.Command("lockd value", name))
 	}
 	return err
 }

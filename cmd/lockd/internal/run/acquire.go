@@ -88,8 +88,7 @@ func (f *runFlags) acquireLocks(
 			if queued {
 				by += "; other clients are ahead in the queue for the free names"
 			}
-			return nil, cli.Error(int(f.busyExit), fmt.Errorf("%q: not acquired: busy (--wait %v): %s",
-				name, f.wait.value, by))
+			return nil, cli.Exactf(int(f.busyExit), "%q: not acquired: busy (--wait %v): %s", name, f.wait.value, by)
 		}
 	}
 	return grant, f.acquireError(b, err, cmp.Or(f.wait.value, f.ConnectTimeout()))

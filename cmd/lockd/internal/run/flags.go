@@ -154,6 +154,13 @@ func (f *runFlags) addFlags(command *cobra.Command) {
 
 // parse splits NAME [NAME...] -- COMMAND [ARG...]. dash is the number of words before --.
 func (f *runFlags) parse(words []string, dash int) error {
+	if dash == 0 && len(words) > 0 && strings.HasPrefix(words[0], "-") { // -- -NAME -- COMMAND
+		dash = slices.Index(words[1:], "--")
+		if dash >= 0 {
+			dash++
+			words = slices.Concat(words[:dash], words[dash+1:])
+		}
+	}
 	if f.dry && dash < 0 {
 		dash = len(words) // a dry run needs no command
 	}

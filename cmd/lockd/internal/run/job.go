@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobclient"
@@ -44,7 +45,7 @@ func (j *jobFlags) add(command *cobra.Command) {
 func (j *jobFlags) check() error {
 	switch {
 	case j.name != "" && !api.ValidName(j.name):
-		return cli.Usagef("--job %q is not a valid name (%s)", j.name, api.LimitName)
+		return cli.Usagef("--job %s is not a valid name (%s)", usertext.Quote(j.name), api.LimitName)
 	case j.maxRun < 0 || api.Duration(j.maxRun) > api.JobIntervalMax:
 		return cli.Usagef("--max-run %v: must be 0 to 400d", j.maxRun)
 	case slices.ContainsFunc(j.okExits, func(code int) bool { return code < 0 || code > math.MaxUint8 }):

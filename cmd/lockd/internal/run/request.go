@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
@@ -46,7 +47,7 @@ func (r *lockRequest) check(permits, limit bool) error {
 	for i, name := range r.names {
 		switch {
 		case !api.ValidName(name):
-			return cli.Usagef("%q is not a valid name (%s)", name, api.LimitName)
+			return cli.Usagef("%s is not a valid name (%s)", usertext.Quote(name), api.LimitName)
 		case slices.Contains(r.names[:i], name):
 			return cli.Usagef("%q is given twice", name)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
+	"github.com/lockd-io/lockd/internal/usertext"
 )
 
 type logFlags struct{ level, format string }
@@ -38,7 +39,7 @@ func (l *logFlags) logger(w io.Writer) (*slog.Logger, *slog.LevelVar, error) {
 	case "text":
 		return logqueue.New(slog.New(slog.NewTextHandler(w, options))), level, nil
 	case "json":
-		return logqueue.New(slog.New(slog.NewJSONHandler(w, options))), level, nil
+		return logqueue.New(slog.New(slog.NewJSONHandler(usertext.JSONLog{To: w}, options))), level, nil
 	}
 	return nil, nil, cli.Usagef("--log-format %q: must be text or json", l.format)
 }

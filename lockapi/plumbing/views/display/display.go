@@ -3,9 +3,11 @@ package display
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/admin"
 )
 
@@ -35,6 +37,14 @@ func Detail(h *api.HolderView) string {
 		return "" // an opaque number
 	}
 	return admin.ShownOwner(h.Owner)
+}
+
+// JobCommand returns the command that shows a job, even one that is named like a subcommand.
+func JobCommand(name string) string {
+	if slices.Contains([]string{"schedule", "expect", "forget"}, name) {
+		return "lockd jobs -- " + name
+	}
+	return usertext.Command("lockd jobs", name)
 }
 
 // OfWaiter returns a waiter as an argument for Holder and Detail.

@@ -1,6 +1,6 @@
 // One job in detail: its runs, and the output of its failures.
 import { el, find, text } from './dom.js';
-import { moment, took } from './format.js';
+import { moment, printable, took } from './format.js';
 import { lockLinks } from './locks.js';
 import { Rows } from './rows.js';
 
@@ -106,9 +106,4 @@ function outputs(job, runs) {
     kept.unshift(el('p', { class: 'hint' }, 'No output was kept of the last failure. To keep it, use lockd run --keep-output.'));
   }
   return kept;
-}
-
-/** printable drops a terminal's colors, and marks the controls that could hide or reorder text. */
-function printable(output) {
-  return output.replace(/\x1b\[[\d;?]*[A-Za-z]/g, '').replace(/\r\n?/g, '\n').replace(/(?![\n\t])[\p{Cc}\p{Bidi_Control}]/gu, '\uFFFD');
 }

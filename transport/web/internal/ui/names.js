@@ -1,6 +1,7 @@
 // Line breaks in names. A browser would break "web-1/shop" at the hyphen, or anywhere, but never at
 // the slash.
 import { el } from './dom.js';
+import { printable } from './format.js';
 
 // Two words of this length fit side by side on a phone.
 const WORD_MAX = 16;
@@ -9,7 +10,7 @@ const splitLong = (name, where) => (name.length > WORD_MAX ? name.split(where) :
 
 /** breakable returns nodes for a string. Only a word that is too long for a phone can be split. */
 export function breakable(string) {
-  return string.split(/(\s+)/).flatMap((name) => {
+  return printable(string).split(/(\s+)/).flatMap((name) => {
     if (name.length <= WORD_MAX && !/-./.test(name)) return name;
     return splitLong(name, /(?<=[/:])/)
       .flatMap((part) => splitLong(part, /(?<=[-_.@])/))
