@@ -68,6 +68,6 @@ const reasons = {
 export const reason = (why) => reasons[why] || why;
 
 /** printable drops a terminal's colors, and marks the controls that could hide or reorder text. */
-function printable(output) {
+export function printable(output) {
   return output.replace(/\x1b\[[\d;?]*[A-Za-z]/g, '').replace(/\r\n?/g, '\n').replace(/(?![\n\t])[\p{Cc}\p{Bidi_Control}]/gu, '\uFFFD');
 }
