@@ -28,7 +28,7 @@ func (h testHost) openJoining(t *testing.T, key []byte, id, listen string, expec
 		ID: id, DataDir: filepath.Join(t.TempDir(), id), Listen: listen, Join: join, BootstrapExpect: expect,
 		ClusterKey: key, Wiring: h.wiring(),
 	}
-	if os.Getenv("LOCKD_TEST_LOG") != "" {
+	if os.Getenv("TEST_LOG") != "" {
 		cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: hashilog.LevelTrace})).With("at", id)
 	}
 	n, err := Open(cfg)

@@ -248,7 +248,7 @@ func (w *testCluster) start(id string) {
 		ID: id, DataDir: filepath.Join(w.dir, id), Wiring: w.wiring, ClusterKey: w.key, BootstrapExpect: w.expect,
 	}
 	cfg.Wiring.Port = c.port
-	if os.Getenv("LOCKD_TEST_LOG") != "" {
+	if os.Getenv("TEST_LOG") != "" {
 		cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("at", id)
 	}
 	for _, other := range w.nodes {

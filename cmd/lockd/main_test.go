@@ -37,7 +37,6 @@ func TestMain(m *testing.M) {
 type foregroundTests struct{ *testing.M }
 
 func (a foregroundTests) Run() int {
-	_ = os.Setenv("LOCKD_CONFIG", os.DevNull) // ignore this host's client configuration
 	kit.RestoreSignals()
 	return a.M.Run()
 }
@@ -108,7 +107,7 @@ func TestScripts(t *testing.T) {
 			e.Setenv("PATH", ours+":"+jepsenDir+":"+others)
 			e.Setenv("LOCKD_ENDPOINTS", endpoints)
 			e.Setenv("XDG_STATE_HOME", filepath.Join(e.WorkDir, "state"))
-			e.Setenv("LOCKD_CONFIG", os.DevNull)
+			e.Setenv("XDG_CONFIG_HOME", os.Getenv("XDG_CONFIG_HOME")) // see package isolate
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"code": code, "await": await, "shows": shows},

@@ -80,7 +80,7 @@ func (d *runDriver) serve(r clientdriver.Request) clientdriver.Response {
 func (d *runDriver) tick(r clientdriver.Request) clientdriver.Response {
 	args := d.arguments(r)
 	w := &runWork{cmd: exec.Command(args[0], args[1:]...)}
-	w.cmd.Env, w.cmd.Stderr = append(os.Environ(), "LOCKD_CONFIG="+os.DevNull), &w.stderr
+	w.cmd.Stderr = &w.stderr
 	w.orders, _ = w.cmd.StdinPipe() // these fail only after Start
 	stdout, _ := w.cmd.StdoutPipe()
 	if err := w.cmd.Start(); err != nil {

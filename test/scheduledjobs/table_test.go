@@ -223,6 +223,6 @@ func (s *scene) shown() (state, summary string) {
 
 func (s *scene) lockd(args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(s.t.Context(), servers.Program(s.t), args...)
-	cmd.Env = append(os.Environ(), "LOCKD_CONFIG="+os.DevNull, "LOCKD_ENDPOINTS="+s.node.address)
+	cmd.Env = append(os.Environ(), "LOCKD_ENDPOINTS="+s.node.address)
 	return cmd
 }

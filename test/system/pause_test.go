@@ -21,7 +21,7 @@ import (
 )
 
 // holderEnv turns the test binary into an application that holds locks.
-const holderEnv = "LOCKD_SYSTEMTEST_HOLDER"
+const holderEnv = "TEST_HOLDER"
 
 // TestHolderProgram is that program. Other tests run it.
 func TestHolderProgram(t *testing.T) {

@@ -1,5 +1,6 @@
 // node:test with a timeout for each test, so that a hang names its test and the others still run.
 import untimed from 'node:test';
+import './isolate.js';
 
 /** It outlasts the PATIENCE of world.js, whose failures say more. */
 const TIMEOUT = 150_000;

@@ -13,6 +13,7 @@ import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import './isolate.js';
 import { Client } from '../src/index.mjs';
 import { FakeCluster } from '../src/testing.mjs';
 
@@ -32,14 +33,6 @@ export const root = fileURLToPath(new URL('..', import.meta.url));
 const execute = promisify(execFile);
 const scratch = mkdtempSync(join(tmpdir(), 'lockd-js-'));
 const children = new Set();
-
-// The user's own configuration must not reach the tests.
-for (const name of Object.keys(process.env)) {
-  if (name.startsWith('LOCKD_')) {
-    delete process.env[name];
-  }
-}
-process.env.LOCKD_CONFIG = '/dev/null';
 
 process.on('SIGTERM', () => process.exit(1));
 process.on('exit', () => {

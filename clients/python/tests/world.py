@@ -37,10 +37,10 @@ _SHORT = bool(os.environ.get("TEST_SHORT"))  # as go test -short
 IS_CPYTHON = sys.implementation.name == "cpython"
 cpython_only = unittest.skipUnless(IS_CPYTHON, "needs reference counting or ctypes.PyDLL")
 
-# The user's own configuration must not reach the tests.
+# Keeps the tests away from the developer's clusters, as test/kit/isolate does under go test.
 for variable in [name for name in os.environ if name.startswith("LOCKD_")]:
     del os.environ[variable]
-os.environ["LOCKD_CONFIG"] = os.devnull
+os.environ["XDG_CONFIG_HOME"] = os.path.join(os.path.dirname(ROOT), "testdata", "isolated")
 
 _scratch = tempfile.mkdtemp(prefix="lockd-python-")
 atexit.register(shutil.rmtree, _scratch, ignore_errors=True)

@@ -35,7 +35,7 @@ func setLimit(t *testing.T, which int, to uint64) (lift func()) {
 }
 
 // aloneEnv is set in a process that runs only one test.
-const aloneEnv = "LOCKD_TEST_ALONE"
+const aloneEnv = "TEST_ALONE"
 
 // inOwnProcess runs a test in its own process, because its limits would affect other tests and go
 // test itself. It returns true in that process.

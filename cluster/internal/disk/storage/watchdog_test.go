@@ -18,7 +18,7 @@ import (
 )
 
 // writesPaused is set in the process that TestPausedProcessIsNotAHungDisk stops.
-const writesPaused = "LOCKD_TEST_WRITES_PAUSED"
+const writesPaused = "TEST_WRITES_PAUSED"
 
 // A process that is paused during a write and then resumed does not consider its disk hung.
 func TestPausedProcessIsNotAHungDisk(t *testing.T) {

@@ -101,7 +101,7 @@ func startNode(t *testing.T, cfg nodeConfig, tweaks nodeTweaks) *testNode {
 	t.Helper()
 	n := &testNode{cfg: cfg, failed: make(chan error, 16), formed: make(chan error, 1)}
 	logger := slog.New(slog.DiscardHandler)
-	if os.Getenv("LOCKD_TEST_LOG") != "" {
+	if os.Getenv("TEST_LOG") != "" {
 		logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", cfg.ID)
 	}
 	must := func(err error) {

@@ -1,0 +1,3 @@
+package alert
+
+import _ "github.com/lockd-io/lockd/test/kit/isolate"

@@ -1,0 +1,3 @@
+package usertext_test
+
+import _ "github.com/lockd-io/lockd/test/kit/isolate"

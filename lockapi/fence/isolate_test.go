@@ -1,0 +1,3 @@
+package fence_test
+
+import _ "github.com/lockd-io/lockd/test/kit/isolate"

@@ -1,0 +1,3 @@
+package clientconfig
+
+import _ "github.com/lockd-io/lockd/test/kit/isolate"

@@ -1,0 +1,3 @@
+package image
+
+import _ "github.com/lockd-io/lockd/test/kit/isolate"

@@ -1,0 +1,5 @@
+//go:build unix
+
+package launcher_test
+
+import _ "github.com/lockd-io/lockd/test/kit/isolate"

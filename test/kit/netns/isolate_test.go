@@ -1,0 +1,3 @@
+package netns_test
+
+import _ "github.com/lockd-io/lockd/test/kit/isolate"
