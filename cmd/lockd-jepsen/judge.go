@@ -11,9 +11,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/jepsen"
 	"github.com/lockd-io/lockd/jepsen/history"
 )
+
+const (
+	// inputSizeMax is about a million operations. A default run of lockd-jepsen test records 6,000.
+	inputSizeMax = 256 << 20
+	chunkSize    = 1 << 20
+)
+
+var errTooLarge = fmt.Errorf("larger than %d MiB: check that it is a history, or record a shorter one",
+	inputSizeMax>>20)
 
 type judgeFlags struct {
 	checkFlags
@@ -49,7 +59,7 @@ history, and writes report.html. It recognizes these formats by their content:
 - Jepsen's events, in EDN or in elle-cli's JSON, are maps with :process, :type
   and :f (:acquire, :release), and optionally :client and :fence.
 
-"-" is standard input.
+"-" is standard input. A history has at most 256 MiB.
 
 Exit codes: 0 pass, 1 violated, 2 undecided, 65 if FILE is not a history.`,
 		RunE: func(command *cobra.Command, args []string) error {
@@ -130,9 +140,37 @@ func (f *judgeFlags) load(path string, stdin io.Reader) (check func() *jepsen.Re
 	return func() *jepsen.Result { return jepsen.Check(h, f.searchTime) }, err
 }
 
+// readInput returns the text of a file, or of stdin if path is "-".
 func readInput(path string, stdin io.Reader) ([]byte, error) {
 	if path == "-" {
-		return io.ReadAll(stdin)
+		return readText(stdin, inputSizeMax)
 	}
-	return os.ReadFile(path)
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	if info, err := file.Stat(); err == nil && info.Size() > inputSizeMax {
+		return nil, errTooLarge
+	}
+	return readText(file, inputSizeMax) // it might be a pipe
+}
+
+// readText is not io.ReadAll, which would copy even an input that is too large, and so need twice
+// sizeMax of memory to refuse it.
+func readText(in io.Reader, sizeMax int) ([]byte, error) {
+	var chunks [][]byte
+	for size := 0; ; {
+		chunk := make([]byte, chunkSize)
+		n, err := io.ReadFull(in, chunk)
+		chunks, size = append(chunks, chunk[:n]), size+n
+		switch {
+		case size > sizeMax:
+			return nil, errTooLarge
+		case err == io.EOF, err == io.ErrUnexpectedEOF:
+			return setting.Text("the history", bytes.Join(chunks, nil))
+		case err != nil:
+			return nil, err
+		}
+	}
 }
