@@ -46,6 +46,9 @@ const Name = "bridge"
 // parentInterval is how often the bridge checks that its parent lives.
 const parentInterval = time.Second
 
+// requestSizeMax limits the first line. A URL with five servers and its options has under 1 KiB.
+const requestSizeMax = 64 << 10
+
 // schemes are those of the backends whose locks other processes see.
 var schemes = []string{"local", "redis", "rediss", "etcd", "etcds"}
 
@@ -64,15 +67,13 @@ func Main() int {
 	go watchParent(os.Getppid(), stop)
 
 	out := &output{to: os.Stdout}
-	input := bufio.NewReader(os.Stdin)
-	line, _ := input.ReadBytes('\n') // an incomplete line is not JSON
-	var q request
-	if json.Unmarshal(line, &q) != nil {
-		out.fail(fmt.Errorf("%w: only the Python and JavaScript clients run this command", backend.ErrInvalid))
+	q, err := readRequest(os.Stdin)
+	if err != nil {
+		out.fail(err)
 		return 1
 	}
 	go func() {
-		_, _ = io.Copy(io.Discard, input) // an error ends the input too
+		_, _ = io.Copy(io.Discard, os.Stdin) // an error ends the input too
 		stop(nil)
 	}()
 	go func() { stop(serve(ctx, q.URL, out, stop)) }()
@@ -82,6 +83,19 @@ func Main() int {
 		return 1
 	}
 	return 0
+}
+
+// readRequest reads the first line. It might consume more.
+func readRequest(input io.Reader) (q request, err error) {
+	line, err := bufio.NewReaderSize(input, requestSizeMax).ReadSlice('\n')
+	switch {
+	case errors.Is(err, bufio.ErrBufferFull):
+		return q, fmt.Errorf("%w: the request with the backend's URL is longer than %d KiB",
+			backend.ErrInvalid, requestSizeMax>>10)
+	case json.Unmarshal(line, &q) != nil: // as after any other error, which leaves the line incomplete
+		return q, fmt.Errorf("%w: only the Python and JavaScript clients run this command", backend.ErrInvalid)
+	}
+	return q, nil
 }
 
 // watchParent notices a parent's death even if a forked copy of it keeps the input open.

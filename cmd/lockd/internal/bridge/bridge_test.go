@@ -3,6 +3,7 @@
 package bridge
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -26,4 +27,17 @@ func TestLocalLocksHaveALease(t *testing.T) {
 func TestMemoryIsRefused(t *testing.T) {
 	_, err := open(t.Context(), "mem://")
 	require.ErrorIs(t, err, backend.ErrUnsupported)
+}
+
+func TestRequestHasALimit(t *testing.T) {
+	url := strings.Repeat("u", requestSizeMax-len(`{"url":""}`+"\n"))
+	q, err := readRequest(strings.NewReader(`{"url":"` + url + `"}` + "\n"))
+	require.NoError(t, err)
+	require.Equal(t, url, q.URL)
+
+	input := strings.NewReader(`{"url":"u` + url + `"}` + "\n")
+	_, err = readRequest(input)
+	require.ErrorIs(t, err, backend.ErrInvalid)
+	require.ErrorContains(t, err, "longer than 64 KiB")
+	require.Equal(t, 1, input.Len(), "bytes left unread")
 }
