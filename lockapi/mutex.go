@@ -66,7 +66,8 @@ func (m *Mutex) WithReentrantOwner(owner string) *Mutex { return &Mutex{m.q.with
 // WithNote returns a copy of m whose acquires say for whom they are, such as a person or a host,
 // and why. Listings show that: see Party. A note never changes who is granted. Either part can be
 // empty. who loses a colon before a space, and is truncated to 48 bytes; both together to about
-// 110. With redis://, only this process sees them.
+// 110. With redis://, only this process sees them. If either exceeds 64 KiB, acquires return
+// ErrInvalid.
 //
 // Listings have room for a note or for a reentrant owner. With both, acquires return ErrInvalid.
 func (m *Mutex) WithNote(who, why string) *Mutex { return &Mutex{m.q.withNote(who, why)} }

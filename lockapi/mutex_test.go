@@ -149,6 +149,11 @@ func TestNoteIsOnlyALabel(t *testing.T) {
 		assert.Equal(t, want, holders[0].Party)
 		assert.ErrorIs(t, errorOf(noted.WithReentrantOwner("me").TryAcquire(w.Ctx)), lockapi.ErrInvalid)
 
+		longest := strings.Repeat("n", 64<<10)
+		w.Acquire(c.Mutex("long").WithNote(longest, longest))
+		assert.ErrorIs(t, errorOf(c.Mutex("z").WithNote(longest+"n", "").TryAcquire(w.Ctx)), lockapi.ErrInvalid)
+		assert.ErrorIs(t, errorOf(c.Mutex("z").WithNote("", longest+"n").TryAcquire(w.Ctx)), lockapi.ErrInvalid)
+
 		owned := c.Mutex("y").WithReentrantOwner("for sale") // spelled like a note
 		w.Acquire(owned)
 		holders, err = owned.Holders(w.Ctx)

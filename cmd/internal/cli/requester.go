@@ -52,6 +52,8 @@ func (r *Requester) Check() error {
 	switch {
 	case !utf8.ValidString(r.why + r.who):
 		return Usagef("--why and --who must be UTF-8")
+	case max(len(r.who), len(r.why)) > session.NoteSizeMax:
+		return Usagef("--why and --who must be at most %d bytes each", session.NoteSizeMax)
 	case !api.ValidText(r.Key, api.HoldKeySizeMax):
 		return Usagef("--hold-key must be at most %d bytes of UTF-8", api.HoldKeySizeMax)
 	}

@@ -155,3 +155,10 @@ func TestRunOwner(t *testing.T) {
 		}
 	}
 }
+
+func TestLongNoteIsAUsageError(t *testing.T) {
+	longest := strings.Repeat("n", 64<<10)
+	require.NoError(t, (&Requester{who: longest, why: longest}).Check())
+	require.Equal(t, ExitUsage, ExitCode((&Requester{who: longest + "n"}).Check()))
+	require.Equal(t, ExitUsage, ExitCode((&Requester{why: longest + "n"}).Check()))
+}

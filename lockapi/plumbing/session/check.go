@@ -32,6 +32,8 @@ func (c *Client) Validate(q *Request) error {
 		return fmt.Errorf("%w: an owner must not begin with %q", backend.ErrInvalid, admin.OwnerPrefix)
 	case q.Owner != "" && (q.Who != "" || q.Why != ""):
 		return fmt.Errorf("%w: a lock has either a reentrant owner or a note, not both", backend.ErrInvalid)
+	case max(len(q.Who), len(q.Why)) > NoteSizeMax:
+		return fmt.Errorf("%w: a note's who and why have at most %d bytes each", backend.ErrInvalid, NoteSizeMax)
 	case len(q.HoldKey) > api.HoldKeySizeMax:
 		return fmt.Errorf("%w: a hold key has at most %d bytes", backend.ErrInvalid, api.HoldKeySizeMax)
 	case q.Need < 0 || q.Need > len(q.Specs):
@@ -53,6 +55,10 @@ func (c *Client) Validate(q *Request) error {
 	}
 	return c.checkMinHold(q)
 }
+
+// NoteSizeMax limits each part of a note, in bytes. Listings show only its start, but a whole commit
+// message fits.
+const NoteSizeMax = 64 << 10
 
 // waitersMax is the highest limit on waiters that a command can carry.
 const waitersMax int64 = math.MaxUint32
