@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/internal/durable"
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/lockapi/certs"
 )
 
@@ -23,7 +24,7 @@ import (
 // Reusing the key would avoid that, but a stolen one would then survive a rotation.
 func Renew(dir string, p pki.Pair, trusted []byte) (certs.Files, error) {
 	f := FilesIn(dir)
-	old, err := os.ReadFile(f.Cert)
+	old, err := setting.ReadFile(f.Cert)
 	if err != nil {
 		return f, saveAll(dir, map[string][]byte{f.CA: trusted, f.Cert: p.Cert}, f.Key, p.Key)
 	}

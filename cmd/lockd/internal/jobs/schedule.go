@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobclient"
@@ -96,7 +97,7 @@ func loadZone(name string) *time.Location {
 		zone, _ := time.LoadLocation(name)
 		return zone
 	}
-	data, _ := os.ReadFile(name) // no data is no zone
+	data, _ := setting.ReadFile(name) // no data is no zone
 	zone, _ := time.LoadLocationFromTZData(name, data)
 	return zone
 }
