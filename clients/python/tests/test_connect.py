@@ -243,7 +243,7 @@ class SecurityTest(Case):
         for variable in "LOCKD_FLEET_KEY", "LOCKD_FLEET_KEY_FILE":
             with mock.patch.dict("os.environ", {variable: "SECRET"}):
                 with self.assertRaisesRegex(lockd.Invalid, "lockd cert client") as raised:
-                    lockd.Client()
+                    lockd.Client(free_address())
                 self.assertNotIn("SECRET", str(raised.exception))
                 self.client([self.node], ca=self.ca)  # with files, the key does not matter
 

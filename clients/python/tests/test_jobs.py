@@ -38,7 +38,7 @@ from lockd._zone import local_zone
 
 SLOT = datetime.now(timezone.utc).replace(minute=0, second=0, microsecond=0) - timedelta(hours=1)
 DAILY = f"0 {SLOT.hour} * * *"  # its window stays open for at least another hour
-UNUSED = lockd.Client()
+UNUSED = lockd.Client(free_address())
 
 
 @UNUSED.job("decorated")
@@ -590,9 +590,11 @@ class DecoratorTest(unittest.TestCase):
         self.assertRaisesRegex(TypeError, "needs a name", UNUSED.job, work)
         for wrong in generator, async_generator, contextlib.contextmanager(generator), mock.Mock():
             self.assertRaises(TypeError, UNUSED.job("a"), wrong)
-        self.assertRaises(TypeError, lockd.asyncio.Client().job("a"), work)
+        self.assertRaises(TypeError, lockd.asyncio.Client(free_address()).job("a"), work)
         self.assertRaises(TypeError, UNUSED.job, "a", lock=UNUSED.rwlock("a"))
-        self.assertRaises(lockd.Invalid, UNUSED.job, "a", lock=lockd.Client().lock("a"))
+        self.assertRaises(
+            lockd.Invalid, UNUSED.job, "a", lock=lockd.Client(free_address()).lock("a")
+        )
         for options in {"tz": "UTC"}, {"window": 5}, {"days": "both"}, {"attempts": 1}:
             self.assertRaises(lockd.Invalid, UNUSED.job, "a", **options)
         for options in {"days": "or"}, {"attempts": 0}, {"attempts": 256}:
