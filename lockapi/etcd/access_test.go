@@ -37,7 +37,11 @@ func TestRestrictedUser(t *testing.T) {
 	must(s.client.UserGrantRole(ctx, "locker", "locks"))
 	must(s.client.AuthEnable(ctx))
 	as := func(user, prefix string) string {
-		return "etcd://" + user + "@" + s.members[0].address + "?prefix=" + prefix
+		url := "etcd://" + user + "@" + s.members[0].address
+		if prefix != "" {
+			url += "?prefix=" + prefix
+		}
+		return url
 	}
 	u, other := storetest.User(t, as("locker:p%40ss%2Fword", "locks/"), lockapi.Options{}),
 		storetest.User(t, as("locker:p%40ss%2Fword", "locks/"), lockapi.Options{})

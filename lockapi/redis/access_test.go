@@ -54,7 +54,10 @@ func TestACLUser(t *testing.T) {
 			}
 			as := func(password, prefix string) *lockapi.Client {
 				hosts, query, _ := strings.Cut(strings.TrimPrefix(d.url, "redis://"), "?")
-				return storetest.User(t, "redis://locker:"+password+"@"+hosts+"?prefix="+prefix+"&"+query, longTTL)
+				if prefix != "" {
+					query += "&prefix=" + prefix
+				}
+				return storetest.User(t, "redis://locker:"+password+"@"+hosts+"?"+query, longTTL)
 			}
 			useEveryCommand(t, as(password, "locks:"), as(password, "locks:"))
 			for _, s := range append([]*server{sentinel}, d.servers...) {
