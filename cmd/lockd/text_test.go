@@ -22,8 +22,9 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 )
 
-// awkwardTexts serve as names, owners, labels, reasons, values and output. None begins with another.
-// A shell that ran one would create a file, and a raw newline would begin a line with "forged".
+// awkwardTexts serve as names, owners, labels, reasons, values and output. None begins with
+// another. A shell that ran one would create a file, and a raw newline would begin a line with
+// "forged".
 var awkwardTexts = []string{
 	"two  words ",
 	"$(touch ran) `touch ran`",

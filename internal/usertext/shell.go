@@ -8,9 +8,9 @@ import (
 	"unicode/utf8"
 )
 
-// Command returns a command line that a user can paste into a shell. start is the trusted part, with
-// all flags, such as "lockd revoke --force". The program receives exactly the given operands, and
-// takes none of them for a flag.
+// Command returns a command line that a user can paste into a shell. start is the trusted part,
+// with all flags, such as "lockd revoke --force". The program receives exactly the given operands,
+// and takes none of them for a flag.
 func Command(start string, operands ...string) string {
 	words := []string{start}
 	if slices.ContainsFunc(operands, func(s string) bool { return strings.HasPrefix(s, "-") }) {
