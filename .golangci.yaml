@@ -103,6 +103,9 @@ linters:
       # A backend registers its URL schemes, as a driver of database/sql does.
       - linters: [gochecknoinits]
         path: ^lockapi/(etcd|local|mem|redis|remote)/(open|open_other|register)\.go$
+      # The developer's environment is gone before any test code runs.
+      - linters: [gochecknoinits]
+        path: ^test/kit/isolate/
       # A test's defer and go statements have no caller to return an error to.
       - linters: [errcheck]
         path: _test\.go$

@@ -56,8 +56,8 @@ func (c *Client) Validate(q *Request) error {
 	return c.checkMinHold(q)
 }
 
-// NoteSizeMax limits each part of a note, in bytes. Listings show only its start, but a whole commit
-// message fits.
+// NoteSizeMax limits each part of a note, in bytes. Listings show only its start, but a whole
+// commit message fits.
 const NoteSizeMax = 64 << 10
 
 // waitersMax is the highest limit on waiters that a command can carry.
