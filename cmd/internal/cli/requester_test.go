@@ -156,9 +156,9 @@ func TestRunOwner(t *testing.T) {
 	}
 }
 
-func TestLongNoteIsAUsageError(t *testing.T) {
+func TestLongNoteIsRefused(t *testing.T) {
 	longest := strings.Repeat("n", 64<<10)
 	require.NoError(t, (&Requester{who: longest, why: longest}).Check())
-	require.Equal(t, ExitUsage, ExitCode((&Requester{who: longest + "n"}).Check()))
-	require.Equal(t, ExitUsage, ExitCode((&Requester{why: longest + "n"}).Check()))
+	require.ErrorContains(t, (&Requester{who: longest + "n"}).Check(), "at most 65536 bytes")
+	require.ErrorContains(t, (&Requester{why: longest + "n"}).Check(), "at most 65536 bytes")
 }
