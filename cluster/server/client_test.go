@@ -86,7 +86,7 @@ func testAbortCancelsWorkAndReleasesNothing(t *testing.T) {
 	err := s.Client().Mutex("a").Do(t.Context(), func(ctx context.Context, _ lockapi.Token) error {
 		require.NoError(t, s.Abort())
 		<-ctx.Done()
-		return nil
+		return context.Cause(ctx)
 	})
 	require.Error(t, err)
 	require.NoError(t, s.Close(t.Context()))
