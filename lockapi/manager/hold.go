@@ -25,8 +25,8 @@ type Hold struct {
 func (h *Hold) Atomic() bool { return len(h.grants) == 1 }
 
 // Grant returns the grant for the lock with this registered name, or nil if h does not include it.
-// Its Name and Token, and the token that its Do passes, are that lock's: see Token. But all locks of
-// one service are one grant, so they are checked, extended and released together.
+// Its Name and Token, and the token that its Do passes, are that lock's: see Token. But all locks
+// of one service are one grant, so they are checked, extended and released together.
 func (h *Hold) Grant(name string) *lockapi.Grant {
 	g, l := h.find(name)
 	if g == nil {

@@ -140,8 +140,8 @@ func afterEnd(ctx context.Context) time.Duration {
 	return withdrawTimeout
 }
 
-// spareEnclosing limits the wait for g's release to 1/share of the time that the functions around it
-// have left.
+// spareEnclosing limits the wait for g's release to 1/share of the time that the functions around
+// it have left.
 func (g *Grant) spareEnclosing(ctx context.Context, share time.Duration) (context.Context, context.CancelFunc) {
 	var left time.Duration
 	for _, links := range [...]chain{g.within, chainOf(ctx)} {

@@ -127,8 +127,8 @@ func (g *Grant) ref() api.GrantRef { return backend.Ref(g.session.id, g.session.
 
 // nest records in which grants the acquire is nested, and enables deadlock detection if its owner
 // might hold other locks. A backend without deadlock detection is not told, but the chain is kept,
-// because locks from another backend can be nested further in. The exception is a store without fair
-// queues, which lets a nested reader pass the writers that wait for its enclosing grants.
+// because locks from another backend can be nested further in. The exception is a store without
+// fair queues, which lets a nested reader pass the writers that wait for its enclosing grants.
 func (a *pendingAcquire) nest(ctx context.Context, in *Client, holds bool) {
 	a.within = in.chainOf(ctx)
 	c := &a.cmd
