@@ -22,7 +22,7 @@ func TestExactlyOneOfJoinDiscoverAndAlone(t *testing.T) {
 	}{
 		{Config{}, "Join"},
 		{Config{Join: []string{""}, Key: key}, "Join"},
-		{Config{Join: []string{"127.0.0.1:1"}, Discover: discover, Key: key}, "Discover"},
+		{Config{Join: []string{"127.0.0.1:1"}, Discover: discover, Key: key, Listen: "127.0.0.1:0"}, "Discover"},
 		{Config{Alone: true, Join: []string{"127.0.0.1:1"}}, "Alone"},
 		{Config{Alone: true, Discover: discover}, "Alone"},
 		{Config{Alone: true, Key: key}, "Alone"},

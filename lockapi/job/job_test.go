@@ -252,8 +252,9 @@ func TestReportOutlastsItsCaller(t *testing.T) {
 				a.down.Store(true)
 				return nil
 			})
-			require.ErrorIs(t, err, lockapi.ErrUnknown)
+			require.NoError(t, err)
 			time.Sleep(time.Minute)
+			require.Contains(t, a.log.String(), "might run again")
 			a.down.Store(!heals)
 			time.Sleep(30 * time.Minute)
 			if heals {
@@ -262,7 +263,7 @@ func TestReportOutlastsItsCaller(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			_ = a.Client.Close(ctx)
-			require.Equal(t, !heals, strings.Contains(a.log.String(), "might run again"), a.log.String())
+			require.Equal(t, !heals, strings.Contains(a.log.String(), "is not recorded"), a.log.String())
 		})
 	}
 }

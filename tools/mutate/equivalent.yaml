@@ -114,11 +114,6 @@ fsm/queue.go:
     operator: '<='
     reason: they differ
 
-fsm/queue_absence.go:
-  - line: 'if s.disconnections.Len() > 0 && s.removeDisconnection(id) {'
-    operator: '>='
-    reason: only a shortcut
-
 fsm/valuehold_quota.go:
   - line: 'if len(c.Writes) > 1 {'
     operator: '>='
