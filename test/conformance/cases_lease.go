@@ -114,6 +114,8 @@ func revival(t *trial) {
 	c := t.client()
 	kept, revoked := c.acquire("kept"), c.acquire("revoked")
 	c.expire(kept, "kept")
+	// After a stall of the host, that loss can be an earlier one, from which both have recovered.
+	t.poll("the lease to run out", func() bool { return !c.valid(revoked) })
 	t.node.mute.Store(true)
 	t.forceRelease("revoked")
 	t.rivalAcquires("revoked")
