@@ -36,7 +36,10 @@ func (s *server) check(ctx context.Context, key string) error {
 }
 
 // isReply reports whether err is the server's own response, and not a failure to reach it.
-func isReply(err error) bool { return errors.As(err, new(redis.Error)) }
+func isReply(err error) bool {
+	_, is := errors.AsType[redis.Error](err)
+	return is
+}
 
 // warnOfRefusal logs that Redlock continues without a server, which no error would say.
 func (b *Backend) warnOfRefusal() {

@@ -63,7 +63,10 @@ func allReplies(err error) bool {
 	return !errors.As(err, &joined) || !slices.ContainsFunc(joined.Unwrap(), func(e error) bool { return !isReply(e) })
 }
 
-func isMistake(err error) bool { return errors.As(err, new(*mistake)) }
+func isMistake(err error) bool {
+	_, is := errors.AsType[*mistake](err)
+	return is
+}
 
 // isDenial reports whether an ACL has rejected a request, or a call within a script.
 func isDenial(err error) bool {

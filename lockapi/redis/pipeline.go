@@ -66,10 +66,10 @@ func (q *pipeliner) send(ctx context.Context, process *redis.Client, p *pipeline
 	if len(q.flights) > 1 {
 		runtime.Gosched() // replies wake many callers together: let those that are runnable join
 	}
-	commands := process.Pipeline()
+	commands, scratch := process.Pipeline(), process.Pipeline()
 	for _, c := range q.seal(p) {
 		if c.ctx.Err() == nil {
-			c.reply = c.addTo(ctx, process, commands, c.script.EvalSha)
+			c.reply = c.addTo(ctx, commands, scratch, c.script.EvalSha)
 		}
 	}
 	_, err := commands.Exec(ctx)

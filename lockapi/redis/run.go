@@ -24,13 +24,13 @@ type call struct {
 // An evaluator is a script's Eval or EvalSha.
 type evaluator func(context.Context, redis.Scripter, []string, ...any) *redis.Cmd
 
-// addTo adds the call to p, which is a pipeline of client, and returns its future reply.
-func (c *call) addTo(ctx context.Context, client redis.Cmdable, p redis.Pipeliner, eval evaluator) *redis.Cmd {
+// addTo adds the call to p, and returns its future reply. scratch is a pipeline that never runs.
+func (c *call) addTo(ctx context.Context, p, scratch redis.Pipeliner, eval evaluator) *redis.Cmd {
 	if c.ran == nil {
 		return eval(ctx, p, c.keys, c.arguments...)
 	}
-	reply := eval(ctx, client.Pipeline(), c.keys, c.arguments...) // only builds the command
-	_ = p.Process(ctx, watchedCmd{reply, c.ran})                  // Exec reports errors
+	reply := eval(ctx, scratch, c.keys, c.arguments...) // only builds the command
+	_ = p.Process(ctx, watchedCmd{reply, c.ran})        // Exec reports errors
 	return reply
 }
 
@@ -42,8 +42,9 @@ func (s *server) run(ctx context.Context, script *redis.Script, calls ...call) (
 	replies := make([]*redis.Cmd, len(calls))
 	send := func(how evaluator) error {
 		_, err := s.client.Pipelined(ctx, func(p redis.Pipeliner) error {
+			scratch := s.client.Pipeline()
 			for i := range calls {
-				replies[i] = calls[i].addTo(ctx, s.client, p, how)
+				replies[i] = calls[i].addTo(ctx, p, scratch, how)
 			}
 			return nil
 		})

@@ -76,11 +76,18 @@ func (s *server) record(holds []*localHold, tokens []any) {
 		}
 		found := findingHeld
 		//fault:redis-release-ignores-reply false
-		if i < len(tokens) && tokens[i] != strconv.FormatUint(uint64(h.token), 10) {
+		if i < len(tokens) && !isToken(tokens[i], h.token) {
 			found = findingMissing
 		}
 		h.findings[s.index].CompareAndSwap(findingNone, found)
 	}
+}
+
+// isToken reports whether an element of a script's reply is the token.
+func isToken(reply any, token api.Token) bool {
+	text, _ := reply.(string)
+	parsed, err := strconv.ParseUint(text, 10, 64)
+	return err == nil && api.Token(parsed) == token
 }
 
 // A watchedCmd reports each attempt that can have run. go-redis resends a pipeline by itself, and
