@@ -55,11 +55,13 @@ class ManagerTest(FakeCase):
     def test_starting_over_is_logged(self):
         client = self.client()
         manager = lockd.LockManager(client)
-        with mock.patch("lockd._protocol.retries._QUIET", 0), self.assertLogs("lockd") as logs:
+        is_due = mock.patch("lockd._protocol.retries.Streak.should_log", return_value=True)
+        with is_due, self.assertLogs("lockd") as logs:
             with self.client().lock("b"):
                 finish = in_thread(manager.acquire_all, ["a", "b"])
                 self.until_lock_has(holders=1, waiters=1, name="b")
-                until(lambda: self.cluster.revoke("a") and logs.output)
+                self.assertTrue(self.cluster.revoke("a"))
+                until(lambda: logs.output)
             self.assertTrue(finish())
         self.assertRegex(logs.output[0], "keeps starting over: .*'a'")
 
