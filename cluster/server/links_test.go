@@ -148,7 +148,8 @@ func testScrapesCheckLinks(t *testing.T) {
 
 	a.noNew.Store(b.address, true)
 	time.Sleep(time.Minute)
-	assert.EqualValues(t, 2, dialsOfAPoll()+dialsOfAPoll(), "a check in flight was not shared")
+	// These polls wait, and the count includes any other dial meanwhile. Two checks each would be 4.
+	assert.Contains(t, []int32{2, 3}, dialsOfAPoll()+dialsOfAPoll(), "a check in flight was not shared")
 	time.Sleep(time.Minute)
 	page := leader.get("/metrics").Body.String()
 	assert.Contains(t, page, `lockd_findings{check="redundancy",severity="warning"} 1`)
