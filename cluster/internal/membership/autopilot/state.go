@@ -202,7 +202,7 @@ func (s *State) Report() ReplicaReport {
 	}
 	r.Member, r.Leader, r.Leaderless, r.Unused = s.isMember(), s.leader, !s.hasLeader(), s.isUnused()
 	if s.term != nil && s.hasQuorum() {
-		r.Roster = s.term.roster
+		r.Roster = s.currentRoster()
 	}
 	return r
 }
@@ -217,6 +217,7 @@ func (s *State) Receive(r ReplicaReport) {
 func (s *State) ReceiveReply(address string, asked time.Duration, r ReplicaReport) {
 	if c := s.observe(address, r); c != nil {
 		c.asked, c.promised = asked, r.Promised
+		s.noteServingLeader(c)
 	}
 }
 

@@ -26,7 +26,8 @@ import (
 //   - A successor grants only after its predecessor has had no leader for deadAfter. Enforced by
 //     [State.doubtOfLoss], unless a partition hides that leader.
 //   - After such an outage, or a restart, no leader renews before it has looked. Enforced by
-//     [State.isLooking], and by [Pilot.Suspended] until a thawed process has noticed its pause.
+//     [State.isLooking], and by [Pilot.Suspended] until a thawed process has noticed its pause. A
+//     follower relies on a leader that has served since, by [State.currentRoster].
 //   - A later leader revives nothing either. Enforced by fsm/wind_down.go, whose loss events are in
 //     the log. Until then the successor is its rival too, because [State.Verdict] waits.
 //   - No lock is handed over under a valid local lease. Enforced by fsm/expiry.go, because sessions
@@ -66,6 +67,27 @@ func (s *State) isLooking() bool {
 	}
 	isStale := func(address string) bool { return s.discovery.listings[address].last < s.returnedAt }
 	return len(s.discovery.view) == 0 || slices.ContainsFunc(s.discovery.view, isStale) || len(s.unaccounted()) > 0
+}
+
+// noteServingLeader ends a follower's search once its leader has replied that it serves, and so has
+// looked, or has had no outage. Otherwise a replica that was elected just after its restart would
+// wait for a reply from its dead predecessor.
+func (s *State) noteServingLeader(c *contact) {
+	if s.term == nil && c.asked >= s.returnedAt && c.Cluster == s.cluster && c.Roster != nil && c.Roster.Suspended == "" {
+		s.returnedAt = never
+	}
+}
+
+// currentRoster returns the leader's last roster, with its suspension as of now. The roster can be
+// from before a pause.
+func (s *State) currentRoster() *Roster {
+	if s.term.roster == nil {
+		return nil
+	}
+	roster := *s.term.roster
+	//fault:thawed-leader-claims-to-serve skip
+	roster.Suspended = s.Suspension().Reason
+	return &roster
 }
 
 // unaccounted returns the members and listed addresses that have not said since the outage that

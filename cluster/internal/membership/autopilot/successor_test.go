@@ -95,6 +95,36 @@ func TestLookingEndsOnceAllHaveReplied(t *testing.T) {
 	require.Empty(t, s.Suspension().Reason)
 }
 
+func TestFollowerReliesOnALeaderThatServes(t *testing.T) {
+	for what, c := range map[string]struct {
+		change func(r *ReplicaReport, asked *time.Duration)
+		looks  bool
+	}{
+		"a leader that serves":     {func(*ReplicaReport, *time.Duration) {}, false},
+		"a suspended leader":       {func(r *ReplicaReport, _ *time.Duration) { r.Roster.Suspended = "it looks" }, true},
+		"a follower":               {func(r *ReplicaReport, _ *time.Duration) { r.Roster = nil }, true},
+		"another cluster's leader": {func(r *ReplicaReport, _ *time.Duration) { r.Cluster = youngest }, true},
+		"a reply to an older call": {func(_ *ReplicaReport, asked *time.Duration) { *asked -= time.Second }, true},
+	} {
+		s := newLeader(Config{}, "a", "b", "c")
+		s.facts.Leads, s.facts.Leader = false, "b"
+		s.Update(s.facts)
+		s.returnedAt = s.now
+		r, asked := ReplicaReport{Ref: ref("b"), Address: "b", Cluster: s.cluster, Roster: new(Roster)}, s.now
+		c.change(&r, &asked)
+		s.ReceiveReply("b", asked, r)
+		require.Equal(t, c.looks, s.isLooking(), what)
+	}
+}
+
+//fault:thawed-leader-claims-to-serve
+func TestThawedLeaderReportsItsSuspension(t *testing.T) {
+	w := newWorld(0, func(string, ...any) {})
+	leader := w.startFleet(5).leader
+	w.now += 2 * deadAfter * second
+	leader.pilot.with(func(s *State) { require.NotEmpty(t, s.currentRoster().Suspended) })
+}
+
 func TestWhoRevealsASuccessor(t *testing.T) {
 	for what, c := range map[string]struct {
 		change  func(*State, *ReplicaReport)
