@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"io"
 	"os"
-	"text/tabwriter"
 
 	"golang.org/x/term"
 
@@ -56,6 +55,3 @@ func Direct(w io.Writer) io.Writer {
 	}
 	return w
 }
-
-// Table aligns columns that are separated by tabs. It must be flushed.
-func Table(out io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(out, 0, 8, 2, ' ', 0) }

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -47,29 +48,46 @@ func newList() *cobra.Command {
 }
 
 func list(ctx context.Context, b backend.Backend, q backend.Query, asJSON bool, out io.Writer) error {
-	w := cli.Table(out)
-	if !asJSON {
-		fmt.Fprintln(w, "NAME\tHOLDER\tTOKEN\tHELD\tWAITING")
+	if asJSON {
+		return forEachPage(ctx, b, q, func(locks []api.LockView) error { return printJSONLines(out, locks) })
 	}
+	w, fair := cli.Table(out), b.Capabilities().Fair
+	fmt.Fprintln(w, "NAME\tHOLDER\tTOKEN\tHELD\tWAITING")
+	err := forEachPage(ctx, b, q, func(locks []api.LockView) error {
+		for _, lock := range locks {
+			printLock(w, lock, fair)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return w.Flush()
+}
+
+// forEachPage calls f with each page of the locks that q selects, until the first error.
+func forEachPage(ctx context.Context, b backend.Backend, q backend.Query, f func([]api.LockView) error) error {
 	for {
 		view, err := b.Inspect(ctx, q)
 		if err != nil {
 			return err
 		}
-		for _, lock := range view.Locks {
-			if asJSON {
-				if err := json.NewEncoder(out).Encode(jsondoc.NewLock(lock)); err != nil {
-					return err
-				}
-				continue
-			}
-			printLock(w, lock, b.Capabilities().Fair)
-		}
-		if !view.More {
-			return w.Flush()
+		if err := f(view.Locks); err != nil || !view.More {
+			return err
 		}
 		q.After = view.Locks[len(view.Locks)-1].Name
 	}
+}
+
+func printJSONLines(out io.Writer, locks []api.LockView) error {
+	buffered := bufio.NewWriter(out)
+	lines := json.NewEncoder(buffered)
+	for _, lock := range locks {
+		if err := lines.Encode(jsondoc.NewLock(lock)); err != nil {
+			return err
+		}
+	}
+	return buffered.Flush()
 }
 
 // printLock prints a lock's first holder and the number of other holders. Holds and Waits are
