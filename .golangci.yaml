@@ -103,6 +103,9 @@ linters:
       # A backend registers its URL schemes, as a driver of database/sql does.
       - linters: [gochecknoinits]
         path: ^lockapi/(etcd|local|mem|redis|remote)/(open|open_other|register)\.go$
+      # A helper process of lockd run skips the initialization of the rest of the program.
+      - linters: [gochecknoinits]
+        path: ^cmd/lockd/internal/child/helper\.go$
       # The developer's environment is gone before any test code runs.
       - linters: [gochecknoinits]
         path: ^test/kit/isolate/

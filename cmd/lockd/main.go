@@ -46,10 +46,6 @@ import (
 
 func main() {
 	worker.Main()
-	if child.IsHelper() {
-		child.RunHelper()
-		return
-	}
 	logging.Disable()                                   // go-redis would log to stderr in its own format
 	if len(os.Args) == 2 && os.Args[1] == bridge.Name { // hidden, and without flags or variables
 		os.Exit(bridge.Main())

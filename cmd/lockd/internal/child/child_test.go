@@ -29,10 +29,6 @@ const runnerVar, validVar, renewedVar = "CHILD_TEST_SCRIPT", "CHILD_TEST_VALID",
 const warningVar = "CHILD_TEST_WARNING"
 
 func TestMain(m *testing.M) {
-	if IsHelper() {
-		RunHelper()
-		return
-	}
 	if script := os.Getenv(runnerVar); script != "" {
 		os.Exit(runScript(script))
 	}

@@ -13,19 +13,18 @@ import (
 
 const copierName = "lockd-output"
 
-// IsHelper reports whether this process was started as a helper. If so, main must call RunHelper
-// and return.
-func IsHelper() bool {
-	return len(os.Args) == 3 && os.Args[0] == killerName || len(os.Args) == 1 && os.Args[0] == copierName
-}
-
-// RunHelper runs the helper until its work is done.
-func RunHelper() {
-	if os.Args[0] == killerName {
+// A helper runs during this package's initialization, and never reaches main. That spares it the
+// initialization of most of the program's 300 packages, which is most of a killer's CPU time.
+func init() {
+	switch {
+	case len(os.Args) == 3 && os.Args[0] == killerName:
 		runKiller()
+	case len(os.Args) == 1 && os.Args[0] == copierName:
+		runCopier()
+	default:
 		return
 	}
-	runCopier()
+	syscall.Exit(0) // in a build with -cover, os.Exit would add a warning to the copier's output
 }
 
 // startHelper starts a helper in its own session, so that signals to the runner's group or from its

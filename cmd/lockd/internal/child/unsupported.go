@@ -31,5 +31,3 @@ func PassOn(_, _ *os.File) error         { return errors.ErrUnsupported }
 func IsInterrupt(os.Signal) bool         { return true }
 func EndsWait(os.Signal) bool            { return true }
 func IsContainerMain() bool              { return false }
-func IsHelper() bool                     { return false }
-func RunHelper()                         {}

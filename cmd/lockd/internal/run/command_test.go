@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/cmd/lockd/internal/child"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -27,10 +25,6 @@ import (
 type serviceKey struct{}
 
 func TestMain(m *testing.M) {
-	if child.IsHelper() {
-		child.RunHelper()
-		syscall.Exit(0) // with -cover, a normal exit would add a warning to the output that it copies
-	}
 	backend.Register("fake", func(ctx context.Context, _ *url.URL) (backend.Backend, error) {
 		return ctx.Value(serviceKey{}).(backend.Backend), nil
 	})
