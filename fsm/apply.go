@@ -27,6 +27,7 @@ func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {
 	s.out = s.out[:0]
 	s.changes = s.changes[:0]
 	s.timings.reset()
+	s.unserved = s.unserved[:0]
 	s.applied = at
 	s.term = term
 	s.space.Reset()

@@ -128,6 +128,7 @@ func (s *State) refuseWaiter(w *waiter, why api.Status) {
 
 // withdraw removes a waiter that is not granted from its queues. The caller must wake them (I2).
 func (s *State) withdraw(w *waiter, why api.Status) {
+	s.noteUnserved(w, why)
 	s.leaveQueues(w, why)
 	s.noteUnheld(w)
 }

@@ -51,6 +51,7 @@ type State struct {
 	out      []api.Outcome
 	changes  []api.Change
 	timings  Timings
+	unserved []UnservedWait
 	watched  bool       // see Watch
 	awaited  bool       // see Awaited
 	costs    []int      // see Costs

@@ -1,5 +1,5 @@
 // Package history remembers what an operator wants to see after the fact: the load of the last
-// minutes, and the last rejected deadlocks.
+// minutes, the last rejected deadlocks, and the names whose waiters have given up.
 //
 // It is fed by applied entries and keeps machine time. So it needs no timer, costs nothing while
 // the node is idle, and is the same on every node, apart from the latencies that a leader measures.
@@ -17,6 +17,7 @@ type Recorder struct {
 	mu        sync.Mutex // guards the fields below
 	trend     trend
 	deadlocks []Deadlock // newest first
+	unserved  unserved
 }
 
 // Add records the entry that a watched state has just applied, at machine time now.
@@ -24,6 +25,9 @@ func (r *Recorder) Add(s *fsm.State, now api.Instant, outcomes []api.Outcome) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.trend.add(s, now)
+	for _, w := range s.Unserved() {
+		r.unserved.add(&w, now)
+	}
 	for i := range outcomes {
 		o := &outcomes[i]
 		if o.Result.Status != api.StatusDeadlock {
@@ -39,5 +43,5 @@ func (r *Recorder) Add(s *fsm.State, now api.Instant, outcomes []api.Outcome) {
 func (r *Recorder) Reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.trend = trend{}
+	r.trend, r.unserved = trend{}, unserved{}
 }
