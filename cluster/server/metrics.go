@@ -33,6 +33,8 @@ type counts struct {
 
 	Findings []diagnose.Count `gauge:"lockd_findings,check severity" help:"Current findings of each check, as this node sees the cluster."`
 
+	Stuck []diagnose.StuckSample `gauge:"lockd_stuck_lock_held_seconds,name holder" help:"How long a stuck lock has been held. At most 20 locks, among those that this client may read."`
+
 	Jobs jobs.Metrics
 
 	Build map[string]buildInfo // has one key, the version
@@ -48,6 +50,7 @@ func (s *Server) counts(ctx context.Context) []any {
 	// An unresponsive member must not delay a scrape, which then gets the previous poll.
 	survey := s.monitor.Survey(5*time.Second, 250*time.Millisecond)
 	c.Findings, c.ClientsUntil = diagnose.Counts(survey.Findings()), survey.ClientExpiry()
+	c.Stuck = survey.StuckSamples(access.From(ctx))
 	c.Jobs = s.host.Service.Jobs.Metrics(ctx, access.From(ctx))
 	status, _ := s.node.Admin().Status(ctx) // never fails
 	c.Build = map[string]buildInfo{status.Condition.Build: {Running: true}}
@@ -134,6 +137,11 @@ func seriesOf(t reflect.Type, at []int, descs map[string]*prometheus.Desc) (all 
 	return all
 }
 
+// A labeled is an element of a slice in counts.
+type labeled interface {
+	Sample() (value float64, labels []string)
+}
+
 type nodeCollector struct {
 	now any
 	all []series
@@ -160,8 +168,9 @@ func (c nodeCollector) Collect(to chan<- prometheus.Metric) {
 				to <- prometheus.MustNewConstMetric(s.desc, s.kind, number(element.FieldByIndex(s.inner)), key.String())
 			}
 		case reflect.Slice:
-			for _, n := range v.Interface().([]diagnose.Count) {
-				to <- prometheus.MustNewConstMetric(s.desc, s.kind, float64(n.Value), n.Check, string(n.Severity))
+			for _, element := range v.Seq2() {
+				value, labels := element.Interface().(labeled).Sample()
+				to <- prometheus.MustNewConstMetric(s.desc, s.kind, value, labels...)
 			}
 		default:
 			switch h := v.Interface().(type) {

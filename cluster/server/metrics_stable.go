@@ -36,6 +36,7 @@ func stableMetrics() []string {
 		"lockd_ready",
 		"lockd_responses_total",
 		"lockd_sessions",
+		"lockd_stuck_lock_held_seconds",
 		"lockd_wait_seconds",
 		"lockd_waiters",
 	}

@@ -41,6 +41,7 @@ func fullCounts(t *testing.T) []any {
 	own := counts{m, transport.Stats{Accepted: 9, Evicted: 1, Unknown: 2, Refused: 3, Clients: 4},
 		time.Unix(1800000000, 0), time.Unix(1900000000, 0),
 		diagnose.Counts([]diagnose.Finding{{Check: "disk"}, {Check: "disk"}}),
+		[]diagnose.StuckSample{{Name: "ledger", Holder: "web1", Held: time.Minute}},
 		jobs.Metrics{Total: 5, NeedAttention: 2, Hidden: 1, ByName: map[string]jobs.Gauges{
 			"new":    {Deadline: time.Unix(1700000000, 0)},
 			"a\"\nb": {LastSuccess: time.Unix(1600000000, 0), Failures: 3, Running: true, Hung: true},
@@ -157,6 +158,7 @@ func TestMetricsAreAsCounted(t *testing.T) {
 		`lockd_peer_round_trip_seconds{peer="n2"} 0.125`, `lockd_peer_loss_ratio{peer="n2"} 0.5`,
 		`lockd_build_info{version="v1.2.3"} 1`, `lockd_wait_seconds_bucket{le="0.004"} 4`, "lockd_hold_seconds_sum 1e+12",
 		"lockd_client_certificate_expiry_timestamp_seconds 1.9e+09",
+		`lockd_stuck_lock_held_seconds{holder="web1",name="ledger"} 60`,
 		"lockd_jobs 5", "lockd_jobs_needing_attention 2", "lockd_jobs_hidden 1",
 		`lockd_job_last_success_timestamp_seconds{name="new"} 0`, `lockd_job_deadline_timestamp_seconds{name="new"} 1.7e+09`,
 		`lockd_job_last_success_timestamp_seconds{name="a\"\nb"} 1.6e+09`, `lockd_job_consecutive_failures{name="a\"\nb"} 3`,

@@ -189,7 +189,7 @@ func (s *Server) openHost(c *Config) error {
 	}
 	polled := diagnose.Node{
 		Status: node.Status, Health: node.MembersHealth, Examine: node.ExamineMembers, Look: node.Look,
-		Jobs: svc.Jobs.Problems,
+		Jobs: svc.Jobs.Problems, Unserved: node.History().Unserved,
 	}
 	s.monitor = diagnose.NewMonitor(polled, s.port.Panics())
 	s.host = host.Host{

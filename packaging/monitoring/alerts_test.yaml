@@ -165,6 +165,29 @@ tests:
           - {labels: '{alertname="LockdFinding", namespace="b", job="locks", check="size"}', value: 1}
           - {labels: '{alertname="LockdFinding", namespace="b", job="locks", check="redundancy"}', value: 1}
           - {labels: '{alertname="LockdCriticalFinding", namespace="b", job="locks", check="stall"}', value: 1}
+  - name: stuck locks, with a name, with a hidden one, and as a partitioned node remembers them
+    interval: 1m
+    input_series:
+      - {series: 'up{namespace="a", job="locks", instance="n0"}', values: 1x60}
+      - {series: 'lockd_leader{namespace="a", job="locks", instance="n0"}', values: 1x60}
+      - {series: 'lockd_ready{namespace="a", job="locks", instance="n0"}', values: 1x60}
+      - {series: 'lockd_ready{namespace="a", job="locks", instance="n1"}', values: 0 stale}
+      - {series: 'up{namespace="b", job="locks", instance="n0"}', values: 1x60}
+      - {series: 'lockd_leader{namespace="b", job="locks", instance="n0"}', values: 1x60}
+      - {series: 'lockd_ready{namespace="b", job="locks", instance="n0"}', values: 1x60}
+      - {series: 'lockd_stuck_lock_held_seconds{namespace="a", job="locks", instance="n0", name="x", holder="web1"}', values: 60+60x60}
+      - {series: 'lockd_stuck_lock_held_seconds{namespace="a", job="locks", instance="n1", name="y", holder="web2"}', values: 60+60x60}
+      - {series: 'lockd_findings{namespace="a", job="locks", instance="n0", check="stuck-lock", severity="warning"}', values: 1x60}
+      - {series: 'lockd_findings{namespace="b", job="locks", instance="n0", check="stuck-lock", severity="warning"}', values: 1x60}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 0m
+        exp_samples: &stuck
+          - {labels: '{alertname="LockdLockStuck", namespace="a", job="locks", name="x", holder="web1"}', value: 1}
+          - {labels: '{alertname="LockdLockStuck", namespace="b", job="locks"}', value: 1}
+      - expr: *firing
+        eval_time: 45m
+        exp_samples: *stuck
   - name: two clusters have a job of the same name
     interval: 1m
     input_series:

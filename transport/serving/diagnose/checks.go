@@ -49,6 +49,7 @@ func Checks() []Check {
 		{"lag", Warning, "a node lags behind the leader", ofNodes(lagging), nil},
 		{"clock", Warning, "a node's clock drifts from this machine's", nil, clockDrift},
 		{"token-floor", Warning, "a wall clock is wrong, or tokens are ahead of the clock", wrongClocks, nil},
+		{StuckLock, Warning, "a lock is held for over a minute, and its waiters give up", stuckLocks, nil},
 		{"restored-hold", Warning, "a hold from a backup never expires, and might be obsolete", unconfirmedHolds, nil},
 		{"open-files", Warning, "a low open file limit restricts a node's clients", ofNodes(fewDescriptors), nil},
 		{"version", Warning, "an upgrade is unfinished", ofCluster(unfinishedUpgrade), nil},

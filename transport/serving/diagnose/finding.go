@@ -36,6 +36,10 @@ type Finding struct {
 	Remedy   string   `json:"remedy"`
 }
 
+// AffectsHealth reports whether the finding is about the cluster. A stuck lock is a fault of its
+// holder, and the cluster serves all other locks as usual.
+func (f *Finding) AffectsHealth() bool { return f.Check != StuckLock }
+
 // Summary returns the problem, prefixed with the node if there is one.
 func (f *Finding) Summary() string {
 	if f.Node == "" {
@@ -95,6 +99,11 @@ type Count struct {
 	Check    string
 	Severity Severity
 	Value    int
+}
+
+// Sample returns the metric's value and labels.
+func (c Count) Sample() (value float64, labels []string) {
+	return float64(c.Value), []string{c.Check, string(c.Severity)}
 }
 
 // Counts returns a Count for every check that nodes evaluate, including those without findings.

@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/transport/internal/clientcerts"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/contain"
+	"github.com/lockd-io/lockd/transport/serving/history"
 	"github.com/lockd-io/lockd/transport/serving/jobs"
 )
 
@@ -33,6 +34,8 @@ type Node struct {
 	Examine func(context.Context) []admin.NodeHealth
 	// Jobs is jobs.Reader.Problems. It may be nil.
 	Jobs func(context.Context) jobs.Problems
+	// Unserved is history.Recorder.Unserved. It may be nil.
+	Unserved func(now api.Instant) []history.Unserved
 }
 
 // A Monitor polls the members of a cluster on demand, and shares the results among its callers.
@@ -99,6 +102,9 @@ func (m *Monitor) gather(ask func(context.Context) []admin.NodeHealth, timeout t
 	status, _ := m.node.Status(context.Background()) // without a status, there are no members
 	s := Survey{status: status, earlierApplied: earlier, restored: findRestoredHolds(m.node.Look)}
 	s.quotas = findNearQuotas(m.node.Look)
+	if status.Leader != "" { // otherwise the state can be old, and no holder could release
+		s.stuck = findStuck(&m.node)
+	}
 	if m.node.Jobs != nil {
 		s.jobs = m.node.Jobs(context.Background()) // it reads only this node's state
 	}
@@ -125,6 +131,7 @@ type Survey struct {
 	members        []Member
 	earlierApplied api.Index // the leader's applied index at the previous poll
 	restored       restoredHolds
+	stuck          []stuckLock      // longest hold first
 	quotas         []admin.QuotaUse // cluster-wide
 	jobs           jobs.Problems
 	certificates   []admin.ClientCertificate // earliest expiry first

@@ -88,8 +88,8 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*diagnosis, error) 
 	}
 	all := append([]diagnose.Finding{}, diagnose.AddProbes(fromNode, probes)...) // never null
 	r := &diagnosis{
-		Healthy: len(all) == 0, Nodes: max(1, len(reachable)), Findings: all, Indirect: indirect, status: status,
-		whyIndirect: reason,
+		Nodes: max(1, len(reachable)), Findings: all, Indirect: indirect, status: status, whyIndirect: reason,
+		Healthy: !slices.ContainsFunc(all, func(f diagnose.Finding) bool { return f.AffectsHealth() }),
 	}
 	if indirect {
 		alive := slices.DeleteFunc(slices.Clone(status.Nodes), func(n admin.NodeStatus) bool { return !n.Alive })

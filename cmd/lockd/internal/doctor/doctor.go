@@ -92,7 +92,8 @@ For a fleet, doctor first lists the roles and zones, and how many voters can fai
 right now. It checks the members, not the replicas that have no log.
 
 The exit code is 0 if the cluster is healthy, 65 if there are problems, and 69
-if no node responds.`,
+if no node responds. A stuck lock is listed, but does not change the exit code:
+its holder is at fault, not the cluster.`,
 		Example: `  lockd doctor
   lockd doctor --json | jq -r '.findings[] | .node + ": " + .problem'
   lockd doctor > /dev/null || mail -s "lockd needs attention" ops@example.com < /dev/null`,

@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/transport/serving/contain"
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
+	"github.com/lockd-io/lockd/transport/serving/history"
 	"github.com/lockd-io/lockd/transport/serving/jobs"
 )
 
@@ -47,6 +48,7 @@ type fakeCluster struct {
 	says       map[string]func(*admin.Status) // modifies a node's status
 	at         map[string]string              // the node that responds at another's address
 	state      *fsm.State
+	history    history.Recorder
 }
 
 func newFakeCluster() *fakeCluster {
@@ -176,11 +178,40 @@ func (w *fakeCluster) expectJobs(n api.Seq) {
 	}
 }
 
+// hang holds a lock for a minute, while three waits for it time out.
+func (w *fakeCluster) hang() {
+	w.state.Watch(true)
+	apply := func(now api.Duration, commands ...api.Command) {
+		e := &fsm.Entry{Term: 1, Now: api.Instant(now), Commands: commands}
+		w.history.Add(w.state, e.Now, w.state.Apply(w.state.Applied()+1, 1, e))
+	}
+	apply(0, api.Command{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: api.Hour, Label: "web1"})
+	for i := range api.Seq(4) {
+		apply(0, api.Command{
+			Op: api.OpAcquire, Session: 1, Seq: i + 1, Owner: fmt.Sprint("~", i), Wait: 60 * api.Second,
+			Specs: []api.LockSpec{{Name: "ledger", Kind: api.KindLock, Mode: api.Exclusive}},
+		})
+	}
+	apply(61 * api.Second)
+}
+
+// The cluster is healthy, so scripts that wait for that continue. But not all is well.
+func TestStuckLockKeepsTheExitCode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFakeCluster()
+		w.hang()
+		var out strings.Builder
+		require.NoError(t, w.examine(t).print(&out, false))
+		require.Contains(t, out.String(), `1. "ledger" has been held by web1 for 1m1s`)
+		require.NotContains(t, out.String(), "All is well")
+	})
+}
+
 // examine runs the doctor against a real monitor on n1.
 func (w *fakeCluster) examine(t *testing.T) *diagnosis {
 	c := fakeBackend{w}
 	problems := func(context.Context) jobs.Problems { return w.jobs }
-	polled := diagnose.Node{Status: c.Status, Examine: c.Health, Look: c.Look, Jobs: problems}
+	polled := diagnose.Node{Status: c.Status, Examine: c.Health, Look: c.Look, Jobs: problems, Unserved: w.history.Unserved}
 	monitor := diagnose.NewMonitor(polled, contain.New(nil))
 	r, err := examine(t.Context(), c, func(...string) ([]diagnose.Finding, error) {
 		return monitor.Examine().Findings(), nil
@@ -192,7 +223,7 @@ func (w *fakeCluster) examine(t *testing.T) *diagnosis {
 // Each check finds its own problem and no other. A healthy cluster has no findings.
 func TestChecks(t *testing.T) {
 	of := func(c func(*admin.Condition)) func(*admin.Status) { return func(s *admin.Status) { c(&s.Condition) } }
-	found := map[string]bool{}
+	found := map[string]bool{diagnose.StuckLock: true} // see TestStuckLockKeepsTheExitCode
 	for _, c := range []struct {
 		what     string
 		happens  func(*fakeCluster)

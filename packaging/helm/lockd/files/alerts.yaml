@@ -129,12 +129,23 @@ groups:
       - alert: LockdFinding
         # The second condition ends the alert long before the window has passed.
         expr: >-
-          60 * count_over_time((lockd:findings{severity="warning", check!~"(client-)?certificate|job"} > 0)[2h:1m]) > 1800
+          60 * count_over_time((lockd:findings{severity="warning", check!~"(client-)?certificate|job|stuck-lock"} > 0)[2h:1m]) > 1800
           and max_over_time(lockd:findings[15m]) > 0
         labels: {severity: ticket}
         annotations:
           summary: "The check {{ $labels.check }} warns in {{ $labels.job }}"
           description: "`lockd doctor` has the details and the remedy."
+      - alert: LockdLockStuck
+        # The nodes have already waited for a minute. If Prometheus may read none of the stuck locks,
+        # the alert has no name.
+        expr: >-
+          max by (namespace, job, name, holder)
+          (lockd_stuck_lock_held_seconds and on (namespace, job, instance) lockd_ready == 1)
+          or on (namespace, job) max by (namespace, job) (lockd:findings{check="stuck-lock"} > 0)
+        labels: {severity: ticket}
+        annotations:
+          summary: "A lock is stuck in {{ $labels.job }}{{ with $labels.name }}: {{ . }}, held by {{ $labels.holder }}{{ end }}"
+          description: "It has been held for over a minute, and its waiters give up. If the holder hangs, stop it. `lockd doctor` prints the command that revokes the lock."
   # Every node exports all jobs from its own state, which is old if the node is partitioned.
   - name: lockd-jobs
     rules:
