@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/internal/rawtcp"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/transport/internal/clientcerts"
 	"github.com/lockd-io/lockd/transport/internal/gate"
@@ -22,7 +23,7 @@ func (p *Port) acceptLoop() {
 		case err == nil:
 			failures = 0
 			accepted := p.accepted.Add(1)
-			if c := p.newConn(nc); p.addPending(c) {
+			if c := p.newConn(rawtcp.Wrap(nc)); p.addPending(c) {
 				p.work.Go(func() {
 					defer p.panics.Contain("any", func() { _ = c.Close() })
 					p.route(c)

@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/lockd-io/lockd/internal/dnscache"
+	"github.com/lockd-io/lockd/internal/rawtcp"
 )
 
 // A Network carries a node's connections. It is [TCP], except in tests that run in virtual time.
@@ -28,7 +29,8 @@ func (TCP) Listen(address string) (net.Listener, error) {
 // Dial implements Network.
 func (TCP) Dial(ctx context.Context, address string) (net.Conn, error) {
 	dialer := net.Dialer{KeepAliveConfig: keepAlive()}
-	return dialer.DialContext(ctx, "tcp", address)
+	c, err := dialer.DialContext(ctx, "tcp", address)
+	return rawtcp.Wrap(c), err
 }
 
 // Lookup implements Network.

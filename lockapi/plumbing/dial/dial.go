@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/lockd-io/lockd/internal/pki"
+	"github.com/lockd-io/lockd/internal/rawtcp"
 	"github.com/lockd-io/lockd/internal/setting"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -33,7 +34,8 @@ type Func = func(ctx context.Context, address string) (net.Conn, error)
 // TCP is the default Func.
 func TCP(ctx context.Context, address string) (net.Conn, error) {
 	var d net.Dialer
-	return d.DialContext(ctx, "tcp", address)
+	c, err := d.DialContext(ctx, "tcp", address)
+	return rawtcp.Wrap(c), err
 }
 
 // Loopback connects to an address that will get an auth token without TLS. The error is ErrClear if
