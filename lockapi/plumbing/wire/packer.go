@@ -3,7 +3,6 @@ package wire
 import (
 	"context"
 	"encoding/binary"
-	"runtime"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -134,13 +133,19 @@ func (p *Packer) Take(dst []proto.Message) []proto.Message {
 // nil, Run calls it with mu held whenever it has emptied p.
 func (p *Packer) Run(ctx context.Context, mu *sync.Mutex, taken func(), send func(frame any) error) {
 	var frames []proto.Message
+	var gatherer wait.Gatherer
+	size := func() int {
+		mu.Lock()
+		defer mu.Unlock()
+		return p.size
+	}
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-p.wake:
 		}
-		runtime.Gosched() // let other runnable goroutines add to the frame first
+		gatherer.Gather(size)
 		mu.Lock()
 		frames = p.Take(frames[:0])
 		if taken != nil {

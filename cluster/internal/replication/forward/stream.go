@@ -3,7 +3,6 @@ package forward
 import (
 	"encoding/binary"
 	"io"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,8 +60,7 @@ func (c *chunk) fits(kind transport.FrameType) bool {
 }
 
 // A Stream is one end of a forward connection between two nodes. Any goroutine may add items, and
-// one goroutine writes them. The writer yields once before each write, so that more items can join
-// it.
+// one goroutine writes them. The writer can yield before a write, so that more items join it.
 type Stream struct {
 	conn *transport.Conn
 	now  func() time.Duration
@@ -192,18 +190,26 @@ func (s *Stream) close() {
 	}
 }
 
+// queued returns how many bytes are waiting to be written.
+func (s *Stream) queued() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.size
+}
+
 // write sends queued chunks until the stream is closed.
 func (s *Stream) write() {
 	defer s.close()
 	w := transport.NewFrameWriter(s.conn)
 	var taken []chunk
+	var gatherer wait.Gatherer
 	for {
 		select {
 		case <-s.wake:
 		case <-s.done:
 			return
 		}
-		runtime.Gosched()
+		gatherer.Gather(s.queued)
 		s.mu.Lock()
 		taken, s.queue = s.queue, taken[:0]
 		s.size = 0
