@@ -111,7 +111,8 @@ type Config struct {
 	// it, because the leases of one that has crashed might still be valid. The default is the
 	// default TTL, 10 s. Raise it for longer TTLs, or for time to restore a backup; only a test
 	// should shorten it. It does not apply with BootstrapAlone, or if the nodes know that the
-	// previous cluster has left no holder behind. See also Ephemeral.
+	// previous cluster has left no holder behind. Restoring a backup replaces it with the restore's
+	// own wait. See also Ephemeral.
 	//
 	// Experimental: it can change or be removed in a minor release.
 	BootstrapWait time.Duration

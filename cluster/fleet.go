@@ -92,6 +92,7 @@ func (m fleetMode) newPilot() *autopilot.Pilot {
 			MinReplicas: minReplicas, MinIsDefault: isDefault,
 			Interval: n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),
 			Unconfirmed: n.dir.unconfirmed(), BootstrapWait: cmp.Or(n.cfg.BootstrapWait, backend.DefaultTTL),
+			OwnTTL: max(n.cfg.Wiring.ClientTTL, backend.DefaultTTL),
 		},
 		Node: piloted, Discover: discover, Locate: piloted.ownAddresses, Dial: n.peers.DialFleet,
 		Elapsed: n.unslewed, WallClock: n.peers.WallClock, Logger: n.cfg.Logger, Alarm: n.alarm, Warn: n.warn,

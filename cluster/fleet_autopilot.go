@@ -26,6 +26,7 @@ func (n pilotedNode) Facts() autopilot.Facts {
 		CaughtUp: n.caughtUp.Load() != nil || n.hasRestoredPrevious(),
 		Founding: len(n.identity.Record().InitialMembers) > 0, Full: n.diskFull.Load(), InGrace: n.machine.InGracePeriod(),
 		Level: n.machine.Level(), LastToken: api.Token(n.machine.KeyspaceRevision()), WindsDown: n.machine.WindsDown(),
+		Restored: n.machine.Restored(),
 	}
 	f.LastTerm, f.LastIndex = n.lastTerm(), api.Index(n.lastIndex())
 	var ranks map[string]int

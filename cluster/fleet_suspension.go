@@ -22,4 +22,9 @@ func (s fleetSuspension) reason() string {
 	return s.pilot.LeaderSuspended()
 }
 
-func (s fleetSuspension) quietFor() time.Duration { return s.pilot.QuietFor() }
+func (s fleetSuspension) quietFor() time.Duration {
+	if s.node.machine.Restored() { // the autopilot might not know yet
+		return s.pilot.QuietAfterRestore()
+	}
+	return s.pilot.QuietFor()
+}

@@ -98,6 +98,7 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 		return admin.Restored{}, err
 	}
 	done.Floor = restored.Gaps()[0].To
+	done.Quiet = max(done.Quiet, (n.suspension.quietFor() + time.Second - 1).Truncate(time.Second))
 	n.cfg.Logger.Warn("restored a backup", "from_cluster", origin.ClusterID, "saved", origin.SavedAt, "floor", done.Floor,
 		"grace_period", done.Quiet, "holds", done.Holds)
 	if len(done.WithoutExpiry) > 0 {

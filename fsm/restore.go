@@ -40,6 +40,11 @@ func (v *View) Unrestored() bool { return v.recovery.graceEnd == api.InstantMax 
 // AwaitsBackup reports whether the cluster is to replace a lost one and no recovery has begun.
 func (s *State) AwaitsBackup() bool { return s.recovery.id == 0 && s.recovery.graceEnd > 0 }
 
+// Restored reports whether a recovery has completed, and the state has a predecessor.
+func (s *State) Restored() bool {
+	return s.recovery.id != 0 && s.recovery.graceEnd != api.InstantMax && len(s.recovery.clusters) > 0
+}
+
 // Predecessors returns the clusters that this one replaces, most recent first. The caller must not
 // modify the slice.
 func (s *State) Predecessors() []string { return s.recovery.clusters }

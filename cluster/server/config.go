@@ -65,6 +65,7 @@ type Config struct {
 	// appended, as JSON lines. It is reopened after it has been rotated.
 	AuditFile string
 	// AuditWriter, if not nil, receives those lines instead. AuditFile must then be empty.
+	// Without either, Node.Logger or slog.Default gets the records, at level Info.
 	AuditWriter io.Writer
 }
 
@@ -130,6 +131,7 @@ func (c *Config) prepare() error {
 	if ttl := c.Client.TTL; c.Node.Voters > 0 && c.Node.BootstrapWait == 0 && ttl > lockapi.DefaultTTL {
 		c.Node.BootstrapWait = min(ttl, time.Duration(api.TTLMax)) // checkClient rejects a longer one
 	}
+	c.Node.Wiring.ClientTTL = c.Client.TTL
 	if wrong == nil {
 		return c.useKey()
 	}

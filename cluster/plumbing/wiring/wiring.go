@@ -38,6 +38,10 @@ type Extras struct {
 	// or nil. It must not block. The node only reports them, likewise.
 	Mirror func() ([]admin.MirrorTrouble, error)
 
+	// ClientTTL is the TTL of the program's own client, or 0. With Voters, a restore does not end
+	// that much of BootstrapWait.
+	ClientTTL time.Duration
+
 	// WasReady is set once a node with Voters has been ready. It is shared by the nodes that
 	// succeed each other in one process.
 	WasReady *atomic.Bool

@@ -125,10 +125,12 @@ func (s *State) awaitUnknownLeases() {
 	wait.Token = max(wait.Token, s.claim.Token)
 	//fault:recovery-skips-the-wait skip
 	wait.quietUntil = max(wait.quietUntil, s.claim.since+s.claim.Quiet)
+	asserted := wait.quietUntil
 	//fault:new-cluster-grants-at-once false
 	if !clean && !s.Alone {
 		wait.quietUntil = max(wait.quietUntil, s.BootstrapWait)
 	}
+	s.waivable = s.waivableAfter(asserted)
 }
 
 // followsCleanEnd reports whether the last cluster has left no holder behind. A replica that knows

@@ -65,6 +65,13 @@ func (p *Pilot) QuietFor() time.Duration {
 	return p.state.Awaiting().Quiet
 }
 
+// QuietAfterRestore is QuietFor, as it will be once the Facts say Restored.
+func (p *Pilot) QuietAfterRestore() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.quietAfterRestore()
+}
+
 // Accept is State.Accept.
 func (p *Pilot) Accept(c Claim) {
 	isNew := false

@@ -83,6 +83,8 @@ type Roster struct {
 	LongestLease time.Duration `json:"longest_lease_ns"`
 	// Quiet is how much longer the leases of an unknown predecessor can last: see form.go.
 	Quiet time.Duration `json:"quiet_ns,omitempty"`
+	// Waivable is how much sooner that wait ends after a restore: see first_wait.go.
+	Waivable time.Duration `json:"waivable_ns,omitempty"`
 	// Predecessors are the clusters that must yield to this one: see rival.go.
 	Predecessors []string `json:"predecessors,omitempty"`
 	// Suspended says why the leader grants nothing, or is "".
@@ -139,7 +141,7 @@ func (r *ReplicaReport) check() error {
 	if r.Roster != nil {
 		invalid := func(m Replica) bool { return !validReplica(m.Ref, m.Address, m.Zone) }
 		valid = valid && r.Cluster.Known() && len(r.Roster.Members) <= member.Max && r.Roster.Quiet <= quietMax &&
-			!slices.ContainsFunc(r.Roster.Members, invalid)
+			r.Roster.Waivable >= 0 && !slices.ContainsFunc(r.Roster.Members, invalid)
 	}
 	if !valid {
 		return errReport

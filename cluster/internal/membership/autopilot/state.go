@@ -23,6 +23,8 @@ type Config struct {
 	Interval time.Duration
 	// BootstrapWait is how long after its start a founder grants nothing: see form.go.
 	BootstrapWait time.Duration
+	// OwnTTL is the part of BootstrapWait that no restore ends: see first_wait.go.
+	OwnTTL time.Duration
 	// Alone means that there is no discovery, and so nothing to wait for.
 	Alone bool
 	// Unconfirmed means that the data directory might be a copy: see moved.go.
@@ -106,6 +108,8 @@ type State struct {
 	endings []ending
 	unknown ending // of any predecessor that no replica knows of
 	twin    twin
+	// waivable is how much of unknown's wait a restore ends: see first_wait.go.
+	waivable time.Duration
 
 	returnedAt time.Duration // from the last outage or restart; see successor.go
 	// successor has outdated this cluster's sessions, and outlived is the last one that had.
@@ -174,6 +178,7 @@ func (s *State) Update(facts Facts) {
 	}
 	s.updateTerm()
 	s.updateClaim()
+	s.updateFirstWait()
 	s.updateProposal()
 	s.updateKept()
 	s.published = nil
@@ -283,6 +288,7 @@ func (s *State) learnCluster(r *ReplicaReport) {
 		s.rosterAt, s.rosterCame, s.leaderAt = s.now, s.now, s.now
 		//fault:next-leader-skips-the-wait skip
 		s.unknown.quietUntil = s.now + r.Roster.Quiet
+		s.waivable = r.Roster.Waivable
 		//fault:leader-does-not-refute-the-claim skip
 		s.refuteLoss()
 	} else if r.Address == s.leader {

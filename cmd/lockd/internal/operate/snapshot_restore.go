@@ -80,9 +80,11 @@ func newSnapshotRestore() *cobra.Command {
 			}
 			r := restoreReport{DryRun: dryRun, Origin: b.Origin, plan: planOf(b, o)}
 			if !dryRun {
-				if r.Floor, err = sendChosen(command.Context(), &f, args, b, o); err != nil {
+				done, err := sendChosen(command.Context(), &f, args, b, o)
+				if err != nil {
 					return err
 				}
+				r.Floor, r.GraceMS = done.Floor, max(r.GraceMS, millisUp(done.Quiet)) // a fleet can wait longer
 			}
 			if asJSON {
 				return cli.PrintJSON(command.OutOrStdout(), r)
@@ -161,11 +163,11 @@ func sendUnreadable(command *cobra.Command, f *operatorFlags, path string, o adm
 	return nil
 }
 
-// sendChosen restores the result of chosenBackup, and returns the new cluster's token floor. It
-// sends an earlier backup as converted, without the dropped holds, which a node would refuse.
+// sendChosen restores the result of chosenBackup. It sends an earlier backup as converted, without
+// the dropped holds, which a node would refuse.
 func sendChosen(
 	ctx context.Context, f *operatorFlags, args []string, b backup.Backup, o admin.Restore,
-) (api.Token, error) {
+) (admin.Restored, error) {
 	switch {
 	case o.NoBackup:
 		return sendBackup(ctx, f, nil, o)
@@ -174,27 +176,28 @@ func sendChosen(
 	}
 	var converted bytes.Buffer
 	if err := backup.Write(&converted, b.Origin, b.State.View()); err != nil {
-		return 0, err
+		return admin.Restored{}, err
 	}
 	return sendBackup(ctx, f, &converted, o)
 }
 
-func sendFile(ctx context.Context, f *operatorFlags, path string, o admin.Restore) (api.Token, error) {
+func sendFile(ctx context.Context, f *operatorFlags, path string, o admin.Restore) (admin.Restored, error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return 0, err
+		return admin.Restored{}, err
 	}
 	defer file.Close()
 	return sendBackup(ctx, f, file, o)
 }
 
-func sendBackup(ctx context.Context, f *operatorFlags, from io.Reader, o admin.Restore) (floor api.Token, err error) {
+func sendBackup(
+	ctx context.Context, f *operatorFlags, from io.Reader, o admin.Restore,
+) (done admin.Restored, err error) {
 	err = f.operate(ctx, func(ctx context.Context, cluster *operator.Client) error {
-		done, err := cluster.RestoreSnapshot(ctx, from, o)
-		floor = done.Floor
+		done, err = cluster.RestoreSnapshot(ctx, from, o)
 		return err
 	})
-	return floor, err
+	return done, err
 }
 
 // A restoreReport describes a restore, or its dry run. Scripts read its JSON.

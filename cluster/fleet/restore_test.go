@@ -1,0 +1,56 @@
+package fleet
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit/bubble"
+)
+
+// A restore ends the wait that has made time for it, but not the part that the program's own leases
+// need. It reports the wait that remains, on any replica.
+//
+//fault:restore-ends-every-wait
+func TestRestoreEndsTheFirstWait(t *testing.T) {
+	const bootstrapWait = 100 * time.Second
+	for what, c := range map[string]struct {
+		ttl     time.Duration
+		restore admin.Restore
+		want    time.Duration
+	}{
+		"a backup":     {want: 10 * time.Second},
+		"a longer TTL": {ttl: 40 * time.Second, want: 40 * time.Second},
+		"no backup":    {restore: admin.Restore{NoBackup: true, MinToken: 1}, want: bootstrapWait},
+	} {
+		t.Run(what, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				f := newTestFleet(t, nil)
+				old := f.start(1)[0]
+				var backup bytes.Buffer
+				require.NoError(t, old.Admin().SaveSnapshot(f.context(), &backup))
+				f.crash(old)
+
+				f.config = func(config *Config) { config.BootstrapWait, config.Client.TTL = bootstrapWait, c.ttl }
+				began, first, second := time.Now(), f.list(), f.list()
+				r, other := f.launch(first), f.launch(second)
+				f.awaitWaiting(r, "leases can be valid")
+				f.awaitWaiting(other, "leases can be valid")
+				if r.status().Leader == r.ID() {
+					r = other
+				}
+				done, err := r.Admin().RestoreSnapshot(f.context(), &backup, c.restore)
+				require.NoError(t, err)
+				restored := time.Now()
+				f.token(r)
+				assert.InDelta(t, done.Quiet.Seconds(), time.Since(restored).Seconds(), 3, "the stated wait")
+				assert.GreaterOrEqual(t, time.Since(began), c.want)
+				assert.Less(t, time.Since(restored), c.want+3*time.Second)
+			})
+		})
+	}
+}
