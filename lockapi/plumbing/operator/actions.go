@@ -161,6 +161,16 @@ func (c *Client) EndIdentity(ctx context.Context, identity string) (int, error) 
 	return done.Ended, err
 }
 
+// Confirm returns nil if a quorum confirms the leader of the node that has sent a reply, after the
+// call has begun. It needs the admin right, and changes nothing.
+func (c *Client) Confirm(ctx context.Context, at Reply) error {
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	defer cancel()
+	read := request{path: "/v1/sessions?limit=1"} // linearizable, and allowed without rights to any lock
+	_, _, err := fetch[jsondoc.Clients](ctx, c, target{at.Endpoint, at.Address}, read, "sessions")
+	return err
+}
+
 // Recover calls admin.Node.Recover on the fleet replica that has sent a reply.
 func (c *Client) Recover(ctx context.Context, at Reply, r admin.Recovery) (plan admin.RecoveryPlan, err error) {
 	body, _, err := c.actAt(ctx, target{at.Endpoint, at.Address}, post("/v1/fleet/recover", r), typeJSON)

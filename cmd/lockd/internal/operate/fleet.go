@@ -49,8 +49,9 @@ their cluster resumes. Otherwise a new one restores the best surviving log, as
 lockd snapshot restore would a backup. That log can lack the latest writes and
 sessions, so set --longest-ttl if a client's TTL can exceed the wait.
 
-The command returns once the fleet has a leader. If it already has one, nothing
-changes, so it is safe to repeat. It exits with 1 if it refuses or times out.
+The command returns once a quorum has confirmed a leader. If the fleet already
+has one, nothing changes, so it is safe to repeat. It exits with 1 if it refuses
+or times out.
 Delete a dead host's data directory before it starts again.`
 
 const (
@@ -103,14 +104,16 @@ type recovery struct {
 	dead    []string
 	options admin.Restore
 	out     io.Writer
+
+	unconfirmed error // why the last replica that claimed to lead was not believed
 }
 
 func (r *recovery) run(ctx context.Context, nodes *operator.Client) error {
-	found, err := surveyFleet(ctx, nodes, nodes.Endpoints(), nil)
+	found, err := r.settledSurvey(ctx, nodes)
 	if err != nil {
 		return err
 	}
-	if r.foundLeader(found) {
+	if r.Leader != "" {
 		fmt.Fprintln(r.out, "nothing was changed, and no option has had an effect")
 		return nil
 	}
@@ -138,9 +141,38 @@ func refusal(format string, args ...any) error {
 	return cli.Error(cli.ExitFailure, fmt.Errorf("refused: "+format, args...))
 }
 
-// foundLeader reports, and prints, whether a replica leads. The others can name one that has died.
-func (r *recovery) foundLeader(found *survey) bool {
-	i := slices.IndexFunc(found.replies, func(at operator.Reply) bool { return at.Leader == at.Node })
+// settledSurvey returns a survey in which a quorum has confirmed a leader, or no replica claims to
+// lead. A leader whose voters have just died needs a moment to step down. Until then, neither
+// verdict has evidence.
+func (r *recovery) settledSurvey(ctx context.Context, nodes *operator.Client) (*survey, error) {
+	for {
+		found, err := surveyFleet(ctx, nodes, nodes.Endpoints(), nil)
+		if err != nil || !slices.ContainsFunc(found.replies, claimsToLead) || r.foundLeader(ctx, nodes, found) {
+			return found, err
+		}
+		if errors.Is(r.unconfirmed, lockapi.ErrForbidden) {
+			return nil, r.unconfirmed
+		}
+		if !wait.For(ctx, nil, recoverInterval) {
+			return nil, refusal("a replica claims to lead, but no quorum has confirmed that: %s",
+				cli.PrintableLines(r.unconfirmed.Error()))
+		}
+	}
+}
+
+// claimsToLead reports whether a replica names itself. The others can name one that has died.
+func claimsToLead(at operator.Reply) bool { return at.Leader == at.Node }
+
+// foundLeader reports, and prints, whether a replica leads, and a quorum has just confirmed that.
+func (r *recovery) foundLeader(ctx context.Context, nodes *operator.Client, found *survey) bool {
+	i := slices.IndexFunc(found.replies, func(at operator.Reply) bool {
+		if !claimsToLead(at) {
+			return false
+		}
+		r.unconfirmed = nodes.Confirm(ctx, at)
+		//fault:deposed-leader-counts r.unconfirmed == nil -> true
+		return r.unconfirmed == nil
+	})
 	if i < 0 {
 		return false
 	}
@@ -228,7 +260,7 @@ func (r *recovery) carryOut(ctx context.Context, nodes *operator.Client, found *
 	for _, at := range found.replies {
 		running = append(running, at.Endpoint)
 	}
-	for waiting := ""; !r.foundLeader(found); {
+	for waiting := ""; !r.foundLeader(ctx, nodes, found); {
 		if err := r.tell(ctx, nodes, found); err != nil {
 			return err
 		}

@@ -33,6 +33,7 @@ type fakeReplica struct {
 	kept            bool // the log is an earlier cluster's
 	minReplicas     int
 	manual, denies  bool
+	deposed         bool // it steps down when it is asked to confirm its quorum
 }
 
 type fakeFleet map[rune]fakeReplica
@@ -53,6 +54,12 @@ func (f fakeFleet) serve(t *testing.T) (addresses map[rune]string, told func() m
 				panic(http.ErrAbortHandler)
 			case r.denies:
 				http.Error(w, `{"code":"forbidden"}`, http.StatusForbidden)
+			case q.URL.Path == "/v1/sessions" && r.deposed && len(claims) == 0:
+				r.leader = ""
+				f[at] = r
+				http.Error(w, `{"code":"unavailable"}`, http.StatusServiceUnavailable)
+			case q.URL.Path == "/v1/sessions":
+				_, _ = io.WriteString(w, `{"sessions":[]}`)
 			case q.Method == http.MethodPost:
 				var claim admin.Recovery
 				assert.NoError(t, json.NewDecoder(q.Body).Decode(&claim))
@@ -222,6 +229,21 @@ func TestFleetRecoverChangesNothing(t *testing.T) {
 		assert.Equal(t, c.want == "has a leader", err == nil, c.what)
 		assert.Empty(t, told(), c.what)
 	}
+}
+
+// A leader whose voters have just died still names itself.
+//
+//fault:deposed-leader-counts
+func TestFleetRecoverAsksForAQuorum(t *testing.T) {
+	t.Parallel()
+	survivor := voter
+	survivor.leader, survivor.deposed = "a", true
+	addresses, told := fakeFleet{'a': survivor}.serve(t)
+	text, err := runRecover(addresses, "a", "")
+	require.Error(t, err)
+	require.Contains(t, text, "cluster x has lost quorum")
+	require.NotContains(t, text, "has a leader")
+	require.Empty(t, told())
 }
 
 // The wait that was printed is the one that the replicas are told.
