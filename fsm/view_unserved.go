@@ -27,7 +27,10 @@ func (s *State) Unserved() []UnservedWait { return s.unserved }
 
 // noteUnserved records a wait that is about to be withdrawn.
 func (s *State) noteUnserved(w *waiter, why api.Status) {
-	if !s.watched || w.run != nil || w.manual != nil || !s.gaveUp(w, why) {
+	if !s.watched || w.manual != nil || !s.gaveUp(w, why) {
+		return
+	}
+	if w.run != nil && isJob(s.job(w.run.Name()), w.run.RunTerms) {
 		return
 	}
 	for i := range w.specs {
@@ -44,6 +47,12 @@ func (s *State) noteUnserved(w *waiter, why api.Status) {
 			Plain: len(w.specs) == 1 && spec.Mode == api.Exclusive && !w.detect,
 		})
 	}
+}
+
+// isJob reports whether a run is a job's, and not only recorded, as that of a plain "lockd run" is.
+// j can be nil.
+func isJob(j *jobs.Job, terms api.RunTerms) bool {
+	return !terms.HistoryOnly || j != nil && j.Expect != 0
 }
 
 // gaveUp distinguishes a client that no longer waits from a request that was refused, or whose
@@ -117,14 +126,15 @@ func (v *View) showGrant(g *grant) Grant {
 }
 
 // RunningGrants calls visit for the grant of each current run of up to limit jobs that sort above
-// after. It returns the last job's name, or "" if there are no more.
+// after, except runs that are only recorded (api.RunTerms.HistoryOnly). It returns the last job's
+// name, or "" if there are no more.
 func (b BriefView) RunningGrants(after string, limit int, visit func(api.GrantID)) (last string) {
 	for j := range from(b.of.jobs, &jobs.Job{Name: after + "\x00"}) {
 		if limit == 0 {
 			return last
 		}
 		for _, r := range j.Runs {
-			if r.Grant.Grant != 0 {
+			if r.Grant.Grant != 0 && isJob(j, r.RunTerms) {
 				visit(r.Grant.Grant)
 			}
 		}

@@ -110,6 +110,17 @@ func TestStuckLocks(t *testing.T) {
 		defer s.pass(60 * api.Second)
 		return s.hold("hung", specs...)
 	}
+	run := func(terms api.RunTerms) api.Command {
+		return api.Command{Specs: []api.LockSpec{x}, Job: &api.JobReport{Name: "x", RunTerms: terms}, Clock: 1}
+	}
+	job, plain := run(api.RunTerms{}), run(api.RunTerms{HistoryOnly: true})
+	behind := func(holder, waiter api.Command) func(*scene) {
+		return func(s *scene) {
+			s.acquire("hung", api.Hour, holder)
+			s.pass(60 * api.Second)
+			s.timeOut(3, waiter)
+		}
+	}
 	thrice := func(f func(s *scene)) func(*scene) {
 		return func(s *scene) { old(s, x); f(s); f(s); f(s) }
 	}
@@ -184,6 +195,9 @@ func TestStuckLocks(t *testing.T) {
 			s.pass(60 * api.Second)
 			s.timeOut(3, wants(x))
 		}, ""},
+		"runs that are no jobs": {behind(plain, plain), "x hung 0"},
+		"a job holds":           {behind(job, plain), ""},
+		"jobs wait":             {behind(plain, job), ""},
 		"a snapshot was installed": {func(s *scene) {
 			old(s, x)
 			s.timeOut(3, wants(x))
