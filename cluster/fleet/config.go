@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"strings"
@@ -71,6 +72,7 @@ type Config struct {
 
 	// BootstrapWait is how long a new cluster grants nothing: see [cluster.Config.BootstrapWait].
 	// The default is 10 s, or Client.TTL if that is longer. Only a test should shorten it.
+	// Restoring a backup replaces the part beyond Client.TTL with the restore's own wait.
 	BootstrapWait time.Duration
 
 	// Listen is the HOST:PORT to listen on. The default is all addresses, at the port in Join or
@@ -108,17 +110,32 @@ type Config struct {
 
 	// PublicHandler lets every client of [Replica.Handler] read the metrics, the dashboard, and all
 	// locks, values and jobs, without the Key. Set it only if untrusted clients cannot reach that.
+	// PolicyFile must then be empty: a policy can grant that right itself.
 	PublicHandler bool
 
 	// ExternalURLs are where browsers reach [Replica.Handler] under a host name, such as
 	// "https://billing.example.com". An IP address or localhost needs none.
 	ExternalURLs []string
 
+	// PolicyFile is the path of the YAML policy that authorizes workers, commands and clients of
+	// [Replica.Handler]. It is reloaded when it changes. Give all replicas the same policy. It does
+	// not apply to [Replica.Client], and any process that has the Key can evade it.
+	PolicyFile string
+
+	// AuditFile, if not empty, is the file to which this replica appends the requests that it has
+	// denied and the operator actions that it has served, as JSON lines. It is reopened after it has
+	// been rotated.
+	AuditFile string
+
+	// AuditWriter, if not nil, receives those lines instead. AuditFile must then be empty. Without
+	// either, Logger gets the records, at level Info.
+	AuditWriter io.Writer
+
 	// Client configures the replica's client. Its Logger defaults to Logger.
 	Client lockapi.Options
 
 	// Logger receives changes of membership and leadership. If it is nil, slog.Default gets only
-	// long waits, and grave events such as a second cluster.
+	// long waits, audit records, and grave events such as a second cluster.
 	Logger *slog.Logger
 
 	wiring wiring.Extras // a network and a clock, for tests in virtual time

@@ -71,6 +71,7 @@ func (r *Replica) open(ctx context.Context, c *Config) (err error) {
 	served := server.Config{
 		Node: node, Key: keys.Key, OtherKeys: keys.OtherKeys, Name: keys.Name,
 		PublicHandler: c.PublicHandler, ExternalURLs: c.ExternalURLs,
+		PolicyFile: c.PolicyFile, AuditFile: c.AuditFile, AuditWriter: c.AuditWriter,
 		Client: lockapi.Options{TTL: c.leaseTTL()}, // for BootstrapWait
 	}
 	if r.node, err = supervisor.Open(served); err != nil {

@@ -33,7 +33,7 @@ import (
 // are safe for concurrent use.
 type Server struct {
 	log        *slog.Logger
-	audit      *access.Audit // nil without an audit log
+	audit      *access.Audit // nil until it has been opened
 	authorizer *access.Authorizer
 	port       *transport.Port
 	ownsPort   bool
@@ -113,11 +113,13 @@ func (s *Server) openAuthorizer(c *Config) (err error) {
 	if err := abspath.Resolve(&c.PolicyFile, &c.AuditFile); err != nil {
 		return err
 	}
-	if c.AuditFile != "" || c.AuditWriter != nil {
-		s.audit, err = access.OpenAudit(cmp.Or(c.AuditFile, auditToWriter), c.AuditWriter, s.log)
-		if err != nil {
-			return fieldError("AuditFile", err)
-		}
+	logger := s.log
+	if c.AuditFile == "" && c.AuditWriter == nil {
+		// The records bypass the node's queue, where a flood of denials would displace its own lines.
+		logger = cmp.Or(c.Node.Logger, slog.Default())
+	}
+	if s.audit, err = access.OpenAudit(cmp.Or(c.AuditFile, auditToWriter), c.AuditWriter, logger); err != nil {
+		return fieldError("AuditFile", err)
 	}
 	s.authorizer, err = access.Open(access.Options{Policy: c.PolicyFile, Audit: s.audit, Logger: s.log})
 	if err != nil {

@@ -30,9 +30,9 @@ const (
 // An Audit is a log of denied requests and operator actions, with one JSON object per line. Writing
 // to it never blocks. It reopens its file if the file is moved or removed.
 type Audit struct {
-	path    string   // "" means that it writes to out
-	file    *os.File // nil without a path
-	out     io.Writer
+	path    string    // "" means that it writes to out
+	file    *os.File  // nil without a path
+	out     io.Writer // nil means that it writes to logger
 	logger  *slog.Logger
 	queue   chan auditLine
 	dropped atomic.Int64
@@ -53,7 +53,8 @@ type auditLine struct {
 	Reason   string    `json:"reason,omitempty"`
 }
 
-// OpenAudit opens the audit log at path, creating the file if necessary. The path "-" selects out.
+// OpenAudit opens the audit log at path, creating the file if necessary. The path "-" selects out
+// or, if that is nil, the logger.
 func OpenAudit(path string, out io.Writer, logger *slog.Logger) (*Audit, error) {
 	a := &Audit{
 		out: out, logger: logger, queue: make(chan auditLine, auditQueueMax), stop: make(chan struct{}),
@@ -192,6 +193,11 @@ func (a *Audit) write(l auditLine) {
 }
 
 func (a *Audit) print(l *auditLine) error {
+	if a.out == nil {
+		a.logger.Info("lockd audit", "identity", l.Identity, "peer", l.Peer, "protocol", l.Protocol, "action", l.Action,
+			"names", l.Names, "outcome", l.Outcome, "reason", l.Reason)
+		return nil
+	}
 	text, _ := json.Marshal(l) // cannot fail for these field types
 	_, err := a.out.Write(append(usertext.EscapeJSON(text), '\n'))
 	return err

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/serving/usage"
@@ -31,6 +32,7 @@ type client struct {
 	secure     bool               // its connection is encrypted
 	names      []string           // the names in its certificate
 	withheld   Rights             // by its certificate, whatever else it presents
+	isReplica  bool               // see isReplica
 	authToken  *[sha256.Size]byte // nil if it sent none
 	usage      *usage.Conn        // nil if its connection is not metered
 }
@@ -63,8 +65,21 @@ func (a *Authorizer) Caller(protocol string, from net.Addr, conn any) *Caller {
 	if conn, ok := conn.(secureConn); ok && conn.Secure() {
 		certificate := conn.PeerCertificate()
 		c.secure, c.names, c.withheld = true, namesOf(certificate), withheldBy(certificate)
+		c.isReplica = isReplica(certificate)
 	}
 	return c
+}
+
+// isReplica reports whether a verified certificate, which may be nil, is a node's that comes from a
+// fleet key. A replica's own client presents it. No policy applies to that client, as none does to
+// a server's own: it can act as a node anyway, and its ID is usually random.
+func isReplica(c *x509.Certificate) bool {
+	if !pki.IsFromFleet(c) {
+		return false
+	}
+	_, err := pki.NodeID(c)
+	//fault:every-fleet-client-is-a-replica true
+	return err == nil
 }
 
 // Anonymous returns a client without credentials, which has only the rights granted to anyone.
@@ -110,7 +125,7 @@ func (c *Caller) decide() *decision {
 	}
 	d := &decision{policy: policy}
 	switch {
-	case policy == nil:
+	case policy == nil, c.isReplica && c.authToken == nil:
 		d.identity = &Identity{Name: cmp.Or(c.names...)}
 		if !c.secure || len(c.names) > 0 {
 			d.identity.rules = everything()
