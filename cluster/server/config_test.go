@@ -55,6 +55,7 @@ func TestStatusReportsAPolicyThatFailsToReload(t *testing.T) {
 	s := new(Server)
 	synctest.Test(t, func(t *testing.T) { // the authorizer polls its file
 		require.NoError(t, s.openAuthorizer(&c))
+		defer s.audit.Close()
 		defer s.authorizer.Close()
 		require.NoError(t, os.Remove(c.PolicyFile))
 		time.Sleep(time.Minute)

@@ -20,7 +20,8 @@ import "time"
 //     docs/reference/disasters.md.
 
 // waivableAfter returns how much of a founder's wait a restore can end, given the time until which
-// it must wait in any case. A recovery restores a kept log by itself, and has promised the whole wait.
+// it must wait in any case. A recovery keeps the whole wait, because no operator has raised it for
+// the restore of the kept log.
 func (s *State) waivableAfter(asserted time.Duration) time.Duration {
 	if s.kept().Exists() {
 		return 0
