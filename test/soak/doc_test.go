@@ -10,5 +10,9 @@
 //	gnuplot -c test/soak/graphs.gnuplot bin/soak/samples.csv >soak.svg
 //
 // A shorter run needs more load to fill the histories in time, such as -duration 40m -pace 2.5.
+//
+// Leaders, standbys and a job hold and want locks throughout, so the test also fails if the alarm
+// for a stuck lock fires. That needs no load: -duration 20m -pace 0.5 -growth=false.
+//
 // bin/soak also gets the nodes' logs, and heap profiles for `go tool pprof -diff_base`.
 package soak

@@ -6,6 +6,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 var (
 	duration = flag.Duration("duration", 2*time.Hour, "how long TestSoak runs")
 	pace     = flag.Float64("pace", 1, "multiplies the load; a shorter run needs more to fill the histories")
+	growth   = flag.Bool("growth", true, "judge growth and latency, which needs full histories")
 	output   = flag.String("output", "../../bin/soak", "directory for samples, logs and profiles")
 )
 
@@ -29,7 +31,9 @@ func TestSoak(t *testing.T) {
 	held, err := c.lockd.Mutex(heldThroughout).Acquire(t.Context())
 	require.NoError(t, err)
 
-	workloads := c.workloads()
+	stopStandbys := c.holdThroughout(t)
+	defer stopStandbys()
+	workloads, rivals := c.workloads(), c.rivals()
 	running, stop := context.WithCancel(t.Context())
 	var workers sync.WaitGroup
 	defer workers.Wait()
@@ -37,16 +41,21 @@ func TestSoak(t *testing.T) {
 	for _, w := range workloads {
 		workers.Go(func() { w.run(running, t, c.load.RLocker()) })
 	}
+	for _, w := range rivals {
+		workers.Go(func() { w.run(running, t, new(sync.Mutex)) }) // a pause of the load must not wait for them
+	}
 	all := c.series(t)
 	samples := c.age(t, all, workloads)
 	stop()
 	workers.Wait()
-	c.compareLatencies(t, workloads)
+	if *growth {
+		c.compareLatencies(t, workloads)
+	}
 
 	if !held.Valid() {
 		t.Error("the first lock was lost")
 	}
-	for _, w := range workloads {
+	for _, w := range slices.Concat(workloads, rivals) {
 		t.Logf("%-18s %7d operations, %d failed", w.name, w.done, w.failed)
 		if w.failed > w.done/100 || w.failed > 0 && !w.mightFail {
 			t.Errorf("%s: too many operations failed", w.name)
@@ -58,6 +67,12 @@ func TestSoak(t *testing.T) {
 		require.Greater(t, final("lockd_"+name), float64(1), name)
 	}
 	require.Zero(t, final("lockd_panics_total"), "the node has panicked")
+	if *growth {
+		checkGrowth(t, all, samples)
+	}
+}
+
+func checkGrowth(t *testing.T, all []series, samples map[string][]float64) {
 	for _, s := range all {
 		earlier, later := levels(samples[s.name])
 		t.Logf("%-18s %9.1f %9.1f", s.name, earlier, later)
@@ -88,6 +103,7 @@ func (c *cluster) age(t *testing.T, all []series, workloads []*workload) map[str
 	began := time.Now()
 	for i := range count {
 		<-ticks
+		c.checkAlarm(t)
 		m := c.scrape(t)
 		fmt.Fprintf(table, "%.2f", time.Since(began).Minutes())
 		for _, s := range all {
