@@ -38,14 +38,14 @@ func (n internalNode) History() *history.Recorder { return &n.machine.History }
 
 // Watch implements backend.Watcher. Like Follow, it reports local changes. An index beyond the end
 // of the cluster's log, such as one from before a restore, is a backend.CompactedError.
-func (n internalNode) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
+func (n internalNode) Watch(ctx context.Context, q backend.WatchQuery) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
-		if err := n.checkWatchStart(ctx, after); err != nil {
+		if err := n.checkWatchStart(ctx, q.After); err != nil {
 			yield(backend.Events{}, err)
 			return
 		}
 		cluster := n.identity.ClusterID().String()
-		for events, err := range n.machine.Changes.Watch(ctx, prefix, after) {
+		for events, err := range n.machine.Changes.Watch(ctx, q) {
 			events.Cluster = cluster
 			if !yield(events, err) {
 				return

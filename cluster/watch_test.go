@@ -76,7 +76,7 @@ func testWatchReplaysHistory(t *testing.T) {
 	var want []api.Change
 	for _, n := range []*testNode{w.leader(), c} {
 		var all []api.Change
-		for events, err := range n.Watch(t.Context(), "", first.Index-1) {
+		for events, err := range n.Watch(t.Context(), backend.WatchQuery{After: first.Index - 1}) {
 			require.NoError(t, err)
 			all = append(all, events.All...)
 			if events.Index >= second.Index {
@@ -99,7 +99,7 @@ func TestWatchOfAnotherLog(t *testing.T) { bubble.Test(t, testWatchOfAnotherLog)
 func testWatchOfAnotherLog(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	first := func(n *testNode, after api.Index) (backend.Events, error) {
-		for events, err := range n.Watch(w.ctx(), "", after) {
+		for events, err := range n.Watch(w.ctx(), backend.WatchQuery{After: after}) {
 			return events, err
 		}
 		panic("no batch")
@@ -132,7 +132,7 @@ func testWatchHasOnlyItsPrefix(t *testing.T) {
 	w := newTestCluster(t, 1, nil)
 	first := w.grant("other/x")
 	w.grant("mine/x")
-	for events, err := range w.leader().Watch(w.ctx(), "mine/", first.Index-1) {
+	for events, err := range w.leader().Watch(w.ctx(), backend.WatchQuery{Prefix: "mine/", After: first.Index - 1}) {
 		require.NoError(t, err)
 		if len(events.All) > 0 {
 			assert.Equal(t, "mine/x", events.All[0].Name, "the first change")

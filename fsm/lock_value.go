@@ -54,6 +54,7 @@ func (s *State) store(c *api.Command) api.Result {
 		if old != nil {
 			s.stored.Delete(next)
 			s.quotas.Add(old.identity, quota.StoredBytes, -old.size())
+			s.noteStore(g)
 		}
 		return api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token}
 	}
@@ -72,6 +73,7 @@ func (s *State) store(c *api.Command) api.Result {
 	}
 	next.name, next.value = strings.Clone(next.name), strings.Clone(next.value) // they might alias the entry
 	s.putStored(next)
+	s.noteStore(g)
 	return api.Result{Status: api.StatusOK, Grant: g.id, Token: g.token}
 }
 

@@ -68,6 +68,15 @@ func (s *State) noteMessage(w *api.Write) {
 	}
 }
 
+// noteStore records that a grant has stored or deleted its lock's value.
+func (s *State) noteStore(g *grant) {
+	if s.watched {
+		s.changes = append(s.changes, api.Change{
+			Index: s.applied, At: s.now, Kind: api.ChangeStored, Name: g.name, Token: g.token,
+		})
+	}
+}
+
 // noteWait records a change to a wait, once for each name.
 func (s *State) noteWait(kind api.ChangeKind, w *waiter, why api.Status) {
 	if !s.watched {

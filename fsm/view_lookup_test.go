@@ -118,7 +118,7 @@ func TestViewFlags(t *testing.T) {
 	next, _ := s.NextDeadline()
 	wantPrinted(t, "9 5", next, s.ViewAt(5).Now())
 	wantPrinted(t, "true false 9", s.View().Keyspace().Recovering, s.View().Unrestored(), s.LongestLease())
-	wantPrinted(t, "message", api.ChangeMessage.String()+(api.ChangeLine+1).String())
+	wantPrinted(t, "message", api.ChangeMessage.String()+(api.ChangeStored+1).String())
 }
 
 // A wait chain prefers holders that wait, also through a nested acquire, among the first hundred.

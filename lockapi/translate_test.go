@@ -26,9 +26,9 @@ func (b *canned) Inspect(_ context.Context, q backend.Query) (backend.View, erro
 	return b.view(q), nil
 }
 
-func (b *canned) Watch(_ context.Context, _ string, after api.Index) iter.Seq2[backend.Events, error] {
+func (b *canned) Watch(_ context.Context, q backend.WatchQuery) iter.Seq2[backend.Events, error] {
 	next := b.batches[len(b.after)]
-	b.after = append(b.after, after)
+	b.after = append(b.after, q.After)
 	return func(yield func(backend.Events, error) bool) {
 		if yield(next, nil) {
 			yield(backend.Events{}, lockapi.ErrUnavailable)

@@ -16,7 +16,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
@@ -40,7 +39,7 @@ func (b faulty) Inspect(ctx context.Context, q backend.Query) (backend.View, err
 	return b.Backend.Inspect(ctx, q)
 }
 
-func (faulty) Watch(context.Context, string, api.Index) iter.Seq2[backend.Events, error] {
+func (faulty) Watch(context.Context, backend.WatchQuery) iter.Seq2[backend.Events, error] {
 	panic("a bug that this test has planted")
 }
 

@@ -20,6 +20,8 @@ const (
 	// ChangeLine: a waiter might have begun or ceased to block later requests for the name,
 	// because it is absent or has returned.
 	ChangeLine
+	// ChangeStored: the holder with Token has stored or deleted the name's value.
+	ChangeStored
 )
 
 // HasParty reports whether changes of this kind describe a grant or a wait.
@@ -29,7 +31,7 @@ func (k ChangeKind) HasParty() bool { return k < ChangeMessage }
 func (k ChangeKind) String() string {
 	words := [...]string{
 		ChangeGranted: "granted", ChangeEnded: "ended", ChangeExtended: "extended", ChangeQueued: "queued",
-		ChangeLeft: "left", ChangeMessage: "message", ChangeLine: "line",
+		ChangeLeft: "left", ChangeMessage: "message", ChangeLine: "line", ChangeStored: "stored",
 	}
 	if int(k) < len(words) {
 		return words[k]

@@ -7,6 +7,14 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
+// A WatchQuery selects events.
+type WatchQuery struct {
+	Prefix string    // of the names; empty means all
+	After  api.Index // the entry after which to start; 0 means now
+	// Stores also asks for api.ChangeStored. An older node ignores it: see Events.Stores.
+	Stores bool
+}
+
 // Events is a batch of changes, complete up to an entry of the service's log.
 type Events struct {
 	// Index is that entry. A watch that starts after it has neither gaps nor duplicates.
@@ -16,6 +24,8 @@ type Events struct {
 	// Cluster identifies the log that Index refers to, or is empty if the backend has only one. A
 	// cluster that is restored from a backup has a new log.
 	Cluster string
+	// Stores confirms WatchQuery.Stores.
+	Stores bool
 }
 
 // A CompactedError is ErrCompacted from a node that says which events it does have.
@@ -32,9 +42,9 @@ func (*CompactedError) Unwrap() error { return ErrCompacted }
 
 // A Watcher is a Backend with capability.Set.Events.
 type Watcher interface {
-	// Watch yields the changes to names with the prefix after the given entry, or from now on if
-	// that is 0. The first batch is empty and arrives as soon as the watch has started; later ones
-	// arrive at least every 10 seconds. The last pair carries an error: ErrUnavailable if a new
-	// watch can continue after the last Index, ErrCompacted, ErrClosed, or ctx's cause.
-	Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[Events, error]
+	// Watch yields the changes that the query selects. The first batch is empty and arrives as soon
+	// as the watch has started; later ones arrive at least every 10 seconds. The last pair carries
+	// an error: ErrUnavailable if a new watch can continue after the last Index, ErrCompacted,
+	// ErrClosed, or ctx's cause.
+	Watch(ctx context.Context, q WatchQuery) iter.Seq2[Events, error]
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
@@ -23,12 +22,12 @@ type failingWatcher struct {
 	err error
 }
 
-func (b *failingWatcher) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
+func (b *failingWatcher) Watch(ctx context.Context, q backend.WatchQuery) iter.Seq2[backend.Events, error] {
 	if err := b.err; err != nil {
 		b.err = nil
 		return func(yield func(backend.Events, error) bool) { yield(backend.Events{}, err) }
 	}
-	return b.Backend.Watch(ctx, prefix, after)
+	return b.Backend.Watch(ctx, q)
 }
 
 func TestObservePollsForWhatEventsMiss(t *testing.T) {

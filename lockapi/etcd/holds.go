@@ -71,7 +71,7 @@ func (b *Backend) follow(a *acquire) {
 			}
 		case api.ChangeEnded:
 			b.leave(&c)
-		case api.ChangeExtended, api.ChangeLine, api.ChangeMessage:
+		case api.ChangeExtended, api.ChangeLine, api.ChangeMessage, api.ChangeStored:
 			// The holders and waiters stay the same.
 		}
 	}

@@ -65,13 +65,13 @@ func (l *link) Inspect(ctx context.Context, q backend.Query) (backend.View, erro
 }
 
 // Watch implements backend.Watcher.
-func (l *link) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
+func (l *link) Watch(ctx context.Context, q backend.WatchQuery) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		if err := l.awaitConnection(ctx); err != nil {
 			yield(backend.Events{}, err)
 			return
 		}
-		for events, err := range l.machine.Watch(ctx, prefix, after) {
+		for events, err := range l.machine.Watch(ctx, q) {
 			if err := l.awaitConnection(ctx); err != nil {
 				yield(backend.Events{}, err)
 				return

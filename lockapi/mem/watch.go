@@ -12,7 +12,7 @@ import (
 var _ backend.Watcher = (*Backend)(nil)
 
 // Watch implements backend.Watcher.
-func (b *Backend) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
+func (b *Backend) Watch(ctx context.Context, q backend.WatchQuery) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		if _, err := b.Do(ctx, api.Command{Op: api.OpRead}); err != nil { // also creates an entry to resume after
 			yield(backend.Events{}, err)
@@ -21,7 +21,7 @@ func (b *Backend) Watch(ctx context.Context, prefix string, after api.Index) ite
 		ctx, end := context.WithCancelCause(ctx)
 		defer end(nil)
 		defer context.AfterFunc(b.open, func() { end(backend.ErrClosed) })()
-		b.machine.changes.Watch(ctx, prefix, after)(yield)
+		b.machine.changes.Watch(ctx, q)(yield)
 	}
 }
 

@@ -89,7 +89,7 @@ func (b *Backend) follow(a *acquire, change *api.Change) (left bool) {
 		ended := b.leave(a)
 		a.release = confirmation{done: b.returned, ended: ended, expires: time.Duration(b.machine.Now()) + a.session.life}
 		b.finish(a)
-	case api.ChangeExtended, api.ChangeLine, api.ChangeMessage:
+	case api.ChangeExtended, api.ChangeLine, api.ChangeMessage, api.ChangeStored:
 		// The holders and waiters stay the same.
 	}
 	return false

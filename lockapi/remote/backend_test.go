@@ -47,7 +47,7 @@ func TestRepliesExceedDefaultSizeOfGRPC(t *testing.T) {
 		_, err := b.Inspect(t.Context(), backend.Query{})
 		require.NoError(t, err)
 		s.expect(&lockdv1.WatchRequest{}, &lockdv1.Events{Events: []*lockdv1.Event{{Name: long}}})
-		for _, err = range b.Watch(t.Context(), "", 0) {
+		for _, err = range b.Watch(t.Context(), backend.WatchQuery{}) {
 			break
 		}
 		require.NoError(t, err)

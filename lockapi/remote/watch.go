@@ -22,18 +22,16 @@ var errNoEvents = fmt.Errorf("%w: the node has gone silent", backend.ErrUnavaila
 
 // Watch implements backend.Watcher on the current link. The error is ErrUnavailable when that link
 // is replaced.
-func (b *Backend) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
+func (b *Backend) Watch(ctx context.Context, q backend.WatchQuery) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
-		if err := b.watch(ctx, prefix, after, yield); err != nil {
+		if err := b.watch(ctx, q, yield); err != nil {
 			yield(backend.Events{}, err)
 		}
 	}
 }
 
 // watch returns the error that ended the watch, or nil if the caller stopped iterating.
-func (b *Backend) watch(
-	ctx context.Context, prefix string, after api.Index, yield func(backend.Events, error) bool,
-) error {
+func (b *Backend) watch(ctx context.Context, q backend.WatchQuery, yield func(backend.Events, error) bool) error {
 	l, err := b.currentLink(ctx)
 	if err != nil {
 		return err
@@ -45,8 +43,8 @@ func (b *Backend) watch(
 		end(errNoEvents)
 	})
 	defer silence.Stop()
-	messages, err := l.node.Watch(within, &lockdv1.WatchRequest{Prefix: prefix, After: uint64(after)},
-		grpc.MaxCallRecvMsgSize(wire.WatchSizeMax))
+	messages, err := l.node.Watch(wire.Hint(within, wire.StoresKey, q.Stores),
+		&lockdv1.WatchRequest{Prefix: q.Prefix, After: uint64(q.After)}, grpc.MaxCallRecvMsgSize(wire.WatchSizeMax))
 	events := backend.Events{Cluster: l.hello.Load().GetClusterId()}
 	for err == nil {
 		var m *lockdv1.Events
@@ -56,7 +54,7 @@ func (b *Backend) watch(
 		silence.Stop() // the reader may take its time
 		events.All = wire.AppendEvents(events.All, m)
 		if !m.GetMore() {
-			events.Index = api.Index(m.GetIndex())
+			events.Index, events.Stores = api.Index(m.GetIndex()), m.GetStores()
 			if !yield(events, nil) {
 				return nil
 			}

@@ -83,7 +83,7 @@ func TestWatchIsRefused(t *testing.T) {
 	w.nodes[0].start()
 	b := w.open(Options{}, 0)
 	first := func(prefix string, after api.Index) error {
-		for _, err := range b.Watch(t.Context(), prefix, after) {
+		for _, err := range b.Watch(t.Context(), backend.WatchQuery{Prefix: prefix, After: after}) {
 			return err
 		}
 		return nil
@@ -140,7 +140,7 @@ func TestSilentWatchFails(t *testing.T) {
 			}
 			began := time.Now()
 			var last error
-			for _, last = range b.Watch(t.Context(), "", 0) {
+			for _, last = range b.Watch(t.Context(), backend.WatchQuery{}) {
 				if last == nil {
 					pass(time.Minute)
 				}
@@ -160,7 +160,7 @@ func TestWatchJoinsMessagesIntoBatches(t *testing.T) {
 			&lockdv1.Events{Index: 4, Events: []*lockdv1.Event{{Name: "b"}}},
 			&lockdv1.Events{Index: 5, Events: []*lockdv1.Event{{Name: "c"}}})
 		var got []backend.Events
-		for events, err := range b.Watch(t.Context(), "p", 3) {
+		for events, err := range b.Watch(t.Context(), backend.WatchQuery{Prefix: "p", After: 3}) {
 			if err == nil {
 				got = append(got, events)
 			}
@@ -179,7 +179,7 @@ func TestCloseEndsWatch(t *testing.T) {
 		s.steps <- hang
 		time.AfterFunc(time.Second, func() { _ = b.Close() })
 		var last error
-		for _, last = range b.Watch(t.Context(), "", 0) {
+		for _, last = range b.Watch(t.Context(), backend.WatchQuery{}) {
 		}
 		assert.ErrorIs(t, last, backend.ErrClosed)
 	})
@@ -193,7 +193,7 @@ func TestWatchWithOutdatedAuthToken(t *testing.T) {
 		synctest.Wait()
 		l.outdated.Store(true)
 		s.fail(backend.ErrForbidden)
-		for _, err = range b.Watch(t.Context(), "", 0) {
+		for _, err = range b.Watch(t.Context(), backend.WatchQuery{}) {
 		}
 		assert.ErrorIs(t, err, backend.ErrUnavailable)
 	})

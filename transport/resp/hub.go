@@ -72,8 +72,8 @@ func (h *hub) deliver(ctx context.Context, changes []api.Change) {
 			} else if strings.HasPrefix(change.Name, leaveChannel) { // it might be the next pop's turn
 				h.waiters.wake(change.Message)
 			}
-		case api.ChangeQueued, api.ChangeLeft, api.ChangeLine:
-			// Redis clients notice a queue only if it blocks the name.
+		case api.ChangeQueued, api.ChangeLeft, api.ChangeLine, api.ChangeStored:
+			// Redis clients notice a queue only if it blocks the name, and never a lock's value.
 		}
 	}
 	slices.Sort(flipped)

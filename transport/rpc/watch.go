@@ -4,6 +4,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 )
@@ -13,8 +14,10 @@ import (
 func (s *lockdServer) Watch(r *lockdv1.WatchRequest, to grpc.ServerStreamingServer[lockdv1.Events]) error {
 	ctx := to.Context()
 	who := s.service.Authorizer.CallerOf(ctx)
-	for events, err := range s.service.Watch(ctx, who, lockdv1.Lockd_Watch_FullMethodName, r.GetPrefix(),
-		api.Index(r.GetAfter())) {
+	q := backend.WatchQuery{
+		Prefix: r.GetPrefix(), After: api.Index(r.GetAfter()), Stores: wire.HasHint(ctx, wire.StoresKey),
+	}
+	for events, err := range s.service.Watch(ctx, who, lockdv1.Lockd_Watch_FullMethodName, q) {
 		if err != nil {
 			return wire.StatusError(err)
 		}

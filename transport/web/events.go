@@ -30,8 +30,8 @@ func (s *Server) followEvents(w http.ResponseWriter, r *http.Request) error {
 	to := newStream(w, access.From(r.Context()).Usage())
 	defer to.extend()
 	began, last := false, api.Index(0)
-	for events, err := range s.service.Watch(r.Context(), access.From(r.Context()), followEvents, p.prefix,
-		api.Index(after)) {
+	q := backend.WatchQuery{Prefix: p.prefix, After: api.Index(after)}
+	for events, err := range s.service.Watch(r.Context(), access.From(r.Context()), followEvents, q) {
 		message := []byte(": still here\n\n")
 		switch {
 		case err != nil && !began:

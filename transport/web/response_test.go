@@ -95,7 +95,7 @@ func TestHandlerPanicIsCounted(t *testing.T) {
 // An idleLog has no events after index 7.
 type idleLog struct{ fakeNode }
 
-func (*idleLog) Watch(context.Context, string, api.Index) iter.Seq2[backend.Events, error] {
+func (*idleLog) Watch(context.Context, backend.WatchQuery) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		idle := backend.Events{Index: 7, Cluster: "c1"}
 		for range 2 {

@@ -76,8 +76,8 @@ func (n *fakeNode) Inspect(ctx context.Context, q backend.Query) (backend.View, 
 	return n.view, n.err
 }
 
-func (n *fakeNode) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
-	return n.changes.Watch(ctx, prefix, after)
+func (n *fakeNode) Watch(ctx context.Context, q backend.WatchQuery) iter.Seq2[backend.Events, error] {
+	return n.changes.Watch(ctx, q)
 }
 
 func (n *fakeNode) Status(context.Context) (admin.Status, error) { return n.status, n.err }

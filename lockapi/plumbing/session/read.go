@@ -30,11 +30,19 @@ func inspect(ctx context.Context, b backend.Backend, q backend.Query, retrying f
 	}
 }
 
+type briefKey struct{}
+
+// Briefly returns a context whose reads of one lock are brief: see backend.Query.
+func Briefly(ctx context.Context) context.Context { return context.WithValue(ctx, briefKey{}, true) }
+
 // Inspect calls the function Inspect with the client's backend, after the pending releases that
 // the result could show.
 func (c *Client) Inspect(ctx context.Context, q backend.Query) (backend.View, error) {
 	if err := c.awaitReleases(ctx, func(w *api.LockSpec) bool { return shows(&q, w.Name) }); err != nil {
 		return backend.View{}, err
+	}
+	if q.Name != "" && !q.Jobs && ctx.Value(briefKey{}) != nil {
+		q.Brief = true
 	}
 	var retries retrier
 	view, err := inspect(ctx, c.backend, q, func(err error) { retries.retrying(c, err) })
@@ -42,6 +50,14 @@ func (c *Client) Inspect(ctx context.Context, q backend.Query) (backend.View, er
 		retries.end(c)
 	}
 	return view, err
+}
+
+type storesKey struct{}
+
+// WithStores returns a context whose watch also asks for api.ChangeStored. Before each batch, and
+// when the watch is interrupted or ends, confirm learns whether those events are being delivered.
+func WithStores(ctx context.Context, confirm func(delivered bool)) context.Context {
+	return context.WithValue(ctx, storesKey{}, confirm)
 }
 
 // Watch passes batches of changes to yield, and resumes the watch when a node fails. It returns nil
@@ -56,9 +72,15 @@ func (c *Client) Watch(ctx context.Context, prefix string, after api.Index, yiel
 	}
 	cluster := ""
 	var retries retrier
+	confirm, stores := ctx.Value(storesKey{}).(func(bool))
+	if !stores {
+		confirm = func(bool) {}
+	}
+	defer confirm(false)
+	q := backend.WatchQuery{Prefix: prefix, After: after, Stores: stores}
 	for n := 0; ; n++ {
 		var failed error
-		for events, err := range b.Watch(ctx, prefix, after) {
+		for events, err := range b.Watch(ctx, q) {
 			failed = err
 			if err != nil {
 				break
@@ -68,7 +90,8 @@ func (c *Client) Watch(ctx context.Context, prefix string, after api.Index, yiel
 			}
 			n = 0
 			retries.end(c)
-			after = events.Index
+			confirm(events.Stores)
+			q.After = events.Index
 			cluster = events.Cluster
 			if !yield(events) {
 				return nil
@@ -77,6 +100,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, after api.Index, yiel
 		if !errors.Is(failed, backend.ErrUnavailable) || errors.Is(failed, backend.ErrClosed) || ctx.Err() != nil {
 			return failed
 		}
+		confirm(false)
 		retries.retrying(c, failed)
 		if !wait.For(ctx, nil, backend.PauseAfter(failed, n)) {
 			return context.Cause(ctx)

@@ -67,10 +67,10 @@ func (o *outage) Inspect(ctx context.Context, q backend.Query) (backend.View, er
 }
 
 // Watch also breaks after every batch that has changes.
-func (o *outage) Watch(ctx context.Context, prefix string, after api.Index) iter.Seq2[backend.Events, error] {
+func (o *outage) Watch(ctx context.Context, q backend.WatchQuery) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
 		if o.fail(ctx, "watch") == nil {
-			for batch, err := range o.Backend.Watch(ctx, prefix, after) {
+			for batch, err := range o.Backend.Watch(ctx, q) {
 				if !yield(batch, err) || err != nil {
 					return
 				}

@@ -55,7 +55,7 @@ func (t *tally) add(c *api.Change) {
 		waits = 1
 	case api.ChangeLeft:
 		waits = -1
-	case api.ChangeExtended, api.ChangeLine, api.ChangeMessage:
+	case api.ChangeExtended, api.ChangeLine, api.ChangeMessage, api.ChangeStored:
 		// The counts stay the same.
 	}
 	n, s := t.name(c.Name), t.session(c.Session)

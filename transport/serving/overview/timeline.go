@@ -81,7 +81,7 @@ func (p *past) describe(d *Detail) {
 			start := cmp.Or(begun[e.of], Event{At: d.Since, Client: e.Client})
 			e.Client = start.Client // the end of an etcd client's hold lacks its lease
 			d.Timeline = append(d.Timeline, Span{e.Client, e.kind == api.ChangeEnded, start.At, new(e.At), e.Reason})
-		case api.ChangeExtended, api.ChangeLine, api.ChangeMessage:
+		case api.ChangeExtended, api.ChangeLine, api.ChangeMessage, api.ChangeStored:
 			// No span begins or ends.
 		}
 		if e.kind != api.ChangeLeft || e.Reason != api.StatusOK.String() { // a successful wait is shown as its grant

@@ -16,10 +16,10 @@ import (
 // has too many watches, and backend.ErrUnavailable when the node is stopping, in which case the
 // client can resume on another node.
 func (s *Service) Watch(
-	ctx context.Context, who *access.Caller, action, prefix string, after api.Index,
+	ctx context.Context, who *access.Caller, action string, q backend.WatchQuery,
 ) iter.Seq2[backend.Events, error] {
 	return func(yield func(backend.Events, error) bool) {
-		if err := s.watch(ctx, who, action, prefix, after, yield); err != nil {
+		if err := s.watch(ctx, who, action, q, yield); err != nil {
 			yield(backend.Events{}, err)
 		}
 	}
@@ -27,17 +27,17 @@ func (s *Service) Watch(
 
 // watch returns the error that ended the watch, or nil if the caller stopped iterating.
 func (s *Service) watch(
-	ctx context.Context, who *access.Caller, action, prefix string, after api.Index,
+	ctx context.Context, who *access.Caller, action string, q backend.WatchQuery,
 	yield func(backend.Events, error) bool,
 ) error {
-	if err := who.CheckPrefix(action, prefix); err != nil {
+	if err := who.CheckPrefix(action, q.Prefix); err != nil {
 		return err
 	}
 	b, ok := s.backend.(backend.Watcher)
 	switch {
 	case !ok:
 		return fmt.Errorf("%w: this backend does not support watches", backend.ErrUnsupported)
-	case !api.ValidText(prefix, api.NameSizeMax):
+	case !api.ValidText(q.Prefix, api.NameSizeMax):
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitName)
 	}
 	free, err := s.Take(who, usage.Followers, 1, usage.Urgent)
@@ -48,9 +48,9 @@ func (s *Service) watch(
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	defer context.AfterFunc(s.ctx, func() { end(fmt.Errorf("%w: the node is shutting down", backend.ErrUnavailable)) })()
-	for events, err := range b.Watch(ctx, prefix, after) {
+	for events, err := range b.Watch(ctx, q) {
 		if err == nil {
-			err = who.CheckPrefix(action, prefix) // the policy may have changed
+			err = who.CheckPrefix(action, q.Prefix) // the policy may have changed
 		}
 		if err != nil {
 			return err

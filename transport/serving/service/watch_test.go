@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/usage"
@@ -36,7 +37,7 @@ func TestWatchesAreLimited(t *testing.T) {
 		for range most {
 			go func() {
 				var last error
-				for _, err := range s.Watch(t.Context(), anyone(s), watchAction, "", 0) {
+				for _, err := range s.Watch(t.Context(), anyone(s), watchAction, backend.WatchQuery{}) {
 					last = err
 				}
 				ended <- last
@@ -44,7 +45,7 @@ func TestWatchesAreLimited(t *testing.T) {
 		}
 		synctest.Wait()
 		var refused error
-		for _, err := range s.Watch(t.Context(), anyone(s), watchAction, "", 0) {
+		for _, err := range s.Watch(t.Context(), anyone(s), watchAction, backend.WatchQuery{}) {
 			refused = err
 			break
 		}
@@ -86,7 +87,7 @@ func TestWatchEndsWithTheRight(t *testing.T) {
 	before, told := authorizer.PolicyHash(), 0
 	var last error
 	me := authorizer.Caller("test", nil, nil).With("me")
-	for events, err := range s.Watch(t.Context(), me, watchAction, "mine/", 0) {
+	for events, err := range s.Watch(t.Context(), me, watchAction, backend.WatchQuery{Prefix: "mine/"}) {
 		last = err
 		if err != nil {
 			break

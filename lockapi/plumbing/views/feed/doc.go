@@ -3,8 +3,9 @@
 //
 //	changes.Add(at, state.Changes()) // after each entry
 //	...
-//	for events, err := range changes.Watch(ctx, "jobs/", after) {
+//	for events, err := range changes.Watch(ctx, backend.WatchQuery{Prefix: "jobs/", After: after}) {
 //
 // A feed never waits for a follower: one that falls behind gets backend.ErrCompacted. Its memory is
-// bounded (limits.go) for any changes.
+// bounded (limits.go) for any changes. A watch costs nothing while only other names change, apart
+// from an occasional empty batch.
 package feed

@@ -19,6 +19,9 @@ type Feed struct {
 	text    int           // bytes of the changes' strings
 	changed chan struct{} // closed at the next change; nil until a follower waits
 	closed  bool
+
+	sleepers sleepers
+	turnover int // how far the feed has moved since the sleepers last advanced, in bytes of textMax
 }
 
 // Add appends an entry's changes. Call it for every entry, even one without changes.
@@ -28,6 +31,9 @@ func (f *Feed) Add(at api.Index, changes []api.Change) {
 	f.applied = at
 	if len(changes) == 0 {
 		return
+	}
+	for i, from := 0, f.next(); i < len(changes) && len(f.sleepers.shapes) > 0; i++ {
+		f.sleepers.wakeFor(&changes[i], from)
 	}
 	for len(changes) > 0 {
 		c := f.room()
@@ -39,7 +45,13 @@ func (f *Feed) Add(at api.Index, changes []api.Change) {
 		}
 		c.text += text
 		f.text += text
+		f.turnover += max(text, n*(textMax/Size)) // whichever limit discards changes first
 		changes = changes[n:]
+	}
+	//fault:watch-sleeps-through-turnover false
+	if f.turnover >= textMax/advancesPerTurnover {
+		f.turnover = 0
+		f.sleepers.advance()
 	}
 	f.wake()
 }
@@ -48,6 +60,8 @@ func (f *Feed) Add(at api.Index, changes []api.Change) {
 func (f *Feed) Reset(applied api.Index) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	//fault:watch-sleeps-through-reset skip
+	f.sleepers.wakeAll(f.next())
 	f.first = f.next() + 1
 	f.chunks = nil
 	f.text = 0
@@ -61,6 +75,7 @@ func (f *Feed) Close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.closed = true
+	f.sleepers.wakeAll(f.next())
 	f.wake()
 }
 

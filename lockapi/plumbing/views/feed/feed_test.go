@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 )
 
@@ -136,7 +137,7 @@ func TestWatch(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		defer cancel(nil)
 		stop, step, began := errors.New("stop"), 0, time.Now()
-		for events, err := range f.Watch(ctx, "a/", 0) {
+		for events, err := range f.Watch(ctx, backend.WatchQuery{Prefix: "a/"}) {
 			step++
 			switch step {
 			case 1:
@@ -173,7 +174,7 @@ func TestWatchOfAnotherLog(t *testing.T) {
 		var f Feed
 		grow(&f, 3)
 		var last error
-		for _, err := range f.Watch(t.Context(), "", 1000) {
+		for _, err := range f.Watch(t.Context(), backend.WatchQuery{After: 1000}) {
 			last = err
 		}
 		if !errors.Is(last, lockapi.ErrCompacted) {

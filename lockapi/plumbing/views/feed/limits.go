@@ -11,8 +11,15 @@ const (
 	textMax = 16 << 20
 	// chunkSize is how many changes are discarded together.
 	chunkSize = 256
-	// readBatch is how many changes a watch reads at a time, unless one entry has more.
+	// readBatch is how many changes a watch examines at a time, unless one entry has more.
 	readBatch = 1024
 	// heartbeat is how often a watch yields even if nothing happens.
 	heartbeat = 10 * time.Second
+	// heartbeatGrain is what the times of heartbeats are rounded down to. Waking an idle process
+	// costs more than a message, so they come in groups, but not all at once.
+	heartbeatGrain = 2 * time.Second
+	// advancesPerTurnover is how often a sleeping watch yields a newer index while the feed replaces
+	// all of its changes. A busy feed does that within a heartbeat. A reader whose node fails has
+	// the rest of a turnover to resume on another.
+	advancesPerTurnover = 8
 )

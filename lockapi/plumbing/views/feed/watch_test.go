@@ -8,13 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
 // A watch has only the names with its prefix, and its reader can keep every batch.
 func TestWatchBatches(t *testing.T) {
 	var f Feed
 	var batches [][]api.Change
-	for events, err := range f.Watch(t.Context(), "a/b", 0) {
+	for events, err := range f.Watch(t.Context(), backend.WatchQuery{Prefix: "a/b"}) {
 		require.NoError(t, err)
 		batches = append(batches, events.All)
 		if len(batches) == 3 {

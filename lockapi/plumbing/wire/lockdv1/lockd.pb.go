@@ -319,6 +319,7 @@ const (
 	EventKind_EVENT_KIND_EXTENDED    EventKind = 3 // a grant's own deadline has moved
 	EventKind_EVENT_KIND_QUEUED      EventKind = 4 // an acquire started waiting
 	EventKind_EVENT_KIND_LEFT        EventKind = 5 // an acquire stopped waiting
+	EventKind_EVENT_KIND_STORED      EventKind = 8 // the holder with this token has stored or deleted the value
 )
 
 // Enum value maps for EventKind.
@@ -330,6 +331,7 @@ var (
 		3: "EVENT_KIND_EXTENDED",
 		4: "EVENT_KIND_QUEUED",
 		5: "EVENT_KIND_LEFT",
+		8: "EVENT_KIND_STORED",
 	}
 	EventKind_value = map[string]int32{
 		"EVENT_KIND_UNSPECIFIED": 0,
@@ -338,6 +340,7 @@ var (
 		"EVENT_KIND_EXTENDED":    3,
 		"EVENT_KIND_QUEUED":      4,
 		"EVENT_KIND_LEFT":        5,
+		"EVENT_KIND_STORED":      8,
 	}
 )
 
@@ -1027,9 +1030,10 @@ func (x *WatchRequest) GetAfter() uint64 {
 // Events is a batch of lock events.
 type Events struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`  // resume after this log entry; all events up to it were sent unless more is set
-	Events        []*Event               `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"` // in order
-	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`    // the next message has more events from the same entries; do not resume yet
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`   // resume after this log entry; all events up to it were sent unless more is set
+	Events        []*Event               `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`  // in order
+	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`     // the next message has more events from the same entries; do not resume yet
+	Stores        bool                   `protobuf:"varint,4,opt,name=stores,proto3" json:"stores,omitempty"` // the watch includes STORED events
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1081,6 +1085,13 @@ func (x *Events) GetEvents() []*Event {
 func (x *Events) GetMore() bool {
 	if x != nil {
 		return x.More
+	}
+	return false
+}
+
+func (x *Events) GetStores() bool {
+	if x != nil {
+		return x.Stores
 	}
 	return false
 }
@@ -2891,11 +2902,12 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\"<\n" +
 	"\fWatchRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
-	"\x05after\x18\x02 \x01(\x04R\x05after\"[\n" +
+	"\x05after\x18\x02 \x01(\x04R\x05after\"s\n" +
 	"\x06Events\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12'\n" +
 	"\x06events\x18\x02 \x03(\v2\x0f.lockd.v1.EventR\x06events\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\x99\x03\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x12\x16\n" +
+	"\x06stores\x18\x04 \x01(\bR\x06stores\"\x99\x03\n" +
 	"\x05Event\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x19\n" +
 	"\bat_nanos\x18\x02 \x01(\x03R\aatNanos\x12'\n" +
@@ -3116,14 +3128,15 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x13REFUSAL_UNAVAILABLE\x10\x02\x12\x13\n" +
 	"\x0fREFUSAL_UNKNOWN\x10\x03\x12\x16\n" +
 	"\x12REFUSAL_OVERLOADED\x10\x04\x12\x15\n" +
-	"\x11REFUSAL_FORBIDDEN\x10\x05*\x9a\x01\n" +
+	"\x11REFUSAL_FORBIDDEN\x10\x05*\xbd\x01\n" +
 	"\tEventKind\x12\x1a\n" +
 	"\x16EVENT_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12EVENT_KIND_GRANTED\x10\x01\x12\x14\n" +
 	"\x10EVENT_KIND_ENDED\x10\x02\x12\x17\n" +
 	"\x13EVENT_KIND_EXTENDED\x10\x03\x12\x15\n" +
 	"\x11EVENT_KIND_QUEUED\x10\x04\x12\x13\n" +
-	"\x0fEVENT_KIND_LEFT\x10\x05*\xb1\x02\n" +
+	"\x0fEVENT_KIND_LEFT\x10\x05\x12\x15\n" +
+	"\x11EVENT_KIND_STORED\x10\b\"\x04\b\x06\x10\x06\"\x04\b\a\x10\a*\xb1\x02\n" +
 	"\tRunResult\x12\x1a\n" +
 	"\x16RUN_RESULT_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rRUN_RESULT_OK\x10\x01\x12\x15\n" +

@@ -56,12 +56,18 @@ type LockdClient interface {
 	// can ignore it.
 	Stream(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ClientFrame, ServerFrame], error)
 	// Inspect reads one lock or job, or a page of them.
+	//
+	// With the metadata lockd-brief: true, one lock can come without its wait chain, and with only
+	// one waiter and one of its readers or permit holders. An older node ignores it.
 	Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error)
 	// Watch streams the events for locks whose names start with a prefix, in log order. The first
 	// message has no events and confirms the watch; later ones arrive at least every 10 seconds. If
 	// the stream ends, resume after the last index, on any node, without gaps or duplicates.
 	// OUT_OF_RANGE means that those events are no longer retained: read the locks, and start a new
 	// watch.
+	//
+	// The metadata lockd-stores: true also asks for STORED events. An older node ignores it, so check
+	// Events.stores.
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Events], error)
 	// Status returns the state of the cluster as this node sees it.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
@@ -148,12 +154,18 @@ type LockdServer interface {
 	// can ignore it.
 	Stream(grpc.BidiStreamingServer[ClientFrame, ServerFrame]) error
 	// Inspect reads one lock or job, or a page of them.
+	//
+	// With the metadata lockd-brief: true, one lock can come without its wait chain, and with only
+	// one waiter and one of its readers or permit holders. An older node ignores it.
 	Inspect(context.Context, *InspectRequest) (*InspectResponse, error)
 	// Watch streams the events for locks whose names start with a prefix, in log order. The first
 	// message has no events and confirms the watch; later ones arrive at least every 10 seconds. If
 	// the stream ends, resume after the last index, on any node, without gaps or duplicates.
 	// OUT_OF_RANGE means that those events are no longer retained: read the locks, and start a new
 	// watch.
+	//
+	// The metadata lockd-stores: true also asks for STORED events. An older node ignores it, so check
+	// Events.stores.
 	Watch(*WatchRequest, grpc.ServerStreamingServer[Events]) error
 	// Status returns the state of the cluster as this node sees it.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)

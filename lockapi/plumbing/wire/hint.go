@@ -1,0 +1,31 @@
+package wire
+
+import (
+	"context"
+
+	"google.golang.org/grpc/metadata"
+)
+
+// A hint is an option of a call that a node may ignore. It travels as gRPC metadata, because an
+// older node rejects a request with an unknown field. What the node of the client's stream supports
+// proves nothing: a proxy can send each call to another.
+const (
+	// BriefKey is the hint for backend.Query.Brief.
+	BriefKey = "lockd-brief"
+	// StoresKey is the hint for backend.WatchQuery.Stores.
+	StoresKey = "lockd-stores"
+)
+
+// Hint returns the context for a call that has the hint if it is wanted.
+func Hint(ctx context.Context, key string, wanted bool) context.Context {
+	if !wanted {
+		return ctx
+	}
+	return metadata.AppendToOutgoingContext(ctx, key, "true")
+}
+
+// HasHint reports whether the call that is being served has a hint.
+func HasHint(ctx context.Context, key string) bool {
+	values := metadata.ValueFromIncomingContext(ctx, key)
+	return len(values) > 0 && values[0] == "true"
+}
