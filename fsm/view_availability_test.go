@@ -29,7 +29,11 @@ func (b *history) availabilityCheck() func(*Entry, []api.Outcome) {
 // checkAvailability returns whether a name is taken for an exclusive lock.
 func (b *history) checkAvailability(name string, before bool) bool {
 	v := b.s.View()
-	full, brief := v.Lock(name), v.Brief().Summary(name, 1)
+	full, brief := v.Lock(name), v.Brief().Glance(name)
+	isExclusive := func(h api.HolderView) bool { return h.Mode == api.Exclusive }
+	if brief.Stored != full.Stored || slices.ContainsFunc(full.Holders[len(brief.Holders):], isExclusive) {
+		b.fail("a glance shows %+v of %+v", brief, full)
+	}
 	wants := []api.LockSpec{
 		{Name: name, Kind: api.KindLock, Mode: api.Exclusive, Permits: 0, Limit: 0}, {
 			Name: name, Kind: api.KindLock, Mode: api.Shared, Permits: 0, Limit: 0,
@@ -41,7 +45,7 @@ func (b *history) checkAvailability(name string, before bool) bool {
 			b.fail("%+v is admitted: %t, but the view says %+v", want, admitted, a)
 		}
 		if a := brief.AvailabilityFor(want); a.Taken() == admitted && b.s.backlog.Len() == 0 {
-			b.fail("%+v is admitted: %t, but a summary says %+v", want, admitted, a)
+			b.fail("%+v is admitted: %t, but a glance says %+v", want, admitted, a)
 		}
 	}
 	taken := full.AvailabilityFor(wants[0]).Taken()

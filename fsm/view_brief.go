@@ -34,6 +34,17 @@ func (b BriefView) Summary(name string, listed int) api.LockView {
 	return b.of.show(name, listed, briefGrants)
 }
 
+// Glance is a Summary with one waiter and one holder, and with the lock's value. An exclusive lock
+// also lists its second holder, the guest of a manual hold.
+func (b BriefView) Glance(name string) api.LockView {
+	shown := b.Summary(name, 1)
+	if shown.Holds > 1 && shown.Holders[0].Mode == api.Exclusive {
+		shown.Holders = b.of.holders(b.of.lock(name), 2, briefGrants)
+	}
+	shown.Stored = b.of.storedOf(name)
+	return shown
+}
+
 // Session returns the names of up to limit of a session's grants, and up to limit of its own waits.
 // It omits waits that come after many on behalf of other clients. The result is zero if there is no
 // such session.

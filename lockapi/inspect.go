@@ -110,7 +110,7 @@ func (q *request) holders(ctx context.Context) ([]Holder, error) {
 }
 
 func (q *request) isTaken(ctx context.Context) (bool, error) {
-	v, err := inspect(ctx, q.engine, q.Spec.Name)
+	v, err := inspect(session.Briefly(ctx), q.engine, q.Spec.Name)
 	want := api.LockSpec{Kind: q.Spec.Kind, Mode: api.Exclusive}
 	if want.Kind == api.KindSemaphore {
 		want.Mode = api.Counted

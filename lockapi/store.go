@@ -55,6 +55,6 @@ func (c *Client) Load(ctx context.Context, name string) (Stored, error) {
 	if err := c.engine.CheckValue(name, ""); err != nil {
 		return Stored{}, c.wrapError("load the value of", name, err)
 	}
-	l, err := c.Inspect(ctx, name)
+	l, err := c.Inspect(session.Briefly(ctx), name)
 	return l.Stored, err
 }

@@ -94,8 +94,9 @@ type Query struct {
 	// Optimistic lets a Stale read be even older, because a command will verify the result when it
 	// takes effect.
 	Optimistic bool
-	// Brief limits a query by Name to one holder and one waiter, without the wait chain or the
-	// lock's value. Only a node's own view supports it.
+	// Brief lets a query by Name omit what grows with a crowd: see fsm.BriefView.Glance. The result
+	// still tells whether the name is available, who holds it exclusively, and its value. Redis,
+	// etcd and older nodes ignore it.
 	Brief bool
 }
 

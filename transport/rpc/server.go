@@ -163,6 +163,7 @@ func (s *Server) Close() {
 // Inspect implements lockdv1.LockdServer.
 func (s *lockdServer) Inspect(ctx context.Context, r *lockdv1.InspectRequest) (*lockdv1.InspectResponse, error) {
 	q := wire.QueryOf(r)
+	q.Brief = !q.Jobs && wire.HasHint(ctx, wire.BriefKey)
 	v, err := s.service.Inspect(ctx, q)
 	if err != nil {
 		return nil, wire.StatusError(err)

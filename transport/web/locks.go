@@ -18,7 +18,7 @@ import (
 
 // lock serves one lock.
 func (s *Server) lock(w http.ResponseWriter, r *http.Request, name string) error {
-	parameters, err := parse(r, "stale")
+	parameters, err := parse(r, "stale", "brief")
 	switch {
 	case err != nil:
 		return invalid(err.Error())
@@ -27,7 +27,8 @@ func (s *Server) lock(w http.ResponseWriter, r *http.Request, name string) error
 	case !api.ValidName(name):
 		return invalid(api.LimitName.String())
 	}
-	found, view, err := s.findLock(r.Context(), backend.Query{Name: name, Stale: parameters.stale})
+	q := backend.Query{Name: name, Stale: parameters.stale, Brief: parameters.brief}
+	found, view, err := s.findLock(r.Context(), q)
 	if err != nil {
 		return err
 	}
@@ -96,7 +97,7 @@ type parameters struct {
 	limit, offset int
 	// For listing sessions.
 	identity, label, afterIdentity string
-	stale, force                   bool
+	stale, force, brief            bool
 }
 
 func readBool(to *bool) func(string) error {
@@ -142,6 +143,7 @@ func parse(r *http.Request, known ...string) (p parameters, err error) {
 		},
 		"stale": readBool(&p.stale),
 		"force": readBool(&p.force),
+		"brief": readBool(&p.brief),
 	}
 	p.limit = pageDefault
 	for _, name := range known {

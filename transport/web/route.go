@@ -75,7 +75,7 @@ func routes() []route {
 		{showFindings, "problems and their remedies, most severe first", readTimeout, (*Server).showFindings},
 		{okToStop, "whether the cluster would keep granting without a member", readTimeout, (*Server).okToStop},
 		{followEvents, "what happens to locks, as text/event-stream: ?prefix= &after=", readTimeout, nil},
-		{showLock, "one lock; write / in a name as %2F", readTimeout, (*Server).lock},
+		{showLock, "one lock: ?brief= &stale=; write / in a name as %2F", readTimeout, (*Server).lock},
 		{"GET /v1/jobs", "scheduled jobs, those that need attention first: ?prefix= &offset= &limit= &stale=", readTimeout,
 			(*Server).jobs},
 		{"GET /v1/jobs/{name}", "one job, with its runs and their output", readTimeout, (*Server).job},

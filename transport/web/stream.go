@@ -194,7 +194,7 @@ func (st *sessionStream) submit(line []byte) error {
 	switch {
 	case err != nil:
 	case q.Op == "inspect":
-		err = st.inspect(q.ID, q.Name)
+		err = st.inspect(q.ID, backend.Query{Name: q.Name, Brief: q.Brief})
 	default:
 		if c, err = q.command(st.session, st.proof); err == nil {
 			st.conn.Submit(&c)
@@ -207,11 +207,11 @@ func (st *sessionStream) submit(line []byte) error {
 }
 
 // inspect starts to read a lock. Reads must not delay the renewals behind them.
-func (st *sessionStream) inspect(id api.Seq, name string) error {
-	if !api.ValidName(name) {
+func (st *sessionStream) inspect(id api.Seq, q backend.Query) error {
+	if !api.ValidName(q.Name) {
 		return invalid(api.LimitName.String())
 	}
-	if err := st.who.Check(showLock, name); err != nil {
+	if err := st.who.Check(showLock, q.Name); err != nil {
 		return err
 	}
 	end, err := st.server.service.Begin(st.who, usage.Urgent)
@@ -223,7 +223,7 @@ func (st *sessionStream) inspect(id api.Seq, name string) error {
 		defer end()
 		st.reads <- struct{}{}
 		defer func() { <-st.reads }()
-		lock, err := st.readLock(name)
+		lock, err := st.readLock(q)
 		if err != nil {
 			st.reject(id, err)
 			return
@@ -233,7 +233,7 @@ func (st *sessionStream) inspect(id api.Seq, name string) error {
 	return nil
 }
 
-func (st *sessionStream) readLock(name string) ([]byte, error) {
+func (st *sessionStream) readLock(q backend.Query) ([]byte, error) {
 	free, err := st.server.service.Take(st.who, usage.UnreadBytes, pageMemory, usage.Urgent)
 	if err != nil {
 		return nil, err
@@ -241,6 +241,6 @@ func (st *sessionStream) readLock(name string) ([]byte, error) {
 	defer free()
 	ctx, cancel := context.WithTimeout(st.who.Context(st.ctx), readTimeout)
 	defer cancel()
-	found, _, err := st.server.findLock(ctx, backend.Query{Name: name})
+	found, _, err := st.server.findLock(ctx, q)
 	return encode(jsondoc.NewLock(found)), err
 }

@@ -31,6 +31,7 @@ type streamMessage struct {
 	Session api.SessionID   `json:"session,omitempty,string"`
 	Cluster string          `json:"cluster,omitempty"`
 	Forgets string          `json:"forgets,omitempty"`
+	Brief   bool            `json:"brief,omitempty"` // the node accepts that field of an inspect
 	At      int64           `json:"at_ms,omitempty"`
 	Last    *api.EventID    `json:"last_event,omitempty"` // of a renewal, even if it is 0
 	Stamp   stamp           `json:"stamp,omitempty"`
@@ -132,6 +133,7 @@ func (st *sessionStream) Respond(k api.Key, r api.Result, err error) {
 		if r.Session == 0 { // the attach; its events follow
 			st.send(streamMessage{
 				Event: "opened", Session: st.session, Cluster: st.cluster, Forgets: st.server.service.Forgets(),
+				Brief: true,
 			})
 		}
 		st.opening <- r

@@ -72,6 +72,7 @@ type streamRequest struct {
 	Grant         api.GrantID  `json:"grant,string"`
 	Void          bool         `json:"void"`
 	Name          string       `json:"name"`
+	Brief         bool         `json:"brief"`
 	Value         string       `json:"value"`
 	Base64        []byte       `json:"value_base64"`
 

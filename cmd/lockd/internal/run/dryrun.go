@@ -29,7 +29,7 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 	if err := f.findHoldKey(ctx, b); err != nil {
 		return err
 	}
-	p, err := f.request.lock(client).DryRun(ctx)
+	p, err := f.request.lock(client).DryRun(session.Briefly(ctx))
 	switch {
 	case err != nil:
 		return f.acquireError(b, err, f.ConnectTimeout())

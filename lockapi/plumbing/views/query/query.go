@@ -33,7 +33,7 @@ func Run(q backend.Query, v *fsm.View, now func() api.WallTime) (backend.View, e
 
 // RunBrief runs a Brief query for one name.
 func RunBrief(q backend.Query, v fsm.BriefView) backend.View {
-	return backend.View{Index: v.Applied(), At: v.Now(), Locks: []api.LockView{v.Summary(q.Name, 1)}}
+	return backend.View{Index: v.Applied(), At: v.Now(), Locks: []api.LockView{v.Glance(q.Name)}}
 }
 
 // jobs runs a query for jobs.
