@@ -7,16 +7,25 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 )
 
-// pollInterval is how often Observe reads the lock without an event. Storing a value causes none.
-const pollInterval = time.Second
+const (
+	// pollInterval is how often Observe reads the lock, unless a watch reports every change.
+	pollInterval = time.Second
+	// checkInterval is how often it does so otherwise, since the watch's node might be cut off.
+	checkInterval = 10 * time.Second
+	// checkEarliest is from when a heartbeat brings that read forward. A node sends heartbeats in
+	// groups, and reads that arrive together share the round that confirms its leader.
+	checkEarliest = 7 * time.Second
+)
 
 // A Leader describes the current leader, if there is one.
 type Leader struct {
@@ -35,9 +44,9 @@ type Leader struct {
 }
 
 // Observe yields the current leader and then each change of the leader or its value, until ctx is
-// done or the loop exits. It notices a change of leader immediately if the backend and the client's
-// rights allow lockapi.Client.Watch, with name as the prefix. Otherwise, and for a new value, that
-// takes up to a second.
+// done or the loop exits. It notices either immediately if the backend and the client's rights
+// allow lockapi.Client.Watch, with name as the prefix. Otherwise, and for a new value from a node of
+// 0.1.0, that takes up to a second. If the client's node is cut off from the others, it can take ten.
 //
 //	for leader, err := range election.Observe(ctx, client, "scheduler") {
 //		if err != nil {
@@ -68,10 +77,8 @@ func observe(ctx context.Context, client *lockapi.Client, name string, yield fun
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	changed := make(chan struct{}, 1)
-	go watch(ctx, client, name, changed)
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
+	n := &notifier{changed: make(chan struct{}, 1), heartbeat: make(chan struct{}, 1)}
+	go n.watch(ctx, client, name)
 	var last Leader
 	for first := true; ; first = false {
 		now, err := currentLeader(ctx, client, name)
@@ -84,29 +91,65 @@ func observe(ctx context.Context, client *lockapi.Client, name string, yield fun
 			}
 			last = now
 		}
-		select {
-		case <-changed:
-		case <-ticker.C:
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := n.wait(ctx); err != nil {
+			return err
 		}
 	}
 }
 
-// watch signals whenever the leader might have changed. It reports no errors, because the poll
-// finds what it misses.
-func watch(ctx context.Context, client *lockapi.Client, name string, changed chan<- struct{}) {
-	changesLeader := func(e lockapi.Event) bool {
-		return e.Name == name && (e.Kind == lockapi.EventGranted || e.Kind == lockapi.EventEnded)
+// A notifier tells an observer when to read the lock again.
+type notifier struct {
+	changed   chan struct{} // the leader or its value might have changed
+	heartbeat chan struct{} // the watch has yielded something else
+	complete  atomic.Bool   // a watch is running, and its node reports stores too
+}
+
+// wait returns when the next read is due. The error is ctx's.
+func (n *notifier) wait(ctx context.Context) error {
+	interval, began := pollInterval, time.Now()
+	//fault:observe-trusts-older-node true
+	if n.complete.Load() {
+		interval = checkInterval
 	}
+	poll := time.NewTimer(interval)
+	defer poll.Stop()
+	for {
+		select {
+		case <-n.changed:
+		case <-poll.C:
+		case <-n.heartbeat:
+			if time.Since(began) < checkEarliest {
+				continue
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		return nil
+	}
+}
+
+// watch follows the lock's events. It reports no errors, because the poll finds what it misses.
+func (n *notifier) watch(ctx context.Context, client *lockapi.Client, name string) {
+	matters := func(e lockapi.Event) bool {
+		stored := e.Kind == lockapi.EventKind(api.ChangeStored.String())
+		return e.Name == name && (e.Kind == lockapi.EventGranted || e.Kind == lockapi.EventEnded || stored)
+	}
+	ctx = session.WithStores(ctx, func(delivered bool) {
+		if n.complete.Swap(delivered) != delivered { // a store might have come since the last read
+			wait.Wake(n.changed)
+		}
+	})
 	for {
 		first := true // a change can come between the last read and the start of the watch
 		for events, err := range client.Watch(ctx, name, 0) {
-			if errors.Is(err, lockapi.ErrUnsupported) || errors.Is(err, lockapi.ErrForbidden) {
+			switch {
+			case errors.Is(err, lockapi.ErrUnsupported) || errors.Is(err, lockapi.ErrForbidden):
 				return
-			}
-			if err == nil && (first || slices.ContainsFunc(events.All, changesLeader)) {
-				wait.Wake(changed)
+			case err != nil:
+			case first || slices.ContainsFunc(events.All, matters):
+				wait.Wake(n.changed)
+			default:
+				wait.Wake(n.heartbeat)
 			}
 			first = false
 		}
@@ -118,7 +161,7 @@ func watch(ctx context.Context, client *lockapi.Client, name string, changed cha
 
 // currentLeader reads the current leader from the service.
 func currentLeader(ctx context.Context, client *lockapi.Client, name string) (Leader, error) {
-	lock, err := client.Inspect(ctx, name)
+	lock, err := client.Inspect(session.Briefly(ctx), name)
 	if err != nil {
 		return Leader{}, err
 	}

@@ -32,8 +32,8 @@ func (b *failingWatcher) Watch(ctx context.Context, q backend.WatchQuery) iter.S
 
 func TestObservePollsForWhatEventsMiss(t *testing.T) {
 	for failure, want := range map[error][]float64{
-		nil:                    {0, 2.5, 5, 6.5},
-		lockapi.ErrCompacted:   {0, 2.5, 5, 6.5},
+		nil:                    {0, 2.5, 4.5, 6.5},
+		lockapi.ErrCompacted:   {0, 2.5, 4.5, 6.5},
 		lockapi.ErrForbidden:   {0, 3, 5, 7},
 		lockapi.ErrUnsupported: {0, 3, 5, 7},
 	} {
