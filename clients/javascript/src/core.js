@@ -129,11 +129,12 @@ class Core {
 
   /**
    * @param {string} name
+   * @param {{ isBrief?: boolean }} [options] Unless that is false, the lists can be cut short.
    * @returns {Promise<LockState>}
    */
-  async inspect(name) {
+  async inspect(name, { isBrief = true } = {}) {
     while (true) {
-      const result = await this.acting().session().call({ op: 'inspect', name });
+      const result = await this.acting().session().call({ op: 'inspect', name }, { isBrief });
       if (result.lock) {
         return result.lock;
       }

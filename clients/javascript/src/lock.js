@@ -153,7 +153,7 @@ class Lock {
    * @throws {UnavailableError} No node responded in time.
    */
   async holders() {
-    const views = await this.#inspect();
+    const views = await this.#inspect({ isBrief: false });
     return this.#target.locks.flatMap(({ name }, i) =>
       views[i].holders.map(({ mode, permits, token, who = '', why = '', label, held_ms: held }) => {
         return { name, mode, permits, token: BigInt(token), who, why, label, held };
@@ -225,8 +225,9 @@ class Lock {
     return lock.#target.locks[0].name;
   }
 
-  #inspect() {
-    return Promise.all(this.#target.locks.map(({ name }) => this.#core.inspect(name)));
+  /** @param {{ isBrief?: boolean }} [options] */
+  #inspect(options) {
+    return Promise.all(this.#target.locks.map(({ name }) => this.#core.inspect(name, options)));
   }
 
   async #stored() {

@@ -162,7 +162,7 @@
  *   | ({ event?: undefined, id: number } & Result)
  *   | ({ event: 'done', id: number } & Result)
  *   | ({ event: 'error' } & Result)
- *   | { event: 'opened', session: string, cluster?: string, forgets?: string }
+ *   | { event: 'opened', session: string, cluster?: string, forgets?: string, brief?: boolean }
  *   | { event: 'lost', grant: string, status: string }
  *   | { event: 'wanted', grant: string }
  *   | { event: 'behind' }

@@ -23,6 +23,11 @@ class Request {
    * @readonly
    */
   deadline;
+  /**
+   * Whether the response to an `inspect` may list only the first holder and the first waiter.
+   * @readonly
+   */
+  isBrief;
   /** 0 until the request is first sent. */
   id = 0;
   line = '';
@@ -50,10 +55,11 @@ class Request {
    * @param {Command} command
    * @param {CallOptions} [options]
    */
-  constructor(command, { released, deadline = Infinity } = {}) {
+  constructor(command, { released, deadline = Infinity, isBrief = false } = {}) {
     this.command = command;
     this.released = released;
     this.deadline = deadline;
+    this.isBrief = isBrief;
   }
 
   /** Deducts the time in the backlog from an acquire's wait. It must precede the first attempt. */
@@ -92,6 +98,8 @@ class Request {
 class RequestWindow {
   /** The last event that the session has handled. */
   seen = 0;
+  /** Whether the current connection's node has said that it accepts `brief`. */
+  acceptsBrief = false;
 
   #connector;
   #clock;
@@ -255,7 +263,11 @@ class RequestWindow {
   #attempt(request) {
     request.attempts++;
     request.retryAt = Infinity;
-    this.#connector.write(request.line);
+    const { line, isBrief } = request;
+    // Not part of the line, because a retry can reach an older node.
+    this.#connector.write(
+      isBrief && this.acceptsBrief ? `${line.slice(0, -'}\n'.length)},"brief":true}\n` : line,
+    );
   }
 }
 

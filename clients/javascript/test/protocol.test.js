@@ -20,6 +20,18 @@ scripted('a reconnect reattaches the session, and repeats its requests unchanged
   assert.deepEqual(await node.sent(), [line]);
 });
 
+scripted('a read is brief only at a node that accepts that', async node => {
+  const lock = node.client.lock('a');
+  const briefs = async () => (await node.sent()).map(line => line.brief);
+  [lock.isLocked(), lock.load(), lock.holders()].forEach(track);
+  track(node.client.election('a', 'ann').leader());
+  assert.deepEqual(await briefs(), Array(4).fill(undefined));
+  await node.send({ event: 'opened', session: '7', brief: true });
+  assert.deepEqual(await briefs(), [true, true, undefined, true]);
+  await node.reconnect();
+  assert.deepEqual(await briefs(), Array(4).fill(undefined));
+});
+
 scripted(
   'each max hold aborts its signal before it ends, without a check or an event',
   async node => {

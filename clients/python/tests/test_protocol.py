@@ -29,6 +29,18 @@ class ProtocolTest(ScriptedCase):
         self.receive(event="opened", session="7")
         self.assertEqual(self.sent(), [])
 
+    def test_brief_is_sent_only_to_a_node_that_accepts_it(self):
+        self.request(Inspect("a", is_brief=True))
+        self.assertNotIn("brief", self.line)
+        self.connect()
+        self.receive(event="opened", session="7", brief=True)
+        self.request(Inspect("b"))
+        self.assertNotIn("brief", self.line)
+        self.request(Inspect("c", is_brief=True))
+        self.assertIs(self.line["brief"], True)
+        retries = [line for line in self.connect() if line["op"] == "inspect"]
+        self.assertEqual([line.get("brief") for line in retries], [None] * 3)
+
     def release_run(self):
         hold = self.grant(self.request())
         return self.request(Release(hold, RunReport("job", hold, {"result": "ok"})))

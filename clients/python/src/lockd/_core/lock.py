@@ -302,7 +302,7 @@ class Handle(Generic[G]):
     def _holders(self) -> Steps[list[Holder]]:
         holders = []
         for part in self._spec.parts:
-            lock = yield from self._inspect(part.name)
+            lock = yield from self._inspect(part.name, is_brief=False)
             holders += [_holder(part.name, view) for view in lock["holders"]]
         return holders
 
@@ -336,9 +336,9 @@ class Handle(Generic[G]):
         value = stored.get("value", "").encode() or b64decode(stored["value_base64"])
         return Stored(value, int(stored["token"]), stored["age_ms"] / 1000)
 
-    def _inspect(self, name: str) -> Steps[LockView]:
+    def _inspect(self, name: str, *, is_brief: bool = True) -> Steps[LockView]:
         engine = self._client._engine
-        request = Inspect(name)
+        request = Inspect(name, is_brief=is_brief)
         yield from call(engine, request, engine.options.timeout)
         return request.response["lock"]
 

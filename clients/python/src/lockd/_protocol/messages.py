@@ -93,6 +93,7 @@ class Message(TypedDict, total=False):
     session: str
     cluster: str
     forgets: str
+    brief: bool
     stamp: str
     at_ms: int
     until_ms: int

@@ -109,6 +109,7 @@ class Session:
         if self._stamp:
             line.update(stamp=self._stamp)
         self.window.output = bytearray(json.dumps(line).encode() + b"\n")
+        self.window.accepts_brief = False
         if self.id:
             self.window.open()
             self.lease.renew_at = 0
@@ -276,6 +277,7 @@ class Session:
         event = message["event"]
         if event == "opened":
             self._forgets = message.get("forgets", "")
+            self.window.accepts_brief = message.get("brief", False)
         if event == "opened" and not self.id:
             self.id = message["session"]
             self.window.open()

@@ -7,7 +7,7 @@ from collections import OrderedDict, deque
 from math import inf
 
 from .._native import now
-from .requests import Acquire, Request, has_result
+from .requests import Acquire, Inspect, Request, has_result
 
 WINDOW_SIZE = 1024
 
@@ -22,6 +22,7 @@ class Window:
         self.next_id = 1
         self.seen = 0  # the last event that was handled
         self.retry_at = inf
+        self.accepts_brief = False  # whether this connection's node has said so
         self._retries: list[Request] = []
         # Behind a delayed `open`, a request could execute in another session. So nothing is written
         # until the session is known.
@@ -41,7 +42,7 @@ class Window:
         """Writes all unanswered requests, and from now on each new one."""
         self._is_open = True
         for request in self.unanswered.values():
-            self.output += request.line
+            self._write(request)
 
     def send(self, request: Request) -> None:
         """Numbers and writes a request, even if the window is full."""
@@ -52,7 +53,7 @@ class Window:
         self.unanswered[request.id] = request
         self.next_id += 1
         if self._is_open:
-            self.output += request.line
+            self._write(request)
 
     def send_backlog(self) -> list[Acquire]:
         """Sends as much of the backlog as the window admits, and returns the acquires among it."""
@@ -80,6 +81,13 @@ class Window:
     def send_retries(self) -> None:
         for request in self._retries:
             if self.unanswered.get(request.id) is request:
-                self.output += request.line
+                self._write(request)
         self._retries.clear()
         self.retry_at = inf
+
+    def _write(self, request: Request) -> None:
+        if self.accepts_brief and isinstance(request, Inspect) and request.is_brief:
+            # Not part of the line, because a retry can reach an older node.
+            self.output += request.line.removesuffix(b"}\n") + b',"brief":true}\n'
+        else:
+            self.output += request.line
