@@ -64,8 +64,9 @@ func (w *world) doctor(asked *node) []diagnose.Finding {
 	if problem := w.get(asked, "/v1/findings", &response); problem != "" {
 		return []diagnose.Finding{{Problem: problem}}
 	}
-	// That check is about the host that runs this test.
-	return slices.DeleteFunc(response.Findings, func(f diagnose.Finding) bool { return f.Check == "open-files" })
+	return slices.DeleteFunc(response.Findings, func(f diagnose.Finding) bool {
+		return f.Check == "open-files" || !f.AffectsHealth() // these are about this test's host and clients
+	})
 }
 
 func (w *world) okToStop(asked, target *node) (verdict admin.StopVerdict) {
