@@ -10,9 +10,9 @@ const (
 	RequestsMax = 1 << 15
 	// WatchesMax limits etcd watches. A client multiplexes all its watches on one stream.
 	WatchesMax = 1 << 18
-	// FollowersMax limits clients that follow events or the dashboard. Each has a goroutine and
-	// receives every change.
-	FollowersMax = 256
+	// FollowersMax limits clients that follow events or the dashboard. Each has a goroutine, which
+	// encodes every change to the names that it follows.
+	FollowersMax = 2048
 	// CommandsMax limits pending session commands. A cluster processes half that many in one to
 	// three seconds.
 	CommandsMax = 1 << 18

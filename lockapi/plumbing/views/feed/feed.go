@@ -11,6 +11,10 @@ import (
 // A Feed holds a state machine's recent changes in log order. The zero value is ready to use. It is
 // safe for concurrent use.
 type Feed struct {
+	// watches is what a watch takes before mu. One change can wake a thousand, and Add must not
+	// queue behind them all.
+	watches sync.Mutex
+
 	mu      sync.Mutex    // guards the fields below; held for microseconds
 	chunks  []*chunk      // oldest first; only the last has room
 	first   uint64        // number of the oldest change, or of the next if there is none

@@ -94,6 +94,8 @@ func (w *watch) next(ctx context.Context, beat <-chan time.Time) ([]api.Change, 
 // the watch falls asleep. idle means that it has, and that there is no reason to yield.
 func (w *watch) read() (events []api.Change, idle bool, err error) {
 	f := w.feed
+	f.watches.Lock()
+	defer f.watches.Unlock()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	outdated := w.outdated
