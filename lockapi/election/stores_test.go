@@ -15,6 +15,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/election"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session"
+	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
 // A nodeKind is how the node of an observer's watch behaves.
@@ -74,7 +76,7 @@ func TestObservePollsSlowlyOnlyWhileStoresAreReported(t *testing.T) {
 		machine := mem.New()
 		defer machine.Close()
 		b := &movingWatcher{Backend: machine, node: currentNode, moves: make(chan nodeKind)}
-		c, err := lockapi.New(b, lockapi.Options{})
+		c, err := lockapi.New(session.Clocked{Backend: b, Now: bubble.Clock}, lockapi.Options{})
 		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer c.Close(t.Context())
