@@ -109,7 +109,7 @@ lint: lint-adapters ## run the linters for Go, Python and JavaScript
 	.ci/golangci-lint run
 
 lint-adapters:
-	for adapter in $(ADAPTERS); do (cd $$adapter && $(CURDIR)/.ci/golangci-lint run) || exit; done
+	for module in $(ADAPTERS) tools/bench; do (cd $$module && $(CURDIR)/.ci/golangci-lint run) || exit; done
 
 apidiff: ## check that no stable name has changed; ARGS=-rewrite lists new ones in test/stable
 	.ci/apidiff $(ARGS)

@@ -27,6 +27,7 @@ var benchmarks = []struct {
 	{"before", before, "this tree against an earlier commit; fails on a regression"},
 	{"etcd", etcd, "lockd against etcd, and lockapi/etcd against etcd's client (needs .ci/deps etcd)"},
 	{"failover", failover, "a silent leader, against an earlier commit and etcd (needs .ci/deps clients)"},
+	{"features", features, "each feature through each interface (needs .ci/deps etcd, python3 and node)"},
 	{"idle", idle, "the cost of idle nodes"},
 	{"local", hostlocal.Compare, "host-local locks against flock, a robust mutex and SQLite (needs gcc)"},
 	{"network", network, "a leader whose network degrades (needs root)"},

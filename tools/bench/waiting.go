@@ -65,7 +65,7 @@ func localWaitersTable(e *bench.Env, waiters int, now, earlier *build) bench.Tab
 // outlast the run, so the table also has the cycles of the goroutine that completed the fewest.
 func redisWaitersTable(e *bench.Env, now, earlier *build) bench.Table {
 	cases := func(ctx context.Context) (all []bench.Case, _ error) {
-		// Without that file, the server would need ephemeral=true, which an earlier commit can reject.
+		// Without that file, the URL would need ephemeral=true, which an earlier commit can reject.
 		server, err := e.Start(ctx, bench.Redis("--appendonly", "yes", "--appendfsync", "no"))
 		add := func(name string, flags ...string) {
 			flags = append(flags, "--streams", "4", "--backend", "redis://"+server.Endpoints())

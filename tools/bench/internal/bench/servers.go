@@ -83,7 +83,7 @@ func readyAt(path string) func(context.Context, string) error {
 // Launch starts the servers without waiting for them. They are stopped when Run returns, if not
 // earlier.
 func (e *Env) Launch(service Service) (Cluster, error) {
-	addresses, err := freeAddresses(2 * service.Servers)
+	addresses, err := FreeAddresses(2 * service.Servers)
 	if err != nil {
 		return nil, err
 	}
@@ -128,8 +128,8 @@ func (service Service) AwaitReady(ctx context.Context, c Cluster) error {
 	return nil
 }
 
-// freeAddresses keeps all listeners open until it returns, so the addresses are distinct.
-func freeAddresses(n int) (addresses []string, err error) {
+// FreeAddresses returns n distinct addresses on loopback that were free.
+func FreeAddresses(n int) (addresses []string, err error) {
 	for range n {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
