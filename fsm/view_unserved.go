@@ -84,8 +84,8 @@ type GrantCursor struct {
 	id     api.GrantID
 }
 
-// GrantsOlderThan examines up to limit of a name's grants, starting at a cursor, and calls visit for
-// those whose hold has lasted for at least age. It returns the next cursor, or zero at the end.
+// GrantsOlderThan examines up to limit of a name's grants, starting at a cursor, and calls visit
+// for those whose hold has lasted for at least age. It returns the next cursor, or zero at the end.
 func (b BriefView) GrantsOlderThan(
 	name string, age api.Duration, at GrantCursor, limit int, visit func(Grant),
 ) (next GrantCursor) {

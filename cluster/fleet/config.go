@@ -123,8 +123,8 @@ type Config struct {
 	PolicyFile string
 
 	// AuditFile, if not empty, is the file to which this replica appends the requests that it has
-	// denied and the operator actions that it has served, as JSON lines. It is reopened after it has
-	// been rotated.
+	// denied and the operator actions that it has served, as JSON lines. It is reopened after it
+	// has been rotated.
 	AuditFile string
 
 	// AuditWriter, if not nil, receives those lines instead. AuditFile must then be empty. Without

@@ -148,7 +148,8 @@ func testScrapesCheckLinks(t *testing.T) {
 
 	a.noNew.Store(b.address, true)
 	time.Sleep(time.Minute)
-	// These polls wait, and the count includes any other dial meanwhile. Two checks each would be 4.
+	// These polls wait, and the count includes any other dial meanwhile. Two checks each would
+	// be 4.
 	assert.Contains(t, []int32{2, 3}, dialsOfAPoll()+dialsOfAPoll(), "a check in flight was not shared")
 	time.Sleep(time.Minute)
 	page := leader.get("/metrics").Body.String()

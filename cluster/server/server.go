@@ -115,7 +115,7 @@ func (s *Server) openAuthorizer(c *Config) (err error) {
 	}
 	logger := s.log
 	if c.AuditFile == "" && c.AuditWriter == nil {
-		// The records bypass the node's queue, where a flood of denials would displace its own lines.
+		// The records bypass the node's queue, where many denials would displace its own lines.
 		logger = cmp.Or(c.Node.Logger, slog.Default())
 	}
 	if s.audit, err = access.OpenAudit(cmp.Or(c.AuditFile, auditToWriter), c.AuditWriter, logger); err != nil {

@@ -163,8 +163,16 @@ func TestStuckLocks(t *testing.T) {
 			s.pass(60 * api.Second)
 			s.timeOut(3, wants(x))
 		}, ""},
-		"readers behind a writer": {func(s *scene) { old(s, read); s.hold("writer", x); s.timeOut(3, wants(read)) }, "x hung 0"},
-		"an old and a new permit": {func(s *scene) { old(s, permit); s.hold("new", permit); s.timeOut(3, wants(permit)) }, "x hung 0"},
+		"readers behind a writer": {func(s *scene) {
+			old(s, read)
+			s.hold("writer", x)
+			s.timeOut(3, wants(read))
+		}, "x hung 0"},
+		"an old and a new permit": {func(s *scene) {
+			old(s, permit)
+			s.hold("new", permit)
+			s.timeOut(3, wants(permit))
+		}, "x hung 0"},
 		"more readers than a batch": {func(s *scene) {
 			s.hold("first", read)
 			for range 2 * stuckBatch {

@@ -211,7 +211,9 @@ func TestStuckLockKeepsTheExitCode(t *testing.T) {
 func (w *fakeCluster) examine(t *testing.T) *diagnosis {
 	c := fakeBackend{w}
 	problems := func(context.Context) jobs.Problems { return w.jobs }
-	polled := diagnose.Node{Status: c.Status, Examine: c.Health, Look: c.Look, Jobs: problems, Unserved: w.history.Unserved}
+	polled := diagnose.Node{
+		Status: c.Status, Examine: c.Health, Look: c.Look, Jobs: problems, Unserved: w.history.Unserved,
+	}
 	monitor := diagnose.NewMonitor(polled, contain.New(nil))
 	r, err := examine(t.Context(), c, func(...string) ([]diagnose.Finding, error) {
 		return monitor.Examine().Findings(), nil
