@@ -32,5 +32,5 @@ func ExampleCheckHolds() {
 	})
 	fmt.Println(result.Findings[0])
 	// Output:
-	// client 1 held the lock with token 8, and client 2 later, with token 7 (operations 2 1)
+	// client 1 held the lock with token 8, and client 2 later, with token 7 (see operations 1 and 2 in the history)
 }

@@ -4,6 +4,8 @@ package checker
 
 import (
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -18,7 +20,12 @@ func (f Finding) String() string {
 		return f.What
 	}
 	if len(f.Ops) == 1 {
-		return fmt.Sprintf("%s (operation %d)", f.What, f.Ops[0])
+		return fmt.Sprintf("%s (see operation %d in the history)", f.What, f.Ops[0])
 	}
-	return fmt.Sprintf("%s (operations %s)", f.What, strings.Trim(fmt.Sprint(f.Ops), "[]"))
+	var ids []string
+	for _, id := range slices.Sorted(slices.Values(f.Ops)) {
+		ids = append(ids, strconv.Itoa(id))
+	}
+	last := len(ids) - 1
+	return fmt.Sprintf("%s (see operations %s and %s in the history)", f.What, strings.Join(ids[:last], ", "), ids[last])
 }

@@ -12,6 +12,7 @@ var page = template.Must(template.New("page").Funcs(template.FuncMap{
 	"fault":  func(f Fault) string { return formatDuration(f.End - f.Begin) },
 	"x":      func(v float64) string { return fmt.Sprintf("%.1f", v) },
 	"add":    func(a, b float64) float64 { return a + b },
+	"pieces": pieces,
 	"lower":  strings.ToLower,
 	"shown":  func(all []violation) []violation { return all[:min(len(all), violationsShown)] },
 	"folded": func(all []violation) []violation { return all[min(len(all), violationsShown):] },
@@ -34,7 +35,7 @@ h1 { font-size: 1.5rem; line-height: 1.25; } h2 { font-size: 1.15rem; margin: 2r
 table { border-collapse: collapse; font-size: .95rem; } table + table { margin-top: .8rem; } caption { text-align: left; font-weight: 600; padding: .2rem 0; }
 th, td { text-align: left; padding: .15rem .8rem .15rem 0; border-bottom: 1px solid var(--line); vertical-align: top; font-weight: 400; }
 thead th { font-weight: 600; } .n { text-align: right; font-variant-numeric: tabular-nums; white-space: nowrap; }
-summary { cursor: pointer; margin: .4rem 0; } ul { padding-left: 1.2rem; }
+a { color: inherit; overflow-wrap: anywhere; } summary { cursor: pointer; margin: .4rem 0; } ul { padding-left: 1.2rem; }
 svg { display: block; width: 100%; min-width: 760px; height: auto; }
 svg text { font: 12px system-ui, sans-serif; fill: var(--ink); } svg .axis { fill: var(--faint); }
 .line { stroke: var(--line); } .won { stroke: var(--faint); stroke-dasharray: 2 3; } .gap { fill: var(--gap); }
@@ -59,7 +60,7 @@ const text = `<!doctype html>
 <p class="note">{{.Title}}</p>
 <h1><span class="verdict {{.Verdict}}">{{.Verdict}}</span> {{.Headline}}</h1>
 <p class="summary">{{.Summary}}</p>
-{{with .Note}}<p class="summary">{{.}}</p>
+{{with .Note}}<p class="summary">{{template "linked" .}}</p>
 {{end}}{{if not .Holds}}<p class="note">The history is the record of all calls. It is linearizable if one correct server, handling one call at a time, could have given every response.</p>
 {{end}}{{if .Timed}}<h2>The run</h2>
 <div class="scroll" tabindex="0" role="region" aria-label="chart of leaders, nodes and faults over time">
@@ -117,7 +118,7 @@ const text = `<!doctype html>
 {{end}}{{if .Figures}}<h2>What was tested</h2>
 <table><tbody>{{range .Figures}}<tr><th scope="row">{{.What}}</th><td class="n">{{grouped .Count}}</td></tr>
 {{end}}</tbody></table>
-{{end}}{{with .Facts}}<ul>{{range .}}<li>{{.}}</li>{{end}}</ul>
+{{end}}{{with .Facts}}<ul>{{range .}}<li>{{template "linked" .}}</li>{{end}}</ul>
 {{end}}<h2>Glossary</h2>
 <ul><li>A <b>grant</b> is a successful acquire. Its <b>token</b> is a number that must rise from holder to holder, so that a resource can reject a former holder (<b>fencing</b>).</li>
 <li>A client holds its locks in a <b>session</b>, which it opens, renews and closes. The session expires if the client is silent for its time to live (<b>TTL</b>). Until then, its <b>lease</b> is valid.</li>
@@ -129,6 +130,7 @@ const text = `<!doctype html>
 {{with .NotTried}}<h2>What was not tried</h2>
 <ul>{{range .}}<li>{{.}}</li>{{end}}</ul>
 {{end}}</main></body></html>
+{{define "linked"}}{{range pieces .}}{{.Text}}{{with .URL}}<a href="{{.}}">{{.}}</a>{{end}}{{end}}{{end -}}
 {{define "violation"}}<section class="finding"><h3>{{.Title}}</h3>{{with .Text}}<p>{{.}}</p>{{end}}
 {{with .Lanes}}{{range .}}<div class="lane"><span>{{.Text}}<small class="note">{{.Note}}</small></span>
 <div class="track">{{range .Bars}}<span class="{{.Class}}" style="left: {{x .X}}%; width: {{x .W}}%">{{.Text}}</span>{{end}}</div></div>

@@ -149,7 +149,7 @@ func TestSummary(t *testing.T) {
 		want   string
 	}{
 		"it is right": {func(*Page) {}, "5 clients made 66 calls to 2 nodes of lockd in 10.0 s, while 3 " +
-			"faults of 2 kinds were injected, such as \"pause all\". A leader was elected 1 time."},
+			"faults of 2 kinds were injected, such as \"pause all\". A new leader was elected 1 time."},
 		"one fault": {func(p *Page) { p.Faults, p.Clients = p.Faults[:1], 1 },
 			"1 client made 66 calls to 2 nodes of lockd in 10.0 s, while 1 fault was injected: pause all."},
 		"it is left alone": {func(p *Page) { p.Faults = nil }, "The test itself injected no faults."},

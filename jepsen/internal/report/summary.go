@@ -71,7 +71,7 @@ func (p *Page) summary(last int64) string {
 			len(p.Faults), Plural(len(kinds), "kind", "kinds"), p.Faults[0].Name)
 	}
 	if n := len(p.elections()); n > 0 {
-		text += fmt.Sprintf("A leader was elected %s. ", Plural(n, "time", "times"))
+		text += fmt.Sprintf("A new leader was elected %s. ", Plural(n, "time", "times"))
 	}
 	if len(all) > clients {
 		text += "A client gets a new number whenever it restarts. "

@@ -50,7 +50,7 @@ func (f *Figures) List() []report.Figure {
 		{What: "kinds of faults", Count: len(f.Kinds)},
 		{What: "cluster-wide power failures", Count: f.Kinds[PowerFailure]},
 		{What: "node starts", Count: f.Processes},
-		{What: "leaders elected", Count: f.Terms},
+		{What: "leaders, including the first", Count: f.Terms},
 		{What: "copies of the state sent to a lagging node", Count: f.Snapshots},
 		{What: "log entries after which the nodes' states were compared", Count: f.Compared},
 	}
