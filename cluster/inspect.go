@@ -116,7 +116,7 @@ func (n *Node) readState(ctx context.Context, stale bool) (*fsm.View, error) {
 		}
 		return view, nil
 	}
-	return n.stateReads.join(n.confirmRead).wait(ctx)
+	return n.stateReads.join(n.recordedRead).wait(ctx)
 }
 
 // awaitOwnReplies waits until this node has applied every command it has responded to. The leader

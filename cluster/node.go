@@ -85,6 +85,7 @@ type Node struct {
 	stopping               atomic.Bool                          // see Close
 	leaving                atomic.Bool                          // see HandOver
 	diskLow, diskFull      atomic.Bool                          // readable while the disk hangs
+	confirmations          confirmations
 	incarnation            incarnation
 	retention              retention
 	counters               counters

@@ -50,6 +50,7 @@ type Node interface {
 	History() *history.Recorder
 	Look(func(fsm.BriefView)) error
 	LookAtCopy(func(fsm.BriefView)) error
+	Confirmation(context.Context) admin.Confirmation
 	MembersHealth(context.Context) []admin.NodeHealth
 	ExamineMembers(context.Context) []admin.NodeHealth
 	CheckDataDir() error
