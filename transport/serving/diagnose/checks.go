@@ -84,13 +84,16 @@ func noQuorum(s *Survey) (problem, remedy string) {
 	switch voters, alive := s.voters(); {
 	case voters == 0: // not in a cluster yet; notReady reports why
 	case alive <= voters/2:
-		remedy = "restart " + s.down() + "; if that is impossible, see " +
+		remedy = "start them; if that is impossible, see " +
 			docs.At + "docs/operate/runbook.md#recover-from-quorum-loss"
 		if s.isFleet() {
-			remedy = "bring back " + s.down() + "; if the voters are gone for good, run lockd fleet recover --dry-run"
+			remedy = "bring them back; if the voters are gone for good, run lockd fleet recover --dry-run"
 		}
-		return fmt.Sprintf("no quorum: %d of %d voters are alive; locks are not granted or released, and do not expire",
-			alive, voters), remedy
+		// A minority cannot tell whether the other nodes are down, or are working without it.
+		return fmt.Sprintf("no quorum: %s reaches %d of %d voters, so it cannot grant, release or expire locks",
+				s.status.Node, alive, voters),
+			"first ask " + s.down() + " directly: if they have a leader, repair the network to " + s.status.Node +
+				". If they are down, " + remedy
 	case s.status.Leader == "":
 		return "no leader, although a quorum of voters is alive; locks are not granted or released",
 			"if this lasts more than a few seconds, check the logs and the network between the nodes"
