@@ -82,3 +82,10 @@ func (l *LockView) reenters(w *WaiterView) bool {
 		return h.Session == w.Session && h.Owner == w.Owner && h.Mode == Shared && h.Count < ReentryMax
 	})
 }
+
+// PermitsFree returns how many of a semaphore's permits are not held. An earlier waiter can still
+// keep a request from getting them. known is false if the name is no semaphore with holders, or if
+// the view is from an older node.
+func (l *LockView) PermitsFree() (free Permits, known bool) {
+	return l.Limit - min(l.PermitsHeld, l.Limit), l.Kind == KindSemaphore && l.PermitsHeld > 0
+}

@@ -27,7 +27,17 @@ func HeldFor(h *api.HolderView) api.Duration {
 // Holding describes who holds a lock, since and until when (if known), and why: "anna since 14:02
 // until 16:02: release freeze". Times are computed from now.
 func Holding(h *api.HolderView, now time.Time) string {
-	return Holder(h) + since(HeldFor(h), now) + untilAndWhy(h, now, -1)
+	return Holder(h) + since(HeldFor(h), now) + orEarlier(h, now) + untilAndWhy(h, now, -1)
+}
+
+// orEarlier qualifies the start of a hold that was requested well before it seems to have begun.
+// Either the request has waited, or the cluster has been down since, which HeldFor does not count.
+func orEarlier(h *api.HolderView, now time.Time) string {
+	n, _ := admin.NoteOf(h)
+	if h.Held == api.NotRecorded || n.Created.IsZero() || now.Sub(n.Created)-time.Duration(HeldFor(h)) < time.Minute {
+		return ""
+	}
+	return " or earlier"
 }
 
 // since returns " since 14:02" for something that has lasted for d, or "" if that is not recorded.

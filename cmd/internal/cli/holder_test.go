@@ -35,6 +35,8 @@ func TestHolding(t *testing.T) {
 		}, "ben@host since 14:02: terraform Apply"},
 		{api.HolderView{Owner: note(admin.Note{Who: "anna"}), Expires: 400 * 24 * hour},
 			"anna since 14:02 until 4 February 2028 14:02"},
+		{api.HolderView{Owner: note(admin.Note{Who: "anna", Created: now.Add(-2 * time.Hour)}), Held: hour, Expires: hour},
+			"anna since 13:02 or earlier until 15:02"},
 		{api.HolderView{Owner: `{"no":"note"}`, Expires: hour}, "(no session) since 14:02"},
 		{api.HolderView{Session: 7, Label: "host/1/job", Held: api.NotRecorded}, "host/1/job"},
 		{api.HolderView{Identity: "10.0.0.7", Owner: "5f0c", Expires: hour}, "10.0.0.7 (no session) since 14:02"},

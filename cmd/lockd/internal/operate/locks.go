@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -124,13 +125,15 @@ func newShow() *cobra.Command {
 		Long: `Show a lock's holders, and its waiters in queue order.
 
 MODE is exclusive, shared, or a number of semaphore permits. EXPIRES IN is the
-time left unless the session or etcd lease is renewed; - means never. Further
-lines describe a manual hold, a stored value, and the chain of locks that the
-holder is itself waiting for. --why prints only that chain.
+time left unless the session or etcd lease is renewed; - means never. FOR
+omits the time for which the cluster was down. Further lines describe a
+semaphore's free permits, a manual hold, a stored value, and the chain of locks
+that the holder is itself waiting for. --why prints only that chain.
 
 "(wanted)" marks a holder that has been asked to release it.
 
-A free lock is not an error: the exit code is 0, and its JSON kind is "".` + cli.ReadHelp + cli.ReadLocalHelp,
+A free lock is not an error: the exit code is 0, and its JSON kind is "". If
+locks in use begin with its name, a hint on standard error lists some of them.` + cli.ReadHelp + cli.ReadLocalHelp,
 		Example: `  lockd show deploy
   lockd show deploy --backend local:///run/locks       # a host-local lock
   lockd show deploy --json | jq -r '.holders[0].token'`,
@@ -152,6 +155,9 @@ A free lock is not an error: the exit code is 0, and its JSON kind is "".` + cli
 					return showWhy(command.OutOrStdout(), &lock)
 				}
 				err = show(command.OutOrStdout(), lock)
+				if lock.Kind == 0 && b.Capabilities().Fair { // Redis would have to scan all of its keys
+					suggest(ctx, b, args[0], command.ErrOrStderr())
+				}
 				if err == nil && len(lock.Holders) > 0 && !b.Capabilities().Fair {
 					_, err = fmt.Fprintln(command.OutOrStdout(), "more clients might be waiting: Redis does not record them all")
 				}
@@ -163,6 +169,28 @@ A free lock is not an error: the exit code is 0, and its JSON kind is "".` + cli
 	command.Flags().BoolVar(&why, "why", false, "only show what the holder is waiting for")
 	command.Flags().Lookup("why").Annotations = map[string][]string{cli.TypedOnly: {}} // LOCKD_WHY is a reason
 	return command
+}
+
+// suggestedMax is how many names a hint lists.
+const suggestedMax = 3
+
+// suggest mentions locks in use that the user might have meant by the name of a free one. It is
+// only a hint, so it ignores errors.
+func suggest(ctx context.Context, b backend.Backend, typed string, to io.Writer) {
+	prefix := strings.TrimSpace(typed)
+	view, err := b.Inspect(ctx, backend.Query{Prefix: prefix, Limit: suggestedMax})
+	if err != nil || len(view.Locks) == 0 {
+		return
+	}
+	var names []string
+	for i := range view.Locks {
+		names = append(names, usertext.Quote(view.Locks[i].Name))
+	}
+	if view.More {
+		names = append(names, "and more")
+	}
+	fmt.Fprintf(to, "in use, with a similar name: %s (%s)\n", strings.Join(names, ", "),
+		usertext.Command("lockd ls", prefix))
 }
 
 // showWhy prints the holder and what it is waiting for.
@@ -222,6 +250,9 @@ func show(out io.Writer, lock api.LockView) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
+	if free, known := lock.PermitsFree(); known {
+		note += fmt.Sprintf("%d of %d permits in use, %d free\n", lock.PermitsHeld, lock.Limit, free)
+	}
 	if _, err := io.WriteString(out, note); err != nil {
 		return err
 	}
@@ -277,7 +308,7 @@ func mode(m api.Mode, permits, limit api.Permits) string {
 // unlisted prints how many holders or waiters were omitted.
 func unlisted(w io.Writer, what string, all uint32, listed int) {
 	if more := int(all) - listed; more > 0 {
-		fmt.Fprintf(w, "%s\t%d more\t\t\t\t\t\t\n", what, more)
+		fmt.Fprintf(w, "%s\t%d more (%d of %d shown)\t\t\t\t\t\t\n", what, more, listed, all)
 	}
 }
 

@@ -15,14 +15,17 @@ import (
 // ls and show count unlisted holders and waiters, and show prints the modes.
 func TestShowCountsUnlisted(t *testing.T) {
 	lock := api.LockView{
-		Name: "a", Kind: api.KindSemaphore, Limit: 3, Holds: 1500, Waits: 2500,
+		Name: "a", Kind: api.KindSemaphore, Limit: 3000, PermitsHeld: 1500, Holds: 1500, Waits: 2500,
 		Holders: []api.HolderView{{Label: "h", Mode: api.Counted, Permits: 1, Token: 7}},
 		Waiters: []api.WaiterView{{Label: "w", Mode: api.Counted, Permits: 2, Position: 1}},
 	}
 	var shown, listed bytes.Buffer
 	require.NoError(t, show(&shown, lock))
 	printLock(&listed, lock, true)
-	for _, want := range []string{" 1 of 3 ", " 2 of 3 ", "held by   1499 more", "wait      2499 more"} {
+	for _, want := range []string{
+		" 1 of 3000 ", " 2 of 3000 ", "held by   1499 more (1 of 1500 shown)", "wait      2499 more",
+		"1500 of 3000 permits in use, 1500 free",
+	} {
 		if !strings.Contains(shown.String(), want) {
 			t.Errorf("show has no %q:\n%s", want, &shown)
 		}
