@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/api"
+import (
+	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
+)
 
 // A BriefView is for readers that block Apply (see State.PeekAt), such as a dashboard. Each of its
 // methods visits a bounded number of objects, whatever clients have created. All other reads need a
@@ -92,6 +96,32 @@ func (b BriefView) Names(after string, limit int, visit func(name string, grants
 		limit--
 	}
 	return ""
+}
+
+// NamesWithPrefix calls visit for up to limit names in use that begin with prefix, in order. It
+// reports whether there are more.
+func (b BriefView) NamesWithPrefix(prefix string, limit int, visit func(name string, holds, waits uint32)) (more bool) {
+	for l := range from(b.of.locks, &lock{name: prefix}) {
+		if !strings.HasPrefix(l.name, prefix) {
+			break
+		}
+		if limit == 0 {
+			return true
+		}
+		visit(l.name, l.holds, l.waiting)
+		limit--
+	}
+	return false
+}
+
+// NameCount returns the number of names in use.
+func (b BriefView) NameCount() int { return b.of.locks.Len() }
+
+// Disconnected reports whether the connection of a session's client has ended, and the client has
+// not attached again.
+func (b BriefView) Disconnected(id api.SessionID) bool {
+	ss, found := b.of.sessions.Get(&session{id: id})
+	return found && ss.detached
 }
 
 // Sessions is View.Sessions.

@@ -38,6 +38,8 @@ type counts struct {
 	Jobs jobs.Metrics
 
 	Build map[string]buildInfo // has one key, the version
+
+	State stateCounts
 }
 
 type buildInfo struct {
@@ -46,7 +48,8 @@ type buildInfo struct {
 
 // counts returns the server's counts, and each protocol's struct of the same kind.
 func (s *Server) counts(ctx context.Context) []any {
-	c := counts{Metrics: s.node.Admin().Metrics(), Port: s.port.Stats()}
+	state := stateCountsOf(s.node.Serving().Confirmation(ctx)) // before the state is read
+	c := counts{Metrics: s.node.Admin().Metrics(), Port: s.port.Stats(), State: state}
 	// An unresponsive member must not delay a scrape, which then gets the previous poll.
 	survey := s.monitor.Survey(5*time.Second, 250*time.Millisecond)
 	c.Findings, c.ClientsUntil = diagnose.Counts(survey.Findings()), survey.ClientExpiry()
@@ -76,6 +79,9 @@ func metricsHandler(read func(context.Context) []any) http.Handler {
 		node := prometheus.NewRegistry()
 		for _, now := range read(r.Context()) {
 			all := seriesOf(reflect.TypeOf(now), nil, make(map[string]*prometheus.Desc))
+			if c, ok := now.(counts); ok && !c.State.Confirmed {
+				all = slices.DeleteFunc(all, func(s series) bool { return needsConfirmation(s.name) })
+			}
 			node.MustRegister(nodeCollector{now, all})
 		}
 		promhttp.HandlerFor(prometheus.Gatherers{node, process}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
@@ -86,6 +92,7 @@ func metricsHandler(read func(context.Context) []any) http.Handler {
 // label value. An array has one series per nonzero element. A map of structs has one for each
 // key and field, with the key as the label value.
 type series struct {
+	name  string
 	field []int // index, for FieldByIndex
 	inner []int // for a map, the index within its elements
 	desc  *prometheus.Desc
@@ -124,7 +131,7 @@ func seriesOf(t reflect.Type, at []int, descs map[string]*prometheus.Desc) (all 
 		}
 		name, label, _ := strings.Cut(tag, ",")
 		label, value, one := strings.Cut(label, "=")
-		s.label = label
+		s.name, s.label = name, label
 		if one {
 			s.value = []string{value}
 		}

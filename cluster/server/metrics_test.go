@@ -47,6 +47,7 @@ func fullCounts(t *testing.T) []any {
 			"a\"\nb": {LastSuccess: time.Unix(1600000000, 0), Failures: 3, Running: true, Hung: true},
 		}},
 		map[string]buildInfo{"v1.2.3": {true}},
+		stateCounts{Confirmed: true},
 	}
 	return []any{own, mirrored, scripts.Interface(), served[2]}
 }
@@ -137,6 +138,20 @@ func TestOnlyUsedMetricsAreStable(t *testing.T) {
 		if inHelp != want || inPage != want {
 			t.Errorf("%s is experimental in its help: %t, and in metrics.md: %t; want %t", name, inHelp, inPage, want)
 		}
+	}
+}
+
+// A node without a quorum does not report that nothing is held.
+func TestUnconfirmedCountsAreOmitted(t *testing.T) {
+	full := fullCounts(t)
+	own := full[0].(counts)
+	own.State = stateCountsOf(admin.Confirmation{})
+	text := exposition(t, []any{own})
+	for _, present := range []string{"state_confirmed 0", "state_age_seconds +Inf", "job_deadline_timestamp_seconds{"} {
+		require.Contains(t, text, "\nlockd_"+present)
+	}
+	for _, absent := range []string{"grants ", "waiters ", "jobs_needing_attention ", "job_hung{"} {
+		require.NotContains(t, text, "\nlockd_"+absent)
 	}
 }
 

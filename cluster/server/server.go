@@ -204,6 +204,8 @@ func (s *Server) openHost(c *Config) error {
 			Status:  node.Status,
 			Survey:  s.monitor.Survey,
 			Examine: s.monitor.Examine,
+
+			Confirmation: node.Confirmation,
 		},
 	}
 	if c.Node.Voters > 0 {

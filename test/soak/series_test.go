@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 )
 
@@ -26,8 +27,13 @@ const (
 type metrics func(name string) float64
 
 func (c *cluster) scrape(t *testing.T) metrics {
-	page, err := c.oldest.Get(t.Context(), "/metrics")
-	require.NoError(t, err)
+	var page []byte
+	kit.WaitFor(t, "a confirmed state", func() bool { // during an election, the state's gauges are omitted
+		var err error
+		page, err = c.oldest.Get(t.Context(), "/metrics")
+		require.NoError(t, err)
+		return valueAfter(t, page, "lockd_state_confirmed") == 1
+	})
 	return func(name string) float64 { return valueAfter(t, page, name) }
 }
 

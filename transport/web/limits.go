@@ -56,9 +56,6 @@ const (
 	// endTimeout is the limit for ending an identity, which can hold 100,000 locks. Retrying is
 	// safe.
 	endTimeout = time.Minute
-	// heartbeatInterval is the time between keepalives on an idle overview stream. The dashboard
-	// reconnects after missing three.
-	heartbeatInterval = 10 * time.Second
 	// keySizeMax is the maximum size of an Idempotency-Key. A UUID has 36 bytes.
 	keySizeMax = 255
 	// eventsMax is the most losses and recalls that one renewal reports, and the most that the

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/overview"
@@ -81,8 +80,9 @@ func (s *Server) showFindings(w http.ResponseWriter, r *http.Request, _ string) 
 	return respond(w, s.examine().Report(access.From(r.Context())))
 }
 
-// streamOverview sends a page whenever it changes, about once a second, until the client
-// disconnects or loses its rights.
+// streamOverview sends a page about once a second, until the client disconnects or loses its
+// rights. A page that has not changed is replaced by a heartbeat. There is no other heartbeat, so a
+// viewer can take each one for a confirmation of the last page.
 func (s *Server) streamOverview(w http.ResponseWriter, r *http.Request) error {
 	viewer, end, err := s.watch(r)
 	if err != nil {
@@ -93,28 +93,20 @@ func (s *Server) streamOverview(w http.ResponseWriter, r *http.Request) error {
 	to := newStream(w, nil)
 	defer to.extend()
 	var last []byte
-	for heard := time.Now(); access.From(r.Context()).Known(); {
-		ctx, cancel := context.WithDeadline(r.Context(), heard.Add(heartbeatInterval))
-		page, err := nextPage(ctx, r, viewer)
-		silent := ctx.Err() != nil && r.Context().Err() == nil // a heartbeat is due
-		cancel()
-		if err != nil && !silent {
+	for access.From(r.Context()).Known() {
+		page, err := nextPage(r.Context(), r, viewer)
+		if err != nil {
 			return nil // the client has disconnected, or the node is stopping
 		}
 		message := []byte(": still here\n\n")
-		if err == nil {
-			timeless := *page // compare without the time, which always differs
-			timeless.Now = 0
-			if now := encode(&timeless); !bytes.Equal(now, last) {
-				last, message = now, fmt.Appendf(nil, "data: %s\n\n", encode(page))
-			} else if !silent {
-				continue
-			}
+		timeless := *page // compare without the time, which always differs
+		timeless.Now = 0
+		if now := encode(&timeless); !bytes.Equal(now, last) {
+			last, message = now, fmt.Appendf(nil, "data: %s\n\n", encode(page))
 		}
 		if _, err := to.Write(message); err != nil || to.conn.Flush() != nil {
 			return nil // the client has disconnected
 		}
-		heard = time.Now()
 	}
 	return nil
 }

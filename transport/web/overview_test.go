@@ -72,8 +72,10 @@ func (n *operated) options() fixture {
 			return nil
 		},
 		Past: n.changes.Past, History: new(history.Recorder),
-		Status: n.fakeNode.Status, Survey: func(_, _ time.Duration) *diagnose.Survey { return new(diagnose.Survey) },
-		Examine: func() *diagnose.Survey { return new(diagnose.Survey) },
+		Status:       func(context.Context) (admin.Status, error) { return admin.Status{Node: "a", Leader: "a"}, nil },
+		Survey:       func(_, _ time.Duration) *diagnose.Survey { return new(diagnose.Survey) },
+		Confirmation: func(context.Context) admin.Confirmation { return admin.Confirmation{Current: true, At: time.Now()} },
+		Examine:      func() *diagnose.Survey { return new(diagnose.Survey) },
 	}}
 }
 
@@ -146,6 +148,7 @@ func TestOperatorsOverHTTP(t *testing.T) {
 		says, did          string
 	}{
 		{path: "locks/a%2Fb/revoke", body: "{}", code: 200, says: `{"grants":1,"token":"5"}`, did: "release a/b of 0"},
+		{path: "locks/%FF../revoke", body: "{}", code: 200, says: `"grants":1`, did: "release .. of 0"},
 		{path: "locks/a/revoke", body: `{"session":"7"}`, code: 200, says: `"grants":1`, did: "release a of 7"},
 		{
 			path: "locks/a/revoke", body: `{"token":"5"}`, code: 200, says: `"grants":1`,
@@ -249,13 +252,13 @@ func TestOverviewStream(t *testing.T) {
 		if first := line(); !strings.HasPrefix(first, `data: {"now_ms":0,"cluster":`) {
 			t.Errorf("first %q", first)
 		}
-		for range 8 { // longer than any other response can take
+		for range 80 { // longer than any other response can take
 			if silent := line(); !strings.HasPrefix(silent, ":") {
 				t.Errorf("without a change: %q", silent)
 			}
 		}
-		if d := time.Since(start); d < 7*heartbeatInterval {
-			t.Errorf("eight heartbeats in %v", d)
+		if d := time.Since(start); d < 70*time.Second {
+			t.Errorf("80 heartbeats in %v", d)
 		}
 		n.mu.Lock()
 		n.state.Apply(1, 1, &fsm.Entry{Commands: []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.TTLMax}}})

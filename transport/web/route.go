@@ -182,6 +182,7 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 	if err != nil {
 		return invalid(err.Error())
 	}
+	subject = withoutDotMark(subject)
 	// A backup is as large as the state, and is read only after its sender's rights are checked.
 	end, err := s.begin(w, r, s.service.Authorizer.Rank(to.action), to.action != restoreBackup)
 	if err != nil {
@@ -216,6 +217,15 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) (failure error
 	default:
 		return s.serve(w, r, to, subject)
 	}
+}
+
+// withoutDotMark decodes the names "." and "..". A browser removes such a segment from every path,
+// even if it is escaped, so the dashboard puts %FF before it. No valid name contains that byte.
+func withoutDotMark(subject string) string {
+	if subject == "\xff." || subject == "\xff.." {
+		return subject[1:]
+	}
+	return subject
 }
 
 // serve handles a request that is not a stream.

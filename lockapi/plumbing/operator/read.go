@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// silenceMax is the read timeout of a stream. A node sends a heartbeat every 10 s.
+	// silenceMax is the read timeout of a stream. A node sends a heartbeat at least every 10 s.
 	silenceMax = 15 * time.Second
 	// pauseMin and pauseMax bound the backoff after a round in which no node responded.
 	pauseMin = 500 * time.Millisecond
@@ -44,6 +44,13 @@ type Event struct {
 // always returns an error, which is a *backend.CompactedError if the node lacks the requested
 // events.
 func (c *Client) Read(ctx context.Context, endpoint, path string, handle func(Event) error) error {
+	return c.ReadWithHeartbeats(ctx, endpoint, path, handle, func() {})
+}
+
+// ReadWithHeartbeats is like Read, and calls heartbeat for each comment in the stream.
+func (c *Client) ReadWithHeartbeats(
+	ctx context.Context, endpoint, path string, handle func(Event) error, heartbeat func(),
+) error {
 	c.AwaitLookup(ctx, endpoint)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -63,6 +70,8 @@ func (c *Client) Read(ctx context.Context, endpoint, path string, handle func(Ev
 	for lines.Scan() {
 		silence.Reset(silenceMax)
 		switch key, value, _ := strings.Cut(lines.Text(), ": "); {
+		case strings.HasPrefix(lines.Text(), ":"):
+			heartbeat()
 		case key == "id":
 			e.ID = value
 		case key == "data":

@@ -1,5 +1,6 @@
 // Package history remembers what an operator wants to see after the fact: the load of the last
-// minutes, the last rejected deadlocks, and the names whose waiters have given up.
+// minutes, the last rejected deadlocks, the names whose waiters have given up, and the wall-clock
+// times of past events.
 //
 // It is fed by applied entries and keeps machine time. So it needs no timer, costs nothing while
 // the node is idle, and is the same on every node, apart from the latencies that a leader measures.
@@ -18,6 +19,7 @@ type Recorder struct {
 	trend     trend
 	deadlocks []Deadlock // newest first
 	unserved  unserved
+	periods   []period // oldest first
 }
 
 // Add records the entry that a watched state has just applied, at machine time now.

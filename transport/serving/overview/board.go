@@ -27,6 +27,8 @@ type Node struct {
 	Past    func(name string, limit int) feed.Past
 	History *history.Recorder
 	Status  func(context.Context) (admin.Status, error)
+	// Confirmation says whether the state that Look shows next is current.
+	Confirmation func(context.Context) admin.Confirmation
 	// Survey is diagnose.Monitor.Survey.
 	Survey func(ageMax, waitMax time.Duration) *diagnose.Survey
 	// Examine is diagnose.Monitor.Examine, for the server of the Board's pages.

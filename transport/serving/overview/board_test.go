@@ -82,7 +82,7 @@ func TestPageFollowsChanges(t *testing.T) {
 			{"one", one, "one", 1, 0, []string{"a"}, []string{}}}, p.Sessions); diff != "" {
 			t.Errorf("want no difference, got:\n%s", diff)
 		}
-		if p.Totals != (Totals{Sessions: 2, Held: 2, Waiting: 1}) || p.Cluster.Leader != "b" || len(p.Nodes) != 3 {
+		if p.Totals != (Totals{Sessions: 2, Locks: 2, Held: 2, Waiting: 1}) || p.Cluster.Leader != "b" || len(p.Nodes) != 3 {
 			t.Errorf("got %+v %+v %+v; want two sessions and locks, one waiter, and three nodes led by b",
 				p.Totals, p.Cluster, p.Nodes)
 		}
@@ -100,7 +100,7 @@ func TestPageFollowsChanges(t *testing.T) {
 		if diff := cmp.Diff([]string{"two granted ", "one ended ok", "two queued ", "one granted "}, happened); diff != "" {
 			t.Errorf("want no difference, got:\n%s", diff)
 		}
-		if n := p.Nodes[1]; !n.Known || n.Behind != 4 || p.Nodes[2].Known || p.Nodes[0].DiskFree != 3<<30 {
+		if n := p.Nodes[1]; !n.Known || *n.Behind != 4 || p.Nodes[2].Known || p.Nodes[0].DiskFree != 3<<30 {
 			t.Errorf("got %+v; want the second node 4 behind, the third unknown, and 3 GiB free", p.Nodes)
 		}
 	})

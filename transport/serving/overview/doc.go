@@ -15,5 +15,6 @@
 // to read from the state (summary.go). Each viewer's page contains only what that viewer can read
 // (page.go). What happened before the first viewer comes from the node's history (trends.go) and
 // its retained changes (timeline.go). Only the search for long waits visits every queue, and so it
-// runs less often (long_wait.go).
+// runs less often (long_wait.go). A page of a state that no quorum has confirmed says so
+// (confirmation.go).
 package overview

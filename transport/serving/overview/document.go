@@ -27,6 +27,36 @@ type Page struct {
 	// doctor and the alerts ignore them.
 	Deadlocks []Contention `json:"deadlocks"`  // newest first
 	LongWaits []Contention `json:"long_waits"` // longest first
+	Omitted   int          `json:"omitted"`    // findings, deadlocks and long waits beyond these lists
+
+	Matches *Matches `json:"matches,omitempty"` // with ?lock=
+
+	// Unconfirmed is set unless a quorum has just confirmed the node's state. Then the page shows
+	// what the node last knew, and neither an empty list nor a zero proves anything.
+	Unconfirmed *Unconfirmed `json:"unconfirmed,omitempty"`
+	// Heartbeat is the time between two messages of a stream: see SilenceMax. An older node omits it.
+	Heartbeat int64 `json:"heartbeat_ms"`
+}
+
+// Unconfirmed describes a page that is not current.
+type Unconfirmed struct {
+	// Age is the time since the last confirmation, or null if there was none since the node started.
+	Age *int64 `json:"age_ms"`
+}
+
+// Matches lists the other locks in use whose names begin with the chosen name.
+type Matches struct {
+	Prefix string  `json:"prefix"` // the chosen name, without surrounding spaces
+	Locks  []Match `json:"locks"`  // the first ones by name
+	Count  int     `json:"count"`
+	More   bool    `json:"more"` // the search has stopped early, so Count is a lower bound
+}
+
+// A Match is one of the Matches.
+type Match struct {
+	Name        string `json:"name"`
+	HolderCount uint32 `json:"holder_count"`
+	WaiterCount uint32 `json:"waiter_count"`
 }
 
 // A Contention describes a rejected deadlock or a long wait.
@@ -57,7 +87,7 @@ type Member struct {
 	Leaving  bool     `json:"leaving,omitempty"`
 	Known    bool     `json:"known"` // the node has reported the fields below
 	Term     api.Term `json:"term"`
-	Behind   uint64   `json:"behind"` // log entries that other nodes have applied and this one has not
+	Behind   *uint64  `json:"behind"` // entries that others have applied and it has not; null if unconfirmed
 	DiskFree int64    `json:"disk_free"`
 	DiskSize int64    `json:"disk_size"`
 	DiskLow  bool     `json:"disk_low"`
@@ -74,6 +104,7 @@ type Link struct {
 // Totals covers the whole cluster.
 type Totals struct {
 	Sessions int     `json:"sessions"`
+	Locks    int     `json:"locks"`   // names that are held or waited for
 	Held     int     `json:"held"`    // locks, counted once per grant
 	Waiting  int     `json:"waiting"` // acquire requests
 	Grants   float64 `json:"grants_per_s"`
@@ -100,27 +131,40 @@ type Who struct {
 	Permits api.Permits   `json:"permits"`
 	Since   int64         `json:"since_ms"`
 	Within  []string      `json:"within,omitempty"` // sessions blocked by this wait, such as an outer lockd run
+
+	// Disconnected reports that its client's connection has ended. A holder has it only in a Detail.
+	Disconnected bool `json:"disconnected,omitempty"`
 }
 
 // A Holder describes one hold of a lock.
 type Holder struct {
 	Who
 	Token api.Token `json:"token,string"`
-	Ends  *int64    `json:"ends_ms"` // only in a Detail, and only if the hold expires
+	Ends  *int64    `json:"ends_ms"`         // only in a Detail, and only if the hold expires
+	Start *Start    `json:"start,omitempty"` // only in a Detail
 
 	Wanted bool `json:"wanted,omitempty"` // it has been recalled
+}
+
+// A Start is the wall-clock time at which a hold began. Unlike Who.Since, an outage does not move it.
+type Start struct {
+	At        int64 `json:"unix_ms"`
+	OrEarlier bool  `json:"or_earlier,omitempty"` // the node does not know of outages before it started
 }
 
 // A Lock lists the first holders and waiters of a lock, with their total counts.
 type Lock struct {
 	Name        string      `json:"name"`
-	Kind        string      `json:"kind"` // "" if it is free
+	Kind        string      `json:"kind"` // "" if it is free; see also KindUnknown
 	Limit       api.Permits `json:"limit"`
 	Grants      float64     `json:"grants_per_s"`
 	HolderCount uint32      `json:"holder_count"`
 	WaiterCount uint32      `json:"waiter_count"`
 	Holders     []Holder    `json:"holders"`
 	Waiters     []Who       `json:"waiters"`
+	// PermitsHeld and PermitsFree count all of a semaphore's holders, listed or not.
+	PermitsHeld api.Permits  `json:"permits_held,omitempty"`
+	PermitsFree *api.Permits `json:"permits_free,omitempty"` // not on an unconfirmed page
 	// Requested completes the sentence "NAME is ..." if a waiter has taken an unheld name.
 	Requested string `json:"requested,omitempty"`
 }
@@ -136,11 +180,12 @@ type Detail struct {
 
 // A Span is a hold or a wait.
 type Span struct {
-	Client string `json:"client"`
-	Held   bool   `json:"held"`
-	From   int64  `json:"from_ms"` // Detail.Since if its start is no longer known
-	To     *int64 `json:"to_ms"`   // null while it lasts
-	Reason string `json:"reason"`  // as in Event
+	Client  string        `json:"client"`
+	Session api.SessionID `json:"session,string"`
+	Held    bool          `json:"held"`
+	From    int64         `json:"from_ms"` // Detail.Since if its start is no longer known
+	To      *int64        `json:"to_ms"`   // null while it lasts
+	Reason  string        `json:"reason"`  // as in Event
 }
 
 // An Event is something that happened to a lock.

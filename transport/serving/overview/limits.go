@@ -6,6 +6,9 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
+// SilenceMax is how long a page stays current without a newer page or a heartbeat.
+const SilenceMax = 3 * interval
+
 const (
 	// interval is the time between two summaries.
 	interval = time.Second
@@ -33,6 +36,8 @@ const (
 
 	// rowsMax limits the length of each list.
 	rowsMax = 50
+	// searchMax limits the names that one search by prefix visits and counts.
+	searchMax = 10_000
 	// sessionsMax limits the session list, which also includes sessions that block others.
 	sessionsMax = 150
 	// sessionAgeMin is how long a session must hold or wait for a lock to be listed.

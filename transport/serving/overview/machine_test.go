@@ -60,6 +60,7 @@ func (m *machine) node() Node {
 	return Node{
 		Follow: m.follow, Look: m.look, Status: polled.Status, Survey: monitor.Survey,
 		Past: m.changes.Past, History: &m.history,
+		Confirmation: func(context.Context) admin.Confirmation { return admin.Confirmation{Current: true, At: time.Now()} },
 	}
 }
 

@@ -39,24 +39,37 @@ func (s *summary) page(v *Viewer) *Page {
 			Login: v.caller.HasPolicy(),
 		},
 	}
-	p.Findings = diagnose.Visible(s.findings, v.caller)
-	p.Findings = p.Findings[:min(len(p.Findings), rowsMax)]
+	p.Heartbeat = interval.Milliseconds()
+	p.Findings = firstRows(diagnose.Visible(s.findings, v.caller), &p.Omitted)
 	may := func(name string) bool { return p.May.All || v.caller.May(access.Read, name) }
 	p.Locks, p.Sessions = s.lists(may), s.loads(p.May.All, may)
-	p.Deadlocks, p.LongWaits = readable(s.deadlocks, may), readable(s.longWaits, may)
+	p.Deadlocks = firstRows(readable(s.deadlocks, may), &p.Omitted)
+	p.LongWaits = firstRows(readable(s.longWaits, may), &p.Omitted)
 	if row := s.locks[v.chosen]; v.chosen != "" && row != nil && may(v.chosen) {
 		p.Chosen = row.detail()
 		p.Chosen.MayRelease = v.caller.MayDo(Revoke, v.chosen)
 	}
+	if found := s.searches[v.chosen]; found != nil {
+		p.Matches = found.matches(may)
+	}
+	if !s.isCurrent() || s.problem != "" {
+		s.markUnconfirmed(p)
+	}
 	return p
 }
 
-// readable returns the first contentions all of whose locks may accepts.
+// firstRows cuts a list to rowsMax, and adds the number of the others to omitted.
+func firstRows[T any](all []T, omitted *int) []T {
+	*omitted += max(0, len(all)-rowsMax)
+	return all[:min(len(all), rowsMax)]
+}
+
+// readable returns the contentions all of whose locks may accepts.
 func readable(all []Contention, may func(string) bool) []Contention {
 	denied := func(name string) bool { return !may(name) }
 	kept := []Contention{}
 	for _, c := range all {
-		if len(kept) < rowsMax && !slices.ContainsFunc(c.Locks, denied) {
+		if !slices.ContainsFunc(c.Locks, denied) {
 			kept = append(kept, c)
 		}
 	}
@@ -73,7 +86,7 @@ func (s *summary) members() []Member {
 		}
 		all = append(all, Member{
 			ID: n.ID, Address: n.Address, Voter: n.Voter, Alive: n.Alive, Known: h.Responded, Term: h.Term,
-			Behind: h.Behind, DiskFree: h.DiskFree &^ diskStep, DiskSize: h.DiskSize, DiskLow: h.DiskLow,
+			Behind: &h.Behind, DiskFree: h.DiskFree &^ diskStep, DiskSize: h.DiskSize, DiskLow: h.DiskLow,
 			Zone: n.Zone, Leaving: n.Leaving, Links: s.links(n.ID),
 		})
 	}
@@ -161,6 +174,9 @@ func (row *lockRow) document(listed int) Lock {
 		HolderCount: row.Holds, WaiterCount: row.Waits,
 		Holders: make([]Holder, min(len(row.Holders), listed)), Waiters: make([]Who, min(len(row.Waiters), listed)),
 	}
+	if free, known := row.PermitsFree(); known {
+		l.PermitsHeld, l.PermitsFree = row.PermitsHeld, &free
+	}
 	if w := row.Availability().Waiter; w != nil {
 		l.Requested = "requested by " + backend.WaiterName(w)
 	}
@@ -188,11 +204,16 @@ func truncate(text string, size int) string {
 	return strings.ToValidUTF8(text[:size], "") + "…"
 }
 
-func (row *lockRow) holder(h *api.HolderView) Holder {
+// since returns when a hold began.
+func (row *lockRow) since(h *api.HolderView) api.Instant {
 	note, _ := admin.NoteOf(h)
+	return row.at - api.Instant(h.Held) - api.Instant(note.Before)
+}
+
+func (row *lockRow) holder(h *api.HolderView) Holder {
 	who := whoIs(h)
 	who.Mode, who.Permits = backend.ModeName(h.Mode), h.Permits
-	who.Since = millis(row.at - api.Instant(h.Held) - api.Instant(note.Before))
+	who.Since = millis(row.since(h))
 	return Holder{Who: who, Token: h.Token, Wanted: h.Recalled}
 }
 
@@ -200,6 +221,7 @@ func (row *lockRow) waiter(w *api.WaiterView) Who {
 	who := whoIs(display.OfWaiter(w))
 	who.Mode, who.Permits = backend.ModeName(w.Mode), w.Permits
 	who.Since = millis(row.at - api.Instant(w.Waiting))
+	who.Disconnected = w.Disconnected
 	for _, outer := range w.Within {
 		who.Within = append(who.Within, outer.String())
 	}
@@ -214,6 +236,9 @@ func (row *lockRow) detail() *Detail {
 			ends := millis(row.at + api.Instant(h.Expires))
 			d.Holders[i].Ends = &ends
 		}
+	}
+	for i, more := range row.details {
+		d.Holders[i].Start, d.Holders[i].Disconnected = more.start, more.disconnected
 	}
 	row.past.describe(d)
 	return d

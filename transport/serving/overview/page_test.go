@@ -33,13 +33,15 @@ func TestDetailHasEveryField(t *testing.T) {
 			}},
 		},
 	}
-	who := Who{"w", 2, "w", "p", "permits", 1, 70, nil}
-	holder := Holder{Who{"h", 1, "h", "o", "permits", 5, 90, nil}, 9, new(int64(120)), true}
+	who := Who{"w", 2, "w", "p", "permits", 1, 70, nil, false}
+	holder := Holder{Who{"h", 1, "h", "o", "permits", 5, 90, nil, false}, 9, new(int64(120)), nil, true}
 	want := &Detail{
-		Lock:     Lock{"x", "semaphore", 5, 2, 1, 7, []Holder{holder}, []Who{who}, ""},
-		Recent:   []Event{{1, "left", "timeout", "l", 3, "l", "q", 4}},
-		Since:    1,
-		Timeline: []Span{{"l", false, 1, new(int64(1)), "timeout"}, {"w", false, 70, nil, ""}, {"h", true, 90, nil, ""}},
+		Lock:   Lock{"x", "semaphore", 5, 2, 1, 7, []Holder{holder}, []Who{who}, 0, nil, ""},
+		Recent: []Event{{1, "left", "timeout", "l", 3, "l", "q", 4}},
+		Since:  1,
+		Timeline: []Span{
+			{"l", 3, false, 1, new(int64(1)), "timeout"}, {"w", 2, false, 70, nil, ""}, {"h", 1, true, 90, nil, ""},
+		},
 	}
 	if diff := cmp.Diff(want, row.detail()); diff != "" {
 		t.Errorf("want no difference, got:\n%s", diff)
@@ -49,6 +51,7 @@ func TestDetailHasEveryField(t *testing.T) {
 func TestPageHidesWhatOtherViewersMayRead(t *testing.T) {
 	s := summary{
 		at: api.Instant(api.Second), survey: new(diagnose.Survey),
+		confirmation: admin.Confirmation{Current: true}, checked: time.Now().Add(time.Hour), // however slow the test is
 		status: admin.Status{
 			ClusterID: "c", Node: "a", Leader: "b", Term: 7, Waiting: "w",
 			Nodes: []admin.NodeStatus{{ID: "a", Address: "a:1", Voter: true, Alive: true}},
@@ -59,7 +62,8 @@ func TestPageHidesWhatOtherViewersMayRead(t *testing.T) {
 	want := &Page{
 		Now: 1000, Cluster: Cluster{"c", "a", "b", 7, "w", nil}, Findings: s.findings[1:],
 		Locks: []Lock{}, Sessions: []Session{}, Deadlocks: []Contention{}, LongWaits: []Contention{},
-		Nodes: []Member{{ID: "a", Address: "a:1", Voter: true, Alive: true}}, May: Rights{Login: true},
+		Nodes: []Member{{ID: "a", Address: "a:1", Voter: true, Alive: true, Behind: new(uint64)}}, May: Rights{Login: true},
+		Heartbeat: 1000,
 	}
 	if diff := cmp.Diff(want, s.page(&Viewer{caller: only(t, "app/"), chosen: "secret"})); diff != "" {
 		t.Errorf("want no difference, got:\n%s", diff)

@@ -52,6 +52,9 @@ type summarizer struct {
 
 	longWaits []Contention
 	scanned   time.Time // when they were found
+
+	standing *standing // nil before the first summary
+	changed  time.Time // when it last changed
 }
 
 func newSummarizer(b *Board) *summarizer {

@@ -31,6 +31,10 @@ type summary struct {
 	chosen   []string      // the locks that they have chosen
 
 	deadlocks, longWaits []Contention
+	searches             map[string]*search // by chosen name
+
+	confirmation admin.Confirmation
+	checked      time.Time // when the node returned it
 }
 
 // A lockRow is a snapshot of one lock.
@@ -39,6 +43,14 @@ type lockRow struct {
 	at   api.Instant // when it was read
 	rate float64     // grants per second
 	past past        // if it is chosen
+
+	details []holderDetail // one for each holder, if it is chosen
+}
+
+// A holderDetail is what only a chosen lock shows of a holder.
+type holderDetail struct {
+	start        *Start
+	disconnected bool
 }
 
 // A sessionRow is a snapshot of one session.
@@ -58,14 +70,12 @@ func (w *summarizer) summarize(ctx context.Context) *summary {
 	viewers, t := w.board.watching(), w.tally
 	s := &summary{
 		seconds: int(t.seconds + 0.5), locks: make(map[string]*lockRow), viewers: viewers,
-		all: slices.ContainsFunc(viewers, (*Viewer).seesAll),
+		all: slices.ContainsFunc(viewers, (*Viewer).seesAll), searches: make(map[string]*search),
 	}
+	s.confirmation = w.board.node.Confirmation(ctx)
+	s.checked = time.Now()
 	s.status, _ = w.board.node.Status(ctx) // on failure, no nodes are shown
-	s.survey = w.board.node.Survey(surveyInterval, 0)
-	if time.Since(s.survey.Time) > surveyAgeMax {
-		s.survey = new(diagnose.Survey)
-	}
-	s.findings = s.survey.Findings()
+	w.survey(s)
 	for _, v := range viewers {
 		if v.chosen != "" {
 			s.chosen = append(s.chosen, v.chosen)
@@ -78,7 +88,13 @@ func (w *summarizer) summarize(ctx context.Context) *summary {
 	if err := w.board.node.Look(func(v fsm.BriefView) {
 		s.at = v.Now()
 		s.totals.Sessions, s.totals.Held, s.totals.Waiting = v.Sizes()
+		s.totals.Locks = v.NameCount()
 		w.readLocks(v, s, names)
+		for _, name := range s.chosen {
+			if s.searches[name] == nil {
+				s.searches[name] = searchFor(v, name)
+			}
+		}
 		w.readSessions(v, s)
 		s.chains = s.chained()
 		w.readLocks(v, s, s.chains)
@@ -126,6 +142,9 @@ func (w *summarizer) readLocks(v fsm.BriefView, s *summary, names []string) {
 			listed = detailMax
 		}
 		row.LockView = v.Summary(name, listed)
+		if listed == detailMax {
+			row.details = w.readHolders(v, row)
+		}
 		s.locks[name] = row
 		n := w.tally.name(name)
 		n.waits, n.read = int(row.Waits), v.Applied()
@@ -139,6 +158,19 @@ func (w *summarizer) readLocks(v fsm.BriefView, s *summary, names []string) {
 			row.past = past{since: n.past.since, events: slices.Clone(n.past.events)}
 		}
 	}
+}
+
+// readHolders returns the details of a lock's holders.
+func (w *summarizer) readHolders(v fsm.BriefView, row *lockRow) []holderDetail {
+	details := make([]holderDetail, len(row.Holders))
+	for i := range row.Holders {
+		h := &row.Holders[i]
+		details[i].disconnected = v.Disconnected(h.Session)
+		if wall, exact := w.board.node.History.WallTime(row.since(h)); !wall.IsZero() {
+			details[i].start = &Start{At: wall.UnixMilli(), OrEarlier: !exact}
+		}
+	}
+	return details
 }
 
 // readSessions reads the heaviest sessions, and those that block other clients.

@@ -80,7 +80,9 @@ func (p *past) describe(d *Detail) {
 		case api.ChangeEnded, api.ChangeLeft:
 			start := cmp.Or(begun[e.of], Event{At: d.Since, Client: e.Client})
 			e.Client = start.Client // the end of an etcd client's hold lacks its lease
-			d.Timeline = append(d.Timeline, Span{e.Client, e.kind == api.ChangeEnded, start.At, new(e.At), e.Reason})
+			d.Timeline = append(d.Timeline, Span{
+				e.Client, e.Session, e.kind == api.ChangeEnded, start.At, new(e.At), e.Reason,
+			})
 		case api.ChangeExtended, api.ChangeLine, api.ChangeMessage, api.ChangeStored:
 			// No span begins or ends.
 		}
@@ -91,10 +93,10 @@ func (p *past) describe(d *Detail) {
 	slices.Reverse(d.Recent)
 	d.Recent = d.Recent[:min(len(d.Recent), recentMax)]
 	for _, h := range d.Holders {
-		d.Timeline = append(d.Timeline, Span{Client: h.Client, Held: true, From: h.Since})
+		d.Timeline = append(d.Timeline, Span{Client: h.Client, Session: h.Session, Held: true, From: h.Since})
 	}
 	for _, w := range d.Waiters {
-		d.Timeline = append(d.Timeline, Span{Client: w.Client, From: w.Since})
+		d.Timeline = append(d.Timeline, Span{Client: w.Client, Session: w.Session, From: w.Since})
 	}
 	slices.SortStableFunc(d.Timeline, func(a, b Span) int { return cmp.Compare(a.From, b.From) })
 }

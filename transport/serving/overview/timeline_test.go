@@ -25,7 +25,9 @@ func TestTimeline(t *testing.T) {
 		v := &Viewer{board: b, caller: who, chosen: "a"}
 		b.viewers[v] = struct{}{}
 		end := new(int64(3000))
-		want := []Span{{"one", true, 1000, end, "ok"}, {"two", false, 2000, end, "ok"}, {"two", true, 3000, nil, ""}}
+		want := []Span{
+			{"one", one, true, 1000, end, "ok"}, {"two", two, false, 2000, end, "ok"}, {"two", two, true, 3000, nil, ""},
+		}
 		for range 2 {
 			if diff := cmp.Diff(want, w.summarize(t.Context()).page(v).Chosen.Timeline); diff != "" {
 				t.Errorf("want no difference, got:\n%s", diff)

@@ -113,6 +113,7 @@ func (m *Machine) applyLocked(log *raft.Log) []api.Outcome {
 	m.freezeLocked(m.facts.Now)
 	m.publishLocked()
 	m.History.Add(m.state, m.facts.Now, outcomes)
+	m.History.AddStamp(m.facts.Now, log.AppendedAt)
 	m.counts.count(api.Index(log.Index), len(log.Data), m.entry.Commands, outcomes)
 	m.counts.Unchecked += m.state.Unchecked()
 	m.counts.StepsMax = max(m.counts.StepsMax, m.state.Steps())

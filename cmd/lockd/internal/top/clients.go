@@ -2,13 +2,14 @@ package top
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
 // drawClients renders the heaviest clients and their blockers, within a limit of lines.
-func (m *model) drawClients(limit int) []line {
+func (m *model) drawClients(at time.Time, limit int) []line {
 	holder := make(map[string]string, len(m.page.Locks))
 	for _, l := range m.page.Locks {
 		if len(l.Holders) > 0 {
@@ -28,7 +29,7 @@ func (m *model) drawClients(limit int) []line {
 		}})
 	}
 	if len(t.rows) == 0 {
-		return wrap(span{m.emptyText(), plain}, m.width, limit)
+		return wrap(span{m.emptyText(at), plain}, m.width, limit)
 	}
 	return t.drawLimited(m.width, limit)
 }

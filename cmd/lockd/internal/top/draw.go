@@ -24,13 +24,13 @@ func (m *model) draw(at time.Time) []line {
 	if m.opened != "" {
 		lines = append(lines, m.drawLock(at, m.height-len(lines)-1)...)
 	} else {
-		facts := m.drawTotals()
+		facts := m.drawTotals(at)
 		lines = append(lines, facts[:min(len(facts), max(1, m.height/4))]...)
 		if m.height >= nodesHeightMin {
-			lines = append(lines, m.drawNodes(m.height/4)...)
+			lines = append(lines, m.drawNodes(at, m.height/4)...)
 		}
 		if m.clients {
-			lines = append(lines, m.drawClients(m.height-len(lines)-1)...)
+			lines = append(lines, m.drawClients(at, m.height-len(lines)-1)...)
 		} else {
 			lines = append(lines, m.drawList(at, m.height-len(lines)-1)...)
 		}
@@ -46,8 +46,8 @@ func (m model) summary(at time.Time) []line {
 	m.width = unlimited
 	m.height = unlimited
 	m.selection = ""
-	lines := append(m.drawProblems(at), m.drawTotals()...)
-	lines = append(append(lines, nil), m.drawNodes(unlimited)...)
+	lines := append(m.drawProblems(at), m.drawTotals(at)...)
+	lines = append(append(lines, nil), m.drawNodes(at, unlimited)...)
 	return append(lines, m.drawList(at, unlimited)...)
 }
 
@@ -57,9 +57,8 @@ func (m *model) drawProblems(at time.Time) []line {
 	say := func(text string) {
 		all = append(all, wrap(span{cli.Printable(text), bad}, m.width, max(1, m.height/6))...)
 	}
-	if m.err != nil {
-		say(fmt.Sprintf("No node responds; retrying. Last update %s ago. %s",
-			duration(at.Sub(m.received).Milliseconds()), reasons(m.err)))
+	if !m.isCurrent(at) {
+		say(m.describeAge(at))
 	}
 	if m.page.Problem != "" {
 		say(m.page.Problem)
@@ -80,8 +79,11 @@ func (m *model) drawProblems(at time.Time) []line {
 }
 
 // drawTotals renders the cluster's totals, wrapped to the terminal's width.
-func (m *model) drawTotals() []line {
+func (m *model) drawTotals(at time.Time) []line {
 	p := m.page
+	if !m.isCurrent(at) {
+		return flow(m.width, span{"last known state", bad}, span{"seen by " + cli.Printable(p.Cluster.Node), plain})
+	}
 	alive := 0
 	for _, n := range p.Nodes {
 		if n.Alive {
@@ -89,9 +91,6 @@ func (m *model) drawTotals() []line {
 		}
 	}
 	leader, nodes := span{"leader " + cli.Printable(p.Cluster.Leader), bold}, span{plural(len(p.Nodes), "node"), plain}
-	if p.Cluster.Leader == "" {
-		leader = span{"no leader", bad}
-	}
 	if alive < len(p.Nodes) {
 		nodes = span{fmt.Sprintf("%d of %d nodes", alive, len(p.Nodes)), bad}
 	}
@@ -100,13 +99,25 @@ func (m *model) drawTotals() []line {
 		facts = append(facts, span{number(f.Spares) + " with no log", plain},
 			span{"tolerates " + plural(f.Tolerates, "failure"), plain})
 	}
+	if listed := countInUse(p.Locks); p.May.All && listed < p.Totals.Locks {
+		facts = append(facts, span{fmt.Sprintf("%s of %s listed", number(listed), plural(p.Totals.Locks, "lock")), plain})
+	}
 	return flow(m.width, append(facts, span{number(p.Totals.Held) + " held", plain},
 		span{number(p.Totals.Waiting) + " waiting", plain},
 		span{rate(p.Totals.Grants) + " grants/s", plain}, span{"seen by " + cli.Printable(p.Cluster.Node), plain})...)
 }
 
+func countInUse(locks []overview.Lock) (n int) {
+	for i := range locks {
+		if locks[i].Kind != "" {
+			n++
+		}
+	}
+	return n
+}
+
 // drawNodes renders the nodes, within a limit of lines.
-func (m *model) drawNodes(limit int) []line {
+func (m *model) drawNodes(at time.Time, limit int) []line {
 	t := table{columns: []column{{title: "NODE"}, {title: "ROLE", rank: 1}, {title: "BEHIND", right: true, rank: 3},
 		{title: "DISK FREE", right: true, rank: 4}, {title: "ADDRESS", rank: 2}}}
 	zones := slices.ContainsFunc(m.page.Nodes, func(n overview.Member) bool { return n.Zone != "" })
@@ -120,7 +131,12 @@ func (m *model) drawNodes(limit int) []line {
 	for _, n := range m.page.Nodes {
 		role := diagnose.Role(&status, admin.NodeStatus{ID: n.ID, Voter: n.Voter})
 		r := row{cells: []string{cli.Printable(n.ID), role, "-", "-", cli.Printable(n.Address)}}
-		if !n.Alive {
+		switch {
+		case m.isSilent(at):
+			r.cells[1] = overview.KindUnknown
+		case !n.Alive && !m.isCurrent(at):
+			r.cells[1] = "not reached"
+		case !n.Alive:
 			r.cells[1], r.style = "down", bad
 		}
 		if n.Leaving {
@@ -130,7 +146,9 @@ func (m *model) drawNodes(limit int) []line {
 			r.cells = append(r.cells, cli.Printable(cmp.Or(n.Zone, "-")))
 		}
 		if n.Known {
-			r.cells[2] = number(n.Behind)
+			if n.Behind != nil && m.isCurrent(at) {
+				r.cells[2] = number(*n.Behind)
+			}
 			if n.DiskSize > 0 {
 				r.cells[3] = size(n.DiskFree)
 			}
@@ -169,13 +187,16 @@ func (m *model) drawList(at time.Time, limit int) []line {
 		if l.HolderCount > 1 {
 			r.cells[1] += fmt.Sprintf(" and %s more", number(l.HolderCount-1))
 		}
+		if !m.isCurrent(at) {
+			doubt(r.cells, &l)
+		}
 		if l.Name == m.selection {
 			r.style = selected
 		}
 		t.rows = append(t.rows, r)
 	}
 	if len(rows) == 0 {
-		return wrap(span{m.emptyText(), plain}, m.width, limit)
+		return wrap(span{m.emptyText(at), plain}, m.width, limit)
 	}
 	lines := t.draw(m.width)
 	room := max(1, limit-1)
@@ -184,8 +205,10 @@ func (m *model) drawList(at time.Time, limit int) []line {
 }
 
 // emptyText explains why the list is empty.
-func (m *model) emptyText() string {
+func (m *model) emptyText(at time.Time) string {
 	switch {
+	case !m.isCurrent(at):
+		return "Unknown: the data is not up to date."
 	case m.page.Problem != "":
 		return "" // already shown at the top
 	case m.filter == "" && !m.page.May.All:

@@ -27,6 +27,8 @@ func TestDraw(t *testing.T) {
 					return err.Error()
 				}
 				m.apply(update{page: page, lock: m.opened}, now)
+			case "heartbeat":
+				m.apply(update{}, now)
 			case "lost":
 				m.apply(update{err: operator.AllFailed(nil)}, now)
 			case "after":

@@ -1,6 +1,7 @@
 package top
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
@@ -24,17 +25,12 @@ func (m *model) drawLock(at time.Time, limit int) []line {
 	switch {
 	case m.detailed != m.opened:
 		return append(lines, line{{"...", plain}})
+	case l == nil && !m.isCurrent(at):
+		return lines
 	case l == nil:
 		return append(lines, wrap(span{"You are not allowed to read this lock.", bad}, m.width, 2)...)
 	}
-	kind := map[string]string{
-		"lock": "lock", "semaphore": "semaphore of " + plural(l.Limit, "permit"),
-	}[l.Kind]
-	if l.Kind == "" {
-		kind = "free"
-	}
-	lines = append(lines, flow(m.width, span{kind, plain}, span{plural(l.HolderCount, "holder"), plain},
-		span{number(l.WaiterCount) + " waiting", plain}, span{rate(l.Grants) + " grants/s", plain})...)
+	lines = append(lines, flow(m.width, m.lockFacts(l, at)...)...)
 	if l.Requested != "" {
 		lines = append(lines, wrap(span{cli.Printable(l.Requested), plain}, m.width, 2)...)
 	}
@@ -43,14 +39,14 @@ func (m *model) drawLock(at time.Time, limit int) []line {
 		lines = append(append(lines, nil), part...)
 		room -= len(part) + 1
 	}
-	add(m.holders(l, now).drawLimited(m.width, max(2, room/3)))
+	add(m.holders(l, at).drawLimited(m.width, max(2, room/3)))
 	if room < queueSplitMin {
-		add(m.queue(l, now).drawLimited(m.width, room-1))
+		add(m.queue(l, at).drawLimited(m.width, room-1))
 	} else {
-		add(m.queue(l, now).drawLimited(m.width, room/2))
+		add(m.queue(l, at).drawLimited(m.width, room/2))
 	}
 	switch recent := m.recent(l, now); {
-	case room < 3:
+	case room < 3, len(recent.rows) == 0 && !m.isCurrent(at):
 	case len(recent.rows) == 0:
 		add(wrap(span{"No recent events.", plain}, m.width, room-1))
 	default:
@@ -59,7 +55,25 @@ func (m *model) drawLock(at time.Time, limit int) []line {
 	return lines[:min(len(lines), max(0, limit))]
 }
 
-func (m *model) holders(l *overview.Detail, now int64) *table {
+// lockFacts summarizes a lock. Without a current page, it says only what was last known.
+func (m *model) lockFacts(l *overview.Detail, at time.Time) []span {
+	if !m.isCurrent(at) {
+		if l.HolderCount == 0 {
+			return []span{{overview.KindUnknown, bad}}
+		}
+		return []span{{"last known: " + plural(l.HolderCount, "holder"), bad}}
+	}
+	kind := map[string]string{"": "free", "lock": "lock", "semaphore": "semaphore of " + plural(l.Limit, "permit")}[l.Kind]
+	if l.PermitsFree != nil {
+		kind = fmt.Sprintf("%s of %s in use, %s free", number(l.PermitsHeld), plural(l.Limit, "permit"),
+			number(*l.PermitsFree))
+	}
+	return []span{{kind, plain}, {plural(l.HolderCount, "holder"), plain}, {number(l.WaiterCount) + " waiting", plain},
+		{rate(l.Grants) + " grants/s", plain}}
+}
+
+func (m *model) holders(l *overview.Detail, at time.Time) *table {
+	now := m.now(at)
 	t := &table{columns: []column{{title: "HOLDER"}, {title: "MODE", right: true, widthMin: modeWidth, rank: 3},
 		{title: "TOKEN", right: true, widthMin: tokenWidth, rank: 2}, {title: "HELD", right: true, rank: 1},
 		{title: "ENDS IN", right: true, rank: 4}}}
@@ -72,20 +86,21 @@ func (m *model) holders(l *overview.Detail, now int64) *table {
 			row{cells: []string{holder(h) + detail(h.Who), mode(h.Who), h.Token.String(), duration(now - h.Since), ends}})
 	}
 	if l.HolderCount == 0 { // a placeholder row keeps the layout stable
-		t.rows = []row{{cells: []string{"none", "-", "-", "-", "-"}}}
+		t.rows = []row{{cells: []string{m.none(at), "-", "-", "-", "-"}}}
 	}
 	t.missing = int(l.HolderCount) - len(l.Holders)
 	return t
 }
 
-func (m *model) queue(l *overview.Detail, now int64) *table {
+func (m *model) queue(l *overview.Detail, at time.Time) *table {
+	now := m.now(at)
 	t := &table{columns: []column{{right: true, rank: 4}, {title: "QUEUE"},
 		{title: "MODE", right: true, widthMin: modeWidth, rank: 2}, {title: "WAITS", right: true, rank: 1}}}
 	for i, w := range l.Waiters {
 		t.rows = append(t.rows, row{cells: []string{number(i + 1), who(w) + detail(w), mode(w), duration(now - w.Since)}})
 	}
 	if l.WaiterCount == 0 {
-		t.rows = []row{{cells: []string{"-", "none", "-", "-"}}}
+		t.rows = []row{{cells: []string{"-", m.none(at), "-", "-"}}}
 	}
 	t.missing = int(l.WaiterCount) - len(l.Waiters)
 	return t

@@ -32,6 +32,7 @@ type model struct {
 
 	page     *overview.Page
 	received time.Time // when the page arrived
+	heard    time.Time // when the node last sent it, or a heartbeat
 	err      error     // why no newer page arrives
 
 	order  order
@@ -52,6 +53,9 @@ type model struct {
 
 func (m *model) apply(n update, now time.Time) {
 	m.err = n.err
+	if n.err == nil {
+		m.heard = now
+	}
 	if n.page == nil {
 		return
 	}
@@ -133,5 +137,13 @@ func (m *model) open(name string) {
 	}
 }
 
-// now returns the current machine time in milliseconds.
-func (m *model) now(at time.Time) int64 { return m.page.Now + at.Sub(m.received).Milliseconds() }
+// now returns the current machine time in milliseconds. It stops while the page is not current.
+func (m *model) now(at time.Time) int64 {
+	switch {
+	case m.page.Unconfirmed != nil:
+		return m.page.Now
+	case m.isSilent(at):
+		at = m.heard
+	}
+	return m.page.Now + at.Sub(m.received).Milliseconds()
+}

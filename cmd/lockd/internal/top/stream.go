@@ -15,7 +15,8 @@ import (
 
 const path = "/v1/overview"
 
-// An update is either a page, or the reason why no node responds.
+// An update is a page, or the reason why no node responds. With neither, it is a heartbeat: the
+// last page still holds.
 type update struct {
 	page *overview.Page
 	lock string // the lock whose details were requested
@@ -51,7 +52,7 @@ func (s *stream) follow(ctx context.Context, lock string) {
 		return nil
 	}
 	read := func(i int, endpoint string) (received bool, err error) {
-		err = s.nodes.Read(ctx, endpoint, path+"?lock="+url.QueryEscape(lock), func(e operator.Event) error {
+		err = s.nodes.ReadWithHeartbeats(ctx, endpoint, path+"?lock="+url.QueryEscape(lock), func(e operator.Event) error {
 			page, err := parse(e.Data)
 			if err != nil {
 				return err
@@ -59,6 +60,10 @@ func (s *stream) follow(ctx context.Context, lock string) {
 			received = true
 			s.endpoint.Store(int64(i))
 			return send(update{page: page, lock: lock})
+		}, func() {
+			if received { // otherwise the last page is another node's
+				_ = send(update{})
+			}
 		})
 		return received, err
 	}

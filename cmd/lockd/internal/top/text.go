@@ -101,9 +101,12 @@ func who(w overview.Who) string {
 }
 
 // detail returns what follows a name in the view of one lock.
-func detail(w overview.Who) string {
-	if w.Owner == "" {
-		return ""
+func detail(w overview.Who) (text string) {
+	if w.Disconnected {
+		text = " (disconnected)"
 	}
-	return ": " + cli.Printable(w.Owner)
+	if w.Owner == "" {
+		return text
+	}
+	return text + ": " + cli.Printable(w.Owner)
 }

@@ -1,5 +1,6 @@
 // The dashboard reads one stream of pages (see overview/document.go) and passes each to every section.
-import { setTime } from './clock.js';
+import { isCurrent, judge } from './age.js';
+import { setTime, stopTime } from './clock.js';
 import { attribute, find, text } from './dom.js';
 import { showFiltered } from './filtered.js';
 import { FindingList } from './findings.js';
@@ -8,38 +9,82 @@ import { JobsPage } from './jobs.js';
 import { LockView } from './lock.js';
 import { askAuthToken } from './login.js';
 import { LockList } from './locks.js';
+import { nameProblem } from './names.js';
 import { NodeList } from './nodes.js';
 import { SessionList } from './sessions.js';
 import { Stream } from './stream.js';
 import { Totals } from './totals.js';
 import { Waits } from './waits.js';
 
+const WORDS = {
+  connecting: 'Connecting',
+  live: 'Live',
+  old: 'Not up to date',
+  silent: 'No response',
+  lost: 'No connection: retrying',
+  paused: 'Paused',
+  refused: 'Not logged in',
+};
+
 const sections = [
   new Totals(), new NodeList(), new LockList(), new LockView(), new Waits(), new FindingList(), new SessionList(),
 ];
 const jobs = new JobsPage();
 
+let state = 'connecting'; // of the stream
+let last = null; // the last page for this user; its field detailed is the lock that it was asked for
+let requested = ''; // the lock that the stream is asked for
+let refusal = ''; // why the node wants a login
+let declined = false; // the user has closed the login dialog
+
 const stream = new Stream({
   page(page) {
     setTime(page.now_ms);
-    text(find('#leader'), headline(page));
-    const problem = page.problem || page.findings.find((f) => f.severity === 'critical')?.problem || '';
-    text(find('#problem'), problem);
-    find('#problem').hidden = problem === '';
-    find('#to-login').hidden = !page.may.login || authToken.given();
-    find('#logout').hidden = !authToken.given();
-    showFiltered(page.may);
-    jobs.setRights(page.may);
-    for (const section of sections) section.show({ ...page, wanted: chosen('lock') });
+    [state, last] = ['live', { ...page, detailed: requested }];
+    render();
   },
   state(name, reason = '') {
-    const words = { live: 'Live', lost: 'No connection: retrying', paused: 'Paused', refused: 'Not logged in' };
-    text(find('#connection'), words[name]);
-    attribute(document.body, 'data-state', name);
-    jobs.setLive(name === 'live');
-    if (name === 'refused') askAuthToken(reason, connect);
+    state = name;
+    if (name === 'refused') {
+      [last, refusal] = [null, reason];
+      jobs.clear();
+      if (!declined) logIn();
+    }
+    render();
   },
 });
+
+/** render shows the last page, as far as the state of the stream and the URL allow. */
+function render() {
+  if (last) judge(last, state, stream.heardAt);
+  const shown = state === 'live' && !isCurrent() ? 'old' : state;
+  text(find('#connection'), WORDS[shown]);
+  attribute(document.body, 'data-state', shown);
+  attribute(document.body, 'data-blank', last ? null : '');
+  find('#to-login').hidden = authToken.given() || !(state === 'refused' || last?.may.login);
+  find('#logout').hidden = !authToken.given();
+  const critical = state === 'live' ? last?.findings.find((f) => f.severity === 'critical') : null;
+  const problem = state === 'refused' && declined ? refusal : last?.problem || critical?.problem || '';
+  text(find('#problem'), problem);
+  find('#problem').hidden = problem === '';
+  text(find('#leader'), last && state === 'live' ? headline(last) : '');
+  if (!last) return;
+  if (!isCurrent()) stopTime(last.unconfirmed ? -Infinity : stream.heardAt);
+  else stopTime(Infinity);
+  showFiltered(last.may);
+  jobs.setState(last.may, state === 'live');
+  for (const section of sections) section.show({ ...last, wanted: chosen('lock'), responds: state === 'live' });
+}
+
+function logIn() {
+  askAuthToken(state === 'refused' ? refusal : '', (entered) => {
+    declined = !entered;
+    last = null; // it was for another user
+    jobs.clear();
+    state = 'connecting';
+    navigate();
+  });
+}
 
 /** navigate shows the page that the URL names. */
 function navigate() {
@@ -53,17 +98,13 @@ function navigate() {
   const list = onJobs ? 'jobs' : 'locks';
   attribute(find('.skip'), 'href', `#${list}-title`);
   text(find('.skip'), `Skip to the ${list}`);
-  jobs.open(onJobs, chosen('job'));
-  connect();
+  jobs.open(onJobs, chosen('job'), chosen('jobs'));
+  requested = nameProblem(chosen('lock')) ? '' : chosen('lock');
+  stream.open(requested ? `v1/overview?lock=${encodeURIComponent(requested)}` : 'v1/overview');
+  render();
 }
 
-/** connect opens the stream, with details of the lock that the URL names. */
-function connect() {
-  const name = chosen('lock');
-  stream.open(name ? `v1/overview?lock=${encodeURIComponent(name)}` : 'v1/overview');
-}
-
-/** chosen returns the name of the lock or job in the URL's fragment, or ''. */
+/** chosen returns the lock, the job or the prefix of jobs in the URL's fragment, or ''. */
 function chosen(kind) {
   const lead = `#${kind}=`;
   try {
@@ -74,17 +115,22 @@ function chosen(kind) {
 }
 
 function headline({ cluster, nodes }) {
-  const alive = nodes.filter((node) => node.alive).length;
-  const leads = cluster.leader ? `Leader ${cluster.leader}` : 'No leader: no locks are granted';
-  return `${leads}, ${alive} of ${nodes.length} nodes alive`;
+  if (!isCurrent()) return `Seen by ${cluster.node}`;
+  return `Leader ${cluster.leader}, ${nodes.filter((node) => node.alive).length} of ${nodes.length} nodes alive`;
 }
 
+setInterval(() => state === 'live' && render(), 2000); // a countdown advances even if no page arrives
 addEventListener('hashchange', navigate);
+find('.skip').addEventListener('click', (event) => {
+  event.preventDefault(); // the fragment names the chosen lock
+  find(event.target.hash).focus();
+});
 find('#find').addEventListener('submit', (event) => {
   event.preventDefault();
-  location.hash = `lock=${encodeURIComponent(find('#name').value)}`;
+  const typed = find('#name').value.toWellFormed();
+  location.hash = `lock=${encodeURIComponent(typed.trim() || typed)}`;
 });
-find('#to-login').addEventListener('click', () => askAuthToken('', navigate));
+find('#to-login').addEventListener('click', logIn);
 find('#logout').addEventListener('click', () => {
   authToken.forget();
   location.reload();

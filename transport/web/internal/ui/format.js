@@ -10,13 +10,13 @@ export const rate = (n) => (n > 0 && n < 1 ? '<1' : number(Math.round(n)));
 /** latency formats milliseconds with two digits or more. */
 export const latency = (ms) => `${ms < 10 ? ms.toFixed(1) : number(Math.round(ms))} ms`;
 
-/** duration rounds down to one unit: 59 s, 3 min, 5 h, 2 d. */
+/** duration rounds down: 59 s, 3 min, 1 h 59 min, 2 d 5 h. */
 export function duration(ms) {
   const s = Math.max(0, Math.floor(ms / 1000));
   if (s < 60) return `${s} s`;
   if (s < 3600) return `${Math.floor(s / 60)} min`;
-  if (s < 48 * 3600) return `${Math.floor(s / 3600)} h`;
-  return `${number(Math.floor(s / 86400))} d`;
+  if (s < 48 * 3600) return `${Math.floor(s / 3600)} h ${Math.floor(s / 60) % 60} min`;
+  return `${number(Math.floor(s / 86400))} d ${Math.floor(s / 3600) % 24} h`;
 }
 
 /** took is like duration, but distinguishes the short runs of jobs: 40 ms, 90 s, 100 min. */
@@ -50,6 +50,9 @@ export const who = (w) => w.client;
 export function holder(h) {
   return who(h) + (h.wanted ? ' (wanted)' : '');
 }
+
+/** cutNote says how much of a list is shown, or is '' if all of it is. */
+export const cutNote = (shown, all, noun) => (shown < all ? `${number(shown)} of ${number(all)} ${noun}` : '');
 
 /** firstOf returns the first of count names, and says how many more there are. */
 export function firstOf(names, count = names.length) {

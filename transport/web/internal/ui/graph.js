@@ -32,7 +32,7 @@ function grow(queues, boxes, drawn, one, path) {
   drawn.add(one.key);
   for (const queue of queues) {
     if (queue.holders[0]?.key !== one.key) continue;
-    const what = queue.lock + (queue.holders.length > 1 ? `, held by ${number(queue.holders.length)}` : '');
+    const what = queue.lock + (queue.holderCount > 1 ? `, held by ${number(queue.holderCount)}` : '');
     const here = [...path, { key: one.key, row }];
     for (const waiter of queue.chained) grow(queues, boxes, drawn, { ...waiter, why: `waits for ${what}` }, here);
     const rest = queue.only

@@ -1,4 +1,5 @@
 // One job in detail: its runs, and the output of its failures.
+import { UNKNOWN } from './age.js';
 import { el, find, text } from './dom.js';
 import { moment, printable, took } from './format.js';
 import { lockLinks } from './locks.js';
@@ -18,6 +19,12 @@ const columns = [
   { title: 'Token', class: 'wide', value: (r) => (r.token === '0' ? '–' : r.token), tooltip: 'LOCKD_TOKEN in the run' },
 ];
 
+/** listHash returns the fragment of the list, with its prefix. */
+export function listHash() {
+  const prefix = find('#prefix').value.toWellFormed();
+  return prefix ? `#jobs=${encodeURIComponent(prefix)}` : '#jobs';
+}
+
 export class JobView {
   #section = find('#job');
   #details = find('.details', this.#section);
@@ -26,7 +33,7 @@ export class JobView {
 
   constructor() {
     find('.close', this.#section).addEventListener('click', () => {
-      location.hash = 'jobs';
+      location.hash = listHash();
       find('#jobs-title').focus({ preventScroll: true });
     });
   }
@@ -48,13 +55,15 @@ export class JobView {
     this.#details.hidden = true;
   }
 
-  show(job) {
+  /** show displays a job. current says whether a quorum has confirmed it. */
+  show(job, current) {
     const runs = job.runs ?? [];
     text(find('.error', this.#section), '');
     this.#details.hidden = false;
     const state = find('.state', this.#section);
-    text(state, summary(job));
+    text(state, stateOf(job, current));
     state.classList.toggle('bad', job.needs_attention);
+    this.#runs.setEmpty(current ? 'No runs.' : UNKNOWN);
     update(find('.facts', this.#section), facts(job));
     this.#runs.show(runs.map((r) => ({ key: `${r.started} ${r.token}`, ...r })));
     update(find('.outputs', this.#section), outputs(job, runs));
@@ -66,6 +75,12 @@ function update(node, children) {
   const next = node.cloneNode();
   next.append(...children);
   if (!next.isEqualNode(node)) node.replaceChildren(...next.childNodes);
+}
+
+/** stateOf is summary, except that an old state can raise an alarm, but cannot say that all is well. */
+export function stateOf(job, current) {
+  if (current) return summary(job);
+  return job.needs_attention ? `last known: ${summary(job)}` : 'unknown';
 }
 
 /** summary returns the node's summary of a job, with the end of its pause in the reader's zone. */

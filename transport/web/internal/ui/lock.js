@@ -1,15 +1,16 @@
 // One lock in detail: its timeline, its holders, its queue and its recent events.
-import { change } from './api.js';
-import { ask } from './ask.js';
-import { until } from './clock.js';
+import { isCurrent, UNKNOWN } from './age.js';
+import { clockTime, now, until } from './clock.js';
 import { find, text } from './dom.js';
-import { holder, number, plural, rate, reason, who } from './format.js';
-import { showNames } from './names.js';
+import { cutNote, duration, holder, number, plural, rate, reason, who } from './format.js';
+import { MatchList } from './matches.js';
+import { nameProblem, showNames } from './names.js';
+import { askToRevoke } from './revoke.js';
 import { REORDER_DELAY, Rows } from './rows.js';
 import { Timeline } from './timeline.js';
 
 const holderColumns = [
-  { title: 'Client', header: true, value: holder, note: describeHold },
+  { title: 'Client', header: true, value: holder, note: describeHold, bad: (h) => Boolean(h.disconnected) },
   { title: 'For', class: 'number', since: (h) => h.since_ms },
   {
     title: 'Actions',
@@ -17,7 +18,7 @@ const holderColumns = [
       label: 'Revoke…',
       class: 'danger',
       describe: (h) => `Revoke the lock held by ${who(h)}`,
-      allowed: (h) => h.lock.may_release,
+      allowed: (h) => isCurrent() && h.lock.may_release,
       run: askToRevoke,
     },
   },
@@ -25,7 +26,7 @@ const holderColumns = [
 
 const waiterColumns = [
   { title: 'Position', class: 'number position', value: (w) => number(w.position) },
-  { title: 'Client', header: true, value: who, note: describeWait },
+  { title: 'Client', header: true, value: who, note: describeWait, bad: (w) => Boolean(w.disconnected) },
   { title: 'For', class: 'number', since: (w) => w.since_ms },
 ];
 
@@ -38,6 +39,7 @@ const eventColumns = [
 export class LockView {
   #section = find('#lock');
   #timeline = new Timeline();
+  #matches = new MatchList();
   #name = '';
   #recentShown = 0; // when the recent events were last updated
 
@@ -52,17 +54,26 @@ export class LockView {
     });
   }
 
-  show({ chosen, wanted }) {
+  show({ chosen: sent, matches: found, wanted, detailed, responds }) {
     this.#section.hidden = wanted === '';
+    const arrived = detailed === wanted; // otherwise the page is about another lock
+    const [chosen, matches] = arrived ? [sent, found] : [];
     this.#timeline.show(chosen);
     if (wanted === '') {
       this.#name = '';
       return;
     }
     const lock = chosen || { name: wanted, holders: [], waiters: [], recent: [] };
+    const onlyPrefix = matches?.count > 0 && lock.holders.length + lock.waiters.length + lock.recent.length === 0;
     showNames(find('h2', this.#section), lock.name);
-    text(find('.facts', this.#section), chosen ? facts(lock) : 'You are not allowed to read this lock.');
-    for (const part of this.#section.querySelectorAll('.blocker ~ *')) part.classList.toggle('off', !chosen);
+    let summary = nameProblem(wanted) || (responds ? 'Loading…' : 'Unknown: the node does not respond.');
+    if (arrived) summary = isCurrent() ? 'You are not allowed to read this lock.' : UNKNOWN;
+    if (chosen) summary = onlyPrefix && isCurrent() ? 'No lock with exactly this name is in use.' : facts(lock);
+    text(find('.facts', this.#section), summary);
+    for (const part of this.#section.querySelectorAll('.blocker ~ :not(#matches)')) part.classList.toggle('off', !chosen || onlyPrefix);
+    this.#matches.show(matches);
+    text(find('#holders-title'), heading(isCurrent() ? 'Held by' : 'Last known holders', lock.holders, lock.holder_count));
+    text(find('#queue-title'), heading(isCurrent() ? 'Queue' : 'Last known queue', lock.waiters, lock.waiter_count));
     if (this.#name !== lock.name) {
       for (const rows of [this.holders, this.queue, this.recent]) rows.reorder();
     }
@@ -79,23 +90,31 @@ export class LockView {
   /** showBlocker says why a lock is taken, unless its own holders are the reason. */
   #showBlocker({ name, requested }) {
     const line = find('.blocker', this.#section);
-    line.hidden = !requested;
+    line.hidden = !requested || !isCurrent();
     text(line, requested ? `${name} is ${requested}.` : '');
   }
 
   /** showRecent throttles updates, because a busy lock's history changes completely every second. */
   #showRecent({ name, recent }) {
-    const now = performance.now();
-    if (this.#name === name && (this.recent.held || now - this.#recentShown < REORDER_DELAY / 2)) return;
-    this.#recentShown = now;
+    const at = performance.now();
+    const settled = this.#name === name && recent.length > 0;
+    if (settled && (this.recent.held || at - this.#recentShown < REORDER_DELAY / 2)) return;
+    this.#recentShown = recent.length > 0 ? at : -Infinity;
     this.recent.show(recent.map((e) => ({ key: `${e.at_ms} ${e.kind} ${e.session} ${e.owner} ${e.token}`, ...e })));
   }
 }
 
+const heading = (title, listed, count) => (listed.length < count ? `${title} (${cutNote(listed.length, count, 'shown')})` : title);
+
 function facts(lock) {
-  const kind = lock.kind === 'semaphore' ? `Semaphore of ${plural(lock.limit, 'permit')}` : { lock: 'Lock', '': 'Free' }[lock.kind];
-  const shown = lock.waiters.length < lock.waiter_count ? ` (first ${number(lock.waiters.length)} shown)` : '';
-  return `${kind}, ${plural(lock.holder_count, 'holder')}, ${number(lock.waiter_count)} waiting${shown}, ${rate(lock.grants_per_s)} grants/s`;
+  if (!isCurrent()) return UNKNOWN;
+  return `${kindOf(lock)}, ${plural(lock.holder_count, 'holder')}, ${number(lock.waiter_count)} waiting, ${rate(lock.grants_per_s)} grants/s`;
+}
+
+function kindOf({ kind, limit, permits_held: held, permits_free: free }) {
+  if (kind !== 'semaphore') return kind === '' ? 'Free' : 'Lock';
+  if (free === undefined) return `Semaphore of ${plural(limit, 'permit')}`;
+  return `Semaphore: ${number(held)} of ${plural(limit, 'permit')} in use, ${number(free)} free`;
 }
 
 /** mode describes the mode of a holder or waiter, unless it is exclusive. */
@@ -104,28 +123,19 @@ function mode(w) {
 }
 
 function describeWait(w) {
-  return [w.owner, mode(w)].filter(Boolean).join(', ');
+  return [w.disconnected && 'disconnected', w.owner, mode(w)].filter(Boolean).join(', ');
 }
 
 function describeHold(h) {
-  const ends = h.session === '0' && h.ends_ms !== null && until(h.ends_ms); // sessions are renewed instead
-  return [h.owner, ends, mode(h), `token ${h.token}`].filter(Boolean).join(', ');
+  const start = h.start && `since ${clockTime(h.start.unix_ms)}${h.start.or_earlier ? ' or earlier' : ''}`;
+  return [h.disconnected && 'disconnected', h.owner, start, describeEnd(h), mode(h), `token ${h.token}`].filter(Boolean).join(', ');
 }
 
-function askToRevoke({ lock, session, token, ...hold }) {
-  const all = session === '0' && lock.holder_count > 1;
-  const whose = all ? `all ${number(lock.holder_count)} holds` : `the hold of ${who({ session, ...hold })}`;
-  ask({
-    title: `Revoke ${lock.name}?`,
-    explanation: `This ends ${whose}, and the next waiter gets the lock. The holder is notified, but may still be writing: `
-      + 'only a resource that checks fencing tokens rejects those writes.',
-    yes: 'Revoke',
-    act: async () => {
-      const what = session === '0' ? { token } : { session, token }; // never revoke a later holder
-      const done = await change(`v1/locks/${encodeURIComponent(lock.name)}/revoke`, what);
-      if (done.grants === 0) throw new Error('That hold has already ended. Nothing was revoked.');
-    },
-  });
+/** describeEnd omits the end of a connected session, which moves with every renewal. */
+function describeEnd(h) {
+  if (h.ends_ms === null || !isCurrent()) return '';
+  if (h.session === '0') return until(h.ends_ms);
+  return h.disconnected ? `expires in ${duration(h.ends_ms - now())}` : '';
 }
 
 function describeEvent(e) {

@@ -3,23 +3,26 @@ import { authToken } from './api.js';
 import { find, text } from './dom.js';
 
 /**
- * askAuthToken shows the reason, and calls then once the user has entered an auth token or has
- * canceled. Canceling forgets a rejected auth token, with which not even public locks are shown.
+ * askAuthToken shows the reason, and calls then(entered) once the user has entered an auth token or
+ * has canceled. Canceling forgets a rejected auth token, with which not even public locks are shown.
  */
 export function askAuthToken(why, then) {
   const dialog = find('#login');
   const field = find('#auth-token');
-  const finish = (change) => (event) => {
+  const finish = (entered) => (event) => {
     event.preventDefault();
-    change();
+    if (entered) authToken.set(field.value.trim());
+    else authToken.forget();
     field.value = '';
     dialog.close();
-    then();
+    then(entered);
   };
-  text(find('.error', dialog), why);
-  find('form', dialog).onsubmit = finish(() => authToken.set(field.value.trim()));
-  dialog.oncancel = finish(authToken.forget);
-  find('.no', dialog).onclick = finish(authToken.forget);
+  const rejected = authToken.given(); // otherwise the user has done nothing wrong
+  text(find('.error', dialog), rejected ? why : '');
+  text(find('.why', dialog), rejected ? '' : why);
+  find('form', dialog).onsubmit = finish(true);
+  dialog.oncancel = finish(false);
+  find('.no', dialog).onclick = finish(false);
   if (!dialog.open) dialog.showModal();
   field.focus();
 }

@@ -29,3 +29,12 @@ export function showNames(node, content) {
 
 /** link returns a link to a 'lock' or a 'job'. */
 export const link = (kind, name) => el('a', { href: `#${kind}=${encodeURIComponent(name)}` }, ...breakable(name));
+
+const NAME_SIZE_MAX = 512;
+
+/** nameProblem says why a node would reject a lock's name, or returns ''. */
+export function nameProblem(name) {
+  const size = new TextEncoder().encode(name).length;
+  if (size > NAME_SIZE_MAX) return `No lock can have this name: it has ${size} bytes, and the limit is ${NAME_SIZE_MAX}.`;
+  return name.includes('\0') ? 'No lock can have this name: it contains NUL.' : '';
+}

@@ -1,4 +1,5 @@
 // The cluster's nodes.
+import { isCurrent } from './age.js';
 import { change } from './api.js';
 import { ask } from './ask.js';
 import { find, text } from './dom.js';
@@ -7,13 +8,13 @@ import { Rows } from './rows.js';
 
 const columns = [
   { title: 'Node', header: true, value: (n) => (n.connected ? `${n.id} (this node)` : n.id), note: whereOf },
-  { title: 'Role', value: roleOf, note: (n) => (n.leaving ? 'leaving' : ''), bad: (n) => !n.alive },
+  { title: 'Role', value: roleOf, note: (n) => (n.leaving ? 'leaving' : ''), bad: (n) => !n.alive && isCurrent() },
   { title: 'Term', class: 'number wide', value: (n) => (n.known ? number(n.term) : '–') },
   {
     title: 'Behind',
     class: 'number',
     tooltip: 'Log entries that other nodes have applied and this one has not',
-    value: (n) => (n.known ? number(n.behind) : '–'),
+    value: (n) => (n.known && isCurrent() ? number(n.behind) : '–'),
   },
   {
     title: 'Round trip',
@@ -28,7 +29,7 @@ const columns = [
     action: {
       label: 'Make leader',
       describe: (n) => `Make leader: ${n.id}`,
-      allowed: (n) => n.mayTransfer && !n.leads && n.voter && n.alive,
+      allowed: (n) => isCurrent() && n.mayTransfer && !n.leads && n.voter && n.alive,
       run: (n) => askToLead(n.id),
     },
   },
@@ -37,13 +38,13 @@ const columns = [
 export class NodeList {
   #rows = new Rows(find('#nodes table'), columns, 'This node is not in a cluster yet.');
 
-  show({ nodes, cluster, may }) {
+  show({ nodes, cluster, may, responds }) {
     this.#rows.show(nodes.map((node) => ({
       key: node.id, ...node, leads: node.id === cluster.leader, connected: node.id === cluster.node, mayTransfer: may.transfer,
-      inFleet: Boolean(cluster.fleet),
+      inFleet: Boolean(cluster.fleet), responds,
     })));
     text(find('#fleet'), cluster.fleet?.summary ?? '');
-    find('#fleet').hidden = !cluster.fleet;
+    find('#fleet').hidden = !cluster.fleet || !isCurrent();
   }
 }
 
@@ -52,8 +53,9 @@ function whereOf(node) {
 }
 
 function roleOf(node) {
-  if (!node.alive) return 'Down';
-  if (node.leads) return 'Leader';
+  if (!node.responds) return 'Unknown';
+  if (!node.alive) return isCurrent() ? 'Down' : 'Not reached';
+  if (node.leads && isCurrent()) return 'Leader';
   if (node.voter) return 'Voter';
   return node.inFleet ? 'Standby' : 'Non-voter';
 }

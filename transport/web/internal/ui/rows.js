@@ -13,6 +13,7 @@
 //   header   whether the cell is the row's header
 //   tooltip  explains the heading
 // The items come from the page that overview/document.go defines, or from jsondoc/job.go.
+import { isCurrent, UNKNOWN } from './age.js';
 import { since } from './clock.js';
 import { attribute, el, text } from './dom.js';
 import { showNames } from './names.js';
@@ -67,13 +68,15 @@ export class Rows {
   #all = false; // whether the table is expanded
   #more;
   #empty;
+  #emptyText;
   #interval;
 
   /** empty is shown instead of an empty table. interval is the minimum time between reorderings. */
   constructor(table, columns, empty, interval = 0) {
     this.#interval = interval;
     this.#columns = columns;
-    this.#empty = el('p', { class: 'hint' }, empty);
+    this.#empty = el('p', { class: 'hint', hidden: true });
+    this.#emptyText = empty;
     this.#more = el('button', { class: 'more', hidden: true, click: () => { this.#all = !this.#all; this.#cut(); } });
     table.append(el('thead', {}, el('tr', {}, ...columns.map(makeHeading))), this.#body);
     table.after(this.#empty, this.#more);
@@ -83,7 +86,7 @@ export class Rows {
   reorder() { this.#ordered = -Infinity; }
 
   /** setEmpty changes what is shown instead of an empty table. */
-  setEmpty(empty) { text(this.#empty, empty); }
+  setEmpty(empty) { this.#emptyText = empty; }
 
   /** show displays one row per item. Items with the same key are distinguished by their order. */
   show(items) {
@@ -119,6 +122,7 @@ export class Rows {
     }
     if (free) this.#ordered = performance.now();
     this.#body.parentElement.hidden = items.length === 0 && this.#rows.size === 0;
+    text(this.#empty, isCurrent() ? this.#emptyText : UNKNOWN);
     this.#empty.hidden = !this.#body.parentElement.hidden;
     this.#cut();
   }

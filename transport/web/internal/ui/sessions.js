@@ -1,7 +1,8 @@
 // The sessions that hold and wait for the most locks.
-import { find } from './dom.js';
+import { count } from './age.js';
+import { find, text } from './dom.js';
 import { whenEmpty } from './filtered.js';
-import { number, who } from './format.js';
+import { cutNote, who } from './format.js';
 import { lockLinks } from './locks.js';
 import { REORDER_DELAY, Rows } from './rows.js';
 
@@ -10,16 +11,19 @@ const ROWS = 50;
 const columns = [
   { title: 'Session', header: true, value: who },
   { title: 'Locks', class: 'wide', value: locksOf },
-  { title: 'Held', class: 'number', value: (s) => number(s.hold_count) },
-  { title: 'Waits', class: 'number', value: (s) => number(s.wait_count) },
+  { title: 'Held', class: 'number', value: (s) => count(s.hold_count) },
+  { title: 'Waits', class: 'number', value: (s) => count(s.wait_count) },
 ];
 
 export class SessionList {
   #rows = new Rows(find('#sessions table'), columns, '', REORDER_DELAY);
 
-  show({ sessions, may }) {
-    this.#rows.setEmpty(whenEmpty(may, 'No session holds or waits for a lock.'));
+  show({ sessions, may, totals }) {
+    const none = totals.locks > 0 ? 'No session has held or waited for a lock for long.' : 'No session holds or waits for a lock.';
+    this.#rows.setEmpty(whenEmpty(may, none));
     this.#rows.show(sessions.slice(0, ROWS).map((session) => ({ key: session.session, ...session })));
+    const cut = sessions.length >= ROWS ? cutNote(ROWS, totals.sessions, 'open sessions') : '';
+    text(find('#sessions .partial'), cut && `${cut} are listed. lockd sessions lists all.`);
   }
 }
 

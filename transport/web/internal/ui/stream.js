@@ -2,16 +2,30 @@
 import { request, Refused } from './api.js';
 
 const PAUSE_MIN = 1000;
-const PAUSE_MAX = 30000;
-// The node sends a heartbeat every 10 seconds.
+const PAUSE_MAX = 10000;
+// The stream counts as silent after this many missed heartbeats. A node that does not state their
+// interval is an older one.
+const [BEATS_MISSED, OLD_HEARTBEAT] = [3, 10000];
+// A busy browser can run a timer before it reads what has arrived meanwhile.
+const SETTLE = 200;
+// After this much silence, the stream is opened again.
 const SILENCE_MAX = 30000;
 
 export class Stream {
   #listener;
   #path = '';
   #abort = null; // aborts the current connection, or the backoff after it
+  #heartbeat = OLD_HEARTBEAT;
+  #watchdog = 0; // it outlasts connections, or choosing another lock would hide the silence
+  #silent = false;
 
-  /** listener needs page(page) and state(name, reason); name is live, lost, paused or refused. */
+  /** heardAt is the reading of performance.now() at the last page or heartbeat. */
+  heardAt = 0;
+
+  /**
+   * listener needs page(page), which implies that the stream is live, and state(name, reason). name
+   * is live, silent, lost, paused or refused.
+   */
   constructor(listener) {
     this.#listener = listener;
     document.addEventListener('visibilitychange', () => this.open(this.#path));
@@ -22,7 +36,7 @@ export class Stream {
     this.#path = path;
     this.#abort?.abort();
     if (document.hidden) {
-      this.#listener.state('paused');
+      this.#end('paused');
       return;
     }
     this.#abort = new AbortController();
@@ -36,14 +50,33 @@ export class Stream {
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof Refused && (error.status === 401 || error.status === 403)) {
-          this.#listener.state('refused', error.message);
+          this.#end('refused', error.message);
           return;
         }
       }
       if (signal.aborted) return;
-      this.#listener.state('lost');
+      this.#end('lost');
       await sleep(pause * (0.75 + Math.random() / 2), signal); // jitter
     }
+  }
+
+  /** end reports that nothing more will arrive on this connection. */
+  #end(name, reason) {
+    clearTimeout(this.#watchdog);
+    this.#listener.state(name, reason);
+  }
+
+  /** heard records a page or a heartbeat, and returns whether that ends a silence. */
+  #heard() {
+    const wasSilent = this.#silent;
+    [this.heardAt, this.#silent] = [performance.now(), false];
+    clearTimeout(this.#watchdog);
+    const report = () => {
+      this.#silent = true;
+      this.#listener.state('silent');
+    };
+    this.#watchdog = setTimeout(() => { this.#watchdog = setTimeout(report, SETTLE); }, BEATS_MISSED * this.#heartbeat - SETTLE);
+    return wasSilent;
   }
 
   /** show logs rendering errors, so that they are not mistaken for connection errors. */
@@ -76,10 +109,15 @@ export class Stream {
         const messages = (rest + value).split('\n\n');
         rest = messages.pop();
         const last = messages.findLast((message) => message.startsWith('data: ')); // skip outdated pages
-        if (last && !signal.aborted) {
+        if (signal.aborted) return;
+        if (last) {
+          const page = JSON.parse(last.slice(6));
+          this.#heartbeat = page.heartbeat_ms ?? OLD_HEARTBEAT;
           alive();
+          this.#heard();
+          this.#show(page);
+        } else if (messages.length > 0 && this.#heard()) {
           this.#listener.state('live');
-          this.#show(JSON.parse(last.slice(6)));
         }
       }
     } finally {

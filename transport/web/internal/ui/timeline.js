@@ -1,4 +1,5 @@
 // Who held and who waited for one lock: a lane per client, with time running to the right.
+import { isCurrent, UNKNOWN } from './age.js';
 import { now } from './clock.js';
 import { el, find, svg, text } from './dom.js';
 import { plural, reason, took } from './format.js';
@@ -33,23 +34,40 @@ export class Timeline {
     const to = now();
     const range = Number(find(':checked', this.#root).value);
     const from = Math.min(to - 1, Math.max(since, timeline[0]?.from_ms ?? to, to - range));
-    const lanes = [...Map.groupBy(timeline.filter((span) => (span.to_ms ?? to) >= from), laneOf)];
+    const lanes = [...Map.groupBy(timeline.filter((span) => (span.to_ms ?? to) >= from), programOf)].flatMap(lanesOf);
     const shown = lanes
       .sort(([, a], [, b]) => lastHeld(b, to) - lastHeld(a, to))
       .slice(0, LANES)
       .sort(([a], [b]) => a.localeCompare(b, 'en', { numeric: true }));
-    const ticks = [1, 0.5].map((share) => `${took(Math.round((to - from) * share))} ago`);
-    const axis = el('small', { class: 'axis' }, ...[...ticks, 'now'].map((tick) => el('span', {}, tick)));
+    const ticks = [1, 0.5].map((share) => `${took(Math.round((to - from) * share))} ${isCurrent() ? 'ago' : 'earlier'}`);
+    const axis = el('small', { class: 'axis' }, ...[...ticks, isCurrent() ? 'now' : 'last known'].map((tick) => el('span', {}, tick)));
     this.#lanes.replaceChildren(...shown.flatMap(([client, spans]) => drawLane(client, spans, { from, to, since })), axis);
     this.#lanes.hidden = lanes.length === 0;
     find('.legend', this.#root).hidden = lanes.length === 0;
+    text(find('.hint', this.#root), isCurrent() ? 'No recent holds or waits.' : UNKNOWN);
     find('.hint', this.#root).hidden = lanes.length > 0;
-    text(find('.omitted', this.#root), lanes.length > LANES ? `${plural(lanes.length - LANES, 'client')} not shown` : '');
+    text(find('.omitted', this.#root), lanes.length > LANES ? `${LANES} of ${plural(lanes.length, 'client')} shown` : '');
   }
 }
 
-/** laneOf drops the process ID from a default label, host/pid/program, since each run has a new one. */
-const laneOf = (span) => span.client.replace(/^([^/]+)\/\d+\//, '$1/');
+/** programOf drops the process ID from a default label, host/pid/program, since each run has a new one. */
+const programOf = (span) => span.client.replace(/^([^/]+)\/\d+\//, '$1/');
+
+/**
+ * lanesOf returns [name, spans] for each lane of a program. Runs share a lane unless they overlap.
+ * A run is a session, or one span of a client that has none.
+ */
+function lanesOf([program, spans]) {
+  const lanes = [];
+  for (const run of Map.groupBy(spans, (span) => (span.session === '0' ? span : span.session)).values()) {
+    let lane = lanes.find(({ end }) => end <= run[0].from_ms);
+    if (!lane) lanes.push(lane = { spans: [] });
+    lane.spans.push(...run);
+    lane.end = Math.max(...run.map((span) => span.to_ms ?? Infinity));
+  }
+  const isOneOfSeveral = (lane) => lanes.length > 1 && lane.spans.every((span) => span.client === lane.spans[0].client);
+  return lanes.map((lane) => [isOneOfSeveral(lane) ? lane.spans[0].client : program, lane.spans]);
+}
 
 /** lastHeld ranks the lanes if there are too many: recent holders first, and then the earliest waiters. */
 const lastHeld = (spans, to) => Math.max(0, ...spans.filter((span) => span.held).map((span) => span.to_ms ?? to));

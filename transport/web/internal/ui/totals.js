@@ -1,4 +1,5 @@
 // The cluster's totals, each with a graph of the last minutes.
+import { isCurrent } from './age.js';
 import { attribute, el, find, svg, text } from './dom.js';
 import { duration, latency, number, rate, took } from './format.js';
 
@@ -50,7 +51,7 @@ class Tile {
     this.#step = trends.step_ms;
     this.#values = trends[key].map((value) => (sparse && value === 0 ? null : value));
     const current = totals[key] ?? this.#values.find((value) => value !== null);
-    text(this.#value, current === undefined ? '–' : format(current));
+    text(this.#value, current === undefined || !isCurrent() ? '–' : format(current));
     const runs = runsOf(this.#values);
     attribute(this.#line, 'd', runs.map((run) => `M${run.join(' ')}h0`).join('')); // h0 draws a lone point
     attribute(this.#area, 'd', runs.map((run) => `M${run.join(' ')}V${HEIGHT}H${run[0][0]}Z`).join(''));
@@ -62,7 +63,9 @@ class Tile {
     this.#pointed = pointed;
     const { format } = this.#measure;
     const value = this.#values[pointed] ?? null;
-    if (value !== null) {
+    if (!isCurrent()) {
+      text(this.#caption, 'unknown');
+    } else if (value !== null) {
       text(this.#caption, `${format(value)}, ${took((pointed + 1) * this.#step)} ago`);
     } else if (this.#values.some((known) => known !== null)) {
       text(this.#caption, `${duration(STEPS * this.#step)}, peak ${format(Math.max(...this.#values))}`);

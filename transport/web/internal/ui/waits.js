@@ -1,7 +1,8 @@
 // The wait-for graph of the longest queues, drawn and as a table.
-import { el, find } from './dom.js';
+import { isCurrent, UNKNOWN } from './age.js';
+import { el, find, text } from './dom.js';
 import { whenEmpty } from './filtered.js';
-import { firstOf, plural, who } from './format.js';
+import { cutNote, firstOf, plural, who } from './format.js';
 import { draw } from './graph.js';
 import { lockLinks } from './locks.js';
 import { REORDER_DELAY, Rows } from './rows.js';
@@ -13,7 +14,7 @@ const [MOMENT, SHORT] = [1000, 2];
 const columns = [
   { title: 'Waiter', header: true, value: (edge) => edge.waiter },
   { title: 'Lock', value: (edge) => lockLinks([edge.lock]) },
-  { title: 'Held by', value: (edge) => firstOf(edge.holders.map((h) => h.name)) },
+  { title: 'Held by', value: (edge) => firstOf(edge.holders.map((h) => h.name), edge.holderCount) },
 ];
 
 export class Waits {
@@ -22,23 +23,28 @@ export class Waits {
   #drawn = '';
 
   show(page) {
-    const queues = queuesOf(page);
-    const empty = whenEmpty(page.may, 'No client is waiting.');
+    const all = queuesOf(page);
+    const queues = all.slice(0, QUEUES).sort((a, b) => (a.lock < b.lock ? -1 : 1));
+    const brief = page.locks.some((lock) => lock.waiter_count > 0);
+    const none = brief ? 'No client has waited for long.' : whenEmpty(page.may, 'No client is waiting.');
+    const empty = isCurrent() ? none : UNKNOWN;
+    const cut = cutNote(queues.length, all.length, 'listed locks with a queue');
+    text(find('#waits .partial'), cut && `${cut} are drawn.`);
     const what = JSON.stringify([queues, empty]);
     if (what !== this.#drawn) {
       this.#drawn = what;
       this.#graph.replaceChildren(...(queues.length ? draw(queues) : [el('p', { class: 'hint' }, empty)]));
     }
     find('#waits details').hidden = queues.length === 0;
-    this.#rows.show(queues.flatMap(({ lock, holders, chained, others }) => [
-      ...chained.map((w) => ({ key: `${lock} ${w.key}`, waiter: w.name, lock, holders })),
-      ...(others ? [{ key: lock, waiter: plural(others, 'client'), lock, holders }] : []),
+    this.#rows.show(queues.flatMap(({ lock, holders, holderCount, chained, others }) => [
+      ...chained.map((w) => ({ key: `${lock} ${w.key}`, waiter: w.name, lock, holders, holderCount })),
+      ...(others ? [{ key: lock, waiter: plural(others, 'client'), lock, holders, holderCount }] : []),
     ]));
   }
 }
 
 /**
- * queuesOf returns {lock, holders, chained, others, only} for the longest queues. only names a lone
+ * queuesOf returns {lock, holders, holderCount, chained, others, only} for each queue, longest first. only names a lone
  * waiter. chained are the waiters that block other waiters.
  * A nested lockd run also waits on behalf of the outer one.
  */
@@ -58,13 +64,14 @@ function queuesOf({ locks, sessions, now_ms: now }) {
     return {
       lock: lock.name,
       holders: lock.holders.map((h) => ({ key: keyOf(h), name: who(h) })),
+      holderCount: lock.holder_count,
       chained: [...chained.values()],
       others: Math.max(0, lock.waiter_count - known.size),
       only: lock.waiter_count === 1 ? who(lock.waiters[0]) : '',
     };
   });
   const weight = (queue) => queue.chained.length * 1e6 + queue.others;
-  return queues.sort((a, b) => weight(b) - weight(a)).slice(0, QUEUES).sort((a, b) => (a.lock < b.lock ? -1 : 1));
+  return queues.sort((a, b) => weight(b) - weight(a));
 }
 
-const keyOf = ({ session, owner, label }) => (session === '0' ? `${owner} ${label}` : session);
+const keyOf = ({ session, owner, client }) => (session === '0' ? `${owner} ${client}` : session);
