@@ -4,13 +4,20 @@ package dashboard
 
 import (
 	"context"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
 )
+
+var screenshots = flag.String("screenshots", "", "save screenshots of the tests in this directory")
 
 // A browser is a Chromium tab that records its console output.
 type browser struct {
@@ -21,10 +28,10 @@ type browser struct {
 	console []string   // errors and warnings
 }
 
-func open(t *testing.T) *browser {
+func open(t *testing.T, more ...chromedp.ExecAllocatorOption) *browser {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.Flag("hide-scrollbars", true))
-	ctx, end := chromedp.NewExecAllocator(context.Background(), options...)
+	ctx, end := chromedp.NewExecAllocator(context.Background(), append(options, more...)...)
 	t.Cleanup(end)
 	ctx, end = chromedp.NewContext(ctx)
 	t.Cleanup(end)
@@ -107,4 +114,36 @@ func (b *browser) until(what, expression string) {
 			b.t.Fatalf("%s: not within 30 s. The page says:\n%s\n%q", what, ask[string](b, "document.body.innerText"), b.said())
 		}
 	}
+}
+
+// run evaluates statements.
+func (b *browser) run(statements string) {
+	b.t.Helper()
+	b.do(chromedp.Evaluate[chromedp.Void](statements + "; undefined"))
+}
+
+// text returns the visible text of an element.
+func (b *browser) text(selector string) string {
+	b.t.Helper()
+	return ask[string](b, fmt.Sprintf(`document.querySelector(%q).innerText`, selector))
+}
+
+// shows waits until an element is visible, and contains some text.
+func (b *browser) shows(selector, text string) {
+	b.t.Helper()
+	b.until(text, fmt.Sprintf(`((e) => e.checkVisibility({visibilityProperty: true}) && e.innerText.includes(%q))(
+		document.querySelector(%q))`, text, selector))
+}
+
+// screenshot saves the whole page, if -screenshots is given.
+func (b *browser) screenshot(name string) {
+	b.t.Helper()
+	if *screenshots == "" {
+		return
+	}
+	b.run("scrollTo(0, 0)")
+	picture, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
+	require.NoError(b.t, err)
+	require.NoError(b.t, os.MkdirAll(*screenshots, 0o755))
+	require.NoError(b.t, os.WriteFile(filepath.Join(*screenshots, name+".png"), picture, 0o644))
 }

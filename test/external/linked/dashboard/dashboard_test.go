@@ -197,8 +197,14 @@ func TestDashboard(t *testing.T) {
 	t.Run("a foreign page", func(t *testing.T) { checkForeignPage(t, b, c) })
 }
 
-// elements counts the DOM nodes that the browser retains, including detached ones.
+// elements counts the DOM nodes that the browser retains, including detached ones. A page that is
+// rendered between the collection and the count adds its garbage, so the lowest count is right.
 func elements(b *browser) int64 {
+	b.t.Helper()
+	return min(elementsNow(b), elementsNow(b), elementsNow(b), elementsNow(b))
+}
+
+func elementsNow(b *browser) int64 {
 	b.t.Helper()
 	_, err := chromedp.Call(b.ctx, heapprofiler.CollectGarbage, cdp.Empty{})
 	counters, err2 := chromedp.Call(b.ctx, memory.GetDOMCounters, cdp.Empty{})

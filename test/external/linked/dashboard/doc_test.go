@@ -3,4 +3,6 @@
 //
 //	.ci/deps browser
 //	go test -C test/external/linked/dashboard -tags external
+//
+// To see what the tests see, add -args -screenshots DIRECTORY.
 package dashboard

@@ -89,7 +89,7 @@ func TestJobs(t *testing.T) {
 	}
 
 	b.visit(c.url() + "/ui#job=" + url.PathEscape("no/such"))
-	b.until("the error", `document.querySelector('#job .error').innerText.startsWith('no such job')`)
+	b.until("the error", `document.querySelector('#job .error').innerText.startsWith('No job has this name')`)
 }
 
 func TestFailedSlotIsNotMissed(t *testing.T) {

@@ -73,30 +73,25 @@ func TestLogin(t *testing.T) {
 func TestFilteredView(t *testing.T) {
 	c, secret := startWithPolicy(t, "anyone: [{prefix: public/, rights: [read]}]\n")
 	b := open(t)
-	shows := func(selector, text string) {
-		t.Helper()
-		b.until(text, fmt.Sprintf(`((e) => e.checkVisibility({visibilityProperty: true}) && e.innerText.includes(%q))(
-			document.querySelector(%q))`, text, selector))
-	}
 	b.visit(c.url() + "/ui")
-	shows("#filtered", "that an anonymous viewer may read")
+	b.shows("#filtered", "that an anonymous viewer may read")
 	for _, section := range []string{"#locks", "#sessions", "#waits"} {
-		shows(section, "Nothing that an anonymous viewer may read")
+		b.shows(section, "Nothing that an anonymous viewer may read")
 	}
 	b.click("#to-jobs")
-	shows("#jobs", "Nothing that an anonymous viewer may read")
+	b.shows("#jobs", "Nothing that an anonymous viewer may read")
 
 	b.click("#to-login")
 	b.do(chromedp.SendKeys(chromedp.CSS("#auth-token"), "wrong\r"))
-	shows("#login .error", "auth token is not in the node")
+	b.shows("#login .error", "auth token is not in the node")
 	b.click("#login .no")
-	shows("#filtered", "that an anonymous viewer may read")
+	b.shows("#filtered", "that an anonymous viewer may read")
 
 	b.click("#to-login")
 	b.do(chromedp.SendKeys(chromedp.CSS("#auth-token"), secret+"\r"))
-	shows("#filtered", "that app may read")
-	shows("#jobs", "Nothing that app may read")
-	shows("#logout", "Log out")
+	b.shows("#filtered", "that app may read")
+	b.shows("#jobs", "Nothing that app may read")
+	b.shows("#logout", "Log out")
 }
 
 // Without a policy, an auth token means nothing, and nothing is hidden.
