@@ -211,6 +211,7 @@ func TestShortLeaseDoesNotAwaitAnElection(t *testing.T) {
 	scripted(t, func(t *testing.T, s *script, b *Backend) {
 		l := b.responsiveLink()
 		s.hellos <- &lockdv1.Hello{ClusterId: "c1", Node: "n1"}
+		pass(0) // so that nothing is received after the command
 		for range 2 {
 			go func() { _, _ = b.Do(t.Context(), openCommand(1)) }()
 			pass(stuckAfter)

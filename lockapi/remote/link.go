@@ -164,6 +164,7 @@ func (b *Backend) useLink(l *link) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.link, b.forgets = l, l.forgets
+	l.progress.respondedUpTo = clock() // not 0, which in the virtual time of a test is in the future
 	close(b.linkChanged)
 	b.linkChanged = make(chan struct{})
 	for _, s := range b.sessions {
