@@ -307,7 +307,7 @@ func TestPeersThatDoNotAnnounce(t *testing.T) {
 		if _, err := io.WriteString(c, nonsense); err != nil {
 			t.Fatal(err)
 		}
-		_ = c.Conn.(*net.TCPConn).CloseWrite()
+		_ = c.Conn.(interface{ CloseWrite() error }).CloseWrite()
 		clustertest.WantError(t, <-a.errs, "forward stream from node b")
 		c.Close()
 	}
