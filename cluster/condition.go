@@ -17,8 +17,8 @@ import (
 func (n *Node) condition() admin.Condition {
 	c := admin.Condition{
 		Build: version.Current(), Latest: cmp.Or(n.hooks.knows, api.LevelLatest), Clock: n.unslewed(),
-		Stalled: n.stalled(),
-		Disk:    diskProblem(n.storage.Space()), Size: sizeProblem(n.machine.Fullest()),
+		Stalled: n.stalled(), HeartbeatTimeout: n.cfg.HeartbeatTimeout,
+		Disk: diskProblem(n.storage.Space()), Size: sizeProblem(n.machine.Fullest()),
 		Floor:    floorProblem(api.Token(n.machine.KeyspaceRevision()), n.peers.WallClock()),
 		Files:    fileProblem("certificate", n.port.Credentials().Failure()),
 		Snapshot: oneLine(n.machine.Unrestorable()),

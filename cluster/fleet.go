@@ -96,5 +96,6 @@ func (m fleetMode) newPilot() *autopilot.Pilot {
 		},
 		Node: piloted, Discover: discover, Locate: piloted.ownAddresses, Dial: n.peers.DialFleet,
 		Elapsed: n.unslewed, WallClock: n.peers.WallClock, Logger: n.cfg.Logger, Alarm: n.alarm, Warn: n.warn,
+		HeartbeatTimeout: n.cfg.HeartbeatTimeout,
 	})
 }

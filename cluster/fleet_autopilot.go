@@ -36,7 +36,7 @@ func (n pilotedNode) Facts() autopilot.Facts {
 	for _, m := range n.members.Nodes() {
 		f.Members = append(f.Members, autopilot.Replica{
 			Ref: m.Ref, Address: m.Address, Voter: m.Voter, Leader: m.Leader, Alive: m.Alive,
-			CaughtUp: f.Leads && n.members.CaughtUp(m.ID), Rank: ranks[m.ID],
+			CaughtUp: f.Leads && n.members.CaughtUp(m.ID), Rank: ranks[m.ID], Starved: n.starvedFor(m.Ref),
 		})
 	}
 	return f

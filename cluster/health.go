@@ -17,7 +17,7 @@ func (n internalNode) MembersHealth(ctx context.Context) []admin.NodeHealth {
 }
 
 // ExamineMembers is MembersHealth, but each member first commits a command, and each voter checks
-// its links again. A member that fails needs about 2.5 s to say so.
+// its links again. A member that fails needs testCommandTimeout to say so.
 func (n internalNode) ExamineMembers(ctx context.Context) []admin.NodeHealth {
 	return n.pollHealth(ctx, true)
 }

@@ -80,12 +80,13 @@ func (n *Node) fellowVoters() (others []member.Ref) {
 // testCommand returns nil once this node has applied a new command. That shows that the cluster
 // commits, and that this node is in contact with the leader and has caught up.
 func (n *Node) testCommand() error {
-	ctx, cancel := context.WithTimeout(n.ctx, testCommandTimeout)
+	limit := n.peers.Limit(testCommandTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, limit)
 	defer cancel()
 	_, err := n.readThroughLog(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("a test command was not applied within %v: the node lags, or commits are slow or stuck",
-			testCommandTimeout)
+			limit)
 	}
 	return err
 }

@@ -92,6 +92,7 @@ type Node struct {
 	writes, commits        latencies                       // of log writes; of this node's proposals
 	longWrites, longPauses latencies                       // those that exceeded the heartbeat timeout
 	commitWaitStart        atomic.Pointer[commitWaitStart] // see commitWait
+	starved                atomic.Pointer[starvation]      // see starvedFor
 	formed                 atomic.Bool                     // see forming
 	waiters                pending.Waiters
 	outages                outage.Reporter

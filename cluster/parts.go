@@ -129,7 +129,7 @@ func (n *Node) createLinks(writeTimeout time.Duration) {
 	n.peers = peers.New(peers.Options{
 		Identity: n.identity, Address: n.address, Key: n.cfg.ClusterKey, Credentials: n.port.Credentials(),
 		Network: n.port.Network(), Names: n.port.Names(),
-		Members: &n.table, MaxLevel: n.hooks.knows, Level: n.machine.Level,
+		Members: &n.table, MaxLevel: n.hooks.knows, Level: n.machine.Level, HeartbeatTimeout: n.cfg.HeartbeatTimeout,
 		Moved: n.cfg.Moved, Unconfirmed: n.dir.unconfirmed, WallClock: n.hooks.wallClock,
 		CloseStreams: streams.Close, Sighted: n.sightings.Add, Fail: n.mode.refused, Logger: n.cfg.Logger,
 	})
@@ -225,7 +225,8 @@ func (n *Node) newManager(seeds []string, hints func() []string) *membership.Man
 		Table: &n.table, Identity: n.identity, Peers: n.peers, Transport: n.raftTransport, StreamWatch: n.streamWatch,
 		Prober: n.prober, Leadership: n.leadership, Server: n.server, Link: n.link, Hints: hints, Machine: n.machine,
 		Barrier: func(ctx context.Context) error { _, err := n.readThroughLog(ctx); return err },
-		Now:     n.now, Silence: n.raftTransport.Silence, Fail: n.fail, Logger: n.cfg.Logger,
+		Now:     n.now, Silence: n.raftTransport.Silence, HoldsBack: n.raftTransport.HoldsBack,
+		Fail: n.fail, Logger: n.cfg.Logger,
 	})
 }
 

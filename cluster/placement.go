@@ -19,7 +19,7 @@ func (n *Node) newProber() *probe.Prober {
 	return probe.New(probe.Options{
 		Self: n.identity.Record().Ref, Members: &n.table, Peers: n.peers, Complete: n.completeReport, Now: n.now,
 		LeadingTerm: n.leadingTerm, OnLeader: n.followProbes, Active: func() bool { return n.writes.frequent(n.now()) },
-		OnDelay: n.observeDelay,
+		OnDelay: n.observeDelay, MakeWay: n.joinLeader,
 	})
 }
 
@@ -100,7 +100,7 @@ func (n *Node) moveLeader(ctx context.Context, view *placement.View, to string, 
 	n.cfg.Logger.Warn("the better-placed voter did not take over", "to", to, "error", err)
 	//fault:congested-leader-stays false
 	if view.Congested(to) { // the transfer needs the same links, but silence does not
-		n.makeWay(0, "its links are too slow even to transfer leadership")
+		n.makeWay(0, nil, "its links are too slow even to transfer leadership")
 	}
 }
 

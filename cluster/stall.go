@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/lockd-io/lockd/cluster/internal/links/probe"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/internal/wait"
@@ -27,11 +28,12 @@ const (
 const connectTimeouts = 2
 
 // watchReplication is the leader.Dependent that makes way for another leader if this one's entries
-// reach no quorum. Package raftpatch has the rule.
+// reach no quorum. Package raftpatch has the rule. It also maintains Node.starved.
 func (n *Node) watchReplication(ctx context.Context, current *leader.Leader) {
 	if current.Proposer == nil {
 		return
 	}
+	defer n.starved.Store(nil)
 	connected := n.now() + connectTimeouts*n.cfg.HeartbeatTimeout
 	watch := n.raftTransport.WatchStalls()
 	watch.ReachedByOthers = n.reachedByOthers
@@ -41,6 +43,7 @@ func (n *Node) watchReplication(ctx context.Context, current *leader.Leader) {
 	for wait.For(ctx, nil, wait.Tick(wait.Beat)) {
 		lasted, voters := watch.Observe(wait.Beat)
 		patience := max(stallCommits*n.commits.median(n.now()), stallTimeouts*n.cfg.HeartbeatTimeout, stallMin)
+		n.starved.Store(new(watch.Starved(patience)))
 		//fault:stalled-leader-stays true
 		if lasted < patience<<n.prober.LastMove().StallsBefore(lasted) {
 			continue
@@ -49,7 +52,7 @@ func (n *Node) watchReplication(ctx context.Context, current *leader.Leader) {
 		for _, id := range voters {
 			ids = append(ids, member.ParseRef(string(id)).ID)
 		}
-		n.makeWay(lasted, fmt.Sprintf("entries for %s, or their commands, have been stuck for %v, although heartbeats "+
+		n.makeWay(lasted, ids, fmt.Sprintf("entries for %s, or their commands, have been stuck for %v, although heartbeats "+
 			"pass: check the network, starting with its MTU", strings.Join(ids, ", "), lasted))
 	}
 }
@@ -64,12 +67,41 @@ func (n *Node) reachedByOthers(id raft.ServerID) bool {
 	return false
 }
 
-// makeWay gives up the leadership without a transfer, after a stall that has lasted this long.
-func (n *Node) makeWay(lasted time.Duration, why string) {
+// A starvation is a result of raftpatch.StallWatch.Starved.
+type starvation = map[raft.ServerID]time.Duration
+
+// starvedFor returns how long a member has been unable to store this leader's entries, or 0 if that
+// is too short for a stall.
+func (n *Node) starvedFor(who member.Ref) time.Duration {
+	if all := n.starved.Load(); all != nil {
+		return (*all)[who.Server()]
+	}
+	return 0
+}
+
+// makeWay gives up the leadership without a transfer, after a stall that has lasted this long for
+// the starved voters.
+func (n *Node) makeWay(lasted time.Duration, starved []string, why string) {
 	n.cfg.Logger.Warn("making way for another leader", "why", why)
 	n.counters.stalls.Add(1)
-	n.prober.RecordStall(lasted)
-	n.raftTransport.MakeWay(n.leadingTerm())
+	term := n.leadingTerm()
+	way := probe.Way{Term: term}
+	if 2*len(starved) > len(n.members.Voters()) { // otherwise the election needs a longer log, which must win
+		way.For = starved
+	}
+	n.prober.RecordStall(lasted, way)
+	n.raftTransport.MakeWay(term)
+}
+
+// joinLeader makes way together with the leader of a term. It returns false if that is too late.
+func (n *Node) joinLeader(term uint64) bool {
+	//fault:neighbor-succeeds-stalled-leader true
+	if n.raft.CurrentTerm() != term {
+		return false
+	}
+	n.cfg.Logger.Warn("making way for another leader", "why", "the leader's entries reach this node, but no quorum")
+	n.raftTransport.MakeWay(term)
+	return true
 }
 
 // stalled reports whether this node's clients are better off at another node: its disk has stalled,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/lockd-io/lockd/cluster/internal/links/peers"
+	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/machine"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -36,7 +37,10 @@ func (n *Node) awaitResolution() error {
 }
 
 func (n *Node) otherVoters() machine.Voters {
-	return machine.Voters{Self: n.cfg.ID, IDs: n.voterIDs, Ask: n.askVoter, Digest: n.askDigest}
+	return machine.Voters{
+		Self: n.cfg.ID, IDs: n.voterIDs, Ask: n.askVoter, Digest: n.askDigest,
+		AskTakes: member.QueryTimeout(n.cfg.HeartbeatTimeout),
+	}
 }
 
 func (n *Node) voterIDs() (ids []string) {

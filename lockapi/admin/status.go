@@ -72,6 +72,9 @@ type Condition struct {
 	Clock     time.Duration `json:"clock_ns"`      // a reading of the clock that times leases
 	WriteTime time.Duration `json:"write_time_ns"` // recent log write latency, including fsync; 0 if unknown
 	Stalled   bool          `json:"-"`             // its disk or its forwarding has stalled: use another node
+	// HeartbeatTimeout is the node's setting, or 0 if unknown. Above one second, the limits on
+	// exchanges between nodes grow in proportion, and so can the time for a diagnosis.
+	HeartbeatTimeout time.Duration `json:"heartbeat_timeout_ns,omitempty"`
 	// Descriptors is the process's open file limit, or 0 if there is none. DescriptorsWanted is the
 	// limit needed to serve the maximum number of clients.
 	Descriptors       int    `json:"descriptors"`

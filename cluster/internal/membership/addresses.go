@@ -86,7 +86,7 @@ func (m *Manager) reportMove(ctx context.Context, current *leader.Leader, at mem
 	if !m.Moved {
 		return // this is the only voter, or it is about to be refused
 	}
-	ctx, cancel := context.WithTimeout(ctx, peers.AddMemberTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.Peers.Limit(peers.AddMemberTimeout))
 	defer cancel()
 	step := planner.Step{Action: planner.Move, ID: at.ID, Instance: at.Instance, Address: m.Address}
 	if refusal := m.AskLeader(ctx,

@@ -65,7 +65,7 @@ func (m *Manager) Change(ctx context.Context, c admin.MemberChange, progress fun
 		if s.Action == planner.Remove && !last { // a voter short until the new node is promoted
 			late, cancel := context.WithCancel(context.WithoutCancel(ctx))
 			defer cancel()
-			defer context.AfterFunc(ctx, func() { time.AfterFunc(finishTimeout, cancel) })()
+			defer context.AfterFunc(ctx, func() { time.AfterFunc(m.Peers.Limit(finishTimeout), cancel) })()
 			ctx, replacing = late, true
 		}
 		q := peers.Request{Kind: peers.RequestChange, Step: &s, Change: id, MoreSteps: replacing && !last}

@@ -149,7 +149,7 @@ func (m *Manager) hasExited(ctx context.Context, who *leader.Leader) bool {
 // AwaitSlot returns the quorum that has confirmed the leader's symptom, once every better candidate
 // has had its slot. It returns nil if this node should not campaign: Raft's timeouts then apply.
 func (m *Manager) AwaitSlot(ctx context.Context, gone *leader.Leader, symptom Symptom) []raft.ServerID {
-	if !m.IsVoter(m.Self()) {
+	if !m.IsVoter(m.Self()) || m.HoldsBack() {
 		return nil
 	}
 	asking, cancel := context.WithTimeout(ctx, m.HeartbeatTimeout)
@@ -250,14 +250,14 @@ func (m *Manager) confirmSilence(theirs api.Index) peers.Reply {
 	silent := m.patience() <= 0
 	own, candidate := api.Index(m.Raft().LastIndex()), m.Raft().State() == raft.Candidate
 	switch {
-	case silent && !candidate, candidate && m.hasJustCampaigned():
+	case silent && !candidate && !m.HoldsBack(), candidate && m.hasJustCampaigned():
 		return peers.Reply{Check: fsm.Check{Index: own}}
 	case !silent:
 		return unconfirmed("has not found its leader silent")
 	case own > theirs:
-		return unconfirmed("has timed out, and would not vote for a shorter log")
+		return unconfirmed("has timed out or made way, and would not vote for a shorter log")
 	default:
-		return peers.Reply{} // Raft has timed out, so this node cannot use a slot, and ranks last
+		return peers.Reply{} // this node cannot use a slot, and ranks last
 	}
 }
 

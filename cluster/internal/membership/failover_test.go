@@ -95,3 +95,14 @@ func TestVoterGivesUpItsSlot(t *testing.T) {
 		assert.Equal(t, granted, m.AwaitSlot(t.Context(), m.follow("e"), Exited) == nil)
 	}
 }
+
+// A voter that has made way takes no slot, and keeps no other voter from its own.
+func TestVoterThatHasMadeWayRanksLast(t *testing.T) {
+	m := newTestManager(t, "C D E")
+	m.script(func(string, peers.Request) peers.Reply { return peers.Reply{} })
+	m.silentFor(heartbeat)
+	m.HoldsBack = func() bool { return true }
+	assert.Nil(t, m.AwaitSlot(t.Context(), m.follow("e"), Silent))
+	assert.Zero(t, m.ConfirmLeaderDown(silencePoll(1)), "for an equal log")
+	assert.NotZero(t, m.ConfirmLeaderDown(silencePoll(0)).Refusal, "for a shorter log")
+}

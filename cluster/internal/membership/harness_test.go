@@ -64,7 +64,8 @@ func newTestManager(t *testing.T, members string) *testManager {
 	now := func() time.Duration { return m.clock() }
 	m.Manager = New(t.Context(), Options{
 		ID: "c", Address: own.Address, HeartbeatTimeout: heartbeat, Identity: own.Identity, Peers: own, Now: now,
-		Table: own.Members, Logger: slog.New(slog.DiscardHandler),
+		HoldsBack: func() bool { return false },
+		Table:     own.Members, Logger: slog.New(slog.DiscardHandler),
 		Link: forward.NewLink(forward.Options{}), Server: forward.NewServer(forward.ServerOptions{Now: now}),
 		Hints: func() []string { return nil }, Machine: machine.New(machine.Options{}),
 		Prober:  probe.New(probe.Options{Now: now, Complete: func(*placement.LatencyReport) {}}),

@@ -43,11 +43,12 @@ type Options struct {
 	Hints func() []string // addresses learned by gossip or the autopilot
 	// Barrier commits an entry and waits until this node has applied it. After it succeeds, every
 	// earlier configuration change is committed and in the Table.
-	Barrier func(context.Context) error
-	Now     func() time.Duration // monotonic
-	Silence func() time.Duration // see raftpatch.Transport.Silence
-	Fail    func(error)          // stops the node permanently; does not block
-	Logger  *slog.Logger
+	Barrier   func(context.Context) error
+	Now       func() time.Duration // monotonic
+	Silence   func() time.Duration // see raftpatch.Transport.Silence
+	HoldsBack func() bool          // see raftpatch.Transport.HoldsBack
+	Fail      func(error)          // stops the node permanently; does not block
+	Logger    *slog.Logger
 }
 
 // A Manager changes the membership on behalf of one node. It is safe for concurrent use.

@@ -3,6 +3,7 @@ package operator
 import (
 	"context"
 	"errors"
+	"net/http"
 	"strings"
 	"syscall"
 	"testing"
@@ -112,6 +113,23 @@ func TestSlowLookups(t *testing.T) {
 				return []string{"192.0.2.1"}, ctx.Err()
 			})
 			assert.NoError(t, call(t.Context(), c), name)
+		})
+	}
+}
+
+// Nodes with a long heartbeat timeout can be far apart, and need long to examine each other.
+func TestPatienceFollowsTheHeartbeatTimeout(t *testing.T) {
+	for timeout, waits := range map[time.Duration]bool{0: false, time.Second: false, 3 * time.Second: true} {
+		scripted(t, func(t *testing.T, s *script, c *Client) {
+			status := member("c1", "a", "a")
+			status.Condition.HeartbeatTimeout = timeout
+			s.set(map[string]admin.Status{"a:1": status})
+			s.steps <- func(w http.ResponseWriter, r *http.Request) {
+				wait.For(r.Context(), nil, 12*time.Second)
+				reply(200, `{"ok":true}`)(w, r)
+			}
+			verdict, err := c.OKToStop(t.Context(), "b")
+			assert.Equal(t, waits, verdict.OK, "%v: %v", timeout, err)
 		})
 	}
 }

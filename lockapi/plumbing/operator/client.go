@@ -26,6 +26,7 @@ import (
 	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/setting"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
@@ -144,7 +145,7 @@ func (c *Client) send(ctx context.Context, to target, q request) (_ *http.Respon
 		ExpectContinueTimeout: responseTimeout,
 	}
 	if r.Method == http.MethodGet {
-		transport.ResponseHeaderTimeout = responseTimeout
+		transport.ResponseHeaderTimeout = c.patience()
 	} else if deadline, ok := ctx.Deadline(); ok {
 		left := time.Until(deadline)
 		left -= min(deadlineMargin, left/4)
@@ -156,6 +157,14 @@ func (c *Client) send(ctx context.Context, to target, q request) (_ *http.Respon
 		return nil, true, c.explain(err)
 	}
 	return response, true, nil
+}
+
+// patience is responseTimeout for a request for which the node might have to ask distant members.
+func (c *Client) patience() time.Duration {
+	if n := c.chosen.Load(); n != nil {
+		return wait.Scaled(responseTimeout, n.status.Condition.HeartbeatTimeout)
+	}
+	return responseTimeout
 }
 
 func (c *Client) newRequest(ctx context.Context, endpoint string, q request) (*http.Request, error) {

@@ -115,7 +115,7 @@ func (c *Client) OKToStop(ctx context.Context, id string) (admin.StopVerdict, er
 		return admin.StopVerdict{}, err
 	}
 	q := request{path: "/v1/members/" + url.PathEscape(id) + "/ok-to-stop", cluster: n.status.ClusterID}
-	ctx, cancel := context.WithTimeout(ctx, 2*responseTimeout) // a server can also stall within the body
+	ctx, cancel := context.WithTimeout(ctx, 2*c.patience()) // a server can also stall within the body
 	defer cancel()
 	verdict, _, err := fetch[admin.StopVerdict](ctx, c, n.target, q, "ok")
 	if err != nil && !errors.As(err, new(*nodeError)) {

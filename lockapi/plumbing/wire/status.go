@@ -20,6 +20,7 @@ func StatusResponse(s admin.Status) *lockdv1.StatusResponse {
 			Descriptors: uint32(s.Condition.Descriptors), DescriptorsWanted: uint32(s.Condition.DescriptorsWanted),
 			Policy: s.Condition.Policy, Size: s.Condition.Size, Snapshot: s.Condition.Snapshot,
 			WriteNanos: int64(s.Condition.WriteTime), Files: s.Condition.Files, Floor: s.Condition.Floor,
+			HeartbeatTimeoutNanos: int64(s.Condition.HeartbeatTimeout),
 		},
 	}
 	for _, n := range s.Nodes {
@@ -52,7 +53,8 @@ func StatusOf(m *lockdv1.StatusResponse) admin.Status {
 		Build: c.GetBuild(), Latest: api.Level(c.GetLatest()), Clock: time.Duration(c.GetClockNanos()), Disk: c.GetDisk(),
 		Certificate: c.GetCertificate(),
 		Descriptors: int(c.GetDescriptors()), DescriptorsWanted: int(c.GetDescriptorsWanted()), Policy: c.GetPolicy(),
-		Size: c.GetSize(), Snapshot: c.GetSnapshot(),
+		HeartbeatTimeout: time.Duration(c.GetHeartbeatTimeoutNanos()),
+		Size:             c.GetSize(), Snapshot: c.GetSnapshot(),
 		WriteTime: time.Duration(c.GetWriteNanos()), Files: c.GetFiles(), Floor: c.GetFloor(),
 	}
 	for _, n := range m.GetMembers() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/transport/internal/clientcerts"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -18,7 +19,7 @@ import (
 )
 
 const (
-	// pollTimeout is how long a member has to respond. A healthy one needs a single round trip.
+	// pollTimeout is how long a member has to respond. A healthy one needs five round trips.
 	pollTimeout = 2 * time.Second
 	// pollIntervalMin limits the load that clients can cause: a poll connects to every member.
 	// It is also longer than a healthy follower lags.
@@ -93,9 +94,11 @@ func (m *Monitor) poll(s Survey) {
 	s = m.gather(m.node.Health, pollTimeout, &s)
 }
 
-// gather polls the members with ask, and returns the survey that follows previous.
+// gather polls the members with ask, and returns the survey that follows previous. The timeout
+// scales with the nodes' own limits.
 func (m *Monitor) gather(ask func(context.Context) []admin.NodeHealth, timeout time.Duration, previous *Survey) Survey {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	own, _ := m.node.Status(context.Background()) // without a status, the timeout stays
+	ctx, cancel := context.WithTimeout(context.Background(), wait.Scaled(timeout, own.Condition.HeartbeatTimeout))
 	defer cancel()
 	earlier := previous.Health(previous.status.Leader).Applied
 	health := ask(ctx)

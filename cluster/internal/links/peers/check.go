@@ -26,7 +26,7 @@ type welcome struct {
 
 // announce sends the dialer's report and reads the response.
 func (p *Peers) announce(ctx context.Context, c *transport.Conn) error {
-	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.Limit(announceTimeout))
 	defer cancel()
 	var got welcome
 	err := within(ctx, c, func() error {
@@ -68,7 +68,7 @@ func (p *Peers) HandleRefusal(peer string, refusal Refusal) error {
 
 // checkAnnouncement reads and checks the dialer's report, and sends the response.
 func (p *Peers) checkAnnouncement(ctx context.Context, c *transport.Conn) error {
-	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.Limit(announceTimeout))
 	defer cancel()
 	var refusal Refusal
 	err := within(ctx, c, func() error {

@@ -177,7 +177,8 @@ func (p *Peers) exchange(ctx context.Context, c *transport.Conn, q Request) (r R
 // Respond reads one request from c, sends the reply that handle returns, and closes c.
 //
 // The request must arrive within ControlTimeout. A later one could be a delayed duplicate of a step
-// that its sender has since retried, and undo the next membership change.
+// that its sender has since retried, and undo the next membership change. This limit is not scaled:
+// it spans one round trip, and must not exceed that of any sender.
 func (p *Peers) Respond(ctx context.Context, c *transport.Conn, handle func(Request) Reply) error {
 	defer c.Close()
 	return within(ctx, c, func() error {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -74,9 +73,6 @@ type MoveState struct {
 func (s MoveState) MovedAwayFrom(at member.ServerAddress) bool {
 	return !s.Moved && s.MovedAway > at.Move
 }
-
-// oldAddressTimeout is the default Options.OldAddressTimeout. A host that is down never responds.
-const oldAddressTimeout = time.Second
 
 // AskOldAddress identifies the node, if any, at a member's former address.
 func (p *Peers) AskOldAddress(ctx context.Context, address string) (Reply, error) {

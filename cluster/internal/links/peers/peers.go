@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/dnscache"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/transport"
@@ -72,7 +73,10 @@ type Options struct {
 	// Unconfirmed reports whether this node might run on a copy of a data directory. It then has
 	// only fleet streams. Nil means that it does not.
 	Unconfirmed func() bool
-	// OldAddressTimeout limits the probe of a moved member's old address. The default is 1 s.
+	// HeartbeatTimeout is Raft's; see Limit.
+	HeartbeatTimeout time.Duration
+	// OldAddressTimeout limits the probe of a moved member's old address. The default is
+	// member.QueryTimeout, because a host that is down never responds.
 	OldAddressTimeout time.Duration
 	// CloseStreams closes the Raft streams to a member, except those to the process with the given
 	// boot ID. It may be nil.
@@ -106,7 +110,8 @@ func New(o Options) *Peers {
 	if o.WallClock == nil {
 		o.WallClock = func() api.WallTime { return api.WallTime(time.Now().UnixNano()) }
 	}
-	o.MaxLevel, o.OldAddressTimeout = cmp.Or(o.MaxLevel, api.LevelLatest), cmp.Or(o.OldAddressTimeout, oldAddressTimeout)
+	o.MaxLevel = cmp.Or(o.MaxLevel, api.LevelLatest)
+	o.OldAddressTimeout = cmp.Or(o.OldAddressTimeout, member.QueryTimeout(o.HeartbeatTimeout))
 	return &Peers{
 		Options: o, Boot: member.Instance(backend.NewNonce()), key: transport.NewKey(o.Key),
 		verified: make(map[string]process), moves: make(map[string]move), lastRefusals: make(map[string]string),
@@ -114,6 +119,9 @@ func New(o Options) *Peers {
 		rivals: make(map[string]rivalContact),
 	}
 }
+
+// Limit adapts a limit on an exchange with another node to how distant that can be.
+func (p *Peers) Limit(d time.Duration) time.Duration { return wait.Scaled(d, p.HeartbeatTimeout) }
 
 // handshakeIdentity returns this process's identity.
 func (p *Peers) handshakeIdentity() transport.Identity {
@@ -137,7 +145,7 @@ func (p *Peers) DialAt(ctx context.Context, kind transport.Kind, at member.Serve
 	if p.Unconfirmed() {
 		return nil, fmt.Errorf("this node does not dial: %w", errUnconfirmed)
 	}
-	ctx, cancel := context.WithTimeout(ctx, transport.HandshakeTimeout+announceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, transport.HandshakeTimeout+p.Limit(announceTimeout))
 	defer cancel()
 	if !isOpen(kind) { // M3 needs the response of an old address
 		defer p.cancelOnMove(at.Address, cancel)()
@@ -280,7 +288,7 @@ func (p *Peers) Ask(ctx context.Context, address string, q Request) (Reply, erro
 	if q.Kind == RequestChange || q.Fresh { // both wait for a commit
 		timeout = AddMemberTimeout
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, p.Limit(timeout))
 	defer cancel()
 	return p.ask(ctx, address, q)
 }

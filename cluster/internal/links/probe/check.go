@@ -18,7 +18,7 @@ import (
 
 const (
 	// checkTimeout allows for the eight round trips of a check at 200 ms each, or for a lost SYN
-	// on a short link.
+	// on a short link. See peers.Peers.Limit.
 	checkTimeout = 2500 * time.Millisecond
 	// checkReuse is how long a success serves callers that poll.
 	checkReuse = 10 * time.Second
@@ -31,8 +31,6 @@ const (
 	leadingFrames = 16
 )
 
-var errCheckTimeout = fmt.Errorf("no response within %v", checkTimeout)
-
 // checks are the checks of the link to one voter. Prober.mu guards them.
 type checks struct {
 	running chan struct{}    // closed when the shared check ends; nil if there is none
@@ -41,7 +39,7 @@ type checks struct {
 }
 
 // CheckLinks checks the links to the given voters now, and returns the results by ID. It takes at
-// most checkTimeout.
+// most as long as one check.
 func (p *Prober) CheckLinks(ctx context.Context, voters []member.Ref) map[string]admin.LinkCheck {
 	all := make(map[string]admin.LinkCheck)
 	var running sync.WaitGroup
@@ -119,12 +117,13 @@ func (p *Prober) forgetSuccess(who member.Ref) {
 
 // check opens a new stream, which must pass the same checks as Raft's, and calls echoLarge.
 func (p *Prober) check(ctx context.Context, who member.Ref) admin.LinkCheck {
-	deadline := time.Now().Add(checkTimeout)
+	limit := p.Peers.Limit(checkTimeout)
+	deadline := time.Now().Add(limit)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	failed := func(fault admin.LinkFault, err error) admin.LinkCheck {
 		if !time.Now().Before(deadline) { // err would only say which timer fired first
-			err = errCheckTimeout
+			err = fmt.Errorf("no response within %v", limit)
 		}
 		return admin.LinkCheck{Fault: fault, Error: fmt.Sprintf("%.400s", err)}
 	}

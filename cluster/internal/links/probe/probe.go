@@ -41,6 +41,9 @@ type Options struct {
 	// OnLeader is called after every message and tick, possibly concurrently, with the other voter
 	// that has recently claimed to lead in the highest term, or with zeros.
 	OnLeader func(who member.Ref, term uint64)
+	// MakeWay is called once if the leader of a term has made way for a quorum that does not
+	// include this node. It reports whether this node has done the same.
+	MakeWay func(term uint64) bool
 }
 
 // A Prober is one node's end of the probes. It is safe for concurrent use.
@@ -54,6 +57,9 @@ type Prober struct {
 	movedAt    time.Duration // when move.Age was right
 	respiteEnd time.Duration // see placement.Respite
 	stalledEnd time.Duration // likewise, after a stall
+	way        Way           // this node's latest
+	wayEnd     time.Duration // until when its messages carry that
+	joined     uint64        // the term of the last call of MakeWay
 }
 
 // A peer is another voter.
@@ -179,19 +185,26 @@ func (p *Prober) RecordMove(why placement.Reason) {
 	}
 }
 
-// RecordStall is RecordMove for a leader that makes way after a stall.
-func (p *Prober) RecordStall(lasted time.Duration) {
+// RecordStall is RecordMove for a leader that makes way after a stall. It probes every voter
+// immediately, because they must know of way before they miss the leader.
+func (p *Prober) RecordStall(lasted time.Duration, way Way) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.move = p.move.After(p.Now()-p.movedAt).NextStall(p.Self.ID, lasted)
 	p.movedAt = p.Now()
 	p.stalledEnd = p.movedAt + placement.Respite
+	p.way, p.wayEnd = way, p.movedAt+p.Peers.Limit(wayFor)
+	for _, other := range p.peers {
+		wait.Wake(other.due)
+	}
 }
 
-// record stores a message. Only its clock counts if this node does not know the sender as a voter.
+// record stores a message. Only its clock and its Way count if this node does not know the
+// sender as a voter.
 func (p *Prober) record(from member.Ref, m message, link *placement.Link) {
 	//fault:clock-reading-not-renewed skip
 	p.Peers.NoteClock(from.ID, m.Clock)
+	p.join(m.Way)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	other := p.peers[from]

@@ -37,6 +37,7 @@ type message struct {
 	Move  placement.Move `json:"move"`
 	Leads uint64         `json:"leads,omitempty"` // the term in which the sender leads
 	Clock api.WallTime   `json:"clock,omitempty"` // the sender's, for the token floor
+	Way   Way            `json:"way,omitzero"`
 }
 
 var errMessage = errors.New("malformed probe")
@@ -94,7 +95,10 @@ func (s stream) receive() (message, error) {
 }
 
 func (p *Prober) message() message {
-	return message{LatencyReport: p.report(), Move: p.LastMove(), Leads: p.LeadingTerm(), Clock: p.Peers.WallClock()}
+	return message{
+		LatencyReport: p.report(), Move: p.LastMove(), Leads: p.LeadingTerm(), Clock: p.Peers.WallClock(),
+		Way: p.announcedWay(),
+	}
 }
 
 // Serve responds to another voter's probes until the stream breaks or ctx ends. It closes conn.
@@ -128,7 +132,7 @@ func (p *Prober) wanted(tick int, trips *placement.RoundTrips) int {
 	}
 	every := idleTicks
 	switch {
-	case p.report().Write >= slowWrite:
+	case p.report().Write >= slowWrite, p.announcedWay().For != nil:
 		every = 1
 	case tick < idleTicks, p.LastMove().Age < freshFor, p.Active():
 		every = activeTicks

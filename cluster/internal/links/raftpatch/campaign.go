@@ -23,7 +23,7 @@ var (
 	// The node would give up the leadership again, possibly to another node that does the same.
 	errDiskLow = errors.New("this node's disk is nearly full: another node should lead")
 
-	errMadeWay      = errors.New("this node does not campaign: it could not replicate, and has made way")
+	errMadeWay      = errors.New("this node does not campaign: it has made way, because entries were stuck")
 	errBusy         = errors.New("this node is waiting for its disk: another node should lead")
 	errRoundChanged = errors.New("this node's log has changed since its pre-vote")
 )

@@ -82,9 +82,10 @@
 //   - A leader whose disk stalls falls silent (leading.go). Without this, a stall that also blocks
 //     a transfer stops the cluster for six seconds, until the node exits. Assumes that the
 //     followers form a quorum; if not, it resumes. TestLeaderIsSilentWhileItsDiskStalls.
-//   - A leader whose entries reach no quorum falls silent too, and does not campaign at once
-//     (stall.go). Without this, a link that passes only heartbeats stops the cluster for good.
-//     Assumes that its caller backs off, as in cluster/stall.go. TestStalledLeaderMakesWay.
+//   - A leader whose entries reach no quorum falls silent too, and the voters that it has
+//     starved campaign first (stall.go). Without this, a link that passes only heartbeats stops the
+//     cluster for good. Assumes that its caller backs off, and notifies the other voters, as in
+//     cluster/stall.go. TestStalledLeaderMakesWay, TestSiteMakesWay.
 //   - A request that has failed is followed by a smaller one (budget.go). Without this, a member
 //     whose link is often interrupted never catches up. Assumes that Raft continues after a
 //     request's last entry. TestRetrySendsLess.

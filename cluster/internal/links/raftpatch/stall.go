@@ -21,8 +21,12 @@ import (
 //
 // In the other direction, a large command blocks the stream on which a follower forwards it. No
 // entry is pending then, but that follower's clients wait just the same, so it counts as stalled.
+//
+// With five voters, the leader can have a neighbor behind the same gateway. That one has received
+// the entry, so its log is the longest. It would win, stall, and make way for the first. So if the
+// starved voters are a quorum, every other voter makes way too.
 
-// holdBackTimeouts is the number of heartbeat timeouts for which a leader that has made way does
+// holdBackTimeouts is the number of heartbeat timeouts for which a voter that has made way does
 // not campaign. Its log is the longest, so it would win. The time allows the other voters Raft's
 // own timeout, and two rounds of votes.
 const holdBackTimeouts = 6
@@ -35,7 +39,14 @@ type StallWatch struct {
 	ReachedByOthers func(raft.ServerID) bool
 
 	t      *Transport
-	voters map[raft.ServerID]voterWait // those that could serve another leader
+	voters map[raft.ServerID]voterWait  // those that could serve another leader
+	behind map[raft.ServerID]memberWait // the members that lack entries
+}
+
+// A memberWait is how long a member that lacks entries has made no progress.
+type memberWait struct {
+	steps  uint64 // followerState.steps
+	lasted time.Duration
 }
 
 // A voterWait is how long the leader has waited for a voter to receive entries, and to forward
@@ -62,6 +73,7 @@ func (t *Transport) WatchStalls() *StallWatch { return &StallWatch{t: t} }
 func (w *StallWatch) Observe(interval time.Duration) (lasted time.Duration, stalled []raft.ServerID) {
 	members := w.t.layer.Members.Configuration()
 	w.update(members, interval)
+	w.updateBehind(members, interval)
 	needed := quorum(members)
 	if needed < 2 || len(w.voters) < needed {
 		return 0, nil
@@ -109,12 +121,48 @@ func (w *StallWatch) update(members raft.Configuration, interval time.Duration) 
 	}
 }
 
-// MakeWay silences this node for the rest of a term in which it leads, so that Raft steps down and
-// the other voters elect a successor. If they do not, this node campaigns again after
-// holdBackTimeouts. It must not be the only voter.
+// updateBehind is update for the members that lack entries, whether or not a commit needs them.
+func (w *StallWatch) updateBehind(members raft.Configuration, interval time.Duration) {
+	l, before := w.t.layer, w.behind
+	w.behind = make(map[raft.ServerID]memberWait)
+	if l.silent() || w.t.HoldsBack() {
+		return
+	}
+	last := l.LastIndex()
+	for _, s := range members.Servers {
+		c := l.follower(s.ID)
+		if s.ID == l.Self.Server() || w.t.Stored(s.ID) >= last || c.matched == last { // as after a snapshot
+			continue
+		}
+		now := memberWait{steps: c.steps}
+		if earlier, seen := before[s.ID]; seen && earlier.steps == now.steps {
+			now.lasted = earlier.lasted + interval
+		}
+		w.behind[s.ID] = now
+	}
+}
+
+// Starved returns how long each member that lacks entries had made no progress at the last Observe,
+// if that is at least atLeast.
+func (w *StallWatch) Starved(atLeast time.Duration) map[raft.ServerID]time.Duration {
+	all := make(map[raft.ServerID]time.Duration)
+	for id, m := range w.behind {
+		if m.lasted >= atLeast {
+			all[id] = m.lasted
+		}
+	}
+	return all
+}
+
+// MakeWay keeps this node from campaigning for holdBackTimeouts, so that the other voters elect the
+// leader that follows term. If this node leads in that term, it is silent for the rest of it, and
+// Raft steps down. It must not be the only voter.
 func (t *Transport) MakeWay(term uint64) {
 	l := t.layer
 	l.madeWay.Store(int64(time.Since(l.start)))
+	if !l.Leads(term) {
+		return
+	}
 	l.abandoned.Store(term)
 	// On a slow link, the responses to earlier requests would extend its lease.
 	l.Streams.closeIf(func(s *raftStream) bool { return !s.accepted })

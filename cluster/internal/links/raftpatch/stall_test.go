@@ -94,3 +94,27 @@ func TestLeaderThatHasMadeWayHoldsBack(t *testing.T) {
 		w.leader(old)
 	})
 }
+
+// A member is starved even though a quorum commits without it.
+func TestStarvedMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newTransports(t, "a", "stuck", "complete", "working", "restored")[0]
+		a.layer.LastIndex = func() uint64 { return 10 }
+		a.layer.CommitIndex = a.layer.LastIndex
+		a.layer.update(testAddress("restored").Server(), func(c *followerState) { c.matched = 10 })
+		watch := a.WatchStalls()
+		watch.Forwarded = func(raft.ServerID) time.Duration { return 0 }
+		watch.ReachedByOthers = func(raft.ServerID) bool { return false }
+		stuck := testAddress("stuck").Server()
+		for range 3 {
+			a.layer.update(testAddress("complete").Server(), behaviors["complete"])
+			a.layer.update(testAddress("working").Server(), behaviors["working"])
+			watch.Observe(time.Second)
+		}
+		assert.Equal(t, map[raft.ServerID]time.Duration{stuck: 2 * time.Second}, watch.Starved(time.Second))
+		assert.Empty(t, watch.Starved(3*time.Second))
+		a.layer.update(stuck, behaviors["catching-up"])
+		watch.Observe(time.Second)
+		assert.NotContains(t, watch.Starved(time.Second), stuck)
+	})
+}

@@ -194,7 +194,7 @@ type streamLayer struct {
 	madeWay  atomic.Int64 // when MakeWay was last called
 	trickled atomic.Int64 // when more of a slow request last arrived
 
-	abandoned atomic.Uint64 // the term of the last MakeWay
+	abandoned atomic.Uint64 // the last term in which this node made way as the leader
 
 	mu        sync.Mutex // guards the fields below
 	followers map[raft.ServerID]followerState

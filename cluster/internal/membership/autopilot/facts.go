@@ -18,8 +18,8 @@ type Facts struct {
 	CaughtUp bool
 	// LongestLease is how long a client's lease can last. Only Plan needs it.
 	LongestLease time.Duration
-	// Members is the latest configuration. Ref, Address, Voter and Leader are always set; Alive and
-	// CaughtUp only on the leader.
+	// Members is the latest configuration. Ref, Address, Voter and Leader are always set; Alive,
+	// CaughtUp and Starved only on the leader.
 	Members   []Replica
 	Level     api.Level
 	LastIndex api.Index

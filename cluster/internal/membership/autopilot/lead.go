@@ -129,6 +129,8 @@ func (s *State) fleet() *fleet {
 	for _, m := range s.facts.Members {
 		if c := reports[m.Ref]; c != nil {
 			s.describe(&m, c)
+		} else { // the same fault can block its reports
+			m.Unsound = s.starvation(m)
 		}
 		m.Silent = s.silence(m.Ref)
 		m.Dead = !m.Alive && s.isDead(m)
@@ -153,7 +155,7 @@ func (s *State) describe(r *Replica, c *contact) {
 	r.Overdue = c.Leaving != staying && c.LeavingFor+s.now-c.at >= s.Interval ||
 		c.Stopping && isChanging(s.facts.Members)
 	//fault:unsound-replica-votes skip
-	r.Unsound = unsound(&c.ReplicaReport, s.facts.Level, s.facts.Members)
+	r.Unsound = s.unsound(&c.ReplicaReport, s.facts.Level, s.facts.Members)
 	r.Full = c.Full
 	r.Uptime = c.Uptime + s.now - c.at
 	r.Stable = s.isStable(c)

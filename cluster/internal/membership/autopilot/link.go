@@ -109,6 +109,11 @@ func (l *links) closeIdle(d time.Duration) {
 	}
 }
 
+// limit adapts a limit on an exchange with another replica to how distant that can be.
+func (p *Pilot) limit(d time.Duration) time.Duration {
+	return wait.Scaled(d, p.options.HeartbeatTimeout)
+}
+
 // call exchanges reports with the replica at an address, and records the result.
 func (p *Pilot) call(ctx context.Context, address string) (err error) {
 	s, ok := p.links.take(address)
@@ -116,7 +121,7 @@ func (p *Pilot) call(ctx context.Context, address string) (err error) {
 		return errBusy
 	}
 	defer func() { p.links.put(address, s) }()
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.limit(callTimeout))
 	defer cancel()
 	redials := false
 	p.with(func(state *State) { redials = state.Redials(address) })
@@ -194,7 +199,8 @@ func (p *Pilot) Serve(ctx context.Context, conn *transport.Conn) {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 	s := newStream(conn)
-	for before := (ReplicaReport{}); conn.SetDeadline(time.Now().Add(deadAfter*p.options.Interval+callTimeout)) == nil; {
+	idleMax := deadAfter*p.options.Interval + p.limit(callTimeout)
+	for before := (ReplicaReport{}); conn.SetDeadline(time.Now().Add(idleMax)) == nil; {
 		r, err := s.receive()
 		if err != nil {
 			return

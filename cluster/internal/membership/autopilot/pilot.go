@@ -67,6 +67,8 @@ type Options struct {
 	Locate func(context.Context, []string) map[string]Ownership
 	// Dial opens a transport.KindFleet stream.
 	Dial func(ctx context.Context, address string) (*transport.Conn, error)
+	// HeartbeatTimeout is Raft's, by which the limits on calls and steps scale.
+	HeartbeatTimeout time.Duration
 	// Elapsed is the clock on which leaders count. The wait for an ended cluster's leases needs it
 	// too, because a time daemon could shorten that while it lengthens the leases.
 	Elapsed func() time.Duration

@@ -63,7 +63,7 @@ func (p *Pilot) step(ctx context.Context) (pause time.Duration, err error) {
 			pause /= leavingCalls
 		}
 	})
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.limit(stepTimeout))
 	defer cancel()
 	switch {
 	case facts.LastToken < floor:
@@ -97,7 +97,7 @@ func (p *Pilot) step(ctx context.Context) (pause time.Duration, err error) {
 
 // isInTransition reports whether the planner is likely to wait for a member.
 func isInTransition(r Replica) bool {
-	return r.Leaving != staying || r.Alive && !r.CaughtUp && !r.Full
+	return r.Leaving != staying || stores(r) && !r.CaughtUp
 }
 
 func (p *Pilot) execute(ctx context.Context, step planner.Step) error {

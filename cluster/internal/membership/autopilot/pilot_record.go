@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -14,10 +13,6 @@ import (
 
 // The Pilot decides what the data directory's record says, apart from the node's admission. So the
 // simulation runs these decisions too. After an error from any function here, the node has stopped.
-
-// oldAddressTimeout bounds the call to where a directory was last used. A host that is down never
-// responds.
-const oldAddressTimeout = time.Second
 
 // load fills in the fields that come from the data directory.
 func (c *Config) load(r *datadir.Record) {
@@ -129,7 +124,7 @@ func (p *Pilot) checkMove(ctx context.Context) error {
 // findsOriginal reports whether a process with the same directory runs at an address, which
 // discovery might not list.
 func (p *Pilot) findsOriginal(ctx context.Context, address string) bool {
-	ctx, cancel := context.WithTimeout(ctx, oldAddressTimeout)
+	ctx, cancel := context.WithTimeout(ctx, member.QueryTimeout(p.options.HeartbeatTimeout))
 	defer cancel()
 	conn, err := p.options.Dial(ctx, address)
 	if err == nil {

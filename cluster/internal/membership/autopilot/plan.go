@@ -366,7 +366,7 @@ func (f *fleet) checked(action planner.Action, r Replica) (_ planner.Step, ok bo
 	var members planner.Nodes
 	for _, m := range f.replicas {
 		if !m.Spare {
-			members = append(members, planner.Node{Ref: m.Ref, Voter: m.Voter, Alive: m.Alive && !m.Full, Leader: m.Leader})
+			members = append(members, planner.Node{Ref: m.Ref, Voter: m.Voter, Alive: stores(m), Leader: m.Leader})
 		}
 	}
 	step := stepFor(action, r)

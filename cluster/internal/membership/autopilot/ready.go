@@ -53,7 +53,7 @@ func (s *State) Unready() string {
 func (s *State) unreadyIn(roster *Roster) string {
 	report := s.Report()
 	own, isMember := find(roster.Members, s.Self)
-	why := unsound(&report, roster.Level, roster.Members)
+	why := s.unsound(&report, roster.Level, roster.Members)
 	// A member that restarts while DNS is down must not take its program out of service.
 	failure := s.lookupFailure()
 	inOutage := s.Resumed && failure != nil && !dnscache.IsNoSuchName(failure)

@@ -104,6 +104,8 @@ type Replica struct {
 	Unsound string  `json:"unsound,omitempty"` // why it should not vote, or ""
 	// Silent is how long a member has been out of contact. See silence.go.
 	Silent time.Duration `json:"silent_ns,omitempty"`
+	// Starved is how long it has lacked entries without storing any, or 0 if only briefly.
+	Starved time.Duration `json:"starved_ns,omitempty"`
 
 	// These are only for the planner.
 	Spare      bool          `json:"-"` // not in the configuration

@@ -18,8 +18,8 @@ import (
 // unsound says why a replica is not sound in a cluster of that level and those members, or returns
 // "". Whether the leader reaches a member is Replica.Alive, for which the planner has more
 // patience.
-func unsound(r *ReplicaReport, level api.Level, members []Replica) string {
-	_, isMember := find(members, r.Ref)
+func (s *State) unsound(r *ReplicaReport, level api.Level, members []Replica) string {
+	own, isMember := find(members, r.Ref)
 	switch {
 	case r.Level < level:
 		return fmt.Sprintf("its build supports feature level %d, and the cluster is at level %d: deploy the "+
@@ -31,7 +31,7 @@ func unsound(r *ReplicaReport, level api.Level, members []Replica) string {
 	case r.Stopping:
 		return "it is stopping"
 	case isMember:
-		return ""
+		return s.starvation(own)
 	//fault:unreached-replica-is-sound false
 	case !r.Reached:
 		return fmt.Sprintf("the leader has not reached it at %s", r.Address)
@@ -41,6 +41,22 @@ func unsound(r *ReplicaReport, level api.Level, members []Replica) string {
 	return ""
 }
 
+// starvation is unsound for a member that stores no entries. It gets as much time as a silent one.
+// But it is not given up: it would return empty, and starve again.
+func (s *State) starvation(m Replica) string {
+	//fault:starved-voter-is-sound true
+	if m.Starved <= deadAfter*s.Interval {
+		return ""
+	}
+	return "the leader's entries do not reach it: check the network, starting with its MTU"
+}
+
+// stores reports whether a member is storing entries, so that a quorum can count on it.
+func stores(m Replica) bool {
+	//fault:starved-voter-is-tolerated m.Starved == 0 -> true
+	return m.Alive && !m.Full && m.Starved == 0
+}
+
 // ownUnsoundness is unsound for this replica, by the last roster.
 func (s *State) ownUnsoundness() string {
 	roster := s.Attached()
@@ -48,14 +64,14 @@ func (s *State) ownUnsoundness() string {
 		return ""
 	}
 	own := s.Report()
-	return unsound(&own, roster.Level, roster.Members)
+	return s.unsound(&own, roster.Level, roster.Members)
 }
 
 // Tolerates returns how many more voters can fail at once without quorum loss.
 func (r *Roster) Tolerates() int {
 	sound := 0
 	for _, m := range r.Members {
-		if m.Voter && m.Alive && m.Unsound == "" {
+		if m.Voter && stores(m) && m.Unsound == "" {
 			sound++
 		}
 	}

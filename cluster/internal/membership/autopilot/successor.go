@@ -124,7 +124,7 @@ func (p *Pilot) outlive(ctx context.Context) error {
 		}
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.limit(stepTimeout))
 	defer cancel()
 	if _, err := p.node.WindDown(ctx); err != nil {
 		return err

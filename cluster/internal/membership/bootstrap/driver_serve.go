@@ -17,7 +17,7 @@ type Responder func(ctx context.Context, who member.Ref, q peers.Request) peers.
 
 // Serve handles the single request on a control stream, and closes the stream.
 func (d *Driver) Serve(ctx context.Context, c *transport.Conn, respond Responder) {
-	ctx, cancel := context.WithTimeout(ctx, peers.AddMemberTimeout+peers.ControlTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.Peers.Limit(peers.AddMemberTimeout+peers.ControlTimeout))
 	defer cancel()
 	err := d.Peers.Respond(ctx, c, func(q peers.Request) peers.Reply { return d.handle(ctx, c.Peer, q, respond) })
 	if err != nil && ctx.Err() == nil {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/transport"
@@ -99,4 +100,10 @@ func ResolveAll(ctx context.Context, lookup dnscache.Lookup, names []string) (al
 		}
 	}
 	return all, failure
+}
+
+// QueryTimeout returns the shortest wait in which a running node responds on a new stream, however
+// distant it is. That takes five round trips, and this allows for seven.
+func QueryTimeout(heartbeatTimeout time.Duration) time.Duration {
+	return max(time.Second, heartbeatTimeout*7/5)
 }

@@ -25,6 +25,8 @@ const (
 type Voters struct {
 	Self string
 	IDs  func() []string // returns all voters
+	// AskTakes is how long Ask can take over the most distant link. A poll waits at least that long.
+	AskTakes time.Duration
 	// Ask sends this node's hash to a voter and returns the voter's.
 	Ask func(ctx context.Context, voter string, own fsm.Check) (Statement, error)
 	// Digest returns a voter's state digest at an index, or an error if the voter has none.
@@ -124,7 +126,7 @@ func (m *Machine) ask(ctx context.Context, voters Voters, requests *sync.WaitGro
 			responses <- response{id, statement, err}
 		})
 	}
-	late := time.NewTimer(pollTimeout)
+	late := time.NewTimer(max(pollTimeout, voters.AskTakes))
 	defer late.Stop()
 	for range len(ids) - len(c.agree) {
 		if c.result() != undecided {

@@ -44,13 +44,14 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*diagnosis, error) 
 		return nil, err
 	}
 	probes := make([]diagnose.Probe, len(status.Nodes))
+	timeout := wait.Scaled(probeTimeout, status.Condition.HeartbeatTimeout) // a member can be as far from here
 	var probing, firstPoll sync.WaitGroup
 	defer firstPoll.Wait() // a node that is down makes both polls slow, so they overlap
 	for i, member := range status.Nodes {
 		probing.Go(func() {
 			p := &probes[i]
 			p.NodeStatus = member
-			p.First, p.Err = sample(ctx, c, p.Address)
+			p.First, p.Err = sample(ctx, c, p.Address, timeout)
 			if p.Err != nil {
 				return
 			}
@@ -58,7 +59,7 @@ func examine(ctx context.Context, c cluster, fetch fetcher) (*diagnosis, error) 
 				firstPoll.Go(func() { _, _ = fetch(p.Address) })
 			}
 			wait.For(ctx, nil, probeInterval)
-			p.Second, p.Err = sample(ctx, c, p.Address)
+			p.Second, p.Err = sample(ctx, c, p.Address, timeout)
 		})
 	}
 	probing.Wait()
@@ -118,9 +119,9 @@ func whyIndirect(probes []diagnose.Probe) string {
 	return fmt.Sprintf(unreachedReason, describe(probes[0]))
 }
 
-func sample(ctx context.Context, c cluster, address string) (s diagnose.Sample, err error) {
+func sample(ctx context.Context, c cluster, address string, timeout time.Duration) (s diagnose.Sample, err error) {
 	c.AwaitLookup(ctx, address) // a slow name server says nothing about the node
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	s.Sent = time.Now()
 	s.Status, err = c.StatusAt(ctx, address)

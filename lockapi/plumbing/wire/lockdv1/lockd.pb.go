@@ -2630,22 +2630,23 @@ func (x *Fleet) GetLastIndex() uint64 {
 
 // Condition is a node's report on itself.
 type Condition struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	Build             string                 `protobuf:"bytes,1,opt,name=build,proto3" json:"build,omitempty"`                                                   // the version of lockd
-	Latest            uint32                 `protobuf:"varint,2,opt,name=latest,proto3" json:"latest,omitempty"`                                                // the highest feature level that it supports
-	ClockNanos        int64                  `protobuf:"varint,3,opt,name=clock_nanos,json=clockNanos,proto3" json:"clock_nanos,omitempty"`                      // time since the node was started, by its own clock
-	Disk              string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"`                                                     // a disk problem and its remedy, or empty
-	Certificate       string                 `protobuf:"bytes,5,opt,name=certificate,proto3" json:"certificate,omitempty"`                                       // a warning that the certificate expires soon or has expired, or empty
-	Descriptors       uint32                 `protobuf:"varint,6,opt,name=descriptors,proto3" json:"descriptors,omitempty"`                                      // the open file limit; 0 if there is none
-	DescriptorsWanted uint32                 `protobuf:"varint,7,opt,name=descriptors_wanted,json=descriptorsWanted,proto3" json:"descriptors_wanted,omitempty"` // the limit needed to serve the maximum number of clients
-	Policy            string                 `protobuf:"bytes,8,opt,name=policy,proto3" json:"policy,omitempty"`                                                 // a hash of the policy in force; empty without one
-	Size              string                 `protobuf:"bytes,9,opt,name=size,proto3" json:"size,omitempty"`                                                     // a warning that the lock or session limit is near, or empty
-	Files             string                 `protobuf:"bytes,11,opt,name=files,proto3" json:"files,omitempty"`                                                  // the error in a changed file whose previous content stays in force, or empty
-	WriteNanos        int64                  `protobuf:"varint,10,opt,name=write_nanos,json=writeNanos,proto3" json:"write_nanos,omitempty"`                     // current log write latency, including fsync; 0 if unknown
-	Floor             string                 `protobuf:"bytes,12,opt,name=floor,proto3" json:"floor,omitempty"`                                                  // why tokens could repeat if all disks were lost, or empty
-	Snapshot          string                 `protobuf:"bytes,13,opt,name=snapshot,proto3" json:"snapshot,omitempty"`                                            // why the latest snapshot could not be restored and was discarded, or empty
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	state                 protoimpl.MessageState `protogen:"open.v1"`
+	Build                 string                 `protobuf:"bytes,1,opt,name=build,proto3" json:"build,omitempty"`                                                                  // the version of lockd
+	Latest                uint32                 `protobuf:"varint,2,opt,name=latest,proto3" json:"latest,omitempty"`                                                               // the highest feature level that it supports
+	ClockNanos            int64                  `protobuf:"varint,3,opt,name=clock_nanos,json=clockNanos,proto3" json:"clock_nanos,omitempty"`                                     // time since the node was started, by its own clock
+	Disk                  string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"`                                                                    // a disk problem and its remedy, or empty
+	Certificate           string                 `protobuf:"bytes,5,opt,name=certificate,proto3" json:"certificate,omitempty"`                                                      // a warning that the certificate expires soon or has expired, or empty
+	Descriptors           uint32                 `protobuf:"varint,6,opt,name=descriptors,proto3" json:"descriptors,omitempty"`                                                     // the open file limit; 0 if there is none
+	DescriptorsWanted     uint32                 `protobuf:"varint,7,opt,name=descriptors_wanted,json=descriptorsWanted,proto3" json:"descriptors_wanted,omitempty"`                // the limit needed to serve the maximum number of clients
+	Policy                string                 `protobuf:"bytes,8,opt,name=policy,proto3" json:"policy,omitempty"`                                                                // a hash of the policy in force; empty without one
+	Size                  string                 `protobuf:"bytes,9,opt,name=size,proto3" json:"size,omitempty"`                                                                    // a warning that the lock or session limit is near, or empty
+	Files                 string                 `protobuf:"bytes,11,opt,name=files,proto3" json:"files,omitempty"`                                                                 // the error in a changed file whose previous content stays in force, or empty
+	WriteNanos            int64                  `protobuf:"varint,10,opt,name=write_nanos,json=writeNanos,proto3" json:"write_nanos,omitempty"`                                    // current log write latency, including fsync; 0 if unknown
+	Floor                 string                 `protobuf:"bytes,12,opt,name=floor,proto3" json:"floor,omitempty"`                                                                 // why tokens could repeat if all disks were lost, or empty
+	Snapshot              string                 `protobuf:"bytes,13,opt,name=snapshot,proto3" json:"snapshot,omitempty"`                                                           // why the latest snapshot could not be restored and was discarded, or empty
+	HeartbeatTimeoutNanos int64                  `protobuf:"varint,14,opt,name=heartbeat_timeout_nanos,json=heartbeatTimeoutNanos,proto3" json:"heartbeat_timeout_nanos,omitempty"` // the node's setting; 0 if unknown
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *Condition) Reset() {
@@ -2767,6 +2768,13 @@ func (x *Condition) GetSnapshot() string {
 		return x.Snapshot
 	}
 	return ""
+}
+
+func (x *Condition) GetHeartbeatTimeoutNanos() int64 {
+	if x != nil {
+		return x.HeartbeatTimeoutNanos
+	}
+	return 0
 }
 
 // Member is one node of the cluster.
@@ -3064,7 +3072,7 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	"\x06listed\x18\x06 \x03(\tR\x06listed\x12\x1b\n" +
 	"\tlast_term\x18\a \x01(\x04R\blastTerm\x12\x1d\n" +
 	"\n" +
-	"last_index\x18\b \x01(\x04R\tlastIndex\"\xf6\x02\n" +
+	"last_index\x18\b \x01(\x04R\tlastIndex\"\xae\x03\n" +
 	"\tCondition\x12\x14\n" +
 	"\x05build\x18\x01 \x01(\tR\x05build\x12\x16\n" +
 	"\x06latest\x18\x02 \x01(\rR\x06latest\x12\x1f\n" +
@@ -3081,7 +3089,8 @@ const file_lockd_v1_lockd_proto_rawDesc = "" +
 	" \x01(\x03R\n" +
 	"writeNanos\x12\x14\n" +
 	"\x05floor\x18\f \x01(\tR\x05floor\x12\x1a\n" +
-	"\bsnapshot\x18\r \x01(\tR\bsnapshot\"\x8c\x01\n" +
+	"\bsnapshot\x18\r \x01(\tR\bsnapshot\x126\n" +
+	"\x17heartbeat_timeout_nanos\x18\x0e \x01(\x03R\x15heartbeatTimeoutNanos\"\x8c\x01\n" +
 	"\x06Member\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
