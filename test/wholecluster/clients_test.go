@@ -51,7 +51,8 @@ func (w *world) connect(number int, spread bool) *client {
 	options := remote.Options{Credentials: credentials, Dial: c.host.Dial, Spread: spread, Logger: log}
 	backend, err := remote.Open(w.addresses(), options)
 	require.NoError(w.t, err)
-	c.Client, err = lockapi.New(session.Clocked{Backend: backend, Now: bubble.Clock}, lockapi.Options{Logger: log})
+	clocked := session.Clocked{Backend: backend, Now: bubble.Clock}
+	c.Client, err = lockapi.New(clocked, lockapi.Options{TTL: w.plan.ttl(), Logger: log})
 	require.NoError(w.t, err)
 	w.t.Cleanup(func() {
 		w.background.Wait()

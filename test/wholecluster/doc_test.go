@@ -14,7 +14,10 @@
 //
 // Some faults are gray: a link or a name server works badly instead of not at all. While they last,
 // an operator might act. If grants have stopped, doctor must not be content, and a stop that
-// ok-to-stop allows must not end them.
+// ok-to-stop allows must not end them. A fleet must not count on a voter that stores nothing.
+//
+// Some clusters span sites, and a gray fault can affect a whole site's gateway. If the sites are
+// distant, the heartbeat timeout, the TTL and all of a history's times are longer.
 //
 // A failure prints the steps so far, and the log of the last one. Its seed repeats the steps, but
 // not the interleaving of goroutines or Raft's random timers, so repeat it many times:

@@ -78,7 +78,7 @@ func (w *world) expireLease() {
 // take runs a step, and returns once the cluster has settled again.
 func (w *world) take(s step) {
 	w.log.Take()
-	time.Sleep(s.calm)
+	w.sleep(s.calm)
 	for _, e := range s.events {
 		w.apply(e)
 	}
@@ -89,23 +89,23 @@ func (w *world) take(s step) {
 	w.settle()
 	single := len(s.events) == 1 && s.stop == nil
 	if !single {
-		time.Sleep(lockapi.DefaultTTL) // a session that these faults have cost must end in this step
+		w.sleep(lockapi.DefaultTTL) // a session that these faults have cost must end in this step
 		w.settle()
 	}
 	gap := w.busy.takeGap()
 	errs := w.takeErrors()
 	w.logf("settled; grants stopped for %v", gap.Round(time.Millisecond))
 	if single {
-		assert.LessOrEqual(w.t, gap, s.events[0].limit, "grants stopped for too long")
+		assert.LessOrEqual(w.t, gap, w.plan.limit(s.events[0].limit), "grants stopped for too long")
 		assert.NoError(w.t, errs, "a single fault has cost a lock, or failed a call")
 	}
 }
 
 func (w *world) apply(e event) {
 	n := w.target(e)
-	w.logf("%s at %s (leader: %t), then %v", e.name, n.id, n == w.leader(), e.pause)
+	w.logf("%s at %s (leader: %t), then %v", e.name, n.id, n == w.leader(), w.plan.scaled(e.pause))
 	e.begin(w, n)
-	time.Sleep(e.pause)
+	w.sleep(e.pause)
 }
 
 func (w *world) target(e event) *node {

@@ -12,6 +12,7 @@ import (
 type lock struct {
 	name    string
 	holdFor time.Duration
+	ttl     time.Duration // of its clients
 
 	mu        sync.Mutex // guards the fields below
 	holder    *client
@@ -63,11 +64,11 @@ func (l *lock) lastHolder() *client {
 // unsettled returns nil if the lock has a holder whose renewal is not overdue.
 func (l *lock) unsettled() error {
 	// A local lease is nine tenths of the TTL, and is renewed after a third.
-	const leaseMin = lockapi.DefaultTTL*9/10 - lockapi.DefaultTTL/3
+	leaseMin := l.ttl*9/10 - l.ttl/3
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.grant == nil || !l.grant.Valid() || time.Until(l.grant.ValidUntil()) < leaseMin {
-		return fmt.Errorf("%q has no holder with a fresh lease", l.name)
+		return fmt.Errorf("%q has no holder with a fresh lease; the last grant was %v ago", l.name, time.Since(l.grantedAt))
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ const (
 
 // publish returns the address that a new node advertises. In a named shape, it creates the name.
 func (w *world) publish(n *node) string {
-	if !w.shape.named {
+	if !w.plan.named {
 		return n.listen
 	}
 	var all []memnet.Host
@@ -32,7 +32,7 @@ func (w *world) publish(n *node) string {
 }
 
 func (w *world) join() []string {
-	if w.shape.named && w.shape.fleet {
+	if w.plan.named && w.plan.fleet {
 		return []string{fleetName + ":7600"}
 	}
 	return w.addresses()
@@ -61,7 +61,7 @@ func TestNodeReturnsDuringSlowLookups(t *testing.T) {
 func TestClusterFormsDuringSlowLookups(t *testing.T) {
 	for _, s := range []shape{{nodes: 3, voters: 3, named: true}, {nodes: 3, voters: 3, named: true, fleet: true}} {
 		bubble.Run(t, fmt.Sprint("fleet=", s.fleet), func(t *testing.T) {
-			w := &world{t: t, shape: s, network: memnet.New(time.Millisecond), errs: make(map[string]error)}
+			w := &world{t: t, plan: plan{shape: s}, network: memnet.New(time.Millisecond), errs: make(map[string]error)}
 			for range s.nodes {
 				w.addNode()
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -33,12 +34,14 @@ type node struct {
 	listen, address        string // the address is the advertised one
 	host                   memnet.Host
 	priority               int
+	site                   string
 }
 
 func (w *world) addNode() {
 	number := len(w.nodes) + 1
 	ip := fmt.Sprint("192.0.2.", number)
 	n := &node{id: fmt.Sprint("n", number), listen: ip + ":7600", dir: w.t.TempDir(), host: w.network.Host(ip)}
+	w.place(n)
 	w.nodes = append(w.nodes, n)
 	n.address = w.publish(n)
 	w.t.Cleanup(func() { w.crash(n) })
@@ -46,15 +49,18 @@ func (w *world) addNode() {
 
 func (w *world) start(n *node) {
 	c := cluster.Config{
-		ID: n.id, DataDir: n.dir, Listen: n.listen, Advertise: n.address, Join: w.join(), LogStore: w.shape.store,
+		ID: n.id, DataDir: n.dir, Listen: n.listen, Advertise: n.address, Join: w.join(), LogStore: w.plan.store,
 		SnapshotBytes: snapshotBytes, TrailingLogs: trailingLogs, Logger: w.logger(n.id), LeaderPriority: n.priority,
-		Wiring: wiring.Extras{Network: n.host, Clock: bubble.Clock},
+		HeartbeatTimeout: w.plan.heartbeatTimeout(), Wiring: wiring.Extras{Network: n.host, Clock: bubble.Clock},
 	}
-	if w.shape.fleet {
-		c.Voters, c.StandbysMax = w.shape.voters, standbys
-		c.LeaveOnClose = w.shape.leaves
+	if w.plan.fleet {
+		c.Voters, c.StandbysMax = w.plan.voters, standbys
+		c.LeaveOnClose, c.BootstrapWait = w.plan.leaves, w.plan.ttl()
+		if w.plan.sites != "" {
+			c.Zone = n.site
+		}
 	} else {
-		c.BootstrapExpect = w.shape.voters
+		c.BootstrapExpect = w.plan.voters
 	}
 	var err error
 	n.Supervisor, err = supervisor.Open(server.Config{Node: c, Key: []byte(key), PublicHandler: true})
@@ -66,6 +72,10 @@ func (w *world) addresses() (all []string) {
 		all = append(all, n.address)
 	}
 	return all
+}
+
+func (w *world) node(id string) *node {
+	return w.nodes[slices.IndexFunc(w.nodes, func(n *node) bool { return n.id == id })]
 }
 
 func (w *world) checkNode(n *node) { assert.NoError(w.t, n.Err(), "%s has failed", n.id) }
@@ -113,7 +123,7 @@ func (w *world) nodesUnsettled() error {
 			voters++
 		}
 	}
-	if voters != w.shape.voters || len(members) != min(w.shape.nodes, voters+standbys) {
+	if voters != w.plan.voters || len(members) != min(w.plan.nodes, voters+standbys) {
 		return fmt.Errorf("the members are %+v", members)
 	}
 	return nil

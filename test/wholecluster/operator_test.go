@@ -25,15 +25,15 @@ type plannedStop struct {
 
 // operate runs doctor, and stops a node if the cluster says that it can do without.
 func (w *world) operate(stop *plannedStop) {
-	time.Sleep(max(stallTrial, lockapi.DefaultTTL)) // what the faults have cost must be over
+	w.checkTolerance(max(stallTrial, lockapi.DefaultTTL)) // what the faults have cost must be over
 	asked := w.nodes[stop.askedNode]
 	if asked.Supervisor == nil {
 		return
 	}
-	if w.busy.overdue() > silentLimit {
+	if limit := w.plan.limit(silentLimit); w.busy.overdue() > limit {
 		findings := w.doctor(asked)
 		w.logf("grants have stopped, and doctor has %d findings", len(findings))
-		assert.False(w.t, len(findings) == 0 && w.busy.overdue() > silentLimit, "doctor is content")
+		assert.False(w.t, len(findings) == 0 && w.busy.overdue() > limit, "doctor is content")
 	}
 	target := w.target(stop.event)
 	verdict := w.okToStop(asked, target)
@@ -46,9 +46,35 @@ func (w *world) operate(stop *plannedStop) {
 	w.excuse(target.id) // a replica with faulty links might not learn that it has left
 	stop.begin(w, target)
 	w.sendLarge()
-	time.Sleep(stop.pause)
-	assert.LessOrEqual(w.t, max(w.busy.takeGap(), w.busy.overdue()), mtuLimit, "an allowed stop has ended the grants")
+	w.sleep(stop.pause)
+	assert.LessOrEqual(w.t, max(w.busy.takeGap(), w.busy.overdue()), w.plan.limit(mtuLimit),
+		"an allowed stop has ended the grants")
 	assert.NoError(w.t, w.takeErrors(), "an allowed stop has cost a lock, or failed a call")
+}
+
+// checkTolerance lets time pass. A fleet must then not count on a voter that has not even applied
+// what its leader had halfway through.
+func (w *world) checkTolerance(after time.Duration) {
+	w.sleep(after / 2)
+	leader := w.leader()
+	if leader == nil || !w.plan.fleet {
+		w.sleep(after / 2)
+		return
+	}
+	earlier := leader.status()
+	w.sleep(after / 2)
+	status, voters, current := leader.status(), 0, 0
+	for _, m := range status.Nodes {
+		if m.Voter {
+			voters++
+			if w.node(m.ID).status().AppliedIndex >= earlier.AppliedIndex {
+				current++
+			}
+		}
+	}
+	if status.Term == earlier.Term && status.Fleet != nil {
+		assert.LessOrEqual(w.t, status.Fleet.Tolerates, max(0, current-(voters/2+1)), "the failures that the fleet tolerates")
+	}
 }
 
 // checkContent ensures that doctor and ok-to-stop do not pass their checks by always objecting.

@@ -20,7 +20,9 @@ type plan struct {
 	shape
 	seed  uint64
 	delay time.Duration // one-way, between any two hosts
-	steps []step
+	// distance is added to the delay between nodes in different sites. Clients are near all nodes.
+	distance time.Duration
+	steps    []step
 }
 
 // A shape is a kind of cluster.
@@ -30,16 +32,17 @@ type shape struct {
 	named         bool // nodes advertise names, and a fleet discovers them by one
 	nodes, voters int
 	store         cluster.LogStore
+	sites         string // a letter per node; if empty, each node has a site of its own
 }
 
 // shapes take turns, so that any two consecutive seeds include a fixed cluster and a fleet.
 var shapes = []shape{
 	{nodes: 3, voters: 3, store: cluster.LogStoreWAL},
 	{nodes: 3, voters: 3, fleet: true},
-	{nodes: 5, voters: 5, store: cluster.LogStoreWAL, named: true},
+	{nodes: 5, voters: 5, store: cluster.LogStoreWAL, named: true, sites: "aabbc"},
 	{nodes: 4, voters: 3, fleet: true, named: true}, // with a standby
 	{nodes: 3, voters: 3, store: cluster.LogStoreBoltDB},
-	{nodes: 6, voters: 3, fleet: true, leaves: true}, // with two, and a spare
+	{nodes: 6, voters: 3, fleet: true, leaves: true, sites: "aabbcc"}, // with two, and a spare
 }
 
 // A step begins on a settled cluster. Its events happen in turn, and their faults end together.
@@ -64,13 +67,17 @@ func newPlan(seed uint64) plan {
 		seed:  seed,
 		delay: pick(r, 100*time.Microsecond, time.Millisecond, 5*time.Millisecond),
 	}
-	for range kit.Size(stepsPerHistory, 8) {
-		p.steps = append(p.steps, newStep(r, p.nodes))
+	p.distance = pick(rand.New(rand.NewPCG(seed, 2)), distances...)
+	// Distance makes each step longer, and so more costly.
+	for range time.Duration(kit.Size(stepsPerHistory, 8)) * time.Second / p.scaled(time.Second) {
+		p.steps = append(p.steps, newStep(r, p.shape))
 	}
 	return p
 }
 
-func newStep(r *rand.Rand, nodes int) step {
+// newStep returns a step whose times are for the default heartbeat timeout; see plan.scaled.
+func newStep(r *rand.Rand, of shape) step {
+	nodes, grayFaults := of.nodes, of.grayFaults()
 	s := step{calm: upTo(r, time.Second)}
 	newEvent := func(from []fault, pause time.Duration) event {
 		return event{fault: pick(r, from...), node: r.IntN(nodes), atLeader: r.IntN(2) == 0, pause: pause}
@@ -104,10 +111,14 @@ func newStep(r *rand.Rand, nodes int) step {
 }
 
 func (p plan) String() string {
-	if p.fleet {
-		return fmt.Sprintf("a fleet of %d replicas, %v apart", p.nodes, p.delay)
+	apart := fmt.Sprint(p.delay, " apart")
+	if p.distance > 0 {
+		apart += fmt.Sprintf(", and %v more between sites", p.distance)
 	}
-	return fmt.Sprintf("%d fixed nodes, %v apart, with the log store %s", p.nodes, p.delay, p.store)
+	if p.fleet {
+		return fmt.Sprintf("a fleet of %d replicas, %s", p.nodes, apart)
+	}
+	return fmt.Sprintf("%d fixed nodes, %s, with the log store %s", p.nodes, apart, p.store)
 }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }

@@ -2,7 +2,9 @@ package wholecluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -104,11 +106,39 @@ func TestStalledLeaderLosesItsPriority(t *testing.T) {
 	})
 }
 
-func (w *world) notLedBy(n *node) error {
-	if w.leader() != n {
-		return fmt.Errorf("%s does not lead", n.id)
+func (w *world) notLedBy(oneOf ...*node) error {
+	if !slices.Contains(oneOf, w.leader()) {
+		return errors.New("another node leads, or none")
 	}
 	return nil
+}
+
+// A voter responds, but stores nothing. The fleet does not count on it, and then replaces it.
+//
+//fault:starved-voter-is-sound
+//fault:starved-voter-is-tolerated
+func TestFleetReplacesAStarvedVoter(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, plan{shape: shapes[3], delay: time.Millisecond})
+		leader := w.leader()
+		followers := func() (voters []*node) {
+			for _, m := range leader.status().Nodes {
+				if m.Voter && m.ID != leader.id {
+					voters = append(voters, w.node(m.ID))
+				}
+			}
+			return voters
+		}
+		starved, healthy := followers()[0], followers()[1]
+		wrongMTU.begin(w, starved)
+		time.Sleep(5 * time.Second)
+		assert.Contains(t, followers(), starved, "the fleet is less patient than with a silent voter")
+		assert.Zero(t, leader.status().Fleet.Tolerates)
+		time.Sleep(6 * time.Second)
+		assert.NotContains(t, followers(), starved)
+		assert.Equal(t, 1, leader.status().Fleet.Tolerates)
+		w.take(step{events: []event{{fault: processCrash, node: slices.Index(w.nodes, healthy), pause: lockapi.DefaultTTL}}})
+	})
 }
 
 // Entries that take long on every link are no stall.

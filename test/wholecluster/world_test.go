@@ -27,7 +27,7 @@ const (
 // A world is a cluster, its clients, and the network between them.
 type world struct {
 	t       *testing.T
-	shape   shape
+	plan    plan
 	network *memnet.Network
 	nodes   []*node
 	clients []*client
@@ -63,10 +63,10 @@ func newWorld(t *testing.T, p plan) *world {
 // newIdleWorld returns a settled cluster whose only client is the one for large commands.
 func newIdleWorld(t *testing.T, p plan) *world {
 	w := &world{
-		t: t, shape: p.shape, network: memnet.New(p.delay), lastTurn: make(chan struct{}), errs: make(map[string]error),
+		t: t, plan: p, network: memnet.New(p.delay), lastTurn: make(chan struct{}), errs: make(map[string]error),
 		random: rand.New(rand.NewPCG(p.seed, 1)),
-		busy:   &lock{name: "busy", holdFor: 250 * time.Millisecond},
-		quiet:  &lock{name: "quiet", holdFor: 40 * time.Second},
+		busy:   &lock{name: "busy", holdFor: p.scaled(250 * time.Millisecond), ttl: p.ttl()},
+		quiet:  &lock{name: "quiet", holdFor: p.scaled(40 * time.Second), ttl: p.ttl()},
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -93,12 +93,13 @@ func (w *world) settle() {
 
 // await polls until obstacle returns nil.
 func (w *world) await(failure string, obstacle func() error) {
-	deadline := time.Now().Add(settleTimeout)
+	deadline := time.Now().Add(w.plan.scaled(settleTimeout))
 	for err := obstacle(); err != nil; err = obstacle() {
 		if time.Now().After(deadline) {
 			require.NoError(w.t, err, failure)
 		}
-		time.Sleep(pollInterval)
+		// A fixed interval can match the busy lock's period, and find it between two holders forever.
+		time.Sleep(pollInterval/2 + rand.N(pollInterval))
 	}
 }
 
@@ -133,7 +134,7 @@ func (w *world) takeErrors() (all error) {
 }
 
 func (w *world) context() context.Context {
-	ctx, cancel := context.WithTimeout(w.t.Context(), settleTimeout)
+	ctx, cancel := context.WithTimeout(w.t.Context(), w.plan.scaled(settleTimeout))
 	w.t.Cleanup(cancel)
 	return ctx
 }

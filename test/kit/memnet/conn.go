@@ -67,6 +67,8 @@ func (c *conn) check(deadline time.Time) error {
 	return nil
 }
 
+func (c *conn) delay() time.Duration { return c.network.delayOf(link{c.at.Addr(), c.peer.at.Addr()}) }
+
 func (c *conn) isCut() bool { return c.network.cut[link{c.peer.at.Addr(), c.at.Addr()}] }
 
 func (c *conn) hasArrived(i int) bool {
@@ -128,7 +130,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	case c.peer.closed:
 		c.reject()
 	case len(b) > 0:
-		c.send(bytes.Clone(b), c.network.delay)
+		c.send(bytes.Clone(b), c.delay())
 	}
 	return len(b), nil
 }
@@ -137,7 +139,7 @@ func (c *conn) Write(b []byte) (int, error) {
 func (c *conn) reject() {
 	end := len(c.incoming) - 1
 	c.reset = c.hasArrived(end)
-	if latest := time.Now().Add(2 * c.network.delay); c.incoming[end].arrival.After(latest) {
+	if latest := time.Now().Add(2 * c.delay()); c.incoming[end].arrival.After(latest) {
 		c.incoming[end].arrival = latest
 		c.wake()
 	}
@@ -164,7 +166,7 @@ func (c *conn) close() {
 	if c.network.off[c.at.Addr()] {
 		c.send(nil, keepAlive)
 	} else {
-		c.send(nil, c.network.delay)
+		c.send(nil, c.delay())
 	}
 }
 

@@ -68,9 +68,12 @@ func (h Host) Dial(ctx context.Context, address string) (net.Conn, error) {
 }
 
 func (n *Network) roundTrip(ctx context.Context, over link) error {
+	n.mu.Lock()
+	delay := n.delayOf(over)
+	n.mu.Unlock()
 	for {
 		select {
-		case <-time.After(2 * n.delay):
+		case <-time.After(2 * delay):
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -21,6 +21,7 @@ type Network struct {
 
 	mu        sync.Mutex // guards the fields below, and those of all connections
 	listeners map[netip.AddrPort]*listener
+	distances map[link]time.Duration
 	cut       map[link]bool
 	gray      map[link]grayFaults
 	off       map[netip.Addr]bool
@@ -41,11 +42,24 @@ func New(delay time.Duration) *Network {
 	return &Network{
 		delay: delay, listeners: make(map[netip.AddrPort]*listener), cut: make(map[link]bool),
 		gray: make(map[link]grayFaults), off: make(map[netip.Addr]bool), healed: make(chan struct{}),
+		distances: make(map[link]time.Duration),
 	}
 }
 
 // Host returns the host with an IP address. It panics if that is malformed.
 func (n *Network) Host(ip string) Host { return Host{n, netip.MustParseAddr(ip)} }
+
+// Separate adds a distance to the one-way delay between two hosts. That is no fault, so it outlasts
+// Heal.
+func (n *Network) Separate(a, b Host, distance time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.distances[link{a.ip, b.ip}] = distance
+	n.distances[link{b.ip, a.ip}] = distance
+}
+
+// delayOf returns a link's one-way delay. The caller holds mu.
+func (n *Network) delayOf(l link) time.Duration { return n.delay + n.distances[l] }
 
 // Cut stops all traffic in one direction, including what is in flight, until Heal.
 func (n *Network) Cut(from, to Host) {

@@ -54,6 +54,19 @@ func wantRead(t *testing.T, c net.Conn, want string, after time.Duration) {
 	assert.Equal(t, after, time.Since(began))
 }
 
+func TestDistanceOutlastsHeal(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		p.Separate(p.a, p.b, time.Second)
+		p.Heal()
+		write(t, p.atB, "a")
+		wantRead(t, p.atA, "a", delay+time.Second)
+		began := time.Now()
+		_, err := p.a.Dial(t.Context(), p.listener.Addr().String())
+		require.NoError(t, err)
+		assert.Equal(t, 2*(delay+time.Second), time.Since(began))
+	})
+}
+
 func TestDataPrecedesTheClose(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		write(t, p.atA, "ab")
