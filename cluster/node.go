@@ -93,6 +93,7 @@ type Node struct {
 	longWrites, longPauses latencies                       // those that exceeded the heartbeat timeout
 	commitWaitStart        atomic.Pointer[commitWaitStart] // see commitWait
 	starved                atomic.Pointer[starvation]      // see starvedFor
+	unconnected            atomic.Bool                     // see awaitStream
 	formed                 atomic.Bool                     // see forming
 	waiters                pending.Waiters
 	outages                outage.Reporter

@@ -31,6 +31,7 @@ const connectTimeouts = 2
 // reach no quorum. Package raftpatch has the rule. It also maintains Node.starved.
 func (n *Node) watchReplication(ctx context.Context, current *leader.Leader) {
 	if current.Proposer == nil {
+		n.awaitStream(ctx, current)
 		return
 	}
 	defer n.starved.Store(nil)
@@ -54,6 +55,16 @@ func (n *Node) watchReplication(ctx context.Context, current *leader.Leader) {
 		}
 		n.makeWay(lasted, ids, fmt.Sprintf("entries for %s, or their commands, have been stuck for %v, although heartbeats "+
 			"pass: check the network, starting with its MTU", strings.Join(ids, ", "), lasted))
+	}
+}
+
+// awaitStream sets Node.unconnected while this follower's first stream to a leader is overdue.
+func (n *Node) awaitStream(ctx context.Context, to *leader.Leader) {
+	defer n.unconnected.Store(false)
+	due := n.now() + connectTimeouts*n.cfg.HeartbeatTimeout + stallMin
+	for to.ID != "" && wait.For(ctx, nil, wait.Tick(wait.Beat)) && !n.link.Connected() {
+		//fault:unconnected-follower-keeps-clients skip
+		n.unconnected.Store(n.now() > due)
 	}
 }
 
@@ -108,6 +119,7 @@ func (n *Node) joinLeader(term uint64) bool {
 // it has just made way, or its commands do not reach a leader whose heartbeats it hears. If the
 // leader is silent altogether, no other follower can do more.
 func (n *Node) stalled() bool {
-	cannotForward := n.link.Unanswered() && n.raftTransport.Silence() < n.cfg.HeartbeatTimeout/2
+	cannotForward := (n.link.Unanswered() || n.unconnected.Load()) &&
+		n.raftTransport.Silence() < n.cfg.HeartbeatTimeout/2
 	return n.storage.Stalled() || n.raftTransport.HoldsBack() || cannotForward
 }

@@ -76,6 +76,29 @@ func TestLeaderThatAcceptsNoConnectionMakesWay(t *testing.T) {
 	})
 }
 
+// A follower hears its new leader over old connections, but cannot open its stream. It sends its
+// clients away, which would otherwise wait for their own timeout.
+//
+//fault:unconnected-follower-keeps-clients
+func TestFollowerWithoutAStreamIsStalled(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newIdleWorld(t, threeNodes)
+		followers := w.others(w.leader())
+		successor, unconnected := followers[0], followers[1]
+		time.Sleep(time.Second) // until they have dialed each other back, which they do only once
+		w.network.DropDials(unconnected.host, successor.host)
+		transfer := admin.MemberChange{Action: admin.TransferLeadership, ID: successor.id}
+		require.NoError(t, w.leader().Server().Admin().ChangeMembers(w.context(), transfer, func(string) {}))
+		time.Sleep(time.Second)
+		assert.False(t, unconnected.status().Condition.Stalled, "connecting can take this long")
+		time.Sleep(2 * time.Second)
+		assert.True(t, unconnected.status().Condition.Stalled)
+		w.repair()
+		time.Sleep(time.Second)
+		assert.False(t, unconnected.status().Condition.Stalled)
+	})
+}
+
 // One follower is out of the leader's reach, but it could elect the other.
 func TestLeaderWithAMissingLinkMakesWay(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
