@@ -28,7 +28,8 @@ func (p plan) heartbeatTimeout() time.Duration {
 
 // scaled converts a time that suits the default heartbeat timeout.
 func (p plan) scaled(d time.Duration) time.Duration {
-	return time.Duration(float64(d) * float64(p.heartbeatTimeout()) / float64(heartbeatTimeoutDefault)).Round(time.Millisecond)
+	factor := float64(p.heartbeatTimeout()) / float64(heartbeatTimeoutDefault)
+	return time.Duration(float64(d) * factor).Round(time.Millisecond)
 }
 
 // limit converts how long a fault may interrupt grants between nodes that are close to each other.

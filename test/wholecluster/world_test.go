@@ -98,7 +98,7 @@ func (w *world) await(failure string, obstacle func() error) {
 		if time.Now().After(deadline) {
 			require.NoError(w.t, err, failure)
 		}
-		// A fixed interval can match the busy lock's period, and find it between two holders forever.
+		// A fixed interval can match the busy lock's period, and always find it without a holder.
 		time.Sleep(pollInterval/2 + rand.N(pollInterval))
 	}
 }

@@ -19,7 +19,8 @@ type examination struct {
 
 // Examine returns the state of the cluster, from evidence that was all gathered after the call.
 // Each member commits a command, and each voter opens a new connection to every other. It takes
-// less than 5 s, or five heartbeat timeouts if that is more, and a dozen round trips if all is well.
+// less than 5 s, or five heartbeat timeouts if that is more. If all is well, it takes a dozen round
+// trips.
 func (m *Monitor) Examine() *Survey {
 	m.mu.Lock()
 	if m.next == nil {

@@ -25,7 +25,7 @@ const (
 type Voters struct {
 	Self string
 	IDs  func() []string // returns all voters
-	// AskTakes is how long Ask can take over the most distant link. A poll waits at least that long.
+	// AskTakes is how long Ask can take over the longest link. A poll waits at least that long.
 	AskTakes time.Duration
 	// Ask sends this node's hash to a voter and returns the voter's.
 	Ask func(ctx context.Context, voter string, own fsm.Check) (Statement, error)
