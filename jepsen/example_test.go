@@ -2,6 +2,7 @@ package jepsen_test
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/jepsen"
@@ -30,7 +31,8 @@ func ExampleCheckHolds() {
 		{Client: 1, Token: 8, From: 10, To: 20},
 		{Client: 2, Token: 7, From: 30, To: 40},
 	})
-	fmt.Println(result.Findings[0])
+	fmt.Println(strings.Replace(result.Findings[0], " (", "\n(", 1))
 	// Output:
-	// client 1 held the lock with token 8, and client 2 later, with token 7 (see operations 1 and 2 in the history)
+	// client 1 held the lock with token 8, and client 2 later, with token 7
+	// (see operations 1 and 2 in the history)
 }

@@ -34,13 +34,13 @@ type Page struct {
 	// Unconfirmed is set unless a quorum has just confirmed the node's state. Then the page shows
 	// what the node last knew, and neither an empty list nor a zero proves anything.
 	Unconfirmed *Unconfirmed `json:"unconfirmed,omitempty"`
-	// Heartbeat is the time between two messages of a stream: see SilenceMax. An older node omits it.
+	// Heartbeat is the time between a stream's messages: see SilenceMax. An older node omits it.
 	Heartbeat int64 `json:"heartbeat_ms"`
 }
 
 // Unconfirmed describes a page that is not current.
 type Unconfirmed struct {
-	// Age is the time since the last confirmation, or null if there was none since the node started.
+	// Age is the time since the last confirmation, or null if the process has had none.
 	Age *int64 `json:"age_ms"`
 }
 
@@ -132,7 +132,7 @@ type Who struct {
 	Since   int64         `json:"since_ms"`
 	Within  []string      `json:"within,omitempty"` // sessions blocked by this wait, such as an outer lockd run
 
-	// Disconnected reports that its client's connection has ended. A holder has it only in a Detail.
+	// Disconnected reports that its connection has ended. A holder has it only in a Detail.
 	Disconnected bool `json:"disconnected,omitempty"`
 }
 
@@ -146,7 +146,7 @@ type Holder struct {
 	Wanted bool `json:"wanted,omitempty"` // it has been recalled
 }
 
-// A Start is the wall-clock time at which a hold began. Unlike Who.Since, an outage does not move it.
+// A Start is the wall-clock time at which a hold began. An outage does not move it.
 type Start struct {
 	At        int64 `json:"unix_ms"`
 	OrEarlier bool  `json:"or_earlier,omitempty"` // the node does not know of outages before it started
