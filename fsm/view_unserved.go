@@ -6,8 +6,8 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
-// An UnservedWait is a wait that has timed out, was withdrawn or has lost its session while others
-// held the name. Like a change, it is not replicated and takes no steps.
+// An UnservedWait is a wait that has timed out, or that its client has ended, while others held the
+// name. Like a change, it is not replicated and takes no steps.
 type UnservedWait struct {
 	Name   string
 	Owner  string // for an etcd client, its key
@@ -55,11 +55,11 @@ func isJob(j *jobs.Job, terms api.RunTerms) bool {
 	return !terms.HistoryOnly || j != nil && j.Expect != 0
 }
 
-// gaveUp distinguishes a client that no longer waits from a request that was refused, or whose
-// duplicate was granted.
+// gaveUp distinguishes a client that has stopped waiting from a request that was refused, or whose
+// duplicate was granted, and from a client that has crashed, as a healthy holder's standby can.
 func (s *State) gaveUp(w *waiter, why api.Status) bool {
 	switch why {
-	case api.StatusTimeout, api.StatusAbandoned, api.StatusSessionGone:
+	case api.StatusTimeout, api.StatusAbandoned:
 		return true
 	case api.StatusOK: // also the reason of a session that its client has closed
 		return s.session(w.sender) == nil || s.session(w.session) == nil

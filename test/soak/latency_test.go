@@ -22,7 +22,7 @@ const (
 // take turns, so other load on the host affects both alike. The workloads must have stopped.
 func (c *cluster) compareLatencies(t *testing.T, workloads []*workload) {
 	control := connect(t, startCluster(t, "control"))
-	_, err := control.lockd.Mutex(runningThroughout).Acquire(t.Context())
+	_, err := control.lockd.Mutex(heldThroughout).Acquire(t.Context())
 	require.NoError(t, err)
 	c.settle(t)
 	control.settle(t)

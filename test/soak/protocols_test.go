@@ -97,8 +97,7 @@ func (c *clients) terraformLock(ctx context.Context, name string) error {
 }
 
 // crash uses the protocol of the Python and JavaScript clients, under a new identity. It
-// disconnects while it holds a lock and waits for another. That one is a job's, because waiters
-// that keep dying behind any other old hold rightly raise the alarm for a stuck lock.
+// disconnects while it holds a lock and waits for another.
 func (c *clients) crash(ctx context.Context, name string) error {
 	conn, err := c.issuer.dial(ctx, c.oldest.Address, name)
 	if err != nil {
@@ -122,7 +121,7 @@ func (c *clients) crash(ctx context.Context, name string) error {
 	for _, step := range []struct{ request, response string }{
 		{fmt.Sprintf(open, sha256.Sum256([]byte(name)), shortTTL.Milliseconds()), `"opened"`},
 		{fmt.Sprintf(acquire, 1, name), `"ok"`},
-		{fmt.Sprintf(acquire, 2, runningThroughout), `"queued"`},
+		{fmt.Sprintf(acquire, 2, heldThroughout), `"queued"`},
 	} {
 		_, err := fmt.Fprint(stream, step.request)
 		for line := ""; err == nil && !strings.Contains(line, step.response); {

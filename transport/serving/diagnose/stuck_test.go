@@ -137,7 +137,7 @@ func TestStuckLocks(t *testing.T) {
 		"dead sessions": {thrice(func(s *scene) {
 			s.acquire("waiter", api.Second, api.Command{Specs: []api.LockSpec{x}, Wait: api.Forever})
 			s.pass(2 * api.Second)
-		}), "x hung 0"},
+		}), ""},
 		"standbys": {thrice(func(s *scene) { s.hold("standby", x) }), ""},
 		"tries":    {thrice(func(s *scene) { s.acquire("trier", api.Hour, wants(x)) }), ""},
 		"campaigns": {thrice(func(s *scene) {
