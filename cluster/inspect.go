@@ -51,7 +51,7 @@ func (n internalNode) Inspect(ctx context.Context, q backend.Query) (backend.Vie
 	if err := q.Validate(); err != nil {
 		return backend.View{}, fmt.Errorf("cluster: %w", err)
 	}
-	if q.Stale && q.Brief && q.Name != "" {
+	if q.Stale && q.Brief && !q.Chain && q.Name != "" {
 		if !q.Optimistic {
 			n.awaitOwnReplies(ctx)
 		}

@@ -98,6 +98,8 @@ type Query struct {
 	// still tells whether the name is available, who holds it exclusively, and its value. Redis,
 	// etcd and older nodes ignore it.
 	Brief bool
+	// Chain keeps the wait chain in a Brief result.
+	Chain bool
 }
 
 // A View is the result of a Query.

@@ -178,7 +178,7 @@ func (b *Backend) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 	}
 	var v backend.View
 	err := b.callNode(ctx, "inspect", func(ctx context.Context, node lockdv1.LockdClient) error {
-		ctx = wire.Hint(ctx, wire.BriefKey, q.Brief)
+		ctx = wire.Hint(wire.Hint(ctx, wire.BriefKey, q.Brief), wire.ChainKey, q.Chain)
 		reply, err := node.Inspect(ctx, wire.QueryRequest(q), grpc.MaxCallRecvMsgSize(wire.InspectSizeMax))
 		v = wire.ViewOf(reply)
 		return err

@@ -59,6 +59,28 @@ func TestSmallQuestionsTransferNoCrowd(t *testing.T) {
 	}
 }
 
+func TestBriefReadHasTheWaitChainOnRequest(t *testing.T) {
+	w, ctx := newWorld(t, 1), t.Context()
+	c, err := lockapi.New(w.machine, lockapi.Options{})
+	require.NoError(t, err)
+	defer c.Close(ctx)
+	for name, owner := range map[string]string{"a": "ann", "b": "bob"} {
+		_, err := c.Mutex(name).WithReentrantOwner(owner).Acquire(ctx)
+		require.NoError(t, err)
+	}
+	c.Mutex("b").WithReentrantOwner("ann").AcquireAsync(ctx)
+	until(t, "ann waits", func() bool {
+		lock, err := c.Inspect(ctx, "b")
+		return err == nil && lock.WaiterCount == 1
+	})
+	b := w.open(Options{}, 0)
+	for chain, links := range map[bool]int{false: 0, true: 1} {
+		v, err := b.Inspect(ctx, backend.Query{Name: "a", Brief: true, Chain: chain})
+		require.NoError(t, err)
+		assert.Len(t, v.Locks[0].WaitChain, links)
+	}
+}
+
 func TestStoresReachOnlyWatchesThatAsk(t *testing.T) {
 	w, ctx := newWorld(t, 1), t.Context()
 	holder, err := lockapi.New(w.machine, lockapi.Options{})

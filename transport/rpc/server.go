@@ -164,6 +164,7 @@ func (s *Server) Close() {
 func (s *lockdServer) Inspect(ctx context.Context, r *lockdv1.InspectRequest) (*lockdv1.InspectResponse, error) {
 	q := wire.QueryOf(r)
 	q.Brief = !q.Jobs && wire.HasHint(ctx, wire.BriefKey)
+	q.Chain = q.Brief && wire.HasHint(ctx, wire.ChainKey)
 	v, err := s.service.Inspect(ctx, q)
 	if err != nil {
 		return nil, wire.StatusError(err)

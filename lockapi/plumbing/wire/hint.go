@@ -12,6 +12,8 @@ import (
 const (
 	// BriefKey is the hint for backend.Query.Brief.
 	BriefKey = "lockd-brief"
+	// ChainKey is the hint for backend.Query.Chain. A node that knows BriefKey knows it too.
+	ChainKey = "lockd-chain"
 	// StoresKey is the hint for backend.WatchQuery.Stores.
 	StoresKey = "lockd-stores"
 )

@@ -18,7 +18,7 @@ import (
 )
 
 // notSent lists the fields that the protocol omits.
-var notSent = strings.Fields(`Query.Optimistic Query.Brief Condition.Stalled
+var notSent = strings.Fields(`Query.Optimistic Query.Brief Query.Chain Condition.Stalled
 	HolderView.ByValue HolderView.Value HolderView.Manual
 	WaiterView.Within Change.Unheld Change.Rewritten
 	Change.Identity Change.Alias`)

@@ -41,7 +41,7 @@ func (f *runFlags) dryRun(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	// The backend's view has what lockapi leaves out, such as the notes of manual holds.
-	view, err := session.Inspect(ctx, b, backend.Query{Name: p.Lock.Name})
+	view, err := session.Inspect(ctx, b, backend.Query{Name: p.Lock.Name, Brief: true, Chain: true})
 	if err != nil {
 		return f.acquireError(b, err, f.ConnectTimeout())
 	}

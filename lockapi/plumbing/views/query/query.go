@@ -21,7 +21,11 @@ func Run(q backend.Query, v *fsm.View, now func() api.WallTime) (backend.View, e
 	}
 	found := backend.View{Index: v.Applied(), At: v.Now()}
 	if q.Name != "" && q.Brief {
-		return RunBrief(q, v.Brief()), nil
+		found = RunBrief(q, v.Brief())
+		if q.Chain {
+			found.Locks[0].WaitChain = v.WaitChain(q.Name)
+		}
+		return found, nil
 	}
 	if q.Name != "" {
 		found.Locks = []api.LockView{v.Lock(q.Name)}
@@ -31,7 +35,7 @@ func Run(q backend.Query, v *fsm.View, now func() api.WallTime) (backend.View, e
 	return found, nil
 }
 
-// RunBrief runs a Brief query for one name.
+// RunBrief runs a Brief query for one name, without Chain.
 func RunBrief(q backend.Query, v fsm.BriefView) backend.View {
 	return backend.View{Index: v.Applied(), At: v.Now(), Locks: []api.LockView{v.Glance(q.Name)}}
 }
