@@ -69,6 +69,12 @@ func (r *watcher) seen() []lockapi.Token {
 	return slices.Clone(r.tokens)
 }
 
+func (r *watcher) position() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.index
+}
+
 // cycle acquires and releases a lock, and returns its token.
 func (w *world) cycle(c *client, name string) lockapi.Token {
 	grant, err := c.Mutex(name).Acquire(w.context())
@@ -126,7 +132,7 @@ func TestWatchesMissNoGrantThroughFailovers(t *testing.T) {
 	})
 }
 
-// Every node restarts from a snapshot that is later than the last change of any lock.
+// A watch resumes on a node that has restarted from a snapshot long after the watch's last event.
 //
 //fault:watch-index-stands-still
 func TestWatchResumesAfterALongSilence(t *testing.T) {
@@ -134,14 +140,16 @@ func TestWatchResumesAfterALongSilence(t *testing.T) {
 		w := newIdleWorld(t, plan{shape: shape{nodes: 3, voters: 3}, delay: time.Millisecond})
 		writer := w.connect(50, false)
 		first := w.watch(w.connect(1, false), "quiet", 0)
+		began := first.position()
 		before := w.cycle(writer, "quiet")
 		grant, err := writer.Mutex("other").Acquire(w.context())
 		require.NoError(t, err)
-		for _, n := range w.nodes {
-			for range 2 * snapshotBytes / 4096 { // enough for a snapshot
-				require.NoError(t, grant.Store(w.context(), string(make([]byte, 4096))))
-			}
-			time.Sleep(3 * watchHeartbeat)
+		leader := w.leader()                 // it serves the first watch
+		for range 2 * snapshotBytes / 4096 { // enough for a snapshot
+			require.NoError(t, grant.Store(w.context(), string(make([]byte, 4096))))
+		}
+		time.Sleep(6 * watchHeartbeat)
+		for _, n := range w.others(leader) {
 			w.stop(n)
 			w.repair()
 			w.await("the cluster has not settled", w.nodesUnsettled)
@@ -149,11 +157,15 @@ func TestWatchResumesAfterALongSilence(t *testing.T) {
 		time.Sleep(watchHeartbeat)
 		first.stop()
 		missed := w.cycle(writer, "quiet")
-		w.crash(w.leader()) // which has served the first watch
-		second := w.watch(w.connect(2, false), "quiet", first.index)
+		w.crash(leader)
+		second := w.watch(w.connect(2, false), "quiet", first.position())
 		later := w.cycle(writer, "quiet")
 		time.Sleep(time.Second)
 		assert.Equal(t, []lockapi.Token{before}, first.seen())
 		assert.Equal(t, []lockapi.Token{missed, later}, second.seen())
+		for _, err := range second.Watch(w.context(), "quiet", began) {
+			assert.ErrorIs(t, err, lockapi.ErrCompacted, "the silence was too short")
+			break
+		}
 	})
 }
