@@ -45,8 +45,9 @@ type Leader struct {
 
 // Observe yields the current leader and then each change of the leader or its value, until ctx is
 // done or the loop exits. It notices either immediately if the backend and the client's rights
-// allow lockapi.Client.Watch, with name as the prefix. Otherwise, and for a new value from a node of
-// 0.1.0, that takes up to a second. If the client's node is cut off from the others, it can take ten.
+// allow lockapi.Client.Watch, with name as the prefix. Otherwise, and for a new value from a node
+// of 0.1.0, that takes up to a second. If the client's node is cut off from the others, it can take
+// ten.
 //
 //	for leader, err := range election.Observe(ctx, client, "scheduler") {
 //		if err != nil {

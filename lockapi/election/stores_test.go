@@ -85,8 +85,10 @@ func TestObservePollsSlowlyOnlyWhileStoresAreReported(t *testing.T) {
 		require.NoError(t, err)
 		values := make(chan string, 2)
 		go func() {
-			for leader := range election.Observe(ctx, c, "seat") {
-				values <- leader.Value
+			for leader, err := range election.Observe(ctx, c, "seat") {
+				if err == nil {
+					values <- leader.Value
+				}
 			}
 		}()
 		<-values

@@ -46,7 +46,8 @@ func TestSmallQuestionsTransferNoCrowd(t *testing.T) {
 		},
 		"Load": func() { _, _ = c.Load(ctx, "full") },
 		"Observe": func() {
-			for range election.Observe(ctx, c, "full") {
+			for _, err := range election.Observe(ctx, c, "full") {
+				assert.NoError(t, err)
 				break
 			}
 		},

@@ -18,8 +18,8 @@ const (
 	// heartbeatGrain is what the times of heartbeats are rounded down to. Waking an idle process
 	// costs more than a message, so they come in groups, but not all at once.
 	heartbeatGrain = 2 * time.Second
-	// advancesPerTurnover is how often a sleeping watch yields a newer index while the feed replaces
-	// all of its changes. A busy feed does that within a heartbeat. A reader whose node fails has
-	// the rest of a turnover to resume on another.
+	// advancesPerTurnover is how often a sleeping watch yields a newer index while the feed
+	// replaces all of its changes. A busy feed does that within a heartbeat. A reader whose node
+	// fails has the rest of a turnover to resume on another.
 	advancesPerTurnover = 8
 )
