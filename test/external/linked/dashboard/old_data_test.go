@@ -47,7 +47,8 @@ func (b *browser) recovers() {
 
 func (c *testCluster) runJob(client *lockapi.Client, name, host string, result error) {
 	c.t.Helper()
-	grant, err := client.Job(name, job.Spec{Process: &job.Process{Host: host}}).Start(c.t.Context(), lockapi.StartOptions{})
+	spec := job.Spec{Process: &job.Process{Host: host}}
+	grant, err := client.Job(name, spec).Start(c.t.Context(), lockapi.StartOptions{})
 	require.NoError(c.t, err)
 	require.NoError(c.t, grant.Finish(c.t.Context(), job.EndOf(result)))
 }
@@ -209,7 +210,8 @@ func TestFrozenLeader(t *testing.T) {
 	b.screenshot("frozen")
 
 	b.run(`new MutationObserver(() => {
-		window.fooled ||= document.body.dataset.state === 'live' && document.querySelector('#lock tbody').innerText.includes('anna');
+		window.fooled ||= document.body.dataset.state === 'live'
+			&& document.querySelector('#lock tbody').innerText.includes('anna');
 	}).observe(document.body, {attributes: true})`)
 	leader.Signal(syscall.SIGCONT)
 	b.recovers()
