@@ -67,6 +67,7 @@ func top(t *testing.T, n *launcher.Node) string {
 
 func TestRestartedNode(t *testing.T) {
 	nodes := servers.StartLockd(t, 3).Nodes
+	t.Cleanup(nodes.Kill) // also the restarted processes
 	c := &testCluster{t: t, endpoints: nodes.Addresses()}
 	c.hold(c.client("anna"), "deploy")
 	b := open(t)
