@@ -68,7 +68,8 @@ func run(t *testing.T, p plan) {
 func (w *world) expireLease() {
 	w.log.Take()
 	stranded := w.quiet.lastHolder()
-	w.apply(event{fault: strandedHolder, atLeader: true, pause: 2 * lockapi.DefaultTTL})
+	w.apply(event{fault: strandedHolder, atLeader: true, pause: lockapi.DefaultTTL})
+	time.Sleep(w.plan.ttl())
 	assert.NotEqual(w.t, stranded.id, w.quiet.lastHolder().id, "its lease has not expired")
 	w.repair()
 	w.settle()
@@ -89,7 +90,7 @@ func (w *world) take(s step) {
 	w.settle()
 	single := len(s.events) == 1 && s.stop == nil
 	if !single {
-		w.sleep(lockapi.DefaultTTL) // a session that these faults have cost must end in this step
+		time.Sleep(w.plan.ttl()) // a session that these faults have cost must end in this step
 		w.settle()
 	}
 	gap := w.busy.takeGap()

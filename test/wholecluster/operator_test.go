@@ -25,7 +25,7 @@ type plannedStop struct {
 
 // operate runs doctor, and stops a node if the cluster says that it can do without.
 func (w *world) operate(stop *plannedStop) {
-	w.checkTolerance(max(stallTrial, lockapi.DefaultTTL)) // what the faults have cost must be over
+	w.checkTolerance(max(w.plan.scaled(stallTrial), w.plan.ttl())) // what the faults have cost must be over
 	asked := w.nodes[stop.askedNode]
 	if asked.Supervisor == nil {
 		return
@@ -55,14 +55,14 @@ func (w *world) operate(stop *plannedStop) {
 // checkTolerance lets time pass. A fleet must then not count on a voter that has not even applied
 // what its leader had halfway through.
 func (w *world) checkTolerance(after time.Duration) {
-	w.sleep(after / 2)
+	time.Sleep(after / 2)
 	leader := w.leader()
 	if leader == nil || !w.plan.fleet {
-		w.sleep(after / 2)
+		time.Sleep(after / 2)
 		return
 	}
 	earlier := leader.status()
-	w.sleep(after / 2)
+	time.Sleep(after / 2)
 	status, voters, current := leader.status(), 0, 0
 	for _, m := range status.Nodes {
 		if m.Voter {

@@ -35,12 +35,14 @@ func (p plan) scaled(d time.Duration) time.Duration {
 // limit converts how long a fault may interrupt grants between nodes that are close to each other.
 // A failover also takes round trips: six each for the candidate's and the followers' new streams,
 // more if a node has restarted and is dialed back, and several for the votes and the first commits.
+// Until a node has had time for its stream, it keeps its clients, so each can try two in vain.
 func (p plan) limit(d time.Duration) time.Duration {
-	const roundTrips = 25
+	const roundTrips = 40
 	return p.scaled(d) + roundTrips*2*p.distance
 }
 
-func (p plan) ttl() time.Duration { return p.scaled(lockapi.DefaultTTL) }
+// ttl lets a lease outlast every limit: a holder has over half of it to spare.
+func (p plan) ttl() time.Duration { return max(lockapi.DefaultTTL, p.limit(mtuLimit)*9/5) }
 
 func (w *world) sleep(d time.Duration) { time.Sleep(w.plan.scaled(d)) }
 
