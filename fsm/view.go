@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -101,6 +102,7 @@ func (v *View) Lock(name string) api.LockView {
 // Locks returns a sorted page of up to limit names that begin with prefix and sort above after.
 // more reports whether others follow. A page ends early at PageHoldsMax holders and waiters.
 func (v *View) Locks(prefix, after string, limit int) (page []api.LockView, more bool) {
+	const shortPage = 32
 	listed := 0
 	for l := range from(v.locks, &lock{name: max(prefix, after)}) {
 		switch {
@@ -110,6 +112,9 @@ func (v *View) Locks(prefix, after string, limit int) (page []api.LockView, more
 			return page, false
 		case len(page) >= limit || listed >= api.PageHoldsMax:
 			return page, true
+		}
+		if len(page) == shortPage { // growing step by step would copy a long page five times
+			page = slices.Grow(page, min(limit, api.PageHoldsMax)-shortPage)
 		}
 		shown := v.showLock(l, api.ListedMax, math.MaxInt)
 		listed += len(shown.Holders) + len(shown.Waiters)
@@ -142,7 +147,7 @@ func (v *View) showLock(l *lock, listed, counted int) api.LockView {
 // holders lists a lock's holds by holder and ID. It skips all but the first counted grants of each
 // hold.
 func (v *View) holders(l *lock, listed, counted int) []api.HolderView {
-	var all []api.HolderView
+	all := slices.Grow([]api.HolderView(nil), min(int(l.holds), listed))
 	var last, from *grant
 	var label string
 	var clientEnds api.Instant
@@ -191,7 +196,7 @@ func (v *View) holders(l *lock, listed, counted int) []api.HolderView {
 }
 
 func (v *View) waiters(l *lock, listed int) []api.WaiterView {
-	var all []api.WaiterView
+	all := make([]api.WaiterView, 0, min(int(l.waiting), listed))
 	yielding := 0
 	for e := range from(v.queues, firstOf(l.name)) {
 		if e.spec.Name != l.name || len(all) == listed {

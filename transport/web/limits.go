@@ -96,4 +96,6 @@ const (
 	// pageDefault and pageMax are the default and the maximum of backend.Query.Limit.
 	pageDefault = 100
 	pageMax     = 1000
+	// pageBuffer is how many bytes of a page go out with one system call.
+	pageBuffer = 64 << 10
 )

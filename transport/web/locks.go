@@ -64,7 +64,7 @@ func (s *Server) locks(w http.ResponseWriter, r *http.Request, _ string) error {
 	}
 	setAsOfHeaders(w, &view)
 	w.Header().Set("Content-Type", typeJSON)
-	writePage(bufio.NewWriter(w), &view)
+	writePage(bufio.NewWriterSize(w, pageBuffer), &view)
 	return nil
 }
 

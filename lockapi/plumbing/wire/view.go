@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -29,6 +31,7 @@ func QueryOf(r *lockdv1.InspectRequest) backend.Query {
 // sets More.
 func ViewResponse(v backend.View) *lockdv1.InspectResponse {
 	m := &lockdv1.InspectResponse{Index: uint64(v.Index), AtNanos: int64(v.At), More: v.More}
+	m.Locks = slices.Grow(m.Locks, len(v.Locks))
 	size := 0
 	for i := range v.Locks {
 		if size >= pageSizeCutoff {
@@ -51,6 +54,7 @@ func LockMessage(l *api.LockView) *lockdv1.Lock {
 	for _, limit := range l.OnlyLimits {
 		m.OnlyLimits = append(m.OnlyLimits, uint32(limit))
 	}
+	m.Holders, m.Waiters = slices.Grow(m.Holders, len(l.Holders)), slices.Grow(m.Waiters, len(l.Waiters))
 	for i := range l.Holders {
 		h := &l.Holders[i]
 		m.Holders = append(m.Holders, &lockdv1.Holder{
@@ -80,6 +84,7 @@ func LockMessage(l *api.LockView) *lockdv1.Lock {
 // ViewOf converts a message to a view.
 func ViewOf(m *lockdv1.InspectResponse) backend.View {
 	v := backend.View{Index: api.Index(m.GetIndex()), At: api.Instant(m.GetAtNanos()), More: m.GetMore()}
+	v.Locks = slices.Grow(v.Locks, len(m.GetLocks()))
 	for _, l := range m.GetLocks() {
 		v.Locks = append(v.Locks, LockOf(l))
 	}
@@ -99,6 +104,7 @@ func LockOf(m *lockdv1.Lock) api.LockView {
 	for _, limit := range m.GetOnlyLimits() {
 		l.OnlyLimits = append(l.OnlyLimits, api.Permits(limit))
 	}
+	l.Holders, l.Waiters = slices.Grow(l.Holders, len(m.GetHolders())), slices.Grow(l.Waiters, len(m.GetWaiters()))
 	for _, h := range m.GetHolders() {
 		l.Holders = append(l.Holders, api.HolderView{
 			Session: api.SessionID(h.GetSession()), Label: h.GetLabel(), Owner: h.GetOwner(), Mode: api.Mode(h.GetMode()),
