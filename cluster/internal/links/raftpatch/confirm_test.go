@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster/internal/clustertest"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -99,5 +100,64 @@ func TestDeadVoterIsRateLimited(t *testing.T) {
 		if n := calls.Load(); n < 1 || n > 4 {
 			t.Errorf("called %d times in 100 ms", n)
 		}
+	})
+}
+
+// follow has a transport confirm term 7 until it is muted, and counts its heartbeats.
+func follow(t *testing.T, tr *Transport) (asked *atomic.Int32, mute *atomic.Bool) {
+	asked, mute = new(atomic.Int32), new(atomic.Bool)
+	go func() {
+		for {
+			select {
+			case rpc := <-tr.Consumer():
+				asked.Add(1)
+				if !mute.Load() {
+					rpc.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)
+				}
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
+	return asked, mute
+}
+
+//fault:read-awaits-one-voter
+func TestReadsAskOnlyAQuorumUntilItIsLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := newTransports(t, "a", "b", "c")
+		all[0].layer.Leads = func(uint64) bool { return true }
+		confirm := func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*hedgeAfter)
+			defer cancel()
+			defer synctest.Wait()
+			return all[0].Confirm(ctx, 7)
+		}
+		askedB, muteB := follow(t, all[1])
+		askedC, muteC := follow(t, all[2])
+		for range 10 {
+			require.True(t, confirm())
+		}
+		require.ElementsMatch(t, []int32{1, 10}, []int32{askedB.Load(), askedC.Load()})
+		muteB.Store(askedB.Load() == 10)
+		muteC.Store(askedC.Load() == 10)
+		require.True(t, confirm(), "the other voter was not asked")
+	})
+}
+
+// Of five voters, only one follows. The second request of a round must not count it again.
+//
+//fault:voter-confirms-twice
+func TestVoterConfirmsOncePerRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := newTransports(t, "a", "b", "c", "d", "e")
+		all[0].layer.Leads = func(uint64) bool { return true }
+		for i, tr := range all[1:] {
+			_, mute := follow(t, tr)
+			mute.Store(i > 0)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		require.False(t, all[0].Confirm(ctx, 7))
 	})
 }
