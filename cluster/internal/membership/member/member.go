@@ -158,7 +158,12 @@ func (c *ClusterID) UnmarshalText(text []byte) error {
 type Instance api.Nonce
 
 // String returns 32 hexadecimal digits.
-func (i Instance) String() string { return fmt.Sprintf("%016x%016x", i.Hi, i.Lo) }
+func (i Instance) String() string {
+	var raw [16]byte // package fmt is too slow for every message between nodes
+	binary.BigEndian.PutUint64(raw[:], i.Hi)
+	binary.BigEndian.PutUint64(raw[8:], i.Lo)
+	return hex.EncodeToString(raw[:])
+}
 
 // MarshalText implements encoding.TextMarshaler.
 func (i Instance) MarshalText() ([]byte, error) { return []byte(i.String()), nil }
