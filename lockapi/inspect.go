@@ -3,6 +3,7 @@ package lockapi
 import (
 	"context"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -106,6 +107,16 @@ func (q *request) inspect(ctx context.Context) (LockInfo, error) {
 
 func (q *request) holders(ctx context.Context) ([]Holder, error) {
 	l, err := q.inspect(ctx)
+	return l.Holders, err
+}
+
+// soleHolder is holders for a lock that seldom has more than one. It does not fetch the queue, unless
+// a brief view has missed a holder, or might have missed a reentrant holder's grants.
+func (q *request) soleHolder(ctx context.Context) ([]Holder, error) {
+	l, err := q.inspect(session.Briefly(ctx))
+	if len(l.Holders) < l.HolderCount || slices.ContainsFunc(l.Holders, func(h Holder) bool { return h.Count > 1 }) {
+		return q.holders(ctx)
+	}
 	return l.Holders, err
 }
 

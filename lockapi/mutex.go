@@ -102,7 +102,7 @@ func (m *Mutex) WithHoldKey(key string) *Mutex { return &Mutex{m.q.withHoldKey(k
 
 // Holders lists the lock's holders. The result can be stale by the time it arrives: never use it to
 // decide whether to work without the lock. The errors are those of Client.Inspect.
-func (m *Mutex) Holders(ctx context.Context) ([]Holder, error) { return m.q.holders(ctx) }
+func (m *Mutex) Holders(ctx context.Context) ([]Holder, error) { return m.q.soleHolder(ctx) }
 
 // IsLocked reports whether any client, including this one, holds the lock, or whether an earlier
 // waiter keeps new requests out. The result can be stale by the time it arrives: to take the lock

@@ -153,7 +153,12 @@ class Lock {
    * @throws {UnavailableError} No node responded in time.
    */
   async holders() {
-    const views = await this.#inspect({ isBrief: false });
+    // A brief response spares a mutex its queue, but can omit holders too.
+    const isBrief = this.#target.locks.every(({ mode = 'exclusive' }) => mode === 'exclusive');
+    let views = await this.#inspect({ isBrief });
+    if (isBrief && views.some(({ holders, holder_count: count = 0 }) => holders.length < count)) {
+      views = await this.#inspect({ isBrief: false });
+    }
     return this.#target.locks.flatMap(({ name }, i) =>
       views[i].holders.map(({ mode, permits, token, who = '', why = '', label, held_ms: held }) => {
         return { name, mode, permits, token: BigInt(token), who, why, label, held };
@@ -282,7 +287,7 @@ class RWLock {
    * @returns {Promise<Holder[]>}
    */
   holders() {
-    return this.write.holders();
+    return this.read.holders();
   }
 }
 

@@ -243,6 +243,13 @@ both('holders have their permits and notes', async cluster => {
   );
 });
 
+both('a mutex lists all holders of its name', async cluster => {
+  const client = cluster.client();
+  const { read } = client.rwlock('who/readers');
+  await Promise.all([read.acquire(), read.acquire()]);
+  assert.equal((await client.lock('who/readers').holders()).length, 2);
+});
+
 both('a refusal says whether the client itself holds the lock', async cluster => {
   const [lock, rival] = [1, 2].map(() => cluster.client().lock('own'));
   const refusal = () => lock.acquire({ timeout: 0 }).catch(error => error.message);

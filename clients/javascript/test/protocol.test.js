@@ -23,7 +23,7 @@ scripted('a reconnect reattaches the session, and repeats its requests unchanged
 scripted('a read is brief only at a node that accepts that', async node => {
   const lock = node.client.lock('a');
   const briefs = async () => (await node.sent()).map(line => line.brief);
-  [lock.isLocked(), lock.load(), lock.holders()].forEach(track);
+  [lock.isLocked(), lock.load(), node.client.rwlock('a').holders()].forEach(track);
   track(node.client.election('a', 'ann').leader());
   assert.deepEqual(await briefs(), Array(4).fill(undefined));
   await node.send({ event: 'opened', session: '7', brief: true });

@@ -86,6 +86,11 @@ class LockTests:
         )
         self.assertIn(f"/{os.getpid()}/", holders[0].label)
 
+    def test_mutex_lists_all_holders_of_its_name(self):
+        first, second = self.client().rwlock(self.name), self.client().rwlock(self.name)
+        with first.read, second.read:
+            self.assertEqual(len(self.client().lock(self.name).holders()), 2)
+
     def test_name_that_a_waiter_blocks_is_locked(self):
         client = self.client()
         with client.lock(self.name):

@@ -280,4 +280,4 @@ class ReadWriteLock:
 
     async def holders(self) -> list[Holder]:
         """Asks the cluster for the readers or the writer. See `DistributedLock.holders`."""
-        return await self.write.holders()
+        return await self.read.holders()

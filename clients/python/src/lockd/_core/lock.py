@@ -302,7 +302,11 @@ class Handle(Generic[G]):
     def _holders(self) -> Steps[list[Holder]]:
         holders = []
         for part in self._spec.parts:
-            lock = yield from self._inspect(part.name, is_brief=False)
+            # A brief response spares a mutex its queue, but can omit holders too.
+            is_brief = part.mode == "exclusive"
+            lock = yield from self._inspect(part.name, is_brief=is_brief)
+            if is_brief and len(lock["holders"]) < lock.get("holder_count", 0):
+                lock = yield from self._inspect(part.name, is_brief=False)
             holders += [_holder(part.name, view) for view in lock["holders"]]
         return holders
 

@@ -284,4 +284,4 @@ class ReadWriteLock:
 
     def holders(self) -> list[Holder]:
         """Asks the cluster for the readers or the writer. See `DistributedLock.holders`."""
-        return self.write.holders()
+        return self.read.holders()
