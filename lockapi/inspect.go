@@ -110,8 +110,8 @@ func (q *request) holders(ctx context.Context) ([]Holder, error) {
 	return l.Holders, err
 }
 
-// soleHolder is holders for a lock that seldom has more than one. It does not fetch the queue, unless
-// a brief view has missed a holder, or might have missed a reentrant holder's grants.
+// soleHolder is holders for a lock that seldom has more than one. It does not fetch the queue,
+// unless a brief view has missed a holder, or might have missed a reentrant holder's grants.
 func (q *request) soleHolder(ctx context.Context) ([]Holder, error) {
 	l, err := q.inspect(session.Briefly(ctx))
 	if len(l.Holders) < l.HolderCount || slices.ContainsFunc(l.Holders, func(h Holder) bool { return h.Count > 1 }) {
