@@ -17,12 +17,16 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("seed", 0, "the first history's seed; 0 picks one")
+	firstSeed = flag.Uint64("seed", 0, "the first history's seed; 0 is random with -histories, and otherwise 1")
 	histories = flag.Int("histories", 0, "how many histories to run; 0 is a few")
 )
 
 func TestWholeCluster(t *testing.T) {
-	first := cmp.Or(*firstSeed, rand.Uint64N(1e9))
+	// The nightly tier explores. A change must not fail for a fault that only its seed has found.
+	first := cmp.Or(*firstSeed, 1)
+	if *firstSeed == 0 && *histories > 0 {
+		first = rand.Uint64N(1e9)
+	}
 	for i := range cmp.Or(*histories, kit.Size(3, 2)) {
 		seed := first + uint64(i)
 		bubble.Run(t, fmt.Sprint("seed=", seed), func(t *testing.T) { run(t, newPlan(seed)) })
