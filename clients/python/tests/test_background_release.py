@@ -206,9 +206,9 @@ class ThreadTest(Case):
             client = lockd.Client(ttl=120, timeout=120, background_release=True)
             lockd._protocol.process._EXIT_TIMEOUT = 120
             window = client._engine._session.window
-            send = window.send
+            send = window._send
             with client.lock(name):
-                window.send = lambda request: request.op == "release" or send(request)
+                window._send = lambda r, *batch: r.op == "release" or send(r, *batch)
             client.lock(name + "2").is_locked()
             if os.fork() == 0:
                 print(client.lock(name).is_locked())

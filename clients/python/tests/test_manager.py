@@ -64,13 +64,13 @@ class Wire:
         self.steps = []  # such as "try a", "wait a" or "undo a"
         self.round_trips = 0
         self.requests = {}  # the latest for each step
-        self._send = self.window.send
-        self.window.send = self._record
+        self._send = self.window._send
+        self.window._send = self._record
 
-    def _record(self, request):
+    def _record(self, request, *batch):
         pending = [r for r in self.window.unanswered.values() if r.op != "renew"]
         written = len(self.window.output)
-        self._send(request)
+        self._send(request, *batch)
         if request.op == "acquire":
             verb = "wait" if json.loads(request.line)["wait_ms"] else "try"
             step = f"{verb} {request.spec.name[-1]}"

@@ -76,6 +76,16 @@ class ProtocolTest(ScriptedCase):
         self.time += 1
         self.assertAlmostEqual(self.grant(request).remaining(), 10 - 1 - 2)
 
+    def test_lease_counts_from_the_start_of_a_batch(self):
+        def slow_fields(_):
+            self.time += 1
+            return ""
+
+        batch = [self.submit(acquire()) for _ in range(3)]
+        with mock.patch.object(Acquire, "fields", slow_fields):
+            self.assertEqual(len(self.sent("acquire")), 3)
+        self.assertEqual([self.grant(request).remaining() for request in batch], [10 - 1 - 3] * 3)
+
     def test_late_response_does_not_shorten_the_lease(self):
         slow = self.request(Inspect("a"))
         self.time += 2

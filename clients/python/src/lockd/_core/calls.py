@@ -128,7 +128,8 @@ def call(
     engine: Engine, request: Request, timeout: float, enclosing: Sequence[Hold] = ()
 ) -> Steps[None]:
     """Submits a request, and returns once it has succeeded, unless an enclosing grant is lost."""
-    if not request.done:  # a manager tries its locks beforehand
+    is_new = not request.done  # a manager tries its locks beforehand
+    if is_new:
         engine.submit(request)
     if engine.is_ending:  # checked second, because the engine can stop at any time
         raise Closed("the client was closed")
@@ -136,7 +137,7 @@ def call(
         watched = stretches_of(enclosing)
         yield from wait_inside(engine, request, timeout, watched)
         check_enclosing(enclosing, watched, ends_interval=False)
-    else:
+    elif is_new:
         yield from wait_for(engine, request, timeout)
     if not request.done:
         raise Unavailable(request.explain(engine.failover.describe()))

@@ -32,6 +32,7 @@ _TTL_MAX = 86400
 _LABEL_SIZE_MAX = 128
 _PERMITS_MAX = 2**32 - 1  # a node counts them in 32 bits
 _NOTE_SIZE_MAX = 1024  # the node truncates it further
+_NO_TERMS = Terms()
 
 open_fakes: list[Callable[[BaseClient], BaseClient]] = []
 """For each open FakeCluster, oldest first, a function that returns a client's stand-in."""
@@ -160,6 +161,8 @@ class BaseClient:
     def _terms(
         self, max_hold: float | None, min_hold: float | None, who: str | None, why: str | None
     ) -> Terms:
+        if max_hold is None and not (min_hold or who or why):
+            return _NO_TERMS
         max_hold_ms = 0
         if max_hold is not None:
             max_hold_ms = to_milliseconds("max_hold", max_hold, above=MARGIN_MIN)
@@ -195,7 +198,7 @@ class BaseClient:
                 raise TypeError("expected a name, a lock, or a ReadWriteLock's `read` or `write`")
             elif lock._client is not self:
                 raise Invalid(f"{lock.name!r} belongs to another client")
-            elif lock._spec.terms not in (Terms(), terms):
+            elif lock._spec.terms not in (_NO_TERMS, terms):
                 raise Invalid(
                     f"{lock.name!r} is an election or has its own options, but locks that are "
                     "acquired together share one max_hold, min_hold, who and why"

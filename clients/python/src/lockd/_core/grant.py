@@ -217,9 +217,9 @@ class BaseGrant:
         engine = self._engine
         # fault:python-block-hides-interruption self._block_stretch -> None
         since = self._block_stretch or hold.stretch
-        valid_until = hold.deadline()
+        valid_until = hold.deadline() if self._block_stretch else inf
         was_valid = hold.remaining() > 0
-        loss = hold.loss(since)
+        loss = None if was_valid and not since.is_interrupted else hold.loss(since)
         self._loss_at_release = loss
         # Only a response can tell an outage from a pause of this process, in which the session
         # expired. So the plain release of an interrupted grant waits for one.
@@ -228,12 +228,12 @@ class BaseGrant:
             self._confirm_by = now() + hold.lease.ttl_ms / 1000
         elif isinstance(loss, LockLost):
             self._outcome = self._loss(loss)
-        self._watched = {h: s for h, s in self._watched.copy().items() if s.is_interrupted}
+        if self._watched:
+            self._watched = {h: s for h, s in self._watched.copy().items() if s.is_interrupted}
         self._has_left = hold.outlives(self._acquire)
         if not self._has_left:
             request = Release(hold)
-            if self._block_stretch:
-                request.valid_until = valid_until
+            request.valid_until = valid_until
             if is_late:
                 request.is_background = False
             elif not was_valid:

@@ -17,7 +17,7 @@ from typing import Any, ClassVar, Generic, Protocol, TypeVar
 
 from .._native import now
 from .._protocol.lease import MARGIN_MIN, Hold
-from .._protocol.requests import WITHIN_MAX, Acquire, Extend
+from .._protocol.requests import Acquire, Extend
 from .._protocol.retries import Streak
 from .._protocol.tries import Tries
 from .._records import LockStats
@@ -28,8 +28,8 @@ from .calls import call, check_enclosing, logger
 from .grant import BaseGrant
 from .lock import Handle, wait_seconds
 from .nesting import holds_of
+from .order import in_order, to_list, worth_trying
 from .owner import Claim, Owner, current_owner, enclosing_blocks
-from .reentrant import ReentrantHandle
 
 G = TypeVar("G", bound=BaseGrant)
 T = TypeVar("T")
@@ -133,7 +133,8 @@ class BaseLockManager(Generic[G]):
         if missing := [name for name in names if name not in latest]:
             listed = ", ".join(map(quote, missing))
             raise NotHeld(f"this thread or task has not acquired [{listed}]")
-        return [entry for name, entry in latest.items() if name in names]
+        wanted = set(names)
+        return [entry for name, entry in latest.items() if name in wanted]
 
     def _look_up(self, name: str) -> _Lock:
         if name in self._locks:
@@ -157,7 +158,7 @@ class BaseLockManager(Generic[G]):
     def _acquire_all(
         self, names: Iterable[str], timeout: float | None
     ) -> Coroutine[Any, Any, bool]:
-        locks = _in_order({name: self._look_up(name) for name in _to_list(names)})
+        locks = in_order({name: self._look_up(name) for name in to_list(names)})
         # The caller is identified now, because another task might run the coroutine.
         return self._acquire(locks, current_owner(), wait_seconds(timeout, blocking=True))
 
@@ -238,7 +239,7 @@ class BaseLockManager(Generic[G]):
     ) -> Steps[None]:
         """Tries the first locks in one round trip, and takes those before the first failure."""
         wait = deadline - now()
-        handles = _worth_trying(locks.values(), wait)
+        handles = worth_trying(locks.values(), wait)
         if len(handles) < 2 or wait < _TRIES_WAIT_MIN:
             return
         claims = [handle._claim(owner, wait, self._is_synchronous) for handle in handles]
@@ -281,8 +282,11 @@ class BaseLockManager(Generic[G]):
         if names is None:
             entries = self._open_entries(current_owner())
         else:
-            entries = self._latest(_to_list(names))
+            entries = self._latest(to_list(names))
         start = now()
+        if len(entries) > 1:
+            for engine in {entry.claim.engine for entry in entries if entry.claim}:
+                engine.expect_batch()
         releases = []
         for entry in reversed(entries):
             grant = entry.grant
@@ -294,7 +298,10 @@ class BaseLockManager(Generic[G]):
         results = await _try_all(self._finish_release(e) for e, steps in releases if not steps)
         for entry, steps in releases:  # unlike those, these continue after an interrupt
             if steps:
-                results += await _try_all([self._finish_release(entry, steps)])
+                try:
+                    results.append(await self._finish_release(entry, steps))
+                except Exception as error:
+                    results.append(error)
         errors = [result for result in results if isinstance(result, Exception)]
         if errors:
             raise next((error for error in errors if isinstance(error, LockLost)), errors[0])
@@ -303,7 +310,8 @@ class BaseLockManager(Generic[G]):
     async def _finish_release(self, entry: _Entry, steps: Steps[bool] | None = None) -> bool:
         if entry.is_released:  # by an earlier call, which had not been awaited yet
             return True
-        is_lost = entry.grant is not None and isinstance(entry.grant._loss_at_release, LockLost)
+        grant = entry.grant
+        is_lost = grant is not None and isinstance(grant._loss_at_release, LockLost)
         try:
             return await (self._run(steps) if steps else self._release_own(entry))
         except LockLost:
@@ -332,50 +340,8 @@ class BaseLockManager(Generic[G]):
         self._holds_at_last_count = len(self._holds)
 
 
-def _to_list(names: Iterable[str]) -> list[str]:
-    listed = list(names)
-    if isinstance(names, str) or not all(isinstance(name, str) for name in listed):
-        raise Invalid("pass a list of names; register_lock gives a lock its name")
-    if len(set(listed)) < len(listed):
-        raise Invalid(f"list each name once: {listed}")
-    return listed
-
-
-def _in_order(locks: dict[str, _Lock]) -> dict[str, _Lock]:
-    """Sorts by the names in the cluster, because managers can register a lock under any name."""
-    if not 0 < len(locks) <= WITHIN_MAX:
-        raise Invalid(f"acquire_all takes 1 to {WITHIN_MAX} names")
-    listed_as: dict[object, str] = {}
-    ranks = {}
-    for name, lock in locks.items():
-        keys = []
-        if isinstance(lock, Handle):
-            cluster = sorted(lock._client._options.dialer.endpoints)
-            keys = sorted((part.name, *cluster) for part in lock._spec.parts)
-        for key in id(lock), *keys:
-            if listed_as.setdefault(key, name) != name:
-                raise Invalid(f"{listed_as[key]!r} and {name!r} are the same lock: list only one")
-        ranks[name] = (not keys, keys, name)
-    return {name: locks[name] for name in sorted(locks, key=ranks.__getitem__)}
-
-
-def _worth_trying(locks: Iterable[_Lock], wait: float) -> list[Handle[Any]]:
-    """Returns the locks before the first that must not be tried ahead of its turn."""
-    handles: list[Handle[Any]] = []
-    for lock in locks:
-        if not isinstance(lock, Handle) or isinstance(lock, ReentrantHandle):
-            break
-        # Others would see a leader or skip a run, or the lock has its own timeout.
-        if lock._spec.terms.candidate or lock._spec.leaves_trace or lock._timeout < wait:
-            break
-        if handles and lock._client is not handles[0]._client:  # one can have an outage alone
-            break
-        handles.append(lock)
-    return handles
-
-
 def _grants(entries: list[_Entry]) -> list[BaseGrant]:
-    return [grant for entry in entries if (grant := entry.grant)]
+    return [grant for entry in entries if entry.claim and (grant := entry.claim.grant)]
 
 
 def _new_holds(entries: list[_Entry]) -> set[Hold]:
@@ -385,15 +351,14 @@ def _new_holds(entries: list[_Entry]) -> set[Hold]:
 
 def _restart_max_holds(taken: list[_Entry], deadline: float | None) -> Steps[None]:
     """Extends the max holds that have run while the attempt waited, so the work has all of each."""
-    holds = _new_holds(taken)
-    for entry in taken:
+    limited = [e for e in taken if (grant := e.grant) and grant._spec.terms.max_hold_ms]
+    holds = _new_holds(limited)
+    for entry in limited:
         grant = entry.grant
-        if grant is None or grant._hold not in holds or now() - entry.taken_at < _HOLD_AGE_MAX:
-            continue
-        if max_hold_ms := grant._spec.terms.max_hold_ms:
+        if grant and grant._hold in holds and now() - entry.taken_at >= _HOLD_AGE_MAX:
             engine = grant._engine
             left = engine.options.timeout if deadline is None else deadline - now()
-            request = Extend(grant._hold, max_hold_ms)
+            request = Extend(grant._hold, grant._spec.terms.max_hold_ms)
             yield from call(engine, request, max(left, _OVERRUN_MAX), [grant._hold])
 
 

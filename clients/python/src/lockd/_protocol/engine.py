@@ -73,7 +73,7 @@ class Engine:
         self._started = new_mutex()  # locked by the thread that runs the engine
         self._wakeup: tuple[Socket, Socket] | None = None
         self._asleep = False
-        self._waker: Mutex | None = None  # locked while a background release wakes the thread
+        self._waker: Mutex | None = None  # locked while a caller with more to send wakes the thread
         log = partial(add_notice, self.notices)  # a method would create a reference cycle
 
         # Only the engine's thread changes the fields below.
@@ -124,7 +124,11 @@ class Engine:
         )
 
     def submit(self, request: Request) -> None:
-        self._post(request)
+        self._post(request, has_followers=isinstance(request, Release) and request.is_background)
+
+    def expect_batch(self) -> None:
+        """Precedes several requests, so that they share a write and a log entry."""
+        self._post(lambda: None, has_followers=True)
 
     def detach(self, release: Release) -> None:
         """Makes a submitted release a background release, once its caller has stopped waiting."""
@@ -170,7 +174,7 @@ class Engine:
         self._connector.disown()
         self._close_wakeup()
 
-    def _post(self, item: Request | Callable[[], None]) -> None:
+    def _post(self, item: Request | Callable[[], None], *, has_followers: bool = False) -> None:
         if self.stopped.done or self.pid != os.getpid():
             return
         self._inbox.append(item)
@@ -178,9 +182,7 @@ class Engine:
             start_thread(partial(self._run, socket_pair()))
         elif self._asleep and self._wakeup is not None:
             self._asleep = False
-            waker = None
-            if isinstance(item, Release) and item.is_background:
-                waker = new_mutex()
+            waker = new_mutex() if has_followers else None
             with waker or nullcontext(), suppress(OSError):  # a full buffer wakes the thread too
                 self._waker = waker  # only now, because the thread locks it for good
                 self._wakeup[1].send(b"!")
@@ -274,7 +276,7 @@ class Engine:
             wakeup.recv(_WAKEUP_READ_SIZE)
             if waker := self._waker:
                 # Waking this thread cost the caller the GIL. Once it has that back, it runs until
-                # it blocks, so an acquire that follows shares the release's write and log entry.
+                # it blocks, so the requests that follow share the first one's write and log entry.
                 self._waker = None
                 waker.acquire(True, _WAKER_WAIT_MAX)
         if connection is not None and connection.socket.fileno() in ready:

@@ -41,6 +41,8 @@ class Lease:
     def __init__(self, ttl: float) -> None:
         self.pid = os.getpid()  # the only process in which it is valid
         self.ttl_ms = int(ttl * 1000)
+        self._ttl = self.ttl_ms / 1000
+        self._ttl_margin = _margin(self._ttl)
         self.secret = ""  # the session's, which a late report needs after the session has ended
         self.renew_at = inf  # when the next renewal is due
         self.has_ended = False  # with its session
@@ -86,11 +88,13 @@ class Lease:
     def is_stale(self, until_ms: float, time: float) -> bool:
         """Returns whether most of a max hold's margin would be for time that has passed."""
         span = (until_ms - self._newest.at_ms) / 1000
-        return _margin(span) > MARGIN_MIN and time - self._newest.sent > span / 2
+        return time - self._newest.sent > span / 2 and _margin(span) > MARGIN_MIN
 
     def _bound(self, sample: _Sample, until_ms: float) -> float:
         # L2: a sample counts for at most one TTL, so clock errors cannot accumulate.
-        span = min(until_ms - sample.at_ms, self.ttl_ms) / 1000
+        if until_ms >= sample.at_ms + self.ttl_ms:
+            return sample.sent + self._ttl - self._ttl_margin
+        span = (until_ms - sample.at_ms) / 1000
         return sample.sent + span - _margin(span)
 
 
@@ -221,7 +225,9 @@ class Hold:
 
     def deadline(self) -> float:
         """Returns when the grant's lease ends. It never decreases."""
-        return max(self.lease.deadline(self.until_ms), self.promised)  # read in this order
+        deadline = self.lease.deadline(self.until_ms)
+        promised = self.promised  # read second
+        return promised if promised > deadline else deadline
 
     def remaining(self) -> float:
         """Reads the clock, and returns the seconds left, or 0 if the grant is not valid."""

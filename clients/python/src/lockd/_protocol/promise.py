@@ -24,6 +24,8 @@ class Promise:
         if self.done:
             return True
         self.done = True
+        if not self.waiters:
+            return True
         resumed = True
         for waiter in self.waiters.copy():
             if not waiter.wake():

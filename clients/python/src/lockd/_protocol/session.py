@@ -5,7 +5,7 @@ Safety:
 
     Assumptions, beyond those of docs/internals/leases.md:
 
-    - Its rules hold. Enforced by `Window.send` (L1), `Lease` (L2 to L4), `respond` in
+    - Its rules hold. Enforced by `Window` (L1), `Lease` (L2 to L4), `respond` in
       transport/web/stream_message.go (L5), and `Lease.renew` and `Hold.remaining` (L6).
     - A grant is checked last before its delivery. Enforced by `_deliver` and `Claim.deliver`.
     - A grant ends here before its release is sent. Enforced by `_submit_for_hold` and `close`.

@@ -18,6 +18,8 @@ NAME_SIZE_MAX = 512
 
 _LOCKS_MAX = 64
 
+_to_json = json.JSONEncoder(separators=(",", ":")).encode
+
 
 class Part(NamedTuple):
     """One of the locks of an acquire."""
@@ -73,16 +75,19 @@ class Spec:
     def __init__(self, parts: Sequence[Part], terms: Terms, job: JobTerms | None = None) -> None:
         if not 0 < len(parts) <= _LOCKS_MAX:
             raise Invalid(f"an acquire takes 1 to {_LOCKS_MAX} locks")
+        names = []
+        locks = []
         for part in parts:
-            check_text("a lock's name", part.name, NAME_SIZE_MAX)
+            names.append(check_text("a lock's name", part.name, NAME_SIZE_MAX))
+            locks.append(_encode(part))
         self.parts = tuple(parts)
         self.terms = terms
         self.job = job
-        self.name = ", ".join(part.name for part in parts)
+        self.name = ", ".join(names)
         self.leaves_trace = terms.min_hold_ms > 0 or job is not None  # a min hold, or a run
-        members = {"locks": [_encode(part) for part in parts]}
-        members.update((key, value) for key, value in terms._asdict().items() if value)
-        self.fields = "," + json.dumps(members, separators=(",", ":"))[1:-1]
+        self.fields = f',"locks":[{",".join(locks)}]'
+        if any(terms):
+            self.fields += f",{_encode_nonzero(terms)[1:-1]}"
 
     @property
     def is_exclusive(self) -> bool:
@@ -90,10 +95,14 @@ class Spec:
         return any(part.mode == "exclusive" for part in self.parts)
 
 
-def _encode(part: Part) -> dict[str, object]:
+def _encode(part: Part) -> str:
     if part.mode == "exclusive":
-        return {"name": part.name}
-    return {key: value for key, value in part._asdict().items() if value}
+        return f'{{"name":{_to_json(part.name)}}}'
+    return _encode_nonzero(part)
+
+
+def _encode_nonzero(record: Part | Terms) -> str:
+    return _to_json({key: value for key, value in record._asdict().items() if value})
 
 
 def check_text(what: str, text: object, size_max: int) -> str:

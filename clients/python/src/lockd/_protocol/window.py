@@ -46,10 +46,17 @@ class Window:
 
     def send(self, request: Request) -> None:
         """Numbers and writes a request, even if the window is full."""
+        self._send(request, now(), self._progress())
+
+    def _progress(self) -> str:
+        """Returns the JSON members that tell what has arrived. Sending does not change them."""
+        return f'"mark":{self.mark},"seen":{self.seen}'
+
+    def _send(self, request: Request, time: float, progress: str) -> None:
         request.id = self.next_id
-        request.sent = now()
-        header = f'"op":"{request.op}","id":{request.id},"mark":{self.mark},"seen":{self.seen}'
-        request.line = f"{{{header}{request.fields()}}}\n".encode()
+        request.sent = time
+        line = f'{{"op":"{request.op}","id":{request.id},{progress}{request.fields()}}}\n'
+        request.line = line.encode()
         self.unanswered[request.id] = request
         self.next_id += 1
         if self._is_open:
@@ -60,6 +67,9 @@ class Window:
         acquires: list[Acquire] = []
         salt = 0
         limit = self.mark + WINDOW_SIZE
+        # One reading precedes them all (L1), so their responses renew the lease only once.
+        time = now()
+        progress = self._progress()
         while self.backlog and self.next_id < limit:
             request = self.backlog.popleft()
             if request.done:  # its caller has given up
@@ -71,7 +81,7 @@ class Window:
                 request.salt = (salt + self.next_id) % 2**32
                 request.early_result = None
                 acquires.append(request)
-            self.send(request)
+            self._send(request, time, progress)
         return acquires
 
     def retry_later(self, request: Request, pause: float) -> None:
