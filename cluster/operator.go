@@ -63,9 +63,11 @@ func (n internalNode) SaveSnapshot(ctx context.Context, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return backup.Write(to, backup.Origin{
-		ClusterID: n.identity.ClusterID().String(), Node: n.cfg.ID, SavedAt: time.Now().UTC(),
-	}, state)
+	origin := backup.Origin{ClusterID: n.identity.ClusterID().String(), Node: n.cfg.ID, SavedAt: time.Now().UTC()}
+	if n.cfg.BootstrapWait > backend.DefaultTTL {
+		origin.BootstrapWaitMS = (n.cfg.BootstrapWait + time.Millisecond - 1).Milliseconds()
+	}
+	return backup.Write(to, origin, state)
 }
 
 // RestoreSnapshot implements admin.Operator. It reads the whole backup before it restores any part.
@@ -85,7 +87,7 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 		return admin.Restored{}, fmt.Errorf("%w: no node has a plausible clock, so tokens would repeat: "+
 			"set the clocks, or pass --min-token", backend.ErrRefused)
 	}
-	commands, done := backup.Recovery(origin.ClusterID, old, o)
+	commands, done := backup.Recovery(origin.ClusterID, old, origin.Cover(o))
 	floor := max(old.FloorAfter(current.Floor()), o.MinToken)
 	for _, c := range commands {
 		c.Floor = floor // only the first attempt's has an effect

@@ -13,23 +13,29 @@ import (
 )
 
 // A restore ends the wait that has made time for it, but not the part that the program's own leases
-// need. It reports the wait that remains, on any replica.
+// need. It also outlasts the lost fleet's own wait, which was the bound of its holds. It reports
+// the wait that remains, on any replica.
 //
 //fault:restore-ends-every-wait
+//fault:restore-forgets-the-fleets-wait
 func TestRestoreEndsTheFirstWait(t *testing.T) {
 	const bootstrapWait = 100 * time.Second
 	for what, c := range map[string]struct {
 		ttl     time.Duration
+		oldWait time.Duration
 		restore admin.Restore
 		want    time.Duration
 	}{
 		"a backup":     {want: 10 * time.Second},
 		"a longer TTL": {ttl: 40 * time.Second, want: 40 * time.Second},
 		"no backup":    {restore: admin.Restore{NoBackup: true, MinToken: 1}, want: bootstrapWait},
+
+		"a raised wait":   {oldWait: 30 * time.Second, want: 30 * time.Second},
+		"stopped clients": {oldWait: 30 * time.Second, restore: admin.Restore{ClientsStopped: true}, want: 10 * time.Second},
 	} {
 		t.Run(what, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				f := newTestFleet(t, nil)
+				f := newTestFleet(t, func(config *Config) { config.BootstrapWait = c.oldWait })
 				old := f.start(1)[0]
 				var backup bytes.Buffer
 				require.NoError(t, old.Admin().SaveSnapshot(f.context(), &backup))

@@ -62,6 +62,9 @@ type Origin struct {
 	ClusterID string    `json:"cluster_id"`
 	Node      string    `json:"node"`
 	SavedAt   time.Time `json:"saved_at"` // that node's wall-clock time; informational only
+	// BootstrapWaitMS is a fleet's BootstrapWait, if that is raised. Its clients can have taken
+	// leases of that length since the backup, which a restore must outlast: see [Origin.Cover].
+	BootstrapWaitMS int64 `json:"bootstrap_wait_ms,omitempty"`
 }
 
 // Write writes a backup of state. It fails if the cluster is still waiting to be restored.

@@ -26,6 +26,17 @@ func CheckOptions(o admin.Restore) error {
 	return nil
 }
 
+// Cover returns the options for restoring a backup from this origin. A restore ends a new fleet's
+// first wait, so its own wait must cover the leases for which the lost fleet relied on that.
+func (from Origin) Cover(o admin.Restore) admin.Restore {
+	//fault:restore-forgets-the-fleets-wait false
+	if !o.ClientsStopped {
+		wait := time.Duration(min(from.BootstrapWaitMS, longestTTLMax.Milliseconds())) * time.Millisecond
+		o.LongestTTL = max(o.LongestTTL, wait)
+	}
+	return o
+}
+
 // A Plan says what a restore does. It depends only on the backup and the options, so it can be
 // shown without a cluster.
 type Plan struct {

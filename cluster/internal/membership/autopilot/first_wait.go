@@ -16,6 +16,7 @@ import "time"
 //     [State.waivableAfter]. A replica that restarts, or whose leader has an older build, waives
 //     nothing.
 //   - The grace period is in the log before Facts.Restored is set. Enforced by fsm.State.Restored.
+//   - That period covers the lost fleet's own BootstrapWait. Enforced by backup.Origin.Cover.
 //   - No lease is longer than that period. Left to the user: "After a restore" in
 //     docs/reference/disasters.md.
 

@@ -45,7 +45,7 @@ type plannedHold struct {
 }
 
 func planOf(b backup.Backup, o admin.Restore) plan {
-	from := backup.PlanOf(b.State, o)
+	from := backup.PlanOf(b.State, b.Origin.Cover(o))
 	p := plan{
 		GraceMS: millisUp(from.Grace), Values: from.Values, Jobs: from.Jobs, Keys: from.Keys, Holds: holdsOf(from.Holds),
 	}
