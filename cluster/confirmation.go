@@ -57,6 +57,10 @@ func (n internalNode) Confirmation(ctx context.Context) admin.Confirmation {
 	for {
 		current := n.leadership.Current()
 		at := n.confirmations.last()
+		//fault:unrestored-state-looks-current false
+		if n.machine.InGracePeriod() && n.machine.View().Unrestored() {
+			return admin.Confirmation{} // the backup can hold any name that looks free
+		}
 		if current.ID == "" || n.checkTrusted() != nil {
 			return admin.Confirmation{At: at}
 		}

@@ -88,3 +88,14 @@ func testLaggingStateIsNotCurrent(t *testing.T) {
 	require.False(t, current)
 	w.until("it to catch up", func() bool { return w.isCurrent(follower) })
 }
+
+//fault:unrestored-state-looks-current
+func TestStateThatAwaitsABackupIsNotCurrent(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newAwaitingCluster(t, 1)
+		c := w.all()[0]
+		_, err := c.readThroughLog(w.ctx())
+		require.NoError(t, err)
+		require.Zero(t, c.internal().Confirmation(w.ctx()))
+	})
+}
