@@ -140,8 +140,10 @@ func (m *Manager) quorumLoss() string {
 		return ""
 	}
 	slices.Sort(missing)
-	return fmt.Sprintf("no quorum since %s: no response from %s. Restart these nodes; if they are permanently lost, "+
-		"see "+docs.At+"docs/operate/runbook.md#recover-from-quorum-loss",
+	// A minority cannot tell whether the other nodes are down, or are working without it.
+	return fmt.Sprintf("no quorum since %s: no response from %s. If they are running, repair the network; "+
+		"otherwise start them. If they are permanently lost, see "+
+		docs.At+"docs/operate/runbook.md#recover-from-quorum-loss",
 		current.Since.UTC().Format(time.RFC3339), strings.Join(missing, ", "))
 }
 
