@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,10 +65,16 @@ func (n internalNode) SaveSnapshot(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	origin := backup.Origin{ClusterID: n.identity.ClusterID().String(), Node: n.cfg.ID, SavedAt: time.Now().UTC()}
-	if n.cfg.BootstrapWait > backend.DefaultTTL {
-		origin.BootstrapWaitMS = (n.cfg.BootstrapWait + time.Millisecond - 1).Milliseconds()
-	}
+	origin.BootstrapWaitMS = n.bootstrapWaitMillis()
 	return backup.Write(to, origin, state)
+}
+
+// bootstrapWaitMillis returns a fleet's BootstrapWait, rounded up, or 0 if the members are fixed.
+func (n internalNode) bootstrapWaitMillis() int64 {
+	if n.cfg.Voters == 0 {
+		return 0
+	}
+	return (cmp.Or(n.cfg.BootstrapWait, backend.DefaultTTL) + time.Millisecond - 1).Milliseconds()
 }
 
 // RestoreSnapshot implements admin.Operator. It reads the whole backup before it restores any part.
@@ -86,6 +93,10 @@ func (n internalNode) RestoreSnapshot(ctx context.Context, from io.Reader, o adm
 	if current.Floor() == 0 && o.NoBackup && o.MinToken == 0 {
 		return admin.Restored{}, fmt.Errorf("%w: no node has a plausible clock, so tokens would repeat: "+
 			"set the clocks, or pass --min-token", backend.ErrRefused)
+	}
+	//fault:older-backup-ends-the-first-wait false
+	if origin.BootstrapWaitMS == 0 && !o.NoBackup { // the lost fleet might have relied on as long a wait
+		origin.BootstrapWaitMS = n.bootstrapWaitMillis()
 	}
 	commands, done := backup.Recovery(origin.ClusterID, old, origin.Cover(o))
 	floor := max(old.FloorAfter(current.Floor()), o.MinToken)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/cluster/plumbing/backup"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 )
@@ -17,12 +18,14 @@ import (
 // the wait that remains, on any replica.
 //
 //fault:restore-ends-every-wait
+//fault:older-backup-ends-the-first-wait
 //fault:restore-forgets-the-fleets-wait
 func TestRestoreEndsTheFirstWait(t *testing.T) {
 	const bootstrapWait = 100 * time.Second
 	for what, c := range map[string]struct {
 		ttl     time.Duration
 		oldWait time.Duration
+		unknown bool // the backup does not state oldWait
 		restore admin.Restore
 		want    time.Duration
 	}{
@@ -30,6 +33,7 @@ func TestRestoreEndsTheFirstWait(t *testing.T) {
 		"a longer TTL": {ttl: 40 * time.Second, want: 40 * time.Second},
 		"no backup":    {restore: admin.Restore{NoBackup: true, MinToken: 1}, want: bootstrapWait},
 
+		"an older backup": {unknown: true, want: bootstrapWait},
 		"a raised wait":   {oldWait: 30 * time.Second, want: 30 * time.Second},
 		"stopped clients": {oldWait: 30 * time.Second, restore: admin.Restore{ClientsStopped: true}, want: 10 * time.Second},
 	} {
@@ -37,8 +41,14 @@ func TestRestoreEndsTheFirstWait(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				f := newTestFleet(t, func(config *Config) { config.BootstrapWait = c.oldWait })
 				old := f.start(1)[0]
-				var backup bytes.Buffer
-				require.NoError(t, old.Admin().SaveSnapshot(f.context(), &backup))
+				var saved bytes.Buffer
+				require.NoError(t, old.Admin().SaveSnapshot(f.context(), &saved))
+				if c.unknown {
+					origin, state, err := backup.Read(&saved)
+					require.NoError(t, err)
+					origin.BootstrapWaitMS = 0
+					require.NoError(t, backup.Write(&saved, origin, state.View()))
+				}
 				f.crash(old)
 
 				f.config = func(config *Config) { config.BootstrapWait, config.Client.TTL = bootstrapWait, c.ttl }
@@ -49,7 +59,7 @@ func TestRestoreEndsTheFirstWait(t *testing.T) {
 				if r.status().Leader == r.ID() {
 					r = other
 				}
-				done, err := r.Admin().RestoreSnapshot(f.context(), &backup, c.restore)
+				done, err := r.Admin().RestoreSnapshot(f.context(), &saved, c.restore)
 				require.NoError(t, err)
 				restored := time.Now()
 				f.token(r)
