@@ -17,7 +17,7 @@ const NO_JOBS = 'No jobs. Start one with lockd run --schedule or --job.';
 const ofSuccess = (show) => (j) => (j.last_success ? show(j.last_success, j) : '–');
 
 function latestRun({ running, last_success: success, last_failure: failure }) {
-  const failedLast = failure && (!success || new Date(failure.started) > new Date(success.started));
+  const failedLast = failure && (!success || BigInt(failure.token) > BigInt(success.token));
   return running ?? (failedLast ? failure : success);
 }
 
