@@ -60,7 +60,11 @@ func (n internalNode) Subscribe(
 		respond(err)
 		return func() {}
 	}
-	n.Submit(c, func(_ api.Key, r api.Result, err error) { respond(n.attached(sub, r, err)) })
+	responded := func(_ api.Key, r api.Result, err error) { respond(n.attached(sub, r, err)) }
+	//fault:attach-outlives-its-connection a.Caller -> nil
+	if _, err := n.submit(a.Caller, &c, nil, responded); err != nil {
+		responded(c.Key(), api.Result{}, err)
+	}
 	session := a.Session
 	attach := c.Nonce.Lo
 	identity := a.Identity

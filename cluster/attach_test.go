@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
@@ -188,10 +189,31 @@ func TestAttachCommandHasTheWholeAttachment(t *testing.T) {
 	a := backend.Attachment{
 		Session: 1, Renewal: 3, Seen: 4, Observed: 5, Secret: api.Secret{6}, Identity: "alice",
 	}
-	wantAllSet(t, a, "Reliance") // only a connection to a fleet uses that
+	wantAllSet(t, a, "Reliance", "Caller") // those are not sent
 	got := attachCommand(a, api.Nonce{})
 	assert.Equal(t, api.Command{
 		Op: api.OpAttach, Nonce: got.Nonce,
 		Session: 1, Seq: 3, Seen: 4, Observed: 5, Secret: api.Secret{6}, Identity: "alice",
 	}, got, "command")
+}
+
+// The client has left a node without a leader. Its attach must not renew the session once that node
+// is back.
+//
+//fault:attach-outlives-its-connection
+func TestAttachEndsWithItsConnection(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newTestCluster(t, 3, nil)
+		leader, follower := w.leaderAndFollower()
+		a := w.open(leader, time.Hour).attachment(1)
+		w.partition(follower)
+		w.until("the follower to lose its route", func() bool { return follower.pending.Route() == nil })
+		connection, end := context.WithCancel(t.Context())
+		a.Caller = caller.Of(caller.Detach(connection))
+		attached := make(chan error, 1)
+		follower.internal().Subscribe(a, func(*api.Outcome) bool { return true }, func(err error) { attached <- err })
+		end()
+		w.partition()
+		require.ErrorIs(t, <-attached, caller.ErrGone)
+	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
 )
 
 // attach sends an attach to the backend. If it succeeds, the connection may use the session and
@@ -15,7 +16,7 @@ func (conn *Conn) attach(c *api.Command, addsSession bool) {
 	s := &attachedSession{}
 	cancel := conn.service.subscribe(backend.Attachment{
 		Session: c.Session, Renewal: c.Seq, Seen: c.Seen, Secret: c.Secret, Identity: c.Identity,
-		Observed: c.Observed,
+		Observed: c.Observed, Caller: conn,
 	}, func(o *api.Outcome) bool { return conn.event(o, s) }, func(err error) {
 		conn.handleAttachResponse(k, id, addsSession, s, err)
 	})
@@ -28,6 +29,9 @@ func (conn *Conn) attach(c *api.Command, addsSession bool) {
 		cancel()
 	}
 }
+
+// Wants implements caller.Caller for the connection's attaches.
+func (conn *Conn) Wants(api.Op, caller.Stage) bool { return !conn.closed.Load() }
 
 // handleAttachResponse handles the backend's response to the attach of s.
 func (conn *Conn) handleAttachResponse(k api.Key, id api.SessionID, addsSession bool, s *attachedSession, err error) {
@@ -42,7 +46,7 @@ func (conn *Conn) handleAttachResponse(k api.Key, id api.SessionID, addsSession 
 		delete(conn.attaching, id)
 	}
 	s.completed = true
-	if conn.closed {
+	if conn.closed.Load() {
 		cancel = s.cancel
 		return
 	}
@@ -78,7 +82,7 @@ func (conn *Conn) event(o *api.Outcome, s *attachedSession) bool {
 	conn.mu.Lock()
 	defer conn.mu.Unlock()
 	switch {
-	case conn.closed:
+	case conn.closed.Load():
 		return true
 	case s.completed:
 		return conn.deliverLocked(o, s)

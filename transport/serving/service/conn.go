@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -53,7 +54,7 @@ type Conn struct {
 	sessionsPending int                   // commands in flight that may add a session
 	sessionsMax     int                   // maximum of len(sessions) + sessionsPending
 	attaching       map[api.SessionID]int // attaches in flight, at most attachesMax for each session
-	closed          bool
+	closed          atomic.Bool           // Wants reads it without mu
 }
 
 // attachedSession is a session that the connection may use.
@@ -87,7 +88,8 @@ func (conn *Conn) Close() {
 			cancels = append(cancels, s.cancel)
 		}
 	}
-	conn.closed, conn.sessions = true, nil
+	conn.closed.Store(true)
+	conn.sessions = nil
 	conn.mu.Unlock()
 	for _, cancel := range cancels {
 		cancel()
@@ -142,11 +144,11 @@ func (conn *Conn) accept(c *api.Command) (addsSession, ok bool) {
 	conn.mu.Lock()
 	defer conn.mu.Unlock()
 	r, err := conn.check(c)
-	if err == nil && r.Status == 0 && !conn.closed {
+	if err == nil && r.Status == 0 && !conn.closed.Load() {
 		err = conn.account.Take(usage.Commands, 1, rankOf(c.Op))
 	}
 	switch {
-	case conn.closed:
+	case conn.closed.Load():
 		return false, false
 	case err != nil || r.Status != 0:
 		conn.receiver.Respond(c.Key(), r, err)
@@ -193,7 +195,7 @@ func (conn *Conn) handleResponse(op api.Op, addsSession bool, k api.Key, r *api.
 	conn.mu.Lock()
 	defer conn.mu.Unlock()
 	conn.doneLocked(addsSession)
-	if conn.closed {
+	if conn.closed.Load() {
 		return
 	}
 	if err != nil && k.Class == api.ClassSeq && errors.Is(err, pending.ErrKeyReused) {

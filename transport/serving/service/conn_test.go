@@ -54,9 +54,12 @@ func TestAttachKeepsEveryField(t *testing.T) {
 	conn, b, _ := scriptedConn(t)
 	conn.Submit(&api.Command{Op: api.OpAttach, Session: 1, Seq: 3, Seen: 4, Observed: 5, Secret: secret})
 	want := backend.Attachment{
-		Session: 1, Renewal: 3, Seen: 4, Observed: 5, Secret: secret, Identity: "unknown address",
+		Session: 1, Renewal: 3, Seen: 4, Observed: 5, Secret: secret, Identity: "unknown address", Caller: conn,
 	}
 	require.Equal(t, want, b.attached)
+	require.True(t, b.attached.Caller.Wants(api.OpAttach, 0))
+	conn.Close()
+	require.False(t, b.attached.Caller.Wants(api.OpAttach, 0), "an attach must not outlive its connection")
 }
 
 func TestDeadlocksAreRedactedInResponsesAndEvents(t *testing.T) {
