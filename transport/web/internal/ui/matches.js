@@ -1,3 +1,4 @@
+// @ts-check
 // The locks whose names begin with the chosen name.
 import { count as countOf } from './age.js';
 import { find, text } from './dom.js';
@@ -5,6 +6,9 @@ import { number, printable } from './format.js';
 import { link } from './names.js';
 import { Rows } from './rows.js';
 
+/** @typedef {{ name: string, holder_count: number, waiter_count: number }} Match */
+
+/** @type {{ title: string, header?: boolean, class?: string, value: (m: Match) => Node | string }[]} */
 const columns = [
   { title: 'Lock', header: true, value: (m) => link('lock', m.name) },
   { title: 'Holders', class: 'number', value: (m) => countOf(m.holder_count) },
@@ -16,7 +20,10 @@ export class MatchList {
   #rows = new Rows(find('table', this.#root), columns, '');
   #prefix = '';
 
-  /** show displays a page's matches, which can be undefined. */
+  /**
+   * show displays a page's matches.
+   * @param {{ prefix: string, locks: Match[], count: number, more?: boolean } | undefined} matches
+   */
   show(matches) {
     this.#root.hidden = !matches?.count;
     if (!matches) return;

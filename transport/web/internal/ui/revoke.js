@@ -1,14 +1,26 @@
+// @ts-check
 // The dialog that revokes one hold.
 import { change, segment } from './api.js';
 import { ask } from './ask.js';
 import { plural, who } from './format.js';
 
+/**
+ * @typedef {object} Hold
+ * @property {{ name: string, kind: string, holder_count: number, waiter_count: number }} lock
+ * @property {string} client
+ * @property {string} session '0' if it has none.
+ * @property {string} token
+ * @property {number} permits
+ */
+
+/** @param {Hold} hold */
 export function askToRevoke(hold) {
   const { lock, session, token } = hold;
   ask({
     title: `Revoke ${lock.name}?`,
-    explanation: `This ends the hold of ${who(hold)}, with token ${token}. ${consequence(hold)} `
-      + 'The holder may still be writing: only a resource that checks fencing tokens rejects those writes.',
+    explanation:
+      `This ends the hold of ${who(hold)}, with token ${token}. ${consequence(hold)} ` +
+      'The holder may still be writing: only a resource that checks fencing tokens rejects those writes.',
     yes: 'Revoke',
     act: async () => {
       const what = session === '0' ? { token } : { session, token }; // never revoke a later holder
@@ -18,7 +30,10 @@ export function askToRevoke(hold) {
   });
 }
 
-/** consequence promises no waiter the lock: it might need other locks, or have disconnected. */
+/**
+ * consequence promises no waiter the lock: it might need other locks, or have disconnected.
+ * @param {Hold} hold
+ */
 function consequence({ lock, permits }) {
   const others = lock.holder_count - 1;
   const remain = `${plural(others, 'other hold remains', 'other holds remain')}`;
