@@ -1,8 +1,11 @@
 package wholecluster
 
 import (
+	"errors"
 	"slices"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/test/kit/memnet"
 )
@@ -46,8 +49,13 @@ var silentFaults = []fault{
 
 // transfer asks the leader, whichever node the event names, to give up its leadership.
 func (w *world) transfer(*node) {
-	if n := w.leader(); n != nil {
-		w.report(n.id, n.Server().Node().Transfer(w.context()))
+	n := w.leader()
+	if n == nil {
+		return
+	}
+	// The leader might have just begun a transfer of its own, to a node that commits faster.
+	if err := n.Server().Node().Transfer(w.context()); !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+		w.report(n.id, err)
 	}
 }
 
