@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
 	"github.com/lockd-io/lockd/lockapi/capability"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
 )
 
 // A Backend puts commands in order and returns their results. All methods must be safe for
@@ -77,8 +77,8 @@ type Attachment struct {
 	// Reliance returns why the client still relies on the session, or nil. A connection to a fleet
 	// asks before it joins a new cluster. If the field is nil, any session in use prevents that.
 	Reliance func() error
-	// Caller, if not nil, lets a node drop the attach of a connection that has ended while there was
-	// no leader. An attach renews its session, so it would delay a dead holder's expiry.
+	// Caller, if not nil, lets a node drop the attach of a connection that has ended while there
+	// was no leader. An attach renews its session, so it would delay a dead holder's expiry.
 	Caller caller.Caller
 }
 

@@ -1,11 +1,10 @@
 package wholecluster
 
 import (
-	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/lockd-io/lockd/test/kit/memnet"
 )
@@ -54,7 +53,7 @@ func (w *world) transfer(*node) {
 		return
 	}
 	// The leader might have just begun a transfer of its own, to a node that commits faster.
-	if err := n.Server().Node().Transfer(w.context()); !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+	if err := n.Server().Node().Transfer(w.context()); !strings.Contains(fmt.Sprint(err), "transfer in progress") {
 		w.report(n.id, err)
 	}
 }
