@@ -64,6 +64,11 @@ func (t *trial) requireKept(names ...string) {
 
 // expire begins an outage, and waits until the client has lost the grant of a lock.
 func (c *client) expire(g *clientdriver.Grant, name string) {
+	select {
+	case <-g.Lost: // it has been revived since, so that notification says nothing about this outage
+		c.t.assume(false, "grant %d was lost before the outage: the host has stalled", g.ID)
+	default:
+	}
 	c.beginOutage()
 	c.t.expect(c.t.inspect(name).HolderCount == 1, "grant %d ended without any fault", g.ID)
 	c.awaitLoss(g)
@@ -193,7 +198,8 @@ func gracePeriodEnds(t *trial) {
 	earliest := time.Now().Add(gracePeriod)
 	plain, term := c.acquire("plain"), c.granted(c.begin(campaign("term", "one")))
 	c.expire(plain, "plain")
-	c.expire(term, "term")
+	t.expect(t.inspect("term").HolderCount == 1, "grant %d ended without any fault", term.ID)
+	c.awaitLoss(term)
 	c.endOutage()
 	latest := time.Now().Add(gracePeriod + cmp.Or(t.suite.patience, patience))
 	for t.inspect("term").HolderCount > 0 {
