@@ -3,7 +3,6 @@ package child
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,11 +16,15 @@ func (p *process) mightHaveOrphans() bool {
 	if p.scan != nil {
 		return true
 	}
-	lists, _ := filepath.Glob("/proc/self/task/*/children")
-	for _, list := range lists {
-		children, err := os.ReadFile(list)
+	// A glob would also list each thread's directory, for which the kernel creates dozens of inodes.
+	threads, err := os.ReadDir("/proc/self/task")
+	if err != nil {
+		return true
+	}
+	for _, thread := range threads {
+		children, err := os.ReadFile("/proc/self/task/" + thread.Name() + "/children")
 		if err != nil {
-			return true
+			return true // not every kernel has these files
 		}
 		for child := range strings.FieldsSeq(string(children)) {
 			if pid, _ := strconv.Atoi(child); pid != p.pid && !p.killer.is(pid) && !p.otherChildren[pid] {
@@ -29,7 +32,7 @@ func (p *process) mightHaveOrphans() bool {
 			}
 		}
 	}
-	return len(lists) == 0 // not every kernel has these files
+	return false
 }
 
 // background returns the orphans that keep the lock after the command has exited, oldest first, and
@@ -93,8 +96,10 @@ func (p *process) spareReaders(orphans []processInfo, all map[int]processInfo) [
 
 // writesTo reports whether a process has a pipe open for writing.
 func writesTo(pid int, pipe string) bool {
-	links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
-	return slices.ContainsFunc(links, func(link string) bool {
+	dir := fmt.Sprintf("/proc/%d/fd/", pid)
+	descriptors, _ := os.ReadDir(dir)
+	return slices.ContainsFunc(descriptors, func(fd os.DirEntry) bool {
+		link := dir + fd.Name()
 		if target, _ := os.Readlink(link); target != pipe {
 			return false
 		}
