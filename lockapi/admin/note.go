@@ -94,8 +94,9 @@ func NoteOf(h *api.HolderView) (n Note, ok bool) {
 	if h.Session != 0 || h.Label != "" || !strings.HasPrefix(h.Owner, "{") {
 		return n, false
 	}
-	err := json.Unmarshal([]byte(h.Owner), &n)
-	return n, err == nil && n.Who != ""
+	var decoded Note // it escapes to the heap, which n would do for every hold of a listing
+	err := json.Unmarshal([]byte(h.Owner), &decoded)
+	return decoded, err == nil && decoded.Who != ""
 }
 
 // OwnerOf decodes a hold's owner for a structured interface. It returns either the owner that the

@@ -116,3 +116,13 @@ func TestOwnersAreDecoded(t *testing.T) {
 		require.Equal(t, lock, jsondoc.NewLock(lock.View()))
 	}
 }
+
+func TestHolderWithoutNoteCostsNoAllocation(t *testing.T) {
+	v := api.LockView{Name: "a", Holders: make([]api.HolderView, 100)}
+	for i := range v.Holders {
+		v.Holders[i] = api.HolderView{Session: 1, Label: "host", Expires: api.KeyTTLMax}
+	}
+	if n := testing.AllocsPerRun(10, func() { jsondoc.NewLock(v) }); n >= float64(len(v.Holders)) {
+		t.Errorf("%v allocations", n)
+	}
+}
