@@ -103,7 +103,7 @@ func (v *View) Lock(name string) api.LockView {
 // more reports whether others follow. A page ends early at PageHoldsMax holders and waiters.
 func (v *View) Locks(prefix, after string, limit int) (page []api.LockView, more bool) {
 	const shortPage = 32
-	listed := 0
+	listed, key := 0, new(session)
 	for l := range from(v.locks, &lock{name: max(prefix, after)}) {
 		switch {
 		case l.name <= after && after != "":
@@ -116,7 +116,7 @@ func (v *View) Locks(prefix, after string, limit int) (page []api.LockView, more
 		if len(page) == shortPage { // growing step by step would copy a long page five times
 			page = slices.Grow(page, min(limit, api.PageHoldsMax)-shortPage)
 		}
-		shown := v.showLock(l, api.ListedMax, math.MaxInt)
+		shown := v.showLock(l, api.ListedMax, math.MaxInt, key)
 		listed += len(shown.Holders) + len(shown.Waiters)
 		page = append(page, shown)
 	}
@@ -127,18 +127,18 @@ func (v *View) Locks(prefix, after string, limit int) (page []api.LockView, more
 // grants per hold.
 func (v *View) show(name string, listed, counted int) api.LockView {
 	if l := v.lock(name); l != nil {
-		return v.showLock(l, listed, counted)
+		return v.showLock(l, listed, counted, new(session))
 	}
 	return api.LockView{Name: name}
 }
 
-func (v *View) showLock(l *lock, listed, counted int) api.LockView {
+func (v *View) showLock(l *lock, listed, counted int, key *session) api.LockView {
 	shown := api.LockView{
 		Name: l.name, Kind: l.kind, Limit: l.limit, Holds: l.holds, Waits: l.waiting,
-		Holders: v.holders(l, listed, counted), PermitsHeld: l.taken, OnlyLimits: l.onlyLimits(),
+		Holders: v.holders(l, listed, counted, key), PermitsHeld: l.taken, OnlyLimits: l.onlyLimits(),
 	}
 	if l.waiting > 0 {
-		shown.Waiters = v.waiters(l, listed)
+		shown.Waiters = v.waiters(l, listed, key)
 		v.listFirstInLine(l, &shown)
 	}
 	return shown
@@ -146,7 +146,7 @@ func (v *View) showLock(l *lock, listed, counted int) api.LockView {
 
 // holders lists a lock's holds by holder and ID. It skips all but the first counted grants of each
 // hold.
-func (v *View) holders(l *lock, listed, counted int) []api.HolderView {
+func (v *View) holders(l *lock, listed, counted int, key *session) []api.HolderView {
 	all := slices.Grow([]api.HolderView(nil), min(int(l.holds), listed))
 	var last, from *grant
 	var label string
@@ -158,7 +158,7 @@ func (v *View) holders(l *lock, listed, counted int) []api.HolderView {
 		}
 		by := g.holder()
 		if !again {
-			label, clientEnds = v.client(&by)
+			label, clientEnds = v.client(&by, key)
 		}
 		ends := clientEnds
 		if g.until != 0 {
@@ -195,14 +195,14 @@ func (v *View) holders(l *lock, listed, counted int) []api.HolderView {
 	return all
 }
 
-func (v *View) waiters(l *lock, listed int) []api.WaiterView {
+func (v *View) waiters(l *lock, listed int, key *session) []api.WaiterView {
 	all := make([]api.WaiterView, 0, min(int(l.waiting), listed))
 	yielding := 0
 	for e := range from(v.queues, firstOf(l.name)) {
 		if e.spec.Name != l.name || len(all) == listed {
 			break
 		}
-		shown := v.showWaiter(e, uint32(len(all))+1)
+		shown := v.showWaiter(e, uint32(len(all))+1, key)
 		shown.Skipped = v.isSkipped(l, e.waiter)
 		shown.Reenters = !shown.Skipped && !v.lines.Has(e)
 		if !shown.Skipped && yielding < yieldingMax && v.yields(l, e) { // as in State.firstInLine
@@ -215,9 +215,9 @@ func (v *View) waiters(l *lock, listed int) []api.WaiterView {
 }
 
 // showWaiter returns a queue entry, without Skipped and Reenters.
-func (v *View) showWaiter(e *queueEntry, position uint32) api.WaiterView {
+func (v *View) showWaiter(e *queueEntry, position uint32, key *session) api.WaiterView {
 	w := e.waiter
-	label, _ := v.client(&w.holder)
+	label, _ := v.client(&w.holder, key)
 	return api.WaiterView{
 		Session: w.session, Label: label, Owner: w.shown(), Mode: e.spec.Mode, Permits: e.spec.Permits,
 		Position: position, Waiting: v.now.Sub(w.since),
@@ -233,12 +233,15 @@ func sessionsOf(refs []api.GrantRef) (all []api.SessionID) {
 }
 
 // client returns a holder's display label, and when its session or lease expires unless renewed.
-func (v *View) client(h *holder) (label string, ends api.Instant) {
+// It overwrites key. A lookup's key escapes to the heap and is larger than a holder's view, so all
+// lookups of one read share it.
+func (v *View) client(h *holder, key *session) (label string, ends api.Instant) {
 	if h.kind == holderKey {
 		lease, ends := v.space.LeaseOf(h.owner)
 		return etcdLabel(lease), api.Instant(ends)
 	}
-	ss, open := v.sessions.Get(&session{id: h.session})
+	key.id = h.session
+	ss, open := v.sessions.Get(key)
 	if !open {
 		return v.endedLabel(h.session), v.now
 	}

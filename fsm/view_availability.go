@@ -17,7 +17,7 @@ func (v *View) listFirstInLine(l *lock, shown *api.LockView) {
 			return
 		}
 		if yielding == yieldingMax || !v.yields(l, e) {
-			shown.Waiters[len(shown.Waiters)-1] = v.showWaiter(e, l.waiting)
+			shown.Waiters[len(shown.Waiters)-1] = v.showWaiter(e, l.waiting, new(session))
 			return
 		}
 		yielding++
@@ -42,12 +42,12 @@ func (b BriefView) FirstDelay(name string) (Delay, bool) {
 	if !found || e.spec.Name != name {
 		return Delay{}, false
 	}
-	d := Delay{Waiter: b.of.showWaiter(e, 1)}
+	d := Delay{Waiter: b.of.showWaiter(e, 1, new(session))}
 	w := e.waiter
 	d.Patient = len(w.specs) == 1 && e.spec.Kind == api.KindLock && e.spec.Mode == api.Exclusive &&
 		w.deadline == 0 && !w.run.IsScheduled() && w.manual == nil && len(w.within) == 0 && !w.detect
 	if l := b.of.lock(name); l.holds > 0 && !l.fits(e.spec.Mode, e.spec.Permits, e.spec.Limit) {
-		d.Holder = &b.of.holders(l, 1, briefGrants)[0]
+		d.Holder = &b.of.holders(l, 1, briefGrants, new(session))[0]
 	}
 	return d, true
 }

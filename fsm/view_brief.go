@@ -43,7 +43,7 @@ func (b BriefView) Summary(name string, listed int) api.LockView {
 func (b BriefView) Glance(name string) api.LockView {
 	shown := b.Summary(name, 1)
 	if shown.Holds > 1 && shown.Holders[0].Mode == api.Exclusive {
-		shown.Holders = b.of.holders(b.of.lock(name), 2, briefGrants)
+		shown.Holders = b.of.holders(b.of.lock(name), 2, briefGrants, new(session))
 	}
 	shown.Stored = b.of.storedOf(name)
 	return shown

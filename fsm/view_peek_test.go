@@ -1,10 +1,12 @@
 package fsm
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
@@ -17,4 +19,20 @@ func TestPeekClonesNothing(t *testing.T) {
 	if n := testing.AllocsPerRun(100, func() { s.Peek() }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
+}
+
+func TestPageAllocatesOnlyWhatItShows(t *testing.T) {
+	const locks = 100
+	s := New()
+	s.Apply(1, 0, &Entry{Commands: []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour}}})
+	for i := range locks {
+		spec := api.LockSpec{Name: strconv.Itoa(i), Kind: api.KindLock, Mode: api.Exclusive}
+		c := api.Command{Op: api.OpAcquire, Session: 1, Seq: api.Seq(i + 1), Mark: api.Seq(i + 1), Specs: []api.LockSpec{spec}}
+		s.Apply(api.Index(i+2), 0, &Entry{Commands: []api.Command{c}})
+	}
+	v := s.View()
+	page, _ := v.Locks("", "", locks)
+	require.Len(t, page, locks)
+	n := testing.AllocsPerRun(10, func() { v.Locks("", "", locks) })
+	require.Less(t, n, 1.5*locks, "each lock needs only its list of holders")
 }

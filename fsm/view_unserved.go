@@ -110,7 +110,7 @@ func (b BriefView) GrantsOlderThan(
 
 func (v *View) showGrant(g *grant) Grant {
 	by := g.holder()
-	label, _ := v.client(&by)
+	label, _ := v.client(&by, new(session))
 	shown := Grant{ID: g.id, Holder: api.HolderView{
 		Session: g.session, Label: label, Identity: g.identity.Title(), Owner: by.shown(), Mode: g.mode,
 		Permits: g.permits, Token: g.token, Held: v.now.Sub(g.since),
