@@ -3,6 +3,8 @@ package web
 import (
 	"bufio"
 	"context"
+	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"net/http"
@@ -72,11 +74,13 @@ func (s *Server) locks(w http.ResponseWriter, r *http.Request, _ string) error {
 // megabytes. It stops on an error, which means that the client has disconnected.
 func writePage(out *bufio.Writer, view *backend.View) {
 	_, _ = out.WriteString(`{"locks":[`)
+	var lock jsondoc.Lock // encoded by address, which spares two copies of each
 	for i := range view.Locks {
 		if i > 0 {
 			_ = out.WriteByte(',')
 		}
-		if _, err := out.Write(encode(jsondoc.NewLock(view.Locks[i]))); err != nil {
+		lock = jsondoc.NewLock(view.Locks[i])
+		if err := jsonv2.MarshalWrite(out, &lock, json.DefaultOptionsV1()); err != nil {
 			return
 		}
 	}
