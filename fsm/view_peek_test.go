@@ -27,7 +27,8 @@ func TestPageAllocatesOnlyWhatItShows(t *testing.T) {
 	s.Apply(1, 0, &Entry{Commands: []api.Command{{Op: api.OpOpen, Nonce: api.Nonce{Lo: 1}, TTL: api.Hour}}})
 	for i := range locks {
 		spec := api.LockSpec{Name: strconv.Itoa(i), Kind: api.KindLock, Mode: api.Exclusive}
-		c := api.Command{Op: api.OpAcquire, Session: 1, Seq: api.Seq(i + 1), Mark: api.Seq(i + 1), Specs: []api.LockSpec{spec}}
+		seq := api.Seq(i + 1)
+		c := api.Command{Op: api.OpAcquire, Session: 1, Seq: seq, Mark: seq, Specs: []api.LockSpec{spec}}
 		s.Apply(api.Index(i+2), 0, &Entry{Commands: []api.Command{c}})
 	}
 	v := s.View()

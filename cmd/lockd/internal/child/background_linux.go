@@ -16,7 +16,7 @@ func (p *process) mightHaveOrphans() bool {
 	if p.scan != nil {
 		return true
 	}
-	// A glob would also list each thread's directory, for which the kernel creates dozens of inodes.
+	// A glob would also list each thread's directory, for which the kernel creates many inodes.
 	threads, err := os.ReadDir("/proc/self/task")
 	if err != nil {
 		return true

@@ -15,8 +15,8 @@ const copierName = "lockd-output"
 
 // A helper runs during this package's initialization, and never reaches main. That spares it the
 // initialization of most of the program's 300 packages, which is most of a killer's CPU time.
-// Go initializes the packages whose imports are ready in the order of their paths, so an import that
-// sorts late, such as path/filepath, would put all of protobuf first.
+// Go initializes the packages whose imports are ready in the order of their paths, so an import
+// that sorts late, such as path/filepath, would put all of protobuf first.
 func init() {
 	switch {
 	case len(os.Args) == 3 && os.Args[0] == killerName:
