@@ -7,5 +7,5 @@
 //
 // A feed never waits for a follower: one that falls behind gets backend.ErrCompacted. Its memory is
 // bounded (limits.go) for any changes. A watch costs nothing while only other names change, apart
-// from an occasional empty batch.
+// from an occasional empty batch. Many busy watches get fewer and larger batches (crowd.go).
 package feed

@@ -24,8 +24,10 @@ type Feed struct {
 	changed chan struct{} // closed at the next change; nil until a follower waits
 	closed  bool
 
+	open     int // watches
 	sleepers sleepers
-	turnover int // how far the feed has moved since the sleepers last advanced, in bytes of textMax
+	turned   chan struct{} // closed when the sleepers next advance; nil until a watch pauses
+	turnover int           // how far the feed has moved since the sleepers last advanced, in bytes of textMax
 }
 
 // Add appends an entry's changes. Call it for every entry, even one without changes.
@@ -56,6 +58,8 @@ func (f *Feed) Add(at api.Index, changes []api.Change) {
 	if f.turnover >= textMax/advancesPerTurnover {
 		f.turnover = 0
 		f.sleepers.advance()
+		//fault:watch-pauses-through-turnover skip
+		f.endPauses()
 	}
 	f.wake()
 }

@@ -22,4 +22,9 @@ const (
 	// replaces all of its changes. A busy feed does that within a heartbeat. A reader whose node
 	// fails has the rest of a turnover to resume on another.
 	advancesPerTurnover = 8
+	// pausePerWatch limits a crowd of watches to about 10,000 batches a second, which take a tenth
+	// of a core. The most watches that a node admits pause for 0.2 s.
+	pausePerWatch = 100 * time.Microsecond
+	// crowdMin is the number of watches that must be awake before any pauses.
+	crowdMin = 16
 )

@@ -13,6 +13,7 @@ import (
 type sleepers struct {
 	groups map[interest]map[*watch]struct{}
 	shapes []shape // of the groups
+	size   int     // watches in all groups
 }
 
 // An interest is what the watches of one group wait for.
@@ -40,6 +41,7 @@ func (s *sleepers) add(w *watch) {
 		s.count(in, 1)
 	}
 	s.groups[in][w] = struct{}{}
+	s.size++
 	w.asleep = true
 }
 
@@ -50,6 +52,7 @@ func (s *sleepers) remove(w *watch) {
 		delete(s.groups, in)
 		s.count(in, -1)
 	}
+	s.size--
 	w.asleep = false
 }
 

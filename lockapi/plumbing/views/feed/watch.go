@@ -31,6 +31,7 @@ type watch struct {
 	query backend.WatchQuery
 	after api.Index     // its events up to and including this entry have been read
 	woken chan struct{} // signals that the fields below have changed
+	pause pause         // before the next read
 
 	// Guarded by Feed.mu.
 	at       uint64 // number of the next change to examine, unless it is asleep
@@ -54,6 +55,7 @@ func (f *Feed) watch(ctx context.Context, q backend.WatchQuery, yield func(backe
 		return err
 	}
 	w := &watch{feed: f, query: q, at: start.at, after: start.after, woken: make(chan struct{}, 1)}
+	w.begin()
 	defer w.end()
 	beat := time.NewTimer(heartbeat)
 	defer beat.Stop()
@@ -73,6 +75,7 @@ func untilHeartbeat(now time.Time) time.Duration {
 
 // next waits for events. It returns none at a heartbeat, or when the reader needs a newer index.
 func (w *watch) next(ctx context.Context, beat <-chan time.Time) ([]api.Change, error) {
+	w.pause.take(ctx)
 	for beaten := false; ; {
 		if events, idle, err := w.read(); !idle || beaten {
 			return events, err
@@ -112,6 +115,9 @@ func (w *watch) read() (events []api.Change, idle bool, err error) {
 			return nil, false, backend.ErrClosed
 		}
 		f.sleepers.add(w)
+		if events != nil {
+			w.pause = f.nextPause()
+		}
 	}
 	//fault:watch-index-stands-still skip
 	w.after = max(w.after, f.applied)
@@ -141,9 +147,16 @@ func isEvent(kind api.ChangeKind, stores bool) bool {
 	return kind.HasParty() || stores && kind == api.ChangeStored
 }
 
+func (w *watch) begin() {
+	w.feed.mu.Lock()
+	defer w.feed.mu.Unlock()
+	w.feed.open++
+}
+
 func (w *watch) end() {
 	w.feed.mu.Lock()
 	defer w.feed.mu.Unlock()
+	w.feed.open--
 	if w.asleep {
 		w.feed.sleepers.remove(w)
 	}
