@@ -61,7 +61,8 @@ func TestFewBusyWatchesNeverPause(t *testing.T) {
 		var f Feed
 		startWatches(t, &f, 100, "quiet")
 		for range 100 {
-			for range f.Watch(t.Context(), backend.WatchQuery{}) {
+			for _, err := range f.Watch(t.Context(), backend.WatchQuery{}) {
+				require.NoError(t, err)
 				break
 			}
 		}
