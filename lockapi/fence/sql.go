@@ -27,7 +27,7 @@ type Table struct {
 	// Column is the token column; "" means "fence".
 	Column string
 	// Placeholder is the database's syntax for the first statement parameter: "$1" for PostgreSQL,
-	// or "" or "?" for SQLite and MySQL.
+	// or "" or "?" for SQLite and MySQL. ClaimPgx ignores it.
 	Placeholder string
 }
 
@@ -47,15 +47,45 @@ type Table struct {
 // MySQL's driver must count matched rows rather than changed rows (clientFoundRows=true). Otherwise
 // a second transaction with the same token is rejected.
 func (t Table) Claim(ctx context.Context, tx *sql.Tx, key any, token lockapi.Token) error {
+	return t.claimOrRollBack(ctx, sqlTx{tx}, key, token)
+}
+
+// A transaction is what a claim needs from a database's library.
+type transaction interface {
+	// update executes a statement, and returns the number of rows that it has matched.
+	update(ctx context.Context, statement string, args ...any) (int64, error)
+	// token runs a query for one row's token. The error is sql.ErrNoRows if there is no such row.
+	token(ctx context.Context, query string, key any) (int64, error)
+	rollBack(ctx context.Context) error
+}
+
+type sqlTx struct{ tx *sql.Tx }
+
+func (s sqlTx) update(ctx context.Context, statement string, args ...any) (int64, error) {
+	result, err := s.tx.ExecContext(ctx, statement, args...)
+	if err != nil {
+		return 0, err
+	}
+	return result.RowsAffected()
+}
+
+func (s sqlTx) token(ctx context.Context, query string, key any) (seen int64, err error) {
+	err = s.tx.QueryRowContext(ctx, query, key).Scan(&seen)
+	return seen, err
+}
+
+func (s sqlTx) rollBack(context.Context) error { return s.tx.Rollback() }
+
+func (t Table) claimOrRollBack(ctx context.Context, tx transaction, key any, token lockapi.Token) error {
 	if err := t.claim(ctx, tx, key, token); err != nil {
 		//fault:failed-claim-continues skip
-		_ = tx.Rollback() // even if that fails, tx is done
+		_ = tx.rollBack(ctx) // even if that fails, tx is done
 		return fmt.Errorf("fence: claim a row of %s: %w", t.Name, err)
 	}
 	return nil
 }
 
-func (t Table) claim(ctx context.Context, tx *sql.Tx, key any, token lockapi.Token) error {
+func (t Table) claim(ctx context.Context, tx transaction, key any, token lockapi.Token) error {
 	if t.Column == "" {
 		t.Column = "fence"
 	}
@@ -64,21 +94,16 @@ func (t Table) claim(ctx context.Context, tx *sql.Tx, key any, token lockapi.Tok
 	}
 	update := fmt.Sprintf("UPDATE %s SET %s = %s WHERE %s = %s AND %s <= %s",
 		t.Name, t.Column, t.parameter(1), t.Key, t.parameter(2), t.Column, t.parameter(3))
-	result, err := tx.ExecContext(ctx, update, int64(token), key, int64(token))
-	if err != nil {
-		return err
-	}
-	if n, err := result.RowsAffected(); n > 0 || err != nil {
+	if n, err := tx.update(ctx, update, int64(token), key, int64(token)); n > 0 || err != nil {
 		return err
 	}
 	return t.refusal(ctx, tx, key, token)
 }
 
 // refusal determines why the row was not updated. It always returns an error.
-func (t Table) refusal(ctx context.Context, tx *sql.Tx, key any, token lockapi.Token) error {
+func (t Table) refusal(ctx context.Context, tx transaction, key any, token lockapi.Token) error {
 	query := fmt.Sprintf("SELECT %s FROM %s WHERE %s = %s", t.Column, t.Name, t.Key, t.parameter(1))
-	var seen int64
-	err := tx.QueryRowContext(ctx, query, key).Scan(&seen)
+	seen, err := tx.token(ctx, query, key)
 	//fault:unfenced-claim-looks-empty skip
 	if errors.Is(err, sql.ErrNoRows) {
 		return fmt.Errorf("%w: no row has that key, so none can store the token: insert the row first", lockapi.ErrInvalid)

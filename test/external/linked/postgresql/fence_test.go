@@ -23,7 +23,7 @@ import (
 )
 
 // open starts a server, and returns a database whose table accounts has the fenced row 1.
-func open(t *testing.T) *sql.DB {
+func open(t *testing.T) (db *sql.DB, url string) {
 	t.Helper()
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	require.NotEmpty(t, found, "want Debian's PostgreSQL: run .ci/deps others")
@@ -48,18 +48,19 @@ func open(t *testing.T) *sql.DB {
 	server := servers.LaunchCmd(t, command("postgres", "-h", "127.0.0.1", "-p", strconv.Itoa(port), "-k", data))
 	t.Cleanup(server.Interrupt) // a killed server would leave its shared memory behind
 
-	db, err := sql.Open("pgx", fmt.Sprintf("postgres://test@127.0.0.1:%d/postgres", port))
+	url = fmt.Sprintf("postgres://test@127.0.0.1:%d/postgres", port)
+	db, err = sql.Open("pgx", url)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = db.Close() })
 	server.Await(t, "PostgreSQL accepts connections", func() bool { return db.Ping() == nil })
 	_, err = db.Exec("CREATE TABLE accounts (id BIGINT PRIMARY KEY, balance BIGINT); " +
 		"INSERT INTO accounts VALUES (1, 0); " + addFence)
 	require.NoError(t, err)
-	return db
+	return db, url
 }
 
 func TestFormerHolderIsRejected(t *testing.T) {
-	db := open(t)
+	db, _ := open(t)
 	locks := locktest.New(t)
 	acquire := func() lockapi.Token {
 		grant, err := locks.Client().Mutex("account/1").Acquire(t.Context())
