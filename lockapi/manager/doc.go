@@ -12,19 +12,14 @@
 //	)
 //	if err != nil { ... }
 //
-//	hold, err := locks.AcquireAll(ctx, "shelf", "prices", "account")
-//	if err != nil { ... } // nothing is held
-//	defer hold.Release(context.Background())
+//	names := []string{"shelf", "prices", "account"}
+//	err = locks.Do(ctx, names, func(ctx context.Context, hold *manager.Hold) error {
+//		return work(ctx, hold.Token("shelf")) // ctx is canceled if any of the locks is lost
+//	})
 //
-//	held, cancel := hold.Context(ctx)
-//	defer cancel()
-//	work(held, hold.Token("shelf"))
-//
-// Hold.Release frees the locks of one acquire, and no other caller's. Call it after a loss too: see
+// To hold locks beyond one function, call AcquireAll, and work under Hold.Context. Hold.Release
+// frees the locks of one acquire, and no other caller's. Call it after a loss too: see
 // lockapi.Grant.
-//
-// For the guarantees of lockapi.Mutex.Do, call hold.Grant("shelf").Do, which passes the token of
-// "shelf", and covers all the hold's locks of that service.
 //
 // A manager registers specs rather than Mutexes, because it acquires a service's locks in one
 // request, which cannot have several max holds or reentrant owners. For either, use
