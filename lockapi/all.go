@@ -11,7 +11,7 @@ import (
 //
 // An All waits in the queues of all its locks and holds none until it can hold them all, so two
 // acquires of the same locks cannot deadlock, whatever their order. While it waits, later acquires
-// queue behind it even for locks that are free: give it a deadline.
+// queue behind it even for locks that are free: limit that with WithWait.
 //
 // Acquiring locks one after another can deadlock. The acquire that would complete the cycle fails
 // with ErrDeadlock if the service knows what its caller holds: see Within.
@@ -52,6 +52,9 @@ func (a *All) AcquireAsync(ctx context.Context) *Pending { return a.q.acquireAsy
 //
 // Experimental: it can change or be removed in a minor release.
 func (a *All) Validate() error { return a.q.wrapError(a.q.engine.Validate(&a.q.Request)) }
+
+// WithWait returns a copy of a whose acquires give up after d: see Mutex.WithWait.
+func (a *All) WithWait(d time.Duration) *All { return &All{a.q.withWait(d)} }
 
 // WithReentrantOwner returns a copy of a that acquires for the given owner: see
 // Mutex.WithReentrantOwner. It does not wait for locks that the owner already holds.

@@ -53,6 +53,7 @@ var optionEffects = map[string]struct {
 	shows    func(*api.Command) bool
 }{
 	"WithReentrantOwner": {"me", func(c *api.Command) bool { return c.Owner == "me" }},
+	"WithWait":           {time.Hour, func(c *api.Command) bool { return c.Wait <= api.Hour }},
 	"WithMaxHold":        {time.Hour, func(c *api.Command) bool { return c.MaxHold == api.Hour }},
 	"WithMinHold":        {time.Hour, func(c *api.Command) bool { return c.MinHold == api.Hour }},
 	"WithMaxWaiters":     {3, func(c *api.Command) bool { return c.MaxWaiters == 3 || c.Wait == 0 }},

@@ -64,6 +64,7 @@ func newLocker(q *request, lost func(error)) *locker {
 	}
 	l := &locker{request: *q, lost: lost}
 	l.request.ReentersLost = true // Lock would otherwise wait for its own caller's Unlock
+	l.request.Wait = nil          // Lock must not return without the lock
 	return l
 }
 

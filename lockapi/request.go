@@ -20,6 +20,7 @@ func (c *Client) request(s LockSpec) request {
 }
 
 func (q request) withOwner(owner string) request      { q.Owner = owner; return q }
+func (q request) withWait(d time.Duration) request    { q.Wait = &d; return q }
 func (q request) withMaxHold(d time.Duration) request { q.MaxHold = d; return q }
 func (q request) withMinHold(d time.Duration) request { q.MinHold = d; return q }
 func (q request) withMaxWaiters(n int) request        { q.MaxWaiters = n; return q }

@@ -46,6 +46,9 @@ func (m *RWMutex) shared() *request {
 	return &q
 }
 
+// WithWait returns a copy of m whose acquires, in either mode, give up after d: see Mutex.WithWait.
+func (m *RWMutex) WithWait(d time.Duration) *RWMutex { return &RWMutex{m.q.withWait(d)} }
+
 // WithReentrantOwner returns a copy of m that acquires for the given owner: see
 // Mutex.WithReentrantOwner. An owner that reads can take the read lock again, ahead of waiting
 // writers. Acquiring in the other mode fails with ErrConflict, even for a writer, because an owner

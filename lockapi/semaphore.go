@@ -63,6 +63,11 @@ func (s *Semaphore) request(n int) (*request, error) {
 	return &q, session.CheckPermits(int64(n), int64(s.limit))
 }
 
+// WithWait returns a copy of s whose acquires give up after d: see Mutex.WithWait.
+func (s *Semaphore) WithWait(d time.Duration) *Semaphore {
+	return &Semaphore{s.q.withWait(d), s.limit}
+}
+
 // WithNote returns a copy of s whose acquires say for whom they are, and why: see Mutex.WithNote.
 func (s *Semaphore) WithNote(who, why string) *Semaphore {
 	return &Semaphore{s.q.withNote(who, why), s.limit}

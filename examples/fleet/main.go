@@ -80,9 +80,8 @@ func routes(locks *fleet.Replica) http.Handler {
 		fmt.Fprintln(w, "10 EUR a month") // takes no lock, so it works without a quorum
 	})
 	mux.HandleFunc("POST /invoices/{id}", func(w http.ResponseWriter, r *http.Request) {
-		waiting, cancel := context.WithTimeout(r.Context(), 5*time.Second)
-		defer cancel()
-		grant, err := locks.Client().Mutex("invoice/" + r.PathValue("id")).Acquire(waiting)
+		lock := locks.Client().Mutex("invoice/" + r.PathValue("id"))
+		grant, err := lock.WithWait(5 * time.Second).Acquire(r.Context())
 		if err != nil {
 			slog.Info("not billed", "error", err) // it says what the fleet is waiting for
 			http.Error(w, "try again later", http.StatusServiceUnavailable)

@@ -40,6 +40,8 @@ func (c *Client) Validate(q *Request) error {
 		return fmt.Errorf("%w: the number of locks needed must be 1 to %d", backend.ErrInvalid, len(q.Specs))
 	case q.MaxWaiters < 0 || int64(q.MaxWaiters) > waitersMax:
 		return fmt.Errorf("%w: max waiters must be 0 to %d, not %d", backend.ErrInvalid, waitersMax, q.MaxWaiters)
+	case q.Wait != nil && *q.Wait < 0:
+		return fmt.Errorf("%w: the wait must be 0 to try, or positive, not %v", backend.ErrInvalid, *q.Wait)
 	case q.MaxHold != 0:
 		if err := checkMaxHold(q.MaxHold); err != nil {
 			return err

@@ -24,6 +24,8 @@ type Request struct {
 	MinHold    time.Duration
 	MaxWaiters int // 0 means no limit
 	HoldKey    string
+	// Wait, if not nil, limits the acquire as a timeout of its context would. 0 makes it a try.
+	Wait *time.Duration
 	// Invalid, if set, is the error for arguments that the other fields cannot represent.
 	Invalid error
 	// ReentersLost lets the owner re-enter its retained grant, for a caller that cannot fail, and
@@ -73,6 +75,15 @@ func (c *Client) acquireWithin(
 	}
 	if err := c.Validate(q); err != nil {
 		return nil, err
+	}
+	switch {
+	case q.Wait == nil:
+	case *q.Wait == 0:
+		wait = false
+	default:
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeout(ctx, *q.Wait)
+		defer stop()
 	}
 	ctx, cancel := enclosing.untilLoss(ctx)
 	defer cancel(nil)
