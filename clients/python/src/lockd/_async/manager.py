@@ -1,9 +1,11 @@
 from __future__ import annotations
 
 from collections.abc import Coroutine, Iterable
+from contextlib import AbstractAsyncContextManager
 from typing import Any
 
 from .._core.manager import BaseLockManager
+from .._core.manager_block import AsyncBlock
 from .client import Client
 from .grant import Grant
 from .lock import BaseLock
@@ -31,6 +33,24 @@ class LockManager(BaseLockManager[Grant]):
             raise TypeError("expected a lockd.asyncio.BaseLock, such as a ReadWriteLock's `read`")
         self._register(name, lock)
 
+    def hold(
+        self, names: Iterable[str], timeout: float | None = None
+    ) -> AbstractAsyncContextManager[dict[str, Grant]]:
+        """Returns a block that holds the locks: `async with manager.hold(names) as grants:`.
+
+        It acquires as `acquire_all` does, and raises NotAcquired after `timeout` seconds. `grants`
+        has the grant of each of lockd's locks by its name here, with that lock's own token. Each
+        grant's `check` and `lost` report the loss of any of them.
+
+        It ends as a `DistributedLock`'s block does. It releases all the locks, even if the block
+        raises or is canceled. Otherwise it then raises LockLost if any was lost during the block.
+        Call `hold` again for each block.
+
+        Raises:
+            Invalid: As for `acquire_all`, whose other errors the block's entry raises.
+        """
+        return AsyncBlock(self, names, timeout)
+
     def acquire_all(
         self, names: Iterable[str], timeout: float | None = None
     ) -> Coroutine[Any, Any, bool]:
@@ -51,13 +71,14 @@ class LockManager(BaseLockManager[Grant]):
         return MustAwait(self._acquire_all(names, timeout))
 
     def release_all(self, names: Iterable[str] | None = None) -> Coroutine[Any, Any, bool]:
-        """Releases these locks of the caller, or all that the caller has acquired here.
+        """Releases these locks of the caller, or all that the caller has from `acquire_all`.
 
         If one release fails, it still releases the other locks before it raises. It returns False
         if any release does, as in an outage. Those continue in the background.
 
         Raises:
             NotHeld: This thread or task has not acquired one of the names. Nothing is released.
+            Ambiguous: One of the names is a `hold` block's. Nothing is released.
             LockLost: A grant was lost for good.
         """
         return self._release_all(names)

@@ -23,7 +23,7 @@ from .._protocol.tries import Tries
 from .._records import LockStats
 from .._text import quote
 from .._waiting import Steps, run, run_async
-from ..errors import Conflict, Deadlock, Invalid, LockLost, NotHeld, Unavailable
+from ..errors import Ambiguous, Conflict, Deadlock, Invalid, LockLost, NotHeld, Unavailable
 from .calls import call, check_enclosing, logger
 from .grant import BaseGrant
 from .lock import Handle, wait_seconds
@@ -57,13 +57,14 @@ class _Client(Protocol):
 
 @dataclass
 class _Entry:
-    """One lock of one `acquire_all`."""
+    """One lock of one `acquire_all` or `hold`."""
 
     name: str
     lock: _Lock
     claim: Claim[Any] | None = None  # None for a user's own lock
     is_released: bool = False  # for a user's own lock
     taken_at: float = inf  # for one of lockd's
+    has_block: bool = False  # whose end releases it
 
     @property
     def is_open(self) -> bool:
@@ -143,6 +144,9 @@ class BaseLockManager(Generic[G]):
             raise Invalid(f"{quote(name)} is not registered: call register_lock first")
         return self._client.lock(name)
 
+    def _in_order(self, names: Iterable[str]) -> dict[str, _Lock]:
+        return in_order({name: self._look_up(name) for name in to_list(names)})
+
     async def _run(self, steps: Steps[T]) -> T:
         return run(steps) if self._is_synchronous else await run_async(steps)
 
@@ -158,18 +162,21 @@ class BaseLockManager(Generic[G]):
     def _acquire_all(
         self, names: Iterable[str], timeout: float | None
     ) -> Coroutine[Any, Any, bool]:
-        locks = in_order({name: self._look_up(name) for name in to_list(names)})
+        locks = self._in_order(names)
         # The caller is identified now, because another task might run the coroutine.
-        return self._acquire(locks, current_owner(), wait_seconds(timeout, blocking=True))
+        return self._acquire(locks, current_owner(), wait_seconds(timeout, blocking=True), [])
 
-    async def _acquire(self, locks: dict[str, _Lock], owner: Owner, wait: float) -> bool:
+    async def _acquire(
+        self, locks: dict[str, _Lock], owner: Owner, wait: float, taken: list[_Entry]
+    ) -> bool:
+        """Leaves the last attempt's locks in `taken`."""
         deadline = now() + wait if wait else None
         restarts = Streak()  # it also identifies this call
         try:
             self._waiting[restarts] = len(locks)
             is_acquired = None
             while is_acquired is None:
-                is_acquired = await self._attempt(locks, owner, deadline, restarts)
+                is_acquired = await self._attempt(locks, owner, deadline, restarts, taken)
         except BaseException as error:
             if isinstance(error, Conflict) or not isinstance(error, Invalid):
                 self._count("failures", len(locks))
@@ -181,10 +188,15 @@ class BaseLockManager(Generic[G]):
         return is_acquired
 
     async def _attempt(
-        self, locks: dict[str, _Lock], owner: Owner, deadline: float | None, restarts: Streak
+        self,
+        locks: dict[str, _Lock],
+        owner: Owner,
+        deadline: float | None,
+        restarts: Streak,
+        taken: list[_Entry],
     ) -> bool | None:
         """Acquires all locks or none. Returns None if the caller must start over."""
-        taken: list[_Entry] = []
+        taken.clear()
         start = now()
         try:
             if await self._take(locks, owner, deadline, taken):
@@ -280,13 +292,13 @@ class BaseLockManager(Generic[G]):
     def _release_all(self, names: Iterable[str] | None) -> Coroutine[Any, Any, bool]:
         """Starts to release lockd's locks now, and returns the rest of the operation."""
         if names is None:
-            entries = self._open_entries(current_owner())
+            entries = [e for e in self._open_entries(current_owner()) if not e.has_block]
         else:
             entries = self._latest(to_list(names))
+        if held := [entry.name for entry in entries if entry.has_block]:
+            raise Ambiguous(f"the `with` block releases {quote(held[0])} itself")
         start = now()
-        if len(entries) > 1:
-            for engine in {entry.claim.engine for entry in entries if entry.claim}:
-                engine.expect_batch()
+        _expect_batch(entries)
         releases = []
         for entry in reversed(entries):
             grant = entry.grant
@@ -294,7 +306,7 @@ class BaseLockManager(Generic[G]):
             releases.append((entry, steps))
         return self._await_releases(releases)
 
-    async def _await_releases(self, releases: list[tuple[_Entry, Steps[bool] | None]]) -> bool:
+    async def _await_releases(self, releases: list[tuple[_Entry, Steps[Any] | None]]) -> bool:
         results = await _try_all(self._finish_release(e) for e, steps in releases if not steps)
         for entry, steps in releases:  # unlike those, these continue after an interrupt
             if steps:
@@ -318,6 +330,7 @@ class BaseLockManager(Generic[G]):
             is_lost = True
             raise
         finally:
+            is_lost |= grant is not None and isinstance(grant._outcome, LockLost)  # only logged
             with self._mutex:
                 if entry.claim is None or self._holds.pop(entry.claim.request, None) is not None:
                     self._counts["lost" if is_lost else "releases"] += 1
@@ -342,6 +355,12 @@ class BaseLockManager(Generic[G]):
 
 def _grants(entries: list[_Entry]) -> list[BaseGrant]:
     return [grant for entry in entries if entry.claim and (grant := entry.claim.grant)]
+
+
+def _expect_batch(entries: list[_Entry]) -> None:
+    if len(entries) > 1:
+        for engine in {entry.claim.engine for entry in entries if entry.claim}:
+            engine.expect_batch()
 
 
 def _new_holds(entries: list[_Entry]) -> set[Hold]:

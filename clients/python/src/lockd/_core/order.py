@@ -25,7 +25,7 @@ def to_list(names: Iterable[str]) -> list[str]:
 def in_order(locks: dict[str, L]) -> dict[str, L]:
     """Sorts by the names in the cluster, because managers can register a lock under any name."""
     if not 0 < len(locks) <= WITHIN_MAX:
-        raise Invalid(f"acquire_all takes 1 to {WITHIN_MAX} names")
+        raise Invalid(f"acquire_all and hold take 1 to {WITHIN_MAX} names")
     listed_as: dict[object, str] = {}
     ranks = []
     for name, lock in locks.items():

@@ -12,7 +12,7 @@ from __future__ import annotations
 import sys
 import threading
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from opcode import EXTENDED_ARG, opmap
 from types import FrameType, MethodType
@@ -38,11 +38,12 @@ class Statement:
     generator in a cycle, whose `finally` clauses have yet to run under the lock.
     """
 
-    __slots__ = ("blocks", "claim", "reference")
+    __slots__ = ("blocks", "claim", "claims", "reference")
 
     def __init__(self, blocks: Blocks[Any]) -> None:
         self.blocks = blocks
         self.claim: Claim[Any] | None = None
+        self.claims: Sequence[Claim[Any]] = ()  # instead, for a manager's block
         self.reference: object = None  # to its callable, until the block has ended
 
     def on_drop(self, _reference: object) -> None:
@@ -50,6 +51,8 @@ class Statement:
         if self.claim is not None:
             self.blocks.end(self.claim)
             self.claim.withdraw()
+        for claim in self.claims:
+            claim.withdraw()
 
 
 class _Entering(threading.local):

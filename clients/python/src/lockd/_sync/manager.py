@@ -1,8 +1,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import AbstractContextManager
 
 from .._core.manager import BaseLockManager
+from .._core.manager_block import SyncBlock
 from .._waiting import run_inline
 from .client import Client
 from .grant import Grant
@@ -30,6 +32,24 @@ class LockManager(BaseLockManager[Grant]):
             raise TypeError("expected a lockd.BaseLock, such as a ReadWriteLock's `read`")
         self._register(name, lock)
 
+    def hold(
+        self, names: Iterable[str], timeout: float | None = None
+    ) -> AbstractContextManager[dict[str, Grant]]:
+        """Returns a block that holds the locks: `with manager.hold(names) as grants:`.
+
+        It acquires as `acquire_all` does, and raises NotAcquired after `timeout` seconds. `grants`
+        has the grant of each of lockd's locks by its name here, with that lock's own token. Each
+        grant's `check` and `lost` report the loss of any of them.
+
+        It ends as a `DistributedLock`'s block does. It releases all the locks, even if the block
+        raises. Otherwise it then raises LockLost if any was lost during the block.
+        Call `hold` again for each block.
+
+        Raises:
+            Invalid: As for `acquire_all`, whose other errors the block's entry raises.
+        """
+        return SyncBlock(self, names, timeout)
+
     def acquire_all(self, names: Iterable[str], timeout: float | None = None) -> bool:
         """Acquires up to 64 locks, each with its own options. After a failure, it leaves none held.
 
@@ -48,13 +68,14 @@ class LockManager(BaseLockManager[Grant]):
         return run_inline(self._acquire_all(names, timeout))
 
     def release_all(self, names: Iterable[str] | None = None) -> bool:
-        """Releases these locks of the caller, or all that the caller has acquired here.
+        """Releases these locks of the caller, or all that the caller has from `acquire_all`.
 
         If one release fails, it still releases the other locks before it raises. It returns False
         if any release does, as in an outage. Those continue in the background.
 
         Raises:
             NotHeld: This thread or task has not acquired one of the names. Nothing is released.
+            Ambiguous: One of the names is a `hold` block's. Nothing is released.
             LockLost: A grant was lost for good.
         """
         return run_inline(self._release_all(names))
