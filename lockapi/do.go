@@ -34,8 +34,8 @@ var errNoReturn = errors.New("the function panicked or ended its goroutine")
 // tenth of the time that this has left, and with Options.BackgroundRelease not at all. The release
 // then continues in the background, and the client logs a revocation that it learns of later.
 //
-// A deadline of ctx also applies to f: to limit only the wait, use WithWait. To tell f's errors from
-// the acquire's, call Acquire or TryAcquire, and then Grant.Do.
+// A deadline of ctx also applies to f: to limit only the wait, use WithWait. To tell f's errors
+// from the acquire's, call Acquire or TryAcquire, and then Grant.Do.
 func (m *Mutex) Do(ctx context.Context, f func(ctx context.Context, token Token) error) error {
 	return m.q.do(ctx, f)
 }

@@ -53,13 +53,13 @@ func (m *Mutex) TryAcquire(ctx context.Context) (*Grant, error) { return m.q.acq
 func (m *Mutex) AcquireAsync(ctx context.Context) *Pending { return m.q.acquireAsync(ctx) }
 
 // WithWait returns a copy of m whose acquires give up after d. It limits neither the function of Do
-// nor the grant. Each call of Acquire, TryAcquire, AcquireAsync or Do has its own d, and fails as if
-// its context had timed out: the error matches context.DeadlineExceeded, and also ErrNotAcquired if
-// another owner holds the lock. If the context ends earlier, so does the wait.
+// nor the grant. Each call of Acquire, TryAcquire, AcquireAsync or Do has its own d, and fails as
+// if its context had timed out: the error matches context.DeadlineExceeded, and also
+// ErrNotAcquired if another owner holds the lock. If the context ends earlier, so does the wait.
 //
 // With 0, every acquire is a TryAcquire, which waits only for the service's response. With a
-// negative d, acquires return ErrInvalid. The limit does not apply to Grant.Upgrade, or to a Locker,
-// which cannot fail.
+// negative d, acquires return ErrInvalid. The limit does not apply to Grant.Upgrade, or to a
+// Locker, which cannot fail.
 func (m *Mutex) WithWait(d time.Duration) *Mutex { return &Mutex{m.q.withWait(d)} }
 
 // WithReentrantOwner returns a copy of m that acquires for the given owner, such as a request ID:

@@ -5,7 +5,7 @@
 // is higher than all earlier ones (lockapi.Grant.Token). These helpers remember the highest token
 // and reject lower ones with ErrStale:
 //
-//   - for a row in a SQL database: Table.Claim or Table.ClaimPgx, in the transaction that changes the row
+//   - for a row in a SQL database: Table.Claim or ClaimPgx, in the transaction that changes it
 //   - for a file: ReadFile and WriteFile
 //   - for an HTTP service: Handler, and SetToken for its clients
 //
