@@ -5,7 +5,7 @@ go 1.27.0
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
 	github.com/google/uuid v1.6.0
-	github.com/lockd-io/lockd v0.2.0
+	github.com/lockd-io/lockd v0.0.0-20270108191903-c36dcae6d6d9
 	github.com/stretchr/testify v1.12.1
 )
 

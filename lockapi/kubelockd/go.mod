@@ -3,7 +3,7 @@ module github.com/lockd-io/lockd/lockapi/kubelockd
 go 1.27.0
 
 require (
-	github.com/lockd-io/lockd v0.2.0
+	github.com/lockd-io/lockd v0.0.0-20270108191903-c36dcae6d6d9
 	github.com/stretchr/testify v1.12.1
 	k8s.io/client-go v0.37.0
 	k8s.io/klog/v2 v2.140.0

@@ -3,7 +3,7 @@ module github.com/lockd-io/lockd/lockapi/otellockd
 go 1.27.0
 
 require (
-	github.com/lockd-io/lockd v0.2.0
+	github.com/lockd-io/lockd v0.0.0-20270108191903-c36dcae6d6d9
 	github.com/stretchr/testify v1.12.1
 	go.opentelemetry.io/otel v1.48.0
 	go.opentelemetry.io/otel/metric v1.48.0

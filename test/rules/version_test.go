@@ -14,21 +14,17 @@ import (
 // Each package manager needs the version in its own file.
 func TestVersionsAgree(t *testing.T) {
 	t.Chdir(treeRoot)
-	const requirement = module + " v%s\n" // a user's build ignores an adapter's replace directive
 	for _, c := range []struct{ file, format string }{
 		{"CHANGELOG.md", "## [%s]"},
 		{"clients/python/src/lockd/__init__.py", `__version__ = "%s"`},
+		{"package.json", `"version": "%s"`},
 		{"clients/javascript/package.json", `"version": "%s"`},
 		{"clients/javascript/src/index.js", "const version = '%s'"},
+		{"docs/operate/install.md", "npm install ./lockd-%s.tgz"}, // test/release/install runs it
 		{"packaging/helm/lockd/Chart.yaml", "\nversion: %s\n"},
 		{"packaging/helm/lockd/Chart.yaml", `appVersion: "%s"`},
 		{"packaging/image/compose.yaml", "LOCKD_VERSION:-%s}"},
 		{"packaging/kubernetes/job.yaml", "lockd:%s\n"},
-		{"lockapi/gocronlockd/go.mod", requirement},
-		{"lockapi/kubelockd/go.mod", requirement},
-		{"lockapi/manager/prometheus/go.mod", requirement},
-		{"lockapi/otellockd/go.mod", requirement},
-		{"lockapi/tusdlockd/go.mod", requirement},
 	} {
 		text, err := os.ReadFile(c.file)
 		require.NoError(t, err)

@@ -3,7 +3,7 @@ module github.com/lockd-io/lockd/lockapi/manager/prometheus
 go 1.27.0
 
 require (
-	github.com/lockd-io/lockd v0.2.0
+	github.com/lockd-io/lockd v0.0.0-20270108191903-c36dcae6d6d9
 	github.com/prometheus/client_golang v1.25.0
 )
 
