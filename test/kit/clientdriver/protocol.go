@@ -37,11 +37,12 @@ type Request struct {
 	Within        []ID     `json:"within,omitempty"`
 	Candidate     string   `json:"candidate,omitempty"` // makes an acquire a campaign
 	Work          bool     `json:"work,omitempty"`      // makes an acquire run a function until its release
+	Ticket        string   `json:"ticket,omitempty"`    // makes an acquire a resume, which has no Locks
 	Grant         ID       `json:"grant,omitempty"`
 	Name          string   `json:"name,omitempty"`
 	Value         string   `json:"value,omitempty"`
 	Job           *Job     `json:"job,omitempty"`  // makes an acquire a tick
-	Fail          string   `json:"fail,omitempty"` // makes a release raise this text in the job's function
+	Fail          string   `json:"fail,omitempty"` // makes a release raise this text in the running function
 	Stop          bool     `json:"stop,omitempty"` // makes that failure a reaction to a request to stop
 
 	// Hosts has the addresses of names, for connect and hosts. A name without any does not resolve.
@@ -101,6 +102,7 @@ type Response struct {
 	Candidate string   `json:"candidate,omitempty"`
 	Value     string   `json:"value,omitempty"`
 	Token     string   `json:"token,omitempty"`   // of the hold that stored Value, in decimal
+	Ticket    string   `json:"ticket,omitempty"`  // of a detach
 	Holders   int      `json:"holders,omitempty"` // only from a fake, like Waiters
 	Waiters   int      `json:"waiters,omitempty"`
 	Service   *Service `json:"service,omitempty"`
