@@ -73,6 +73,9 @@ func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 		sender: ss.id, seq: c.Seq, key: c.Nonce, maxHold: c.MaxHold, minHold: c.MinHold, proof: c.Proof, need: c.Need,
 		within: s.proven(c.Within), keyHash: presentedKeyHash(c), notify: c.Notify,
 	}
+	if c.Resume { // not plain
+		return s.resume(&r, c)
+	}
 	if c.Converts != 0 { // not plain
 		if refusal := s.convertible(&r, c); refusal.Status != 0 {
 			return refusal

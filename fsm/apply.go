@@ -226,6 +226,8 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 		return s.release(ss, c)
 	case api.OpExtend:
 		return s.extend(ss, c)
+	case api.OpDetach:
+		return s.detach(ss, c)
 	case api.OpAbandon:
 		return s.abandon(ss, c.Target)
 	case api.OpReclaim:

@@ -15,7 +15,7 @@ func (s *State) Continues(c *api.Command, d api.Duration) bool {
 		return isOpen
 	case c.Op == api.OpExtend:
 		return s.grant(api.ReservedSession, c.Grant).outlasts(d)
-	case c.Op != api.OpAcquire:
+	case c.Op != api.OpAcquire && c.Op != api.OpDetach:
 		return false
 	case c.Behalf == api.BehalfSelf:
 		ss := s.session(c.Session)

@@ -61,6 +61,7 @@
 //	line         the waiters in a queue that block later ones: not skipped or re-entering
 //	value hold   an exclusive hold with a value instead of a session, such as a manual hold
 //	guest        a hold acquired under a manual hold, by presenting that hold's key
+//	detached     a manual hold that has replaced a grant, until a worker resumes and frees it
 //	placeholder  an etcd key that shows etcd clients a holder or waiter without a key of its own
 //	step         the unit of work, counted alike on every node; each entry has a budget of them
 //
@@ -78,7 +79,7 @@
 //	Command.Proof       change or release a sessionless grant (State.entitled)
 //	Command.Within      store a value, and learn that it is blocked by its own hold (State.proven)
 //	JobReport.Proof     report a run whose grant was lost (package internal/jobs)
-//	Command.HoldKey     acquire a name that is held manually (request.isGuestOf)
+//	Command.HoldKey     acquire a name that is held manually (request.isGuestOf), or resume it
 //
 // # Exactly-once execution
 //
@@ -114,6 +115,7 @@
 //	deadlock   detection on arrival, an audit among waiters, and passing a multi-name waiter
 //	valuehold  holds that have a value instead of a session, and change by compare-and-set
 //	manual     manual holds, and acquires under one's own
+//	ticket     detaching a grant, for another process to resume
 //	recall     notifying holders that a request waits
 //	job        the waits of scheduled jobs; package internal/jobs has their records
 //	etcd       etcd clients' keys, with package keyspace

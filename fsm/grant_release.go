@@ -19,10 +19,15 @@ func (s *State) release(ss *session, c *api.Command) api.Result {
 	if c.Job != nil {
 		s.jobTable.Report(g.id, c) // hook
 	}
-	if c.Void { // for a plain mutex, undo is endGrant
+	name := g.name // its memory is reused
+	if c.Void {    // for a plain mutex, undo is endGrant
 		result.Count = s.undo(g)
 	} else {
 		result.Count = s.endGrant(g, api.StatusOK)
+	}
+	//fault:any-release-frees true
+	if c.Frees { // not plain
+		s.free(name)
 	}
 	return result
 }

@@ -126,7 +126,8 @@ func (c *checker) depth(g *grant, counted uint32) bool {
 func (c *checker) held(counted *lock, g, last *grant) bool {
 	l := counted
 	again := last != nil && g.mode != api.Counted && sameHold(last, g)
-	guest := last.keyHash() != "" && g.kind != holderValue && g.mode != api.Shared
+	guest := last.keyHash() != "" && g.kind != holderValue && g.mode != api.Shared ||
+		last.isDetached() && g.kind == holderClient && g.mode == api.Exclusive
 	spec := api.LockSpec{Name: g.name, Kind: l.kindOf(g.mode), Mode: g.mode, Permits: g.permits, Limit: g.limit}
 	switch {
 	case spec.Validate().Status != 0 || g.name != l.name:

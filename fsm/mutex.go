@@ -42,9 +42,9 @@ package fsm
 //
 // Timings and the methods named note* only report. A quota can refuse a request or end a session.
 //
-// Other features also grant, and each has its own check for I1: convert, applyWrite,
-// keyspaceLocks.Enter, keepHold, carry and passerFor. Their holds are counted like any other, so
-// they exclude a plain request.
+// Other features also grant, and each has its own check for I1: convert, applyWrite, detach,
+// resume, keyspaceLocks.Enter, keepHold, carry and passerFor. Their holds are counted like any
+// other, so they exclude a plain request.
 
 // fitsExclusive reports whether the name has no holds (I1).
 func (l *lock) fitsExclusive() bool {

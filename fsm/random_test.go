@@ -44,6 +44,7 @@ const (
 	withWindDowns   // each lasts until the next takeover, so they need withNodes
 	withReclaims
 	withTraces
+	withTickets
 	featuresEnd
 
 	allFeatures      = featuresEnd - 1
@@ -77,6 +78,9 @@ var moves = []struct {
 	{withManualHolds, 5, (*generator).writeManualHold},
 	{withEtcdKeys, 14, (*generator).keyspace},
 	{withNodes, 4, (*generator).nodeCommand},
+	{withTickets, 10, (*generator).detach},
+	{withTickets, 12, (*generator).resume},
+	{withTickets, 5, (*generator).free},
 }
 
 // dice return a number from 0 to n-1. If rapid rolls them, a failure shrinks towards 0.

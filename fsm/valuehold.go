@@ -120,7 +120,7 @@ func (s *State) checkWrite(w *api.Write, traced map[uint64]api.Index) api.Result
 		if g == nil || g.token != w.Token || w.Timed && g.until != w.Until {
 			return api.Result{Status: api.StatusBusy}
 		}
-		if w.Kind == api.WritePut && s.hasGuest(w.Name) && keyHashOf(w.Value) != g.keyHash() {
+		if w.Kind == api.WritePut && s.hasGuest(w.Name) && (keyHashOf(w.Value) != g.keyHash() || g.isDetached()) {
 			return api.Result{Status: api.StatusBusy} // another holder would share the lock with the guest
 		}
 		return api.Result{}

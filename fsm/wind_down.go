@@ -87,7 +87,7 @@ func (s *State) withholds(c *api.Command) bool {
 		return false
 	}
 	switch c.Op {
-	case api.OpAcquire, api.OpKeyspace:
+	case api.OpAcquire, api.OpDetach, api.OpKeyspace:
 		return true
 	case api.OpExtend:
 		return c.Behalf == api.BehalfNobody

@@ -108,6 +108,10 @@ func (c *Command) codeOperands(x *codec.Coder[string]) {
 		codec.Number(x, &c.Grant)
 		codec.Number(x, &c.MaxHold)
 		c.codeBehalf(x)
+	case OpDetach:
+		codec.Number(x, &c.Grant)
+		codec.Number(x, &c.MaxHold)
+		c.codeNames(x)
 	case OpAbandon:
 		codec.Number(x, &c.Target)
 	case OpRecall:

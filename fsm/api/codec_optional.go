@@ -31,9 +31,11 @@ const (
 	withOrphaned
 	withJob // is encoded last, so that Sum can find its clock
 	withForce
+	withResume
+	withFrees
 
 	// flagFields have no bytes of their own.
-	flagFields = withDetect | withNotify | withVoid | withOwn | withOrphaned | withForce
+	flagFields = withDetect | withNotify | withVoid | withOwn | withOrphaned | withForce | withResume | withFrees
 )
 
 // clockSize is the size of Command.Clock, which follows a job.
@@ -44,9 +46,11 @@ func (o Op) optional() fields {
 	switch o {
 	case OpAcquire:
 		return withSalt | withDetect | withNotify | withWithin | withMinHold | withMaxWaiters |
-			withNeed | withConverts | withHoldKey | withManual | withJob
+			withNeed | withConverts | withHoldKey | withManual | withJob | withResume
 	case OpRelease:
-		return withVoid | withOwn | withJob
+		return withVoid | withOwn | withJob | withFrees
+	case OpDetach:
+		return withHoldKey
 	case OpClose:
 		return withOrphaned | withJob
 	case OpJob:
@@ -89,7 +93,9 @@ func (c *Command) optional() fields {
 		withObserved.when(c.Observed != 0) |
 		withOrphaned.when(c.Orphaned) |
 		withJob.when(c.Job != nil) |
-		withForce.when(c.Force)
+		withForce.when(c.Force) |
+		withResume.when(c.Resume) |
+		withFrees.when(c.Frees)
 }
 
 // codeFields codes which optional fields follow the operands.
@@ -107,6 +113,7 @@ func (c *Command) codeOptional(x *codec.Coder[string], has fields) {
 		c.Detect, c.Notify = has&withDetect != 0, has&withNotify != 0
 		c.Void, c.Own = has&withVoid != 0, has&withOwn != 0
 		c.Orphaned, c.Force = has&withOrphaned != 0, has&withForce != 0
+		c.Resume, c.Frees = has&withResume != 0, has&withFrees != 0
 	}
 	if has&withSalt != 0 {
 		codec.Number(x, &c.Salt)

@@ -87,12 +87,17 @@ type Command struct {
 	Detect bool
 	// Notify makes the grant, which must belong to a session, accept recalls: see fsm/recall.go.
 	Notify bool
+	// Resume makes the acquire resume the detached hold with HoldKey: see fsm/ticket.go. The status
+	// is StatusBusy if another grant has, and StatusNotHeld if there is no such hold.
+	Resume bool
 
-	// Changing or ending a grant or a wait: OpRelease, OpExtend, OpKeep, OpAbandon, OpForce.
+	// Changing or ending a grant or a wait: OpRelease, OpExtend, OpKeep, OpDetach, OpAbandon, OpForce.
 
 	// Void marks the release of a grant that the client never received, so that MinHold does not
 	// apply.
 	Void bool
+	// Frees makes the release of a resumed grant end its detached hold too.
+	Frees bool
 	// Own marks a BehalfNobody release from a client without rights to the name. The grant must
 	// then belong to its Identity, since the proof alone might be stolen.
 	Own   bool

@@ -83,6 +83,12 @@ func (c *Command) hashOptional(h uint64) uint64 {
 	if c.Notify {
 		h = codec.Mix(h, 4)
 	}
+	if c.Resume {
+		h = codec.Mix(h, 7)
+	}
+	if c.Frees {
+		h = codec.Mix(h, 8)
+	}
 	if m := c.Manual; m != nil {
 		h = codec.Mix(codec.Mix(codec.MixString(h, m.Value), uint64(m.TTL)), uint64(m.Replaces))
 		if m.Polls {

@@ -14,6 +14,9 @@ const LevelFirst Level = 1
 // there are. Below it, a session with more than 1,024 queue entries is treated as connected.
 const LevelSkipsAll Level = 2
 
+// LevelTickets is the level from which a grant can be detached: see OpDetach.
+const LevelTickets Level = 2
+
 // levelNewest is the highest level that the state machine implements. All changes between two
 // releases share one level, so only the first of them raises it.
 const levelNewest Level = 2
@@ -31,6 +34,9 @@ func (c *Command) Needs() Level {
 	// The highest level comes first.
 	if c.needsTestLevel() {
 		return LevelLatest
+	}
+	if c.usesTickets() {
+		return LevelTickets
 	}
 	return LevelFirst
 }

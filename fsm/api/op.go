@@ -49,7 +49,7 @@ const (
 	//
 	//	fields   Specs, Owner, Wait, MaxHold
 	//	options  MinHold, Within, Converts, HoldKey, Manual, Need, MaxWaiters, Salt, Detect, Notify,
-	//	         Job, Clock
+	//	         Resume, Job, Clock
 	//	behalf   Behalf, Nonce, Expires, Proof, For, Secret
 	//	result   Grant, Token, Rest, Until, Count, Session, Includes, Tick
 	OpAcquire
@@ -57,7 +57,7 @@ const (
 	// OpRelease ends a grant. On behalf of another, Specs has one of the grant's names.
 	//
 	//	fields   Grant
-	//	options  Void, Job, Clock
+	//	options  Void, Frees, Job, Clock
 	//	behalf   Behalf, Specs, Proof, Own, For, Secret
 	//	result   Grant, Token, Count
 	OpRelease
@@ -71,7 +71,8 @@ const (
 	OpExtend
 
 	// OpAbandon withdraws the acquire whose seq is Target. A waiting acquire leaves the queue, a
-	// granted one is released, and one that has not arrived will never execute.
+	// granted one is released, and one that has not arrived will never execute. It withdraws an
+	// OpDetach likewise: its hold ends, unless it has been resumed.
 	//
 	//	fields   Target
 	OpAbandon
@@ -170,6 +171,15 @@ const (
 	//	fields   For, Target
 	OpReclaim
 
+	// OpDetach replaces one of the sender's grants, of the one name in Specs, by a hold that lasts
+	// for MaxHold, and that an acquire with the same HoldKey can resume: see fsm/ticket.go. The status
+	// is StatusModeConflict unless the grant is all that holds one lock, exclusively.
+	//
+	//	fields   Grant, Specs, MaxHold
+	//	options  HoldKey
+	//	result   Grant, Token, Until
+	OpDetach
+
 	opEnd // one past the last op that this build knows
 )
 
@@ -217,6 +227,7 @@ var ops = [opEnd]opInfo{
 	OpSupersede:  {"supersede", ClassNonce, inGracePeriod},
 	OpWindDown:   {"wind-down", ClassNonce, inGracePeriod},
 	OpReclaim:    {"reclaim", ClassNonce, 0},
+	OpDetach:     {"detach", ClassSeq, fromClients | bySession},
 }
 
 func (o Op) info() opInfo {

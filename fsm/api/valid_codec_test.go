@@ -81,6 +81,10 @@ func TestValidCommandsCanBeRead(t *testing.T) {
 			c.Notify = r.IntN(2) == 0
 			c.Token = api.Token(pick(0, 1, -1))
 		}
+		if c.Op == api.OpDetach || r.IntN(8) == 0 {
+			c.HoldKey = texts[r.IntN(len(texts))]
+			c.Resume, c.Frees = r.IntN(4) == 0, r.IntN(4) == 0
+		}
 		if c.Validate(api.LevelLatest).Status != 0 {
 			continue
 		}

@@ -80,6 +80,11 @@ func (c *Command) validate(level Level) flaw {
 			return r
 		}
 	}
+	if c.usesTickets() {
+		if r := c.validateTicket(); r.Status != 0 {
+			return r
+		}
+	}
 	return c.validateOperands()
 }
 

@@ -169,7 +169,7 @@ func parseSubject(t testing.TB, c *api.Command, subject string) {
 		for name := range strings.SplitSeq(subject, ",") {
 			c.Specs = append(c.Specs, api.LockSpec{Name: parseText(t, name), Kind: api.KindLock, Mode: api.Exclusive})
 		}
-	case api.OpRelease, api.OpExtend, api.OpKeep:
+	case api.OpRelease, api.OpExtend, api.OpKeep, api.OpDetach:
 		c.Grant = api.GrantID(Number(t, subject, "g"))
 	case api.OpAbandon:
 		c.Target = api.Seq(Number(t, subject, "#"))
@@ -283,6 +283,10 @@ func parseRareOption(t testing.TB, c *api.Command, key, value string) {
 		c.HoldKey = api.HashHoldKey(parseText(t, value))
 	case "rawkey": // a hold key that no backend has hashed
 		c.HoldKey = parseText(t, value)
+	case "resume":
+		c.Resume = true
+	case "frees":
+		c.Frees = true
 	case "notify":
 		c.Notify = true
 	case "detect":
