@@ -86,9 +86,12 @@ func (n *Node) checkKept(c *api.Command) (refusal api.Result) {
 		return refusal
 	}
 	refusal.Status = api.StatusLevel
-	if lasts == endless {
+	switch {
+	case c.Op == api.OpDetach:
+		refusal.SetAdvice(what + " would not be kept: " + forgetsAdvice)
+	case lasts == endless:
 		refusal.SetAdvice(fmt.Sprintf("%s that does not expire would not be kept: %s", what, forgetsAdvice))
-	} else {
+	default:
 		refusal.SetAdvice(fmt.Sprintf("%s of %v is longer than the %v for which a new cluster waits "+
 			"(BootstrapWait, --bootstrap-wait), and %s", what, time.Duration(lasts), time.Duration(limit), forgetsAdvice))
 	}
@@ -101,6 +104,8 @@ func longestClaim(c *api.Command, isLong func(key string) bool) (what string, la
 	switch {
 	case c.Op == api.OpOpen:
 		return "a TTL", c.TTL
+	case c.Op == api.OpDetach: // however short: its worker would find it ended, and drop the job
+		return "a detached lock", endless
 	case c.Op == api.OpWrite:
 		return "a key", longestKey(c.Writes, isLong)
 	case c.Op == api.OpKeyspace:

@@ -13,6 +13,8 @@ import (
 const (
 	NoteByHand = "hold" // a person holds the lock manually
 	NoteRun    = "run"  // a process holds the lock for a person or a pipeline: see RunOwner
+	// NoteDetached is a hold that a process has left for another to resume.
+	NoteDetached = "detached"
 )
 
 // A Note says who holds a lock, and why. A lock without a session is a key whose value is a Note in
@@ -22,7 +24,7 @@ type Note struct {
 	// KeyHash is api.HashHoldKey of a manual hold's key. The state machine expects it first.
 	KeyHash   string `json:",omitempty"`
 	ID        string // the Terraform run; empty for a manual hold
-	Operation string // NoteByHand, NoteRun, or the Terraform operation
+	Operation string // NoteByHand, NoteRun, NoteDetached, or the Terraform operation
 	Info      string // the reason
 	Who       string
 	Identity  string        `json:",omitempty"` // as authenticated by the access policy
@@ -91,12 +93,28 @@ func NoteOf(h *api.HolderView) (n Note, ok bool) {
 		n.Who, n.Info, _ = strings.Cut(text, runSeparator)
 		return n, true
 	}
-	if h.Session != 0 || h.Label != "" || !strings.HasPrefix(h.Owner, "{") {
+	if h.Session != 0 || h.Label != "" {
+		return n, false
+	}
+	if d := api.ParseDetached(h.Owner); d.KeyHash != "" {
+		return detachedNote(d), true
+	}
+	if !strings.HasPrefix(h.Owner, "{") {
 		return n, false
 	}
 	var decoded Note // it escapes to the heap, which n would do for every hold of a listing
 	err := json.Unmarshal([]byte(h.Owner), &decoded)
 	return decoded, err == nil && decoded.Who != ""
+}
+
+// detachedNote names the process that detached a hold, unless its grant had a note.
+func detachedNote(d api.Detached) Note {
+	by, _ := NoteOf(&api.HolderView{Label: cmp.Or(d.Label, "a client"), Owner: d.Owner})
+	n := Note{Operation: NoteDetached, Who: cmp.Or(by.Who, d.Label, "a client"), Info: "detached for a worker"}
+	if by.Info != "" {
+		n.Info = by.Info + " (" + n.Info + ")"
+	}
+	return n
 }
 
 // OwnerOf decodes a hold's owner for a structured interface. It returns either the owner that the

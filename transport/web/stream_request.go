@@ -71,6 +71,9 @@ type streamRequest struct {
 	Target        api.Seq      `json:"target"`
 	Grant         api.GrantID  `json:"grant,string"`
 	Void          bool         `json:"void"`
+	Frees         bool         `json:"frees"`
+	Resume        bool         `json:"resume"`
+	HoldKey       string       `json:"hold_key"`
 	Name          string       `json:"name"`
 	Brief         bool         `json:"brief"`
 	Value         string       `json:"value"`
@@ -139,9 +142,14 @@ func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Comman
 		c.MaxHold, c.MinHold = api.Duration(hold), api.Duration(least)
 		err = cmp.Or(err, leastErr, q.addLocks(&c), q.addOwner(&c), q.addWait(&c, proof), q.addJob(&c))
 		c.Salt = q.Salt
+		c.Resume, c.HoldKey = q.Resume, q.HoldKey
+	case "detach":
+		c.Op, c.Grant = api.OpDetach, q.Grant
+		c.Specs = []api.LockSpec{{Name: q.Name}}
+		c.HoldKey, c.MaxHold = q.HoldKey, api.Duration(hold)
 	case "release":
 		c.Op, c.Grant = api.OpRelease, q.Grant
-		c.Void = q.Void
+		c.Void, c.Frees = q.Void, q.Frees
 		err = cmp.Or(err, q.addEnd(&c))
 	case "report":
 		c.Op = api.OpJob
@@ -166,7 +174,7 @@ func (q *streamRequest) command(session api.SessionID, proof uint64) (api.Comman
 		c.Op = api.OpClose
 	default:
 		err = notUnderstood(
-			"op must be acquire, abandon, release, extend, watch, store, declare, report, inspect, renew or close")
+			"op must be acquire, abandon, release, detach, extend, watch, store, declare, report, inspect, renew or close")
 	}
 	return c, err
 }

@@ -96,7 +96,7 @@ func table() []row { //nolint:funlen // it is only data
 		// release.
 		{"lockd", Acquire, Somewhere, []string{"open"}},
 		{"lockd", 0, Known, []string{"attach", "renew", "extend", "keep"}},
-		{"lockd", Acquire, Named, []string{"acquire", "store", "job"}},
+		{"lockd", Acquire, Named, []string{"acquire", "detach", "store", "job"}},
 		{"lockd", 0, Public, []string{"release", "abandon", "close"}},
 
 		{"gRPC", 0, Public, []string{"/lockd.v1.Lockd/Stream"}},
