@@ -72,6 +72,10 @@ func ParseWith(
 //fault:reservation-blocks-renewal
 //fault:undone-change-passes
 //fault:dropped-trace-is-forgotten
+//fault:two-workers-resume
+//fault:any-ticket-resumes
+//fault:old-ticket-survives
+//fault:any-release-frees
 func TestStories(t *testing.T) { runStories(t, false) }
 
 // TestStoriesAcrossRestore runs each storybook again. It encodes and decodes every entry, and

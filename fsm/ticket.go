@@ -13,8 +13,8 @@ import (
 // job half done. Only a release with Command.Frees ends both, so a redelivery can resume after any
 // other end of the guest.
 //
-// Unlike other guests, a resume never waits, not even for its own owner. Otherwise the duplicate of
-// a message would do the job again as soon as the first worker had detached it for the next stage.
+// Unlike other guests, a resume never waits, not even for its own owner. The duplicate of a message
+// would become an ordinary waiter when the first worker freed the hold, and do the job again.
 //
 // # Safety
 //

@@ -2,9 +2,28 @@ package fsm
 
 import (
 	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/lockd-io/lockd/fsm/api"
 )
+
+// Before finalization, each command fails alone, and the grant stays.
+func TestTicketsNeedTheirLevel(t *testing.T) {
+	s := NewAt(api.LevelFirst)
+	play(t, s, "open a")
+	play(t, s, "s1#1 acquire x")
+	for _, line := range []string{
+		"s1#2 detach g1 name=x holdkey=k max=1m", "s1#3 acquire x resume holdkey=k", "s1#4 release g1 frees",
+	} {
+		refusal := play(t, s, line)
+		assert.Equal(t, api.StatusLevel, refusal.Status, line)
+		assert.Equal(t, api.LevelTickets, refusal.RequiredLevel(), line)
+	}
+	apply(s, api.Command{Op: api.OpLevel, Nonce: api.Nonce{Lo: 1}, Level: api.LevelTickets})
+	assert.Equal(t, api.StatusOK, play(t, s, "s1#5 detach g1 name=x holdkey=k max=1m").Status)
+}
 
 // ticket returns the hash of one of a few keys, so that old and wrong ones are presented too.
 func (g *generator) ticket() string { return api.HashHoldKey(fmt.Sprint("ticket ", g.intN(3))) }
