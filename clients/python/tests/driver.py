@@ -31,6 +31,7 @@ FEATURES = [
     "fleet",
     "block",
     "callers",
+    "detach",
     "election",
     "hosts",
     "inspect",
@@ -58,6 +59,7 @@ ERROR_CODES = {
     lockd.Closed: "closed",
     lockd.Deadlock: "deadlock",
     lockd.Forbidden: "forbidden",
+    lockd.HoldEnded: "hold_ended",
     lockd.Invalid: "invalid",
     lockd.LockLost: "lost",
     lockd.Unavailable: "unavailable",
@@ -301,6 +303,8 @@ class Driver:
 
     def lock(self, request):
         client = self.client(request)
+        if "ticket" in request:
+            return client.resume(request["ticket"])
         specs = request.get("locks", [])
         if "candidate" in request:
             return client.election(specs[0]["name"], request["candidate"])
@@ -413,6 +417,16 @@ class Driver:
     async def op_store(self, request):
         value = request.get("value", "")
         return await self.while_held(self.grants.get(request["grant"]), lambda g: g.store(value))
+
+    async def op_detach(self, request):
+        if (grant := self.grants.get(request["grant"])) is None:
+            return {"ok": False}
+        max_hold, wait_ms = request.get("max_hold_ms", 0) / 1000, request.get("wait_ms", 0)
+        try:
+            ticket = await result(grant.detach(max_hold, timeout=seconds(max(wait_ms, 0))))
+        except (lockd.LockLost, lockd.NotHeld):
+            return {"ok": False}
+        return {"ok": True, "ticket": ticket}
 
     async def op_release(self, request):
         grant = self.grants.pop(request["grant"], None)

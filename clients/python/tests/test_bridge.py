@@ -157,6 +157,23 @@ class BridgeTest(unittest.TestCase):
         self.program.chmod(0o700)
         self.assertRaises(lockd.Unavailable, self.client().lock("a").acquire, timeout=1)
 
+    def test_ticket_outlives_its_bridge(self):
+        with self.client() as sender, sender.lock("a") as grant:
+            self.assertRaisesRegex(lockd.Unsupported, "level=2", grant.detach, 600)
+            grant.check()
+        url = f"local://{self.dir}?level=2"
+        with self.client(url) as sender, sender.lock("a") as grant:
+            ticket = grant.detach(10 * PATIENCE)
+        worker = self.client(url)
+        self.assertFalse(worker.lock("a").acquire(timeout=0))
+        with self.assertRaises(KeyError), worker.resume(ticket):
+            self.assertFalse(self.client(url).resume(ticket).acquire())
+            raise KeyError
+        with worker.resume(ticket) as resumed:
+            self.assertGreater(resumed.token, grant.token)
+        self.assertRaises(lockd.HoldEnded, worker.resume(ticket).acquire)
+        self.assertTrue(worker.lock("a").acquire(timeout=0))
+
     def test_wrong_url(self):
         lock = self.client("redis://:hunter2@host?mode=wrong&sentinel_password=hunter2").lock("a")
         self.assertRaisesRegex(lockd.Invalid, "^(?!.*hunter2).*mode", lock.acquire)

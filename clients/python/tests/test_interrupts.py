@@ -53,11 +53,15 @@ class InterruptTest(FakeCase):
         sys.unraisablehook = lambda _: None  # an interrupt can strike in a finalizer
         warnings.filterwarnings("ignore", "coroutine .* was never awaited")
 
+    def await_requests(self):
+        for client in self.locks, self.async_locks:
+            if not client._engine.closed:  # the response follows all earlier requests
+                lockd.DistributedLock(client, client.lock("other")._spec).is_locked()
+
     def assert_nothing_is_held(self, interrupt):
         for client in self.locks, self.async_locks:
             self.assertFalse(client._engine.work, f"close() would wait, after {interrupt!r}")
-            if not client._engine.closed:  # the response follows all earlier requests
-                lockd.DistributedLock(client, client.lock("other")._spec).is_locked()
+        self.await_requests()
         left = [(self.cluster.holders(name), self.cluster.waiters(name)) for name in "ab"]
         self.assertEqual(left, [(0, 0), (0, 0)], repr(interrupt))
 
@@ -137,6 +141,48 @@ class InterruptTest(FakeCase):
     def test_acquire(self):
         lock = self.locks.lock("a")
         self.interrupt_acquire(lock.acquire, lock.release)
+
+    def free(self, tickets):
+        """A detach that raises has left nothing, so only a returned ticket needs this."""
+        while tickets:
+            with contextlib.suppress(lockd.HoldEnded), self.locks.resume(tickets.pop()):
+                pass
+
+    def test_detach(self):
+        tickets = []
+
+        def action():
+            with self.locks.lock("a") as grant:
+                tickets.append(grant.detach(600))
+
+        async def async_action():
+            async with self.async_locks.lock("a") as grant:
+                tickets.append(await grant.detach(600))
+
+        for run in action, lambda: in_loop(async_action()):
+            self.interrupt_everywhere(run, lambda: self.free(tickets))
+
+    def test_resume_frees_only_finished_work(self):
+        def action():
+            with self.locks.resume(ticket):
+                steps.append("done")
+
+        async def async_action():
+            async with self.async_locks.resume(ticket):
+                steps.append("done")
+
+        for run in action, lambda: in_loop(async_action()):
+            for point in itertools.count():
+                with self.locks.lock("a") as grant:
+                    ticket, steps = grant.detach(600), []
+                interrupt = interrupt_at(point, run)
+                self.await_requests()
+                self.assertIn(self.cluster.holders("a"), (0, 1) if steps else (1,), repr(interrupt))
+                if interrupt is None:
+                    break
+                self.free([ticket])
+                self.assert_nothing_is_held(interrupt)
+            self.assert_nothing_is_held(None)
 
     def test_manager_acquires_all_or_nothing(self):
         manager = lockd.LockManager(self.locks)

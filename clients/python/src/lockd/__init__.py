@@ -14,7 +14,15 @@ from ._core.job import Job
 from ._records import Holder, LockStats, Report, Stored
 from ._sync.client import Client
 from ._sync.grant import Grant, Lost, Wanted, job_grant
-from ._sync.lock import BaseLock, DistributedLock, Election, ReadWriteLock, ReentrantLock, Semaphore
+from ._sync.lock import (
+    BaseLock,
+    DistributedLock,
+    Election,
+    ReadWriteLock,
+    ReentrantLock,
+    ResumableLock,
+    Semaphore,
+)
 from ._sync.manager import LockManager
 from .errors import (
     Ambiguous,
@@ -24,6 +32,7 @@ from .errors import (
     Deadlock,
     Error,
     Forbidden,
+    HoldEnded,
     Invalid,
     LockLost,
     NotAcquired,
@@ -48,6 +57,7 @@ __all__ = [
     "Error",
     "Forbidden",
     "Grant",
+    "HoldEnded",
     "Holder",
     "Invalid",
     "Job",
@@ -61,6 +71,7 @@ __all__ = [
     "ReadWriteLock",
     "ReentrantLock",
     "Report",
+    "ResumableLock",
     "Semaphore",
     "Stored",
     "Unavailable",

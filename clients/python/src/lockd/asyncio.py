@@ -18,6 +18,7 @@ from ._async.lock import (
     Election,
     ReadWriteLock,
     ReentrantLock,
+    ResumableLock,
     Semaphore,
 )
 from ._async.manager import LockManager
@@ -32,6 +33,7 @@ __all__ = [
     "Lost",
     "ReadWriteLock",
     "ReentrantLock",
+    "ResumableLock",
     "Semaphore",
     "Wanted",
     "job_grant",

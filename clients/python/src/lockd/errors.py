@@ -11,7 +11,18 @@ class Error(Exception):
 
 
 class NotAcquired(Error, TimeoutError):
-    """Another holder had the lock for longer than a `with` block or a decorator could wait."""
+    """Another holder had the lock for longer than a `with` block or a decorator could wait.
+
+    From `Client.resume`, another worker has the lock now: retry later.
+    """
+
+
+class HoldEnded(Error):
+    """No detached lock has this ticket any more, so a retry cannot succeed.
+
+    A worker has freed it or detached it again, its max hold has expired, or an operator has
+    released it. So this does not prove that the work was done: check your own records.
+    """
 
 
 class NotRun(Error):
@@ -47,7 +58,8 @@ class Unavailable(Error, ConnectionError):
     """No node responded in time.
 
     After an acquire, the caller does not hold the lock, and it is unknown who does. An extension or
-    a store continues in the background, and might still take effect.
+    a store continues in the background, and might still take effect. After a detach, the grant has
+    ended, and the client frees the lock in the background.
     """
 
 

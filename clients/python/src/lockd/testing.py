@@ -53,7 +53,7 @@ class FakeCluster:
     """Locks for the clients of one process. It needs no server, and reads no configuration.
 
     It has FIFO queues, increasing tokens, max and min holds, deadlock detection, `wanted`, stored
-    values and jobs. It has no access policy and no outages.
+    values, jobs and detached locks. It has no access policy and no outages.
 
     From its creation until `close`, every client of the process uses it instead of the network,
     even one that decorated functions at import. If several are open, they use the newest. Only a
@@ -95,7 +95,10 @@ class FakeCluster:
         return count
 
     def holders(self, name: str) -> int:
-        """Returns how many grants hold a lock. A min hold that outlasts its grant counts as one."""
+        """Returns how many grants hold a lock. A min hold that outlasts its grant counts as one.
+
+        So does a detached lock, and the grant that has resumed it is a second.
+        """
         with self._dialer.mutex:
             return len(self._dialer.node.table.holders(name))
 

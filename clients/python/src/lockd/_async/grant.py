@@ -111,12 +111,43 @@ class Grant(BaseGrant):
         """
         await run_async(self._store(value, name, ephemeral=ephemeral))
 
+    async def detach(self, max_hold: float, *, timeout: float | None = None) -> str:
+        """Ends the grant but keeps its lock taken, and returns a ticket for `Client.resume`.
+
+        The ticket is a secret: keep it out of logs. The lock then outlives this process. `check`
+        raises NotHeld, and a release and the end of the grant's block do nothing. Detaching a
+        resumed grant ends its old ticket.
+
+        After Invalid, Unsupported, Forbidden or an exceeded quota, the grant is still valid. After
+        any other exception, including a cancellation, it is lost, and its block cannot succeed.
+        The client then undoes the detach and releases the grant in the background. Only if its
+        session ends first can the lock stay taken until `max_hold`.
+
+        Args:
+            max_hold: The seconds after which the ticket expires, at most a year. That frees the
+                lock, but never under a worker that has resumed it.
+            timeout: The seconds to wait for the response. The default is the client's.
+
+        Raises:
+            Invalid: An argument is out of range. Or the grant is not of one exclusive lock, has a
+                min hold, has been re-entered, or is a job's or a leader's.
+            Unsupported: The backend or the cluster's feature level cannot keep a detached lock.
+            Forbidden: The cluster's policy does not let this client acquire the lock.
+            LockLost: The grant was lost.
+            NotHeld: The grant was released or detached, or another call is detaching it.
+            Closed: The client was closed.
+            Unavailable: The outcome is unknown, because no node responded in time.
+        """
+        return await run_async(self._detach(max_hold, timeout))
+
     async def release(self) -> bool:
         """Releases the grant, which is no longer valid whatever happens. A second call is harmless.
 
         It waits for the cluster's confirmation, unless the client has `background_release`. In an
         outage, it logs an error and returns False, and the release continues in the background.
         Inside other blocks or jobs, it waits for at most half of the time that they have left.
+
+        Releasing a valid grant from `Client.resume` frees the lock, and ends its ticket.
 
         Raises:
             Ambiguous: The grant is a job's, which releases it itself.

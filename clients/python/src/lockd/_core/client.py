@@ -18,6 +18,7 @@ from .._protocol.lease import MARGIN_MIN
 from .._protocol.options import EngineOptions, SessionOptions
 from .._protocol.process import ProcessEngine
 from .._protocol.spec import YEAR, Part, Spec, Terms, check_text, to_milliseconds
+from .._protocol.ticket import parse_ticket
 from .._records import Report
 from ..errors import Invalid
 from .calls import refuse_pickling
@@ -186,6 +187,10 @@ class BaseClient:
     def _election_spec(self, name: str, candidate: str) -> Spec:
         terms = Terms(candidate=check_text("candidate", candidate, _LABEL_SIZE_MAX))
         return Spec([Part(name)], terms)
+
+    def _resume_spec(self, ticket: str | bytes, who: str | None, why: str | None) -> Spec:
+        key, name = parse_ticket(ticket)
+        return Spec([Part(name)], self._terms(None, None, who, why), hold_key=key)
 
     def _combined_spec(self, locks: Iterable[str | Handle[Any]], terms: Terms) -> Spec:
         if isinstance(locks, str):

@@ -67,6 +67,8 @@ def discard_deferred(result: object) -> bool:
 
 def decorate(lock: Handle[Any], function: F) -> F:
     """Returns a function that holds the lock for the whole of each call, or raises TypeError."""
+    if lock._spec.is_resume:
+        raise TypeError("a ticket is for one piece of work: resume it in a `with` block")
     if is_generator_function(function):
         raise TypeError("a generator runs after its call has returned: lock its consumer")
     if inspect.isclass(function) or isinstance(function, (staticmethod, classmethod)):

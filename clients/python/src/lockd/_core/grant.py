@@ -9,12 +9,14 @@ from math import inf
 from typing import NoReturn
 
 from .._native import now, on_own_thread
+from .._protocol.detaches import REENTERED, UNKNOWN_DETACH
 from .._protocol.engine import Engine
 from .._protocol.lease import MARGIN_MIN, Hold, Stretch, Wanted
 from .._protocol.notices import log_notices
 from .._protocol.promise import Promise
-from .._protocol.requests import Acquire, Extend, Release, Store, Watch
+from .._protocol.requests import Acquire, Detach, Extend, Release, Store, Watch
 from .._protocol.spec import to_milliseconds
+from .._protocol.ticket import format_ticket, new_key
 from .._waiting import Steps
 from ..errors import Ambiguous, Closed, Error, Invalid, LockLost, NotHeld, Unavailable
 from .calls import (
@@ -130,7 +132,8 @@ class BaseGrant:
         since = since or hold.stretch  # or a revival during this call would look like a release
         left = hold.remaining()
         loss: Error | None
-        if left and not (self._release_began or since.is_interrupted):
+        # fault:python-check-passes-during-detach hold.detach -> False
+        if left and not (self._release_began or since.is_interrupted or hold.detach):
             if hold.pass_check():
                 return left
             loss = LockLost(RESIGNING)
@@ -143,7 +146,13 @@ class BaseGrant:
             if not on_own_thread():
                 log_notices(self._engine.notices)  # the program might make no other call
             raise self._loss(loss)
-        raise NotHeld(f"{self._spec.name!r} is no longer held: it was released")
+        state = "was detached" if hold.is_detached else "was released"
+        if self._is_detaching():
+            state = "is being detached"
+        raise NotHeld(f"{self._spec.name!r} is no longer held: it {state}")
+
+    def _is_detaching(self) -> bool:
+        return self._hold.detach is not None and self._hold.remaining() > 0
 
     def _loss(self, reason: Error) -> Error:
         kind = Closed if isinstance(reason, Closed) else LockLost
@@ -183,36 +192,71 @@ class BaseGrant:
             self._hold.fail_check()  # it has been revived since
             raise
 
-    def _end_block(self) -> Steps[bool]:
+    def _detach(self, max_hold: float, timeout: float | None) -> Steps[str]:
+        """After any exception but a refusal, neither the grant nor a new detached hold remains."""
+        hold, engine = self._hold, self._engine
+        max_hold_ms = to_milliseconds("max_hold", max_hold)
+        wait = engine.options.timeout
+        if timeout is not None:
+            wait = to_milliseconds("timeout", timeout) / 1000
+        self._check_held()
+        if obstacle := _detach_obstacle(hold):
+            raise Invalid(f"cannot detach {self._spec.name!r}: {obstacle}")
+        key = new_key()
+        ticket = format_ticket(key, self._spec.name)
+        request = Detach(hold, key, max_hold_ms)
+        try:
+            yield from call(engine, request, wait)
+            try:
+                del request.undecided[0]
+            except IndexError:  # only a close withdraws a detach that has succeeded
+                raise Closed("the client was closed") from None
+        except BaseException as error:
+            if not request.is_refused:
+                if hold.error is None and (hold.is_detached or not hold.released):
+                    hold.error = LockLost(UNKNOWN_DETACH)
+                engine.withdraw_detach(request)
+            if isinstance(error, LockLost):
+                raise self._loss(error) from None
+            raise
+        self._release_began = True  # no call follows, in which an interrupt could lose the ticket
+        return ticket
+
+    def _end_block(self, *, has_succeeded: bool) -> Steps[bool]:
         """Is `_release` for the end of its block, whose result does not depend on a response.
 
         The other half of the lease is for the program's next step, which might need other locks.
         """
-        steps = self._release(level=None)
+        steps = self._release(level=None, frees=has_succeeded)
         time = now()
         halfway = (time + self._hold.lease.deadline()) / 2
         self._confirm_by = min(self._confirm_by, halfway, release_deadline(BLOCK_SHARE))
         return steps
 
     def _release(
-        self, deadline: float | None = None, level: int | None = logging.ERROR
+        self,
+        deadline: float | None = None,
+        level: int | None = logging.ERROR,
+        *,
+        frees: bool = True,
     ) -> Steps[bool]:
         """Starts the release now, so that it proceeds even if the steps are never run.
 
         They wait for its confirmation until the deadline, or by default for the client's timeout.
         Inside other work they give up earlier. They then log that at `level`, and return False.
+        With `frees`, a valid grant also ends the detached hold that it has resumed.
         """
         if self._spec.job is not None:  # its slot would be due again while the function runs
             raise Ambiguous(
                 f"the job releases {self._spec.name!r} itself: return from its function"
             )
         if not self._release_began:
-            self._begin_release(level or logging.WARNING)
+            self._begin_release(level or logging.WARNING, frees=frees)
         if self._unconfirmed is not None:
             self._confirm_by = min(self._confirm_by, release_deadline())
         return self._confirm_release(deadline, level)
 
-    def _begin_release(self, level: int) -> None:
+    def _begin_release(self, level: int, *, frees: bool) -> None:
         hold = self._hold
         engine = self._engine
         # fault:python-block-hides-interruption self._block_stretch -> None
@@ -234,6 +278,8 @@ class BaseGrant:
         if not self._has_left:
             request = Release(hold)
             request.valid_until = valid_until
+            if frees and self._spec.is_resume:
+                request.frees = was_valid and loss is None and hold.is_delivered
             if is_late:
                 request.is_background = False
             elif not was_valid:
@@ -290,6 +336,22 @@ class BaseGrant:
         return hold.wanted
 
 
+def _detach_obstacle(hold: Hold) -> str:
+    """Returns why a grant cannot be detached and what to change, or nothing if it can."""
+    spec = hold.spec
+    if spec.job is not None:
+        return "a job releases its own lock: take another with client.lock, and detach that"
+    if spec.terms.candidate:
+        return "a leader's term belongs to its candidate: use client.lock"
+    if len(spec.parts) > 1:
+        return "a ticket is for one lock: acquire and detach each by itself"
+    if not spec.is_exclusive:
+        return "a ticket is for an exclusive lock, not a read lock or permits: use client.lock"
+    if spec.terms.min_hold_ms:
+        return "it has a min hold: acquire it without min_hold"
+    return REENTERED if len(hold.entries or ()) > 1 else ""
+
+
 class BaseLost:
     """The grant keeps its state, so that all of a grant's `lost` objects are one event."""
 
@@ -327,7 +389,7 @@ class BaseLost:
 
     def _wait(self, timeout: float | None) -> Steps[bool]:
         grant = self._grant
-        if grant._may_continue():  # nothing would wake a forked child
+        if grant._may_continue() or grant._is_detaching():  # nothing would wake a forked child
             yield from grant._wait_for(grant._hold.stretch, timeout, grant._watched.copy())
         return self.is_set()
 

@@ -222,7 +222,10 @@ class Handle(Generic[G]):
         return self._take(claim, register)
 
     def _release(self) -> Steps[bool]:
-        claim = self._current_claim(current_owner())
+        owner = current_owner()
+        claim = self._current_claim(owner)
+        if claim is None and (acquired := self._acquired.get(owner)) and acquired[-1].is_detached:
+            claim = acquired[-1]
         if claim is not None and claim.handle is not None:
             # With threading.Lock, the block would go on to release the caller's next acquire.
             raise Ambiguous(
@@ -259,9 +262,12 @@ class Handle(Generic[G]):
         owner.failed_entry = None
         grant = yield from self._take(claim, self._blocks.begin)
         if grant is None:
-            cause = f", {OWN_PARENT}" if claim.blocker and claim.blocker.is_open else ""
-            raise NotAcquired(f"{self.name!r} was still held after {self._timeout:g} s{cause}")
+            raise self._not_acquired(claim)
         return grant
+
+    def _not_acquired(self, claim: Claim[G]) -> NotAcquired:
+        cause = f", {OWN_PARENT}" if claim.blocker and claim.blocker.is_open else ""
+        return NotAcquired(f"{self.name!r} was still held after {self._timeout:g} s{cause}")
 
     def _exit_async(
         self, error_type: type[BaseException] | None, statement: Statement | None
@@ -284,7 +290,8 @@ class Handle(Generic[G]):
             raise self._blocks.end_unknown()
         grant = self._grant_of(claim)
         self._blocks.end(claim)  # first, because the next holder might end its block at once
-        release = grant._end_block()
+        # fault:python-failed-block-frees-hold error_type is None -> True
+        release = grant._end_block(has_succeeded=error_type is None)
         claim.engine.end_work(claim.request)
         if issubclass(error_type or type(grant._loss_at_release), LockLost):
             claim.end_with_loss()

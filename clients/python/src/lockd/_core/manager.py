@@ -41,6 +41,7 @@ _OVERRUN_MAX = 1  # seconds after the deadline in which it still takes free lock
 _TRIES_WAIT_MIN = 1
 _HOLD_AGE_MAX = 0.05  # seconds; a max hold that has run for less is not worth an extension
 _ROLLBACK_TIMEOUT = 1  # seconds, after which its releases continue in the background
+_DETACHED_MAX = 64  # of each owner, for a later release by name, which might never come
 
 
 class _Lock(Protocol):
@@ -129,8 +130,12 @@ class BaseLockManager(Generic[G]):
     def _open_entries(self, owner: Owner) -> list[_Entry]:
         return [entry for entry in self._entries.get(owner, ()) if entry.is_open]
 
-    def _latest(self, names: list[str]) -> list[_Entry]:
-        latest = {entry.name: entry for entry in self._open_entries(current_owner())}
+    def _detached_entries(self, owner: Owner) -> list[_Entry]:
+        ended = [entry for entry in self._entries.get(owner, ()) if not entry.is_open]
+        return [e for e in ended if e.claim and e.claim.is_detached and not e.has_block]
+
+    def _latest(self, names: list[str], detached: Iterable[_Entry] = ()) -> list[_Entry]:
+        latest = {entry.name: entry for entry in (*detached, *self._open_entries(current_owner()))}
         if missing := [name for name in names if name not in latest]:
             listed = ", ".join(map(quote, missing))
             raise NotHeld(f"this thread or task has not acquired [{listed}]")
@@ -272,7 +277,8 @@ class BaseLockManager(Generic[G]):
 
     def _keep(self, owner: Owner, taken: list[_Entry]) -> None:
         holds = {grant._acquire: grant._hold for grant in _grants(taken) if grant._acquire}
-        self._entries[owner] = [*self._open_entries(owner), *taken]
+        detached = self._detached_entries(owner)[-_DETACHED_MAX:]
+        self._entries[owner] = [*detached, *self._open_entries(owner), *taken]
         with self._mutex:
             self._counts["acquisitions"] += len(taken)
             self._holds.update(holds)
@@ -294,7 +300,7 @@ class BaseLockManager(Generic[G]):
         if names is None:
             entries = [e for e in self._open_entries(current_owner()) if not e.has_block]
         else:
-            entries = self._latest(to_list(names))
+            entries = self._latest(to_list(names), self._detached_entries(current_owner()))
         if held := [entry.name for entry in entries if entry.has_block]:
             raise Ambiguous(f"the `with` block releases {quote(held[0])} itself")
         start = now()

@@ -117,6 +117,11 @@ class Claim(Generic[G]):
         """Whether it has a grant that still has to be released, even a lost one."""
         return self.grant is not None and not self.grant._release_began
 
+    @property
+    def is_detached(self) -> bool:
+        """Whether its grant has ended with a detach, after which a release does nothing."""
+        return self.grant is not None and self.grant._hold.is_detached
+
     def deliver(self, grant: G) -> None:
         """Is an acquire's last step. If it raises, the caller must not start.
 

@@ -13,6 +13,7 @@ from typing import Any
 from .._native import now
 from .._protocol.messages import End, HolderView, LockView, Message, StoredValue
 from .._protocol.spec import Part
+from . import detached
 from .jobs import Job, tick
 from .table import Entry, Table
 
@@ -121,6 +122,8 @@ class Node:
         op = line["op"]
         if op == "store":
             return self._store(entry, line["name"], line["value_base64"])
+        if op == "detach":
+            return detached.detach(self.table, entry, line, _time())
         if op == "extend" and entry.max_hold:
             entry.ends_at = max(entry.ends_at, _time() + line["max_hold_ms"])
             return Message(status="ok", until_ms=int(entry.ends_at))
@@ -131,6 +134,8 @@ class Node:
         elif op == "release":
             if "end" in line:
                 self._end_run(entry, line["end"])
+            if line.get("frees"):
+                detached.free_host(self.table, entry)
             self._release(entry)
         return Message(status="ok")
 
@@ -152,6 +157,8 @@ class Node:
         names = [part.name for part in entry.parts]
         if len(set(names)) < len(names) or any("\0" in name for name in names):
             return Message(status="invalid", error="names must be distinct, and contain no NUL")
+        if line.get("resume"):
+            return detached.resume(self.table, entry, line["hold_key"], _time()) or _granted(entry)
         if "job" in line and (refusal := self._tick(entry, line["job"])):
             return refusal
         if self.table.conflicts(entry):
@@ -201,7 +208,9 @@ class Node:
 
     def _abandon(self, session: Session, request_id: int) -> None:
         for entry in [*self.table.queue, *self.table.grants.values()]:
-            if entry.session is not session or entry.request_id != request_id:
+            if (
+                entry.session or entry.detached_by
+            ) is not session or entry.request_id != request_id:
                 continue
             if entry.grant:
                 self._void(entry)

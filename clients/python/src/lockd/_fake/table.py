@@ -35,6 +35,9 @@ class Entry:
     job: str = ""
     slot_ms: int = 0  # Unix time; 0 unless the job has a schedule
     is_forced: bool = False
+    hold_key: str = ""  # it is a detached hold, which has no session
+    detached_by: object = None  # that session, which can abandon it
+    host: Entry | None = None  # the detached hold that it has resumed
 
     def part(self, name: str) -> Part:
         return next(part for part in self.parts if part.name == name)

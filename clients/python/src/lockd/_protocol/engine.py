@@ -33,7 +33,7 @@ from .options import EngineOptions
 from .promise import Promise
 from .relay import Relay
 from .releases import PENDING_MAX, PendingReleases, is_forked_worker
-from .requests import Acquire, Release, Request
+from .requests import Acquire, Detach, Release, Request
 from .retries import Retries
 from .running import RunningWork
 from .search import Rank
@@ -137,6 +137,10 @@ class Engine:
     def withdraw(self, acquire: Acquire) -> None:
         """Undoes an acquire, even one that has been granted or was never submitted."""
         self._post(lambda: self._session.withdraw(acquire))
+
+    def withdraw_detach(self, request: Detach) -> None:
+        """Undoes a detach and releases its grant, even if it has succeeded or was never sent."""
+        self._post(lambda: self._session.withdraw_detach(request, Error("it was withdrawn")))
 
     def close(self, timeout: float, *, is_exit: bool = False) -> None:
         """Ends the session, and settles `stopped` within `timeout` seconds of its work's end.
@@ -242,7 +246,10 @@ class Engine:
                 self._submit(request)
         if self._tries:
             self._tries = advance_tries(self._tries, self._session)
-        if self.unreferenced and not self._session.holds and not self.closed:
+        is_unused = self.unreferenced and not (
+            self._session.holds or self._session.detaches.pending
+        )
+        if is_unused and not self.closed:
             self.close(self.options.timeout)
         self._session.retention.is_closing = self.closed
         if self._close_timeout is not None and self.work.needs_wake:

@@ -121,6 +121,7 @@ class Hold:
 
     __slots__ = (
         "checks",
+        "detach",
         "enclosed",
         "entries",
         "error",
@@ -128,6 +129,7 @@ class Hold:
         "has_work",
         "id",
         "is_delivered",
+        "is_detached",
         "is_exposed",
         "lease",
         "outer",
@@ -165,6 +167,10 @@ class Hold:
         # A reentrant lock's unreleased acquires, and whether each is a block's.
         self.entries: dict[Promise, bool] | None = None
         self.enclosed: tuple[Promise, ...] = ()  # acquires within it, with background releases
+        self.detach: Promise | None = None  # unless it was refused; only the engine changes it
+        self.is_detached = (
+            False  # so the cluster has held it until its end, whatever the clock says
+        )
         self.released = False
         self.error: Error | None = None  # why it is lost for good, or Closed if a close released it
         self.wanted = Wanted()
@@ -178,6 +184,8 @@ class Hold:
 
         With `since`, an interruption of that stretch counts too, even after a revival.
         """
+        if self.is_detached:
+            return self.error
         is_interrupted = not self.remaining() and (self.stretch.is_interrupted or not self.released)
         if self.error is None and (is_interrupted or (since and since.is_interrupted)):
             return LockLost("the session was not renewed in time")

@@ -9,7 +9,7 @@ from math import ceil, inf
 from typing import ClassVar
 
 from .._native import now
-from ..errors import Error, LockLost
+from ..errors import Error, HoldEnded, LockLost, NotHeld
 from .lease import Hold
 from .messages import End, Message, error_for
 from .promise import Promise
@@ -17,6 +17,8 @@ from .spec import JobTerms, Spec
 
 WITHIN_MAX = 64
 """A node accepts this many grants in which an acquire is nested."""
+
+_REFUSALS = frozenset(("forbidden", "invalid", "kind_conflict", "level", "limit", "unsupported"))
 
 
 class Request(Promise):
@@ -88,6 +90,11 @@ class Acquire(Request):
 
     def refusal(self, result: Message) -> Error:
         """Returns the exception for a result that is an error."""
+        if self.spec.is_resume and result["status"] == "not_held":
+            return HoldEnded(
+                f"the hold on {self.spec.name!r} has ended: it was freed, revoked or detached "
+                "again, or its max hold expired. That does not prove that the work was done"
+            )
         text = f"{self.spec.name!r}: {result['error']}"
         if self.chain and result["status"] == "deadlock":
             text += (
@@ -174,12 +181,23 @@ class Declare(Request):
 
 
 class Release(HoldRequest):
-    __slots__ = ("is_background", "is_revoked", "report", "valid_until", "void", "was_lost")
+    __slots__ = (
+        "follows_detach",
+        "frees",
+        "is_background",
+        "is_revoked",
+        "report",
+        "valid_until",
+        "void",
+        "was_lost",
+    )
     op = "release"
 
     def __init__(self, hold: Hold, report: RunReport | None = None) -> None:
         super().__init__(hold)
         self.report = report
+        self.frees = False  # it also ends the detached hold that its grant has resumed
+        self.follows_detach = False  # a withdrawn one, which might have ended its grant
         self.is_background = False  # its caller does not wait for it
         self.valid_until = inf  # its grant's deadline when its block or job ended
         self.is_revoked = False  # it has failed, and the work might have overlapped with another's
@@ -215,7 +233,48 @@ class Release(HoldRequest):
             return super().fields() + self.report.end
         if self.void:
             return super().fields() + ',"void":true'
+        if self.frees:
+            return super().fields() + ',"frees":true'
         return super().fields()
+
+
+class Detach(HoldRequest):
+    """Either its caller takes the ticket, or the engine withdraws it.
+
+    Whichever deletes the item of `undecided` wins. That is atomic, and unlike a call it gives no
+    signal handler a turn.
+    """
+
+    __slots__ = ("_terms", "copies", "is_refused", "undecided")
+    op = "detach"
+
+    def __init__(self, hold: Hold, key: str, max_hold_ms: int) -> None:
+        super().__init__(hold)
+        name = json.dumps(hold.spec.name)
+        self._terms = f',"name":{name},"hold_key":"{key}","max_hold_ms":{max_hold_ms}'
+        self.copies = 0  # how often it was written
+        self.is_refused = False  # so it has changed nothing, and never will
+        self.undecided = [None]
+
+    def fields(self) -> str:
+        return super().fields() + self._terms
+
+    def is_definite(self, status: str) -> bool:
+        """Returns whether a failure covers all copies. One node's refusal covers only its own."""
+        # fault:python-detach-trusts-one-node self.copies == 1 -> True
+        return status in ("mode_conflict", "not_held") or (status in _REFUSALS and self.copies == 1)
+
+    def refuse(self, error: Error) -> None:
+        self.is_refused = True
+        self.fail(error)
+
+    def finish_without_hold(self, loss: Error) -> None:
+        if self.id:
+            self.fail(loss)
+        elif self.hold.released and not self.hold.error:
+            self.refuse(NotHeld(f"{self.hold.spec.name!r} is no longer held: it was released"))
+        else:
+            self.refuse(loss)
 
 
 class Extend(HoldRequest):
@@ -286,6 +345,8 @@ class Close(Request):
         """Returns whether the session's end cannot stand in for a request."""
         if isinstance(request, Abandon):
             target = request.target
+            if isinstance(target, Detach):
+                return True
             return not self.is_sent or (isinstance(target, Acquire) and target.spec.leaves_trace)
         return isinstance(request, (Release, RunReport))
 

@@ -26,8 +26,9 @@ from math import inf
 from typing import NamedTuple
 
 from .._native import now
-from ..errors import Closed, Error, Invalid, LockLost, Unsupported
+from ..errors import Closed, Error, Invalid, LockLost, NotHeld, Unavailable, Unsupported
 from .campaigns import Campaigns
+from .detaches import UNKNOWN_DETACH, Detaches
 from .lease import Hold, Lease
 from .messages import Message, error_for
 from .notices import Notice
@@ -36,6 +37,7 @@ from .requests import (
     Abandon,
     Acquire,
     Close,
+    Detach,
     Extend,
     HoldRequest,
     Release,
@@ -50,6 +52,7 @@ from .stores import Stores
 from .window import Window
 
 _RENEWAL_INTERVAL_MAX = 10
+_DELIVERY_POLL = 0.005  # seconds; a caller cannot wake the engine after it has taken its ticket
 
 
 class _Unconfirmed(NamedTuple):
@@ -77,6 +80,7 @@ class Session:
         self.holds: dict[str, Hold] = {}  # valid, or lost and retained
         self.retention = Retention(self.lease, self.holds, log)
         self.campaigns = Campaigns()
+        self.detaches = Detaches(self.window)
         self.closing: Close | None = None
         self._label = options.label()
         self._stamp = ""  # the highest so far, by which a cluster notices that it was rolled back
@@ -144,7 +148,14 @@ class Session:
         if isinstance(request, Store):
             self._stores.add(request)
             return
+        if isinstance(request, Detach):
+            self.detaches.add(request)
+            return
         if isinstance(request, Release):
+            if isinstance(hold.detach, Detach):
+                overtaken = NotHeld(f"{hold.spec.name!r} was released during its detach")
+                self.detaches.withdraw(hold.detach, overtaken)
+                request.follows_detach = True
             self._remove(hold)
             hold.end(None)
         self.window.backlog.append(request)
@@ -157,6 +168,11 @@ class Session:
         if self._acquires.get(request.id) is request:
             self._abandon(request)
         request.fail(Error("the acquire was withdrawn"))
+
+    def withdraw_detach(self, request: Detach, error: Error) -> None:
+        """Ends a grant and whatever its detach has left, unless its ticket was delivered."""
+        if self.detaches.withdraw(request, error) or request.undecided:
+            self.submit(Release(request.hold))
 
     def advance(self) -> float:
         """Does what is due, and returns when to call it again."""
@@ -173,6 +189,7 @@ class Session:
             self.window.send(self._renewal)
         if time >= self.window.retry_at:
             self.window.send_retries()
+        awaits_caller = self.detaches.pending and self.detaches.forget_delivered()
         if self.window.backlog:
             for acquire in self.window.send_backlog():
                 self._acquires[acquire.id] = acquire
@@ -183,6 +200,8 @@ class Session:
             self.window.send(self.closing)
 
         due = min(self.window.retry_at, self.campaigns.due)
+        if awaits_caller and self.window.backlog:
+            due = min(due, time + _DELIVERY_POLL)
         if self._renewal is None:
             due = min(due, self.lease.renew_at)
         return min(due, self.retention.due) if self.holds else due
@@ -204,6 +223,10 @@ class Session:
         window = self.window
         loss = LockLost("the client was closed")
         closing = Close(is_sent=not keeps_locks)
+        for detach in list(self.detaches.pending):
+            if not detach.done:
+                detach.hold.error = detach.hold.error or Closed("the client was closed")
+            self.withdraw_detach(detach, Closed("the client was closed"))
         # Closing counts every grant as delivered, so first withdraw the others' min holds and runs.
         for acquire in list(self._acquires.values()):
             if closing.follows(Abandon(acquire)):
@@ -331,13 +354,37 @@ class Session:
         request.response = response
         if status != "ok":
             request.error = error_for(status, response["error"])
+        if isinstance(request, Detach):
+            self._handle_detach(request)
+            return
         if isinstance(request, Renew):
             self._handle_renewal(request)
         elif isinstance(request, HoldRequest):
             self._update_hold(request)
         elif isinstance(request, Abandon) and isinstance(request.target, Store):
             self._stores.send_next(request.target.name)
+        elif isinstance(request, Abandon) and isinstance(request.target, Detach):
+            self.detaches.forget(request.target)
         request.settle()
+
+    def _handle_detach(self, request: Detach) -> None:
+        hold = request.hold
+        if request.error is None:
+            hold.is_detached = True
+            hold.outlives(None)
+            if self.holds.get(hold.id) is hold:
+                self._remove(hold)
+            hold.end(None)
+            if not request.settle():
+                self.withdraw_detach(request, Error("its event loop is closed"))
+        elif request.is_definite(request.response["status"]):
+            self.detaches.forget(request)
+            self._update_hold(request)
+            hold.detach = None
+            request.refuse(request.error)
+        else:
+            hold.error = hold.error or LockLost(UNKNOWN_DETACH)
+            self.withdraw_detach(request, Unavailable(str(request.error)))
 
     def _handle_renewal(self, renewal: Renew) -> None:
         self._renewal = None
@@ -356,6 +403,8 @@ class Session:
             request.judge_loss()
             if (loss := self._early_losses.get(hold.id)) and loss.is_forced:
                 request.is_revoked = True
+            elif request.follows_detach:
+                request.error = None
         if isinstance(request, Extend) and "until_ms" in request.response:
             hold.until_ms = max(hold.until_ms, request.response["until_ms"])
         elif isinstance(request, Release) and request.report:

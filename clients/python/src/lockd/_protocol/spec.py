@@ -70,9 +70,17 @@ class JobTerms(NamedTuple):
 
 
 class Spec:
-    __slots__ = ("fields", "job", "leaves_trace", "name", "parts", "terms")
+    __slots__ = ("fields", "is_resume", "job", "leaves_trace", "name", "parts", "terms")
 
-    def __init__(self, parts: Sequence[Part], terms: Terms, job: JobTerms | None = None) -> None:
+    def __init__(
+        self,
+        parts: Sequence[Part],
+        terms: Terms,
+        job: JobTerms | None = None,
+        *,
+        hold_key: str = "",
+    ) -> None:
+        """With a ticket's `hold_key`, the acquire resumes a detached lock."""
         if not 0 < len(parts) <= _LOCKS_MAX:
             raise Invalid(f"an acquire takes 1 to {_LOCKS_MAX} locks")
         names = []
@@ -88,6 +96,9 @@ class Spec:
         self.fields = f',"locks":[{",".join(locks)}]'
         if any(terms):
             self.fields += f",{_encode_nonzero(terms)[1:-1]}"
+        self.is_resume = bool(hold_key)
+        if hold_key:
+            self.fields += f',"resume":true,"hold_key":"{hold_key}"'
 
     @property
     def is_exclusive(self) -> bool:

@@ -7,9 +7,12 @@ from collections import OrderedDict, deque
 from math import inf
 
 from .._native import now
-from .requests import Acquire, Inspect, Request, has_result
+from .requests import Abandon, Acquire, Detach, Inspect, Request, has_result
 
 WINDOW_SIZE = 1024
+# An unsettled detach holds the window back until its abandon has a response. So each needs room for
+# that abandon, and there must be some for the renewals that precede it.
+_SIZE_WITH_DETACH = WINDOW_SIZE // 2 - 32
 
 
 class Window:
@@ -18,6 +21,8 @@ class Window:
     def __init__(self) -> None:
         self.backlog: deque[Request] = deque()  # not yet numbered
         self.unanswered: OrderedDict[int, Request] = OrderedDict()
+        # The ids of the detaches that the cluster must remember, so that an abandon can undo them.
+        self.unsettled: dict[int, None] = {}
         self.output = bytearray()
         self.next_id = 1
         self.seen = 0  # the last event that was handled
@@ -30,8 +35,9 @@ class Window:
 
     @property
     def mark(self) -> int:
-        """The lowest id that has no response."""
-        return next(iter(self.unanswered), self.next_id)
+        """The lowest id that has no response, or is unsettled."""
+        mark = next(iter(self.unanswered), self.next_id)
+        return min(mark, next(iter(self.unsettled))) if self.unsettled else mark
 
     @property
     def has_results(self) -> bool:
@@ -66,11 +72,13 @@ class Window:
         """Sends as much of the backlog as the window admits, and returns the acquires among it."""
         acquires: list[Acquire] = []
         salt = 0
-        limit = self.mark + WINDOW_SIZE
+        if self.unsettled:  # renewals can use up the room, if a caller is stalled for long enough
+            self.unsettled = {i: None for i in self.unsettled if self.next_id < i + WINDOW_SIZE}
+        mark = self.mark
         # One reading precedes them all (L1), so their responses renew the lease only once.
         time = now()
         progress = self._progress()
-        while self.backlog and self.next_id < limit:
+        while self.backlog and self.next_id < mark + self._size_for(self.backlog[0]):
             request = self.backlog.popleft()
             if request.done:  # its caller has given up
                 continue
@@ -81,8 +89,16 @@ class Window:
                 request.salt = (salt + self.next_id) % 2**32
                 request.early_result = None
                 acquires.append(request)
+            elif isinstance(request, Detach):
+                self.unsettled[self.next_id] = None
             self._send(request, time, progress)
         return acquires
+
+    def _size_for(self, request: Request) -> int:
+        if not (self.unsettled or isinstance(request, Detach)):
+            return WINDOW_SIZE
+        undoes_detach = isinstance(request, Abandon) and isinstance(request.target, Detach)
+        return WINDOW_SIZE if undoes_detach else _SIZE_WITH_DETACH
 
     def retry_later(self, request: Request, pause: float) -> None:
         self._retries.append(request)
@@ -96,6 +112,8 @@ class Window:
         self.retry_at = inf
 
     def _write(self, request: Request) -> None:
+        if isinstance(request, Detach):
+            request.copies += 1
         if self.accepts_brief and isinstance(request, Inspect) and request.is_brief:
             # Not part of the line, because a retry can reach an older node.
             self.output += request.line.removesuffix(b"}\n") + b',"brief":true}\n'

@@ -7,7 +7,7 @@ from .._core.close import close
 from .._core.job import Days, Job, job_terms
 from .._protocol.spec import Part, Spec
 from .._waiting import run
-from .lock import DistributedLock, Election, ReadWriteLock, ReentrantLock, Semaphore
+from .lock import DistributedLock, Election, ReadWriteLock, ReentrantLock, ResumableLock, Semaphore
 
 
 class Client(BaseClient):
@@ -109,6 +109,19 @@ class Client(BaseClient):
         return DistributedLock(
             self, self._combined_spec(locks, self._terms(max_hold, min_hold, who, why))
         )
+
+    def resume(
+        self, ticket: str | bytes, *, who: str | None = None, why: str | None = None
+    ) -> ResumableLock:
+        """Returns a handle on the lock of a ticket from `Grant.detach`, without using the network.
+
+        `with client.resume(ticket) as grant:` takes the lock over, and frees it if the block
+        succeeds. See `ResumableLock` for the other outcomes. `who` and `why` are as for `lock`.
+
+        Raises:
+            Invalid: The ticket is malformed. White space around it is ignored.
+        """
+        return ResumableLock(self, self._resume_spec(ticket, who, why))
 
     def election(self, name: str, candidate: str) -> Election:
         """Returns a handle on an election, for a candidate whose name has 1 to 128 bytes."""

@@ -8,6 +8,7 @@ from typing import Any, NoReturn, TypeVar, overload
 from .._core.decorator import decorate
 from .._core.lock import Handle
 from .._core.reentrant import ReentrantHandle
+from .._core.resume import ResumeHandle
 from .._core.statement import Statement, guarded
 from .._protocol.engine import Engine
 from .._protocol.lease import Hold
@@ -197,6 +198,20 @@ class ReentrantLock(DistributedLock, ReentrantHandle[Grant]):
     any of the client's reentrant handles with that name, and needs no network. It has the first
     acquire's token, lease and options, and raises Invalid if it asks for others. Re-entering a lost
     lock raises LockLost.
+    """
+
+
+class ResumableLock(DistributedLock, ResumeHandle[Grant]):
+    """A handle on a detached lock, from `Client.resume`. One worker at a time can acquire it.
+
+    An acquire only tries, whatever its timeout, and never re-enters. While another worker has the
+    lock, `acquire` returns False and a block raises NotAcquired: retry later. Both raise HoldEnded
+    once the ticket is no longer valid. The grant is an ordinary one, with a higher token.
+
+    The lock is freed by a block that ends without an exception and has not lost its grant, or by
+    `release` of a valid grant. After any other end, the ticket can be resumed again: at once after
+    an exception, a cancellation or a close, and within one TTL after a crash. So prefer a block to
+    `release` in a `finally` clause, and raise to leave the work unfinished.
     """
 
 

@@ -1,0 +1,65 @@
+"""Follows each detach until its caller has the ticket, or the cluster has undone it.
+
+Safety:
+    Invariant: a grant passes no check while a copy of its detach can execute or has executed.
+
+    - `Hold.detach` is set before the request is sent. Enforced by `add`.
+    - Only a refusal that covers every copy resets it. Enforced by `Detach.is_definite`.
+"""
+
+from __future__ import annotations
+
+from ..errors import Error, Invalid, NotHeld
+from .requests import Abandon, Detach
+from .window import Window
+
+REENTERED = "it has been re-entered: detach it once the inner acquires have been released"
+UNKNOWN_DETACH = "its detach did not return a ticket, so the client has given the grant up"
+
+
+class Detaches:
+    """Only the engine's thread calls its methods."""
+
+    def __init__(self, window: Window) -> None:
+        self.pending: dict[Detach, None] = {}  # neither refused, delivered nor withdrawn
+        self._window = window
+
+    def add(self, request: Detach) -> None:
+        hold = request.hold
+        if hold.detach is not None:
+            request.refuse(NotHeld(f"{hold.spec.name!r} is already being detached"))
+            return
+        hold.detach = request  # first, so that a re-entry is either counted here or fails its check
+        if len(hold.entries or ()) > 1:
+            hold.detach = None
+            request.refuse(Invalid(f"cannot detach {hold.spec.name!r}: {REENTERED}"))
+            return
+        self.pending[request] = None
+        self._window.backlog.append(request)
+
+    def forget(self, request: Detach) -> None:
+        self.pending.pop(request, None)
+        self._window.unsettled.pop(request.id, None)
+
+    def forget_delivered(self) -> bool:
+        """Returns whether a caller has yet to take a ticket that is ready."""
+        for request in [r for r in self.pending if not r.undecided]:
+            self.forget(request)
+        return any(request.done for request in self.pending)
+
+    def withdraw(self, request: Detach, error: Error) -> bool:
+        """Abandons a detach and returns True, unless its ticket was delivered or it has ended."""
+        if request not in self.pending:
+            return False
+        try:
+            del request.undecided[0]
+        except IndexError:  # its caller has just taken the ticket
+            return False
+        del self.pending[request]
+        request.error = error  # even after a success
+        request.settle()
+        if request.id:
+            self._window.unanswered.pop(request.id, None)
+            # fault:python-unknown-detach-stays self._window.backlog.appendleft -> id
+            self._window.backlog.appendleft(Abandon(request))
+        return True
