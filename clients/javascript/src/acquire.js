@@ -6,7 +6,7 @@ const { InvalidError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { Nesting, noteInnerLoss, withEnclosing } = require('./nesting.js');
 const { LIMITS } = require('./protocol.js');
-const { RELEASED, errorOf, isRefusal, lost, namesOf } = require('./results.js');
+const { RELEASED, errorOf, isFromNode, isRefusal, lost, namesOf } = require('./results.js');
 const { messageOf, timers, warn } = require('./runtime.js');
 const { newSalt } = require('./unique.js');
 const { validateDuration, validateOptions, validateSignal } = require('./validate.js');
@@ -40,6 +40,7 @@ const { validateDuration, validateOptions, validateSignal } = require('./validat
  * @property {string} [candidate] Makes the acquire a campaign.
  * @property {() => JobSpec} [job] Makes the grant a run of a job. It is called for each request.
  * @property {boolean} [isTick] Whether that job has a schedule.
+ * @property {string} [holdKey] A ticket's key, which makes the acquire a resume.
  */
 
 /**
@@ -63,6 +64,16 @@ const ALREADY_LEADING = {
   status: 'leading',
   error: 'this candidate already leads through this client',
 };
+
+/** @type {Result} */
+const HOLD_ENDED = {
+  status: 'hold_ended',
+  error:
+    'the hold has ended: it was freed, detached again or revoked, or it expired; this does not ' +
+    'prove that the work was done',
+};
+
+const RESUMED_BY_ANOTHER = 'another worker has resumed it: retry later';
 
 const CHAIN_ADVICE =
   'LOCKD_WITHIN nests this program in the locks of a `lockd run`: clear that variable if the ' +
@@ -148,7 +159,7 @@ class Acquisition {
           throw errorOf(this.#explain(result));
         }
         outcome = result.status === 'bad_tick' ? 'failed' : 'not_acquired';
-        return result;
+        return this.#target.holdKey ? { ...result, error: RESUMED_BY_ANOTHER } : result;
       }
       if (!this.#outerLoss) {
         throw this.#signal?.reason;
@@ -168,8 +179,10 @@ class Acquisition {
     return Boolean(this.#signal?.aborted || this.#outerLoss);
   }
 
-  /** @param {Result} failure */
-  #explain(failure) {
+  /** @param {Result} result */
+  #explain(result) {
+    const hasEnded = this.#target.holdKey && isFromNode(result) && result.status === 'not_held';
+    const failure = hasEnded ? HOLD_ENDED : result;
     const mightBeChain = failure.status === 'deadlock' && this.#core.chain.length > 0;
     const advice = mightBeChain ? `; ${CHAIN_ADVICE}` : '';
     return { ...failure, error: `${namesOf(this.#target.locks)}: ${failure.error}${advice}` };
@@ -187,7 +200,7 @@ class Acquisition {
    * @returns {AcquireCommand}
    */
   #command(session) {
-    const { locks, maxHold, minHold, who, why, candidate, job } = this.#target;
+    const { locks, maxHold, minHold, who, why, candidate, job, holdKey } = this.#target;
     const within = this.#within.filter(hold => session.holds.has(hold)).map(({ id }) => id);
     within.unshift(...this.#core.chain);
     return {
@@ -202,6 +215,8 @@ class Acquisition {
       why,
       within: within.length > 0 ? within.slice(-LIMITS.within) : undefined,
       job: job?.(),
+      resume: holdKey ? true : undefined,
+      hold_key: holdKey,
     };
   }
 

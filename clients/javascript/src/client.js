@@ -8,6 +8,7 @@ const { Job } = require('./job.js');
 const { Election, Lock, RWLock } = require('./lock.js');
 const { SocketNetwork } = require('./network.js');
 const { LIMITS } = require('./protocol.js');
+const { Resumption } = require('./resume.js');
 const { settingsOf } = require('./settings.js');
 const {
   validateCount,
@@ -147,6 +148,19 @@ class Client {
     const target = this.#target({ name }, options);
     target.candidate = validateText('candidate', candidate, LIMITS.ownerSize);
     return new Election(this.#core, target);
+  }
+
+  /**
+   * Returns the lock that a ticket hands over, for a worker to take: see `grant.detach`. The client
+   * needs the right to acquire the lock, but not the identity of the one that detached it.
+   * @example
+   * await client.resume(message.ticket).run(grant => exportAll(grant.token));
+   * @param {string} ticket Surrounding white space is ignored.
+   * @returns {Resumption}
+   * @throws {InvalidError} The ticket is malformed.
+   */
+  resume(ticket) {
+    return new Resumption(this.#core, ticket);
   }
 
   /**

@@ -70,6 +70,24 @@ class ForbiddenError extends LockdError {
 }
 
 /**
+ * A ticket no longer resumes its lock: a worker has freed it or detached it again, its max hold has
+ * expired, or an operator has released it. Retrying will not help. It does not prove that the work
+ * was done, so check your own records.
+ */
+class HoldEndedError extends LockdError {
+  name = 'HoldEndedError';
+
+  /**
+   * @param {string} message
+   * @param {string} [code]
+   * @param {{ cause?: unknown }} [options]
+   */
+  constructor(message, code = 'hold_ended', options) {
+    super(message, code, options);
+  }
+}
+
+/**
  * An argument or the configuration is wrong (`invalid`), a job's schedule or clock is rejected
  * (`bad_tick`), or the nodes belong to another cluster (`wrong_cluster`). The call had no effect.
  */
@@ -135,7 +153,7 @@ class NotAcquiredError extends LockdError {
   }
 }
 
-/** You have already released the grant. */
+/** You have already released or detached the grant. */
 class NotHeldError extends LockdError {
   name = 'NotHeldError';
 
@@ -203,6 +221,7 @@ module.exports = {
   ConflictError,
   DeadlockError,
   ForbiddenError,
+  HoldEndedError,
   InvalidError,
   LockLostError,
   NotAcquiredError,

@@ -1,20 +1,31 @@
 'use strict';
 
 const { now } = require('./clock.js');
+const { Detachment } = require('./detach.js');
 const { InvalidError } = require('./errors.js');
 const { noteInnerLoss } = require('./nesting.js');
 const { patienceOf } = require('./patience.js');
-const { INTERRUPTED, RELEASED, errorOf, isFromNode, lost, namesOf } = require('./results.js');
+const {
+  DETACHED,
+  GONE,
+  INTERRUPTED,
+  RELEASED,
+  errorOf,
+  isFromNode,
+  namesOf,
+} = require('./results.js');
 const { warn } = require('./runtime.js');
 const { StoreQueue } = require('./stores.js');
 const { validateMaxHold, validateOptions, validateValue } = require('./validate.js');
 
+/** @import { DetachOptions } from './detach.js' */
 /** @import { Hold } from './hold.js' */
 /** @import { Result } from './protocol.js' */
 /** @import { RunningWork } from './running.js' */
 /** @import { Session } from './session.js' */
 
-const GONE = lost('the cluster no longer has the grant');
+/** The detached hold can have expired already, so the lock can have another holder. */
+const DETACHING = { status: 'not_held', error: 'the lock is being detached' };
 
 /**
  * The result of one successful acquire.
@@ -84,7 +95,7 @@ class Grant {
    * Aborts when the grant is lost or released, with the error that `check` then throws. Reading it
    * consults the clock, but a stored signal cannot abort while the event loop is blocked.
    * Under `run`, a job or `await using`, it also aborts when the client is closed or an enclosing
-   * grant is lost, although its own lock stays held.
+   * grant is lost, although its own lock stays held. A `detach` aborts it only outside those forms.
    *
    * Once aborted, it stays so, even if the grant becomes valid again. It is created when you first
    * read it, and reports no loss that was over by then.
@@ -92,7 +103,8 @@ class Grant {
    */
   get signal() {
     const hold = this.#hold;
-    const failure = hold.holds.checkForProgram(hold);
+    const ended = hold.holds.checkForProgram(hold);
+    const failure = hold.sparesWork(ended) ? undefined : ended;
     const reason = failure ?? hold.nesting?.check() ?? hold.stoppedBy;
     const controller = (hold.endController ??= new AbortController());
     if (failure) {
@@ -128,7 +140,8 @@ class Grant {
    * @returns {void}
    * @throws {LockLostError} Another client might hold the lock or, under `run` or `await using`,
    *   an enclosing one.
-   * @throws {NotHeldError | ClosedError} You have released the grant, or a close has.
+   * @throws {NotHeldError | ClosedError} You have released or detached the grant, or a close has
+   *   released it.
    */
   check() {
     this.#throwIfInvalid();
@@ -199,8 +212,35 @@ class Grant {
   }
 
   /**
+   * Ends the grant, but keeps its lock taken for a worker in any process: see `client.resume`. The
+   * lock is never free in between. A resumed grant's old ticket ends with this call.
+   *
+   * `check` fails while the call is in progress, and after its success. A release and the end of
+   * `run` wait for it, and then do nothing. After any error but those that say otherwise below, the
+   * grant is still valid.
+   * @example
+   * const ticket = await client.lock('export').run(grant => grant.detach({ maxHold: 600_000 }));
+   * @param {DetachOptions} options
+   * @returns {Promise<string>} The ticket. It is a secret: keep it out of logs.
+   * @throws {InvalidError} The grant is not of one exclusive lock, has a min hold, or is a job's or
+   *   a leader's.
+   * @throws {UnsupportedError} The backend would not keep the lock, or an upgrade is not finalized.
+   * @throws {LockLostError | NotHeldError | ClosedError} The grant is not valid.
+   * @throws {UnavailableError} Unless the request was never sent, its outcome is unknown. The grant
+   *   is then lost, and the client frees either result in the background. If its session expires
+   *   first, the lock can stay taken for `maxHold`.
+   */
+  async detach(options) {
+    const detachment = new Detachment(this.#session, this.#hold, options);
+    this.#throwIfInvalid();
+    return detachment.run();
+  }
+
+  /**
    * Ends the grant for good. Release a lost grant too, or its lock can stay taken while the client
    * lives. A second call has the outcome of the first.
+   *
+   * For a valid grant of `client.resume`, it also ends the ticket: call it only after a success.
    * @returns {Promise<boolean>} True once the cluster has confirmed the release or `client.close()`
    *   has released the grant, or immediately with the option `backgroundRelease`. False if it
    *   has not responded within the client's timeout, or within a TTL once the lease has run out. The
@@ -211,6 +251,7 @@ class Grant {
    */
   async release() {
     const isFirst = !this.#hold.isReleased;
+    this.#hold.hasSucceeded ||= isFirst;
     await this.#release();
     const failure = await this.#released;
     if (!failure) {
@@ -232,6 +273,9 @@ class Grant {
    * Releases the grant at the end of an `await using` block, with the errors of `lock.run`.
    * `await using` reads this property when the block begins, which keeps the lock until the
    * release, as under `lock.run`.
+   *
+   * It cannot tell whether the block has succeeded. So it leaves the lock of a resumed grant for a
+   * redelivery, unless the block has called `release`.
    * @returns {() => Promise<void>}
    */
   get [Symbol.asyncDispose]() {
@@ -262,7 +306,7 @@ class Grant {
   static async releaseAfterWork(grant, errorOptions) {
     const ended = grant.#hold.isReleased ? undefined : grant.#failure();
     const failure = (await grant.#release()) ?? ended; // the exit ends the lock too
-    if (failure && failure.status !== 'unavailable') {
+    if (failure && failure !== DETACHED && failure.status !== 'unavailable') {
       throw errorOf(failure, errorOptions);
     }
   }
@@ -307,8 +351,9 @@ class Grant {
 
   #throwIfInvalid() {
     const failure = this.#session.holds.checkForProgram(this.#hold);
-    if (failure) {
-      throw errorOf(failure);
+    // fault:javascript-detaching-grant-passes this.#hold.detaching -> false
+    if (failure || this.#hold.detaching) {
+      throw errorOf(failure ?? DETACHING);
     }
   }
 
@@ -320,7 +365,7 @@ class Grant {
       }
       return;
     }
-    if (result.status === 'not_held') {
+    if (result.status === 'not_held' && !this.#hold.detaching) {
       this.#session.holds.end(this.#hold, GONE);
     }
     this.#throwIfInvalid();
@@ -341,7 +386,14 @@ class Grant {
   async #sendRelease() {
     const { holds, releases, settings } = this.#session;
     const hold = this.#hold;
+    if (hold.detaching) {
+      await hold.detaching;
+    }
     const failure = this.#failure();
+    if (failure === DETACHED) {
+      holds.stop(hold, failure);
+      return undefined;
+    }
     // fault:javascript-release-throws-for-outage !hold.hasWork -> false
     if (failure === INTERRUPTED && !hold.hasWork && holds.has(hold)) {
       return this.#releaseInterrupted();
@@ -356,6 +408,8 @@ class Grant {
       return failure.status === 'closed' ? undefined : failure;
     }
     this.#validUntil = hold.hasWork ? holds.deadlineOf(hold) : Infinity;
+    // fault:javascript-failed-block-frees hold.hasSucceeded -> true
+    hold.frees = hold.isResumed && hold.hasSucceeded && !loss;
     holds.end(hold, RELEASED);
     if (settings.backgroundRelease && releases.admits(hold)) {
       this.#session.call(hold.releaseCommand(), { released: hold.locks });

@@ -1,6 +1,7 @@
 'use strict';
 
 const { now } = require('./clock.js');
+const { DETACHED } = require('./results.js');
 
 /** @import { Holds } from './holds.js' */
 /** @import { Nesting } from './nesting.js' */
@@ -47,6 +48,15 @@ class Hold {
   passes = 0;
   /** Whether the program has released the grant, even after a loss. */
   isReleased = false;
+  /** Whether the program has said that its work is done: `run` has returned, or it has released. */
+  hasSucceeded = false;
+  /** Whether the release also ends the detached hold that the grant has resumed. */
+  frees = false;
+  /**
+   * It exists while a detach is in flight, and resolves afterward.
+   * @type {Promise<void> | undefined}
+   */
+  detaching;
   /** How many unfinished acquires the grant encloses. */
   enclosed = 0;
   /**
@@ -76,6 +86,8 @@ class Hold {
   leavesTrace;
   /** @readonly */
   isRun;
+  /** @readonly */
+  isResumed;
   /** @readonly */
   tick;
   /**
@@ -125,6 +137,7 @@ class Hold {
     this.isReentry = granted.count > 1;
     this.leavesTrace = Boolean(command.min_hold_ms || command.job);
     this.isRun = Boolean(command.job);
+    this.isResumed = Boolean(command.resume);
     this.tick = granted.tick;
     this.candidacy = candidacyOf(command);
   }
@@ -132,6 +145,15 @@ class Hold {
   /** Whether the release must cancel a min hold or a run, because no work has begun. */
   get isVoid() {
     return this.leavesTrace && !this.isDelivered;
+  }
+
+  /**
+   * Reports whether the hold's signal ignores a failure. After a detach, the work's next step is to
+   * pass the ticket on.
+   * @param {Result | undefined} failure
+   */
+  sparesWork(failure) {
+    return failure === DETACHED && this.hasWork && !this.isReleased;
   }
 
   /**
@@ -164,7 +186,8 @@ class Hold {
 
   /** @returns {Command} */
   releaseCommand() {
-    return { op: 'release', grant: this.id, void: this.isVoid || undefined, end: this.runEnd };
+    const { id: grant, isVoid, runEnd: end, frees } = this;
+    return { op: 'release', grant, void: isVoid || undefined, end, frees: frees || undefined };
   }
 }
 

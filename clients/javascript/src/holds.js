@@ -300,7 +300,9 @@ class Holds {
     this.#active.delete(hold.id);
     this.leaks.forget(hold);
     hold.nested?.forEach(nesting => nesting.notice(hold));
-    hold.endController?.abort(errorOf(reason));
+    if (!hold.sparesWork(reason)) {
+      hold.endController?.abort(errorOf(reason));
+    }
   }
 
   /**
@@ -335,7 +337,8 @@ class Holds {
    * @param {Result} reason
    */
   stop(hold, reason) {
-    hold.endController?.abort(errorOf(this.check(hold) ?? reason));
+    const failure = this.check(hold);
+    hold.endController?.abort(errorOf(failure && !hold.sparesWork(failure) ? failure : reason));
   }
 
   /** Returns the releases that would cancel the min holds and runs of undelivered grants. */

@@ -3,6 +3,7 @@
 // A call passes through these modules, from the API down to the socket:
 //
 //   client, lock, grant            the public classes, which validate arguments
+//   detach, resume, ticket         hand a lock to another process
 //   job, run, reports              run a function once per slot, and record its result
 //   declarations, fingerprint      tell the cluster a job's schedule and arguments
 //   acquire                        turns one acquire into requests, and delivers only valid grants
@@ -28,6 +29,7 @@ const {
   ConflictError,
   DeadlockError,
   ForbiddenError,
+  HoldEndedError,
   InvalidError,
   LockLostError,
   NotAcquiredError,
@@ -39,6 +41,7 @@ const {
 
 /** @typedef {import('./acquire.js').AcquireOptions} AcquireOptions */
 /** @typedef {import('./settings.js').ClientOptions} ClientOptions */
+/** @typedef {import('./detach.js').DetachOptions} DetachOptions */
 /** @typedef {import('./lock.js').Election} Election */
 /** @typedef {import('./grant.js').Grant} Grant */
 /** @typedef {import('./lock.js').Holder} Holder */
@@ -51,6 +54,8 @@ const {
 /** @typedef {import('./lock.js').Lock} Lock */
 /** @typedef {import('./client.js').LockOptions} LockOptions */
 /** @typedef {import('./settings.js').Report} Report */
+/** @typedef {import('./resume.js').ResumeOptions} ResumeOptions */
+/** @typedef {import('./resume.js').Resumption} Resumption */
 /** @typedef {import('./lock.js').RWLock} RWLock */
 /** @typedef {import('./job.js').ScheduledGrant} ScheduledGrant */
 /**
@@ -72,6 +77,7 @@ module.exports = {
   ConflictError,
   DeadlockError,
   ForbiddenError,
+  HoldEndedError,
   InvalidError,
   LockLostError,
   NotAcquiredError,

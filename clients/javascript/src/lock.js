@@ -128,6 +128,7 @@ class Lock {
       await Grant.finishWork(grant, Grant.releaseAfterWork(grant, { cause }));
       throw cause;
     }
+    Grant.stateOf(grant).hold.hasSucceeded = true;
     await Grant.finishWork(grant, Grant.releaseAfterWork(grant));
     return value;
   }

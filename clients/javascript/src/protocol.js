@@ -23,6 +23,8 @@
  * @property {string} [why]
  * @property {string[]} [within]
  * @property {JobSpec} [job]
+ * @property {true} [resume]
+ * @property {string} [hold_key]
  */
 
 /**
@@ -79,7 +81,8 @@
  *   | ReportCommand
  *   | { op: 'declare', job: JobSpec }
  *   | { op: 'abandon', target: number }
- *   | { op: 'release', grant: string, void?: true, end?: RunEnd }
+ *   | { op: 'release', grant: string, void?: true, end?: RunEnd, frees?: true }
+ *   | { op: 'detach', grant: string, name: string, hold_key: string, max_hold_ms: number }
  *   | { op: 'extend', grant: string, max_hold_ms: number }
  *   | { op: 'watch', grant: string }
  *   | { op: 'inspect', name: string }
@@ -118,6 +121,7 @@
  * @property {LockState} [lock]
  * @property {Tick} [tick]
  * @property {import('./hold.js').Hold} [hold] The session adds it to a granted acquire's result.
+ * @property {boolean} [isWithdrawn] The session adds it if a failed detach might have executed.
  */
 
 /**

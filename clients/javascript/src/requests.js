@@ -3,11 +3,17 @@
 
 const { now } = require('./clock.js');
 const { LIMITS } = require('./protocol.js');
+const { isFromNode } = require('./results.js');
 
 /** @import { CallOptions } from './calls.js' */
 /** @import { Connector } from './connector.js' */
 /** @import { Command, Result } from './protocol.js' */
 /** @import { PendingReleases } from './releases.js' */
+
+/** The cluster's own verdicts on a detach, which every copy of the request gets. */
+const DETACH_VERDICTS = ['ok', 'not_held', 'mode_conflict'];
+/** A node can give these by itself, while another one executes a copy. */
+const DETACH_REJECTIONS = ['forbidden', 'invalid', 'level', 'limit', 'unsupported'];
 
 /** One command, from its first attempt to its result. */
 class Request {
@@ -28,6 +34,8 @@ class Request {
    * @readonly
    */
   isBrief;
+  /** Whether it abandons the detach with the previous ID. */
+  isWithdrawal = false;
   /** 0 until the request is first sent. */
   id = 0;
   line = '';
@@ -70,10 +78,27 @@ class Request {
     }
   }
 
+  /** How many IDs it takes. A detach reserves one for its abandon: see RequestWindow.withdraw. */
+  get width() {
+    return this.command.op === 'detach' ? 2 : 1;
+  }
+
+  /**
+   * Reports whether this is a detach that might have executed, or still might, despite its result.
+   * @param {Result} result
+   */
+  isDetachInDoubt(result) {
+    if (this.command.op !== 'detach' || this.id === 0) {
+      return false;
+    }
+    const isRejected = this.attempts === 1 && DETACH_REJECTIONS.includes(result.status);
+    return !(isFromNode(result) && (isRejected || DETACH_VERDICTS.includes(result.status)));
+  }
+
   /**
    * Returns what must execute before the session closes, if this unfinished request could
-   * otherwise leave the min hold or the run of a grant that no caller has received, or lose a
-   * run's result.
+   * otherwise leave the min hold or the run of a grant that no caller has received, lose a run's
+   * result, or leave a detached hold whose work is done.
    * @returns {Command | undefined}
    */
   withdrawal() {
@@ -84,7 +109,8 @@ class Request {
           ? { op: 'abandon', target: id }
           : undefined;
       case 'release':
-        return command.void || command.end ? command : undefined;
+        // fault:javascript-close-overtakes-freeing command.frees -> false
+        return command.void || command.end || command.frees ? command : undefined;
       case 'abandon':
       case 'report':
         return command;
@@ -151,7 +177,7 @@ class RequestWindow {
     if (this.#releases.defers(request)) {
       return;
     }
-    if (this.#backlog.size === 0 && this.#hasRoom()) {
+    if (this.#backlog.size === 0 && this.#hasRoom(request)) {
       this.issue(request);
     } else {
       this.#backlog.add(request);
@@ -163,7 +189,31 @@ class RequestWindow {
    * @param {Request} request
    */
   issue(request) {
-    const id = this.#nextId++;
+    const id = this.#nextId;
+    this.#nextId += request.width;
+    this.#issueAs(id, request);
+  }
+
+  /**
+   * Replaces a detach in flight by its abandon. The cluster finds the detached hold through the
+   * detach's response, which it keeps only until `mark` passes it. So `mark` waits for the abandon,
+   * which would never fit into a full window if it had no ID yet.
+   * @param {Request} detach
+   * @param {string} name Its lock's. Tries, reads and a close wait, as for a background release.
+   */
+  withdraw(detach, name) {
+    const abandon = new Request({ op: 'abandon', target: detach.id }, { released: [{ name }] });
+    abandon.isWithdrawal = true;
+    this.#releases.defers(abandon);
+    this.#forget(detach);
+    this.#issueAs(detach.id + 1, abandon);
+  }
+
+  /**
+   * @param {number} id
+   * @param {Request} request
+   */
+  #issueAs(id, request) {
     const fields = JSON.stringify(request.command).slice(1);
     request.id = id;
     request.line = `{"id":${id},"mark":${this.#mark},"seen":${this.seen},${fields}\n`;
@@ -232,19 +282,26 @@ class RequestWindow {
   }
 
   #advance() {
-    while (this.#mark < this.#nextId && !this.#inFlight.has(this.#mark)) {
+    while (this.#mark < this.#nextId && this.#isSettled(this.#mark)) {
       this.#mark++;
     }
     this.#issueBacklog();
   }
 
-  #hasRoom() {
-    return this.#connector.isReady && this.#nextId < this.#mark + LIMITS.window;
+  /** @param {number} id */
+  #isSettled(id) {
+    // fault:javascript-mark-passes-unknown-detach this.#inFlight.get(id + 1)?.isWithdrawal -> false
+    return !this.#inFlight.has(id) && !this.#inFlight.get(id + 1)?.isWithdrawal;
+  }
+
+  /** @param {Request} request */
+  #hasRoom({ width }) {
+    return this.#connector.isReady && this.#nextId + width <= this.#mark + LIMITS.window;
   }
 
   #issueBacklog() {
     for (const request of this.#backlog) {
-      if (!this.#hasRoom()) {
+      if (!this.#hasRoom(request)) {
         return;
       }
       this.#backlog.delete(request);

@@ -13,6 +13,7 @@ const ERROR_CLASSES = new Map([
   ['closed', errors.ClosedError],
   ['deadlock', errors.DeadlockError],
   ['forbidden', errors.ForbiddenError],
+  ['hold_ended', errors.HoldEndedError],
   ['invalid', errors.InvalidError],
   ['kind_conflict', errors.ConflictError],
   ['level', errors.UnsupportedError],
@@ -31,6 +32,11 @@ const REFUSALS = ['busy', 'timeout', 'not_due', 'bad_tick'];
 
 /** @type {Result} */
 const RELEASED = { status: 'not_held', error: 'the lock was released' };
+
+/** @type {Result} */
+const DETACHED = { status: 'not_held', error: 'the lock was detached' };
+
+const GONE = lost('the cluster no longer has the grant');
 
 /** The session's local lease ran out. It is the only loss after which a grant can be revived. */
 const INTERRUPTED = lost('the session was not renewed in time');
@@ -94,6 +100,8 @@ function namesOf(locks) {
 }
 
 module.exports = {
+  DETACHED,
+  GONE,
   INTERRUPTED,
   RELEASED,
   errorOf,

@@ -169,8 +169,13 @@ class Session {
     }
     const reason = { status: 'closed', error: why };
     if (this.#id) {
+      const detaches = this.#window.requests().filter(each => each.isDetachInDoubt(reason));
+      detaches.forEach(detach => this.#finish(detach, reason));
       // `close` treats every grant as delivered, and would leave the others' min holds in place.
-      const unfinished = [...this.#window.requests(), ...this.#queued.values()];
+      // It follows the background releases anyway.
+      const unfinished = [...this.#window.requests(), ...this.#queued.values()].filter(
+        request => !this.releases.has(request),
+      );
       const withdrawals = unfinished.flatMap(request => request.withdrawal() ?? []);
       withdrawals.push(...this.holds.voidReleases());
       this.#failAll(reason);
@@ -372,6 +377,13 @@ class Session {
         result.hold = this.holds.add(command, /** @type {Granted} */ (result));
       } else if (mightBeGranted) {
         this.send({ op: 'abandon', target: request.id });
+      }
+    }
+    if (command.op === 'detach' && request.isDetachInDoubt(result)) {
+      result = { ...result, isWithdrawn: true }; // a copy: all calls share the session's end
+      // fault:javascript-unknown-detach-not-withdrawn !this.ended -> false
+      if (!this.ended) {
+        this.#window.withdraw(request, command.name);
       }
     }
     // A release must free the lock even if its caller has given up.

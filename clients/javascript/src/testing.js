@@ -21,8 +21,8 @@ const STOP_TIMEOUT = 1000;
  * that wrapped jobs at import. If several are open, they use the newest. Only a session from before
  * keeps its connection, so that it loses no lock.
  *
- * Timeouts, max holds and min holds follow the global `setTimeout`, so fake timers can advance
- * them. Leases follow real time, so advancing fake timers never ends one.
+ * Timeouts, min holds and max holds, also a detach's, follow the global `setTimeout`, so fake
+ * timers can advance them. Leases follow real time, so advancing fake timers never ends one.
  *
  * @example
  * const cluster = new FakeCluster();
@@ -66,8 +66,9 @@ class FakeCluster {
   }
 
   /**
-   * Makes the lock's holders lose it, as when an operator forces its release, and ends a min hold.
-   * When it returns, their `check` throws and their signals have aborted. Waiters are next.
+   * Makes the lock's holders lose it, as when an operator forces its release, and ends a min hold
+   * or a ticket. When it returns, their `check` throws and their signals have aborted. Waiters are
+   * next.
    * @param {string} name
    * @returns {void}
    */
@@ -78,6 +79,7 @@ class FakeCluster {
 
   /**
    * Returns how many grants hold the lock. A min hold that has outlasted its grant counts as one.
+   * So does a detached hold, besides the grant that has resumed it.
    * @param {string} name
    * @returns {number}
    */

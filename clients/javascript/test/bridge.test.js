@@ -55,6 +55,18 @@ test('a value needs consent to its loss', async t => {
   await accepting.lock('a').run(grant => grant.store('accepted'));
 });
 
+test('local:// hands a lock to another client', async t => {
+  const url = `local://${directory('/dev/shm')}?level=2`;
+  install();
+  const [web, worker] = [clientOf(t, url), clientOf(t, url)];
+  const ticket = await web.lock('a').run(grant => grant.detach({ maxHold: PATIENCE }));
+  await web.close();
+  assert.equal(await worker.lock('a').tryAcquire(), null);
+  await worker.resume(ticket).run(() => {});
+  await assert.rejects(worker.resume(ticket).acquire(), { name: 'HoldEndedError' });
+  await worker.lock('a').run(() => {}, { timeout: 0 });
+});
+
 test('a closed client ends its bridge', async t => {
   const dir = directory('/dev/shm');
   install(`${resolve(process.env.LOCKD)} bridge && echo '{"warning":"ended"}'`);

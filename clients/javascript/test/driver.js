@@ -24,6 +24,7 @@ const FEATURES = [
   'block',
   'callers',
   'cancel',
+  'detach',
   'election',
   'hosts',
   'inspect',
@@ -110,7 +111,7 @@ function lockOf(client, { name, mode, permits, limit }, request) {
 }
 
 /** Returns the response to a granted acquire. */
-function deliver({ id, locks: specs }, grant) {
+function deliver({ id, locks: specs, ticket }, grant) {
   grants.set(id, grant);
   const { signal, tokens } = grant;
   onAbort(signal, () => {
@@ -118,7 +119,8 @@ function deliver({ id, locks: specs }, grant) {
       print({ lost: id });
     }
   });
-  return { ok: true, tokens: specs.map(({ name }) => String(tokens[name])) };
+  const ordered = ticket ? [grant.token] : specs.map(({ name }) => tokens[name]);
+  return { ok: true, tokens: ordered.map(String) };
 }
 
 /** Blocks a function until `release`, whatever the library tells it. It makes calls on request. */
@@ -190,17 +192,18 @@ async function finishRun(id, text, stop) {
 }
 
 async function acquire(request, client) {
-  const { id, locks: specs = [], wait_ms: wait = 0, within = [] } = request;
+  const { id, locks: specs = [], wait_ms: wait = 0, within = [], ticket } = request;
   const locks = specs.map(spec => lockOf(client, spec, request));
   const controller = new AbortController();
   const options = {
-    timeout: wait < 0 ? undefined : wait,
+    ...(!ticket && { timeout: wait < 0 ? undefined : wait }),
     signal: controller.signal,
     within: within.flatMap(outer => grants.get(outer) ?? []),
   };
   cancels.set(id, controller);
   try {
-    const lock = locks.length === 1 ? locks[0] : client.all(locks, optionsOf(request));
+    const combine = () => (locks.length === 1 ? locks[0] : client.all(locks, optionsOf(request)));
+    const lock = ticket ? client.resume(ticket) : combine();
     if (request.work) {
       return await startWork(request, lock, options);
     }
@@ -266,6 +269,14 @@ const operations = {
 
   extend({ grant, max_hold_ms: maxHold }) {
     return whileHeld(grant, held => held.extend(maxHold));
+  },
+
+  async detach({ grant, max_hold_ms: maxHold = 0, wait_ms: wait }) {
+    let ticket;
+    const { ok } = await whileHeld(grant, async held => {
+      ticket = await held.detach({ maxHold, timeout: wait > 0 ? wait : undefined });
+    });
+    return { ok, ticket };
   },
 
   release({ grant, fail, stop }) {

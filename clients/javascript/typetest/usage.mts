@@ -1,6 +1,6 @@
 // Compiled, not run: an ES module uses the declarations, without the types of Node.js.
-import { Client, ConflictError, InvalidError, LockLostError } from 'lockd';
-import type { Report, Grant, Holder, JobFunction, Lock, Stored } from 'lockd';
+import { Client, ConflictError, HoldEndedError, InvalidError, LockLostError } from 'lockd';
+import type { Report, Grant, Holder, JobFunction, Lock, Resumption, Stored } from 'lockd';
 import { FakeCluster } from 'lockd/testing';
 
 const waits: number[] = [];
@@ -56,6 +56,15 @@ try {
 }
 
 export const isConfirmed: boolean = await (await lock.acquire()).release();
+
+const ticket: string = await client.lock('a').run(grant => grant.detach({ maxHold: 600_000 }));
+const resumption: Resumption = client.resume(ticket);
+export const resumed: bigint = await resumption.run(grant => grant.token);
+export const hasEnded = (error: unknown) => error instanceof HoldEndedError && error.code;
+// @ts-expect-error: a detach needs a max hold.
+await (await resumption.acquire()).detach({ timeout: 5000 });
+// @ts-expect-error: a resume never waits.
+await resumption.acquire({ timeout: 5000 });
 
 // @ts-expect-error: the result can be null.
 (await lock.tryAcquire()).check();

@@ -18,8 +18,9 @@ const { TimerGroup } = require('./timers.js');
 /** One acquire, from its request until it neither waits nor holds. */
 class Claim {
   /**
-   * A claim `lingers` after its release, until its min hold ends.
-   * @type {'waits' | 'holds' | 'lingers' | 'ended'}
+   * A claim `lingers` after its release, until its min hold ends. A `detached` one has no session,
+   * and shares its lock with at most one claim that has resumed it.
+   * @type {'waits' | 'holds' | 'lingers' | 'detached' | 'ended'}
    */
   state = 'waits';
   /** @type {string[]} */
@@ -71,6 +72,11 @@ class FakeLock {
 
   get isUnused() {
     return this.holders.size === 0 && this.waiters.size === 0;
+  }
+
+  /** The hold that a detach has left, if any. */
+  get detached() {
+    return [...this.holders.keys()].find(({ state }) => state === 'detached');
   }
 
   /** A semaphore's limit: the lowest among its holders. */

@@ -84,6 +84,11 @@ class FakeSession {
    * @type {Map<number, Claim>}
    */
   #claims = new Map();
+  /**
+   * The holds that its detaches have left, by request ID, for an abandon.
+   * @type {Map<number, Claim>}
+   */
+  #detached = new Map();
 
   /**
    * @param {LockTable} table
@@ -134,11 +139,19 @@ class FakeSession {
       case 'acquire':
         return this.#acquire(id, command);
       case 'abandon':
-        return this.#withClaim(command.target, claim => this.#table.abandon(claim));
+        return this.#abandon(command.target);
+      case 'detach':
+        return this.#withClaim(command.grant, claim => {
+          this.#detached.set(id, this.#table.detach(claim, command.hold_key, command.max_hold_ms));
+        });
       case 'release':
         return this.#withClaim(command.grant, claim => {
           if (command.end) {
             claim.job?.report(claim.tokens[0], command.end);
+          }
+          const { detached } = this.#table.lock(claim.names[0]);
+          if (command.frees && detached) {
+            this.#table.end(detached);
           }
           return command.void ? this.#table.abandon(claim) : this.#table.release(claim);
         });
@@ -164,6 +177,15 @@ class FakeSession {
         this.destroy();
         return OK;
     }
+  }
+
+  /** @param {number} target The ID of an acquire or a detach. */
+  #abandon(target) {
+    const claim = this.#claims.get(target) ?? this.#detached.get(target);
+    if (claim && claim.state !== 'ended') {
+      this.#table.abandon(claim);
+    }
+    return OK;
   }
 
   /**

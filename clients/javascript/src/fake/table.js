@@ -2,11 +2,10 @@
 'use strict';
 
 const { marginOf } = require('../lease.js');
-const { FakeLock } = require('./claim.js');
+const { Claim, FakeLock } = require('./claim.js');
 const { FakeJob } = require('./jobs.js');
 
 /** @import { Result } from '../protocol.js' */
-/** @import { Claim } from './claim.js' */
 
 const BUSY = 'the lock is held, or an earlier request waits for it';
 
@@ -52,6 +51,9 @@ class LockTable {
    */
   acquire(claim) {
     const { locks, wait_ms: wait, job } = claim.command;
+    if (claim.command.resume) {
+      return this.#resume(claim);
+    }
     claim.job = job && this.job(job.name);
     const tickRefusal = claim.job?.admit(claim);
     if (tickRefusal) {
@@ -81,6 +83,43 @@ class LockTable {
     }
     this.#notifyWatchers(claim.names);
     return { status: 'queued' };
+  }
+
+  /**
+   * Replaces a grant, and the hold that it has resumed, by a detached hold, and returns that.
+   * @param {Claim} claim
+   * @param {string} key
+   * @param {number} maxHold In milliseconds.
+   */
+  detach(claim, key, maxHold) {
+    const { locks, who, why } = claim.command;
+    const { ttl, label } = claim.claimant;
+    const hold = new Claim(
+      { ttl, label, notify() {}, forget() {} },
+      0,
+      { op: 'acquire', locks, wait_ms: 0, salt: 0, who, why, hold_key: key },
+      [],
+    );
+    const replaced = [...this.lock(locks[0].name).holders.keys()];
+    this.#grant(hold);
+    hold.state = 'detached';
+    hold.maxHold.start(maxHold, () => this.end(hold));
+    replaced.forEach(holder => this.#remove(holder));
+    return hold;
+  }
+
+  /**
+   * @param {Claim} claim
+   * @returns {Result}
+   */
+  #resume(claim) {
+    const { detached, holders } = this.lock(claim.names[0]);
+    const hasTicket = detached?.command.hold_key === claim.command.hold_key;
+    if (hasTicket && holders.size === 1) {
+      return this.#grant(claim);
+    }
+    this.#remove(claim);
+    return { status: hasTicket ? 'busy' : 'not_held' };
   }
 
   /**
