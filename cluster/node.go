@@ -209,7 +209,7 @@ func (n *Node) Capabilities() capability.Set {
 		Backend: "cluster", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true,
 		MinHold: true, Deadlocks: true,
 		Conversions: true, Choice: true, Resizing: true, Values: true, Jobs: true, Events: true,
-		Recalls: true, Copies: !alone, Tokens: capability.TokensInSequence,
+		Recalls: true, Detach: true, Copies: !alone, Tokens: capability.TokensInSequence,
 		Survives: survives,
 	}
 }

@@ -29,6 +29,7 @@ func CheckCapabilities(c, required capability.Set) error {
 		{"lock values", required.Values, c.Values},
 		{"jobs", required.Jobs, c.Jobs},
 		{"recalls", required.Recalls, c.Recalls},
+		{"detached locks", required.Detach, c.Detach},
 		{"watches", required.Events, c.Events},
 		{"detection of copied processes", required.Copies, c.Copies},
 		{"tokens that increase " + required.Tokens.String(), required.Tokens > c.Tokens, false},

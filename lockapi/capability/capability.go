@@ -34,6 +34,8 @@ type Set struct {
 	Jobs bool
 	// Recalls: Grant.Wanted is supported.
 	Recalls bool
+	// Detach: Grant.Detach and Client.Resume are supported, from feature level 2 on.
+	Detach bool
 	// Events: Client.Watch is supported.
 	Events bool
 	// Copies: two copies of a process, such as those restored from one snapshot of a virtual

@@ -278,7 +278,7 @@ func (b *Backend) Capabilities() capability.Set {
 		Backend: "local", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, MinHold: true,
 		Survives:  capability.SurvivesProcess,
 		Deadlocks: true, Conversions: true, Choice: true, Resizing: true, Values: true, Jobs: true,
-		Recalls: true, Tokens: capability.TokensInSequence, Expiry: b.leased,
+		Recalls: true, Detach: true, Tokens: capability.TokensInSequence, Expiry: b.leased,
 		Caveat: b.caveat,
 	}
 }

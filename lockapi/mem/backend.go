@@ -124,7 +124,7 @@ func (b *Backend) Capabilities() capability.Set {
 		Backend: "mem", Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true,
 		Deadlocks:   true,
 		Conversions: true, Choice: true, Resizing: true, Values: true, Jobs: true, Events: true,
-		Recalls: true, Tokens: capability.TokensInSequence,
+		Recalls: true, Detach: true, Tokens: capability.TokensInSequence,
 		Survives: capability.SurvivesClient,
 	}
 }

@@ -139,7 +139,7 @@ func (b *Backend) Capabilities() capability.Set {
 		Backend: Scheme, Fair: true, Fencing: true, Shared: true, Semaphores: true, Atomic: true, Expiry: true, MinHold: true,
 		Deadlocks:   true,
 		Conversions: true, Choice: true, Resizing: true, Values: true, Jobs: true, Events: true,
-		Recalls: true, Copies: true, Tokens: capability.TokensInSequence,
+		Recalls: true, Detach: true, Copies: true, Tokens: capability.TokensInSequence,
 		Survives: capability.SurvivesMinority,
 	}
 }

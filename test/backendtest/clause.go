@@ -36,6 +36,7 @@ const (
 	stores
 	streams
 	recalls
+	detaches
 )
 
 func (n need) capabilities() capability.Set {
@@ -44,7 +45,7 @@ func (n need) capabilities() capability.Set {
 		Semaphores: n&semaphores != 0, Atomic: n&atomically != 0, Expiry: n&expires != 0, MinHold: n&keeps != 0,
 		Deadlocks:   n&detects != 0,
 		Conversions: n&converts != 0, Choice: n&chooses != 0, Values: n&stores != 0, Events: n&streams != 0,
-		Recalls: n&recalls != 0,
+		Recalls: n&recalls != 0, Detach: n&detaches != 0,
 	}
 }
 
@@ -99,6 +100,9 @@ func refuses(t *testing.T, b backend.Backend, needs need) {
 	}
 	if _, err := g.Downgrade(u.ctx); needs&converts != 0 && (!errors.Is(err, lockapi.ErrUnsupported) || !g.Valid()) {
 		t.Errorf("downgrade: %v", err)
+	}
+	if needs&detaches != 0 {
+		u.refusesDetach(g)
 	}
 	if needs&stores != 0 && !has.Values {
 		u.store(g, "v", lockapi.ErrUnsupported)

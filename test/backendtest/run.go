@@ -29,6 +29,7 @@ func Run(t *testing.T, open func(t *testing.T) backend.Backend) {
 		{"some of several names", choiceClauses()},
 		{"values", valueClauses()},
 		{"recalls", recallClauses()},
+		{"detached locks", detachClauses()},
 		{"what happens", watchClauses()},
 		{"waiting in the background", pendingClauses()},
 		{"limits", limitClauses()},

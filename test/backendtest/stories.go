@@ -40,7 +40,8 @@ func whyEnds(e *fsm.Entry) string {
 		return "a write of a client of Redis, which only nodes send"
 	case slices.ContainsFunc(e.Commands, func(c api.Command) bool { return c.Op == api.OpKeyspace }):
 		return "a request of a client of etcd, which only nodes send"
-	case slices.ContainsFunc(e.Commands, func(c api.Command) bool { return c.MinHold != 0 }):
+	case slices.ContainsFunc(e.Commands, func(c api.Command) bool { return c.MinHold != 0 }),
+		slices.ContainsFunc(e.Commands, func(c api.Command) bool { return c.Op == api.OpDetach && c.MaxHold <= api.Second }):
 		return "a hold that nothing but its time ends"
 	case len(e.Commands) > entryMax:
 		return "an entry with more than a hundred commands"
@@ -65,6 +66,9 @@ func storyClauses() []clause {
 		needs := fair | fencing | shared | semaphores | atomically
 		if slices.Contains(advancedBooks, name) {
 			needs |= detects | converts | chooses
+		}
+		if name == "detach" {
+			needs |= detaches
 		}
 		if name == "store" {
 			needs |= stores

@@ -64,7 +64,7 @@ func newPendingAcquire(ctx context.Context, c *Client, q *Request, wait bool) *p
 	a.cmd.Wait = waitLimit(ctx, wait)
 	a.cmd.MaxHold, a.cmd.MinHold = api.Duration(q.MaxHold), api.Duration(q.MinHold)
 	a.observer = q.Observer
-	a.cmd.HoldKey = q.HoldKey
+	a.cmd.HoldKey, a.cmd.Resume = q.HoldKey, q.resumes
 	a.cmd.Job = c.jobClock.Stamp(q.Job)
 	a.isCampaign = q.Owner != "" && isCampaign(ctx)
 	a.nest(ctx, c, q.Owner != "" && !a.isCampaign)
@@ -325,6 +325,9 @@ var errReclaimed = fmt.Errorf("%w: this process did not collect the grant within
 
 // rejection returns the error of an acquire that ended without a grant.
 func rejection(a *pendingAcquire) error {
+	if a.cmd.Resume && a.result.Status == api.StatusNotHeld {
+		return backend.ErrHoldEnded
+	}
 	err := backend.Refusal(a.cmd.Specs, *a.result)
 	if a.result.Status == api.StatusTimeout {
 		return fmt.Errorf("%w: %w", err, context.DeadlineExceeded)

@@ -131,7 +131,7 @@ func TestAsyncGrantExpiresOnTime(t *testing.T) {
 		a.respond(a.Key(), api.Result{Status: api.StatusOK}, nil)
 		ctx, cancel := context.WithCancelCause(t.Context())
 		g := &Grant{id: 1, heapIndex: -1, contexts: newGrantContexts(nil)}
-		g.contexts.current.cancels = map[*context.CancelCauseFunc]struct{}{new(context.CancelCauseFunc(cancel)): {}}
+		g.contexts.current.cancels = map[*context.CancelCauseFunc]bool{new(context.CancelCauseFunc(cancel)): false}
 		s.mu.Lock()
 		s.grants[g.id] = g
 		s.hold(g, s.now())

@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -100,12 +101,20 @@ func (g *Grant) leaveOverdue() {
 	s.mu.Lock()
 	defer s.unlock()
 	if !g.release.over && len(s.pendingReleases) < pendingReleasesMax {
-		s.client.hasOverdue.Store(true)
+		s.keepAheadOfClose(g)
+	}
+}
+
+// keepAheadOfClose makes a release that is not over a pending one. mu must be held.
+func (s *Session) keepAheadOfClose(g *Grant) {
+	s.client.hasOverdue.Store(true)
+	if !slices.Contains(s.pendingReleases, g) {
 		s.pendingReleases = append(s.pendingReleases, g)
 	}
 }
 
-// awaitOverdue keeps a close from overtaking the overdue releases, which would hide a revocation.
+// awaitOverdue keeps a close from overtaking the overdue releases, which would hide a revocation,
+// or leave a detached hold.
 func (s *Session) awaitOverdue(ctx context.Context) {
 	if !s.client.hasOverdue.Load() {
 		return

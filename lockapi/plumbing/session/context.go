@@ -33,8 +33,8 @@ type period struct {
 	closeDone sync.Once
 
 	// Session.mu guards the fields below. They are immutable once cause is set.
-	cause   error // why it ended; context.Canceled after a release
-	cancels map[*context.CancelCauseFunc]struct{}
+	cause   error                             // why it ended; context.Canceled after a release
+	cancels map[*context.CancelCauseFunc]bool // true for a function's context, which outlasts a detach
 }
 
 func newPeriod() *period { return &period{done: make(chan struct{})} }
@@ -62,13 +62,13 @@ func (c *grantContexts) hasListener() bool {
 
 // add registers a function for the current period's end, or returns why it has ended. Session.mu
 // must be held.
-func (c *grantContexts) add(cancel *context.CancelCauseFunc) (ended error) {
+func (c *grantContexts) add(cancel *context.CancelCauseFunc, isFunction bool) (ended error) {
 	p := c.current
 	if p.cause == nil {
 		if p.cancels == nil {
-			p.cancels = make(map[*context.CancelCauseFunc]struct{})
+			p.cancels = make(map[*context.CancelCauseFunc]bool)
 		}
-		p.cancels[cancel] = struct{}{}
+		p.cancels[cancel] = isFunction
 	}
 	return p.cause
 }
@@ -87,8 +87,10 @@ func (p *period) cancel() {
 	if p == nil {
 		return
 	}
-	for cancel := range p.cancels {
-		(*cancel)(p.cause)
+	for cancel, isFunction := range p.cancels {
+		if !isFunction || !errors.Is(p.cause, errDetached) {
+			(*cancel)(p.cause)
+		}
 	}
 	p.closeDone.Do(func() { close(p.done) })
 }
@@ -114,10 +116,13 @@ func (g *Grant) contextsLocked() *grantContexts {
 
 // useError returns the error for using a grant that has ended with cause, or nil if that is nil.
 func useError(cause error) error {
-	if errors.Is(cause, context.Canceled) {
-		return backend.ErrNotHeld
+	switch {
+	case !errors.Is(cause, context.Canceled):
+		return cause
+	case errors.Is(cause, errDetached):
+		return errUseOfDetached
 	}
-	return cause
+	return backend.ErrNotHeld
 }
 
 // Context returns a context that is nested in the grant, and ends with its current period or with
@@ -146,7 +151,7 @@ func (g *Grant) derive(parent context.Context, isFunction bool) (context.Context
 		enclosing = within.open()
 		c.enclosing = enclosing.union(c.enclosing)
 	}
-	ended := c.add(&cancel)
+	ended := c.add(&cancel, isFunction)
 	if ended != nil {
 		s.tellToStop(g)
 	}

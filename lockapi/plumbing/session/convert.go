@@ -14,6 +14,9 @@ func (g *Grant) conversion(to api.Mode) (*pendingAcquire, error) {
 	if c := g.session.client; !c.capabilities.Conversions {
 		return nil, c.unsupported("upgrades and downgrades")
 	}
+	if g.resumed {
+		return nil, fmt.Errorf("%w: a resumed grant cannot be converted: release it first", backend.ErrInvalid)
+	}
 	a := &pendingAcquire{cmd: api.Command{Op: api.OpAcquire, Owner: g.owner, Converts: g.id}, within: g.within}
 	for _, held := range g.specs() {
 		if held.Kind != api.KindLock {
@@ -104,7 +107,7 @@ func (g *Grant) upgraded() {
 
 // provesLoss reports whether a response shows that the service no longer has g. mu must be held.
 func (g *Grant) provesLoss(c *api.Command, r api.Result) bool {
-	return r.Status == api.StatusNotHeld && g.upgrades.running == 0 && c.Seq >= g.upgrades.known
+	return r.Status == api.StatusNotHeld && g.upgrades.running == 0 && c.Seq >= g.upgrades.known && g.session.detachOf(g) == nil
 }
 
 // upgradeAbandoned handles an upgrade of g whose caller gave up. It might have been granted, in

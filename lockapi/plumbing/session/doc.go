@@ -14,6 +14,8 @@
 //	release.go   releases a grant; orphan_release.go those that no caller has,
 //	             and pending_release.go without waiting for the response
 //	conclude.go  decides what a function's release adds to its result
+//	detach.go    hands a lock on with a ticket (ticket.go), and resume.go takes it over;
+//	             detach_withdraw.go withdraws a detach that has no response
 //	renew.go     renews the session; renew_async.go without a goroutine, if the backend can
 //	expire.go    ends grants at the deadlines that package lease computes
 //	interrupt.go makes them valid again if the service has kept them through an outage

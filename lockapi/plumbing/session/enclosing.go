@@ -74,7 +74,7 @@ func (c chain) cancelOnLoss(cancel context.CancelCauseFunc) context.CancelCauseF
 	for _, l := range c {
 		s := l.grant.session
 		s.mu.Lock()
-		ended := l.contexts.add(&ifLost)
+		ended := l.contexts.add(&ifLost, false)
 		s.unlock()
 		ifLost(ended)
 	}

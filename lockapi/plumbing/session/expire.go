@@ -28,6 +28,7 @@ func (s *Session) expire(now time.Duration) {
 		}
 		s.expireGrant(s.maxHolds[0], errMaxHold)
 	}
+	s.expireDetaching(now)
 	if lapse != nil {
 		s.interrupt(lapse, now)
 	}

@@ -78,6 +78,9 @@ func (s *Session) validUntil(g *Grant) time.Duration {
 	if g.until != 0 {
 		until = min(until, s.holdDeadline(g))
 	}
+	if d := s.detachOf(g); d != nil {
+		until = min(until, d.ends)
+	}
 	return until
 }
 

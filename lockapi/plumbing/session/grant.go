@@ -28,6 +28,9 @@ type Grant struct {
 	term    *term   // nil unless it is a leadership
 	count   uint32  // next to the booleans, which keeps the allocation in its size class
 
+	resumed    bool // it is the guest of a detached hold
+	hasMinHold bool
+
 	functions atomic.Int32 // that run under it: see Begin
 	finishing atomic.Int32 // how many of them have returned, and are in Finish
 
@@ -57,6 +60,7 @@ func newGrant(s *Session, c *api.Command, r *api.Result) *Grant {
 	}
 	g := s.allocGrant(r.Grant, specs[0], r.Token, r.Until)
 	g.owner, g.count = c.Owner, r.Count
+	g.resumed, g.hasMinHold = c.Resume, c.MinHold != 0
 	if len(specs) > 1 {
 		tokens := r.Rest.All()
 		g.rest = make([]api.HeldView, len(specs)-1)

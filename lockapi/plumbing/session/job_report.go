@@ -72,7 +72,7 @@ func (g *Grant) Finish(ctx context.Context, end api.RunEnd) error {
 	g.finishing.Add(1)
 	defer g.finishing.Add(-1)
 	if g.run == nil {
-		return g.Release(ctx)
+		return g.releaseFor(ctx, reasonOf(end))
 	}
 	ctx, cancel := g.outlast(ctx)
 	defer cancel()
@@ -132,9 +132,10 @@ func (g *Grant) FinishAndClose(ctx context.Context, end api.RunEnd) error {
 		return errors.Join(g.Finish(ctx, end), c.Close(ctx))
 	}
 	if g.run == nil {
-		if c.store != nil && g.Valid() { // a store can lose a key in silence, and only a release asks
+		// A store can lose a key in silence, and only a release asks. Nor does a close free a hold.
+		if (c.store != nil || g.resumed) && g.Valid() {
 			g.endWork()
-			if err := g.Release(ctx); !errors.Is(err, errEndedAfterWork) {
+			if err := g.releaseFor(ctx, reasonOf(end)); !errors.Is(err, errEndedAfterWork) {
 				return cmp.Or(err, c.Close(ctx))
 			}
 		}

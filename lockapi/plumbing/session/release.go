@@ -40,7 +40,9 @@ func (r *releaseState) await() <-chan struct{} {
 
 // Release ends the grant, and retries in the background if ctx ends before the response. See
 // lockapi.Grant.Release.
-func (g *Grant) Release(ctx context.Context) error {
+func (g *Grant) Release(ctx context.Context) error { return g.releaseFor(ctx, byProgram) }
+
+func (g *Grant) releaseFor(ctx context.Context, why releaseReason) error {
 	ctx, cancel := g.outlast(ctx)
 	defer cancel()
 	ctx, stop := g.spareEnclosing(ctx, plainShare)
@@ -59,16 +61,24 @@ func (g *Grant) Release(ctx context.Context) error {
 		s.releaseIfRetained(g)
 		g.stopEnclosing()
 	}
-	c := api.Command{Op: api.OpRelease, Grant: g.id, Void: g.unused}
+	c := api.Command{Op: api.OpRelease, Grant: g.id, Void: g.unused, Frees: g.freesHold(why)}
 	if g.run != nil {
 		c.Job = g.run.end
 	}
 	var started <-chan struct{}
+	if d := s.detachOf(g); d != nil && first {
+		first, g.release.begun = false, true
+		s.withdrawDetach(d, context.Canceled, c.Frees)
+	}
 	if first {
 		g.release.begun, g.release.waits = true, g.upgrades.undecided != nil
 		s.finish(g, context.Canceled)
 		if !g.release.waits && s.stampUrgent(&c) && s.client.config.BackgroundRelease && s.mayLeavePending(g) {
 			started = s.leavePending(g, &c, now)
+		}
+		//fault:close-overtakes-freeing-release false
+		if c.Frees {
+			s.keepAheadOfClose(g)
 		}
 	}
 	begun, late := g.release.begun, g.release.late

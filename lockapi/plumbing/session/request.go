@@ -38,6 +38,8 @@ type Request struct {
 	Observer Observer
 	// OnReport, if set, is called after Config.OnReport.
 	OnReport Hook
+
+	resumes bool // HoldKey is a ticket's: see Client.Resume
 }
 
 // An Observer is notified each time that an acquire joins a queue: once per session.

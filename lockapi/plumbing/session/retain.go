@@ -150,6 +150,10 @@ func (s *Session) releaseIfRetained(g *Grant) bool {
 	if r == nil {
 		return false
 	}
+	if d := s.detachOf(g); d != nil {
+		s.withdrawDetach(d, r.cause, false)
+		return true
+	}
 	s.finish(g, r.cause) // it might have been revived since the caller's check
 	s.endRetention(g)
 	s.releaseExpired(g)

@@ -36,9 +36,9 @@ func neverSent(err error) bool { return errors.As(err, new(neverSentError)) }
 
 // do sends c, unchanged, until there is a response or ctx ends. It is the client's only retry loop
 // for commands. It also returns on a rejection that retry does not cover, and always on an acquire
-// that the access policy denies.
+// or a detach that the access policy denies.
 func (s *Session) do(ctx context.Context, c *api.Command, retry retryPolicy) (api.Result, error) {
-	sent := false
+	sent, needsName := false, c.Op == api.OpAcquire || c.Op == api.OpDetach
 	var retries retrier
 	for n := 0; ; n++ {
 		r, err := s.backend.Do(ctx, *c)
@@ -50,10 +50,10 @@ func (s *Session) do(ctx context.Context, c *api.Command, retry retryPolicy) (ap
 		rejected := !unavailable && !errors.Is(err, backend.ErrUnknown) && ctx.Err() == nil
 		sent = sent || !unavailable && !rejected
 		switch {
-		case ctx.Err() == nil && (endsSessionError(err) || c.Op != api.OpAcquire && s.deniedByPolicy(err)):
+		case ctx.Err() == nil && (endsSessionError(err) || !needsName && s.deniedByPolicy(err)):
 			s.end(err)
 			return r, s.cause()
-		case c.Op == api.OpAcquire && errors.Is(err, backend.ErrForbidden) && !errors.Is(err, backend.ErrUnknown):
+		case needsName && errors.Is(err, backend.ErrForbidden) && !errors.Is(err, backend.ErrUnknown):
 			// An earlier attempt might have taken effect before the policy changed: the caller
 			// withdraws it.
 		case rejected && c.Op == api.OpOpen && s.client.store != nil && !s.client.hasOpened.Load():

@@ -77,7 +77,8 @@ type Session struct {
 	releasers int             // goroutines that release them
 	expired   int             // releases of expired grants without a response yet
 
-	pendingReleases []*Grant // see pendingRelease
+	pendingReleases []*Grant         // see pendingRelease
+	detaches        []*pendingDetach // those without an outcome
 
 	seen      api.EventID               // every event up to this one has arrived
 	ahead     map[api.EventID]struct{}  // later events that have arrived
@@ -311,6 +312,8 @@ func (s *Session) close(ctx context.Context, report *api.JobReport) (reported bo
 	s.expire(s.now()) // a grant that ends with ErrClosed was valid until then
 	s.closing = true
 	s.warnLost(backend.ErrClosed)
+	//fault:close-strands-detach skip
+	s.withdrawDetaches()
 	for _, g := range s.grants {
 		s.finish(g, backend.ErrClosed)
 	}

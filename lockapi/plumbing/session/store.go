@@ -38,7 +38,9 @@ func (g *Grant) Store(ctx context.Context, value string, d Durability) error {
 	}
 	if err == nil && r.Status == api.StatusNotHeld {
 		s.mu.Lock()
-		s.lose(g, errGone)
+		if s.detachOf(g) == nil { // which might have ended it
+			s.lose(g, errGone)
+		}
 		s.unlock()
 	}
 	if gone := g.endedError(); gone != nil {
