@@ -21,7 +21,7 @@ const (
 	ExitFailure       = 1
 	ExitUsage         = 64
 	ExitProblemsFound = 65  // doctor, ok-to-stop or jobs --check found a problem
-	ExitNotHeld       = 66  // there was nothing to release
+	ExitNotHeld       = 66  // there was nothing to release or to resume
 	ExitUnavailable   = 69  // no node with a leader was found
 	ExitSoftware      = 70  // a node stopped because of an error
 	ExitLost          = 74  // the lock was lost before the command ended

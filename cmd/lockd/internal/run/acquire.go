@@ -72,6 +72,9 @@ func (f *runFlags) acquireLocks(
 	if err := f.checkRecalls(b); err != nil {
 		return nil, err
 	}
+	if f.resume.isSet {
+		return f.resumeLock(ctx, b, client)
+	}
 	if err := f.findHoldKey(ctx, b); err != nil {
 		return nil, err
 	}

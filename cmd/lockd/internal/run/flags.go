@@ -29,6 +29,7 @@ type runFlags struct {
 	by       cli.Requester
 	job      jobFlags
 	schedule scheduleFlags
+	resume   resumeFlag
 	began    time.Time // before it connects, which can outlast a slot too
 
 	wait       optionalDuration
@@ -57,6 +58,7 @@ Examples:
   lockd run deploy -- ./deploy.sh
   lockd run --schedule '0 3 * * *' nightly -- ./report.sh          # for cron
   lockd run --permits 1 --limit 3 downloads -- ./fetch.sh          # 3 at a time
+  lockd run --resume - -- ./export.sh <ticket                      # a worker
 
 COMMAND gets the lock's name in LOCKD_NAME and its fencing token in LOCKD_TOKEN.
 If the lock is lost, COMMAND is terminated before another client can acquire it.
@@ -70,6 +72,7 @@ Exit codes: COMMAND's own, 128+n if signal n killed it, or
   0    the job's slot has succeeded, is running elsewhere, or needs no run
   64   invalid command line or schedule, NAME is in use as another kind of lock,
        another command uses the job's name, or a clock is wrong
+  66   --resume: the hold has ended, which does not prove that the work was done
   69   the service is unavailable, so the holder is unknown
   74   the lock was lost before COMMAND exited
   75   another client holds the lock, or the job's slot has not succeeded and
@@ -94,6 +97,9 @@ func Command() *cobra.Command {
 		ValidArgsFunction: f.completeNames,
 		RunE: func(command *cobra.Command, _ []string) error {
 			f.job.manual = cli.IsTerminal(os.Stdin) || cli.IsTerminal(command.ErrOrStderr())
+			if err := f.readTicket(command.Flags().Changed, command.InOrStdin()); err != nil {
+				return err
+			}
 			if err := f.validate(command.Flags().Changed); err != nil {
 				f.reportNotStarted(command.Context(), err)
 				return err
@@ -107,7 +113,7 @@ func Command() *cobra.Command {
 	f.addFlags(command)
 	command.SetFlagErrorFunc(flagError)
 	cli.GroupFlags(command, []cli.FlagGroup{
-		{Title: "What to acquire", Flags: "shared permits limit need"},
+		{Title: "What to acquire", Flags: "shared permits limit need resume"},
 		{Title: "Waiting", Flags: "wait max-waiters on-deadlock busy-exit quiet dry-run"},
 		{Title: "Holding", Flags: "ttl min-hold max-run grace on-wanted"},
 		{Title: "Who holds it", Flags: "who why mine hold-key"},
@@ -147,6 +153,7 @@ func (f *runFlags) addFlags(command *cobra.Command) {
 			"if the lock is being lost, at most a quarter of --ttl (default: a tenth)")
 	f.by.AddFlags(command)
 	f.by.AddAcquireFlags(command, "run under your own lockd hold, with its saved key")
+	f.resume.add(command)
 	f.job.add(command)
 	f.schedule.add(command)
 	f.AddFlags(command)
@@ -154,6 +161,9 @@ func (f *runFlags) addFlags(command *cobra.Command) {
 
 // parse splits NAME [NAME...] -- COMMAND [ARG...]. dash is the number of words before --.
 func (f *runFlags) parse(words []string, dash int) error {
+	if f.resume.isSet {
+		return f.parseResume(words, dash)
+	}
 	if dash == 0 && len(words) > 0 && strings.HasPrefix(words[0], "-") { // -- -NAME -- COMMAND
 		dash = slices.Index(words[1:], "--")
 		if dash >= 0 {

@@ -39,7 +39,7 @@ var dryRunFlags = []string{
 func TestDryRunChangesNothing(t *testing.T) {
 	var connection cobra.Command
 	new(cli.Service).AddFlags(&connection)
-	listed := strings.Fields(strings.Join(dryRunFlags, " "))
+	listed := append(strings.Fields(strings.Join(dryRunFlags, " ")), "--resume") // which refuses --dry-run
 	Command().Flags().VisitAll(func(f *pflag.Flag) {
 		if connection.Flags().Lookup(f.Name) == nil && !slices.Contains(listed, "--"+f.Name) {
 			t.Errorf("add --%s to dryRunFlags", f.Name)

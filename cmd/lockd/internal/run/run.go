@@ -1,8 +1,8 @@
 // Package run implements "lockd run", which runs a command while holding locks.
 //
-// It acquires the locks (acquire.go), describes them in the command's environment (request.go), and
-// releases them afterwards, with the result for the job's history (job.go). Package child
-// supervises the command. Under systemd, unit.go reports the service's state.
+// It acquires the locks (acquire.go, resume.go), describes them in the command's environment
+// (request.go), and releases them afterwards, with the result for the job's history (job.go).
+// Package child supervises the command. Under systemd, unit.go reports the service's state.
 package run
 
 import (
@@ -98,6 +98,9 @@ func (f *runFlags) execute(b backend.Backend, grant *lockapi.Grant, signals chan
 		<-signals // meant for the command; they must not interrupt the release
 	}
 	end := f.job.endOf(result, output.end())
+	if f.resume.isSet && err == nil {
+		result, end = resumedEnd(grant, result, end)
+	}
 	defer output.flush(signals)
 	switch {
 	case err != nil:
@@ -127,7 +130,11 @@ func (f *runFlags) execute(b backend.Backend, grant *lockapi.Grant, signals chan
 			f.request, f.args[0]))
 	}
 	if failed != nil && !result.Lost {
-		fmt.Fprintf(stderr, "lockd: %s: cannot release: the lock will expire after its TTL: %v\n", f.request, failed)
+		limit := "its TTL"
+		if f.resume.isSet {
+			limit = "its max hold"
+		}
+		fmt.Fprintf(stderr, "lockd: %s: cannot release: the lock will expire after %s: %v\n", f.request, limit, failed)
 	}
 	if failed != nil && f.schedule.isSet() && end.Result == job.OK {
 		fmt.Fprintf(stderr, "lockd: %s: the success might not be recorded, so the job might run again\n", f.request)
