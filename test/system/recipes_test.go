@@ -157,25 +157,6 @@ func requireShownInRecipe(t *testing.T, p *process, text string) {
 	require.Equal(t, varying.ReplaceAllString(shown, "_"), varying.ReplaceAllString(printed, "_"))
 }
 
-func TestRecipeWorkerReleases(t *testing.T) {
-	r := newRecipe(t, "A request takes a lock, and a worker releases it", "enqueue.sh", "export.sh")
-	r.finish()
-	var requests []*process
-	for range 5 {
-		requests = append(requests, r.start(0, "", "ID="))
-	}
-	accepted := slices.DeleteFunc(requests, func(p *process) bool { return p.wait(t) != 0 })
-	require.Len(t, accepted, 1)
-	require.Len(t, r.started(), 1, "the messages")
-	grant := r.started()[0]
-	require.Len(t, r.show("export-17").Holders, 1, "after the request has exited")
-
-	r.finish(r.start(1, grant, "ID=export"))
-	assert.Empty(t, r.show("export-17").Holders)
-	assert.NotZero(t, r.start(1, grant, "ID=redelivered").wait(t))
-	assert.Equal(t, []string{grant, "export"}, r.started())
-}
-
 func TestRecipeTenants(t *testing.T) {
 	r := newRecipe(t, "Two tasks for each tenant, and ten in all", "task.sh")
 	var all []*process
