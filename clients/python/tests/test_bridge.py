@@ -172,7 +172,7 @@ class BridgeTest(unittest.TestCase):
         with worker.resume(ticket) as resumed:
             self.assertGreater(resumed.token, grant.token)
         self.assertRaises(lockd.HoldEnded, worker.resume(ticket).acquire)
-        self.assertTrue(worker.lock("a").acquire(timeout=0))
+        self.assertFalse(worker.lock("a").is_locked())
 
     def test_wrong_url(self):
         lock = self.client("redis://:hunter2@host?mode=wrong&sentinel_password=hunter2").lock("a")

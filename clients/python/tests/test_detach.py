@@ -3,8 +3,20 @@
 import asyncio
 import contextlib
 import traceback
+from unittest import mock
 
-from world import PATIENCE, Case, FakeCase, expire, in_thread, lockd, outage, until
+from world import (
+    PATIENCE,
+    Case,
+    FakeCase,
+    expire,
+    free_address,
+    in_thread,
+    lockd,
+    outage,
+    start_nodes,
+    until,
+)
 
 LONG = 10 * PATIENCE
 KEY = "000102030405060708090a0b0c0d0e0f"
@@ -65,6 +77,7 @@ class Cases:
             self.assertFalse(lost.wait())
             self.assertTrue(grant.release())
         sender.close()
+        self.assertEqual([holder.why for holder in rival.holders()], ["detached for a worker"])
         with worker.resume(ticket, who="ann") as resumed:
             self.assertGreater(resumed.token, grant.token)
             self.assertIn("ann", [holder.who for holder in rival.holders()])
@@ -349,6 +362,19 @@ class NodeTest(Cases, Case):
         """)
         self.finish(program, "")
         self.assert_freed(ticket)
+
+    def test_outage_in_which_nothing_is_sent_keeps_the_grant(self):
+        address = free_address()
+        [node] = start_nodes([address])
+        client = self.client([address])
+        lock = client.lock(self.name)
+        lock.acquire()
+        node.kill()
+        node.wait()
+        until(lambda: client._engine._connector.connection is None)
+        with mock.patch("lockd._core.grant.SLEEP_MAX", PATIENCE):
+            self.assertRaises(lockd.Unavailable, lock.grant.detach, LONG, timeout=0.05)
+        lock.grant.check()
 
     def test_dropped_client_returns_its_ticket(self):
         lock = lockd.Client([self.address], ttl=PATIENCE, timeout=PATIENCE).lock(self.name)

@@ -53,6 +53,30 @@ class DetachTest(ScriptedCase):
         self.session.withdraw_detach(self.detach, lockd.Error())
         self.assert_withdrawn()
 
+    # fault:python-sent-detach-keeps-grant
+    def test_timeout_keeps_only_the_grant_of_an_unsent_one(self):
+        self.connect()
+        self.session.detaches.refuse_unsent(self.detach)
+        self.assertRaises(lockd.NotHeld, self.holder.check)
+        self.receive(event="opened", session="7", cluster="c1")
+        self.sent()
+        hold = self.delivered()
+        unsent = self.submit(Detach(hold, "1" * 32, 1000))
+        self.session.advance()  # no connection takes the output
+        self.session.detaches.refuse_unsent(unsent)
+        self.assertEqual(self.sent(), [])
+        lockd.Grant(self.engine, hold).check()
+
+    def test_copy_that_no_connection_took_does_not_count(self):
+        hold = self.delivered()
+        detach = self.submit(Detach(hold, "1" * 32, 1000))
+        self.session.advance()
+        self.connect()
+        self.receive(event="opened", session="7", cluster="c1")
+        self.sent()
+        self.respond(detach, "forbidden", error="no")
+        lockd.Grant(self.engine, hold).check()
+
     def test_release_withdraws_it_and_succeeds(self):
         release = self.submit(Release(self.hold))
         self.assert_withdrawn()

@@ -58,8 +58,8 @@ class Unavailable(Error, ConnectionError):
     """No node responded in time.
 
     After an acquire, the caller does not hold the lock, and it is unknown who does. An extension or
-    a store continues in the background, and might still take effect. After a detach, the grant has
-    ended, and the client frees the lock in the background.
+    a store continues in the background, and might still take effect. A detach that might have been
+    sent ends its grant, and the client frees the lock in the background.
     """
 
 

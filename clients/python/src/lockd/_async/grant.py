@@ -118,10 +118,11 @@ class Grant(BaseGrant):
         raises NotHeld, and a release and the end of the grant's block do nothing. Detaching a
         resumed grant ends its old ticket.
 
-        After Invalid, Unsupported, Forbidden or an exceeded quota, the grant is still valid. After
-        any other exception, including a cancellation, it is lost, and its block cannot succeed.
-        The client then undoes the detach and releases the grant in the background. Only if its
-        session ends first can the lock stay taken until `max_hold`.
+        A refusal, such as Invalid, Unsupported or an exceeded quota, keeps the grant valid. So does
+        an outage in which nothing was sent. After an unknown outcome, including a cancellation,
+        the grant is lost, and its block cannot succeed. The client then undoes the detach and
+        releases the grant in the background. If its session ends first, the lock can stay taken
+        until `max_hold`.
 
         Args:
             max_hold: The seconds after which the ticket expires, at most a year. That frees the
@@ -136,7 +137,7 @@ class Grant(BaseGrant):
             LockLost: The grant was lost.
             NotHeld: The grant was released or detached, or another call is detaching it.
             Closed: The client was closed.
-            Unavailable: The outcome is unknown, because no node responded in time.
+            Unavailable: No node responded in time. `check` says whether the grant was kept.
         """
         return await run_async(self._detach(max_hold, timeout))
 

@@ -10,7 +10,7 @@ from typing import NoReturn
 
 from .._native import now, on_own_thread
 from .._protocol.detaches import REENTERED, UNKNOWN_DETACH
-from .._protocol.engine import Engine
+from .._protocol.engine import SLEEP_MAX, Engine
 from .._protocol.lease import MARGIN_MIN, Hold, Stretch, Wanted
 from .._protocol.notices import log_notices
 from .._protocol.promise import Promise
@@ -27,6 +27,7 @@ from .calls import (
     logger,
     refuse_pickling,
     stretches_of,
+    wait_for,
     wait_inside,
     wait_or_detach,
 )
@@ -206,7 +207,7 @@ class BaseGrant:
         ticket = format_ticket(key, self._spec.name)
         request = Detach(hold, key, max_hold_ms)
         try:
-            yield from call(engine, request, wait)
+            yield from _send_detach(engine, request, wait)
             try:
                 del request.undecided[0]
             except IndexError:  # only a close withdraws a detach that has succeeded
@@ -334,6 +335,14 @@ class BaseGrant:
             self._engine.submit(Watch(hold))
             hold.wanted.is_requested = True
         return hold.wanted
+
+
+def _send_detach(engine: Engine, request: Detach, timeout: float) -> Steps[None]:
+    try:
+        yield from call(engine, request, timeout)
+    except Unavailable:
+        yield from wait_for(engine, engine.refuse_unsent(request), SLEEP_MAX)
+        raise
 
 
 def _detach_obstacle(hold: Hold) -> str:

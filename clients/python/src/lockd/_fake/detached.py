@@ -7,6 +7,8 @@ from typing import Any
 from .._protocol.messages import Message
 from .table import Entry, Table
 
+_WHY = "detached for a worker"
+
 
 def detach(table: Table, entry: Entry, line: dict[str, Any], time: int) -> Message:
     """Replaces a grant with a detached hold. The client has refused all unsuitable grants."""
@@ -16,9 +18,8 @@ def detach(table: Table, entry: Entry, line: dict[str, Any], time: int) -> Messa
         None,
         line["id"],
         entry.parts,
-        label=entry.label,
-        who=entry.who,
-        why=entry.why,
+        who=entry.who or entry.label,
+        why=f"{entry.why} ({_WHY})" if entry.why else _WHY,
         max_hold=line["max_hold_ms"],
         hold_key=line["hold_key"],
         detached_by=entry.session,

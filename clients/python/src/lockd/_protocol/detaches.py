@@ -4,12 +4,13 @@ Safety:
     Invariant: a grant passes no check while a copy of its detach can execute or has executed.
 
     - `Hold.detach` is set before the request is sent. Enforced by `add`.
-    - Only a refusal that covers every copy resets it. Enforced by `Detach.is_definite`.
+    - It is reset only if each copy was refused, or none was sent. Enforced by `Detach.is_definite`
+      and `refuse_unsent`.
 """
 
 from __future__ import annotations
 
-from ..errors import Error, Invalid, NotHeld
+from ..errors import Error, Invalid, NotHeld, Unavailable
 from .requests import Abandon, Detach
 from .window import Window
 
@@ -46,6 +47,18 @@ class Detaches:
         for request in [r for r in self.pending if not r.undecided]:
             self.forget(request)
         return any(request.done for request in self.pending)
+
+    def refuse_unsent(self, request: Detach) -> None:
+        """Keeps the grant of a detach that has timed out, if no node can have received it."""
+        if request.done or request not in self.pending:
+            return
+        self._window.take_back(request)
+        # fault:python-sent-detach-keeps-grant request.copies == 0 -> True
+        if request.copies == 0:
+            self._window.unanswered.pop(request.id, None)
+            self.forget(request)
+            request.hold.detach = None
+            request.refuse(Unavailable("it was never sent"))
 
     def withdraw(self, request: Detach, error: Error) -> bool:
         """Abandons a detach and returns True, unless its ticket was delivered or it has ended."""

@@ -138,6 +138,17 @@ class Engine:
         """Undoes an acquire, even one that has been granted or was never submitted."""
         self._post(lambda: self._session.withdraw(acquire))
 
+    def refuse_unsent(self, request: Detach) -> Promise:
+        """Refuses a detach if it was never sent, and then settles the promise in any case."""
+        decided = Promise()
+
+        def decide() -> None:
+            self._session.detaches.refuse_unsent(request)
+            decided.settle()
+
+        self._post(decide)
+        return decided
+
     def withdraw_detach(self, request: Detach) -> None:
         """Undoes a detach and releases its grant, even if it has succeeded or was never sent."""
         self._post(lambda: self._session.withdraw_detach(request, Error("it was withdrawn")))

@@ -112,6 +112,8 @@ class Session:
             line.update(session=self.id, seen=self.window.seen)
         if self._stamp:
             line.update(stamp=self._stamp)
+        for detach in self.detaches.pending:
+            self.window.take_back(detach)
         self.window.output = bytearray(json.dumps(line).encode() + b"\n")
         self.window.accepts_brief = False
         if self.id:

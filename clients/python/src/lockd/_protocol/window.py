@@ -94,6 +94,12 @@ class Window:
             self._send(request, time, progress)
         return acquires
 
+    def take_back(self, request: Detach) -> None:
+        """Removes the copies of a detach that no connection has taken."""
+        if request.id:
+            request.copies -= self.output.count(request.line)
+            self.output[:] = self.output.replace(request.line, b"")
+
     def _size_for(self, request: Request) -> int:
         if not (self.unsettled or isinstance(request, Detach)):
             return WINDOW_SIZE
