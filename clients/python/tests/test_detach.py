@@ -143,7 +143,7 @@ class Cases:
         self.finish_work(second)
 
     def test_max_hold_and_revocation_end_the_ticket(self):
-        self.assert_freed(self.ticket(max_hold=0.001))
+        self.assert_freed(self.ticket(max_hold=0.05))
         ticket = self.ticket()
         self.revoke()
         self.assert_freed(ticket)

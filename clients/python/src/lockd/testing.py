@@ -100,6 +100,7 @@ class FakeCluster:
         So does a detached lock, and the grant that has resumed it is a second.
         """
         with self._dialer.mutex:
+            self._dialer.node.advance()  # nothing else does, once all clients have closed
             return len(self._dialer.node.table.holders(name))
 
     def waiters(self, name: str) -> int:

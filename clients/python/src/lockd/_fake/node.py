@@ -65,6 +65,7 @@ class Node:
         self._labels.pop(session, None)
 
     def revoke(self, name: str) -> int:
+        self.advance()
         holders = self.table.holders(name).copy()
         for entry in holders:
             self._lose(entry, "forced", "an operator released it")
