@@ -67,7 +67,7 @@ func run(t *testing.T, s Suite, bug, only string) []Result {
 		"ignores roles", "ignores behind", "forgets a refused acquire",
 		"trusts the handshake's cluster", "keeps spares", "keeps lost grants", "never resigns", "revives nothing",
 		"forgets to close", "skips unknown events", "skips unknown losses", "learns nothing",
-		"learns only at handshakes", "hides a spare",
+		"learns only at handshakes", "hides a spare", "settles an unknown detach", "only abandons a detach",
 	}, bug) {
 		s.patience = 3 * time.Second
 	}
@@ -233,6 +233,14 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		{"leaves a job's result pending", "^background-job$", "its release was pending"},
 		{"hides an expired lease", "^background-lost$", "an expired grant"},
 		{"ignores deadlines", "^job-(stale|paused)$", "after its deadline"},
+		{"keeps a detached grant", "^detach$", "passed a check"},
+		{"ends a refused grant", "^detach-refused$", "its detach was refused"},
+		{"retries with a new id", "^detach-retry$", "invalid"},
+		{"settles an unknown detach", "^detach-unknown$", `"executed" to have 0 holders`},
+		{"only abandons a detach", "^detach-unknown$", `"dropped" to have 0 holders`},
+		{"frees after a failure", "^resume-failure$", "FREED TOO EARLY"},
+		{"keeps its ticket", "^resume-stages$", "that the hold has ended"},
+		{"quotes a ticket", "^tickets$", "shows the key"},
 	})
 }
 

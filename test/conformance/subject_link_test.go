@@ -270,7 +270,7 @@ func (s *subject) closeConn() {
 		if s.bug == "sends a watch once" && p.request["op"] == "watch" {
 			delete(s.pending, id)
 		}
-		if s.bug == "retries with a new id" && p.request["op"] == "acquire" {
+		if s.bug == "retries with a new id" && (p.request["op"] == "acquire" || p.request["op"] == "detach") {
 			delete(s.pending, id)
 			s.send(p.request, p.then)
 		}

@@ -39,6 +39,7 @@ type line struct {
 type session struct {
 	secret, id         string
 	lastID, mark, seen int64
+	unsettled          int64 // the id of a detach whose abandon has no response yet
 	stamp              string
 	pending            map[int64]*pending
 	revoked            []string
@@ -176,7 +177,7 @@ func (s *subject) receiveResponse(l line) {
 		return
 	}
 	delete(s.pending, l.ID)
-	for s.mark <= s.lastID && s.pending[s.mark] == nil {
+	for s.mark <= s.lastID && s.pending[s.mark] == nil && s.mark != s.unsettled {
 		s.mark++
 	}
 	if s.bug == "counts from the response" {

@@ -44,6 +44,8 @@ type hold struct {
 	began       time.Time
 	result      line
 	secret      string // of the session that sent it
+	key         string // of the ticket that it resumes
+	detached    bool
 	delivered   bool
 	running     bool      // its work
 	stopped     bool      // its work was told to stop
@@ -111,6 +113,7 @@ func (s *subject) execute(r clientdriver.Request) {
 		features := []string{
 			"shared", "permits", "all", "max_hold", "cancel", "lost", "inspect", "election", "within",
 			"min_hold", "note", "wanted", "values", "jobs", "job_arguments", "hosts", "background_release", "work",
+			"detach",
 		}
 		if s.bug == "no features" {
 			features = nil
@@ -123,6 +126,8 @@ func (s *subject) execute(r clientdriver.Request) {
 		answer(s.check(h))
 	case "release", "extend":
 		s.change(r, h, answer)
+	case "detach":
+		s.detach(r, h)
 	case "cancel":
 		s.fail(h, "canceled")
 		answer(true)
@@ -280,10 +285,13 @@ func (s *subject) change(r clientdriver.Request, h *hold, answer func(bool)) {
 		}
 	}
 	if !valid {
-		answer(s.background && s.bug == "hides an expired lease")
+		answer(h.detached || s.background && s.bug == "hides an expired lease")
 		return
 	}
 	request := fields{"op": r.Op, "grant": h.result.Grant}
+	if s.frees(r, h) {
+		request["frees"] = true
+	}
 	h.ended = r.Op == "release"
 	if !h.ended {
 		request["max_hold_ms"] = r.MaxHoldMillis
@@ -304,6 +312,10 @@ func (s *subject) change(r clientdriver.Request, h *hold, answer func(bool)) {
 func (s *subject) acquire(h *hold) {
 	if s.closed && !s.isNested(h) {
 		s.fail(h, "closed")
+		return
+	}
+	if h.Ticket != "" && !s.readTicket(h) {
+		s.failResume(h, "invalid")
 		return
 	}
 	var within []string
@@ -336,6 +348,9 @@ func (s *subject) acquire(h *hold) {
 		request["owner"] = admin.RunOwner(h.Who, h.Why)
 		request["who"], request["why"] = "", ""
 	}
+	if h.key != "" {
+		request["resume"], request["hold_key"] = true, h.key
+	}
 	if h.Job != nil {
 		s.addJob(request, h.Job)
 	}
@@ -351,7 +366,7 @@ func (s *subject) finish(h *hold, l line) {
 	if h.ended || h.call == 0 || l.Status == "queued" || l.Status == "ended" {
 		return
 	}
-	if h.Job != nil && s.skipsTick(h, l) {
+	if h.Job != nil && s.skipsTick(h, l) || s.failResume(h, l.Status) {
 		return
 	}
 	switch l.Status {

@@ -1,0 +1,237 @@
+package conformance
+
+import (
+	"encoding/base64"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
+)
+
+// ticketCases check how a lock passes to another process. The detached hold counts as a holder, so
+// a resumed lock has two.
+func ticketCases() []testCase {
+	const section = "Detach and resume: "
+	needs := func(more ...string) []string { return append(more, "detach", "work") }
+	return []testCase{
+		{name: "detach", run: detachKeepsLock, needs: needs(), fake: true,
+			rule: section + "the grant ends without a loss, and the lock is never free until one worker has succeeded"},
+		{name: "detach-refused", run: detachRefused, needs: needs("shared", "permits", "all", "min_hold"), fake: true,
+			rule: section + "a refusal keeps the grant"},
+		{name: "detach-retry", run: detachLostResponse, needs: needs(),
+			rule: section + "a retried detach executes once"},
+		{name: "detach-unknown", run: detachUnknown, needs: needs(),
+			rule: section + "after an unknown outcome, the grant is invalid, and the client frees either result"},
+		{name: "resume-failure", run: resumeFailure, needs: needs(), fake: true,
+			rule: section + "a failed block and a close leave the hold, and an explicit release frees it"},
+		{name: "resume-stages", run: resumeStages, needs: needs(), fake: true,
+			rule: section + "each detach replaces the ticket"},
+		{name: "resume-max-hold", run: resumeMaxHold, needs: needs(), fake: true,
+			rule: section + "the max hold ends the ticket, but not the grant that has resumed it"},
+		{name: "tickets", run: ticketsAreParsed, needs: needs(), fake: true,
+			rule: section + "all clients read a ticket alike, and no error shows its key"},
+	}
+}
+
+func (c *client) beginDetach(g *clientdriver.Grant, maxHold time.Duration) *clientdriver.Call {
+	return c.send(clientdriver.Request{Op: "detach", Grant: g.ID, MaxHoldMillis: maxHold.Milliseconds()})
+}
+
+// ticketOf waits for a detach that must succeed.
+func (c *client) ticketOf(call *clientdriver.Call) string {
+	r, _ := c.result(call)
+	c.t.require(r.OK && r.Ticket != "", "detach %d of a valid grant returned no ticket", call.ID)
+	return r.Ticket
+}
+
+func (c *client) detach(g *clientdriver.Grant) string { return c.ticketOf(c.beginDetach(g, longTTL)) }
+
+func (c *client) resume(ticket string) *clientdriver.Call {
+	return c.begin(clientdriver.Request{Ticket: ticket})
+}
+
+func (c *client) resumeWork(ticket string) *clientdriver.Grant {
+	return c.granted(c.beginWork(clientdriver.Request{Ticket: ticket}))
+}
+
+func (c *client) requireEnded(ticket string) {
+	call := c.resume(ticket)
+	_, code := c.result(call, "hold_ended")
+	c.t.require(code != "", "resume %d did not report that the hold has ended", call.ID)
+}
+
+// requireDetached checks that only its detached hold keeps a lock.
+func (t *trial) requireDetached(name string) {
+	holders := t.inspect(name).HolderCount
+	t.require(holders > 0, "FREED TOO EARLY: %q is free, although no worker has succeeded", name)
+	t.require(holders == 1, "%q has %d holders besides its detached hold", name, holders-1)
+}
+
+func detachKeepsLock(t *trial) {
+	web, worker := t.client(), t.client()
+	first := web.work("a")
+	waiting := t.rivalWaits("a")
+	t.awaitLock("a", 1, 1)
+	ticket := web.detach(first)
+	t.require(!web.valid(first), "the detached grant %d passed a check", first.ID)
+	t.require(!closed(first.Stop), "the detach told the work of grant %d to stop", first.ID)
+	web.release(first)
+	web.ask(clientdriver.Request{Op: "close"})
+	t.require(!closed(first.Lost), "the detached grant %d was reported as lost", first.ID)
+
+	second := worker.resumeWork(ticket)
+	t.require(second.Tokens[0] > first.Tokens[0], "the token %d follows %d", second.Tokens[0], first.Tokens[0])
+	worker.refused(worker.resume(ticket))
+	duplicate := t.client()
+	duplicate.refused(duplicate.resume(ticket))
+	t.require(t.inspect("a").WaiterCount == 1, "FREED TOO EARLY: the rival no longer waits")
+
+	worker.release(second)
+	t.rivalGets(waiting)
+	duplicate.requireEnded(ticket)
+}
+
+func detachRefused(t *trial) {
+	c := t.client()
+	requireRefusal := func(r clientdriver.Request, maxHold time.Duration) {
+		g := c.granted(c.begin(r))
+		_, code := c.result(c.beginDetach(g, maxHold), "invalid")
+		t.require(code != "", "the detach of grant %d was not refused as invalid", g.ID)
+		t.require(c.valid(g), "grant %d has ended, although its detach was refused", g.ID)
+		t.requireKept(r.Locks[0].Name)
+		c.release(g)
+	}
+	for _, lock := range []clientdriver.Lock{
+		{Name: "shared", Mode: "shared"}, {Name: "permits", Mode: "permits", Permits: 1, Limit: 1},
+	} {
+		requireRefusal(clientdriver.Request{Locks: []clientdriver.Lock{lock}}, longTTL)
+	}
+	requireRefusal(request(0, "one", "two"), longTTL)
+	requireRefusal(withMinHold("kept", longTTL), longTTL)
+	requireRefusal(request(0, "endless"), 0)
+}
+
+func detachLostResponse(t *trial) {
+	c := t.client()
+	g := c.acquire("a")
+	cut := c.net.cutAtResponse("detach")
+	ticket := c.detach(g)
+	t.await(cut.sprung, "the response to the detach")
+	c.release(c.granted(c.resume(ticket)))
+	t.awaitLock("a", 0, 0)
+}
+
+// detachUnknown withholds either the detach or its response until the call has timed out. It also
+// lets another request overtake the abandon, whose mark must not settle the detach.
+func detachUnknown(t *trial) {
+	for _, name := range []string{"executed", "dropped"} {
+		c := t.client()
+		g := c.work(name)
+		var id atomic.Int64
+		withheld := newTrap()
+		c.net.intercept(func(m *message) bool {
+			if m.Op == "detach" {
+				id.Store(m.ID)
+			}
+			if m.isResponse() && m.ID == id.Load() || m.Op == "detach" && name == "dropped" {
+				withheld.catch(m)
+				return false
+			}
+			return m.Op != "abandon"
+		})
+		_, code := c.result(c.send(clientdriver.Request{
+			Op: "detach", Grant: g.ID, MaxHoldMillis: longTTL.Milliseconds(), WaitMillis: 150 << t.attempt,
+		}), "unavailable")
+		t.require(code != "", "the detach of grant %d returned without a response", g.ID)
+		t.assume(closed(withheld.sprung), "the detach timed out before it had arrived")
+		t.require(!c.valid(g), "TWO HOLDERS: grant %d passed a check after its detach had timed out", g.ID)
+		c.acquire("after " + name)
+		c.net.setAll(dead)
+		c.net.heal()
+		t.awaitLock(name, 0, 0)
+		c.releaseLost(g)
+	}
+}
+
+func resumeFailure(t *trial) {
+	c, closing := t.client(), t.client()
+	ticket := c.detach(c.acquire("a"))
+	failed := c.resumeWork(ticket)
+	c.ask(clientdriver.Request{Op: "release", Grant: failed.ID, Fail: "the export failed"})
+	t.requireDetached("a")
+
+	closing.granted(closing.resume(ticket))
+	closing.ask(clientdriver.Request{Op: "close"})
+	t.requireDetached("a")
+
+	c.release(c.granted(c.resume(ticket)))
+	t.awaitLock("a", 0, 0)
+}
+
+func resumeStages(t *trial) {
+	c := t.client()
+	first := c.detach(c.acquire("a"))
+	stage := c.resumeWork(first)
+	second := c.detach(stage)
+	c.release(stage)
+	t.requireDetached("a")
+	c.requireEnded(first)
+
+	last := c.resumeWork(second)
+	t.require(last.Tokens[0] > stage.Tokens[0], "the token %d follows %d", last.Tokens[0], stage.Tokens[0])
+	t.forceRelease("a")
+	c.awaitLoss(last)
+	c.requireEnded(second)
+	c.releaseLost(last)
+}
+
+func resumeMaxHold(t *trial) {
+	c := t.client()
+	ticket := c.ticketOf(c.beginDetach(c.acquire("a"), 250*time.Millisecond<<t.attempt))
+	call := c.beginWork(clientdriver.Request{Ticket: ticket})
+	_, code := c.result(call, "hold_ended")
+	t.assume(code == "", "the max hold expired before the resume")
+	g := c.granted(call)
+	t.awaitLock("a", 1, 0)
+	c.requireEnded(ticket)
+	t.require(c.valid(g) && !closed(g.Stop), "the max hold has ended the resumed grant %d", g.ID)
+	t.require(t.rivalTries("a") == nil, "TWO HOLDERS: the rival got the lock of grant %d", g.ID)
+	c.release(g)
+	t.awaitLock("a", 0, 0)
+}
+
+func ticketsAreParsed(t *trial) {
+	const (
+		key   = "000102030405060708090a0b0c0d0e0f"
+		start = "lockd1." + key + "."
+		name  = "été/???>>>" // its base64url differs from its base64
+		fixed = start + "w6l0w6kvPz8_Pj4-"
+	)
+	encode := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
+	c := t.client()
+	failure := func(ticket, want string) string {
+		call := c.resume(ticket)
+		_, code := c.result(call, "invalid", "hold_ended")
+		t.require(code == want, "the ticket %q gave the error %q instead of %q", ticket, code, want)
+		_, err := call.Wait(t.ctx)
+		t.require(!strings.Contains(strings.ToLower(err.Error()), key[2:]), "an error shows the key: %v", err)
+		return err.Error()
+	}
+	text := failure(fixed, "hold_ended")
+	t.require(strings.Contains(text, name), "the error does not name the lock %q: %s", name, text)
+	for _, malformed := range []string{
+		key, "lockd1." + key, "lockd2." + key + ".YQ", fixed + ".YQ", `"` + fixed + `"`,
+		"lockd1." + key[2:] + ".YQ", "lockd1." + strings.ToUpper(key) + ".YQ",
+		start, start + "YQ==", start + "YR", start + "Y\nQ", start + "w6l0w6kvPz8/Pj4+",
+		start + encode("a\x00"), start + encode("\xff"), start + encode(strings.Repeat("a", 513)),
+	} {
+		failure(malformed, "invalid")
+	}
+
+	ticket := c.detach(c.acquire(name))
+	own, isWellFormed := strings.CutSuffix(ticket, "."+encode(t.prefix+name))
+	t.require(isWellFormed && len(own) == len(start)-1, "the ticket %q is not lockd1.KEY.NAME", ticket)
+	failure(start+encode(t.prefix+name), "hold_ended")
+	c.release(c.granted(c.resume("\ufeff " + ticket + "\r\n")))
+}
