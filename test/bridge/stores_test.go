@@ -36,6 +36,20 @@ func TestRedisIsExplained(t *testing.T) {
 			assert.Equal(t, "unsupported", clientdriver.Code(err))
 			assert.ErrorContains(t, err, `"redis" does not support lock values`)
 
+			held, err := p.Acquire(ctx, clientdriver.Request{Locks: []clientdriver.Lock{{Name: "b"}}, WaitMillis: -1})
+			require.NoError(t, err)
+			for _, r := range []clientdriver.Request{
+				{Op: "detach", Grant: held.ID, MaxHoldMillis: 60_000},
+				{Op: "acquire", Ticket: "lockd1." + strings.Repeat("0", 32) + ".Yg"},
+			} {
+				_, err = p.Send(r).Wait(ctx)
+				assert.Equal(t, "unsupported", clientdriver.Code(err))
+				assert.ErrorContains(t, err, "use a cluster, or local://")
+			}
+			released, err := held.Release(ctx)
+			require.NoError(t, err)
+			assert.True(t, released, "a refusal keeps the grant")
+
 			// A full server passes no lock on, so a timeout does not mean that there is a holder.
 			kit.WaitFor(t, "a wait to end in a full server", func() bool {
 				require.NoError(t, server.Client.ConfigSet(ctx, "maxmemory", "0").Err())
