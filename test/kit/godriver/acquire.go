@@ -37,6 +37,9 @@ func (d *driver) acquire(r request) response {
 }
 
 func (d *driver) take(ctx context.Context, r request) (*lockapi.Grant, error) {
+	if r.Ticket != "" {
+		return d.client.Resume(ctx, r.Ticket)
+	}
 	if r.WaitMillis > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, millis(r.WaitMillis))
@@ -88,6 +91,9 @@ func specsOf(locks []clientdriver.Lock) (specs []lockapi.LockSpec) {
 }
 
 func tokensOf(g *lockapi.Grant, r request) (tokens []clientdriver.Token) {
+	if r.Ticket != "" {
+		return []clientdriver.Token{clientdriver.Token(g.Token)}
+	}
 	for _, l := range r.Locks {
 		tokens = append(tokens, clientdriver.Token(g.TokenOf(l.Name)))
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
@@ -19,6 +20,8 @@ type hold struct {
 	work   context.Context // of its function; nil for a plain grant
 	order  chan error      // what the function is to return
 	result chan error      // of the function's wrapper
+
+	triedDetach atomic.Bool // a detach ends the grant, but not the function's context
 }
 
 // hold returns the hold of an acquire. A cancel can ask for it before the acquire does.
@@ -50,6 +53,8 @@ func (d *driver) serveHold(h *hold, r request) response {
 		return response{OK: h.grant.Release(ctx) == nil}
 	case r.Op == "extend":
 		return whileHeld(h.grant.Extend(ctx, millis(r.MaxHoldMillis)))
+	case r.Op == "detach":
+		return h.detach(ctx, r)
 	case r.Op == "store":
 		return whileHeld(h.grant.Store(ctx, r.Value))
 	case r.Op == "watch":
@@ -57,6 +62,25 @@ func (d *driver) serveHold(h *hold, r request) response {
 		return response{OK: true}
 	}
 	return response{Error: "unsupported"}
+}
+
+func (h *hold) detach(ctx context.Context, r request) response {
+	if r.WaitMillis > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, millis(r.WaitMillis))
+		defer cancel()
+	}
+	h.triedDetach.Store(true)
+	ticket, err := h.grant.Detach(ctx, millis(r.MaxHoldMillis))
+	switch {
+	case err == nil:
+		return response{OK: true, Ticket: ticket}
+	case errors.Is(err, lockapi.ErrUnknown):
+		return response{Error: "unavailable", Message: err.Error()}
+	case errors.Is(err, lockapi.ErrConflict):
+		return response{Error: "invalid", Message: err.Error()}
+	}
+	return whileHeld(err)
 }
 
 // whileHeld responds with whether the grant was still held for a call.
@@ -83,7 +107,7 @@ func isLost(work context.Context) bool {
 
 // isValid trusts a live context, as a function would. Closing cancels it, but keeps the grant.
 func (h *hold) isValid() bool {
-	return h.work != nil && h.work.Err() == nil || h.grant != nil && h.grant.Valid()
+	return h.work != nil && h.work.Err() == nil && !h.triedDetach.Load() || h.grant != nil && h.grant.Valid()
 }
 
 // start calls a wrapper with a function that runs until finish, whatever its context says. It

@@ -102,8 +102,8 @@ func (d *driver) connect(r request) response {
 		d.client, err = lockapi.Open(context.Background(), url, options)
 	}
 	return respond(response{OK: true, Features: []string{
-		"all", "background_release", "cancel", "election", "fleet", "grpc", "hosts", "inspect", "jobs", "lost",
-		"max_hold", "min_hold", "note", "permits", "shared", "values", "wanted", "within", "work",
+		"all", "background_release", "cancel", "detach", "election", "fleet", "grpc", "hosts", "inspect", "jobs",
+		"lost", "max_hold", "min_hold", "note", "permits", "shared", "values", "wanted", "within", "work",
 		"callers", "go", "manager", "passed", "reentrant", "reentrant_sets",
 	}}, err)
 }
@@ -131,7 +131,9 @@ func respond(success response, err error) (r response) {
 		r.Error = "closed"
 	case errors.Is(err, lockapi.ErrNotRun):
 	case errors.Is(err, lockapi.ErrInvalid):
-		r.Error = "invalid"
+		r.Error, r.Message = "invalid", cmp.Or(r.Message, err.Error())
+	case errors.Is(err, lockapi.ErrHoldEnded):
+		r.Error, r.Message = "hold_ended", err.Error()
 	case errors.Is(err, lockapi.ErrDeadlock):
 		r.Error = "deadlock"
 	case errors.Is(err, lockapi.ErrUnsupported):
