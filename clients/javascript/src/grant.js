@@ -216,8 +216,8 @@ class Grant {
    * lock is never free in between. A resumed grant's old ticket ends with this call.
    *
    * `check` fails while the call is in progress, and after its success. A release and the end of
-   * `run` wait for it, and then do nothing. After any error but those that say otherwise below, the
-   * grant is still valid.
+   * `run` wait for it, and do nothing after a success. A refusal, such as InvalidError,
+   * UnsupportedError or ForbiddenError, keeps the grant valid.
    * @example
    * const ticket = await client.lock('export').run(grant => grant.detach({ maxHold: 600_000 }));
    * @param {DetachOptions} options

@@ -20,14 +20,16 @@ const SERVICES = {
 
 /** Defines a test for a real node and for the fake. It gets a lock that is already detached. */
 function detached(name, run) {
-  for (const [service, start] of Object.entries(SERVICES)) {
-    test(`${name} (${service})`, async t => {
-      const connect = start(t);
-      const lock = connect().lock(name);
-      const ticket = await lock.run(grant => grant.detach(LONG));
-      await run({ connect, lock, ticket, worker: connect().resume(ticket) });
-    });
-  }
+  test(name, async parent => {
+    for (const [service, start] of Object.entries(SERVICES)) {
+      await parent.test(service, async t => {
+        const connect = start(t);
+        const lock = connect().lock(name);
+        const ticket = await lock.run(grant => grant.detach(LONG));
+        await run({ connect, lock, ticket, worker: connect().resume(ticket) });
+      });
+    }
+  });
 }
 
 // fault:javascript-failed-block-frees
