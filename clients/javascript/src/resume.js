@@ -50,7 +50,7 @@ class Resumption {
   }
 
   /**
-   * Resumes the lock like `acquire`, and then calls `work` like `lock.run`, with the errors of both.
+   * Resumes the lock like `acquire`, and calls `work` like `lock.run`, with the errors of both.
    * It frees the lock only if `work` has returned under a valid lease, and has not detached the
    * grant for a further stage. So `work` must throw if it stops early for `grant.signal`.
    * @template Value
