@@ -81,7 +81,7 @@ func (q *request) do(ctx context.Context, f func(context.Context, Token) error) 
 // called inside a lost lock.
 //
 // f must not release, upgrade or downgrade g. Do does not count that as a loss, and does not
-// release the grant that replaces g.
+// release the grant that replaces g. f can Detach g. For a resumed grant, see Client.Resume.
 func (g *Grant) Do(ctx context.Context, f func(ctx context.Context, token Token) error) (err error) {
 	work, end, err := g.state.Begin(ctx)
 	if err != nil {
