@@ -107,7 +107,8 @@ func (g *Grant) upgraded() {
 
 // provesLoss reports whether a response shows that the service no longer has g. mu must be held.
 func (g *Grant) provesLoss(c *api.Command, r api.Result) bool {
-	return r.Status == api.StatusNotHeld && g.upgrades.running == 0 && c.Seq >= g.upgrades.known && g.session.detachOf(g) == nil
+	return r.Status == api.StatusNotHeld && g.upgrades.running == 0 && c.Seq >= g.upgrades.known &&
+		g.session.detachOf(g) == nil
 }
 
 // upgradeAbandoned handles an upgrade of g whose caller gave up. It might have been granted, in
