@@ -12,6 +12,9 @@ func (r *Result) describeChecks(h history.History) {
 	has := func(matches func(history.Op) bool) bool { return slices.ContainsFunc(h, matches) }
 	r.Checked = []string{"mutual exclusion, and one order of calls that explains the responses"}
 	r.describeTokens(h)
+	if has(func(o history.Op) bool { return o.Kind == history.Detach && o.Status == history.OK }) {
+		r.Checked = append(r.Checked, "a detached lock stays held until its end, and has one resumer at a time")
+	}
 	if has(func(o history.Op) bool { return o.TTL > 0 }) {
 		r.Checked = append(r.Checked, "no session expires early")
 	} else {

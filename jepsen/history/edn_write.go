@@ -18,7 +18,7 @@ type ednEvent struct {
 }
 
 // WriteEDN writes the history for Jepsen's checkers: a vector of maps in time order, with an
-// invocation and a completion for each operation. Loss and Ended belong to the process :nemesis. An
+// invocation and a completion for each operation. Those that are not calls belong to :nemesis. An
 // unknown operation completes with :info at the end of the history, so its process issues no
 // further calls.
 func WriteEDN(w io.Writer, h History) error {
@@ -66,7 +66,7 @@ func btoi(b bool) int {
 }
 
 func (o *Op) process() string {
-	if o.Kind == Loss || o.Kind == Ended {
+	if !o.IsCall() {
 		return ":nemesis"
 	}
 	return strconv.Itoa(o.Client)
@@ -97,6 +97,15 @@ func (o *Op) value(kind string) string {
 	}
 	if o.Grant != 0 && (o.Kind != Acquire || kind == "ok") {
 		fields = append(fields, fmt.Sprintf(":grant %d", o.Grant))
+	}
+	if o.Stage != 0 {
+		fields = append(fields, fmt.Sprintf(":stage %d", o.Stage))
+	}
+	if o.MaxHold != 0 {
+		fields = append(fields, fmt.Sprintf(":max-hold %d", o.MaxHold))
+	}
+	if o.Frees {
+		fields = append(fields, ":frees true")
 	}
 	if kind == "ok" && len(o.Tokens) > 0 {
 		fields = append(fields, fmt.Sprintf(":tokens %v", o.Tokens))

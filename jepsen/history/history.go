@@ -16,8 +16,8 @@ import (
 // Kind is the type of an operation.
 type Kind string
 
-// Operation kinds. Loss and Ended are not client calls: they take effect at some point between Call
-// and Return, or possibly never if their status is Unknown.
+// Operation kinds. Loss, Ended and Lapse are not client calls: they take effect at some point
+// between Call and Return, or possibly never if their status is Unknown.
 const (
 	Open    Kind = "open"    // open a session
 	Renew   Kind = "renew"   // renew the session
@@ -29,6 +29,8 @@ const (
 	Inspect Kind = "inspect" // read one lock; Holders and Value are the result
 	Loss    Kind = "loss"    // Grant ended without a release
 	Ended   Kind = "ended"   // the session ended without a close
+	Detach  Kind = "detach"  // end Grant, and leave its lock to the detached hold Stage
+	Lapse   Kind = "lapse"   // the detached hold Stage was withdrawn or revoked, if it existed
 )
 
 // Status is what the client knows about an operation's effect.
@@ -44,7 +46,7 @@ const (
 const (
 	Busy    = "busy"     // a try found the lock held, or a waiter ahead
 	Timeout = "timeout"  // the service confirmed that the wait timed out
-	NotHeld = "not_held" // the released grant is not held
+	NotHeld = "not_held" // the released grant is not held, or the resumed hold has ended
 	// Abandoned marks an acquire that its client withdrew. The service confirmed that the acquire
 	// does not hold the lock and never will, though it might have until then. If the status is
 	// Unknown, the withdrawal got no response, and the acquire might still hold the lock.
@@ -132,6 +134,12 @@ type Op struct {
 	Name    string     `json:"name,omitempty"`  // inspect
 	Value   string     `json:"value,omitempty"` // store, inspect: the lock's value; "" for none
 
+	// Stage identifies a detached hold, in place of its secret ticket. Each detach has its own. An
+	// acquire with a Stage resumes that hold.
+	Stage   uint64 `json:"stage,omitempty"`
+	MaxHold int64  `json:"max_hold,omitempty"` // detach: the hold may expire after these nanoseconds
+	Frees   bool   `json:"frees,omitempty"`    // release: it also ends the detached hold of its lock
+
 	Call   int64  `json:"call"`             // nanoseconds
 	Return int64  `json:"return,omitempty"` // 0 if it never returned
 	Status Status `json:"status"`
@@ -168,8 +176,14 @@ func (o *Op) Indeterminate() bool {
 
 // UsesGrant reports whether the operation applies to the grant of an earlier acquire.
 func (o *Op) UsesGrant() bool {
-	return o.Kind == Release || o.Kind == Extend || o.Kind == Store || o.Kind == Loss
+	return o.Kind == Release || o.Kind == Extend || o.Kind == Store || o.Kind == Loss || o.Kind == Detach
 }
+
+// IsCall reports whether a client made the operation, as opposed to something that happened.
+func (o *Op) IsCall() bool { return o.Kind != Loss && o.Kind != Ended && o.Kind != Lapse }
+
+// Resumes reports whether the operation is an acquire that presents a detached hold's ticket.
+func (o *Op) Resumes() bool { return o.Kind == Acquire && o.Stage != 0 }
 
 // Names returns the names of the operation's locks.
 func (o *Op) Names() []string {

@@ -12,6 +12,8 @@ func (o *Op) String() string {
 	case Acquire:
 		asked = "acquire " + wanted(o.Wants)
 		switch {
+		case o.Resumes():
+			asked += fmt.Sprintf(", resuming stage %d", o.Stage)
 		case o.Wait < 0:
 			asked += ", wait"
 		case o.Wait > 0:
@@ -19,6 +21,13 @@ func (o *Op) String() string {
 		}
 	case Release, Extend, Loss:
 		asked = fmt.Sprintf("%s of #%d", o.Kind, o.Grant)
+		if o.Frees {
+			asked += ", which frees"
+		}
+	case Detach:
+		asked = fmt.Sprintf("detach of #%d as stage %d, for %.3fs", o.Grant, o.Stage, float64(o.MaxHold)/1e9)
+	case Lapse:
+		asked = fmt.Sprintf("lapse of stage %d", o.Stage)
 	case Store:
 		asked = fmt.Sprintf("store %q of %s, #%d", o.Value, o.Wants[0].Name, o.Grant)
 	case Inspect:

@@ -24,7 +24,7 @@ func (h History) validate(lines []int) error {
 	}
 	for i := range h {
 		v.ops = append(v.ops, &h[i])
-		if err := cmp.Or(h[i].validate(), h[i].validateLocks(), h[i].validateFields()); err != nil {
+		if err := cmp.Or(h[i].validate(), h[i].validateLocks(), h[i].validateFields(), h[i].validateStage()); err != nil {
 			v.errorf(&h[i], "%v", err)
 		}
 	}
@@ -35,6 +35,7 @@ func (h History) validate(lines []int) error {
 	if len(v.errs) == 0 {
 		v.checkSessions()
 		v.checkGrants()
+		v.checkStages()
 		v.checkZeroTokens()
 		v.checkTokenOrder()
 	}
@@ -71,7 +72,7 @@ func (v *validator) checkClients() {
 			v.errorf(o, "the ID %d appears twice", o.ID)
 		}
 		ids[o.ID] = true
-		if o.Kind == Loss || o.Kind == Ended {
+		if !o.IsCall() {
 			continue
 		}
 		if until, known := busy[o.Client]; known && o.Call < until {
@@ -157,6 +158,7 @@ func (v *validator) checkTokenOrder() {
 // validateFields rejects the fields that no check reads in an operation like o.
 func (o *Op) validateFields() error {
 	granted := o.Kind == Acquire && o.Status == OK
+	detached := o.Kind == Detach && o.Status == OK
 	hasGrant := o.Kind == Acquire || o.UsesGrant()
 	for _, field := range []struct {
 		name      string
@@ -171,11 +173,14 @@ func (o *Op) validateFields() error {
 		{"queued", o.Queued != nil, o.Kind == Acquire, "set it on the acquire"},
 		{"disconnected", o.Disconnected, o.Kind == Acquire, "set it on the acquire"},
 		{"ttl", o.TTL != 0, o.Kind == Open, "set it on the open, and use one session per lock if locks have TTLs"},
-		{"tokens", len(o.Tokens) > 0, granted || o.Kind == Store, "set it on a successful acquire"},
+		{"tokens", len(o.Tokens) > 0, granted || o.Kind == Store || detached, "set it on a successful acquire"},
 		{"token_order", o.TokenOrder != "", granted && len(o.Tokens) > 0, `set it on each acquire with "tokens"`},
 		{"count", o.Count != 0, granted, "set it on a successful acquire"},
 		{"holders", len(o.Holders) > 0, o.Kind == Inspect && o.Status == OK, "set it on a successful inspect"},
 		{"value", o.Value != "", o.Kind == Inspect || o.Kind == Store, "set it on a store or an inspect"},
+		{"stage", o.Stage != 0, o.Kind == Acquire || o.Kind == Detach || o.Kind == Lapse, "set it on the acquire"},
+		{"max_hold", o.MaxHold != 0, o.Kind == Detach, "set it on a detach, or record a loss"},
+		{"frees", o.Frees, o.Kind == Release, "set it on the release"},
 		{"code", o.Code != "", o.Status != OK, "use the status fail"},
 	} {
 		if field.set && !field.read {
@@ -187,8 +192,8 @@ func (o *Op) validateFields() error {
 
 func (o *Op) validate() error {
 	switch o.Kind {
-	case Open, Renew, Close, Release, Extend:
-	case Loss, Ended:
+	case Open, Renew, Close, Release, Extend, Detach:
+	case Loss, Ended, Lapse:
 		if o.Status == Fail {
 			return fmt.Errorf("%q cannot fail: use the status ok or unknown", o.Kind)
 		}
@@ -208,8 +213,8 @@ func (o *Op) validate() error {
 			return errors.New(`inspect has no name: set "name"`)
 		}
 	default:
-		return fmt.Errorf("unknown kind %q: want open, renew, close, acquire, release, extend, store, inspect, loss or ended",
-			o.Kind)
+		return fmt.Errorf("unknown kind %q: want open, renew, close, acquire, release, extend, store, inspect, "+
+			"detach, lapse, loss or ended", o.Kind)
 	}
 	if meant := strings.ReplaceAll(strings.ToLower(o.Code), "-", "_"); meant != o.Code &&
 		slices.Contains(checkedCodes, meant) {

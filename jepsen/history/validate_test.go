@@ -25,6 +25,7 @@ func TestLoadRefusesAmbiguity(t *testing.T) {
 		y       = `"wants":[{"name":"y","mode":"exclusive"}]`
 		acquire = `"status":"ok","kind":"acquire",`
 		release = `"status":"ok","kind":"release"`
+		detach  = `"status":"ok","kind":"detach","stage":1,"max_hold":1`
 		open    = `"status":"ok","kind":"open"`
 	)
 	for want, ops := range map[string][]string{
@@ -44,6 +45,11 @@ func TestLoadRefusesAmbiguity(t *testing.T) {
 		`line 1: "wants" appears twice`:          {acquire + x + "," + y},
 		`line 1: only an acquire`:                {`"status":"fail","kind":"release","code":"abandoned"`},
 		`line 1: "ended" cannot fail`:            {`"status":"fail","kind":"ended"`},
+		`line 2: no "stage"`:                     {acquire + x, `"status":"ok","kind":"detach","max_hold":1`},
+		`line 2: detach needs a positive`:        {acquire + x, `"status":"ok","kind":"detach","stage":1`},
+		`line 3: another detach (line 2)`:        {acquire + x, detach, detach},
+		`line 1: an acquire with a "stage"`:      {acquire + x + `,"stage":1,"wait":5`},
+		`line 1: no check reads "frees"`:         {acquire + x + `,"frees":true`},
 		`line 1: holder: unknown mode`:           {`"status":"ok","kind":"inspect","name":"x","holders":[{"session":1}]`},
 	} {
 		var text strings.Builder

@@ -44,6 +44,8 @@ func (a *account) held(tenures ...*tenure) *account {
 			until = "never gave it up"
 		case end.Kind == history.Release:
 			until = "did not ask to release it until " + instant(end.Call)
+		case end.Kind == history.Detach:
+			until = "did not ask to detach it until " + instant(end.Call)
 		case end.Kind == history.Close:
 			until = "did not close its session until " + instant(end.Call)
 		default:
@@ -70,6 +72,8 @@ func (a *account) yet(o *history.Op, did string) *account {
 
 func (t *tenure) acquired() string {
 	switch {
+	case t.Resumes():
+		return fmt.Sprintf("resumed stage %d of it", t.Stage)
 	case t.want.Mode == history.Shared:
 		return "acquired it for reading"
 	case t.want.Mode == history.Exclusive:
@@ -83,6 +87,12 @@ func (t *tenure) acquired() string {
 // deed describes an operation that got a response, as the predicate of a sentence about its client.
 func deed(o *history.Op) string {
 	switch {
+	case o.Resumes() && o.Code == history.NotHeld:
+		return fmt.Sprintf("was told that stage %d had ended", o.Stage)
+	case o.Resumes() && o.Code == history.Busy:
+		return fmt.Sprintf("was told that another client had resumed stage %d", o.Stage)
+	case o.Resumes() && o.Status == history.OK:
+		return fmt.Sprintf("resumed stage %d", o.Stage)
 	case o.Code == history.NotHeld:
 		return fmt.Sprintf(`had its %s rejected as "not held"`, o.Kind)
 	case o.Status == history.Fail:
@@ -96,6 +106,7 @@ func deed(o *history.Op) string {
 		history.Acquire: "acquired it",
 		history.Release: "released it",
 		history.Extend:  "extended it",
+		history.Detach:  "detached it",
 		history.Store:   "stored a value in it",
 		history.Inspect: "read its holders",
 		history.Loss:    "lost it",
@@ -106,7 +117,8 @@ func deed(o *history.Op) string {
 
 // recorded reports whether an operation of a part is in the history under its ID.
 func recorded(o *history.Op) bool {
-	return o.Kind != history.Ended && (o.Kind != history.Release || o.Code != history.Abandoned)
+	withdrawal := o.Kind == history.Release && o.Code == history.Abandoned
+	return o.Kind != history.Ended && o.Kind != history.Lapse && !withdrawal
 }
 
 // instant formats a time on the history's clock. Responses can be microseconds apart.

@@ -18,7 +18,7 @@ func contradictions(rules model.Rules, part history.History, limit time.Duration
 	sessions := make(map[uint64][]*history.Op)
 	var ops []*history.Op
 	for i := range part {
-		if o := &part[i]; !rules.Ignores(o) {
+		if o := &part[i]; !rules.Ignores(o) && o.Kind != history.Lapse {
 			sessions[o.Session] = append(sessions[o.Session], o)
 			ops = append(ops, o)
 		}
@@ -38,7 +38,7 @@ func contradictions(rules model.Rules, part history.History, limit time.Duration
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(locks)) {
-		l := lockHistory{name, locks[name]}
+		l := lockHistory{name, locks[name], stagesOf(part, locks[name])}
 		if a := l.contradiction(ops, deadline); a != nil {
 			found = append(found, a.finding(name))
 		}
@@ -51,12 +51,14 @@ func contradictions(rules model.Rules, part history.History, limit time.Duration
 type lockHistory struct {
 	name    string
 	tenures []*tenure // in the order of their responses
+	stages  []*stage
 }
 
 // contradiction returns the first instance of the most serious kind of violation.
 func (l *lockHistory) contradiction(ops []*history.Op, deadline time.Time) *account {
 	for _, rule := range []func(*history.Op) *account{
-		l.tooManyHolders, l.staleToken, l.forgottenHolder, l.usedAfterEnd, l.phantomHolder, l.refusedWhileFree,
+		l.tooManyHolders, l.droppedStage, l.resumedAfterEnd, l.staleToken, l.forgottenHolder, l.usedAfterEnd,
+		l.phantomHolder, l.refusedWhileFree,
 	} {
 		for _, o := range ops {
 			if o.Status == history.Unknown || time.Now().After(deadline) {
@@ -197,7 +199,7 @@ func (l *lockHistory) phantomHolder(o *history.Op) *account {
 	}
 	for _, h := range o.Holders {
 		last, free := l.freeDuring(o, func(t *tenure) bool { return t.Session == h.Session })
-		if !free {
+		if !free || h.Session == 0 && len(l.stages) > 0 {
 			continue
 		}
 		a := newAccount("listed a holder that did not hold it")
@@ -212,7 +214,7 @@ func (l *lockHistory) phantomHolder(o *history.Op) *account {
 }
 
 func (l *lockHistory) refusedWhileFree(o *history.Op) *account {
-	if o.Kind != history.Acquire || o.Code != history.Busy || len(o.Wants) > 1 {
+	if o.Kind != history.Acquire || o.Code != history.Busy || len(o.Wants) > 1 || len(l.stages) > 0 {
 		return nil
 	}
 	if want := o.Wants[0]; want.Name != l.name || want.Permits > want.Limit {

@@ -104,6 +104,7 @@ func (w *witness) candidates(o *history.Op) (all []*history.Op) {
 			all = append(all, u)
 		}
 	}
+	all = append(all, w.lapsesBefore(o, names)...)
 	for _, session := range slices.Sorted(maps.Keys(holders)) {
 		s := w.lifetimes[session]
 		if s == nil || s.closed != nil || !mayBeGone(w.lastAlive[session], o) {

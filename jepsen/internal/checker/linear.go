@@ -39,7 +39,7 @@ func Linearizable(h history.History, limit time.Duration) Linear {
 		w, _ := witnessOf(whole)
 		return w.order
 	})
-	h, early := addExpiries(resolveGrants(h))
+	h, early := addExpiries(addLapses(resolveGrants(h)))
 	split, foreign := partition(splitAbandoned(h))
 	out := Linear{Verdict: verdict.Pass, Parts: len(split)}
 	var timeouts []Finding
@@ -96,7 +96,7 @@ func firstFew(found []Finding) []Finding {
 func countOps(part history.History) (n int) {
 	for i := range part {
 		o := &part[i]
-		if o.Kind != history.Ended && o.Kind != history.Close && (o.Kind != history.Release || o.Code != history.Abandoned) {
+		if recorded(o) && o.Kind != history.Close {
 			n++
 		}
 	}

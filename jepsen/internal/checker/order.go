@@ -41,7 +41,8 @@ func (w *witness) checkFairness(ops []*history.Op) {
 	waits := make(map[string][]*history.Op) // by name
 	for _, o := range ops {
 		// A multi-lock acquire can be overtaken if its owner already holds one of the locks.
-		counts := o.Status == history.OK || o.Code == history.Timeout && o.Queued != nil
+		// A resume passes the queue, which waits for its detached hold.
+		counts := o.Status == history.OK && !o.Resumes() || o.Code == history.Timeout && o.Queued != nil
 		if o.Kind == history.Acquire && counts && len(o.Wants) == 1 && queuedAt(o) != nil {
 			waits[o.Wants[0].Name] = append(waits[o.Wants[0].Name], o)
 		}

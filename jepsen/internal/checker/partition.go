@@ -63,6 +63,7 @@ func partition(h history.History) (all []history.History, found []Finding) {
 			}
 		}
 	}
+	stages := stageLocks(h, grants)
 	index := make(map[string]int)
 	put := func(root string, o history.Op) {
 		at, known := index[root]
@@ -77,7 +78,7 @@ func partition(h history.History) (all []history.History, found []Finding) {
 		switch o := h[i]; o.Kind {
 		case history.Acquire, history.Inspect:
 			put(names.find(o.Names()[0]), o)
-		case history.Release, history.Extend, history.Store, history.Loss:
+		case history.Release, history.Extend, history.Store, history.Loss, history.Detach:
 			root, known := grants[grantOf(&o)]
 			switch {
 			case known:
@@ -86,6 +87,10 @@ func partition(h history.History) (all []history.History, found []Finding) {
 				what := fmt.Sprintf("Client %d's %s succeeded at %s, but its session was never given that lock.",
 					o.Client, o.Kind, instant(o.Return))
 				found = append(found, Finding{What: what, Ops: []int{o.ID}})
+			}
+		case history.Lapse:
+			if root, known := stages[o.Stage]; known {
+				put(root, o)
 			}
 		case history.Close, history.Ended:
 			for root := range sessions[o.Session] {

@@ -126,7 +126,8 @@ func (s searchState) after(rules model.Rules, m move, isLastEnd bool) (searchSta
 		}
 		return s, true
 	}
-	if !ok || m.op.Status == history.Unknown && locks.Grants() == s.locks.Grants() {
+	idle := locks.Grants() == s.locks.Grants() && locks.Detached() == s.locks.Detached()
+	if !ok || m.op.Status == history.Unknown && idle {
 		return s, false
 	}
 	if isLastEnd {
@@ -147,7 +148,7 @@ func relevant(rules model.Rules, part history.History) history.History {
 
 // withoutUnobserved removes the unanswered and abandoned acquires that no response can depend on.
 // Such an acquire need not have been granted, so it only matters if it can explain a refusal, an
-// inspection, or a success of its own session.
+// inspection, or a success of its own session, or can let that session change a detached hold.
 func withoutUnobserved(part history.History) history.History {
 	var refusals []*history.Op
 	observers := make(map[uint64][]*history.Op) // by session
@@ -156,7 +157,7 @@ func withoutUnobserved(part history.History) history.History {
 		switch {
 		case o.Kind == history.Acquire && o.Code == history.Busy:
 			refusals = append(refusals, o)
-		case o.Status == history.OK && (o.Kind == history.Acquire || o.UsesGrant()):
+		case o.Status == history.OK && (o.Kind == history.Acquire || o.UsesGrant()), changesDetached(o):
 			observers[o.Session] = append(observers[o.Session], o)
 		}
 		for _, h := range o.Holders {

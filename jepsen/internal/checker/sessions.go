@@ -40,8 +40,8 @@ func lifetimes(h history.History) map[uint64]*lifetime {
 	all := make(map[uint64]*lifetime)
 	for i := range h {
 		o := &h[i]
-		if o.Kind == history.Inspect || o.Kind == history.Open && o.Status != history.OK { // these have no session
-			continue
+		if o.Kind == history.Inspect || o.Kind == history.Lapse || o.Kind == history.Open && o.Status != history.OK {
+			continue // these have no session
 		}
 		if all[o.Session] == nil {
 			all[o.Session] = &lifetime{client: o.Client, mayClose: math.MaxInt64, killed: math.MaxInt64}
@@ -106,7 +106,7 @@ func (s *lifetime) count(o *history.Op) {
 	case o.Status != history.OK:
 	case o.Kind == history.Acquire:
 		s.held++
-	case o.Kind == history.Release:
+	case o.Kind == history.Release || o.Kind == history.Detach:
 		s.held--
 	}
 }

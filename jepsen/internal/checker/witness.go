@@ -48,13 +48,14 @@ func Witnessed(h history.History) Witness {
 // witnessOf replays a history, and returns the witness and the number of operations with a
 // position.
 func witnessOf(h history.History) (w *witness, positions int) {
-	h = resolveGrants(h)
+	h = addLapses(resolveGrants(h))
 	clearInheritedTokens(h)
 	w = &witness{
 		rules:     model.Rules{TokensPerName: tokensPerName(h)},
 		lifetimes: lifetimes(h), lastAlive: make(map[uint64]history.Position), lastHeld: make(map[uint64]history.Position),
 		single: singleNames(h), uncertain: make(map[string][]uncertainty), order: make(map[opKey]int),
 	}
+	h = withoutUncertainStages(h)
 	var ops []*history.Op
 	for i := range h {
 		o := &h[i]
@@ -63,6 +64,8 @@ func witnessOf(h history.History) (w *witness, positions int) {
 			if over := w.addAbandoned(o); over != nil {
 				ops = append(ops, over)
 			}
+		case o.Kind == history.Lapse:
+			w.unknown = append(w.unknown, o)
 		case o.Indeterminate() || o.At == nil && o.Status == history.OK:
 			if o.Kind == history.Acquire || o.Kind == history.Release || o.Kind == history.Loss || o.Kind == history.Close {
 				unknown := *o
@@ -175,6 +178,8 @@ func (w *witness) apply(o *history.Op) {
 		return
 	case o.Kind == history.Release && o.Code == history.Abandoned:
 		w.applyAbandon(o)
+		return
+	case o.Resumes() && o.Code == history.Busy && w.mayBeHeld(o.Wants[0].Name, o):
 		return
 	case w.step(o):
 		return

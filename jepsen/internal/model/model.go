@@ -30,9 +30,10 @@ type grant struct {
 
 // A State records the holders of all locks. It is immutable: each step returns a new State.
 type State struct {
-	grants    []grant  // in grant order
-	ended     []uint64 // sessions that have ended, sorted
-	abandoned []uint64 // grants that must no longer be issued, sorted
+	grants    []grant        // in grant order
+	ended     []uint64       // sessions that have ended, sorted
+	abandoned []uint64       // grants that must no longer be issued, sorted
+	detached  []detachedHold // sorted by name
 	highest   highestTokens
 }
 
@@ -52,6 +53,8 @@ func (r Rules) Ignores(o *history.Op) bool {
 		return false
 	case o.Status == history.Unknown:
 		return true
+	case o.Resumes():
+		return o.Code != history.Busy && o.Code != history.NotHeld
 	case o.Kind == history.Acquire:
 		return o.Code != history.Busy || !r.TriesOnly
 	}
@@ -73,6 +76,10 @@ func (r Rules) Step(s State, o *history.Op) (State, bool) {
 		return r.acquire(s, o)
 	case history.Release, history.Loss:
 		return s.release(o)
+	case history.Detach:
+		return r.detach(s, o)
+	case history.Lapse:
+		return s.lapse(o.Stage), true
 	case history.Extend, history.Store:
 		return s, s.extended(o)
 	case history.Close, history.Ended:
@@ -108,6 +115,9 @@ func (r Rules) acquire(s State, o *history.Op) (State, bool) {
 	case history.Fail:
 		// Handled below.
 	}
+	if o.Resumes() {
+		return s, s.allowsRefusal(o)
+	}
 	if o.Code == history.Busy && r.TriesOnly {
 		return s, !available
 	}
@@ -127,7 +137,7 @@ func (r Rules) give(s State, o *history.Op) (State, bool) {
 		}
 		series := r.seriesOf(want, len(o.Wants) > 1)
 		own, n, ok := next.admits(o, &want, token)
-		if !ok {
+		if !ok || !s.letsPast(o, want.Name, n > 0) {
 			return s, false
 		}
 		if n == 0 && token != 0 {
@@ -231,6 +241,10 @@ func (s State) release(o *history.Op) (State, bool) {
 		return s, o.Code != history.NotHeld || at < 0
 	case at < 0:
 		return s, o.Status == history.Unknown
+	case o.Frees:
+		for _, h := range s.grants[at].holds {
+			s = s.withoutDetached(h.want.Name)
+		}
 	}
 	s.grants = slices.Delete(slices.Clone(s.grants), at, at+1)
 	return s, true

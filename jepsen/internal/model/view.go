@@ -33,6 +33,9 @@ func (s State) allowsView(o *history.Op) bool {
 }
 
 func (s State) holders(name string) (all []history.Holder) {
+	if d, found := s.detachedOn(name); found {
+		all = append(all, history.Holder{Mode: history.Exclusive, Token: d.token})
+	}
 	for i := range s.grants {
 		g := &s.grants[i]
 		for _, h := range g.holds {
@@ -55,7 +58,7 @@ func (s State) holders(name string) (all []history.Holder) {
 
 // Equal reports whether two states are equal, ignoring the order of grants.
 func (s State) Equal(t State) bool {
-	return slices.Equal(s.highest, t.highest) && slices.Equal(s.ended, t.ended) &&
+	return slices.Equal(s.highest, t.highest) && slices.Equal(s.ended, t.ended) && slices.Equal(s.detached, t.detached) &&
 		len(s.grants) == len(t.grants) && s.key() == t.key()
 }
 
@@ -72,7 +75,7 @@ func (s State) key() string {
 		lines[i] = s.grants[i].String()
 	}
 	slices.Sort(lines)
-	return fmt.Sprint(s.highest, s.ended, s.abandoned, lines)
+	return fmt.Sprint(s.highest, s.ended, s.abandoned, s.detached, lines)
 }
 
 func (g *grant) String() string {
@@ -81,7 +84,7 @@ func (g *grant) String() string {
 	return fmt.Sprintf("%d/%s #%d %v", g.session, g.owner, g.id, holds)
 }
 
-// Holders returns the sessions that hold a name.
+// Holders returns the sessions that hold a name. That of a detached hold is 0.
 func (s State) Holders(name string) (sessions []uint64) {
 	for _, h := range s.holders(name) {
 		sessions = append(sessions, h.Session)
@@ -91,6 +94,9 @@ func (s State) Holders(name string) (sessions []uint64) {
 
 // Grants returns the number of grants that are held.
 func (s State) Grants() int { return len(s.grants) }
+
+// Detached returns the number of detached holds.
+func (s State) Detached() int { return len(s.detached) }
 
 // Holds reports whether the session holds the grant.
 func (s State) Holds(session, id uint64) bool { return s.find(session, id) >= 0 }

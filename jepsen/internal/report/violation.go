@@ -133,7 +133,7 @@ func (p *Page) heldUntil(acquire *history.Op) int64 {
 			until = min(until, o.Call)
 		}
 		logged := o.At != nil && !o.Indeterminate() // even a refusal renews the session then
-		if (o.Status == history.OK || logged) && o.Kind != history.Loss && o.Kind != history.Ended {
+		if (o.Status == history.OK || logged) && o.IsCall() {
 			renewed = max(renewed, o.Call)
 		}
 	}
@@ -151,7 +151,7 @@ func mightEnd(o, acquire *history.Op) bool {
 	if o.Kind == history.Close || o.Kind == history.Ended {
 		return true
 	}
-	releases := o.Kind == history.Release || o.Kind == history.Loss
+	releases := o.Kind == history.Release || o.Kind == history.Loss || o.Kind == history.Detach
 	sameGrant := o.Grant == acquire.Grant || o.Grant == 0 || acquire.Grant == 0
 	return releases && sameGrant && o.End() > acquire.Call
 }
@@ -204,7 +204,7 @@ func sentence(o *history.Op) string {
 		return asked + ", and gets it."
 	case o.Kind == history.Inspect:
 		return asked + ", and sees " + Plural(len(o.Holders), "holder", "holders") + "."
-	case o.Kind == history.Loss || o.Kind == history.Ended:
+	case !o.IsCall():
 		return asked + "."
 	default:
 		return asked + ", and succeeds."
@@ -218,6 +218,9 @@ func request(o *history.Op) string {
 		for _, w := range o.Wants {
 			wants = append(wants, wanted(w))
 		}
+		if o.Resumes() {
+			return fmt.Sprintf("asks to resume stage %d of %q", o.Stage, o.Wants[0].Name)
+		}
 		return "asks for " + strings.Join(wants, " and ")
 	case history.Inspect:
 		return fmt.Sprintf("asks who holds %q", o.Name)
@@ -225,6 +228,10 @@ func request(o *history.Op) string {
 		return fmt.Sprintf("stores %q in the lock", o.Value)
 	case history.Release, history.Extend:
 		return fmt.Sprintf("asks to %s the lock", o.Kind)
+	case history.Detach:
+		return fmt.Sprintf("asks to detach the lock, as stage %d", o.Stage)
+	case history.Lapse:
+		return fmt.Sprintf("loses stage %d", o.Stage)
 	case history.Loss:
 		return "loses the lock"
 	case history.Ended:
