@@ -22,6 +22,8 @@ func (s *session) run(ctx context.Context) {
 		c.switchBackend()
 		alive := true
 		switch n := c.rng.IntN(100); {
+		case c.load.Detach && c.rng.IntN(3) == 0:
+			alive = s.useTicket(ctx)
 		case n < 40 || n < 70 && len(s.held) == 0:
 			alive = s.acquire(ctx)
 		case n < 70:
@@ -114,12 +116,17 @@ func (s *session) acquire(ctx context.Context) (alive bool) {
 		return s.abandon(ctx, recorded, cmd.Seq)
 	}
 	if err == nil && r.Status == api.StatusOK {
-		SetGrant(recorded, r)
-		recorded.TokenOrder = tokenOrders[c.backend().Capabilities().Tokens]
-		s.held = append(s.held, held{r.Grant, op.Wants, recorded.Tokens})
-		c.load.lastGrant.Store(uint64(r.Grant))
+		s.keep(recorded, r)
 	}
 	return c.record(recorded, r, err) && r.Status != api.StatusSessionGone
+}
+
+// keep adds a grant to its acquire's record, and to those that the session holds.
+func (s *session) keep(acquire *history.Op, r api.Result) {
+	SetGrant(acquire, r)
+	acquire.TokenOrder = tokenOrders[s.client.backend().Capabilities().Tokens]
+	s.held = append(s.held, held{r.Grant, acquire.Wants, acquire.Tokens, acquire.Resumes()})
+	s.client.load.lastGrant.Store(uint64(r.Grant))
 }
 
 // abandon withdraws the acquire with sequence number seq, which might not have arrived yet.
@@ -147,8 +154,11 @@ func (s *session) release(ctx context.Context) (alive bool) {
 	if c.rng.IntN(6) > 0 { // otherwise release the grant again later
 		s.held = slices.Delete(s.held, at, at+1)
 	}
-	op := c.call(history.Op{Kind: history.Release, Session: s.recorded, Grant: uint64(h.grant), Wants: h.wants})
-	r, err := c.sendWithRetry(ctx, s, s.numbered(api.Command{Op: api.OpRelease, Grant: h.grant}))
+	frees := h.resumed && c.rng.IntN(2) == 0
+	op := c.call(history.Op{
+		Kind: history.Release, Session: s.recorded, Grant: uint64(h.grant), Wants: h.wants, Frees: frees,
+	})
+	r, err := c.sendWithRetry(ctx, s, s.numbered(api.Command{Op: api.OpRelease, Grant: h.grant, Frees: frees}))
 	return c.record(op, r, err) && r.Status != api.StatusSessionGone
 }
 
@@ -221,7 +231,7 @@ func (s *session) inspect(ctx context.Context) (alive bool) {
 		return true
 	}
 	if len(view.Locks) > 0 { // some services list only held locks
-		op.Holders, op.Value = Holders(view.Locks[0].Holders), view.Locks[0].Stored.Value
+		op.Holders, op.Value = c.load.holders(view.Locks[0].Holders), view.Locks[0].Stored.Value
 	}
 	if view.Index != 0 {
 		op.At = &history.Position{Index: uint64(view.Index)}

@@ -37,9 +37,10 @@ type session struct {
 }
 
 type held struct {
-	grant  api.GrantID
-	wants  []history.LockSpec
-	tokens []uint64 // parallel to wants
+	grant   api.GrantID
+	wants   []history.LockSpec
+	tokens  []uint64 // parallel to wants
+	resumed bool
 }
 
 // sendWithRetry retries a command until it gets a response. Each attempt can use a different
@@ -93,6 +94,7 @@ func (c *client) send(ctx context.Context, cmd api.Command) (api.Result, error) 
 	o := <-other
 	switch {
 	case err == nil && o.err == nil && r != o.r && isFinal(cmd.Op, r) && isFinal(cmd.Op, o.r):
+		cmd.HoldKey = "" // a report has no ticket
 		c.fail("one command got two different responses: %+v and %+v to %+v", r, o.r, cmd)
 	case o.err == nil && o.r.Status != api.StatusBadSecret && (err != nil || !isFinal(cmd.Op, r)):
 		return o.r, nil
@@ -106,7 +108,7 @@ func (c *client) send(ctx context.Context, cmd api.Command) (api.Result, error) 
 // and acquires that are still waiting get a fresh response each time.
 func isFinal(op api.Op, r api.Result) bool {
 	switch op {
-	case api.OpAcquire, api.OpRelease, api.OpStore:
+	case api.OpAcquire, api.OpRelease, api.OpStore, api.OpDetach:
 		return r.Status != api.StatusQueued && r.Status != api.StatusSessionGone && r.Status != api.StatusBadSecret
 	default:
 		return false

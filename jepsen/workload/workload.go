@@ -41,11 +41,15 @@ type Load struct {
 	Backends []backend.Backend
 	// Pinned is the number of clients that never switch backends. On Redis and etcd, none does.
 	Pinned int
+	// Detach makes the clients also detach their grants, and resume each other's. The service must
+	// support api.OpDetach.
+	Detach bool
 
 	record    *history.Recorder
 	running   sync.WaitGroup
 	lastGrant atomic.Uint64 // the most recent grant, or 0
 	remains   remains
+	tickets   tickets
 
 	mu   sync.Mutex // guards errs
 	errs []error
