@@ -30,9 +30,17 @@ import (
 
 // The history of three real servers and their remote clients is linearizable, while the leader is
 // partitioned, the leader crashes, and all nodes crash. Only the network and time are simulated.
-func TestClusterIsLinearizableUnderFaults(t *testing.T) { bubble.Test(t, testClusterUnderFaults) }
+func TestClusterIsLinearizableUnderFaults(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) { testClusterUnderFaults(t, false) })
+}
 
-func testClusterUnderFaults(t *testing.T) {
+// The same holds if the clients detach and resume their locks.
+func TestDetachIsLinearizableUnderFaults(t *testing.T) {
+	kit.Large(t)
+	bubble.Test(t, func(t *testing.T) { testClusterUnderFaults(t, true) })
+}
+
+func testClusterUnderFaults(t *testing.T, detach bool) {
 	const (
 		faultLasts = 3 * time.Second // longer than an election, and than most sessions
 		calmLasts  = 3 * time.Second
@@ -41,7 +49,7 @@ func testClusterUnderFaults(t *testing.T) {
 	c.repair()
 	load := &workload.Load{
 		Seed: rand.Uint64(), Clients: 8, Time: math.MaxInt64, Names: workload.Names("mixed", ""),
-		Backends: c.backends(), Pinned: len(c.nodes),
+		Backends: c.backends(), Pinned: len(c.nodes), Detach: detach,
 		TTL: 2 * time.Second, Wait: 100 * time.Millisecond, Timeout: 2 * time.Second, RenameEvery: time.Second,
 	}
 	ctx, stop := context.WithCancel(t.Context())
@@ -65,6 +73,10 @@ func testClusterUnderFaults(t *testing.T) {
 	require.Equal(t, jepsen.Pass, result.Verdict, result.Findings)
 	for _, outcome := range []string{"acquire ok", "acquire busy", "release ok", "inspect ok"} {
 		assert.GreaterOrEqual(t, result.Outcomes[outcome], 20, outcome)
+	}
+	if detach { // the witness omits each lock that has a detach without a response
+		assert.Positive(t, result.Outcomes["detach ok"])
+		return
 	}
 	assert.GreaterOrEqual(t, result.Witnessed, result.Operations/2, "operations with a position")
 }

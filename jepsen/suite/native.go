@@ -25,7 +25,7 @@ const (
 // native returns a cluster whose clients call the backend directly. kind is that of their locks:
 // see workload.Names.
 func native(kind string) cluster {
-	return cluster{clients: load{workload.Names(kind, "")}, quiet: nativeQuiet}
+	return cluster{clients: load{names: workload.Names(kind, "")}, quiet: nativeQuiet}
 }
 
 // mixed begins with one fault of each family, which chance alone would often leave out of a minute.
@@ -85,11 +85,14 @@ func (r *Run) inBackground(run func(context.Context) (*jepsen.Result, error)) (f
 }
 
 // A load is clients that record a history of operations on these locks.
-type load struct{ names []workload.Name }
+type load struct {
+	names  []workload.Name
+	detach bool // see workload.Load
+}
 
 func (l load) start(_ context.Context, t *trial) (func() (*jepsen.Result, error), error) {
 	clients := &workload.Load{
-		Seed: t.Seed, Names: l.names, Clients: nativeClients, Pinned: t.Nodes, Time: math.MaxInt64,
+		Seed: t.Seed, Names: l.names, Clients: nativeClients, Pinned: t.Nodes, Time: math.MaxInt64, Detach: l.detach,
 		TTL:  time.Second, // short, so that many expire
 		Wait: 100 * time.Millisecond, Timeout: 2 * time.Second, RenameEvery: 2 * time.Second,
 	}
@@ -108,6 +111,9 @@ func (l load) start(_ context.Context, t *trial) (func() (*jepsen.Result, error)
 	})
 	return func() (*jepsen.Result, error) {
 		t.awaitGrant(record)
+		if l.detach {
+			t.requireResumes(record.History())
+		}
 		return finish()
 	}, nil
 }

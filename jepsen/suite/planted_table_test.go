@@ -74,6 +74,10 @@ func plantedFaults(t *testing.T) ([]plantedFault, map[string]*overlay.Fault) {
 			change: overlay.Change{File: "lockapi/plumbing/session/lease/lease.go", Old: "s := sample{sent, r.At}",
 				New: "s := sample{sent, r.At}; if l.Credited() { s.sent = max(sent, l.newest.sent+l.spanTo(r.At)) }"}},
 		{name: "leader-clock-slewed", workload: "slew/daemon", only: "^(lockapi(, partitioned)?|HTTP|Redis)$"},
+		{name: "two-workers-resume", workload: "tickets"},
+		{name: "python-failed-block-frees-hold", workload: "tickets", language: "Python"},
+		{name: "javascript-failed-block-frees", workload: "tickets", language: "JavaScript"},
+		{name: "any-ticket-resumes", workload: "detach"},
 		{name: "order-lock-stolen", workload: "local/mutex"},
 		{name: "compaction-drops-tail", workload: "local/mutex"},
 	}

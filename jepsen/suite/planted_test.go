@@ -62,7 +62,7 @@ func (p *plantedFault) durations() []time.Duration {
 		return slices.Repeat(all[2:3], 5)
 	case p.workload == "loss": // each run has time for one loss
 		return slices.Repeat(all[3:4], 8)
-	case p.faults != "":
+	case p.faults != "", p.workload == "tickets": // whose processes take seconds to start on a busy host
 		return all[2:]
 	case p.workload == "pauses": // pauses rarely hit a critical moment
 		return append(all[2:], time.Minute, time.Minute, time.Minute)
@@ -118,7 +118,7 @@ func (p *plantedFault) clientsPackage() string {
 		return allProtocols
 	case thirdParty:
 		return thirdPartyClients
-	case slowWork:
+	case slowWork, queuedJobs:
 		return goDriver
 	}
 	if p.timeout > 0 {
