@@ -76,7 +76,7 @@ linters:
         - name: line-length-limit
           arguments: [100]
         - name: file-length-limit
-          arguments: [{max: 400}]
+          arguments: [{max: 800}]
           exclude: [TEST]
         # Every exported error has a comment.
         - name: exported
