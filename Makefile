@@ -17,13 +17,14 @@ RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)
 PREVIOUS = $(if $(TEST_PREVIOUS),,needs-clone)
 
 .PHONY: build run install test test-full test-race test-upgrade test-previous test-redis test-system jepsen spec
-.PHONY: bench nightly coverage compile-race lint lint-adapters apidiff fmt proto deps package release clean help
+.PHONY: bench nightly coverage compile-race lint apidiff fmt proto deps package release clean help
 .PHONY: faults fuzz docs api needs-clone compile-previous
 
 build: ## build bin/lockd and bin/lockd-jepsen
 	@.ci/build ./cmd/lockd ./cmd/lockd-jepsen
 
-run: build ## run a three-node cluster in this terminal until Ctrl-C
+run: ## run a three-node cluster in this terminal until Ctrl-C
+	@.ci/build ./cmd/lockd
 	@exec bin/lockd dev
 
 install: ## install both programs in Go's bin directory
@@ -104,12 +105,10 @@ bench: needs-clone build ## compare this tree's speed with that of .ci/baseline,
 nightly: $(if $(ARGS),,needs-clone) ## all suites that are too slow for .ci/run (root; hours); see .ci/nightly --help
 	.ci/nightly $(ARGS)
 
-lint: lint-adapters ## run the linters for Go, Python and JavaScript
+lint: needs-clone ## run the linters and type checkers for Go, Python, JavaScript and the shell
 	.ci/clients lint
+	.ci/lint-new
 	.ci/golangci-lint run
-
-lint-adapters:
-	for module in $(ADAPTERS) tools/bench; do (cd $$module && $(CURDIR)/.ci/golangci-lint run) || exit; done
 
 apidiff: ## check that no stable name has changed; ARGS=-rewrite lists new ones in test/stable
 	.ci/apidiff $(ARGS)

@@ -5,6 +5,7 @@ const { existsSync, rmSync } = require('node:fs');
 
 process.chdir(__dirname);
 const compiler = 'node_modules/typescript/bin/tsc';
+/** @type {import('node:child_process').CommonExecOptions} */
 const options = { stdio: ['ignore', 2, 2] }; // standard output belongs to npm pack
 
 if (!existsSync(compiler)) {

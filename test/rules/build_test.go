@@ -82,7 +82,7 @@ func TestMakeAsksForAClone(t *testing.T) {
 	require.NoError(t, err)
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "Makefile"), makefile, 0o644))
-	for _, target := range []string{"bench", "nightly", "package", "release", "test-system", "test-upgrade"} {
+	for _, target := range []string{"bench", "lint", "nightly", "package", "release", "test-system", "test-upgrade"} {
 		command := exec.Command("make", "-C", dir, target)
 		command.Env = []string{"PATH=" + os.Getenv("PATH")}
 		output, err := command.CombinedOutput()
