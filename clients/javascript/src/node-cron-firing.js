@@ -1,5 +1,5 @@
 // node-cron's `onComplete` has no result, and does not always come: see
-// findings/node-cron-omits-oncomplete.sh. So the task's events end a run, and only
+// test/external/findings/node-cron-omits-oncomplete.sh. So the task's events end a run, and only
 // `execution:finished` for that very execution is a success.
 'use strict';
 

@@ -41,7 +41,7 @@ func differences() []difference {
 		{`authstatus\.authRevision`, bothSet, "there are no users or roles whose changes it would count"},
 		{`replay(\.result)?\.header\.revision`, bothSet, "it is the last event's, so resuming after it skips none"},
 		{`keysonly\.kvs\[0\]\.lease`, func(etcd, lockd string) bool { return etcd == "" && number(lockd) == 1 },
-			"a bug in etcd: findings/etcd-keys-only-omits-lease.sh"},
+			"a bug in etcd: test/external/findings/etcd-keys-only-omits-lease.sh"},
 	}
 }
 

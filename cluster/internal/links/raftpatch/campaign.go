@@ -52,7 +52,7 @@ func (t *Transport) checkEligible() error {
 // Raft computes its quorum before the pre-vote, and requests votes from the voters that it knows
 // afterwards. A leader's entries normally end the round in between. But a candidate that has been
 // told to campaign stays one while it stores them, and every candidate does while it installs a
-// snapshot (findings/raft-candidate-keeps-its-quorum.sh):
+// snapshot (test/external/findings/raft-candidate-keeps-its-quorum.sh):
 //
 //	x is one of three voters, and waits for a pre-vote. The leader promotes two more, and x stores
 //	both changes. The leader commits an entry on three of the five. The pre-vote arrives.

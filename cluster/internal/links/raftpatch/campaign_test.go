@@ -147,7 +147,7 @@ func TestNoCampaignAgainstACandidate(t *testing.T) {
 }
 
 // x is told to campaign, but a wins that term, sends one heartbeat, and is never heard from again.
-// hashicorp/raft 1.7.3 keeps naming it: findings/raft-losing-candidate-stays.sh.
+// hashicorp/raft 1.7.3 keeps naming it: test/external/findings/raft-losing-candidate-stays.sh.
 //
 //fault:candidate-keeps-a-leader
 func TestCandidateForgetsItsLeader(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 // read begins, it sends a heartbeat to other voters. A voter that responds with success has not
 // yet voted in a later term. If a quorum does so, no other leader was elected before the read began
 // (read index: Ongaro's thesis, 6.4). Raft's VerifyLeader is unsuitable because it also counts
-// responses to earlier heartbeats (findings/raft-verifyleader-old-answer.sh).
+// responses to earlier heartbeats (test/external/findings/raft-verifyleader-old-answer.sh).
 
 const (
 	// confirmPause is the delay before an unreachable voter is retried.

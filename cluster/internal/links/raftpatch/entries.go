@@ -16,7 +16,7 @@ import (
 // boundCommit limits the commit index to the entries that the request proves to match the leader's
 // log. In the Raft algorithm, a follower adopts the leader's commit index only up to the request's
 // last entry (Ongaro's thesis, figure 3.1). hashicorp/raft adopts it up to the end of its own log
-// (findings/raft-commits-an-old-tail.sh):
+// (test/external/findings/raft-commits-an-old-tail.sh):
 //
 //	a was the leader, and has an entry that no other node has. b now leads, and has committed a
 //	different entry at that index. Its first request to a matches a's log, but ends before that

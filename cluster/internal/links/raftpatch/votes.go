@@ -9,7 +9,7 @@ import (
 // In the Raft algorithm, a node votes for any candidate whose log is at least as up to date as its
 // own, even one that is not in its configuration (Ongaro's thesis, 4.1). hashicorp/raft rejects
 // such a candidate, which can leave the cluster leaderless forever
-// (findings/raft-new-voter-is-refused.sh):
+// (test/external/findings/raft-new-voter-is-refused.sh):
 //
 //	n1 is down. n3 is promoted to voter by an entry that n2 and n3 have. n2 is lost permanently,
 //	and n1 returns.

@@ -13,7 +13,7 @@ import (
 )
 
 // Go 1.26's resolver reports only one error of a lookup's queries, so "no such host" can hide
-// a server's failure: see findings/go-resolver-hides-a-failure.sh.
+// a server's failure: see test/external/findings/go-resolver-hides-a-failure.sh.
 func TestFailureOutranksNoSuchName(t *testing.T) {
 	server, err := dnstest.Listen("127.0.0.1:0", func(name string, typeA bool) ([]string, error) {
 		if name == "failing.test" && typeA { // the query for its IPv6 addresses finds no such name
