@@ -59,6 +59,11 @@ func TestFleetRefusesWhatItWouldForget(t *testing.T) {
 		assert.NoError(t, grant.StoreEphemeral(ctx, "v"))
 		assert.NoError(t, c.StoreEphemeralWithin(within, "x", "v"))
 		assert.NoError(t, grant.Store(ctx, ""), "a deletion")
+		plain, err := c.Mutex("y").TryAcquire(ctx)
+		require.NoError(t, err)
+		_, err = plain.Detach(ctx, time.Second)
+		assertNotKept(t, err, "a detached lock")
+		assert.NoError(t, plain.Err())
 		leadership, err := election.New(c, "leader", "me").Campaign(ctx)
 		require.NoError(t, err)
 		assert.NoError(t, leadership.Store(ctx, "address"))
@@ -77,6 +82,8 @@ func TestFleetThatKeepsOrAcceptsTheLoss(t *testing.T) {
 			require.NoError(t, err)
 			assert.NoError(t, grant.Store(f.context(), "v"))
 			assert.NoError(t, holdWithoutSession(f.context(), r))
+			_, err = f.acquire(f.worker(r), "y").Detach(f.context(), time.Hour)
+			assert.NoError(t, err)
 		})
 	}
 }
