@@ -3,12 +3,17 @@ package resp
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/wait"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
 	"github.com/lockd-io/lockd/transport/resp/internal/script"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -307,3 +312,156 @@ func (x *call) renew() {
 }
 
 func (x *call) prefix() string { return data.PrefixOf(x.database) }
+
+// write commits writes to the state machine. It waits while the cluster has no leader or is
+// overloaded, because most clients would lose a lock on an error or a closed connection. again
+// means that the previous attempt hit a conflict.
+func (s *server) write(
+	ctx context.Context, identity string, writes []api.Write, expires api.Instant, again bool,
+) (api.Result, error) {
+	write := s.service.Agent.Write
+	if again {
+		write = s.service.Agent.WriteAgain
+	}
+	for n := 0; ; n++ {
+		r, err := write(ctx, identity, writes, expires)
+		overloaded := errors.Is(err, backend.ErrOverloaded) && !errors.Is(err, backend.ErrUnknown)
+		if !overloaded || !wait.For(ctx, nil, backend.PauseAfter(err, n)) {
+			return r, err
+		}
+	}
+}
+
+// refused replies with the error for a command that the state machine has definitively rejected.
+func (x *call) refused(r api.Result) {
+	if r.Status == api.StatusLate {
+		x.fail("TRYAGAIN " + backend.ErrorOf(r).Error())
+		return
+	}
+	x.fail("LOCKD refused: " + backend.ErrorOf(r).Error())
+}
+
+// readLock reads a lock from the local state, or from the latest state if latest is set.
+func (x *call) readLock(name string, latest bool) (backend.View, error) {
+	return x.inspect(backend.Query{Name: name, Stale: !latest, Optimistic: true, Brief: true})
+}
+
+func (x *call) inspect(q backend.Query) (backend.View, error) {
+	for n := 0; ; n++ {
+		v, err := x.conn.server.service.Inspect(x.ctx, q)
+		if err == nil || errors.Is(err, backend.ErrClosed) || !wait.For(x.ctx, nil, backend.PauseAfter(err, n)) {
+			return v, err
+		}
+	}
+}
+
+// failWith replies with the error that ended the command, unless the client has disconnected or the
+// node is stopping.
+func (x *call) failWith(err error) {
+	reply := data.Error("TRYAGAIN " + err.Error())
+	if errors.Is(err, errTooMany) {
+		reply = data.Error("LOCKD " + err.Error())
+	} else if !errors.As(err, &reply) { // the command itself is not at fault
+		x.quiet = errors.Is(err, backend.ErrClosed) || x.conn.ctx.Err() != nil
+	}
+	x.fail(string(reply))
+}
+
+// commands implements COMMAND, from which Redis Cluster clients learn key positions.
+func commands(x *call) {
+	known := x.conn.server.commands
+	names, sub := slices.Sorted(maps.Keys(known)), "info"
+	if len(x.args) > 1 {
+		sub = strings.ToLower(x.args[1])
+	}
+	switch {
+	case sub == "count" && len(x.args) == 2:
+		x.value(len(names))
+	case sub == "list" && len(x.args) == 2:
+		x.bulks(names)
+	case sub == "docs":
+		x.mapHeader(0)
+	case sub == "getkeys" && len(x.args) > 2:
+		x.getKeys(x.args[2:])
+	case sub == "info" && len(x.args) > 2+len(names): // the reply would be out of proportion
+		x.fail("LOCKD too many command names: omit them to list all commands")
+	case sub == "info":
+		if len(x.args) > 2 {
+			names = x.args[2:]
+		}
+		x.array(len(names))
+		for _, name := range names {
+			name = strings.ToLower(name)
+			if k, found := known[name]; found {
+				x.value(k.describe(name))
+			} else {
+				x.null()
+			}
+		}
+	default:
+		x.failSubcommand()
+	}
+}
+
+// isScript reports whether a command's keys follow a script and their number.
+func isScript(name string) bool { return name == "eval" || name == "evalsha" }
+
+// describe returns a command's entry in the reply to COMMAND: its name, arity, flags, three key
+// positions, ACL categories, tips, key specifications and subcommands.
+func (k *command) describe(name string) []any {
+	first, last, stride := k.keys[0], k.keys[1], k.keys[2]
+	var flags, specs data.Set
+	use := data.Set{data.Status("RW"), data.Status("access"), data.Status("update")}
+	if data.IsReadOnly(name) {
+		flags, use = data.Set{data.Status("readonly")}, data.Set{data.Status("RO"), data.Status("access")}
+	}
+	specify := func(index int, kind string, find data.Map) {
+		specs = append(specs, data.Map{
+			"flags", use,
+			"begin_search", data.Map{"type", "index", "spec", data.Map{"index", index}},
+			"find_keys", data.Map{"type", kind, "spec", find},
+		})
+	}
+	switch {
+	case last < 0:
+		specify(first, "range", data.Map{"lastkey", last, "keystep", stride, "limit", 0})
+	case first > 0:
+		specify(first, "range", data.Map{"lastkey", last - first, "keystep", stride, "limit", 0})
+	}
+	if c := (data.Command{Name: name}); isScript(name) || c.HasKeyCount() {
+		flags = data.Set{data.Status("movablekeys")}
+		specify(2, "keynum", data.Map{"keynumidx", 0, "firstkey", 1, "keystep", 1})
+	}
+	return []any{name, k.arity, flags, first, last, stride, data.Set{}, data.Set{}, specs, data.Set{}}
+}
+
+// getKeys implements COMMAND GETKEYS.
+func (x *call) getKeys(args []string) {
+	name := strings.ToLower(args[0])
+	k, known := x.conn.server.commands[name]
+	switch {
+	case !known:
+		x.fail("ERR Invalid command specified")
+	case !k.accepts(len(args)):
+		x.fail("ERR Invalid number of arguments specified for command")
+	case isScript(name):
+		n, err := strconv.Atoi(args[2])
+		if err != nil || n < 0 || n > len(args)-3 {
+			n = 0
+		}
+		x.bulks(args[3 : 3+n])
+	case k.keys[0] == 0:
+		x.fail("ERR The command has no key arguments")
+	default:
+		positions := data.Command{Name: name, First: k.keys[0], Last: k.keys[1], Step: k.keys[2]}
+		x.bulks(positions.Keys(args))
+	}
+}
+
+// bulks encodes an array of strings.
+func (r *reply) bulks(all []string) {
+	r.array(len(all))
+	for _, text := range all {
+		r.bulk(text)
+	}
+}

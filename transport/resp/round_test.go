@@ -1,9 +1,11 @@
 package resp
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -13,6 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -21,6 +24,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/transport/resp/internal/script"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/frame"
+	"github.com/lockd-io/lockd/transport/resp/internal/script/scripttest"
 )
 
 // A gated backend counts writes and holds them until the gate opens.
@@ -322,4 +329,300 @@ func TestPipelineInOrder(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A conflicting backend rejects some writes, as if other nodes had changed the keys.
+type conflicting struct{ backend.Backend }
+
+func (b conflicting) Do(ctx context.Context, c api.Command) (api.Result, error) {
+	if c.Op == api.OpWrite && rand.IntN(3) > 0 {
+		return api.Result{Status: api.StatusBusy}, nil
+	}
+	return b.Backend.Do(ctx, c)
+}
+
+// Under write conflicts, each command has one effect and one reply, replies keep command order, and
+// none is sent before its commit: no two clients get the same number.
+func TestConflictingRounds(t *testing.T) {
+	b := mem.New()
+	_, address := serveBackend(t, conflicting{b}, options{})
+	native, err := lockapi.New(b.Another(), lockapi.Options{})
+	require.NoError(t, err)
+	defer native.Close(context.Background())
+	_, err = native.Mutex("held").Acquire(context.Background())
+	require.NoError(t, err)
+	const undeclared = `EVAL "return redis.call('incr', 'c')" 1 d`
+	commands := []struct{ line, want string }{
+		{"INCR c", ":"},
+		{undeclared, ":"},
+		{`EVAL "redis.call('incr', KEYS[2]) return redis.call('incr', KEYS[1])" 2 c d`, ":"},
+		{"INCR held", "-"},
+		{"ECHO x", `"x"`},
+		{"SET held x NX", "null"},
+	}
+	const clients, batches, batch = 8, 20, 12
+	var (
+		all   sync.WaitGroup
+		given sync.Map // the values of c
+		total atomic.Int64
+	)
+	for range clients {
+		c := dial(t, address)
+		all.Go(func() {
+			for range batches {
+				var lines, wants []string
+				for range batch {
+					command := commands[rand.IntN(len(commands))]
+					lines, wants = append(lines, command.line), append(wants, command.want)
+				}
+				_, _ = c.Write([]byte(strings.Join(lines, "\r\n") + "\r\n"))
+				last := 0
+				for i, want := range wants {
+					got, n := c.readReply(), 0
+					if !strings.HasPrefix(got, want) {
+						t.Errorf("%s: %s, not %s", lines[i], got, want)
+						return
+					}
+					if want != ":" {
+						continue
+					}
+					_, _ = fmt.Sscanf(got, ":%d", &n)
+					if _, twice := given.LoadOrStore(n, true); twice {
+						t.Errorf("%s: %d, as another command", lines[i], n)
+					}
+					total.Add(1)
+					if n < last {
+						t.Errorf("%s: %d after %d", lines[i], n, last)
+					}
+					last = n
+				}
+			}
+		})
+	}
+	all.Wait()
+	if got, want := dial(t, address).ask("GET c"), fmt.Sprintf("%q", fmt.Sprint(total.Load())); got != want {
+		t.Errorf("the counter is %s after %s commands", got, want)
+	}
+}
+
+// Commands with undeclared keys keep entering and leaving several key queues. Each takes effect
+// exactly once, whichever round it is in.
+func TestConflictingMultiKeyRounds(t *testing.T) {
+	b := newBackend(t)
+	_, address := serveBackend(t, conflicting{b}, options{})
+	const keys, clients, batches, batch = 5, 8, 25, 6
+	var (
+		all   sync.WaitGroup
+		given sync.Map // each value of each key
+		total [keys]atomic.Int64
+	)
+	for range clients {
+		c := dial(t, address)
+		all.Go(func() {
+			for range batches {
+				var lines string
+				var uses [batch][]int
+				for i := range uses {
+					uses[i] = rand.Perm(keys)[:1+rand.IntN(3)]
+					declared := 1 + rand.IntN(len(uses[i]))
+					lines += fmt.Sprintf(
+						`EVAL "local all = {} for i, k in ipairs(ARGV) do all[i] = redis.call('incr', k) end return all" %d`, declared)
+					for _, k := range append(slices.Clone(uses[i][:declared]), uses[i]...) {
+						lines += fmt.Sprint(" k", k)
+					}
+					lines += "\r\n"
+				}
+				_, _ = c.Write([]byte(lines))
+				for _, used := range uses {
+					got := c.readReply()
+					values := strings.Fields(strings.Trim(got, "*[]"))
+					if len(values) != len(used) {
+						t.Errorf("%v: got %s; want one value for each key", used, got)
+						return
+					}
+					for i, k := range used {
+						total[k].Add(1)
+						if _, twice := given.LoadOrStore(fmt.Sprint(k, values[i]), true); twice {
+							t.Errorf("two commands have set k%d to %s", k, values[i])
+						}
+					}
+				}
+			}
+		})
+	}
+	all.Wait()
+	for k := range total {
+		if got, want := dial(t, address).ask(fmt.Sprint("GET k", k)),
+			fmt.Sprintf("%q", fmt.Sprint(total[k].Load())); got != want {
+			t.Errorf("k%d is %s after %s commands", k, got, want)
+		}
+	}
+}
+
+// A client whose scripts exceed a limit cannot block a key, however many it sends.
+func TestSlowScriptsStepAside(t *testing.T) {
+	kit.Large(t)
+	address := startServer(t, options{StartWorker: script.Self}) // in-process workers cannot stop a script
+	slow, other := dial(t, address), dial(t, address)
+	const endless = `EVAL "while true do end" 1 k` + "\r\n"
+	slow.send(strings.Repeat(endless, groupMax))
+	var stopped atomic.Int64 // scripts that ran into the limit
+	go func() {
+		for range groupMax {
+			if strings.Contains(slow.readReply(), "was stopped") {
+				stopped.Add(1)
+			}
+		}
+	}()
+	for i := range 20 {
+		if got := other.ask("INCR k"); got != fmt.Sprint(":", i+1) {
+			t.Errorf("behind slow scripts: %s", got)
+		}
+	}
+	if n := stopped.Load(); n > 2 {
+		t.Errorf("a client has waited for %d slow scripts of another one", n)
+	}
+}
+
+// longTime is below every limit for a single script.
+const longTime = 40 * time.Millisecond
+
+// scriptsTaking returns options for workers in which each script takes a fixed time, and a counter
+// of runs. A script with arguments returns its first key's value.
+func scriptsTaking(took time.Duration) (options, *atomic.Int64) {
+	run := new(atomic.Int64)
+	return options{StartWorker: func() (*script.Process, error) {
+		return scripttest.Serve(func(in io.Reader, out io.Writer) {
+			_, err := out.Write(frame.Append(nil, 0, new(frame.Ready)))
+			for from := bufio.NewReader(in); err == nil; {
+				id, m, broken := frame.Read(from)
+				if broken != nil {
+					return
+				}
+				time.Sleep(took)
+				run.Add(1)
+				result := &frame.Result{Took: took}
+				if s, is := m.(*frame.Script); is && len(s.Arguments) > 0 {
+					result.Reply = s.Known[0].Value
+				}
+				_, err = out.Write(frame.Append(nil, id, result))
+			}
+		}), nil
+	}}, run
+}
+
+const longScript = `EVAL "return nil" 1 k` + "\r\n"
+
+// An identity with long scripts that stay within the limits blocks a key only briefly, however many
+// connections it uses.
+func TestLongScriptsLeaveQueues(t *testing.T) {
+	o, run := scriptsTaking(longTime)
+	inBubble(t, o, func(t *testing.T, connect func() *testClient) {
+		for range 20 {
+			c := connect()
+			go func() { _, _ = io.Copy(io.Discard, c.from) }()
+			c.send(strings.Repeat(longScript, groupMax))
+		}
+		connect().want("SET k v NX", "+OK")
+		if n := run.Load(); n > 60 {
+			t.Errorf("a client has waited for %d scripts of another one", n)
+		}
+	})
+}
+
+// Long scripts do not delay the commit of a command that arrived before them.
+func TestLongScriptsEndRound(t *testing.T) {
+	o, run := scriptsTaking(longTime)
+	b := new(gated)
+	inBubbleOver(t, func() backend.Backend {
+		b.Backend, b.gate = mem.New(), make(chan struct{})
+		return b
+	}, o, func(t *testing.T, connect func() *testClient) {
+		first, second, long := connect(), connect(), connect()
+		_, _ = first.Write([]byte("INCR k\r\n"))
+		synctest.Wait()
+		_, _ = second.Write([]byte("INCR k\r\n"))
+		synctest.Wait()
+		go func() { _, _ = io.Copy(io.Discard, long.from) }()
+		_, _ = long.Write([]byte(strings.Repeat(longScript, groupMax)))
+		synctest.Wait()
+		close(b.gate)
+		if one, two := first.readReply(), second.readReply(); one != ":1" || two != ":2" {
+			t.Errorf("got %v, %v; want :1 and :2", one, two)
+		}
+		if n := run.Load(); n > 2 {
+			t.Errorf("a command has waited for %d scripts behind it", n)
+		}
+	})
+}
+
+// Scripts on different keys run ahead together. They still hold up their pipeline's other keys for
+// at most half a second.
+func TestLongScriptsAheadEndRound(t *testing.T) {
+	o, run := scriptsTaking(longTime)
+	inBubble(t, o, func(t *testing.T, connect func() *testClient) {
+		pipeline := strings.Repeat("INCR k\r\n", 63) // enough for the largest lookahead
+		for i := range 64 {
+			pipeline += fmt.Sprintf("EVAL \"return nil\" 1 k%d\r\n", i)
+		}
+		c := connect()
+		go func() { _, _ = c.Write([]byte(pipeline)) }()
+		for range 63 {
+			c.readReply()
+		}
+		if n := run.Load(); time.Duration(n)*longTime > 500*time.Millisecond {
+			t.Errorf("a command has waited for %d scripts behind it", n)
+		}
+	})
+}
+
+// A transaction blocks a key no longer than a single script can, however short its scripts are.
+func TestLongTransactionsLeaveQueues(t *testing.T) {
+	o, _ := scriptsTaking(1500 * time.Microsecond)
+	inBubble(t, o, func(t *testing.T, connect func() *testClient) {
+		for range 20 {
+			c := connect()
+			go func() { _, _ = io.Copy(io.Discard, c.from) }()
+			c.send(strings.Repeat("MULTI\r\n"+strings.Repeat(longScript, 200)+"EXEC\r\n", 5))
+		}
+		connect().want("SET k v NX", "+OK")
+	})
+}
+
+// Scripts without keys block no key queue, so however long they take, their identity's other
+// scripts can still queue.
+func TestKeylessScriptsCostNoQueueBudget(t *testing.T) {
+	o, _ := scriptsTaking(longTime)
+	inBubble(t, o, func(t *testing.T, connect func() *testClient) {
+		monitor, c := connect(), connect()
+		for range 100 {
+			monitor.ask(`EVAL "return nil" 0`)
+		}
+		c.send(strings.Repeat(longScript, 5))
+		for range 5 {
+			c.wantReplies("null")
+		}
+	})
+}
+
+// A script that must leave its key queue, because its identity's scripts take too long, still runs
+// if its connection has pipelined more for the same key. All take effect in order.
+func TestPipelinedLongScripts(t *testing.T) {
+	o, _ := scriptsTaking(longTime)
+	inBubble(t, o, func(t *testing.T, connect func() *testClient) {
+		c := connect()
+		for range 24 { // each runs twice, which nearly exhausts the budget
+			c.ask(strings.TrimSpace(longScript))
+		}
+		const pairs = 16
+		go func() {
+			_, _ = c.Write([]byte(strings.Repeat("INCR k\r\nEVAL \"return redis.call('get', KEYS[1])\" 1 k value\r\n", pairs)))
+		}()
+		for i := range pairs {
+			if number, reply := c.readReply(), c.readReply(); number != fmt.Sprint(":", i+1) ||
+				reply != fmt.Sprintf("%q", fmt.Sprint(i+1)) {
+				t.Fatalf("pair %d: %s, %s", i, number, reply)
+			}
+		}
+	})
 }

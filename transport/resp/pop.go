@@ -3,10 +3,12 @@ package resp
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -208,4 +210,176 @@ func (c *conn) park(parked bool) {
 	if parked {
 		c.room.Broadcast()
 	}
+}
+
+// pollInterval is how often a blocking command polls its keys when there is no change stream,
+// or while it waits for another client that might have failed.
+const pollInterval = 100 * time.Millisecond
+
+// A waiter's channel is closed when one of its keys changes.
+type waiter struct {
+	changed  chan struct{}
+	concerns func(name string) bool
+	woken    atomic.Bool
+}
+
+func (w *waiter) wake() {
+	if !w.woken.Swap(true) {
+		close(w.changed)
+	}
+}
+
+// A waiterTable holds the commands that block on keys, such as BLPOP.
+type waiterTable struct {
+	follower *follower // retained once per waiter
+
+	mu      tableMutex                      // guards the contents of awaited
+	awaited map[string]map[*waiter]struct{} // by lock name
+}
+
+func newWaiterTable(f *follower) *waiterTable {
+	return &waiterTable{follower: f, awaited: make(map[string]map[*waiter]struct{})}
+}
+
+// wait returns a channel that is closed when one of the names changes, or spuriously. The caller
+// must call forget exactly once. If concerns is not nil, it selects the changes that count.
+func (s *waiterTable) wait(names []string, concerns func(string) bool) (changed <-chan struct{}, forget func()) {
+	w := &waiter{changed: make(chan struct{}), concerns: concerns}
+	for _, name := range names {
+		s.add(name, w)
+	}
+	if !s.follower.retain() {
+		time.AfterFunc(pollInterval, w.wake)
+	}
+	return w.changed, func() {
+		for _, name := range names {
+			s.remove(name, w)
+		}
+		s.follower.release()
+	}
+}
+
+func (s *waiterTable) add(name string, w *waiter) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.awaited[name] == nil {
+		s.awaited[name] = make(map[*waiter]struct{})
+	}
+	s.awaited[name][w] = struct{}{}
+}
+
+func (s *waiterTable) remove(name string, w *waiter) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.awaited[name], w)
+	if len(s.awaited[name]) == 0 {
+		delete(s.awaited, name)
+	}
+}
+
+// wake wakes a name's waiters. Each stays in the table until its own goroutine calls forget: it can
+// have a thousand keys, and removing them here would delay other clients' messages.
+func (s *waiterTable) wake(name string) {
+	for w := range walk(&s.mu, lookUp(&s.mu, s.awaited, name)) {
+		if !w.woken.Load() && (w.concerns == nil || w.concerns(name)) {
+			w.wake()
+		}
+	}
+}
+
+func (s *waiterTable) names() iter.Seq[string] { return walk(&s.mu, s.awaited) }
+
+// python-redis-lock and its ports wait for lock:NAME with BLPOP lock-signal:NAME, to which the
+// releasing client pushes. A native holder or waiter pushes nothing, so the node stands in for
+// it, as it does on channels (channel.go). A signal only makes the client retry.
+
+// signalTime is how long after a release its signal counts as lost. The list expires after a
+// second, which a failover can outlast. The waiter would then sleep although the lock is available.
+const signalTime = time.Second
+
+// A signalWait is a blocking pop of such a list. It is zero for any other command.
+type signalWait struct {
+	lock      string    // the lock's name
+	promised  bool      // the lock was last held by a Redis client, which sends its own signal
+	freeSince time.Time // when the lock was found available, or zero
+}
+
+func (x *call) signalWait() signalWait {
+	name, found := strings.CutPrefix(x.args[1], "lock-signal:")
+	if !found || len(x.args) != 3 {
+		return signalWait{}
+	}
+	lock := x.prefix() + "lock:" + name
+	if !x.who.MayDo(actionRead, lock) {
+		return signalWait{}
+	}
+	return signalWait{lock: lock}
+}
+
+// isDue reports whether the lock is available, and no client is going to signal that.
+func (w *signalWait) isDue(s *server) bool {
+	if w.lock == "" {
+		return false
+	}
+	k := s.localKey(w.lock)
+	if k.isTaken() {
+		w.promised = k.Held && !k.Foreign
+		w.freeSince = time.Time{}
+		return false
+	}
+	if w.freeSince.IsZero() {
+		w.freeSince = time.Now()
+	}
+	return !w.promised || time.Since(w.freeSince) >= signalTime
+}
+
+// isExpected reports whether isDue can become true without a change to the lock.
+func (w *signalWait) isExpected() bool { return !w.freeSince.IsZero() }
+
+// A taker records what a blocking command popped for its client. It belongs to the reply: whenever
+// the reply is dropped, the item is pushed back.
+//
+// A lock is not released in that case, and neither does Redis release it. Its client can find its
+// own value with a GET through another node and continue as the holder, unknown to this node.
+type taker struct {
+	reply any // the argument for undo
+	size  int // the call's size; it stays in memory until the reply is written
+}
+
+// takes records what the reply hands to the client.
+func (x *call) takes(reply any) {
+	if _, failed := reply.(data.Error); failed || isNull(reply) || x.undo == nil {
+		return
+	}
+	x.taker.reply, x.size = reply, x.slot.size
+	x.slot.taker = x
+}
+
+// reclaim rolls back the commands whose replies will never be sent because the client has
+// disconnected. It leaves replies that were already written, since they might have arrived.
+func (c *conn) reclaim() {
+	if c.ctx.Err() == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, a := range c.replies {
+		if a.ready && a.taker != nil { // until it is ready, the command's goroutine owns the slot
+			x := a.taker
+			a.taker, a.bytes = nil, nil // the client might have only half-closed, and still be reading
+			c.running.Add(1)
+			c.server.workers.Go(x.rollBack)
+		}
+	}
+}
+
+// rollBack pushes back the item that was popped for a disconnected client.
+func (x *call) rollBack() {
+	defer x.conn.running.Done()
+	defer x.conn.server.service.Panics.Contain(protocolName, nil)
+	again := &call{
+		conn: x.conn, who: x.who, database: x.database, args: x.args, names: x.names, slot: new(replySlot), undoes: true,
+	}
+	again.renew()
+	again.transact(false, x.undo(x.taker.reply))
 }
