@@ -13,7 +13,7 @@ import (
 )
 
 // A name is blocked if it has no holder, but the state machine says that a waiter has taken it. To
-// a Redis client it is then another holder's key, whose end the hub announces (unblock.go).
+// a Redis client it is then another holder's key, whose end the hub announces (hub.review).
 
 // blockedTTL is the TTL of a blocked name. Its end can come early, and clients that wait on a
 // channel that the node does not know retry only when the TTL has passed.
@@ -60,7 +60,7 @@ func (a *attempt) showBlocked(k seenKey) *seenKey {
 }
 
 // A blockedTable holds the names that clients have found blocked, until they no longer are. See
-// unblock.go.
+// hub.review.
 type blockedTable struct {
 	follower *follower // retained once per name
 
@@ -102,10 +102,9 @@ func (s *blockedTable) has(name string) bool { return lookUp(&s.mu, s.blocked, n
 
 func (s *blockedTable) names() iter.Seq[string] { return walk(&s.mu, s.blocked) }
 
-// No hold begins or ends when a name becomes blocked or available (blocked.go), but clients that do
-// not poll must learn of it all the same. The state machine marks the changes that can flip a name.
-// The hub then asks it about that name, and announces the answer as if a key had been set or
-// deleted.
+// No hold begins or ends when a name becomes blocked or available, but clients that do not poll
+// must learn of it all the same. The state machine marks the changes that can flip a name. The hub
+// then asks it about that name, and announces the answer as if a key had been set or deleted.
 //
 // A subscription such as __keyevent@0__:del names no key. So a node also follows the names that it
 // has reported as blocked, and passes them on when they become available: the same client's

@@ -47,30 +47,30 @@ package resp
 //
 // # Life of a command
 //
-//	command.go   looks up what reader.go has parsed, and finds its keys
-//	order.go     makes it wait for the earlier commands of its connection
-//	gather.go    adds it to what the client's other connections have sent meanwhile
-//	batch.go     runs all those commands, commits their writes as one, and replies
+//	conn.dispatch  looks up what reader.go has parsed, and finds its keys (command.go)
+//	conn.begin     makes it wait for the earlier commands of its connection (order.go)
+//	server.gather  adds it to what the client's other connections have sent meanwhile (batch.go)
+//	batch.run      runs all those commands, commits their writes as one, and replies
 //
-// Running a command is a round (round.go): it reads its keys (transact.go), and its changes become
-// writes (merge.go). A command that cannot finish with a batch continues in a goroutine of its own:
+// Running a command is a round (round.go): it reads its keys (attempt.go), and its changes become
+// writes (round.add). A command that cannot finish with a batch continues in a goroutine of its
+// own:
 //
-//	group.go     it is part of a pipeline, whose commands share a round
-//	queue.go     another command is using its keys; the next round takes all that wait for them
-//	settle.go    it changes nothing, and so needs the latest keys, or its writes were rejected
-//	blocked.go   a waiter has taken its name
+//	group.go       it is part of a pipeline, whose commands share a round
+//	queue.go       another command is using its keys; the next round takes all that wait for them
+//	server.settle  it changes nothing, and so needs the latest keys, or its writes were rejected
+//	blocked.go     a waiter has taken its name
 //
 // Every command is checked for rights (access.go), and withdrawn if its client might have given up
-// (overdue.go). Replies are sent in command order (slot.go), and limited while they are unread
-// (unread.go). If one cannot be delivered, the item that it has popped is pushed back (taken.go).
+// (overdue.go). Replies are sent in command order, and limited while they are unread (send.go). If
+// one cannot be delivered, the item that it has popped is pushed back (conn.reclaim).
 //
-// MULTI queues commands (transaction.go), and EXEC runs them as one if no client has written a
-// watched key (watch.go).
+// MULTI queues commands, and EXEC runs them as one if no client has written a watched key
+// (transaction.go).
 //
-// hub.go notifies connections of lock changes, through lock clients' channels (channel.go),
-// keyspace events (keyspace.go) and key tracking (tracking_table.go), and wakes blocking commands
-// (waiter_table.go). unblock.go does the same for blocked names. Blocking commands take turns
-// across nodes (turn.go).
+// hub.go notifies connections of lock changes, through lock clients' channels and keyspace events
+// (channel.go) and key tracking (tracking.go), and wakes blocking commands (pop.go). hub.review
+// does the same for blocked names. Blocking commands take turns across nodes (pop_order.go).
 //
 // # Replies to avoid
 //

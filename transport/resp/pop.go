@@ -119,9 +119,9 @@ func (x *call) checkTimeout(keys []string, do step) ([]string, step) {
 	return keys, do
 }
 
-// await reruns the step whenever it is the pop's turn (turn.go), until the reply is not null or the
-// timeout in the last argument expires. The client is blocked meanwhile, so there can be no delayed
-// duplicate of the command.
+// await reruns the step whenever it is the pop's turn (pop_order.go), until the reply is not null
+// or the timeout in the last argument expires. The client is blocked meanwhile, so there can be no
+// delayed duplicate of the command.
 func (x *call) await(do step) (reply any, ok bool) {
 	defer x.conn.park(false)
 	x.blocked = true

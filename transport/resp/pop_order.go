@@ -18,7 +18,7 @@ import (
 
 // Redis hands a pushed item to the oldest blocked pop before it runs another command. Here the pop
 // must fetch the item, and in a race the leader's clients would always win. So all nodes learn from
-// the log which pops are blocked on a list, and in which order (pop_table.go, ticket.go):
+// the log which pops are blocked on a list, and in which order (announcer, popTable):
 //
 //   - A blocking pop takes an item only if enough are left for the pops ahead of it.
 //   - Any other command that finds items in the list, except a push, waits until those pops have
@@ -154,7 +154,7 @@ func (q *popQueue) firstAfter(n int, node string) uint64 {
 	return math.MaxUint64
 }
 
-// A popTable derives the queues from the nodes' announcements (ticket.go). It reads the changes
+// A popTable derives the queues from the nodes' announcements (announcer). It reads the changes
 // itself, because the hub can lag behind the state that a command has read. It starts with those
 // that the node has retained when a client first uses a list, so other workloads pay nothing.
 type popTable struct {

@@ -89,7 +89,8 @@ func parseScan(args []string) (r *scanRequest, invalid data.Error) {
 	return r, ""
 }
 
-// run returns the next cursor and a page of keys. cursor.go explains misses and restarts.
+// run returns the next cursor and a page of keys. For misses and restarts, see "SCAN visits names
+// in order" below.
 func (r *scanRequest) run(a *attempt) (next cursor, keys []any, err error) {
 	if slices.ContainsFunc(a.tx.Changes(), func(c data.Change) bool { return c.Effect != data.Keeps }) {
 		return cursor{}, nil, errScanAfterWrite
