@@ -176,14 +176,14 @@ func TestFirstSamples(t *testing.T) {
 	require.NoError(t, os.Symlink(binary, filepath.Join(dir, "bin/lockd")))
 	readme := markdown.Read(t, "../../README.md").Section("Take a lock")
 	quickStart := markdown.Read(t, "../../docs/quickstart.md")
-	commands := [][]string{{"node", "--input-type=module", "-e", quickStart.Sample("js")}}
-	for _, page := range []markdown.Document{readme, quickStart} {
-		source := filepath.Join(t.TempDir(), "demo.go")
-		writeFile(t, source, page.Sample("go"))
-		commands = append(commands,
-			[]string{kit.Build(t, source)},
-			[]string{"python3", "-B", "-c", page.Sample("python")},
-			[]string{"sh", "-ec", page.Sample("sh")})
+	source := filepath.Join(t.TempDir(), "demo.go")
+	writeFile(t, source, quickStart.Sample("go"))
+	commands := [][]string{
+		{"sh", "-ec", readme.Sample("sh")},
+		{"sh", "-ec", quickStart.Sample("sh")},
+		{kit.Build(t, source)},
+		{"python3", "-B", "-c", quickStart.Sample("python")},
+		{"node", "--input-type=module", "-e", quickStart.Sample("js")},
 	}
 
 	c := startCluster(t)

@@ -21,7 +21,7 @@ import (
 var pictures = flag.String("pictures", "../../../../bin", "the directory for the pictures")
 
 // TestPictures takes screenshots of a small shop. It runs for five minutes first, to fill the graphs.
-// The README has lock-light-1280.png.
+// docs/operate/dashboard.md has lock-light-1280.png.
 //
 //	go test -C test/external/linked/dashboard -tags external,long -run TestPictures
 func TestPictures(t *testing.T) {
