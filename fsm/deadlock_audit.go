@@ -171,3 +171,232 @@ func (s *State) loadAuditedWaiter(record *waiter) bool {
 	_, twice := s.audited.ReplaceOrInsert(w)
 	return !twice
 }
+
+// A waitGraph finds waiters that block each other now. Unlike a deadlockSearch, it predicts no
+// grants: its edges are the reasons for which State.checkSpec does not admit a waiter.
+//
+// Every waiter that it meets is presumed stuck. A waiter is cleared if stuck waiters block too few
+// of its names, and the waiters that relied on it are then examined again. Those that remain can
+// only be granted after each other. One obstacle per name is proof enough, so the length of a queue
+// costs nothing.
+type waitGraph struct {
+	s       *State
+	nodes   map[*waiter]*waitNode
+	todo    []*waitNode
+	current *waitNode // the one being examined
+	limit   int       // the step count at which the search gives up
+	hasSet  bool      // one of its waiters wants several names
+
+	released map[string]bool // names whose holds all end
+}
+
+// A waitNode is what the graph knows about a waiter.
+type waitNode struct {
+	*waiter
+	cleared    bool
+	due        bool // it is in todo
+	dependents []*waitNode
+
+	// One reason why it is stuck: specs[position] has an obstacle, which blocker keeps in place.
+	position int
+	obstacle obstacle
+	blocker  *waitNode
+}
+
+func newWaitGraph(s *State) *waitGraph {
+	s.steps += changeSteps
+	return &waitGraph{s: s, nodes: make(map[*waiter]*waitNode), released: make(map[string]bool)}
+}
+
+// search returns a waiter's node. If the budget is spent afterwards, the graph is useless.
+func (g *waitGraph) search(w *waiter, budget int) *waitNode {
+	g.limit = g.s.steps + budget
+	n := g.node(w)
+	g.examine()
+	return n
+}
+
+// examine clears the scheduled waiters that are not stuck.
+func (g *waitGraph) examine() {
+	for len(g.todo) > 0 && !g.isSpent() {
+		last := len(g.todo) - 1
+		g.current, g.todo = g.todo[last], g.todo[:last]
+		g.current.due = false
+		if !g.isStuck(g.current) {
+			g.clear(g.current)
+		}
+	}
+}
+
+func (g *waitGraph) clear(n *waitNode) {
+	n.cleared = true
+	g.schedule(n.dependents...)
+}
+
+func (g *waitGraph) isSpent() bool { return g.s.steps >= g.limit }
+
+// node returns a waiter's node. A disconnected waiter is cleared, since its session might expire.
+func (g *waitGraph) node(w *waiter) *waitNode {
+	g.s.steps++
+	n := g.nodes[w]
+	if n == nil {
+		n = &waitNode{waiter: w, cleared: g.s.isEnding(w) || g.s.disconnectionOf(w.sender) != nil || g.s.isAbsent(w)}
+		g.nodes[w] = n
+		g.hasSet = g.hasSet || len(w.specs) > 1
+		g.schedule(n)
+	}
+	return n
+}
+
+func (g *waitGraph) schedule(all ...*waitNode) {
+	for _, n := range all {
+		if !n.cleared && !n.due {
+			n.due = true
+			g.todo = append(g.todo, n)
+		}
+	}
+}
+
+// relyOn reports whether w is presumed stuck. The current waiter is examined again if that changes.
+func (g *waitGraph) relyOn(w *waiter) bool {
+	n := g.node(w)
+	if !n.cleared {
+		n.dependents = append(n.dependents, g.current)
+	}
+	return !n.cleared
+}
+
+// blame is relyOn for the waiter that keeps an obstacle in place, and records the edge.
+func (g *waitGraph) blame(w *waiter, o obstacle) bool {
+	if !g.relyOn(w) {
+		return false
+	}
+	g.current.obstacle, g.current.blocker = o, g.nodes[w]
+	return true
+}
+
+// isStuck reports whether stuck waiters block more of a waiter's names than it can do without.
+func (g *waitGraph) isStuck(n *waitNode) bool {
+	spare := len(n.specs) - n.needed(len(n.specs))
+	for i := 0; i < len(n.specs) && !g.isSpent(); i++ {
+		if !g.isBlocked(n.waiter, &n.specs[i]) {
+			continue
+		}
+		if spare == 0 {
+			n.position = i
+			return g.areSiblingsStuck(n.waiter)
+		}
+		spare--
+	}
+	return false
+}
+
+// areSiblingsStuck checks the waiters whose grant would let w bypass a queue: its duplicates, and
+// its owner's other requests for the same locks.
+func (g *waitGraph) areSiblingsStuck(w *waiter) bool {
+	stuck := true
+	if w.key != (api.Nonce{}) {
+		for _, duplicate := range g.s.duplicatesOf(idempotencyKey{w.session, w.key}) {
+			stuck = stuck && g.relyOn(duplicate)
+		}
+	}
+	for i := range w.specs {
+		if w.specs[i].Kind == api.KindSemaphore {
+			continue
+		}
+		g.s.ownersQueue(w.holder, w.specs[i].Name, 0, func(e *queueEntry) bool {
+			stuck = stuck && (e.waiter == w || g.relyOn(e.waiter))
+			return stuck
+		})
+	}
+	return stuck
+}
+
+// isBlocked reports whether a stuck waiter keeps w from one of its names.
+func (g *waitGraph) isBlocked(w *waiter, spec *api.LockSpec) bool {
+	g.s.steps++
+	l := g.s.lock(spec.Name)
+	switch {
+	case g.s.reenters(l, &w.holder, spec.Mode):
+		return false
+	case w.isConversion():
+		return g.isHeld(l, spec, w.converts)
+	case w.isGuestOf(l, spec):
+		first := g.s.firstGuest(l)
+		return g.isHeld(l, spec, 0) || first.before(&w.request) && !g.s.yields(l, first.entry(l.name)) &&
+			g.blame(first, obstacle{entry: first.entry(l.name)})
+	case l.kind == api.KindSemaphore && !g.s.isHeadedBySet(l): // only the first waiter needs to count the permits
+		return g.isAwaited(l, w) || g.isHeld(l, spec, 0)
+	}
+	return g.isHeld(l, spec, 0) || g.isAwaited(l, w)
+}
+
+// isAwaited reports whether the first waiter in line for a lock precedes w, and is stuck.
+func (g *waitGraph) isAwaited(l *lock, w *waiter) bool {
+	first := g.s.firstInLine(l)
+	return first != nil && first.before(&w.request) && g.blame(first, obstacle{entry: first.entry(l.name)})
+}
+
+// isHeld reports whether the holds that stuck waiters keep, apart from one grant, exclude a spec.
+func (g *waitGraph) isHeld(l *lock, spec *api.LockSpec, except api.GrantID) (held bool) {
+	if g.released[l.name] || l.fits(spec.Mode, spec.Permits, spec.Limit) {
+		return false
+	}
+	kept, ending := lock{}, 0
+	l.holders.each(nil, func(hold *grant) bool {
+		if hold.id != except && g.isKept(hold) {
+			kept.take(hold.mode, hold.permits, hold.limit)
+			held = !kept.fits(spec.Mode, spec.Permits, spec.Limit)
+		} else {
+			ending++
+		}
+		return !held && ending < auditScanMax && !g.isSpent()
+	})
+	if ending == auditScanMax && l.mode == api.Shared {
+		held = g.isKeptByRecent(l, except)
+	}
+	g.released[l.name] = !held && kept.holds == 0 && except == 0
+	return held
+}
+
+// isKeptByRecent starts from the other end if a lock has too many holds to visit. It reports
+// whether one of the latest audited waiters is stuck, and keeps such a hold.
+func (g *waitGraph) isKeptByRecent(l *lock, except api.GrantID) (kept bool) {
+	check := func(hold *grant) {
+		g.s.steps++
+		if !kept && hold != nil && hold.id != except {
+			kept = g.isKept(hold)
+		}
+	}
+	enough := g.s.steps + auditScanMax*changeSteps
+	ordered.Descend(g.s.audited, func(w *waiter) bool {
+		check(g.s.ownHold(l, &w.holder))
+		for _, ref := range w.within {
+			hold, _ := g.s.grants.Get(&grant{session: ref.Session, id: ref.Grant, name: l.name})
+			check(hold)
+		}
+		return !kept && g.s.steps < enough
+	})
+	return kept
+}
+
+// isKept reports whether a stuck waiter is nested in a grant, or has the same owner.
+func (g *waitGraph) isKept(hold *grant) (kept bool) {
+	g.s.steps++
+	if g.s.session(hold.session) == nil {
+		return false
+	}
+	visit := func(w *waiter) bool {
+		kept = g.blame(w, obstacle{hold: hold})
+		return !kept && !g.isSpent()
+	}
+	g.s.waitsWithin(hold.ref(), visit)
+	if !kept && hold.former != nil { // moveNested might have run out of budget
+		g.s.waitsWithin(api.GrantRef{Session: hold.session, Grant: hold.former.id}, visit)
+	}
+	if !kept {
+		owner := hold.holder()
+		g.s.waitsOf(&owner, visit)
+	}
+	return kept
+}

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"math/bits"
+	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
 )
@@ -283,4 +284,243 @@ func (d *deadlockSearch) reenter(w *waiter, held *api.LockSpec) {
 	if d.asked.holder == w.holder {
 		enter(d.asked)
 	}
+}
+
+// A grant's keeper is a blocked waiter that keeps it from being released: one with the same holder,
+// or one that is nested in the grant. These are the edges from holds to waiters that a
+// deadlockSearch follows. Each function takes the name whose scan relies on its result, and has
+// that name rescanned if the keeper is granted.
+
+// keeperOf returns a keeper of a grant, or nil if the grant will be released.
+func (d *deadlockSearch) keeperOf(g *grant, name string) *waiter {
+	by := g.holder()
+	if w := d.blockedWaitOf(&by, name); w != nil {
+		return w
+	}
+	return d.nestedKeeper(g.ref(), name)
+}
+
+// blockedWaitOf returns one of a holder's blocked waiters, or nil.
+func (d *deadlockSearch) blockedWaitOf(h *holder, name string) (blocked *waiter) {
+	if !h.canWait() {
+		return nil
+	}
+	if d.asked.holder == *h && d.isBlocked(d.asked, name) {
+		return d.asked
+	}
+	d.s.waitsOf(h, func(w *waiter) bool {
+		d.s.visitsLeft--
+		if d.isBlocked(w, name) {
+			blocked = w
+		}
+		return blocked == nil && d.s.visitsLeft > 0
+	})
+	return blocked
+}
+
+// nestedKeeper returns a keeper that is nested in the grant, or nil.
+func (d *deadlockSearch) nestedKeeper(ref api.GrantRef, name string) (blocked *waiter) {
+	if slices.Contains(d.asked.within, ref) && d.isBlocked(d.asked, name) {
+		return d.asked
+	}
+	d.s.waitsWithin(ref, func(w *waiter) bool {
+		d.s.visitsLeft--
+		if d.isBlocked(w, name) {
+			blocked = w
+		}
+		return blocked == nil && d.s.visitsLeft > 0
+	})
+	return blocked
+}
+
+// isBlocked reports whether the search has not granted a waiter so far. Until the search is
+// complete, asking also makes the waiter part of it.
+func (d *deadlockSearch) isBlocked(w *waiter, name string) bool {
+	if w == d.asked && d.assumeReleased {
+		return false
+	}
+	if d.known {
+		state := d.waiters[w]
+		return state != nil && state.granted == 0
+	}
+	state := d.stateOf(w)
+	if state.granted == 0 {
+		state.block(name)
+	}
+	return state.granted == 0
+}
+
+// A conversion waits while its owner holds the lock (rwlock_convert.go). Deadlock detection must
+// not count that hold against it.
+
+// A conversion is a waiting change of a grant's mode. The zero value replaces no grant.
+type conversion struct {
+	of api.GrantID
+	to api.Mode
+}
+
+// replaces reports whether the conversion changes the mode of g, which then does not block it.
+func (c conversion) replaces(g *grant) bool { return g.id == c.of && g.mode != c.to }
+
+// firstConversion returns the conversion, if any, at the head of a name's queue.
+func (d *deadlockSearch) firstConversion(name string) (first conversion) {
+	if i := d.asked.indexOf(name); i >= 0 && d.asked.isConversion() {
+		return conversion{d.asked.converts, d.asked.specs[i].Mode}
+	}
+	d.s.walkQueue(&d.s.probe.ahead, name, func(e *queueEntry) bool {
+		first = conversion{e.waiter.converts, e.spec.Mode}
+		return false
+	})
+	return first
+}
+
+// keepsConverted reports whether w converts a grant in which a blocked waiter is nested. That
+// waiter then keeps the new grant.
+func (d *deadlockSearch) keepsConverted(w *waiter, name string) bool {
+	return w.isConversion() && d.nestedKeeper(w.within[0], name) != nil
+}
+
+// upgradeCycle returns the cycle that an upgrade would form with another waiting upgrade, or nil.
+func (s *State) upgradeCycle(r *request, specs []api.LockSpec) (links []api.Link) {
+	for i := range specs {
+		spec := &specs[i]
+		s.walkQueue(&s.probe.outer, spec.Name, func(e *queueEntry) bool {
+			if o := e.waiter; o.isConversion() && o.converts != r.converts {
+				me, other := s.party(r.holder), s.party(o.holder)
+				links = []api.Link{
+					{Name: spec.Name, Mode: spec.Mode, Waiter: me, Blocker: other, Has: api.Shared},
+					{Name: spec.Name, Mode: e.spec.Mode, Waiter: other, Blocker: me, Has: api.Shared},
+				}
+			}
+			return false
+		})
+		if links != nil {
+			return links
+		}
+	}
+	return nil
+}
+
+func (c *content) party(h holder) api.Party {
+	p := api.Party{Session: h.session, Owner: h.shown()}
+	if ss, found := c.sessions.Get(&session{id: h.session}); found {
+		p.Label = ss.label
+	} else {
+		p.Label = c.endedLabel(h.session)
+	}
+	return p
+}
+
+// An obstacle is a hold or an earlier waiter that keeps a waiter from one of its names.
+type obstacle struct {
+	hold  *grant      // or nil
+	entry *queueEntry // if hold is nil
+}
+
+// link describes how an obstacle blocks a waiter.
+func (o obstacle) link(c *content, w *waiter, mode api.Mode) api.Link {
+	l := api.Link{Mode: mode, Waiter: c.party(w.holder)}
+	if g := o.hold; g != nil {
+		l.Name = g.name
+		l.Blocker = c.party(g.holder())
+		l.Has = g.mode
+		return l
+	}
+	spec, ahead := o.entry.spec, o.entry.waiter
+	l.Name = spec.Name
+	l.Blocker = c.party(ahead.holder)
+	l.Has = spec.Mode
+	l.Waits = true
+	return l
+}
+
+// cycle returns the path from the new request back to itself. free is a search in which no holder
+// waits for that request, so every waiter in the cycle is granted, each because of an earlier one.
+// Following the grants backward therefore terminates.
+func (d *deadlockSearch) cycle(free *deadlockSearch) []api.Link {
+	var links []api.Link
+	for at := d.asked; at != nil && len(links) < api.LinksMax; {
+		link, next := d.blockerOf(at, free)
+		if link.Name == "" {
+			break
+		}
+		links = append(links, link)
+		at = next
+		if at == d.asked {
+			break
+		}
+	}
+	return links
+}
+
+// blockerOf finds why a waiter is not granted: a name that blocks it, and the party responsible.
+func (d *deadlockSearch) blockerOf(w *waiter, free *deadlockSearch) (link api.Link, next *waiter) {
+	rank := func(o *waiter) int {
+		if o == d.asked {
+			return 0
+		}
+		if state := free.waiters[o]; state != nil && state.granted > 0 {
+			return state.granted
+		}
+		return deadlockVisitsMax + 1
+	}
+	best := rank(w)
+	if w == d.asked {
+		best = deadlockVisitsMax + 1
+	}
+	state := d.stateOf(w)
+	for i := range w.specs {
+		spec := &w.specs[i]
+		if state.admitted&(1<<i) != 0 {
+			continue
+		}
+		consider := func(by *waiter, o obstacle) {
+			if by != nil && rank(by) < best {
+				best = rank(by)
+				next = by
+				link = o.link(&d.s.content, w, spec.Mode)
+			}
+		}
+		if l := d.s.lock(spec.Name); l != nil {
+			d.blockersIn(l, w, spec, consider)
+		}
+	}
+	return link, next
+}
+
+// blockersIn calls consider for each hold and waiter of a lock that might block w, with a waiter
+// that keeps it in place, or nil.
+func (d *deadlockSearch) blockersIn(l *lock, w *waiter, spec *api.LockSpec, consider func(*waiter, obstacle)) {
+	blocks := func(mode api.Mode) bool { return spec.Mode != api.Shared || mode != api.Shared }
+	l.holders.each(nil, func(g *grant) bool {
+		d.s.visitsLeft--
+		if blocks(g.mode) && g.id != w.converts {
+			by := g.holder()
+			consider(d.blockedWaitOf(&by, spec.Name), obstacle{hold: g})
+			consider(d.nestedKeeper(g.ref(), spec.Name), obstacle{hold: g})
+		}
+		return d.s.visitsLeft > 0
+	})
+	if w != d.asked && d.asked.isConversion() && d.asked.indexOf(spec.Name) >= 0 {
+		upgrade := &queueEntry{waiter: d.asked, spec: &api.LockSpec{Name: spec.Name, Mode: api.Exclusive}}
+		consider(d.asked, obstacle{entry: upgrade}) // it would go to the head of the queue
+	}
+	d.s.walkQueue(&d.s.probe.ahead, spec.Name, func(e *queueEntry) bool {
+		d.s.visitsLeft--
+		ahead, o := d.waiters[e.waiter], obstacle{entry: e}
+		switch {
+		case !e.waiter.before(&w.request) || d.s.visitsLeft <= 0:
+			return false
+		case ahead == nil:
+			return false // the search stopped at an earlier waiter
+		case ahead.granted == 0:
+			consider(e.waiter, o)
+		case blocks(e.spec.Mode):
+			consider(d.blockedWaitOf(&e.waiter.holder, spec.Name), o)
+			if e.waiter.isConversion() {
+				consider(d.nestedKeeper(e.waiter.within[0], spec.Name), o)
+			}
+		}
+		return true
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/keyspace"
 )
 
 // Check returns an error that cites a violated invariant, or nil. It walks the whole state, and is
@@ -317,5 +318,156 @@ func (c *checker) timers() {
 		if t.index != i || t.order != t.timerOrder || i > 0 && heap.Less(i, (i-1)/2) {
 			c.broken("I7: timer at index %d is out of order", i)
 		}
+	}
+}
+
+// etcdKeys checks the keyspace and I10: the keys under NAME/ are in the order in which their owners
+// hold and wait for NAME. An etcd client considers itself the holder when its key is first.
+func (c *checker) etcdKeys() {
+	s := c.s
+	if err := s.space.Check(keyspace.Revision(s.LastToken())); err != nil {
+		c.broken("I10: %v", err)
+	}
+	var keys [4]int // by keyspace.Use
+	for p := range s.space.Pairs {
+		keys[p.Use]++
+	}
+	owners := 0
+	count := func(h holder, name string, isTimed bool) bool {
+		if h.kind != holderKey {
+			return true
+		}
+		if isTimed {
+			return c.broken("I10: the hold or wait of %q can expire without its key", h.owner)
+		}
+		owners++
+		p := s.space.Pair(h.owner)
+		return p != nil && p.Lock() == name || c.broken("I10: %q holds or waits for %q, and is no such key", h.owner, name)
+	}
+	s.grants.Ascend(func(g *grant) bool { return count(g.holder(), g.name, g.until > 0) })
+	s.queues.Ascend(func(e *queueEntry) bool {
+		w := e.waiter
+		return count(w.holder, e.spec.Name, w.deadline > 0 || w.maxHold > 0)
+	})
+	placeholders, named := 0, 0
+	s.locks.Ascend(func(l *lock) bool {
+		if l.named {
+			named++
+			//fault:check-only-counts-placeholders skip
+			c.placeholderKey(l.name)
+		}
+		return !l.shown || c.shownQueue(l, &placeholders)
+	})
+	if keys[keyspace.Queued]+keys[keyspace.Single] != owners || placeholders != s.placeholders.Len() ||
+		keys[keyspace.Placeholder] != placeholders+named {
+		c.broken("I10: %v keys by use; %d hold or wait, %d of %d placeholders have an owner, %d are names",
+			keys, owners, placeholders, s.placeholders.Len(), named)
+	}
+}
+
+// placeholderKey checks that the key which a lock will delete is a placeholder.
+func (c *checker) placeholderKey(key string) {
+	if p := c.s.space.Pair(key); p == nil || p.Use != keyspace.Placeholder {
+		c.broken("I10: %q is not a placeholder", key)
+	}
+}
+
+// shownQueue checks that a lock's holders and waiters are in the same order as their keys.
+func (c *checker) shownQueue(l *lock, placeholders *int) bool {
+	s := c.s
+	held := keyspace.Revision(0)
+	last := keyspace.Revision(0)
+	ok := true
+	placed := false
+	created := func(h holder, turn api.WaiterID) keyspace.Revision {
+		key := h.owner
+		if l.needsPlaceholder(&h) {
+			t, has := s.placeholders.Get(&placeholder{name: l.name, holder: h, turn: turn})
+			if !has {
+				return 0
+			}
+			*placeholders++
+			key = t.key
+			c.placeholderKey(key)
+		}
+		if p := s.space.Pair(key); p != nil {
+			return p.Created
+		}
+		return 0
+	}
+	var before *grant
+	l.holders.each(nil, func(g *grant) bool {
+		if h := g.holder(); (before == nil || !sameHold(before, g)) && !l.isGuest(&h) {
+			at := created(h, 0)
+			held = max(held, at)
+			ok = ok && at > 0
+		}
+		before, placed = g, g.kind == holderKey
+		return ok
+	})
+	s.walkQueue(&s.probe.outer, l.name, func(e *queueEntry) bool {
+		if e.waiter.isConversion() {
+			return true
+		}
+		at := created(e.waiter.holder, e.waiter.turn)
+		ok = ok && at > last && (!placed && !e.waiter.isKeyspaceKey() || at > held)
+		last = at
+		return ok
+	})
+	return ok || c.broken("I10: the keys of %q are not in the order of its queue", l.name)
+}
+
+// listeners checks I14, and the index of recalls.
+func (c *checker) listeners() {
+	s, unrecalled := c.s, 0
+	for n := range s.listeners.Ascend {
+		rows := s.namesOf(n.Session, n.Grant)
+		if len(rows) == 0 || n.Session == api.ReservedSession {
+			c.broken("I14: grant %d accepts recalls, but has ended or has no session", n.Grant)
+			return
+		}
+		for i := 0; !n.recalled && i < len(rows); i++ {
+			unrecalled++
+			c.unrecalled(rows[i])
+		}
+	}
+	if unrecalled != s.unrecalled.Len() {
+		c.broken("I14: %d names of listeners were not recalled, and %d are indexed", unrecalled, s.unrecalled.Len())
+	}
+}
+
+// unrecalled checks that no request waits for one name of a listener.
+func (c *checker) unrecalled(g *grant) {
+	s, l := c.s, c.s.lock(g.name)
+	wanted, converts := s.isWanted(l)
+	switch {
+	case !s.unrecalled.Has(heldName{g.name, g.ref()}):
+		c.broken("I14: grant %d is not indexed for %q", g.id, g.name)
+	case s.backlog.Len() == 0 && wanted && converts != g.id:
+		c.broken("I14: %q is wanted, and grant %d was not recalled", g.name, g.id)
+	}
+}
+
+// demands checks the sums on which I14 relies for semaphores.
+func (c *checker) demands() {
+	counted := make(demands)
+	for e := range c.s.queues.Ascend {
+		counted.add(e.spec.Name, demand{queued: int64(e.spec.Permits)})
+	}
+	for e := range c.s.lines.Ascend {
+		counted.add(e.spec.Name, demand{awaited: int64(e.spec.Permits)})
+	}
+	for n := range c.s.listeners.Ascend {
+		for _, g := range c.s.namesOf(n.Session, n.Grant) {
+			counted.add(g.name, demand{recalled: n.recalledPermits(g)})
+		}
+	}
+	for l := range c.s.locks.Ascend {
+		if d := c.s.demands[l.name]; d != counted[l.name] {
+			c.broken("I14: %q counts the permits %+v, and has %+v", l.name, d, counted[l.name])
+		}
+	}
+	if len(counted) != len(c.s.demands) {
+		c.broken("I14: %d semaphores are in demand, and %d are indexed", len(counted), len(c.s.demands))
 	}
 }

@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/fsm/internal/jobs"
+	"github.com/lockd-io/lockd/fsm/internal/quota"
 )
 
 func printJob(b *strings.Builder, j *jobs.Job) {
@@ -349,4 +351,237 @@ func randomJobCommand(t *rapid.T, s *State, seqs map[api.SessionID]api.Seq, ever
 		}
 	}
 	return c
+}
+
+// A slotWitness knows from commands and outcomes alone who is taking care of each slot.
+type slotWitness struct {
+	slots     map[api.Key]api.WallTime // of every tick
+	waiting   map[api.Key]bool         // ticks in a queue
+	running   map[api.GrantRef]api.Key // the ticks of granted runs
+	starts    map[api.WallTime]int     // without abandoned grants
+	detached  map[api.SessionID]bool
+	succeeded api.WallTime
+}
+
+// isInGoodHands reports whether a slot has succeeded, or a connected client runs it or waits to.
+func (w *slotWitness) isInGoodHands(s *State, slot api.WallTime) bool {
+	for ref, tick := range w.running {
+		if w.slots[tick] >= slot && !w.detached[ref.Session] && s.grant(ref.Session, ref.Grant) != nil {
+			return true
+		}
+	}
+	for tick := range w.waiting {
+		if w.slots[tick] == slot && !w.detached[tick.Session] && s.session(tick.Session) != nil {
+			return true
+		}
+	}
+	return slot <= w.succeeded
+}
+
+// command notes what a command will do before its outcomes are known.
+func (w *slotWitness) command(s *State, c *api.Command) {
+	switch c.Op {
+	case api.OpAcquire:
+		if t := c.Job.Tick; t != nil {
+			w.slots[c.Key()] = t.Slot.At
+		}
+	case api.OpAttach:
+		w.detached[c.Session] = false
+	case api.OpDisconnect:
+		w.detached[c.For] = true
+	case api.OpRelease:
+		if tick, is := w.running[api.GrantRef{Session: c.Session, Grant: c.Grant}]; is && c.Job.End.Result == api.RunOK {
+			w.succeeded = max(w.succeeded, w.slots[tick])
+		}
+	case api.OpAbandon:
+		target := (&api.Command{Op: api.OpAcquire, Session: c.Session, Seq: c.Target}).Key()
+		delete(w.waiting, target)
+		for ref, tick := range w.running {
+			if tick == target && s.grant(ref.Session, ref.Grant) != nil {
+				w.starts[w.slots[tick]]--
+			}
+		}
+	default:
+	}
+}
+
+// TestTicksSucceedOnlyInGoodHands lets hosts tick, fail, give up and lose their connections at
+// random. No tick may be told that there is nothing to do unless that is so, and no slot may start
+// more often than its ticks allow.
+//
+//fault:dead-run-claims-slot
+//fault:job-exceeds-attempts
+func TestTicksSucceedOnlyInGoodHands(t *testing.T) {
+	t.Parallel()
+	const every, attempts = 80 * api.Second, 2
+	rapid.Check(t, func(t *rapid.T) {
+		s, seqs := New(), map[api.SessionID]api.Seq{}
+		w := &slotWitness{
+			slots: map[api.Key]api.WallTime{}, waiting: map[api.Key]bool{}, running: map[api.GrantRef]api.Key{},
+			starts: map[api.WallTime]int{}, detached: map[api.SessionID]bool{},
+		}
+		apply := func(now api.Instant, commands ...api.Command) {
+			for _, o := range s.Apply(s.applied+1, 0, &Entry{Now: now, Commands: commands}) {
+				w.outcome(t, s, &o, attempts)
+			}
+		}
+		for range 1 + pick(t, "entries", 120) {
+			apply(s.now.Add(api.Duration(pick(t, "seconds", 6)) * api.Second))
+			c := randomConnectionCommand(t, s)
+			if c.Op == 0 {
+				c = randomJobCommand(t, s, seqs, every)
+			}
+			if c.Op == api.OpAcquire && c.Job.Tick != nil {
+				c.Job.Tick.Attempts = attempts
+			}
+			c.Clock = api.WallTime(s.now)
+			w.command(s, &c)
+			apply(s.now, c)
+		}
+		if err := s.Check(); err != nil || !bytes.Equal(snapshot(t, s), snapshot(t, restored(t, s))) {
+			t.Fatalf("the restored state differs, or: %v", err)
+		}
+	})
+}
+
+func (w *slotWitness) outcome(t *rapid.T, s *State, o *api.Outcome, attempts int) {
+	r := &o.Result
+	slot, isTick := w.slots[o.Key]
+	switch {
+	case !isTick || o.Kind != api.OutcomeResponse && o.Kind != api.OutcomeGranted:
+	case o.Kind == api.OutcomeGranted && !w.waiting[o.Key]: // an attach has resent it
+	case r.Status == api.StatusQueued:
+		w.waiting[o.Key] = true
+	case r.Status == api.StatusOK:
+		delete(w.waiting, o.Key)
+		w.running[api.GrantRef{Session: o.Key.Session, Grant: r.Grant}] = o.Key
+		w.starts[slot]++
+		if w.starts[slot] > attempts {
+			t.Fatalf("slot %d has started %d times, want at most %d", slot, w.starts[slot], attempts)
+		}
+	default:
+		delete(w.waiting, o.Key)
+		// An event can precede a later change in its entry, so only responses are compared.
+		if r.Status == api.StatusNotDue && o.Kind == api.OutcomeResponse && !w.isInGoodHands(s, slot) {
+			t.Fatalf("a tick for slot %d is not due, although nothing takes care of it", slot)
+		}
+	}
+}
+
+// randomConnectionCommand attaches or disconnects a session, or returns the zero command.
+func randomConnectionCommand(t *rapid.T, s *State) api.Command {
+	ss := s.session(s.lastSession - api.SessionID(pick(t, "connection", 8)))
+	nonce := api.Nonce{Hi: 1, Lo: uint64(s.applied + 1)}
+	switch {
+	case ss == nil || ss.id == api.ReservedSession:
+		return api.Command{}
+	case ss.attachment == 0:
+		return api.Command{Op: api.OpAttach, Nonce: nonce, Session: ss.id, Seq: api.Seq(s.applied + 1)}
+	}
+	return api.Command{Op: api.OpDisconnect, Nonce: nonce, For: ss.id, Proof: ss.attachment}
+}
+
+// smallHistory is room for about twenty jobs with one run each.
+const smallHistory = 20_000
+
+// A client that invents names loses its own history, and nothing that decides whether a job runs.
+func TestJobEviction(t *testing.T) {
+	s := New()
+	modest, greedy := newJobHost(s, "modest"), newJobHost(s, "greedy")
+	modest.run("small", 0, runFailed)
+	modest.run("fine", 0, runOK)
+	greedy.run("nightly", api.Hour, runFailed)
+	greedy.run("nightly", api.Hour, runFailed)
+	greedy.run("nightly", api.Hour, runOK)
+	large := api.RunEnd{Result: api.RunFailed, Output: strings.Repeat("x", api.RunOutputSizeMax)}
+	const invented = jobs.BytesMax / 750 // a job takes more bytes than that
+	for i := range invented {
+		greedy.run(fmt.Sprint("build/", i), 0, large)
+	}
+	require.NoError(t, s.Check())
+	require.Greater(t, s.jobTable.Bytes(), jobs.BytesMax-2*api.RunOutputSizeMax)
+	require.Less(t, len(snapshot(t, s)), jobs.BytesMax)
+	wantPrinted(t, "F o true F", modest.results("small"), modest.results("fine"), s.job("build/0") == nil,
+		greedy.results(fmt.Sprint("build/", invented-1)))
+	s.jobTable.BytesMax = 0
+	modest.run("another", 0, runOK)
+	wantPrinted(t, "1 fo not_due <nil>", s.jobs.Len(), greedy.results("nightly"),
+		greedy.start("nightly", api.Hour, api.Exclusive).Status, s.Check())
+}
+
+func TestSuccessesEvictNoAlarm(t *testing.T) {
+	for _, c := range []struct {
+		by       string
+		identity func(int) string
+		want     string
+	}{
+		{"the same identity", func(int) string { return "web" }, "FF"},
+		{"many smaller identities", func(i int) string { return fmt.Sprint(i) }, "f"},
+	} {
+		s := New()
+		s.jobTable.BytesMax = smallHistory
+		h := newJobHost(s, "web")
+		for range 2 {
+			h.run("import", 0, runFailed)
+			h.run("sync", 0, runFailed)
+		}
+		for i := range 100 {
+			newJobHost(s, c.identity(i)).run(fmt.Sprint("once/", i), 0, runOK)
+		}
+		require.NotNil(t, s.job("import"), c.by)
+		require.Equal(t, c.want, h.results("import"), c.by)
+		require.NoError(t, s.Check())
+	}
+}
+
+func TestEvictionKeepsRunningRuns(t *testing.T) {
+	for _, expect := range []api.Duration{0, api.Hour} {
+		h := newJobHost(New(), "web")
+		h.s.jobTable.BytesMax = 0
+		h.do(api.Command{Op: api.OpJob, Job: &api.JobReport{Name: "x", Action: api.JobExpect, Expect: expect}})
+		first := h.start("x", 0, api.Shared)
+		h.start("x", 0, api.Shared)
+		h.do(api.Command{Op: api.OpRelease, Grant: first.Grant, Job: &api.JobReport{End: runFailed}})
+		require.NotNil(t, h.s.job("x"))
+		require.Equal(t, "fr", h.results("x"))
+		require.NoError(t, restored(t, h.s).Check())
+	}
+}
+
+// A stop that has left a slot undone is an alarm too.
+func TestEvictionKeepsTheLatestStop(t *testing.T) {
+	h := newJobHost(New(), "web")
+	h.s.jobTable.BytesMax = 0
+	h.run("x", api.Hour, api.RunEnd{Result: api.RunStopped})
+	require.Equal(t, "s", h.results("x"))
+}
+
+func TestRunningRunsAreBounded(t *testing.T) {
+	s := New()
+	greedy, modest := newJobHost(s, "greedy"), newJobHost(s, "modest")
+	allowed := quota.Share(0, quota.RunsMax)
+	for i := range allowed + 1 {
+		require.Equal(t, api.StatusOK, greedy.start(fmt.Sprint(i), 0, api.Exclusive).Status)
+	}
+	require.Equal(t, allowed, s.jobs.Len())
+	greedy.start("nightly", api.Hour, api.Exclusive)
+	modest.start("small", 0, api.Exclusive)
+	wantPrinted(t, "r r <nil>", greedy.results("nightly"), modest.results("small"), s.Check())
+}
+
+// A deadline makes room for a run beyond the quota, but only while the job has it.
+func TestBriefDeadlinesDoNotEvadeTheQuota(t *testing.T) {
+	s := New()
+	greedy, modest := newJobHost(s, "greedy"), newJobHost(s, "modest")
+	for i := range quota.RunsMax {
+		name := fmt.Sprint(i)
+		greedy.do(api.Command{Op: api.OpJob, Job: &api.JobReport{Name: name, Action: api.JobExpect, Expect: api.Hour}})
+		require.Equal(t, api.StatusOK, greedy.start(name, 0, api.Exclusive).Status)
+		greedy.do(api.Command{Op: api.OpJob, Job: &api.JobReport{Name: name, Action: api.JobExpect}})
+	}
+	modest.run("import", 0, runFailed)
+	require.NotNil(t, s.job("import"), "another client's failure is recorded")
+	require.Equal(t, quota.Share(0, quota.RunsMax), s.quotas.Total(quota.Runs))
+	require.NoError(t, s.Check())
+	require.NoError(t, restored(t, s).Check())
 }

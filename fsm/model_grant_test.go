@@ -1,8 +1,11 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
 )
@@ -414,4 +417,370 @@ func (m *model) next(wakeup modelWakeup, after api.WaiterID) *modelWaiter {
 		}
 	}
 	return nil
+}
+
+// never is why an acquire can neither be granted nor wait, if so.
+func (m *model) never(w *modelWaiter) api.Result {
+	if w.converts != 0 {
+		return m.convertible(w)
+	}
+	usable := len(w.wants)
+	for i := range w.wants {
+		r := m.conflict(w.session, w.owner, &w.wants[i])
+		if r.Status == 0 {
+			continue
+		}
+		usable--
+		if r.Status != api.StatusKindConflict || usable < w.needs() {
+			r.Blame(i)
+			return r
+		}
+	}
+	for i := range w.wants {
+		if !m.mayQueue(&w.wants[i]) && len(m.available(w)) < w.needs() {
+			return api.Refused(api.StatusKindConflict, i)
+		}
+	}
+	return api.Result{}
+}
+
+// mayQueue reports whether a want can share a queue with the name's other users.
+func (m *model) mayQueue(w *api.LockSpec) bool {
+	is := m.declaration(w.Name)
+	return is == nil || is.Kind == w.Kind || !m.external
+}
+
+// conflict rejects a want whose kind or mode contradicts how the name is used.
+func (m *model) conflict(to api.SessionID, owner string, w *api.LockSpec) api.Result {
+	is, own := m.declaration(w.Name), m.hold(w.Name, to, owner)
+	switch held := m.holders(w.Name); {
+	case is == nil:
+		return api.Result{}
+	case !m.mayQueue(w), len(held) > 0 && !held[0].byValue() && held[0].named(w.Name).Kind != w.Kind:
+		return api.Result{Status: api.StatusKindConflict}
+	case m.external && is.Limit != w.Limit:
+		return api.LimitConflict(is.Limit)
+	case len(own) > 0 && own[0].named(w.Name).Mode != w.Mode:
+		return api.Result{Status: api.StatusModeConflict}
+	}
+	return api.Result{}
+}
+
+// convertible rejects a conversion that can never be granted. It has the owner of its grant
+// afterwards.
+func (m *model) convertible(w *modelWaiter) api.Result {
+	g := m.grant(w.converts)
+	switch {
+	case g == nil || g.session != w.session || g.byValue() || g.kept || g.proof != w.proof:
+		return api.Result{Status: api.StatusNotHeld}
+	case len(g.names) != len(w.wants):
+		return api.Result{Status: api.StatusInvalid}
+	}
+	w.owner = g.owner
+	for i, want := range w.wants {
+		switch n := g.named(want.Name); {
+		case n == nil:
+			return api.Refused(api.StatusInvalid, i)
+		case n.Kind != api.KindLock:
+			return api.Refused(api.StatusKindConflict, i)
+		case n.Mode != want.Mode && len(m.hold(want.Name, g.session, g.owner)) > 1:
+			return api.Refused(api.StatusModeConflict, i)
+		}
+	}
+	return api.Result{}
+}
+
+func (m *model) canConvert(w *modelWaiter, want *api.LockSpec) bool {
+	own := m.hold(want.Name, w.session, w.owner)
+	return own[0].named(want.Name).Mode == want.Mode ||
+		len(own) == 1 && (want.Mode == api.Shared || len(m.holders(want.Name)) == 1)
+}
+
+// opposed reports whether another conversion waits for one of the names.
+func (m *model) opposed(w *modelWaiter) bool {
+	return w.converts != 0 && slices.ContainsFunc(m.waiters, func(o *modelWaiter) bool {
+		return o.converts != 0 && o.converts != w.converts &&
+			slices.ContainsFunc(w.wants, func(want api.LockSpec) bool { return o.want(want.Name) != nil })
+	})
+}
+
+// convert replaces a grant by another one of the same holder.
+func (m *model) convert(w *modelWaiter) api.Result {
+	old := m.grant(w.converts)
+	g := *old
+	m.lastGrant++
+	g.id = m.lastGrant
+	g.seq = 0
+	g.key = w.key
+	g.names = nil
+	g.former = nil
+	r := api.Result{Status: api.StatusOK, Grant: g.id, Until: g.until, Count: 1, Session: w.session}
+	if w.sender == w.session {
+		g.seq, r.Session = w.seq, 0
+	}
+	to := w.wants[0].Mode
+	for _, n := range old.byName() {
+		if n.Mode == api.Shared && to == api.Exclusive {
+			m.lastToken++
+			n.token = m.lastToken
+		}
+		n.Mode = to
+		g.names = append(g.names, n)
+	}
+	if to == api.Exclusive {
+		g.former = old
+	}
+	m.exchange(old, &g)
+	var names []grantedName
+	for _, want := range w.wants {
+		names = append(names, *g.named(want.Name))
+	}
+	r.Token, r.Rest = names[0].token, tokensOf(names[1:])
+	return r
+}
+
+func (m *model) exchange(old, by *modelGrant) {
+	m.grants[slices.Index(m.grants, old)] = by
+	slices.SortFunc(m.grants, func(a, b *modelGrant) int { return cmp.Compare(a.id, b.id) })
+	for _, n := range by.byName() {
+		m.wakeups = append(m.wakeups, modelWakeup{name: n.Name},
+			modelWakeup{name: n.Name, entered: true, session: by.session, owner: by.owner})
+	}
+	m.endConversions(old, by.key)
+}
+
+// void ends a grant that its client never received. Undoing an upgrade restores the previous grant,
+// with the current deadline.
+func (m *model) void(g *modelGrant) {
+	if g.former == nil {
+		m.undoGrant(g)
+		return
+	}
+	back := *g.former
+	back.former = nil
+	back.until = g.until
+	back.key = api.Nonce{}
+	back.names = slices.Clone(back.names)
+	for i := range back.names {
+		n, now := &back.names[i], g.named(back.names[i].Name)
+		n.left = now.left
+		if len(m.hold(n.Name, g.session, g.owner)) > 1 { // its owner has entered again, as a writer
+			n.Mode, n.token = now.Mode, now.token
+		}
+	}
+	m.exchange(g, &back)
+}
+
+// releaseConverted makes undoing an upgrade leave nothing, since the client has released the
+// original grant.
+func (m *model) releaseConverted(c *api.Command, to api.SessionID) {
+	all := m.holders(c.Specs[0].Name)
+	if len(all) != 1 || all[0].session != to || all[0].former == nil || all[0].former.id != c.Grant ||
+		all[0].proof != c.Proof {
+		return
+	}
+	all[0].former = nil
+	for i := range all[0].names {
+		n := &all[0].names[i]
+		n.left = max(n.left, n.least)
+	}
+}
+
+// endConversions rejects the conversions of a grant that has ended, except for copies of the one
+// with the key by, which has replaced it.
+func (m *model) endConversions(g *modelGrant, by api.Nonce) {
+	for _, w := range slices.Clone(m.waiters) {
+		if w.converts == g.id && w.session == g.session && (by == api.Nonce{} || w.key != by) {
+			m.refuse(w, api.StatusNotHeld)
+		}
+	}
+}
+
+// force ends all holds of a name, one session's holds, or the hold with a token.
+func (m *model) force(c *api.Command) api.Result {
+	name := c.Specs[0].Name
+	held := slices.DeleteFunc(m.holders(name), func(g *modelGrant) bool {
+		return c.For != 0 && g.session != c.For || c.Token != 0 && g.named(name).token != c.Token
+	})
+	if len(held) == 0 {
+		return api.Result{Status: api.StatusNotHeld}
+	}
+	slices.SortFunc(held, func(a, b *modelGrant) int {
+		return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.kind(), b.kind()), cmp.Compare(a.owner, b.owner),
+			cmp.Compare(a.id, b.id))
+	})
+	r := api.ForcedOut(len(held))
+	for _, g := range held {
+		r.Token = max(r.Token, g.named(name).token)
+		if g.session != 0 {
+			m.addEvent(m.sessions[g.session], api.OutcomeLoss, 0, api.Result{
+				Status: api.StatusForced, Grant: g.id, Token: g.first().token,
+			})
+		}
+		m.endGrant(g)
+	}
+	return r
+}
+
+// A modelValue is the value of a lock.
+type modelValue struct {
+	value string
+	token api.Token
+	at    api.Instant
+}
+
+// store lets only a lock's holder write its value, while the grant that it presents lasts.
+func (m *model) store(c *api.Command) api.Result {
+	refusal := api.Result{Status: api.StatusNotHeld}
+	for _, ref := range c.Within {
+		g := m.grant(ref.Grant)
+		if g == nil || g.session != ref.Session || g.kept || g.byValue() || g.named(c.Specs[0].Name) == nil {
+			continue
+		}
+		if g.session != api.ReservedSession && m.sessions[g.session].secret.Proof() != ref.Proof ||
+			g.session == api.ReservedSession && ref.Proof != g.proof {
+			continue
+		}
+		n := g.named(c.Specs[0].Name)
+		switch {
+		case n.Kind == api.KindSemaphore:
+			refusal = api.Result{Status: api.StatusKindConflict}
+		case n.Mode == api.Shared:
+			refusal = api.Result{Status: api.StatusModeConflict}
+		default:
+			m.values[n.Name] = (modelValue{c.Body, n.token, m.now})
+			if c.Body == "" {
+				delete(m.values, n.Name)
+			}
+			return api.Result{Status: api.StatusOK, Grant: g.id, Token: n.token}
+		}
+	}
+	return refusal
+}
+
+func (m *model) printValues(b *strings.Builder) {
+	for _, name := range slices.Sorted(maps.Keys(m.values)) {
+		v := m.values[name]
+		fmt.Fprintf(b, "%s has %q of %d, %d old\n", name, v.value, v.token, m.now.Sub(v.at))
+	}
+}
+
+// printValuesOf prints a View's values as printValues prints the model's.
+func printValuesOf(b *strings.Builder, v *View) {
+	for s := range v.stored.Ascend {
+		shown := v.Lock(s.name).Stored
+		fmt.Fprintf(b, "%s has %q of %d, %d old\n", s.name, shown.Value, shown.Token, shown.Age)
+	}
+}
+
+// ofValue is the owner of a key's hold in the model: no session can choose it.
+func ofValue(value string) string { return "\x00" + value }
+
+// kind is what the state machine sorts by first among those without a session.
+func (g *modelGrant) kind() holderKind {
+	switch {
+	case g.kept:
+		return holderNobody
+	case g.byValue():
+		return holderValue
+	default:
+		return holderClient
+	}
+}
+
+func (g *modelGrant) byValue() bool { return g.session == 0 && g.owner != "" && g.owner[0] == 0 }
+
+// key returns the hold of a key, or nil.
+func (m *model) key(name string) *modelGrant {
+	for _, g := range m.holders(name) {
+		if g.byValue() {
+			return g
+		}
+	}
+	return nil
+}
+
+// firstHolder is the first that lists have of a name, or nil.
+func (m *model) firstHolder(name string) *modelGrant {
+	all := m.holders(name)
+	if len(all) == 0 {
+		return nil
+	}
+	return slices.MinFunc(all, func(a, b *modelGrant) int {
+		return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.kind(), b.kind()), cmp.Compare(a.owner, b.owner),
+			cmp.Compare(a.id, b.id))
+	})
+}
+
+// listing returns the condition that the names with a prefix are held as they are now.
+func (m *model) listing(prefix string) api.Write {
+	var held []string
+	for _, g := range m.grants {
+		for _, n := range g.names {
+			if strings.HasPrefix(n.Name, prefix) {
+				held = append(held, n.Name)
+			}
+		}
+	}
+	slices.Sort(held)
+	return api.ListingOf(prefix, slices.Compact(held))
+}
+
+// write writes all keys, if each is as the client has seen it.
+func (m *model) write(c *api.Command) api.Result {
+	for i, w := range c.Writes {
+		want := api.LockSpec{Name: w.Name, Kind: api.KindLock, Mode: api.Exclusive}
+		switch key := m.key(w.Name); {
+		case w.Kind == api.WriteListing && m.listing(w.Name) != w:
+			return api.Refused(api.StatusBusy, i)
+		case !w.Kind.HasKey(), w.Chained && w.Kind != api.WritePut:
+		case w.Chained && len(m.queue(w.Name)) > 0: // they precede a deleted key
+			return api.Refused(api.StatusBusy, i)
+		case w.Chained:
+		case w.Kind == api.WriteNothing && w.Token != 0:
+			first := m.firstHolder(w.Name)
+			if first == nil || first.named(w.Name).token != w.Token || w.Timed && first.until != w.Until {
+				return api.Refused(api.StatusBusy, i)
+			}
+		case w.Token != 0:
+			if key == nil || key.names[0].token != w.Token || w.Timed && key.until != w.Until {
+				return api.Refused(api.StatusBusy, i)
+			}
+		case !m.canGrant(0, ofValue(""), &want, m.lastWaiter+1), len(m.holders(w.Name)) > 0,
+			w.Kind == api.WritePut && m.conflict(0, ofValue(""), &want).Status != 0:
+			return api.Refused(api.StatusBusy, i)
+		}
+	}
+	var put []grantedName
+	for _, w := range c.Writes {
+		key, life := m.key(w.Name), w.TTL
+		if key != nil && life == api.KeepTTL {
+			life = 0
+			if key.until != 0 {
+				life = max(api.Duration(key.until-m.now), 1)
+			}
+		}
+		end := m.now + api.Instant(life)
+		if life == 0 {
+			end = 0
+		}
+		switch {
+		case w.Kind == api.WriteDelete:
+			m.endGrant(key)
+		case w.Kind == api.WriteEnd, w.Kind == api.WritePut && key != nil && key.owner == ofValue(w.Value):
+			key.until = end
+		case w.Kind == api.WritePut:
+			want := []api.LockSpec{{Name: w.Name, Kind: api.KindLock, Mode: api.Exclusive}}
+			if key != nil {
+				m.endGrant(key)
+			}
+			r := m.grantAll(&modelWaiter{sender: c.Session, owner: ofValue(w.Value), wants: want, maxHold: life})
+			put = append(put, grantedName{LockSpec: want[0], token: r.Token})
+		}
+	}
+	r := api.Result{Status: api.StatusOK}
+	if len(put) > 0 {
+		r.Token, r.Rest = put[0].token, tokensOf(put[1:])
+	}
+	return r
 }

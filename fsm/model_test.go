@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
 )
@@ -409,4 +411,348 @@ func invalidSpec(index int, limit api.LimitID) api.Result {
 	r := api.Refused(api.StatusInvalid, index)
 	r.Limit = limit
 	return r
+}
+
+func (m *model) open(c *api.Command) api.Result {
+	for _, ss := range m.sessions {
+		if ss.nonce != c.Nonce {
+			continue
+		}
+		if ss.secret != c.Secret {
+			return api.Result{Status: api.StatusBadSecret}
+		}
+		if ss.fenced {
+			return api.Result{Status: api.StatusSessionGone}
+		}
+		m.renew(ss)
+		return api.Result{Status: api.StatusOK, Session: ss.id}
+	}
+	for _, ss := range m.remembered {
+		if ss.nonce == c.Nonce && ss.secret == c.Secret && ss.deadline > m.now {
+			return api.Result{Status: api.StatusSessionGone}
+		}
+	}
+	m.lastSession++
+	m.sessions[m.lastSession] = &modelSession{
+		id: m.lastSession, nonce: c.Nonce, secret: c.Secret, ttl: c.TTL, mark: 1, identity: c.Identity,
+		deadline: m.now + api.Instant(c.TTL), answers: map[api.Seq]modelResponse{}, done: map[api.Seq]bool{},
+	}
+	return api.Result{Status: api.StatusOK, Session: m.lastSession}
+}
+
+// endCopied ends a session that has reused a seq, or only fences it if it holds a lock.
+func (m *model) endCopied(ss *modelSession) {
+	if m.external || !slices.ContainsFunc(m.grants, func(g *modelGrant) bool {
+		return g.session == ss.id
+	}) {
+		m.endSession(ss, api.StatusSeqReused)
+		return
+	}
+	ss.fenced, ss.mark = true, ss.lastSeq+1
+	ss.acknowledge(ss.lastEvent)
+	m.disconnect(&api.Command{For: ss.id, Proof: ss.attachment})
+}
+
+func (ss *modelSession) acknowledge(seen api.EventID) {
+	ss.seen = max(ss.seen, min(seen, ss.lastEvent))
+	ss.events = slices.DeleteFunc(ss.events, func(e api.Outcome) bool { return e.Event <= ss.seen })
+}
+
+// waitEvent returns the event with which the wait of an acquire ended, until it is acknowledged.
+func (ss *modelSession) waitEvent(seq api.Seq) *api.Outcome {
+	for i := range ss.events {
+		if e := &ss.events[i]; e.Kind == api.OutcomeGranted && e.Key.Seq == seq {
+			return e
+		}
+	}
+	return nil
+}
+
+func (m *model) addEvent(ss *modelSession, kind api.OutcomeKind, seq api.Seq, r api.Result) {
+	if ss.fenced {
+		return
+	}
+	ss.lastEvent++
+	key := api.Key{Class: api.ClassSeq, Session: ss.id, Seq: seq}
+	e := api.Outcome{Kind: kind, Key: key, Pos: -1, Event: ss.lastEvent, Result: r}
+	m.outcomes = append(m.outcomes, e)
+	ss.events = append(ss.events, e)
+}
+
+// isSettled reports whether the client needs nothing more of a command: it has said so, or used its
+// slot again.
+func (ss *modelSession) isSettled(seq api.Seq) bool {
+	for later := range ss.done {
+		if later > seq && later%api.WindowSize == seq%api.WindowSize {
+			return true
+		}
+	}
+	return seq < ss.mark
+}
+
+// answer returns a response that is still needed.
+func (ss *modelSession) answer(seq api.Seq) (a modelResponse, answered bool) {
+	a, answered = ss.answers[seq]
+	return a, answered && !ss.isSettled(seq)
+}
+
+// endWait adds the event for the end of a wait. It also answers later copies of the acquire.
+func (m *model) endWait(w *modelWaiter, r api.Result) {
+	ss := m.sessions[w.sender]
+	r.Interrupted = w.interrupted
+	m.addEvent(ss, api.OutcomeGranted, w.seq, r)
+	ss.answers[w.seq] = modelResponse{w.content, r}
+}
+
+// abandon withdraws an acquire that waits, releases one that was granted, and makes sure that one
+// that has not arrived will do nothing.
+func (m *model) abandon(ss *modelSession, target api.Seq) api.Result {
+	abandoned := api.Result{Status: api.StatusAbandoned}
+	if w := m.waiter(ss.id, target); w != nil {
+		m.withdraw(w)
+		m.wakeQueues(w.wants)
+	} else if g := m.grantOfAcquire(ss, target); g != nil {
+		m.void(g)
+	}
+	if e := ss.waitEvent(target); e != nil {
+		e.Result = abandoned
+	}
+	ss.answers[target], ss.done[target] = modelResponse{result: abandoned}, true
+	return api.Result{Status: api.StatusOK}
+}
+
+// grantOfAcquire returns the grant of an acquire, or nil. A grant on behalf of another session is
+// only found while the response or the event is kept.
+func (m *model) grantOfAcquire(ss *modelSession, seq api.Seq) *modelGrant {
+	for _, g := range m.grants {
+		if g.session == ss.id && g.seq == seq {
+			return g
+		}
+	}
+	known := api.Result{}
+	if e := ss.waitEvent(seq); e != nil {
+		known = e.Result
+	}
+	if a, answered := ss.answer(seq); answered {
+		known = a.result
+	}
+	if known.Count == 0 {
+		return nil // not an acquire's answer
+	}
+	if g := m.grant(known.Grant); g != nil && g.session != ss.id && !g.byValue() {
+		return g
+	}
+	return nil
+}
+
+// endSession withdraws the session's waits, and those of others on its behalf, and ends its grants.
+func (m *model) endSession(ss *modelSession, why api.Status) {
+	if ss.identity != "" {
+		ss.deadline = m.now.Add(TombstoneTTL)
+		m.remembered = append(m.remembered, ss)
+	}
+	var own, onBehalf []*modelWaiter
+	for _, w := range slices.Clone(m.waiters) {
+		switch ss.id {
+		case w.sender:
+			own = append(own, w)
+		case w.session:
+			onBehalf = append(onBehalf, w)
+		default:
+			continue
+		}
+		m.withdraw(w)
+	}
+	delete(m.sessions, ss.id)
+	key := api.Key{Class: api.ClassSeq, Session: ss.id}
+	m.addOutcome(api.OutcomeEnded, key, -1, api.Result{Status: why, Session: ss.id})
+	for _, w := range onBehalf {
+		m.endWait(w, api.Result{Status: api.StatusBadBeneficiary})
+	}
+	for _, g := range slices.Clone(m.grants) {
+		if g.session == ss.id {
+			m.endWithMinHold(g)
+		}
+	}
+	slices.SortFunc(own, func(a, b *modelWaiter) int { return cmp.Compare(a.seq, b.seq) })
+	for _, w := range append(own, onBehalf...) {
+		m.wakeQueues(w.wants)
+	}
+}
+
+func (m *model) disconnect(c *api.Command) api.Result {
+	if ss := m.sessions[c.For]; ss != nil && ss.attachment == c.Proof {
+		ss.attachment = 0
+		for _, w := range m.waitsOf(ss) {
+			w.interrupted = true
+			ss.disconnected = true
+			ss.graceEnd = m.now + api.Instant(DisconnectGrace)
+		}
+	}
+	return api.Result{Status: api.StatusOK}
+}
+
+func (m *model) waitsOf(ss *modelSession) []*modelWaiter {
+	own := slices.DeleteFunc(slices.Clone(m.waiters), func(w *modelWaiter) bool { return w.sender != ss.id })
+	slices.SortFunc(own, func(a, b *modelWaiter) int { return cmp.Compare(a.seq, b.seq) })
+	return own
+}
+
+// setPresence ends a disconnected session's grace period, because it is absent or has returned.
+func (m *model) setPresence(ss *modelSession, absent bool) {
+	ss.disconnected, ss.graceEnd = absent, 0
+	for _, w := range m.waitsOf(ss) {
+		for _, want := range w.wants {
+			m.wakeups = append(m.wakeups, modelWakeup{name: want.Name})
+			if m.canReenter(w.session, w.owner, &want) {
+				own := modelWakeup{name: want.Name, entered: true, session: w.session, owner: w.owner}
+				m.wakeups = append(m.wakeups, own)
+			}
+		}
+	}
+}
+
+func (m *model) isAbsent(w *modelWaiter) bool {
+	ss := m.sessions[w.sender]
+	return ss != nil && ss.disconnected && ss.graceEnd == 0
+}
+
+// isSkipped reports whether later requests for a name overtake a waiter.
+func (m *model) isSkipped(w *modelWaiter, want *api.LockSpec) bool {
+	return m.isAbsent(w) || m.yields(w, want)
+}
+
+// yields reports whether a waiter's limit is at most half of every holder's and is in its way,
+// during the first half of its wait.
+func (m *model) yields(w *modelWaiter, want *api.LockSpec) bool {
+	for _, g := range m.holders(want.Name) {
+		if 2*want.Limit > g.named(want.Name).Limit {
+			return false
+		}
+	}
+	waited := m.now - w.since
+	return want.Kind == api.KindSemaphore && len(w.wants) == 1 && !m.compatible(want) &&
+		waited < api.Instant(YieldMax) && (w.deadline == 0 || waited < (w.deadline-w.since)/2)
+}
+
+// locks prints the holders and waiters of all names, like locksOf does for a View.
+func (m *model) locks() string {
+	used := map[string]bool{}
+	for _, g := range m.grants {
+		for _, p := range g.names {
+			used[p.Name] = true
+		}
+	}
+	for _, w := range m.waiters {
+		for _, want := range w.wants {
+			used[want.Name] = true
+		}
+	}
+	var b strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(used)) {
+		m.printName(&b, name)
+	}
+	m.printValues(&b)
+	return b.String()
+}
+
+func (m *model) printName(b *strings.Builder, name string) {
+	declared, waiters := m.declaration(name), m.queue(name)
+	var holds []string
+	grants := m.holders(name)
+	slices.SortStableFunc(grants, func(a, b *modelGrant) int {
+		return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.kind(), b.kind()), cmp.Compare(a.owner, b.owner))
+	})
+	for i := 0; i < len(grants); {
+		g, count := grants[i], 1
+		if g.named(name).Kind != api.KindSemaphore {
+			count = len(m.hold(name, g.session, g.owner))
+		}
+		n := g.named(name)
+		holds = append(holds, fmt.Sprintf(" s%d/%s %d:%d %d x%d",
+			g.session, strings.TrimPrefix(g.owner, ofValue("")),
+			n.Mode, n.Permits, n.token, count))
+		i += count
+	}
+	limit := api.Permits(0) // without a hold, it is left from an earlier one
+	for i, g := range grants {
+		if of := g.named(name).Limit; i == 0 || of < limit {
+			limit = of
+		}
+	}
+	fmt.Fprintf(b, "%s %d of %d, %d+%d:%s", name, declared.Kind, limit, len(holds), len(waiters), strings.Join(holds, ""))
+	for _, w := range waiters {
+		want := w.want(name)
+		fmt.Fprintf(b, " < s%d/%s %d:%d", w.session, w.owner, want.Mode, want.Permits)
+	}
+	b.WriteByte('\n')
+}
+
+func locksOf(v *View) string {
+	var b strings.Builder
+	page, _ := v.Locks("", "", 1<<30)
+	for _, l := range page {
+		if l.Holds == 0 || l.Holders[0].Mode != api.Counted {
+			l.Limit = 0
+		}
+		fmt.Fprintf(&b, "%s %d of %d, %d+%d:", l.Name, l.Kind, l.Limit, l.Holds, l.Waits)
+		for _, h := range l.Holders {
+			fmt.Fprintf(&b, " s%d/%s %d:%d %d x%d", h.Session, h.Owner, h.Mode, h.Permits, h.Token, h.Count)
+		}
+		for _, w := range l.Waiters {
+			fmt.Fprintf(&b, " < s%d/%s %d:%d", w.Session, w.Owner, w.Mode, w.Permits)
+		}
+		b.WriteByte('\n')
+	}
+	printValuesOf(&b, v)
+	return b.String()
+}
+
+// session prints what a session holds and waits for, like sessionOf does for a State.
+func (m *model) session(ss *modelSession) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "fenced %t, seen %d, ends %d\n", ss.fenced, ss.seen, ss.deadline)
+	for _, g := range m.grants {
+		if g.session == ss.id {
+			names := g.byName()
+			for i := range names {
+				names[i].least, names[i].left = 0, 0 // which are not shown
+			}
+			fmt.Fprintf(&b, "g%d #%d/%s %d: %v\n", g.id, g.seq, g.owner, g.until, names)
+		}
+	}
+	own := slices.SortedFunc(slices.Values(m.waiters), func(a, b *modelWaiter) int { return cmp.Compare(a.seq, b.seq) })
+	for _, w := range own {
+		if w.session == ss.id && w.sender == ss.id {
+			fmt.Fprintf(&b, "#%d/%s %d %d: %v\n", w.seq, w.owner, w.maxHold, w.deadline, w.wants)
+		}
+	}
+	return b.String()
+}
+
+// sessionOf prints what a session holds and waits for.
+func sessionOf(s *State, id api.SessionID) string {
+	ss := s.session(id)
+	if ss == nil {
+		return "gone"
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "fenced %t, seen %d, ends %d\n", ss.fenced, ss.seen, ss.deadline)
+	for _, g := range s.grantsOf(id) {
+		var names []grantedName
+		for _, row := range s.namesOf(id, g.id) {
+			spec := api.LockSpec{
+				Name: row.name, Kind: s.lock(row.name).kindOf(row.mode), Mode: row.mode,
+				Permits: row.permits, Limit: row.limit,
+			}
+			names = append(names, grantedName{LockSpec: spec, token: row.token})
+		}
+		fmt.Fprintf(&b, "g%d #%d/%s %d: %v\n", g.id, g.seq, g.owner, g.until, names)
+	}
+	for w := range from(s.parked, &waiter{request: request{sender: id}}) {
+		if w.sender == id && w.session == id {
+			fmt.Fprintf(&b, "#%d/%s %d %d: %v\n", w.seq, w.owner, w.maxHold, w.deadline, w.specs)
+		}
+	}
+	return b.String()
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/golden"
 	"github.com/lockd-io/lockd/test/kit/overlay"
 	"github.com/lockd-io/lockd/test/kit/revision"
 )
@@ -127,4 +128,10 @@ func firstFew[T any](all []T) (text string) {
 		text += strconv.QuoteToASCII(strings.TrimSuffix(listed(all[i:i+1]), "\n")) + "\n"
 	}
 	return text
+}
+
+func TestPreviousReleaseLostNoLines(t *testing.T) {
+	source, err := revision.PreviousRelease()
+	require.NoError(t, err)
+	golden.CheckRelease(t, source)
 }

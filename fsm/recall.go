@@ -1,6 +1,13 @@
 package fsm
 
-import "github.com/lockd-io/lockd/fsm/api"
+import (
+	"cmp"
+	"strings"
+
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/fsm/internal/codec"
+	"github.com/lockd-io/lockd/fsm/internal/ordered"
+)
 
 // A session's grant can accept recalls: it is then a listener. As soon as a request waits for one
 // of its names, the session gets one event (OutcomeRecall). The holder may ignore that.
@@ -121,5 +128,171 @@ func (s *State) recall(ref api.GrantRef) {
 func (s *State) wakeListeners(name string) {
 	if s.unrecalled.Len() > 0 {
 		s.wakeQueue(name)
+	}
+}
+
+// A listener is the extra state of a grant that accepts recalls: see recall.go. It has a table of
+// its own, so that other grants pay nothing for it. It is immutable.
+type listener struct {
+	api.GrantRef
+	recalled bool
+}
+
+func compareRefs(r api.GrantRef, o api.GrantRef) int {
+	return cmp.Or(cmp.Compare(r.Session, o.Session), cmp.Compare(r.Grant, o.Grant))
+}
+
+func listenerLess(a, b *listener) bool { return compareRefs(a.GrantRef, b.GrantRef) < 0 }
+
+// A heldName indexes a listener by one of its names.
+type heldName struct {
+	name string
+	api.GrantRef
+}
+
+// heldNameLess orders by name, session and grant.
+func heldNameLess(a, b heldName) bool {
+	return cmp.Or(strings.Compare(a.name, b.name), compareRefs(a.GrantRef, b.GrantRef)) < 0
+}
+
+// firstFrom returns the first element of a table that is not less than least.
+func firstFrom[T any](table ordered.Tree[T], least T) (first T, found bool) {
+	for first = range from(table, least) {
+		return first, true
+	}
+	return first, false
+}
+
+// listenerOf returns a grant's listener, or nil.
+func (c *content) listenerOf(g *grant) *listener {
+	if c.listeners.Len() == 0 {
+		return nil
+	}
+	n, _ := c.listeners.Get(&listener{GrantRef: g.ref()})
+	return n
+}
+
+// addListener adds the listener of the grant with these rows.
+func (s *State) addListener(n *listener, rows []*grant) {
+	s.listeners.ReplaceOrInsert(n)
+	s.steps += changeSteps * len(rows)
+	for _, g := range rows {
+		s.demands.add(g.name, demand{recalled: n.recalledPermits(g)})
+		if !n.recalled {
+			s.unrecalled.ReplaceOrInsert(heldName{g.name, n.GrantRef})
+		}
+	}
+}
+
+// removeListener removes and returns the listener of the grant with these rows, or returns nil.
+func (s *State) removeListener(rows []*grant) *listener {
+	n := s.listenerOf(rows[0])
+	if n == nil {
+		return nil
+	}
+	s.listeners.Delete(n)
+	s.steps += changeSteps * len(rows)
+	for _, g := range rows {
+		s.demands.add(g.name, demand{recalled: -n.recalledPermits(g)})
+		s.unrecalled.Delete(heldName{g.name, n.GrantRef})
+	}
+	return n
+}
+
+func codeListener(x *codec.Coder[[]byte], n *listener) {
+	codec.Number(x, &n.Session)
+	codec.Number(x, &n.Grant)
+	x.Flag(&n.recalled)
+}
+
+func (s *State) loadListener(n *listener) bool {
+	rows := s.namesOf(n.Session, n.Grant)
+	if len(rows) == 0 || s.listeners.Has(n) {
+		return false
+	}
+	s.addListener(n, rows)
+	return true
+}
+
+// listeningWaiters visits the waiters that have a recordListeningWaiter.
+func (v *View) listeningWaiters(visit func(*waiter) bool) {
+	v.parked.Ascend(func(w *waiter) bool { return !w.notify || visit(w) })
+}
+
+func (s *State) loadListeningWaiter(record *waiter) bool {
+	w := s.waiter(record.sender, record.seq)
+	if w == nil || w.session == api.ReservedSession || w.isConversion() {
+		return false
+	}
+	w.notify = true
+	return true
+}
+
+// A semaphore recalls listeners only until the free permits and the recalled holders' permits cover
+// the waiters in line (I14). Otherwise one newcomer would empty a pool of jobs. No holder is
+// matched with a waiter: every wakeup compares the sums, so more are recalled whenever the need
+// grows.
+
+// A demand sums up the permits of a semaphore's waiters, of those in line, and of its recalled
+// holders.
+type demand struct{ queued, awaited, recalled int64 }
+
+// demands has the nonzero demands, by name.
+type demands map[string]demand
+
+func (all demands) add(name string, change demand) {
+	if change == (demand{}) {
+		return
+	}
+	d := all[name]
+	d.queued += change.queued
+	d.awaited += change.awaited
+	d.recalled += change.recalled
+	if d == (demand{}) {
+		delete(all, name)
+	} else {
+		all[name] = d
+	}
+}
+
+// lacksPermits reports whether a semaphore's waiters need more than its recalled holders have. The
+// limit and the enclosing grants of a waiter count once it is first. One that yields counts too,
+// because no wakeup marks the end of that.
+func (s *State) lacksPermits(l *lock) bool {
+	first, found := firstFrom(s.lines, firstOf(l.name))
+	if !found || first.spec.Name != l.name {
+		return false
+	}
+	if first.spec.Mode != api.Counted { // it needs them all
+		return true
+	}
+	d := s.demands[l.name]
+	s.steps += 1 + len(first.waiter.within)
+	for _, ref := range first.waiter.within { // these stay held until it is served
+		if g, held := s.grants.Get(&grant{session: ref.Session, id: ref.Grant, name: l.name}); held {
+			d.recalled -= s.listenerOf(g).recalledPermits(g)
+		}
+	}
+	if d.recalled <= 0 && !l.fits(api.Counted, first.spec.Permits, first.spec.Limit) {
+		return true // permits might be free: see LimitsMax
+	}
+	//fault:semaphore-recalls-all true
+	return int64(l.taken)-d.recalled+d.awaited > int64(min(l.limit, first.spec.Limit))
+}
+
+// recalledPermits returns the permits of a row of a listener's grant if it was recalled, or 0. The
+// listener can be nil.
+func (n *listener) recalledPermits(g *grant) int64 {
+	if n == nil || !n.recalled {
+		return 0
+	}
+	return int64(g.permits)
+}
+
+// wakeSemaphore follows a new hold that might have taken permits on which waiters had counted.
+func (s *State) wakeSemaphore(l *lock) {
+	//fault:semaphore-recalls-too-few false
+	if l.kind == api.KindSemaphore && l.waiting > 0 {
+		s.wakeListeners(l.name)
 	}
 }

@@ -15,6 +15,185 @@ import (
 	"github.com/lockd-io/lockd/test/kit"
 )
 
+// After a panic, the state says which command caused it.
+func TestRunning(t *testing.T) {
+	s := New()
+	s.Apply(1, 1, &Entry{Commands: []api.Command{
+		{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: 10 * api.Second, Label: "billing"},
+	}})
+	if _, ok := s.Running(); ok {
+		t.Error("a command is running after Apply has returned")
+	}
+	defer func() {
+		panicked := recover() != nil
+		if position, ok := s.Running(); !panicked || !ok || position != 1 || s.Label(1) != "billing" {
+			t.Errorf("panicked: %t, in command %d (%t); the client is %q", panicked, position, ok, s.Label(1))
+		}
+	}()
+	s.opens = nil
+	read := api.Command{Op: api.OpRead, Nonce: api.Nonce{Hi: 2}}
+	s.Apply(2, 1, &Entry{Commands: []api.Command{
+		read, {Op: api.OpOpen, Nonce: api.Nonce{Hi: 3}, TTL: 10 * api.Second}, read,
+	}})
+}
+
+func TestExpiring(t *testing.T) {
+	s := New()
+	hold := func(seq api.Seq, name string, d api.Duration) api.Command {
+		spec := api.LockSpec{Name: name, Kind: api.KindLock, Mode: api.Exclusive}
+		return api.Command{Op: api.OpAcquire, Session: 1, Seq: seq, Owner: "o", Specs: []api.LockSpec{spec}, MaxHold: d}
+	}
+	s.Apply(1, 1, &Entry{Commands: []api.Command{
+		{Op: api.OpOpen, Nonce: api.Nonce{Hi: 1}, TTL: 10 * api.Second},
+		hold(1, "first", api.Second), hold(2, "second", 2*api.Second),
+	}})
+	s.Apply(2, 1, &Entry{Term: 1, Now: api.Instant(api.Second)})
+	if _, ok := s.Expiring(); ok {
+		t.Error("something is expiring after Apply has returned")
+	}
+	defer func() {
+		panicked := recover() != nil
+		if got, _ := s.Expiring(); !panicked || got != (Expiry{Session: 1, Name: "second"}) {
+			t.Errorf("panicked: %t, in the expiry of %+v", panicked, got)
+		}
+	}()
+	s.locks = nil
+	s.Apply(3, 1, &Entry{Term: 1, Now: api.Instant(2 * api.Second)})
+}
+
+// A result's methods read what the state machine wrote.
+func TestResultAccessors(t *testing.T) {
+	s := New()
+	play(t, s, "open a", "open b", "open c", "s1#1 acquire x", "s2#1 acquire x wait=forever")
+
+	c := parseCommand(t, "s3#1 acquire x wait=forever")
+	c.MaxWaiters = 1
+	r := apply(s, c)
+	wantPrinted(t, "busy 2", r.Status, r.RejectedPosition())
+
+	c = parseCommand(t, "s3#2 acquire x")
+	c.Specs = append(c.Specs, api.LockSpec{Name: "z", Kind: api.KindLock, Mode: api.Exclusive})
+	c.Need = 1
+	r = apply(s, c)
+	wantPrinted(t, "ok false true", r.Status, r.Includes(0), r.Includes(1))
+
+	r = play(t, s, "s3#3 force x")
+	wantPrinted(t, "ok 1", r.Status, r.Forced())
+
+	r = apply(s, api.Command{Op: api.OpRenew, Session: 2, Seq: 1})
+	wantPrinted(t, "ok 1", r.Status, r.LastEvent())
+}
+
+// TestEndedInPieces: a session that has ended is unknown immediately, and gets nothing that becomes
+// free. What it holds stays held until it is released.
+func TestEndedInPieces(t *testing.T) {
+	r := newRig(t, 3)
+	r.s.budget = stepLimits{backlog: 1, command: 15, waits: 1, commands: 100}
+	acquire := func(id api.SessionID, name string, wait api.Duration) api.Command {
+		return api.Command{
+			Op: api.OpAcquire, Session: id, Owner: "o" + name, Wait: wait, Detect: true,
+			Specs: []api.LockSpec{{Name: name, Kind: api.KindLock, Mode: api.Exclusive}},
+		}
+	}
+	for _, name := range []string{"a", "b", "c"} {
+		r.do(acquire(2, name, 0))
+		r.do(acquire(1, "of1/"+name, 0))
+	}
+	for _, name := range []string{"a", "b", "c"} {
+		r.do(acquire(1, name, api.Forever))
+	}
+	r.do(acquire(3, "c", api.Forever))
+	// Session 2 releases c in the entry in which session 1 ends: session 3 is next.
+	r.do(api.Command{Op: api.OpClose, Session: 1}, api.Command{Op: api.OpRelease, Session: 2, Grant: 5})
+	if got := r.s.View().Lock("c"); len(got.Holders) > 0 {
+		t.Errorf("c is held by %+v", got.Holders)
+	}
+	if got := r.do(api.Command{Op: api.OpRelease, Session: 1, Grant: 2}); got.Status != api.StatusSessionGone {
+		t.Errorf("a release of the session: %v", got.Status)
+	}
+	if got := r.do(acquire(3, "of1/c", 0)); got.Status != api.StatusBusy {
+		t.Errorf("a lock of the session: %v", got.Status)
+	}
+	// It is not a deadlock that session 3 waits for session 1, which was first in line for c.
+	if got := r.do(acquire(3, "of1/b", api.Forever)); got.Status != api.StatusQueued && got.Status != api.StatusOK {
+		t.Errorf("an acquire of a lock of the session: %v", got.Status)
+	}
+	for range 100 {
+		r.s.Apply(r.s.Applied()+1, 1, &Entry{Term: 1})
+	}
+	for _, name := range []string{"c", "of1/b"} {
+		if got := r.s.View().Lock(name); len(got.Holders) != 1 || got.Holders[0].Session != 3 {
+			t.Errorf("%s is held by %+v", name, got.Holders)
+		}
+	}
+	if got := r.do(acquire(2, "of1/a", 0)); got.Status != api.StatusOK || r.s.ended.Len()+r.s.backlog.Len() > 0 {
+		t.Errorf("%v, and %d sessions are left", got.Status, r.s.ended.Len())
+	}
+}
+
+// TestBacklogIsNotChargedToCommands: cleaning up an ended session, including its placeholders, is
+// not charged to the entry's first command.
+func TestBacklogIsNotChargedToCommands(t *testing.T) {
+	c := newCosts()
+	c.s.budget = stepLimits{backlog: 200, command: 15, waits: 1, commands: 100}
+	for _, w := range names(api.SpecsMax, api.Exclusive) {
+		c.do(api.Command{Op: api.OpAcquire, Session: 2, Specs: []api.LockSpec{w}})
+		look := get(keyspace.Interval{Key: w.Name + "/", End: w.Name + "0"}, keyspace.Range{})
+		c.do(c.keyspace(&keyspace.Request{Kind: keyspace.Transact, Txn: keyspace.Txn{Then: []keyspace.Op{look}}}))
+	}
+	c.do(api.Command{Op: api.OpClose, Session: 2})
+	entries := 0
+	for ; c.s.ended.Len()+c.s.backlog.Len() > 0; entries++ {
+		c.apply(api.Command{Op: api.OpRenew, Session: 1, Seq: api.Seq(entries + 1)})
+		if cost := c.s.Costs()[0]; cost > CommandSteps {
+			t.Fatalf("a renewal costs %d steps", cost)
+		}
+	}
+	if entries < 2 {
+		t.Errorf("the session's locks ended in %d entries", entries)
+	}
+}
+
+// TestIdleSemaphoreIsFree: a semaphore is free, and will be deleted by a later entry. An etcd
+// client can already use its name for a lock.
+func TestIdleSemaphoreIsFree(t *testing.T) {
+	c := newCosts()
+	c.s.budget = stepLimits{commands: 1000}
+	c.do(api.Command{
+		Op: api.OpAcquire, Session: 2, Specs: []api.LockSpec{
+			{Name: "a", Kind: api.KindSemaphore, Mode: api.Counted, Permits: 1, Limit: 1},
+		},
+	})
+	c.do(c.keyspace(&keyspace.Request{Kind: keyspace.Grant, Lease: 1, TTL: 60}))
+	put := keyspace.Op{Kind: keyspace.Put, Interval: keyspace.Interval{Key: "a/1"}, Lease: 1}
+	all := []api.Command{
+		{Op: api.OpRelease, Session: 2, Grant: 1},
+		c.keyspace(&keyspace.Request{
+			Kind: keyspace.Transact, Txn: keyspace.Txn{If: ifAbsent("a/1"), Then: []keyspace.Op{put}},
+		}),
+	}
+	c.do(all...)
+	if l := c.s.lock("a"); l == nil || l.kind != api.KindLock || l.holds != 1 {
+		t.Errorf("the etcd client does not hold the lock: %+v", l)
+	}
+	assert.NoError(t, c.s.Check())
+}
+
+// Without any budget, an entry still runs its first command and is due again for deferred work. A
+// name that only awaits its deletion is free.
+func TestEntryWithoutBudget(t *testing.T) {
+	s := New()
+	play(t, s, "open a", "open b", "s1#1 acquire x", "s1#2 acquire y")
+	s.budget = stepLimits{}
+	play(t, s, "s1#3 close", "s2#1 acquire z")
+	at, due := s.NextDeadline()
+	wantPrinted(t, "1 1 1 0 true", s.Ran(), s.ended.Len(), s.backlog.Len(), at, due)
+	wantPrinted(t, "ok", play(t, s, "s2#1 write x put=v").Status)
+	if cost := s.Costs()[0]; cost < changeSteps || cost > s.Steps() {
+		t.Errorf("the write costs %d of the entry's %d steps", cost, s.Steps())
+	}
+}
+
 // nodeSteps are the limits of nodes: TestMain sets others for most tests.
 var nodeSteps = standardSteps
 

@@ -253,3 +253,15 @@ func TestCarriedHoldsAndQuotas(t *testing.T) {
 	s.quotas.Add(nil, quota.KeyBytes, -quota.KeyBytesMax)
 	wantPrinted(t, "anna 5 <nil>", s.View().Lock("x").Holders[0].Identity, s.quotas.Total(quota.KeyBytes), s.Check())
 }
+
+// The verdict is in snapshots and in backups, and no earlier View sees it.
+//
+//fault:verdict-not-recorded
+func TestVerdictIsKept(t *testing.T) {
+	s := New()
+	play(t, s, "supersede first")
+	earlier := s.View()
+	play(t, s, "supersede second")
+	wantPrinted(t, "[second first] [own second first] [first]",
+		restored(t, s).Predecessors(), s.Past("own").Clusters, earlier.recovery.clusters)
+}
