@@ -10,7 +10,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// This file derives the token floor from the nodes' wall clocks. fsm/token_floor.go has its
+// This file derives the token floor from the nodes' wall clocks. fsm/token.go has its
 // purpose and its safety argument.
 
 // leadTolerated is how far the token counter may be ahead of a node's clock without a warning.

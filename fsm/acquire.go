@@ -25,7 +25,7 @@ type request struct {
 	keyHash  string // see Command.HoldKey
 	notify   bool   // Command.Notify
 	detect   bool   // Command.Detect: see deadlock_audit.go
-	// moved replaces turn in these names' queues: see external_store_aside.go.
+	// moved replaces turn in these names' queues: see State.StepAside.
 	moved map[string]api.WaiterID
 }
 
@@ -207,7 +207,7 @@ func (s *State) choose(r *request, specs []api.LockSpec) (chosen []api.LockSpec,
 // # Safety
 //
 // Invariant: an abandoned acquire neither waits nor keeps a grant, except a manual hold that
-// another attempt has found (manual_withdraw.go).
+// another attempt has found (State.withdrawManualHold).
 //
 // Assumptions:
 //

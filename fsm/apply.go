@@ -19,7 +19,7 @@ import (
 // Expiring first would end each session in the very entry that renews it.
 //
 // Every client waits while an entry is applied, so commands run, in order, only until the entry's
-// step budget is spent (see apply_steps.go). The rest have no effect and no outcome: see Ran.
+// step budget is spent (see stepLimits). The rest have no effect and no outcome: see Ran.
 //
 // Indexes must increase. The outcomes are valid until the next Apply.
 func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {

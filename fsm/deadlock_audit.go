@@ -9,8 +9,8 @@ import (
 // A cycle can also close long after its requests have arrived: a disconnected waiter returns, a
 // guest overtakes, an any-of request gets one name rather than another. Any list of such events
 // would be incomplete. So every entry ends with an audit of the waiters with Command.Detect, which
-// looks for cycles in a graph (deadlock_graph.go). It also finds those for which the search on
-// arrival had no budget.
+// looks for cycles in a graph (waitGraph). It also finds those for which the search on arrival had
+// no budget.
 //
 // The graph can overlook a cycle among many holds that are going to end. But each release is an
 // entry, and the last one leaves only the cycle.

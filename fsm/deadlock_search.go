@@ -9,8 +9,8 @@ import (
 
 // The search is graph reduction, as in R. C. Holt, "Some Deadlock Properties of Computer Systems"
 // (ACM Computing Surveys 4(3), 1972), with FIFO queues added. It simulates the release of every
-// hold that no blocked waiter keeps (deadlock_keeper.go), grants what becomes free, and repeats
-// until nothing changes. A request that is still waiting then would wait forever.
+// hold that no blocked waiter keeps (keeperOf), grants what becomes free, and repeats until nothing
+// changes. A request that is still waiting then would wait forever.
 //
 // Invariant: a simulated grant is never taken back. Whenever the scan of a name relies on a waiter
 // being blocked, that name is rescanned if the waiter is granted (waiterState.blocks). So an empty
@@ -23,10 +23,10 @@ import (
 //
 // Other features answer these questions. Without them, each answer is no:
 //
-//	isEnding         does a waiter leave soon, whatever happens?   session_end.go
-//	isConversion     does a request join at the head of a queue?   rwlock_convert.go
-//	replaces         does the first waiter take over this hold?    deadlock_convert.go
-//	keepsConverted   does another wait keep the waiter's hold?     deadlock_convert.go
+//	isEnding         does a waiter leave soon, whatever happens?   session.go
+//	isConversion     does a request join at the head of a queue?   rwlock.go
+//	replaces         does the first waiter take over this hold?    below
+//	keepsConverted   does another wait keep the waiter's hold?     below
 
 // A deadlockSearch determines which waiters are granted if every holder that is not waiting
 // releases its grants. It visits only the waiters on which the new request depends.
@@ -350,7 +350,7 @@ func (d *deadlockSearch) isBlocked(w *waiter, name string) bool {
 	return state.granted == 0
 }
 
-// A conversion waits while its owner holds the lock (rwlock_convert.go). Deadlock detection must
+// A conversion waits while its owner holds the lock (rwlock.go). Deadlock detection must
 // not count that hold against it.
 
 // A conversion is a waiting change of a grant's mode. The zero value replaces no grant.

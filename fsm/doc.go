@@ -85,7 +85,7 @@
 //
 // A session's command is identified by its session and seq. A retry gets the first
 // response. A different command with the same seq ends the session, whose grants last until it
-// would have expired (session_copy.go).
+// would have expired (State.endCopied).
 //
 // A session stores responses in WindowSize slots, indexed by seq modulo WindowSize. A command is
 // settled once the client reuses its slot or advances its mark past it, and a delayed duplicate of

@@ -23,7 +23,7 @@ type Entry struct {
 	Term api.Term
 	Now  api.Instant
 	// Floor raises the counters of tokens and IDs before anything else happens, whatever the term.
-	// It is at most api.FloorLimit, and 0 has no effect. See token_floor.go.
+	// It is at most api.FloorLimit, and 0 has no effect. See token.go.
 	Floor api.Token
 	// TokensOnly keeps Floor from raising IDs, which stay short. It is for a backend whose sessions
 	// cannot reach another state. It is not encoded: a backend sets it in all entries, or in none.

@@ -132,8 +132,8 @@ func (s *State) Keyspace() *keyspace.State { return s.space }
 // That suffices for a queue that is served in order. Each feature that lets a request overtake
 // another has its own way to keep the invariant:
 //
-//	isConversion    this waiter needs no key, since its hold has one     rwlock_convert.go
-//	isGuest         this hold shares the key of another, and inherits it manual_guest.go
+//	isConversion    this waiter needs no key, since its hold has one     rwlock.go
+//	isGuest         this hold shares the key of another, and inherits it manual.go
 //	updateSkipping  no waiter is skipped while its lock is shown         queue_absence.go
 
 // A placeholder is an etcd key that stands for a waiter or a hold.

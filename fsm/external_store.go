@@ -116,9 +116,8 @@ func (s *State) Admits(c *api.Command) bool {
 }
 
 // In an external store, no request can pass a waiter for several names (deadlock_pass.go). That
-// waiter stands aside in some of its queues instead, and later rejoins them at their ends. Like
-// those in external_store.go, the exported methods are only for such a state, between entries. They
-// identify a waiter by its acquire.
+// waiter stands aside in some of its queues instead, and later rejoins them at their ends. These
+// methods identify a waiter by its acquire.
 
 // turnAside is added to the turn of a waiter that stands aside, which sorts it behind all others.
 const turnAside api.WaiterID = 1 << 63

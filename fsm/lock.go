@@ -15,7 +15,7 @@ type lock struct {
 	era   uint64
 	name  string
 	limit api.Permits // of a semaphore: the lowest limit of its holds; otherwise 0
-	kind  api.Kind    // see lock_kind.go
+	kind  api.Kind    // see State.updateKind
 	shown bool        // its holders and waiters have keys in the keyspace: see placeholder
 	named bool        // its name is a key in the keyspace: see ShowHeld
 
@@ -113,10 +113,10 @@ const (
 	// holderKey: a key in the keyspace, which holds the lock while it exists.
 	holderKey
 	// holderNobody: the remainder of a MinHold. No client relies on it, and only its deadline or an
-	// operator ends it. See grant_minhold.go.
+	// operator ends it. See State.keepHold.
 	holderNobody
 	// holderPending: a request for a manual hold, which is granted as a holderValue. See
-	// manual_hold.go.
+	// manual.go.
 	holderPending
 	holderEnd
 )

@@ -18,7 +18,7 @@ import (
 //   - A request takes effect once, like any with a Remembered key. If one attempt is refused, the
 //     others leave the queue. A delayed one neither takes a freed lock nor undoes a later change.
 //     A request that polls (api.ManualHold.Polls) survives its refusals.
-//   - A node withdraws a hold that it has not reported: see manual_withdraw.go.
+//   - A node withdraws a hold that it has not reported: see [State.withdrawManualHold].
 
 // holdManually executes an acquire with a ManualHold. A successful result has the hold's token.
 func (s *State) holdManually(ss *session, c *api.Command, hash uint64) api.Result {
@@ -370,7 +370,7 @@ func (c *checker) guests() {
 // isManual implements api.HolderView.Manual. No command depends on it.
 //
 // A value cannot say who wrote it, because a Redis client can store any JSON. But only an acquire
-// gives a value hold a key (manual_hold.go), and backups keep that.
+// gives a value hold a key (keyHashOf), and backups keep that.
 func (g *grant) isManual() bool {
 	return g.kind == holderValue && (g.key != api.Nonce{} || g.doubt == doubtCarried && isEarlierNote(g.owner))
 }

@@ -15,21 +15,21 @@ package fsm
 // A plain mutex is one name that sessions acquire exclusively, for themselves, and then release or
 // lose. To verify I1 to I3 for it (see Invariants in doc.go), read:
 //
-//	apply.go           runAll                       each command is followed by handOver
-//	acquire.go         acquire, admit, checkSpec    a new request is granted only if it fits
-//	lock.go            fits, take, leave            its hold is counted until it ends
-//	mutex.go           fitsExclusive                it fits only if the lock has no hold (I1)
-//	grant.go           grantAll, addHold            each new hold is counted, and gets a token
-//	token.go           newToken                     from a counter that only rises (I3)
-//	queue.go           park, refuseWaiter           a waiter that gives up wakes the queue
-//	grant_release.go   release, endGrant, endHold   so does a hold that ends
-//	expiry.go          sweep, expire                deadlines end both in the same way
-//	queue_handover.go  handOver, grantQueue         the first waiter is granted if it fits (I2)
+//	apply.go    runAll                       each command is followed by handOver
+//	acquire.go  acquire, admit, checkSpec    a new request is granted only if it fits
+//	lock.go     fits, take, leave            its hold is counted until it ends
+//	mutex.go    fitsExclusive                it fits only if the lock has no hold (I1)
+//	grant.go    grantAll, addHold            each new hold is counted, and gets a token
+//	            release, endGrant, endHold   a hold that ends wakes the queue
+//	token.go    newToken                     tokens come from a counter that only rises (I3)
+//	queue.go    park, refuseWaiter           a waiter that gives up wakes the queue too
+//	            handOver, grantQueue         the first waiter is granted if it fits (I2)
+//	expiry.go   sweep, expire                deadlines end holds and waits in the same way
 //
-// queue_line.go finds the first waiter, and grant_reentry.go adds grants to an existing hold.
-// acquire_abandon.go ends a canceled acquire's wait or grant, and session_end.go all of a
-// session's. Two things delay a handover: a waiter's lost connection (queue_absence.go), and the
-// end of an entry's budget of steps, after which later entries continue it (apply_steps.go).
+// firstInLine finds the first waiter, and grant_reentry.go adds grants to an existing hold. abandon
+// ends a canceled acquire's wait or grant, and endSession all of a session's. Two things delay a
+// handover: a waiter's lost connection (queue_absence.go), and the end of an entry's budget of
+// steps, after which later entries continue it (stepLimits).
 //
 // Where an acquire or a release meets another feature, a comment names one of three contracts. You
 // need not follow these calls:

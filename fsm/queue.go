@@ -286,7 +286,7 @@ type wakeup struct {
 
 // handOver grants the waiters that the wakeups identify, and deletes idle locks. It runs after
 // every command and expiry, so that no grantable waiter remains in between (I2), unless the budget
-// is spent: see apply_steps.go. The order of wakeups affects only the order of tokens, since two
+// is spent: see stepLimits. The order of wakeups affects only the order of tokens, since two
 // waiters that are grantable at the same time do not conflict, unless both pass another.
 func (s *State) handOver() {
 	for i := 0; i < len(s.wakeups); i++ {

@@ -17,7 +17,7 @@ import (
 //     moves to another node is back sooner, and is never overtaken.
 //
 // The first takes effect immediately. The queues of a session with thousands of waiters are updated
-// over several entries: see queue_absence_pieces.go.
+// over several entries: see presenceUpdate.
 //
 // A report names the attach that the connection served, and counts only for the session's last one,
 // and only once. A lost report costs the idle time. A node that still serves the session undoes a
@@ -213,7 +213,7 @@ func (c *checker) disconnection(d *disconnection) bool {
 }
 
 // A session can have more waiters than one entry may take out of line, or put back. From
-// api.LevelSkipsAll, they are updated in batches, and the rest is deferred (apply_steps.go).
+// api.LevelSkipsAll, they are updated in batches, and the rest is deferred (stepLimits).
 //
 // Meanwhile, the session's absent waiters are those from some seq on. The boundary moves down while
 // the session is gone, and up otherwise, so the session can come and go at any point. Its earlier

@@ -78,7 +78,7 @@ func (s *State) reviewRecalls(name string) {
 
 // isWanted reports whether a request waits for a lock. If the only one is a conversion, converts is
 // its grant, which it does not wait for. A semaphore's waiters count only while they lack permits:
-// see recall_permits.go.
+// see lacksPermits.
 func (s *State) isWanted(l *lock) (wanted bool, converts api.GrantID) {
 	if l.kind == api.KindSemaphore && l.mode == 0 {
 		return s.lacksPermits(l), 0
@@ -131,8 +131,8 @@ func (s *State) wakeListeners(name string) {
 	}
 }
 
-// A listener is the extra state of a grant that accepts recalls: see recall.go. It has a table of
-// its own, so that other grants pay nothing for it. It is immutable.
+// A listener is the extra state of a grant that accepts recalls. It has a table of its own, so that
+// other grants pay nothing for it. It is immutable.
 type listener struct {
 	api.GrantRef
 	recalled bool

@@ -222,7 +222,7 @@ func (s *State) LongestLease() (longest api.Duration) {
 
 // Recovery from a backup carries over stored values, since a job that resumes needs its last
 // checkpoint; jobs, since their alarms would otherwise be silenced; and holds without a session
-// (restore_carry.go). They travel in the Body of OpRecover, after a mark from package codec.
+// (carriedHold). They travel in the Body of OpRecover, after a mark from package codec.
 
 // Inheritance returns all stored values, jobs and carried holds, split into bodies for OpRecover
 // commands.

@@ -13,12 +13,12 @@ import (
 //   - Readers cannot starve a writer. Suppose s1 reads, s2 waits to write, and s3 asks to read. s3
 //     fits beside s1, but if it got the lock, a stream of readers could keep s2 waiting forever. So
 //     State.checkSpec grants only a request that fits and that overtakes no waiter (I6, and
-//     State.overtakes in queue_line.go). s3 queues behind s2.
+//     State.overtakes in queue.go). s3 queues behind s2.
 //   - Writers cannot starve a reader, because all wait in one queue, in their order of arrival.
 //   - Readers that are next to each other in the queue are granted together, since
 //     State.grantQueue continues while the first waiter fits.
 //   - An owner re-enters its hold in the same mode only, and then passes the queue. To change the
-//     mode, it upgrades or downgrades: see rwlock_convert.go.
+//     mode, it upgrades or downgrades: see State.convert.
 
 // fitsReader reports whether the name has no holds, or only shared ones (I1).
 func (l *lock) fitsReader() bool {

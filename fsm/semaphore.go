@@ -17,9 +17,9 @@ import (
 //   - It is not reentrant. Each acquire is a hold of its own, with its own permits and token.
 //   - Clients can state different limits, during a rollout or after a change of configuration. No
 //     holder's limit may be exceeded, so the lowest one applies while its holder has permits.
-//     semaphore_yield.go says when a waiter with a lower limit begins to block the queue.
+//     content.yields says when a waiter with a lower limit begins to block the queue.
 //
-// lock_kind.go has the rules for a name that is used both as a semaphore and as a lock.
+// lock.go has the rules for a name that is used both as a semaphore and as a lock.
 
 // fitsPermits reports whether this many permits are free, for a request that states this limit
 // (I1).

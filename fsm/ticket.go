@@ -6,8 +6,8 @@ import (
 )
 
 // A web request takes a lock, and a queue's worker finishes the job. OpDetach replaces the request's
-// grant by a detached hold: a manual hold (manual_hold.go) whose credential is a ticket. The worker
-// resumes it, and so becomes its guest (manual_guest.go), with a session and a token of its own.
+// grant by a detached hold: a manual hold (manual.go) whose credential is a ticket. The worker
+// resumes it, and so becomes its guest (lock.isGuest), with a session and a token of its own.
 //
 // A resume does not consume the hold. If it did, a worker that crashed would free the lock with the
 // job half done. Only a release with Command.Frees ends both, so a redelivery can resume after any
@@ -28,7 +28,7 @@ import (
 //   - A hold beside a resumed grant is the one that it resumed. Enforced by [State.detach], and for
 //     other writers by [State.checkWrite].
 //   - No Redis key passes for a detached hold. Enforced by [grant.isDetached].
-//   - A client that never learns the result withdraws the detach, as for manual_withdraw.go.
+//   - A client that never learns the result withdraws the detach, as for a manual hold.
 //     Otherwise the hold lasts until it expires, which [api.Command.Validate] requires it to.
 
 // detach executes OpDetach. After a refusal, the grant is unchanged.

@@ -9,7 +9,7 @@ import (
 )
 
 // One counter, State.lastToken, issues the tokens of all names, and snapshots include it. Apply
-// changes it otherwise only to raise it to a floor: see token_floor.go.
+// changes it otherwise only to raise it to a floor: see followFloor.
 
 // newToken returns the token for a session's new hold.
 func (s *State) newToken(of api.SessionID, name string) api.Token {

@@ -12,7 +12,7 @@ import (
 
 // A value hold is an exclusive hold that has a value instead of a session and an owner. It lasts
 // until it expires, or until a client that may write its name ends it. Values are opaque here.
-// Manual holds are value holds (manual_hold.go), and so are the keys of package transport/resp.
+// Manual holds are value holds (manual.go), and so are the keys of package transport/resp.
 //
 // They change by compare-and-set. A node reads the holds that a request touches, computes the
 // result, and sends it as an OpWrite. That takes effect only if the holds are unchanged; otherwise

@@ -62,7 +62,7 @@ func (a *All) DryRun(ctx context.Context) (DryRunResult, error) {
 }
 
 // otherKind returns the kind that a name is in use as if that conflicts with the wanted one, or 0.
-// See fsm/lock_kind.go.
+// See lock.conflict in fsm/lock.go.
 func otherKind(l *api.LockView, wanted api.Kind) api.Kind {
 	if len(l.Holders) == 0 {
 		return 0

@@ -5,7 +5,7 @@ import "slices"
 // A name without a holder can still be taken: an earlier waiter keeps requests out. This file is
 // the only place that says so to readers. It works on a LockView, so a remote client gets the same
 // answer as a node. The answer agrees with fsm.State.checkSpec, except while wakeups are deferred
-// (fsm/apply_steps.go).
+// (postponed in fsm/apply.go).
 //
 // A view's lists can be truncated, so the answer rests on what the state machine has put into the
 // view, and needs only one holder and one waiter. A view from an older node lacks some of that. The

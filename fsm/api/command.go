@@ -66,12 +66,12 @@ type Command struct {
 	// Within lists the enclosing grants, from any session, which stay held until the acquire ends.
 	// Deadlock detection treats them as the owner's.
 	Within []GrantRef
-	// Converts is the grant, of the same names, that this one replaces: see fsm/rwlock_convert.go.
+	// Converts is the grant, of the same names, that this one replaces: see fsm/rwlock.go.
 	Converts GrantID
-	// HoldKey lets the acquire through the manual holds with this key: see fsm/manual_guest.go.
+	// HoldKey lets the acquire through the manual holds with this key: see fsm/manual.go.
 	// The hash is public, so a backend must replace what the client sent with its HashHoldKey.
 	HoldKey string
-	// Manual makes the acquire take or change a manual hold: see fsm/manual_hold.go.
+	// Manual makes the acquire take or change a manual hold: see fsm/manual.go.
 	Manual *ManualHold
 	// Need is how many of the Specs suffice, in order of preference. 0 means all.
 	Need uint32
@@ -79,7 +79,7 @@ type Command struct {
 	// than this. 0 means no limit.
 	MaxWaiters uint32
 	// Salt makes the acquire differ from the same acquire by a copy of its sender. A retry must
-	// have the same salt. 0 means none. See fsm/session_copy.go.
+	// have the same salt. 0 means none. See endCopied in fsm/session.go.
 	Salt uint32
 	// Detect makes the acquire fail with StatusDeadlock if it would wait forever because others
 	// wait for what its owner holds. See fsm/deadlock.go. It also applies to an acquire that does
@@ -129,7 +129,7 @@ type Command struct {
 	TTL      Duration
 	Label    string // the client's display name
 	// Observed is the latest Result.At among the session's events and successful responses that the
-	// client has received. See fsm/session_rollback.go.
+	// client has received. See isBehind in fsm/session.go.
 	Observed Instant
 
 	// Scheduled jobs: OpJob.
@@ -152,7 +152,7 @@ type Command struct {
 	// Force lets an OpRecover begin in a state that has been used, if that is empty now.
 	Force bool
 	Level Level
-	Floor Token // raises the counters of tokens and IDs: see fsm/token_floor.go
+	Floor Token // raises the counters of tokens and IDs: see fsm/token.go
 	Past  *Past // nil means the zero value
 }
 

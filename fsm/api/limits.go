@@ -32,7 +32,7 @@ const (
 	// ReentryMax bounds the grants in one hold. More probably indicate a leak.
 	ReentryMax = 1024
 	// SessionHoldsMax bounds one session's grants. A single command might scan them all (see
-	// fsm/session_seq_index.go).
+	// fsm/session_window.go).
 	SessionHoldsMax = 1 << 16
 	// KeyTTLMax is the TTL of a key that never expires.
 	KeyTTLMax Duration = 1 << 62

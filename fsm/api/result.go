@@ -30,7 +30,7 @@ const (
 	// StatusOldSeq: the seq is settled and not waiting; nothing was done.
 	StatusOldSeq
 	// StatusSeqReused: a different command had the same seq; the session was ended: see
-	// fsm/session_copy.go.
+	// fsm/session.go.
 	StatusSeqReused
 	// StatusBadSecret: the secret is wrong; nothing was done.
 	StatusBadSecret

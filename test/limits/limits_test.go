@@ -39,9 +39,8 @@ var tiny = map[string]map[string]int{
 	},
 	"fsm/keyspace/limits.go":   {"LeasePairsMax": 2, "DeletesMax": 2, "ShownMax": 4, "EventsMax": 8},
 	"fsm/keyspace/creation.go": {"folderWalkMax": 2},
-	"fsm/grant_lookup.go":      {"recentGrants": 2},
-	"fsm/grant_terms.go":       {"sharedSpansMax": 1},
-	"fsm/token_floor.go":       {"gapsMax": 3},
+	"fsm/grant.go":             {"recentGrants": 2, "sharedSpansMax": 1},
+	"fsm/token.go":             {"gapsMax": 3},
 }
 
 func TestHistoriesWithTinyLimits(t *testing.T) {

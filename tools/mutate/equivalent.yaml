@@ -58,7 +58,7 @@ fsm/deadlock.go:
     operator: '>='
     reason: only a shortcut
 
-fsm/etcd_placeholder.go:
+fsm/etcd.go:
   - line: 'return a.name < b.name'
     operator: '<='
     reason: they differ
@@ -98,7 +98,7 @@ fsm/hooks.go:
     operator: '>='
     reason: only a shortcut
 
-fsm/lock_holder.go:
+fsm/lock.go:
   - line: 'return h.session < o.session'
     operator: '<='
     reason: they differ
@@ -114,12 +114,10 @@ fsm/queue.go:
     operator: '<='
     reason: they differ
 
-fsm/valuehold_quota.go:
+fsm/valuehold.go:
   - line: 'if len(c.Writes) > 1 {'
     operator: '>='
     reason: only a shortcut
-
-fsm/valuehold_reserve.go:
   - line: 'if len(s.reservations) > 0 {'
     operator: '>='
     reason: only a shortcut
@@ -129,7 +127,7 @@ fsm/session.go:
     operator: '>='
     reason: only a shortcut
 
-fsm/session_seq_index.go:
+fsm/session_window.go:
   - line: 'if size <= s.budget.scan {'
     operator: '<'
     reason: an index finds the same

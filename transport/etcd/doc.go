@@ -17,7 +17,7 @@
 // Assumptions:
 //
 //   - Every holder and waiter ahead of a key has an earlier key. Enforced by
-//     fsm/etcd_placeholder.go.
+//     fsm/etcd.go.
 //   - A renewal is acknowledged only after it is committed. Enforced by [renewals.send].
 //   - A read is linearizable unless it is serializable, or finds no key up to a revision that the
 //     node has applied, which stays true. Enforced by [server.read] and [server.first].

@@ -8,8 +8,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// errCopied ends a session that a copy of this process uses too: see fsm/session_copy.go. The
-// client sends nothing further in it, because a withdrawal or a close could release the other
+// errCopied ends a session that a copy of this process uses too: see endCopied in fsm/session.go.
+// The client sends nothing further in it, because a withdrawal or a close could release the other
 // copy's locks.
 var errCopied = fmt.Errorf("%w: a copy of this process uses the same session", backend.ErrSessionGone)
 

@@ -49,7 +49,7 @@
 //   - The survivors know of the longest lease, and the best log is listed and intact. Left to
 //     the user: "A fleet knows only what its survivors know" in docs/reference/disasters.md.
 //   - Tokens exceed those that the survivors know. Enforced by [State.Floor]. The others depend on
-//     the clocks: see fsm/token_floor.go.
+//     the clocks: see fsm/token.go.
 //
 // # What the simulation checks
 //
