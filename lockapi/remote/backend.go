@@ -23,6 +23,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/internal/async"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/mailbox"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/pending"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
@@ -266,4 +267,22 @@ func (b *Backend) currentLink(ctx context.Context) (*link, error) {
 			return nil, b.unreachedError(ctx.Err())
 		}
 	}
+}
+
+// Async is an optional method of a backend, with which a client keeps idle sessions cheap.
+func (b *Backend) Async() *async.Backend { return &b.async }
+
+// startAsync is async.Backend.Start.
+func (b *Backend) startAsync(c api.Command, respond pending.Func) (withdraw func(), err error) {
+	ticket, err := b.submit(&c, nil, respond)
+	if err != nil {
+		return nil, err
+	}
+	return func() { _ = b.withdraw(ticket, context.Canceled) }, nil
+}
+
+// attachAsync is async.Backend.Attach.
+func (b *Backend) attachAsync(ctx context.Context, a backend.Attachment) (*mailbox.Mailbox, error) {
+	r := mailbox.ForListener(&b.work)
+	return r, b.attachReader(ctx, a, r)
 }

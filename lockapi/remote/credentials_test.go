@@ -4,15 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/pki"
@@ -20,8 +24,70 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/certs"
 	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
+	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
+	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
+
+// Without encryption, an auth token is only sent to this host. A file without one fails
+// immediately.
+func TestPlaintextAuthTokenStaysLocal(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	for _, c := range []struct{ token, endpoint, want string }{
+		{"t", "127.0.0.1:1", ""}, {"t", "[::1]:1", ""}, {"t", "localhost:1", ""},
+		{"t", "192.0.2.1:1", "unencrypted"}, {"t", "0.0.0.0:1", "unencrypted"},
+		{"", "127.0.0.1:1", "contains no auth token"}, {"two words", "127.0.0.1:1", "contains no auth token"},
+		{"line\r\nbreak", "127.0.0.1:1", "contains no auth token"},
+	} {
+		require.NoError(t, os.WriteFile(file, []byte(c.token+"\n"), 0o600))
+		b, err := Open([]string{c.endpoint}, Options{AuthTokenFile: file})
+		if err == nil {
+			_ = b.Close()
+		}
+		if (err == nil) != (c.want == "") ||
+			err != nil && (!errors.Is(err, lockapi.ErrInvalid) || !strings.Contains(err.Error(), c.want)) {
+			t.Errorf("%q to %s: %v", c.token, c.endpoint, err)
+		}
+	}
+	_, err := Open([]string{"127.0.0.1:1"}, Options{AuthTokenFile: file + "x"})
+	assert.ErrorIs(t, err, lockapi.ErrInvalid, "a missing file")
+}
+
+// An auth token is only sent unencrypted to this host: an eavesdropper on any network, even a
+// private one, could use it.
+func TestAuthTokenInClear(t *testing.T) {
+	clear, secured := Options{AuthTokenFile: "token"}, Options{AuthTokenFile: "token", TLS: certs.Files{CA: "ca"}}
+	for address, may := range map[string]bool{
+		"127.0.0.1": true, "::1": true, "10.0.0.1": false, "192.168.0.1": false, "169.254.0.1": false, "fd00::1": false,
+		"203.0.113.1": false,
+	} {
+		ip := net.ParseIP(address)
+		if err := clear.checkClear(ip); (err == nil) != may {
+			t.Errorf("%s in clear: %v", address, err)
+		}
+		if err := secured.checkClear(ip); err != nil {
+			t.Errorf("%s with TLS: %v", address, err)
+		}
+	}
+}
+
+// A distantConn appears to lead to another host.
+type distantConn struct{ net.Conn }
+
+func (distantConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
+
+// Where a host name leads is known only after dialing it.
+func TestAuthTokenIsNotSentToDistantName(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	o := Options{AuthTokenFile: file, Dial: func(context.Context, string) (net.Conn, error) {
+		near, far := net.Pipe()
+		return distantConn{near}, far.Close()
+	}}
+	replaceFile(t, o.AuthTokenFile, "secret")
+	_, err := (&Backend{options: o}).statusAt(t.Context(), "a:1", "a:1")
+	assert.ErrorIs(t, err, dial.ErrClear)
+}
 
 // A policyFile is the policy of all nodes of a world.
 type policyFile struct {
@@ -276,4 +342,54 @@ func TestFirstPolicyForbidsAClient(t *testing.T) {
 	if _, err := client.Mutex("y").Acquire(t.Context()); !is(err, lockapi.ErrForbidden) {
 		t.Errorf("another acquire: %v", err)
 	}
+}
+
+func TestLongRunningClientWarnsAndPresentsItsRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca, err := pki.NewCA(pki.Days(999))
+		require.NoError(t, err)
+		save := func(pair pki.Pair, err error) certs.Files {
+			require.NoError(t, err)
+			files, err := certdir.Save(t.TempDir(), pair, ca)
+			require.NoError(t, err)
+			return files
+		}
+		own, err := certs.OpenNode(nil, save(ca.Node("n1", []string{"a"}, pki.Days(99))), "n1", "")
+		require.NoError(t, err)
+		defer own.Close()
+		pipe := bufconn.Listen(1 << 16)
+		port := transport.NewPort(pipe, transport.Options{Credentials: own})
+		t.Cleanup(func() { _ = port.Close() })
+		serveAlone(t, port.Listener(transport.GRPC))
+
+		until := time.Now().Add(30*24*time.Hour + time.Minute)
+		files := save(ca.Client("app", pki.Period{From: until.AddDate(-1, 0, 0), Until: until}))
+		b := openInMemory(t, pipe, Options{TLS: files})
+		newClient := func() (warnings func() int) {
+			var log kit.LogBuffer
+			client, err := lockapi.New(b, lockapi.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			require.NoError(t, err)
+			t.Cleanup(func() { _ = client.Close(context.Background()) })
+			synctest.Wait()
+			return func() int { return strings.Count(log.String(), "the certificate of this client expires") }
+		}
+		first := newClient()
+		assert.Zero(t, first())
+		pass(3 * time.Minute)
+		assert.Equal(t, 1, first())
+		assert.Equal(t, 1, newClient()())
+
+		link, year := b.responsiveLink(), pki.Days(365)
+		renewed, err := ca.Client("app", year)
+		require.NoError(t, err)
+		replaceFile(t, files.Cert, string(renewed.Cert))
+		replaceFile(t, files.Key, string(renewed.Key))
+		pass(2 * time.Minute)
+		assert.Zero(t, newClient()())
+		seen := port.ClientCertificates()
+		require.Len(t, seen, 1, "the node has not seen the renewal")
+		require.WithinDuration(t, year.Until, seen[0].Until, 0, "the node has not seen the renewal")
+		require.NotNil(t, link, "the link was replaced")
+		require.Same(t, link, b.responsiveLink(), "the link was replaced")
+	})
 }

@@ -1,21 +1,33 @@
 package remote
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
+	"net"
+	"net/url"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/mailbox"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
+	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/transport/rpc"
 )
 
 // takeSent returns the commands that an idle backend has sent since the last call.
@@ -134,5 +146,86 @@ func TestEndedSessionsAreForgotten(t *testing.T) {
 		assert.True(t, l.responded.Load())
 		end(b)
 		require.Empty(t, b.sessions, name)
+	}
+}
+
+// The client does not rely on the node's check: it sends no command to a node of another build.
+func TestClientRejectsAnotherBuildsNode(t *testing.T) {
+	for name, greet := range map[string]func(grpc.ServerStream) error{
+		"it does not check": func(s grpc.ServerStream) error {
+			_ = s.SendMsg(&lockdv1.ServerFrame{Hello: &lockdv1.Hello{ClusterId: "c", Node: "n", Leader: "n"}})
+			if s.RecvMsg(new(lockdv1.ClientFrame)) == nil {
+				t.Error("the client sent a frame")
+			}
+			return nil
+		},
+		"it refuses": func(s grpc.ServerStream) error {
+			_ = s.SetHeader(metadata.Pairs(wire.FormatKey, "257"))
+			return status.Error(codes.Unimplemented, "refused")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			require.NoError(t, err)
+			node := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error { return greet(s) }))
+			go func() { _ = node.Serve(l) }()
+			defer node.Stop()
+			b, err := Open([]string{l.Addr().String()}, Options{})
+			require.NoError(t, err)
+			defer b.Close()
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			go func() { _, _ = b.Do(ctx, api.Command{Op: api.OpOpen, Nonce: backend.NewNonce(), TTL: api.Hour}) }()
+			kit.WaitFor(t, "a diagnosis that names the build", func() bool {
+				err := b.Diagnose()
+				return err != nil && strings.Contains(err.(*UnreachedError).Diagnosis(), "no node of this build")
+			})
+		})
+	}
+}
+
+// One connection serves more sessions, commands and events than the client or the node allow at a
+// time. A missing reset would make it stall.
+func TestConnectionOutlivesItsLimits(t *testing.T) {
+	t.Parallel()
+	b := newWorld(t, 1).open(Options{}, 0)
+	ctx, cancel := context.WithTimeout(t.Context(), kit.WaitTimeout)
+	defer cancel()
+	connect := func() *lockapi.Client {
+		client, err := lockapi.New(b, lockapi.Options{TTL: time.Hour})
+		require.NoError(t, err)
+		return client
+	}
+	for range opensMax + 1 {
+		client := connect()
+		_, err := client.Mutex("x").TryAcquire(ctx)
+		require.NoError(t, err)
+		require.NoError(t, client.Close(ctx))
+	}
+	client := connect()
+	const workers = 128 // four for each lock, so that most grants are events
+	var working sync.WaitGroup
+	for i := range workers {
+		working.Go(func() {
+			for range rpc.InFlightMax/2/workers + 1 {
+				grant, err := client.Mutex(fmt.Sprint(i / 4)).Acquire(ctx)
+				if !assert.NoError(t, err) || !assert.NoError(t, grant.Release(ctx)) {
+					return
+				}
+			}
+		})
+	}
+	working.Wait()
+	require.NoError(t, client.Close(ctx))
+}
+
+func TestEveryURLOptionReachesItsField(t *testing.T) {
+	u, err := url.Parse("lockd://a:1?cluster=id&ca=ca&cert=cert&key=key&auth-token-file=token")
+	require.NoError(t, err)
+	_, o, err := ParseURL(u)
+	require.NoError(t, err)
+	got := []string{o.Cluster, o.TLS.CA, o.TLS.Cert, o.TLS.Key, o.AuthTokenFile}
+	if want := []string{"id", "ca", "cert", "key", "token"}; !slices.Equal(got, want) {
+		t.Errorf("options %q, want %q", got, want)
 	}
 }
