@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // initialPIDNamespace is the inode number of the host's PID namespace.
@@ -40,4 +42,13 @@ func confinedMount(mounts []byte, id int, pids uint32) string {
 		}
 	}
 	return ""
+}
+
+// pidNamespace returns the ID of this process's PID namespace, or 0 if it is unknown.
+func pidNamespace() uint32 {
+	var at unix.Stat_t
+	if err := unix.Stat("/proc/self/ns/pid", &at); err != nil {
+		return 0
+	}
+	return uint32(at.Ino)
 }
