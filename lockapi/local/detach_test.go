@@ -23,7 +23,7 @@ func TestDetachNeedsSecondLevel(t *testing.T) {
 		g, err := client.Mutex("x").TryAcquire(ctx)
 		require.NoError(t, err)
 		_, detached := g.Detach(ctx, time.Hour)
-		_, resumed := client.Resume(ctx, "lockd1.000102030405060708090a0b0c0d0e0f.eA")
+		_, resumed := client.Resume(ctx, "lockd1.eA.000102030405060708090a0b0c0d0e0f")
 		for _, err := range []error{detached, resumed} {
 			require.ErrorIs(t, err, lockapi.ErrUnsupported)
 			require.ErrorContains(t, err, "add ?level=2")

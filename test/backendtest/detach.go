@@ -42,7 +42,7 @@ func (u *user) refusesDetach(g *lockapi.Grant) {
 	if _, err := g.Detach(u.ctx, time.Hour); !errors.Is(err, lockapi.ErrUnsupported) || !g.Valid() {
 		u.t.Errorf("detach: %v", err)
 	}
-	u.resume("lockd1.000102030405060708090a0b0c0d0e0f.eA", lockapi.ErrUnsupported)
+	u.resume("lockd1.eA.000102030405060708090a0b0c0d0e0f", lockapi.ErrUnsupported)
 }
 
 func handedOn(t *testing.T, b backend.Backend) {

@@ -16,7 +16,7 @@ import lockd
 
 client = lockd.Client(ttl=3600, timeout=3600)
 with client.lock("a") as grant:
-    for call in lambda: grant.detach(600), client.resume(f"lockd1.{'0' * 32}.Yg").acquire:
+    for call in lambda: grant.detach(600), client.resume(f"lockd1.Yg.{'0' * 32}").acquire:
         try:
             call()
         except lockd.Unsupported as error:

@@ -40,7 +40,7 @@ func TestRedisIsExplained(t *testing.T) {
 			require.NoError(t, err)
 			for _, r := range []clientdriver.Request{
 				{Op: "detach", Grant: held.ID, MaxHoldMillis: 60_000},
-				{Op: "acquire", Ticket: "lockd1." + strings.Repeat("0", 32) + ".Yg"},
+				{Op: "acquire", Ticket: "lockd1.Yg." + strings.Repeat("0", 32)},
 			} {
 				_, err = p.Send(r).Wait(ctx)
 				assert.Equal(t, "unsupported", clientdriver.Code(err))

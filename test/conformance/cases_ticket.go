@@ -204,9 +204,9 @@ func resumeMaxHold(t *trial) {
 func ticketsAreParsed(t *trial) {
 	const (
 		key   = "000102030405060708090a0b0c0d0e0f"
-		start = "lockd1." + key + "."
+		end   = "." + key
 		name  = "été/???>>>" // its base64url differs from its base64
-		fixed = start + "w6l0w6kvPz8_Pj4-"
+		fixed = "lockd1.w6l0w6kvPz8_Pj4-" + end
 	)
 	encode := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
 	c := t.client()
@@ -221,17 +221,23 @@ func ticketsAreParsed(t *trial) {
 	text := failure(fixed, "hold_ended")
 	t.require(strings.Contains(text, name), "the error does not name the lock %q: %s", name, text)
 	for _, malformed := range []string{
-		key, "lockd1." + key, "lockd2." + key + ".YQ", fixed + ".YQ", `"` + fixed + `"`,
-		"lockd1." + key[2:] + ".YQ", "lockd1." + strings.ToUpper(key) + ".YQ",
-		start, start + "YQ==", start + "YR", start + "Y\nQ", start + "w6l0w6kvPz8/Pj4+",
-		start + encode("a\x00"), start + encode("\xff"), start + encode(strings.Repeat("a", 513)),
+		key, "lockd1." + key, "lockd2.YQ" + end, fixed + ".YQ", `"` + fixed + `"`,
+		"lockd1.YQ." + key[2:], "lockd1.YQ." + strings.ToUpper(key),
 	} {
 		failure(malformed, "invalid")
 	}
+	for _, encoded := range []string{
+		"", "YQ==", "YR", "Y\nQ", "w6l0w6kvPz8/Pj4+", encode("a\x00"), encode("\xff"), encode(strings.Repeat("a", 513)),
+	} {
+		failure("lockd1."+encoded+end, "invalid")
+	}
 
 	ticket := c.detach(c.acquire(name))
-	own, isWellFormed := strings.CutSuffix(ticket, "."+encode(t.prefix+name))
-	t.require(isWellFormed && len(own) == len(start)-1, "the ticket %q is not lockd1.KEY.NAME", ticket)
-	failure(start+encode(t.prefix+name), "hold_ended")
+	own, isWellFormed := strings.CutPrefix(ticket, "lockd1."+encode(t.prefix+name))
+	t.require(isWellFormed && len(own) == len(end), "the ticket %q is not lockd1.NAME.KEY", ticket)
+	failure("lockd1."+encode(t.prefix+name)+end, "hold_ended")
+	for cut := 1; cut <= 4; cut++ { // some of these would leave whole characters of a name
+		failure(ticket[:len(ticket)-cut], "invalid")
+	}
 	c.release(c.granted(c.resume("\ufeff " + ticket + "\r\n")))
 }

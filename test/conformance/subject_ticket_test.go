@@ -15,7 +15,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
-var ticketPattern = regexp.MustCompile(`^\x{feff}?\s*lockd1\.([0-9a-f]{32})\.([\w-]+)\s*$`)
+var ticketPattern = regexp.MustCompile(`^\x{feff}?\s*lockd1\.([\w-]+)\.([0-9a-f]{32})\s*$`)
 
 // readTicket gives a resume its lock and its key, and reports whether the ticket is well formed.
 func (s *subject) readTicket(h *hold) bool {
@@ -23,8 +23,8 @@ func (s *subject) readTicket(h *hold) bool {
 	if parts == nil {
 		return false
 	}
-	name, err := base64.RawURLEncoding.Strict().DecodeString(parts[2])
-	h.key, h.Locks = parts[1], []clientdriver.Lock{{Name: string(name)}}
+	name, err := base64.RawURLEncoding.Strict().DecodeString(parts[1])
+	h.key, h.Locks = parts[2], []clientdriver.Lock{{Name: string(name)}}
 	return err == nil && utf8.Valid(name) // the node checks the rest
 }
 
@@ -66,7 +66,7 @@ func (s *subject) detach(r clientdriver.Request, h *hold) {
 			return
 		}
 		h.ended, h.detached = s.bug != "keeps a detached grant", true
-		ticket := "lockd1." + key + "." + base64.RawURLEncoding.EncodeToString([]byte(name))
+		ticket := "lockd1." + base64.RawURLEncoding.EncodeToString([]byte(name)) + "." + key
 		s.respond(clientdriver.Response{ID: r.ID, OK: true, Ticket: ticket})
 	})
 	if r.WaitMillis > 0 {

@@ -1,5 +1,6 @@
-// A ticket is `lockd1.KEY.NAME`. Whoever knows its key can resume the lock, so no message may
-// contain any part of one, not even of a malformed one.
+// A ticket is `lockd1.NAME.KEY`. Whoever knows its key can resume the lock, so no message may
+// contain any part of one, not even of a malformed one. The key comes last, so that a ticket that
+// is cut short is malformed, and does not name another lock.
 'use strict';
 
 const { InvalidError } = require('./errors.js');
@@ -17,7 +18,7 @@ const KEY = new RegExp(`^[0-9a-f]{${KEY_DIGITS}}$`);
  */
 function newTicket(name) {
   const key = newSecret().slice(0, KEY_DIGITS);
-  return { key, ticket: `${PREFIX}.${key}.${encode(name)}` };
+  return { key, ticket: `${PREFIX}.${encode(name)}.${key}` };
 }
 
 /**
@@ -29,7 +30,7 @@ function parseTicket(ticket) {
     throw malformed('it must be the string to which grant.detach resolves');
   }
   const parts = ticket.trim().split('.'); // trim also removes a byte order mark
-  const [prefix, key, encoded] = parts;
+  const [prefix, encoded, key] = parts;
   if (prefix !== PREFIX || parts.length !== 3) {
     throw malformed(`it must have three parts between dots, of which the first is ${PREFIX}`);
   }

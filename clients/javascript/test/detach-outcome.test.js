@@ -4,7 +4,7 @@ import { LIMITS } from '../src/protocol.js';
 import { FORMS, scripted, track } from './script.js';
 
 const LONG = { maxHold: 600_000 };
-const TICKET = `lockd1.${'0'.repeat(32)}.YQ`;
+const TICKET = `lockd1.YQ.${'0'.repeat(32)}`;
 
 const resume = (client, work) => client.resume(TICKET).run(work);
 

@@ -116,7 +116,7 @@ detached('no object shows the key', async ({ ticket, worker }) => {
   const grant = await worker.acquire();
   const error = await worker.acquire().catch(reason => reason);
   const shown = inspect([worker, grant, error], { depth: null, showHidden: true });
-  assert.ok(!shown.includes(ticket.split('.')[1]));
+  assert.ok(!shown.includes(ticket.split('.')[2]));
 });
 
 test("a fake's revocation ends the ticket and its worker's grant", async t => {

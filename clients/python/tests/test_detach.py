@@ -24,7 +24,7 @@ KEY = "000102030405060708090a0b0c0d0e0f"
 
 class TicketTest(FakeCase):
     def test_forms_that_queues_and_files_deliver(self):
-        ticket = f"lockd1.{KEY}.w6l0w6kvPz8_Pj4-"
+        ticket = f"lockd1.w6l0w6kvPz8_Pj4-.{KEY}"
         for form in ticket, f" {ticket}\r\n", f"\ufeff{ticket}", f"\ufeff{ticket}\n".encode():
             lock = self.client().resume(form)
             self.assertEqual(repr(lock), "<ResumableLock 'été/???>>>'>")
@@ -37,8 +37,11 @@ class TicketTest(FakeCase):
         client = self.client()
         names = ["", "YQ==", "YR", "Y", "Pz8/", "Y Q", "AA", "_w", "é", "YWFh" * 172, "YQ.YQ"]
         keys = [KEY[1:], KEY + "0", KEY.upper()]
-        tickets = [None, 5, "", b"\xff", KEY, f"lockd2.{KEY}.YQ", f"lockd1.{KEY}"]
-        tickets += [f"lockd1.{KEY}.{name}" for name in names] + [f"lockd1.{k}.YQ" for k in keys]
+        tickets = [None, 5, "", b"\xff", KEY, f"lockd2.YQ.{KEY}", f"lockd1.{KEY}"]
+        tickets += [f"lockd1.{name}.{KEY}" for name in names] + [f"lockd1.YQ.{k}" for k in keys]
+        with self.client().lock("export-17") as grant:
+            ticket = grant.detach(LONG)
+        tickets += [ticket[:size] for size in range(len(ticket))]
         for ticket in tickets:
             with self.subTest(ticket), self.assertRaises(lockd.Invalid) as raised:
                 client.resume(ticket)

@@ -40,9 +40,9 @@ func TestJudgeRequiresEachEvent(t *testing.T) {
 
 func TestFailureShowsNoTicket(t *testing.T) {
 	const key = "000102030405060708090a0b0c0d0e0f"
-	crash := clientdriver.Options{Command: []string{"sh", "-c", fmt.Sprintf("echo lockd1.%s.eA >&2; exit 3", key)}}
+	crash := clientdriver.Options{Command: []string{"sh", "-c", fmt.Sprintf("echo lockd1.eA.%s >&2; exit 3", key)}}
 	q := &Queue{Libraries: []Library{{Name: "broken", Driver: crash}}, Record: history.NewRecorder()}
 	_, err := q.Run(t.Context())
-	require.ErrorContains(t, err, "lockd1.KEY.eA")
+	require.ErrorContains(t, err, "lockd1.eA.KEY")
 	assert.NotContains(t, err.Error(), key)
 }

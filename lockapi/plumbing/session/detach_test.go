@@ -369,17 +369,21 @@ func TestCloseAwaitsFreeingRelease(t *testing.T) {
 func TestTicketFormat(t *testing.T) {
 	inPairWorld(t, func(t *testing.T, w pairWorld) {
 		ticket := w.detach(w.Acquire(w.client.Mutex("é/?>.")))
-		require.Regexp(t, `^lockd1\.[0-9a-f]{32}\.w6kvPz4u$`, ticket)
-		key := strings.Split(ticket, ".")[1]
+		require.Regexp(t, `^lockd1\.w6kvPz4u\.[0-9a-f]{32}$`, ticket)
+		key := strings.Split(ticket, ".")[2]
 		w.line.Forget()
 		for _, malformed := range []string{
 			"", key, "lockd2" + ticket[6:], `"` + ticket + `"`, ticket + "=", ticket + ".eA", ticket + "\neA",
-			"lockd1." + key, "lockd1." + key + ".", "lockd1." + key + ".AA", "lockd1." + key + ".eB",
-			"lockd1." + key + "0.eA", "lockd1." + key[:15] + "A" + key[16:] + ".eA",
+			"lockd1." + key, "lockd1.." + key, "lockd1.AA." + key, "lockd1.eB." + key,
+			"lockd1.eA." + key + "0", "lockd1.eA." + key[:15] + "A" + key[16:],
 		} {
 			_, err := w.client.Resume(w.Ctx, malformed)
 			require.ErrorIs(t, err, lockapi.ErrInvalid, malformed)
 			require.NotContains(t, err.Error(), key[:8])
+		}
+		for size := range len(ticket) {
+			_, err := w.client.Resume(w.Ctx, ticket[:size])
+			require.ErrorIs(t, err, lockapi.ErrInvalid, "cut to %d bytes", size)
 		}
 		w.wantSent(api.OpAcquire, 0)
 		require.Equal(t, "é/?>.", w.resume(w.client, "\uFEFF "+ticket+"\r\n").Name)

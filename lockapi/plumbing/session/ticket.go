@@ -12,8 +12,11 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A ticket is TicketPrefix, the key of a detached hold in hex, a dot, and the lock's name in
-// base64url without padding. All clients share the format. It is a secret, so no error quotes it.
+// A ticket is TicketPrefix, the lock's name in base64url without padding, a dot, and the key of a
+// detached hold in hex. All clients share the format. It is a secret, so no error quotes it.
+//
+// The key comes last because its length is fixed. A ticket that is cut short would otherwise name
+// another lock, and its worker would drop the job as one whose hold has ended.
 const (
 	// TicketPrefix begins every ticket.
 	TicketPrefix = "lockd1."
@@ -28,7 +31,7 @@ func newTicketKey() string {
 }
 
 func formatTicket(key, name string) string {
-	return TicketPrefix + key + "." + base64.RawURLEncoding.EncodeToString([]byte(name))
+	return TicketPrefix + base64.RawURLEncoding.EncodeToString([]byte(name)) + "." + key
 }
 
 // ParseTicket returns a ticket's hold key and lock name, or ErrInvalid. It ignores the white space
@@ -36,7 +39,7 @@ func formatTicket(key, name string) string {
 func ParseTicket(ticket string) (key, name string, err error) {
 	ticket = strings.TrimFunc(ticket, func(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' })
 	rest, hasPrefix := strings.CutPrefix(ticket, TicketPrefix)
-	key, encoded, _ := strings.Cut(rest, ".")
+	encoded, key, _ := strings.Cut(rest, ".")
 	decoded, _ := base64.RawURLEncoding.DecodeString(encoded) // comparing the ticket finds any error
 	var why string
 	switch name = string(decoded); {
@@ -45,7 +48,7 @@ func ParseTicket(ticket string) (key, name string, err error) {
 	case !hasPrefix:
 		why = "it does not begin like a ticket of this version"
 	case len(key) != hex.EncodedLen(ticketKeySize) || strings.Trim(key, "0123456789abcdef") != "":
-		why = "its key is damaged"
+		why = "it is cut short, or its key is damaged"
 	case !api.ValidName(name) || formatTicket(key, name) != ticket:
 		why = "its lock name is damaged"
 	default:

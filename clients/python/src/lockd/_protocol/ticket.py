@@ -1,5 +1,6 @@
-"""A ticket is `lockd1.KEY.NAME`: a secret in hexadecimal, and the lock's name in base64url.
+"""A ticket is `lockd1.NAME.KEY`: the lock's name in base64url, and a secret in hexadecimal.
 
+The key comes last, so that a ticket that is cut short is malformed, and does not name another lock.
 No message quotes a ticket, because even a malformed one might contain a key.
 """
 
@@ -22,7 +23,7 @@ def new_key() -> str:
 
 
 def format_ticket(key: str, name: str) -> str:
-    return f"{_VERSION}.{key}.{_encode(name)}"
+    return f"{_VERSION}.{_encode(name)}.{key}"
 
 
 def parse_ticket(ticket: object) -> tuple[str, str]:
@@ -38,7 +39,7 @@ def parse_ticket(ticket: object) -> tuple[str, str]:
         _refuse(f'it does not begin with "{_VERSION}."')
     if len(parts) != 3:
         _refuse("it must have three parts, with dots between them")
-    _, key, encoded = parts
+    _, encoded, key = parts
     if not re.fullmatch(f"[0-9a-f]{{{2 * _KEY_SIZE}}}", key):
         _refuse(f"its key must be {2 * _KEY_SIZE} lowercase hexadecimal digits")
     name = _decode(encoded)
