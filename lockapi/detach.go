@@ -37,7 +37,8 @@ func (g *Grant) Detach(ctx context.Context, maxHold time.Duration) (ticket strin
 // Use Grant.Do for the work. The lock is freed if its function returns nil under a valid grant, and
 // by a Release of a valid grant. After an error, a panic, a loss, Client.Close or a crash, the lock
 // stays held for the ticket, so that a redelivery can resume it. So do not defer a Release in place
-// of Do: it would free the lock after a failure too.
+// of Do: it would free the lock after a failure too. A function whose context has ended might have
+// stopped early. So even if it returns nil, the lock stays, and Do returns the context's cause.
 //
 // The error is ErrNotAcquired if another grant has resumed the ticket: retry later. A worker that
 // has crashed counts for its TTL. The error is ErrHoldEnded if the ticket is no longer valid, and

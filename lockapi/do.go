@@ -93,7 +93,9 @@ func (g *Grant) Do(ctx context.Context, f func(ctx context.Context, token Token)
 	}
 	result := errNoReturn
 	defer func() { err = g.explainStop(work, g.conclude(ctx, result, endUnder(work, result))) }()
-	result = f(work, g.Token)
+	if result = f(work, g.Token); result == nil {
+		result = g.wrapError("use", g.state.Unfinished(work))
+	}
 	return result
 }
 

@@ -100,6 +100,11 @@ class Hold {
    * @type {Result | undefined}
    */
   stoppedBy;
+  /**
+   * The loss of an enclosing hold that has asked the work to stop, if one has.
+   * @type {Result | undefined}
+   */
+  enclosingLoss;
   /** Whether the release has delivered `runEnd`. */
   isReported = false;
   /**
@@ -171,6 +176,18 @@ class Hold {
     if (hasFailed) {
       this.retention?.doubt();
     }
+  }
+
+  /**
+   * Returns why resumed work that has returned is no success, if it was told to stop. It might have
+   * stopped early, and freeing its detached hold would drop the job.
+   * @returns {Result | undefined}
+   */
+  unfinishedBy() {
+    if (!this.isResumed || this.isReleased || this.detaching || this.failure) {
+      return undefined;
+    }
+    return this.stoppedBy ?? this.enclosingLoss ?? this.nesting?.check();
   }
 
   /** Records the program's release. */

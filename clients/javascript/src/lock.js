@@ -128,8 +128,13 @@ class Lock {
       await Grant.finishWork(grant, Grant.releaseAfterWork(grant, { cause }));
       throw cause;
     }
-    Grant.stateOf(grant).hold.hasSucceeded = true;
+    const { hold } = Grant.stateOf(grant);
+    const stop = hold.unfinishedBy();
+    hold.hasSucceeded ||= !stop;
     await Grant.finishWork(grant, Grant.releaseAfterWork(grant));
+    if (stop) {
+      throw errorOf(stop);
+    }
     return value;
   }
 

@@ -52,7 +52,8 @@ class Resumption {
   /**
    * Resumes the lock like `acquire`, and calls `work` like `lock.run`, with the errors of both.
    * It frees the lock only if `work` has returned under a valid lease, and has not detached the
-   * grant for a further stage. So `work` must throw if it stops early for `grant.signal`.
+   * grant for a further stage. Once `grant.signal` has aborted, `work` might have stopped early. So
+   * the lock then stays taken and `run` rejects, unless `work` has called `grant.release()`.
    * @template Value
    * @param {(grant: Grant) => Value} work
    * @param {ResumeOptions} [options]

@@ -59,7 +59,10 @@ class RunningWork {
     this.#functions += hold.isInBlock ? 0 : 1;
     // fault:javascript-inner-work-not-told hold.within.length > 0 -> false
     if (hold.within.length > 0) {
-      hold.nesting = new Nesting(hold.within, loss => hold.holds.stop(hold, loss));
+      hold.nesting = new Nesting(hold.within, loss => {
+        hold.enclosingLoss ??= loss;
+        hold.holds.stop(hold, loss);
+      });
     }
     hold.stoppedBy = this.#stop?.reason;
     const reason = hold.nesting?.check() ?? hold.stoppedBy;

@@ -1,7 +1,7 @@
 // Handing a lock to another process. test/conformance has the cases that all clients share.
 import assert from 'node:assert/strict';
 import { inspect } from 'node:util';
-import { HoldEndedError, NotAcquiredError } from '../src/index.mjs';
+import { ClosedError, HoldEndedError, NotAcquiredError } from '../src/index.mjs';
 import test from './timed.js';
 import { clientFor, fakeFor, freeAddress, startNodes, until } from './world.js';
 
@@ -100,6 +100,18 @@ detached('a close waits for the release that frees', async ({ connect, lock, tic
   await client.resume(ticket).run(() => {});
   await client.close();
   assert.equal(await lock.isLocked(), false);
+});
+
+detached('work that a close has stopped leaves the hold', async ({ connect, ticket, worker }) => {
+  const client = connect();
+  let closed;
+  const stopped = client.resume(ticket).run(grant => {
+    closed = client.close();
+    assert.ok(grant.signal.aborted);
+  });
+  await assert.rejects(stopped, ClosedError);
+  await closed;
+  await worker.run(() => {});
 });
 
 detached('the max hold frees the lock', async ({ lock, worker }) => {

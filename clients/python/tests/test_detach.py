@@ -138,6 +138,21 @@ class Cases:
             pass
         self.assert_freed(ticket)
 
+    def test_block_that_a_close_has_stopped_leaves_the_hold(self):
+        ticket, client = self.ticket(), self.client()
+        with self.assertRaises(lockd.Closed), client.resume(ticket) as grant:
+            client.close()
+            self.assertTrue(grant.lost)
+        self.finish_work(ticket)
+
+    def test_block_inside_a_lost_lock_leaves_the_hold(self):
+        ticket, client = self.ticket(), self.client()
+        outer = client.lock(f"{self.name}/outer")
+        with self.assertRaises(lockd.LockLost), outer as enclosing, client.resume(ticket) as grant:
+            enclosing._hold.revoke(lockd.LockLost("revoked"))
+            self.assertTrue(grant.lost)
+        self.finish_work(ticket)
+
     def test_each_stage_has_its_own_ticket(self):
         first = self.ticket()
         with self.client().resume(first) as grant:

@@ -285,6 +285,44 @@ func TestDetachOfRevokedGrant(t *testing.T) {
 	})
 }
 
+// A function that stops early often returns nil, as from a select on its context.
+//
+//fault:stopped-block-frees-hold
+func TestStoppedFunctionLeavesHold(t *testing.T) {
+	for _, cause := range []error{lockapi.ErrClosed, context.Canceled} {
+		inPairWorld(t, func(t *testing.T, w pairWorld) {
+			ticket := w.detach(w.Acquire(w.theirs))
+			ctx, stop := context.WithCancel(w.Ctx)
+			defer stop()
+			if errors.Is(cause, lockapi.ErrClosed) {
+				stop = func() { _ = w.client.Close(w.Ctx) }
+			}
+			err := w.resume(w.client, ticket).Do(ctx, func(ctx context.Context, _ lockapi.Token) error {
+				go stop()
+				<-ctx.Done()
+				return nil
+			})
+			require.ErrorIs(t, err, cause)
+			w.wantDetached(ticket)
+		})
+	}
+}
+
+func TestStoppedFunctionCanDetach(t *testing.T) {
+	inPairWorld(t, func(t *testing.T, w pairWorld) {
+		ticket := w.detach(w.Acquire(w.theirs))
+		g := w.resume(w.client, ticket)
+		ctx, stop := context.WithCancel(w.Ctx)
+		defer stop()
+		require.NoError(t, g.Do(ctx, func(context.Context, lockapi.Token) error {
+			stop()
+			ticket = w.detach(g)
+			return nil
+		}))
+		w.wantDetached(ticket)
+	})
+}
+
 //fault:failed-block-frees-hold
 func TestOnlySuccessFreesHold(t *testing.T) {
 	do := func(w pairWorld, g *lockapi.Grant, f func() error) {

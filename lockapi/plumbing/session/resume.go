@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -43,6 +44,17 @@ func reasonOf(end api.RunEnd) releaseReason {
 		return afterSuccess
 	}
 	return afterFailure
+}
+
+// Unfinished returns why a function that has returned nil does not count as a success, or nil. work
+// is its context. A function that was told to stop might have done so early, and freeing its
+// detached hold would drop the job.
+func (g *Grant) Unfinished(work context.Context) error {
+	//fault:stopped-block-frees-hold true
+	if !g.resumed || work.Err() == nil || g.Cause() != nil {
+		return nil
+	}
+	return fmt.Errorf("the function was told to stop, so the lock stays held for its ticket: %w", context.Cause(work))
 }
 
 // freesHold reports whether a release also ends the detached hold that the grant has resumed.

@@ -223,6 +223,21 @@ class BaseGrant:
         self._release_began = True  # no call follows, in which an interrupt could lose the ticket
         return ticket
 
+    def _unfinished_by(self) -> Error | None:
+        """Returns why a resumed block that has not raised is no success, if it was told to stop.
+
+        It might have stopped early, and freeing its detached hold would drop the job.
+        """
+        if self._spec.is_resume and not self._release_began:
+            try:
+                self.check()
+                check_enclosing(self._outer, self._watched.copy())
+            except NotHeld:
+                return None
+            except (Closed, LockLost) as error:
+                return error
+        return None
+
     def _end_block(self, *, has_succeeded: bool) -> Steps[bool]:
         """Is `_release` for the end of its block, whose result does not depend on a response.
 

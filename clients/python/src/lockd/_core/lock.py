@@ -290,14 +290,15 @@ class Handle(Generic[G]):
             raise self._blocks.end_unknown()
         grant = self._grant_of(claim)
         self._blocks.end(claim)  # first, because the next holder might end its block at once
+        stop = None if error_type else grant._unfinished_by()
         # fault:python-failed-block-frees-hold error_type is None -> True
-        release = grant._end_block(has_succeeded=error_type is None)
+        release = grant._end_block(has_succeeded=error_type is None and stop is None)
         claim.engine.end_work(claim.request)
         if issubclass(error_type or type(grant._loss_at_release), LockLost):
             claim.end_with_loss()
         if statement:
             statement.reference = None
-        return _await_release(self.name, release, error_type)
+        return _await_release(self.name, release, error_type, stop)
 
     def _extend(self, grant: G, ttl: float) -> Steps[bool]:
         try:
@@ -385,7 +386,10 @@ def _holder(name: str, view: HolderView) -> Holder:
 
 
 def _await_release(
-    name: str, release: Steps[bool], error_type: type[BaseException] | None
+    name: str,
+    release: Steps[bool],
+    error_type: type[BaseException] | None,
+    stop: Error | None = None,
 ) -> Steps[None]:
     try:
         yield from release
@@ -397,3 +401,5 @@ def _await_release(
     except Error as error:
         # The block ran under a valid lease, so its work has not failed.
         logger.warning("the release of %r has failed: %s", name, error)
+    if stop is not None:
+        raise stop

@@ -212,6 +212,9 @@ class ResumableLock(DistributedLock, ResumeHandle[Grant]):
     `release` of a valid grant. After any other end, the ticket can be resumed again: at once after
     an exception, a cancellation or a close, and within one TTL after a crash. So prefer a block to
     `release` in a `finally` clause, and raise to leave the work unfinished.
+
+    A block that a close or the loss of an enclosing lock has told to stop might have ended early.
+    So it raises Closed or LockLost, and leaves the lock, unless it has called `grant.release()`.
     """
 
 
