@@ -26,6 +26,9 @@ end
 // each hash. A free name keeps its last holder's token. Each result is 1 if the hash was written,
 // and the counter follows them. A retry increments that again, which is harmless.
 //
+// An exclusive lock's token does not fall when a guest leaves its older host behind, or a fence
+// would admit the guests before it again. Tokens are compared as text: Lua would round them.
+//
 // It leaves a key that does not parse to expire, and returns 0 for such a counter. It writes the
 // counter first, so a server that refuses all writes fails the script, and not each name.
 const publishScript = eachName + `
@@ -39,11 +42,14 @@ end
 local results = each(#KEYS - 1, function(i)
   local key = KEYS[i + 1]
   local index, token, holders, label, owner, mode, permits, limit = unpack(ARGV, 8 * i - 5, 8 * i + 2)
-  local last = redis.call('HMGET', key, 'cluster', 'index')
+  local last = redis.call('HMGET', key, 'cluster', 'index', 'token')
   if not (last[1] and last[2] and string.match(last[2], '^%d+$')) then
     if redis.call('PTTL', key) ~= -2 then return 'its hash has no cluster and index that lockd can parse' end
   elseif last[1] == ARGV[2] and tonumber(last[2]) > tonumber(index) then
     return 0
+  elseif last[1] == ARGV[2] and mode == 'exclusive' and last[3] and
+      (#token < #last[3] or #token == #last[3] and token < last[3]) then
+    token = last[3]
   end
   redis.call('HSET', key, 'cluster', ARGV[2], 'index', index, 'holders', holders, 'label', label,
     'owner', owner, 'mode', mode, 'permits', permits, 'limit', limit, unpack(token ~= '0' and {'token', token} or {}))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/markdown"
 	"github.com/lockd-io/lockd/test/kit/redistest"
@@ -40,6 +41,29 @@ func TestPublishedInOrder(t *testing.T) {
 	written, _, err := s.publish(ctx, "c2", "n1", []notice{{name: "x", index: 1}})
 	require.NoError(t, err)
 	require.Equal(t, []result{{value: 1}}, written, "a new cluster's log starts over")
+}
+
+// After a worker has failed, the latest holder is the older hold that it had resumed.
+func TestPublishedTokenDoesNotFall(t *testing.T) {
+	s, r := newTestServer(t)
+	for i, step := range []struct {
+		cluster, mode string
+		token, want   api.Token
+	}{
+		{"c1", "exclusive", 99, 99},
+		{"c1", "exclusive", 100, 100},
+		{"c1", "exclusive", 99, 100},
+		{"c1", "exclusive", 1<<60 + 1, 1<<60 + 1},
+		{"c1", "exclusive", 1 << 60, 1<<60 + 1},
+		{"c2", "exclusive", 7, 7},
+		{"c2", "shared", 9, 9},
+		{"c2", "shared", 8, 8},
+	} {
+		n := notice{name: "x", index: api.Index(i + 1), holders: 1, mode: step.mode, token: step.token}
+		_, _, err := s.publish(t.Context(), step.cluster, "n1", []notice{n})
+		require.NoError(t, err)
+		require.Equal(t, step.want.String(), r.Client.HGet(t.Context(), "lockd:held:x", "token").Val(), "step %d", i)
+	}
 }
 
 // Redis shows a name's holder and token, and when the name is free.
