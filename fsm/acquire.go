@@ -74,7 +74,7 @@ func (s *State) acquire(ss *session, c *api.Command, hash uint64) api.Result {
 		within: s.proven(c.Within), keyHash: presentedKeyHash(c), notify: c.Notify,
 	}
 	if c.Resume { // not plain
-		return s.resume(&r, c)
+		return s.noteBusy(&r, c, s.resume(&r, c))
 	}
 	if c.Converts != 0 { // not plain
 		if refusal := s.convertible(&r, c); refusal.Status != 0 {
@@ -132,11 +132,11 @@ func (s *State) admit(ss, to *session, r *request, c *api.Command, hash uint64) 
 	case c.Wait == 0:
 		refusal := s.refuseTry(r, c, blocked)
 		s.refuseKey(r, refusal.Status) // hook
-		return refusal
+		return s.noteBusy(r, c, refusal)
 	}
 	r.detect = c.Detect
 	if refusal := s.checkWait(ss, r, c, blocked); refusal.Status != 0 { // veto
-		return refusal
+		return s.noteBusy(r, c, refusal)
 	}
 	return s.park(*r, c.Specs, c.Wait, hash)
 }

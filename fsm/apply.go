@@ -30,6 +30,7 @@ func (s *State) Apply(at api.Index, term api.Term, e *Entry) []api.Outcome {
 	s.changes = s.changes[:0]
 	s.timings.reset()
 	s.unserved = s.unserved[:0]
+	s.refusals = s.refusals[:0]
 	s.applied = at
 	s.term = term
 	s.space.Reset()
@@ -231,6 +232,7 @@ func (s *State) execute(ss *session, c *api.Command, hash uint64) api.Result {
 	case api.OpDetach:
 		return s.detach(ss, c)
 	case api.OpAbandon:
+		s.noteAbandon(c)
 		return s.abandon(ss, c.Target)
 	case api.OpReclaim:
 		return s.reclaim(c)

@@ -87,6 +87,7 @@ func (s *State) expire(t *timer) {
 	case timerWait:
 		w := s.waiter(t.session, t.seq)
 		s.expiring.Name = w.specs[0].Name
+		s.noteTimeout(w)
 		s.refuseWaiter(w, api.StatusTimeout)
 		s.refuseKey(&w.request, api.StatusTimeout) // hook
 	case timerGrant:

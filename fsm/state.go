@@ -47,11 +47,15 @@ type State struct {
 	lastUsed     *session            // the last session that was looked up
 	numbering    *numbering          // nil unless an external store issues the tokens
 
+	recordsRefusals bool      // see RecordRefusals
+	timeouts        []Refusal // see noteTimeout
+
 	// Scratch space for one Apply.
 	out      []api.Outcome
 	changes  []api.Change
 	timings  Timings
 	unserved []UnservedWait
+	refusals []Refusal
 	watched  bool       // see Watch
 	awaited  bool       // see Awaited
 	costs    []int      // see Costs

@@ -13,6 +13,26 @@ import (
 // Each detail's err is the backend's error that it describes. In a literal, as in an application's
 // test, it is nil, and the detail matches its sentinel all the same.
 
+// A NotAcquiredError is the detail of ErrNotAcquired: who was in the way when the acquire ended.
+// Extract it with errors.As. The error has none if the client has no right to read the lock, if the
+// backend is Redis or etcd, if the node is older, or if the response had to be repeated.
+type NotAcquiredError struct {
+	Name string // the lock; of several, the first that was not available
+	// Who names the other client for people, as listings do. It is not escaped, nor is Why.
+	Who    string
+	Why    string    // the reason that a holder has given, if any
+	Queued bool      // Who is ahead in the queue rather than a holder
+	Since  time.Time // when it got the lock, or began to wait
+	Until  time.Time // the end of a hold that needs no renewal, such as a manual one; otherwise zero
+
+	err error
+}
+
+func (e *NotAcquiredError) Error() string { return e.Unwrap().Error() }
+
+// Unwrap returns an error that matches ErrNotAcquired.
+func (e *NotAcquiredError) Unwrap() error { return cmp.Or(e.err, ErrNotAcquired) }
+
 // An OverloadError is the detail of ErrOverloaded: which queue is full, and when to retry.
 type OverloadError struct {
 	What string // names the full queue and its limit
@@ -104,6 +124,12 @@ func (e *TickError) Unwrap() error {
 // As translates the backend's error details into this package's types.
 func (e opError) As(target any) bool {
 	switch target := target.(type) {
+	case **NotAcquiredError:
+		n, ok := errors.AsType[*backend.NotAcquiredError](e.err)
+		if ok {
+			*target = &NotAcquiredError{n.Name, n.Who, n.Why, n.Role != api.BlockerHolds, n.Since(), n.Until(), n}
+		}
+		return ok
 	case **ConflictError:
 		c, ok := errors.AsType[*backend.ConflictError](e.err)
 		if ok {

@@ -32,7 +32,7 @@ func DecodeClientOutcome(src []byte, o *Outcome) (n int, err error) {
 	x := codec.Coder[[]byte]{In: src, Reads: true}
 	*o = Outcome{}
 	o.codeHead(&x)
-	has := o.Result.code(&x)
+	has := o.codeResult(&x)
 	for range bits.OnesCount64(has &^ hasKnown) {
 		var group string
 		x.Text(&group, math.MaxInt32)
@@ -46,7 +46,17 @@ func DecodeClientOutcome(src []byte, o *Outcome) (n int, err error) {
 func (o *Outcome) code(x *codec.Coder[[]byte]) {
 	o.codeHead(x)
 	x.Check(o.Kind > 0 && o.Kind <= OutcomeRecall && o.Key.Class > 0 && o.Key.Class <= ClassNonce)
-	CodeResult(x, &o.Result)
+	has := o.codeResult(x)
+	x.Check(o.Result.Status.Known() && o.Result.has() == has)
+}
+
+// codeResult also codes the result's blocker, which a snapshot cannot have.
+func (o *Outcome) codeResult(x *codec.Coder[[]byte]) (has uint64) {
+	has = o.Result.code(x)
+	if has&hasBlocker != 0 {
+		x.Text(&o.Result.blocker, math.MaxInt32)
+	}
+	return has
 }
 
 // codeHead codes the fields before the result.
@@ -61,14 +71,15 @@ func (o *Outcome) codeHead(x *codec.Coder[[]byte]) {
 
 // Bits that say which groups of a result's fields are present. Absent fields are zero.
 //
-// These three groups are frozen. Encode any new one as a single text, after those with lower bits,
+// The first three groups are frozen. Encode any new one as a single text, after those with lower bits,
 // so that older clients can skip it.
 const (
 	hasGrant   = 1 << iota // grant, token, until, count
 	hasSession             // session, value, position
-	hasRare                // all others
+	hasRare                // all others that are replicated
+	hasBlocker
 
-	hasKnown = hasGrant | hasSession | hasRare
+	hasKnown = hasGrant | hasSession | hasRare | hasBlocker
 )
 
 func (r *Result) has() (has uint64) {
@@ -80,6 +91,9 @@ func (r *Result) has() (has uint64) {
 	}
 	if r.Limit != 0 || r.Term != 0 || r.Interrupted || r.Rest != "" || r.body != "" {
 		has |= hasRare
+	}
+	if r.blocker != "" {
+		has |= hasBlocker
 	}
 	return has
 }

@@ -114,9 +114,10 @@ type Result struct {
 	// Interrupted marks the end of a wait during which the session was disconnected. Such a wait
 	// might have been overtaken, or have timed out on a free lock.
 	Interrupted bool
+	Limit       LimitID // StatusLimit, StatusInvalid
+	Order       uint32  // position among its entry's outcomes, from 1
 	At          Instant // machine time at which the command was applied
 	Index       Index   // the entry that produced the result
-	Order       uint32  // position among that entry's outcomes, from 1
 
 	Session SessionID // OpOpen, OpAttach, OpRenew
 	Term    Term      // OpTakeover
@@ -131,9 +132,10 @@ type Result struct {
 	// No result has more than a few details, and every result is stored and copied often. So the
 	// methods share position, value and body, and two of them borrow Count and Rest.
 	position uint32
-	Limit    LimitID // StatusLimit, StatusInvalid
 	value    uint64
 	body     string
+
+	blocker string // not replicated: see Blocker
 }
 
 // RawDetails are the fields of a Result that its methods interpret, under their names in

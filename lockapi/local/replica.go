@@ -11,6 +11,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/query"
 )
 
 // fixedTerm is the only term: there are no elections.
@@ -156,7 +157,12 @@ func (r *replica) applyDecoded(by writer, e *fsm.Entry, size uint64) error {
 	var outcomes []api.Outcome
 	at := r.state.Applied() + 1
 	e.TokensOnly = true // a reset stops all processes that know an earlier ID
-	if err := fsmbug.Applying(r.state, at, e, func() { outcomes = r.state.Apply(at, fixedTerm, e) }); err != nil {
+	apply := func() {
+		r.state.RecordRefusals()
+		outcomes = r.state.Apply(at, fixedTerm, e)
+		query.AddBlockers(r.state, outcomes)
+	}
+	if err := fsmbug.Applying(r.state, at, e, apply); err != nil {
 		return fmt.Errorf("%w (use a fixed build, or stop all processes that use the directory, and move it aside)", err)
 	}
 	r.at += size

@@ -34,6 +34,7 @@ func newMachine() *machine {
 	//fault:mem-ignores-clock skip
 	m.inner.Floor = m.nextFloor
 	m.inner.State.Watch(true)
+	m.inner.State.RecordRefusals()
 	return m
 }
 

@@ -158,7 +158,10 @@ func repeatRefusal(t *testing.T, b backend.Backend) {
 	c := s.acquire(n, 0, 0)
 	first := s.want(s.do(c), api.StatusBusy)
 	holder.want(holder.do(holder.release(g.Grant)), api.StatusOK)
-	if again := s.do(c); again != first {
+	again := s.do(c)
+	first.DropBlocker() // it is not replicated
+	again.DropBlocker()
+	if again != first {
 		t.Errorf("again: %+v, first: %+v", again, first)
 	}
 	holder.hold(n)

@@ -30,6 +30,7 @@ func Run(t *testing.T, open func(t *testing.T) backend.Backend) {
 		{"values", valueClauses()},
 		{"recalls", recallClauses()},
 		{"detached locks", detachClauses()},
+		{"who is in the way", blockerClauses()},
 		{"what happens", watchClauses()},
 		{"waiting in the background", pendingClauses()},
 		{"limits", limitClauses()},

@@ -161,7 +161,10 @@ func (n *ownNode) apply(c api.Command) (response api.Result, _ error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	entry := &fsm.Entry{Term: term, Now: n.timeAt(time.Now()), Commands: []api.Command{c}}
-	for _, o := range n.state.Apply(n.state.Applied()+1, term, entry) {
+	n.state.RecordRefusals()
+	outcomes := n.state.Apply(n.state.Applied()+1, term, entry)
+	query.AddBlockers(n.state, outcomes)
+	for _, o := range outcomes {
 		if o.Kind == api.OutcomeResponse {
 			response = o.Result
 		} else if !n.mute.Load() {

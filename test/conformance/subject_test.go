@@ -113,7 +113,7 @@ func (s *subject) execute(r clientdriver.Request) {
 		features := []string{
 			"shared", "permits", "all", "max_hold", "cancel", "lost", "inspect", "election", "within",
 			"min_hold", "note", "wanted", "values", "jobs", "job_arguments", "hosts", "background_release", "work",
-			"detach",
+			"detach", "blocker",
 		}
 		if s.bug == "no features" {
 			features = nil
@@ -385,7 +385,7 @@ func (s *subject) finish(h *hold, l line) {
 		})
 	case "busy", "timeout":
 		h.ended = true
-		s.respond(clientdriver.Response{ID: h.ID})
+		s.respond(clientdriver.Response{ID: h.ID, Message: l.Blocker.message()})
 	default:
 		s.fail(h, l.Status)
 	}

@@ -239,7 +239,7 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 				"or the grant that it converts has ended: use a new key for each acquire"}
 	}
 	if err := outcome(request.Specs, result, err); err != nil {
-		return err
+		return &blockedError{err, newBlocker(&result)}
 	}
 	a := newGrantResponse(name, request.For, result)
 	a.Mode, a.Permits = q.Mode, q.Permits

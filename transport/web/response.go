@@ -80,9 +80,10 @@ func defaultCode(status int) string {
 
 // errorBody is the body of every error under /v1.
 type errorBody struct {
-	Error string        `json:"error"`
-	Code  string        `json:"code"`
-	Lock  *jsondoc.Lock `json:"lock,omitempty"` // see lockError
+	Error   string        `json:"error"`
+	Code    string        `json:"code"`
+	Lock    *jsondoc.Lock `json:"lock,omitempty"` // see lockError
+	Blocker *blocker      `json:"blocked_by,omitempty"`
 }
 
 // A reportedError is the failure of a request whose response has begun. Its handler has already
@@ -101,6 +102,9 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	body := errorBody{Error: usertext.Message(a.text), Code: a.code}
 	if about, ok := errors.AsType[*lockError](err); ok {
 		body.Lock = &about.lock
+	}
+	if blocked, ok := errors.AsType[*blockedError](err); ok {
+		body.Blocker = blocked.by
 	}
 	writeJSON(w, a.status, body)
 }

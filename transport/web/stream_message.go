@@ -41,6 +41,7 @@ type streamMessage struct {
 	Count   uint32          `json:"count,omitempty"`
 	Lock    json.RawMessage `json:"lock,omitempty"`
 	Tick    *streamTick     `json:"tick,omitempty"`
+	Blocker *blocker        `json:"blocked_by,omitempty"`
 	Role    service.Role    `json:"role,omitempty"`
 	Members []string        `json:"members,omitempty"`
 }
@@ -65,11 +66,13 @@ func (s *stamp) UnmarshalText(text []byte) error {
 }
 
 // size estimates the memory that a message takes until the client has read it.
-func (m *streamMessage) size() int { return 256 + len(m.Error) + len(m.Lock) + 32*len(m.Tokens) }
+func (m *streamMessage) size() int {
+	return 256 + len(m.Error) + len(m.Lock) + 32*len(m.Tokens) + m.Blocker.size()
+}
 
 // newResultMessage describes the result of request id.
 func newResultMessage(id api.Seq, r *api.Result) streamMessage {
-	m := streamMessage{ID: id, Status: r.Status.String(), Tick: newStreamTick(r)}
+	m := streamMessage{ID: id, Status: r.Status.String(), Tick: newStreamTick(r), Blocker: newBlocker(r)}
 	switch r.Status {
 	case api.StatusQueued:
 	case api.StatusOK:

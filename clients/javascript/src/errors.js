@@ -139,9 +139,50 @@ class LockLostError extends LockdError {
   }
 }
 
-/** Another holder has the lock, and the acquire did not wait (`busy`) or timed out (`timeout`). */
+/**
+ * Another holder has the lock, and the acquire did not wait (`busy`) or timed out (`timeout`).
+ *
+ * Its properties say who was in the way. They are undefined if the client has no right to read the
+ * lock, if the backend is Redis or etcd, if the node is older, or if the response had to be repeated.
+ */
 class NotAcquiredError extends LockdError {
   name = 'NotAcquiredError';
+
+  /**
+   * The lock's name. Of several, it is the first that was not available.
+   * @type {string | undefined}
+   */
+  lock;
+
+  /**
+   * The other client's name for people, as in listings. It is not escaped, nor is `why`.
+   * @type {string | undefined}
+   */
+  who;
+
+  /**
+   * The reason that a holder has given, or an empty string.
+   * @type {string | undefined}
+   */
+  why;
+
+  /**
+   * Whether `who` is ahead in the queue rather than a holder.
+   * @type {boolean | undefined}
+   */
+  queued;
+
+  /**
+   * When it got the lock, or began to wait.
+   * @type {Date | undefined}
+   */
+  since;
+
+  /**
+   * The end of a hold that needs no renewal, such as a manual one.
+   * @type {Date | undefined}
+   */
+  until;
 
   /**
    * @param {string} message

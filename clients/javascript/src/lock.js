@@ -5,6 +5,7 @@ const { callWork } = require('./caller.js');
 const { InvalidError, UnsupportedError } = require('./errors.js');
 const { Grant } = require('./grant.js');
 const { hasFreePermit } = require('./protocol.js');
+const { blockedError } = require('./refusal.js');
 const { errorOf, namesOf } = require('./results.js');
 const { quote } = require('./text.js');
 
@@ -82,6 +83,10 @@ class Lock {
     const own = locks.filter(({ name }) => this.#core.holds(name));
     const bound = options.timeout ? ` (timeout: ${options.timeout} ms)` : '';
     const hint = own.length > 0 ? `; this client itself holds ${namesOf(own)}` : '';
+    if (result.blocked_by) {
+      const advice = this.#target.holdKey ? `; ${result.error}` : '';
+      throw blockedError(result.status, result.blocked_by, `${advice}${bound}${hint}`);
+    }
     throw errorOf({ ...result, error: `${namesOf(locks)}: ${result.error}${bound}${hint}` });
   }
 

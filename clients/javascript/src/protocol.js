@@ -104,6 +104,17 @@
  */
 
 /**
+ * Who was in the way of a refused acquire.
+ * @typedef {object} Blocker
+ * @property {string} name
+ * @property {string} who
+ * @property {string} [why]
+ * @property {string} role
+ * @property {number} for_ms
+ * @property {number} [left_ms]
+ */
+
+/**
  * How a request ended: a node's response, or a local failure of the same shape.
  * @typedef {object} Result
  * @property {string} status
@@ -120,6 +131,7 @@
  * @property {number} [count]
  * @property {LockState} [lock]
  * @property {Tick} [tick]
+ * @property {Blocker} [blocked_by]
  * @property {import('./hold.js').Hold} [hold] The session adds it to a granted acquire's result.
  * @property {boolean} [isWithdrawn] The session adds it if a failed detach might have executed.
  */

@@ -18,6 +18,7 @@ import { FakeCluster } from '../src/testing.mjs';
 import { perform } from './callers.js';
 
 const FEATURES = [
+  'blocker',
   'all',
   'background_release',
   'fleet',
@@ -210,7 +211,7 @@ async function acquire(request, client) {
     return deliver(request, await lock.acquire(options));
   } catch (error) {
     if (error instanceof NotAcquiredError) {
-      return { ok: false };
+      return { ok: false, message: error.message };
     }
     throw error;
   } finally {

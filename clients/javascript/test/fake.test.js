@@ -16,6 +16,16 @@ function fakeTimers(t) {
   };
 }
 
+test('a refusal has properties that say who was in the way', async t => {
+  const pass = fakeTimers(t);
+  const cluster = fakeFor(t);
+  await cluster.client({ label: 'web' }).lock('a', { who: 'anna', why: 'freeze' }).acquire();
+  const since = new Date();
+  await pass(1000);
+  const details = { lock: 'a', who: 'web for anna', why: 'freeze', queued: false, since };
+  await assert.rejects(cluster.client().lock('a').acquire({ timeout: 0 }), details);
+});
+
 test('it reads no configuration', async t => {
   process.env.LOCKD_BACKEND = 'local:///run/locks';
   t.after(() => delete process.env.LOCKD_BACKEND);

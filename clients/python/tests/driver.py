@@ -43,6 +43,7 @@ FEATURES = [
     "max_hold",
     "min_hold",
     "note",
+    "blocker",
     "permits",
     "python",
     "reentrant",
@@ -388,8 +389,8 @@ class Driver:
             work = Work(self.uses_asyncio)
             try:
                 grant = await work.enter(lock(timeout), within)
-            except lockd.NotAcquired:
-                return {"ok": False}
+            except lockd.NotAcquired as error:
+                return {"ok": False, "message": str(error)}
             self.work[request["id"]] = work
         else:
             pose_as_inside(within)

@@ -45,7 +45,7 @@ func since(d api.Duration, now time.Time) string {
 	if d == api.NotRecorded {
 		return ""
 	}
-	return " since " + clock(now.Add(-time.Duration(d)), now)
+	return " since " + backend.Clock(now.Add(-time.Duration(d)), now)
 }
 
 // Blocker says why a request cannot have a lock now, as in "held by anna since 14:02". A holder
@@ -102,7 +102,7 @@ func untilAndWhy(h *api.HolderView, now time.Time, whyMax int) (text string) {
 		return ""
 	}
 	if h.Ends() && n.Operation != admin.NoteRun {
-		text = " until " + clock(now.Add(time.Duration(h.Expires)), now)
+		text = " until " + backend.Clock(now.Add(time.Duration(h.Expires)), now)
 	}
 	why := []rune(Printable(n.Why()))
 	if whyMax > 0 && len(why) > whyMax {
@@ -112,16 +112,4 @@ func untilAndWhy(h *api.HolderView, now time.Time, whyMax int) (text string) {
 		text += ": " + string(why)
 	}
 	return text
-}
-
-// clock formats a time, including the date unless it is today.
-func clock(t, now time.Time) string {
-	layout := "15:04"
-	switch {
-	case t.Year() != now.Year():
-		layout = "2 January 2006 15:04"
-	case t.YearDay() != now.YearDay():
-		layout = "2 January 15:04"
-	}
-	return t.Format(layout)
 }

@@ -157,9 +157,25 @@ func (s *Session) withdrawnError(a *pendingAcquire, cause error) error {
 	defer s.unlock()
 	rejected := a.settled && a.grant == nil
 	if a.queued || rejected && errors.Is(backend.ErrorOf(*a.result), backend.ErrNotAcquired) {
-		return fmt.Errorf("%w: %w", backend.ErrNotAcquired, cause)
+		return fmt.Errorf("%w: %w", a.blockedOr(backend.ErrNotAcquired), cause)
 	}
 	return cause
+}
+
+// noteBlocker keeps who was in the way, from the acquire's result or the response to its abandon.
+// An agent's errors omit that, since its client might lack the right to see it. mu must be held.
+func (a *pendingAcquire) noteBlocker(r *api.Result) {
+	if b, ok := r.Blocker(); ok && a.cmd.Behalf == api.BehalfSelf && !r.HasTick() {
+		a.blocker = new(b)
+	}
+}
+
+// blockedOr returns the error that names the acquire's blocker, or err if none is known.
+func (a *pendingAcquire) blockedOr(err error) error {
+	if a.blocker == nil {
+		return err
+	}
+	return backend.Blocked(a.cmd.Specs, *a.blocker)
 }
 
 // unsentError returns the error of a command that was not sent: why, plus ctx's error if any.
@@ -204,10 +220,12 @@ func (s *Session) abandon(a *pendingAcquire) {
 			s.settleCommand(&a.cmd)
 		}
 	}
-	if _, err := s.complete(&c, sent); err != nil {
+	r, err := s.complete(&c, sent)
+	if err != nil {
 		return // the acquire ends with the session
 	}
 	s.mu.Lock()
+	a.noteBlocker(&r)
 	delete(s.acquires, a.cmd.Seq)
 	s.settleSeq(a.cmd.Seq)
 	s.unlock()

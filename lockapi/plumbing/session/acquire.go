@@ -39,6 +39,8 @@ type pendingAcquire struct {
 	grant  *Grant        // set if granted to this session
 	result *api.Result   // set otherwise; a pointer because it is large
 
+	blocker *api.Blocker // see noteBlocker
+
 	jobs      int           // withdrawal commands in flight
 	withdrawn chan struct{} // closed when neither a hold nor a queue position remains
 	undone    chan struct{} // the same after an unknown status: see undo
@@ -210,6 +212,7 @@ func (s *Session) settle(a *pendingAcquire, r *api.Result) {
 	if a.grant == nil {
 		final := *r
 		a.result = &final
+		a.noteBlocker(r)
 	}
 	delete(s.acquires, a.cmd.Seq)
 	if !a.awaitsResponse {
@@ -328,7 +331,7 @@ func rejection(a *pendingAcquire) error {
 	if a.cmd.Resume && a.result.Status == api.StatusNotHeld {
 		return backend.ErrHoldEnded
 	}
-	err := backend.Refusal(a.cmd.Specs, *a.result)
+	err := a.blockedOr(backend.Refusal(a.cmd.Specs, *a.result))
 	if a.result.Status == api.StatusTimeout {
 		return fmt.Errorf("%w: %w", err, context.DeadlineExceeded)
 	}

@@ -104,7 +104,7 @@ func (d *driver) connect(r request) response {
 	return respond(response{OK: true, Features: []string{
 		"all", "background_release", "cancel", "detach", "election", "fleet", "grpc", "hosts", "inspect", "jobs",
 		"lost", "max_hold", "min_hold", "note", "permits", "shared", "values", "wanted", "within", "work",
-		"callers", "go", "manager", "passed", "reentrant", "reentrant_sets",
+		"blocker", "callers", "go", "manager", "passed", "reentrant", "reentrant_sets",
 	}}, err)
 }
 
@@ -145,6 +145,7 @@ func respond(success response, err error) (r response) {
 	case errors.Is(err, lockapi.ErrUnavailable), errors.Is(err, lockapi.ErrUnknown):
 		r.Error, r.Message = "unavailable", cmp.Or(r.Message, err.Error())
 	case errors.Is(err, lockapi.ErrNotAcquired):
+		r.Message = cmp.Or(r.Message, err.Error())
 	case errors.Is(err, context.DeadlineExceeded): // the wait ended before any response
 		r.Error, r.Message = "unavailable", cmp.Or(r.Message, err.Error())
 	default:

@@ -12,6 +12,9 @@ func (c *Caller) Redact(r api.Result) api.Result {
 		c.hide(links)
 		r.SetCycle(links)
 	}
+	if b, ok := r.Blocker(); ok && !c.May(Read, b.Name) {
+		r.DropBlocker()
+	}
 	return r
 }
 

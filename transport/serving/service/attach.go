@@ -97,7 +97,7 @@ func (conn *Conn) deliverLocked(o *api.Outcome, s *attachedSession) bool {
 	if o.Kind == api.OutcomeEnded && conn.sessions[o.Key.Session] == s {
 		delete(conn.sessions, o.Key.Session)
 	}
-	if o.Result.Status == api.StatusDeadlock {
+	if o.Result.Status != api.StatusOK {
 		redacted := *o // other subscribers share o
 		redacted.Result = conn.who.Redact(o.Result)
 		return conn.receiver.Event(&redacted)

@@ -75,6 +75,20 @@ func TestDeadlocksAreRedactedInResponsesAndEvents(t *testing.T) {
 	require.Equal(t, b.result, shared.Result, "other subscribers get the redacted event")
 }
 
+func TestBlockerNeedsTheRightToRead(t *testing.T) {
+	for name, isShown := range map[string]bool{"n1": true, "secret": false} {
+		conn, b, l := scriptedConn(t)
+		b.result = api.Result{Status: api.StatusTimeout}
+		b.result.SetBlocker(api.Blocker{Name: name, Who: "anna"})
+		conn.Submit(acquireCommand(1, 1))
+		_, has := l.lastResult.Blocker()
+		require.Equal(t, isShown, has, "the response for %s", name)
+		b.onEvent(&api.Outcome{Kind: api.OutcomeGranted, Result: b.result})
+		_, has = l.lastResult.Blocker()
+		require.Equal(t, isShown, has, "the event for %s", name)
+	}
+}
+
 func TestCommandsThatAConnRejects(t *testing.T) {
 	conn, b, l := scriptedConn(t)
 	for _, c := range []api.Command{{Behalf: api.BehalfNobody}, {Own: true}, {Expires: 1}} {

@@ -3,8 +3,10 @@
 
 const { TimerGroup } = require('./timers.js');
 
-/** @import { AcquireCommand, LockSpec, Message } from '../protocol.js' */
+/** @import { AcquireCommand, Blocker, LockSpec, Message } from '../protocol.js' */
 /** @import { FakeJob } from './jobs.js' */
+
+const DETACHED = 'detached for a worker';
 
 /**
  * The session behind a claim.
@@ -27,6 +29,9 @@ class Claim {
   tokens = [];
   /** By the global clock, which a test framework can replace. */
   grantedAt = 0;
+  requestedAt = Date.now();
+  /** Only of a detached hold. */
+  endsAt = 0;
   /** @type {'unwatched' | 'watched' | 'notified'} */
   watch = 'unwatched';
   /** Whether it ignores the waiters ahead of it. */
@@ -56,6 +61,11 @@ class Claim {
     this.id = id;
     this.command = command;
     this.within = within;
+  }
+
+  /** Its client's name in a message. */
+  get title() {
+    return [this.claimant.label, this.command.who].filter(Boolean).join(' for ');
   }
 
   get names() {
@@ -127,6 +137,38 @@ class FakeLock {
         holder.claimant === claimant &&
         holder.command.candidate === candidate,
     );
+  }
+
+  /**
+   * Names who keeps a claim from this lock, as a node does.
+   * @param {Claim} claim
+   * @param {LockSpec} spec
+   * @returns {Blocker | undefined}
+   */
+  blockerOf(claim, spec) {
+    const { name } = spec;
+    const host = claim.command.resume ? this.detached : undefined;
+    const holder = [...this.holders.keys()].find(other => other !== host);
+    if (holder && !fits(spec, [...this.holders.values()])) {
+      const { who, why } = holder.command;
+      const held = { name, role: 'holder', for_ms: Date.now() - holder.grantedAt };
+      if (holder.state !== 'detached') {
+        return { ...held, who: holder.title, why };
+      }
+      return {
+        ...held,
+        who: who || holder.claimant.label,
+        why: why ? `${why} (${DETACHED})` : DETACHED,
+        left_ms: holder.endsAt - Date.now(),
+      };
+    }
+    const [first] = this.waiters;
+    if (!first || first[0] === claim) {
+      return undefined;
+    }
+    const [waiter, { mode = 'exclusive' }] = first;
+    const role = spec.mode === 'shared' && mode === 'exclusive' ? 'writer' : 'waiter';
+    return { name, who: waiter.title, role, for_ms: Date.now() - waiter.requestedAt };
   }
 
   /**

@@ -103,6 +103,7 @@ class LockTable {
     const replaced = [...this.lock(locks[0].name).holders.keys()];
     this.#grant(hold);
     hold.state = 'detached';
+    hold.endsAt = Date.now() + maxHold;
     hold.maxHold.start(maxHold, () => this.end(hold));
     replaced.forEach(holder => this.#remove(holder));
     return hold;
@@ -119,7 +120,7 @@ class LockTable {
       return this.#grant(claim);
     }
     this.#remove(claim);
-    return { status: hasTicket ? 'busy' : 'not_held' };
+    return hasTicket ? this.#blocked('busy', claim) : { status: 'not_held' };
   }
 
   /**
@@ -215,7 +216,7 @@ class LockTable {
     if (claim.command.wait_ms === 0) {
       const held = claim.within.flatMap(outer => outer.names);
       const isOwn = claim.names.some(name => held.includes(name));
-      return isOwn && this.#waitsForever(claim) ? DEADLOCK : { status: 'busy', error: BUSY };
+      return isOwn && this.#waitsForever(claim) ? DEADLOCK : this.#blocked('busy', claim);
     }
     return this.#waitsForever(claim) ? DEADLOCK : undefined;
   }
@@ -313,9 +314,19 @@ class LockTable {
     this.#notifyWatchers(changed);
   }
 
+  /**
+   * @param {'busy' | 'timeout'} status
+   * @param {Claim} claim
+   * @returns {Result}
+   */
+  #blocked(status, claim) {
+    const blockers = claim.command.locks.map(spec => this.lock(spec.name).blockerOf(claim, spec));
+    return { status, error: BUSY, blocked_by: blockers.find(Boolean) };
+  }
+
   /** @param {Claim} claim */
   #timeOut(claim) {
-    claim.claimant.notify({ event: 'done', id: claim.id, status: 'timeout', error: BUSY });
+    claim.claimant.notify({ event: 'done', ...this.#blocked('timeout', claim), id: claim.id });
     this.end(claim);
   }
 

@@ -1,5 +1,9 @@
 """The exceptions of lockd. All of them extend `Error`."""
 
+from __future__ import annotations
+
+from datetime import datetime
+
 from ._text import printable
 
 
@@ -14,7 +18,29 @@ class NotAcquired(Error, TimeoutError):
     """Another holder had the lock for longer than a `with` block or a decorator could wait.
 
     From `Client.resume`, another worker has the lock now: retry later.
+
+    The attributes say who was in the way. They keep their defaults if the client has no right to
+    read the lock, if the backend is Redis or etcd, if the node is older, or if the response had to
+    be repeated.
     """
+
+    name: str = ""
+    """The lock. Of several, it is the first that was not available."""
+
+    who: str = ""
+    """The other client's name for people, as in listings. It is not escaped, nor is `why`."""
+
+    why: str = ""
+    """The reason that a holder has given, or an empty string."""
+
+    queued: bool = False
+    """Whether `who` is ahead in the queue rather than a holder."""
+
+    since: datetime | None = None
+    """When it got the lock, or began to wait."""
+
+    until: datetime | None = None
+    """The end of a hold that needs no renewal, such as a manual one."""
 
 
 class HoldEnded(Error):

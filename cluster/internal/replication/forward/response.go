@@ -109,8 +109,11 @@ func (p *PendingCommands) verify(at api.Index, o *api.Outcome, sum func(int) uin
 	if !ok || leader.at != at || leader.pos != o.Pos || leader.sum != sum(o.Pos) {
 		return nil
 	}
-	if leader.result != o.Result {
-		return fmt.Errorf("the leader's response to %v was %+v, but the local one is %+v", o.Key, leader.result, o.Result)
+	local := o.Result
+	local.DropBlocker()
+	leader.result.DropBlocker()
+	if leader.result != local {
+		return fmt.Errorf("the leader's response to %v was %+v, but the local one is %+v", o.Key, leader.result, local)
 	}
 	delete(p.unverified, o.Key)
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/query"
 )
 
 // An Applied is what Apply returns to the proposer of an entry.
@@ -71,6 +72,9 @@ func (m *Machine) Apply(log *raft.Log) any {
 	m.Callers.Respond(nil)
 	m.countEntry(len(log.Data))
 	if m.proposing.Load() {
+		for i := 0; facts.Level < api.LevelBlockers && i < len(outcomes); i++ {
+			outcomes[i].Result.DropBlocker() // they go to other nodes, which might be older
+		}
 		timings := m.state.Timings()
 		timings.Waits, timings.Holds = slices.Clone(timings.Waits), slices.Clone(timings.Holds)
 		return &Applied{
@@ -103,7 +107,9 @@ func (m *Machine) applyEntry(log *raft.Log) ([]api.Outcome, Facts, error) {
 func (m *Machine) applyLocked(log *raft.Log) []api.Outcome {
 	m.verifyLocked(api.Index(log.Index), m.entry.Check)
 	first := m.state.Keyspace().First()
+	m.state.RecordRefusals()
 	outcomes := m.state.Apply(api.Index(log.Index), api.Term(log.Term), &m.entry)
+	query.AddBlockers(m.state, outcomes)
 	if m.Mismatch() == nil {
 		m.Changes.Add(m.state.Applied(), m.state.Changes())
 	}

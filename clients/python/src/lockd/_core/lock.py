@@ -24,6 +24,7 @@ from .grant import BaseGrant
 from .nesting import nest
 from .owner import Claim, Owner, current_owner
 from .parent import OWN_PARENT, watch_parent
+from .refusal import not_acquired
 from .statement import Statement, take_statement
 
 if TYPE_CHECKING:
@@ -267,7 +268,11 @@ class Handle(Generic[G]):
 
     def _not_acquired(self, claim: Claim[G]) -> NotAcquired:
         cause = f", {OWN_PARENT}" if claim.blocker and claim.blocker.is_open else ""
-        return NotAcquired(f"{self.name!r} was still held after {self._timeout:g} s{cause}")
+        return not_acquired(
+            claim.request.response,
+            f"{self.name!r} was still held after {self._timeout:g} s{cause}",
+            f" (timeout: {self._timeout:g} s){cause}",
+        )
 
     def _exit_async(
         self, error_type: type[BaseException] | None, statement: Statement | None

@@ -10,11 +10,12 @@ from collections.abc import Coroutine, Iterable
 from typing import Any, Generic
 
 from .._waiting import Steps, run_inline
-from ..errors import Invalid, NotAcquired
+from ..errors import Invalid
 from .block import Blocks
 from .lock import Handle, wait_seconds
 from .manager import BaseLockManager, G, _Entry, _expect_batch
 from .owner import Claim, current_owner
+from .refusal import not_acquired
 from .statement import Statement, guarded, take_statement
 
 
@@ -40,7 +41,12 @@ class _Block(Generic[G]):
                 self._locks, current_owner(), self._wait, self._entries
             ):
                 names = ", ".join(map(repr, self._locks))
-                raise NotAcquired(f"one of {names} was still held after {self._wait:g} s")
+                claims = self._claims()
+                raise not_acquired(
+                    claims[-1].request.response if claims else None,
+                    f"one of {names} was still held after {self._wait:g} s",
+                    f" (timeout: {self._wait:g} s)",
+                )
             statement.claims = self._claims()
             return self._begin()
         except BaseException:

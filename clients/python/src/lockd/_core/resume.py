@@ -8,6 +8,7 @@ from .._protocol.lease import Hold
 from ..errors import Invalid, NotAcquired
 from .lock import Handle
 from .owner import Claim, G, Owner
+from .refusal import not_acquired
 
 
 class ResumeHandle(Handle[G]):
@@ -23,4 +24,5 @@ class ResumeHandle(Handle[G]):
         return super()._claim(owner, 0, blocks_thread, earlier)
 
     def _not_acquired(self, claim: Claim[G]) -> NotAcquired:
-        return NotAcquired(f"another worker has resumed {self.name!r}: retry later")
+        advice = f"another worker has resumed {self.name!r}: retry later"
+        return not_acquired(claim.request.response, advice, f"; {advice}")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from .._protocol.messages import Message
+from .refusal import blocked
 from .table import Entry, Table
 
 _WHY = "detached for a worker"
@@ -35,7 +36,7 @@ def resume(table: Table, entry: Entry, key: str, time: int) -> Message | None:
     if entry.host is None:
         return Message(status="not_held", error="no detached hold has this ticket")
     if len(holders) > 1:
-        return Message(status="busy")
+        return blocked("busy", table, entry, time)
     table.grant(entry, time)
     return None
 

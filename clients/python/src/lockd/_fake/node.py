@@ -15,6 +15,7 @@ from .._protocol.messages import End, HolderView, LockView, Message, StoredValue
 from .._protocol.spec import Part
 from . import detached
 from .jobs import Job, tick
+from .refusal import blocked
 from .table import Entry, Table
 
 Line = dict[str, Any]
@@ -85,8 +86,10 @@ class Node:
         for entry in [entry for entry in self.table.grants.values() if entry.ends_at <= time]:
             self._lose(entry, "max_hold", "its max hold expired")
         for entry in [entry for entry in self.table.queue if entry.timeout_at <= time]:
+            event = blocked("timeout", self.table, entry, time)
+            event["event"], event["id"] = "done", entry.request_id
             self.table.queue.remove(entry)
-            _notify(entry, Message(event="done", id=entry.request_id, status="timeout"))
+            _notify(entry, event)
         for entry in self.table.grant_waiters(time):
             result = self._start(entry)
             result["event"] = "done"
@@ -151,6 +154,7 @@ class Node:
             who=line.get("who", ""),
             why=line.get("why", ""),
             within=line.get("within", []),
+            requested_at=_time(),
             timeout_at=inf if wait_ms < 0 else _time() + wait_ms,
             max_hold=line.get("max_hold_ms", 0),
             min_hold=line.get("min_hold_ms", 0),
@@ -172,7 +176,7 @@ class Node:
             return self._start(entry)
         if wait_ms == 0:
             is_stuck = self.table.is_in_own_lock(entry) and self.table.would_deadlock(entry)
-            return _DEADLOCK.copy() if is_stuck else Message(status="busy")
+            return _DEADLOCK.copy() if is_stuck else blocked("busy", self.table, entry, _time())
         if entry.within and self.table.would_deadlock(entry) and not self.table.let_pass(entry):
             return _DEADLOCK.copy()
         self.table.queue.append(entry)

@@ -29,6 +29,7 @@ class Entry:
     grant: str = ""
     tokens: list[int] = field(default_factory=list)
     ends_at: float = inf
+    requested_at: int = 0
     granted_at: int = 0
     is_watched: bool = False
     was_wanted: bool = False
@@ -82,7 +83,7 @@ class Table:
     def admits(self, entry: Entry) -> bool:
         """Returns whether a new acquire can be granted without overtaking a waiter."""
         return all(
-            _fits(part, self.holders(part.name)) and not self.waiters(part.name)
+            fits(part, self.holders(part.name)) and not self.waiters(part.name)
             for part in entry.parts
         )
 
@@ -110,7 +111,7 @@ class Table:
         for entry in self.queue.copy():
             names = {part.name for part in entry.parts}
             is_behind = names & blocked and not entry.passes
-            if is_behind or not all(_fits(p, self.holders(p.name)) for p in entry.parts):
+            if is_behind or not all(fits(p, self.holders(p.name)) for p in entry.parts):
                 blocked |= names
             else:
                 self.queue.remove(entry)
@@ -143,7 +144,7 @@ class Table:
             for waiter in waiting:
                 ahead = [] if waiter.passes else stuck
                 if any(
-                    _with_name(ahead, part.name) or not _fits(part, _with_name(kept, part.name))
+                    _with_name(ahead, part.name) or not fits(part, _with_name(kept, part.name))
                     for part in waiter.parts
                 ):
                     stuck.append(waiter)
@@ -157,7 +158,7 @@ def _with_name(entries: Iterable[Entry], name: str) -> list[Entry]:
     return [entry for entry in entries if any(part.name == name for part in entry.parts)]
 
 
-def _fits(part: Part, holders: list[Entry]) -> bool:
+def fits(part: Part, holders: list[Entry]) -> bool:
     held = [holder.part(part.name) for holder in holders]
     if part.mode == "permits":
         parts = [*held, part]

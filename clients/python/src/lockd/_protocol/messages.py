@@ -79,6 +79,17 @@ class End(TypedDict, total=False):
     took_ms: int
 
 
+class Blocker(TypedDict, total=False):
+    """Who was in the way of a refused acquire."""
+
+    name: str
+    who: str
+    why: str
+    role: str
+    for_ms: int
+    left_ms: int
+
+
 class Message(TypedDict, total=False):
     """A response, or an event."""
 
@@ -102,6 +113,7 @@ class Message(TypedDict, total=False):
     count: int
     lock: LockView
     tick: Tick
+    blocked_by: Blocker
 
 
 _ERRORS: dict[str, type[Error]] = {
