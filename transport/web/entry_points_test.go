@@ -49,6 +49,7 @@ var streamFields = map[string][]string{
 	"report":  {`"name":NAME,"token":"1","end":{"result":"ok"},"secret":"` + strings.Repeat("1", 64) + `"`},
 	"declare": {`"job":{"name":NAME,"schedule":"@daily","tz":"UTC","clock_ms":NOW}`},
 	"inspect": {`"name":NAME`},
+	"detach":  {`"grant":"1","name":NAME,"hold_key":"` + strings.Repeat("1", 32) + `","max_hold_ms":60000`},
 	"store":   {`"grant":"1","name":NAME,"value":"v"`},
 	"abandon": nil, "release": nil, "extend": nil, "watch": nil, "renew": nil, "close": nil,
 }
