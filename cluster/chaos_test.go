@@ -63,6 +63,7 @@ func (s *chaosClient) tryOnce(c api.Command) (api.Result, bool) {
 	got := a.responses()[0]
 	switch {
 	case got.err == nil:
+		got.result.DropBlocker() // it is not replicated, so a duplicate's response has none
 		return got.result, true
 	case !errors.Is(got.err, lockapi.ErrUnknown) && !errors.Is(got.err, lockapi.ErrUnavailable) &&
 		!errors.Is(got.err, lockapi.ErrClosed):

@@ -122,16 +122,16 @@ func (h *historyChecker) checkAnswer(s *fsm.State, c *api.Command, o *api.Outcom
 }
 
 // checkNumbered checks that a command takes effect at most once, and always gets the same response.
-// Only the first one says who is in a deadlock.
+// Only the first one says who is in a deadlock, or in the way.
 func (h *historyChecker) checkNumbered(c *api.Command, r *api.Result) {
-	if r.Status == api.StatusDeadlock {
-		kept := *r
-		kept.DropCycle()
-		r = &kept
-	}
+	kept := *r
+	kept.DropCycle()
+	kept.DropBlocker()
+	r = &kept
 	n := commandID{c.Session, c.Seq}
 	before, known := h.answers[n]
 	before.DropCycle() // the first one can be an event
+	before.DropBlocker()
 	switch {
 	case r.Status == api.StatusOldSeq:
 	case h.abandoned[n]:
