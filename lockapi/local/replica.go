@@ -11,7 +11,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
-	"github.com/lockd-io/lockd/lockapi/plumbing/views/query"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/blocker"
 )
 
 // fixedTerm is the only term: there are no elections.
@@ -160,7 +160,7 @@ func (r *replica) applyDecoded(by writer, e *fsm.Entry, size uint64) error {
 	apply := func() {
 		r.state.RecordRefusals()
 		outcomes = r.state.Apply(at, fixedTerm, e)
-		query.AddBlockers(r.state, outcomes)
+		blocker.Add(r.state, outcomes)
 	}
 	if err := fsmbug.Applying(r.state, at, e, apply); err != nil {
 		return fmt.Errorf("%w (use a fixed build, or stop all processes that use the directory, and move it aside)", err)

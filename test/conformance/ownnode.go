@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job/schedule"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/blocker"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/query"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
@@ -163,7 +164,7 @@ func (n *ownNode) apply(c api.Command) (response api.Result, _ error) {
 	entry := &fsm.Entry{Term: term, Now: n.timeAt(time.Now()), Commands: []api.Command{c}}
 	n.state.RecordRefusals()
 	outcomes := n.state.Apply(n.state.Applied()+1, term, entry)
-	query.AddBlockers(n.state, outcomes)
+	blocker.Add(n.state, outcomes)
 	for _, o := range outcomes {
 		if o.Kind == api.OutcomeResponse {
 			response = o.Result

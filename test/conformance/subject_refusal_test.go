@@ -1,3 +1,5 @@
+//go:build unix
+
 package conformance
 
 import (
@@ -8,15 +10,15 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A blocker is a refusal's blocked_by.
-type blocker struct {
+// A blockedBy is a refusal's blocked_by.
+type blockedBy struct {
 	Name, Who, Why, Role string
 	For                  api.Duration `json:"for_ms"`
 	Left                 api.Duration `json:"left_ms"`
 }
 
 // message returns the subject's error for the refusal, or "" for nil.
-func (b *blocker) message() string {
+func (b *blockedBy) message() string {
 	if b == nil {
 		return ""
 	}

@@ -22,10 +22,10 @@ type line struct {
 	Cluster, Error, Role          string
 	Members                       []string
 	Tokens                        []clientdriver.Token
-	AtMillis                      int64    `json:"at_ms"`
-	LastEvent                     *int64   `json:"last_event"`
-	UntilMillis                   int64    `json:"until_ms"`
-	Blocker                       *blocker `json:"blocked_by"`
+	AtMillis                      int64      `json:"at_ms"`
+	LastEvent                     *int64     `json:"last_event"`
+	UntilMillis                   int64      `json:"until_ms"`
+	Blocker                       *blockedBy `json:"blocked_by"`
 	Tick                          struct {
 		SlotMillis     int64 `json:"slot_ms"`
 		DeadlineMillis int64 `json:"deadline_ms"`

@@ -23,7 +23,7 @@ var specified = map[string]string{
 	"slices": "AppendSeq Backward BinarySearch BinarySearchFunc Clone Compact Concat Contains ContainsFunc Delete " +
 		"DeleteFunc Equal Grow IndexFunc Insert IsSorted Reverse SortStableFunc",
 	"strconv": "AppendInt AppendUint FormatInt FormatUint Itoa QuoteToASCII",
-	"strings": "Clone Cut CutPrefix HasPrefix IndexAny IndexByte LastIndexByte ReplaceAll Trim TrimPrefix",
+	"strings": "Clone Contains Cut CutPrefix HasPrefix IndexAny IndexByte LastIndexByte ReplaceAll Trim TrimPrefix",
 }
 
 // harmlessCalls lists the other calls, and why the version cannot matter.

@@ -9,7 +9,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/plumbing/views/query"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/blocker"
 )
 
 // fixedTerm is the only term: there are no elections.
@@ -80,7 +80,7 @@ func (m *Machine) Apply(command ...api.Command) (response api.Outcome, events []
 		m.entry.Floor, m.entry.TokensOnly = m.Floor(m.entry.Now), true
 	}
 	outcomes := m.State.Apply(m.State.Applied()+1, fixedTerm, &m.entry)
-	query.AddBlockers(m.State, outcomes)
+	blocker.Add(m.State, outcomes)
 	m.events = m.events[:0]
 	for i := range outcomes {
 		switch o := &outcomes[i]; {

@@ -12,7 +12,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
-	"github.com/lockd-io/lockd/lockapi/plumbing/views/query"
+	"github.com/lockd-io/lockd/lockapi/plumbing/views/blocker"
 )
 
 // An Applied is what Apply returns to the proposer of an entry.
@@ -109,7 +109,7 @@ func (m *Machine) applyLocked(log *raft.Log) []api.Outcome {
 	first := m.state.Keyspace().First()
 	m.state.RecordRefusals()
 	outcomes := m.state.Apply(api.Index(log.Index), api.Term(log.Term), &m.entry)
-	query.AddBlockers(m.state, outcomes)
+	blocker.Add(m.state, outcomes)
 	if m.Mismatch() == nil {
 		m.Changes.Add(m.state.Applied(), m.state.Changes())
 	}

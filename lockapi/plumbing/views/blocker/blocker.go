@@ -1,4 +1,6 @@
-package query
+// Package blocker tells a refused acquire who was in its way. It is separate from package query,
+// whose cron parser the Redis and etcd backends must not link.
+package blocker
 
 import (
 	"github.com/lockd-io/lockd/fsm"
@@ -7,9 +9,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
 )
 
-// AddBlockers names who was in the way in the outcomes of the last entry that s has applied. It
+// Add names who was in the way in the outcomes of the last entry that s has applied. It
 // does nothing unless s records refusals.
-func AddBlockers(s *fsm.State, outcomes []api.Outcome) {
+func Add(s *fsm.State, outcomes []api.Outcome) {
 	refusals := s.Refusals()
 	for i := range refusals {
 		r := &refusals[i]

@@ -1,4 +1,4 @@
-package query
+package blocker
 
 import (
 	"testing"
@@ -35,7 +35,7 @@ func TestAbandonAfterTheTimeoutHasTheBlocker(t *testing.T) {
 	s.RecordRefusals()
 	apply := func(now api.Duration, c api.Command) api.Result {
 		outcomes := s.Apply(s.Applied()+1, 1, &fsm.Entry{Term: 1, Now: api.Instant(now), Commands: []api.Command{c}})
-		AddBlockers(s, outcomes)
+		Add(s, outcomes)
 		return outcomes[len(outcomes)-1].Result
 	}
 	var session api.SessionID
