@@ -139,7 +139,7 @@ func (c *conn) dispatch(args []string, now time.Time) {
 	c.expect(x.slot)
 	name := strings.ToLower(args[0])
 	k, known := c.server.commands[name]
-	if c.trusted && c.refused == nil && !k.beforeAuth { // otherwise the command might authenticate the client
+	if c.admission != unauthenticated && c.refused == nil && !k.beforeAuth { // otherwise it might change the identity
 		x.runs = &c.account.Running
 		c.unread.waited += x.runs.Enter()
 	}
@@ -153,11 +153,11 @@ func (c *conn) dispatch(args []string, now time.Time) {
 	x.ctx = c.server.commandContext(now)
 	switch {
 	case c.refused != nil && !(known && k.beforeAuth): // it can still log in as an identity with its own quota
-		c.quit = true
+		c.quit()
 		x.fail("ERR max number of clients reached: " + c.refused.Error())
-	case !c.trusted && !(known && k.beforeAuth):
+	case c.admission == unauthenticated && !(known && k.beforeAuth):
 		x.fail("NOAUTH Authentication required.")
-	case c.lockdClient:
+	case c.admission == misdirected:
 		x.fail("LOCKD this is a lockd node, not a Redis server: use a lockd:// URL")
 	case c.reader.excess != nil:
 		c.transaction.unguarded = c.transaction.unguarded || name == "watch"

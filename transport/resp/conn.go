@@ -37,13 +37,11 @@ type conn struct {
 	version     int // protocol version
 	database    int
 	name        string
-	trusted     bool            // authenticated, or need not be; see trust
+	admission   admission
 	channels    map[string]bool // subscribed channels
 	patterns    map[string]bool // subscribed patterns
 	subscribed  int             // their share of kept
 	tracking    bool
-	lockdClient bool // the client is lockd's own Redis backend
-	quit        bool
 	refused     error // set if the identity has too many connections
 	transaction transaction
 	unread      backlog
@@ -55,28 +53,46 @@ type conn struct {
 	readWindow     readWindow
 	running        sync.WaitGroup // unfinished commands with keys
 
-	mu       sync.Mutex      // guards the fields below; never held across I/O
-	replies  []*replySlot    // in command order
-	size     int             // bytes in replies and unsent
-	sending  int             // bytes being written
-	room     *sync.Cond      // signaled when replies have been sent
-	unsent   []byte          // out-of-band messages
-	spare    []byte          // reusable write buffer
-	writing  bool            // a goroutine is writing
-	broken   bool            // nothing more will be sent
-	kept     int             // bytes retained between commands
-	account  *usage.Account  // the account of the client's identity
-	counted  int             // the part of size, sending and kept charged to account
-	calls    []*call         // unfinished commands with keys, in order
-	waiting  int             // number of blocking ones among them
-	parked   bool            // one of them is blocked; see await
-	finished bool            // the client sent QUIT and half-closed; see drain
-	resumed  context.Context // call.ctx for commands behind a blocking one, started when that finished
+	mu      sync.Mutex      // guards the fields below; never held across I/O
+	replies []*replySlot    // in command order
+	size    int             // bytes in replies and unsent
+	sending int             // bytes being written
+	room    *sync.Cond      // signaled when replies have been sent
+	unsent  []byte          // out-of-band messages
+	spare   []byte          // reusable write buffer
+	writing bool            // a goroutine is writing
+	broken  bool            // nothing more will be sent
+	kept    int             // bytes retained between commands
+	account *usage.Account  // the account of the client's identity
+	counted int             // the part of size, sending and kept charged to account
+	calls   []*call         // unfinished commands with keys, in order
+	waiting int             // number of blocking ones among them
+	parked  bool            // one of them is blocked; see await
+	input   inputState      // the reader goroutine may read it without mu, until it starts drain
+	resumed context.Context // call.ctx for commands behind a blocking one, started when that finished
 	// abandoned is set once a command has ended without a reply. Later commands do not run, because
 	// that one did not, or might still take effect.
 	abandoned bool
 	pushes    int // protocol version for push
 }
+
+// An admission says which commands a client may send.
+type admission uint8
+
+const (
+	unauthenticated admission = iota // only those that can precede AUTH
+	trusted                          // any: it is authenticated, or need not be
+	misdirected                      // none, for good: it is lockd's own Redis backend
+)
+
+// An inputState says how far a client has come in ending its connection with QUIT.
+type inputState uint8
+
+const (
+	inputOpen       inputState = iota
+	inputQuit                  // no more commands are read
+	inputHalfClosed            // the client has then closed its side, and awaits replies; see drain
+)
 
 func newConn(s *server, nc net.Conn, id int64) *conn {
 	c := &conn{server: s, net: nc, id: id, version: 2, pushes: 2}
@@ -94,14 +110,22 @@ func (c *conn) identifyPeer() {
 }
 
 // trust sets whether the client may send any command, including large ones.
-func (c *conn) trust(trusted bool) {
-	c.trusted = trusted
-	c.reader.skips = trusted
-	if trusted {
+func (c *conn) trust(known bool) {
+	c.reader.skips = known
+	if known {
+		c.admission = trusted
 		c.reader.args, c.reader.size = argsMax, commandSizeMax
 	} else {
+		c.admission = unauthenticated
 		c.reader.args, c.reader.size = beforeAuthArgsMax, beforeAuthSizeMax
 	}
+}
+
+// quit makes the current command the last one that is read.
+func (c *conn) quit() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.input = inputQuit
 }
 
 // abort closes the connection after a panic. It takes no locks.
@@ -122,7 +146,7 @@ func (c *conn) serve() {
 	defer c.stop()
 	c.read()
 	var draining sync.WaitGroup
-	if c.quit {
+	if c.input == inputQuit {
 		draining.Go(c.drain)
 	}
 	c.reclaim()
@@ -149,10 +173,12 @@ func (c *conn) drain() {
 	_, err := io.Copy(io.Discard, c.reader.from)
 	ready := c.server.service.Health() == nil
 	c.mu.Lock()
-	c.finished = err == nil && c.waiting == 0 && ready
-	finished := c.finished
+	halfClosed := err == nil && c.waiting == 0 && ready
+	if halfClosed {
+		c.input = inputHalfClosed
+	}
 	c.mu.Unlock()
-	if !finished && !errors.Is(err, os.ErrDeadlineExceeded) { // see read
+	if !halfClosed && !errors.Is(err, os.ErrDeadlineExceeded) { // see read
 		c.disconnected()
 	}
 }
@@ -160,7 +186,7 @@ func (c *conn) drain() {
 // read reads and dispatches commands until the input ends.
 func (c *conn) read() {
 	defer c.server.service.Panics.Contain(protocolName, c.abort)
-	for !c.quit {
+	for c.input == inputOpen {
 		args, err := c.reader.next()
 		if err != nil {
 			c.reader.meter.Free()

@@ -190,7 +190,7 @@ func TestQuitAndClosedSide(t *testing.T) {
 		for c := range s.conns {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			return c.finished || c.isBroken()
+			return c.input == inputHalfClosed || c.isBroken()
 		}
 		return false
 	})

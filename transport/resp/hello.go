@@ -59,7 +59,7 @@ func ping(x *call) {
 func echo(x *call) { x.bulk(x.args[1]) }
 
 func quit(x *call) {
-	x.conn.quit = true
+	x.conn.quit()
 	x.status("OK")
 }
 
@@ -106,7 +106,7 @@ func hello(x *call) {
 			return
 		}
 	}
-	if !x.conn.trusted {
+	if x.conn.admission == unauthenticated {
 		x.fail("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> " +
 			"<pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
 		return
@@ -173,7 +173,7 @@ func (x *call) useDatabase(number string) bool {
 func client(x *call) {
 	switch sub := strings.ToLower(x.args[1]); {
 	case sub == "setinfo" && len(x.args) == 4 && strings.Contains(x.args[3], "lockapi/redis"):
-		x.conn.lockdClient = true
+		x.conn.admission = misdirected
 		x.status("OK")
 	case sub == "setinfo" && len(x.args) == 4 && isOneOf(x.args[2], "lib-name", "lib-ver"):
 		if x.checkName(x.args[3]) {

@@ -98,7 +98,7 @@ func (x *call) resume() bool {
 	case late && !x.waits: // a blocking command never pops for a disconnected client
 		x.expires = tooLate
 	case x.expires == tooLate: // it was read after a pause, so its age is unknown
-	case x.expires != 0 && !c.isBroken() && !c.finished && !c.isFull() && c.readWindow.has(time.Now()):
+	case x.expires != 0 && !c.isBroken() && c.input != inputHalfClosed && !c.isFull() && c.readWindow.has(time.Now()):
 		renewed := c.server.service.Expiry(c.ctx)
 		if !x.waits {
 			renewed = min(renewed, x.expires.Add(postponeMax-x.postponed))
