@@ -1,12 +1,6 @@
 package resp
 
-import (
-	"errors"
-	"slices"
-	"time"
-
-	"github.com/lockd-io/lockd/transport/resp/internal/script"
-)
+import "slices"
 
 // A group is a connection's first unfinished command, and those directly behind it. It enters the
 // key queues as one entry, with all their keys, and runs in one round, so that a pipeline needs few
@@ -75,24 +69,6 @@ func queueNames(group []*entry) []string {
 	return names
 }
 
-// lost records that a key of the entry's round has changed before the commit. A reservation
-// usually lets a later attempt through. But the client might lack the right to one, and it does not
-// stop another protocol's lock from changing hands.
-func (e *entry) lost(r *round) {
-	e.losses++
-	if r.latest { // otherwise the node's copy might only have been stale
-		e.conn.contendedUntil.Store(time.Now().Add(contendedTime).UnixMilli())
-	}
-	//fault:contended-group-starves false
-	if e.losses > lossesMax {
-		e.group = e.group[:(len(e.group)+1)/2]
-		e.reserved = e.reserved && r.changes // a read stops trying to end its reservation
-	}
-}
-
-// isContended reports whether the connection has recently lost a race for a key.
-func (x *call) isContended() bool { return x.arrived.UnixMilli() < x.conn.contendedUntil.Load() }
-
 // runGroup runs a group's commands in order, and reports whether the round has taken them all.
 func (r *round) runGroup(group []*entry) bool {
 	for n := 1; len(group) > 0; n = min(2*n, lookaheadMax) { // so that slow scripts end the round early
@@ -128,56 +104,4 @@ func (r *round) runPart(commands []*entry) bool {
 	}
 	r.took += took
 	return true
-}
-
-// A speculation is a script's run ahead of its turn.
-type speculation struct {
-	*attempt
-	result any
-	err    error
-}
-
-// runAhead runs the scripts among some commands on the round's present keys, unless an earlier
-// command declares one of their keys. It returns their results and their CPU time. They share one
-// exchange with the worker, which costs more than a lock script does.
-func (r *round) runAhead(commands []*entry) (ahead map[*entry]*speculation, took time.Duration) {
-	if !slices.ContainsFunc(commands[1:], func(m *entry) bool { return m.lua != nil }) {
-		return nil, 0
-	}
-	var scripts script.Batch
-	ahead = make(map[*entry]*speculation)
-	declared := make(map[string]bool)
-	for _, m := range commands {
-		if m.lua != nil && !slices.ContainsFunc(m.names, func(name string) bool { return declared[name] }) {
-			a := r.newAttempt(m, workMax)
-			if m.conn.server.scripts.Start(m.ctx, &scripts, m.lua, &a.tx, a.peek) {
-				ahead[m] = &speculation{attempt: a}
-			}
-		}
-		for _, name := range m.names {
-			declared[name] = true
-		}
-	}
-	scripts.Close()
-	for _, m := range commands { // even those that the round will not take, or their time would be free
-		if s := ahead[m]; s != nil {
-			s.result, s.err = s.execute(m)
-			took += s.took()
-		}
-	}
-	return ahead, took
-}
-
-// isValid reports whether the script would have the same result now, in its turn. It ran after the
-// round's first n commands.
-func (s *speculation) isValid(n int, overtaken bool) bool {
-	switch {
-	case s.lists > 0, s.err != nil && !errors.Is(s.err, script.ErrQueued):
-		return false
-	//fault:time-runs-backward false
-	case s.tx.ReadClock && overtaken:
-		return false
-	}
-	//fault:script-misses-earlier-write true
-	return !slices.ContainsFunc(s.keys, func(k seenKey) bool { return s.round.find(k.name).changedBy > n })
 }

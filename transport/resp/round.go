@@ -506,6 +506,24 @@ func (r *round) retry(members []*entry, busy api.Result) {
 	}
 }
 
+// lost records that a key of the entry's round has changed before the commit. A reservation
+// usually lets a later attempt through. But the client might lack the right to one, and it does not
+// stop another protocol's lock from changing hands.
+func (e *entry) lost(r *round) {
+	e.losses++
+	if r.latest { // otherwise the node's copy might only have been stale
+		e.conn.contendedUntil.Store(time.Now().Add(contendedTime).UnixMilli())
+	}
+	//fault:contended-group-starves false
+	if e.losses > lossesMax {
+		e.group = e.group[:(len(e.group)+1)/2]
+		e.reserved = e.reserved && r.changes // a read stops trying to end its reservation
+	}
+}
+
+// isContended reports whether the connection has recently lost a race for a key.
+func (x *call) isContended() bool { return x.arrived.UnixMilli() < x.conn.contendedUntil.Load() }
+
 // mayReserve reports whether the next write to the members' keys may be reserved for this node,
 // which delays other nodes' clients.
 func mayReserve(members []*entry) bool {
