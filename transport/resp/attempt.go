@@ -34,7 +34,7 @@ type attempt struct {
 	tx         data.Tx
 	round      *round
 	queued     bool                // other commands might be waiting for its keys
-	alone      bool                // it holds Server.costly
+	inCostly   bool                // it has entered server.costly, and must leave
 	keys       []seenKey           // the keys that tx has read
 	keyRoom    [1]seenKey          // backing array for the first key
 	changes    []data.Change       // tx's changes to keys, in the same order
@@ -69,9 +69,9 @@ func (e *entry) complete() {
 		}
 		e.finished = false
 		if e.yieldsOn != "" {
-			e.apart = false // it is not slow
+			e.bypassesQueues = false // it is not slow
 			e.yield()
-		} else if e.apart {
+		} else if e.bypassesQueues {
 			e.keys = nil
 		}
 		e.conn.server.queue.add(e, e.keys)

@@ -77,7 +77,7 @@ type call struct {
 	waits     bool                 // see command
 	blocked   bool                 // it has begun to wait
 	batchable bool                 // see command
-	solitary  bool                 // it is never in a group: it can block, or has keys that it does not declare
+	hidesKeys bool                 // it is an EXEC that depends on keys beyond its names
 	undo      func(reply any) step // pushes a popped item back; nil if the command pops nothing
 	undoes    bool                 // the node runs it to push an item back
 	taker
@@ -120,14 +120,14 @@ func servedCommands() map[string]command {
 		c, _ := data.Find([]string{name})
 		all[name] = command{
 			arity: c.Arity, keys: [3]int{c.First, c.Last, c.Step}, batchable: true,
-			plan: func(x *call) ([]string, step) { return c.Keys(x.args), x.runAlone },
+			plan: func(x *call) ([]string, step) { return c.Keys(x.args), x.runOwn },
 		}
 	}
 	return all
 }
 
-// runAlone runs the call's own command.
-func (x *call) runAlone(a *attempt) (any, error) { return a.run(x.args...) }
+// runOwn runs the call's own command.
+func (x *call) runOwn(a *attempt) (any, error) { return a.run(x.args...) }
 
 // dispatch replies to a command or starts it. It runs on the reader goroutine.
 func (c *conn) dispatch(args []string, now time.Time) {
@@ -225,7 +225,6 @@ func (x *call) start(keys []string) {
 	}
 	c := x.conn
 	x.tracks = c.tracking
-	x.solitary = x.solitary || x.waits || len(x.names) == 0
 	x.batchable = x.batchable && !x.arrived.Before(c.unread.until) // the batch would expire with it
 	switch {
 	case !c.begin(x):

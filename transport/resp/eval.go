@@ -73,11 +73,11 @@ func (a *attempt) runScript(c *script.Call) (reply any, err error) {
 	c.Queued = a.queued
 	c.Latest = a.round.latest
 	c.Earlier = a.took()
-	if a.alone { // workers have their own scheduling
+	if a.inCostly { // workers have their own scheduling
 		a.conn.server.costly.Leave()
 		defer func() {
 			if late := a.conn.server.costly.Enter(a.ctx, a.identity()); late != nil {
-				a.alone, err = false, late
+				a.inCostly, err = false, late
 			}
 		}()
 	}

@@ -6,8 +6,7 @@ import "slices"
 // key queues as one entry, with all their keys, and runs in one round, so that a pipeline needs few
 // log entries. If the round has no room for a command, that one begins the next group.
 
-// nextGroup returns the commands that can share the round of the connection's first one, starting
-// with that.
+// nextGroup returns the connection's first command, and those that can share its round.
 func (c *conn) nextGroup() []*entry {
 	c.mu.Lock()
 	calls := slices.Clone(c.calls[:min(len(c.calls), groupMax)])
@@ -22,12 +21,17 @@ func (c *conn) nextGroup() []*entry {
 	return group
 }
 
-// mayShare reports whether the command can commit with others. It cannot if it is known to delay or
-// fail them.
+// mayShare reports whether the command can be in a group with others.
 func (x *call) mayShare() bool {
-	wasRejected := x.entry != nil && x.entry.alone
-	isSlow := x.lua != nil && x.lua.WaitsForTurn()
-	return !x.solitary && !wasRejected && !isSlow && x.expires != tooLate
+	switch {
+	case len(x.names) == 0, x.hidesKeys: // the group could not queue for its keys
+		return false
+	case x.waits, x.lua != nil && x.lua.WaitsForTurn(): // it would delay the others
+		return false
+	case x.expires == tooLate, x.entry != nil && x.entry.suspected: // it could fail their commit
+		return false
+	}
+	return true
 }
 
 // prepare returns the entry for the call's own command. It keeps what earlier groups have learned.

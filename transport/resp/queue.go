@@ -25,8 +25,9 @@ type entry struct {
 	do     step
 	latest bool     // it reads the latest keys
 	keys   []string // the queues that it is in
-	alone  bool     // it runs alone, because it might have caused a rejection
-	apart  bool     // it bypasses the queues, because it would hold up other entries
+
+	suspected      bool // of causing a rejection, so it gets a round of its own
+	bypassesQueues bool // because it would hold up other entries
 
 	first *entry   // of its group; only that one is in the key queues
 	group []*entry // if it is the first
@@ -121,7 +122,7 @@ func (q *queue) isAwaited(e *entry) bool {
 
 // join extends a round with the entries that wait only for its members.
 func (q *queue) join(members []*entry) []*entry {
-	if members[0].alone || len(members[0].keys) == 0 {
+	if members[0].suspected || len(members[0].keys) == 0 {
 		return members
 	}
 	q.mu.Lock()

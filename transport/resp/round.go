@@ -132,7 +132,7 @@ func (s *server) runRound(r *round, members []*entry) []*entry {
 	if len(r.ran) > 0 {
 		s.settle(r, r.ran)
 	} else { // it is slow, or yields to blocked pops, and must not hold up its key queues
-		first.finished, first.again, first.apart = true, true, true
+		first.finished, first.again, first.bypassesQueues = true, true, true
 	}
 	return members
 }
@@ -144,7 +144,7 @@ func (r *round) admits(m *entry) bool {
 		return true
 	}
 	hasRoom := r.size <= roundSizeMax && max(len(r.writes), len(r.ran)) <= api.WritesMax/2
-	return hasRoom && r.took < roundTime && !r.ran[0].alone && !m.alone
+	return hasRoom && r.took < roundTime && !r.ran[0].suspected && !m.suspected
 }
 
 // dismiss dequeues the finished members and returns the rest.
@@ -169,7 +169,7 @@ func (r *round) run(m *entry) bool {
 	a, reply, err := r.attempt(m, workMax)
 	if errors.Is(err, data.ErrCostly) && !a.queued {
 		if m.conn.server.costly.Enter(m.ctx, m.identity()) == nil {
-			if a, reply, err = r.attempt(m, 0); a.alone {
+			if a, reply, err = r.attempt(m, 0); a.inCostly {
 				m.conn.server.costly.Leave()
 			}
 		}
@@ -179,7 +179,7 @@ func (r *round) run(m *entry) bool {
 }
 
 func (r *round) newAttempt(m *entry, workMax int) *attempt {
-	a := &attempt{call: m.call, round: r, queued: len(m.first.keys) > 0, alone: workMax == 0}
+	a := &attempt{call: m.call, round: r, queued: len(m.first.keys) > 0, inCostly: workMax == 0}
 	a.tx.WorkMax = workMax
 	a.tx.Prefix = m.prefix()
 	return a
@@ -552,22 +552,22 @@ func (r *round) refuseCreations(refusal api.Result, members []*entry) bool {
 	return members[0].finished
 }
 
-// separate makes the members that caused a rejection run alone.
+// separate marks the members that might have caused a rejection as suspected.
 func (r *round) separate(refusal api.Result, members []*entry) {
 	if at, ok := refusal.Blamed(); ok && at < len(r.origins) && r.origins[at].entry != nil {
 		reason := r.origins[at]
-		reason.entry.alone = true
+		reason.entry.suspected = true
 		for _, o := range r.origins { // the same quota can reject other connections' commands
 			isFirst := o.entry != nil && o.entry.first == o.entry
 			if isFirst && o.created == reason.created && o.entry.identity() == reason.entry.identity() {
-				o.entry.alone = true
+				o.entry.suspected = true
 			}
 		}
 		return
 	}
 	late := max(earliestExpiry(members), refusal.At)
 	for _, m := range members {
-		m.alone = refusal.Status != api.StatusLate || m.expires != 0 && m.expires <= late
+		m.suspected = refusal.Status != api.StatusLate || m.expires != 0 && m.expires <= late
 	}
 }
 
@@ -609,7 +609,7 @@ func (e *entry) conflicted() (over bool) {
 		return true
 	}
 	readsOne := len(e.keys) == 0 && len(e.names) == 1
-	if e.apart || e.first != e || readsOne { // it is in no key queue
+	if e.bypassesQueues || e.first != e || readsOne { // it is in no key queue
 		return false
 	}
 	more := slices.Clip(e.keys)

@@ -18,7 +18,7 @@ type transaction struct {
 	unguarded bool // a WATCH was refused, which a client with a pipeline learns too late
 	begun     bool
 	broken    bool // a command was rejected
-	solitary  bool // a command has no declared keys; see call.solitary
+	hidesKeys bool // a command declares no keys, and so could use any
 	keys      []string
 	steps     []step
 	args      []string // all its commands' arguments
@@ -93,7 +93,7 @@ func (t *transaction) add(x *call, k command) bool {
 		t.size += len(reply)
 		return true
 	}
-	t.solitary = t.solitary || len(keys) == 0
+	t.hidesKeys = t.hidesKeys || len(keys) == 0
 	t.keys = append(t.keys, keys...)
 	t.steps = append(t.steps, do)
 	t.args = append(t.args, x.args...)
@@ -130,7 +130,7 @@ func exec(x *call) ([]string, step) {
 		return nil, nil
 	}
 	x.args, x.sources = append(x.args, t.args...), t.sources
-	x.solitary = t.solitary || len(t.watched) > 0 // it also depends on the watched keys
+	x.hidesKeys = t.hidesKeys || len(t.watched) > 0 // it also depends on the watched keys
 	return t.keys, func(a *attempt) (any, error) {
 		if unwritten, err := t.watched.areUnwritten(a); !unwritten {
 			return data.NullArray{}, err
