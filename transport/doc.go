@@ -47,7 +47,7 @@ package transport
 // The design, for contributors.
 //
 // When a node fails, all its clients reconnect to the other nodes simultaneously. So TLS handshakes
-// compute only in turns, which package gate schedules, and both the gate and the accept loop pause
+// compute only in tasks, which package gate schedules, and both the gate and the accept loop pause
 // for the rest of the process. Nodes have a queue of their own, but no exemption, because any peer
 // can claim to be one. A peer stays queued for as long as it waits, unless it is evicted, and loses
 // its position when it closes the connection. See gatedConn. Established clients yield too: their

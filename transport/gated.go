@@ -24,11 +24,11 @@ type gatedConn struct {
 	deadline time.Time // of the handshake; time in the queue does not count
 	grpc     bool      // the peer offers no other protocol
 
-	turn   *gate.Turn // not nil while TLS computes
-	unsent []byte     // written during the turn
+	task   *gate.Task // not nil while TLS computes
+	unsent []byte     // written during the task
 }
 
-// begin waits for the handshake's first turn.
+// begin waits for the handshake's first task.
 func (g *gatedConn) begin(hello *tls.ClientHelloInfo) error {
 	g.grpc = slices.Equal(hello.SupportedProtos, []string{pki.ProtocolGRPC})
 	g.conn.claimsNode.Store(pki.IsNode(hello))
@@ -37,7 +37,7 @@ func (g *gatedConn) begin(hello *tls.ClientHelloInfo) error {
 
 // Read gives up the slot, if there is one, until the peer has sent something.
 func (g *gatedConn) Read(b []byte) (int, error) {
-	if g.turn == nil {
+	if g.task == nil {
 		return g.replay.Read(b)
 	}
 	if err := g.flush(); err != nil {
@@ -53,10 +53,10 @@ func (g *gatedConn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// Write buffers during a turn. It cannot end the turn instead: after a HelloRetryRequest, TLS
+// Write buffers during a task. It cannot end the task instead: after a HelloRetryRequest, TLS
 // computes without reading if the peer has sent both hellos at once.
 func (g *gatedConn) Write(b []byte) (int, error) {
-	if g.turn == nil {
+	if g.task == nil {
 		return g.Conn.Write(b)
 	}
 	g.unsent = append(g.unsent, b...)
@@ -70,11 +70,11 @@ func (g *gatedConn) enter(class gate.Class) error {
 		class = gate.Node
 	}
 	_ = g.SetDeadline(time.Time{}) // fails only if the next read does too
-	turn, queued := port.gate.Join(class, g.conn.address, g.interrupt)
-	g.turn = turn
+	task, queued := port.gate.Join(class, g.conn.address, g.interrupt)
+	g.task = task
 	left := first && queued && !g.watch()
 	if !left {
-		turn.Wait()
+		task.Wait()
 		// Later, a peer might have sent a request or an alert before closing its side. But a gRPC
 		// client that has closed wants nothing.
 		left = (first || g.grpc) && hasHungUp(g.Conn)
@@ -109,13 +109,13 @@ func (g *gatedConn) watch() bool {
 func (g *gatedConn) interrupt() { _ = g.SetReadDeadline(time.Unix(1, 0)) }
 
 func (g *gatedConn) leave() {
-	if g.turn != nil {
-		g.turn.Leave()
-		g.turn = nil
+	if g.task != nil {
+		g.task.Leave()
+		g.task = nil
 	}
 }
 
-// flush ends the turn, and sends what TLS has written during it.
+// flush ends the task, and sends what TLS has written during it.
 func (g *gatedConn) flush() (err error) {
 	g.leave()
 	if len(g.unsent) > 0 {

@@ -23,10 +23,10 @@ func oneSlot(t *testing.T) Options {
 }
 
 // occupy takes the port's only slot.
-func occupy(p *Port) *gate.Turn {
-	turn, _ := p.gate.Join(gate.Client, "", func() {})
-	turn.Wait()
-	return turn
+func occupy(p *Port) *gate.Task {
+	task, _ := p.gate.Join(gate.Client, "", func() {})
+	task.Wait()
+	return task
 }
 
 // sendHello sends a client's TLS hello, and reads nothing.
@@ -108,7 +108,7 @@ func TestStalledHandshakeHoldsNoSlot(t *testing.T) {
 func TestVerifyingACertificateNeedsASlot(t *testing.T) {
 	withPipePort(t, oneSlot(t), func(t *testing.T, p *Port, l *pipeListener) {
 		p.Listener(RESP)
-		var busy *gate.Turn
+		var busy *gate.Task
 		config := p.Credentials().Call("")
 		config.VerifyConnection = func(tls.ConnectionState) error {
 			busy = occupy(p)

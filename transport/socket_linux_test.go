@@ -38,7 +38,7 @@ func TestClientThatClosesAfterItsCertificate(t *testing.T) {
 	} {
 		p := openPort(t, oneSlot(t))
 		p.Listener(HTTP)
-		var busy *gate.Turn
+		var busy *gate.Task
 		config := p.Credentials().Call("")
 		config.NextProtos = []string{protocol}
 		config.VerifyConnection = func(tls.ConnectionState) error {

@@ -11,18 +11,18 @@ import (
 // acquire executes an OpAcquire that may need queue keys: it creates them and applies the command.
 func (b *Backend) acquire(s *session, c *api.Command) (api.Result, error) {
 	b.mu.Lock()
-	t := b.enqueue(c.Specs)
+	l := b.enqueue(c.Specs)
 	b.mu.Unlock()
-	t.await()
+	l.await()
 	b.mu.Lock()
 	if !b.needsKeys(c) { // it was abandoned, or its owner got all the names, before its turn
-		b.pass(t)
+		b.unlatch(l)
 		b.mu.Unlock()
 		return b.decide(c, true)
 	}
 	a := &acquire{session: s, command: *c, keys: b.newQueueKeys(s, c)}
 	b.mu.Unlock()
-	return b.settle(a, t)
+	return b.settle(a, l)
 }
 
 // needsKeys reports whether an acquire is undecided, and its owner lacks one of its names. b.mu is
@@ -31,8 +31,8 @@ func (b *Backend) needsKeys(c *api.Command) bool {
 	return b.machine.State.Executes(c) && !b.reenters(c)
 }
 
-// settle creates an acquire's queue keys, applies the command and ends the turn.
-func (b *Backend) settle(a *acquire, t *turn) (response api.Result, err error) {
+// settle creates an acquire's queue keys, applies the command and releases the latch.
+func (b *Backend) settle(a *acquire, l *latch) (response api.Result, err error) {
 	taken, err := b.takeFresh(a)
 	for err == nil && a.keys[0].created == 0 && b.machine.State.Admits(&a.command) { // the blocker left; create the key
 		b.mu.Unlock()
@@ -46,7 +46,7 @@ func (b *Backend) settle(a *acquire, t *turn) (response api.Result, err error) {
 	} else {
 		b.abandon(a.keys...)
 	}
-	b.pass(t)
+	b.unlatch(l)
 	b.conclude(&a.command)
 	return response, err
 }

@@ -17,7 +17,7 @@ import (
 // A name is this process's state for a lock. It is dropped when idle.
 type name struct {
 	of      string
-	turn    *turn           // the last in the chain of requests to etcd
+	latch   *latch          // the last in the chain of requests to etcd
 	others  []*remoteWaiter // in queue order; includes all that are ahead of a local key
 	holds   int             // number of local holds
 	permits int64           // their permits
@@ -50,7 +50,7 @@ func (b *Backend) nameOf(of string) *name {
 func (b *Backend) tidy(names ...string) {
 	for _, of := range names {
 		n := b.names[of]
-		if n == nil || n.turn != nil || len(n.waits)+n.holds > 0 || n.watched {
+		if n == nil || n.latch != nil || len(n.waits)+n.holds > 0 || n.watched {
 			continue
 		}
 		for _, s := range n.others {

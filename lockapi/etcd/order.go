@@ -79,12 +79,12 @@ func (b *Backend) tryRejoin(a, rest *acquire) error {
 	if !b.machine.State.IsWaiting(&a.command) {
 		return nil
 	}
-	t := b.enqueue(rest.command.Specs)
+	l := b.enqueue(rest.command.Specs)
 	defer b.flush()
-	defer b.pass(t)
+	defer b.unlatch(l)
 	rest.keys = b.newQueueKeys(a.session, &rest.command)
 	b.mu.Unlock()
-	t.await()
+	l.await()
 	taken, err := b.take(rest)
 	b.mu.Lock()
 	if err == nil {

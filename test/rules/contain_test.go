@@ -10,7 +10,7 @@ import (
 var uncontained = map[string]string{
 	"transport.NewPort":                                   "it accepts connections, and each has its own goroutine",
 	"transport/serving/access.OpenAudit":                  "it writes the audit log of the node",
-	"transport/internal/gate.Turn.Leave":                  "it only pauses a slot, and reads no input",
+	"transport/internal/gate.Task.Leave":                  "it only pauses a slot, and reads no input",
 	"transport/etcd.newGateway":                           "each call is contained: see package calls",
 	"transport/etcd.server.Close":                         "the node is shutting down",
 	"transport/etcd.feed.add":                             "it contains each step",

@@ -53,7 +53,7 @@ func batchWait(n int) time.Duration { return batchWaitMin + time.Duration(n)*bat
 // part of a batch.
 func (x *call) mayBatch() bool {
 	e := x.entry
-	return e.turn == nil && len(e.group) == 1 && len(e.keys) == len(x.names) && e.attempt == nil &&
+	return e.wake == nil && len(e.group) == 1 && len(e.keys) == len(x.names) && e.attempt == nil &&
 		x.batchable && !x.readOnly && x.mayShare() && x.arrived.UnixMilli() >= x.conn.unbatchedUntil.Load()
 }
 

@@ -139,7 +139,7 @@ func (c *conn) dispatch(args []string, now time.Time) {
 	c.expect(x.slot)
 	name := strings.ToLower(args[0])
 	k, known := c.server.commands[name]
-	if c.admission != unauthenticated && c.refused == nil && !k.beforeAuth { // otherwise it might change the identity
+	if c.admission != unauthenticated && c.refused == nil && !k.beforeAuth { // otherwise it might authenticate the client
 		x.runs = &c.account.Running
 		c.unread.waited += x.runs.Enter()
 	}

@@ -36,7 +36,9 @@ type entry struct {
 	next   []*entry // entries that wait for it
 	leader *entry   // its round's leader, or nil
 
-	turn chan turn // nil if it did not have to wait
+	// wake receives the round that it now leads, starting with itself, or nil if another entry has
+	// run the command. It is nil if the entry did not have to wait.
+	wake chan []*entry
 
 	// Set by the round's leader:
 	attempt  *attempt
@@ -49,13 +51,6 @@ type entry struct {
 	// Preallocated for the common case of a round with one member.
 	self  [1]*entry
 	round round
-}
-
-// A turn wakes a waiting entry.
-type turn struct {
-	// members is the round that the entry now leads, starting with the entry itself. It is empty if
-	// another entry has run the command.
-	members []*entry
 }
 
 // An outcome is an entry's result in its round.
@@ -91,7 +86,7 @@ func newEntry(x *call, latest bool, do step) *entry {
 func (q *queue) add(e *entry, keys []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	e.keys, e.turn = keys, nil
+	e.keys, e.wake = keys, nil
 	for _, name := range e.keys {
 		if last := q.last[name]; last != nil && last != e && !slices.Contains(last.next, e) {
 			last.next = append(last.next, e)
@@ -100,17 +95,17 @@ func (q *queue) add(e *entry, keys []string) {
 		q.last[name] = e
 	}
 	if len(e.ahead) > 0 {
-		e.turn = make(chan turn, 1)
+		e.wake = make(chan []*entry, 1)
 	}
 }
 
 // await blocks until it is e's turn and returns the members of the round that e must lead, or nil
 // if another entry has run e.
 func (e *entry) await() []*entry {
-	if e.turn == nil {
+	if e.wake == nil {
 		return e.self[:]
 	}
-	return (<-e.turn).members
+	return <-e.wake
 }
 
 // isAwaited reports whether other entries wait for e.
@@ -151,7 +146,7 @@ func (q *queue) handOff(members []*entry) {
 	for _, m := range members {
 		m.leader = members[0]
 	}
-	members[0].turn <- turn{members: members}
+	members[0].wake <- members
 }
 
 // leave removes a finished entry and wakes the entries that were waiting only for it.
@@ -166,7 +161,7 @@ func (q *queue) leave(e *entry) {
 	for _, next := range e.next {
 		next.ahead = slices.DeleteFunc(next.ahead, func(other *entry) bool { return other == e })
 		if len(next.ahead) == 0 && next.leader == nil {
-			next.turn <- turn{members: []*entry{next}}
+			next.wake <- []*entry{next}
 		}
 	}
 	e.next, e.leader = nil, nil

@@ -158,7 +158,7 @@ func (s *server) dismiss(members []*entry) (rest []*entry) {
 			s.queue.leave(m)
 		}
 		if i > 0 {
-			m.turn <- turn{}
+			m.wake <- nil
 		}
 	}
 	return rest

@@ -22,9 +22,9 @@ const (
 	pauseMin = time.Millisecond
 	// pauseMax leaves handshakes a fifth of the time in a process that is never idle.
 	pauseMax = 4 * burst
-	// catchUpInterval is Go's time slice, and catchUpTurns take about one burst. See catchUp.
+	// catchUpInterval is Go's time slice, and catchUpTasks take about one burst. See catchUp.
 	catchUpInterval = 10 * time.Millisecond
-	catchUpTurns    = 6
+	catchUpTasks    = 6
 )
 
 // A Class is a kind of computation with a queue of its own.
@@ -48,25 +48,25 @@ type Gate struct {
 	slots   int
 	resting sync.WaitGroup
 
-	mu     sync.Mutex // guards the fields below and the turns; never held across I/O
-	free   []*slot    // empty if any turn waits
+	mu     sync.Mutex // guards the fields below and the tasks; never held across I/O
+	free   []*slot    // empty if any task waits
 	queues map[Class]*queue
 	next   int // index in rotation
 
-	computing int  // turns between Wait and Leave
+	computing int  // tasks between Wait and Leave
 	watching  bool // catchUp is scheduled
-	advanced  bool // a regular slot has begun a turn since catchUp last ran
+	advanced  bool // a regular slot has begun a task since catchUp last ran
 }
 
 // A slot is the right to use one CPU.
 type slot struct {
 	worked time.Duration // since its last pause
-	left   time.Time     // when its last turn ended
-	extra  bool          // it lasts for one turn
+	left   time.Time     // when its last task ended
+	extra  bool          // it lasts for one task
 }
 
-// A Turn is a position in a queue, and then the use of a slot. It belongs to one goroutine.
-type Turn struct {
+// A Task is a position in a queue, and then the use of a slot. It belongs to one goroutine.
+type Task struct {
 	gate  *Gate
 	wake  func()
 	ready chan struct{} // closed once slot is set
@@ -87,10 +87,10 @@ func New(slots int) *Gate {
 	return g
 }
 
-// Join requests a slot for a peer at address, and reports whether the turn was queued. If so, the
-// gate calls wake, which must not block, when the turn gets a slot. The caller must call Leave.
-func (g *Gate) Join(class Class, address string, wake func()) (t *Turn, queued bool) {
-	t = &Turn{gate: g, wake: wake, ready: make(chan struct{})}
+// Join requests a slot for a peer at address, and reports whether the task was queued. If so, the
+// gate calls wake, which must not block, when the task gets a slot. The caller must call Leave.
+func (g *Gate) Join(class Class, address string, wake func()) (t *Task, queued bool) {
+	t = &Task{gate: g, wake: wake, ready: make(chan struct{})}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if len(g.free) == 0 {
@@ -107,8 +107,8 @@ func (g *Gate) Join(class Class, address string, wake func()) (t *Turn, queued b
 	return t, false
 }
 
-// Wait returns once the turn has a slot. The caller must not block until it has called Leave.
-func (t *Turn) Wait() {
+// Wait returns once the task has a slot. The caller must not block until it has called Leave.
+func (t *Task) Wait() {
 	<-t.ready
 	g := t.gate
 	g.mu.Lock()
@@ -121,8 +121,8 @@ func (t *Turn) Wait() {
 	}
 }
 
-// Leave gives up the turn's position or its slot.
-func (t *Turn) Leave() {
+// Leave gives up the task's position or its slot.
+func (t *Task) Leave() {
 	g := t.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -153,7 +153,7 @@ func (g *Gate) rest(s *slot) {
 	g.passLocked(s)
 }
 
-// passLocked gives s to the next turn, if one waits.
+// passLocked gives s to the next task, if one waits.
 func (g *Gate) passLocked(s *slot) {
 	for range rotation {
 		t := g.queues[Class(rotation[g.next])].pop()
@@ -168,14 +168,14 @@ func (g *Gate) passLocked(s *slot) {
 	g.free = append(g.free, s)
 }
 
-// catchUp starts extra turns while the slots' own turns cannot get a CPU. If an application keeps
-// 20 goroutines busy, a woken goroutine runs 200 ms later, and a slot would serve only five turns
+// catchUp starts extra tasks while the slots' own tasks cannot get a CPU. If an application keeps
+// 20 goroutines busy, a woken goroutine runs 200 ms later, and a slot would serve only five tasks
 // per second. A timer's function does not wait behind those goroutines.
 func (g *Gate) catchUp() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !g.advanced {
-		for range min(g.waitingLocked(), catchUpTurns*(g.slots-g.computing)) {
+		for range min(g.waitingLocked(), catchUpTasks*(g.slots-g.computing)) {
 			g.passLocked(&slot{extra: true})
 		}
 	}
@@ -185,10 +185,10 @@ func (g *Gate) catchUp() {
 	}
 }
 
-// Close waits for the slots' pauses to end. Every turn must have left.
+// Close waits for the slots' pauses to end. Every task must have left.
 func (g *Gate) Close() { g.resting.Wait() }
 
-// Waiting returns the number of queued turns.
+// Waiting returns the number of queued tasks.
 func (g *Gate) Waiting() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -197,7 +197,7 @@ func (g *Gate) Waiting() int {
 
 func (g *Gate) waitingLocked() (n int) {
 	for _, q := range g.queues {
-		n += q.turns.Len()
+		n += q.tasks.Len()
 	}
 	return n
 }

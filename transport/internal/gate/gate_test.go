@@ -10,20 +10,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// served queues turns behind a busy slot, and returns the order in which they get it. A turn's name
+// served queues tasks behind a busy slot, and returns the order in which they get it. A task's name
 // is its class, its address and a number.
 func served(t *testing.T, names string) string {
 	g := New(1)
 	current, _ := g.Join(Client, "", nil)
-	turns := make(map[string]*Turn)
+	tasks := make(map[string]*Task)
 	var order []string
 	for name := range strings.FieldsSeq(names) {
-		turns[name], _ = g.Join(Class(name[0]), name[1:2], func() { order = append(order, name) })
+		tasks[name], _ = g.Join(Class(name[0]), name[1:2], func() { order = append(order, name) })
 	}
-	for i := range len(turns) {
-		require.Equal(t, len(turns)-i, g.Waiting())
+	for i := range len(tasks) {
+		require.Equal(t, len(tasks)-i, g.Waiting())
 		current.Leave()
-		current = turns[order[i]]
+		current = tasks[order[i]]
 	}
 	for _, q := range g.queues {
 		require.Empty(t, q.byAddress)
@@ -47,9 +47,9 @@ func TestOrder(t *testing.T) {
 // compute uses a slot for d, and returns how long it waited for it.
 func compute(g *Gate, d time.Duration) time.Duration {
 	joined := time.Now()
-	turn, _ := g.Join(Client, "", func() {})
-	defer turn.Leave()
-	turn.Wait()
+	task, _ := g.Join(Client, "", func() {})
+	defer task.Leave()
+	task.Wait()
 	waited := time.Since(joined)
 	time.Sleep(d)
 	return waited
@@ -82,14 +82,14 @@ func TestExtraTurnsStartOnlyWhileASlotGetsNoCPU(t *testing.T) {
 		g := New(1)
 		for range 2 {
 			slow, _ := g.Join(Client, "", nil)
-			for range 3 * catchUpTurns {
+			for range 3 * catchUpTasks {
 				go compute(g, 0)
 			}
 			time.Sleep(3*catchUpInterval + pauseMin)
-			require.Equal(t, catchUpTurns, g.Waiting())
+			require.Equal(t, catchUpTasks, g.Waiting())
 			slow.Wait()
 			time.Sleep(time.Second)
-			require.Equal(t, catchUpTurns, g.Waiting())
+			require.Equal(t, catchUpTasks, g.Waiting())
 			slow.Leave()
 			time.Sleep(time.Second)
 			require.Zero(t, g.Waiting())
