@@ -228,7 +228,7 @@ func testProcessAtTheOldAddressStops(t *testing.T) {
 	w := newTestCluster(t, 3, nil)
 	c := w.follower()
 	c.port.Close()
-	c.gate.breakAll()
+	c.listener.breakAll()
 	twin := w.startCopy(c, true)
 	w.ready(twin)
 	w.wantStoppedBecause(c, "--moved")

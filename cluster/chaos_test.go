@@ -197,7 +197,7 @@ func (w *testCluster) injectFault(random *rand.Rand) {
 		w.partition()
 	case 2:
 		for _, c := range w.all() {
-			c.gate.breakAll()
+			c.listener.breakAll()
 		}
 	default:
 		_ = victim.Transfer(w.ctx()) // a failure has no effect

@@ -147,7 +147,7 @@ func testBrokenConnectionsKeepTheLeader(t *testing.T) {
 	term := leader.raft.CurrentTerm()
 	for range 20 {
 		for _, c := range w.all() {
-			c.gate.breakAll()
+			c.listener.breakAll()
 		}
 		w.do(follower, api.Command{Op: api.OpRead, Nonce: backend.NewNonce()})
 	}

@@ -65,7 +65,7 @@ type testNode struct {
 	internalNode
 	id           string
 	address      string
-	gate         *gate
+	listener     *breakable
 	port         *transport.Port
 	stateMachine *testFSM
 	disk         bubble.Mutex // while locked, the node's log writes block
@@ -123,43 +123,43 @@ func (b *testFSM) Apply(log *raft.Log) any {
 	return b.FSM.Apply(log)
 }
 
-// A gate is a listener that can close all connections that it has accepted.
-type gate struct {
+// A breakable listener can close all connections that it has accepted.
+type breakable struct {
 	net.Listener
 	mu   sync.Mutex
 	open map[net.Conn]struct{}
 }
 
-type gated struct {
+type breakableConn struct {
 	net.Conn
-	gate *gate
+	listener *breakable
 }
 
-func (g *gate) Accept() (net.Conn, error) {
+func (g *breakable) Accept() (net.Conn, error) {
 	c, err := g.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	out := &gated{c, g}
+	out := &breakableConn{c, g}
 	g.open[out] = struct{}{}
 	return out, nil
 }
 
-func (c *gated) Close() error {
-	c.gate.mu.Lock()
-	delete(c.gate.open, c)
-	c.gate.mu.Unlock()
+func (c *breakableConn) Close() error {
+	c.listener.mu.Lock()
+	delete(c.listener.open, c)
+	c.listener.mu.Unlock()
 	return c.Conn.Close()
 }
 
 // breakAll closes all accepted connections.
-func (g *gate) breakAll() {
+func (g *breakable) breakAll() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for c := range g.open {
-		c.(*gated).Conn.Close()
+		c.(*breakableConn).Conn.Close()
 	}
 }
 
@@ -235,8 +235,8 @@ func (w *testCluster) listen(id string) {
 	c := w.nodes[id]
 	l, err := w.wiring.Network.Listen(cmp.Or(c.address, "127.0.0.1:0"))
 	require.NoError(w.t, err)
-	c.gate = &gate{Listener: l, open: make(map[net.Conn]struct{})}
-	c.port = transport.NewPort(c.gate, transport.Options{Network: w.wiring.Network})
+	c.listener = &breakable{Listener: l, open: make(map[net.Conn]struct{})}
+	c.port = transport.NewPort(c.listener, transport.Options{Network: w.wiring.Network})
 	c.address = l.Addr().String()
 }
 
@@ -313,7 +313,7 @@ func (w *testCluster) partition(some ...*testNode) {
 	}
 	w.mu.Unlock()
 	for _, c := range w.all() {
-		c.gate.breakAll()
+		c.listener.breakAll()
 	}
 }
 
@@ -324,7 +324,7 @@ func (w *testCluster) blockStreams(kind transport.Kind, silent bool) {
 	w.mu.Unlock()
 	if silent {
 		for _, c := range w.all() {
-			c.gate.breakAll()
+			c.listener.breakAll()
 		}
 	}
 }

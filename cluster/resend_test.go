@@ -116,7 +116,7 @@ func testResendOnANewStream(t *testing.T) {
 	before := follower.Metrics()
 	w.lose(follower, math.MaxInt32) // so that only a new stream helps, even if it is slow to open
 	a := w.submit(follower, p.acquire("n", 0))
-	w.leader().gate.breakAll() // without an election
+	w.leader().listener.breakAll() // without an election
 	a.wantOK()
 	m := follower.Metrics()
 	if m.ResentRoute == before.ResentRoute || m.ResentRefused != before.ResentRefused ||

@@ -19,8 +19,8 @@ import (
 // attempt often is.
 const attemptsMax = 3
 
-// A gate decides which ratios are too low.
-type gate struct {
+// A threshold decides which ratios are too low.
+type threshold struct {
 	below    float64
 	accepted map[string]float64 // see baseline
 }
@@ -69,7 +69,7 @@ func before(ctx context.Context, e *bench.Env) error {
 		fmt.Printf("Before: commit %.12s. Now: this tree. Medians of %d runs of %v each; "+
 			"a ratio above 1 is an improvement.\n\n"+format, *commit, e.Rounds, e.Duration, "", "BEFORE", "NOW", "RATIO")
 	}
-	g := gate{*below, base.accepted}
+	g := threshold{*below, base.accepted}
 	var slower []string
 	for _, t := range selected {
 		rows, low, err := g.compare(ctx, t.figures, cmp.Or(t.rounds, e.Rounds), t.on(earlier), t.on(now))
@@ -119,7 +119,7 @@ func copyBuild(e *bench.Env, name, program string) (*build, error) {
 
 // compare alternates the two builds, starting and ending with the earlier one. It returns a row per
 // figure, and the figures that are still too low on the last attempt.
-func (g *gate) compare(
+func (g *threshold) compare(
 	ctx context.Context, figures []string, rounds int, earlier, now bench.Contender,
 ) (rows []row, low []string, err error) {
 	for attempt := 0; attempt == 0 || low != nil && attempt < attemptsMax; attempt++ {
@@ -145,7 +145,7 @@ func (g *gate) compare(
 
 // row compares each run of this tree with the geometric mean of the earlier build's adjacent runs,
 // so a host that slows down steadily does not skew the ratio.
-func (g *gate) row(figure string, before, now []float64) row {
+func (g *threshold) row(figure string, before, now []float64) row {
 	adjacent := make([]float64, len(now))
 	for i := range now {
 		adjacent[i] = math.Sqrt(before[i] * before[i+1])

@@ -32,7 +32,7 @@ func TestSlowdown(t *testing.T) {
 		"in the first three runs":       {[]float64{1}, []float64{2, 2, 2, 1, 1, 1}, false},
 		"as the machine becomes slower": {[]float64{1, 4, 16, 64}, []float64{2, 8, 32}, false},
 	} {
-		p := gate{below: 0.7, accepted: map[string]float64{"half as fast, and accepted": 0.4}}
+		p := threshold{below: 0.7, accepted: map[string]float64{"half as fast, and accepted": 0.4}}
 		rows, low, err := p.compare(t.Context(), []string{name}, 3, replay(c.before), replay(c.now))
 		if err != nil || (low != nil) != c.low {
 			t.Errorf("%s: too low: %v, %v\n%v", name, low, err, rows)

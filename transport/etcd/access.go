@@ -31,7 +31,7 @@ const (
 	onOthers = " (other holder)"
 )
 
-// allow is the server's access.Gate. Watches are checked individually when they start.
+// allow is the server's access.Allow. Watches are checked individually when they start.
 func (s *server) allow(ctx context.Context, method string, request any) error {
 	err := check(s.service.Authorizer.CallerOf(ctx), method, request)
 	if errors.Is(err, backend.ErrUnsupported) {

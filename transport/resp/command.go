@@ -82,9 +82,9 @@ type call struct {
 	undoes    bool                 // the node runs it to push an item back
 	taker
 	turnTaker
-	readOnly, tracks bool        // the command only reads; the connection tracks keys
-	runs             *usage.Gate // the gate it has entered; nil after leaving
-	entry            *entry      // nil until it is its connection's first command, or in a group
+	readOnly, tracks bool             // the command only reads; the connection tracks keys
+	runs             *usage.Semaphore // the one it has entered; nil after leaving
+	entry            *entry           // nil until it is its connection's first command, or in a group
 
 	denied map[keyAction]error // denials already in the audit log
 }

@@ -25,7 +25,7 @@ func (c *conn) begin(x *call) (first bool) {
 	}
 	c.calls = append(c.calls, x)
 	if len(c.calls) > 1 {
-		x.leave() // an earlier command might be waiting for this identity's gate
+		x.leave() // an earlier command might be waiting for this identity's semaphore
 	}
 	return len(c.calls) == 1
 }

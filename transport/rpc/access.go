@@ -13,7 +13,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 )
 
-// allow is the access.Gate for the server's calls. service.Conn checks a stream's commands
+// allow is the access.Allow for the server's calls. service.Conn checks a stream's commands
 // individually.
 func (s *Server) allow(ctx context.Context, method string, request any) error {
 	if method != lockdv1.Lockd_Stream_FullMethodName { // which sends its hello first: see stream.run

@@ -63,12 +63,12 @@ func BearerToken(header string) string {
 	return strings.TrimSpace(header)
 }
 
-// A Gate authorizes a gRPC call before it runs. method is the full name, /package.Service/Method.
+// An Allow authorizes a gRPC call before it runs. method is the full name, /package.Service/Method.
 // request is nil for a client stream, whose messages the service must check itself.
-type Gate func(ctx context.Context, method string, request any) error
+type Allow func(ctx context.Context, method string, request any) error
 
-// Gated wraps every method of a gRPC service in a gate.
-func Gated(service grpc.ServiceDesc, allow Gate) grpc.ServiceDesc {
+// Gated wraps every method of a gRPC service in a call of allow.
+func Gated(service grpc.ServiceDesc, allow Allow) grpc.ServiceDesc {
 	service.Methods, service.Streams = slices.Clone(service.Methods), slices.Clone(service.Streams)
 	for i := range service.Methods {
 		m := &service.Methods[i]
@@ -102,7 +102,7 @@ func Gated(service grpc.ServiceDesc, allow Gate) grpc.ServiceDesc {
 type gatedStream struct {
 	grpc.ServerStream
 	method string
-	allow  Gate
+	allow  Allow
 }
 
 // RecvMsg implements grpc.ServerStream.

@@ -244,9 +244,9 @@ type request struct {
 	endsHolds atomic.Bool // see SetEndsHolds
 	expires   api.Instant
 
-	mu      sync.Mutex  // guards the fields below; a gateway's request can outlive its client
-	gate    *usage.Gate // that Run has entered; nil after Yield
-	free    func()      // see UntilReplied
+	mu      sync.Mutex       // guards the fields below; a gateway's request can outlive its client
+	gate    *usage.Semaphore // that Run has entered; nil after Yield
+	free    func()           // see UntilReplied
 	replied bool
 }
 

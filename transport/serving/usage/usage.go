@@ -92,9 +92,9 @@ type Account struct {
 	table    *Table
 	used     [resources]atomic.Int64
 
-	Running    Gate // short requests
-	Delivering Gate // stream deliveries
-	Opening    Gate // starting streams and watches
+	Running    Semaphore // short requests
+	Delivering Semaphore // stream deliveries
+	Opening    Semaphore // starting streams and watches
 }
 
 // Of returns the account of an identity.
@@ -104,7 +104,7 @@ func (t *Table) Of(identity string) *Account {
 	}
 	a, found := t.accounts.LoadOrStore(identity, &Account{
 		identity: identity, table: t,
-		Running: Gate{max: runningMax}, Delivering: Gate{max: deliveringMax}, Opening: Gate{max: openingMax},
+		Running: Semaphore{max: runningMax}, Delivering: Semaphore{max: deliveringMax}, Opening: Semaphore{max: openingMax},
 	})
 	if !found && t.known.Add(1) >= t.forgetAt.Load() {
 		t.forget()

@@ -20,8 +20,8 @@ const (
 	openingMax = 32
 )
 
-// A Gate is a FIFO semaphore that limits an identity's concurrent tasks.
-type Gate struct {
+// A Semaphore limits an identity's concurrent tasks, and admits them in FIFO order.
+type Semaphore struct {
 	max int64
 	in  atomic.Int64 // tasks that are running or waiting
 
@@ -31,36 +31,36 @@ type Gate struct {
 }
 
 // Enter waits for a slot and returns how long it waited. The task must call Leave when it finishes,
-// and before it waits for another task or for its client. Enter takes a lock only when the gate is
-// full.
-func (g *Gate) Enter() time.Duration {
-	if g.in.Add(1) <= g.max {
+// and before it waits for another task or for its client. Enter takes a lock only when all slots
+// are in use.
+func (s *Semaphore) Enter() time.Duration {
+	if s.in.Add(1) <= s.max {
 		return 0
 	}
-	g.mu.Lock()
-	if g.free > 0 {
-		g.free--
-		g.mu.Unlock()
+	s.mu.Lock()
+	if s.free > 0 {
+		s.free--
+		s.mu.Unlock()
 		return 0
 	}
 	began, turn := time.Now(), make(chan struct{})
-	g.queue = append(g.queue, turn)
-	g.mu.Unlock()
+	s.queue = append(s.queue, turn)
+	s.mu.Unlock()
 	<-turn
 	return time.Since(began)
 }
 
 // Leave lets the next task run.
-func (g *Gate) Leave() {
-	if g.in.Add(-1) < g.max {
+func (s *Semaphore) Leave() {
+	if s.in.Add(-1) < s.max {
 		return
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if len(g.queue) == 0 {
-		g.free++
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.queue) == 0 {
+		s.free++
 		return
 	}
-	close(g.queue[0])
-	g.queue = g.queue[1:]
+	close(s.queue[0])
+	s.queue = s.queue[1:]
 }
