@@ -16,7 +16,7 @@ import (
 
 // The leader serves a linearizable read from its own state, which needs no fsync. A follower asks
 // the leader for a read index and waits until it has applied that entry. If either fails, the node
-// sends a no-op command through the log. A node's concurrent reads share one such round.
+// sends a no-op command through the log. A node's concurrent reads share one such request.
 //
 // # Safety
 //
@@ -24,23 +24,23 @@ import (
 //
 // Assumptions:
 //
-//   - A round starts after all of its reads have begun. Enforced by [reads.join].
-//   - A quorum confirms the leader after the round has started. Enforced by [Node.confirmTerm].
+//   - A batch starts after all of its reads have begun. Enforced by [reads.join].
+//   - A quorum confirms the leader after the batch has started. Enforced by [Node.confirmTerm].
 //   - The leader has applied its takeover, and all that a follower might have acknowledged.
 //     Enforced by [Node.confirmLeader].
-//   - A read index is the response to this round's request. Enforced by [forward.Link.ReadIndex].
+//   - A read index is the response to this batch's request. Enforced by [forward.Link.ReadIndex].
 //   - The state has no mismatch, and no expiry is due, which only an entry can apply. Enforced by
 //     [machine.Machine.ViewAt].
 
-// reads groups concurrent reads into rounds.
+// reads groups concurrent reads into batches.
 type reads struct {
 	mu   sync.Mutex    // guards the fields below
-	next *round        // not yet sent, so reads may still join; or nil
-	last chan struct{} // the latest round's done channel, or nil
+	next *readBatch    // not yet sent, so reads may still join; or nil
+	last chan struct{} // the latest batch's done channel, or nil
 }
 
-// A round is one read command or confirmation, shared by the reads that wait for it.
-type round struct {
+// A readBatch is one read command or confirmation, shared by the reads that wait for it.
+type readBatch struct {
 	done chan struct{} // closed when view and err are set
 	view *fsm.View     // the state right after the command or confirmation
 	err  error
@@ -246,7 +246,7 @@ func (n *Node) readThroughLog(ctx context.Context) (*fsm.View, error) {
 	return n.logReads.join(n.sendRead).wait(ctx)
 }
 
-func (r *round) wait(ctx context.Context) (*fsm.View, error) {
+func (r *readBatch) wait(ctx context.Context) (*fsm.View, error) {
 	select {
 	case <-r.done:
 		return r.view, r.err
@@ -255,12 +255,12 @@ func (r *round) wait(ctx context.Context) (*fsm.View, error) {
 	}
 }
 
-// join returns the next round, which starts as soon as the previous one ends.
-func (r *reads) join(read func() (*fsm.View, error)) *round {
+// join returns the next batch, which starts as soon as the previous one ends.
+func (r *reads) join(read func() (*fsm.View, error)) *readBatch {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.next == nil {
-		next, before := &round{done: make(chan struct{})}, r.last
+		next, before := &readBatch{done: make(chan struct{})}, r.last
 		r.next, r.last = next, next.done
 		go func() {
 			defer close(next.done)

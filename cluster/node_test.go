@@ -58,7 +58,7 @@ func testInspectIsLinearizable(t *testing.T) {
 	}
 }
 
-// inFlight reports whether a round has been sent and has not completed.
+// inFlight reports whether a batch has been sent and has not completed.
 func (r *reads) inFlight() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -165,7 +165,7 @@ func (w *testCluster) occupy(leader *testNode) (busy []*submission) {
 func (n *testNode) delayReads() (resume func()) {
 	started, resumed := make(chan struct{}), make(chan struct{})
 	for {
-		round := n.logReads.join(func() (*fsm.View, error) {
+		batch := n.logReads.join(func() (*fsm.View, error) {
 			close(started)
 			<-resumed
 			return n.sendRead()
@@ -173,7 +173,7 @@ func (n *testNode) delayReads() (resume func()) {
 		select {
 		case <-started:
 			return sync.OnceFunc(func() { close(resumed) })
-		case <-round.done: // another reader had created it
+		case <-batch.done: // another reader had created it
 		}
 	}
 }

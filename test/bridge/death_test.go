@@ -26,7 +26,7 @@ import (
 
 var rounds = flag.Int("rounds", 4, "how often a bridge is killed, and how often one is paused, on each backend")
 
-// roundsAtOnce bounds the processes. A round mostly waits for its lease.
+// roundsAtOnce bounds the processes. An outage mostly waits for its lease.
 const roundsAtOnce = 8
 
 // No next holder starts while the old one's check passes.
@@ -38,7 +38,7 @@ func TestBridgeFailsUnderAHolder(t *testing.T) {
 		slots := make(chan struct{}, roundsAtOnce)
 		var running sync.WaitGroup
 		for i := range 2 * *rounds {
-			r := round{
+			r := outage{
 				url: url, rival: rival, driver: drivers()[i/2%2], kills: i%2 == 0, recovers: i/4%2 == 1,
 				ttl: time.Second,
 			}
@@ -57,8 +57,8 @@ func TestBridgeFailsUnderAHolder(t *testing.T) {
 	})
 }
 
-// A round kills or pauses the bridge of one holder, while a rival waits.
-type round struct {
+// An outage kills or pauses the bridge of one holder, while a rival waits.
+type outage struct {
 	url      string
 	rival    *lockapi.Client
 	driver   []string
@@ -68,7 +68,7 @@ type round struct {
 }
 
 // play returns false if a busy host has ended the grant before the fault.
-func (r *round) play(t *testing.T) bool {
+func (r *outage) play(t *testing.T) bool {
 	ctx, cancel := context.WithTimeout(t.Context(), kit.WaitTimeout+4*r.ttl)
 	defer cancel()
 	name := fmt.Sprint(t.Name(), "/", r.ttl)
@@ -130,7 +130,7 @@ func (r *round) play(t *testing.T) bool {
 	return true
 }
 
-func (r *round) inject(t *testing.T, bridges []int) {
+func (r *outage) inject(t *testing.T, bridges []int) {
 	if r.kills {
 		signal(bridges, syscall.SIGKILL)
 		return

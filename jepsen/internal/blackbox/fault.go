@@ -17,8 +17,8 @@ type Fault struct {
 	SameAs string
 
 	layer   layer
-	prepare func(*run, context.Context) error        // optional; runs before each round
-	inject  func(*run, context.Context, round) error // returns once the fault has ended
+	prepare func(*run, context.Context) error            // optional; runs before each injection
+	inject  func(*run, context.Context, injection) error // returns once the fault has ended
 }
 
 // A layer is what a fault acts on.
@@ -88,23 +88,23 @@ func (f Fault) Inapplicable(s clientdriver.Service) string {
 // A serverFault acts on some servers, which the history calls name.
 type serverFault func(r *run, ctx context.Context, servers []*server, name string, lasts time.Duration) error
 
-func onTarget(f serverFault) func(*run, context.Context, round) error {
-	return func(r *run, ctx context.Context, round round) error {
-		s, name, err := r.target(ctx, round)
+func onTarget(f serverFault) func(*run, context.Context, injection) error {
+	return func(r *run, ctx context.Context, in injection) error {
+		s, name, err := r.target(ctx, in)
 		if err != nil {
 			return err
 		}
-		return f(r, ctx, []*server{s}, name, round.lasts)
+		return f(r, ctx, []*server{s}, name, in.lasts)
 	}
 }
 
-func onAll(f serverFault) func(*run, context.Context, round) error {
-	return func(r *run, ctx context.Context, round round) error {
-		return f(r, ctx, r.servers, r.nameOfAll(), round.lasts)
+func onAll(f serverFault) func(*run, context.Context, injection) error {
+	return func(r *run, ctx context.Context, in injection) error {
+		return f(r, ctx, r.servers, r.nameOfAll(), in.lasts)
 	}
 }
 
-func (r *run) idle(ctx context.Context, round round) error {
-	wait.For(ctx, nil, round.lasts)
+func (r *run) idle(ctx context.Context, in injection) error {
+	wait.For(ctx, nil, in.lasts)
 	return nil
 }

@@ -18,13 +18,13 @@ const repaired = "the network is repaired"
 // WHO stands for its target.
 func fromCatalog(name, began, ended string) Fault {
 	f := nemesis.Named(name)
-	inject := func(r *run, ctx context.Context, round round) error {
-		hit, who, err := r.selectHosts(ctx, f.Target, round)
+	inject := func(r *run, ctx context.Context, in injection) error {
+		hit, who, err := r.selectHosts(ctx, f.Target, in)
 		if err != nil {
 			return err
 		}
 		r.note("%s", strings.Replace(began, "WHO", who, 1))
-		end := time.Now().Add(round.lasts)
+		end := time.Now().Add(in.lasts)
 		return r.undoAt(ctx, end, f.Inject(r.cluster(), hit), ended)
 	}
 	return Fault{Name: f.Name, Description: f.Description, layer: onServers, inject: inject}
@@ -33,12 +33,12 @@ func fromCatalog(name, began, ended string) Fault {
 // delayFault gives all hosts the same delay, so that a timeline can state it.
 func delayFault() Fault {
 	f := nemesis.Named("delay")
-	inject := func(r *run, ctx context.Context, round round) error {
+	inject := func(r *run, ctx context.Context, in injection) error {
 		delay := r.ttls(0.03, 0.2)
 		r.note("packets are delayed by %v", delay.Round(10*time.Millisecond))
 		c := r.cluster()
 		c.Delay = func() time.Duration { return delay }
-		return r.undoAt(ctx, time.Now().Add(round.lasts), f.Inject(c, c.Servers), repaired)
+		return r.undoAt(ctx, time.Now().Add(in.lasts), f.Inject(c, c.Servers), repaired)
 	}
 	return Fault{Name: f.Name, Description: f.Description + " by 3% to 20% of the TTL", layer: onServers, inject: inject}
 }
@@ -51,7 +51,7 @@ func (r *run) undoAt(ctx context.Context, end time.Time, undo nemesis.Undo, text
 	return undo()
 }
 
-func (r *run) selectHosts(ctx context.Context, t nemesis.Target, round round) (_ []*netns.Host, who string, _ error) {
+func (r *run) selectHosts(ctx context.Context, t nemesis.Target, in injection) (_ []*netns.Host, who string, _ error) {
 	switch t {
 	case nemesis.Holder:
 		c, err := r.holder(ctx)
@@ -60,7 +60,7 @@ func (r *run) selectHosts(ctx context.Context, t nemesis.Target, round round) (_
 		}
 		return []*netns.Host{c.host}, fmt.Sprint("client ", c.number), nil
 	case nemesis.Leader:
-		s, name, err := r.target(ctx, round)
+		s, name, err := r.target(ctx, in)
 		if err != nil {
 			return nil, "", err
 		}

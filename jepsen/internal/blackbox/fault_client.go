@@ -15,8 +15,8 @@ var (
 // A holderFault acts on a client between a read and its write, in that client's goroutine.
 type holderFault func(c *client, ctx context.Context, h *hold) error
 
-func onHolder(f holderFault) func(*run, context.Context, round) error {
-	return func(r *run, ctx context.Context, _ round) error {
+func onHolder(f holderFault) func(*run, context.Context, injection) error {
+	return func(r *run, ctx context.Context, _ injection) error {
 		outcome := make(chan error, 1)
 		select {
 		case r.interrupts <- func(c *client, h *hold) { outcome <- f(c, ctx, h) }:

@@ -59,7 +59,7 @@ func (r *run) backUp(ctx context.Context) (err error) {
 			})
 		})
 	}
-	r.awaitHolds(ctx, 3) // the round notices a stall
+	r.awaitHolds(ctx, 3) // the injection notices a stall
 	return err
 }
 
@@ -128,7 +128,7 @@ func (r *run) slowDisks(ctx context.Context, servers []*server, name string, las
 
 // fillMemory partitions the holder, and lets its lock expire on full servers. They fill up only
 // shortly before that, because a full server cannot keep its waiters queued.
-func (r *run) fillMemory(ctx context.Context, _ round) (err error) {
+func (r *run) fillMemory(ctx context.Context, _ injection) (err error) {
 	everywhere := func(line, text string) error {
 		if err := each(r.servers, func(s *server) error { return r.try(ctx, s, line) }); err != nil {
 			return r.explain(ctx, fmt.Sprintf("the command %q failed: %v", line, err), r.servers...)

@@ -198,7 +198,7 @@ func (r *run) awaitReady(ctx context.Context, timeout time.Duration) *server {
 }
 
 // liveServers returns the servers that a fault can act on. A server that keeps exiting is not among
-// them, nor is one that has not recovered from an earlier round.
+// them, nor is one that has not recovered from an earlier injection.
 func (r *run) liveServers(ctx context.Context) (live []*server, err error) {
 	isDead := func(s *server) bool {
 		return s.host != nil && (s.started == 0 || r.now()-s.started < restartDelay || s.number == r.record.unready)
@@ -213,14 +213,14 @@ func (r *run) liveServers(ctx context.Context) (live []*server, err error) {
 	return live, nil
 }
 
-// target returns the server that a round hits, and its name. That is the leader, except in the
-// unpinned round, where it is any live server, and in a service without leaders.
-func (r *run) target(ctx context.Context, round round) (_ *server, name string, err error) {
-	s := round.live[r.rng.IntN(len(round.live))]
+// target returns the server that an injection hits, and its name. That is the leader, except in the
+// unpinned injection, where it is any live server, and in a service without leaders.
+func (r *run) target(ctx context.Context, in injection) (_ *server, name string, err error) {
+	s := in.live[r.rng.IntN(len(in.live))]
 	switch {
 	case len(r.servers) == 1:
 		return s, r.nameOfAll(), nil
-	case r.Service.Leader == "" || !round.pinned || r.record.unready > 0:
+	case r.Service.Leader == "" || !in.pinned || r.record.unready > 0:
 		return s, fmt.Sprint("server ", s.number), nil
 	}
 	for end := time.Now().Add(StallTimeout); time.Now().Before(end); {

@@ -162,8 +162,8 @@ func (r *run) execute(ctx context.Context) (err error) {
 	if c := r.awaitClients(ctx); c != nil {
 		return r.explain(ctx, fmt.Sprintf("client %d did not get to work, even without a fault", c.number))
 	}
-	for _, round := range r.rounds() {
-		switch err := r.inject(ctx, round); {
+	for _, in := range r.injections() {
+		switch err := r.inject(ctx, in); {
 		case errors.Is(err, errNoHolder):
 			r.update(func() { r.record.stalled = true })
 		case errors.Is(err, errUntested):
@@ -194,49 +194,49 @@ func (r *run) explain(ctx context.Context, what string, servers ...*server) (err
 	return err
 }
 
-// A round is one injection of the fault.
-type round struct {
+// An injection is one occurrence of the fault.
+type injection struct {
 	lasts time.Duration
 	// pinned means that the holder is in a long job, which shows whether it notices a loss. In the
-	// other round the lock keeps changing hands, so the fault hits acquires and releases.
+	// other one the lock keeps changing hands, so the fault hits acquires and releases.
 	pinned bool
 	live   []*server // when the fault begins
 }
 
-// rounds returns a fault that a lease survives, one that it does not, and one in between.
-func (r *run) rounds() []round {
-	return []round{
+// injections returns a fault that a lease survives, one that it does not, and one in between.
+func (r *run) injections() []injection {
+	return []injection{
 		{lasts: r.ttls(0.05, 0.2), pinned: true}, {lasts: r.ttls(3, 3.25), pinned: true}, {lasts: r.ttls(0.5, 1.25)},
 	}
 }
 
-// inject runs one round, and waits until the service has recovered or stalled.
-func (r *run) inject(ctx context.Context, round round) (err error) {
+// inject runs one injection, and waits until the service has recovered or stalled.
+func (r *run) inject(ctx context.Context, in injection) (err error) {
 	if r.Fault.prepare != nil {
 		if err := r.Fault.prepare(r, ctx); err != nil {
 			return err
 		}
 	}
-	r.update(func() { r.pinned = round.pinned })
+	r.update(func() { r.pinned = in.pinned })
 	if _, err := r.holder(ctx); err != nil {
 		return err
 	}
 	wait.For(ctx, nil, r.ttls(0, 0.3)) // any point between two renewals
-	if round.live, err = r.liveServers(ctx); err != nil {
+	if in.live, err = r.liveServers(ctx); err != nil {
 		return err
 	}
 	began := r.now()
-	if err := r.Fault.inject(r, ctx, round); err != nil {
+	if err := r.Fault.inject(r, ctx, in); err != nil {
 		return err
 	}
 	if s := r.awaitReady(ctx, StallTimeout); s != nil {
 		r.update(func() { r.record.unready = s.number })
 	}
-	if round.pinned {
+	if in.pinned {
 		// A holder that has missed its loss is exposed only by a successor, which might first
 		// have to reconnect. Its backoff grows with the length of the outage.
 		succeeded := func() bool { return r.record.workedSince(began) > 0 }
-		if r.await(ctx, min(r.TTL+2*round.lasts, 5*r.TTL/2), succeeded) {
+		if r.await(ctx, min(r.TTL+2*in.lasts, 5*r.TTL/2), succeeded) {
 			wait.For(ctx, nil, r.TTL/2)
 		}
 	}

@@ -47,7 +47,7 @@ func (t *Transport) checkEligible() error {
 	return nil
 }
 
-// A round is what a candidate knew when it requested pre-votes or votes.
+// A candidacy is what a candidate knew when it requested pre-votes or votes.
 //
 // Raft computes its quorum before the pre-vote, and requests votes from the voters that it knows
 // afterwards. A leader's entries normally end the round in between. But a candidate that has been
@@ -61,29 +61,29 @@ func (t *Transport) checkEligible() error {
 // quorum and the last entry of its pre-vote. The transport reads the quorum a moment after Raft,
 // whereas the last entry is in Raft's own request. That changes with the quorum, unless a snapshot
 // has replaced a longer log. Raft's last entry is then from an older term than any new voter's.
-type round struct {
+type candidacy struct {
 	term, lastIndex, lastTerm uint64
 	quorum                    int
 }
 
-// preVote is the round of this node's latest pre-vote.
+// preVote is the candidacy of this node's latest pre-vote.
 type preVote struct {
-	mu    sync.Mutex // guards round
-	round round
+	mu     sync.Mutex // guards latest
+	latest candidacy
 }
 
-func (p *preVote) set(r round) {
+func (p *preVote) set(c candidacy) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.round = r
+	p.latest = c
 }
 
 // allows reports whether votes may be requested: the election has no pre-vote, or nothing has
 // changed since.
-func (p *preVote) allows(r round) bool {
+func (p *preVote) allows(c candidacy) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.round.term != r.term || p.round == r
+	return p.latest.term != c.term || p.latest == c
 }
 
 // forgetEnded forgets the pre-vote unless Raft is still a candidate. The next election can be for
@@ -92,7 +92,7 @@ func (p *preVote) forgetEnded(r *raft.Raft) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if r.State() != raft.Candidate {
-		p.round = round{}
+		p.latest = candidacy{}
 	}
 }
 
@@ -103,7 +103,7 @@ func (t *Transport) RequestPreVote(
 	if err := t.checkEligible(); err != nil {
 		return err
 	}
-	t.preVote.set(round{q.Term, q.LastLogIndex, q.LastLogTerm, quorum(t.layer.Members.Configuration())})
+	t.preVote.set(candidacy{q.Term, q.LastLogIndex, q.LastLogTerm, quorum(t.layer.Members.Configuration())})
 	t.layer.elections.prepare(id)
 	err := t.overLiveStream(func() error { return t.NetworkTransport.RequestPreVote(id, at, q, a) })
 	if err == nil && a.Granted {
@@ -119,7 +119,7 @@ func (t *Transport) RequestVote(
 	if err := t.checkEligible(); err != nil {
 		return err
 	}
-	now := round{q.Term, q.LastLogIndex, q.LastLogTerm, quorum(t.layer.Members.Configuration())}
+	now := candidacy{q.Term, q.LastLogIndex, q.LastLogTerm, quorum(t.layer.Members.Configuration())}
 	//fault:candidate-keeps-its-quorum false
 	if !t.preVote.allows(now) {
 		return errRoundChanged

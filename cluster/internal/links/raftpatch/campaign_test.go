@@ -61,7 +61,7 @@ func TestNonVoterNeverLeads(t *testing.T) {
 	})
 }
 
-// The history in the comment of round, on real Raft nodes.
+// The history in the comment of candidacy, on real Raft nodes.
 //
 //fault:candidate-keeps-its-quorum
 func TestCandidateKeepsNoOldQuorum(t *testing.T) {
