@@ -24,10 +24,8 @@ type acquire struct {
 	wants   []api.LockSpec
 	gate    []api.LockSpec // what the state machine is asked for instead of wants
 	minHold time.Duration
-	waits   bool // if Redis refuses it
-	queues  bool // it waits in the Redis queue
-	nested  bool // it reads a lock within another grant
-	yields  bool // it reads a lock, and is not nested
+	waiting waitKind
+	reader  readerKind
 	began   time.Duration
 
 	decided chan struct{} // closed when result or err is set
@@ -61,6 +59,34 @@ type acquire struct {
 	inLine  *list.Element
 	arrival uint64        // orders the waiters of different lines
 	active  chan struct{} // closed when it may ask Redis
+}
+
+// A waitKind says what an acquire does if Redis refuses it.
+type waitKind uint8
+
+const (
+	waitsNever    waitKind = iota
+	waitsUnqueued          // it asks again, and has no position in Redis
+	waitsInQueue           // it waits in the Redis queue
+)
+
+// A readerKind says how an acquire that reads a lock treats waiting writers: see acquire.asker.
+type readerKind uint8
+
+const (
+	notReader      readerKind = iota
+	yieldingReader            // it waits for earlier writers
+	nestedReader              // it is within another grant, and passes all writers
+)
+
+func readerKindOf(specs []api.LockSpec, nested bool) readerKind {
+	switch {
+	case !slices.ContainsFunc(specs, func(w api.LockSpec) bool { return limitOf(&w) == 0 }):
+		return notReader
+	case nested:
+		return nestedReader
+	}
+	return yieldingReader
 }
 
 // stamp records the holds of a, which has entered all its names.
@@ -107,8 +133,7 @@ func (b *Backend) acquire(ctx context.Context, c api.Command, minHold time.Durat
 		a = s.acquires[c.Seq]
 		if a == nil {
 			first, a = true, b.newAcquire(s, &c, inner.Specs, minHold)
-			reads := slices.ContainsFunc(c.Specs, func(w api.LockSpec) bool { return limitOf(&w) == 0 })
-			a.nested, a.yields = reads && nested, reads && !nested
+			a.reader = readerKindOf(c.Specs, nested)
 			b.machine.Go(func() { b.decide(a, inner) })
 		}
 	}
@@ -132,7 +157,7 @@ func (b *Backend) acquire(ctx context.Context, c api.Command, minHold time.Durat
 func (b *Backend) newAcquire(s *session, c *api.Command, gate []api.LockSpec, minHold time.Duration) *acquire {
 	a := &acquire{
 		session: s, seq: c.Seq, owner: c.Owner, wants: slices.Clone(c.Specs), gate: gate, minHold: minHold,
-		shown: ownerFieldOf(c.Owner), waits: c.Wait != 0, queues: b.queues(c), began: b.now(),
+		shown: ownerFieldOf(c.Owner), waiting: b.waitKindOf(c), began: b.now(),
 		decided: make(chan struct{}), over: make(chan struct{}), wake: make(chan struct{}, 1), last: c.Seq,
 	}
 	s.acquires[c.Seq], b.gates[gate[0].Name] = a, a
@@ -144,7 +169,7 @@ func (b *Backend) decide(a *acquire, c api.Command) {
 	defer close(a.decided)
 	err := b.take(a)
 	var notYet error // the client would retry an error, and so wait
-	if !a.waits && errors.As(err, new(startError)) {
+	if a.waiting == waitsNever && errors.As(err, new(startError)) {
 		notYet, err = err, nil
 	}
 	if err == nil {

@@ -91,8 +91,8 @@ func (b *Backend) firstInLine(a *acquire) *acquire {
 // mustAsk reports whether earlier waiters might be waiting for a: it has this process's position in
 // Redis, it is a nested reader, or its owner holds one of its locks.
 func (b *Backend) mustAsk(a *acquire) bool {
-	//fault:redis-nested-reader-stays-in-line || a.nested -> || false
-	return a.position.id != "" || a.nested || slices.ContainsFunc(a.wants, func(w api.LockSpec) bool {
+	//fault:redis-nested-reader-stays-in-line || a.reader == nestedReader -> || false
+	return a.position.id != "" || a.reader == nestedReader || slices.ContainsFunc(a.wants, func(w api.LockSpec) bool {
 		return slices.ContainsFunc(b.names[w.Name].holds, func(h *localHold) bool {
 			return h.want.Kind == api.KindLock && h.session == a.session && h.owner == a.owner
 		})

@@ -72,8 +72,8 @@ func (n *name) admits(a *acquire, w *api.LockSpec, began time.Duration) (own *lo
 		case h.want.Kind != api.KindLock || w.Kind != api.KindLock:
 		case h.session != a.session || h.owner != a.owner:
 			// A writer behind readers needs its position in Redis, to hold back new ones.
-			//fault:redis-writer-waits-unseen && !a.queues -> && true
-			others = others || h.want.Mode == api.Exclusive || w.Mode == api.Exclusive && !a.queues
+			//fault:redis-writer-waits-unseen && a.waiting != waitsInQueue -> && true
+			others = others || h.want.Mode == api.Exclusive || w.Mode == api.Exclusive && a.waiting != waitsInQueue
 		case h.want.Mode != w.Mode:
 			return nil, api.Result{Status: api.StatusModeConflict}
 		case h.count >= api.ReentryMax:
@@ -83,7 +83,7 @@ func (n *name) admits(a *acquire, w *api.LockSpec, began time.Duration) (own *lo
 		}
 	}
 	busy := n.refused.want == *w && n.refused.at > began
-	if a.queues { // another acquire is queued for this process, and the name was not handed to a
+	if a.waiting == waitsInQueue { // another acquire is queued for this process, and the name was not handed to a
 		busy = n.queued != nil && n.queued != a && !a.position.handedOff()
 	}
 	if others || busy {
@@ -132,7 +132,7 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []api.LockSpec
 		return nil, nil // the state machine will report why
 	}
 	ahead := b.aheadOf(a)
-	if ahead != nil && a.waits {
+	if ahead != nil && a.waiting != waitsNever {
 		a.refuse(0, api.Result{Status: api.StatusBusy})
 		return nil, nil
 	}
@@ -159,7 +159,7 @@ func (b *Backend) enter(a *acquire, began time.Duration) (missing []api.LockSpec
 	}
 	// Redis would let a try overtake a waiter without a position. But if that waiter's requests
 	// fail, the lock might stay free, and a refusal would hide the outage.
-	if ahead != nil && ahead.queues && ahead.position.id == "" && !ahead.failed {
+	if ahead != nil && ahead.waiting == waitsInQueue && ahead.position.id == "" && !ahead.failed {
 		a.refuse(0, api.Result{Status: api.StatusBusy})
 		return nil, nil
 	}

@@ -45,10 +45,16 @@ type position struct {
 // to a key that has since expired.
 func (p *position) handedOff() bool { return p.id != "" && p.handed > p.last }
 
-// queues reports whether an acquire can have a position. Redis can only hand off a single exclusive
-// lock.
-func (b *Backend) queues(c *api.Command) bool {
-	return c.Wait != 0 && len(b.masters) == 1 && len(c.Specs) == 1 && limitOf(&c.Specs[0]) < 0
+// waitKindOf returns how an acquire waits. Redis can only hand off a single exclusive lock, so no
+// other acquire has a position.
+func (b *Backend) waitKindOf(c *api.Command) waitKind {
+	switch {
+	case c.Wait == 0:
+		return waitsNever
+	case len(b.masters) == 1 && len(c.Specs) == 1 && limitOf(&c.Specs[0]) < 0:
+		return waitsInQueue
+	}
+	return waitsUnqueued
 }
 
 // identify returns a's position, or a new id that may get one. From now on the name can be handed
@@ -59,7 +65,7 @@ func (b *Backend) identify(a *acquire) position {
 		p.id = fmt.Sprintf("%s%s:%d:%s:", mark, b.process, b.asked.Add(1), a.session.label)
 		p.drawn = b.now()
 	}
-	if a.queues {
+	if a.waiting == waitsInQueue {
 		a.position, b.positions[p.id] = p, a
 	}
 	return p
@@ -70,7 +76,7 @@ func (b *Backend) recordPosition(a *acquire, id string, sent time.Duration, t *a
 	shown := a.shown
 	a = cmp.Or(b.positions[id], a) // its heir, if it has ended
 	switch {
-	case !a.queues:
+	case a.waiting != waitsInQueue:
 	case a.isOver(): // it ended before the response, perhaps before the request
 		b.clearPosition(a)
 		b.releaseLater([]*localHold{{want: a.wants[0], id: id}})

@@ -17,13 +17,14 @@ import (
 // writer out forever. It passes later writers, so those cannot do the same to it. A nested reader
 // passes all: a writer might be waiting for a grant that encloses it, in any process.
 func (a *acquire) asker(id string, now time.Duration) asker {
-	//fault:redis-readers-starve-writer a.yields -> false
-	from := asker{yields: a.yields, waited: now - a.began}
-	switch {
-	case a.queues:
+	//fault:redis-readers-starve-writer a.reader == yieldingReader -> false
+	from := asker{yields: a.reader == yieldingReader, waited: now - a.began}
+	switch a.waiting {
+	case waitsInQueue:
 		from.who = id
-	case a.waits:
+	case waitsUnqueued:
 		from.who = someOthers
+	case waitsNever:
 	}
 	return from
 }
@@ -107,7 +108,7 @@ func (b *Backend) noteForeign(a *acquire, missing []api.LockSpec, t *acquireRepl
 	blamed, _ := t.refusal.Blamed()
 	for i := range missing {
 		var why error
-		if a.waits && i == blamed && (t.reason == reasonForeign || t.reason == reasonData) {
+		if a.waiting != waitsNever && i == blamed && (t.reason == reasonForeign || t.reason == reasonData) {
 			why = errors.New("waiting for " + describeForeign(b.masters[0].prefix+missing[i].Name))
 			if t.reason == reasonData {
 				b.warnOfData.Do(func() { b.trouble.Warn(why.Error()) })

@@ -17,7 +17,7 @@ func (b *Backend) wait(a *acquire) {
 	if len(b.masters) == 1 { // even without handoffs, this channel shows where the subscription is
 		b.listen.Do(func() { b.subscriptions[0].follow(b.own(), 1) })
 	}
-	if !a.queues {
+	if a.waiting != waitsInQueue {
 		for _, n := range b.subscriptions {
 			for _, w := range a.wants {
 				n.follow(w.Name, 1)
