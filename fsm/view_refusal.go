@@ -7,8 +7,8 @@ import (
 )
 
 // A Refusal says who was in an acquire's way at the moment when it ended without a grant. A later
-// read could not: the same entry can hand the lock on. Like a change, it is not replicated and takes
-// no steps.
+// read could not: the same entry can hand the lock on. Like a change, it is not replicated and
+// takes no steps.
 type Refusal struct {
 	// Kind, Session and Seq identify the outcome that tells the client: the response to the acquire
 	// or to its OpAbandon, or the event of its timeout.

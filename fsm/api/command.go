@@ -91,7 +91,8 @@ type Command struct {
 	// is StatusBusy if another grant has, and StatusNotHeld if there is no such hold.
 	Resume bool
 
-	// Changing or ending a grant or a wait: OpRelease, OpExtend, OpKeep, OpDetach, OpAbandon, OpForce.
+	// Changing or ending a grant or a wait: OpRelease, OpExtend, OpKeep, OpDetach, OpAbandon,
+	// OpForce.
 
 	// Void marks the release of a grant that the client never received, so that MinHold does not
 	// apply.

@@ -172,8 +172,8 @@ const (
 	OpReclaim
 
 	// OpDetach replaces one of the sender's grants, of the one name in Specs, by a hold that lasts
-	// for MaxHold, and that an acquire with the same HoldKey can resume: see fsm/ticket.go. The status
-	// is StatusModeConflict unless the grant is all that holds one lock, exclusively.
+	// for MaxHold, and that an acquire with the same HoldKey can resume: see fsm/ticket.go. The
+	// status is StatusModeConflict unless the grant is all that holds one lock, exclusively.
 	//
 	//	fields   Grant, Specs, MaxHold
 	//	options  HoldKey

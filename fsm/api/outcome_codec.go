@@ -71,8 +71,8 @@ func (o *Outcome) codeHead(x *codec.Coder[[]byte]) {
 
 // Bits that say which groups of a result's fields are present. Absent fields are zero.
 //
-// The first three groups are frozen. Encode any new one as a single text, after those with lower bits,
-// so that older clients can skip it.
+// The first three groups are frozen. Encode any new one as a single text, after those with lower
+// bits, so that older clients can skip it.
 const (
 	hasGrant   = 1 << iota // grant, token, until, count
 	hasSession             // session, value, position

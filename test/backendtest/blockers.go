@@ -54,7 +54,7 @@ func namesHolder(t *testing.T, b backend.Backend) {
 		}
 	}
 	next := holder.queue(holder.Mutex(n).WithNote("bob", ""), 1)
-	u.blockedBy("bob", func() (*lockapi.Grant, error) {
+	_ = u.blockedBy("bob", func() (*lockapi.Grant, error) {
 		ctx, cancel := context.WithCancel(u.ctx)
 		defer cancel()
 		p := u.Mutex(n).AcquireAsync(ctx)
@@ -77,7 +77,7 @@ func namesOthers(t *testing.T, b backend.Backend) {
 	n := name("read")
 	own := u.take(reading{u.RWMutex(n).WithNote("myself", "")})
 	other.take(reading{other.RWMutex(n).WithNote("anna", "")})
-	u.blockedBy("anna", func() (*lockapi.Grant, error) { return own.TryUpgrade(u.ctx) })
+	_ = u.blockedBy("anna", func() (*lockapi.Grant, error) { return own.TryUpgrade(u.ctx) })
 	other.queue(other.RWMutex(n).WithNote("bob", ""), 1)
 	if e := u.blockedBy("bob", func() (*lockapi.Grant, error) { return u.RWMutex(n).TryRAcquire(u.ctx) }); !e.Queued {
 		t.Errorf("%#v", *e)

@@ -20,7 +20,8 @@ func TestBlockerOmitsAKeysValue(t *testing.T) {
 }
 
 func TestBlockerTravelsInAnOutcome(t *testing.T) {
-	sent := api.Outcome{Kind: api.OutcomeResponse, Key: api.Key{Class: api.ClassSeq}, Result: api.Refused(api.StatusBusy, 0)}
+	sent := api.Outcome{Kind: api.OutcomeResponse, Key: api.Key{Class: api.ClassSeq}}
+	sent.Result.Status = api.StatusBusy
 	sent.Result.SetBlocker(api.Blocker{Name: "x", Who: "anna", Why: "freeze", Role: api.BlockerHolds, For: 5, Left: 7})
 	for _, decode := range []func([]byte, *api.Outcome) (int, error){api.DecodeOutcome, api.DecodeClientOutcome} {
 		var got api.Outcome
