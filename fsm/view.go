@@ -265,3 +265,249 @@ func showListener(h *api.HolderView, n *listener) {
 		h.Recalled = h.Recalled || n.recalled
 	}
 }
+
+// api/availability.go tells readers whether a name is taken. This file adds what only the state
+// knows.
+
+// listFirstInLine replaces the last of a truncated list of waiters with the first in line, if none
+// of them is in line. Otherwise the name would appear to be available.
+func (v *View) listFirstInLine(l *lock, shown *api.LockView) {
+	if n := len(shown.Waiters); n == 0 || n == int(l.waiting) || shown.FirstInLine() != nil {
+		return
+	}
+	yielding := 0
+	for e := range from(v.lines, firstOf(l.name)) {
+		if e.spec.Name != l.name {
+			return
+		}
+		if yielding == yieldingMax || !v.yields(l, e) {
+			shown.Waiters[len(shown.Waiters)-1] = v.showWaiter(e, l.waiting, new(session))
+			return
+		}
+		yielding++
+	}
+}
+
+// A Delay says what a waiter waits for.
+type Delay struct {
+	Waiter api.WaiterView
+	// Holder is the first of the holders that leave no room for it. If that is nil, the waiter is
+	// disconnected, or needs other names too.
+	Holder *api.HolderView
+	// Patient means that the request is like a campaign in an election: it is for this one mutex,
+	// has no timeout, is not a job's run or a manual hold, and keeps no other lock held
+	// (Command.Within, Command.Detect).
+	Patient bool
+}
+
+// FirstDelay explains the first wait in a name's queue. It returns false if there is none.
+func (b BriefView) FirstDelay(name string) (Delay, bool) {
+	e, found := firstFrom(b.of.queues, firstOf(name))
+	if !found || e.spec.Name != name {
+		return Delay{}, false
+	}
+	d := Delay{Waiter: b.of.showWaiter(e, 1, new(session))}
+	w := e.waiter
+	d.Patient = len(w.specs) == 1 && e.spec.Kind == api.KindLock && e.spec.Mode == api.Exclusive &&
+		w.deadline == 0 && !w.run.IsScheduled() && w.manual == nil && len(w.within) == 0 && !w.detect
+	if l := b.of.lock(name); l.holds > 0 && !l.fits(e.spec.Mode, e.spec.Permits, e.spec.Limit) {
+		d.Holder = &b.of.holders(l, 1, briefGrants, new(session))[0]
+	}
+	return d, true
+}
+
+// WaitChain explains what keeps a lock held: what one of its holders waits for, who holds that, and
+// so on, up to a holder that is not waiting. It is empty if no holder is waiting.
+func (v *View) WaitChain(name string) (links []api.Link) {
+	l := v.lock(name)
+	if l == nil {
+		return nil
+	}
+	var at *waiter
+	seenHolders := 0
+	l.holders.each(nil, func(g *grant) bool {
+		at = v.waitOf(g)
+		seenHolders++
+		return at == nil && seenHolders < waitChainHoldersMax
+	})
+	for seen := []*waiter(nil); at != nil && len(links) < api.LinksMax && !slices.Contains(seen, at); {
+		seen = append(seen, at)
+		link, next := v.reason(at)
+		if link.Name == "" {
+			break
+		}
+		links, at = append(links, link), next
+	}
+	return links
+}
+
+// waitOf returns a waiter that keeps a grant from being released, or nil.
+func (c *content) waitOf(g *grant) (blocked *waiter) {
+	h := g.holder()
+	first := queueEntry{waiter: &waiter{request: request{holder: h}}, spec: &api.LockSpec{}}
+	ordered.AscendFrom(c.ownerQueues, &first, func(e *queueEntry) bool {
+		if e.waiter.holder == h {
+			blocked = e.waiter
+		}
+		return false
+	})
+	if blocked == nil {
+		ordered.AscendFrom(c.nested, nestedWait{g.ref(), &waiter{}}, func(n nestedWait) bool {
+			if n.GrantRef == g.ref() {
+				blocked = n.waiter
+			}
+			return false
+		})
+	}
+	return blocked
+}
+
+// reason returns why a waiter is not granted: a holder of one of its names or, failing that, a
+// waiter ahead of it. next is that party's own wait, or nil.
+func (v *View) reason(w *waiter) (link api.Link, next *waiter) {
+	for i := range w.specs {
+		spec := &w.specs[i]
+		l := v.lock(spec.Name)
+		if l == nil || l.fits(spec.Mode, spec.Permits, spec.Limit) {
+			continue
+		}
+		seen := 0
+		l.holders.each(nil, func(g *grant) bool {
+			seen++
+			if seen > waitChainHoldersMax {
+				return false
+			}
+			if g.holder() == w.holder && g.mode != api.Counted && spec.Mode != api.Counted {
+				return true
+			}
+			link = api.Link{
+				Name: spec.Name, Mode: spec.Mode, Waiter: v.party(w.holder), Blocker: v.party(g.holder()), Has: g.mode,
+			}
+			next = v.waitOf(g)
+			return next == nil // prefer a holder that is waiting
+		})
+		if link.Name != "" {
+			return link, next
+		}
+	}
+	for i := range w.specs {
+		name := w.specs[i].Name
+		for e := range from(v.queues, firstOf(name)) {
+			if e.spec.Name != name || !e.waiter.beforeIn(name, &w.request) {
+				break
+			}
+			ahead := e.waiter
+			return api.Link{
+				Name: name, Mode: w.specs[i].Mode, Waiter: v.party(w.holder), Blocker: v.party(ahead.holder), Has: e.spec.Mode,
+				Waits: true,
+			}, ahead
+		}
+	}
+	return api.Link{}, nil
+}
+
+// These views let operators see which client uses how much, and evict it.
+
+// clientNamesMax is how many names a listing shows per session.
+const clientNamesMax = 3
+
+// Clients returns up to limit matching sessions with IDs above after, examining at most visits
+// sessions. last is where to continue, or 0 if there are no more.
+func (v *View) Clients(
+	f api.ClientFilter, after api.SessionID, limit, visits int,
+) (page []api.ClientView, last api.SessionID) {
+	last = v.Sessions(after, visits, func(g api.SessionSummary) {
+		if len(page) < limit && (f.Identity == "" || f.Identity == g.Identity) && strings.Contains(g.Label, f.Label) {
+			page = append(page, api.ClientView{SessionSummary: g})
+		}
+	})
+	if len(page) == limit {
+		last = page[limit-1].ID
+	}
+	for i := range page {
+		c := &page[i]
+		ss, _ := v.sessions.Get(&session{id: c.ID})
+		c.Age = v.now.Sub(ss.opened)
+		for g := range from(v.grants, &grant{session: c.ID}) {
+			if g.session != c.ID || len(c.HoldNames) == clientNamesMax {
+				break
+			}
+			c.HoldNames = append(c.HoldNames, g.name)
+		}
+		for w := range from(v.parked, &waiter{request: request{sender: c.ID}}) {
+			if w.sender != c.ID || len(c.WaitNames) == clientNamesMax {
+				break
+			}
+			c.WaitNames = append(c.WaitNames, w.specs[0].Name)
+		}
+	}
+	return page, last
+}
+
+// Identities returns up to limit identities whose names sort above after.
+func (v *View) Identities(after string, limit int) (page []api.IdentityView) {
+	for a := range from(v.accounts, &quota.Account{Identity: &identity{Name: after + "\x00"}}) {
+		if len(page) == limit {
+			break
+		}
+		shown := api.IdentityView{Name: a.Identity.Name}
+		for _, q := range a.Quotas(&v.total) {
+			shown.Quotas = append(shown.Quotas, api.Quota(q))
+		}
+		page = append(page, shown)
+	}
+	return page
+}
+
+// NearQuotas examines up to limit identities whose names sort above after, and calls visit for each
+// quota that one has nearly used up. last is where to continue, or "" if there are no more.
+func (b BriefView) NearQuotas(after string, limit int, visit func(identity string, q api.Quota)) (last string) {
+	v := b.of
+	// An identity can be near its quota only if it would also be with everyone's usage as its own.
+	if all := (quota.Account{Use: v.total}); all.Near(&v.total) == nil {
+		return ""
+	}
+	for a := range from(v.accounts, &quota.Account{Identity: &identity{Name: after + "\x00"}}) {
+		for _, q := range a.Near(&v.total) {
+			visit(a.Identity.Name, api.Quota(q))
+		}
+		limit--
+		if limit == 0 {
+			return a.Identity.Name
+		}
+	}
+	return ""
+}
+
+// A SessionlessHold is a hold of a client without a session.
+type SessionlessHold struct {
+	Name  string
+	Token api.Token
+}
+
+// SessionlessHolds calls visit for each of an identity's sessionless holds, until visit returns
+// false.
+func (v *View) SessionlessHolds(name string, visit func(SessionlessHold) bool) {
+	for g := range from(v.grants, &grant{session: api.ReservedSession}) {
+		if g.session != api.ReservedSession || g.identity.Title() == name && !visit(SessionlessHold{g.name, g.token}) {
+			return
+		}
+	}
+}
+
+// A SessionlessWait identifies a sessionless client's wait by the acquire that a node sent for it.
+type SessionlessWait struct {
+	Session api.SessionID // of the node
+	Seq     api.Seq
+}
+
+// SessionlessWaits calls visit for each of an identity's sessionless waits, until visit returns
+// false.
+func (v *View) SessionlessWaits(name string, visit func(SessionlessWait) bool) {
+	for w := range from(v.parked, &waiter{}) {
+		if w.session == api.ReservedSession && !w.isKeyspaceKey() && w.identity.Title() == name &&
+			!visit(SessionlessWait{w.sender, w.seq}) {
+			return
+		}
+	}
+}
