@@ -2,10 +2,22 @@ package cluster
 
 import (
 	"bytes"
+	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/cluster/internal/disk/failure"
+	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
+	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/test/kit/bubble"
+	"github.com/lockd-io/lockd/transport"
 )
 
 func testConfig() Config {
@@ -104,4 +116,86 @@ func TestConfigDefaults(t *testing.T) {
 	if got := c.advertised(bound); got != "n1.example:7600" {
 		t.Fatalf("got %v; want %v", got, "n1.example:7600")
 	}
+}
+
+func TestOverriddenFieldsAreRejected(t *testing.T) {
+	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
+	require.NoError(t, err)
+	defer port.Close()
+	for _, c := range []struct {
+		Config
+		field string // "" if it is valid
+	}{
+		{Config{Credentials: new(certs.Credentials)}, "Credentials"},
+		{Config{AwaitBackup: true}, "AwaitBackup"},
+		{Config{Listen: "127.0.0.1:1"}, "Listen"},
+		{Config{Listen: "127.0.0.2:0"}, "Listen"},
+		{Config{Listen: ":0"}, "Listen"},
+		{Config{Listen: "localhost:0"}, ""},
+		{Config{Listen: port.Addr().String()}, ""},
+	} {
+		c.ID, c.DataDir, c.Wiring = "a", "data", wiring.Extras{Port: port}
+		if err := c.Validate(); (err == nil) != (c.field == "") || err != nil && !strings.Contains(err.Error(), c.field) {
+			t.Errorf("%s %s: got %v; want an error only about that field, if any", c.field, c.Listen, err)
+		}
+	}
+}
+
+func TestIneffectiveFieldsAreLogged(t *testing.T) { bubble.Test(t, testIneffectiveFieldsAreLogged) }
+
+func testIneffectiveFieldsAreLogged(t *testing.T) {
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = log.Close() })
+	logger := slog.New(slog.NewTextHandler(log, nil))
+	w := newTestCluster(t, 1, func(c *Config) { c.Logger, c.Moved = logger, true })
+	only := w.leader()
+	w.kill(only)
+	w.tune = func(c *Config) { c.Logger, c.AwaitBackup = logger, true }
+	w.restart(only)
+	for _, setting := range []string{"moved", "await-backup"} {
+		w.until("a warning about "+setting, func() bool {
+			text, _ := os.ReadFile(log.Name())
+			return strings.Contains(string(text), setting+" has no effect")
+		})
+	}
+}
+
+// A directory keeps its locks for an offline backup and for a restart, but only with its own store.
+//
+//fault:other-log-store-accepted
+func TestDirectoryKeepsItsLogStore(t *testing.T) {
+	t.Parallel()
+	for own, other := range map[LogStore]LogStore{LogStoreWAL: LogStoreBoltDB, LogStoreBoltDB: ""} {
+		bubble.Run(t, string(own), func(t *testing.T) {
+			w := newTestCluster(t, 1, func(c *Config) { c.LogStore = own })
+			a := w.leader()
+			p := w.open(a, 1000*testTimeout)
+			require.NoError(t, a.raft.Snapshot().Error())
+			granted := w.do(a, p.acquire("held", api.Forever))
+			w.kill(a)
+
+			dir := filepath.Join(w.dir, a.id)
+			before := filesIn(t, dir)
+			_, err := Open(Config{ID: a.id, DataDir: dir, Listen: "127.0.0.1:0", LogStore: other, Wiring: w.wiring})
+			require.ErrorContains(t, err, "set log-store to "+string(own))
+			require.NotErrorIs(t, err, failure.ErrDamaged)
+			if filesIn(t, dir) != before {
+				t.Error("the directory has changed")
+			}
+
+			state, damage := salvage(t, dir)
+			require.NoError(t, damage)
+			require.GreaterOrEqual(t, state.LastToken(), granted.Token)
+			w.restart(a)
+			w.want(w.leader(), p.release(granted.Grant), api.StatusOK)
+		})
+	}
+}
+
+func TestInvalidLogStore(t *testing.T) {
+	c := Config{LogStore: "bolt"}
+	require.ErrorContains(t, c.Validate(), `LogStore "bolt": must be wal or boltdb`)
+	c = Config{LogStore: LogStoreBoltDB, Voters: 3}
+	require.ErrorContains(t, c.Validate(), "LogStore: cannot be used with Voters")
 }

@@ -125,3 +125,10 @@ func testLeaderCountsItselfAsLive(t *testing.T) {
 	own := incarnationOf(only.incarnation.attachNonce().Lo)
 	require.Contains(t, only.liveNodes().nodes, own.node, "the leader's own sessions count as dead")
 }
+
+// The leader decodes other nodes' nonces, so all builds must agree on the layout.
+func TestAttachNonceNamesItsIncarnation(t *testing.T) {
+	want := incarnation{node: hashNodeID("123456789"), boot: 0x1234} // the CRC-32 is cbf43926
+	require.Equal(t, want, incarnationOf(0xcbf439_1234_ffffff))
+	require.Equal(t, want, incarnationOf(want.attachNonce().Lo))
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"flag"
 	"fmt"
 	"io"
 	"log/slog"
@@ -27,8 +28,16 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/test/kit/bubble"
+	"github.com/lockd-io/lockd/test/kit/leaktest"
+	"github.com/lockd-io/lockd/test/kit/memnet"
 	"github.com/lockd-io/lockd/transport"
 )
+
+func TestMain(m *testing.M) {
+	// The clauses of the backend's contract run in real time, and mostly wait.
+	_ = flag.Set("test.parallel", "8") // never fails; the command line overrides it
+	leaktest.Main(m)
+}
 
 // testTimeout bounds every wait in a test. It is normally much longer than needed.
 const testTimeout = clustertest.Timeout
@@ -503,4 +512,22 @@ func (p *testSession) release(g api.GrantID) api.Command {
 
 func (p *testSession) attachment(renewal api.Seq) backend.Attachment {
 	return backend.Attachment{Session: p.id, Renewal: renewal, Secret: p.secret}
+}
+
+// testDelay is the one-way delay between nodes, as within a data center.
+const testDelay = 250 * time.Microsecond
+
+// A testHost runs nodes in virtual time. It has a network of its own.
+type testHost struct{ memnet.Host }
+
+func newTestHost() testHost { return testHost{memnet.New(testDelay).Host("127.0.0.1")} }
+
+func (h testHost) wiring() wiring.Extras { return wiring.Extras{Network: h, Clock: bubble.Clock} }
+
+// addresses returns n new addresses, in ascending order.
+func (h testHost) addresses(n int) (all []string) {
+	for range n {
+		all = append(all, h.Address())
+	}
+	return all
 }

@@ -3,15 +3,20 @@ package cluster
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/usage"
@@ -123,4 +128,65 @@ func testRecentStallsCount(t *testing.T) {
 	require.Equal(t, time.Minute, n.condition().WriteTime, "doctor would miss the slow disk")
 	time.Sleep(latenciesMeasuredFor + time.Second)
 	require.Empty(t, n.testedHealth(true).Unreliable)
+}
+
+// Operators are warned about a limit before clients are rejected.
+func TestSizeProblem(t *testing.T) {
+	if p := sizeProblem(79, api.LimitSessions.String()); p != "" {
+		t.Errorf("got %v; want none", p)
+	}
+	p := sizeProblem(80, api.LimitSessions.String())
+	if !strings.Contains(p, "80% of a limit is in use (sessions: 1048576)") {
+		t.Errorf("got %v; want a text with %q", p, "80% of a limit is in use (sessions: 1048576)")
+	}
+}
+
+// An invalid policy file is reported before a problem that only the next start would have.
+func TestPolicyIsReported(t *testing.T) { bubble.Test(t, testPolicyIsReported) }
+
+func testPolicyIsReported(t *testing.T) {
+	n := openEmpty(t, Config{
+		Wiring: wiring.Extras{
+			Policy:    func() (string, error) { return "hash", errors.New("one\ntwo\xff") },
+			NextStart: func() error { return errors.New("later") },
+		},
+	})
+	time.Sleep(time.Second)
+	h := n.ownHealth()
+	assert.Equal(t, "hash", h.Condition.Policy, "policy")
+	assert.Equal(t, "invalid policy file; the previous version remains in use: one; two?", h.Condition.Files, "files")
+	assert.Equal(t, api.LevelLatest, h.Condition.Latest, "latest level")
+	limit, wanted := n.port.Descriptors()
+	assert.Equal(t, [2]int{limit, wanted}, [2]int{h.Condition.Descriptors, h.Condition.DescriptorsWanted},
+		"descriptors")
+	assert.Equal(t, time.Second, h.Condition.Clock, "clock")
+}
+
+// If nodes that were meant to form one cluster have formed two, both of them log that.
+func TestOtherClustersAreReported(t *testing.T) { bubble.Test(t, testOtherClustersAreReported) }
+
+func testOtherClustersAreReported(t *testing.T) {
+	var logs [2]kit.LogBuffer
+	heard := func(i int) func(*Config) {
+		return func(cfg *Config) {
+			cfg.Logger = slog.New(slog.NewTextHandler(&logs[i], &slog.HandlerOptions{Level: slog.LevelError}))
+		}
+	}
+	here := newTestCluster(t, 1, heard(0))
+	there := here.newNeighbor(heard(1))
+	own, other := here.nodes["a"], there.nodes["a"]
+	there.kill(other)
+	there.tune = func(cfg *Config) {
+		heard(1)(cfg)
+		cfg.Join = []string{own.address}
+	}
+	there.restart(other)
+	here.until("both to say so", func() bool { return logs[0].String() != "" && logs[1].String() != "" })
+	for i := range logs {
+		text := logs[i].String()
+		if strings.Count(text, "ERROR") != 1 || !strings.Contains(text, own.identity.ClusterID().String()) ||
+			!strings.Contains(text, other.identity.ClusterID().String()) {
+			t.Errorf("one of them says:\n%s", text)
+		}
+	}
 }

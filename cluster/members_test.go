@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -355,4 +356,186 @@ func testInitialMemberAsNonVoter(t *testing.T) {
 	defer func() { assert.NoError(t, c.Abort()) }()
 	clustertest.Eventually(t, "the bootstrap to end", func() bool { return len(a.identity.Record().InitialMembers) == 0 })
 	assert.Len(t, a.members.Voters(), 2)
+}
+
+// These tests cover mistakes that Raft itself would make, or would allow, during membership
+// changes. docs/internals/properties.md lists them.
+
+// An entry is on two of three nodes. One of them loses its disk, the other stops, and the third,
+// which lacks the entry, returns. Raft would elect it with the wiped node's vote.
+func TestWipedNodeHasNoVote(t *testing.T) { bubble.Test(t, testWipedNodeHasNoVote) }
+
+func testWipedNodeHasNoVote(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	a := w.leader()
+	others := slices.DeleteFunc(w.all(), func(n *testNode) bool { return n == a })
+	b, late := others[0], others[1]
+	w.kill(late)
+	p := w.open(a, time.Minute)
+	held := w.do(a, p.acquire("x", 0))
+	w.kill(b)
+	w.kill(a)
+	require.NoError(t, os.RemoveAll(filepath.Join(w.dir, b.id)))
+	w.restart(b)
+	w.restart(late)
+	w.until("it to want to be elected", func() bool { return late.raft.State() == raft.Candidate })
+	asks := late.now()
+	w.until("it to have asked for votes again and again", func() bool {
+		return late.now()-asks > 10*late.cfg.HeartbeatTimeout
+	})
+	if id, _ := late.Leader(); id != "" {
+		t.Errorf("%s leads", id)
+	}
+	w.restart(a)
+	w.ready(late)
+	q := w.open(late, time.Minute)
+	if r := w.do(late, q.acquire("x", 0)); held.Status != api.StatusOK || r.Status == api.StatusOK {
+		t.Errorf("two holders: %+v and %+v", held, r)
+	}
+}
+
+// A node that was removed while it was down would campaign forever.
+func TestRemovedWhileDown(t *testing.T) { bubble.Test(t, testRemovedWhileDown) }
+
+func testRemovedWhileDown(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	c := w.follower()
+	w.kill(c)
+	w.until("the leader to miss it", func() bool { n, _ := w.leader().members.Nodes().Find(c.id); return !n.Alive })
+	w.mustChange(w.leader(), admin.MemberChange{Action: admin.RemoveMember, ID: c.id})
+	w.restart(c)
+	w.wantStoppedBecause(c, "was removed")
+}
+
+// A single node would commit a second voter that does not exist, and lose quorum permanently.
+func TestGrowFromOneNode(t *testing.T) { bubble.Test(t, testGrowFromOneNode) }
+
+func testGrowFromOneNode(t *testing.T) {
+	w := newTestCluster(t, 1, nil)
+	a := w.leader()
+	ctx, cancel := context.WithCancel(t.Context())
+	err := a.ChangeMembers(ctx, admin.MemberChange{Action: admin.AddMember, ID: "b", Address: "127.0.0.1:1"},
+		func(text string) {
+			if text != "b joins at 127.0.0.1:1 as a non-voter" {
+				cancel() // it waits for the node
+			}
+		})
+	if !errors.Is(err, backend.ErrRefused) || len(a.members.Nodes()) != 1 {
+		t.Errorf("got %v; %+v; want ErrRefused, and still one node", err, a.members.Nodes())
+	}
+	for _, id := range []string{"b", "c"} {
+		n := w.add(id)
+		w.mustChange(a, admin.MemberChange{Action: admin.AddMember, ID: id, Address: n.address})
+		w.ready(n)
+	}
+	w.kill(a)
+	w.grants(w.leader())
+}
+
+// lead makes a node the leader. It retries, because another node can be elected.
+func (w *testCluster) lead(c *testNode) {
+	w.t.Helper()
+	var last error
+	clustertest.Until(w.t, func() bool {
+		if at := w.leader(); at != c {
+			_, last = w.change(at, admin.MemberChange{Action: admin.TransferLeadership, ID: c.id})
+		}
+		return w.leader() == c
+	}, func() string { return fmt.Sprintf("%s does not lead: %v", c.id, last) })
+}
+
+// replacedTwice replaces c's disk twice. a has a snapshot from in between, and the second
+// replacement only in its log. It returns the last disk that was removed.
+func (w *testCluster) replacedTwice(a, b, c *testNode) (taken string) {
+	w.t.Helper()
+	w.lead(a)
+	w.replaceWiped(c)
+	w.ready(c)
+	w.grants(a) // Raft takes no snapshot until it has applied an entry after the last membership change
+	w.until("a snapshot", func() bool {
+		err := a.raft.Snapshot().Error()
+		return err == nil || errors.Is(err, raft.ErrNothingNewToSnapshot)
+	})
+	w.lead(b)
+	w.grants(b)
+	taken = filepath.Join(w.t.TempDir(), c.id)
+	w.kill(c)
+	require.NoError(w.t, os.Rename(filepath.Join(w.dir, c.id), taken))
+	w.restart(c)
+	w.mustChange(w.leader(), replaceByItself(c))
+	w.ready(c)
+	return taken
+}
+
+// A removed disk comes back, along with a node that starts from a snapshot in which that disk was a
+// member. They must not form a quorum: a lock that the other nodes have granted since would be
+// granted again, with the same token.
+func TestRemovedDiskHasNoVote(t *testing.T) { bubble.Test(t, testRemovedDiskHasNoVote) }
+
+func testRemovedDiskHasNoVote(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
+	taken := w.replacedTwice(a, b, c)
+	w.until("a to know its members", func() bool { return a.members.IsMember(c.members.Self()) })
+	w.kill(a)
+	w.ready(c)
+	p := w.open(c, time.Minute)
+	held := w.do(c, p.acquire("x", 0))
+	w.kill(b)
+	w.kill(c)
+	require.NoError(t, os.RemoveAll(filepath.Join(w.dir, c.id)))
+	require.NoError(t, os.Rename(taken, filepath.Join(w.dir, c.id)))
+	w.restart(c)
+	w.restart(a)
+	for asks := a.now(); a.now()-asks < 20*a.cfg.HeartbeatTimeout; time.Sleep(a.cfg.HeartbeatTimeout) {
+		for _, n := range []*testNode{a, c} {
+			if id, _ := n.Leader(); id != "" {
+				t.Fatalf("%s follows %s", n.id, id)
+			}
+		}
+	}
+	w.restart(b)
+	w.wantStoppedBecause(c, "was replaced")
+	w.ready(a)
+	q := w.open(a, time.Minute)
+	if r := w.do(a, q.acquire("x", 0)); held.Status != api.StatusOK || r.Status == api.StatusOK {
+		t.Errorf("two holders: %+v and %+v", held, r)
+	}
+}
+
+// The same nodes lose power, and b is permanently lost. The rest run on the disks that the cluster
+// knows, and elect a leader.
+func TestQuorumAfterReplacements(t *testing.T) { bubble.Test(t, testQuorumAfterReplacements) }
+
+func testQuorumAfterReplacements(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
+	w.replacedTwice(a, b, c)
+	w.until("a to know its members", func() bool { return a.members.IsMember(c.members.Self()) })
+	for _, n := range w.all() {
+		w.kill(n)
+	}
+	w.restart(a)
+	w.restart(c)
+	w.grants(w.leader())
+}
+
+// d became a voter and b was removed while c was down. Then a is lost. c does not know d, but must
+// vote for it, since its own log is older.
+func TestUnknownCandidateIsElected(t *testing.T) { bubble.Test(t, testUnknownCandidateIsElected) }
+
+func testUnknownCandidateIsElected(t *testing.T) {
+	w := newTestCluster(t, 3, nil)
+	a, b, c := w.nodes["a"], w.nodes["b"], w.nodes["c"]
+	w.lead(a)
+	w.kill(c)
+	d := w.add("d")
+	w.mustChange(a, admin.MemberChange{Action: admin.AddMember, ID: "d", Address: d.address})
+	w.mustChange(a, admin.MemberChange{Action: admin.RemoveMember, ID: "b"})
+	w.wantStoppedBecause(b, "was removed")
+	w.ready(d)
+	w.kill(a)
+	w.restart(c)
+	w.until("d to lead", func() bool { id, _ := c.Leader(); return id == "d" })
+	w.grants(d)
 }

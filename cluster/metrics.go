@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/logging/logqueue"
 	"github.com/lockd-io/lockd/lockapi/admin"
@@ -98,4 +99,29 @@ func (h *histogram) read() admin.Histogram {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.seen
+}
+
+// lockTimings adds up the timings of the entries that this process has proposed. An entry has one
+// proposer, so it counts at most once in the cluster, however often nodes replay it.
+type lockTimings struct {
+	mu           sync.Mutex // guards the fields below
+	waits, holds admin.LockHistogram
+}
+
+func (l *lockTimings) add(t fsm.Timings) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.waits.Buckets[0] += uint64(t.Granted - len(t.Waits))
+	for _, d := range t.Waits {
+		l.waits.Observe(time.Duration(d))
+	}
+	for _, d := range t.Holds {
+		l.holds.Observe(time.Duration(d))
+	}
+}
+
+func (l *lockTimings) read() (waits, holds admin.LockHistogram) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.waits, l.holds
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -212,4 +213,16 @@ func (n *Node) Capabilities() capability.Set {
 		Recalls: true, Detach: true, Copies: !alone, Tokens: capability.TokensInSequence,
 		Survives: survives,
 	}
+}
+
+// alarm and warn log even if the node has no logger.
+func (n *Node) alarm(message string, args ...any) { n.mustLog(slog.LevelError, message, args) }
+func (n *Node) warn(message string, args ...any)  { n.mustLog(slog.LevelWarn, message, args) }
+
+func (n *Node) mustLog(level slog.Level, message string, args []any) {
+	if n.cfg.withoutLogger {
+		slog.Log(context.Background(), level, "lockd: "+message, append(args, "node", n.cfg.ID)...)
+		return
+	}
+	n.cfg.Logger.Log(context.Background(), level, message, args...)
 }

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -332,4 +334,55 @@ func TestOpenRefusesPartOfADirectory(t *testing.T) {
 			t.Error("unlocked twice:", err)
 		}
 	}
+}
+
+// A node whose path leads to another directory reports that, grants locks until a snapshot is due,
+// and then stops.
+func TestNodeIsBoundToItsDirectory(t *testing.T) { bubble.Test(t, testNodeIsBoundToItsDirectory) }
+
+func testNodeIsBoundToItsDirectory(t *testing.T) {
+	const text = "is not the one that the node opened"
+	w := newTestCluster(t, 1, nil)
+	a := w.leader()
+	requireUntouched := clustertest.ReplaceDir(t, a.cfg.DataDir, t.TempDir())
+	require.ErrorContains(t, a.internal().CheckDataDir(), text)
+	require.Contains(t, a.testedHealth(true).Unreliable, text)
+	time.Sleep(2 * diskInterval) // it would renew its reserve
+	w.grant("x")
+	require.Error(t, a.raft.Snapshot().Error())
+	w.wantStoppedBecause(a, text)
+	require.NoError(t, a.Abort())
+	requireUntouched()
+}
+
+// A stuckLog is a log handler that blocks between stuck and free.
+type stuckLog struct {
+	slog.Handler
+	stuck atomic.Bool
+	free  chan struct{}
+}
+
+func (s *stuckLog) Handle(context.Context, slog.Record) error {
+	if s.stuck.Load() {
+		<-s.free
+	}
+	return nil
+}
+
+// Nodes whose log output is blocked still elect leaders and serve, and count the dropped lines.
+func TestStuckLog(t *testing.T) { bubble.Test(t, testStuckLog) }
+
+func testStuckLog(t *testing.T) {
+	log := &stuckLog{Handler: slog.NewTextHandler(nil, nil), free: make(chan struct{})}
+	w := newTestCluster(t, 3, func(cfg *Config) { cfg.Logger = slog.New(log) })
+	t.Cleanup(func() { close(log.free) }) // before the nodes are closed
+	old := w.leader()
+	log.stuck.Store(true)
+	p := w.open(old, time.Minute)
+	w.until("a transfer", func() bool { return old.Transfer(w.ctx()) == nil && old.leadership.Current().Proposer == nil })
+	w.want(w.leader(), p.acquire("x", 0), api.StatusOK)
+	w.until("a full log", func() bool {
+		old.cfg.Logger.Info("x")
+		return old.Metrics().LogDropped > 0
+	})
 }
