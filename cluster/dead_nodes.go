@@ -93,7 +93,7 @@ func (n *Node) reportSessions(view *fsm.View, isDead func(incarnation) bool) {
 }
 
 // An incarnation identifies a node from one start until it stops. Two can collide, so use it only
-// where a mistake is safe, as in dead_nodes.go.
+// where a mistake is safe, as in reportDeadNodes.
 type incarnation struct {
 	node nodeHash
 	boot uint16 // random

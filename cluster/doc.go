@@ -28,7 +28,7 @@
 //
 // By default the members are fixed: only an operator changes them. With [Config.Voters] the nodes
 // are a fleet, and add and replace members themselves. [Open] makes that choice once. In the
-// source, membership.go lists what differs, and fixed.go and fleet*.go implement it.
+// source, membership.go lists what differs, and fixed.go and fleet.go implement it.
 //
 // # Operating a node
 //

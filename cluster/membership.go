@@ -13,7 +13,7 @@ import (
 
 // A node has fixed members, or belongs to a fleet (Config.Voters). Open chooses between the two
 // once, and the rest of the node uses the interfaces below. fixed.go implements all of them for
-// fixed members, and the files fleet*.go for a fleet. This is what differs:
+// fixed members, and fleet.go for a fleet. This is what differs:
 //
 //	            fixed members                        a fleet
 //	discovery   Config.Join, and gossip              the autopilot calls what discovery lists
@@ -28,7 +28,7 @@ import (
 //
 // A fleet's node can also choose its own ID, address and directory (fleet_defaults.go), and recover
 // a lost cluster's state from its own log (fleet_recover.go). Which settings each mode accepts is
-// in fleet_config.go and config_effect.go.
+// in Config.invalidForFleet and Config.conflicts.
 
 // A mode is a kind of membership. It exists before any part of the node does.
 type mode interface {

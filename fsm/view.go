@@ -266,7 +266,7 @@ func showListener(h *api.HolderView, n *listener) {
 	}
 }
 
-// api/availability.go tells readers whether a name is taken. This file adds what only the state
+// api/availability.go tells readers whether a name is taken. What follows adds what only the state
 // knows.
 
 // listFirstInLine replaces the last of a truncated list of waiters with the first in line, if none

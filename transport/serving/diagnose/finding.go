@@ -3,7 +3,7 @@
 // all present that list. lockd members ok-to-stop judges the same evidence (stop.go).
 //
 // To add a check, add a row to [Checks] and a case to TestChecks in package doctor. If the check
-// needs another fact about each node, add it to admin.Condition, which cluster/condition.go fills
+// needs another fact about each node, add it to admin.Condition, which cluster/health.go fills
 // in.
 //
 // Findings are informational. Nothing in a node acts on them or waits for them.

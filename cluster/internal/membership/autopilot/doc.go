@@ -41,7 +41,7 @@
 //     replicas that discovery lists. Otherwise left to the user: "Two clusters" and
 //     "A full restart" in docs/reference/fleet.md.
 //   - A founder with a kept log serves no client, and adds no member, until it has restored that.
-//     Enforced by cluster/upgrade.go, cluster/ready.go and cluster/fleet_lifecycle.go.
+//     Enforced by cluster/upgrade.go, cluster/ready.go and fleetLifecycle in cluster/fleet.go.
 //   - The wait outlasts elections, restarts and a second loss. Enforced by [State.Suspension],
 //     [State.Awaiting] and cluster/internal/disk/datadir/retire.go.
 //   - A kept log outlasts a brief leader, but not a restore that its replica has applied. Enforced
