@@ -342,13 +342,13 @@ func (w *testCluster) occupy(leader *testNode) (busy []*submission) {
 }
 
 // delayReads keeps a node's reads out of the log until resume is called.
-func (n *testNode) delayReads() (resume func()) {
+func (c *testNode) delayReads() (resume func()) {
 	started, resumed := make(chan struct{}), make(chan struct{})
 	for {
-		batch := n.logReads.join(func() (*fsm.View, error) {
+		batch := c.logReads.join(func() (*fsm.View, error) {
 			close(started)
 			<-resumed
-			return n.sendRead()
+			return c.sendRead()
 		})
 		select {
 		case <-started:
