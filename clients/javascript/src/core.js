@@ -11,6 +11,7 @@ const { RunningWork } = require('./running.js');
 const { timers } = require('./runtime.js');
 const { Session } = require('./session.js');
 const { SlotOwners } = require('./slot-owners.js');
+const { StrandedHolds } = require('./stranded.js');
 
 /** @import { Network } from './cluster.js' */
 /** @import { StopWork } from './exit.js' */
@@ -42,6 +43,9 @@ class Core {
   work = new RunningWork();
 
   #cluster;
+  #stranded = new StrandedHolds(
+    () => new Session(this.settings, this.#cluster, { isBackground: true }),
+  );
   /** @type {Session | undefined} */
   #session;
   /** @type {Result | undefined} */
@@ -111,7 +115,11 @@ class Core {
       throw errorOf(closed);
     }
     if (!this.#session || this.#session.ended) {
-      this.#session = new Session(this.settings, this.#cluster, { stopWork: this.#stopAtExit });
+      this.#session = new Session(this.settings, this.#cluster, {
+        stopWork: this.#stopAtExit,
+        // fault:javascript-detach-outlives-session this.#stranded.free(detach) -> detach
+        onStranded: detach => void this.#stranded.free(detach),
+      });
       this.#session.holds.isClosing = this.isClosed;
     }
     return this.#session;
@@ -171,6 +179,7 @@ class Core {
     }
     this.#closed = { status: 'closed', error: why };
     this.declarations.close();
+    this.#stranded.close();
     const closeSession = async () => this.#session?.close(why, timeout);
     // fault:javascript-close-releases-under-work this.work.isIdle -> true
     if (this.work.isIdle) {

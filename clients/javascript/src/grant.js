@@ -227,8 +227,8 @@ class Grant {
    * @throws {UnsupportedError} The backend would not keep the lock, or an upgrade is not finalized.
    * @throws {LockLostError | NotHeldError | ClosedError} The grant is not valid.
    * @throws {UnavailableError} Unless the request was never sent, its outcome is unknown. The grant
-   *   is then lost, and the client frees either result in the background. If its session expires
-   *   first, the lock can stay taken for `maxHold`.
+   *   is then lost, and the client frees either result in the background, even after its session
+   *   has expired. If the client is closed before it can, the lock can stay taken for `maxHold`.
    */
   async detach(options) {
     const detachment = new Detachment(this.#session, this.#hold, options);

@@ -82,12 +82,17 @@
  *   | { op: 'declare', job: JobSpec }
  *   | { op: 'abandon', target: number }
  *   | { op: 'release', grant: string, void?: true, end?: RunEnd, frees?: true }
- *   | { op: 'detach', grant: string, name: string, hold_key: string, max_hold_ms: number }
+ *   | DetachCommand
  *   | { op: 'extend', grant: string, max_hold_ms: number }
  *   | { op: 'watch', grant: string }
  *   | { op: 'inspect', name: string }
  *   | { op: 'renew' }
  *   | { op: 'close' }} Command
+ */
+
+/**
+ * @typedef {{ op: 'detach', grant: string, name: string, hold_key: string, max_hold_ms: number }}
+ *   DetachCommand
  */
 
 /**

@@ -34,8 +34,11 @@ class Request {
    * @readonly
    */
   isBrief;
-  /** Whether it abandons the detach with the previous ID. */
-  isWithdrawal = false;
+  /**
+   * The detach that it abandons, which has the previous ID.
+   * @type {Request | undefined}
+   */
+  withdraws;
   /** 0 until the request is first sent. */
   id = 0;
   line = '';
@@ -203,7 +206,7 @@ class RequestWindow {
    */
   withdraw(detach, name) {
     const abandon = new Request({ op: 'abandon', target: detach.id }, { released: [{ name }] });
-    abandon.isWithdrawal = true;
+    abandon.withdraws = detach;
     this.#releases.defers(abandon);
     this.#forget(detach);
     this.#issueAs(detach.id + 1, abandon);
@@ -290,8 +293,8 @@ class RequestWindow {
 
   /** @param {number} id */
   #isSettled(id) {
-    // fault:javascript-mark-passes-unknown-detach this.#inFlight.get(id + 1)?.isWithdrawal -> false
-    return !this.#inFlight.has(id) && !this.#inFlight.get(id + 1)?.isWithdrawal;
+    // fault:javascript-mark-passes-unknown-detach this.#inFlight.get(id + 1)?.withdraws -> false
+    return !this.#inFlight.has(id) && !this.#inFlight.get(id + 1)?.withdraws;
   }
 
   /** @param {Request} request */

@@ -34,7 +34,7 @@ const { newSecret } = require('./unique.js');
 /** @import { Cluster } from './cluster.js' */
 /** @import { StopWork } from './exit.js' */
 /** @import { Hold } from './hold.js' */
-/** @import { Command, Granted, Message, OpenCommand, Result } from './protocol.js' */
+/** @import { Command, DetachCommand, Granted, Message, OpenCommand, Result } from './protocol.js' */
 /** @import { Settings } from './settings.js' */
 
 /** Sends requests until they have a result, and renews itself. */
@@ -63,6 +63,7 @@ class Session {
   #window;
   #timer;
   #isBackground;
+  #onStranded;
   #secret = newSecret();
   /** @type {string | undefined} */
   #id;
@@ -83,10 +84,13 @@ class Session {
    * Starts to connect. Make the first call in the same turn of the event loop.
    * @param {Settings} settings
    * @param {Cluster} cluster
-   * @param {{ isBackground?: boolean, stopWork?: StopWork }} [options] A background session never
-   *   delays the exit.
+   * @param {object} [options]
+   * @param {boolean} [options.isBackground] A background session never delays the exit.
+   * @param {StopWork} [options.stopWork]
+   * @param {(detach: DetachCommand) => void} [options.onStranded] Gets each detach that might have
+   *   executed, and that was not abandoned when the session was lost.
    */
-  constructor(settings, cluster, { isBackground = false, stopWork } = {}) {
+  constructor(settings, cluster, { isBackground = false, stopWork, onStranded } = {}) {
     this.settings = settings;
     this.#cluster = cluster;
     this.holds = new Holds(settings.ttl, hold => this.#release(hold));
@@ -95,6 +99,7 @@ class Session {
     this.#window = new RequestWindow(this.#connector, this, this.releases);
     this.#timer = timers.setInterval(() => this.#tick(), TICK).unref();
     this.#isBackground = isBackground;
+    this.#onStranded = onStranded;
     if (!isBackground) {
       closeAtExit(this, stopWork);
     }
@@ -385,6 +390,10 @@ class Session {
       if (!this.ended) {
         this.#window.withdraw(request, command.name);
       }
+    }
+    const undone = result.isWithdrawn ? command : request.withdraws?.command;
+    if (undone?.op === 'detach' && this.ended?.status === 'lost') {
+      this.#onStranded?.(undone);
     }
     // A release must free the lock even if its caller has given up.
     if (command.op !== 'release' || isFromNode(result)) {

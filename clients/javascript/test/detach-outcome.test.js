@@ -55,6 +55,38 @@ scripted('the mark stays at a canceled detach until its abandon has a response',
   assert.deepEqual([before.mark, after.mark], [line.id, before.id]);
 });
 
+for (const [when, wait] of [
+  ['before its response', 0],
+  ['before its abandon', 200],
+]) {
+  // fault:javascript-detach-outlives-session
+  scripted(`a detach whose session ends ${when} is freed by another`, async node => {
+    const { outcome, line } = await detaching(node, await node.hold(), { timeout: 100 });
+    await node.pass(wait);
+    // The first of the new sessions ends too, before its release has a response.
+    let release;
+    for (let i = 0; i < 2; i++) {
+      await node.send({ event: 'ended', error: 'it has expired' });
+      assert.equal((await node.accept()).session, undefined);
+      const acquire = await node.next('acquire');
+      assert.deepEqual([acquire.resume, acquire.hold_key], [true, line.hold_key]);
+      await node.grant(acquire);
+      release = await node.next('release');
+      assert.deepEqual([release.grant, release.frees], [String(acquire.id), true]);
+    }
+    await node.respond(release);
+    await node.next('close');
+    assert.match(outcome.error.message, /outcome is unknown/);
+  });
+}
+
+scripted('the end of its session leaves a detach whose ticket was returned', async node => {
+  await node.respond((await detaching(node, await node.hold())).line);
+  await node.send({ event: 'ended', error: 'it has expired' });
+  await node.pass(200);
+  assert.equal(node.connections, 1);
+});
+
 scripted('the abandon of a detach fits into a full window', async node => {
   const { line } = await detaching(node, await node.hold(), { timeout: 100 });
   for (let i = 0; i < LIMITS.window; i++) {
