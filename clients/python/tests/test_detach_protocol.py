@@ -53,6 +53,46 @@ class DetachTest(ScriptedCase):
         self.session.withdraw_detach(self.detach, lockd.Error())
         self.assert_withdrawn()
 
+    def assert_freed_by_next_session(self):
+        self.sent()
+        [hello] = self.connect()
+        self.assertNotIn("session", hello)
+        self.receive(event="opened", session="8", cluster="c1")
+        [resume] = self.sent()
+        self.assertEqual(
+            (resume["locks"], resume["resume"], resume["hold_key"], resume["wait_ms"]),
+            ([{"name": "a"}], True, "0" * 32, 0),
+        )
+        self.receive(id=resume["id"], status="ok", grant="9", tokens=["6"], count=1)
+        [release] = self.sent()
+        self.assertEqual(
+            (release["op"], release["grant"], release["frees"]), ("release", "9", True)
+        )
+        return release
+
+    # fault:python-detach-outlives-session
+    def test_session_ends_before_the_abandon(self):
+        self.session.withdraw_detach(self.detach, lockd.Error())
+        for _ in range(2):  # the next one ends too, before its release has a response
+            self.receive(event="ended")
+            release = self.assert_freed_by_next_session()
+        self.receive(id=release["id"], status="ok", at_ms=self.ms())
+        self.receive(event="ended")
+        self.assertEqual(self.session.waiting, [])
+
+    def test_session_ends_before_the_response(self):
+        self.receive(event="ended")
+        self.assertIsInstance(self.detach.error, lockd.LockLost)
+        self.session.withdraw_detach(self.detach, lockd.Error())
+        self.assert_freed_by_next_session()
+
+    def test_end_of_the_session_leaves_a_ticket_that_its_caller_can_still_take(self):
+        self.respond(self.detach)
+        self.receive(event="ended")
+        self.assertEqual((self.detach.error, self.session.waiting), (None, []))
+        self.session.withdraw_detach(self.detach, lockd.Error())
+        self.assert_freed_by_next_session()
+
     # fault:python-sent-detach-keeps-grant
     def test_timeout_keeps_only_the_grant_of_an_unsent_one(self):
         self.connect()

@@ -11,11 +11,18 @@ Safety:
 from __future__ import annotations
 
 from ..errors import Error, Invalid, NotHeld, Unavailable
-from .requests import Abandon, Detach
+from .requests import Abandon, Detach, FreeStranded, Request
 from .window import Window
 
 REENTERED = "it has been re-entered: detach it once the inner acquires have been released"
 UNKNOWN_DETACH = "its detach did not return a ticket, so the client has given the grant up"
+
+
+def undone_by(request: Request) -> Detach | None:
+    """Returns the detach whose hold a request is to end, if any."""
+    if isinstance(request, Abandon) and isinstance(request.target, Detach):
+        return request.target
+    return request.detach if isinstance(request, FreeStranded) else None
 
 
 class Detaches:

@@ -13,7 +13,7 @@ from ..errors import Error, HoldEnded, LockLost, NotHeld
 from .lease import Hold
 from .messages import End, Message, error_for
 from .promise import Promise
-from .spec import JobTerms, Spec
+from .spec import JobTerms, Part, Spec, Terms
 
 WITHIN_MAX = 64
 """A node accepts this many grants in which an acquire is nested."""
@@ -245,13 +245,14 @@ class Detach(HoldRequest):
     signal handler a turn.
     """
 
-    __slots__ = ("_terms", "copies", "is_refused", "undecided")
+    __slots__ = ("_terms", "copies", "is_refused", "key", "undecided")
     op = "detach"
 
     def __init__(self, hold: Hold, key: str, max_hold_ms: int) -> None:
         super().__init__(hold)
         name = json.dumps(hold.spec.name)
         self._terms = f',"name":{name},"hold_key":"{key}","max_hold_ms":{max_hold_ms}'
+        self.key = key
         self.copies = 0  # how often it was written
         self.is_refused = False  # so it has changed nothing, and never will
         self.undecided = [None]
@@ -275,6 +276,31 @@ class Detach(HoldRequest):
             self.refuse(NotHeld(f"{self.hold.spec.name!r} is no longer held: it was released"))
         else:
             self.refuse(loss)
+
+
+class ResumeStranded(Acquire):
+    """Resumes the hold that a detach might have left without a ticket, in order to free it.
+
+    Only the detach's own session could abandon it, and that has ended. No caller waits for this.
+    """
+
+    __slots__ = ("detach",)
+
+    def __init__(self, detach: Detach) -> None:
+        super().__init__(Spec([Part(detach.hold.spec.name)], Terms(), hold_key=detach.key), inf)
+        self.may_queue = False
+        self.detach = detach
+
+
+class FreeStranded(Release):
+    """Follows the grant of a `ResumeStranded`."""
+
+    __slots__ = ("detach",)
+
+    def __init__(self, hold: Hold, detach: Detach) -> None:
+        super().__init__(hold)
+        self.frees = True
+        self.detach = detach
 
 
 class Extend(HoldRequest):

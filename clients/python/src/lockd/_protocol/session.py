@@ -28,7 +28,7 @@ from typing import NamedTuple
 from .._native import now
 from ..errors import Closed, Error, Invalid, LockLost, NotHeld, Unavailable, Unsupported
 from .campaigns import Campaigns
-from .detaches import UNKNOWN_DETACH, Detaches
+from .detaches import UNKNOWN_DETACH, Detaches, undone_by
 from .lease import Hold, Lease
 from .messages import Message, error_for
 from .notices import Notice
@@ -39,10 +39,12 @@ from .requests import (
     Close,
     Detach,
     Extend,
+    FreeStranded,
     HoldRequest,
     Release,
     Renew,
     Request,
+    ResumeStranded,
     RunReport,
     Store,
     Watch,
@@ -173,7 +175,10 @@ class Session:
 
     def withdraw_detach(self, request: Detach, error: Error) -> None:
         """Ends a grant and whatever its detach has left, unless its ticket was delivered."""
-        if self.detaches.withdraw(request, error) or request.undecided:
+        if request.hold.lease is not self.lease and request.id:  # an earlier session has sent it
+            if request.undecided and not request.is_refused:
+                self.submit(ResumeStranded(request))
+        elif self.detaches.withdraw(request, error) or request.undecided:
             self.submit(Release(request.hold))
 
     def advance(self) -> float:
@@ -278,7 +283,10 @@ class Session:
 
         unfinished: list[Request] = []
         for request in requests:
-            if isinstance(request, HoldRequest):
+            if detach := undone_by(request):
+                # fault:python-detach-outlives-session unfinished.append -> id
+                unfinished.append(ResumeStranded(detach))
+            elif isinstance(request, HoldRequest):
                 request.finish_without_hold(loss)
                 if isinstance(request, Release) and request.report:
                     unfinished.append(request.report)
@@ -431,6 +439,10 @@ class Session:
             acquire.settle()
         elif status != "ok":
             self._fail(acquire, acquire.refusal(result))
+        elif isinstance(acquire, ResumeStranded):
+            self._forget(acquire)
+            hold = Hold(self.lease, acquire.spec, result)
+            self.window.backlog.append(FreeStranded(hold, acquire.detach))
         elif result["count"] == 1:
             hold = Hold(self.lease, acquire.spec, result)
             self._deliver(acquire, hold, is_confirmed=False)

@@ -121,8 +121,8 @@ class Grant(BaseGrant):
         A refusal, such as Invalid, Unsupported or an exceeded quota, keeps the grant valid. So does
         an outage in which nothing was sent. After an unknown outcome, including KeyboardInterrupt,
         the grant is lost, and its block cannot succeed. The client then undoes the detach and
-        releases the grant in the background. If its session ends first, the lock can stay taken
-        until `max_hold`.
+        releases the grant in the background, even after its session has expired. If the client is
+        closed before it can, the lock can stay taken until `max_hold`.
 
         Args:
             max_hold: The seconds after which the ticket expires, at most a year. That frees the
