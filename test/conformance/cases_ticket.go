@@ -23,6 +23,8 @@ func ticketCases() []testCase {
 			rule: section + "a retried detach executes once"},
 		{name: "detach-unknown", run: detachUnknown, needs: needs(),
 			rule: section + "after an unknown outcome, the grant is invalid, and the client frees either result"},
+		{name: "detach-expired", run: detachExpired, ttl: time.Second, needs: needs(),
+			rule: section + "if its session ends before the abandon, the client frees the hold in a new one"},
 		{name: "resume-failure", run: resumeFailure, needs: needs(), fake: true,
 			rule: section + "a failed block and a close leave the hold, and an explicit release frees it"},
 		{name: "resume-stages", run: resumeStages, needs: needs(), fake: true,
@@ -152,6 +154,36 @@ func detachUnknown(t *trial) {
 		t.awaitLock(name, 0, 0)
 		c.releaseLost(g)
 	}
+}
+
+// detachExpired partitions a client from the execution of its detach until its session has expired.
+func detachExpired(t *trial) {
+	c := t.client()
+	c.acquire("witness")
+	g := c.acquire("a")
+	var id atomic.Int64
+	withheld := newTrap()
+	c.net.intercept(func(m *message) bool {
+		if m.Op == "detach" {
+			id.Store(m.ID)
+		}
+		if m.isResponse() && m.ID == id.Load() {
+			withheld.catch(m)
+			return false
+		}
+		return m.Op != "abandon"
+	})
+	call := c.send(clientdriver.Request{
+		Op: "detach", Grant: g.ID, MaxHoldMillis: time.Hour.Milliseconds(), WaitMillis: t.ttl.Milliseconds() / 2,
+	})
+	t.await(withheld.sprung, "the response to the detach")
+	c.net.setAll(dead)
+	t.rivalAcquires("witness")
+	_, code := c.result(call, "unavailable", "lost")
+	t.require(code != "", "the detach of grant %d returned without a response", g.ID)
+	t.assume(t.inspect("a").HolderCount == 1, "the session expired before the detach")
+	c.net.heal()
+	t.awaitLock("a", 0, 0)
 }
 
 func resumeFailure(t *trial) {

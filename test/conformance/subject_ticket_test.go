@@ -71,13 +71,13 @@ func (s *subject) detach(r clientdriver.Request, h *hold) {
 	})
 	if r.WaitMillis > 0 {
 		time.AfterFunc(time.Duration(r.WaitMillis)*time.Millisecond, func() {
-			s.locked(func() { s.withdrawDetach(r, h, id) })
+			s.locked(func() { s.withdrawDetach(r, h, id, key) })
 		})
 	}
 }
 
 // withdrawDetach gives up on a detach, unless it has its response.
-func (s *subject) withdrawDetach(r clientdriver.Request, h *hold, id int64) {
+func (s *subject) withdrawDetach(r clientdriver.Request, h *hold, id int64, key string) {
 	if s.pending[id] == nil {
 		return
 	}
@@ -86,9 +86,24 @@ func (s *subject) withdrawDetach(r clientdriver.Request, h *hold, id int64) {
 	if s.bug != "settles an unknown detach" {
 		s.unsettled = id
 	}
-	s.send(fields{"op": "abandon", "target": id}, func(line) { s.unsettled = 0 })
+	s.send(fields{"op": "abandon", "target": id}, func(l line) {
+		s.unsettled = 0
+		if l.Status == "ended" {
+			s.freeStranded(h.Locks, key)
+		}
+	})
 	if s.bug != "only abandons a detach" {
 		s.send(fields{"op": "release", "grant": h.result.Grant}, nil)
 	}
 	s.respond(clientdriver.Response{ID: r.ID, Error: "unavailable"})
+}
+
+// freeStranded frees the hold that a detach of an earlier session might have left.
+func (s *subject) freeStranded(locks []clientdriver.Lock, key string) {
+	salt := time.Now().Nanosecond()
+	s.send(fields{"op": "acquire", "locks": locks, "resume": true, "hold_key": key, "salt": salt}, func(l line) {
+		if l.Status == "ok" {
+			s.send(fields{"op": "release", "grant": l.Grant, "frees": true}, nil)
+		}
+	})
 }
