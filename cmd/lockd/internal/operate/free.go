@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 )
 
@@ -40,8 +41,10 @@ In both cases nothing changes.`,
   lockd free deploy --force   # another user's hold, or yours from another host`,
 		ValidArgsFunction: f.CompleteNames,
 		RunE: func(command *cobra.Command, args []string) error {
-			return f.withCluster(command.Context(), args[0], 0, func(ctx context.Context, cluster *operator.Client) error {
-				return f.free(ctx, cluster, admin.Free{Name: args[0], Force: force}, command.OutOrStdout())
+			name := args[0]
+			refuse := func(ctx context.Context, b backend.Backend) error { return f.cannotFree(ctx, b, name) }
+			return f.withCluster(command.Context(), name, 0, refuse, func(ctx context.Context, c *operator.Client) error {
+				return f.free(ctx, c, admin.Free{Name: name, Force: force}, command.OutOrStdout())
 			})
 		},
 	}
@@ -88,6 +91,26 @@ func (f *holdFlags) free(ctx context.Context, cluster *operator.Client, q admin.
 	}
 	_, err = io.WriteString(out, text)
 	return err
+}
+
+// cannotFree returns the error for a backend without manual holds. A detached lock looks like one,
+// so for that it says how it ends.
+func (f *holdFlags) cannotFree(ctx context.Context, b backend.Backend, name string) error {
+	if !b.Capabilities().Detach {
+		return f.needsCluster(ctx, b)
+	}
+	view, _ := b.Inspect(ctx, backend.Query{Name: name}) // it only adds advice
+	for _, lock := range view.Locks {
+		for _, h := range lock.Holders {
+			if n, _ := admin.NoteOf(&h); n.Operation == admin.NoteDetached {
+				now := time.Now()
+				return cli.Usagef("%s: free needs a cluster (--endpoints). %q was detached for a worker: that hold ends "+
+					"at its max hold (%s), or with its ticket: lockd run --resume TICKET_FILE -- true",
+					f, name, backend.Clock(now.Add(time.Duration(h.Expires)), now))
+			}
+		}
+	}
+	return f.needsCluster(ctx, b)
 }
 
 func notHeld(name string) error {

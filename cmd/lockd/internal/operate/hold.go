@@ -82,7 +82,8 @@ func (h *holdCommand) run(command *cobra.Command, args []string) error {
 	if err := h.setExpiry(command.Flags().Changed("for")); err != nil {
 		return err
 	}
-	return h.withCluster(command.Context(), h.Name, h.Wait, func(ctx context.Context, cluster *operator.Client) error {
+	ctx := command.Context()
+	return h.withCluster(ctx, h.Name, h.Wait, h.needsCluster, func(ctx context.Context, cluster *operator.Client) error {
 		if err := h.shortenToEnd(); err != nil {
 			return err
 		}

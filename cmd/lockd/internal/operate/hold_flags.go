@@ -30,15 +30,16 @@ func (f *holdFlags) add(command *cobra.Command) {
 }
 
 // withCluster waits for the cluster, and calls do with a client and a timeout that outlasts an
-// election.
+// election. For any other backend it returns the error of refuse.
 func (f *holdFlags) withCluster(
-	ctx context.Context, name string, wait time.Duration, do func(context.Context, *operator.Client) error,
+	ctx context.Context, name string, wait time.Duration, refuse func(context.Context, backend.Backend) error,
+	do func(context.Context, *operator.Client) error,
 ) error {
 	if err := cmp.Or(f.by.Check(), f.CheckConnectTimeout()); err != nil {
 		return err
 	}
 	if !f.IsCluster() {
-		return f.Use(ctx, func(_ context.Context, b backend.Backend) error { return f.needsCluster(b) })
+		return f.Use(ctx, refuse)
 	}
 	cluster, err := f.Operator()
 	if err != nil {
@@ -67,11 +68,10 @@ func probeLeader(ctx context.Context, cluster *operator.Client, name string) err
 }
 
 // needsCluster returns the error for a backend without manual holds, with what it offers instead.
-func (f *holdFlags) needsCluster(b backend.Backend) error {
+func (f *holdFlags) needsCluster(_ context.Context, b backend.Backend) error {
 	instead := "lockd run NAME -- sleep 2h holds a lock while it runs"
 	if b.Capabilities().MinHold {
 		instead += ", and lockd run --min-hold 2h NAME -- true holds it for exactly two hours"
 	}
-	return cli.Usagef("%s: locks there end with their process; manual holds need a cluster (--endpoints). Instead, %s",
-		f, instead)
+	return cli.Usagef("%s: manual holds need a cluster (--endpoints). Instead, %s", f, instead)
 }

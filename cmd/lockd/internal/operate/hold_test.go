@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -45,6 +46,17 @@ func TestHoldBelongsToItsKey(t *testing.T) {
 	term.acquire(term.client.Mutex("x").WithHoldKey("k"))
 	term.run("free x --force", 0, "It is still held by worker")
 	term.run("free x --force", cli.ExitNotAcquired, "use lockd revoke --force")
+}
+
+func TestFreeWithoutClusterSaysHowDetachedLockEnds(t *testing.T) {
+	service := mem.New()
+	term := serveBackend(t, service)
+	_, err := term.acquire(term.client.Mutex("x")).Detach(t.Context(), time.Hour)
+	require.NoError(t, err)
+	var f holdFlags
+	require.Regexp(t, `"x" was detached .* max hold \(.*\d\d:\d\d.*\), .* lockd run --resume`,
+		f.cannotFree(t.Context(), service, "x").Error())
+	require.ErrorContains(t, f.cannotFree(t.Context(), service, "y"), "manual holds need a cluster")
 }
 
 func TestHoldWaitsInTheQueue(t *testing.T) {
