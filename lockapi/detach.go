@@ -9,8 +9,12 @@ import (
 
 // Detach hands the lock on to another process, such as a queue's worker, which passes the ticket to
 // Client.Resume. The lock is never free in between. It stays held without this client, until a
-// worker frees it or maxHold has passed. maxHold has the same limits as for Mutex.WithMaxHold. The
-// ticket is a secret: any client that has it, and may acquire the name, can resume the lock.
+// worker frees it or maxHold has passed. The ticket is a secret: any client that has it, and may
+// acquire the name, can resume the lock.
+//
+// maxHold must exceed 200 ms, and be at most a year. The hold lasts all of it, and its end never
+// stops a worker. But g is lost if the call has no response within maxHold, less the safety margin
+// of Mutex.WithMaxHold, because the hold might then expire.
 //
 // On success g has ended, as if released, and a later Release or the end of Do does nothing. The
 // context of Do's function stays live, so that the function can enqueue the ticket. If that fails,
@@ -19,6 +23,7 @@ import (
 // If the error matches ErrUnknown, as when ctx ends before the response, g is lost. The client then
 // gives up the lock in the background, whether or not it was detached. A resumed grant's old ticket
 // stays valid if it was not. A concurrent Release or Client.Close also ends the call in this way.
+// If the client is closed before it can give the lock up, that can stay held for maxHold.
 //
 // After any other error, nothing has changed, and the caller must still release g. It is ErrLost or
 // ErrNotHeld if g had ended. It is ErrInvalid or ErrConflict unless g is its owner's only grant of

@@ -149,7 +149,7 @@ func checkMaxHold(d time.Duration) error {
 	case d < 0 || api.Duration(d) > api.MaxHoldMax:
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitMaxHold)
 	case d <= lease.MarginMin:
-		return fmt.Errorf("%w: a max hold must be longer than %v, the margin by which a holder stops early; it is %v",
+		return fmt.Errorf("%w: a max hold must be longer than %v, the client's safety margin for its end; it is %v",
 			backend.ErrInvalid, lease.MarginMin, d)
 	}
 	return nil
