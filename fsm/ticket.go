@@ -5,9 +5,9 @@ import (
 	"github.com/lockd-io/lockd/fsm/internal/codec"
 )
 
-// A web request takes a lock, and a queue's worker finishes the job. OpDetach replaces the request's
-// grant by a detached hold: a manual hold (manual.go) whose credential is a ticket. The worker
-// resumes it, and so becomes its guest (lock.isGuest), with a session and a token of its own.
+// A web request takes a lock, and a queue's worker finishes the job. OpDetach replaces the
+// request's grant by a detached hold: a manual hold (manual.go) whose credential is a ticket. The
+// worker resumes it, and so becomes its guest, with a session and a token of its own.
 //
 // A resume does not consume the hold. If it did, a worker that crashed would free the lock with the
 // job half done. Only a release with Command.Frees ends both, so a redelivery can resume after any
@@ -93,8 +93,8 @@ func (s *State) free(name string) {
 	}
 }
 
-// isDetached reports whether a grant is a detached hold, and false for nil. A Redis client can write
-// the same value, but its key has no nonce.
+// isDetached reports whether a grant is a detached hold, and false for nil. A Redis client can
+// write the same value, but its key has no nonce.
 func (g *grant) isDetached() bool {
 	return g != nil && g.kind == holderValue && g.key != api.Nonce{} && g.ticketHash() != ""
 }
