@@ -136,7 +136,8 @@ func newHistory(t failer, d dice, newState func() *State, required, optional fea
 
 // begin sets the limits of an empty state, and gives it a replica.
 func (h *history) begin() {
-	h.s.Watch(true) // but not the replica: watching must not change the state
+	h.s.Watch(true) // but not the replica: neither of these must change the state
+	h.s.RecordRefusals()
 	h.replica, h.follower = h.newState(), newFollower()
 	if h.has(withTinyBudgets) {
 		h.s.budget = stepLimits{
