@@ -54,6 +54,7 @@ class DetachTest(ScriptedCase):
         self.assert_withdrawn()
 
     def assert_freed_by_next_session(self):
+        self.assertEqual(len(self.session.waiting), 1)
         self.sent()
         [hello] = self.connect()
         self.assertNotIn("session", hello)
