@@ -12,6 +12,7 @@ func (c *Caller) Redact(r api.Result) api.Result {
 		c.hide(links)
 		r.SetCycle(links)
 	}
+	//fault:blocker-needs-no-right false
 	if b, ok := r.Blocker(); ok && !c.May(Read, b.Name) {
 		r.DropBlocker()
 	}

@@ -97,6 +97,7 @@ func (conn *Conn) deliverLocked(o *api.Outcome, s *attachedSession) bool {
 	if o.Kind == api.OutcomeEnded && conn.sessions[o.Key.Session] == s {
 		delete(conn.sessions, o.Key.Session)
 	}
+	//fault:timeout-event-is-not-redacted false
 	if o.Result.Status != api.StatusOK {
 		redacted := *o // other subscribers share o
 		redacted.Result = conn.who.Redact(o.Result)

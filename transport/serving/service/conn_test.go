@@ -75,6 +75,8 @@ func TestDeadlocksAreRedactedInResponsesAndEvents(t *testing.T) {
 	require.Equal(t, b.result, shared.Result, "other subscribers get the redacted event")
 }
 
+//fault:blocker-needs-no-right
+//fault:timeout-event-is-not-redacted
 func TestBlockerNeedsTheRightToRead(t *testing.T) {
 	for name, isShown := range map[string]bool{"n1": true, "secret": false} {
 		conn, b, l := scriptedConn(t)
