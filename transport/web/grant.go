@@ -225,6 +225,7 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request, name string) er
 	ctx, cancel := context.WithTimeout(r.Context(), wait+changeTimeout)
 	defer cancel()
 	result, err := s.service.Agent.Acquire(ctx, request)
+	//fault:http-refusal-is-not-redacted skip
 	result = access.From(r.Context()).Redact(result)
 	switch {
 	case key != api.Nonce{} && err == nil && result.Status == api.StatusInvalid && result.Limit == 0:

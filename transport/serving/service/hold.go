@@ -47,6 +47,13 @@ func (s *Service) Hold(
 	}
 	for {
 		outcome, err := call.attempt(ctx, expires)
+		//fault:refused-hold-needs-no-right false
+		if outcome == holdRefused {
+			// The lock names its holder, and the policy might have changed during a wait.
+			if err := who.Check(holdByHand, h.Name); err != nil {
+				return false, api.LockView{Name: h.Name}, err
+			}
+		}
 		if err != nil || outcome != holdAgain {
 			return outcome == holdTaken, call.lock, err
 		}
