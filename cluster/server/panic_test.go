@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/etcd"
 	"github.com/lockd-io/lockd/transport/resp"
@@ -146,7 +147,7 @@ func serveFaulty(t *testing.T) (*transport.Port, string) {
 	t.Cleanup(func() { _ = port.Close() })
 	b := faulty{mem.New()}
 	t.Cleanup(func() { _ = b.Close() })
-	svc, err := service.New(b, service.Options{Panics: port.Panics()})
+	svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b), Panics: port.Panics()})
 	require.NoError(t, err)
 	h := &host.Host{Node: faultyNode{}, Service: svc}
 	keys, err := etcd.Protocol{}.Start(port, h)

@@ -21,6 +21,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
+	"github.com/lockd-io/lockd/transport/serving"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/diagnose"
 	"github.com/lockd-io/lockd/transport/serving/host"
@@ -184,7 +185,7 @@ func (s *Server) openHost(c *Config) error {
 	}
 	svc, err := service.New(node, service.Options{
 		Logger: s.log, Authorizer: s.authorizer, Panics: s.port.Panics(), Usage: s.port.Usage(), Clock: c.Node.Wiring.Clock,
-		Fleet: fleet,
+		Fleet: fleet, Node: serving.FuncsOf(node),
 	})
 	if err != nil {
 		return err

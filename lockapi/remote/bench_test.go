@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/service"
@@ -26,7 +27,7 @@ func BenchmarkCycle(b *testing.B) {
 			defer machine.Close()
 			l, err := net.Listen("tcp", "127.0.0.1:0")
 			require.NoError(b, err)
-			over, err := service.New(machine, service.Options{})
+			over, err := service.New(machine, service.Options{Node: servingtest.FuncsOf(machine)})
 			require.NoError(b, err)
 			defer over.Close(context.Background())
 			server := rpc.New(&host.Host{Service: over}, rpc.Options{})

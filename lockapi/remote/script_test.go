@@ -25,6 +25,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/service"
@@ -50,7 +51,7 @@ func serveAlone(t *testing.T, l net.Listener) *node {
 	n := &node{w: &world{}, Backend: mem.New()}
 	t.Cleanup(func() { _ = n.Close() })
 	var err error
-	n.service, err = service.New(n, service.Options{})
+	n.service, err = service.New(n, service.Options{Node: servingtest.FuncsOf(n)})
 	require.NoError(t, err)
 	n.server = rpc.New(&host.Host{Service: n.service}, rpc.Options{})
 	n.serving.Go(func() { assert.NoError(t, n.server.Serve(l)) })

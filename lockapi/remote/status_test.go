@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/serving/host"
@@ -36,7 +37,8 @@ func TestStatusWithoutAFreeConnection(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = port.Close() })
 	port.Usage().WithLimit(usage.Connections, 4) // two of them for the first identity
-	s, err := service.New(withStatus{machine}, service.Options{Usage: port.Usage()})
+	b := withStatus{machine}
+	s, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b), Usage: port.Usage()})
 	require.NoError(t, err)
 	server := rpc.New(&host.Host{Service: s}, rpc.Options{})
 	served := make(chan error, 1)

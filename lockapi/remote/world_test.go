@@ -21,6 +21,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/test/kit/tcpproxy"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -233,7 +234,7 @@ func (n *node) Status(context.Context) (admin.Status, error) {
 func (n *node) start() {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(n.w.t, err)
-	n.service, err = service.New(n, service.Options{Authorizer: n.authorizer})
+	n.service, err = service.New(n, service.Options{Node: servingtest.FuncsOf(n), Authorizer: n.authorizer})
 	require.NoError(n.w.t, err)
 	n.server = rpc.New(&host.Host{Service: n.service}, rpc.Options{})
 	server := n.server

@@ -16,6 +16,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/blocker"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/query"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/serving/host"
@@ -81,6 +82,7 @@ func (t *trial) serve(options service.Options) *ownNode {
 		Backend: mem.New(), state: fsm.New(), rate: 1, base: api.Instant(time.Hour), since: time.Now(),
 		readers: map[chan api.Outcome]api.SessionID{},
 	}
+	options.Node = servingtest.FuncsOf(n)
 	svc, err := service.New(n, options)
 	t.must(err)
 	pages, err := web.New(&host.Host{Service: svc}, web.Options{})

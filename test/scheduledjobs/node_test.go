@@ -22,6 +22,7 @@ import (
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/servers"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/serving/host"
@@ -63,7 +64,7 @@ func startNode(t *testing.T) *node {
 // startWrongClocks serves a wrongClocks.
 func startWrongClocks(t *testing.T) *node {
 	b := &wrongClocks{Backend: mem.New(), state: fsm.New(), began: time.Now()}
-	svc, err := service.New(b, service.Options{})
+	svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b)})
 	require.NoError(t, err)
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
 	require.NoError(t, err)

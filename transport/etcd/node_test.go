@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 	"github.com/lockd-io/lockd/test/kit/porttest"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/serving"
@@ -90,7 +91,8 @@ func startNode(t testing.TB, port *transport.Port, c cluster.Config) *testNode {
 	t.Helper()
 	node, err := cluster.Open(c)
 	require.NoError(t, err)
-	svc, err := service.New(noExpiry{node.Serving()}, service.Options{Usage: port.Usage()})
+	b := noExpiry{node.Serving()}
+	svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b), Usage: port.Usage()})
 	require.NoError(t, err)
 	s := newServer(svc, node.Serving(), nil)
 	grpc := rpc.New(&host.Host{Service: svc}, rpc.Options{Register: s.Register})

@@ -24,6 +24,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
@@ -93,7 +94,7 @@ func withFakeNode(t *testing.T, test func(t *testing.T, n *fakeNode, s *server))
 			Backend: mem.New(), keys: &history{State: keyspace.New()}, leader: "b", changed: make(chan struct{}),
 		}
 		n.keys.put("k")
-		svc, err := service.New(n, service.Options{})
+		svc, err := service.New(n, service.Options{Node: servingtest.FuncsOf(n)})
 		require.NoError(t, err)
 		t.Cleanup(func() { assert.NoError(t, errors.Join(svc.Close(context.Background()), n.Close())) })
 		test(t, n, newServer(svc, fakeKeyspace{n.keys, n}, nil))

@@ -15,6 +15,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/serving"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
@@ -48,7 +49,8 @@ func (n lateReader) ReadKeyspace(ctx context.Context, stale bool) (*keyspace.Vie
 }
 
 func serveAfter(t *testing.T, n *testNode, outage func()) *server {
-	svc, err := service.New(&leaderless{noExpiry{n.Serving()}, outage}, service.Options{})
+	b := &leaderless{noExpiry{n.Serving()}, outage}
+	svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b)})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = svc.Close(contextOf(t)) })
 	return newServer(svc, n.Serving(), nil)

@@ -22,6 +22,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/keyspace"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/etcd/internal/lockpb"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/service"
@@ -76,7 +77,8 @@ func TestKeysOfALease(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]
 	authorizer, _ := authorizerOf(t, "{prefix: mine, rights: [acquire]}, {prefix: seen, rights: [read]}", "")
-	svc, err := service.New(n.Serving(), service.Options{Authorizer: authorizer})
+	b := n.Serving()
+	svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b), Authorizer: authorizer})
 	require.NoError(t, err)
 	defer svc.Close(context.Background())
 	s, me := newServer(svc, n.Serving(), nil), authorizer.Caller("etcd", nil, nil).With("me").Context(t.Context())
@@ -117,7 +119,8 @@ func TestObserveAfterRightsRevoked(t *testing.T) {
 	t.Parallel()
 	n := startNodes(t, 1)[0]
 	authorizer, change := authorizerOf(t, "{prefix: e, rights: [read]}", "")
-	svc, err := service.New(n.Serving(), service.Options{Authorizer: authorizer})
+	b := n.Serving()
+	svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b), Authorizer: authorizer})
 	require.NoError(t, err)
 	defer svc.Close(context.Background())
 	s, me := newServer(svc, n.Serving(), nil), authorizer.Caller("etcd", nil, nil).With("me")
@@ -208,7 +211,7 @@ func (e *expiring) Submit(c api.Command, respond func(api.Key, api.Result, error
 func TestRequestsExpire(t *testing.T) {
 	b := &expiring{Backend: mem.New()}
 	defer b.Close()
-	svc, err := service.New(b, service.Options{})
+	svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b)})
 	require.NoError(t, err)
 	defer svc.Close(context.Background())
 	s := newServer(svc, &history{State: keyspace.New()}, nil)

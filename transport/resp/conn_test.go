@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
@@ -90,7 +91,7 @@ func TestPipelineThatWaits(t *testing.T) {
 func TestBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &clockBackend{Backend: mem.New(), expiry: 10}
-		svc, err := service.New(b, service.Options{})
+		svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b)})
 		require.NoError(t, err)
 		c := &conn{ctx: t.Context(), server: &server{service: svc}}
 		for _, step := range []struct {
@@ -126,7 +127,7 @@ func (b *clockBackend) Expiry() api.Instant { return b.expiry }
 func TestUnknownOutcome(t *testing.T) {
 	b := newStalling()
 	defer b.Close()
-	svc, err := service.New(b, service.Options{})
+	svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b)})
 	require.NoError(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/contain"
@@ -128,7 +129,7 @@ func TestLargeCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := mem.New()
 		defer b.Close()
-		svc, err := service.New(b, service.Options{})
+		svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b)})
 		require.NoError(t, err)
 		s := newServer(svc, options{})
 		client, server := net.Pipe()

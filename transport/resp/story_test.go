@@ -22,6 +22,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/resp/internal/script/scripttest"
 	"github.com/lockd-io/lockd/transport/resp/worker"
 	"github.com/lockd-io/lockd/transport/serving/access"
@@ -47,6 +48,7 @@ func serveBackend(t testing.TB, b backend.Backend, o options) (*server, string) 
 
 func serveWith(t testing.TB, b backend.Backend, with service.Options, o options) (*server, string) {
 	t.Helper()
+	with.Node = servingtest.FuncsOf(b)
 	svc, err := service.New(b, with)
 	require.NoError(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -113,6 +115,7 @@ func serveInBubble(t *testing.T, b backend.Backend, o options) (s *server, conne
 func serveInBubbleWith(
 	t *testing.T, b backend.Backend, so service.Options, o options,
 ) (s *server, connect func() *testClient, stop func()) {
+	so.Node = servingtest.FuncsOf(b)
 	svc, err := service.New(b, so)
 	require.NoError(t, err)
 	s = newServer(svc, withDefaults(o, b))

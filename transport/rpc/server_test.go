@@ -33,6 +33,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire"
 	"github.com/lockd-io/lockd/lockapi/plumbing/wire/lockdv1"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
@@ -40,6 +41,7 @@ import (
 // newServer returns a server for b. Its service is closed when the test ends.
 func newServer(t *testing.T, b backend.Backend, o service.Options) *Server {
 	t.Helper()
+	o.Node = servingtest.FuncsOf(b)
 	svc, err := service.New(b, o)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = svc.Close(context.Background()) })

@@ -56,6 +56,39 @@ type Node interface {
 	CheckDataDir() error
 }
 
+// Funcs are what package service uses of a node, beyond backend.Backend. FuncsOf sets all of them.
+// They are fields so that a test can supply only some: without one, the service does what it does
+// for a backend that is not a node.
+type Funcs struct {
+	// Submit runs a command without blocking a goroutine. It calls respond once, from any
+	// goroutine, possibly before it returns.
+	Submit func(c api.Command, respond func(api.Key, api.Result, error))
+	// Subscribe attaches to a session without blocking a goroutine. It calls respond once. If the
+	// attach succeeds, it calls onEvent for each event, one at a time, until cancel is called or
+	// the session ends.
+	Subscribe func(a backend.Attachment, onEvent func(*api.Outcome) bool, respond func(error)) (cancel func())
+	// Expiry returns when a request that has just arrived becomes stale.
+	Expiry func() api.Instant
+	// LastTokenAt says which tokens had been issued at a recent time.
+	LastTokenAt func(time.Time) api.Token
+	// LeaderChanges returns a channel that is closed when the leader changes. Get the channel
+	// before the status to avoid missing a change.
+	LeaderChanges func() <-chan struct{}
+
+	Status        func(context.Context) (admin.Status, error)
+	Health, Ready func() error
+	Operator      admin.Operator
+	Watcher       backend.Watcher
+}
+
+// FuncsOf returns all of n's Funcs.
+func FuncsOf(n Node) *Funcs {
+	return &Funcs{
+		Submit: n.Submit, Subscribe: n.Subscribe, Expiry: n.Expiry, LastTokenAt: n.LastTokenAt,
+		LeaderChanges: n.LeaderChanges, Status: n.Status, Health: n.Health, Ready: n.Ready, Operator: n, Watcher: n,
+	}
+}
+
 // A Keyspace provides access to etcd's keys.
 type Keyspace interface {
 	// ReadKeyspace returns a snapshot that includes everything acknowledged before the call or, if

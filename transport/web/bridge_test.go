@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/serving/service"
 )
 
@@ -54,7 +55,7 @@ func (b *slowEvents) Attach(ctx context.Context, a backend.Attachment) (<-chan a
 
 func startBridge(t *testing.T) (b *slowEvents, address string) {
 	b = &slowEvents{mem.New(), make(chan struct{}), make(chan struct{}), make(chan struct{}, 1)}
-	svc, err := service.New(b, service.Options{})
+	svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b)})
 	require.NoError(t, err)
 	s, err := NewBridge(svc, "token", "proof")
 	require.NoError(t, err)

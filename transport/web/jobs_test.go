@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/service"
@@ -38,9 +39,10 @@ func serverWithJobs(t *testing.T) *testServer {
 		require.NoError(t, grant.Finish(t.Context(), job.EndOf(result)))
 	}
 	const identity = "- {name: %s, auth-tokens: [%s], rules: [{prefix: %q, rights: [read]}]}\n"
-	svc, err := service.New(b, service.Options{Authorizer: accesstest.Open(t, "identities:\n"+
+	authorizer := accesstest.Open(t, "identities:\n"+
 		fmt.Sprintf(identity, "ops", access.HashAuthToken("ops"), "")+
-		fmt.Sprintf(identity, "app", access.HashAuthToken("app"), "app/"))})
+		fmt.Sprintf(identity, "app", access.HashAuthToken("app"), "app/"))
+	svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b), Authorizer: authorizer})
 	require.NoError(t, err)
 	s, err := New(&host.Host{Service: svc}, Options{})
 	require.NoError(t, err)

@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/service"
@@ -147,7 +148,7 @@ func TestStateOfAnotherIdentity(t *testing.T) {
 		text += fmt.Sprintf("- {name: %s, auth-tokens: [%s], rules: [{prefix: \"\", rights: [%s]}]}\n",
 			name, access.HashAuthToken(name), rights)
 	}
-	svc, err := service.New(b, service.Options{Authorizer: accesstest.Open(t, text)})
+	svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b), Authorizer: accesstest.Open(t, text)})
 	require.NoError(t, err)
 	s, err := New(&host.Host{Service: svc}, Options{})
 	require.NoError(t, err)
@@ -183,7 +184,10 @@ func TestReleaseWithoutTheRight(t *testing.T) {
 			text += fmt.Sprintf("- {name: %s, auth-tokens: [%s], rules: [{prefix: %s, rights: [acquire]}]}\n",
 				name, access.HashAuthToken(name), prefix)
 		}
-		svc, err := service.New(b.Another(), service.Options{Authorizer: accesstest.Open(t, text)})
+		served := b.Another()
+		svc, err := service.New(served, service.Options{
+			Node: servingtest.FuncsOf(served), Authorizer: accesstest.Open(t, text),
+		})
 		require.NoError(t, err)
 		s, err := New(&host.Host{Service: svc}, Options{})
 		require.NoError(t, err)

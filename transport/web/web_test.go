@@ -32,6 +32,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/feed"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/overview"
@@ -92,7 +93,7 @@ func serverFor(t *testing.T, n *fakeNode, o fixture) *Server {
 
 // newServer returns a server and the service that it uses.
 func newServer(b backend.Backend, o fixture) (*Server, error) {
-	svc, err := service.New(b, service.Options{Logger: o.Logger})
+	svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b), Logger: o.Logger})
 	if err != nil {
 		return nil, err
 	}

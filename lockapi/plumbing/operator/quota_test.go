@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/serving/host"
 	"github.com/lockd-io/lockd/transport/serving/service"
@@ -28,7 +29,7 @@ func TestOperatorWithoutAFreeConnection(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = port.Close() })
 	port.Usage().WithLimit(usage.Connections, 4) // two of them for the first identity
-	s, err := service.New(machine, service.Options{Usage: port.Usage()})
+	s, err := service.New(machine, service.Options{Node: servingtest.FuncsOf(machine), Usage: port.Usage()})
 	require.NoError(t, err)
 	server, err := web.New(&host.Host{Service: s}, web.Options{})
 	require.NoError(t, err)

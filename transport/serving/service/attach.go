@@ -14,7 +14,7 @@ func (conn *Conn) attach(c *api.Command, addsSession bool) {
 	k := c.Key()
 	id := c.Session
 	s := &attachedSession{}
-	cancel := conn.service.subscribe(backend.Attachment{
+	cancel := conn.service.node.Subscribe(backend.Attachment{
 		Session: c.Session, Renewal: c.Seq, Seen: c.Seen, Secret: c.Secret, Identity: c.Identity,
 		Observed: c.Observed, Caller: conn,
 	}, func(o *api.Outcome) bool { return conn.event(o, s) }, func(err error) {

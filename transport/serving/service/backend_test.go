@@ -14,6 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/serving/contain"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
@@ -34,6 +35,7 @@ func (nodeBackend) Expiry() api.Instant            { return 7 }
 // serve returns a service that is closed with its backend when the test ends.
 func serve(t *testing.T, b backend.Backend, o Options) *Service {
 	t.Helper()
+	o.Node = servingtest.FuncsOf(b)
 	s, err := New(b, o)
 	require.NoError(t, err)
 	t.Cleanup(func() {

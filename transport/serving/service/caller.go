@@ -40,8 +40,8 @@ func SetEndsHolds(ctx context.Context, ends bool) (arrived time.Time) {
 // request could retry it. The request must not change anything newer, which might be that client's
 // next hold.
 func (s *Service) LastTokenBeforeRetry(arrived time.Time) api.Token {
-	if s.lastTokenAt == nil { // without a cluster, there is no other node to retry through
+	if s.node.LastTokenAt == nil { // without a cluster, there is no other node to retry through
 		return math.MaxInt64
 	}
-	return s.lastTokenAt(arrived.Add(caller.RetryAfter))
+	return s.node.LastTokenAt(arrived.Add(caller.RetryAfter))
 }

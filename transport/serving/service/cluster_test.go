@@ -21,7 +21,7 @@ func TestCheckCluster(t *testing.T) {
 		require.NoError(t, s.CheckCluster(t.Context(), id))
 	}
 	require.ErrorIs(t, s.CheckCluster(t.Context(), "other"), ErrWrongCluster)
-	s.health = func() error { return errors.New("waiting for a backup") }
+	s.node.Health = func() error { return errors.New("waiting for a backup") }
 	require.ErrorIs(t, s.CheckCluster(t.Context(), "other"), backend.ErrUnavailable)
 	require.NoError(t, s.CheckCluster(t.Context(), "own"))
 }

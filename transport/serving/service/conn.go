@@ -125,14 +125,14 @@ func (conn *Conn) submit(c *api.Command, respond func(api.Key, api.Result, error
 	size := sizeOf(c)
 	//fault:command-bytes-are-not-counted true
 	if size <= smallCommand {
-		conn.service.submit(*c, respond)
+		conn.service.node.Submit(*c, respond)
 		return
 	}
 	if err := conn.account.Take(usage.RequestBytes, size, rankOf(c.Op)); err != nil {
 		respond(c.Key(), api.Result{}, err)
 		return
 	}
-	conn.service.submit(*c, func(k api.Key, r api.Result, err error) {
+	conn.service.node.Submit(*c, func(k api.Key, r api.Result, err error) {
 		conn.account.Free(usage.RequestBytes, size)
 		respond(k, r, err)
 	})

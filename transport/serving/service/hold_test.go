@@ -19,6 +19,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
@@ -64,7 +65,7 @@ type people struct {
 func newPeople(t *testing.T, authorizer *access.Authorizer) *people {
 	b := &interrupting{Backend: mem.New()}
 	t.Cleanup(func() { _ = b.Close() })
-	s, err := New(b, Options{Authorizer: authorizer})
+	s, err := New(b, Options{Node: servingtest.FuncsOf(b), Authorizer: authorizer})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Close(context.Background()) })
 	return &people{t, s, b, s.Authorizer}

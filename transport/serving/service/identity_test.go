@@ -13,6 +13,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/test/kit/accesstest"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/serving/access"
 )
 
@@ -27,7 +28,7 @@ func TestSessionBelongsToAnIdentity(t *testing.T) {
 	authorizer := accesstest.Open(t, text)
 	b := &delayingBackend{Backend: mem.New()}
 	defer b.Close()
-	s, err := New(b, Options{Authorizer: authorizer})
+	s, err := New(b, Options{Node: servingtest.FuncsOf(b), Authorizer: authorizer})
 	require.NoError(t, err)
 	defer s.Close(context.Background())
 	// send sends a command over a new connection.

@@ -22,6 +22,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
+	"github.com/lockd-io/lockd/transport/serving"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/agent"
 	"github.com/lockd-io/lockd/transport/serving/contain"
@@ -31,8 +32,10 @@ import (
 
 // Options configures a Service. The zero value is valid.
 type Options struct {
+	// Node is serving.FuncsOf the backend, or nil if the backend is not a node, as in the bridge.
+	Node *serving.Funcs
 	// Status returns this node's view of the cluster. It is called often and must not block. If
-	// nil, the backend's Status method is used, if it has one.
+	// nil, Node's is used.
 	Status func(context.Context) (admin.Status, error)
 	// Authorizer checks rights. The caller still owns it. If nil, unencrypted clients may do
 	// anything.
@@ -68,46 +71,14 @@ type Service struct {
 	// Fleet is Options.Fleet, which protocols send along with the cluster's ID.
 	Fleet string
 
-	backend       backend.Backend
-	submit        func(api.Command, func(api.Key, api.Result, error))
-	subscribe     func(backend.Attachment, func(*api.Outcome) bool, func(error)) (cancel func())
-	status        func(context.Context) (admin.Status, error)
-	leaderChanges func() <-chan struct{}
-	health        func() error
-	expiry        func() api.Instant
-	lastTokenAt   func(time.Time) api.Token
-	clusterID     atomic.Pointer[string] // cached by CheckCluster; a node never changes its cluster
+	backend   backend.Backend
+	node      serving.Funcs          // Submit and Subscribe are never nil
+	clusterID atomic.Pointer[string] // cached by CheckCluster; a node never changes its cluster
 
 	ctx    context.Context
 	cancel context.CancelFunc
 	work   sync.WaitGroup // goroutines for backends without Submit or Subscribe
 }
-
-// Optional backend methods. A serving.Node has all of them.
-type (
-	// A submitter runs a command without blocking a goroutine. It calls the callback once, from any
-	// goroutine, possibly before Submit returns.
-	submitter interface {
-		Submit(c api.Command, respond func(api.Key, api.Result, error))
-	}
-	// A subscriber attaches to a session without blocking a goroutine. It calls respond once. If
-	// the attach succeeds, it calls onEvent for each event, one at a time, until cancel is called
-	// or the session ends.
-	subscriber interface {
-		Subscribe(a backend.Attachment, onEvent func(*api.Outcome) bool, respond func(error)) (cancel func())
-	}
-	statuser interface {
-		Status(context.Context) (admin.Status, error)
-	}
-	// A leaderWatcher returns a channel that is closed when the leader changes. Get the channel
-	// before the status to avoid missing a change.
-	leaderWatcher interface{ LeaderChanges() <-chan struct{} }
-	healthChecker interface{ Health() error }
-	// An expirer knows when a request that has just arrived becomes stale; see serving.Node.
-	expirer interface{ Expiry() api.Instant }
-	// A tokenHistory knows which tokens had been issued at a recent time; see serving.Node.
-	tokenHistory interface{ LastTokenAt(time.Time) api.Token }
-)
 
 // agentLabel precedes the node ID in the label of the session that a node uses for sessionless
 // clients.
@@ -116,7 +87,10 @@ const agentLabel = "node"
 // New returns a service for a backend. The caller still owns the backend and must close it after
 // the service.
 func New(b backend.Backend, o Options) (*Service, error) {
-	s := &Service{Authorizer: o.Authorizer, Panics: o.Panics, backend: b, Usage: o.Usage, status: o.Status}
+	s := &Service{Authorizer: o.Authorizer, Panics: o.Panics, backend: b, Usage: o.Usage}
+	if o.Node != nil {
+		s.node = *o.Node
+	}
 	s.Jobs, s.Fleet = jobs.NewReader(b), o.Fleet
 	if s.Panics == nil {
 		s.Panics = contain.New(o.Logger)
@@ -131,8 +105,8 @@ func New(b backend.Backend, o Options) (*Service, error) {
 		}
 	}
 	label := agentLabel
-	if own, ok := b.(statuser); ok {
-		if now, err := own.Status(context.Background()); err == nil {
+	if s.node.Status != nil {
+		if now, err := s.node.Status(context.Background()); err == nil {
 			label += " " + now.Node
 			label = label[:min(len(label), api.LabelSizeMax)]
 		}
@@ -143,27 +117,14 @@ func New(b backend.Backend, o Options) (*Service, error) {
 	}
 	s.Agent = delegate
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.submit, s.subscribe = s.submitBlocking, s.subscribeBlocking
-	if b, ok := b.(submitter); ok {
-		s.submit = b.Submit
+	if s.node.Submit == nil {
+		s.node.Submit = s.submitBlocking
 	}
-	if b, ok := b.(subscriber); ok {
-		s.subscribe = b.Subscribe
+	if s.node.Subscribe == nil {
+		s.node.Subscribe = s.subscribeBlocking
 	}
-	if own, ok := b.(statuser); ok && s.status == nil {
-		s.status = own.Status
-		if w, ok := b.(leaderWatcher); ok {
-			s.leaderChanges = w.LeaderChanges
-		}
-	}
-	if e, ok := b.(expirer); ok {
-		s.expiry = e.Expiry
-	}
-	if h, ok := b.(tokenHistory); ok {
-		s.lastTokenAt = h.LastTokenAt
-	}
-	if h, ok := b.(healthChecker); ok {
-		s.health = h.Health
+	if o.Status != nil {
+		s.node.Status, s.node.LeaderChanges = o.Status, nil // which reports on the node's own status
 	}
 	return s, nil
 }
@@ -194,45 +155,44 @@ func (s *Service) Inspect(ctx context.Context, q backend.Query) (backend.View, e
 // Status returns this node's view of the cluster. It returns ErrUnsupported if the backend is not a
 // cluster.
 func (s *Service) Status(ctx context.Context) (admin.Status, error) {
-	if s.status == nil {
+	if s.node.Status == nil {
 		return admin.Status{}, fmt.Errorf("%w: this backend is not a cluster", backend.ErrUnsupported)
 	}
-	return s.status(ctx)
+	return s.node.Status(ctx)
 }
 
 // Operator returns the backend as an Operator. It returns ErrUnsupported if the backend is not a
 // cluster.
 func (s *Service) Operator() (admin.Operator, error) {
-	o, ok := s.backend.(admin.Operator)
-	if !ok {
+	if s.node.Operator == nil {
 		return nil, fmt.Errorf("%w: this backend is not a cluster", backend.ErrUnsupported)
 	}
-	return o, nil
+	return s.node.Operator, nil
 }
 
 // LeaderChanges returns a channel that is closed when the leader changes. Get the channel before
 // the status to avoid missing a change. It is nil if the backend does not report changes; poll
 // Status instead.
 func (s *Service) LeaderChanges() <-chan struct{} {
-	if s.leaderChanges == nil {
+	if s.node.LeaderChanges == nil {
 		return nil
 	}
-	return s.leaderChanges()
+	return s.node.LeaderChanges()
 }
 
 // Health returns nil if the node can accept commands, or an error that says what it is waiting for.
 func (s *Service) Health() error {
-	if s.health == nil {
+	if s.node.Health == nil {
 		return nil
 	}
-	return s.health()
+	return s.node.Health()
 }
 
 // Ready is what a readiness probe gets. It differs from Health only in a fleet, where it paces
 // deployments.
 func (s *Service) Ready() error {
-	if node, is := s.backend.(interface{ Ready() error }); is {
-		return node.Ready()
+	if s.node.Ready != nil {
+		return s.node.Ready()
 	}
 	return s.Health()
 }
@@ -304,10 +264,10 @@ func (s *Service) Expiry(ctx context.Context) api.Instant {
 	if r := requestOf(ctx); r != nil {
 		return r.expires
 	}
-	if s.expiry == nil {
+	if s.node.Expiry == nil {
 		return 0
 	}
-	return s.expiry()
+	return s.node.Expiry()
 }
 
 // Do calls the backend's Do. It does not retry: a node resends the command to each new leader until

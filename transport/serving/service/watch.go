@@ -33,9 +33,8 @@ func (s *Service) watch(
 	if err := who.CheckPrefix(action, q.Prefix); err != nil {
 		return err
 	}
-	b, ok := s.backend.(backend.Watcher)
 	switch {
-	case !ok:
+	case s.node.Watcher == nil:
 		return fmt.Errorf("%w: this backend does not support watches", backend.ErrUnsupported)
 	case !api.ValidText(q.Prefix, api.NameSizeMax):
 		return fmt.Errorf("%w (%s)", backend.ErrInvalid, api.LimitName)
@@ -48,7 +47,7 @@ func (s *Service) watch(
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	defer context.AfterFunc(s.ctx, func() { end(fmt.Errorf("%w: the node is shutting down", backend.ErrUnavailable)) })()
-	for events, err := range b.Watch(ctx, q) {
+	for events, err := range s.node.Watcher.Watch(ctx, q) {
 		if err == nil {
 			err = who.CheckPrefix(action, q.Prefix) // the policy may have changed
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
@@ -30,7 +31,7 @@ func TestWatchesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := mem.New()
 		defer b.Close()
-		s, err := New(b, Options{})
+		s, err := New(b, Options{Node: servingtest.FuncsOf(b)})
 		require.NoError(t, err)
 		most := fsm.QuotaShare(0, usage.FollowersMax) // of one client
 		ended := make(chan error, most)
@@ -78,7 +79,7 @@ func TestWatchEndsWithTheRight(t *testing.T) {
 	authorizer, err := access.Open(access.Options{Policy: policy})
 	require.NoError(t, err)
 	defer authorizer.Close()
-	s, err := New(b, Options{Authorizer: authorizer})
+	s, err := New(b, Options{Node: servingtest.FuncsOf(b), Authorizer: authorizer})
 	require.NoError(t, err)
 	defer s.Close(context.Background())
 	client, err := lockapi.New(b, lockapi.Options{})

@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
 	"github.com/lockd-io/lockd/transport/serving/host"
@@ -51,7 +52,7 @@ func newTerminal(t *testing.T, endpoint string) *terminal {
 
 // serveBackend returns a terminal for a backend without Raft, which no slow host can disturb.
 func serveBackend(t *testing.T, b backend.Backend) *terminal {
-	svc, err := service.New(b, service.Options{})
+	svc, err := service.New(b, service.Options{Node: servingtest.FuncsOf(b)})
 	require.NoError(t, err)
 	port, err := transport.Listen("127.0.0.1:0", transport.Options{})
 	require.NoError(t, err)
