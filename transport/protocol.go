@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/lockd-io/lockd/internal/phrase"
 	"github.com/lockd-io/lockd/internal/pki"
 )
 
@@ -43,16 +44,17 @@ var (
 	// GRPC is HTTP/2, recognized by its connection preface.
 	GRPC = Protocol{
 		Name: "grpc", Prefixes: []string{"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"}, ALPN: pki.ProtocolGRPC,
-		Refusal:          "lockd: gRPC is not served at this time",
-		PlaintextRefusal: "lockd: this port needs TLS: specify its CA (lockd --ca FILE; etcdctl --cacert FILE, and https://)",
+		Refusal: "lockd: gRPC " + phrase.NotServed,
+		PlaintextRefusal: "lockd: " + phrase.NeedsTLS +
+			": specify its CA (lockd --ca FILE; etcdctl --cacert FILE, and https://)",
 	}
 	// HTTP is HTTP/1.
 	HTTP = Protocol{
 		Name: "http", Prefixes: []string{"GET ", "HEAD ", "POST ", "PUT ", "PATCH ", "DELETE ", "LOCK ", "UNLOCK ",
 			"OPTIONS ", "CONNECT ", "TRACE "}, ALPN: pki.ProtocolHTTP,
-		Refusal: httpResponse("503 Service Unavailable", "unavailable", "lockd: HTTP is not served at this time"),
+		Refusal: httpResponse("503 Service Unavailable", "unavailable", "lockd: HTTP "+phrase.NotServed),
 		PlaintextRefusal: httpResponse("400 Bad Request", "invalid",
-			"lockd: this port needs TLS: use https:// (curl --cacert ca.pem https://...)"),
+			"lockd: "+phrase.NeedsTLS+": use https:// (curl --cacert ca.pem https://...)"),
 	}
 	// RESP is the Redis protocol. Client libraries send arrays; health checks and humans send
 	// inline commands. No prefix can also start an HTTP request, because a web page can make a
@@ -64,7 +66,7 @@ var (
 		Name: "resp", Prefixes: append([]string{"*"}, inline("PING", "AUTH ", "HELLO", "INFO", "SELECT ", "SET ", "SETNX ",
 			"DEL ", "EXISTS ", "PTTL ", "TTL ", "QUIT")...),
 		Refusal:          "-LOADING lockd does not serve the Redis protocol at this time\r\n",
-		PlaintextRefusal: "-ERR lockd: this port needs TLS: use rediss:// (redis-cli --tls --cacert ca.pem)\r\n",
+		PlaintextRefusal: "-ERR lockd: " + phrase.NeedsTLS + ": use rediss:// (redis-cli --tls --cacert ca.pem)\r\n",
 	}
 	// TLS is required by a port with credentials. Other ports recognize it in order to send a
 	// proper error.

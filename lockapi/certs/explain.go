@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lockd-io/lockd/internal/phrase"
 	"github.com/lockd-io/lockd/internal/pki"
 )
 
@@ -89,12 +90,12 @@ func (c *Credentials) Explain(err error) error {
 	case unknown && pki.IsFromFleet(peer):
 		return problem(ErrFleetKey, "give both sides the same key and name")
 	case unknown:
-		return problem(ErrFleetKey, "this side uses a fleet key, and the other side has certificate files")
+		return problem(ErrFleetKey, phrase.UsesFleetKey+", and the other side has certificate files")
 	case strings.Contains(err.Error(), alertUnknownCA), strings.Contains(err.Error(), alertBadCertificate):
 		return problem(ErrFleetKey, "the other side does not trust this side's key")
 	case errors.As(err, new(tls.RecordHeaderError)), strings.Contains(err.Error(), alertNoTLS):
 		// This is not ErrFleetKey, because the other side might not be lockd at all.
-		return problem(err, "this side uses a fleet key, and the other side does not use TLS 1.3")
+		return problem(err, phrase.UsesFleetKey+", and the other side does not use TLS 1.3")
 	case peer != nil:
 		return &pki.Problem{Err: err} // the right fleet, but not a node
 	}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/lockd-io/lockd/internal/phrase"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
@@ -68,7 +69,7 @@ func (b *Backend) failure(err error) error {
 		return fmt.Errorf("etcd: %w", backend.ErrClosed)
 	case errors.Is(err, errGone) || errors.Is(err, rpctypes.ErrLeaseNotFound):
 		return fmt.Errorf("etcd: %w: %w", backend.ErrUnknown, err) // the state machine will report it to the retry
-	case strings.Contains(err.Error(), "this is a lockd node"): // a lockd node's response to every acquire
+	case strings.Contains(err.Error(), phrase.IsNode): // a lockd node's response to every acquire
 		return fmt.Errorf("etcd: %w: %w", backend.ErrInvalid, err)
 	case refused(err):
 		return fmt.Errorf("etcd: %w", b.advise(err))

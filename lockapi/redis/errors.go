@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/lockd-io/lockd/internal/phrase"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -36,7 +37,7 @@ func (b *Backend) failure(err error) error {
 		return err
 	case errors.Is(err, redischeck.ErrRefused):
 		return fmt.Errorf("redis: %w: %w", backend.ErrUnsupported, err)
-	case strings.Contains(err.Error(), "this is a lockd node"): // see identity
+	case strings.Contains(err.Error(), phrase.IsNode): // see identity
 		return fmt.Errorf("redis: %w: the server is a lockd node, not Redis; use a lockd:// URL", backend.ErrInvalid)
 	}
 	if wrong, is := errors.AsType[*mistake](err); is {

@@ -41,7 +41,7 @@ local function number(text)
 end
 local function counter()
   local last, appended = number(redis.call('GET', KEYS[#KEYS]) or '0')
-  if not last then error('lockd cannot parse the token counter ' .. KEYS[#KEYS]) end
+  if not last then error('` + badCounter + ` ' .. KEYS[#KEYS]) end
   return last, appended
 end
 local function tokenOf(value, id) -- if the value is id's exclusive hold

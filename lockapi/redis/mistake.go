@@ -49,7 +49,7 @@ func (s *server) classify(err error) error {
 			"otherwise enable the command, as by removing its rename-command"
 	case redis.HasErrorPrefix(err, "DENIED"):
 		kind, remedy = backend.ErrUnsupported, "give Redis a password, or change its protected-mode"
-	case says("lockd cannot parse the token counter"):
+	case says(badCounter):
 		kind, remedy = backend.ErrUnsupported, "if that key is another program's, keep locks apart with ?prefix= in the URL"
 	default:
 		return err
@@ -77,3 +77,6 @@ func isDenial(err error) bool {
 func isUnknownCommand(err error) bool {
 	return isReply(err) && strings.Contains(err.Error(), "unknown command")
 }
+
+// badCounter is in the error of a script that finds something else at the token counter's key.
+const badCounter = "lockd cannot parse the token counter"

@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/dnscache"
 	"github.com/lockd-io/lockd/internal/docs"
+	"github.com/lockd-io/lockd/internal/phrase"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -187,7 +188,7 @@ func (e *UnreachedError) Diagnosis() string {
 		case p.Err == nil:
 			at = append(at, p.Endpoint)
 		case needsTLS(p.Err): // without the node's advice, which is for other clients
-			at = append(at, p.Endpoint+" (this port needs TLS)")
+			at = append(at, p.Endpoint+" ("+phrase.NeedsTLS+")")
 		default:
 			at = append(at, p.Endpoint+" ("+p.Err.Error()+")")
 		}
@@ -224,7 +225,7 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 	case some(needsTLS), some(is(dial.ErrClear)):
 		return insecure, "specify the cluster's CA: --ca FILE, ?ca=FILE in a URL, or ca in client.json. " +
 			"For a fleet, set LOCKD_FLEET_KEY or --fleet-key-file instead"
-	case some(func(err error) bool { return strings.Contains(err.Error(), "this side uses a fleet key") }):
+	case some(func(err error) bool { return strings.Contains(err.Error(), phrase.UsesFleetKey) }):
 		return insecure, "unless these nodes are a fleet, unset LOCKD_FLEET_KEY and LOCKD_FLEET_KEY_FILE, " +
 			"and omit --fleet-key-file"
 	case some(is(certs.ErrFleetKey)):
@@ -232,7 +233,7 @@ func (e *UnreachedError) likelyCause() (problem, remedy string) {
 			"and LOCKD_FLEET_NAME or --fleet-name. Or use the files that \"lockd cert client\" issues from them"
 	case some(func(err error) bool { return errors.As(err, new(*pki.Problem)) }):
 		return insecure, "check --ca, --cert and --key, or ca, cert and key in the URL or in client.json"
-	case some(func(err error) bool { return strings.Contains(err.Error(), "is not served at this time") }):
+	case some(func(err error) bool { return strings.Contains(err.Error(), phrase.NotServed) }):
 		return "no node serves clients", "retry if it is starting, stopping or overloaded. A node from cluster.Open " +
 			"never serves them: its program must call Node.Admin, or use server.Open instead"
 	case otherService >= 0:
@@ -271,7 +272,7 @@ func isWebServer(err error) bool {
 }
 
 // needsTLS reports whether err is a node's response to a plaintext request, over gRPC or HTTP.
-func needsTLS(err error) bool { return strings.Contains(err.Error(), "this port needs TLS") }
+func needsTLS(err error) bool { return strings.Contains(err.Error(), phrase.NeedsTLS) }
 
 // The Backend itself retries a read or an attach that an overloaded node refuses, while its callers
 // only wait. So the refusal is its diagnosis until a retry succeeds, or none follows.

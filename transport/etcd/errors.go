@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/lockd-io/lockd/fsm/keyspace"
+	"github.com/lockd-io/lockd/internal/phrase"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session/caller"
 )
@@ -19,7 +20,7 @@ var (
 	errCompare   = status.Error(codes.InvalidArgument, "lockd: unknown comparison target or result")
 	errAlarm     = status.Error(codes.Unimplemented, "lockd: alarms are not supported")
 	errNotEtcd   = status.Error(codes.FailedPrecondition,
-		"lockd: this is a lockd node, not an etcd server: use a lockd:// URL")
+		"lockd: "+phrase.IsNode+", not an etcd server: use a lockd:// URL")
 	errNestedRange = status.Error(codes.Unimplemented, "lockd: nested transactions can compare only single keys")
 	errNoRequest   = status.Error(codes.InvalidArgument, "lockd: unknown operation in transaction")
 	errTooLarge    = status.Error(codes.ResourceExhausted,

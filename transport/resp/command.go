@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/phrase"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/transport/resp/internal/data"
@@ -158,7 +159,7 @@ func (c *conn) dispatch(args []string, now time.Time) {
 	case c.admission == unauthenticated && !(known && k.beforeAuth):
 		x.fail("NOAUTH Authentication required.")
 	case c.admission == misdirected:
-		x.fail("LOCKD this is a lockd node, not a Redis server: use a lockd:// URL")
+		x.fail("LOCKD " + phrase.IsNode + ", not a Redis server: use a lockd:// URL")
 	case c.reader.excess != nil:
 		c.transaction.unguarded = c.transaction.unguarded || name == "watch"
 		x.reject(c.reader.excessReply())

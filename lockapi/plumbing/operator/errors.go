@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/internal/phrase"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
@@ -67,7 +68,7 @@ func bodyOf(response *http.Response, mediaType string) (io.ReadCloser, error) {
 	case response.StatusCode == http.StatusGone:
 		oldest, _ := strconv.ParseUint(response.Header.Get("Lockd-Oldest-Index"), 10, 64) // 0 if absent
 		return nil, &backend.CompactedError{Oldest: api.Index(oldest)}
-	case response.StatusCode == http.StatusBadRequest && strings.HasPrefix(e.Text, "lockd: this port needs TLS"):
+	case response.StatusCode == http.StatusBadRequest && strings.HasPrefix(e.Text, "lockd: "+phrase.NeedsTLS):
 		return nil, &pki.Problem{Err: errors.New(e.Text)}
 	}
 	return nil, e

@@ -128,14 +128,14 @@ func (f *formation) waitingFor(now time.Duration) string {
 	if f.conflictSource != "" {
 		return fmt.Sprintf("the cluster has a member %s with another data directory: if its disk was lost or emptied, this "+
 			"node can replace it: %s; if that is another host, give this node its own id",
-			f.self.ID, usertext.Command("lockd members replace", f.self.ID, f.self.ID, f.address))
+			f.self.ID, usertext.Command(membersCommand+"replace", f.self.ID, f.self.ID, f.address))
 	}
 	if s, found := f.cluster(now); found {
 		if slices.Contains(s.PendingMembers, f.self.ID) {
 			return fmt.Sprintf("%s bootstrapped cluster %s and is about to add this node", s.ID, s.Cluster)
 		}
 		return fmt.Sprintf("%s is in cluster %s, and this node waits to be added to it: %s",
-			s.ID, s.Cluster, usertext.Command("lockd members add", f.self.ID, f.address))
+			s.ID, s.Cluster, usertext.Command(membersCommand+"add", f.self.ID, f.address))
 	}
 	if now < f.sightedUntil && f.seenCluster().Known() {
 		return fmt.Sprintf("was contacted by cluster %s, and is looking for its members", f.seenCluster())

@@ -142,6 +142,9 @@ func (d *Driver) Discovered() (waiting []peers.NodeReport) {
 	return waiting
 }
 
+// membersCommand begins each command that a formation suggests.
+const membersCommand = "lockd members "
+
 func (d *Driver) waitingFor() string {
 	switch self := d.formation.self; {
 	case d.addStatus != "":
@@ -150,7 +153,7 @@ func (d *Driver) waitingFor() string {
 		return fmt.Sprintf("was admitted to cluster %s and is waiting for that to be committed", self.Cluster)
 	}
 	text := d.formation.waitingFor(d.now())
-	if d.Bare && strings.Contains(text, "lockd members ") {
+	if d.Bare && strings.Contains(text, membersCommand) {
 		text += " (members from cluster.Open serve no commands: call Admin().ChangeMembers on one instead)"
 	}
 	if len(d.callErrors) > 0 {
