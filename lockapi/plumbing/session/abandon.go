@@ -51,24 +51,24 @@ func (s *Session) withdraw(ctx context.Context, a *pendingAcquire, why error) er
 	a.withdrawn = make(chan struct{})
 	switch {
 	case s.over != nil:
-	case !a.settled && neverSent(why):
+	case !a.isSettled() && neverSent(why):
 		delete(s.acquires, a.cmd.Seq)
 		s.settleSeq(a.cmd.Seq)
 		close(a.withdrawn)
 		s.unlock()
 		return unsentError(ctx, why)
-	case !a.settled:
+	case !a.isSettled():
 		s.forget(a)
 	case a.grant == nil && a.result.Status != api.StatusOK:
 		close(a.withdrawn)
 		s.unlock()
 		return rejection(a)
 	case a.grant == nil: // granted to another session
-		a.jobs++
+		a.withdrawals++
 		s.releaseLater(orphanRelease{grant: a.result.Grant, withdraws: a})
 	case a.grant.cause == nil:
 		s.finish(a.grant, context.Canceled)
-		a.jobs++
+		a.withdrawals++
 		s.releaseLater(orphanRelease{grant: a.grant.id, withdraws: a})
 	default:
 		close(a.withdrawn)
@@ -76,7 +76,7 @@ func (s *Session) withdraw(ctx context.Context, a *pendingAcquire, why error) er
 		s.unlock()
 		return err
 	}
-	queued := a.queued
+	queued := a.wasQueued()
 	s.unlock()
 	if queued {
 		s.awaitWithdrawal(ctx, a)
@@ -107,7 +107,7 @@ func (s *Session) withdraw(ctx context.Context, a *pendingAcquire, why error) er
 // forget withdraws an acquire that has no caller. mu must be held.
 func (s *Session) forget(a *pendingAcquire) {
 	a.abandoned, a.withdrawn = true, make(chan struct{})
-	a.jobs++
+	a.withdrawals++
 	//fault:canceled-acquire-stays skip
 	s.spawn(func() { s.abandon(a) })
 }
@@ -155,8 +155,8 @@ func (s *Session) withdrawUnanswered(ctx context.Context) {
 func (s *Session) withdrawnError(a *pendingAcquire, cause error) error {
 	s.mu.Lock()
 	defer s.unlock()
-	rejected := a.settled && a.grant == nil
-	if a.queued || rejected && errors.Is(backend.ErrorOf(*a.result), backend.ErrNotAcquired) {
+	rejected := a.isSettled() && a.grant == nil
+	if a.wasQueued() || rejected && errors.Is(backend.ErrorOf(*a.result), backend.ErrNotAcquired) {
 		return fmt.Errorf("%w: %w", a.blockedOr(backend.ErrNotAcquired), cause)
 	}
 	return cause
@@ -199,7 +199,7 @@ func unsentError(ctx context.Context, why error) error {
 func (s *Session) abandon(a *pendingAcquire) {
 	defer func() {
 		s.mu.Lock()
-		a.jobDone()
+		a.withdrawalDone()
 		s.unlock()
 	}()
 	// Identity is used only for the window; it is not sent.

@@ -25,15 +25,12 @@ type pendingAcquire struct {
 	who, why string
 
 	isCampaign bool
+	keyed      bool // carries its client's idempotency key: see AcquireFor
 
-	keyed   bool // carries its client's idempotency key: see AcquireFor
-	queued  bool // has joined the queue
-	settled bool // has its final result
-
+	state acquireState
+	// These two are independent of the state.
 	awaitsResponse bool // is salted, and its first response is outstanding
-	endedByEvent   bool // so it was queued, even if the event overtook the response that says so
-
-	abandoned bool
+	abandoned      bool // has no caller, so a grant is released at once
 
 	done   chan struct{} // closed when settled; nil until a caller waits
 	grant  *Grant        // set if granted to this session
@@ -41,15 +38,35 @@ type pendingAcquire struct {
 
 	blocker *api.Blocker // see noteBlocker
 
-	jobs      int           // withdrawal commands in flight
-	withdrawn chan struct{} // closed when neither a hold nor a queue position remains
-	undone    chan struct{} // the same after an unknown status: see undo
+	withdrawals int           // commands in flight that withdraw it
+	withdrawn   chan struct{} // closed when neither a hold nor a queue position remains
+	undone      chan struct{} // the same after an unknown status: see undo
 }
 
-// jobDone records the response to one of the commands that withdraw a.
-func (a *pendingAcquire) jobDone() {
-	a.jobs--
-	if a.jobs == 0 {
+// An acquireState says what the client has heard of an acquire.
+type acquireState uint8
+
+const (
+	acquireUnanswered acquireState = iota
+	acquireQueued                  // a response says that it has joined the queue
+	// In the remaining states, it has its final result.
+	acquireSettledAtOnce  // from the response
+	acquireSettledInQueue // after acquireQueued
+	acquireOvertaken      // from an event, ahead of the response that says that it is queued
+)
+
+// isSettled reports whether a has its final result.
+func (a *pendingAcquire) isSettled() bool { return a.state >= acquireSettledAtOnce }
+
+// wasQueued reports whether a response has said that a has joined the queue.
+func (a *pendingAcquire) wasQueued() bool {
+	return a.state == acquireQueued || a.state == acquireSettledInQueue
+}
+
+// withdrawalDone records the response to one of the commands that withdraw a.
+func (a *pendingAcquire) withdrawalDone() {
+	a.withdrawals--
+	if a.withdrawals == 0 {
 		close(a.withdrawn)
 	}
 }
@@ -102,7 +119,7 @@ func (s *Session) acquire(ctx context.Context, q *Request, wait bool, queued *bo
 	g, err := s.send(ctx, a)
 	if queued != nil {
 		s.mu.Lock()
-		*queued = *queued || a.queued || a.endedByEvent
+		*queued = *queued || a.wasQueued() || a.state == acquireOvertaken
 		s.unlock()
 	}
 	if errors.Is(err, errReclaimed) {
@@ -195,15 +212,19 @@ func (s *Session) handleResponse(a *pendingAcquire, r *api.Result) *Grant {
 // settle records a response or an event for the acquire, which is now queued or finished. Only the
 // first final result counts. mu must be held.
 func (s *Session) settle(a *pendingAcquire, r *api.Result) {
-	if a.settled {
+	if a.isSettled() {
 		return
 	}
 	if r.Status == api.StatusQueued {
-		a.queued = true
+		a.state = acquireQueued
 		s.settleSeq(a.cmd.Seq)
 		return
 	}
-	a.settled = true
+	if a.state == acquireQueued {
+		a.state = acquireSettledInQueue
+	} else {
+		a.state = acquireSettledAtOnce
+	}
 	if r.Status == api.StatusOK {
 		s.granted(a, r)
 	} else if !r.Status.Known() || r.Status == api.StatusLevel && a.cmd.MinHold != 0 {
@@ -226,7 +247,7 @@ func (s *Session) settle(a *pendingAcquire, r *api.Result) {
 // granted adds the grant to the session before any event about it can be handled.
 func (s *Session) granted(a *pendingAcquire, r *api.Result) {
 	if a.abandoned {
-		a.jobs++
+		a.withdrawals++
 		s.releaseLater(orphanRelease{grant: r.Grant, withdraws: a})
 		return
 	}
@@ -264,19 +285,19 @@ func (s *Session) awaitGrant(ctx context.Context, a *pendingAcquire) (*Grant, er
 		case s.over != nil:
 			s.unlock()
 			return nil, s.cause()
-		case a.settled && a.grant == nil:
+		case a.isSettled() && a.grant == nil:
 			s.unlock()
 			if a.result.Status == api.StatusAbandoned && !s.client.capabilities.Expiry {
 				return nil, errReclaimed
 			}
 			return nil, rejection(a)
-		case a.settled && a.grant.cause != nil:
+		case a.isSettled() && a.grant.cause != nil:
 			err := s.lostUndelivered(a)
 			s.unlock()
 			return nil, err
 		}
 		var wait <-chan struct{}
-		if a.settled {
+		if a.isSettled() {
 			now := s.now()
 			renewed := asked >= 0 && s.lease.LastSent() >= asked
 			if (renewed || !s.needsRenewal(a.grant, now)) && s.hold(a.grant, now) {

@@ -32,7 +32,7 @@ func (s *Session) endIfCopied(status api.Status) (ended bool) {
 // the response shows that the event was not for a copy's acquire. mu must be held.
 func (s *Session) stopAwaitingResponse(a *pendingAcquire) {
 	a.awaitsResponse = false
-	if a.settled {
+	if a.isSettled() {
 		s.settleSeq(a.cmd.Seq)
 	}
 }

@@ -32,7 +32,7 @@ func (s *Session) AcquireFor(ctx context.Context, c api.Command, keyed bool) (ap
 	}
 	for {
 		s.mu.Lock()
-		settled := a.settled
+		settled := a.isSettled()
 		r := a.result
 		over := s.over
 		if a.done == nil {
@@ -71,7 +71,7 @@ func unknownIfClosed(err error) error {
 func (s *Session) giveUp(ctx context.Context, a *pendingAcquire, why error) error {
 	s.mu.Lock()
 	defer s.unlock()
-	if a.settled || a.queued {
+	if a.state != acquireUnanswered {
 		return nil
 	}
 	delete(s.acquires, a.cmd.Seq)

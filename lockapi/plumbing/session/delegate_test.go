@@ -15,7 +15,7 @@ import (
 func TestDelegatedOutcomeIsKnown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := testSession(t, &renewing{status: api.StatusOK})
-		granted := &pendingAcquire{settled: true, result: &api.Result{Status: api.StatusOK, Grant: 7}}
+		granted := &pendingAcquire{state: acquireSettledAtOnce, result: &api.Result{Status: api.StatusOK, Grant: 7}}
 		err := s.withdraw(t.Context(), granted, context.Canceled)
 		if !errors.Is(err, context.Canceled) || errors.Is(err, backend.ErrUnknown) || errors.Is(err, backend.ErrUnavailable) {
 			t.Errorf("withdrawn: %v", err)

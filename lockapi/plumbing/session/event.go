@@ -166,8 +166,10 @@ func (s *Session) recordEvent(e api.EventID) (fresh, gap bool) {
 // response has delivered the grant, or an OpAbandon has released it.
 func (s *Session) handleGranted(o *api.Outcome) {
 	if a := s.acquires[o.Key.Seq]; a != nil {
-		a.endedByEvent = true
 		s.settle(a, &o.Result)
+		if a.state == acquireSettledAtOnce {
+			a.state = acquireOvertaken
+		}
 	}
 }
 

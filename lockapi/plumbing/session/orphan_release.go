@@ -41,7 +41,7 @@ func (s *Session) runOrphanReleases() {
 		}
 		s.mu.Lock()
 		if d.withdraws != nil {
-			d.withdraws.jobDone()
+			d.withdraws.withdrawalDone()
 		}
 		if d.expired != nil {
 			s.expired--
