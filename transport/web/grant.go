@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"strconv"
 	"time"
@@ -274,4 +275,89 @@ func beneficiary(r *http.Request, session *string) (agent.Beneficiary, error) {
 		return agent.Beneficiary{Identity: access.From(r.Context()).IdentityOrAddress()}, nil
 	}
 	return sessionWithSecret(r, *session)
+}
+
+// A client refers to its grant by a handle, which acquire returns in the field grant. With a
+// session, the handle is the grant ID, because the session secret proves ownership. Without one,
+// the ID is followed by a 20-digit proof that no listing or event reveals.
+
+const proofDigits = 20 // enough for any uint64
+
+func formatHandle(to agent.Beneficiary, g api.GrantID) string {
+	if to.Session != api.ReservedSession {
+		return g.String()
+	}
+	return fmt.Sprintf("%s%0*d", g, proofDigits, to.Proof)
+}
+
+// parseHandle parses a handle and stores its proof in to. field names the handle in errors.
+func parseHandle(text, field string, to *agent.Beneficiary) (api.GrantID, error) {
+	number := text
+	if to.Session == api.ReservedSession {
+		at := len(text) - proofDigits
+		if _, known := parseID(text); at < 1 && known {
+			return 0, invalid(field + " must be the full handle that acquire returned: without a session, the grant ID from " +
+				"lists and events is not enough")
+		}
+		var err error
+		if at > 0 {
+			number = text[:at]
+			to.Proof, err = strconv.ParseUint(text[at:], 10, 64)
+		}
+		if err != nil || to.Proof == 0 {
+			number = ""
+		}
+	}
+	id, valid := parseID(number)
+	if !valid {
+		return 0, invalid(field + " must be what acquire returned as grant: a decimal number, as a string")
+	}
+	return api.GrantID(id), nil
+}
+
+// newProof returns the proof for a new grant without a session. It is derived from the
+// Idempotency-Key, if there is one, so that a retry gets the same handle from any node.
+func newProof(r *http.Request, name string) (uint64, error) {
+	n, err := idempotencyNonce(r, "proof", name)
+	if err == nil && n == (api.Nonce{}) {
+		n = backend.NewNonce()
+	}
+	return max(n.Lo, 1), err
+}
+
+// value returns the value to store. ok is false unless the request has exactly one.
+func (q *grantRequest) value() (text string, ok bool) {
+	switch {
+	case q.Value != nil && q.Base64 == nil:
+		return *q.Value, true
+	case q.Value == nil && q.Base64 != nil:
+		return string(q.Base64), true
+	}
+	return "", false
+}
+
+// store sets a lock's value on behalf of its holder.
+func (s *Server) store(w http.ResponseWriter, r *http.Request, name string) error {
+	expires := s.service.Expiry(r.Context())
+	q, to, g, err := parseGrantRequest(r, name, "store")
+	if err != nil {
+		return err
+	}
+	text, ok := q.value()
+	switch {
+	case !ok:
+		return invalid("value (a string) or value_base64 (any bytes) is required; an empty value deletes the stored one")
+	case len(text) > api.StoredSizeMax:
+		return invalid(api.LimitStored.String())
+	}
+	if !q.Ephemeral {
+		if err := s.service.CheckKept(text, `"ephemeral": true`); err != nil {
+			return err
+		}
+	}
+	result, err := s.service.Agent.Store(r.Context(), to, name, g, text, expires)
+	if err := outcome(nil, result, err); err != nil {
+		return err
+	}
+	return respond(w, newGrantResponse(name, to, result))
 }

@@ -317,3 +317,60 @@ func noRoute(method, path string) error {
 	return newHTTPError(http.StatusNotFound, fmt.Sprintf("a / in a lock name must be written as %%2F: /v1/locks/%s%s",
 		strings.ReplaceAll(name, "/", "%2F"), verb))
 }
+
+// headerCluster has a cluster's ID: in a request the client's, and in the response to an upgrade
+// the node's.
+const headerCluster = "Lockd-Cluster"
+
+// headerFleet has the service.FleetLabel in the response to an upgrade, if the node is in a fleet.
+const headerFleet = "Lockd-Fleet"
+
+// checkCluster rejects a request that names another cluster.
+func (s *Server) checkCluster(r *http.Request) error {
+	if ids := r.Header[headerCluster]; len(ids) > 0 {
+		return s.service.CheckCluster(r.Context(), ids[0])
+	}
+	return nil
+}
+
+// begin admits a request, and counts it and its body against the client's quota until the returned
+// function is called.
+func (s *Server) begin(w http.ResponseWriter, r *http.Request, by usage.Rank, meterBody bool) (func(), error) {
+	who := access.From(r.Context())
+	if err := s.checkCluster(r); err != nil {
+		return nil, err
+	}
+	end, err := s.service.Begin(who, by)
+	if err != nil {
+		w.Header().Set("Connection", "close") // the connection itself may exceed the quota
+		return nil, err
+	}
+	if !meterBody || r.ContentLength >= 0 && r.ContentLength <= usage.SmallRequest {
+		return end, nil
+	}
+	meter := s.service.Meter(who, by)
+	r.Body = &meteredBody{ReadCloser: r.Body, meter: meter}
+	return func() {
+		meter.Free()
+		end()
+	}, nil
+}
+
+// A meteredBody charges a body as it arrives, because a chunked one has no length.
+type meteredBody struct {
+	io.ReadCloser
+	meter *usage.Meter
+	size  int
+}
+
+// Read implements io.Reader. Beyond the quota, the error is a *usage.Excess.
+func (b *meteredBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	b.size += n
+	if b.size > usage.SmallRequest {
+		if excess := b.meter.Reach(b.size); excess != nil {
+			return 0, excess
+		}
+	}
+	return n, err
+}

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -254,4 +255,292 @@ func (q *streamRequest) addWait(c *api.Command, proof uint64) error {
 	// An owner that holds nothing yet can still get another lock while this acquire waits.
 	c.Detect = len(c.Within) > 0 || q.Owner != "" && c.Wait != 0
 	return nil
+}
+
+// A streamJob makes an acquire a run of a job.
+type streamJob struct {
+	Name          string `json:"name"`
+	Host          string `json:"host"`
+	MaxRunMillis  int64  `json:"max_run_ms"`
+	Schedule      string `json:"schedule"`
+	TZ            string `json:"tz"`
+	WindowMillis  int64  `json:"window_ms"`
+	Days          string `json:"days"`
+	Attempts      int    `json:"attempts"`
+	OffsetSeconds *int32 `json:"offset_s"`
+	Caller        string `json:"caller"`
+	Work          string `json:"work"`
+	Force         bool   `json:"force"`
+	CatchUp       bool   `json:"catch_up"`
+	ClockMillis   int64  `json:"clock_ms"`
+}
+
+// A streamEnd says how a run ended.
+type streamEnd struct {
+	Result     string `json:"result"`
+	Code       uint8  `json:"code"`
+	Output     string `json:"output"`
+	TookMillis int64  `json:"took_ms"`
+}
+
+// A streamTick is the part of a result that concerns a scheduled job.
+type streamTick struct {
+	Verdict  string `json:"verdict"`
+	Slot     int64  `json:"slot_ms"`
+	Deadline int64  `json:"deadline_ms"`
+	Next     int64  `json:"next_ms"`
+	Cause    string `json:"cause,omitempty"`
+}
+
+// newStreamTick returns nil unless the result is a tick's.
+func newStreamTick(r *api.Result) *streamTick {
+	t, is := r.Tick()
+	if !is {
+		return nil
+	}
+	const unit = api.WallTime(time.Millisecond)
+	return &streamTick{
+		Verdict: t.Verdict.String(), Slot: int64(t.Slot.At / unit), Deadline: int64(t.Slot.Deadline / unit),
+		Next: int64(t.Slot.Next / unit), Cause: t.Cause,
+	}
+}
+
+// addJob adds an acquire's job, if any.
+func (q *streamRequest) addJob(c *api.Command) error {
+	j := q.Job
+	if j == nil {
+		return nil
+	}
+	if !api.ValidName(j.Name) {
+		return invalid("the job's " + api.LimitName.String())
+	}
+	maxRun, err := milliseconds(j.MaxRunMillis, time.Duration(api.JobIntervalMax), api.LimitJobInterval.String())
+	tick, tickErr := j.tick()
+	fit := func(text string, size int) string { return strings.ToValidUTF8(text[:min(len(text), size)], "") }
+	c.Job = &api.JobReport{Name: j.Name, Tick: tick, RunTerms: api.RunTerms{MaxRun: api.Duration(maxRun)}}
+	c.Job.Origin = api.Origin{
+		Host: fit(j.Host, api.LabelSizeMax), Who: fit(q.Who, api.LabelSizeMax), Why: fit(q.Why, api.RunWhySizeMax),
+	}
+	return cmp.Or(err, tickErr)
+}
+
+// tick returns nil if the job has no schedule.
+func (j *streamJob) tick() (*api.Tick, error) {
+	isSpecial := j.Force || j.CatchUp
+	switch {
+	case j.Schedule == "" && (j.TZ != "" || j.WindowMillis != 0 || j.Days != "" || j.Attempts != 0 || isSpecial):
+		return nil, invalid("tz, window_ms, days, attempts, force and catch_up need a schedule")
+	case j.Schedule == "":
+		return nil, nil
+	case j.Force && j.CatchUp:
+		return nil, invalid("set either force or catch_up, not both")
+	case j.ClockMillis == 0:
+		return nil, invalid("a schedule needs clock_ms")
+	case j.Attempts < 0 || j.Attempts > math.MaxUint8:
+		return nil, invalid("attempts must be 1 to 255")
+	}
+	days, known := map[string]api.Days{"": 0, "either": api.DaysEither, "both": api.DaysBoth}[j.Days]
+	if !known {
+		return nil, invalid("days must be either or both")
+	}
+	var offset api.Offset
+	if j.OffsetSeconds != nil {
+		offset = api.Offset{Seconds: *j.OffsetSeconds, Known: true}
+	}
+	within, err := milliseconds(j.WindowMillis, time.Duration(api.JobIntervalMax), api.LimitSchedule.String())
+	clock, clockErr := milliseconds(j.ClockMillis, math.MaxInt64, "clock_ms must be milliseconds since 1970")
+	return &api.Tick{
+		Schedule: api.Schedule{Expression: j.Schedule, TZ: j.TZ, Days: days, Window: api.Duration(within)},
+		At:       api.WallTime(clock), Offset: offset, Force: j.Force, CatchUp: j.CatchUp, Attempts: uint8(j.Attempts),
+		Caller: api.HashText(j.Caller), Work: api.HashText(j.Work),
+	}, cmp.Or(err, clockErr)
+}
+
+// addDeclaration adds the job that a client declares.
+func (q *streamRequest) addDeclaration(c *api.Command) error {
+	if q.Job == nil || q.Job.Schedule == "" {
+		return invalid("declare needs a job with a schedule")
+	}
+	if err := q.addJob(c); err != nil {
+		return err
+	}
+	c.Job.Action = api.JobDeclare
+	return nil
+}
+
+// addEnd adds the end of a run, if any.
+func (q *streamRequest) addEnd(c *api.Command) error {
+	e := q.End
+	if e == nil {
+		return nil
+	}
+	took, err := milliseconds(e.TookMillis, math.MaxInt64, "took_ms must not be negative")
+	for result := api.RunOK; result <= api.RunStopped; result++ {
+		if result.Reportable() && result.String() == e.Result {
+			output := e.Output[max(0, len(e.Output)-api.RunOutputSizeMax):]
+			c.Job = &api.JobReport{End: api.RunEnd{Result: result, Code: e.Code, Took: api.Duration(took), Output: output}}
+			return err
+		}
+	}
+	return invalid("result must be ok, failed, signaled, timed_out, not_started, interrupted or stopped")
+}
+
+// addReport adds the end of a run whose grant was lost.
+func (q *streamRequest) addReport(c *api.Command) error {
+	secret, err := hex.DecodeString(q.Secret)
+	if err != nil || len(secret) != len(api.Secret{}) || q.End == nil || !api.ValidName(q.Name) {
+		return invalid("report needs name, token, end, and the secret of the session that held the grant")
+	}
+	if err := q.addEnd(c); err != nil {
+		return err
+	}
+	c.Job.Name, c.Job.Action = q.Name, api.JobEnded
+	c.Job.Run, c.Job.Proof = q.Token, backend.Ref(0, api.Secret(secret), 0).Proof
+	return nil
+}
+
+// decodeRequest is decodeLine for a request. encoding/json would take over a quarter of a busy
+// node's CPU time, so a plain line takes a shortcut. That never rejects a line: it leaves anything
+// unusual to decodeLine. FuzzScanAgreesWithJSON checks that both give the same request.
+func decodeRequest(line []byte, q *streamRequest) error {
+	if len(line) > streamLineSizeMax { // its end is missing
+		*q = streamRequest{ID: leadingID(line)}
+		return errLongLine
+	}
+	if q.scan(line) {
+		return nil
+	}
+	var decoded streamRequest // separate, so that q does not escape to the heap
+	err := decodeLine(line, &decoded)
+	*q = decoded
+	return err
+}
+
+// scan decodes a line that has only common fields, small whole numbers and strings without escapes.
+// If it reports false, q is undefined.
+func (q *streamRequest) scan(line []byte) bool {
+	s := scanner{rest: line}
+	for more := s.expect('{'); more; more = s.next('}') {
+		switch string(s.key()) {
+		case "op":
+			q.Op = string(s.text())
+		case "id":
+			q.ID = api.Seq(s.number(math.MaxInt64))
+		case "mark":
+			q.Mark = api.Seq(s.number(math.MaxInt64))
+		case "seen":
+			q.Seen = api.EventID(s.number(math.MaxInt64))
+		case "locks":
+			s.require(q.Locks == nil) // encoding/json merges repeated lists
+			for more := s.expect('['); more; more = s.next(']') {
+				q.Locks = append(q.Locks, s.lock())
+			}
+		case "wait_ms":
+			q.WaitMillis = s.signed()
+		case "max_hold_ms":
+			q.MaxHoldMillis = s.signed()
+		case "min_hold_ms":
+			q.MinHoldMillis = s.signed()
+		case "who":
+			q.Who = string(s.text())
+		case "why":
+			q.Why = string(s.text())
+		case "salt":
+			q.Salt = uint32(s.number(math.MaxUint32))
+		case "grant":
+			s.expect('"')
+			q.Grant = api.GrantID(s.number(math.MaxInt64))
+			s.expect('"')
+		default:
+			return false
+		}
+	}
+	return !s.failed && (len(s.rest) == 0 || string(s.rest) == "\n")
+}
+
+// A scanner reads the JSON that scan accepts. After a failure, its results are meaningless.
+type scanner struct {
+	rest   []byte
+	failed bool
+}
+
+func (s *scanner) require(ok bool) bool {
+	s.failed = s.failed || !ok
+	return !s.failed
+}
+
+// skip consumes the next byte if it is c.
+func (s *scanner) skip(c byte) bool {
+	if len(s.rest) == 0 || s.rest[0] != c {
+		return false
+	}
+	s.rest = s.rest[1:]
+	return true
+}
+
+func (s *scanner) expect(c byte) bool { return s.require(s.skip(c)) }
+
+// next reports whether an object or a list has another element, and otherwise consumes its end.
+func (s *scanner) next(end byte) bool {
+	if !s.skip(',') {
+		s.expect(end)
+		return false
+	}
+	s.skip(' ') // as Python's json.dumps writes by default
+	return !s.failed
+}
+
+func (s *scanner) key() []byte {
+	key := s.text()
+	s.expect(':')
+	s.skip(' ')
+	return key
+}
+
+func (s *scanner) text() []byte {
+	s.expect('"')
+	text, rest, closed := bytes.Cut(s.rest, []byte{'"'})
+	s.rest = rest
+	for _, c := range text {
+		s.require(c >= ' ' && c != '\\')
+	}
+	s.require(closed && utf8.Valid(text))
+	return text
+}
+
+// number reads a whole number up to most.
+func (s *scanner) number(most uint64) (n uint64) {
+	const digitsMax = 19 // more could overflow n
+	digits := 0
+	for ; digits < len(s.rest) && '0' <= s.rest[digits] && s.rest[digits] <= '9'; digits++ {
+		n = 10*n + uint64(s.rest[digits]-'0')
+	}
+	s.require(n <= most && (digits == 1 || digits > 1 && digits <= digitsMax && s.rest[0] != '0'))
+	s.rest = s.rest[digits:]
+	return n
+}
+
+func (s *scanner) signed() int64 {
+	if s.skip('-') {
+		return -int64(s.number(math.MaxInt64))
+	}
+	return int64(s.number(math.MaxInt64))
+}
+
+func (s *scanner) lock() (l streamLock) {
+	for more := s.expect('{'); more; more = s.next('}') {
+		switch string(s.key()) {
+		case "name":
+			l.Name = string(s.text())
+		case "mode":
+			l.Mode = string(s.text())
+		case "permits":
+			l.Permits = uint32(s.number(math.MaxUint32))
+		case "limit":
+			l.Limit = uint32(s.number(math.MaxUint32))
+		default:
+			s.failed = true
+		}
+	}
+	return l
 }

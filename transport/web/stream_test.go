@@ -10,9 +10,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coder/websocket"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/fsm"
@@ -360,5 +362,225 @@ func FuzzStreamRequest(f *testing.F) {
 		if c, err := q.command(7, 1); err == nil && (!c.Op.ClientMaySend() || c.Session != 7 || len(c.Specs) > api.SpecsMax) {
 			t.Errorf("%q became %+v", line, c)
 		}
+	})
+}
+
+const tryA = `"op":"acquire","locks":[{"name":"a"}]`
+
+// inspectA returns the lock a.
+func (c *streamClient) inspectA(id int) map[string]any {
+	c.t.Helper()
+	return c.call(id, `"op":"inspect","name":"a"`, "ok")["lock"].(map[string]any)
+}
+
+func TestStreamMinHoldNeedsADeliveredGrant(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	const acquire = waitForA + `,"min_hold_ms":3600000`
+	c.call(2, releaseOf(c.call(1, acquire, "ok"))+`,"void":true`, "ok")
+	c.call(3, acquire, "ok")
+	c.call(4, acquire, "queued")
+	c.call(5, `"op":"abandon","target":3`, "ok")
+	c.expect(`{"event":"done","id":4,"status":"ok"}`)
+	c.call(6, `"op":"abandon","target":4`, "ok")
+	c.call(8, releaseOf(c.call(7, acquire, "ok")), "ok")
+	c.call(9, tryA, "busy")
+}
+
+func TestStreamShowsNotes(t *testing.T) {
+	long := strings.Repeat("é", 200)
+	for note, want := range map[string]string{
+		`"who":"anna","why":"fix: now"`: "anna|fix: now|",
+		`"who":"anna"`:                  "anna|<nil>|",
+		`"why":"fix"`:                   "<nil>|fix|",
+		`"why":"` + long + `"`:          "<nil>|" + long[:114] + "…|",
+	} {
+		_, address := serveStreams(t, newBackend(t))
+		c, _ := openStreamAs(t, address, 1, "")
+		c.call(1, tryA+","+note, "ok")
+		c.call(2, tryA+","+note, "busy")
+		h := c.inspectA(3)["holders"].([]any)[0].(map[string]any)
+		assert.Equal(t, want, fmt.Sprintf("%v|%v|%v", h["who"], h["why"], h["owner"]))
+	}
+}
+
+// Two tasks with the same note are two owners: one can wait for the other without a deadlock.
+func TestStreamNotesAreNotOwners(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	const acquire = `"op":"acquire","locks":[{"name":%q}],"wait_ms":-1,"who":"anna","why":"fix","within":[%s]`
+	a := c.call(1, fmt.Sprintf(acquire, "a", ""), "ok")
+	b := c.call(2, fmt.Sprintf(acquire, "b", ""), "ok")
+	c.call(3, fmt.Sprintf(acquire, "a", fmt.Sprintf("%q", b["grant"])), "queued")
+	text := c.call(4, fmt.Sprintf(acquire, "b", fmt.Sprintf("%q", a["grant"])), "deadlock")["error"].(string)
+	c.check(strings.Contains(text, "for anna: fix") && !strings.Contains(text, "~"), "the error is %q", text)
+}
+
+func TestStreamReportsWantedOnce(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	watch := func(grant document) string { return fmt.Sprintf(`"op":"watch","grant":%q`, grant["grant"]) }
+	first := c.call(1, waitForA, "ok")
+	c.call(2, watch(first), "ok")
+	c.call(3, waitForA, "queued")
+	c.expect(fmt.Sprintf(`{"event":"wanted","seen":1,"grant":%q}`, first["grant"]))
+	c.call(4, waitForA, "queued")
+	c.call(5, watch(first), "ok")
+	c.call(6, releaseOf(first), "ok")
+	second := c.expect(`{"event":"done","seen":2,"id":3}`)
+	c.call(7, watch(first), "not_held")
+	c.call(8, watch(second), "ok") // request 4 already waits
+	c.expect(fmt.Sprintf(`{"event":"wanted","seen":3,"grant":%q}`, second["grant"]))
+}
+
+func TestStreamStoresValues(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	grant := c.call(1, `"op":"acquire","locks":[{"name":"s","mode":"shared"},{"name":"a"}]`, "ok")
+	store := func(fields string) string { return fmt.Sprintf(`"op":"store","grant":%q,%s`, grant["grant"], fields) }
+	wantStored := func(id int, field string, want any) {
+		t.Helper()
+		stored, _ := c.inspectA(id)["stored"].(map[string]any)
+		assert.Equal(t, want, stored[field])
+	}
+	c.call(2, store(`"name":"a","value":"one"`), "ok")
+	wantStored(3, "token", grant["tokens"].([]any)[1])
+	c.call(4, store(`"name":"a"`), "ok")
+	wantStored(5, "token", nil)
+	c.call(6, store(`"name":"a","value_base64":"/w=="`), "ok")
+	wantStored(7, "value_base64", "/w==")
+
+	c.call(9, `"op":"abandon","target":8`, "ok")
+	c.call(10, store(`"name":"a","value":"last"`), "ok")
+	c.call(2, store(`"name":"a","value":"one"`), "ok") // a delayed duplicate
+	c.call(8, store(`"name":"a","value":"late"`), "abandoned")
+	c.call(11, store(`"name":"s","value":"v"`), "mode_conflict")
+	c.call(12, store(`"name":"other","value":"v"`), "not_held")
+	stranger, _ := openStreamAs(t, address, 2, "")
+	stranger.call(1, store(`"name":"a","value":"v"`), "not_held")
+	c.call(13, releaseOf(grant), "ok")
+	c.call(14, store(`"name":"a","value":"v"`), "not_held")
+	wantStored(15, "value", "last")
+}
+
+// A candidate gives up one leadership whether or not it gets another.
+func TestStreamCampaignsDoNotDeadlock(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	for field, last := range map[string]string{"candidate": "queued", "owner": "deadlock"} {
+		id := len(field) * 10
+		for i, step := range []struct{ who, name, status string }{
+			{"anna", "a", "ok"}, {"ben", "b", "ok"}, {"anna", "b", "queued"}, {"ben", "a", last},
+		} {
+			c.call(id+i, fmt.Sprintf(`"op":"acquire","wait_ms":-1,"locks":[{"name":%q}],%q:%q`,
+				field+step.name, field, field+step.who), step.status)
+		}
+	}
+}
+
+func TestStreamRejectsWhatItDoesNotUnderstand(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	for i, fields := range []string{
+		`"op":"later"`,
+		waitForA + `,"priority":1`,
+		`"op":"acquire","locks":[{"name":"a","priority":1}]`,
+		`"op":"store","grant":"1","name":"a","value":"` + strings.Repeat("v", 3*streamLineSizeMax) + `"`,
+	} {
+		assert.Contains(t, c.call(i+1, fields, "unsupported")["error"], "older than the client")
+	}
+	c.call(100, waitForA, "ok")
+}
+
+func TestLineAfterALongOneIsServed(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	long := `{"op":"renew","id":1,"mark":1}` + strings.Repeat(" ", streamLineSizeMax)
+	c.send(long + "\n" + `{"op":"renew","id":2,"mark":1}`)
+	c.expect(`{"id":1,"status":"unsupported"}`)
+	c.expect(`{"id":2,"status":"ok"}`)
+	c.send(`{"value":"` + strings.Repeat("v", 2*streamLineSizeMax) + `","id":3}`)
+	c.expect(`{"event":"error","status":"unsupported"}`)
+}
+
+func TestUnknownPartsOfAnHTTPRequestSuggestAnUpgrade(t *testing.T) {
+	s, _ := serveStreams(t, newBackend(t))
+	for _, path := range []string{"/v1/later", "/v1/locks?later=1"} {
+		assert.Contains(t, get(s.Handler(), path).Body.String(), "older than the client", path)
+	}
+	r, _ := http.NewRequest(http.MethodPost, "/", strings.NewReader(`{"later":1}`))
+	assert.ErrorContains(t, decode(r, new(sessionRequest)), "older than the client")
+}
+
+// A stream's limits bound what is outstanding, not what it has served. A missing reset shows only
+// on a connection that lives beyond each of them.
+func TestStreamOutlivesItsLimits(t *testing.T) {
+	s, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	c.call(1, waitForA, "ok")
+	id := 1
+	for range 2 * streamReadsMax {
+		id++
+		c.call(id, `"op":"inspect","name":"a"`, "ok")
+	}
+	const batch = 128
+	for seen := 0; seen <= max(streamEventsMax, streamInFlightMax); {
+		mark := id + 1
+		var lines []string
+		for range batch { // each times out, which is an event
+			id++
+			lines = append(lines, fmt.Sprintf(
+				`{"id":%d,"mark":%d,"seen":%d,"op":"acquire","locks":[{"name":"a"}],"wait_ms":1}`, id, mark, seen))
+		}
+		c.send(strings.Join(lines, "\n"))
+		for range 2 * batch {
+			m := c.expect(`{}`)
+			if m["status"] != "queued" {
+				seen++
+				c.check(m["event"] == "done" && m["seen"] == float64(seen), "got %v, want event %d", m, seen)
+			}
+		}
+	}
+	wantOnlyStreamCharged(t, s)
+}
+
+// A copy of a process differs from the original only in its salt.
+func TestStreamComparesSalts(t *testing.T) {
+	_, address := serveStreams(t, newBackend(t))
+	c, _ := openStreamAs(t, address, 1, "")
+	c.call(1, waitForA+`,"salt":5`, "ok")
+	c.call(1, waitForA+`,"salt":5`, "ok")
+	c.send(`{"id":1,"mark":1,"salt":6,` + waitForA + `}`)
+	m := c.expect(`{}`)
+	c.check(m["event"] == "ended", "the copy got %v", m)
+}
+
+// An attachRecorder keeps the latest attach.
+type attachRecorder struct {
+	backend.Backend
+	latest atomic.Pointer[backend.Attachment]
+}
+
+func (b *attachRecorder) Attach(ctx context.Context, a backend.Attachment) (<-chan api.Outcome, error) {
+	b.latest.Store(&a)
+	return b.Backend.Attach(ctx, a)
+}
+
+// Both ways to continue a session pass the client's stamp on, so that the cluster notices if its
+// disks were rolled back.
+func TestStampReachesTheBackend(t *testing.T) {
+	b := &attachRecorder{Backend: newBackend(t)}
+	_, address := serveStreams(t, b)
+	c, session := openStreamAs(t, address, 1, "")
+	latest := c.call(1, waitForA, "ok")["stamp"]
+	openStreamAs(t, address, 1, fmt.Sprintf(`,"session":%q,"stamp":%q`, session, latest))
+	got := fmt.Sprintf("%016x", uint64(b.latest.Load().Observed))
+	c.check(got == latest, "the stream presents %s, want %v", got, latest)
+
+	synctest.Test(t, func(t *testing.T) {
+		machine := newBackend(t)
+		b := &attachRecorder{Backend: machine}
+		renewed := <-newTestServerWith(t, machine, b).open().renew(`{"stamp":"0000000000000010"}`)
+		require.EqualValues(t, 0x10, b.latest.Load().Observed, fmt.Sprint("a renewal drops the stamp: ", renewed))
 	})
 }

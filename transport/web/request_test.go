@@ -1,11 +1,13 @@
 package web
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
 	"github.com/lockd-io/lockd/fsm/api"
+	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 
 func TestBadFieldDoesNotHideALaterID(t *testing.T) {
@@ -31,4 +33,16 @@ func TestErrorForALargeNumberNamesTheLimit(t *testing.T) {
 
 func TestSyntaxErrorIsNotABadDecimal(t *testing.T) {
 	assert.ErrorContains(t, decodeLine([]byte(`{"grant":"7",}`), new(streamRequest)), "invalid character")
+}
+
+func TestLargeBodiesAreCharged(t *testing.T) {
+	ts := newTestServer(t, newBackend(t))
+	padded := "{}" + strings.Repeat(" ", 2*usage.SmallRequest)
+	ts.expect(200, "", "POST", "/v1/sessions", padded)
+	if left := ts.service.Usage.Total(usage.RequestBytes); left != 0 {
+		t.Errorf("%d bytes are counted after the response", left)
+	}
+	ts.account().Add(usage.RequestBytes, usage.RequestBytesMax)
+	ts.expect(429, "limit", "POST", "/v1/sessions", padded)
+	ts.expect(200, "", "POST", "/v1/sessions", "{}")
 }
