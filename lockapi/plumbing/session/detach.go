@@ -3,10 +3,15 @@ package session
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -234,4 +239,177 @@ func (g *Grant) detached() {
 	if g.contexts != nil {
 		g.contexts.workLoss = nil
 	}
+}
+
+// A detach without a response has left either the grant or a detached hold whose ticket no caller
+// has. The client ends both: it abandons the detach, and releases the grant.
+
+// giveUpDetach withdraws a detach that might have executed, and returns its caller's error.
+func (s *Session) giveUpDetach(ctx context.Context, d *pendingDetach, failure error) error {
+	s.mu.Lock()
+	defer s.unlock()
+	g := d.grant
+	s.expire(s.now())
+	if s.detachOf(g) != d {
+		return withdrawnDetachError(useError(g.cause))
+	}
+	why := cmp.Or(g.cause, ctx.Err(), failure)
+	s.withdrawDetach(d, errDetachUnknown, false)
+	return withdrawnDetachError(why)
+}
+
+func withdrawnDetachError(why error) error {
+	if errors.Is(why, backend.ErrUnknown) {
+		return fmt.Errorf("%w; the client gives up the lock", why)
+	}
+	return fmt.Errorf("%w; the client gives up the lock: %w", backend.ErrUnknown, why)
+}
+
+// withdrawDetach ends the grant with cause, unless it has ended, and withdraws its undecided detach
+// in the background. That counts as the grant's release, with Frees as given. mu must be held.
+func (s *Session) withdrawDetach(d *pendingDetach, cause error, frees bool) {
+	g := d.grant
+	s.removeDetach(d)
+	s.finish(g, cause)
+	s.endRetention(g)
+	s.keepAheadOfClose(g)
+	// Not spawn: the hold outlives a session that has ended.
+	go func() {
+		d.stop()
+		var over error
+		//fault:unknown-detach-stays skip
+		_, over = s.complete(&d.undo, d.sent)
+		s.settleCommand(&d.cmd)
+		if over == nil {
+			_, over = s.complete(&api.Command{Op: api.OpRelease, Grant: g.id, Frees: frees}, 0)
+		}
+		if errors.Is(s.cause(), backend.ErrSessionGone) {
+			s.client.Go(func() { s.client.freeStranded(&d.cmd) })
+		}
+		g.released(&api.Result{Status: api.StatusOK}, over) // one of the two finds nothing to end
+	}()
+}
+
+// withdrawDetaches withdraws the detaches of a session that is about to close. mu must be held.
+func (s *Session) withdrawDetaches() {
+	for len(s.detaches) > 0 {
+		s.withdrawDetach(s.detaches[0], backend.ErrClosed, false)
+	}
+}
+
+// freeStranded frees the hold that a detach might have left before its session ended, as in a long
+// partition. Only that session could abandon it, but the next one can resume it.
+func (c *Client) freeStranded(detach *api.Command) {
+	ctx, cancel := context.WithTimeout(Within(c.Draining(), nil), time.Duration(detach.MaxHold))
+	defer cancel()
+	if g, err := c.acquireInSessions(ctx, resumeRequest(detach.HoldKey, detach.Specs[0].Name), false, nil); err == nil {
+		_ = g.Release(ctx) // at worst, the hold expires
+	}
+}
+
+type resumerKey struct{}
+
+type resumer struct{ who, why string }
+
+// WithResumer returns a context whose Resume has a note, as lockapi.Mutex.WithNote adds one.
+func WithResumer(ctx context.Context, who, why string) context.Context {
+	return context.WithValue(ctx, resumerKey{}, resumer{who, why})
+}
+
+// Resume acquires the lock as the guest of its detached hold. See lockapi.Client.Resume.
+func (c *Client) Resume(ctx context.Context, key, name string) (*Grant, error) {
+	q := resumeRequest(key, name)
+	note, _ := ctx.Value(resumerKey{}).(resumer)
+	q.Who, q.Why, q.Invalid = note.who, note.why, c.checkDetaches()
+	return c.Acquire(ctx, q, false)
+}
+
+func resumeRequest(key, name string) *Request {
+	return &Request{Spec: backend.Exclusive(name), HoldKey: key, resumes: true}
+}
+
+// A releaseReason says why a grant is released, which decides the fate of a detached hold.
+type releaseReason uint8
+
+const (
+	byProgram    releaseReason = iota + 1 // it has called Release
+	afterSuccess                          // of the work under the grant
+	afterFailure
+)
+
+func reasonOf(end api.RunEnd) releaseReason {
+	//fault:failed-block-frees-hold true
+	if end.Result == api.RunOK {
+		return afterSuccess
+	}
+	return afterFailure
+}
+
+// Unfinished returns why a function that has returned nil does not count as a success, or nil. work
+// is its context. A function that was told to stop might have done so early, and freeing its
+// detached hold would drop the job.
+func (g *Grant) Unfinished(work context.Context) error {
+	//fault:stopped-block-frees-hold true
+	if !g.resumed || work.Err() == nil || g.Cause() != nil {
+		return nil
+	}
+	return fmt.Errorf("the function was told to stop, so the lock stays held for its ticket: %w", context.Cause(work))
+}
+
+// freesHold reports whether a release also ends the detached hold that the grant has resumed.
+// Otherwise the hold stays for a redelivery. mu must be held.
+func (g *Grant) freesHold(why releaseReason) bool {
+	switch {
+	case !g.resumed, g.cause != nil, g.unused:
+		return false
+	case why == afterSuccess:
+		return g.contexts == nil || g.contexts.workLoss == nil
+	}
+	return why == byProgram
+}
+
+// A ticket is TicketPrefix, the lock's name in base64url without padding, a dot, and the key of a
+// detached hold in hex. All clients share the format. It is a secret, so no error quotes it.
+//
+// The key comes last because its length is fixed. A ticket that is cut short would otherwise name
+// another lock, and its worker would drop the job as one whose hold has ended.
+const (
+	// TicketPrefix begins every ticket.
+	TicketPrefix = "lockd1."
+
+	ticketKeySize = 16 // bytes
+)
+
+func newTicketKey() string {
+	var key [ticketKeySize]byte
+	_, _ = rand.Read(key[:]) // never fails
+	return hex.EncodeToString(key[:])
+}
+
+func formatTicket(key, name string) string {
+	return TicketPrefix + base64.RawURLEncoding.EncodeToString([]byte(name)) + "." + key
+}
+
+// ParseTicket returns a ticket's hold key and lock name, or ErrInvalid. It ignores the white space
+// and byte order mark that files and shells add.
+func ParseTicket(ticket string) (key, name string, err error) {
+	ticket = strings.TrimFunc(ticket, func(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' })
+	rest, hasPrefix := strings.CutPrefix(ticket, TicketPrefix)
+	encoded, key, _ := strings.Cut(rest, ".")
+	decoded, _ := base64.RawURLEncoding.DecodeString(encoded) // comparing the ticket finds any error
+	var why string
+	switch name = string(decoded); {
+	case ticket == "":
+		why = "it is empty"
+	case !hasPrefix:
+		why = "it does not begin like a ticket of this version"
+	case len(key) != hex.EncodedLen(ticketKeySize) || strings.Trim(key, "0123456789abcdef") != "":
+		why = "it is cut short, or its key is damaged"
+	case !api.ValidName(name) || formatTicket(key, name) != ticket:
+		why = "its lock name is damaged"
+	default:
+		return key, name, nil
+	}
+	return "", "", fmt.Errorf("%w: malformed ticket: %s; pass on what the detach returned, unchanged",
+		backend.ErrInvalid, why)
 }

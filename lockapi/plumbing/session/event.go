@@ -9,6 +9,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/lockapi/plumbing/session/mailbox"
 )
 
 // An earlyLoss is a loss event for a grant that the client has not received yet, or is releasing.
@@ -214,4 +215,43 @@ func (s *Session) handleLoss(o *api.Outcome) {
 	s.lostEarly[o.Result.Grant] = earlyLoss{
 		cause: cause, event: o.Event, next: s.window.next, isForced: o.Result.Status == api.StatusForced,
 	}
+}
+
+// A subscription is the result of an attach: a mailbox from an async.Backend, otherwise a channel.
+type subscription struct {
+	channel <-chan api.Outcome
+	mailbox *mailbox.Mailbox
+}
+
+// A listener is Session.listen for a mailbox.
+type listener struct {
+	session  *Session
+	attaches int // since the last event
+}
+
+// Event implements mailbox.Listener.
+func (l *listener) Event(o *api.Outcome, behind bool) {
+	s := l.session
+	if !s.beginTask() {
+		return
+	}
+	defer s.tasks.Done()
+	l.attaches = 0
+	s.handleEvent(o)
+	if behind {
+		s.wantRenewal()
+	}
+}
+
+// End implements mailbox.Listener.
+func (l *listener) End() {
+	s := l.session
+	s.mu.Lock()
+	defer s.unlock()
+	s.spawn(func() {
+		if sub, ok := s.reattach(l.attaches); ok {
+			l.attaches++
+			sub.mailbox.Listen(l)
+		}
+	})
 }

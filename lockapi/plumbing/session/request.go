@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/internal/usertext"
+	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job/jobclient"
 )
@@ -179,4 +180,97 @@ func QuoteNames(specs []api.LockSpec) string {
 		names = append(names, fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(names, ", ")
+}
+
+const (
+	// refusalInterval is how often a try without a response looks at the connections.
+	refusalInterval = time.Second
+	// refusalsMax is how many times in a row it must find all refused. A node restarts sooner.
+	refusalsMax = 3
+)
+
+var errRefused = errors.New("every node refuses connections")
+
+// A dialer is a backend that connects to nodes.
+type dialer interface {
+	backend.Diagnoser
+	Reach(context.Context) error
+}
+
+// A refusal is a dialer's diagnosis.
+type refusal interface {
+	error
+	Refused() bool
+}
+
+// try is acquireInSessions for a caller that would rather go on without the lock. It outlasts
+// an election, but not a cluster in which no node runs.
+func (c *Client) try(ctx context.Context, q *Request, queued *bool) (*Grant, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	overdue := time.AfterFunc(refusalInterval, func() {
+		if c.awaitRefusals(ctx) {
+			cancel(errRefused)
+		}
+	})
+	defer overdue.Stop()
+	g, err := c.acquireInSessions(ctx, q, false, queued)
+	switch {
+	case !errors.Is(err, context.Canceled) || !errors.Is(context.Cause(ctx), errRefused):
+		return g, err
+	case errors.Is(err, backend.ErrUnknown):
+		return nil, fmt.Errorf("%w: %w", backend.ErrUnknown, errRefused)
+	}
+	return nil, fmt.Errorf("%w: %w", backend.ErrUnavailable, errRefused)
+}
+
+// awaitRefusals returns true once all nodes have kept refusing connections, or false if ctx ends.
+func (c *Client) awaitRefusals(ctx context.Context) bool {
+	for refusals := 0; ; {
+		refusals++
+		if why, is := errors.AsType[refusal](c.dialer.Diagnose()); !is || !why.Refused() {
+			refusals = 0
+		}
+		if refusals == refusalsMax {
+			return true
+		}
+		if !wait.For(ctx, nil, refusalInterval) {
+			return false
+		}
+	}
+}
+
+// A Waiting is a queued acquire, as an Observer sees it.
+type Waiting struct {
+	session *Session
+	acquire *pendingAcquire
+}
+
+// Position returns the acquire's position in the queue, or 0 if it no longer waits. It fails if ctx
+// or the session ends before the response, or if the policy denies the acquire.
+//
+// It sends the same acquire again. The state machine does not execute the duplicate, but responds
+// with the current position.
+func (w *Waiting) Position(ctx context.Context) (int, error) {
+	s, a := w.session, w.acquire
+	// The duplicate counts as a command in flight, so it takes a slot, whose number goes unused.
+	var slot api.Command
+	if _, err := s.issue(ctx, &slot, nil, Ordinary); err != nil {
+		return 0, err
+	}
+	defer s.settleCommand(&slot)
+	within, release := backend.Join(ctx, s.ctx)
+	defer release()
+	// The response does not extend the lease: it might belong to an earlier attempt.
+	r, err := s.do(within, &a.cmd, retryAlways)
+	s.endIfGone(&r)
+	switch {
+	case err != nil:
+		return 0, err
+	case EndsSession(r.Status):
+		return 0, backend.ErrorOf(r)
+	case r.Status != api.StatusQueued:
+		return 0, nil
+	}
+	return int(r.QueuePosition()), nil
 }
