@@ -22,7 +22,7 @@ import (
 //   - A settled seq never executes, and a wait outlives its slot. Enforced by
 //     [State.earlierResponse].
 //   - A client settles a seq only when it no longer needs the response. Enforced by
-//     lockapi/plumbing/session/window.go.
+//     lockapi/plumbing/session/issue.go.
 
 // A storedResponse is a command's result, kept until the client's mark passes it.
 type storedResponse struct {

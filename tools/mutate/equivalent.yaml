@@ -170,7 +170,7 @@ lockapi/plumbing/session/extend.go:
     operator: '<'
     reason: it would store the same deadline
 
-lockapi/plumbing/session/finish.go:
+lockapi/plumbing/session/session.go:
   - line: 'if s.validUntil(g) < s.renewals.nextCheck {'
     operator: '<='
     reason: the loop wakes at that time anyway

@@ -19,7 +19,7 @@ import (
 )
 
 // A detach replaces a grant with a hold that outlives the session. So either its caller gets the
-// ticket, or the detach is withdrawn (detach_withdraw.go): nothing else would free that hold before
+// ticket, or the detach is withdrawn (giveUpDetach): nothing else would free that hold before
 // its max hold. Whichever first removes it from Session.detaches decides which.
 
 var (

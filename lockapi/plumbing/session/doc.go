@@ -5,24 +5,22 @@
 // A Client owns a sequence of Sessions: when one ends, the next command opens another. The files
 // follow the life of a command:
 //
-//	request.go   validates an acquire, and repeats it in the next session
-//	issue.go     assigns a sequence number from the window (window.go)
+//	request.go   validates an acquire (check.go), and repeats it in the next session
+//	issue.go     assigns a sequence number from the window
 //	send.go      sends the same command until there is a response
-//	refusal.go   logs and names what it keeps retrying
+//	diagnose.go  logs and names what it keeps retrying
 //	acquire.go   turns a response or an event (event.go) into a Grant
 //	abandon.go   withdraws an acquire whose context has ended
-//	release.go   releases a grant; orphan_release.go those that no caller has,
-//	             and pending_release.go without waiting for the response
+//	release.go   releases a grant, also one that no caller has, or without awaiting the response
 //	conclude.go  decides what a function's release adds to its result
-//	detach.go    hands a lock on with a ticket (ticket.go), and resume.go takes it over;
-//	             detach_withdraw.go withdraws a detach that has no response
-//	renew.go     renews the session; renew_async.go without a goroutine, if the backend can
+//	detach.go    hands a lock on with a ticket, takes it over, or withdraws an unanswered detach
+//	renew.go     renews the session, without a goroutine if the backend can
 //	expire.go    ends grants at the deadlines that package lease computes
 //	interrupt.go makes them valid again if the service has kept them through an outage
 //	retain.go    keeps their locks until the work has stopped; drain.go does so at a close
 //	leader.go    resigns for a leader that has stopped
-//	validity.go  checks a grant; context.go cancels its contexts
-//	enclosing.go stops what is nested (nesting.go) in a lost grant
+//	grant.go     checks a grant; context.go cancels its contexts
+//	nesting.go   stops what is nested in a lost grant
 //	recall.go    notifies holders that their lock is wanted
 //	delegate.go  sends commands on behalf of clients that have no session engine
 //
