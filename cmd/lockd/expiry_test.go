@@ -9,11 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/plumbing/certdir"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
-	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/test/kit"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/cluster/plumbing/certdir"
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 )
 
 // An issuer replaces the CA and all certificates in each rotation. Processes trust the previous and

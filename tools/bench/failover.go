@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lockd-io/lockd/cmd/plumbing/loadgen"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 	"github.com/lockd-io/lockd/test/kit/installed"
 	"github.com/lockd-io/lockd/test/kit/revision"
 	"github.com/lockd-io/lockd/tools/bench/internal/bench"

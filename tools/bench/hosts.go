@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/lockd-io/lockd/cmd/plumbing/loadgen"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/netns"

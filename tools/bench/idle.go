@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/plumbing/certdir"
 	"github.com/lockd-io/lockd/internal/pki"
-	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
+	"github.com/lockd-io/lockd/cmd/plumbing/loadgen"
 	"github.com/lockd-io/lockd/test/kit/etcdclient"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/tools/bench/internal/bench"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
+	"github.com/lockd-io/lockd/cmd/plumbing/loadgen"
 )
 
 // A benchResult is the output of lockd bench, and the CPU time of that process in seconds.

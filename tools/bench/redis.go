@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
+	"github.com/lockd-io/lockd/cmd/plumbing/loadgen"
 	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 

@@ -12,7 +12,7 @@ import (
 	redsyncpool "github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
+	"github.com/lockd-io/lockd/cmd/plumbing/loadgen"
 	_ "github.com/lockd-io/lockd/lockapi/redis" // redis://
 	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )

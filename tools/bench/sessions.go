@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/lockd-io/lockd/cmd/plumbing/loadgen"
 	"github.com/lockd-io/lockd/internal/wait"
 	"github.com/lockd-io/lockd/lockapi"
-	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )
 

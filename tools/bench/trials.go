@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/cmd/plumbing/loadgen"
 	"github.com/lockd-io/lockd/internal/wait"
-	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/tools/bench/internal/bench"
 )

@@ -19,8 +19,8 @@ import (
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/transport/serving/jsondoc"
 	"github.com/lockd-io/lockd/transport/serving/usage"
 )
 

@@ -8,9 +8,9 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
-	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/transport/serving/access"
 	"github.com/lockd-io/lockd/transport/serving/jobs"
+	"github.com/lockd-io/lockd/transport/serving/jsondoc"
 )
 
 var errNoJob = &httpError{http.StatusNotFound, codeNoJob, "no such job: GET /v1/jobs lists them"}

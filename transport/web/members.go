@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/lockd-io/lockd/lockapi/admin"
-	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/transport/serving/access"
+	"github.com/lockd-io/lockd/transport/serving/jsondoc"
 	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/lockd-io/lockd/cluster/plumbing/certdir"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
-	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 )
 

@@ -1,5 +1,5 @@
 // Package dial has what a cluster's two Go clients share when they connect: lockapi/remote for
-// sessions, and lockapi/plumbing/operator for operators.
+// sessions, and cluster/plumbing/operator for operators.
 package dial
 
 import (

@@ -14,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/lockd-io/lockd/cluster/plumbing/certdir"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
-	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 )
 
 // reloadTime exceeds the two seconds within which a client notices a changed file.

@@ -14,7 +14,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/job/jobview"
 	"github.com/lockd-io/lockd/lockapi/plumbing/views/display"
-	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
+	"github.com/lockd-io/lockd/transport/serving/jsondoc"
 )
 
 const noJobs = "No jobs yet. Start one with lockd run --schedule, or list other runs with lockd jobs --all."

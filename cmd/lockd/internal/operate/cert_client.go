@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/lockd-io/lockd/cluster/plumbing/certdir"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/internal/usertext"
-	"github.com/lockd-io/lockd/lockapi/plumbing/certdir"
 	"github.com/lockd-io/lockd/lockapi/plumbing/clientconfig"
 )
 

@@ -8,10 +8,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/lockd-io/lockd/cluster/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/certs"
-	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi/remote"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm/api"
-	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
+	"github.com/lockd-io/lockd/transport/serving/jsondoc"
 )
 
 // --until names a wall-clock time, but the cluster takes a TTL that counts from the grant. At

@@ -19,8 +19,8 @@ import (
 	"github.com/lockd-io/lockd/lockapi/job"
 	"github.com/lockd-io/lockd/lockapi/mem"
 	"github.com/lockd-io/lockd/lockapi/plumbing/session"
-	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/test/kit"
+	"github.com/lockd-io/lockd/transport/serving/jsondoc"
 )
 
 func TestHoldBelongsToItsKey(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"github.com/lockd-io/lockd/internal/usertext"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
+	"github.com/lockd-io/lockd/transport/serving/jsondoc"
 )
 
 // pageSize is how many locks ls requests at a time.

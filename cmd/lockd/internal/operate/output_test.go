@@ -13,7 +13,7 @@ import (
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/mem"
-	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
+	"github.com/lockd-io/lockd/transport/serving/jsondoc"
 )
 
 // wantPrinted checks that out has no terminal escape and, apart from spacing, has all parts.

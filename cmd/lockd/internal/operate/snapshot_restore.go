@@ -14,12 +14,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/lockd-io/lockd/cluster/plumbing/backup"
+	"github.com/lockd-io/lockd/cluster/plumbing/operator"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/plumbing/fsmbug"
-	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 )
 
 const restoreHelp = `Make a new cluster the successor of a lost one. Values, jobs and etcd keys

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/gdamore/tcell/v2"
 
-	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
+	"github.com/lockd-io/lockd/cluster/plumbing/operator"
 	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/gdamore/tcell/v2"
 	"github.com/spf13/cobra"
 
+	"github.com/lockd-io/lockd/cluster/plumbing/operator"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
-	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 )
 
 // firstResponseTimeout is how long top retries at startup. It covers a node's restart.

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
+	"github.com/lockd-io/lockd/cluster/plumbing/operator"
 )
 
 // A fakeNode has one event, named after its index, for each index above oldest up to last.

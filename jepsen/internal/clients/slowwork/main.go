@@ -21,9 +21,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/plumbing/operator"
 	"github.com/lockd-io/lockd/lockapi"
 	_ "github.com/lockd-io/lockd/lockapi/local" // local://
-	"github.com/lockd-io/lockd/lockapi/plumbing/operator"
 	_ "github.com/lockd-io/lockd/lockapi/redis" // redis://
 	"github.com/lockd-io/lockd/lockapi/remote"
 	"github.com/lockd-io/lockd/test/kit/clientdriver"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
+	"github.com/lockd-io/lockd/cmd/plumbing/loadgen"
 )
 
 // replyTimeout bounds the wait for a stalled server.

@@ -10,7 +10,7 @@ import (
 	"github.com/gofrs/flock"
 	_ "modernc.org/sqlite"
 
-	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
+	"github.com/lockd-io/lockd/cmd/plumbing/loadgen"
 )
 
 // adapters are the locks that are used from Go. Each keeps its state in a directory.

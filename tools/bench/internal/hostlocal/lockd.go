@@ -4,10 +4,10 @@ import (
 	"context"
 	"path/filepath"
 
+	"github.com/lockd-io/lockd/cmd/plumbing/loadgen"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/local"
-	"github.com/lockd-io/lockd/lockapi/plumbing/loadgen"
 )
 
 func lockDir(dir string) string { return filepath.Join(dir, "locks") }

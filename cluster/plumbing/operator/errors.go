@@ -16,8 +16,8 @@ import (
 	"github.com/lockd-io/lockd/internal/phrase"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/backend"
-	"github.com/lockd-io/lockd/lockapi/plumbing/views/jsondoc"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/transport/serving/jsondoc"
 )
 
 // ErrNotLockd means that the response did not come from a compatible node.
