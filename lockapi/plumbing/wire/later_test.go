@@ -51,7 +51,7 @@ func TestOutcomesFromLaterBuilds(t *testing.T) {
 	}
 	const groupsAt = 7 // after the head and the status
 	data := api.AppendOutcome(nil, &known)
-	data[groupsAt] |= 8 | 64
+	data[groupsAt] |= 32 | 64
 	data = append(data, "\x03new\x00"...)
 	for i := range want[1:] {
 		data = api.AppendOutcome(data, &want[1+i].Outcome)
