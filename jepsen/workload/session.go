@@ -92,6 +92,8 @@ func (c *client) send(ctx context.Context, cmd api.Command) (api.Result, error) 
 	}()
 	r, err := c.backend().Do(ctx, cmd)
 	o := <-other
+	r.DropBlocker() // it is not replicated, so only the first response has it
+	o.r.DropBlocker()
 	switch {
 	case err == nil && o.err == nil && r != o.r && isFinal(cmd.Op, r) && isFinal(cmd.Op, o.r):
 		cmd.HoldKey = "" // a report has no ticket
