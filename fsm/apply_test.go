@@ -475,6 +475,19 @@ var costly = []struct {
 		seq, _, _ := c.s.GrantedAfter(1, 0)
 		return api.Command{Op: api.OpReclaim, Nonce: api.Nonce{Lo: 1}, For: 1, Target: seq}
 	}},
+	{api.OpDetach, "detach of locks for which their owner waits as often as possible", func(c *costs) api.Command {
+		all := names(64, api.Exclusive)
+		c.do(api.Command{Op: api.OpAcquire, Session: 2, Specs: all[63:]})
+		var grants []api.GrantID
+		for i := range all[:63] {
+			grants = append(grants, c.do(api.Command{Op: api.OpAcquire, Session: 1, Owner: "me", Specs: all[i : i+1]}).Grant)
+		}
+		for range api.OwnerWaitersMax {
+			c.do(api.Command{Op: api.OpAcquire, Session: 1, Owner: "me", Specs: all, Wait: api.Forever})
+		}
+		c.vary = func(n int, next *api.Command) { next.Grant, next.Specs = grants[n%63], all[n%63:][:1] }
+		return api.Command{Op: api.OpDetach, Session: 1, HoldKey: api.HashHoldKey("k"), MaxHold: api.Hour}
+	}},
 	{api.OpRead, "read", func(*costs) api.Command { return api.Command{Op: api.OpRead, Nonce: api.Nonce{Lo: 1}} }},
 	{api.OpLevel, "level", func(*costs) api.Command {
 		return api.Command{Op: api.OpLevel, Nonce: api.Nonce{Lo: 1}, Level: api.LevelLatest}
