@@ -60,11 +60,17 @@ func (c *client) awaitOneConnection() int {
 }
 
 // expectNoRepeat checks that no slow endpoint was dialed twice, apart from the first skip dials.
+// It ignores the dials after one of them has opened a session: on a busy host, the client then
+// rightly looks for another node if a response is late.
 func (c *client) expectNoRepeat(skip int) {
 	var counts [endpointCount]int
-	for _, endpoint := range c.net.dials()[skip:] {
-		counts[endpoint]++
+	c.net.mu.Lock()
+	for _, dial := range c.net.conns[skip:] {
+		if dial.served <= skip {
+			counts[dial.endpoint]++
+		}
 	}
+	c.net.mu.Unlock()
 	for endpoint, count := range counts {
 		c.t.expect(count <= 1 || c.net.disguiseOf(endpoint).delay == 0,
 			"the client began %d handshakes with endpoint %d, which was only slow", count, endpoint+1)

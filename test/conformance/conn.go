@@ -35,6 +35,9 @@ type conn struct {
 	net        *network
 	endpoint   int
 	leaderless bool // it was accepted in that state
+	// served is how many of the earlier connections lead up to the last one that had opened a
+	// session when this one was accepted.
+	served int
 
 	held    atomic.Bool // the proxy holds back its handshake, and the client still waits
 	silent  atomic.Bool // nothing is forwarded, not even a close

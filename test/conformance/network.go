@@ -158,7 +158,12 @@ func (n *network) admit(c *conn) state {
 	if s != dead {
 		c.silent.Store(s == hung)
 		c.leaderless = s == leaderless
-		n.conns = append(n.conns, c)
+		for i, earlier := range n.conns {
+		if !earlier.leaderless && (earlier.opened || earlier.secret != "") {
+			c.served = i + 1
+		}
+	}
+	n.conns = append(n.conns, c)
 	}
 	return s
 }
