@@ -159,11 +159,11 @@ func (n *network) admit(c *conn) state {
 		c.silent.Store(s == hung)
 		c.leaderless = s == leaderless
 		for i, earlier := range n.conns {
-		if !earlier.leaderless && (earlier.opened || earlier.secret != "") {
-			c.served = i + 1
+			if !earlier.leaderless && (earlier.opened || earlier.secret != "") {
+				c.served = i + 1
+			}
 		}
-	}
-	n.conns = append(n.conns, c)
+		n.conns = append(n.conns, c)
 	}
 	return s
 }
