@@ -41,8 +41,10 @@ test: ## unit and in-process tests; needs no root and no other servers
 	@node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' 2>/dev/null || \
 		echo 'WARNING: THE JAVASCRIPT CLIENT WAS NOT TESTED: install Node.js 26 or later'
 
+# The conformance suite judges when a client dials, which it cannot while simulations starve its node.
 test-full: build ## what make test skips or scales down
-	@rest=$$(go run ./tools/fullsize $(PACKAGES)) && $(GO_TEST) $(TESTFLAGS) $$rest $(ARGS)
+	@rest=$$(go run ./tools/fullsize $(filter-out ./test/conformance,$(PACKAGES))) && $(GO_TEST) $(TESTFLAGS) $$rest $(ARGS)
+	@rest=$$(go run ./tools/fullsize ./test/conformance) && $(GO_TEST) $(TESTFLAGS) $$rest $(ARGS)
 	for adapter in $(ADAPTERS); do go test -C $$adapter -vet=off || exit; done
 
 coverage: build ## the statement coverage of the product's Go code, at least 80 %; ARGS=-short is make test's
