@@ -86,9 +86,9 @@ func describe(r Result) string {
 	return r.Case + " is " + string(r.Verdict) + ": " + r.Detail + "\n" + strings.Join(r.Exchange, "\n")
 }
 
+// It runs alone, because the dozens of subjects of the other tests would starve its node.
 func TestCorrectClientPasses(t *testing.T) {
 	kit.Large(t)
-	t.Parallel()
 	cases := selectCases(nil)
 	for i, r := range run(t, startNode(t), "none", "") {
 		lacks := func(feature string) bool { return feature == "callers" || feature == "fleet" }
