@@ -154,7 +154,7 @@ for (const [interval, wait, passes] of [
     const grant = await failedLeader(node, interval, passes);
     assert.deepEqual(await node.serve(wait - 500), []);
     const [release] = await node.serve(1000);
-    assert.equal(release.op, 'release');
+    assert.equal(release?.op, 'release');
     assert.match(warnings.at(-1), /^resigned for a leader that has not checked again/);
     assert.throws(() => grant.check(), LockLostError);
   });
