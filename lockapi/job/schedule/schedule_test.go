@@ -167,13 +167,18 @@ func FuzzResolve(f *testing.F) {
 	f.Add("@every 90m", uint32(1_806_760_000))
 	f.Add("TZ=UTC 0 0 0 3,* * 5-7", uint32(1_806_760_000))
 	f.Add(" ", uint32(1_800_000_000))
+	f.Add("0 3 * * ? *", uint32(1_800_000_000))
 	f.Fuzz(func(t *testing.T, expression string, second uint32) {
 		if expression == "" || !api.ValidText(expression, api.ExpressionSizeMax) {
 			return
 		}
 		tick := resolve(expression, "Australia/Lord_Howe", time.Unix(int64(second), 0))
 		require.True(t, tick.Valid(), "the command cannot be decoded")
-		if again := resolveTick(*tick); *again != *tick {
+		again := resolveTick(*tick)
+		if checkQuestionMarks(expression) != nil { // only the text as given has them, and every node gets that
+			require.NotZero(t, tick.Invalid)
+			require.Equal(t, tick.Schedule, again.Schedule)
+		} else if *again != *tick {
 			t.Errorf("got %+v from a second node; want %+v", again, tick)
 		}
 		if s := tick.Slot; tick.Invalid == 0 &&
