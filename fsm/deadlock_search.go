@@ -511,8 +511,9 @@ func (d *deadlockSearch) blockersIn(l *lock, w *waiter, spec *api.LockSpec, cons
 		switch {
 		case !e.waiter.before(&w.request) || d.s.visitsLeft <= 0:
 			return false
-		case ahead == nil:
-			return false // the search stopped at an earlier waiter
+		case ahead == nil: // the search stopped at an earlier waiter, or passed this one
+			//fault:cycle-hidden-by-ending-waiter d.s.isEnding(e.waiter) -> false
+			return d.s.level >= api.LevelTracesCycles && d.s.isEnding(e.waiter)
 		case ahead.granted == 0:
 			consider(e.waiter, o)
 		case blocks(e.spec.Mode):

@@ -414,6 +414,26 @@ func TestDeadlockIsReportedWithoutItsCycle(t *testing.T) {
 	}
 }
 
+// An ended session's waiters leave in pieces. Those that remain must not hide the cycle behind them.
+//
+//fault:cycle-hidden-by-ending-waiter
+func TestCycleBehindAnEndingWaiter(t *testing.T) {
+	s := newScript(t)
+	s.run("s4# acquire x", "s1# acquire y")
+	for i := range 100 {
+		s.run(fmt.Sprintf("s3# acquire x owner=%d wait=forever", i))
+	}
+	s.run("s2# acquire x"+declared, "s2# acquire y"+declared)
+	s.budget = stepLimits{backlog: 1, command: 15, waits: 1, commands: 100}
+	s.run("s3# close")
+	r := apply(s.State, parseCommand(t, fmt.Sprintf("s1#%d acquire x%s", s.seq+1, declared)))
+	require.True(t, s.hasEnded(3), "no waiter of the ended session remains")
+	require.Equal(t, api.StatusDeadlock, r.Status)
+	links, _ := r.Cycle()
+	require.Len(t, links, 2)
+	wantPrinted(t, "x y", links[0].Name, links[1].Name)
+}
+
 // The budget also covers the quick check that a request is in no cycle, which can visit thousands
 // of names.
 func TestSearchBudgetCountsEnclosingNames(t *testing.T) {

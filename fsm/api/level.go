@@ -17,6 +17,10 @@ const LevelSkipsAll Level = 2
 // LevelTickets is the level from which a grant can be detached: see OpDetach.
 const LevelTickets Level = 2
 
+// LevelTracesCycles is the level from which a deadlock's cycle is traced past the waiters of ended
+// sessions. Below it, the request is rejected all the same, but its cycle can be incomplete.
+const LevelTracesCycles Level = 2
+
 // levelNewest is the highest level that the state machine implements. All changes between two
 // releases share one level, so only the first of them raises it.
 const levelNewest Level = 2
