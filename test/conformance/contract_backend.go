@@ -66,7 +66,8 @@ func (p *play) endUnsupported(feature string) {
 	p.t.exit(ending{verdict: verdict.Unsupported, detail: "the backend lacks " + feature})
 }
 
-// observable returns what the suite can see of an outcome. Redis lists no other process's waiters.
+// observable returns what the suite can see of an outcome. Redis lists only the waiters that have a
+// position in its queue, so their number is a lower bound.
 func (p *play) observable(want string) string {
 	if !p.t.suite.Backend || p.has().Backend != "redis" {
 		return want
@@ -74,8 +75,8 @@ func (p *play) observable(want string) string {
 	if want == "queued" {
 		return "waits"
 	}
-	if state, _, _ := strings.Cut(want, ", "); strings.HasSuffix(want, " waiting") {
-		return state
+	if state, found := strings.CutSuffix(want, ", 1 waiting"); found {
+		return want + " or " + state
 	}
 	return want
 }

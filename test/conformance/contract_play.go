@@ -62,7 +62,7 @@ func (p *play) run(s scenario) {
 		p.checkBackend(step)
 		want = p.observable(want)
 		got := p.perform(step, want)
-		if !slices.Contains(strings.Split(want, " or "), got) {
+		if !isAmong(got, want) {
 			t.exit(ending{
 				verdict: verdict.Violated, detail: fmt.Sprintf("contract.txt:%d: %s: got %s; want %s", r.line, r.text, got, want),
 				retry: t.ttl < longTTL || got == "unavailable" || got == "no response" && t.attempt == 1,
@@ -73,6 +73,9 @@ func (p *play) run(s scenario) {
 		}
 	}
 }
+
+// isAmong reports whether an outcome is one of those that want joins with "or".
+func isAmong(got, want string) bool { return slices.Contains(strings.Split(want, " or "), got) }
 
 // perform returns a step's outcome. want only tells it what to wait for.
 func (p *play) perform(s clientdriver.Step, want string) string {
@@ -239,18 +242,18 @@ func (p *play) waiters(locks []clientdriver.Lock) (n int) {
 
 // state waits until each lock has the wanted state, because releases and withdrawals can continue
 // in the background. A lock that is free will stay so.
-func (p *play) state(locks []clientdriver.Lock, want string) string {
+func (p *play) state(locks []clientdriver.Lock, want string) (got string) {
 	ctx, cancel := p.t.step()
 	defer cancel()
 	for _, l := range locks {
-		for got := p.stateOf(l); got != want; got = p.stateOf(l) {
+		for got = p.stateOf(l); !isAmong(got, want); got = p.stateOf(l) {
 			if got == "free" || ctx.Err() != nil {
 				return got
 			}
 			p.t.sleep(pollInterval)
 		}
 	}
-	return want
+	return got
 }
 
 func (p *play) stateOf(l clientdriver.Lock) string {
