@@ -45,52 +45,52 @@ func TokenOf(h http.Header) (lockapi.Token, error) {
 // token where the data is stored: see Table. Authorize requests first: a client that sends a very
 // high token locks out all others, and one that invents resources exhausts memory.
 func Handler(next http.Handler, resource func(*http.Request) string) http.Handler {
-	var gates sync.Map // of *gate, by resource
+	var sections sync.Map // of *section, by resource
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		token, err := TokenOf(r.Header)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		found, _ := gates.LoadOrStore(resource(r), new(gate))
-		g := found.(*gate)
-		if err := g.enter(token); err != nil {
+		found, _ := sections.LoadOrStore(resource(r), new(section))
+		s := found.(*section)
+		if err := s.enter(token); err != nil {
 			http.Error(w, err.Error(), http.StatusPreconditionFailed)
 			return
 		}
-		defer g.leave()
+		defer s.leave()
 		next.ServeHTTP(w, r)
 	})
 }
 
-// A gate admits the requests with the highest token.
-type gate struct {
+// A section is a resource's critical section. It admits the requests with the highest token.
+type section struct {
 	inside sync.RWMutex // read-locked by admitted requests; guards seen
 	seen   lockapi.Token
 }
 
 // enter waits until no request with a lower token is running. On success, call leave.
-func (g *gate) enter(token lockapi.Token) error {
+func (s *section) enter(token lockapi.Token) error {
 	for {
-		g.inside.RLock()
-		if token == g.seen {
+		s.inside.RLock()
+		if token == s.seen {
 			return nil
 		}
-		err := checkOrder(token, g.seen)
-		g.inside.RUnlock()
+		err := checkOrder(token, s.seen)
+		s.inside.RUnlock()
 		if err != nil {
 			return err
 		}
-		g.raise(token)
+		s.raise(token)
 	}
 }
 
 // raise records a token once all running requests have left. A higher one may have arrived in the
 // meantime.
-func (g *gate) raise(token lockapi.Token) {
-	g.inside.Lock()
-	defer g.inside.Unlock()
-	g.seen = max(g.seen, token)
+func (s *section) raise(token lockapi.Token) {
+	s.inside.Lock()
+	defer s.inside.Unlock()
+	s.seen = max(s.seen, token)
 }
 
-func (g *gate) leave() { g.inside.RUnlock() }
+func (s *section) leave() { s.inside.RUnlock() }
