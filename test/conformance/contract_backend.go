@@ -68,15 +68,24 @@ func (p *play) endUnsupported(feature string) {
 
 // observable returns what the suite can see of an outcome. Redis lists only the waiters that have a
 // position in its queue, so their number is a lower bound.
-func (p *play) observable(want string) string {
+func (p *play) observable(s clientdriver.Step, want string) string {
 	if !p.t.suite.Backend || p.has().Backend != "redis" {
 		return want
 	}
-	if want == "queued" {
+	if want == "queued" && !p.takesPosition(s) {
 		return "waits"
 	}
 	if state, found := strings.CutSuffix(want, ", 1 waiting"); found {
 		return want + " or " + state
 	}
 	return want
+}
+
+// takesPosition reports whether a step that waits is certain to be in Redis's queue: another client
+// waits for one exclusive lock. The suite can then see it arrive, instead of guessing how long its
+// client needs to start. Python's manager waits for one lock at a time.
+func (p *play) takesPosition(s clientdriver.Step) bool {
+	isShared := func(l clientdriver.Lock) bool { return l.Mode == "read" || l.Limit > 0 }
+	isSingle := len(s.Locks) == 1 || s.Form == "manager" && p.topic.language == "python"
+	return s.Caller == "X" && isSingle && !slices.ContainsFunc(s.Locks, isShared)
 }

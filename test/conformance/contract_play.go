@@ -60,7 +60,7 @@ func (p *play) run(s scenario) {
 		}
 		t.note("step", "%s", r.text)
 		p.checkBackend(step)
-		want = p.observable(want)
+		want = p.observable(step, want)
 		got := p.perform(step, want)
 		if !isAmong(got, want) {
 			t.exit(ending{
