@@ -26,7 +26,7 @@ func TestCertManager(t *testing.T) {
 	o := newOperator(t)
 	m := &certManager{T: t, resources: make(map[string]resource), issued: make(map[string]keyPair)}
 	rendered := o.run("helm template lockd " + chart + " -a cert-manager.io/v1 " +
-		"--set tls.certManager.enabled=true,replicas=5")
+		"--set tls.certManager.enabled=true,replicas=5,podAntiAffinityPreset=soft")
 	objects := m.take(strings.Split(rendered, "\n---\n"))
 	objects = append(objects, m.issue("lockd-ca"))
 	for _, r := range m.resources {

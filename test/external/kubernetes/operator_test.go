@@ -54,6 +54,7 @@ func newOperator(t *testing.T) *operator {
 	t.Setenv("KUBECONFIG", o.dir+"/kubeconfig")
 	t.Setenv("PATH", o.dir+":"+os.Getenv("PATH"))
 	t.Setenv("HOME", o.dir)
+	t.Setenv("LOCKD_CONFIG", os.DevNull) // the guide uses the default port, here in the node's own namespace
 	o.provideVolumes()
 	o.run(`kubectl create namespace lockd
 		kubectl config set-context --current --namespace=lockd
