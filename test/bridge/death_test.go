@@ -4,6 +4,7 @@ package bridge_test
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -104,7 +105,7 @@ func (r *outage) play(t *testing.T) bool {
 		require.NoError(t, os.Remove(program))
 		require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\n"), 0o700))
 	}
-	r.inject(t, bridges)
+	r.inject(t, bridges, name)
 	select {
 	case <-next.Done():
 	case <-giveUp:
@@ -130,15 +131,29 @@ func (r *outage) play(t *testing.T) bool {
 	return true
 }
 
-func (r *outage) inject(t *testing.T, bridges []int) {
+func (r *outage) inject(t *testing.T, bridges []int, name string) {
 	if r.kills {
 		signal(bridges, syscall.SIGKILL)
 		return
 	}
 	bridge, err := os.FindProcess(bridges[0])
 	require.NoError(t, err)
-	require.NoError(t, pause.Processes(bridge))
 	if r.recovers {
+		require.NoError(t, pause.Processes(bridge))
 		time.AfterFunc(rand.N(2*r.ttl), func() { _ = bridge.Signal(syscall.SIGCONT) })
+		return
 	}
+	// On local://, a process that is paused just as it uses the log blocks the rival until it resumes.
+	kit.WaitFor(t, "a pause that blocks no other process", func() bool {
+		require.NoError(t, pause.Processes(bridge))
+		ctx, cancel := context.WithTimeout(t.Context(), r.ttl)
+		defer cancel()
+		_, err := r.rival.Mutex(name).TryAcquire(ctx)
+		if errors.Is(err, lockapi.ErrNotAcquired) {
+			return true
+		}
+		require.Error(t, err, "a try has overtaken the holder and the waiter")
+		require.NoError(t, bridge.Signal(syscall.SIGCONT))
+		return false
+	})
 }
