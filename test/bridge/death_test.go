@@ -143,7 +143,7 @@ func (r *outage) inject(t *testing.T, bridges []int, name string) {
 		time.AfterFunc(rand.N(2*r.ttl), func() { _ = bridge.Signal(syscall.SIGCONT) })
 		return
 	}
-	// On local://, a process that is paused just as it uses the log blocks the rival until it resumes.
+	// On local://, a process that is paused just as it uses the log blocks all others.
 	kit.WaitFor(t, "a pause that blocks no other process", func() bool {
 		require.NoError(t, pause.Processes(bridge))
 		ctx, cancel := context.WithTimeout(t.Context(), r.ttl)
