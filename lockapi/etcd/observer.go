@@ -1,7 +1,6 @@
 package etcd
 
 import (
-	"cmp"
 	"crypto/rand"
 	"strings"
 
@@ -48,7 +47,7 @@ func (o *observer) add(name string, kv *mvccpb.KeyValue) {
 			Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.TTLMax, Label: c.Label,
 		})
 	}
-	o.state.UseTokens([]api.Token{cmp.Or(c.Revision, api.Token(kv.ModRevision))}, 0)
+	o.state.UseTokens([]api.Token{api.Token(kv.ModRevision)}, 0)
 	enterAs(c.want(name), func(w api.LockSpec) api.Result {
 		o.sessions[id]++
 		return o.apply(api.Command{

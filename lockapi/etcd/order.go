@@ -100,7 +100,7 @@ func (b *Backend) tryRejoin(a, rest *acquire) error {
 		b.queue(a, p.name)
 	}
 	a.rejoining = false
-	b.apply(nil) // the write's revision would go to the first name, whose key it has left alone
+	b.withTokens(taken.tokens, func() { b.apply(nil) })
 	b.keepOrder(a)
 	return nil
 }

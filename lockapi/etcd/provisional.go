@@ -10,10 +10,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// A token is the revision at which this process wrote the hold's key, so that others can read it
-// there. An acquire or a handoff yields one. If more holds start, or it has been overtaken, the
-// state machine assigns provisional tokens. Their revisions are drawn afterwards, and replace them
-// in all that a client sees. A guessed revision could be another process's token.
+// A token is the revision of a write by this process. An acquire or a handoff yields one. If more
+// holds start, or it has been overtaken, the state machine assigns provisional tokens. Their
+// revisions are drawn afterwards, and replace them in all that a client sees. A guessed revision
+// could be another process's token.
 
 // endedTokensMax bounds how many ended holds keep their revision, for events and retried commands.
 const endedTokensMax = 1 << 14
@@ -92,34 +92,31 @@ func (b *Backend) drawProvisional() {
 	}
 }
 
-// drawInOrder returns increasing revisions for holds, and 0 for each whose key is gone.
+// drawInOrder is like drawEach, but the revisions increase.
 func (b *Backend) drawInOrder(undrawn []undrawnToken) []api.Token {
-	revisions := b.drawEach(undrawn, make([]api.Token, len(undrawn)))
-	if slices.IsSorted(revisions) {
-		return revisions
-	}
-	drawn := slices.DeleteFunc(slices.Sorted(slices.Values(revisions)), func(t api.Token) bool { return t == 0 })
-	for i := range revisions {
-		if revisions[i] != 0 {
-			revisions[i], drawn = drawn[0], drawn[1:]
-		}
+	first := b.drawEach(undrawn)
+	if slices.IsSorted(first) {
+		return first
 	}
 	// A hold may take another's revision only if its key outlasts them all. A second draw proves
 	// that.
-	for i, proof := range b.drawEach(undrawn, revisions) {
-		if proof == 0 {
-			revisions[i] = 0
+	revisions := b.drawEach(undrawn)
+	slices.Sort(first)
+	first = slices.DeleteFunc(first, func(t api.Token) bool { return t == 0 })
+	for i := range revisions {
+		if revisions[i] != 0 && len(first) > 0 {
+			revisions[i], first = first[0], first[1:]
 		}
 	}
 	return revisions
 }
 
 // drawEach calls drawFor concurrently.
-func (b *Backend) drawEach(undrawn []undrawnToken, shown []api.Token) []api.Token {
+func (b *Backend) drawEach(undrawn []undrawnToken) []api.Token {
 	revisions := make([]api.Token, len(undrawn))
 	var all sync.WaitGroup
 	for i, u := range undrawn {
-		all.Go(func() { revisions[i] = b.drawFor(u.key, shown[i]) })
+		all.Go(func() { revisions[i] = b.drawFor(u.key) })
 	}
 	all.Wait()
 	return revisions

@@ -1,7 +1,6 @@
 package etcd
 
 import (
-	"bytes"
 	"slices"
 	"sync"
 	"testing"
@@ -16,11 +15,6 @@ import (
 	"github.com/lockd-io/lockd/test/kit/storetest"
 )
 
-// isDraw reports whether a transaction rewrites a queue key, and reads nothing.
-func isDraw(r *transaction) bool {
-	return len(r.then) == 1 && r.then[0].IsPut() && bytes.ContainsRune(r.then[0].KeyBytes(), '/')
-}
-
 // delayDraws delays the requests for revisions until arrive is called. The first one closes sent.
 func delayDraws(t *testing.T, s *store) (sent chan struct{}, arrive func()) {
 	sent, arrived := make(chan struct{}), make(chan struct{})
@@ -29,7 +23,7 @@ func delayDraws(t *testing.T, s *store) (sent chan struct{}, arrive func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lost = func(r *transaction) bool {
-		if isDraw(r) {
+		if string(r.then[0].KeyBytes()) == tokenKey {
 			send()
 			<-arrived
 		}
@@ -115,7 +109,7 @@ func TestDrawAfterKeyIsLost(t *testing.T) {
 	assertFenced(t, s, stale, arrive)
 }
 
-// The key for a set's second name is lost after the handoff, before that name gets its revision.
+// A handoff yields one revision. The key for the second name is lost before that name gets its own.
 func TestSecondDrawAfterKeyIsLost(t *testing.T) {
 	s := newStore()
 	b := s.open(t)

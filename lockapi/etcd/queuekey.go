@@ -43,8 +43,6 @@ type content struct {
 	Mode    api.Mode    `json:"mode"`
 	Permits api.Permits `json:"permits,omitempty"`
 	Limit   api.Permits `json:"limit,omitempty"`
-	// Revision is the hold's token, if that is not the key's mod revision.
-	Revision api.Token `json:"revision,omitempty"`
 }
 
 // want returns the spec that the key requests.
@@ -134,8 +132,8 @@ func (b *Backend) isOurs(kv *mvccpb.KeyValue) bool {
 // Assumptions:
 //
 //   - The state machine accepts every content that parses. Enforced by valid.
-//   - A process writes only its own queue keys, and keeps their requests. Enforced by
-//     newQueueKeys, handOver and drawFor.
+//   - A process writes only its own queue keys, and a handoff keeps their values. Enforced by
+//     newQueueKeys and handOver.
 //   - A later release adds only fields that are safe to ignore. Left to that release:
 //     "Extend a layout" in docs/internals/stores.md.
 func contentOf(kv *mvccpb.KeyValue) (c content, ours bool) {

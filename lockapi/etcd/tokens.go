@@ -10,6 +10,10 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
+// tokenKey is the key that is written to draw a token, after the prefix. It is in no queue.
+// Only its revision matters: no release may store anything in it.
+const tokenKey = "lockd:token"
+
 // withTokens has the state machine assign these tokens to the holds that start in do. b.mu is held.
 func (b *Backend) withTokens(tokens []api.Token, do func()) {
 	b.machine.State.UseTokens(tokens, b.machine.Own())
@@ -17,18 +21,14 @@ func (b *Backend) withTokens(tokens []api.Token, do func()) {
 	b.machine.State.UseTokens(nil, b.machine.Own())
 }
 
-// drawFor rewrites a holder's key, and returns a new revision at which it existed and its session
-// was open. It returns 0 if that is no longer possible, or b is closed. Other processes take that
-// revision for the hold's token, unless shown is not 0.
-func (b *Backend) drawFor(p *queueKey, shown api.Token) api.Token {
-	value := p.content
-	//fault:etcd-exchanged-token-not-stored shown -> 0
-	value.Revision = shown
+// drawFor returns a new revision at which a holder's key existed and its session was
+// open. It returns 0 if that is no longer possible, or b is closed.
+func (b *Backend) drawFor(p *queueKey) api.Token {
 	for n := 0; ; n++ {
 		r, err := b.write(p.session, change{
 			work:       workHandOver(p.name),
 			conditions: p.exists(),
-			do:         []clientv3.Op{clientv3.OpPut(p.key, encodeValue(value), clientv3.WithIgnoreLease())},
+			do:         []clientv3.Op{clientv3.OpPut(b.prefix+tokenKey, "")},
 		})
 		switch {
 		case err == nil && r.Succeeded:

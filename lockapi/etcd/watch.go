@@ -155,11 +155,7 @@ func (b *Backend) handOver(p *queueKey) error {
 		return nil
 	}
 	q := b.seenQueue(of, r.Header.Revision, r.Responses[1].GetResponseRange().Kvs)
-	var tokens []api.Token
-	// A set's first name would get the revision, whichever key it belongs to.
-	if slices.ContainsFunc(b.nameOf(of).waits, func(a *acquire) bool { return a.keys[0] == p }) {
-		tokens = append(tokens, api.Token(r.Header.Revision))
-	}
+	tokens := []api.Token{api.Token(r.Header.Revision)}
 	b.withTokens(tokens, func() { _ = b.compare(&q, 0, true) }) // adds no keys, so it cannot fail
 	b.flush()
 	return nil

@@ -61,7 +61,9 @@ func TestJepsenPassesHealthyBackends(t *testing.T) {
 		defer client.Close()
 		keys, err := client.Get(t.Context(), "", clientv3.WithPrefix())
 		require.NoError(t, err)
-		assert.Empty(t, keys.Kvs)
+		for _, kv := range keys.Kvs {
+			assert.Equal(t, "lockd:token", string(kv.Key))
+		}
 		leases, err := client.Leases(t.Context())
 		require.NoError(t, err)
 		assert.Empty(t, leases.Leases)
