@@ -414,7 +414,7 @@ func TestDeadlockIsReportedWithoutItsCycle(t *testing.T) {
 	}
 }
 
-// An ended session's waiters leave in pieces. Those that remain must not hide the cycle behind them.
+// An ended session's waiters leave in pieces. The remaining ones must not hide a cycle.
 //
 //fault:cycle-hidden-by-ending-waiter
 func TestCycleBehindAnEndingWaiter(t *testing.T) {

@@ -21,7 +21,8 @@
 //
 // Assumptions:
 //
-//   - The check and the access are under one lock. Enforced by the row's lock, section and lockFile.
+//   - The check and the access are under one lock. Enforced by the row's lock, section and
+//     lockFile.
 //   - An access stores its token first, or fails with an error that is neither fs.ErrNotExist nor
 //     sql.ErrNoRows. Enforced by withAccess, section and Table.Claim, which also rolls back.
 //   - A writer that has lost its file lock cannot rename. Enforced by access.run and access.write,
