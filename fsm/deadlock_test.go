@@ -415,23 +415,30 @@ func TestDeadlockIsReportedWithoutItsCycle(t *testing.T) {
 }
 
 // An ended session's waiters leave in pieces. The remaining ones must not hide a cycle.
+// At level 1 they must, or the responses would differ from an earlier release's.
 //
 //fault:cycle-hidden-by-ending-waiter
 func TestCycleBehindAnEndingWaiter(t *testing.T) {
-	s := newScript(t)
-	s.run("s4# acquire x", "s1# acquire y")
-	for i := range 100 {
-		s.run(fmt.Sprintf("s3# acquire x owner=%d wait=forever", i))
+	for level, want := range map[api.Level][]string{api.LevelFirst: nil, api.LevelTracesCycles: {"x", "y"}} {
+		s := newScript(t)
+		s.level = level
+		s.run("s4# acquire x", "s1# acquire y")
+		for i := range 100 {
+			s.run(fmt.Sprintf("s3# acquire x owner=%d wait=forever", i))
+		}
+		s.run("s2# acquire x"+declared, "s2# acquire y"+declared)
+		s.budget = stepLimits{backlog: 1, command: 15, waits: 1, commands: 100}
+		s.run("s3# close")
+		r := apply(s.State, parseCommand(t, fmt.Sprintf("s1#%d acquire x%s", s.seq+1, declared)))
+		require.True(t, s.hasEnded(3), "no waiter of the ended session remains")
+		require.Equal(t, api.StatusDeadlock, r.Status)
+		links, _ := r.Cycle()
+		var names []string
+		for _, link := range links {
+			names = append(names, link.Name)
+		}
+		require.Equal(t, want, names, "at level %d", level)
 	}
-	s.run("s2# acquire x"+declared, "s2# acquire y"+declared)
-	s.budget = stepLimits{backlog: 1, command: 15, waits: 1, commands: 100}
-	s.run("s3# close")
-	r := apply(s.State, parseCommand(t, fmt.Sprintf("s1#%d acquire x%s", s.seq+1, declared)))
-	require.True(t, s.hasEnded(3), "no waiter of the ended session remains")
-	require.Equal(t, api.StatusDeadlock, r.Status)
-	links, _ := r.Cycle()
-	require.Len(t, links, 2)
-	wantPrinted(t, "x y", links[0].Name, links[1].Name)
 }
 
 // The budget also covers the quick check that a request is in no cycle, which can visit thousands
