@@ -32,7 +32,7 @@ type step struct {
 	granting bool
 	// quiet means that nothing goes wrong, so no pod logs a warning or an error.
 	quiet bool
-	// warning is part of the one warning that a quiet step can cause.
+	// warning is part of the only kind of warning that a quiet step can cause.
 	warning string
 	// newCluster means that the step can replace the cluster.
 	newCluster bool
