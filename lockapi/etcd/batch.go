@@ -8,7 +8,7 @@ import (
 )
 
 // batchSizeMax fits etcd's default --max-txn-ops of 128, which also counts the one operation that
-// is nested in a delete.
+// is nested in a delete, or the one that reads the drawn keys.
 const batchSizeMax = 127
 
 // A batchLimit is how many keys one transaction may read or delete. No request reveals etcd's

@@ -16,9 +16,14 @@ import (
 // abandon queues keys for deletion by flush. b.mu is held.
 func (b *Backend) abandon(places ...*queueKey) {
 	for _, p := range places {
-		if p.ended == 0 {
-			p.ended = b.machine.State.Applied()
-			b.leaving = append(b.leaving, p)
+		if p.ended > 0 {
+			continue
+		}
+		p.ended = b.machine.State.Applied()
+		b.leaving = append(b.leaving, p)
+		if p.created > 0 && p.session.end == nil { // or else its revocation might be over
+			p.gone = make(chan struct{})
+			b.deleting[p.name] = append(b.deleting[p.name], p)
 		}
 	}
 }
@@ -66,17 +71,36 @@ func (b *Backend) flush() <-chan struct{} {
 func (b *Backend) forget(places []*queueKey) {
 	for _, p := range places {
 		delete(b.keys, p.key)
+		if i := slices.Index(b.deleting[p.name], p); i >= 0 {
+			close(p.gone)
+			if b.deleting[p.name] = slices.Delete(b.deleting[p.name], i, i+1); len(b.deleting[p.name]) == 0 {
+				delete(b.deleting, p.name)
+			}
+		}
 		b.tidy(p.name)
 	}
 	b.flush() // any entry can end what is due
 }
 
+// A keyToDelete is a queue key, or its drawn key.
+type keyToDelete struct {
+	key string
+	of  *queueKey
+}
+
 // delete deletes queue keys of a session. It retries even a refusal, because the keys block other
 // processes for as long as the session is renewed.
 func (b *Backend) delete(s *session, places []*queueKey) {
-	// Without a revision, write has left no key, and might have lacked the permission.
-	written := slices.DeleteFunc(slices.Clone(places), func(p *queueKey) bool { return p.created == 0 })
-	err := inBatches(&b.batch, written, func(some []*queueKey) error {
+	var written []keyToDelete
+	for _, p := range places {
+		if p.draws {
+			written = append(written, keyToDelete{b.drawnKeyOf(p.name, p.key), p})
+		}
+		if p.created > 0 { // or else write has left no key, and might have lacked the permission
+			written = append(written, keyToDelete{p.key, p})
+		}
+	}
+	err := inBatches(&b.batch, written, func(some []keyToDelete) error {
 		for n := 0; ; n++ {
 			err := b.deleteBatch(s, some)
 			if err == nil || !refused(err) || isTooLarge(err) && len(some) > 1 ||
@@ -93,17 +117,18 @@ func (b *Backend) delete(s *session, places []*queueKey) {
 
 // deleteBatch deletes keys in one transaction, and records which of them were missing. That is
 // unknown after an unanswered attempt, which might have deleted them.
-func (b *Backend) deleteBatch(s *session, some []*queueKey) error {
+func (b *Backend) deleteBatch(s *session, some []keyToDelete) error {
 	unanswered := false
 	c := change{work: workDelete, unanswered: &unanswered}
-	for _, p := range some {
-		c.do = append(c.do, p.opDelete())
+	for _, k := range some {
+		c.do = append(c.do, k.of.opDelete(k.key))
 	}
 	r, err := b.write(s, c)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i, p := range some {
-		switch {
+	for i, k := range some {
+		switch p := k.of; {
+		case k.key != p.key:
 		case unanswered, err == nil && r.Responses[i].GetResponseTxn().GetSucceeded():
 			p.deletion = api.StatusOK
 		case err == nil && p.deletion != api.StatusOK:
@@ -113,7 +138,7 @@ func (b *Backend) deleteBatch(s *session, some []*queueKey) error {
 	return err
 }
 
-// await waits for the result of flush.
+// await waits for the result of flush, or for one key of it.
 func (b *Backend) await(done <-chan struct{}) {
 	if done != nil {
 		select {

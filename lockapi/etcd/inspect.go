@@ -119,19 +119,25 @@ func (b *Backend) candidates(ctx context.Context, q backend.Query) (names []stri
 	}
 }
 
-// readQueues reads the queues of names.
+// readQueues reads the queues of sorted names, with their drawn keys.
 func (b *Backend) readQueues(ctx context.Context, names []string) (all []queueAt, err error) {
 	err = inBatches(&b.batch, names, func(some []string) error {
 		var looks []clientv3.Op
 		for _, name := range some {
 			looks = append(looks, b.opReadQueue(name))
 		}
-		r, err := b.client.Txn(ctx).Then(looks...).Commit()
+		r, err := b.client.Txn(ctx).Then(append(looks, b.opReadDrawn(some[0], some[len(some)-1]))...).Commit()
 		if err != nil {
 			return err
 		}
+		drawn := make(map[string]*mvccpb.KeyValue)
+		for _, kv := range r.Responses[len(some)].GetResponseRange().Kvs {
+			drawn[string(kv.Key)] = kv
+		}
 		for i, name := range some {
-			all = append(all, b.seenQueue(name, r.Header.Revision, r.Responses[i].GetResponseRange().Kvs))
+			q := b.seenQueue(name, r.Header.Revision, r.Responses[i].GetResponseRange().Kvs)
+			q.drawn = drawn
+			all = append(all, q)
 		}
 		return nil
 	})
@@ -150,7 +156,7 @@ func (b *Backend) othersIn(q *queueAt) bool {
 func (b *Backend) merge(ctx context.Context, q *queueAt, ours api.LockView) api.LockView {
 	other := newObserver()
 	for _, kv := range q.keys {
-		other.add(q.name, kv)
+		other.add(q.name, kv, shownToken(kv, q.drawn[b.drawnKeyOf(q.name, string(kv.Key))]))
 	}
 	l := other.state.View().Lock(q.name)
 	for i := range l.Holders {

@@ -34,6 +34,7 @@ func TestLayoutGolden(t *testing.T) {
 	second := storetest.Queue(t, readers.All(lockapi.Shared("x")).WithReentrantOwner("second"))
 	golden.Layout(t, "etcd", func(w io.Writer) {
 		golden.Fields(w, "value", content{})
+		golden.Fields(w, "drawn", drawnContent{})
 		s.print(w, "queue")
 		require.NoError(t, held.Release(t.Context()))
 		storetest.Granted(t, first)

@@ -69,6 +69,8 @@ type queueAt struct {
 	name     string
 	revision int64
 	keys     []*mvccpb.KeyValue // in queue order
+	// drawn has the drawn keys at that revision, by key. Only readQueues sets it.
+	drawn map[string]*mvccpb.KeyValue
 }
 
 // seenQueue builds a name's queue from a range read, omitting the keys of names under name + "/".

@@ -29,8 +29,8 @@ func (o *observer) apply(c api.Command) api.Result {
 	return o.state.Apply(o.state.Applied()+1, 1, &fsm.Entry{Term: 1, Commands: []api.Command{c}})[0].Result
 }
 
-// add adds the next key in the queue. Its lease ID is the session ID.
-func (o *observer) add(name string, kv *mvccpb.KeyValue) {
+// add adds the next key in the queue, with its token as a holder. Its lease ID is the session ID.
+func (o *observer) add(name string, kv *mvccpb.KeyValue, token api.Token) {
 	c, ours := contentOf(kv)
 	switch {
 	case !isRequest(kv): // its name might not be a valid owner
@@ -47,7 +47,7 @@ func (o *observer) add(name string, kv *mvccpb.KeyValue) {
 			Op: api.OpOpen, Nonce: backend.NewNonce(), Secret: api.Secret{1}, TTL: api.TTLMax, Label: c.Label,
 		})
 	}
-	o.state.UseTokens([]api.Token{api.Token(kv.ModRevision)}, 0)
+	o.state.UseTokens([]api.Token{token}, 0)
 	enterAs(c.want(name), func(w api.LockSpec) api.Result {
 		o.sessions[id]++
 		return o.apply(api.Command{

@@ -14,6 +14,9 @@ import (
 // holds start, or it has been overtaken, the state machine assigns provisional tokens. Their
 // revisions are drawn afterwards, and replace them in all that a client sees. A guessed revision
 // could be another process's token.
+//
+// A hold can also start while the key of a local predecessor is still being deleted. Until then,
+// other processes see that key as the holder, so the token is withheld in the same way.
 
 // endedTokensMax bounds how many ended holds keep their revision, for events and retried commands.
 const endedTokensMax = 1 << 14
@@ -30,16 +33,20 @@ type provisionalTokens struct {
 type undrawnToken struct {
 	key   *queueKey
 	token api.Token
+	after []*queueKey // the ended keys of its name that were still in etcd
 }
 
-// track draws a revision for a new hold, if its token is provisional. b.mu is held.
+// track withholds a new hold's token if it is provisional, or others cannot see it yet. b.mu is
+// held.
 func (b *Backend) track(key *queueKey, token api.Token) {
-	if token < fsm.TokenProvisional {
+	key.draws = token >= fsm.TokenProvisional
+	after := slices.Clone(b.deleting[key.name])
+	if !key.draws && len(after) == 0 {
 		return
 	}
 	p := &b.provisional
 	p.revisions[token] = 0
-	p.undrawn = append(p.undrawn, undrawnToken{key, token})
+	p.undrawn = append(p.undrawn, undrawnToken{key, token, after})
 	if p.drawn == nil {
 		p.drawn = make(chan struct{})
 		b.machine.Go(b.drawProvisional)
@@ -62,14 +69,24 @@ func (p *provisionalTokens) end(token api.Token) {
 func (b *Backend) drawProvisional() {
 	p := &b.provisional
 	b.mu.Lock()
-	undrawn := p.undrawn
+	all := p.undrawn
 	b.mu.Unlock()
+	undrawn := slices.DeleteFunc(slices.Clone(all), func(u undrawnToken) bool { return !u.key.draws })
 	revisions := b.drawInOrder(undrawn)
+	for _, u := range all {
+		//fault:etcd-grant-before-deletion u.after -> u.after[:0]
+		for _, predecessor := range u.after {
+			b.await(predecessor.gone)
+		}
+	}
 	if b.ctx.Err() != nil {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	for _, u := range all {
+		delete(p.revisions, u.token)
+	}
 	for i, u := range undrawn {
 		if revisions[i] == 0 || u.key.ended > 0 { // the hold has ended, and must stay below its successors
 			revisions[i] = api.Token(u.key.created)
@@ -80,7 +97,7 @@ func (b *Backend) drawProvisional() {
 		}
 	}
 	late := p.late
-	p.undrawn, p.late = p.undrawn[len(undrawn):], nil
+	p.undrawn, p.late = p.undrawn[len(all):], nil
 	for i := range late {
 		b.publish(&late[i])
 	}
@@ -92,31 +109,34 @@ func (b *Backend) drawProvisional() {
 	}
 }
 
-// drawInOrder is like drawEach, but the revisions increase.
+// drawInOrder returns increasing revisions for holds, and 0 for each whose key is gone.
 func (b *Backend) drawInOrder(undrawn []undrawnToken) []api.Token {
-	first := b.drawEach(undrawn)
-	if slices.IsSorted(first) {
-		return first
+	revisions := b.drawEach(undrawn, make([]api.Token, len(undrawn)))
+	if slices.IsSorted(revisions) {
+		return revisions
+	}
+	drawn := slices.DeleteFunc(slices.Sorted(slices.Values(revisions)), func(t api.Token) bool { return t == 0 })
+	for i := range revisions {
+		if revisions[i] != 0 {
+			revisions[i], drawn = drawn[0], drawn[1:]
+		}
 	}
 	// A hold may take another's revision only if its key outlasts them all. A second draw proves
 	// that.
-	revisions := b.drawEach(undrawn)
-	slices.Sort(first)
-	first = slices.DeleteFunc(first, func(t api.Token) bool { return t == 0 })
-	for i := range revisions {
-		if revisions[i] != 0 && len(first) > 0 {
-			revisions[i], first = first[0], first[1:]
+	for i, proof := range b.drawEach(undrawn, revisions) {
+		if proof == 0 {
+			revisions[i] = 0
 		}
 	}
 	return revisions
 }
 
 // drawEach calls drawFor concurrently.
-func (b *Backend) drawEach(undrawn []undrawnToken) []api.Token {
+func (b *Backend) drawEach(undrawn []undrawnToken, shown []api.Token) []api.Token {
 	revisions := make([]api.Token, len(undrawn))
 	var all sync.WaitGroup
 	for i, u := range undrawn {
-		all.Go(func() { revisions[i] = b.drawFor(u.key) })
+		all.Go(func() { revisions[i] = b.drawFor(u.key, shown[i]) })
 	}
 	all.Wait()
 	return revisions

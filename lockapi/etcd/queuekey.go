@@ -26,9 +26,11 @@ type queueKey struct {
 	key     string
 	content content
 	session *session
-	created int64     // create revision; 0 until etcd has responded
-	granted api.Index // the entry that granted it, or 0
-	ended   api.Index // the entry after which it is deleted, or 0
+	created int64         // create revision; 0 until etcd has responded
+	granted api.Index     // the entry that granted it, or 0
+	ended   api.Index     // the entry after which it is deleted, or 0
+	gone    chan struct{} // closed when it leaves Backend.deleting
+	draws   bool          // its hold draws a token, and so might have a drawn key
 	// deletion is StatusOK once this process has or might have deleted the key, and StatusNotHeld
 	// if it was missing. Until then it is StatusSessionGone, because only that prevents an attempt.
 	deletion api.Status
@@ -93,10 +95,10 @@ func (p *queueKey) exists() []clientv3.Cmp {
 	return []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(p.key), "=", p.created)}
 }
 
-// opDelete returns the operation that deletes p.
-func (p *queueKey) opDelete() clientv3.Op {
+// opDelete returns the operation that deletes p's own key or its drawn key, provided that p exists.
+func (p *queueKey) opDelete(key string) clientv3.Op {
 	//fault:etcd-late-delete p.exists() -> nil
-	return clientv3.OpTxn(p.exists(), []clientv3.Op{clientv3.OpDelete(p.key)}, nil)
+	return clientv3.OpTxn(p.exists(), []clientv3.Op{clientv3.OpDelete(key)}, nil)
 }
 
 // lockOf returns the name whose queue contains a key, or false if there is none.

@@ -17,11 +17,11 @@ func (b *Backend) recordOf(id api.SessionID) string {
 	return fmt.Sprintf("%s%s%x", b.prefix, recordKey, uint64(id))
 }
 
-// encodeValue encodes the value of a queue key.
-func encodeValue(value content) string {
+// encodeValue encodes the value of a queue key or of its drawn key.
+func encodeValue[T content | drawnContent](value T) string {
 	text, err := json.Marshal(value)
 	if err != nil {
-		panic("etcd: " + err.Error()) // the type always marshals
+		panic("etcd: " + err.Error()) // these types always marshal
 	}
 	return string(text)
 }

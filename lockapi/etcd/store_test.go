@@ -168,6 +168,9 @@ func (s *store) holds(c *pb.Compare) bool {
 
 // find returns copies of the keys in a half-open range, in creation order.
 func (s *store) find(from, to []byte) (all []*mvccpb.KeyValue) {
+	if string(to) == "\x00" { // etcd's notation for no end
+		to = []byte{0xff}
+	}
 	for _, kv := range s.keys {
 		if bytes.Equal(kv.Key, from) || len(to) > 0 && bytes.Compare(kv.Key, from) >= 0 && bytes.Compare(kv.Key, to) < 0 {
 			all = append(all, &mvccpb.KeyValue{
@@ -175,7 +178,9 @@ func (s *store) find(from, to []byte) (all []*mvccpb.KeyValue) {
 			})
 		}
 	}
-	slices.SortFunc(all, func(a, b *mvccpb.KeyValue) int { return cmp.Compare(a.CreateRevision, b.CreateRevision) })
+	slices.SortFunc(all, func(a, b *mvccpb.KeyValue) int {
+		return cmp.Or(cmp.Compare(a.CreateRevision, b.CreateRevision), bytes.Compare(a.Key, b.Key))
+	})
 	return all
 }
 

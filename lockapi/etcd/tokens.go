@@ -1,8 +1,13 @@
 package etcd
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"strings"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/lockd-io/lockd/fsm/api"
@@ -10,9 +15,40 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// tokenKey is the key that is written to draw a token, after the prefix. It is in no queue.
-// Only its revision matters: no release may store anything in it.
-const tokenKey = "lockd:token"
+// These follow the prefix, and are in no queue.
+const (
+	// tokenKey is written by every draw of a token. No release may store anything in it.
+	tokenKey = "lockd:token"
+	// drawnKey begins the key that shows other processes the token that a hold has drawn. The token
+	// of a hold without one is the mod revision of its queue key.
+	drawnKey = "lockd:drawn:"
+)
+
+// A drawnContent is the value of a drawn key. It is a format: see docs/internals/stores.md.
+type drawnContent struct {
+	Token api.Token `json:"token,omitempty"` // if it is not the drawn key's mod revision
+}
+
+// drawnKeyOf returns the drawn key for a key in a name's queue. Hexadecimal hides the name's
+// slashes, and keeps the order of names.
+func (b *Backend) drawnKeyOf(name, key string) string {
+	return fmt.Sprintf("%s%s%x.%s", b.prefix, drawnKey, name, key[strings.LastIndexByte(key, '/')+1:])
+}
+
+// opReadDrawn returns the operation that reads the drawn keys of the names from first to last.
+func (b *Backend) opReadDrawn(first, last string) clientv3.Op {
+	return clientv3.OpGet(b.drawnKeyOf(first, ""), clientv3.WithRange(clientv3.GetPrefixRangeEnd(b.drawnKeyOf(last, ""))))
+}
+
+// shownToken returns the token of a queue key, if that is a holder's. drawn is its drawn key, or
+// nil. One that is older than the queue key has outlived an earlier hold.
+func shownToken(key, drawn *mvccpb.KeyValue) api.Token {
+	var c drawnContent
+	if drawn == nil || drawn.ModRevision < key.CreateRevision || json.Unmarshal(drawn.Value, &c) != nil {
+		return api.Token(key.ModRevision)
+	}
+	return cmp.Or(c.Token, api.Token(drawn.ModRevision))
+}
 
 // withTokens has the state machine assign these tokens to the holds that start in do. b.mu is held.
 func (b *Backend) withTokens(tokens []api.Token, do func()) {
@@ -21,14 +57,20 @@ func (b *Backend) withTokens(tokens []api.Token, do func()) {
 	b.machine.State.UseTokens(nil, b.machine.Own())
 }
 
-// drawFor returns a new revision at which a holder's key existed and its session was
-// open. It returns 0 if that is no longer possible, or b is closed.
-func (b *Backend) drawFor(p *queueKey) api.Token {
+// drawFor returns a new revision at which a holder's key existed and its session was open. It
+// returns 0 if that is no longer possible, or b is closed. Other processes take that revision for
+// the hold's token, unless shown is not 0.
+func (b *Backend) drawFor(p *queueKey, shown api.Token) api.Token {
+	//fault:etcd-exchanged-token-not-stored shown -> 0
+	value := encodeValue(drawnContent{Token: shown})
 	for n := 0; ; n++ {
 		r, err := b.write(p.session, change{
 			work:       workHandOver(p.name),
 			conditions: p.exists(),
-			do:         []clientv3.Op{clientv3.OpPut(b.prefix+tokenKey, "")},
+			do: []clientv3.Op{
+				clientv3.OpPut(b.prefix+tokenKey, ""),
+				clientv3.OpPut(b.drawnKeyOf(p.name, p.key), value, clientv3.WithLease(clientv3.LeaseID(p.session.id))),
+			},
 		})
 		switch {
 		case err == nil && r.Succeeded:
