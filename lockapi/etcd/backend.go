@@ -56,9 +56,9 @@ type Backend struct {
 	waits    map[api.WaiterID]*acquire
 	grants   map[api.GrantID]*acquire
 	holds    map[holdID]*heldKeys
-	leaving  []*queueKey            // to be deleted by flush
-	deleting map[string][]*queueKey // by name: abandoned, but perhaps still in etcd
-	ending   []*session             // to be ended by flush
+	leaving  []*queueKey // to be deleted by flush
+	deleting predecessors
+	ending   []*session // to be ended by flush
 
 	withdrawn   machine.Withdrawals
 	provisional provisionalTokens
@@ -77,7 +77,7 @@ func newBackend(client *clientv3.Client, prefix string) *Backend {
 		keys: make(map[string]*queueKey), revoking: make(map[api.SessionID]*session),
 		acquires: make(map[acquireID]*acquire), waits: make(map[api.WaiterID]*acquire),
 		grants: make(map[api.GrantID]*acquire), holds: make(map[holdID]*heldKeys),
-		deleting: make(map[string][]*queueKey),
+		deleting: make(predecessors),
 	}
 	b.provisional.revisions = make(map[api.Token]api.Token)
 	b.machine = machine.New(&b.mu, b.now, b.expire)

@@ -3,7 +3,6 @@ package etcd
 import (
 	"context"
 	"errors"
-	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -22,8 +21,7 @@ func (b *Backend) abandon(places ...*queueKey) {
 		p.ended = b.machine.State.Applied()
 		b.leaving = append(b.leaving, p)
 		if p.created > 0 && p.session.end == nil { // or else its revocation might be over
-			p.gone = make(chan struct{})
-			b.deleting[p.name] = append(b.deleting[p.name], p)
+			b.deleting.add(p)
 		}
 	}
 }
@@ -71,12 +69,7 @@ func (b *Backend) flush() <-chan struct{} {
 func (b *Backend) forget(places []*queueKey) {
 	for _, p := range places {
 		delete(b.keys, p.key)
-		if i := slices.Index(b.deleting[p.name], p); i >= 0 {
-			close(p.gone)
-			if b.deleting[p.name] = slices.Delete(b.deleting[p.name], i, i+1); len(b.deleting[p.name]) == 0 {
-				delete(b.deleting, p.name)
-			}
-		}
+		b.deleting.remove(p)
 		b.tidy(p.name)
 	}
 	b.flush() // any entry can end what is due
@@ -138,7 +131,7 @@ func (b *Backend) deleteBatch(s *session, some []keyToDelete) error {
 	return err
 }
 
-// await waits for the result of flush, or for one key of it.
+// await waits for the result of flush.
 func (b *Backend) await(done <-chan struct{}) {
 	if done != nil {
 		select {

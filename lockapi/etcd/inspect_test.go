@@ -2,7 +2,6 @@ package etcd
 
 import (
 	"bytes"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -93,6 +92,10 @@ func TestExchangedTokensAreShown(t *testing.T) {
 // Whatever the order of handoffs, local releases and draws, others see each holder's token, and no
 // drawn key outlives its hold.
 func TestTokensAreShownUnderContention(t *testing.T) {
+	synctest.Test(t, contend) // so that predecessorWaitMax does not pass on a slow host
+}
+
+func contend(t *testing.T) {
 	s, ctx := newStore(), storetest.Context(t)
 	processes, other := []*lockapi.Client{s.client(t), s.client(t)}, s.client(t)
 	var all sync.WaitGroup
@@ -164,41 +167,4 @@ func TestEarlierDrawnKeyIsIgnored(t *testing.T) {
 	_, err = s.Put(ctx, string(drawn.Kvs[0].Key), string(drawn.Kvs[0].Value))
 	require.NoError(t, err)
 	assertShown(t, s, "b", storetest.Hold(t, c.Mutex("b")))
-}
-
-// Until a local predecessor's key is deleted, others would see that as the holder.
-//
-//fault:etcd-grant-before-deletion
-func TestGrantWaitsForItsPredecessorsKey(t *testing.T) {
-	for _, queued := range []bool{true, false} {
-		t.Run(fmt.Sprint("queued=", queued), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s, ctx := newStore(), storetest.Context(t)
-				deleted := make(chan struct{})
-				s.lost = func(r *transaction) bool {
-					if r.then[0].IsTxn() {
-						<-deleted
-					}
-					return false
-				}
-				c := s.client(t)
-				first := storetest.Hold(t, c.Mutex("x"))
-				var next *lockapi.Grant
-				acquire := func() { next, _ = c.Mutex("x").Acquire(ctx) }
-				steps := []func(){func() { _ = first.Release(ctx) }, acquire}
-				if queued {
-					slices.Reverse(steps)
-				}
-				for _, step := range steps {
-					go step()
-					synctest.Wait()
-				}
-				assert.Nil(t, next)
-				close(deleted)
-				synctest.Wait()
-				require.NotNil(t, next)
-				assertShown(t, s, "x", next)
-			})
-		})
-	}
 }

@@ -14,9 +14,6 @@ import (
 // holds start, or it has been overtaken, the state machine assigns provisional tokens. Their
 // revisions are drawn afterwards, and replace them in all that a client sees. A guessed revision
 // could be another process's token.
-//
-// A hold can also start while the key of a local predecessor is still being deleted. Until then,
-// other processes see that key as the holder, so the token is withheld in the same way.
 
 // endedTokensMax bounds how many ended holds keep their revision, for events and retried commands.
 const endedTokensMax = 1 << 14
@@ -33,14 +30,14 @@ type provisionalTokens struct {
 type undrawnToken struct {
 	key   *queueKey
 	token api.Token
-	after []*queueKey // the ended keys of its name that were still in etcd
+	after []*queueKey // its predecessors
 }
 
 // track withholds a new hold's token if it is provisional, or others cannot see it yet. b.mu is
 // held.
 func (b *Backend) track(key *queueKey, token api.Token) {
 	key.draws = token >= fsm.TokenProvisional
-	after := slices.Clone(b.deleting[key.name])
+	after := b.deleting.of(key)
 	if !key.draws && len(after) == 0 {
 		return
 	}
@@ -73,12 +70,14 @@ func (b *Backend) drawProvisional() {
 	b.mu.Unlock()
 	undrawn := slices.DeleteFunc(slices.Clone(all), func(u undrawnToken) bool { return !u.key.draws })
 	revisions := b.drawInOrder(undrawn)
+	awaited := make(predecessors)
 	for _, u := range all {
-		//fault:etcd-grant-before-deletion u.after -> u.after[:0]
-		for _, predecessor := range u.after {
-			b.await(predecessor.gone)
+		if u.after != nil { // a later list has all that is left of an earlier one
+			awaited[u.key.name] = u.after
 		}
 	}
+	//fault:etcd-grant-before-deletion skip
+	awaited.await()
 	if b.ctx.Err() != nil {
 		return
 	}

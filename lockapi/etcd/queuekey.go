@@ -29,7 +29,7 @@ type queueKey struct {
 	created int64         // create revision; 0 until etcd has responded
 	granted api.Index     // the entry that granted it, or 0
 	ended   api.Index     // the entry after which it is deleted, or 0
-	gone    chan struct{} // closed when it leaves Backend.deleting
+	gone    chan struct{} // closed when it is no longer a predecessor
 	draws   bool          // its hold draws a token, and so might have a drawn key
 	// deletion is StatusOK once this process has or might have deleted the key, and StatusNotHeld
 	// if it was missing. Until then it is StatusSessionGone, because only that prevents an attempt.

@@ -1,0 +1,84 @@
+package etcd
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/lockapi"
+	"github.com/lockd-io/lockd/test/kit/storetest"
+)
+
+// A succession is a release and the next acquire of x in one process, while deletes are delayed.
+type succession struct {
+	store   *store
+	deleted chan struct{} // close it to let the deletes arrive
+	next    chan *lockapi.Grant
+}
+
+// succeed starts a succession, whose acquire comes first if queued is set. It needs a bubble.
+func succeed(t *testing.T, spec lockapi.LockSpec, queued bool) succession {
+	s, ctx := succession{newStore(), make(chan struct{}), make(chan *lockapi.Grant, 1)}, storetest.Context(t)
+	s.store.lost = func(r *transaction) bool {
+		if r.then[0].IsTxn() {
+			<-s.deleted
+		}
+		return false
+	}
+	lock := s.store.client(t).All(spec)
+	first := storetest.Hold(t, lock)
+	steps := []func(){
+		func() { assert.NoError(t, first.Release(ctx)) },
+		func() {
+			g, err := lock.Acquire(ctx)
+			assert.NoError(t, err)
+			s.next <- g
+		},
+	}
+	if queued {
+		slices.Reverse(steps)
+	}
+	for _, step := range steps {
+		go step()
+		synctest.Wait()
+	}
+	return s
+}
+
+//fault:etcd-grant-before-deletion
+func TestGrantWaitsForItsPredecessorsKey(t *testing.T) {
+	for _, queued := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			s := succeed(t, lockapi.Exclusive("x"), queued)
+			assert.Empty(t, s.next, "queued: %t", queued)
+			close(s.deleted)
+			synctest.Wait()
+			require.Len(t, s.next, 1)
+			assertShown(t, s.store, "x", <-s.next)
+		})
+	}
+}
+
+func TestStuckDeleteDelaysAGrantOnlyBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := succeed(t, lockapi.Exclusive("x"), true)
+		time.Sleep(predecessorWaitMax)
+		synctest.Wait()
+		assert.Len(t, s.next, 1)
+		close(s.deleted)
+		synctest.Wait()
+	})
+}
+
+func TestReaderDoesNotWaitForAReadersKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := succeed(t, lockapi.Shared("x"), false)
+		assert.Len(t, s.next, 1)
+		close(s.deleted)
+		synctest.Wait()
+	})
+}
