@@ -73,9 +73,11 @@ func documentedMetrics(t *testing.T) map[string]metricRow {
 	page := markdown.Read(t, "../../docs/reference/metrics.md")
 	for heading, experimental := range map[string]bool{"Stable metrics": false, "Experimental metrics": true} {
 		for _, row := range page.Section(heading).Rows("metric", "type", "labels") {
-			name := strings.Trim(row[0], "`")
-			require.NotContains(t, rows, name, "want one row for each metric")
-			rows[name] = metricRow{kind: row[1], labels: strings.Trim(row[2], "`"), experimental: experimental}
+			for quoted := range strings.SplitSeq(row[0], ", ") {
+				name := strings.Trim(quoted, "`")
+				require.NotContains(t, rows, name, "want one row for each metric")
+				rows[name] = metricRow{kind: row[1], labels: strings.Trim(row[2], "`"), experimental: experimental}
+			}
 		}
 	}
 	return rows
