@@ -56,7 +56,7 @@
 //     began before the boot.
 //   - The directory has a feature level that this build lacks: Open fails. Upgrade the program.
 //   - The directory has an earlier format version: Open fails, and changes nothing. Use a new
-//     directory, and copy the values as docs/operate/upgrades.md describes.
+//     directory, and copy the values as "Stored data" in CHANGELOG.md describes.
 //
 // # Upgrades
 //
