@@ -63,6 +63,6 @@
 //     the etcd cluster has other data.
 //   - Inspect does not show how long other processes have been holding or waiting. A list reads all
 //     lock names with its prefix.
-//   - Other processes see an ended hold or wait until its key is deleted. If that is delayed, the
-//     next holder in the same process starts after 100 ms anyway.
+//   - Other processes see an ended hold or wait until its key is deleted. If that takes over
+//     100 ms, they can see it instead of the next holder in the same process.
 package etcd

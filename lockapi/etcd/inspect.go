@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -155,8 +156,8 @@ func (b *Backend) othersIn(q *queueAt) bool {
 // holders; ours supplies the details of local holds.
 func (b *Backend) merge(ctx context.Context, q *queueAt, ours api.LockView) api.LockView {
 	other := newObserver()
-	for _, kv := range q.keys {
-		other.add(q.name, kv, shownToken(kv, q.drawn[b.drawnKeyOf(q.name, string(kv.Key))]))
+	for _, kv := range b.withoutPredecessors(q) {
+		other.add(q.name, kv, cmp.Or(b.drawnToken(q, kv), api.Token(kv.ModRevision)))
 	}
 	l := other.state.View().Lock(q.name)
 	for i := range l.Holders {

@@ -4,13 +4,38 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
 	"github.com/lockd-io/lockd/fsm/api"
 )
 
-// A hold can start while the key of a local predecessor is still being deleted. Until then, other
-// processes see that key as the holder, so the hold's token is withheld like an undrawn one.
+// A hold can start while the key of a local predecessor is still being deleted, and other processes
+// would see that key as the holder. A lock's drawn key tells them better, which keeps handoffs
+// fast. Any other hold waits for the deletion: its token is withheld like an undrawn one.
 
-// predecessorWaitMax bounds that wait. It serves only what others see, and delays later events.
+// withoutPredecessors returns a queue without the keys that conflict with a later key of their
+// process, if that has drawn a token. A semaphore's does not show whose permits it has got.
+func (b *Backend) withoutPredecessors(q *queueAt) (keys []*mvccpb.KeyValue) {
+	holding := make(map[string]api.Mode) // by process
+	for _, kv := range slices.Backward(q.keys) {
+		c, _ := contentOf(kv)
+		//fault:etcd-shows-predecessor false
+		if mode, held := holding[c.Process]; held && excludes(mode, c.Mode) {
+			continue
+		}
+		if c.Mode != api.Counted && b.drawnToken(q, kv) != 0 {
+			holding[c.Process] = c.Mode
+		}
+		keys = append(keys, kv)
+	}
+	slices.Reverse(keys)
+	return keys
+}
+
+// excludes reports whether a key with one mode can block a key with the other.
+func excludes(a, b api.Mode) bool { return a != api.Shared || b != api.Shared }
+
+// predecessorWaitMax bounds the wait, which serves only what others see, and delays later events.
 const predecessorWaitMax = 100 * time.Millisecond
 
 // predecessors lists, by name, the abandoned keys that might still be in etcd, oldest first. A
@@ -35,10 +60,10 @@ func (all predecessors) remove(p *queueKey) {
 	}
 }
 
-// of returns the keys that a new hold waits for. Readers do not hide a reader.
+// of returns the keys that a new hold waits for.
 func (all predecessors) of(hold *queueKey) []*queueKey {
-	excludes := func(p *queueKey) bool { return p.content.Mode != api.Shared || hold.content.Mode != api.Shared }
-	if !slices.ContainsFunc(all[hold.name], excludes) {
+	hides := func(p *queueKey) bool { return excludes(p.content.Mode, hold.content.Mode) }
+	if hold.draws && hold.content.Mode != api.Counted || !slices.ContainsFunc(all[hold.name], hides) {
 		return nil
 	}
 	return all[hold.name]

@@ -49,12 +49,24 @@ func succeed(t *testing.T, spec lockapi.LockSpec, queued bool) succession {
 	return s
 }
 
+//fault:etcd-shows-predecessor
+func TestHandoffIsShownBeforeTheDelete(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := succeed(t, lockapi.Exclusive("x"), true)
+		if assert.Len(t, s.next, 1) {
+			assertShown(t, s.store, "x", <-s.next)
+		}
+		close(s.deleted)
+		synctest.Wait()
+	})
+}
+
 //fault:etcd-grant-before-deletion
 func TestGrantWaitsForItsPredecessorsKey(t *testing.T) {
-	for _, queued := range []bool{true, false} {
+	for spec, queued := range map[lockapi.LockSpec]bool{lockapi.Exclusive("x"): false, lockapi.Permits("x", 1, 1): true} {
 		synctest.Test(t, func(t *testing.T) {
-			s := succeed(t, lockapi.Exclusive("x"), queued)
-			assert.Empty(t, s.next, "queued: %t", queued)
+			s := succeed(t, spec, queued)
+			assert.Empty(t, s.next, spec)
 			close(s.deleted)
 			synctest.Wait()
 			require.Len(t, s.next, 1)
@@ -65,7 +77,7 @@ func TestGrantWaitsForItsPredecessorsKey(t *testing.T) {
 
 func TestStuckDeleteDelaysAGrantOnlyBriefly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := succeed(t, lockapi.Exclusive("x"), true)
+		s := succeed(t, lockapi.Exclusive("x"), false)
 		time.Sleep(predecessorWaitMax)
 		synctest.Wait()
 		assert.Len(t, s.next, 1)

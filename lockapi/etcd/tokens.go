@@ -40,12 +40,13 @@ func (b *Backend) opReadDrawn(first, last string) clientv3.Op {
 	return clientv3.OpGet(b.drawnKeyOf(first, ""), clientv3.WithRange(clientv3.GetPrefixRangeEnd(b.drawnKeyOf(last, ""))))
 }
 
-// shownToken returns the token of a queue key, if that is a holder's. drawn is its drawn key, or
-// nil. One that is older than the queue key has outlived an earlier hold.
-func shownToken(key, drawn *mvccpb.KeyValue) api.Token {
+// drawnToken returns the token that a key in q has drawn, or 0. A drawn key that is older than the
+// queue key has outlived an earlier hold.
+func (b *Backend) drawnToken(q *queueAt, key *mvccpb.KeyValue) api.Token {
 	var c drawnContent
+	drawn := q.drawn[b.drawnKeyOf(q.name, string(key.Key))]
 	if drawn == nil || drawn.ModRevision < key.CreateRevision || json.Unmarshal(drawn.Value, &c) != nil {
-		return api.Token(key.ModRevision)
+		return 0
 	}
 	return cmp.Or(c.Token, api.Token(drawn.ModRevision))
 }
