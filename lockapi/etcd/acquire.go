@@ -162,6 +162,7 @@ func (b *Backend) parseReply(a *acquire, r *clientv3.TxnResponse) acquireReply {
 	for i, p := range a.keys {
 		q := b.seenQueue(p.name, r.Header.Revision, responses[i].GetResponseRange().Kvs)
 		p.created = q.createdOf(p.key)
+		p.written = p.created
 		t.queues = append(t.queues, q)
 	}
 	return t

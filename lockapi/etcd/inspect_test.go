@@ -133,6 +133,25 @@ func contend(t *testing.T) {
 	assert.Empty(t, left.Kvs)
 }
 
+// The handoff's revision is too low for the reader by the time that it arrives, so the state
+// machine gives it to the set's other name.
+//
+//fault:etcd-keeps-another-keys-revision
+func TestRevisionOfAnotherKeyIsReplaced(t *testing.T) {
+	s := newStore()
+	b := s.open(t)
+	c, writer := join(t, b, lockapi.Options{}), storetest.Hold(t, s.client(t).Mutex("c"))
+	reader := storetest.Queue(t, c.All(lockapi.Shared("c")))
+	set := storetest.Queue(t, c.All(lockapi.Exclusive("a"), lockapi.Shared("c")))
+	b.mu.Lock()
+	b.machine.State.RaiseTokenFloor("c", 1000) // as the response to a later acquire does
+	b.mu.Unlock()
+	require.NoError(t, writer.Release(t.Context()))
+	g := storetest.Granted(t, set)
+	assertShown(t, s, "a", g)
+	assertShown(t, s, "c", g, storetest.Granted(t, reader))
+}
+
 func TestTokensAreListed(t *testing.T) {
 	s, ctx := newStore(), storetest.Context(t)
 	s.opsMax = 8 // several batches

@@ -100,7 +100,7 @@ func (b *Backend) tryRejoin(a, rest *acquire) error {
 		b.queue(a, p.name)
 	}
 	a.rejoining = false
-	b.apply(nil) // with no token, which would go to a name whose key the write has left alone
+	b.withTokens(taken.tokens, func() { b.apply(nil) })
 	b.keepOrder(a)
 	return nil
 }

@@ -18,12 +18,12 @@ import (
 func (b *Backend) withoutPredecessors(q *queueAt) (keys []*mvccpb.KeyValue) {
 	holding := make(map[string]api.Mode) // by process
 	for _, kv := range slices.Backward(q.keys) {
-		c, _ := contentOf(kv)
+		c, parsed := contentOf(kv)
 		//fault:etcd-shows-predecessor false
 		if mode, held := holding[c.Process]; held && excludes(mode, c.Mode) {
 			continue
 		}
-		if c.Mode != api.Counted && b.drawnToken(q, kv) != 0 {
+		if parsed && c.Mode != api.Counted && b.drawnToken(q, kv) != 0 {
 			holding[c.Process] = c.Mode
 		}
 		keys = append(keys, kv)
@@ -62,8 +62,14 @@ func (all predecessors) remove(p *queueKey) {
 
 // of returns the keys that a new hold waits for.
 func (all predecessors) of(hold *queueKey) []*queueKey {
-	hides := func(p *queueKey) bool { return excludes(p.content.Mode, hold.content.Mode) }
-	if hold.draws && hold.content.Mode != api.Counted || !slices.ContainsFunc(all[hold.name], hides) {
+	proves := hold.draws && hold.content.Mode != api.Counted
+	hides := func(p *queueKey) bool {
+		if excludes(p.content.Mode, hold.content.Mode) {
+			return !proves
+		}
+		return p.session == hold.session && p.content.Owner == hold.content.Owner // it would look like a re-entry
+	}
+	if !slices.ContainsFunc(all[hold.name], hides) {
 		return nil
 	}
 	return all[hold.name]

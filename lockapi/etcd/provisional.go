@@ -13,7 +13,8 @@ import (
 // A token is the revision of a write by this process. An acquire or a handoff yields one. If more
 // holds start, or it has been overtaken, the state machine assigns provisional tokens. Their
 // revisions are drawn afterwards, and replace them in all that a client sees. A guessed revision
-// could be another process's token.
+// could be another process's token. A revision that goes to another hold than the one whose key it
+// has written counts as provisional too.
 
 // endedTokensMax bounds how many ended holds keep their revision, for events and retried commands.
 const endedTokensMax = 1 << 14
@@ -36,7 +37,8 @@ type undrawnToken struct {
 // track withholds a new hold's token if it is provisional, or others cannot see it yet. b.mu is
 // held.
 func (b *Backend) track(key *queueKey, token api.Token) {
-	key.draws = token >= fsm.TokenProvisional
+	//fault:etcd-keeps-another-keys-revision token != api.Token(key.written) -> token >= fsm.TokenProvisional
+	key.draws = token != api.Token(key.written)
 	after := b.deleting.of(key)
 	if !key.draws && len(after) == 0 {
 		return
@@ -52,7 +54,7 @@ func (b *Backend) track(key *queueKey, token api.Token) {
 
 // end records the end of a hold.
 func (p *provisionalTokens) end(token api.Token) {
-	if token < fsm.TokenProvisional {
+	if _, tracked := p.revisions[token]; !tracked {
 		return
 	}
 	p.ended = append(p.ended, token)
@@ -169,8 +171,8 @@ func (p *provisionalTokens) replace(token *api.Token) bool {
 	if p.isUndrawn(*token) {
 		return false
 	}
-	if *token >= fsm.TokenProvisional {
-		*token = p.revisions[*token]
+	if revision, tracked := p.revisions[*token]; tracked || *token >= fsm.TokenProvisional {
+		*token = revision
 	}
 	return true
 }
@@ -178,9 +180,10 @@ func (p *provisionalTokens) replace(token *api.Token) bool {
 // replaceIn is like replace, for all tokens of a result.
 func (p *provisionalTokens) replaceIn(r *api.Result) bool {
 	rest := r.Rest.All()
-	if !p.replace(&r.Token) || slices.ContainsFunc(rest, p.isUndrawn) {
-		return false
+	if p.isUndrawn(r.Token) || slices.ContainsFunc(rest, p.isUndrawn) {
+		return false // with nothing replaced, since a second replacement could yield another hold's
 	}
+	p.replace(&r.Token)
 	var encoded []byte
 	for _, token := range rest {
 		p.replace(&token)

@@ -109,7 +109,7 @@ func TestDrawAfterKeyIsLost(t *testing.T) {
 	assertFenced(t, s, stale, arrive)
 }
 
-// The key for a set's second name is lost after the handoff, before that name gets its revision.
+// A handoff yields one revision. The key for the second name is lost before that name gets its own.
 func TestSecondDrawAfterKeyIsLost(t *testing.T) {
 	s := newStore()
 	b := s.open(t)

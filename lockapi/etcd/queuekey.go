@@ -27,6 +27,7 @@ type queueKey struct {
 	content content
 	session *session
 	created int64         // create revision; 0 until etcd has responded
+	written int64         // the revision of its creation, or of its last handoff
 	granted api.Index     // the entry that granted it, or 0
 	ended   api.Index     // the entry after which it is deleted, or 0
 	gone    chan struct{} // closed when it is no longer a predecessor

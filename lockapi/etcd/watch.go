@@ -155,11 +155,8 @@ func (b *Backend) handOver(p *queueKey) error {
 		return nil
 	}
 	q := b.seenQueue(of, r.Header.Revision, r.Responses[1].GetResponseRange().Kvs)
-	// Others see the revision as p's token, so no other hold may get it.
-	var tokens []api.Token
-	if slices.ContainsFunc(b.nameOf(of).waits, func(a *acquire) bool { return len(a.keys) == 1 && a.keys[0] == p }) {
-		tokens = append(tokens, api.Token(r.Header.Revision))
-	}
+	p.written = r.Header.Revision
+	tokens := []api.Token{api.Token(p.written)}
 	b.withTokens(tokens, func() { _ = b.compare(&q, 0, true) }) // adds no keys, so it cannot fail
 	b.flush()
 	return nil
