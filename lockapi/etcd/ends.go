@@ -121,7 +121,7 @@ func (b *Backend) deleteBatch(s *session, some []keyToDelete) error {
 	defer b.mu.Unlock()
 	for i, k := range some {
 		switch p := k.of; {
-		case k.key != p.key:
+		case k.key != p.key: // a drawn key says nothing of the hold
 		case unanswered, err == nil && r.Responses[i].GetResponseTxn().GetSucceeded():
 			p.deletion = api.StatusOK
 		case err == nil && p.deletion != api.StatusOK:

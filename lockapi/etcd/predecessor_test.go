@@ -124,3 +124,13 @@ func TestUnparsableKeysAreNoPredecessors(t *testing.T) {
 	assert.Len(t, info.Holders, 1)
 	assert.Len(t, info.Waiters, 1)
 }
+
+func TestDeletedKeysAreForgotten(t *testing.T) {
+	all, first, second := make(predecessors), &queueKey{name: "x"}, &queueKey{name: "x"}
+	all.add(first)
+	all.add(second)
+	all.remove(second)
+	assert.Contains(t, all["x"], first)
+	all.remove(first)
+	assert.Empty(t, all)
+}

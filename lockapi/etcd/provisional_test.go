@@ -10,6 +10,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/lockd-io/lockd/fsm"
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/storetest"
@@ -146,4 +148,16 @@ func join(t *testing.T, b *Backend, o lockapi.Options) *lockapi.Client {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close(t.Context()) })
 	return c
+}
+
+// An ended hold's token is its key's create revision, which can also stand for another hold's.
+func TestTokenIsReplacedOnlyOnce(t *testing.T) {
+	const ended, created, drawn = fsm.TokenProvisional, api.Token(5), api.Token(9)
+	p := provisionalTokens{revisions: map[api.Token]api.Token{ended: created, created: 0}}
+	r := api.Result{Token: ended, Rest: api.Tokens(created.AppendTo(nil))}
+	require.False(t, p.replaceIn(&r))
+	p.revisions[created] = drawn
+	require.True(t, p.replaceIn(&r))
+	require.Equal(t, created, r.Token)
+	require.Equal(t, []api.Token{drawn}, r.Rest.All())
 }
