@@ -34,6 +34,7 @@ func TestPreviousRelease(t *testing.T) {
 	require.NoError(t, err)
 	kit.Run(t, "go", "test", "-C", source, "-c", "-vet=off", "-o", c.previous, "./fsm")
 	released, _ := c.replayOnPrevious(t, nil)
+	require.Equal(t, released, api.LevelReleased, "set api.LevelReleased to the previous release's highest level")
 	tests, err := exec.Command(c.recording, "-test.list=^(Test|Fuzz|Example)").Output()
 	require.NoError(t, err)
 	for level := api.LevelFirst; level <= released; level++ {

@@ -21,9 +21,13 @@ const LevelTickets Level = 2
 // sessions. Below it, the request is rejected all the same, but its cycle can be incomplete.
 const LevelTracesCycles Level = 2
 
+// LevelReleased is the highest level of the previous release, which is the oldest build that this
+// one runs beside. A state at a lower level still opens, and keeps that level's rules.
+const LevelReleased Level = 2
+
 // levelNewest is the highest level that the state machine implements. All changes between two
 // releases share one level, so only the first of them raises it.
-const levelNewest Level = 2
+const levelNewest Level = 3
 
 // LevelLatest is the highest level that this build supports.
 const LevelLatest = levelNewest + testLevels

@@ -10,7 +10,7 @@ import (
 
 // Release is the version that this source tree is, or will be once it is released. A test checks
 // that the changelog, the clients, the chart and the adapters agree with it.
-const Release = "0.2.0"
+const Release = "0.3.0"
 
 const module = "github.com/lockd-io/lockd"
 

@@ -9,7 +9,7 @@
 name: lockd
 
 x-node: &node
-  image: &image localhost/lockd:${LOCKD_VERSION:-0.2.0}
+  image: &image localhost/lockd:${LOCKD_VERSION:-0.3.0}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -14,7 +14,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: hello
-          image: ghcr.io/lockd-io/lockd:0.2.0
+          image: ghcr.io/lockd-io/lockd:0.3.0
           args: [run, app/hello, --, lockd, version]
           env:
             - {name: LOCKD_ENDPOINTS, value: "lockd.lockd:7600"} # service.namespace

@@ -63,7 +63,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
       containers:
         - name: lockd
-          image: ghcr.io/lockd-io/lockd:0.2.0
+          image: ghcr.io/lockd-io/lockd:0.3.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -67,7 +67,7 @@ const {
  * The version of this package.
  * @type {string}
  */
-const version = '0.2.0';
+const version = '0.3.0';
 
 module.exports = {
   version,
