@@ -51,7 +51,7 @@ func (n *Node) receive(raw net.Conn) {
 	}
 }
 
-// respond handles a control request from another member. The caller fills in Reply.From.
+// respond handles a control request from another node. The caller fills in Reply.From.
 func (n *Node) respond(ctx context.Context, who member.Ref, q peers.Request) (r peers.Reply) {
 	switch q.Kind {
 	case peers.RequestChange:
@@ -64,6 +64,8 @@ func (n *Node) respond(ctx context.Context, who member.Ref, q peers.Request) (r 
 		r = n.members.ConfirmLeaderDown(q)
 	case peers.RequestHealth:
 		r.Health = n.testedHealth(q.Fresh)
+	case peers.RequestUpgrade:
+		r = n.spares.serveUpgrade(ctx, q)
 	case peers.RequestDigest:
 		digest, known := n.machine.DigestAt(q.Check.Index)
 		if !known {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockd-io/lockd/cluster/internal/disk/datadir"
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/bootstrap"
 	"github.com/lockd-io/lockd/cluster/internal/membership/gossip"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
@@ -41,7 +42,7 @@ func (m fixedMode) createParts() {
 	n.driver = bootstrap.New(n.bootstrapOptions(n.cfg.Join, g.Addresses))
 	n.discovery = fixedDiscovery{n, g}
 	n.lifecycle = fixedLifecycle{n, g}
-	n.spares = noSpares{}
+	n.spares = noSpares{n}
 	n.suspension = noSuspension{}
 	n.reporter = fixedReporter{n, g}
 }
@@ -87,10 +88,19 @@ func (fixedLifecycle) recover(admin.Recovery) (none admin.RecoveryPlan, err erro
 	return none, fmt.Errorf("cluster: %w: membership is manual, because Voters is not set", backend.ErrUnsupported)
 }
 
-type noSpares struct{}
+type noSpares struct{ node *Node }
 
 func (noSpares) selfIsSpare() bool     { return false }
 func (noSpares) selfIsConnected() bool { return false }
+func (noSpares) behind() string        { return "" }
+
+func (s noSpares) finalize(ctx context.Context, dryRun bool) (admin.Upgrade, error) {
+	return s.node.finalize(ctx, nil, dryRun)
+}
+
+func (noSpares) serveUpgrade(context.Context, peers.Request) peers.Reply {
+	return peers.Reply{Refusal: peers.Refusal{Code: peers.RefusedUnavailable, Reason: "is not in a fleet"}}
+}
 
 type noSuspension struct{}
 

@@ -94,7 +94,7 @@ func (m fleetMode) newPilot() *autopilot.Pilot {
 	minReplicas, isDefault := n.cfg.minReplicas()
 	return autopilot.New(autopilot.Options{
 		Config: autopilot.Config{
-			Address: n.address, Zone: n.cfg.Zone, Level: n.peers.MaxLevel,
+			Address: n.address, Zone: n.cfg.Zone, Level: n.peers.MaxLevel, OldestLevel: api.LevelReleased,
 			Goal:        autopilot.Goal{Voters: n.cfg.Voters, Standbys: cmp.Or(n.cfg.StandbysMax, member.Max)},
 			MinReplicas: minReplicas, MinIsDefault: isDefault,
 			Interval: n.cfg.HeartbeatTimeout * 3 / 2, Alone: n.cfg.isAlone(),

@@ -80,7 +80,7 @@ func (n *Node) ownHealth() *admin.NodeHealth {
 		Waiting: status.Waiting, Condition: status.Condition, Links: links, Join: join,
 		Commits: n.machine.History.Commits(), ClientCertificates: n.port.ClientCertificates(),
 		Quotas: n.port.Usage().NearQuotas(), Mirror: mirrorProblem, MirrorTroubles: troubles, Rival: n.rivalProblem(),
-		Overload: n.port.Overload(), CommitWait: n.commitWait(),
+		Overload: n.port.Overload(), CommitWait: n.commitWait(), SparesBehind: n.spares.behind(),
 	}
 }
 

@@ -94,7 +94,7 @@ func testHealthHasTheNodesProblem(t *testing.T) {
 	n.port.Usage().Of("greedy").Add(usage.Followers, usage.FollowersMax)
 	wantAllSet(t, n.internal().MembersHealth(w.ctx())[0], "Behind", "DiskLow", "ClientCertificates", "Join", "Mirror",
 		"MirrorTroubles", "Rival", "Overload", "Unready", "Leaving", "ChangesMembers", "CommitWait",
-		"Unreliable")
+		"Unreliable", "SparesBehind")
 	require.Positive(t, n.Metrics().DiskFree, "the metrics lack the free space")
 }
 

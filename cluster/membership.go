@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/lockd-io/lockd/cluster/internal/links/peers"
 	"github.com/lockd-io/lockd/cluster/internal/membership/member"
 	"github.com/lockd-io/lockd/cluster/internal/replication/leader"
 	"github.com/lockd-io/lockd/fsm/api"
@@ -75,6 +76,11 @@ type spares interface {
 	selfIsSpare() bool
 	// selfIsConnected reports whether this node is healthy without a log.
 	selfIsConnected() bool
+	// finalize implements Finalize, and serveUpgrade runs it for another node.
+	finalize(ctx context.Context, dryRun bool) (admin.Upgrade, error)
+	serveUpgrade(context.Context, peers.Request) peers.Reply
+	// behind names some spares that do not run this build's feature level yet, if this node leads.
+	behind() string
 }
 
 // A suspension keeps a leader from granting and renewing.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,23 +25,26 @@ import (
 // upgradeCheckInterval is how often the leader checks whether an upgrade is complete.
 const upgradeCheckInterval = 5 * time.Second
 
-// Finalize implements admin.Operator. It works on any node. It polls every member instead of
-// trusting earlier reports, because a member may have been rolled back since.
+// Finalize implements admin.Operator. It works on any node.
 func (n internalNode) Finalize(ctx context.Context, dryRun bool) (admin.Upgrade, error) {
+	return n.spares.finalize(ctx, dryRun)
+}
+
+// finalize is Finalize on a member that knows the levels of all spares. It polls every member
+// instead of trusting earlier reports, because a member may have been rolled back since.
+func (n *Node) finalize(ctx context.Context, spares []admin.NodeLevel, dryRun bool) (admin.Upgrade, error) {
 	if _, err := n.readThroughLog(ctx); err != nil { // this node might not know the current level yet
 		return admin.Upgrade{}, err
 	}
-	u := n.upgrade(ctx)
+	u := n.upgrade(ctx, spares)
 	if dryRun {
 		return u, nil
 	}
 	if !n.identity.Record().Formed() { // the poll has missed the initial members that are yet to be added
 		return u, fmt.Errorf("%w: the cluster is still being bootstrapped: retry once it is healthy", backend.ErrRefused)
 	}
-	if missing := u.Missing(); len(missing) > 0 {
-		return u, fmt.Errorf("%w: the cluster stays at feature level %d: %s. Start the same version on all nodes, or "+
-			"remove permanently lost nodes, "+
-			"and retry", backend.ErrRefused, u.Level, strings.Join(missing, "; "))
+	if err := checkUpgraded(u); err != nil {
+		return u, err
 	}
 	if err := n.raise(ctx, u.Latest); err != nil {
 		return u, err
@@ -49,20 +53,35 @@ func (n internalNode) Finalize(ctx context.Context, dryRun bool) (admin.Upgrade,
 	return u, nil
 }
 
-// upgrade polls all members for the feature levels they support.
-func (n *Node) upgrade(ctx context.Context) admin.Upgrade {
-	u := admin.Upgrade{Level: n.machine.Level(), Latest: n.machine.Level()}
+// missingMax is how many of the nodes that block an upgrade an error names. A fleet can have hundreds.
+const missingMax = 10
+
+// checkUpgraded returns ErrRefused unless all nodes support the latest level.
+func checkUpgraded(u admin.Upgrade) error {
+	missing := u.Missing()
+	if len(missing) == 0 {
+		return nil
+	}
+	if len(missing) > missingMax {
+		missing = append(missing[:missingMax], fmt.Sprintf("and %d more", len(missing)-missingMax))
+	}
+	return fmt.Errorf("%w: the cluster stays at feature level %d: %s. Start the same version on all nodes, or "+
+		"remove permanently lost nodes, and retry", backend.ErrRefused, u.Level, strings.Join(missing, "; "))
+}
+
+// upgrade polls all members for the feature levels they support, and lists spares after them.
+func (n *Node) upgrade(ctx context.Context, spares []admin.NodeLevel) admin.Upgrade {
+	status, _ := n.internal().Status(ctx) // never fails; a spare has only this list of members
+	u := admin.Upgrade{Level: status.Level, Latest: status.Level, Nodes: make([]admin.NodeLevel, len(status.Nodes))}
 	var asked sync.WaitGroup
-	members := n.members.Nodes()
-	u.Nodes = make([]admin.NodeLevel, len(members))
-	for i, m := range members {
+	for i, m := range status.Nodes {
 		u.Nodes[i] = admin.NodeLevel{ID: m.ID, Latest: n.peers.MaxLevel}
 		if m.ID == n.cfg.ID {
 			continue
 		}
 		asked.Go(func() {
 			at, _ := n.peers.Locate(m.ID)
-			r, err := n.peers.Ask(ctx, at.Address, peers.Request{Kind: peers.RequestIdentify})
+			r, err := n.peers.Ask(ctx, cmp.Or(at.Address, m.Address), peers.Request{Kind: peers.RequestIdentify})
 			u.Nodes[i].Latest = r.From.Level
 			if err != nil || r.From.ID != m.ID {
 				u.Nodes[i].Latest = 0
@@ -70,6 +89,7 @@ func (n *Node) upgrade(ctx context.Context) admin.Upgrade {
 		})
 	}
 	asked.Wait()
+	u.Nodes = append(u.Nodes, spares...)
 	for _, known := range u.Nodes {
 		u.Latest = max(u.Latest, known.Latest)
 	}
@@ -84,8 +104,8 @@ func (n *Node) takeLevel(ctx context.Context, level api.Level, awaited bool) err
 			"the version that saved it on all nodes, then lockd upgrade finalize, and retry",
 			backend.ErrRefused, level, n.machine.Level())
 	}
-	initial := n.identity.Record().InitialMembers // first, because one might be added during the poll
-	u := admin.Upgrade{Latest: level, Nodes: n.upgrade(ctx).Nodes}
+	initial := n.identity.Record().InitialMembers                       // first, because one might be added during the poll
+	u := admin.Upgrade{Latest: level, Nodes: n.upgrade(ctx, nil).Nodes} // a fleet awaits no backup
 	for _, m := range initial {
 		if !m.Added {
 			u.Nodes = append(u.Nodes, admin.NodeLevel{ID: m.ID, Latest: m.Level})
@@ -133,17 +153,17 @@ func (n *Node) watchUpgrade(ctx context.Context, current *leader.Leader) {
 		if n.caughtUp.Load() != current { // the cluster might be forming, and lack its other nodes
 			continue
 		}
-		u := n.upgrade(ctx)
-		switch {
-		case len(u.Missing()) > 0 || u.Level == u.Latest:
-		case !n.cfg.AutoFinalize:
+		// Finalize commits an entry, which these checks spare a cluster that is mixed for days.
+		if n.spares.behind() != "" || len(n.upgrade(ctx, nil).Missing()) > 0 {
+			continue
+		}
+		switch u, err := n.internal().Finalize(ctx, !n.cfg.AutoFinalize); {
+		case err != nil:
+			n.cfg.Logger.Debug("the upgrade is not complete", "why", err)
+		case len(u.Missing()) == 0 && u.Level < u.Latest:
 			n.warn("all nodes run a newer lockd, whose features and state machine fixes are not in effect yet: "+
 				"once you no longer need to roll back, run lockd upgrade finalize", "feature_level", u.Level, "latest", u.Latest)
 			return
-		default:
-			if _, err := n.internal().Finalize(ctx, false); err != nil {
-				n.cfg.Logger.Debug("the upgrade is not complete", "why", err)
-			}
 		}
 	}
 }

@@ -31,9 +31,11 @@ func (p *testSession) acquireAtLatest() api.Command {
 	return c
 }
 
-// newOlderCluster starts a cluster whose nodes announce only level 1.
+var levelReleased = fmt.Sprint("level ", api.LevelReleased)
+
+// newOlderCluster starts a cluster whose nodes announce the previous release's level.
 func newOlderCluster(t *testing.T, n int, tune func(*Config)) *testCluster {
-	return newTestClusterWith(t, n, tune, func(w *testCluster) { w.knows = api.LevelFirst })
+	return newTestClusterWith(t, n, tune, func(w *testCluster) { w.knows = api.LevelReleased })
 }
 
 // upgradeNodes restarts nodes with this build.
@@ -84,14 +86,14 @@ func testUpgradeWaitsForTheBootstrap(t *testing.T) {
 	w.upgradeNodes(w.all()...)
 	a := w.leader()
 	require.NoError(t, a.driver.Amend(func(r *datadir.Record) {
-		absent := datadir.InitialMember{Ref: r.Ref, Address: w.host.Address(), Level: api.LevelFirst}
+		absent := datadir.InitialMember{Ref: r.Ref, Address: w.host.Address(), Level: api.LevelReleased}
 		absent.ID = "absent"
-		founder := datadir.InitialMember{Ref: r.Ref, Address: a.address, Level: api.LevelFirst, Added: true}
+		founder := datadir.InitialMember{Ref: r.Ref, Address: a.address, Level: api.LevelReleased, Added: true}
 		r.InitialMembers = []datadir.InitialMember{founder, absent}
 	}))
 	_, err := a.Finalize(t.Context(), false)
 	require.ErrorContains(t, err, "still being bootstrapped")
-	assert.Equal(t, api.LevelFirst, a.machine.Level())
+	assert.Equal(t, api.LevelReleased, a.machine.Level())
 }
 
 // The level is raised only when every member, voter or not, is running and supports it. Until then,
@@ -105,7 +107,7 @@ func testUpgradeIsFinalized(t *testing.T) {
 	refused := func(at *testNode, why string) {
 		t.Helper()
 		if u, err := w.finalize(at, false); !errors.Is(err, backend.ErrRefused) || !strings.Contains(err.Error(), why) ||
-			u.Level != api.LevelFirst {
+			u.Level != api.LevelReleased {
 			t.Errorf("%+v, %v, want %q", u, err, why)
 		}
 		r := w.do(at, w.open(at, time.Minute).acquireAtLatest())
@@ -115,13 +117,13 @@ func testUpgradeIsFinalized(t *testing.T) {
 		}
 	}
 	w.upgradeNodes(a, b)
-	refused(a, "c runs a build that only supports level 1")
-	refused(c, "c runs a build that only supports level 1")
+	refused(a, "c runs a build that only supports "+levelReleased)
+	refused(c, "c runs a build that only supports "+levelReleased)
 	w.kill(c)
 	refused(b, "c does not respond")
 	w.restart(c)
 	w.ready(c)
-	if u, err := w.finalize(b, true); err != nil || u.Level != api.LevelFirst || len(u.Missing()) != 0 {
+	if u, err := w.finalize(b, true); err != nil || u.Level != api.LevelReleased || len(u.Missing()) != 0 {
 		t.Errorf("dry run: %+v, %v", u, err)
 	}
 	if u, err := w.finalize(b, false); err != nil || u.Level != api.LevelLatest {
@@ -131,10 +133,10 @@ func testUpgradeIsFinalized(t *testing.T) {
 		w.want(at, w.open(at, time.Minute).acquireAtLatest(), api.StatusOK)
 	}
 	w.kill(c)
-	w.knows = api.LevelFirst
+	w.knows = api.LevelReleased
 	w.restart(c)
-	w.wantStoppedBecause(c, fmt.Sprintf("feature level %d, and this build of lockd only supports level 1: install",
-		api.LevelLatest))
+	w.wantStoppedBecause(c, fmt.Sprintf("feature level %d, and this build of lockd only supports %s: install",
+		api.LevelLatest, levelReleased))
 }
 
 // AutoFinalize needs no operator.
@@ -167,7 +169,7 @@ func testUpgradeAndLaggingFollower(t *testing.T) {
 	}()
 	level := behind.machine.Level()
 	behind.stateMachine.mu.Unlock()
-	if err != nil || level != api.LevelFirst {
+	if err != nil || level != api.LevelReleased {
 		t.Fatalf("%v; the follower is at level %d", err, level)
 	}
 	if got := submitted.response(); got.err != nil || got.result.Status != api.StatusOK {
@@ -207,10 +209,10 @@ func TestUpgradeLeavesOldReplicaUnready(t *testing.T) {
 
 func testUpgradeLeavesOldReplicaUnready(t *testing.T) {
 	h := newTestHost()
-	const why = "supports feature level 1"
+	why := "supports feature " + levelReleased
 	current := h.startReplica(t, "current", testHooks{})
 	require.NoError(t, current.WaitHealthy(t.Context()))
-	old := h.startReplica(t, "old", testHooks{knows: api.LevelFirst}, current)
+	old := h.startReplica(t, "old", testHooks{knows: api.LevelReleased}, current)
 	kit.WaitFor(t, "the explanations", func() bool {
 		err := old.internal().Ready()
 		require.Error(t, err, "the replica is ready")
@@ -460,10 +462,10 @@ func testUpgradeByABackupNeedsEveryMember(t *testing.T) {
 	file, a, c := source.save(source.leader()), w.nodes["a"], w.nodes["c"]
 	w.upgradeNodes(a, w.nodes["b"])
 	require.NoError(t, a.awaitBackup(w.ctx()))
-	require.ErrorContains(t, w.restoreAt(a, file), "c runs a build that only supports level 1")
+	require.ErrorContains(t, w.restoreAt(a, file), "c runs a build that only supports "+levelReleased)
 	w.kill(c)
 	require.ErrorContains(t, w.restoreAt(a, file), "c does not respond")
-	require.Equal(t, api.LevelFirst, a.machine.Level())
+	require.Equal(t, api.LevelReleased, a.machine.Level())
 
 	w.restart(c)
 	w.until("the restore", func() bool { return w.restoreAt(a, file) == nil })

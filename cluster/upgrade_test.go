@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -10,6 +12,7 @@ import (
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
 	"github.com/lockd-io/lockd/lockapi/backend"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 )
 
@@ -31,4 +34,34 @@ func testAnotherNodeDoesNotRespondForAMember(t *testing.T) {
 	assert.Equal(t, admin.NodeHealth{ID: "absent"}, a.internal().MembersHealth(w.ctx())[1], "health")
 	assert.Equal(t, 1, a.Metrics().Voters, "voters")
 	assert.Equal(t, []string{"a"}, a.voterIDs(), "who decides a mismatch")
+}
+
+// A node from before the previous release gets no entries, even at a level that it supports. It
+// keeps running: otherwise the first node of an upgrade that skips a release would stop the others.
+//
+//fault:skipped-release-admitted
+func TestOutdatedBuildIsRefused(t *testing.T) { bubble.Test(t, testOutdatedBuildIsRefused) }
+
+func testOutdatedBuildIsRefused(t *testing.T) {
+	w := newAwaitingCluster(t, 3) // only such a cluster starts at the first level
+	_, err := w.nodes["a"].RestoreSnapshot(w.ctx(), nil, admin.Restore{NoBackup: true, ClientsStopped: true})
+	require.NoError(t, err)
+	require.Equal(t, api.LevelFirst, w.leader().machine.Level())
+
+	var log kit.LogBuffer
+	w.tune = func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) }
+	c := w.nodes["c"]
+	w.kill(c)
+	w.knows = api.LevelReleased - 1
+	w.restart(c)
+	w.grant("x")
+	time.Sleep(time.Minute)
+	require.Error(t, c.Health(), "it has joined")
+	require.NoError(t, c.Err(), "it has stopped")
+	assert.Contains(t, log.String(), member.AdviceUpgrade)
+
+	w.kill(c)
+	w.knows = api.LevelReleased
+	w.restart(c)
+	w.ready(c)
 }

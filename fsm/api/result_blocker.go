@@ -44,9 +44,6 @@ func (r BlockerRole) String() string {
 	}
 }
 
-// LevelBlockers is the level from which all nodes can decode an outcome with a Blocker.
-const LevelBlockers Level = 2
-
 // Blocker returns who was in the way of a StatusBusy, a StatusTimeout, or the wait that an
 // OpAbandon has ended. It returns false if the result does not say.
 func (r *Result) Blocker() (b Blocker, ok bool) {

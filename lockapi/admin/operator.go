@@ -33,9 +33,10 @@ type Operator interface {
 
 	// Finalize completes an upgrade by raising the cluster's feature level to the highest that any
 	// node supports. This is irreversible, and older versions can no longer join. Every node,
-	// including non-voters, must be running and support that level; otherwise nothing changes, and
-	// the error is ErrRefused and lists the nodes that do not. Finalize is idempotent. With dryRun
-	// it only reports the upgrade's progress.
+	// including non-voters and a fleet's spares, must be running and support that level; otherwise
+	// nothing changes, and the error is ErrRefused and lists the nodes that do not. After any other
+	// error the outcome is unknown, but Finalize is idempotent. With dryRun it only reports the
+	// upgrade's progress.
 	Finalize(ctx context.Context, dryRun bool) (Upgrade, error)
 
 	// SaveSnapshot writes a linearizable backup of the state, which includes everything
@@ -94,7 +95,7 @@ type Upgrade struct {
 
 // NodeLevel reports which feature levels a node supports.
 type NodeLevel struct {
-	ID     string    `json:"id"`
+	ID     string    `json:"id"`     // or the address, of a fleet's replica that has not responded
 	Latest api.Level `json:"latest"` // the highest level that its build supports; 0 if it is unreachable
 }
 

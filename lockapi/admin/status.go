@@ -122,6 +122,9 @@ type NodeHealth struct {
 	Join string `json:"join,omitempty"`
 	// Rival describes a second cluster that the node is in contact with, or is empty.
 	Rival string `json:"rival,omitempty"`
+	// SparesBehind names some of a fleet's spares that support a lower feature level than the node,
+	// or do not respond. Only the leader sets it.
+	SparesBehind string `json:"spares_behind,omitempty"`
 	// Mirror describes why the node cannot mirror locks to its Redis server, or is empty.
 	Mirror string `json:"mirror,omitempty"`
 	// MirrorTroubles lists some of the names that the leader cannot publish although Redis

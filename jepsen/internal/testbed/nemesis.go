@@ -128,7 +128,7 @@ func (n *Nemesis) inject(ctx context.Context, faults []Fault) (err error) {
 		}
 	}()
 	// An election shows that partitions take effect. A second fault could cause or prevent one.
-	stalls := faults[0].stallsLeader(n.Rig)
+	stalls := faults[0].stallsLeader()
 	mustElect := len(faults) == 1 && (stalls || faults[0].isolatesLeader()) && n.Rig.canSpareLeader(ctx)
 	for i, f := range faults {
 		if i > 0 { // stagger them

@@ -242,9 +242,16 @@ func unfinishedUpgrade(s *Survey) (problem, remedy string) {
 	builds := s.differences(func(m *Member) string {
 		return fmt.Sprintf("with %s (feature level %d)", m.Health.Condition.Build, m.Health.Condition.Latest)
 	})
+	spares := ""
+	for _, m := range s.responders() {
+		spares = cmp.Or(spares, m.Health.SparesBehind)
+	}
 	switch level, latest := s.status.Level, s.status.Condition.Latest; {
 	case builds != "":
 		return "the nodes run different versions: " + builds, "install the newest version on each node in turn"
+	case level < latest && spares != "":
+		return "some spares run an older version, or do not respond: " + spares,
+			"deploy the newest version to all replicas; lockd upgrade status lists them"
 	case s.status.ClusterID != "" && level < latest && s.down() == "" && !s.status.AwaitsBackup:
 		return fmt.Sprintf("all nodes are upgraded, but the cluster is still at feature level %d of %d", level, latest),
 			"once you no longer need to roll back, run lockd upgrade finalize"

@@ -18,6 +18,14 @@ func TestNoUpgradeIsAdvisedBeforeARestore(t *testing.T) {
 	}
 }
 
+func TestNoUpgradeIsAdvisedBesideOldSpares(t *testing.T) {
+	status := admin.Status{ClusterID: "c", Level: 2, Condition: admin.Condition{Latest: 3}}
+	leader := Member{Health: admin.NodeHealth{Responded: true, SparesBehind: "r7, r8"}}
+	problem, remedy := unfinishedUpgrade(&Survey{status: status, members: []Member{leader}})
+	assert.Contains(t, problem, "r7, r8")
+	assert.NotContains(t, remedy, "finalize")
+}
+
 func TestOverloadCanExplainAnUnreachableNode(t *testing.T) {
 	probe := Probe{NodeStatus: admin.NodeStatus{ID: "n1", Alive: true}, Err: assert.AnError}
 	remedy := func(overloaded string) string {

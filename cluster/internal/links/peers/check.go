@@ -166,16 +166,23 @@ func (p *Peers) Check(ctx context.Context, announced NodeReport) Refusal {
 	return Refusal{}
 }
 
-// Feature levels: a cluster can mix builds as long as all of them support its level. Each node
-// advertises the highest level that it supports in its reports.
+// Feature levels: a cluster can mix this build with the previous release, as long as both support
+// its level. Each node advertises the highest level that it supports in its reports.
 
-// CheckLevel refuses a node that does not support the cluster's feature level, since it could not
-// read the log. The refusal is final, so the node stops and reports why.
+// CheckLevel refuses a node whose build supports no level above known, if that is too old.
+//
+// One that does not support the cluster's level could not read the log. That refusal is final, so
+// the node stops and reports why. One from before the previous release is refused only for now:
+// otherwise the first upgraded node would stop all the others.
 func (p *Peers) CheckLevel(known api.Level) Refusal {
-	if p.Level == nil || known >= p.Level() {
-		return Refusal{}
+	switch {
+	case p.Level != nil && known < p.Level():
+		return Refusal{RefusedIncompatible,
+			fmt.Sprintf("is in a cluster of feature level %d, and this build of lockd only supports level %d: "+
+				"install the version that the other nodes run, and start it on the same data directory", p.Level(), known)}
+	//fault:skipped-release-admitted false
+	case known < api.LevelReleased:
+		return Refusal{RefusedUnavailable, "runs a lockd that is more than one release newer: " + member.AdviceUpgrade}
 	}
-	return Refusal{RefusedIncompatible,
-		fmt.Sprintf("is in a cluster of feature level %d, and this build of lockd only supports level %d: "+
-			"install the version that the other nodes run, and start it on the same data directory", p.Level(), known)}
+	return Refusal{}
 }

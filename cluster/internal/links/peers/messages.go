@@ -33,6 +33,7 @@ const (
 	RequestRemoved         RequestKind = "removed"          // prompt the receiver to check its membership
 	RequestLeaderDown      RequestKind = "leader_down"      // confirm that the leader is down; get the last index
 	RequestHealth          RequestKind = "health"           // get the applied index and disk usage
+	RequestUpgrade         RequestKind = "upgrade"          // to a fleet's leader: check or finalize an upgrade
 )
 
 // A Request is the only message that the dialer sends on a control stream.
@@ -51,6 +52,8 @@ type Request struct {
 	Silent bool `json:"silent,omitempty"`
 	// Fresh makes RequestHealth test the receiver's work now, which can take seconds.
 	Fresh bool `json:"fresh,omitempty"`
+	// Finalize makes RequestUpgrade raise the feature level, if all nodes support that.
+	Finalize bool `json:"finalize,omitempty"`
 }
 
 // A Reply is the response to a Request.
@@ -63,6 +66,7 @@ type Reply struct {
 	Check   fsm.Check         `json:"check,omitzero"`
 	Witness bool              `json:"witness,omitempty"` // see machine.Statement
 	Health  *admin.NodeHealth `json:"health,omitempty"`
+	Upgrade *admin.Upgrade    `json:"upgrade,omitempty"`
 }
 
 // A refusalCode determines what the refused node should do.

@@ -285,7 +285,7 @@ func (p *Peers) SelfReport() NodeReport {
 // Ask sends one control request to the node at address. If q has no report, Ask adds this node's.
 func (p *Peers) Ask(ctx context.Context, address string, q Request) (Reply, error) {
 	timeout := ControlTimeout
-	if q.Kind == RequestChange || q.Fresh { // both wait for a commit
+	if q.Kind == RequestChange || q.Kind == RequestUpgrade || q.Fresh { // these wait for a commit
 		timeout = AddMemberTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.Limit(timeout))

@@ -21,7 +21,8 @@
 //     The last replica first waits for the holders: see [Pilot.windDown].
 //   - recover.go continues without dead hosts, on an operator's word. If they return after all,
 //     successor.go ends their sessions.
-//   - level.go says which feature level a successor has.
+//   - level.go says which feature level a successor has, and spares.go which levels the spares
+//     support. outdated.go keeps out builds from before the previous release.
 //   - moved.go checks that a default directory at a new address is not a copy.
 //
 // A [Pilot] runs a State on a node: see pilot.go.

@@ -104,7 +104,7 @@ func (s *State) MayForm() (level api.Level, ok bool) {
 		if c.promised != s.Self || !s.within(c.asked, freshFor) {
 			return 0, false
 		}
-		level = min(level, c.Level)
+		level = min(level, max(c.Level, s.OldestLevel)) // an outdated replica could not join anyway
 	}
 	//fault:promise-while-forming skip
 	s.forming.decided = true

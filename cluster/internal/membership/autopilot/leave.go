@@ -70,7 +70,8 @@ func (s *State) successors() (all []Successor) {
 	oldestFirst := func(a, b *contact) int { return cmp.Compare(a.at, b.at) } // a replica can have moved
 	for _, c := range slices.SortedFunc(maps.Values(s.contacts), oldestFirst) {
 		switch {
-		case c.Leaving != staying || c.Level < s.facts.Level || c.Cluster.Known() && c.Cluster != s.cluster:
+		case c.Leaving != staying || c.Level < max(s.facts.Level, s.OldestLevel),
+			c.Cluster.Known() && c.Cluster != s.cluster:
 			delete(heard, c.ID)
 		case c.at >= s.rosterCame: // otherwise the leader has known better
 			heard[c.ID] = c.at

@@ -158,7 +158,7 @@ func (p *Pilot) callFailed(ctx context.Context, address string, err error) {
 
 // outgoing returns the report with which to call an address.
 func (p *Pilot) outgoing(address string) (own ReplicaReport) {
-	p.with(func(s *State) { own = s.Report() })
+	p.with(func(s *State) { own = s.ReportFor(s.levelAt(address)) })
 	own.Dialed, own.Clock = address, p.options.WallClock()
 	return own
 }
@@ -167,7 +167,7 @@ func (p *Pilot) outgoing(address string) (own ReplicaReport) {
 func (p *Pilot) incoming(r ReplicaReport) (own ReplicaReport) {
 	p.with(func(s *State) {
 		s.Receive(r)
-		own = s.Report()
+		own = s.ReportFor(r.Level)
 	})
 	own.Clock = p.options.WallClock()
 	return own

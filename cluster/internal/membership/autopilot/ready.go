@@ -51,9 +51,8 @@ func (s *State) Unready() string {
 
 // unreadyIn is Unready for a replica of a working cluster.
 func (s *State) unreadyIn(roster *Roster) string {
-	report := s.Report()
 	own, isMember := find(roster.Members, s.Self)
-	why := s.unsound(&report, roster.Level, roster.Members)
+	why := s.unsoundIn(roster)
 	// A member that restarts while DNS is down must not take its program out of service.
 	failure := s.lookupFailure()
 	inOutage := s.Resumed && failure != nil && !dnscache.IsNoSuchName(failure)

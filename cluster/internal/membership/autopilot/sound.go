@@ -1,6 +1,7 @@
 package autopilot
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -25,6 +26,8 @@ func (s *State) unsound(r *ReplicaReport, level api.Level, members []Replica) st
 		return fmt.Sprintf("its build supports feature level %d, and the cluster is at level %d: deploy the "+
 			"leader's build of lockd; or stop all of its replicas, which ends the cluster with its stored values and jobs",
 			r.Level, level)
+	case s.isOutdated(r.Level):
+		return "it runs " + adviceOutdated
 	//fault:full-voter-is-sound false
 	case r.Full:
 		return "its disk is full"
@@ -63,8 +66,13 @@ func (s *State) ownUnsoundness() string {
 	if roster == nil {
 		return ""
 	}
+	return s.unsoundIn(roster)
+}
+
+// unsoundIn is unsound for this replica, by a roster.
+func (s *State) unsoundIn(roster *Roster) string {
 	own := s.Report()
-	return s.unsound(&own, roster.Level, roster.Members)
+	return cmp.Or(s.outdatedLeader(), s.unsound(&own, roster.Level, roster.Members))
 }
 
 // Tolerates returns how many more voters can fail at once without quorum loss.

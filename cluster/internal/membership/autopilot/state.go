@@ -14,6 +14,8 @@ type Config struct {
 	Address string
 	Zone    string
 	Level   api.Level // the highest feature level that the build supports
+	// OldestLevel is the Level of the oldest build that this one runs beside: see outdated.go.
+	OldestLevel api.Level
 	Goal
 	MinReplicas int // at least 1
 	// MinIsDefault means that no user has chosen MinReplicas, so a Claim can waive it.
@@ -97,6 +99,7 @@ type State struct {
 	roster     *Roster          // the last one from that cluster's leader, or nil
 	rosterAt   time.Duration    // when it came, or never once its sender might no longer lead
 	rosterCame time.Duration
+	rosterBy   api.Level     // its sender's ReplicaReport.Level
 	attachedAt time.Duration // since when it has had a fresh roster
 	leaderAt   time.Duration // when this replica last had a leader
 	steadyAt   time.Duration // see ReplicaReport.Steady; forever until it has seen or heard of a leader
@@ -284,7 +287,7 @@ func (s *State) learnCluster(r *ReplicaReport) {
 		if s.Attached() == nil {
 			s.attachedAt = s.now
 		}
-		s.leader, s.roster = r.Address, r.Roster
+		s.leader, s.roster, s.rosterBy = r.Address, r.Roster, r.Level
 		s.rosterAt, s.rosterCame, s.leaderAt = s.now, s.now, s.now
 		//fault:next-leader-skips-the-wait skip
 		s.unknown.quietUntil = s.now + r.Roster.Quiet

@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"errors"
+	"fmt"
 	mathrand "math/rand/v2"
 	"slices"
 	"sync"
@@ -106,10 +107,23 @@ func (d *Driver) askAll(ctx context.Context, address string, isSeed bool, q peer
 	heard := make([]callResult, len(resolved))
 	var calls sync.WaitGroup
 	for i, target := range resolved {
-		calls.Go(func() { heard[i].reply, heard[i].err = d.Peers.Ask(ctx, target, q) })
+		calls.Go(func() { heard[i] = d.ask(ctx, target, q) })
 	}
 	calls.Wait()
 	return heard, countNodes(resolved)
+}
+
+// ask calls one node. The reply of a build that this node would refuse is an error, so that no
+// cluster forms with it, or without it.
+func (d *Driver) ask(ctx context.Context, address string, q peers.Request) callResult {
+	reply, err := d.Peers.Ask(ctx, address, q)
+	if err != nil {
+		return callResult{err: err}
+	}
+	if older := d.Peers.CheckLevel(reply.From.Level); older != (peers.Refusal{}) {
+		return callResult{err: fmt.Errorf("it runs an older build, and this node %s", older.Reason)}
+	}
+	return callResult{reply: reply}
 }
 
 type callResult struct {

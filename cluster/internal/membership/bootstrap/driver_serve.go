@@ -27,16 +27,16 @@ func (d *Driver) Serve(ctx context.Context, c *transport.Conn, respond Responder
 
 func (d *Driver) handle(ctx context.Context, peer transport.Identity, q peers.Request, respond Responder) peers.Reply {
 	var r peers.Reply
-	membersOnly, refusal := d.check(ctx, peer, q)
+	forNode, refusal := d.check(ctx, peer, q)
 	switch {
 	case refusal != (peers.Refusal{}):
 		r.Refusal = refusal
-	case membersOnly:
+	case forNode:
 		r = respond(ctx, member.RefOf(peer), q)
 	}
 	d.lock()
 	defer d.mu.Unlock()
-	if !membersOnly && refusal == (peers.Refusal{}) {
+	if !forNode && refusal == (peers.Refusal{}) {
 		r.Refusal = d.respond(q)
 	}
 	if refusal.Code == peers.RefusedIDInUse {
@@ -46,11 +46,11 @@ func (d *Driver) handle(ctx context.Context, peer transport.Identity, q peers.Re
 	return r
 }
 
-// check refuses a request that the peer is not allowed to make. membersOnly reports whether the
-// request is restricted to nodes of this cluster.
+// check refuses a request that the peer is not allowed to make. forNode reports whether the request
+// is for the Responder.
 func (d *Driver) check(
 	ctx context.Context, peer transport.Identity, q peers.Request,
-) (membersOnly bool, refusal peers.Refusal) {
+) (forNode bool, refusal peers.Refusal) {
 	if older := d.Peers.CheckLevel(q.From.Level); older != (peers.Refusal{}) {
 		d.Peers.LogRefusal(peer.ID, fmt.Errorf("refused: this node %s", older.Reason))
 		return false, older
@@ -76,6 +76,8 @@ func (d *Driver) check(
 		if !sameCluster || !d.Hooks.Member(member.RefOf(peer)) {
 			return true, peers.Refusal{Code: peers.RefusedUnavailable, Reason: "compares its state only with members"}
 		}
+		return true, peers.Refusal{}
+	case peers.RequestUpgrade: // a spare's handshake names no cluster
 		return true, peers.Refusal{}
 	case peers.RequestAdmit, peers.RequestIdentify, peers.RequestProbe, peers.RequestPromise:
 		// Handled below.

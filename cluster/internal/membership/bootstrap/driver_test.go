@@ -331,7 +331,7 @@ func untilStatus(t *testing.T, n *testNode, text string) {
 
 // A cluster starts at the highest feature level that all initial members support.
 func TestInitialLevel(t *testing.T) {
-	for _, older := range []api.Level{api.LevelFirst, api.LevelLatest} {
+	for _, older := range []api.Level{api.LevelReleased, api.LevelLatest} {
 		configs := testConfigs(t, 2)
 		nodes := []*testNode{startNode(t, configs[0], nodeTweaks{}), startNode(t, configs[1], nodeTweaks{knows: older})}
 		wantFormed(t, nodes...)
@@ -339,6 +339,15 @@ func TestInitialLevel(t *testing.T) {
 			t.Errorf("with a node that knows %d: level %d", older, level)
 		}
 	}
+}
+
+// The outdated node could never be added, and a cluster without it might not be the only one.
+func TestNoClusterFormsBesideAnOutdatedBuild(t *testing.T) {
+	configs := testConfigs(t, 2)
+	current := startNode(t, configs[0], nodeTweaks{})
+	startNode(t, configs[1], nodeTweaks{knows: api.LevelReleased - 1})
+	untilStatus(t, current, member.AdviceUpgrade)
+	require.False(t, current.me.ClusterID().Known())
 }
 
 // A node without Join finds a cluster by gossip.

@@ -66,8 +66,7 @@ func (r *LatencyReport) Valid() bool {
 
 func isLatency(d time.Duration) bool { return d >= 0 && d <= latencyMax }
 
-// Reports holds the recent reports, by voter ID. It lacks voters that are down or run an older
-// build.
+// Reports holds the recent reports, by voter ID. It lacks voters that are down.
 type Reports map[string]LatencyReport
 
 // Between returns the link between two voters, without the time that their scheduling delays can

@@ -72,9 +72,6 @@ func (m *Machine) Apply(log *raft.Log) any {
 	m.Callers.Respond(nil)
 	m.countEntry(len(log.Data))
 	if m.proposing.Load() {
-		for i := 0; facts.Level < api.LevelBlockers && i < len(outcomes); i++ {
-			outcomes[i].Result.DropBlocker() // they go to other nodes, which might be older
-		}
 		timings := m.state.Timings()
 		timings.Waits, timings.Holds = slices.Clone(timings.Waits), slices.Clone(timings.Holds)
 		return &Applied{

@@ -1,0 +1,65 @@
+package autopilot
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/lockd-io/lockd/cluster/internal/membership/planner"
+)
+
+// The two builds of these tests. The outdated one does not know that it is.
+var outdatedBuild, currentBuild = Config{Level: older}, Config{Level: newer + 1, OldestLevel: newer}
+
+// meet lets a newcomer, b, and a leader, a, call each other for a minute. It returns the steps that
+// the leader has planned.
+func meet(leaderBuild, newcomerBuild Config) (leader, newcomer *State, steps []planner.Step) {
+	leader = newLeader(leaderBuild, "a")
+	leader.facts.Level = older
+	newcomerBuild.Self, newcomerBuild.Address, newcomerBuild.Interval = ref("b"), "b", time.Second
+	newcomer = NewState(newcomerBuild)
+	call := func(from, to *State) {
+		r := from.ReportFor(from.levelAt(to.Address))
+		r.Dialed = to.Address
+		to.Receive(r)
+		from.ReceiveReply(to.Address, from.now, to.ReportFor(r.Level))
+	}
+	for range 60 {
+		leader.pass(time.Second, "a", "b")
+		newcomer.pass(time.Second, "a", "b")
+		call(newcomer, leader)
+		call(leader, newcomer)
+		if step, due := leader.Plan(); due {
+			steps = append(steps, step)
+		}
+	}
+	return leader, newcomer, steps
+}
+
+//fault:outdated-leader-is-joined
+//fault:outdated-replica-is-not-told
+func TestBuildsTwoReleasesApartStallADeployment(t *testing.T) {
+	_, newcomer, steps := meet(currentBuild, currentBuild)
+	require.Empty(t, newcomer.Unready(), "the same build")
+	require.NotEmpty(t, steps, "the same build")
+
+	for name, c := range map[string]struct {
+		leader, newcomer Config
+		why              string
+	}{
+		"an upgrade": {outdatedBuild, currentBuild, "upgrade one release at a time"},
+		"a rollback": {currentBuild, outdatedBuild, "deploy the leader's build"},
+	} {
+		leader, newcomer, steps := meet(c.leader, c.newcomer)
+		assert.Contains(t, newcomer.Unready(), c.why, name)
+		assert.Empty(t, steps, "%s: the leader tries to add the newcomer", name)
+		assert.Empty(t, leader.successors(), "%s: the last voter would exit without ending its cluster", name)
+
+		newcomer.pass(time.Hour, "b") // the leader can leave discovery long before it exits
+		_, forms := newcomer.MayForm()
+		assert.False(t, forms, "%s: a second cluster", name)
+		assert.NotEmpty(t, newcomer.Cluster(), name)
+	}
+}
