@@ -77,13 +77,13 @@ var _ backend.Backend = (*Backend)(nil)
 // After a reset, Capabilities has a Caveat for every process until one has opened a session, so a
 // process that only inspects the directory does not use up the warning. lockapi.New logs it.
 //
-// A new directory gets the lowest feature level, and Open never raises a directory's. To ask for
-// more, open local:///DIRECTORY?level=N.
+// A new directory gets the previous release's feature level, and Open never raises a directory's.
+// To ask for another, open local:///DIRECTORY?level=N.
 func Open(ctx context.Context, dir string) (*Backend, error) {
-	return openAt(ctx, dir, api.LevelFirst)
+	return openAt(ctx, dir, 0)
 }
 
-// openAt is Open with the lowest feature level that the directory should have.
+// openAt is Open with the lowest feature level that the directory should have, or 0 for any.
 func openAt(ctx context.Context, dir string, level api.Level) (*Backend, error) {
 	dir = filepath.Clean(dir) // as filepath.Join does for its files: after a symlink, .. leads elsewhere
 	c, err := (*control)(nil), errDeleted

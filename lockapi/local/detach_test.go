@@ -19,7 +19,8 @@ func TestDetachNeedsSecondLevel(t *testing.T) {
 		defer client.Close(ctx)
 		f(client)
 	}
-	use(url, func(client *lockapi.Client) {
+	use(url+"?level=1", func(*lockapi.Client) {})
+	use(url, func(client *lockapi.Client) { // an existing directory keeps its level
 		g, err := client.Mutex("x").TryAcquire(ctx)
 		require.NoError(t, err)
 		_, detached := g.Detach(ctx, time.Hour)
@@ -41,4 +42,15 @@ func TestDetachNeedsSecondLevel(t *testing.T) {
 		_, err := client.Resume(ctx, ticket)
 		require.NoError(t, err)
 	})
+}
+
+func TestNewDirectoryDetaches(t *testing.T) {
+	ctx := t.Context()
+	client, err := lockapi.Open(ctx, "local://"+t.TempDir(), lockapi.Options{})
+	require.NoError(t, err)
+	defer client.Close(ctx)
+	g, err := client.Mutex("x").TryAcquire(ctx)
+	require.NoError(t, err)
+	_, err = g.Detach(ctx, time.Hour)
+	require.NoError(t, err)
 }

@@ -60,8 +60,8 @@
 //
 // # Upgrades
 //
-// A new directory has the lowest feature level, whichever build creates it, so programs of all
-// releases can share it. Newer features are rejected, and fixes of the state machine are off. To
+// A new directory has the previous release's feature level, so that programs of that release can
+// share it. Newer features are rejected, and fixes of the state machine are off. To
 // enable them, add ?level=N to the URL of every program. Such a program raises the level if no
 // other process has the directory open, and otherwise gets a warning. The directory keeps its whole
 // state, and builds that lack the level can no longer open it. Only a reset lowers the level.

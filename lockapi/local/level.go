@@ -39,7 +39,7 @@ var errInUse = errors.New("another process or client has it open")
 // raiseLevel gives the directory at least a feature level. The opening lock is held, and this
 // process has no slot yet. On error the level and the state are unchanged.
 func (c *control) raiseLevel(to api.Level) (err error) {
-	if to == api.LevelFirst {
+	if to <= api.LevelFirst {
 		return nil
 	}
 	//fault:level-raised-under-a-user false

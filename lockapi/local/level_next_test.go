@@ -27,14 +27,14 @@ func openLevel(t *testing.T, dir string, level api.Level) *Backend {
 func TestUpgradeDoesNotRaiseANewDirectory(t *testing.T) {
 	dir := t.TempDir()
 	b := mustOpen(t, dir)
-	require.Equal(t, api.LevelFirst, b.level)
+	require.Equal(t, api.LevelReleased, b.level)
 	err := backend.ErrorOf(take(t, b, "next-level", 1))
 	require.ErrorIs(t, err, backend.ErrUnsupported)
 	require.ErrorContains(t, err, fmt.Sprintf("%s, add ?level=%d", dir, api.LevelLatest))
 
 	b.control.boot[0]++
 	require.NoError(t, b.Close())
-	require.Equal(t, api.LevelFirst, mustOpen(t, dir).level, "after a reboot")
+	require.Equal(t, api.LevelReleased, mustOpen(t, dir).level, "after a reboot")
 }
 
 // Each Open counts as a user, even in one process.
@@ -42,7 +42,8 @@ func TestUpgradeWaitsForOtherUsers(t *testing.T) {
 	dir := t.TempDir()
 	user := mustOpen(t, dir)
 	b := openLevel(t, dir, api.LevelLatest)
-	require.Contains(t, b.Capabilities().Caveat, fmt.Sprintf("keeps feature level 1, not %d", api.LevelLatest))
+	require.Contains(t, b.Capabilities().Caveat,
+		fmt.Sprintf("keeps feature level %d, not %d", api.LevelReleased, api.LevelLatest))
 	require.Contains(t, b.Capabilities().Caveat, "stop them all")
 	require.NoError(t, backend.ErrorOf(take(t, user, "x", 1)))
 	require.ErrorIs(t, backend.ErrorOf(take(t, b, "x", 2)), backend.ErrNotAcquired)
@@ -50,7 +51,7 @@ func TestUpgradeWaitsForOtherUsers(t *testing.T) {
 	require.NoError(t, errors.Join(user.Close(), b.Close()))
 
 	b = mustOpen(t, dir)
-	require.Equal(t, api.LevelFirst, b.level, "the URL does not ask for more")
+	require.Equal(t, api.LevelReleased, b.level, "the URL does not ask for more")
 	require.NoError(t, b.Close())
 
 	b = openLevel(t, dir, api.LevelLatest)
@@ -125,7 +126,7 @@ func TestUpgradeOnAFullDisk(t *testing.T) {
 	require.NoError(t, bridge.Close())
 	var b *Backend
 	withFullDisk(t, func() { b = openLevel(t, dir, api.LevelLatest) })
-	require.Equal(t, api.LevelFirst, b.level)
+	require.Equal(t, api.LevelReleased, b.level)
 	require.Contains(t, b.Capabilities().Caveat, "next log")
 	require.Equal(t, api.StatusBusy, take(t, b, "x", 2).Status)
 }
@@ -137,5 +138,5 @@ func TestUpgradeAfterAReboot(t *testing.T) {
 	require.Equal(t, api.LevelLatest, b.level)
 	b.control.boot[0]++
 	require.NoError(t, b.Close())
-	require.Equal(t, api.LevelFirst, mustOpen(t, dir).level)
+	require.Equal(t, api.LevelReleased, mustOpen(t, dir).level)
 }

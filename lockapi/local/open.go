@@ -36,7 +36,7 @@ func openURL(ctx context.Context, u *url.URL) (backend.Backend, error) {
 		return nil, fmt.Errorf("local: %w: the URL must be local:///DIRECTORY, with an absolute path and "+
 			"at most level=N and ephemeral=true in its query", backend.ErrInvalid)
 	}
-	level := api.LevelFirst
+	var level api.Level
 	if asks {
 		if level, err = parseLevel(levels[0]); err != nil {
 			return nil, err

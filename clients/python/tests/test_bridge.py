@@ -158,10 +158,7 @@ class BridgeTest(unittest.TestCase):
         self.assertRaises(lockd.Unavailable, self.client().lock("a").acquire, timeout=1)
 
     def test_ticket_outlives_its_bridge(self):
-        with self.client() as sender, sender.lock("a") as grant:
-            self.assertRaisesRegex(lockd.Unsupported, "level=2", grant.detach, 600)
-            grant.check()
-        url = f"local://{self.dir}?level=2"
+        url = f"local://{self.dir}"
         with self.client(url) as sender, sender.lock("a") as grant:
             ticket = grant.detach(10 * PATIENCE)
         worker = self.client(url)
