@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -25,7 +26,7 @@ func delayDraws(t *testing.T, s *store) (sent chan struct{}, arrive func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lost = func(r *transaction) bool {
-		if string(r.then[0].KeyBytes()) == tokenKey {
+		if len(r.then) == 1 && r.then[0].IsPut() && strings.HasPrefix(string(r.then[0].KeyBytes()), drawnKey) {
 			send()
 			<-arrived
 		}

@@ -15,14 +15,9 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 )
 
-// These follow the prefix, and are in no queue.
-const (
-	// tokenKey is written by every draw of a token. No release may store anything in it.
-	tokenKey = "lockd:token"
-	// drawnKey begins the key that shows other processes the token that a hold has drawn. The token
-	// of a hold without one is the mod revision of its queue key.
-	drawnKey = "lockd:drawn:"
-)
+// drawnKey follows the prefix, and begins the key that shows other processes the token that a hold
+// has drawn. The token of a hold without one is the mod revision of its queue key.
+const drawnKey = "lockd:drawn:"
 
 // A drawnContent is the value of a drawn key. It is a format: see docs/internals/stores.md.
 type drawnContent struct {
@@ -69,7 +64,6 @@ func (b *Backend) drawFor(p *queueKey, shown api.Token) api.Token {
 			work:       workHandOver(p.name),
 			conditions: p.exists(),
 			do: []clientv3.Op{
-				clientv3.OpPut(b.prefix+tokenKey, ""),
 				clientv3.OpPut(b.drawnKeyOf(p.name, p.key), value, clientv3.WithLease(clientv3.LeaseID(p.session.id))),
 			},
 		})

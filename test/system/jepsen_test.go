@@ -61,9 +61,7 @@ func TestJepsenPassesHealthyBackends(t *testing.T) {
 		defer client.Close()
 		keys, err := client.Get(t.Context(), "", clientv3.WithPrefix())
 		require.NoError(t, err)
-		for _, kv := range keys.Kvs {
-			assert.Equal(t, "lockd:token", string(kv.Key))
-		}
+		assert.Empty(t, keys.Kvs)
 		leases, err := client.Leases(t.Context())
 		require.NoError(t, err)
 		assert.Empty(t, leases.Leases)
