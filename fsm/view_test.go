@@ -434,15 +434,16 @@ func (c *costs) tryAfterView(t *testing.T, want api.LockSpec) (taken bool) {
 	return taken
 }
 
+//fault:missing-total-is-room
 func TestAvailabilityCountsUnlistedPermits(t *testing.T) {
 	const holders, limit = api.ListedMax + 100, 2*(api.ListedMax+100) + 1
 	c := newCosts()
 	for range holders {
 		c.do(api.Command{Op: api.OpAcquire, Session: 1, Specs: []api.LockSpec{permitsOf(2, limit)}})
 	}
-	fromOlderNode := c.s.View().Lock("x")
-	fromOlderNode.PermitsHeld = 0
-	assert.True(t, fromOlderNode.Availability().Taken(), "a truncated list proves nothing")
+	withoutTotal := c.s.View().Lock("x")
+	withoutTotal.PermitsHeld = 0
+	assert.True(t, withoutTotal.Availability().Taken(), "holders without a total prove no room")
 	assert.True(t, c.tryAfterView(t, permitsOf(2, limit)))
 	assert.False(t, c.tryAfterView(t, permitsOf(1, limit)))
 	assert.True(t, c.tryAfterView(t, permitsOf(1, limit)))

@@ -8,8 +8,7 @@ import "slices"
 // (postponed in fsm/apply.go).
 //
 // A view's lists can be truncated, so the answer rests on what the state machine has put into the
-// view, and needs only one holder and one waiter. A view from an older node lacks some of that. The
-// lists then decide, and what they cannot prove to be available is taken.
+// view, and needs only one holder and one waiter.
 //
 // For an exclusive lock, the answer flips only with a Change: one of the name's own grants, or one
 // of its waits with Change.Unheld.
@@ -50,16 +49,9 @@ func (l *LockView) hasRoom(want *LockSpec) bool {
 	if len(l.OnlyLimits) > 0 && !slices.Contains(l.OnlyLimits, want.Limit) {
 		return false
 	}
-	held := uint64(l.PermitsHeld)
-	if held == 0 { // from an older node
-		if !l.ListsAllHolders() {
-			return false
-		}
-		for i := range l.Holders {
-			held += uint64(l.Holders[i].Permits)
-		}
-	}
-	return held+uint64(want.Permits) <= uint64(min(want.Limit, l.Limit))
+	// Holders without a total prove no room: a node of 0.1.0 sends none.
+	//fault:missing-total-is-room l.PermitsHeld > 0 -> true
+	return l.PermitsHeld > 0 && uint64(l.PermitsHeld)+uint64(want.Permits) <= uint64(min(want.Limit, l.Limit))
 }
 
 // ListsAllHolders reports whether Holders is complete. Otherwise a hold that it lacks might exist.
@@ -68,24 +60,15 @@ func (l *LockView) ListsAllHolders() bool { return len(l.Holders) >= int(l.Holds
 // FirstInLine returns the first waiter that a new request cannot pass, or nil.
 func (l *LockView) FirstInLine() *WaiterView {
 	for i := range l.Waiters {
-		if w := &l.Waiters[i]; !w.Skipped && !w.Reenters && !l.reenters(w) {
+		if w := &l.Waiters[i]; !w.Skipped && !w.Reenters {
 			return w
 		}
 	}
 	return nil
 }
 
-// reenters is WaiterView.Reenters for a view from an older node. It considers only readers, since
-// any other hold keeps new requests out anyway.
-func (l *LockView) reenters(w *WaiterView) bool {
-	return w.Mode == Shared && w.Session != ReservedSession && slices.ContainsFunc(l.Holders, func(h HolderView) bool {
-		return h.Session == w.Session && h.Owner == w.Owner && h.Mode == Shared && h.Count < ReentryMax
-	})
-}
-
 // PermitsFree returns how many of a semaphore's permits are not held. An earlier waiter can still
-// keep a request from getting them. known is false if the name is no semaphore with holders, or if
-// the view is from an older node.
+// keep a request from getting them. known is false if the name is no semaphore with holders.
 func (l *LockView) PermitsFree() (free Permits, known bool) {
 	return l.Limit - min(l.PermitsHeld, l.Limit), l.Kind == KindSemaphore && l.PermitsHeld > 0
 }

@@ -14,7 +14,7 @@ type LockView struct {
 	// list, it replaces the last, and its Position is an upper bound.
 	Waiters []WaiterView
 
-	// PermitsHeld is the sum over all holders, listed or not. An older node leaves it 0.
+	// PermitsHeld is the sum over all holders, listed or not.
 	PermitsHeld Permits
 	// OnlyLimits is set if a semaphore's holders state so many different limits that a request must
 	// state one of these, or wait.
@@ -74,7 +74,7 @@ type WaiterView struct {
 	// or has recently asked for a semaphore with at most half of the holders' limit.
 	Skipped bool
 	// Reenters means that its owner holds this name, and waits only for its others. It blocks no
-	// request here. An older node leaves it false.
+	// request here.
 	Reenters bool
 
 	// Only in a node's own view.

@@ -99,8 +99,8 @@ type Query struct {
 	// takes effect.
 	Optimistic bool
 	// Brief lets a query by Name omit what grows with a crowd: see fsm.BriefView.Glance. The result
-	// still shows whether the name is available, who holds it exclusively, and its value. Redis,
-	// etcd and older nodes ignore it.
+	// still shows whether the name is available, who holds it exclusively, and its value. Redis and
+	// etcd ignore it.
 	Brief bool
 	// Chain keeps the wait chain in a Brief result.
 	Chain bool

@@ -11,7 +11,7 @@ import (
 type WatchQuery struct {
 	Prefix string    // of the names; empty means all
 	After  api.Index // the entry after which to start; 0 means now
-	// Stores also asks for api.ChangeStored. An older node ignores it: see Events.Stores.
+	// Stores also asks for api.ChangeStored.
 	Stores bool
 }
 
@@ -24,8 +24,6 @@ type Events struct {
 	// Cluster identifies the log that Index refers to, or is empty if the backend has only one. A
 	// cluster that is restored from a backup has a new log.
 	Cluster string
-	// Stores confirms WatchQuery.Stores.
-	Stores bool
 }
 
 // A CompactedError is ErrCompacted from a node that says which events it does have.

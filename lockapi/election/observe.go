@@ -45,9 +45,8 @@ type Leader struct {
 
 // Observe yields the current leader and then each change of the leader or its value, until ctx is
 // done or the loop exits. It notices either immediately if the backend and the client's rights
-// allow lockapi.Client.Watch, with name as the prefix. Otherwise, and for a new value from a node
-// of 0.1.0, that takes up to a second. If the client's node is cut off from the others, it can take
-// ten.
+// allow lockapi.Client.Watch, with name as the prefix. Otherwise that takes up to a second. If the
+// client's node is cut off from the others, it can take ten.
 //
 //	for leader, err := range election.Observe(ctx, client, "scheduler") {
 //		if err != nil {
@@ -102,14 +101,14 @@ func observe(ctx context.Context, client *lockapi.Client, name string, yield fun
 type notifier struct {
 	changed   chan struct{} // the leader or its value might have changed
 	heartbeat chan struct{} // the watch has yielded something else
-	complete  atomic.Bool   // a watch is running, and its node reports stores too
+	watching  atomic.Bool   // a watch is running
 }
 
 // wait returns when the next read is due. The error is ctx's.
 func (n *notifier) wait(ctx context.Context) error {
 	interval, began := pollInterval, time.Now()
-	//fault:observe-trusts-older-node true
-	if n.complete.Load() {
+	//fault:observe-trusts-interrupted-watch true
+	if n.watching.Load() {
 		interval = checkInterval
 	}
 	poll := time.NewTimer(interval)
@@ -135,8 +134,8 @@ func (n *notifier) watch(ctx context.Context, client *lockapi.Client, name strin
 		stored := e.Kind == lockapi.EventKind(api.ChangeStored.String())
 		return e.Name == name && (e.Kind == lockapi.EventGranted || e.Kind == lockapi.EventEnded || stored)
 	}
-	ctx = session.WithStores(ctx, func(delivered bool) {
-		if n.complete.Swap(delivered) != delivered { // a store might have come since the last read
+	ctx = session.WithStores(ctx, func(running bool) {
+		if n.watching.Swap(running) != running { // a store might have come since the last read
 			wait.Wake(n.changed)
 		}
 	})

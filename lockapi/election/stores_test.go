@@ -24,7 +24,6 @@ type nodeKind string
 
 const (
 	currentNode nodeKind = "current"
-	olderNode   nodeKind = "older"   // it ignores the request for stores
 	refusesNode nodeKind = "refuses" // it serves reads, but no watch
 	cutOffNode  nodeKind = "cut off" // it sends heartbeats, but learns of no change
 )
@@ -62,7 +61,6 @@ func (b *movingWatcher) Watch(ctx context.Context, q backend.WatchQuery) iter.Se
 			case <-ctx.Done():
 			}
 		}()
-		q.Stores = q.Stores && node != olderNode
 		if node == cutOffNode {
 			q.Prefix = "nothing"
 		}
@@ -70,7 +68,7 @@ func (b *movingWatcher) Watch(ctx context.Context, q backend.WatchQuery) iter.Se
 	}
 }
 
-//fault:observe-trusts-older-node
+//fault:observe-trusts-interrupted-watch
 func TestObservePollsSlowlyOnlyWhileStoresAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		machine := mem.New()
@@ -98,8 +96,8 @@ func TestObservePollsSlowlyOnlyWhileStoresAreReported(t *testing.T) {
 			readsPerMinute int
 			delayMax       time.Duration
 		}{
-			{currentNode, "a", 6, 0}, {currentNode, "", 6, 0}, {olderNode, "b", 60, time.Second},
-			{currentNode, "c", 6, 0}, {refusesNode, "d", 60, time.Second}, {cutOffNode, "e", 6, 10 * time.Second},
+			{currentNode, "a", 6, 0}, {currentNode, "", 6, 0}, {refusesNode, "b", 60, time.Second},
+			{currentNode, "c", 6, 0}, {cutOffNode, "e", 6, 10 * time.Second},
 		} {
 			b.moves <- step.node
 			time.Sleep(20*time.Second + 100*time.Millisecond)

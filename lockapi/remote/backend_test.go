@@ -236,7 +236,6 @@ func TestStoresReachOnlyWatchesThatAsk(t *testing.T) {
 		started := false
 		for events, err := range w.open(Options{}, 0).Watch(ctx, backend.WatchQuery{Stores: stores}) {
 			require.NoError(t, err)
-			assert.Equal(t, stores, events.Stores)
 			if len(events.All) > 0 {
 				assert.Equal(t, want, events.All[0].Kind)
 				assert.EqualValues(t, grant.Token, events.All[0].Token)

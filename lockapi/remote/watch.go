@@ -54,7 +54,7 @@ func (b *Backend) watch(ctx context.Context, q backend.WatchQuery, yield func(ba
 		silence.Stop() // the reader may take its time
 		events.All = wire.AppendEvents(events.All, m)
 		if !m.GetMore() {
-			events.Index, events.Stores = api.Index(m.GetIndex()), m.GetStores()
+			events.Index = api.Index(m.GetIndex())
 			if !yield(events, nil) {
 				return nil
 			}

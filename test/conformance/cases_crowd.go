@@ -19,8 +19,8 @@ func crowdCases() []testCase {
 	return []testCase{
 		{name: "crowd", run: crowd, needs: needs, heavy: true,
 			rule: "Requests: permits_held says whether a semaphore is full, however many holders it has"},
-		{name: "crowd-old-node", run: crowdOldNode, needs: needs, heavy: true,
-			rule: "Requests: without permits_held, only a complete list of holders shows that a permit is free"},
+		{name: "crowd-without-total", run: crowdWithoutTotal, needs: needs,
+			rule: "Requests: without permits_held, a semaphore that has holders is locked"},
 	}
 }
 
@@ -32,22 +32,20 @@ func crowd(t *trial) {
 	t.require(c.findsCrowdLocked(), "the client reports a full semaphore as free")
 }
 
-func crowdOldNode(t *trial) {
+func crowdWithoutTotal(t *trial) {
 	t.needMessages()
 	c := t.clientWithCallers()
 	c.net.setFilter(func(m *message) bool {
 		var lock map[string]json.RawMessage
 		if m.isResponse() && json.Unmarshal(m.fields()["lock"], &lock) == nil {
 			delete(lock, "permits_held")
-			old, _ := json.Marshal(lock) // every value is valid JSON
-			m.set("lock", string(old))
+			rest, _ := json.Marshal(lock) // every value is valid JSON
+			m.set("lock", string(rest))
 		}
 		return true
 	})
-	t.joinCrowd(1, 1)
-	t.require(!c.findsCrowdLocked(), "the client reports a semaphore as locked, although its only holder is listed")
-	t.joinCrowd(crowdSize, 2)
-	t.require(c.findsCrowdLocked(), "the client reports a full semaphore as free, from a truncated list")
+	t.joinCrowd(1, crowdLimit)
+	t.require(c.findsCrowdLocked(), "the client reports a full semaphore as free")
 }
 
 // clientWithCallers returns a client that accepts steps, which needs a number.

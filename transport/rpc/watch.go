@@ -22,6 +22,7 @@ func (s *lockdServer) Watch(r *lockdv1.WatchRequest, to grpc.ServerStreamingServ
 			return wire.StatusError(err)
 		}
 		for m := range wire.EventsMessages(events) {
+			m.Stores = q.Stores // without it, an observer of 0.2.0 polls every second
 			if err := to.Send(m); err != nil {
 				return err
 			}

@@ -31,7 +31,7 @@ type streamMessage struct {
 	Session api.SessionID   `json:"session,omitempty,string"`
 	Cluster string          `json:"cluster,omitempty"`
 	Forgets string          `json:"forgets,omitempty"`
-	Brief   bool            `json:"brief,omitempty"` // the node accepts that field of an inspect
+	Brief   bool            `json:"brief,omitempty"` // clients of 0.2.0 send that field only after this
 	At      int64           `json:"at_ms,omitempty"`
 	Last    *api.EventID    `json:"last_event,omitempty"` // of a renewal, even if it is 0
 	Stamp   stamp           `json:"stamp,omitempty"`

@@ -18,7 +18,6 @@ const { warn } = require('./runtime.js');
  * @property {number} [deadline] A local time. By default, `grace` starts immediately.
  * @property {number} [grace] The default is the client's timeout.
  * @property {() => boolean} [isCanceled] Ends the wait early.
- * @property {boolean} [isBrief] Lets the response to an `inspect` cut its lists short.
  * @property {boolean} [isTry] Ends the wait early if every address refuses connections.
  * @property {boolean} [isTick] Ends the wait after the client's timeout if it has never connected.
  * @property {readonly Hold[]} [within] The enclosing holds, if the call is part of an acquire.

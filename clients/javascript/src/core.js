@@ -142,7 +142,7 @@ class Core {
    */
   async inspect(name, { isBrief = true } = {}) {
     while (true) {
-      const result = await this.acting().session().call({ op: 'inspect', name }, { isBrief });
+      const result = await this.acting().session().call({ op: 'inspect', name, brief: isBrief });
       if (result.lock) {
         return result.lock;
       }

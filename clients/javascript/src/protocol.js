@@ -85,7 +85,7 @@
  *   | DetachCommand
  *   | { op: 'extend', grant: string, max_hold_ms: number }
  *   | { op: 'watch', grant: string }
- *   | { op: 'inspect', name: string }
+ *   | { op: 'inspect', name: string, brief: boolean }
  *   | { op: 'renew' }
  *   | { op: 'close' }} Command
  */
@@ -183,7 +183,7 @@
  *   | ({ event?: undefined, id: number } & Result)
  *   | ({ event: 'done', id: number } & Result)
  *   | ({ event: 'error' } & Result)
- *   | { event: 'opened', session: string, cluster?: string, forgets?: string, brief?: boolean }
+ *   | { event: 'opened', session: string, cluster?: string, forgets?: string }
  *   | { event: 'lost', grant: string, status: string }
  *   | { event: 'wanted', grant: string }
  *   | { event: 'behind' }
@@ -222,12 +222,9 @@ const LIMITS = Object.freeze({
  * Reports whether a semaphore's holders are known to leave a permit.
  * @param {LockState} lock
  */
-function hasFreePermit({ holders, holder_count: count = 0, limit = 0, permits_held: held }) {
-  if (held !== undefined) {
-    return held < limit;
-  }
-  // An older node, whose list proves nothing if it is truncated.
-  return holders.length >= count && holders.reduce((sum, { permits }) => sum + permits, 0) < limit;
+function hasFreePermit({ limit = 0, permits_held: held = 0 }) {
+  // Holders without a total prove no room: a node of 0.1.0 sends none.
+  return held > 0 && held < limit;
 }
 
 module.exports = { LIMITS, hasFreePermit };

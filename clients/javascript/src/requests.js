@@ -30,11 +30,6 @@ class Request {
    */
   deadline;
   /**
-   * Whether the response to an `inspect` may list only the first holder and the first waiter.
-   * @readonly
-   */
-  isBrief;
-  /**
    * The detach that it abandons, which has the previous ID.
    * @type {Request | undefined}
    */
@@ -66,11 +61,10 @@ class Request {
    * @param {Command} command
    * @param {CallOptions} [options]
    */
-  constructor(command, { released, deadline = Infinity, isBrief = false } = {}) {
+  constructor(command, { released, deadline = Infinity } = {}) {
     this.command = command;
     this.released = released;
     this.deadline = deadline;
-    this.isBrief = isBrief;
   }
 
   /** Deducts the time in the backlog from an acquire's wait. It must precede the first attempt. */
@@ -127,8 +121,6 @@ class Request {
 class RequestWindow {
   /** The last event that the session has handled. */
   seen = 0;
-  /** Whether the current connection's node has said that it accepts `brief`. */
-  acceptsBrief = false;
 
   #connector;
   #clock;
@@ -323,11 +315,7 @@ class RequestWindow {
   #attempt(request) {
     request.attempts++;
     request.retryAt = Infinity;
-    const { line, isBrief } = request;
-    // Not part of the line, because a retry can reach an older node.
-    this.#connector.write(
-      isBrief && this.acceptsBrief ? `${line.slice(0, -'}\n'.length)},"brief":true}\n` : line,
-    );
+    this.#connector.write(request.line);
   }
 }
 

@@ -270,13 +270,12 @@ class Session {
     }
   }
 
-  /** @param {{ session: string, cluster?: string, forgets?: string, brief?: boolean }} event */
-  #onOpened({ session, cluster, forgets, brief }) {
+  /** @param {{ session: string, cluster?: string, forgets?: string }} event */
+  #onOpened({ session, cluster, forgets }) {
     this.#id = session;
     this.forgets = forgets;
     this.#cluster.id = cluster ?? this.#cluster.id;
     this.#cluster.wasReached = true;
-    this.#window.acceptsBrief = brief === true;
     this.#window.resendAll();
   }
 

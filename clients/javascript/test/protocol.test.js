@@ -20,16 +20,14 @@ scripted('a reconnect reattaches the session, and repeats its requests unchanged
   assert.deepEqual(await node.sent(), [line]);
 });
 
-scripted('a read is brief only at a node that accepts that', async node => {
+scripted('a read is brief unless it needs the lists, even in a retry', async node => {
   const lock = node.client.lock('a');
   const briefs = async () => (await node.sent()).map(line => line.brief);
   [lock.isLocked(), lock.load(), node.client.rwlock('a').holders()].forEach(track);
   track(node.client.election('a', 'ann').leader());
-  assert.deepEqual(await briefs(), Array(4).fill(undefined));
-  await node.send({ event: 'opened', session: '7', brief: true });
-  assert.deepEqual(await briefs(), [true, true, undefined, true]);
+  assert.deepEqual(await briefs(), [true, true, false, true]);
   await node.reconnect();
-  assert.deepEqual(await briefs(), Array(4).fill(undefined));
+  assert.deepEqual(await briefs(), [true, true, false, true]);
 });
 
 scripted(

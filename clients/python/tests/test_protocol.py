@@ -29,17 +29,13 @@ class ProtocolTest(ScriptedCase):
         self.receive(event="opened", session="7")
         self.assertEqual(self.sent(), [])
 
-    def test_brief_is_sent_only_to_a_node_that_accepts_it(self):
+    def test_read_is_brief_on_request_even_in_a_retry(self):
         self.request(Inspect("a", is_brief=True))
-        self.assertNotIn("brief", self.line)
-        self.connect()
-        self.receive(event="opened", session="7", brief=True)
+        self.assertIs(self.line["brief"], True)
         self.request(Inspect("b"))
         self.assertNotIn("brief", self.line)
-        self.request(Inspect("c", is_brief=True))
-        self.assertIs(self.line["brief"], True)
         retries = [line for line in self.connect() if line["op"] == "inspect"]
-        self.assertEqual([line.get("brief") for line in retries], [None] * 3)
+        self.assertEqual([line.get("brief") for line in retries], [True, None])
 
     def release_run(self):
         hold = self.grant(self.request())

@@ -54,10 +54,10 @@ func (c *Client) Inspect(ctx context.Context, q backend.Query) (backend.View, er
 
 type storesKey struct{}
 
-// WithStores returns a context whose watch also asks for api.ChangeStored. Before each batch, and
-// when the watch is interrupted or ends, confirm learns whether those events are being delivered.
-func WithStores(ctx context.Context, confirm func(delivered bool)) context.Context {
-	return context.WithValue(ctx, storesKey{}, confirm)
+// WithStores returns a context whose watch also asks for api.ChangeStored. The watch calls
+// setRunning with true before each batch, and with false when it is interrupted or ends.
+func WithStores(ctx context.Context, setRunning func(bool)) context.Context {
+	return context.WithValue(ctx, storesKey{}, setRunning)
 }
 
 // Watch passes batches of changes to yield, and resumes the watch when a node fails. It returns nil
@@ -72,11 +72,11 @@ func (c *Client) Watch(ctx context.Context, prefix string, after api.Index, yiel
 	}
 	cluster := ""
 	var retries retrier
-	confirm, stores := ctx.Value(storesKey{}).(func(bool))
+	setRunning, stores := ctx.Value(storesKey{}).(func(bool))
 	if !stores {
-		confirm = func(bool) {}
+		setRunning = func(bool) {}
 	}
-	defer confirm(false)
+	defer setRunning(false)
 	q := backend.WatchQuery{Prefix: prefix, After: after, Stores: stores}
 	for n := 0; ; n++ {
 		var failed error
@@ -90,7 +90,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, after api.Index, yiel
 			}
 			n = 0
 			retries.end(c)
-			confirm(events.Stores)
+			setRunning(true)
 			q.After = events.Index
 			cluster = events.Cluster
 			if !yield(events) {
@@ -100,7 +100,7 @@ func (c *Client) Watch(ctx context.Context, prefix string, after api.Index, yiel
 		if !errors.Is(failed, backend.ErrUnavailable) || errors.Is(failed, backend.ErrClosed) || ctx.Err() != nil {
 			return failed
 		}
-		confirm(false)
+		setRunning(false)
 		retries.retrying(c, failed)
 		if !wait.For(ctx, nil, backend.PauseAfter(failed, n)) {
 			return context.Cause(ctx)

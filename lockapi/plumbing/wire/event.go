@@ -16,8 +16,7 @@ func EventsMessages(events backend.Events) iter.Seq[*lockdv1.Events] {
 			part := rest[:min(len(rest), eventsPerMessage)]
 			rest = rest[len(part):]
 			m := &lockdv1.Events{
-				Index: uint64(events.Index), More: len(rest) > 0, Stores: events.Stores,
-				Events: make([]*lockdv1.Event, 0, len(part)),
+				Index: uint64(events.Index), More: len(rest) > 0, Events: make([]*lockdv1.Event, 0, len(part)),
 			}
 			for i := range part {
 				m.Events = append(m.Events, eventMessage(&part[i]))

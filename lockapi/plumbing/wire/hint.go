@@ -6,13 +6,12 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// A hint is an option of a call that a node may ignore. It travels as gRPC metadata, because an
-// older node rejects a request with an unknown field. What the node of the client's stream supports
-// proves nothing: a proxy can send each call to another.
+// A hint is an option of a call that travels as gRPC metadata. Nodes of 0.2.0 read these hints, and
+// would reject a request that had them as fields.
 const (
 	// BriefKey is the hint for backend.Query.Brief.
 	BriefKey = "lockd-brief"
-	// ChainKey is the hint for backend.Query.Chain. A node that knows BriefKey knows it too.
+	// ChainKey is the hint for backend.Query.Chain.
 	ChainKey = "lockd-chain"
 	// StoresKey is the hint for backend.WatchQuery.Stores.
 	StoresKey = "lockd-stores"

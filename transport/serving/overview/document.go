@@ -34,7 +34,7 @@ type Page struct {
 	// Unconfirmed is set unless a quorum has just confirmed the node's state. Then the page shows
 	// what the node last knew, and neither an empty list nor a zero proves anything.
 	Unconfirmed *Unconfirmed `json:"unconfirmed,omitempty"`
-	// Heartbeat is the time between a stream's messages: see SilenceMax. An older node omits it.
+	// Heartbeat is the time between a stream's messages: see SilenceMax.
 	Heartbeat int64 `json:"heartbeat_ms"`
 }
 

@@ -13,7 +13,12 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
-const path = "/v1/overview"
+const (
+	path = "/v1/overview"
+	// requiredField is in every page. A node of 0.1.0 omits it, and its pages would pass for current
+	// during an outage.
+	requiredField = "heartbeat_ms"
+)
 
 // An update is a page, or the reason why no node responds. With neither, it is a heartbeat: the
 // last page still holds.
@@ -73,11 +78,11 @@ func (s *stream) follow(ctx context.Context, lock string) {
 }
 
 func fetch(ctx context.Context, nodes *operator.Client) (*overview.Page, []byte, error) {
-	return operator.Fetch[*overview.Page](ctx, nodes, path, "cluster")
+	return operator.Fetch[*overview.Page](ctx, nodes, path, requiredField)
 }
 
 func parse(raw []byte) (*overview.Page, error) {
-	return operator.Decode[*overview.Page](raw, "cluster")
+	return operator.Decode[*overview.Page](raw, requiredField)
 }
 
 // reasons lists why each endpoint failed.

@@ -29,7 +29,8 @@ func serve(t *testing.T, answer http.HandlerFunc) (endpoint string, server *http
 func fakeNode(id string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
-		fmt.Fprintf(w, ": hello\n\ndata: {\"cluster\":{\"node\":%q},\"locks\":[{\"name\":%q}]}\n\n", id, r.FormValue("lock"))
+		const page = `{"heartbeat_ms":1000,"cluster":{"node":%q},"locks":[{"name":%q}]}`
+		fmt.Fprintf(w, ": hello\n\ndata: "+page+"\n\n", id, r.FormValue("lock"))
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()
 	}
@@ -93,7 +94,9 @@ func TestUnexpectedResponses(t *testing.T) {
 	}{
 		"another page": {respondWith(200, "text/html", "<html>"), operator.ErrNotLockd.Error()},
 		"other JSON":   {respondWith(200, "application/json", `{"cluster":"mine"}`), operator.ErrNotLockd.Error()},
-		"empty JSON":   {respondWith(200, "application/json", `{}`), operator.ErrNotLockd.Error()},
+		"a page of 0.1.0": {respondWith(200, "application/json", `{"cluster":{"node":"n1","leader":"n1"}}`),
+			operator.ErrNotLockd.Error()},
+		"empty JSON": {respondWith(200, "application/json", `{}`), operator.ErrNotLockd.Error()},
 		"an older node": {respondWith(404, "application/json", `{"error":"no such path","code":"no_such_path"}`),
 			operator.ErrNotLockd.Error()},
 		"a redirection": {respondWith(302, "text/html", ""), operator.ErrNotLockd.Error()},

@@ -8,16 +8,14 @@ import (
 	"github.com/lockd-io/lockd/transport/serving/overview"
 )
 
-// isSilent reports whether the node has stopped responding. An older node does not state its
-// heartbeat interval, and can be silent for long when nothing changes.
+// isSilent reports whether the node has stopped responding.
 func (m *model) isSilent(at time.Time) bool {
-	return m.err != nil || m.page.Heartbeat > 0 && at.Sub(m.heard) > overview.SilenceMax
+	return m.err != nil || at.Sub(m.heard) > overview.SilenceMax
 }
 
-// isCurrent reports whether the page can be shown as the cluster's state. An older node does not
-// mark its pages, so the lack of a leader counts too.
+// isCurrent reports whether the page can be shown as the cluster's state.
 func (m *model) isCurrent(at time.Time) bool {
-	return !m.isSilent(at) && m.page.Unconfirmed == nil && m.page.Cluster.Leader != ""
+	return !m.isSilent(at) && m.page.Unconfirmed == nil
 }
 
 // describeAge says why the page is not current, and where else to look.
@@ -31,8 +29,6 @@ func (m *model) describeAge(at time.Time) string {
 		text = node + " does not respond."
 	}
 	switch u := m.page.Unconfirmed; {
-	case u == nil && m.page.Cluster.Leader == "":
-		text += " The age of this data is unknown."
 	case u == nil:
 		text += fmt.Sprintf(" This data is %s old.", duration(age))
 	case u.Age == nil:

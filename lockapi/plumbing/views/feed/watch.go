@@ -59,7 +59,7 @@ func (f *Feed) watch(ctx context.Context, q backend.WatchQuery, yield func(backe
 	defer w.end()
 	beat := time.NewTimer(heartbeat)
 	defer beat.Stop()
-	for events := []api.Change(nil); yield(backend.Events{Index: w.after, All: events, Stores: q.Stores}, nil); {
+	for events := []api.Change(nil); yield(backend.Events{Index: w.after, All: events}, nil); {
 		beat.Reset(untilHeartbeat(time.Now()))
 		if events, err = w.next(ctx, beat.C); err != nil {
 			return err

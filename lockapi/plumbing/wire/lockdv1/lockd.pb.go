@@ -1914,7 +1914,7 @@ type Lock struct {
 	// something else. Only set for a query by name.
 	Why         []*Link `protobuf:"bytes,8,rep,name=why,proto3" json:"why,omitempty"`
 	Stored      *Stored `protobuf:"bytes,9,opt,name=stored,proto3" json:"stored,omitempty"`                                // the lock's value, even while it is free; only set for a query by name
-	PermitsHeld uint32  `protobuf:"varint,10,opt,name=permits_held,json=permitsHeld,proto3" json:"permits_held,omitempty"` // by all of a semaphore's holders, listed or not; 0 from an older node
+	PermitsHeld uint32  `protobuf:"varint,10,opt,name=permits_held,json=permitsHeld,proto3" json:"permits_held,omitempty"` // by all of a semaphore's holders, listed or not
 	// Set if a semaphore's holders state so many different limits that a request must state one of
 	// these, or wait.
 	OnlyLimits    []uint32 `protobuf:"varint,11,rep,packed,name=only_limits,json=onlyLimits,proto3" json:"only_limits,omitempty"`

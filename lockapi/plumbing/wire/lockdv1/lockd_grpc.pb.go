@@ -58,7 +58,7 @@ type LockdClient interface {
 	// Inspect reads one lock or job, or a page of them.
 	//
 	// With the metadata lockd-brief: true, one lock can come without its wait chain, and with only
-	// one waiter and one of its readers or permit holders. An older node ignores it.
+	// one waiter and one of its readers or permit holders.
 	Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error)
 	// Watch streams the events for locks whose names start with a prefix, in log order. The first
 	// message has no events and confirms the watch; later ones arrive at least every 10 seconds. If
@@ -66,8 +66,7 @@ type LockdClient interface {
 	// OUT_OF_RANGE means that those events are no longer retained: read the locks, and start a new
 	// watch.
 	//
-	// The metadata lockd-stores: true also asks for STORED events. An older node ignores it, so check
-	// Events.stores.
+	// The metadata lockd-stores: true also asks for STORED events.
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Events], error)
 	// Status returns the state of the cluster as this node sees it.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
@@ -156,7 +155,7 @@ type LockdServer interface {
 	// Inspect reads one lock or job, or a page of them.
 	//
 	// With the metadata lockd-brief: true, one lock can come without its wait chain, and with only
-	// one waiter and one of its readers or permit holders. An older node ignores it.
+	// one waiter and one of its readers or permit holders.
 	Inspect(context.Context, *InspectRequest) (*InspectResponse, error)
 	// Watch streams the events for locks whose names start with a prefix, in log order. The first
 	// message has no events and confirms the watch; later ones arrive at least every 10 seconds. If
@@ -164,8 +163,7 @@ type LockdServer interface {
 	// OUT_OF_RANGE means that those events are no longer retained: read the locks, and start a new
 	// watch.
 	//
-	// The metadata lockd-stores: true also asks for STORED events. An older node ignores it, so check
-	// Events.stores.
+	// The metadata lockd-stores: true also asks for STORED events.
 	Watch(*WatchRequest, grpc.ServerStreamingServer[Events]) error
 	// Status returns the state of the cluster as this node sees it.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)

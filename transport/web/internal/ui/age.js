@@ -34,7 +34,7 @@ export const count = (n) => (current || n > 0 ? number(n) : '–');
  * @param {number} heardAt The time of its last message, by performance.now.
  */
 export function judge(page, state, heardAt) {
-  current = state === 'live' && !page.unconfirmed && page.cluster.leader !== '';
+  current = state === 'live' && !page.unconfirmed;
   const banner = find('#outdated');
   banner.hidden = current;
   attribute(document.body, 'data-old', current ? null : '');
@@ -52,8 +52,7 @@ export function judge(page, state, heardAt) {
  * @param {Page} page
  * @param {number} silence Milliseconds since the page arrived.
  */
-function ageOf({ unconfirmed, cluster }, silence) {
-  if (!unconfirmed && !cluster.leader) return 'The age of this data is unknown.';
+function ageOf({ unconfirmed }, silence) {
   if (!unconfirmed) return `This data is ${duration(silence)} old.`;
   if (unconfirmed.age_ms === null) return 'No quorum has confirmed its data since it started, so locks can be missing.';
   return `This data is up to ${duration(unconfirmed.age_ms + silence)} old.`;

@@ -3,9 +3,8 @@ import { request, Refused } from './api.js';
 
 const PAUSE_MIN = 1000;
 const PAUSE_MAX = 10000;
-// The stream counts as silent after this many missed heartbeats. A node that does not state their
-// interval is an older one.
-const [BEATS_MISSED, OLD_HEARTBEAT] = [3, 10000];
+// The stream counts as silent after this many missed heartbeats.
+const BEATS_MISSED = 3;
 // A busy browser can run a timer before it reads what has arrived meanwhile.
 const SETTLE = 200;
 // After this much silence, the stream is opened again.
@@ -15,7 +14,7 @@ export class Stream {
   #listener;
   #path = '';
   #abort = null; // aborts the current connection, or the backoff after it
-  #heartbeat = OLD_HEARTBEAT;
+  #heartbeat = SILENCE_MAX / BEATS_MISSED; // until a page states it
   #watchdog = 0; // it outlasts connections, or choosing another lock would hide the silence
   #silent = false;
 
@@ -112,7 +111,7 @@ export class Stream {
         if (signal.aborted) return;
         if (last) {
           const page = JSON.parse(last.slice(6));
-          this.#heartbeat = page.heartbeat_ms ?? OLD_HEARTBEAT;
+          this.#heartbeat = page.heartbeat_ms;
           alive();
           this.#heard();
           this.#show(page);

@@ -49,12 +49,8 @@ class LockView(TypedDict, total=False):
 
 def has_free_permit(lock: LockView) -> bool:
     """Reports whether a semaphore's holders are known to leave a permit."""
-    held, listed = lock.get("permits_held"), lock["holders"]
-    if held is None:  # an older node, whose list proves nothing if it is truncated
-        if len(listed) < lock.get("holder_count", 0):
-            return False
-        held = sum(holder["permits"] for holder in listed)
-    return held < lock.get("limit", 0)
+    # Holders without a total prove no room: a node of 0.1.0 sends none.
+    return 0 < lock.get("permits_held", 0) < lock.get("limit", 0)
 
 
 class _TickCause(TypedDict, total=False):
@@ -104,7 +100,6 @@ class Message(TypedDict, total=False):
     session: str
     cluster: str
     forgets: str
-    brief: bool
     stamp: str
     at_ms: int
     until_ms: int

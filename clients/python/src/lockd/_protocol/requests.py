@@ -339,17 +339,17 @@ class Store(HoldRequest):
 
 
 class Inspect(Request):
-    __slots__ = ("is_brief", "name")
+    __slots__ = ("_is_brief", "name")
     op = "inspect"
 
     def __init__(self, name: str, *, is_brief: bool = False) -> None:
         """A brief response may list only the first holder and the first waiter."""
         super().__init__()
         self.name = name
-        self.is_brief = is_brief
+        self._is_brief = is_brief
 
     def fields(self) -> str:
-        return f',"name":{json.dumps(self.name)}'
+        return f',"name":{json.dumps(self.name)}' + (',"brief":true' if self._is_brief else "")
 
 
 class Renew(Request):

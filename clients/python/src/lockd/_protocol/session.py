@@ -117,7 +117,6 @@ class Session:
         for detach in self.detaches.pending:
             self.window.take_back(detach)
         self.window.output = bytearray(json.dumps(line).encode() + b"\n")
-        self.window.accepts_brief = False
         if self.id:
             self.window.open()
             self.lease.renew_at = 0
@@ -310,7 +309,6 @@ class Session:
         event = message["event"]
         if event == "opened":
             self._forgets = message.get("forgets", "")
-            self.window.accepts_brief = message.get("brief", False)
         if event == "opened" and not self.id:
             self.id = message["session"]
             self.window.open()

@@ -7,7 +7,7 @@ from collections import OrderedDict, deque
 from math import inf
 
 from .._native import now
-from .requests import Abandon, Acquire, Detach, Inspect, Request, has_result
+from .requests import Abandon, Acquire, Detach, Request, has_result
 
 WINDOW_SIZE = 1024
 # An unsettled detach holds the window back until its abandon has a response. So each needs room for
@@ -27,7 +27,6 @@ class Window:
         self.next_id = 1
         self.seen = 0  # the last event that was handled
         self.retry_at = inf
-        self.accepts_brief = False  # whether this connection's node has said so
         self._retries: list[Request] = []
         # Behind a delayed `open`, a request could execute in another session. So nothing is written
         # until the session is known.
@@ -120,8 +119,4 @@ class Window:
     def _write(self, request: Request) -> None:
         if isinstance(request, Detach):
             request.copies += 1
-        if self.accepts_brief and isinstance(request, Inspect) and request.is_brief:
-            # Not part of the line, because a retry can reach an older node.
-            self.output += request.line.removesuffix(b"}\n") + b',"brief":true}\n'
-        else:
-            self.output += request.line
+        self.output += request.line
