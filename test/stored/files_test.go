@@ -22,7 +22,7 @@ import (
 var (
 	// earlyBuilds has a commit for each format before the first release.
 	earlyBuilds = []string{"7ccd97c", "ab93ad91", "26d1d556", "63160270", "fedceb0e", "b81ea9569", "3102c1440"}
-	releases    = []string{"23746554a"}
+	releases    = []string{"23746554a", "ed0eb4522"}
 )
 
 func TestEveryBuildIsListed(t *testing.T) {

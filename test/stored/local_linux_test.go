@@ -18,6 +18,7 @@ func TestOpenLocalDirectory(t *testing.T) {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			data := reported(t, commit, "local")
+			data.EndSessions()
 			service := sample.Service{Program: servers.Program(t), Directory: t.TempDir()}
 			unpack(t, commit, "local", service.Directory)
 			moveToThisBoot(t, service.Directory)

@@ -24,13 +24,15 @@ import (
 const keptTTL = 30 * time.Second
 
 // A library is a program that uses one of the previous release's client libraries. It holds one
-// lock throughout.
+// lock throughout, and works under another that it has resumed.
 type library struct {
 	name    string
 	command []string
 
 	*clientdriver.Process
 	kept        *clientdriver.Grant
+	resumed     *clientdriver.Grant
+	ticket      string        // of resumed
 	checks      int           // how often check has passed
 	longestWait time.Duration // for the counter; read it after that has stopped
 }
@@ -63,6 +65,10 @@ func (l *library) start(c *cluster, load *counter) {
 	require.NoError(t, err, l.name)
 	l.kept, err = l.acquire(t.Context(), "kept/"+l.name, nil)
 	require.NoError(t, err, l.name)
+	l.ticket = l.detach(t, "resumed/"+l.name)
+	l.resumed, err = l.Acquire(t.Context(), clientdriver.Request{Ticket: l.ticket})
+	require.NoError(t, err, l.name)
+	require.NotNil(t, l.resumed, "%s cannot resume its own ticket", l.name)
 	load.add(l.name, func() (err error) {
 		for err == nil && !load.isStopped() {
 			err = l.count(t.Context(), load)
@@ -98,8 +104,8 @@ func (l *library) count(ctx context.Context, load *counter) error {
 	return errors.Join(load.increment(l.name, uint64(grant.Tokens[0])), releaseHeld(ctx, grant))
 }
 
-// check checks that the program still holds its lock, finds its last value and stores another, and
-// runs a job.
+// check checks that the program still holds its locks, finds its last value and stores another,
+// runs a job, and hands a lock to a worker.
 func (l *library) check(t *testing.T, command *previousCommand) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
@@ -122,6 +128,7 @@ func (l *library) check(t *testing.T, command *previousCommand) {
 	require.NoError(t, err, l.name)
 	require.NoError(t, releaseHeld(ctx, run), l.name)
 	command.requireSuccess(job, uint64(run.Tokens[0]))
+	l.checkTickets(t, command.cluster)
 }
 
 // A previousCommand is the previous release's lockd as a client. It holds one lock throughout.

@@ -25,7 +25,7 @@ func TestUpgradeOfALocalDirectory(t *testing.T) {
 		p.requireExit(t, want)
 		return p
 	}
-	run(0, first, url, "run", "import", "--", first, "value", "import", "--set", "page 7")
+	run(0, first, url, "run", "import", "--", first, "value", "import", "--set", "page 7", "--ephemeral")
 	run(0, first, url, "run", "--min-hold", "1h", "kept", "--", "true")
 	run(3, first, url, "run", "--job", "nightly", "--keep-output", "nightly", "--", "sh", "-c", "echo no fuel; exit 3")
 

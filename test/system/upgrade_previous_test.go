@@ -52,14 +52,16 @@ func TestFromPreviousReleaseAndBack(t *testing.T) {
 	var longestWait time.Duration
 	for _, l := range libraries {
 		require.NoError(t, releaseHeld(t.Context(), l.kept), l.name)
+		l.finishResumed(t, c)
 		longestWait = max(longestWait, l.longestWait)
 	}
 	var shares []string
 	for _, name := range load.clients {
 		shares = append(shares, fmt.Sprint(name, ": ", load.runs(name)))
 	}
-	t.Logf("%d restarts; after each, %d parts of the data were unchanged, and all %d holders had kept their locks\n"+
+	t.Logf("%d restarts; after each, %d parts of the data were unchanged, and all %d holders and %d resumers had kept "+
+		"their locks\n"+
 		"%d increments with rising tokens, none lost (%s)\nthe longest wait of a library: %v",
-		restarts, len(data.Contents), len(libraries)+1, total, strings.Join(shares, ", "),
+		restarts, len(data.Contents), len(libraries)+1, len(libraries), total, strings.Join(shares, ", "),
 		longestWait.Round(time.Millisecond))
 }

@@ -45,11 +45,14 @@ func (n *node) change(program string) {
 	n.start()
 }
 
-// storeSample has a build's command store every kind of data through the first node.
+// storeSample has a build's command, and the previous release's Go client, store every kind of data
+// through the first node.
 func (c *cluster) storeSample(program string) *sample.Data {
 	c.t.Helper()
 	var data sample.Data
-	require.NoError(c.t, data.Store(c.t.Context(), c.nodes[0].service(program), sample.All...))
+	service := c.nodes[0].service(program)
+	service.Driver = servers.PreviousGoDriver(c.t)
+	require.NoError(c.t, data.Store(c.t.Context(), service, sample.All...))
 	return &data
 }
 
@@ -209,6 +212,7 @@ func TestRestoreBackupOfOlderBuild(t *testing.T) {
 	c.awaitBackup()
 	restore := []string{"snapshot", "restore", backup, "--clients-stopped", "--endpoints", c.endpoints()}
 	mustLockd(t, restore...)
+	data.EndSessions()
 	delete(data.Contents, sample.EtcdRevisions) // a restore puts each key anew
 	c.nodes[0].requireSample(data)
 	if _, token, _ := c.holdingRun("x", "30s"); token <= before {

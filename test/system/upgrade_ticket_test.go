@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,9 +19,50 @@ import (
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
-// A cluster of the previous release is upgraded, rolled back and upgraded again. Until it is
-// finalized, a detach fails alone, and keeps its grant. Afterwards, a detached lock outlasts a
-// restart of every node, and a restore.
+// Exit statuses of lockd run --resume.
+const exitHoldEnded, exitNotAcquired = 66, 75
+
+// requireResume runs a worker of this tree's build, which succeeds if it gets the lock.
+func (c *cluster) requireResume(ticket string, want int) {
+	c.t.Helper()
+	cmd := exec.Command(binary, "run", "--endpoints", c.endpoints(), "--resume", "-", "--", "true")
+	cmd.Stdin = strings.NewReader(ticket + "\n")
+	start(c.t, cmd).requireExit(c.t, want)
+}
+
+func (l *library) detach(t *testing.T, name string) (ticket string) {
+	t.Helper()
+	grant, err := l.acquire(t.Context(), name, nil)
+	require.NoError(t, err, l.name)
+	ticket, err = grant.Detach(t.Context(), time.Hour)
+	require.NoError(t, err, l.name)
+	return ticket
+}
+
+// checkTickets checks that the program is still the only worker of its resumed lock, and that a
+// worker of this tree's build frees a lock that the program detaches.
+func (l *library) checkTickets(t *testing.T, c *cluster) {
+	t.Helper()
+	valid, err := l.resumed.Check(t.Context())
+	require.NoError(t, err, l.name)
+	require.True(t, valid, "%s has lost its resumed lock", l.name)
+	c.requireResume(l.ticket, exitNotAcquired)
+
+	name := "handed/" + l.name
+	c.requireResume(l.detach(t, name), 0)
+	require.Empty(t, c.show(name).Holders, name)
+}
+
+// finishResumed ends the resumed work with a success, which frees its lock.
+func (l *library) finishResumed(t *testing.T, c *cluster) {
+	t.Helper()
+	require.NoError(t, releaseHeld(t.Context(), l.resumed), l.name)
+	c.requireResume(l.ticket, exitHoldEnded)
+	require.Empty(t, c.show("resumed/"+l.name).Holders, l.name)
+}
+
+// A lock that was detached in a cluster of the previous release outlasts the upgrade, its
+// finalization, a restart of every node, and a restore.
 func TestUpgradeWithDetachedLock(t *testing.T) {
 	kit.Large(t)
 	previous := servers.PreviousRelease(t)
@@ -32,22 +74,15 @@ func TestUpgradeWithDetachedLock(t *testing.T) {
 	web := c.openClient()
 	grant, err := web.Mutex("export").Acquire(ctx)
 	require.NoError(t, err)
-	for _, program := range []string{binary, previous, binary} {
-		c.roll(program, load, data, func(*node) {
-			_, err = grant.Detach(ctx, time.Hour)
-			require.ErrorIs(t, err, lockapi.ErrUnsupported)
-			require.NoError(t, grant.Err())
-		})
-	}
-	assert.ErrorContains(t, err, "lockd upgrade finalize")
-
-	mustLockd(t, "upgrade", "finalize", "--endpoints", c.endpoints())
 	ticket, err := grant.Detach(ctx, time.Hour)
 	require.NoError(t, err)
-	c.roll(binary, load, data, func(*node) {
+	requireTaken := func(*node) {
 		_, err := web.Mutex("export").TryAcquire(ctx)
 		require.ErrorIs(t, err, lockapi.ErrNotAcquired)
-	})
+	}
+	c.roll(binary, load, data, requireTaken)
+	mustLockd(t, "upgrade", "finalize", "--endpoints", c.endpoints())
+	c.roll(binary, load, data, requireTaken)
 	listing, err := exec.Command(previous, "ls", "--endpoints", c.endpoints()).CombinedOutput()
 	require.NoError(t, err, "%s", listing)
 	assert.Contains(t, string(listing), "export", "the previous release must still list it")

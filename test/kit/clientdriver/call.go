@@ -3,6 +3,7 @@ package clientdriver
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"time"
 )
 
@@ -161,6 +162,16 @@ func (g *Grant) Check(ctx context.Context) (bool, error) {
 // Extend makes the grant last at least maxHold from now. It returns false if the grant was lost.
 func (g *Grant) Extend(ctx context.Context, maxHold time.Duration) (bool, error) {
 	return g.process.ask(ctx, Request{Op: "extend", Grant: g.ID, MaxHoldMillis: maxHold.Milliseconds()})
+}
+
+// Detach ends the grant, but keeps its lock taken for maxHold. It returns the ticket that resumes
+// the lock. A grant that was lost is an error.
+func (g *Grant) Detach(ctx context.Context, maxHold time.Duration) (ticket string, err error) {
+	r, err := g.process.Send(Request{Op: "detach", Grant: g.ID, MaxHoldMillis: maxHold.Milliseconds()}).Wait(ctx)
+	if err == nil && !r.OK {
+		err = errors.New("the grant was lost before its detach")
+	}
+	return r.Ticket, err
 }
 
 // Release releases the grant. It returns false if the grant was lost.

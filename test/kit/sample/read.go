@@ -52,18 +52,26 @@ func (d *Data) read(u *user) Contents {
 		add("etcd keys", keys)
 		add(EtcdRevisions, revisions)
 	}
+	if d.has(Tickets) {
+		detached, worker := d.readResumed(u)
+		add("detached lock", readLock(u, detachedLock))
+		add("resumed lock", detached)
+		add(workerPart, worker)
+	}
 	return c
 }
 
+type holder struct {
+	Token    string `json:"token"`
+	Mode     string `json:"mode"`
+	Who      string `json:"who,omitempty"`
+	Why      string `json:"why,omitempty"`
+	Identity string `json:"identity,omitempty"`
+	Expires  isSet  `json:"expires_in_ms"`
+}
+
 type lock struct {
-	Holders []struct {
-		Token    string `json:"token"`
-		Mode     string `json:"mode"`
-		Who      string `json:"who,omitempty"`
-		Why      string `json:"why,omitempty"`
-		Identity string `json:"identity,omitempty"`
-		Expires  isSet  `json:"expires_in_ms"`
-	} `json:"holders,omitempty"`
+	Holders []holder `json:"holders,omitempty"`
 	Stored *struct {
 		Value string `json:"value"`
 		Token string `json:"token"`

@@ -1,6 +1,6 @@
 // Package sample stores a little of every kind of data that users keep in lockd, and checks that it
-// is still there. It uses only the command line, HTTP and the Redis protocol, so it works with any
-// build, and one build can check what another has stored.
+// is still there. It uses only the command line, HTTP, the Redis protocol and a client's driver, so
+// it works with any build, and one build can check what another has stored.
 //
 //	var data sample.Data
 //	err := data.Store(ctx, sample.Service{Program: old, Address: node}, sample.All...)
@@ -32,6 +32,7 @@ const (
 	RedisString Kind = "redis-string"
 	RedisTypes  Kind = "redis-types" // hashes, lists, sets, sorted sets and counters
 	Etcd        Kind = "etcd"
+	Tickets     Kind = "tickets" // a detached lock and a resumed one; needs Service.Driver
 )
 
 var (
@@ -44,7 +45,7 @@ var (
 	// Rewritable has the kinds that can be stored over themselves.
 	Rewritable = []Kind{Value, RedisString, RedisTypes, Etcd}
 	// All has every kind.
-	All = slices.Concat(ByCommand, ByProtocol)
+	All = slices.Concat(ByCommand, ByProtocol, []Kind{Tickets})
 )
 
 // Data describes a stored sample, and is empty at first.
@@ -54,6 +55,9 @@ type Data struct {
 	// SavedKeys has the files that `lockd hold` wrote for its user, by their paths.
 	SavedKeys map[string]string `json:"saved_keys,omitempty"`
 	HTTPGrant string            `json:"http_grant,omitempty"`
+	// Tickets has the ticket of each detached lock, by name. WorkerToken is the resumed grant's.
+	Tickets     map[string]string `json:"tickets,omitempty"`
+	WorkerToken string            `json:"worker_token,omitempty"`
 	// LastToken was issued after all tokens in Contents.
 	LastToken uint64 `json:"last_token,string"`
 	// Contents is what the build that stored the sample reported.
@@ -61,6 +65,10 @@ type Data struct {
 }
 
 func (d *Data) has(k Kind) bool { return slices.Contains(d.Kinds, k) }
+
+// EndSessions makes the sample expect that its sessions have ended, as after a restore, or in a
+// local:// directory whose processes have exited.
+func (d *Data) EndSessions() { delete(d.Contents, workerPart) }
 
 // Compare returns an error that lists each part of the contents that the service reports
 // differently. It changes nothing.

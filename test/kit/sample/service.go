@@ -13,11 +13,14 @@ import (
 	"strings"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/lockd-io/lockd/test/kit/clientdriver"
 )
 
 // A Service is where a sample is kept. Set either Address or Directory.
 type Service struct {
 	Program   string // the absolute path of the lockd command to use
+	Driver    string // that of the same build's test/kit/godriver, to store Tickets
 	Address   string // of a node
 	Directory string // of local://
 }
@@ -41,9 +44,10 @@ func (s Service) Command(ctx context.Context, home string, args ...string) *exec
 // A user sends requests to a service. After the first error, its methods do nothing.
 type user struct {
 	Service
-	ctx  context.Context
-	home string
-	err  error
+	ctx    context.Context
+	home   string
+	worker *clientdriver.Process // see storeTickets
+	err    error
 }
 
 // asUser calls work for a user without saved keys, and returns the first error.
@@ -55,6 +59,9 @@ func asUser(ctx context.Context, s Service, work func(*user)) error {
 	defer os.RemoveAll(home)
 	u := &user{Service: s, ctx: ctx, home: home}
 	work(u)
+	if u.worker != nil {
+		u.worker.Kill()
+	}
 	return u.err
 }
 

@@ -26,6 +26,7 @@ const (
 var stores = map[Kind]func(*user, *Data){
 	Value: storeValue, Hold: storeHold, SavedKey: collectSavedKeys, Jobs: storeJobs, Terraform: storeTerraform,
 	HTTPLock: storeHTTPLock, RedisString: storeRedisStrings, RedisTypes: storeRedisTypes, Etcd: storeEtcd,
+	Tickets: storeTickets,
 }
 
 // Store adds kinds to the sample, and records what the service then reports. SavedKey must follow

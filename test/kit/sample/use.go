@@ -30,6 +30,10 @@ func (d *Data) Use(ctx context.Context, s Service) error {
 			d.releaseHTTPLock(u)
 			names = append(names, httpLock)
 		}
+		if d.has(Tickets) {
+			d.useTickets(u)
+			names = append(names, detachedLock, resumedLock)
+		}
 		if d.has(Jobs) {
 			d.tickAgain(u)
 		}

@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/test/kit/launcher"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/sample"
@@ -25,6 +26,7 @@ import (
 // A writer has one build write its files.
 type writer struct {
 	program string
+	driver  string // see sample.Service
 	files   string // the directory for the results
 }
 
@@ -35,7 +37,7 @@ func (w writer) backup(ctx context.Context, kinds []sample.Kind) error {
 		return err
 	}
 	defer claim.Close()
-	s := sample.Service{Program: w.program, Address: address}
+	s := sample.Service{Program: w.program, Driver: w.driver, Address: address}
 	return serve(ctx, launcher.NewCluster(w.program, "backup", []string{address}), func() error {
 		for _, count := range []string{"holder_count", "waiter_count"} {
 			client, err := launcher.Start(s.Command(ctx, "", "run", "busy", "--", "sleep", "60"))
@@ -70,7 +72,7 @@ func (w writer) dataDirectory(ctx context.Context, store string, inSnapshot, inL
 		return err
 	}
 	defer claim.Close()
-	s := sample.Service{Program: w.program, Address: address}
+	s := sample.Service{Program: w.program, Driver: w.driver, Address: address}
 	nodes := launcher.NewCluster(w.program, store, []string{address}, "--log-store", store, "--trailing-logs", "1")
 	n := nodes[0]
 	snapshots := func() []string {
@@ -97,13 +99,14 @@ func (w writer) dataDirectory(ctx context.Context, store string, inSnapshot, inL
 	return cmp.Or(w.archive(store, n.DataDir()), w.describe(store, &data))
 }
 
-func (w writer) localDirectory(ctx context.Context) error {
+func (w writer) localDirectory(ctx context.Context, kinds []sample.Kind) error {
 	dir, err := filepath.Abs("local")
 	if err != nil {
 		return err
 	}
+	s := sample.Service{Program: w.program, Driver: w.driver, Directory: fmt.Sprint(dir, "?level=", api.LevelReleased)}
 	var data sample.Data
-	if err := data.Store(ctx, sample.Service{Program: w.program, Directory: dir}, sample.Local...); err != nil {
+	if err := data.Store(ctx, s, kinds...); err != nil {
 		return err
 	}
 	return cmp.Or(w.archive("local", dir), w.describe("local", &data))

@@ -4,7 +4,8 @@
 //
 //	go run ./test/stored/write COMMIT
 //
-// It builds that commit, unless -program names its lockd. It never changes an existing directory.
+// It builds that commit, and never changes an existing directory. The local:// directory gets
+// api.LevelReleased, so set that first.
 package main
 
 import (
@@ -17,7 +18,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -37,22 +37,16 @@ const (
 )
 
 func main() {
-	program := flag.String("program", "", "the commit's lockd, if it is already built")
-	lacks := flag.String("lacks", "", "the kinds of data that the build cannot store, separated by commas")
-	onlyBackup := flag.Bool("only-backup", false, "write no directories, because this tree cannot open them")
 	inside := flag.Bool("inside", false, "internal: this process has its own host name and user")
 	flag.Parse()
 	var err error
 	switch {
 	case flag.NArg() != 1:
-		err = errors.New("usage: go run ./test/stored/write [FLAG...] COMMIT")
+		err = errors.New("usage: go run ./test/stored/write COMMIT")
 	case *inside:
-		kinds := slices.DeleteFunc(slices.Clone(sample.All), func(k sample.Kind) bool {
-			return slices.Contains(strings.Split(*lacks, ","), string(k))
-		})
-		err = writeAll(*program, flag.Arg(0), kinds, *onlyBackup)
+		err = writeAll(flag.Arg(0))
 	default:
-		err = add(flag.Arg(0), *program, "-lacks="+*lacks, fmt.Sprint("-only-backup=", *onlyBackup))
+		err = add(flag.Arg(0))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "write:", err)
@@ -61,7 +55,7 @@ func main() {
 }
 
 // add has a copy of this process write the files, and adds them to testdata if it succeeds.
-func add(commit, program string, flags ...string) error {
+func add(commit string) error {
 	target := filepath.Join("test", "stored", "testdata", commit)
 	if _, err := os.Stat(filepath.Dir(target)); err != nil {
 		return fmt.Errorf("%w: run this in the repository's root", err)
@@ -74,12 +68,11 @@ func add(commit, program string, flags ...string) error {
 		return err
 	}
 	defer os.RemoveAll(work)
-	lockd := filepath.Join(work, "lockd") // a session's label has the program's name
-	if err := install(commit, program, lockd); err != nil {
+	if err := install(commit, work); err != nil {
 		return err
 	}
 	files := filepath.Join(work, "files")
-	cmd := exec.Command("/proc/self/exe", slices.Concat(flags, []string{"-inside", "-program=" + lockd, files})...)
+	cmd := exec.Command("/proc/self/exe", "-inside", files)
 	cmd.Dir = work
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{
@@ -94,39 +87,34 @@ func add(commit, program string, flags ...string) error {
 	return os.CopyFS(target, os.DirFS(files))
 }
 
-// install puts a commit's lockd at a path.
-func install(commit, program, path string) error {
-	if program != "" {
-		program, err := filepath.Abs(program)
-		if err != nil {
-			return err
-		}
-		return os.Symlink(program, path)
-	}
+// install builds a commit's lockd and its Go client's driver in dir.
+func install(commit, dir string) error {
 	source, err := revision.Source(context.Background(), commit)
 	if err != nil {
 		return err
 	}
-	if out, err := exec.Command("go", "build", "-C", source, "-o", path, "./cmd/lockd").CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-C", source, "-o", dir, "./cmd/lockd", "./test/kit/godriver")
+	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s: %w\n%s", commit, err, out)
 	}
 	return nil
 }
 
-// writeAll creates the directory files, and uses the working directory for the rest.
-func writeAll(program, files string, kinds []sample.Kind, onlyBackup bool) error {
+// writeAll creates the directory files, beside the programs. It uses the working directory for the
+// rest.
+func writeAll(files string) error {
 	if err := errors.Join(syscall.Sethostname([]byte(neutralHost)), os.Mkdir(files, 0o700)); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	w := writer{program: program, files: files}
-	if err := w.backup(ctx, kinds); err != nil || onlyBackup {
-		return err
-	}
+	programs := filepath.Dir(files)
+	w := writer{program: filepath.Join(programs, "lockd"), driver: filepath.Join(programs, "godriver"), files: files}
+	byClient := slices.Concat(sample.ByCommand, []sample.Kind{sample.Tickets})
 	// Each kind is in one directory's snapshot, and in the other's log.
 	return errors.Join(
-		w.dataDirectory(ctx, "wal", sample.ByProtocol, sample.ByCommand),
-		w.dataDirectory(ctx, "boltdb", sample.ByCommand, sample.ByProtocol),
-		w.localDirectory(ctx))
+		w.backup(ctx, sample.All),
+		w.dataDirectory(ctx, "wal", sample.ByProtocol, byClient),
+		w.dataDirectory(ctx, "boltdb", byClient, sample.ByProtocol),
+		w.localDirectory(ctx, slices.Concat(sample.Local, []sample.Kind{sample.Tickets})))
 }
