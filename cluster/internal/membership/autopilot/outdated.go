@@ -13,7 +13,13 @@ import (
 // adviceOutdated ends the description of an outdated replica.
 const adviceOutdated = "a lockd that is more than one release older: " + member.AdviceUpgrade
 
-func (s *State) isOutdated(level api.Level) bool { return level < s.OldestLevel }
+// isOutdated is false for level 0. That comes from a recent build that has taken this one for
+// outdated, because such a replica had this address before. If the reply had level 0 too, neither
+// would ever learn better.
+func (s *State) isOutdated(level api.Level) bool {
+	//fault:builds-stay-outdated level != 0 -> true
+	return level != 0 && level < s.OldestLevel
+}
 
 // outdatedLeader says why this replica cannot join the last leader that it has heard from, or
 // returns "".

@@ -13,13 +13,19 @@ import (
 // The two builds of these tests. The outdated one does not know that it is.
 var outdatedBuild, currentBuild = Config{Level: older}, Config{Level: newer + 1, OldestLevel: newer}
 
-// meet lets a newcomer, b, and a leader, a, call each other for a minute. It returns the steps that
-// the leader has planned.
+// meet starts a leader, a, and lets it meet a newcomer.
 func meet(leaderBuild, newcomerBuild Config) (leader, newcomer *State, steps []planner.Step) {
 	leader = newLeader(leaderBuild, "a")
 	leader.facts.Level = older
-	newcomerBuild.Self, newcomerBuild.Address, newcomerBuild.Interval = ref("b"), "b", time.Second
-	newcomer = NewState(newcomerBuild)
+	newcomer, steps = leader.meet(newcomerBuild)
+	return leader, newcomer, steps
+}
+
+// meet lets this leader and a newcomer, b, call each other for a minute. It returns the steps that
+// the leader has planned.
+func (s *State) meet(build Config) (newcomer *State, steps []planner.Step) {
+	build.Self, build.Address, build.Interval = ref("b"), "b", time.Second
+	newcomer = NewState(build)
 	call := func(from, to *State) {
 		r := from.ReportFor(from.levelAt(to.Address))
 		r.Dialed = to.Address
@@ -27,15 +33,23 @@ func meet(leaderBuild, newcomerBuild Config) (leader, newcomer *State, steps []p
 		from.ReceiveReply(to.Address, from.now, to.ReportFor(r.Level))
 	}
 	for range 60 {
-		leader.pass(time.Second, "a", "b")
+		s.pass(time.Second, "a", "b")
 		newcomer.pass(time.Second, "a", "b")
-		call(newcomer, leader)
-		call(leader, newcomer)
-		if step, due := leader.Plan(); due {
+		call(s, newcomer)
+		call(newcomer, s)
+		if step, due := s.Plan(); due {
 			steps = append(steps, step)
 		}
 	}
-	return leader, newcomer, steps
+	return newcomer, steps
+}
+
+//fault:builds-stay-outdated
+func TestOutdatedReplicaIsUpgradedAtItsAddress(t *testing.T) {
+	leader, _, _ := meet(currentBuild, outdatedBuild)
+	upgraded, steps := leader.meet(currentBuild)
+	assert.Empty(t, upgraded.Unready())
+	assert.NotEmpty(t, steps, "the leader does not add it")
 }
 
 //fault:outdated-leader-is-joined
