@@ -46,7 +46,10 @@ type Backend struct {
 	endings   map[api.SessionID]*ending
 }
 
-var _ backend.Backend = (*Backend)(nil)
+var _ interface {
+	backend.Backend
+	Stalled(name string) error // by which a client and the bridge recognize an external store
+} = (*Backend)(nil)
 
 func newBackend(m masters, servers *redisurl.Servers, now func() time.Duration) *Backend {
 	ctx, cancel := context.WithCancel(context.Background())

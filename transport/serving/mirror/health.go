@@ -19,8 +19,8 @@ var errCluster = errors.New("the mirror does not support cluster mode, even with
 
 // Problem returns why Redis does not accept the mirror's calls, or nil.
 func (m *Mirror) Problem() error {
-	if err := m.server.contact.problem(); err != nil {
-		return fmt.Errorf("cannot mirror to Redis at %s: %w", m.server.address, err)
+	if err := m.contact.problem(); err != nil {
+		return fmt.Errorf("cannot mirror to Redis at %s: %w", m.address, err)
 	}
 	return nil
 }
@@ -39,7 +39,7 @@ type Metrics struct {
 // Metrics returns the counters of m.
 func (m *Mirror) Metrics() Metrics {
 	all := Metrics{Published: m.published.Load()}
-	all.Up, all.Errors = m.server.contact.read()
+	all.Up, all.Errors = m.contact.read()
 	return all
 }
 
@@ -50,9 +50,9 @@ func (m *Mirror) watch(ctx context.Context) {
 		switch err := m.server.probe(ctx); {
 		case ctx.Err() != nil:
 		case err != nil:
-			m.server.contact.fail(err, 0)
+			m.contact.fail(err, 0)
 		default:
-			m.server.contact.succeed()
+			m.contact.succeed()
 		}
 		if !wait.For(ctx, nil, wait.Tick(checkPeriod)) {
 			return

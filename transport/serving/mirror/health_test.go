@@ -112,7 +112,7 @@ func TestSplitKeyspaceIsRefused(t *testing.T) {
 	r := redistest.Start(t, false)
 	w := newWorldAt(t, r, "redis://"+redistest.ShardingProxy(t, r, redistest.Start(t, false)))
 	kit.WaitFor(t, "the mirror has a verdict", func() bool {
-		up, _ := w.mirror.server.contact.read()
+		up, _ := w.mirror.contact.read()
 		return up || errors.Is(w.mirror.Problem(), redischeck.ErrRefused)
 	})
 	require.ErrorContains(t, w.mirror.Problem(), "proxy")

@@ -77,10 +77,21 @@ func (o *Options) Check() error {
 	return errors.Join(wrong...)
 }
 
+// A redisServer is a *server. The interface hides go-redis's types from the packages that use a
+// Mirror: each package that can reach them, even through a private field, compiles 10 MB of
+// go-redis's generic instances again.
+type redisServer interface {
+	publish(ctx context.Context, cluster, node string, all []notice) (_ []result, count int64, _ error)
+	probe(context.Context) error
+	close() error
+}
+
 // A Mirror mirrors a cluster's locks to Redis while its node leads.
 type Mirror struct {
 	node     Node
-	server   *server
+	server   redisServer
+	address  string   // the server's
+	contact  *contact // the server's
 	log      *slog.Logger
 	self     string   // node ID
 	prefixes []string // of the published names
@@ -107,9 +118,11 @@ func Start(node Node, o Options) (*Mirror, error) {
 	if slices.Contains(o.Publish, allNames) {
 		m.prefixes = []string{""}
 	}
-	if m.server, err = newServer(o.URL, m.log, m.prefixes...); err != nil {
+	s, err := newServer(o.URL, m.log, m.prefixes...)
+	if err != nil {
 		return nil, fmt.Errorf("mirror: %w", err)
 	}
+	m.server, m.address, m.contact = s, s.address, &s.contact
 	ctx, stop := context.WithCancel(context.Background())
 	m.stop = stop
 	m.running.Go(func() { m.follow(ctx, o.Follow) })
@@ -183,7 +196,7 @@ func (m *Mirror) lead(ctx context.Context, changed <-chan struct{}) {
 		wait.For(ctx, nil, retryMax) // the node is stopping
 		return
 	}
-	m.log.Info("mirroring locks to Redis", "redis", m.server.address, "publish", m.prefixes)
+	m.log.Info("mirroring locks to Redis", "redis", m.address, "publish", m.prefixes)
 	p := &publisher{Mirror: m, cluster: status.ClusterID}
 	p.run(ctx)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/capability"
 	"github.com/lockd-io/lockd/lockapi/etcd"
-	"github.com/lockd-io/lockd/lockapi/redis"
 )
 
 const featureValues = "lock values"
@@ -31,7 +30,9 @@ type externalStore interface {
 	Stalled(name string) error
 }
 
-var _, _ externalStore = (*redis.Backend)(nil), (*etcd.Backend)(nil)
+// Package redis asserts this for its own Backend. To name that type here would compile go-redis's
+// generic instances again.
+var _ externalStore = (*etcd.Backend)(nil)
 
 func newStore(b backend.Backend, stop context.CancelCauseFunc) *store {
 	s := &store{Backend: b, has: b.Capabilities(), stop: stop}
