@@ -4,11 +4,14 @@ GO_TEST ?= go test
 FUZZTIME ?= 1m
 export GOFLAGS := $(shell .ci/goflags)
 
-# Most tests wait, so more of them run at a time than there are CPUs. make lint runs go vet.
+# make test is bound by the CPU, but the larger tests wait for leases and processes, so more of them
+# run at a time than there are CPUs. make lint runs go vet.
 TESTFLAGS := -vet=off -p=4 -parallel=8
 IF_TESTED := '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}'
 ADAPTERS := lockapi/otellockd lockapi/manager/prometheus
 PACKAGES = $(patsubst github.com/lockd-io/lockd%,.%,$(shell go list ./...))
+# Their tests run the compiler, and have no real leases.
+COMPILING := ./test/kit/slew ./test/limits ./test/rules
 CONCURRENT := ./cluster/... ./cmd/... ./internal/... ./lockapi/... ./transport/... \
 	./test/backendtest ./test/kit/... ./jepsen/workload
 # Each history of the simulation runs on one goroutine.
@@ -17,8 +20,8 @@ RACED = $$(go list $(CONCURRENT) | grep -v /internal/sim$$)
 PREVIOUS = $(if $(TEST_PREVIOUS),,needs-clone)
 
 .PHONY: build run install test test-full test-race test-upgrade test-previous test-redis test-system jepsen spec
-.PHONY: bench nightly coverage compile-race lint apidiff fmt proto deps package release clean help
-.PHONY: faults fuzz docs api needs-clone compile-previous
+.PHONY: bench nightly coverage lint apidiff fmt proto deps package release clean help
+.PHONY: faults fuzz docs api needs-clone compile-programs compile-previous
 
 build: ## build bin/lockd and bin/lockd-jepsen
 	@.ci/build ./cmd/lockd ./cmd/lockd-jepsen
@@ -32,9 +35,12 @@ install: ## install both programs in Go's bin directory
 
 test test-full test-race test-previous test-redis test-system coverage: export TEST_LOCKD = $(CURDIR)/bin/lockd
 
+# The tests' heaps are small, so by default they collect garbage too often. GOGC also turns off the
+# tuning of lockd serve, which the other targets therefore keep.
+test: export GOGC ?= 400
 test: ## unit and in-process tests; needs no root and no other servers
 	@.ci/build ./cmd/lockd
-	tested=$$(go list -f $(IF_TESTED) ./...) && $(GO_TEST) -short $(TESTFLAGS) $$tested $(ARGS)
+	tested=$$(go list -f $(IF_TESTED) ./...) && .ci/test -short $(TESTFLAGS) $$tested $(ARGS)
 	@test "$$(uname)" = Linux || echo 'WARNING: THE PYTHON AND JAVASCRIPT CLIENTS ARE TESTED ONLY ON LINUX'
 	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null || \
 		echo 'WARNING: THE PYTHON CLIENT WAS NOT TESTED: install Python 3.9 or later'
@@ -42,8 +48,10 @@ test: ## unit and in-process tests; needs no root and no other servers
 		echo 'WARNING: THE JAVASCRIPT CLIENT WAS NOT TESTED: install Node.js 26 or later'
 
 # The conformance suite judges when a client dials, which it cannot while simulations starve its node.
-test-full: build ## what make test skips or scales down
-	@rest=$$(go run ./tools/fullsize $(filter-out ./test/conformance,$(PACKAGES))) && $(GO_TEST) $(TESTFLAGS) $$rest $(ARGS)
+test-full: build compile-programs ## what make test skips or scales down
+	@rest=$$(go run ./tools/fullsize $(COMPILING)) && $(GO_TEST) $(TESTFLAGS) $$rest $(ARGS)
+	@rest=$$(go run ./tools/fullsize $(filter-out $(COMPILING) ./test/conformance,$(PACKAGES))) && \
+		.ci/test $(TESTFLAGS) $$rest $(ARGS)
 	@rest=$$(go run ./tools/fullsize ./test/conformance) && $(GO_TEST) $(TESTFLAGS) $$rest $(ARGS)
 	for adapter in $(ADAPTERS); do go test -C $$adapter -vet=off || exit; done
 
@@ -54,24 +62,23 @@ coverage: build ## the statement coverage of the product's Go code, at least 80 
 test-race: export GORACE = atexit_sleep_ms=10 suppressions=$(CURDIR)/.ci/races
 test-race: build ## the concurrent packages under the race detector; needs a C compiler
 	CGO_ENABLED=1 $(GO_TEST) -race -vet=off -run=Beside ./fsm $(ARGS)
-	CGO_ENABLED=1 $(GO_TEST) -race -vet=off -p=3 -parallel=6 -timeout=30m $(RACED) $(ARGS)
-
-# Only compiles, so that CI can do that while other tests wait.
-compile-race:
-	CGO_ENABLED=1 go list -race -test -deps -export ./fsm $(RACED) >/dev/null
+	CGO_ENABLED=1 .ci/test -race -vet=off -p=3 -parallel=6 -timeout=30m $(RACED) $(ARGS)
 
 test-upgrade: $(PREVIOUS) ## compare the state machine with the previous release's, and test levels; needs git history
 	$(GO_TEST) -tags=previous -vet=off -count=1 -timeout=30m -run=TestPreviousRelease ./fsm $(ARGS)
-	$(GO_TEST) -tags=nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
+	.ci/test -tags=nextlevel $(TESTFLAGS) -run='Upgrade|Golden|InitialLevel' \
 		./fsm ./cluster ./cluster/internal/disk/datadir ./cluster/internal/membership/bootstrap \
 		./cluster/internal/replication/forward ./lockapi/local
 
 # make test-system has this test too.
-test-previous: $(PREVIOUS) ## roll the previous release's cluster to this tree and back, under its clients (root)
+test-previous: compile-previous ## roll the previous release's cluster to this tree and back, under its clients (root)
 	@.ci/build ./cmd/lockd
 	go test -tags=root -vet=off -count=1 -v -run='^TestFromPreviousReleaseAndBack$$' ./test/system $(ARGS)
 
-# Like compile-race, for that test.
+# Some tests build programs while others run. After these two targets, they only have to link them.
+compile-programs:
+	@go list -export ./... >/dev/null
+
 compile-previous: $(PREVIOUS)
 	source=$$(go run ./test/kit/revision/previous) && \
 		go list -C "$$source" -deps -export ./cmd/lockd ./test/kit/godriver >/dev/null
@@ -79,13 +86,15 @@ compile-previous: $(PREVIOUS)
 # Their parallel tests wait for leases to end.
 test-redis: build ## the Redis backend, mirror and protocol, with a real redis-server (make deps)
 	@rest=$$(go run ./tools/fullsize -tags=external ./lockapi/redis ./transport/serving/mirror \
-		./test/external/differential) && $(GO_TEST) -tags=external -vet=off -count=1 -parallel=32 $$rest $(ARGS)
+		./test/external/differential) && .ci/test -tags=external -vet=off -count=1 -parallel=32 $$rest $(ARGS)
 
 # ARGS can select tests that need no history.
-test-system: $(if $(ARGS),,$(PREVIOUS)) build ## real processes under upgrades, kills, pauses and partitions (root; make deps)
+test-system: $(if $(ARGS),,compile-previous) build compile-programs
+test-system: ## real processes under upgrades, kills, pauses and partitions (root; make deps)
+	@$(if $(ARGS),,go list -tags=nextlevel -export ./cmd/lockd >/dev/null)
 	@rest=$$(go run ./tools/fullsize -tags=root ./test/system ./test/kit/netns ./test/kit/volume \
 		./jepsen/internal/blackbox ./lockapi/local) && \
-		$(GO_TEST) -tags=root -vet=off -count=1 -parallel=8 -timeout=40m $$rest $(ARGS)
+		.ci/test -tags=root -vet=off -count=1 -parallel=8 -timeout=40m $$rest $(ARGS)
 
 jepsen: build ## lockd-jepsen run: check histories under real faults, as in ARGS='--workload fleet --time 1m'
 	bin/lockd-jepsen run $(ARGS)
