@@ -40,7 +40,7 @@ func newRollout(t *testing.T, autoFinalize bool) *rollout {
 	r.start("founder", api.LevelReleased)
 	r.start("voter", api.LevelLatest)
 	r.start("old", api.LevelReleased)
-	_, err := r.replicas["voter"].Finalize(t.Context(), false)
+	_, err := r.replicas["voter"].internal().Finalize(t.Context(), false)
 	require.ErrorContains(t, err, "founder runs a build", "with an old leader")
 	r.stop("old")
 	r.start("standby", api.LevelLatest)
@@ -101,12 +101,12 @@ func testUpgradeWaitsForSpares(t *testing.T) {
 	r := newRollout(t, false)
 	require.True(t, r.replicas["old"].spares.selfIsSpare())
 	for _, id := range []string{"voter", "standby", "new"} {
-		u, err := r.replicas[id].Finalize(t.Context(), true)
+		u, err := r.replicas[id].internal().Finalize(t.Context(), true)
 		require.NoError(t, err, id)
 		assert.Len(t, u.Nodes, 4, id)
 		assert.Contains(t, u.Nodes, admin.NodeLevel{ID: "old", Latest: api.LevelReleased}, id)
 
-		u, err = r.replicas[id].Finalize(t.Context(), false)
+		u, err = r.replicas[id].internal().Finalize(t.Context(), false)
 		require.ErrorIs(t, err, backend.ErrRefused, id)
 		assert.ErrorContains(t, err, "old runs a build that only supports "+levelReleased, id)
 		assert.Equal(t, api.LevelReleased, u.Level, id)
@@ -115,19 +115,19 @@ func testUpgradeWaitsForSpares(t *testing.T) {
 
 	require.NoError(t, r.replicas["old"].Abort())
 	time.Sleep(time.Minute)
-	_, err := r.spare().Finalize(t.Context(), false)
+	_, err := r.spare().internal().Finalize(t.Context(), false)
 	require.ErrorContains(t, err, r.replicas["old"].address+" does not respond", "it might restart")
 
 	r.start("old", api.LevelLatest) // which replaces the address in discovery
 	time.Sleep(time.Minute)
-	u, err := r.spare().Finalize(t.Context(), false)
+	u, err := r.spare().internal().Finalize(t.Context(), false)
 	require.NoError(t, err)
 	assert.Equal(t, api.LevelLatest, u.Level)
 	assert.Equal(t, api.LevelLatest, r.replicas["voter"].machine.Level())
 
 	require.NoError(t, r.replicas["old"].Abort())
 	time.Sleep(time.Minute)
-	_, err = r.spare().Finalize(t.Context(), false)
+	_, err = r.spare().internal().Finalize(t.Context(), false)
 	require.NoError(t, err, "a silent spare, with nothing left to finalize")
 }
 

@@ -17,13 +17,13 @@ var outdatedBuild, currentBuild = Config{Level: older}, Config{Level: newer + 1,
 func meet(leaderBuild, newcomerBuild Config) (leader, newcomer *State, steps []planner.Step) {
 	leader = newLeader(leaderBuild, "a")
 	leader.facts.Level = older
-	newcomer, steps = leader.meet(newcomerBuild)
+	newcomer, steps = leader.admit(newcomerBuild)
 	return leader, newcomer, steps
 }
 
-// meet lets this leader and a newcomer, b, call each other for a minute. It returns the steps that
+// admit lets this leader and a newcomer, b, call each other for a minute. It returns the steps that
 // the leader has planned.
-func (s *State) meet(build Config) (newcomer *State, steps []planner.Step) {
+func (s *State) admit(build Config) (newcomer *State, steps []planner.Step) {
 	build.Self, build.Address, build.Interval = ref("b"), "b", time.Second
 	newcomer = NewState(build)
 	call := func(from, to *State) {
@@ -47,7 +47,7 @@ func (s *State) meet(build Config) (newcomer *State, steps []planner.Step) {
 //fault:builds-stay-outdated
 func TestOutdatedReplicaIsUpgradedAtItsAddress(t *testing.T) {
 	leader, _, _ := meet(currentBuild, outdatedBuild)
-	upgraded, steps := leader.meet(currentBuild)
+	upgraded, steps := leader.admit(currentBuild)
 	assert.Empty(t, upgraded.Unready())
 	assert.NotEmpty(t, steps, "the leader does not add it")
 }
