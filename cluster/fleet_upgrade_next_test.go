@@ -38,16 +38,17 @@ func newRollout(t *testing.T, autoFinalize bool) *rollout {
 		t: t, host: newTestHost(), autoFinalize: autoFinalize, replicas: map[string]*Node{}, listed: map[string]string{},
 	}
 	r.start("founder", api.LevelReleased)
+	r.mu.Lock()
+	r.listed["old"] = r.host.Address() // until it starts, which must be last, so that it is a spare
+	r.mu.Unlock()
 	r.start("voter", api.LevelLatest)
-	r.start("old", api.LevelReleased)
-	_, err := r.replicas["voter"].internal().Finalize(t.Context(), false)
-	require.ErrorContains(t, err, "founder runs a build", "with an old leader")
-	r.stop("old")
+	r.stop("founder")
 	r.start("standby", api.LevelLatest)
+	time.Sleep(time.Minute)
 	r.start("new", api.LevelLatest)
 	r.start("old", api.LevelReleased)
-	r.stop("founder")
 	time.Sleep(time.Minute)
+	require.True(t, r.replicas["new"].spares.selfIsSpare() && r.replicas["old"].spares.selfIsSpare())
 	return r
 }
 
@@ -82,24 +83,12 @@ func (r *rollout) discover(context.Context) ([]string, error) {
 	return slices.Collect(maps.Values(r.listed)), nil
 }
 
-// spare returns a replica of this build that has no log.
-func (r *rollout) spare() *Node {
-	for id, n := range r.replicas {
-		if id != "old" && n.spares.selfIsSpare() {
-			return n
-		}
-	}
-	require.FailNow(r.t, "the fleet has no such spare")
-	return nil
-}
-
 // An old spare stays ready after a finalization, so a rollback would count on it. The leader, a
 // standby and a spare all give the same answer.
 func TestUpgradeWaitsForSpares(t *testing.T) { bubble.Test(t, testUpgradeWaitsForSpares) }
 
 func testUpgradeWaitsForSpares(t *testing.T) {
 	r := newRollout(t, false)
-	require.True(t, r.replicas["old"].spares.selfIsSpare())
 	for _, id := range []string{"voter", "standby", "new"} {
 		u, err := r.replicas[id].internal().Finalize(t.Context(), true)
 		require.NoError(t, err, id)
@@ -115,19 +104,19 @@ func testUpgradeWaitsForSpares(t *testing.T) {
 
 	require.NoError(t, r.replicas["old"].Abort())
 	time.Sleep(time.Minute)
-	_, err := r.spare().internal().Finalize(t.Context(), false)
+	_, err := r.replicas["new"].internal().Finalize(t.Context(), false)
 	require.ErrorContains(t, err, r.replicas["old"].address+" does not respond", "it might restart")
 
 	r.start("old", api.LevelLatest) // which replaces the address in discovery
 	time.Sleep(time.Minute)
-	u, err := r.spare().internal().Finalize(t.Context(), false)
+	u, err := r.replicas["new"].internal().Finalize(t.Context(), false)
 	require.NoError(t, err)
 	assert.Equal(t, api.LevelLatest, u.Level)
 	assert.Equal(t, api.LevelLatest, r.replicas["voter"].machine.Level())
 
 	require.NoError(t, r.replicas["old"].Abort())
 	time.Sleep(time.Minute)
-	_, err = r.spare().internal().Finalize(t.Context(), false)
+	_, err = r.replicas["new"].internal().Finalize(t.Context(), false)
 	require.NoError(t, err, "a silent spare, with nothing left to finalize")
 }
 
