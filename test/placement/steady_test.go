@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/test/kit/launcher"
@@ -44,6 +45,7 @@ func TestEqualVotersDoNotFlap(t *testing.T) {
 			"--clients", "1024", "--streams", streams, "--duration", phase.String()).CombinedOutput()
 		t.Logf("\n%s", out)
 		require.NoError(t, err)
+		assert.NotContains(t, string(out), "errors; the first", "load alone has cost a lock, or failed a call")
 	}
 	transfers, elections := 0, 0
 	for _, n := range c.Nodes {

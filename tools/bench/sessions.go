@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/lockd-io/lockd/cmd/plumbing/loadgen"
@@ -32,7 +31,7 @@ const (
 
 var sessionsColumns = []bench.Column{
 	{Name: "leader, peak MB"}, {Name: "cores"}, {Name: "both followers, cores"}, {Name: "clients, MB"}, {Name: "cores"},
-	{Name: "speed of 64 active clients"}, {Name: "locks lost"},
+	{Name: "speed of 64 active clients"},
 }
 
 // sessions measures what idle sessions with a lock each cost.
@@ -80,8 +79,7 @@ func idleRounds(ctx context.Context, b *build, sessions int) (rounds bench.Sampl
 			return nil, err
 		}
 	}
-	var lost atomic.Int64
-	holders, stop, err := startHolders(ctx, b.nodes, sessions, &lost)
+	holders, stop, err := startHolders(ctx, b.nodes, sessions)
 	if err != nil {
 		return nil, fmt.Errorf("%w; if this host is too slow, lower -sessions", err)
 	}
@@ -103,8 +101,8 @@ func idleRounds(ctx context.Context, b *build, sessions int) (rounds bench.Sampl
 	}
 	peak := leader.PeakMemory() / 1e6
 	err = stop()
-	for i := range rounds { // these two are for the whole run
-		rounds[i] = slices.Concat([]float64{peak}, rounds[i], []float64{float64(lost.Load())})
+	for i := range rounds { // the peak is for the whole run
+		rounds[i] = slices.Concat([]float64{peak}, rounds[i])
 	}
 	return rounds, err
 }
@@ -124,12 +122,12 @@ func coresUsed(ctx context.Context, groups ...bench.Processes) (cores []float64)
 
 // startHolders is startHolder for idleProcesses processes, one at a time.
 func startHolders(
-	ctx context.Context, nodes bench.Cluster, sessions int, lost *atomic.Int64,
+	ctx context.Context, nodes bench.Cluster, sessions int,
 ) (holders bench.Processes, stop func() error, err error) {
 	var stops []func() error
 	stop = func() error { return loadgen.Parallel(len(stops), func(i int) error { return stops[i]() }) }
 	for i := range idleProcesses {
-		holder, stopOne, err := startHolder(ctx, nodes, (sessions+i)/idleProcesses, lost)
+		holder, stopOne, err := startHolder(ctx, nodes, (sessions+i)/idleProcesses)
 		if err != nil {
 			return nil, nil, cmp.Or(err, stop())
 		}
@@ -140,9 +138,9 @@ func startHolders(
 }
 
 // startHolder runs holdSessions in a new process, and waits until it holds its locks. stop ends the
-// process, and adds the locks that it has lost to lost.
+// process, and fails if it has lost a lock: no benchmark gives it cause to.
 func startHolder(
-	ctx context.Context, nodes bench.Cluster, sessions int, lost *atomic.Int64,
+	ctx context.Context, nodes bench.Cluster, sessions int,
 ) (holder bench.Processes, stop func() error, err error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -150,14 +148,14 @@ func startHolder(
 	}
 	command := exec.CommandContext(ctx, self, "hold-sessions", "-endpoints", nodes.Endpoints(),
 		"-sessions", strconv.Itoa(sessions), "-connections", strconv.Itoa(idleConnections/idleProcesses))
-	if stop, err = runHolder(command, lost); err != nil {
+	if stop, err = runHolder(command); err != nil {
 		return nil, nil, fmt.Errorf("opening %d sessions: %w", sessions, err)
 	}
 	return bench.Processes{command.Process.Pid}, stop, nil
 }
 
 // runHolder is startHolder for any program that behaves like holdSessions.
-func runHolder(command *exec.Cmd, lost *atomic.Int64) (stop func() error, err error) {
+func runHolder(command *exec.Cmd) (stop func() error, err error) {
 	command.Stderr = os.Stderr
 	in, inErr := command.StdinPipe()
 	out, outErr := command.StdoutPipe()
@@ -169,9 +167,11 @@ func runHolder(command *exec.Cmd, lost *atomic.Int64) (stop func() error, err er
 	}
 	stop = func() error {
 		_ = in.Close() // if the process has failed, Wait says so
-		var n int64
-		_, err := fmt.Fscanln(out, &n)
-		lost.Add(n)
+		var lost int
+		_, err := fmt.Fscanln(out, &lost)
+		if lost > 0 {
+			err = fmt.Errorf("idle clients lost %d locks", lost)
+		}
 		return cmp.Or(command.Wait(), err)
 	}
 	if _, err := fmt.Fscanln(out, new(string)); err != nil {

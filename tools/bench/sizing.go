@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -48,7 +47,6 @@ function isLost(grant) {
 
 var sizingColumns = []bench.Column{
 	{Name: "leader, kB"}, {Name: "idle leader, µs/s"}, {Name: "failover, ms"}, {Name: "dials"},
-	{Name: "locks lost in all"},
 }
 
 // sizing measures what a client with its own TLS connection and one lock costs the nodes, while it
@@ -115,8 +113,7 @@ func (s sizer) round(ctx context.Context, nodes bench.Cluster, holder *exec.Cmd)
 	if err != nil {
 		return nil, err
 	}
-	var lost atomic.Int64
-	stop, err := runHolder(holder, &lost)
+	stop, err := runHolder(holder)
 	if err != nil {
 		return nil, fmt.Errorf("connecting %d clients: %w", s.clients, err)
 	}
@@ -126,7 +123,7 @@ func (s sizer) round(ctx context.Context, nodes bench.Cluster, holder *exec.Cmd)
 	}
 	failover, err := s.observe(ctx, leader, followers, func() { leader.Signal(syscall.SIGTERM) })
 	err = cmp.Or(idleErr, err, stop())
-	return append(perClient(empty, idle, failover, s.clients, s.Duration), float64(lost.Load())), err
+	return perClient(empty, idle, failover, s.clients, s.Duration), err
 }
 
 // A nodeUsage is what the nodes have used during one measurement.

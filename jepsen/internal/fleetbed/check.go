@@ -37,6 +37,18 @@ func (t *Trial) Check() ([]history.Hold, error) {
 	return t.holds()
 }
 
+// CheckNoLosses records a violation for each lock that a replica lost before it was terminated or
+// killed. Call it only if the trial has given no cause for a loss: no pause, no partition, no full
+// disk and no loss of quorum. Replicas keep their locks through scaling, deployments and the crash
+// of one voter at a time.
+func (t *Trial) CheckNoLosses() {
+	for _, r := range t.all {
+		for _, at := range r.lossesSince(t.origin) {
+			t.violate("%v lost a lock without cause at %.3f s", r, t.secondsAt(at))
+		}
+	}
+}
+
 func (t *Trial) holds() ([]history.Hold, error) {
 	text, err := os.ReadFile(t.holdsFile())
 	if errors.Is(err, fs.ErrNotExist) {

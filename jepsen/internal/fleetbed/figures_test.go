@@ -28,6 +28,8 @@ const (
 // BenchmarkFleet prints, for each event, the longest time without a grant on the worst replica that
 // stays. For a fleet of more than crowdedAbove replicas, "s-calm" is the same figure without any
 // membership change.
+//
+// It fails if a replica loses a lock before it is stopped, because no event here justifies that.
 func BenchmarkFleet(b *testing.B) {
 	program := kit.Build(b, "../clients/fleetreplica")
 	row := func(name string, size int, event func(*Trial) error) {
@@ -65,11 +67,26 @@ func BenchmarkFleet(b *testing.B) {
 	})
 }
 
-func newFleet(b *testing.B, program string, idle bool) *Fleet {
-	b.Helper()
-	f, err := New(Options{Program: program, Dir: b.ArtifactDir(), Scratch: b.TempDir(), Idle: idle})
-	require.NoError(b, err)
-	b.Cleanup(func() { assert.NoError(b, f.Close()) })
+// The benchmark's check can fail: a replica that is paused for longer than its TTL loses its lock.
+func TestLossIsNoticed(t *testing.T) {
+	f := NewTrial(newFleet(t, kit.Build(t, "../clients/fleetreplica"), false), rand.Uint64(), t.Logf)
+	require.NoError(t, f.scale(3))
+	paused := f.victim()
+	paused.host.Pause()
+	time.Sleep(outageMax)
+	paused.host.Resume()
+	kit.WaitFor(t, "a violation", func() bool {
+		f.CheckNoLosses()
+		return len(f.Violations) > 0
+	})
+	assert.Contains(t, f.Violations[0], fmt.Sprint(paused, " lost a lock"))
+}
+
+func newFleet(tb testing.TB, program string, idle bool) *Fleet {
+	tb.Helper()
+	f, err := New(Options{Program: program, Dir: tb.ArtifactDir(), Scratch: tb.TempDir(), Idle: idle})
+	require.NoError(tb, err)
+	tb.Cleanup(func() { assert.NoError(tb, f.Close()) })
 	return f
 }
 
@@ -100,6 +117,7 @@ func measureFleet(b *testing.B, program string, size int, event func(*Trial) err
 	b.ReportMetric(float64(len(f.clusterLives())), "clusters")
 	holds, err := f.Check()
 	require.NoError(b, err)
+	f.CheckNoLosses()
 	assert.Empty(b, f.Violations)
 	assert.Empty(b, checker.MutualExclusion(holds))
 }

@@ -49,18 +49,26 @@ func (f *Fleet) ImpactSince(since int64) (impact Impact) {
 			last = at
 		}
 		for _, s := range states {
-			switch {
-			case s.At < last || s.At > until:
-			case s.Lost:
-				impact.Losses++
-			case s.Granted:
+			if s.Granted && s.At >= last && s.At <= until {
 				granted(s.At)
 			}
 		}
+		impact.Losses += len(r.lossesSince(since))
 		granted(until)
 		if r.hasExited() && !r.exit.Success() && !r.wasKilled() {
 			impact.Failed = append(impact.Failed, r)
 		}
 	}
 	return impact
+}
+
+// lossesSince returns when the replica lost the lock that it keeps, until it was stopped. Its
+// goroutines report concurrently, so a loss can follow a later grant in the journal.
+func (r *Replica) lossesSince(since int64) (times []int64) {
+	for _, s := range r.journal() {
+		if s.Lost && s.At >= since && (r.stoppedAt == 0 || s.At <= r.stoppedAt) {
+			times = append(times, s.At)
+		}
+	}
+	return times
 }

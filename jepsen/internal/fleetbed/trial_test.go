@@ -46,6 +46,27 @@ func TestCheck(t *testing.T) {
 	}
 }
 
+func TestLosses(t *testing.T) {
+	loss := history.ReplicaState{At: 5, Ready: true, Lost: true}
+	for name, c := range map[string]struct {
+		journal   []history.ReplicaState
+		stoppedAt int64
+		want      int
+	}{
+		"no loss":                      {grants("a", 1, 4), 0, 0},
+		"while it runs":                {append(grants("a", 1, 4), loss), 0, 1},
+		"reported after a later grant": {append(grants("a", 1, 6), loss), 0, 1},
+		"before it is stopped":         {append(grants("a", 1), loss), 6, 1},
+		"after it was stopped":         {append(grants("a", 1), loss), 4, 0},
+	} {
+		trial := recorded(t, c.journal)
+		trial.origin, trial.all[0].stoppedAt = 0, c.stoppedAt
+		trial.CheckNoLosses()
+		assert.Len(t, trial.Violations, c.want, name)
+		assert.Equal(t, c.want, trial.ImpactSince(0).Losses, name)
+	}
+}
+
 // An event must not hide a crash by stopping the replica afterward.
 func TestKillAfterCrash(t *testing.T) {
 	trial := recorded(t, nil)
