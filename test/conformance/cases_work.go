@@ -63,13 +63,14 @@ func (t *trial) requireKept(names ...string) {
 }
 
 // expire begins an outage, and waits until the client has lost the grant of a lock.
+//
+// The client is another process with a real clock, so a stall of the host can end its short lease
+// before the outage. A correct client must then notify the loss, and a grant has only one
+// notification. Such an attempt has no evidence about the outage, so the case is repeated with
+// twice the TTL. A client that always notifies too early fails every attempt.
 func (c *client) expire(g *clientdriver.Grant, name string) {
-	select {
-	case <-g.Lost: // it has been revived since, so that notification says nothing about this outage
-		c.t.assume(false, "grant %d was lost before the outage: the host has stalled", g.ID)
-	default:
-	}
 	c.beginOutage()
+	c.t.expect(!closed(g.Lost), "grant %d was lost before the outage", g.ID)
 	c.t.expect(c.t.inspect(name).HolderCount == 1, "grant %d ended without any fault", g.ID)
 	c.awaitLoss(g)
 }
