@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/plumbing/dial"
@@ -382,23 +384,31 @@ func TestStuckCommandOnBusyLink(t *testing.T) {
 // The disk of the only node stalls. The client looks for a better node, and keeps its link: a new
 // one to the same node would only mean that all sessions are reattached.
 func TestLinkIsKeptDuringAStall(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, 1)
-	b := w.open(Options{}, 0)
-	u := w.user(b, 1)
-	u.attach()
-	before, err := b.currentLink(t.Context())
-	require.NoError(t, err)
-	w.nodes[0].stall(true)
-	w.nodes[0].awaitDials(t, 4)
-	if now, err := b.currentLink(t.Context()); now != before {
-		t.Error("the client has another link", err)
-	}
-	w.nodes[0].stall(false)
-	until(t, "the stall is over", func() bool { return !before.hello.Load().GetDraining() || before.ctx.Err() != nil })
-	if r := u.do(u.acquire("x")); r.Status != api.StatusOK {
-		t.Errorf("got %+v; want StatusOK", r)
-	}
+	synctest.Test(t, func(t *testing.T) { // on a slow host, the link would be silent and so be replaced
+		l := bufconn.Listen(1 << 16)
+		n := serveAlone(t, l)
+		var dials atomic.Int32
+		b, err := Open([]string{"a:1"}, Options{Dial: func(ctx context.Context, _ string) (net.Conn, error) {
+			dials.Add(1)
+			return l.DialContext(ctx)
+		}})
+		require.NoError(t, err)
+		defer b.Close()
+		u := (&world{t: t}).user(b, 1)
+		u.attach()
+		before, err := b.currentLink(t.Context())
+		require.NoError(t, err)
+		n.stall(true)
+		pass(time.Minute)
+		require.Greater(t, dials.Load(), int32(4), "the client has not looked for a better node")
+		now, err := b.currentLink(t.Context())
+		require.NoError(t, err)
+		require.True(t, now == before, "the client has another link")
+		n.stall(false) // a new link can learn of this before the old one, and replace it
+		pass(time.Minute)
+		require.True(t, !before.hello.Load().GetDraining() || before.ctx.Err() != nil, "the stall is not over")
+		require.Equal(t, api.StatusOK, u.do(u.acquire("x")).Status)
+	})
 }
 
 // The leader's disk stalls. Its clients use the other node, and stay there, though that still names

@@ -8,7 +8,21 @@ import (
 
 // Run tests a backend. open returns a backend and closes it with t.Cleanup. The backend may already
 // have other locks.
-func Run(t *testing.T, open func(t *testing.T) backend.Backend) {
+func Run(t *testing.T, open func(t *testing.T) backend.Backend) { RunWith(t, open, Options{}) }
+
+// Options configure RunWith. The zero value is what Run uses.
+type Options struct {
+	// Storybook runs the subtest of one storybook, and calls replay with a backend of its choice.
+	// Nil means a parallel subtest on the backend that all clauses share.
+	//
+	// A book states which clients are connected, so its replay fails after a reconnect. If a slow
+	// host can cause one, replay the books in virtual time.
+	Storybook func(t *testing.T, replay func(*testing.T, backend.Backend))
+}
+
+// RunWith is Run with options.
+func RunWith(t *testing.T, open func(t *testing.T) backend.Backend, o Options) {
+	const storybooks = "storybooks"
 	b := open(t)
 	for _, subject := range []struct {
 		name    string
@@ -36,12 +50,16 @@ func Run(t *testing.T, open func(t *testing.T) backend.Backend) {
 		{"limits", limitClauses()},
 		{"inspection", inspectClauses()},
 		{"ends", endClauses()},
-		{"storybooks", storyClauses()},
+		{storybooks, storyClauses()},
 		{"stress", stressClauses()},
 	} {
 		t.Run(subject.name, func(t *testing.T) {
 			for _, c := range subject.clauses {
 				t.Run(c.says, func(t *testing.T) {
+					if subject.name == storybooks && o.Storybook != nil {
+						o.Storybook(t, c.check)
+						return
+					}
 					t.Parallel()
 					c.check(t, b)
 				})
