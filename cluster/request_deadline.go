@@ -128,7 +128,15 @@ func (d *requestDeadlines) expiry(now time.Duration) api.Instant {
 }
 
 // Expiry returns the Command.Expires for a request that a sessionless client has just sent.
-func (n internalNode) Expiry() api.Instant { return n.deadlines.expiry(n.now()) }
+func (n internalNode) Expiry() api.Instant { return n.deadlines.expiry(n.requestClock()) }
+
+// requestClock returns the monotonic time by which the node notices its own pauses.
+func (n *Node) requestClock() time.Duration {
+	if given := n.cfg.Wiring.Clock; given != nil {
+		return given()
+	}
+	return n.now()
+}
 
 // sampleTime keeps the request deadlines up to date until ctx ends.
 func (n *Node) sampleTime(ctx context.Context) {
@@ -136,7 +144,7 @@ func (n *Node) sampleTime(ctx context.Context) {
 		if r := n.ownReading(); r.Time > 0 {
 			n.recordReading(r)
 		}
-		n.deadlines.sample(n.now(), n.lastReading().Time)
+		n.deadlines.sample(n.requestClock(), n.lastReading().Time)
 		wait.For(ctx, nil, wait.Tick(sampleInterval))
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/internal/pki"
 	"github.com/lockd-io/lockd/lockapi/certs"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/bubble"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 	"github.com/lockd-io/lockd/test/kit/porttest"
@@ -48,6 +49,7 @@ func alone(t *testing.T, c Config) Config {
 // start serves a cluster of one node until the test ends.
 func start(t *testing.T, c Config) *Server {
 	t.Helper()
+	c.Node.Wiring.Clock = kit.ClockWithoutStalls()
 	s, err := Open(alone(t, c))
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, s.Abort()) })

@@ -22,8 +22,9 @@ type Extras struct {
 	// Network replaces TCP, unless there is a Port, which has its own.
 	Network transport.Network
 
-	// Clock replaces the kernel's clocks, on which the node and its clients measure leases. It
-	// must be monotonic. Virtual time needs it, because it advances only package time's clock.
+	// Clock replaces the kernel's clocks, on which the node and its clients measure leases, and the
+	// node notices that a request might have waited out a pause. It must be monotonic. Virtual time
+	// needs it, because it advances only package time's clock.
 	Clock func() time.Duration
 
 	// Policy returns the hash of the active access policy and the error of its last reload. The

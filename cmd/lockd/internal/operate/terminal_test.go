@@ -14,12 +14,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/lockd-io/lockd/cluster"
+	"github.com/lockd-io/lockd/cluster/plumbing/wiring"
 	"github.com/lockd-io/lockd/cluster/server"
 	"github.com/lockd-io/lockd/cmd/internal/cli"
 	"github.com/lockd-io/lockd/cmd/lockd/internal/jobs"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/lockapi/backend"
 	"github.com/lockd-io/lockd/lockapi/remote"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/servingtest"
 	"github.com/lockd-io/lockd/transport"
 	"github.com/lockd-io/lockd/transport/rpc"
@@ -78,7 +80,7 @@ func serveBackend(t *testing.T, b backend.Backend) *terminal {
 func serveNode(t *testing.T) *terminal {
 	s, err := server.Open(server.Config{Node: cluster.Config{
 		ID: "n1", DataDir: t.TempDir(), Listen: "127.0.0.1:0", BootstrapExpect: 1,
-		Logger: slog.New(slog.DiscardHandler),
+		Logger: slog.New(slog.DiscardHandler), Wiring: wiring.Extras{Clock: kit.ClockWithoutStalls()},
 	}})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Abort() })
