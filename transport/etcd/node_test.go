@@ -18,6 +18,7 @@ import (
 	"github.com/lockd-io/lockd/fsm"
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/admin"
+	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/leaktest"
 	"github.com/lockd-io/lockd/test/kit/porttest"
 	"github.com/lockd-io/lockd/test/kit/servingtest"
@@ -31,7 +32,7 @@ import (
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // testTimeout bounds every wait in a test, with a large margin.
-const testTimeout = time.Minute
+const testTimeout = kit.WaitTimeout
 
 // A testNode is a node with etcd's API on its port.
 type testNode struct {

@@ -231,15 +231,18 @@ func TestRoundBehindWaiter(t *testing.T) {
 // Scripts that move units between counters lose none, whatever declared or undeclared keys they
 // share, and each reply reflects a consistent state.
 func TestRoundsOfSeveralKeys(t *testing.T) {
-	address := startServer(t, options{})
+	inBubble(t, options{}, roundsOfSeveralKeys) // in real time, a slow host would make commands overdue
+}
+
+func roundsOfSeveralKeys(t *testing.T, connect func() *testClient) {
 	const keys, clients, moves = 5, 40, 50
-	first := dial(t, address)
+	first := connect()
 	for i := range keys {
 		first.ask(fmt.Sprint("SET c", i, " 1000"))
 	}
 	var all sync.WaitGroup
 	for range clients {
-		c := dial(t, address)
+		c := connect()
 		all.Go(func() {
 			for range moves {
 				from, to := rand.IntN(keys), rand.IntN(keys)
@@ -343,9 +346,13 @@ func (b conflicting) Do(ctx context.Context, c api.Command) (api.Result, error) 
 
 // Under write conflicts, each command has one effect and one reply, replies keep command order, and
 // none is sent before its commit: no two clients get the same number.
-func TestConflictingRounds(t *testing.T) {
+func TestConflictingRounds(t *testing.T) { synctest.Test(t, conflictingRounds) }
+
+func conflictingRounds(t *testing.T) {
 	b := mem.New()
-	_, address := serveBackend(t, conflicting{b}, options{})
+	defer b.Close()
+	_, connect, stop := serveInBubble(t, conflicting{b}, options{})
+	defer stop()
 	native, err := lockapi.New(b.Another(), lockapi.Options{})
 	require.NoError(t, err)
 	defer native.Close(context.Background())
@@ -367,7 +374,7 @@ func TestConflictingRounds(t *testing.T) {
 		total atomic.Int64
 	)
 	for range clients {
-		c := dial(t, address)
+		c := connect()
 		all.Go(func() {
 			for range batches {
 				var lines, wants []string
@@ -400,7 +407,7 @@ func TestConflictingRounds(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if got, want := dial(t, address).ask("GET c"), fmt.Sprintf("%q", fmt.Sprint(total.Load())); got != want {
+	if got, want := connect().ask("GET c"), fmt.Sprintf("%q", fmt.Sprint(total.Load())); got != want {
 		t.Errorf("the counter is %s after %s commands", got, want)
 	}
 }
@@ -408,8 +415,10 @@ func TestConflictingRounds(t *testing.T) {
 // Commands with undeclared keys keep entering and leaving several key queues. Each takes effect
 // exactly once, whichever round it is in.
 func TestConflictingMultiKeyRounds(t *testing.T) {
-	b := newBackend(t)
-	_, address := serveBackend(t, conflicting{b}, options{})
+	inBubbleOver(t, func() backend.Backend { return conflicting{mem.New()} }, options{}, conflictingMultiKeyRounds)
+}
+
+func conflictingMultiKeyRounds(t *testing.T, connect func() *testClient) {
 	const keys, clients, batches, batch = 5, 8, 25, 6
 	var (
 		all   sync.WaitGroup
@@ -417,7 +426,7 @@ func TestConflictingMultiKeyRounds(t *testing.T) {
 		total [keys]atomic.Int64
 	)
 	for range clients {
-		c := dial(t, address)
+		c := connect()
 		all.Go(func() {
 			for range batches {
 				var lines string
@@ -452,7 +461,7 @@ func TestConflictingMultiKeyRounds(t *testing.T) {
 	}
 	all.Wait()
 	for k := range total {
-		if got, want := dial(t, address).ask(fmt.Sprint("GET k", k)),
+		if got, want := connect().ask(fmt.Sprint("GET k", k)),
 			fmt.Sprintf("%q", fmt.Sprint(total[k].Load())); got != want {
 			t.Errorf("k%d is %s after %s commands", k, got, want)
 		}
