@@ -9,8 +9,13 @@
 // state has diverged would. Once the faults have ended, the cluster must settle by itself, and in
 // the end, every waiter must get its lock.
 //
-// A step with a single fault also checks its cost. Grants must resume within that fault's limit,
-// and no client that can reach the quorum may lose a lock or get an error.
+// One history asserts no time limit, because chance decides how often a vote splits. After a single
+// fault, grants must resume even while that fault lasts. If they stopped for at most half a TTL, no
+// client that can reach the quorum may lose a lock or get an error.
+//
+// The time limits apply to percentiles of many histories, in tests with the build tag long:
+//
+//	go test -tags long ./test/wholecluster -run Times -v -timeout 0
 //
 // Some faults are gray: a link or a name server works badly instead of not at all. While they last,
 // an operator might act. If grants have stopped, doctor must not be content, and a stop that

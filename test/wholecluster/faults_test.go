@@ -1,7 +1,6 @@
 package wholecluster
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +12,7 @@ import (
 type fault struct {
 	name  string
 	begin func(*world, *node)
-	limit time.Duration // how long it may interrupt grants, if it is the only one
+	limit time.Duration // how long it may interrupt grants at a percentile, if it is the only one
 }
 
 const (
@@ -47,15 +46,23 @@ var silentFaults = []fault{
 }
 
 // transfer asks the leader, whichever node the event names, to give up its leadership.
+//
+// Raft refuses a transfer while the leader's own is in progress, and an operator cannot know when
+// that is. The refusal changes nothing, but must not last (raft#696), so the operator asks again.
 func (w *world) transfer(*node) {
-	n := w.leader()
-	if n == nil {
-		return
-	}
-	// The leader might have just begun a transfer of its own, to a node that commits faster.
-	if err := n.Server().Node().Transfer(w.context()); !strings.Contains(fmt.Sprint(err), "transfer in progress") {
+	w.await("the leader refuses every transfer", func() error {
+		n := w.leader()
+		if n == nil {
+			return nil
+		}
+		err := n.Server().Node().Transfer(w.context())
+		if err != nil && strings.Contains(err.Error(), "transfer in progress") {
+			w.logf("%s refuses: %v", n.id, err)
+			return err
+		}
 		w.report(n.id, err)
-	}
+		return nil
+	})
 }
 
 // stop is a graceful shutdown.

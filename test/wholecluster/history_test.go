@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi"
 	"github.com/lockd-io/lockd/test/kit"
 	"github.com/lockd-io/lockd/test/kit/bubble"
@@ -50,27 +49,33 @@ func TestShortestHistory(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) { run(t, plan{shape: shapes[0], delay: time.Millisecond}) })
 }
 
-// The followers of an aborted leader do not wait for the heartbeat timeout of 700 ms.
+// The followers of an aborted leader do not wait for the heartbeat timeout of 700 ms. One election
+// can be slow by chance.
 func TestAbortNeedsNoTimeout(t *testing.T) {
 	crash := event{fault: fault{"crash", (*world).crash, 500 * time.Millisecond}, atLeader: true, pause: time.Second}
-	steps := slices.Repeat([]step{{calm: time.Second, events: []event{crash}}}, 6)
-	bubble.Test(t, func(t *testing.T) { run(t, plan{shape: shapes[0], delay: time.Millisecond, steps: steps}) })
+	steps := slices.Repeat([]step{{calm: time.Second, events: []event{crash}}}, 8)
+	bubble.Test(t, func(t *testing.T) {
+		all := run(t, plan{shape: shapes[0], delay: time.Millisecond, steps: steps})
+		assert.LessOrEqual(t, all.ofKind(crash.name).excessive(), 1, "slow failovers")
+	})
 }
 
-func run(t *testing.T, p plan) {
+// run checks a history's safety and progress, and returns what its single faults have cost.
+func run(t *testing.T, p plan) costs {
 	t.Log(p)
 	w := newWorld(t, p)
 	w.checkContent()
 	for _, s := range p.steps {
 		w.take(s)
 		if t.Failed() {
-			return
+			return w.costs
 		}
 	}
 	w.expireLease()
 	close(w.lastTurn)
 	w.await("a waiter was dropped", w.clientsUnfinished)
 	assert.NoError(t, w.takeErrors())
+	return w.costs
 }
 
 // expireLease ensures that every history has what mutual exclusion depends on most: a lock passes
@@ -79,57 +84,55 @@ func (w *world) expireLease() {
 	w.log.Take()
 	stranded := w.quiet.lastHolder()
 	w.apply(event{fault: strandedHolder, atLeader: true, pause: lockapi.DefaultTTL})
-	time.Sleep(w.plan.ttl())
-	assert.NotEqual(w.t, stranded.id, w.quiet.lastHolder().id, "its lease has not expired")
-	w.repair()
-	w.settle()
-	assert.NoError(w.t, w.takeErrors())
+	w.await("a lease has not expired", func() error {
+		if w.quiet.lastHolder() == stranded {
+			return fmt.Errorf("%s is still the last holder", stranded.id)
+		}
+		return nil
+	})
+	w.recoverFrom(strandedHolder)
 }
-
-// A replica that has had no leader for outageMin looks for a successor cluster before it grants
-// (rule C3). Within lookTime its leader has told it that there is none, and the fault is over.
-const outageMin, lookTime = 7 * time.Second, 2500 * time.Millisecond
 
 // take runs a step, and returns once the cluster has settled again.
 func (w *world) take(s step) {
 	w.log.Take()
 	w.sleep(s.calm)
-	began, term := time.Now(), w.term()
 	for _, e := range s.events {
 		w.apply(e)
+	}
+	if s.isSingle() {
+		e := s.events[0]
+		if e.pause > e.limit { // the cluster must not depend on the repair
+			w.awaitGrant("a single fault has ended the grants")
+		}
+		w.recoverFrom(e.fault)
+		return
 	}
 	if s.stop != nil {
 		w.operate(s.stop)
 	}
 	w.repair()
 	w.settle()
-	if w.plan.fleet && time.Since(began) > w.plan.scaled(outageMin) {
-		w.sleep(lookTime)
-	}
-	single := len(s.events) == 1 && s.stop == nil
-	if !single {
-		time.Sleep(w.plan.ttl()) // a session that these faults have cost must end in this step
-		w.settle()
-	}
-	gap := w.busy.takeGap()
-	errs := w.takeErrors()
-	w.logf("settled; grants stopped for %v", gap.Round(time.Millisecond))
-	if single {
-		limit := w.plan.limit(s.events[0].limit)
-		if s.events[0].limit == silentLimit && w.term() == term+3 { // by chance, the vote has split twice
-			limit += 2 * w.plan.heartbeatTimeout()
-		}
-		assert.LessOrEqual(w.t, gap, limit, "grants stopped for too long")
-		assert.NoError(w.t, errs, "a single fault has cost a lock, or failed a call")
-	}
+	w.outlastSessions()
+	w.logf("settled; grants stopped for %v", w.busy.takeGap().Round(time.Millisecond))
+	_ = w.takeErrors() // several faults together may cost locks
 }
 
-// term returns the highest term of any node.
-func (w *world) term() (highest api.Term) {
-	for _, n := range w.nodes {
-		highest = max(highest, n.status().Term)
+// recoverFrom ends a single fault, and records its cost.
+func (w *world) recoverFrom(f fault) {
+	w.repair()
+	w.settle()
+	if w.busy.longestGap() > w.plan.harmlessGap() {
+		w.outlastSessions()
 	}
-	return highest
+	w.recordCost(kindOf(f), f.limit)
+}
+
+// outlastSessions waits until the sessions that a step has cost have ended, so that their errors do
+// not count against the next step.
+func (w *world) outlastSessions() {
+	time.Sleep(w.plan.ttl())
+	w.settle()
 }
 
 func (w *world) apply(e event) {

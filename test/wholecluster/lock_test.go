@@ -48,6 +48,23 @@ func (l *lock) takeGap() time.Duration {
 	return gap
 }
 
+// longestGap returns what takeGap would.
+func (l *lock) longestGap() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.gap
+}
+
+// notGrantedSince returns nil if the lock has been granted after a time.
+func (l *lock) notGrantedSince(since time.Time) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.grantedAt.After(since) {
+		return fmt.Errorf("the last grant of %q was %v ago", l.name, time.Since(l.grantedAt))
+	}
+	return nil
+}
+
 // overdue returns how long ago the next grant was due.
 func (l *lock) overdue() time.Duration {
 	l.mu.Lock()

@@ -47,9 +47,8 @@ func (w *world) operate(stop *plannedStop) {
 	stop.begin(w, target)
 	w.sendLarge()
 	w.sleep(stop.pause)
-	assert.LessOrEqual(w.t, max(w.busy.takeGap(), w.busy.overdue()), w.plan.limit(mtuLimit),
-		"an allowed stop has ended the grants")
-	assert.NoError(w.t, w.takeErrors(), "an allowed stop has cost a lock, or failed a call")
+	w.awaitGrant("an allowed stop has ended the grants")
+	w.recordCost(grayKind, mtuLimit)
 }
 
 // checkTolerance lets time pass. A fleet must then not count on a voter that has not even applied

@@ -52,6 +52,8 @@ type step struct {
 	stop   *plannedStop // after the last event; or nil
 }
 
+func (s step) isSingle() bool { return len(s.events) == 1 && s.stop == nil }
+
 // An event is a fault at a node.
 type event struct {
 	fault

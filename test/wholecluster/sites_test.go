@@ -35,14 +35,24 @@ func (p plan) scaled(d time.Duration) time.Duration {
 // limit converts how long a fault may interrupt grants between nodes that are close to each other.
 // A failover also takes round trips: six each for the candidate's and the followers' new streams,
 // more if a node has restarted and is dialed back, and several for the votes and the first commits.
-// Until a node has had time for its stream, it keeps its clients, so each can try two in vain.
 func (p plan) limit(d time.Duration) time.Duration {
-	const roundTrips = 40
+	const roundTrips = 25
 	return p.scaled(d) + roundTrips*2*p.distance
 }
 
-// ttl lets a lease outlast every limit: a holder has over half of it to spare.
-func (p plan) ttl() time.Duration { return max(lockapi.DefaultTTL, p.limit(mtuLimit)*9/5) }
+// ttl is what docs/operate/sites.md advises: about 15 heartbeat timeouts, and twice that if a
+// distant gateway can fail. A client can then try both nodes behind that gateway in vain, and each
+// keeps the client for as long as a stream can take to open.
+func (p plan) ttl() time.Duration {
+	if p.sites != "" && p.distance >= distant {
+		return 2 * p.scaled(lockapi.DefaultTTL)
+	}
+	return p.scaled(lockapi.DefaultTTL)
+}
+
+// harmlessGap is the longest outage through which the same page promises that a client keeps its
+// locks.
+func (p plan) harmlessGap() time.Duration { return p.ttl() / 2 }
 
 func (w *world) sleep(d time.Duration) { time.Sleep(w.plan.scaled(d)) }
 

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// settleTimeout bounds every wait. It covers an expiring session, and a fleet's replacements.
+	// settleTimeout bounds every wait. It is far above an expiring session and a fleet's
+	// replacements, so a cluster that exceeds it is stuck, and not slow.
 	settleTimeout = time.Minute
 	pollInterval  = 100 * time.Millisecond
 )
@@ -33,6 +34,7 @@ type world struct {
 	clients []*client
 	log     kit.LogBuffer // of all nodes and clients, during this step
 	random  *rand.Rand    // for the choices that a plan leaves open
+	costs   costs         // of the single faults so far
 
 	background   sync.WaitGroup // the clients' calls
 	bulk         *client        // sends the large commands
@@ -89,6 +91,12 @@ func (w *world) settle() {
 		}
 		return w.clientsUnsettled()
 	})
+}
+
+// awaitGrant waits for the busy lock's next grant.
+func (w *world) awaitGrant(failure string) {
+	began := time.Now()
+	w.await(failure, func() error { return w.busy.notGrantedSince(began) })
 }
 
 // await polls until obstacle returns nil.

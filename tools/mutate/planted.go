@@ -39,7 +39,7 @@ func (r *runner) planted(ctx context.Context) error {
 			})
 		}
 	}
-	r.tags = "external" // some of the tests need redis-server
+	r.tags = "external,long" // some of the tests need redis-server, or run only nightly
 	if err := r.build(ctx, mutants, slices.Sorted(maps.Keys(packages))); err != nil {
 		return err
 	}

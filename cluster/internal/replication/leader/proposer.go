@@ -177,6 +177,7 @@ func (p *Proposer) run() error {
 func (p *Proposer) takeover() error {
 	p.floor, p.floorAt = p.Floor(), p.Now()
 	command := api.Command{Op: api.OpTakeover, Nonce: backend.NewNonce(), Floor: p.floor}
+	//fault:slow-failover p.progress.begin() -> time.Sleep(2 * time.Second); p.progress.begin()
 	p.progress.begin()
 	done, err := p.commitTakeover(&command)
 	if err != nil {
