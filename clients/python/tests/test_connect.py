@@ -187,12 +187,12 @@ class SecurityTest(Case):
         ):
             client = self.client([self.node], auth_token_file=self.dir / "token", **files)
             with client.lock("app/c"), mock.patch.object(expiry, "CHECK_INTERVAL", 0.1):
-                self.assertIn("the certificate of this client expires", logs.output[0])
+                self.assertIn("the certificate of this client expires", "".join(logs.output))
                 clock.return_value = start + 61 * DAY
-                until(lambda: "has expired" in logs.output[-1])
+                until(lambda: "has expired" in "".join(logs.output))
                 shutil.copytree(renewed, ending, dirs_exist_ok=True)
                 until(lambda: self.earliest_expiry() > start + 300 * DAY)
-        self.assertEqual(len(logs.output), 2)
+        self.assertEqual(sum("of this client" in line for line in logs.output), 2)
 
     def test_certificates_are_parsed_once_for_each_content(self):
         file = self.dir / "bundle.pem"

@@ -334,20 +334,25 @@ class FakeTest(Cases, FakeCase):
 
     def test_block_cannot_succeed_after_an_unknown_outcome(self):
         node = self.cluster._dialer.node
-        handle = node.handle
+        handle, wait_for, executed = node.handle, lockd._core.calls.wait_for, []
 
         def drop_response(session, line):
             if line["op"] == "detach":
-                node._execute(session, line)
+                executed.append(node._execute(session, line))
             else:
                 handle(session, line)
+
+        def wait_once_executed(*args):
+            until(lambda: executed)  # a detach that times out unsent has a known outcome
+            return wait_for(*args)
 
         node.handle = drop_response
         with (
             self.assertRaisesRegex(lockd.LockLost, "did not return a ticket"),
             self.client().lock(self.name) as grant,
         ):
-            self.assertRaises(lockd.Unavailable, grant.detach, LONG, timeout=0.05)
+            with mock.patch.object(lockd._core.calls, "wait_for", wait_once_executed):
+                self.assertRaises(lockd.Unavailable, grant.detach, LONG, timeout=0.05)
             self.assertTrue(grant.lost)
             self.until_lock_has(0, 0)
 

@@ -132,6 +132,14 @@ def in_thread(function, *args):
     return lambda: future.result(PATIENCE)
 
 
+def patient_waits(case):
+    """Keeps a short wait from raising Unavailable if the node's response is a second late."""
+    patch = mock.patch("lockd._core.lock._RESPONSE_ALLOWANCE", PATIENCE)
+    patch.start()
+    case.addCleanup(patch.stop)
+    return patch
+
+
 class Case(unittest.TestCase):
     """A test with a lock name of its own, on a node that all such tests share."""
 
@@ -142,10 +150,7 @@ class Case(unittest.TestCase):
         warnings.filterwarnings("ignore", "a grant of")
         self.address = _shared[0]
         self.name = self.id()
-        # Otherwise a short wait raises Unavailable if the node's response is a second late.
-        self.patient_waits = mock.patch("lockd._core.lock._RESPONSE_ALLOWANCE", PATIENCE)
-        self.patient_waits.start()
-        self.addCleanup(self.patient_waits.stop)
+        self.patient_waits = patient_waits(self)
 
     def client(self, endpoints=None, kind=lockd.Client, **options):
         client = kind(
@@ -217,6 +222,7 @@ class FakeCase(unittest.TestCase):
         warnings.filterwarnings("ignore", "a grant of")
         self.cluster = lockd.testing.FakeCluster()
         self.addCleanup(self.cluster.close)
+        patient_waits(self)
 
     def client(self, kind=lockd.Client, **options):
         create = self.cluster.client if kind is lockd.Client else self.cluster.async_client
