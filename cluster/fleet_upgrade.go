@@ -87,7 +87,8 @@ func (s fleetSpares) finalizeAtLeader(ctx context.Context, dryRun bool) (admin.U
 	return admin.Upgrade{}, fmt.Errorf("%w: node %s: %s", errNotLeader, r.From.ID, r.Refusal.Reason)
 }
 
-// serveUpgrade replies with an Upgrade if the outcome is definite. A Refusal beside it is ErrRefused.
+// serveUpgrade replies with an Upgrade if the outcome is definite. A Refusal beside that stands
+// for ErrRefused.
 func (s fleetSpares) serveUpgrade(ctx context.Context, q peers.Request) (r peers.Reply) {
 	switch u, err := s.finalizeAsLeader(ctx, !q.Finalize); {
 	case err == nil:

@@ -53,7 +53,8 @@ func (n *Node) finalize(ctx context.Context, spares []admin.NodeLevel, dryRun bo
 	return u, nil
 }
 
-// missingMax is how many of the nodes that block an upgrade an error names. A fleet can have hundreds.
+// missingMax is how many of the nodes that block an upgrade an error names. A fleet can have
+// hundreds.
 const missingMax = 10
 
 // checkUpgraded returns ErrRefused unless all nodes support the latest level.
@@ -97,15 +98,16 @@ func (n *Node) upgrade(ctx context.Context, spares []admin.NodeLevel) admin.Upgr
 }
 
 // takeLevel raises the cluster's feature level to a backup's, if the cluster has awaited one and
-// all its members support that level. Otherwise the error is ErrRefused.
+// all its members support that level. Otherwise the error is ErrRefused. A fleet awaits no backup,
+// so there are no spares.
 func (n *Node) takeLevel(ctx context.Context, level api.Level, awaited bool) error {
 	if !awaited {
 		return fmt.Errorf("%w: the backup is at feature level %d, and this cluster at level %d: run "+
 			"the version that saved it on all nodes, then lockd upgrade finalize, and retry",
 			backend.ErrRefused, level, n.machine.Level())
 	}
-	initial := n.identity.Record().InitialMembers                       // first, because one might be added during the poll
-	u := admin.Upgrade{Latest: level, Nodes: n.upgrade(ctx, nil).Nodes} // a fleet awaits no backup
+	initial := n.identity.Record().InitialMembers // first, because one might be added during the poll
+	u := admin.Upgrade{Latest: level, Nodes: n.upgrade(ctx, nil).Nodes}
 	for _, m := range initial {
 		if !m.Added {
 			u.Nodes = append(u.Nodes, admin.NodeLevel{ID: m.ID, Latest: m.Level})

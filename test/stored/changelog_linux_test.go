@@ -109,7 +109,7 @@ func (term *terminal) moveLocalValue() {
 	assert.Equal(term.t, "page 18", term.run(none, "lockd value --backend local:///run/locks-new import"))
 }
 
-// A command within a sentence lacks its arguments, so only its subcommands and flags can be checked.
+// A command in a sentence lacks its arguments, so only its subcommands and flags can be checked.
 func TestChangelogNamesCommands(t *testing.T) {
 	t.Parallel()
 	document := markdown.Read(t, changelog)

@@ -109,6 +109,6 @@ func (r *Rig) awaitLargeGrant() bool {
 	}
 }
 
-// stallsLeader reports whether the fault blocks the leader's entries but not its heartbeats, so that
-// the leader must make way.
+// stallsLeader reports whether the fault blocks the leader's entries but not its heartbeats, so
+// that the leader must make way.
 func (f Fault) stallsLeader() bool { return f.Name == nemesis.LargePacketLoss }

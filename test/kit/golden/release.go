@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// retired quotes the previous release's lines for what no build reads, and this tree need not write.
+// retired quotes the previous release's lines for what no build reads. This tree need not write it.
 const retired = "`handoff: app/lockd:token lease=0 rewritten=false`"
 
 // CheckRelease fails if this tree lacks a line that the golden files have in release, the source

@@ -72,7 +72,7 @@ type holder struct {
 
 type lock struct {
 	Holders []holder `json:"holders,omitempty"`
-	Stored *struct {
+	Stored  *struct {
 		Value string `json:"value"`
 		Token string `json:"token"`
 	} `json:"stored,omitempty"`

@@ -21,8 +21,8 @@ const (
 )
 
 const (
-	// These are the longest that lockd allows. A cluster's time stands still while no node runs, but
-	// that of local:// is the host's uptime.
+	// These are the longest that lockd allows. A cluster's time stands still while no node runs,
+	// but that of local:// is the host's uptime.
 	detachedFor = 365 * 24 * time.Hour
 	workerTTL   = 24 * time.Hour
 
@@ -101,7 +101,8 @@ func (d *Data) useTickets(u *user) {
 	for _, name := range []string{detachedLock, resumedLock} {
 		u.lockd(exitBusy, "run", "--wait", "0", name, "--", "true")
 		token, err := strconv.ParseUint(resume(0, name), 10, 64)
-		if u.check(err); token <= d.LastToken {
+		u.check(err)
+		if token <= d.LastToken {
 			u.failf("%s was resumed with the token %d, after %d", name, token, d.LastToken)
 		}
 		resume(exitHoldEnded, name)

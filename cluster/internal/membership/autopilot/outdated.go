@@ -50,7 +50,8 @@ func (s *State) ReportFor(level api.Level) ReplicaReport {
 	return r
 }
 
-// levelAt returns the level of the build that has last reported from an address, or else this one's.
+// levelAt returns the level of the build that has last reported from an address. If none has, it
+// returns this build's.
 func (s *State) levelAt(address string) api.Level {
 	if c := s.contacts[address]; c != nil {
 		return c.Level

@@ -16,7 +16,7 @@ import (
 // supports, sorted by ID. A listed address from which no replica reports has level 0, and stands
 // for its own ID. Replicas that are leaving do not count.
 //
-// complete is false unless this replica has led for so long that every spare has had time to report.
+// complete is false until this replica has led for long enough that every spare can have reported.
 func (s *State) SpareLevels() (all []admin.NodeLevel, complete bool) {
 	if s.term == nil {
 		return nil, false

@@ -15,8 +15,8 @@ import (
 
 const (
 	path = "/v1/overview"
-	// requiredField is in every page. A node of 0.1.0 omits it, and its pages would pass for current
-	// during an outage.
+	// requiredField is in every page. A node of 0.1.0 omits it, and its pages would pass for
+	// current during an outage.
 	requiredField = "heartbeat_ms"
 )
 
