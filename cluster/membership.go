@@ -22,7 +22,8 @@ import (
 //	                                                 promotes and replaces members. A node hands
 //	                                                 over its vote when it closes, and starts over
 //	                                                 when it is removed
-//	spares      none: every node has the log         nodes beyond Config.StandbysMax have none
+//	spares      none: every node has the log         nodes beyond Config.StandbysMax have none,
+//	                                                 and the leader knows their feature levels
 //	suspension  never                                a leader grants nothing while another cluster
 //	                                                 of the fleet might
 //	reporter    ready means healthy                  a node stays ready, even without a quorum
