@@ -75,16 +75,28 @@ func (s fleetSpares) finalizeAtLeader(ctx context.Context, dryRun bool) (admin.U
 	case r.Refusal.Final():
 		return admin.Upgrade{}, fmt.Errorf("%w: node %s %s", backend.ErrRefused, r.From.ID, r.Refusal.Reason)
 	case r.From.Level < n.peers.MaxLevel:
-		// A leader of 0.2.0 lacks the request. It blocks the upgrade, whatever the spares run.
-		u := n.upgrade(ctx, nil)
-		if dryRun && len(u.Missing()) > 0 {
-			return u, nil
-		}
-		if err := checkUpgraded(u); err != nil {
-			return u, err
-		}
+		return s.finalizeUnderOlderLeader(ctx, dryRun)
 	}
 	return admin.Upgrade{}, fmt.Errorf("%w: node %s: %s", errNotLeader, r.From.ID, r.Refusal.Reason)
+}
+
+// finalizeUnderOlderLeader answers for a leader of 0.2.0, which lacks the request. That leader
+// blocks the upgrade, whatever the other spares run.
+func (s fleetSpares) finalizeUnderOlderLeader(ctx context.Context, dryRun bool) (admin.Upgrade, error) {
+	n := s.node
+	var self []admin.NodeLevel
+	if _, isMember := n.table.Member(n.cfg.ID); !isMember {
+		self = []admin.NodeLevel{{ID: n.cfg.ID, Latest: n.peers.MaxLevel}}
+	}
+	u := n.upgrade(ctx, self)
+	switch err := checkUpgraded(u); {
+	case err == nil: // it has been replaced meanwhile
+		return u, errNotLeader
+	case dryRun:
+		return u, nil
+	default:
+		return u, err
+	}
 }
 
 // serveUpgrade replies with an Upgrade if the outcome is definite. A Refusal beside that stands

@@ -31,12 +31,15 @@ type rollout struct {
 	listed map[string]string
 }
 
+func newEmptyRollout(t *testing.T) *rollout {
+	return &rollout{t: t, host: newTestHost(), replicas: map[string]*Node{}, listed: map[string]string{}}
+}
+
 // newRollout returns a fleet at the previous release's level. Its members run this build, and so
 // does the spare "new". The spare "old" runs the previous release.
 func newRollout(t *testing.T, autoFinalize bool) *rollout {
-	r := &rollout{
-		t: t, host: newTestHost(), autoFinalize: autoFinalize, replicas: map[string]*Node{}, listed: map[string]string{},
-	}
+	r := newEmptyRollout(t)
+	r.autoFinalize = autoFinalize
 	r.start("founder", api.LevelReleased)
 	r.mu.Lock()
 	r.listed["old"] = r.host.Address() // until it starts, which must be last, so that it is a spare
@@ -130,4 +133,22 @@ func testUpgradeIsFinalizedAfterTheLastSpare(t *testing.T) {
 	require.Equal(t, api.LevelReleased, voter.machine.Level())
 	r.stop("old")
 	kit.WaitFor(t, "the finalization", func() bool { return voter.machine.Level() == api.LevelLatest })
+}
+
+// The first replica of a rollout is a spare, and no member runs its build.
+func TestUpgradeOnASpareOfAnOlderLeader(t *testing.T) {
+	bubble.Test(t, testUpgradeOnASpareOfAnOlderLeader)
+}
+
+func testUpgradeOnASpareOfAnOlderLeader(t *testing.T) {
+	r := newEmptyRollout(t)
+	r.start("voter", api.LevelReleased)
+	r.start("standby", api.LevelReleased)
+	r.start("new", api.LevelLatest)
+	spares := r.replicas["new"].spares.(fleetSpares)
+	u, err := spares.finalizeUnderOlderLeader(t.Context(), true)
+	require.NoError(t, err)
+	assert.Len(t, u.Missing(), 2)
+	_, err = spares.finalizeUnderOlderLeader(t.Context(), false)
+	require.ErrorIs(t, err, backend.ErrRefused)
 }

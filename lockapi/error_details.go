@@ -15,7 +15,7 @@ import (
 
 // A NotAcquiredError is the detail of ErrNotAcquired: who was in the way when the acquire ended.
 // Extract it with errors.As. The error has none if the client has no right to read the lock, if the
-// backend is Redis or etcd, if the node is older, or if the response had to be repeated.
+// backend is Redis or etcd, or if the response had to be repeated.
 type NotAcquiredError struct {
 	Name string // the lock; of several, the first that was not available
 	// Who names the other client for people, as listings do. It is not escaped, nor is Why.

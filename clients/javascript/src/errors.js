@@ -143,7 +143,7 @@ class LockLostError extends LockdError {
  * Another holder has the lock, and the acquire did not wait (`busy`) or timed out (`timeout`).
  *
  * Its properties say who was in the way. They are undefined if the client has no right to read the
- * lock, if the backend is Redis or etcd, if the node is older, or if the response had to be repeated.
+ * lock, if the backend is Redis or etcd, or if the response had to be repeated.
  */
 class NotAcquiredError extends LockdError {
   name = 'NotAcquiredError';

@@ -249,6 +249,7 @@ func unfinishedUpgrade(s *Survey) (problem, remedy string) {
 	switch level, latest := s.status.Level, s.status.Condition.Latest; {
 	case builds != "":
 		return "the nodes run different versions: " + builds, "install the newest version on each node in turn"
+	case s.status.Fleet != nil && s.status.Fleet.Spare: // it knows no other node's build
 	case level < latest && spares != "":
 		return "some spares run an older version, or do not respond: " + spares,
 			"deploy the newest version to all replicas; lockd upgrade status lists them"

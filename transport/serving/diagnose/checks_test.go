@@ -24,6 +24,10 @@ func TestNoUpgradeIsAdvisedBesideOldSpares(t *testing.T) {
 	problem, remedy := unfinishedUpgrade(&Survey{status: status, members: []Member{leader}})
 	assert.Contains(t, problem, "r7, r8")
 	assert.NotContains(t, remedy, "finalize")
+
+	status.Fleet = &admin.FleetStatus{Spare: true}
+	problem, _ = unfinishedUpgrade(&Survey{status: status})
+	assert.Empty(t, problem, "a spare has polled no member")
 }
 
 func TestOverloadCanExplainAnUnreachableNode(t *testing.T) {

@@ -20,7 +20,7 @@ class NotAcquired(Error, TimeoutError):
     From `Client.resume`, another worker has the lock now: retry later.
 
     The attributes say who was in the way. They keep their defaults if the client has no right to
-    read the lock, if the backend is Redis or etcd, if the node is older, or if the response had to
+    read the lock, if the backend is Redis or etcd, or if the response had to
     be repeated.
     """
 

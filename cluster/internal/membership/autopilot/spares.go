@@ -24,7 +24,10 @@ func (s *State) SpareLevels() (all []admin.NodeLevel, complete bool) {
 	counts := func(c *contact) bool { return c.Leaving == staying && !s.inConfiguration(c.Ref) }
 	seen := make(map[member.Ref]bool) // a replica can have several addresses
 	for _, c := range s.contacts {
-		if counts(c) && s.within(c.at, freshFor) && !seen[c.Ref] {
+		// An old spare might only be stalled, and discovery does not always list it.
+		//fault:stalled-spare-is-forgotten c.Level < s.Level -> false
+		mightRun := s.within(c.at, freshFor) || c.Level < s.Level && s.within(c.at, listingLag)
+		if counts(c) && mightRun && !seen[c.Ref] {
 			seen[c.Ref] = true
 			all = append(all, admin.NodeLevel{ID: c.ID, Latest: c.Level})
 		}

@@ -11,6 +11,7 @@ import (
 )
 
 //fault:silent-spare-is-upgraded
+//fault:stalled-spare-is-forgotten
 func TestSpareLevels(t *testing.T) {
 	s := newLeader(Config{Level: newer}, "a", "b", "silent-member")
 	listed := []string{"a", "b", "silent-member", "old", "paused", "starting", "left"}
@@ -20,9 +21,11 @@ func TestSpareLevels(t *testing.T) {
 		change(&r)
 		s.Receive(r)
 	}
-	report("paused", func(*ReplicaReport) {})
-	report("left", func(r *ReplicaReport) { r.Leaving = LeavingNow })
 	report("gone", func(*ReplicaReport) {})
+	s.pass(listingLag*time.Second, listed...)
+	report("paused", func(r *ReplicaReport) { r.Level = newer })
+	report("left", func(r *ReplicaReport) { r.Leaving = LeavingNow })
+	report("stalled-unlisted", func(*ReplicaReport) {})
 	s.pass((freshFor+1)*time.Second, listed...)
 	report("b", func(*ReplicaReport) {})
 	report("old", func(*ReplicaReport) {})
@@ -32,7 +35,8 @@ func TestSpareLevels(t *testing.T) {
 	all, complete := s.SpareLevels()
 	assert.True(t, complete)
 	assert.Equal(t, []admin.NodeLevel{
-		{ID: "old", Latest: older}, {ID: "paused"}, {ID: "starting"}, {ID: "unlisted", Latest: newer},
+		{ID: "old", Latest: older}, {ID: "paused"}, {ID: "stalled-unlisted", Latest: older}, {ID: "starting"},
+		{ID: "unlisted", Latest: newer},
 	}, all)
 }
 
