@@ -139,7 +139,11 @@ func TestBlocker(t *testing.T) {
 		{noted("anna"), exclusive, "", "held by app for anna since 14:02: fix"},
 		{noted(""), exclusive, "", "held by app since 14:02: fix"},
 	} {
-		if got := Blocker(&api.LockView{Limit: 2, Holders: c.holders, Waiters: waiters}, c.spec, c.key, now); got != c.want {
+		view := api.LockView{Limit: 2, Holders: c.holders, Waiters: waiters}
+		for _, h := range c.holders {
+			view.PermitsHeld += h.Permits
+		}
+		if got := Blocker(&view, c.spec, c.key, now); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}
