@@ -4,6 +4,7 @@ package child
 
 import (
 	"fmt"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -52,7 +53,7 @@ func (s *supervisor) awaitRemaining() {
 	if !s.timedOut {
 		s.graceEnd = time.Now().Add(s.grace)
 	}
-	quiet, lost := time.After(quietMax), s.grant.Done()
+	quiet, lost, report := time.After(quietMax), s.grant.Done(), sync.OnceFunc(s.reportWait)
 	for pause, none := pollMin, 0; none < emptyScans; pause = min(2*pause, pollMax) {
 		left := s.leaseLeft()
 		if left <= 0 || expired(s.grant) && !s.isRetained() {
@@ -62,7 +63,8 @@ func (s *supervisor) awaitRemaining() {
 		if s.scanRemaining() > 0 {
 			none = 0
 		}
-		if none == 0 && quiet == nil {
+		if none == 0 && quiet == nil { // on a busy host, even the empty scans can take that long
+			report()
 			pause = min(checkIntervalMax, max(left/4, checkIntervalMin))
 		}
 		select {
@@ -73,7 +75,6 @@ func (s *supervisor) awaitRemaining() {
 			s.receive(sig.(unix.Signal))
 		case <-quiet:
 			quiet = nil
-			s.reportWait()
 		case <-lost:
 			lost = nil
 		case <-time.After(min(pause, left)):

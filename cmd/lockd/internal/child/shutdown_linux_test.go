@@ -162,3 +162,19 @@ func TestIgnoredHangupIsNoRequestToExit(t *testing.T) {
 	assert.False(t, p.wasTold(processInfo{group: commandPID, ignored: processTable()[pid].ignored}))
 	assert.True(t, p.wasTold(processInfo{group: commandPID}))
 }
+
+// On a busy host, the scans alone can take longer than quietMax.
+func TestWaitIsReportedOnlyIfAProcessRemains(t *testing.T) {
+	for processes, want := range map[string]int{"zombie": 0, "zombie, stubborn": 1} {
+		simulate(t, time.Hour, processes, func(t *testing.T, h *host, s *supervisor) {
+			close(s.process.ended)
+			s.grace = time.Minute
+			s.process.scan = func() map[int]processInfo {
+				time.Sleep(quietMax)
+				return h.scan()
+			}
+			s.awaitRemaining()
+			assert.Equal(t, want, h.warnings)
+		})
+	}
+}
