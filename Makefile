@@ -5,8 +5,9 @@ FUZZTIME ?= 1m
 export GOFLAGS := $(shell .ci/goflags)
 
 # make test is bound by the CPU, but the larger tests wait for leases and processes, so more of them
-# run at a time than there are CPUs. make lint runs go vet.
-TESTFLAGS := -vet=off -p=4 -parallel=8
+# run at a time than there are CPUs. The timeout means a hang, even on a busy host. make lint runs
+# go vet.
+TESTFLAGS := -vet=off -p=4 -parallel=8 -timeout=20m
 IF_TESTED := '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}'
 ADAPTERS := lockapi/otellockd lockapi/manager/prometheus
 PACKAGES = $(patsubst github.com/lockd-io/lockd%,.%,$(shell go list ./...))

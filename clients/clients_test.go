@@ -23,8 +23,9 @@ import (
 	"github.com/lockd-io/lockd/test/kit/servers"
 )
 
-// fileTimeout ends a file that hangs. It is below go test's timeout, which would lose the output.
-const fileTimeout = 5 * time.Minute
+// hangMargin is how long before go test's timeout a command that hangs is ended, since that timeout
+// would lose its output. A shorter limit would fail the whole Python suite on a busy host.
+const hangMargin = 30 * time.Second
 
 // A size is the setting that selects the tests of one run.
 type size string
@@ -142,8 +143,12 @@ func dependOn(t *testing.T, roots ...string) {
 
 // run runs a command that tests a client, and returns its output.
 func run(t *testing.T, dir string, s size, command ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(t.Context(), fileTimeout)
-	defer cancel()
+	ctx := t.Context()
+	if deadline, ok := t.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-hangMargin))
+		defer cancel()
+	}
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "LOCKD="+servers.Program(t), "TMPDIR="+t.TempDir(), string(s),
