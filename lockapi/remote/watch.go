@@ -45,7 +45,10 @@ func (b *Backend) watch(ctx context.Context, q backend.WatchQuery, yield func(ba
 	defer silence.Stop()
 	messages, err := l.node.Watch(wire.Hint(within, wire.StoresKey, q.Stores),
 		&lockdv1.WatchRequest{Prefix: q.Prefix, After: uint64(q.After)}, grpc.MaxCallRecvMsgSize(wire.WatchSizeMax))
-	events := backend.Events{Cluster: l.hello.Load().GetClusterId()}
+	var events backend.Events
+	if err == nil {
+		events.Cluster = clusterOfWatch(l, messages)
+	}
 	for err == nil {
 		var m *lockdv1.Events
 		if m, err = messages.Recv(); err != nil {
@@ -75,4 +78,14 @@ func (b *Backend) watch(ctx context.Context, q backend.WatchQuery, yield func(ba
 		}
 	}
 	return definite
+}
+
+// clusterOfWatch returns the cluster that serves a watch. gRPC might have redialed the link's
+// connection, so the link's hello counts only for a node of 0.2.0, which sends no such header.
+func clusterOfWatch(l *link, watch grpc.ClientStream) string {
+	header, _ := watch.Header() // Recv returns the error
+	if ids := header.Get(wire.ClusterKey); len(ids) > 0 {
+		return ids[0]
+	}
+	return l.hello.Load().GetClusterId()
 }

@@ -128,6 +128,25 @@ func TestWatchEndsWithItsCluster(t *testing.T) {
 	}
 }
 
+// gRPC can redial a link's connection before the client has noticed that its stream is broken. A
+// successor at that address accepts the call, and its indexes belong to another log.
+func TestWatchNamesTheClusterThatServesIt(t *testing.T) {
+	w := newWorld(t, 1)
+	b := w.open(Options{}, 0)
+	clusterOfWatch := func() string {
+		for events, err := range b.Watch(t.Context(), backend.WatchQuery{}) {
+			require.NoError(t, err)
+			return events.Cluster
+		}
+		return ""
+	}
+	require.Equal(t, "c1", clusterOfWatch())
+	w.mu.Lock()
+	w.nodes[0].cluster, w.nodes[0].after = "c2", []string{"c1"}
+	w.mu.Unlock()
+	assert.Equal(t, "c2", clusterOfWatch())
+}
+
 // Silence ends a watch and its link, before or after a message. The reader's own time is excluded.
 func TestSilentWatchFails(t *testing.T) {
 	for messages := range 3 {

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/lockd-io/lockd/fsm/api"
 	"github.com/lockd-io/lockd/lockapi/backend"
@@ -16,6 +17,12 @@ func (s *lockdServer) Watch(r *lockdv1.WatchRequest, to grpc.ServerStreamingServ
 	who := s.service.Authorizer.CallerOf(ctx)
 	q := backend.WatchQuery{
 		Prefix: r.GetPrefix(), After: api.Index(r.GetAfter()), Stores: wire.HasHint(ctx, wire.StoresKey),
+	}
+	// A successor accepts its predecessor's clients, who must not take its indexes for their log's.
+	if own, err := s.service.Status(ctx); err == nil && own.ClusterID != "" {
+		if err := to.SetHeader(metadata.Pairs(wire.ClusterKey, own.ClusterID)); err != nil {
+			return err
+		}
 	}
 	for events, err := range s.service.Watch(ctx, who, lockdv1.Lockd_Watch_FullMethodName, q) {
 		if err != nil {

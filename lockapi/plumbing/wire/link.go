@@ -28,5 +28,5 @@ func partyOf(m *lockdv1.Party) api.Party {
 }
 
 // ClusterKey is the gRPC metadata key for the ID of the client's cluster. A node of another cluster
-// rejects the call, or a stream's commands.
+// rejects the call, or a stream's commands. In a watch's response, it names the node's cluster.
 const ClusterKey = "lockd-cluster"
