@@ -152,3 +152,16 @@ func testUpgradeOnASpareOfAnOlderLeader(t *testing.T) {
 	_, err = spares.finalizeUnderOlderLeader(t.Context(), false)
 	require.ErrorIs(t, err, backend.ErrRefused)
 }
+
+func TestUpgradeThatSkipsAReleaseStaysUnready(t *testing.T) {
+	bubble.Test(t, testUpgradeThatSkipsAReleaseStaysUnready)
+}
+
+func testUpgradeThatSkipsAReleaseStaysUnready(t *testing.T) {
+	h := newTestHost()
+	outdated := h.startReplica(t, "outdated", testHooks{knows: api.LevelReleased - 1})
+	require.NoError(t, outdated.WaitHealthy(t.Context()))
+	current := h.startReplica(t, "current", testHooks{}, outdated)
+	time.Sleep(time.Minute)
+	require.ErrorContains(t, current.internal().Ready(), "the leader runs a lockd that is more than one release older")
+}

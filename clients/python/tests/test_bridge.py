@@ -158,7 +158,10 @@ class BridgeTest(unittest.TestCase):
         self.assertRaises(lockd.Unavailable, self.client().lock("a").acquire, timeout=1)
 
     def test_ticket_outlives_its_bridge(self):
-        url = f"local://{self.dir}"
+        with self.client(f"local://{self.dir}?level=1") as sender, sender.lock("a") as grant:
+            self.assertRaisesRegex(lockd.Unsupported, "level=2", grant.detach, 600)
+            grant.check()
+        url = f"local://{self.dir}?level=2"
         with self.client(url) as sender, sender.lock("a") as grant:
             ticket = grant.detach(10 * PATIENCE)
         worker = self.client(url)

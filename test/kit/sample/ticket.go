@@ -21,7 +21,7 @@ const (
 )
 
 const (
-	// These are the longest that lockd allows. A cluster's time stands still while no node runs,
+	// These are the longest that lockd allows. A cluster's clock stops while no node runs,
 	// but that of local:// is the host's uptime.
 	detachedFor = 365 * 24 * time.Hour
 	workerTTL   = 24 * time.Hour
