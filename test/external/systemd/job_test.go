@@ -31,6 +31,19 @@ func TestTimerRetriesUntilTheJobSucceeds(t *testing.T) {
 	require.Equal(t, 1, strings.Count(h.Output(), "reported"))
 }
 
+func TestJobWaitsForItsBackgroundStep(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	h := s.install(t, systemd.Job, "nightly", "(until [ -e go ]; do sleep 0.1; done; echo reported) &")
+	h.Do(t, "start", "--no-block")
+	h.AwaitOutput(t, "keeping the lock")
+	require.Equal(t, []string{"nightly"}, s.cluster.Held(t))
+	h.set(t, "go")
+	h.Await(t, "ActiveState", "inactive")
+	h.want(t, "Result=success")
+	require.Contains(t, h.Output(), "reported")
+}
+
 // The shell dies of the stop immediately, and leaves behind a tool that is still saving its work.
 func TestStoppedJobFinishesItsShutdown(t *testing.T) {
 	t.Parallel()

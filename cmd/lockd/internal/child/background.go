@@ -17,19 +17,43 @@ const backgroundQuietMax = time.Second
 // namedMax is how many processes a message names.
 const namedMax = 3
 
+// A fate is what happens to the processes that a command leaves behind when it exits by itself.
+type fate int
+
+const (
+	_         fate = iota
+	fateAwait      // the lock is kept until they have ended
+	fateLeave      // they keep running without the lock
+	fateEnd        // they are ended after backgroundQuietMax
+)
+
+// leftovers decides that fate. In a container, the workers of a server that has crashed must not
+// keep its standby waiting. A job that has succeeded there has not crashed, and its steps are work.
+func (c *Command) leftovers(succeeded bool) fate {
+	switch {
+	case c.LeaveBackground && (succeeded || !c.Enclosed):
+		return fateLeave
+	//fault:container-ends-a-jobs-step c.IsJob -> false
+	case !c.Enclosed, c.IsJob && succeeded:
+		return fateAwait
+	default:
+		return fateEnd
+	}
+}
+
 // awaitBackground waits for the processes that a command has left behind when it exited by itself,
 // as if it had been a script that ends with "wait". If that wait is cut short, it ends them, and
 // returns the signal that would have killed such a script, or 0.
-func (s *supervisor) awaitBackground() unix.Signal {
+func (s *supervisor) awaitBackground(what fate) unix.Signal {
 	//fault:release-precedes-background true
-	if !s.process.mightHaveOrphans() {
+	if what == fateLeave || !s.process.mightHaveOrphans() {
 		return 0
 	}
 	// A script's background commands ignore Ctrl-C, so it must reach the runner.
 	s.terminal.forCommand = false
 	s.terminal.reclaim(s.runnerGroup, s.process.pid)
 	s.inBackground = true
-	sig, ended := s.watchBackground()
+	sig, ended := s.watchBackground(what)
 	s.inBackground = false
 	if !ended {
 		s.awaitRemaining()
@@ -38,7 +62,7 @@ func (s *supervisor) awaitBackground() unix.Signal {
 }
 
 // watchBackground returns when the background processes have ended, or must be ended.
-func (s *supervisor) watchBackground() (by unix.Signal, ended bool) {
+func (s *supervisor) watchBackground(what fate) (by unix.Signal, ended bool) {
 	quiet, lost := time.After(backgroundQuietMax), s.grant.Done()
 	var running []processInfo // in the latest scan that found any
 	for pause, none := pollMin, 0; none < emptyScans; pause = min(2*pause, pollMax) {
@@ -73,8 +97,8 @@ func (s *supervisor) watchBackground() (by unix.Signal, ended bool) {
 			s.jobSignal(sig.(unix.Signal))
 		case <-whileAny(found, quiet):
 			quiet = nil
-			s.reportBackground(found)
-			if s.enclosed {
+			s.reportBackground(found, what)
+			if s.cutShort = what == fateEnd; s.cutShort {
 				return 0, false
 			}
 		case <-lost:
@@ -102,22 +126,33 @@ func whileAny[T any](running []processInfo, c <-chan T) <-chan T {
 	return c
 }
 
-func (s *supervisor) reportBackground(running []processInfo) {
+func (s *supervisor) reportBackground(running []processInfo, what fate) {
 	if s.warn == nil {
 		return
 	}
 	var names []string
 	for _, r := range running[:min(len(running), namedMax)] {
-		names = append(names, fmt.Sprintf("%q (pid %d)", r.name, r.pid))
+		names = append(names, r.String())
 	}
 	if more := len(running) - namedMax; more > 0 {
 		names = append(names, fmt.Sprintf("and %d more", more))
 	}
 	format := "the command has exited; keeping the lock while these processes run: %s. " +
-		"The run succeeds only if they end in time. Kill leftovers in the script, and start a server with setsid -f"
-	if s.enclosed {
-		format = "the command has exited; ending the processes that it left behind: %s. " +
-			"To let them finish, end the script with wait"
+		"If they are no part of the work, pass --leave-background, or start them with setsid -f"
+	if what == fateEnd {
+		format = "the command has exited; ending the processes that it left behind: %s"
 	}
 	s.warn(fmt.Sprintf(format, strings.Join(names, ", ")))
+}
+
+// String names a process in a message.
+func (r processInfo) String() string {
+	switch {
+	case r.pid < 0:
+		return fmt.Sprintf("process group %d", r.group)
+	case r.name == "":
+		return fmt.Sprintf("pid %d", r.pid)
+	default:
+		return fmt.Sprintf("%q (pid %d)", r.name, r.pid)
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -16,50 +15,51 @@ func (p *process) mightHaveOrphans() bool {
 	if p.scan != nil {
 		return true
 	}
-	// A glob would also list each thread's directory, for which the kernel creates many inodes.
-	threads, err := os.ReadDir("/proc/self/task")
-	if err != nil {
-		return true
-	}
-	for _, thread := range threads {
-		children, err := os.ReadFile("/proc/self/task/" + thread.Name() + "/children")
-		if err != nil {
-			return true // not every kernel has these files
-		}
-		for child := range strings.FieldsSeq(string(children)) {
-			if pid, _ := strconv.Atoi(child); pid != p.pid && !p.killer.is(pid) && !p.otherChildren[pid] {
-				return true
-			}
-		}
-	}
-	return false
+	children, isListed := listChildren()
+	return !isListed || slices.ContainsFunc(children, p.isOrphan)
 }
 
-// background returns the orphans that keep the lock after the command has exited, oldest first, and
-// spares the other orphans from signals. Each stands for its descendants. reaped reports that one
-// has ended since the last call, whose children this scan might have missed.
+// isOrphan reports whether a child of the runner can have come from the command.
+func (p *process) isOrphan(child int) bool {
+	return child != p.pid && !p.killer.is(child) && !p.otherChildren[child]
+}
+
+// background returns the processes that keep the lock after the command has exited, oldest first:
+// its descendants that have not left its session. Each stands for its own descendants. background
+// spares the other orphans from signals. reaped reports that a process has ended since the last
+// call, whose children this scan might have missed.
 //
 // Every call decides anew, and notes no session: a daemon looks like any other process until it has
-// detached, and some programs ignore SIGHUP only for a moment.
+// detached.
 func (p *process) background() (running []processInfo, reaped bool) {
 	all := p.table()
 	self := all[os.Getpid()]
+	// The runner's own group has what a shell had started before it exec'd the runner.
+	isStep := func(r processInfo) bool { return r.session == self.session && r.group != self.group }
 	p.spared = map[processID]bool{}
 	for _, r := range all {
-		if r.parent != os.Getpid() || r.pid == p.pid || p.killer.is(r.pid) {
+		if r.parent != os.Getpid() {
+			// A daemon can have started this process before it detached: as its logger in
+			// "setsid server > >(logger) &", or as a step in "(step & exec setsid server) &".
+			if isStep(r) && !r.zombie && hasDetachedFrom(all[r.parent], r) && p.comesFromOrphan(r, all) {
+				if inputPipe(r) == "" {
+					running = append(running, r)
+				} else {
+					p.spared[r.id()] = true // the daemon can be another user's, whose descriptors are hidden
+				}
+			}
 			continue
 		}
-		// The runner's own group has what a shell had started before it exec'd the runner.
-		isUnrelated := p.otherChildren[r.pid] || r.group == self.group
-		mayOutlive := isUnrelated || r.session != self.session || isUnderNohup(r, all)
+		keepsLock := p.isOrphan(r.pid) && isStep(r)
 		switch {
+		case r.pid == p.pid, p.killer.is(r.pid):
 		case r.zombie:
 			_, _ = unix.Wait4(r.pid, nil, unix.WNOHANG, nil) // reapOrphans cannot get past the command
-			reaped = reaped || !mayOutlive
-		case mayOutlive:
-			p.spared[r.id()] = true
-		default:
+			reaped = reaped || keepsLock
+		case keepsLock:
 			running = append(running, r)
+		default:
+			p.spared[r.id()] = true
 		}
 	}
 	running = p.spareReaders(running, all)
@@ -71,6 +71,22 @@ func (p *process) background() (running []processInfo, reaped bool) {
 	return parentsFirst(running), reaped
 }
 
+// hasDetachedFrom reports whether a parent has left the session in which it started its child.
+func hasDetachedFrom(parent, child processInfo) bool {
+	return parent.pid != 0 && parent.session == parent.pid && child.session != parent.pid && child.session != child.pid
+}
+
+// comesFromOrphan reports whether a process descends from an orphan of the command.
+func (p *process) comesFromOrphan(r processInfo, all map[int]processInfo) bool {
+	for i := 0; r.pid != 0 && i < len(all); i++ {
+		if r.parent == os.Getpid() {
+			return p.isOrphan(r.pid)
+		}
+		r = all[r.parent]
+	}
+	return false
+}
+
 // spareReaders spares the orphans whose standard input is a pipe from a spared process, and returns
 // the others. They cannot end before that process does. One example is the tee that logs a script's
 // output, and so that of its server. Another is the ProxyJump of ssh's ControlPersist master.
@@ -78,8 +94,8 @@ func (p *process) spareReaders(orphans []processInfo, all map[int]processInfo) [
 	for before := 0; len(p.spared) > before; { // a reader can feed another
 		before = len(p.spared)
 		orphans = slices.DeleteFunc(orphans, func(r processInfo) bool {
-			input, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/0", r.pid))
-			if !strings.HasPrefix(input, "pipe:") {
+			input := inputPipe(r)
+			if input == "" {
 				return false
 			}
 			for _, writer := range all {
@@ -92,6 +108,14 @@ func (p *process) spareReaders(orphans []processInfo, all map[int]processInfo) [
 		})
 	}
 	return orphans
+}
+
+// inputPipe names the pipe that is a process's standard input, or returns "".
+func inputPipe(r processInfo) string {
+	if input, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/0", r.pid)); strings.HasPrefix(input, "pipe:") {
+		return input
+	}
+	return ""
 }
 
 // writesTo reports whether a process has a pipe open for writing.
@@ -112,11 +136,15 @@ func (p *process) isSpared(r processInfo, all map[int]processInfo) bool {
 	return descendsFrom(p.spared, r, all)
 }
 
-// descendsFrom reports whether a process or one of its ancestors is among some.
+// descendsFrom reports whether a process or one of its ancestors is among some. A daemon does not
+// count as the ancestor of what it had started before it detached.
 func descendsFrom(some map[processID]bool, r processInfo, all map[int]processInfo) bool {
 	for i := 0; len(some) > 0 && r.pid != 0 && i < len(all); i++ {
 		if some[r.id()] {
 			return true
+		}
+		if hasDetachedFrom(all[r.parent], r) {
+			break
 		}
 		r = all[r.parent]
 	}

@@ -2,7 +2,6 @@ package child
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -26,7 +25,7 @@ func TestBackgroundStepIsAwaited(t *testing.T) {
 	step := readLine(t, out)
 	select {
 	case text := <-warnings:
-		assert.Regexp(t, `\(pid `+step+`\).*setsid`, text)
+		assert.Regexp(t, `\(pid `+step+`\).*--leave-background.*setsid`, text)
 	case <-done:
 		t.Error("the run has ended before its step")
 	}
@@ -39,14 +38,12 @@ func TestBackgroundStepIsAwaited(t *testing.T) {
 // Each script prints the pid of a process that may outlive the lock.
 func TestServersAreNotAwaited(t *testing.T) {
 	for name, script := range map[string]string{
-		"nohup":           `nohup sleep 600 2>&- & echo $!`,
-		"setsid":          `setsid sleep 600 & echo $!`,
-		"nohup in a list": `bash -c 'cd / && nohup sleep 600 2>&- & echo $!'`,
-		"nohup undone":    `bash -c 'nohup env --default-signal=HUP sleep 600 2>&- & echo $!; sleep 0.3'`,
+		"setsid": `setsid sleep 600 & echo $!`,
 		// Like ssh's ControlPersist, it first runs for a while as the child of an ordinary process.
-		"slow daemon":  `(setsid sleep 600 & echo $!; sleep 0.3) &`,
-		"its logger":   `exec 3>&1; (setsid sleep 600 & echo $! >&3) | (exec 4<&0; cat <&4 &)`,
-		"its pipeline": `exec 3>&1; nohup sh -c 'echo $$ >&3; exec sleep 600' 2>&- | cat | cat &`,
+		"slow daemon":    `(setsid sleep 600 & echo $!; sleep 0.3) &`,
+		"its own logger": `bash -c 'setsid sleep 600 > >(cat) & echo $!'`,
+		"its logger":     `exec 3>&1; (setsid sleep 600 & echo $! >&3) | (exec 4<&0; cat <&4 &)`,
+		"its pipeline":   `exec 3>&1; setsid sh -c 'echo $$ >&3; exec sleep 600' | cat | cat &`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := shell(script)
@@ -56,6 +53,80 @@ func TestServersAreNotAwaited(t *testing.T) {
 			defer killWithChildren(pidOf(t, server))
 			assert.Equal(t, Result{}, awaitEnd(t, done))
 			assert.True(t, alive(t, server))
+		})
+	}
+}
+
+// Whatever a step does with SIGHUP, it is work until it leaves the session.
+func TestStepsAreAwaitedUnderEveryShell(t *testing.T) {
+	const step = `sh -c 'sleep 0.5; touch finished'`
+	for name, script := range map[string]string{
+		"nohup":              `nohup ` + step + ` 2>&- &`,
+		"nohup in a list":    `cd . && nohup ` + step + ` 2>&- &`,
+		"an ignored hangup":  `trap '' HUP; ` + step + ` &`,
+		"its own group":      `timeout 600 ` + step + ` &`,
+		"a daemon's sibling": `(` + step + ` & exec setsid sh -c 'until [ -e ended ] || [ ! -e here ]; do sleep 0.1; done') &`,
+	} {
+		for _, sh := range []string{"sh", "bash"} {
+			t.Run(name+" under "+sh, func(t *testing.T) {
+				t.Chdir(t.TempDir())
+				require.NoError(t, os.WriteFile("here", nil, 0o600))
+				c := shell(`exec ` + sh + ` -c "$0"`)
+				c.Args = append(c.Args, script)
+				assert.Equal(t, Result{}, awaitEnd(t, startRun(t, newGrant(time.Hour), c)))
+				assert.FileExists(t, "finished")
+			})
+		}
+	}
+}
+
+func TestLeaveBackground(t *testing.T) {
+	c := shell(`sleep 600 & echo $!; exit 3`)
+	c.LeaveBackground = true
+	out := outputOf(t, &c)
+	done := startRun(t, newGrant(time.Hour), c)
+	helper := readLine(t, out)
+	defer killWithChildren(pidOf(t, helper))
+	assert.Equal(t, Result{Code: 3}, awaitEnd(t, done))
+	assert.True(t, alive(t, helper))
+}
+
+// The command exits by itself, and leaves a step that lasts until the limit of a minute.
+//
+//fault:container-ends-a-jobs-step
+//fault:ended-step-is-a-success
+func TestFateOfLeftovers(t *testing.T) {
+	const awaited, ended, left = "1 TERM@1m0s", "1 TERM@1s", ""
+	cutShort := Result{Code: 143, Signaled: true, CutShort: true}
+	for name, c := range map[string]struct {
+		Command
+		code     int
+		reloaded bool // the runner has forwarded a signal that is no stop
+		want     Result
+		step     string
+	}{
+		"on a host":           {want: Result{TimedOut: true}, step: awaited},
+		"failed on a host":    {code: 1, want: Result{Code: 1, TimedOut: true}, step: awaited},
+		"after a reload":      {reloaded: true, want: Result{TimedOut: true}, step: awaited},
+		"failed after one":    {reloaded: true, code: 1, want: Result{Code: 1}, step: "1 TERM@0s"},
+		"an enclosed job":     {Command: Command{Enclosed: true, IsJob: true}, want: Result{TimedOut: true}, step: awaited},
+		"a failed one":        {Command: Command{Enclosed: true, IsJob: true}, code: 1, want: Result{Code: 1}, step: ended},
+		"an enclosed run":     {Command: Command{Enclosed: true}, want: cutShort, step: ended},
+		"with an OK code":     {Command: Command{Enclosed: true, OKCodes: []int{2}}, code: 2, want: cutShort, step: ended},
+		"a crashed server":    {Command: Command{Enclosed: true}, code: 1, want: Result{Code: 1}, step: ended},
+		"enclosed, with flag": {Command: Command{Enclosed: true, LeaveBackground: true}, step: left},
+		"crashed, with flag": {
+			Command: Command{Enclosed: true, LeaveBackground: true}, code: 1, want: Result{Code: 1}, step: ended,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, time.Hour, "zombie, step", func(t *testing.T, h *host, s *supervisor) {
+				close(s.process.ended)
+				s.process.status, s.signaled = unix.WaitStatus(c.code<<8), c.reloaded
+				s.okCodes, s.leftovers, s.limitReached = c.OKCodes, c.leftovers, time.After(time.Minute)
+				assert.Equal(t, c.want, s.result())
+				h.want(t, time.Since(h.start), c.step)
+			})
 		})
 	}
 }
@@ -79,7 +150,7 @@ func TestReaderOfAnotherPipeIsAwaited(t *testing.T) {
 	assert.FileExists(t, finished)
 }
 
-// Process 1 is a step, and process 2 a server in the same process group.
+// Process 1 is a step, and process 2 a daemon.
 func TestEndOfBackgroundWait(t *testing.T) {
 	const term, kill = "1 TERM@2s", "1 KILL@2s"
 	revoke := func(s *supervisor) { time.AfterFunc(2*time.Second, s.grant.(*grant).cancel) }
@@ -100,14 +171,13 @@ func TestEndOfBackgroundWait(t *testing.T) {
 		{func(s *supervisor) { s.limitReached = time.After(2 * time.Second) }, Result{TimedOut: true}, term},
 		{func(s *supervisor) { s.grant = newGrant(3 * time.Second) }, Result{Forced: true, Lost: true}, term},
 		{revoke, Result{Forced: true, Lost: true}, kill},
-		{func(s *supervisor) { s.enclosed = true }, Result{}, "1 TERM@1s"},
 		{wantedWith(unix.SIGTERM), Result{Code: 143, Signaled: true, Stopped: true}, term},
 		{func(s *supervisor) {
 			wantedWith(unix.SIGUSR1)(s)
 			s.limitReached = time.After(time.Minute)
 		}, Result{TimedOut: true}, "1 TERM@1m0s"},
 	} {
-		simulate(t, time.Hour, "zombie, step, nohup", func(t *testing.T, h *host, s *supervisor) {
+		simulate(t, time.Hour, "zombie, step, setsid job", func(t *testing.T, h *host, s *supervisor) {
 			close(s.process.ended)
 			c.prepare(s)
 			assert.Equal(t, c.want, s.result())
@@ -126,15 +196,6 @@ func wantedWith(sig unix.Signal) func(*supervisor) {
 	}
 }
 
-// Under "nohup lockd run", every process ignores SIGHUP, and has the trace of nohup.
-func TestInheritedNohupIsNoChoice(t *testing.T) {
-	finished := filepath.Join(t.TempDir(), "finished")
-	runner := exec.Command("bash", "-c", `nohup "$0"; exit`, os.Args[0])
-	runner.Env = append(os.Environ(), runnerVar+"=(sleep 0.5; touch "+finished+") &")
-	require.NoError(t, runner.Run())
-	assert.FileExists(t, finished)
-}
-
 // At a terminal, the wait is a job like any other, although the step ignores Ctrl-C.
 func TestBackgroundWaitAtATerminal(t *testing.T) {
 	eachShell(t, func(t *testing.T, _ string, c *console.Console) {
@@ -150,16 +211,17 @@ func TestBackgroundWaitAtATerminal(t *testing.T) {
 	})
 }
 
-func TestKillerEndsTheStepAndSparesTheServer(t *testing.T) {
+// The daemon's logger shares the step's process group.
+func TestKillerEndsTheStepAndSparesTheLogger(t *testing.T) {
 	warning := filepath.Join(t.TempDir(), "warning")
-	runner, out := startRunner(t, `trap '' HUP; sleep 600 & echo $!; trap - HUP; sleep 600 & echo $!`,
-		warningVar+"="+warning)
-	server, step := readLine(t, out), readLine(t, out)
-	defer func() { _ = unix.Kill(pidOf(t, server), unix.SIGKILL) }()
+	runner, out := startRunner(t, `setsid -f sh -c 'echo $$; exec sleep 600' |
+		(read -r daemon; echo $daemon; exec 4<&0; cat <&4 & echo $!); sleep 600 & echo $!`, warningVar+"="+warning)
+	daemon, logger, step := readLine(t, out), readLine(t, out), readLine(t, out)
+	defer func() { _ = unix.Kill(pidOf(t, daemon), unix.SIGKILL) }()
 	eventually(t, "the runner waits", func() bool { return size(warning) > 0 })
 	killer := killerOf(t, runner)
 	require.NoError(t, runner.Process.Kill())
 	awaitDeath(t, step)
 	eventually(t, "the killer exits", func() bool { return processTable()[killer].pid == 0 })
-	assert.True(t, alive(t, server))
+	assert.True(t, alive(t, logger))
 }

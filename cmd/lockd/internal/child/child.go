@@ -37,11 +37,13 @@ type Command struct {
 	RetainedGrace time.Duration
 	// Limit, if not 0, is how long the command may run before it gets SIGTERM.
 	Limit time.Duration
-	// EndAll makes Run end all of the command's remaining processes even after a normal exit.
-	EndAll bool
-	// Enclosed says that this process's exit would end them, as in a container. Run then ends the
-	// background processes after a second, instead of waiting for them.
-	Enclosed bool
+	// OKCodes are the exit codes besides 0 that mean success.
+	OKCodes []int
+	// Enclosed says that this process's exit ends all of the command's processes, as in a container
+	// or a systemd service. IsJob says that the command is meant to finish, unlike a server.
+	// LeaveBackground says that its background processes are no part of its work. See
+	// Command.leftovers for what they decide.
+	Enclosed, IsJob, LeaveBackground bool
 	// Signals are forwarded to the command; those of a terminal to its group. See Notify.
 	Signals <-chan os.Signal
 	// OnWanted is sent to the command, but not its group, once Wanted, which can be nil, is closed.
@@ -68,6 +70,9 @@ type Result struct {
 	// lease was expiring, one of its processes was killed at the end of Command.Grace, or the grant
 	// was lost while its background processes ran.
 	Forced bool
+	// CutShort reports that the command had succeeded, but its background processes were ended
+	// because of Command.Enclosed. Code is then that of SIGTERM.
+	CutShort bool
 	// Lost reports that the lease expired, or was about to, before the command ended.
 	Lost bool
 	// NotStarted reports that the grant was lost before the command could start.

@@ -40,14 +40,6 @@ func (p *process) search() (live, zombies []processInfo) {
 	return live, zombies
 }
 
-// table returns all processes, including zombies.
-func (p *process) table() map[int]processInfo {
-	if p.scan != nil {
-		return p.scan()
-	}
-	return processesAndZombies()
-}
-
 // descends reports whether a process descends from the command, and not through a daemon.
 func (p *process) descends(r processInfo, all map[int]processInfo) bool {
 	for range len(all) {

@@ -66,20 +66,18 @@
 // Command.OnWanted does not count as one, because the command can choose to continue. The command
 // has no deadline, unless it has a limit.
 //
-// If it exits on or after a signal, Run waits for its remaining processes, such as the tool that a
-// shell script was running. Each gets SIGTERM when it becomes an orphan, unless it has been asked
-// to exit, and all get SIGKILL after Command.Grace or on a further interrupt. The same applies if
-// the command had the terminal and failed, because the runner cannot know what was typed, and
-// always with Command.EndAll.
+// If a signal has stopped it or made it fail, Run waits for its remaining processes, such as the
+// tool that a shell script was running. Each gets SIGTERM when it becomes an orphan, unless it has
+// been asked to exit, and all get SIGKILL after Command.Grace or on a further interrupt. The same
+// applies if the command had the terminal and failed: the runner cannot know what was typed.
 //
 // # Background processes
 //
 // If the command exits by itself, Run waits for the processes that it has left behind, as flock(1)
 // keeps its lock for them. A signal, the limit or an expiring lease ends them as it would end the
-// steps of a script that waits for them. Run neither waits for nor ends those that are meant to
-// outlive the command: daemons, processes that run under nohup or have chosen to ignore SIGHUP,
-// and those that read their input from either. Only Linux shows the difference, so elsewhere it
-// waits for none.
+// steps of a script that waits for them. Run neither waits for nor ends daemons, which have left
+// the command's session, and the processes that read their input from one. Only Linux shows the
+// difference, so elsewhere it waits for none. Command.leftovers has the exceptions.
 //
 // # The command's processes
 //

@@ -22,15 +22,15 @@ func TestForegroundAtStart(t *testing.T) {
 }
 
 // If a command fails while it has the terminal, the user might have interrupted it, so its
-// background processes are terminated, even those that could otherwise outlive it.
+// background processes are terminated instead of awaited.
 func TestFailureAtTerminalEndsBackgroundProcesses(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "pid")
 	c := console.New(t, "dash", "RUNNER="+os.Args[0])
-	for _, code := range []int{0, 1} {
-		c.Type(run(fmt.Sprintf("trap \"\" HUP; sleep 60 & echo $! >%s; exit %d", file, code)) + "\n")
+	for code, step := range []string{"sleep 0.5", "sleep 600"} {
+		finished := filepath.Join(t.TempDir(), "finished")
+		c.Type(run(fmt.Sprintf("(%s && touch %s) & exit %d", step, finished, code)) + "\n")
 		c.Code(code)
-		if running := alive(t, strings.TrimSpace(contents(t, file))); running != (code == 0) {
-			t.Errorf("exit code %d: running is %t", code, running)
+		if _, err := os.Stat(finished); (err == nil) != (code == 0) {
+			t.Errorf("exit code %d: the step's result: %v", code, err)
 		}
 	}
 }

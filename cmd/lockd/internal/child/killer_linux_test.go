@@ -102,7 +102,7 @@ func TestKillerKillsOnlyTheCommand(t *testing.T) {
 	defer func() { _ = beside.Process.Kill(); _ = beside.Wait() }()
 	seen := filepath.Join(t.TempDir(), "seen")
 	runner, out := startRunner(t,
-		"trap '' HUP; sleep 60 >&- 2>&- & echo $!; until [ -e "+seen+" ]; do sleep .01; done")
+		"setsid sleep 60 >&- 2>&- & echo $!; until [ -e "+seen+" ]; do sleep .01; done")
 	left := readLine(t, out)
 	killer := killerOf(t, runner) // exits with the command
 	require.NoError(t, os.WriteFile(seen, nil, 0o600))

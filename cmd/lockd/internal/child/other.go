@@ -33,8 +33,8 @@ func (p *process) signal(to int, sig unix.Signal) error { return p.send(to, sig)
 
 func commandProcesses(_, _ int, _ string, _, _ map[processID]bool) []int { return nil }
 
-// Nothing here tells a background step from a server under nohup, and macOS has no setsid command
-// with which to detach one. So the runner waits for neither.
+// Nothing here tells a background step from a daemon's logger, which never ends, and macOS has no
+// setsid command with which to detach a server. So the runner waits for no process.
 
 func (p *process) mightHaveOrphans() bool            { return false }
 func (p *process) background() ([]processInfo, bool) { return nil, false }

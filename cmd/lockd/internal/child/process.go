@@ -5,8 +5,6 @@ package child
 import (
 	"os"
 	"runtime"
-	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -33,12 +31,11 @@ type process struct {
 	scan func() map[int]processInfo           // in tests, replaces reading /proc
 }
 
-// A processInfo is what /proc shows of a process.
+// A processInfo is what /proc shows of a process. One that /proc hides has no name, state or age.
 type processInfo struct {
 	pid, parent, group, session int
 	state                       byte
 	zombie                      bool // it has ended, and its parent has not reaped it yet
-	isFork                      bool // it still runs its parent's program, as a subshell does
 	name                        string
 	started                     int64 // in clock ticks since boot
 	ignored                     signalMask
@@ -65,8 +62,7 @@ func start(c Command, t *terminal, otherChildren map[int]bool) (*process, error)
 		if t.forCommand && t.foreground() == unix.Getpgrp() {
 			attributes.Foreground, attributes.Ctty = true, t.fd // before the command can use the terminal
 		}
-		env := slices.DeleteFunc(slices.Clone(c.Env), isNohupTrace) // the runner's own would mark every process
-		begun, err := os.StartProcess(c.Path, c.Args, &os.ProcAttr{Env: env, Files: c.Files[:], Sys: attributes})
+		begun, err := os.StartProcess(c.Path, c.Args, &os.ProcAttr{Env: c.Env, Files: c.Files[:], Sys: attributes})
 		if err != nil {
 			started <- err
 			return
@@ -88,13 +84,6 @@ func start(c Command, t *terminal, otherChildren map[int]bool) (*process, error)
 		}
 	}()
 	return p, <-started
-}
-
-// isNohupTrace reports whether an environment variable shows that nohup or setsid has started a
-// process. bash and zsh set "_" to the path of each program that they run.
-func isNohupTrace(variable string) bool {
-	path, ok := strings.CutPrefix(variable, "_=")
-	return ok && (strings.HasSuffix(path, "/nohup") || strings.HasSuffix(path, "/setsid"))
 }
 
 func (p *process) hasEnded() bool {

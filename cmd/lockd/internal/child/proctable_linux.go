@@ -3,7 +3,6 @@ package child
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"maps"
 	"math"
 	"os"
@@ -14,12 +13,9 @@ import (
 )
 
 // These are fields of /proc/PID/stat, counted after the name.
-const flagsField, threadsField, startedField, ignoredField = 6, 17, 19, 30
+const threadsField, startedField, ignoredField = 17, 19, 30
 
-// forkNoExec is the kernel's flag PF_FORKNOEXEC.
-const forkNoExec = 0x40
-
-// processTable returns all live processes by pid. It is empty without /proc.
+// processTable returns all live processes by pid. It is empty without this namespace's /proc.
 func processTable() map[int]processInfo {
 	all := processesAndZombies()
 	maps.DeleteFunc(all, func(_ int, r processInfo) bool { return r.zombie })
@@ -27,16 +23,19 @@ func processTable() map[int]processInfo {
 }
 
 func processesAndZombies() map[int]processInfo {
+	all := map[int]processInfo{}
+	if !hasOwnProc() { // its pids would name other processes here
+		return all
+	}
 	dir, err := os.Open("/proc")
 	if err != nil {
-		return nil
+		return all
 	}
 	defer dir.Close()
 	names, err := dir.Readdirnames(-1)
 	if err != nil {
-		return nil
+		return all
 	}
-	all := map[int]processInfo{}
 	for _, pid := range youngestFirst(names, lastPID()) {
 		stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 		if err != nil {
@@ -51,8 +50,6 @@ func processesAndZombies() map[int]processInfo {
 		r := processInfo{pid: pid, state: f[0][0], ignored: parseMask(f[ignoredField])}
 		r.name = string(stat[bytes.IndexByte(stat, '(')+1 : nameEnd])
 		r.started, _ = strconv.ParseInt(string(f[startedField]), 10, 64)
-		flags, _ := strconv.ParseUint(string(f[flagsField]), 10, 64)
-		r.isFork = flags&forkNoExec != 0
 		// A zombie with several threads has lost only its main thread, and is still running.
 		r.zombie = f[0][0] == 'Z' && string(f[threadsField]) == "1"
 		for i, field := range []*int{&r.parent, &r.group, &r.session} {
@@ -113,21 +110,4 @@ func signalOthers(group int, sig unix.Signal) {
 			_ = unix.Kill(r.pid, sig)
 		}
 	}
-}
-
-// ownChildren returns the children that this process has before it starts a command. A shell might
-// have started them and then exec'd the runner.
-func ownChildren() map[int]bool {
-	// Reading all of /proc takes milliseconds, and usually there is no child to find.
-	const anyChild = unix.WEXITED | unix.WALL | unix.WNOHANG | unix.WNOWAIT
-	if err := unix.Waitid(unix.P_ALL, 0, new(unix.Siginfo), anyChild, nil); errors.Is(err, unix.ECHILD) {
-		return nil
-	}
-	others := map[int]bool{}
-	for _, r := range processesAndZombies() {
-		if r.parent == os.Getpid() {
-			others[r.pid] = true
-		}
-	}
-	return others
 }

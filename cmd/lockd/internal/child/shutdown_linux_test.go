@@ -55,6 +55,7 @@ func TestRemainingProcessesGetOneSignal(t *testing.T) {
 	} {
 		simulate(t, time.Hour, c.processes, func(t *testing.T, h *host, s *supervisor) {
 			s.receive(c.sig)
+			s.process.status = 1 << 8 // it has failed
 			s.result()
 			h.want(t, time.Since(h.start), c.received)
 		})

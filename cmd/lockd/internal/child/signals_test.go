@@ -109,10 +109,10 @@ func TestRemainingProcessesGetGracePeriod(t *testing.T) {
 	}
 }
 
-// Non-terminating signals reach the command too. If the command exits after a terminating signal,
+// Non-terminating signals reach the command too. If the command fails after a terminating signal,
 // its background processes are terminated.
 func TestSignalsAreForwarded(t *testing.T) {
-	runner, out := startRunner(t, `trap "echo winch" WINCH; trap "echo cont" CONT; trap "exit 0" USR1
+	runner, out := startRunner(t, `trap "echo winch" WINCH; trap "echo cont" CONT; trap "exit 1" USR1
 		sleep 60 >&- 2>&- & echo $!; while :; do sleep 0.01; done`)
 	left := readLine(t, out)
 	for sig, want := range map[syscall.Signal]string{unix.SIGWINCH: "winch", unix.SIGCONT: "cont"} {
@@ -122,7 +122,7 @@ func TestSignalsAreForwarded(t *testing.T) {
 		}
 	}
 	_ = runner.Process.Signal(unix.SIGUSR1)
-	if status := awaitRunner(t, runner); exitCode(status) != 0 {
+	if status := awaitRunner(t, runner); exitCode(status) != 1 {
 		t.Errorf("code %d", exitCode(status))
 	}
 	if alive(t, left) {

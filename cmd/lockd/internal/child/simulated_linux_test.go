@@ -73,7 +73,7 @@ func simulate(t *testing.T, valid time.Duration, processes string, test func(*te
 				process: &process{
 					pid: commandPID, send: h.send, scan: h.scan, told: map[int]unix.Signal{}, ended: make(chan struct{}),
 				},
-				warn: func(string) { h.warnings++ },
+				warn: func(string) { h.warnings++ }, leftovers: new(Command).leftovers,
 			})
 		})
 	})

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -59,7 +60,7 @@ func Run(grant Grant, c Command) (Result, error) {
 	s := &supervisor{
 		grant: grant, leaseGrace: c.LeaseGrace, warn: c.Warn, process: p, terminal: t, runnerGroup: own, jobSignals: job,
 		signals: c.Signals, killer: k, limit: c.Limit, grace: c.Grace,
-		wanted: c.Wanted, onWanted: c.OnWanted, endAll: c.EndAll, enclosed: c.Enclosed,
+		wanted: c.Wanted, onWanted: c.OnWanted, okCodes: c.OKCodes, leftovers: c.leftovers,
 		retained: c.Retained, retainedGrace: min(c.RetainedGrace, c.LeaseGrace), until: until,
 	}
 	defer s.restoreTerminal()
@@ -72,8 +73,8 @@ type supervisor struct {
 	leaseGrace  time.Duration
 	limit       time.Duration
 	grace       time.Duration
-	endAll      bool
-	enclosed    bool
+	okCodes     []int
+	leftovers   func(succeeded bool) fate
 	warn        func(text string)
 	process     *process
 	terminal    *terminal
@@ -100,6 +101,7 @@ type supervisor struct {
 	signaled    bool      // the runner has received a terminating signal
 	stopped     bool      // a stop was requested; see isStop
 	forced      bool      // see Result.Forced
+	cutShort    bool      // background processes were ended instead of awaited
 	refused     bool      // this user cannot kill one of the command's processes
 	warned      bool      // see warnOnce
 }
@@ -306,14 +308,22 @@ func (s *supervisor) result() Result {
 		s.stopped, s.process.told[-s.process.pid] = true, sig
 	}
 	result.Stopped = s.stopped || s.asked
-	isDisturbed := result.Stopped || s.signaled || s.timedOut || s.terminating
+	succeeded := !result.Signaled && (result.Code == 0 || slices.Contains(s.okCodes, result.Code))
+	// A signal that is no stop, or a key at the terminal, can be why the command has failed.
+	isDisturbed := result.Stopped || s.timedOut || s.terminating || result.Signaled ||
+		!succeeded && (s.signaled || hadTerminal)
 	diedOfStop := s.stopped && result.Signaled
 	switch {
-	case s.endAll || isDisturbed || result.Signaled || hadTerminal && status != 0:
+	case isDisturbed:
 		//fault:release-precedes-shutdown skip
 		s.awaitRemaining()
 	case !s.lost():
-		if by := s.awaitBackground(); by != 0 {
+		by := s.awaitBackground(s.leftovers(succeeded))
+		//fault:ended-step-is-a-success false
+		if s.cutShort && succeeded {
+			result.CutShort, by = true, unix.SIGTERM
+		}
+		if by != 0 {
 			result.Code, result.Signaled, result.Stopped = 128+int(by), true, s.stopped || s.asked
 			sig, diedOfStop = by, s.stopped
 		}

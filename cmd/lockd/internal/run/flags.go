@@ -39,6 +39,8 @@ type runFlags struct {
 	dry        bool
 	busyExit   uint8
 
+	leaveBackground bool
+
 	onDeadlock deadlockChoice
 	onWanted   signalFlag
 	ttl        time.Duration
@@ -52,7 +54,7 @@ type runFlags struct {
 
 const runHelp = `Acquire the named locks, run COMMAND, and release them when it and its
 background processes have exited. Start a server that should outlive the lock
-with setsid -f. Processes under nohup outlive it too.
+with setsid -f. To release as soon as COMMAND exits, pass --leave-background.
 
 Examples:
   lockd run deploy -- ./deploy.sh
@@ -115,7 +117,7 @@ func Command() *cobra.Command {
 	cli.GroupFlags(command, []cli.FlagGroup{
 		{Title: "What to acquire", Flags: "shared permits limit need resume"},
 		{Title: "Waiting", Flags: "wait max-waiters on-deadlock busy-exit quiet dry-run"},
-		{Title: "Holding", Flags: "ttl min-hold max-run grace on-wanted"},
+		{Title: "Holding", Flags: "ttl min-hold max-run grace leave-background on-wanted"},
 		{Title: "Who holds it", Flags: "who why mine hold-key"},
 		{Title: "Jobs", Flags: "job ok-exit keep-output"},
 		{Title: "Schedules", Flags: "schedule every tz window attempts force"},
@@ -151,6 +153,8 @@ func (f *runFlags) addFlags(command *cobra.Command) {
 	flags.Var(&f.grace, "grace",
 		"time until SIGKILL after --max-run, or for what a stopped COMMAND leaves behind (default 30s); "+
 			"if the lock is being lost, at most a quarter of --ttl (default: a tenth)")
+	flags.BoolVar(&f.leaveBackground, "leave-background", false,
+		"end the run when COMMAND exits, although its background processes, such as a credential cache, still run")
 	f.by.AddFlags(command)
 	f.by.AddAcquireFlags(command, "run under your own lockd hold, with its saved key")
 	f.resume.add(command)

@@ -32,6 +32,7 @@ var dryRunFlags = []string{
 	"--wait 1s", "--min-hold 1m", "--max-waiters 1", "--need 1", "--quiet", "--busy-exit 3", "--connect-timeout 1m",
 	"--on-deadlock wait", "--on-wanted TERM", "--shared", "--permits 1 --limit 2", "--ttl 1m",
 	"--grace 1s", "--who anna", "--why test", "--hold-key k", "--mine", "--job j", "--every 1d", "--max-run 1h",
+	"--leave-background",
 	"--keep-output", "--dry-run", "--ok-exit 24", "--schedule @daily --tz UTC --window 1h --attempts 1 --force",
 }
 

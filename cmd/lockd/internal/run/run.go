@@ -119,6 +119,10 @@ func (f *runFlags) execute(b backend.Backend, grant *lockapi.Grant, signals chan
 		if result.Signal == syscall.SIGINT && f.job.manual { // Ctrl-C must still end an enclosing script
 			err = cli.SignalError(result.Signal, result.FromTerminal)
 		}
+	case result.CutShort:
+		err = cli.Error(result.Code, fmt.Errorf("%s: the run has failed, because %s exited before its background "+
+			"processes: end the script with wait, or pass --leave-background if they are no part of the work",
+			f.request, f.args[0]))
 	case result.Signal != 0:
 		err = cli.SignalError(result.Signal, result.FromTerminal)
 	case end.Result != job.OK && result.Code != 0:
@@ -161,7 +165,7 @@ func (f *runFlags) supervise(
 		Files: files, Grace: grace, Limit: f.job.maxRun, LeaseGrace: leaseGrace, Signals: signals,
 		Retained: isEnding, RetainedGrace: endingGrace,
 		Wanted: f.wanted(grant), OnWanted: f.onWanted.signal,
-		EndAll:   f.unit != nil, // systemd would kill them too, but only after a standby has the lock
+		OKCodes: f.job.okExits, IsJob: f.isJob(), LeaveBackground: f.leaveBackground,
 		Enclosed: isMainProcess() || child.IsContainerMain(),
 		Warn:     func(text string) { fmt.Fprintf(stderr, "lockd: %s: %s\n", f.request, text) },
 	})
