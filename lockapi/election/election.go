@@ -63,9 +63,9 @@ func (e *Election) wrapError(err error) error {
 // TTLs, and at least 30 s. Work that takes longer to stop can overlap with the next leader's.
 //
 // The client also resigns for a leader whose last check has failed, and that does not check again
-// once it is valid: after the grace period, and at least three of its longest intervals between
-// checks, which count as a minute until three have passed. One successful check, on any
-// goroutine, keeps the leadership.
+// within five minutes once it is valid. The wait is longer if the grace period is, or three of the
+// leader's longest intervals between checks. The client logs an error after 30 s. One successful
+// check, on any goroutine, keeps the leadership.
 type Leadership struct {
 	// Token is higher than every earlier leader's token. Send it with every write, so that the
 	// resource can reject writes from earlier leaders.

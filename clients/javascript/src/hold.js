@@ -44,8 +44,6 @@ class Hold {
   checkedAt = Infinity;
   /** The longest time between two of a term's checks. */
   longestInterval = 0;
-  /** How many of a term's checks have passed. */
-  passes = 0;
   /** Whether the program has released the grant, even after a loss. */
   isReleased = false;
   /** Whether the program has said that its work is done: `run` has returned, or it has released. */
@@ -170,7 +168,6 @@ class Hold {
     if (this.candidacy) {
       const time = now();
       this.longestInterval = Math.max(this.longestInterval, time - this.checkedAt);
-      this.passes += Number(!hasFailed && this.checkedAt < Infinity);
       this.checkedAt = time;
     }
     if (hasFailed) {

@@ -313,9 +313,9 @@ class RWLock {
  * three TTLs, and at least 30 s. So release a lost grant first: a new campaign waits for that.
  *
  * The client also resigns for a leader whose last check or nested acquire has failed, and that does
- * not ask again once it is valid: after the grace period, and at least three of its longest
- * intervals between checks, which count as a minute until three have passed. One successful check,
- * by any task, keeps the leadership.
+ * not ask again within five minutes once it is valid. The wait is longer if the grace period is, or
+ * three of the leader's longest intervals between checks. The client warns after 30 s. One
+ * successful check, by any task, keeps the leadership.
  */
 class Election extends Lock {
   #core;

@@ -11,14 +11,14 @@ const { warn } = require('./runtime.js');
 const GRACE_TTLS = 3;
 /** A short TTL does not make work stop sooner. */
 const GRACE_MIN = 30_000;
-/** How many of its longest intervals between checks a leader can stay silent after a failed one. */
-const SILENT_INTERVALS = 3;
 /**
- * Until this many checks have passed, its intervals count as at least ASSUMED_INTERVAL. A slow
- * probe's first check can come soon after the election, and would pass for a fast one's.
+ * How long a leader can stay silent after a failed check. That check can be a heartbeat's, while
+ * the work is in the middle of a long step. So the client resigns late, and says so early.
  */
-const PASSES_MIN = 3;
-const ASSUMED_INTERVAL = 60_000;
+const SILENCE_MIN = 300_000;
+const SILENCE_QUIET = 30_000;
+/** How many of its longest intervals between checks it can stay silent, if that is more. */
+const SILENT_INTERVALS = 3;
 
 /** @param {number} ttl */
 function gracePeriod(ttl) {
@@ -37,6 +37,7 @@ class Retention {
   #grace;
   #doubted;
   #resignAt = Infinity;
+  #reportedAt = -Infinity;
 
   /**
    * @param {Hold} hold
@@ -83,19 +84,44 @@ class Retention {
 
   /**
    * Returns why the client must resign for a doubted leader now, if it must. One that only checks
-   * has stopped if it stays silent for much longer than it ever has, although it could ask again.
+   * has stopped if it stays silent for long, although it could ask again.
    * @param {number} time The local time.
    */
   reasonToResign(time) {
     if (time >= this.#resignAt) {
       return `did not stop within the grace period of ${this.#grace} ms`;
     }
-    const { failure, checkedAt, longestInterval, passes } = this.hold;
-    const interval = Math.max(longestInterval, passes < PASSES_MIN ? ASSUMED_INTERVAL : 0);
-    // fault:javascript-slow-leader-is-resigned SILENT_INTERVALS -> 0
-    const period = Math.ceil(Math.max(this.#grace, SILENT_INTERVALS * interval));
-    const hasStopped = !failure && time >= Math.max(this.revivedAt, checkedAt) + period;
+    const period = this.#silenceAllowed;
+    const hasStopped = time >= this.#silentSince + period;
     return hasStopped ? `has not checked again within ${period} ms of a failed check` : undefined;
+  }
+
+  /**
+   * Warns, once for each silence, that the client will resign for a doubted leader.
+   * @param {number} time The local time.
+   */
+  reportSilence(time) {
+    const since = this.#silentSince;
+    if (this.#reportedAt < since && time >= since + SILENCE_QUIET) {
+      this.#reportedAt = time;
+      const left = Math.round((since + this.#silenceAllowed - time) / 1000);
+      warn(
+        'a leader has not checked again since a check failed, and blocks its standby: ' +
+          `${namesOf(this.hold.locks)}. Resign if its work has ended, or the client does in ${left} s`,
+      );
+    }
+  }
+
+  /** The local time from which a check could have succeeded, or Infinity during a loss. */
+  get #silentSince() {
+    return this.hold.failure ? Infinity : Math.max(this.revivedAt, this.hold.checkedAt);
+  }
+
+  get #silenceAllowed() {
+    // fault:javascript-leader-in-a-step-is-resigned SILENCE_MIN -> 0
+    const shortest = Math.max(this.#grace, SILENCE_MIN);
+    // fault:javascript-slow-leader-is-resigned SILENT_INTERVALS -> 0
+    return Math.ceil(Math.max(shortest, SILENT_INTERVALS * this.hold.longestInterval));
   }
 }
 
@@ -196,6 +222,8 @@ class RetainedHolds {
       if (reason) {
         warn(`resigned for a leader that ${reason}: ${namesOf(retention.hold.locks)}`);
         yield retention.hold;
+      } else {
+        retention.reportSilence(time);
       }
     }
     if (time >= this.#remindAt) {

@@ -15,10 +15,10 @@ async function survive(node, meanwhile = () => {}) {
 }
 
 /** Resolves to a leader whose last check has failed, after one that passed. */
-async function failedLeader(node, interval, passes = 3) {
+async function failedLeader(node, interval) {
   const { grant } = await node.begin((client, work) => campaign(client).then(work));
   await node.serve(interval);
-  Array.from({ length: passes }, () => grant.check());
+  Array.from({ length: 3 }, () => grant.check());
   await survive(node, () => assert.throws(() => grant.check(), LockLostError));
   return grant;
 }
@@ -142,17 +142,21 @@ scripted('a try waits for an overdue release, whose revocation is logged', async
   assert.match(warnings.join(), /background release of "a" failed/);
 });
 
-for (const [interval, wait, passes] of [
-  [1000, 30_000, 3],
-  [2000, 180_000, 2],
-  [61_000, 183_000, 3],
+for (const [interval, wait] of [
+  [1000, 300_000],
+  [121_000, 363_000],
 ]) {
   // fault:javascript-stopped-leader-stays
   // fault:javascript-slow-leader-is-resigned
+  // fault:javascript-leader-in-a-step-is-resigned
   scripted(`a leader that checked after ${interval} ms makes way after ${wait} ms`, async node => {
     const warnings = node.warnings();
-    const grant = await failedLeader(node, interval, passes);
-    assert.deepEqual(await node.serve(wait - 500), []);
+    const announced = () => warnings.filter(text => text.includes('blocks its standby'));
+    const grant = await failedLeader(node, interval);
+    assert.deepEqual([await node.serve(29_500), announced()], [[], []]);
+    assert.deepEqual(await node.serve(1000), []);
+    assert.match(announced().join(), new RegExp(`the client does in ${wait / 1000 - 30} s$`));
+    assert.deepEqual([await node.serve(wait - 31_000), announced().length], [[], 1]);
     const [release] = await node.serve(1000);
     assert.equal(release?.op, 'release');
     assert.match(warnings.at(-1), /^resigned for a leader that has not checked again/);
@@ -164,10 +168,10 @@ for (const [interval, wait, passes] of [
 scripted('a leader that asks again keeps its lock, without reminders', async node => {
   const warnings = node.warnings();
   const grant = await failedLeader(node, 1000);
-  await node.serve(29_000);
+  await node.serve(299_000);
   grant.check();
   warnings.length = 0;
-  assert.deepEqual([await node.serve(100_000), warnings], [[], []]);
+  assert.deepEqual([await node.serve(1_000_000), warnings], [[], []]);
 });
 
 scripted('another outage restarts the wait for a leader', async node => {
@@ -175,7 +179,7 @@ scripted('another outage restarts the wait for a leader', async node => {
   await failedLeader(node, 1000);
   await node.serve(20_000);
   await survive(node);
-  assert.deepEqual(await node.serve(29_500), []);
+  assert.deepEqual(await node.serve(299_500), []);
   assert.equal((await node.serve(1000)).length, 1);
 });
 

@@ -1,6 +1,7 @@
 """A lock as a decorator either covers the whole call, or is refused."""
 
 import asyncio
+import contextvars
 import dataclasses
 import functools
 import inspect
@@ -67,6 +68,16 @@ class DecoratorTest(Case):
                 self.assertEqual(decorator(charge)(18), 18)
                 self.assertRaisesRegex(lockd.Invalid, "address", decorator(charge), 1, object())
                 self.assertRaisesRegex(lockd.Invalid, "{order}", decorator, lambda unit: None)
+
+    # fault:python-thread-keeps-an-ended-run
+    def test_inherited_run_counts_only_while_it_is_open(self):
+        def work():
+            inherited = contextvars.copy_context()  # as a new thread does in free-threaded Python
+            self.assertEqual(inherited.run(lockd.job_grant).token, lockd.job_grant().token)
+            return inherited
+
+        inherited = self.client().job(self.name)(work)()
+        self.assertRaises(lockd.NotHeld, inherited.run, lockd.job_grant)
 
     def named(self, fields):
         """Returns functions that return the name of their lock."""

@@ -1,6 +1,7 @@
 """A leader whose last check has failed, and that never asks again, makes way."""
 
 import asyncio
+import logging
 from contextlib import suppress
 from math import inf
 from unittest import mock
@@ -36,39 +37,41 @@ class WaitTest(ScriptedCase):
         return None
 
     # fault:python-stopped-leader-stays
-    def test_client_resigns_a_grace_period_after_the_revival(self):
+    # fault:python-leader-in-a-step-resigned
+    def test_client_logs_early_and_resigns_late(self):
+        def errors():
+            return [notice.text for notice in self.logged if notice.level == logging.ERROR]
+
         self.outage()
-        self.assertEqual(self.idle(100), 30)
+        self.assertIsNone(self.idle(29))
+        self.assertEqual(errors(), [])
+        self.assertIsNone(self.idle(1))
+        self.assertRegex(errors()[0], "blocks its standby: 'a'.* in 270 s")
+        self.assertEqual(self.idle(400), 270)
+        self.assertEqual(len(errors()), 2)
         self.assertRegex(self.logged[-1].text, "has stopped, because its last check failed.*'a'")
         self.assertRaisesRegex(lockd.LockLost, "resigned", self.leader.check)
 
     def test_leader_that_never_looks_keeps_its_lock(self):
         self.outage(checks=False)
-        self.assertIsNone(self.idle(200))
+        self.assertIsNone(self.idle(400))
         self.assertEqual([notice.text for notice in self.logged], ["grant is valid again: 'a'"])
 
     # fault:python-checking-leader-resigned
     def test_one_successful_check_keeps_the_lock(self):
         self.outage()
-        self.assertIsNone(self.idle(29))
+        self.assertIsNone(self.idle(299))
         self.leader.check()
         self.logged.clear()
-        self.assertIsNone(self.idle(300))
+        self.assertIsNone(self.idle(1000))
         self.assertEqual(self.logged, [])
 
     # fault:python-slow-leader-resigned
     def test_wait_is_three_of_the_longest_intervals(self):
-        self.idle(60)  # until its first check
+        self.idle(120)  # until its first check
         self.leader.check()
         self.outage()
-        self.assertEqual(self.idle(300), 180)
-
-    def test_leader_of_unknown_pace_has_three_minutes(self):
-        self.hold.checks = Checks()
-        for _ in range(3):
-            self.leader.check()
-        self.outage()
-        self.assertEqual(self.idle(300), 180)
+        self.assertEqual(self.idle(400), 360)
 
     def test_another_outage_starts_the_wait_over(self):
         self.outage()
@@ -77,13 +80,13 @@ class WaitTest(ScriptedCase):
         self.time += 5
         self.assertEqual(self.sent(), [])
         self.confirm(renewal)
-        self.assertEqual(self.idle(100), 30)
+        self.assertEqual(self.idle(400), 300)
 
     def test_late_failure_starts_the_wait(self):
         self.outage(checks=False)
         self.idle(10)
         self.hold.fail_check()
-        self.assertEqual(self.idle(100), 59)  # 3 times 19.5 s
+        self.assertEqual(self.idle(400), 300)
 
     # fault:python-check-races-resignation
     def test_check_during_the_resignation_keeps_the_lock_or_fails(self):
@@ -91,7 +94,7 @@ class WaitTest(ScriptedCase):
         for position in range(4):  # before and after each of the engine's two looks
             self.setUp()
             self.outage()
-            self.idle(29)
+            self.idle(299)
             steps, passed = iter(range(4)), []
 
             def check(steps=steps, passed=passed, position=position):

@@ -10,15 +10,19 @@ import (
 // A leader's worker runs "for l.Valid() { step() }", and ends in an outage. The grant is valid
 // again afterwards, so no replica would ever work. A leader that is only asleep, or has a health
 // probe, asks again. So the client resigns for one whose last check has failed, if it then stays
-// silent for much longer than it ever has (R2).
+// silent for long (R2).
+//
+// Silence is poor evidence. All goroutines share one record of checks, so the failed check can be a
+// heartbeat's, while another goroutine is in the middle of a long step. The client therefore
+// resigns late, and says so early.
 
 const (
-	// silentIntervals is how many of its longest intervals between checks a leader can stay silent.
+	// silenceMin is how long any leader can stay silent.
+	silenceMin = 5 * time.Minute
+	// silentIntervals is how many of its longest intervals between checks it can, if that is more.
 	silentIntervals = 3
-	// Until passesMin checks have passed, its intervals count as at least assumedInterval. A slow
-	// probe's first check can come soon after the election, and would pass for a fast one's.
-	passesMin       = 3
-	assumedInterval = time.Minute
+	// silenceQuiet is how long the client waits before it logs that it will resign.
+	silenceQuiet = 30 * time.Second
 )
 
 var errStopped = fmt.Errorf("%w: the client resigned for this leader, which had not checked again after a loss",
@@ -28,16 +32,6 @@ var errStopped = fmt.Errorf("%w: the client resigned for this leader, which had 
 type term struct {
 	checked time.Duration // when the program last checked it; the delivery counts
 	longest time.Duration // interval between checks
-	passes  int           // checks that have passed
-}
-
-// interval returns how long the leader might go without a check.
-func (t *term) interval() time.Duration {
-	//fault:young-leader-is-resigned false
-	if t.passes < passesMin {
-		return max(t.longest, assumedInterval)
-	}
-	return t.longest
 }
 
 // noteCheck records that the program learns now whether the grant is valid. mu must be held.
@@ -47,9 +41,6 @@ func (g *Grant) noteCheck(now time.Duration) {
 		//fault:slow-leader-is-resigned skip
 		t.longest = max(t.longest, now-t.checked)
 		t.checked = now
-		if !g.knownLost {
-			t.passes = min(t.passes+1, passesMin)
-		}
 	}
 }
 
@@ -61,20 +52,42 @@ func (s *Session) awaitCheck(r *retention) {
 	if g.term == nil || !g.knownLost {
 		return
 	}
-	period := max(s.gracePeriod(), silentIntervals*g.term.interval())
-	r.silence = time.AfterFunc(period, func() {
-		s.mu.Lock()
-		s.expire(s.now())
-		//fault:asking-leader-is-resigned g.knownLost -> true
-		resigns := s.retained[g.id] == r && g.cause == nil && g.knownLost
-		if resigns {
-			s.finish(g, errStopped)
-			s.releaseExpired(g)
-		}
-		s.unlock()
-		if resigns {
-			s.client.alertLog.Error("lockd: resigned for a leader that has not checked again since a check failed",
-				"name", g.spec.Name, "period", period)
-		}
-	})
+	//fault:leader-in-a-step-is-resigned silenceMin -> silenceQuiet
+	period := max(silenceMin, s.gracePeriod(), silentIntervals*g.term.longest)
+	r.silence = time.AfterFunc(silenceQuiet, func() { s.reportSilence(r, period) })
+}
+
+// isSilent reports whether a revived leader still knows only of its loss. mu must be held.
+func (s *Session) isSilent(r *retention) bool {
+	s.expire(s.now())
+	//fault:asking-leader-is-resigned r.grant.knownLost -> true
+	return s.retained[r.grant.id] == r && r.grant.cause == nil && r.grant.knownLost
+}
+
+// reportSilence runs after silenceQuiet, and waits for the rest of the period.
+func (s *Session) reportSilence(r *retention, period time.Duration) {
+	s.mu.Lock()
+	isSilent := s.isSilent(r)
+	if isSilent {
+		r.silence = time.AfterFunc(period-silenceQuiet, func() { s.resignIfSilent(r, period) })
+	}
+	s.unlock()
+	if isSilent {
+		s.client.alertLog.Error("lockd: a leader has not checked again since a check failed, and blocks its standby: "+
+			"resign if its work has ended", "name", r.grant.spec.Name, "client_resigns_in", period-silenceQuiet)
+	}
+}
+
+func (s *Session) resignIfSilent(r *retention, period time.Duration) {
+	s.mu.Lock()
+	isSilent := s.isSilent(r)
+	if isSilent {
+		s.finish(r.grant, errStopped)
+		s.releaseExpired(r.grant)
+	}
+	s.unlock()
+	if isSilent {
+		s.client.alertLog.Error("lockd: resigned for a leader that has not checked again since a check failed",
+			"name", r.grant.spec.Name, "period", period)
+	}
 }

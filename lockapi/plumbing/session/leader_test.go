@@ -13,11 +13,11 @@ import (
 
 // failedLeader returns a leader that checks at the given interval, and whose last check has failed
 // in an outage that has just ended.
-func (w *world) failedLeader(log alerts, interval time.Duration, passes int) *election.Leadership {
+func (w *world) failedLeader(log alerts, interval time.Duration) *election.Leadership {
 	c, _ := w.Client(lockapi.Options{Logger: log.logger()})
 	term, err := election.New(c, "x", "me").Campaign(w.Ctx)
 	require.NoError(w.T, err)
-	for range passes {
+	for range 3 {
 		time.Sleep(interval)
 		require.True(w.T, term.Valid())
 	}
@@ -29,16 +29,20 @@ func (w *world) failedLeader(log alerts, interval time.Duration, passes int) *el
 
 //fault:stopped-leader-stays
 //fault:slow-leader-is-resigned
+//fault:leader-in-a-step-is-resigned
 func TestStoppedLeaderMakesWay(t *testing.T) {
-	// The outage is an interval too, but its clock has skipped a TTL.
-	waits := map[time.Duration]time.Duration{time.Second: 3 * (ttl + ttl/8), time.Minute: 3 * time.Minute}
+	waits := map[time.Duration]time.Duration{time.Second: 5 * time.Minute, 2 * time.Minute: 6 * time.Minute}
 	for interval, wait := range waits {
 		inWorld(t, func(t *testing.T, w *world) {
 			log := make(alerts, 100)
-			term := w.failedLeader(log, interval, 3)
-			w.wantHeldAfter(wait-ttl/4-1, "x", true)
+			term := w.failedLeader(log, interval)
+			w.wantHeldAfter(30*time.Second-ttl/4-1, "x", true)
+			assert.NotContains(t, log.drain(), "has not checked")
+			w.wantHeldAfter(ttl/4+1, "x", true)
+			assert.Regexp(t, "ERROR.*blocks its standby.*name=x client_resigns_in="+(wait-30*time.Second).String(), log.drain())
+			w.wantHeldAfter(wait-30*time.Second-ttl/4-1, "x", true)
 			w.wantHeldAfter(ttl/4+1, "x", false)
-			assert.Regexp(t, "ERROR.*has not checked again.*name=x period="+wait.String(), log.drain())
+			assert.Regexp(t, "ERROR.*resigned for a leader.*name=x period="+wait.String(), log.drain())
 			require.ErrorIs(t, term.Err(), lockapi.ErrLost)
 			require.ErrorIs(t, term.Resign(w.Ctx), lockapi.ErrLost)
 		})
@@ -56,7 +60,7 @@ func TestLeaderThatAsksAgainKeepsItsLock(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				log := make(alerts, 100)
-				term := w.failedLeader(log, time.Minute, 3)
+				term := w.failedLeader(log, time.Minute)
 				time.Sleep(2 * time.Minute)
 				ask(w, term)
 				log.drain()
@@ -67,21 +71,12 @@ func TestLeaderThatAsksAgainKeepsItsLock(t *testing.T) {
 	}
 }
 
-//fault:young-leader-is-resigned
-func TestLeaderOfUnknownPaceHasThreeMinutes(t *testing.T) {
-	inWorld(t, func(_ *testing.T, w *world) {
-		w.failedLeader(make(alerts, 100), time.Second, 2)
-		w.wantHeldAfter(3*time.Minute-ttl, "x", true)
-		w.wantHeldAfter(ttl, "x", false)
-	})
-}
-
 func TestSecondOutageRestartsTheWait(t *testing.T) {
 	inWorld(t, func(_ *testing.T, w *world) {
-		w.failedLeader(make(alerts, 100), time.Minute, 3)
+		w.failedLeader(make(alerts, 100), time.Minute)
 		time.Sleep(2 * time.Minute)
 		w.Outage()()
-		w.wantHeldAfter(3*time.Minute-ttl, "x", true)
+		w.wantHeldAfter(5*time.Minute-ttl, "x", true)
 		w.wantHeldAfter(ttl, "x", false)
 	})
 }

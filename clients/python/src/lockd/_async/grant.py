@@ -55,9 +55,9 @@ class Grant(BaseGrant):
 
     The client keeps a lost grant's lock until the release, except for a leader that was told to
     stop (see `Lost`), or whose last check has failed. Once its grant is valid again, that leader
-    has three TTLs, at least 30 seconds, and at least three of its longest intervals between checks,
-    to check again. An interval counts as a minute until three checks have passed. Any call that
-    shows whether the grant is valid is a check, on any thread.
+    has five minutes to check again, or longer if three TTLs or three of its longest intervals
+    between checks are longer. The client logs an error after 30 seconds. Any call that shows
+    whether the grant is valid is a check, on any thread.
     """
 
     @property

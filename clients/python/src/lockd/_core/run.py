@@ -51,7 +51,9 @@ _innermost: ContextVar[BaseGrant | None] = ContextVar("lockd.run", default=None)
 def current(new_grant: Callable[[Engine, Hold], G]) -> G:
     """Returns the grant of the caller's run, as a grant of the caller's API."""
     grant = _innermost.get()
-    if grant is None:
+    # A pool's thread can have inherited the context of a run that has ended since.
+    # fault:python-thread-keeps-an-ended-run grant not in _running -> False
+    if grant is None or grant not in _running:
         raise NotHeld("not inside a job: call job_grant() in the job's function, and pass it on")
     return new_grant(grant._engine, grant._hold)
 

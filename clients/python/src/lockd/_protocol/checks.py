@@ -14,11 +14,11 @@ from math import inf
 
 from .._native import now
 
+# All threads share one record of checks. So the failed check can be a heartbeat's, while another
+# thread is in the middle of a long step. The client therefore resigns late, and says so early.
+_SILENCE_MIN = 300.0  # seconds
+_SILENCE_QUIET = 30.0
 _INTERVALS = 3
-# Until this many checks have passed, an interval counts as at least a minute. A slow probe's first
-# check can come soon after the election, and would pass for a fast one's.
-_PASSES_MIN = 3
-_ASSUMED_INTERVAL = 60.0
 
 
 class Checks:
@@ -27,7 +27,7 @@ class Checks:
     __slots__ = (
         "_checked_at",
         "_longest_interval",
-        "_passes",
+        "_reported_at",
         "failed_at",
         "is_resigning",
         "revived_at",
@@ -39,12 +39,10 @@ class Checks:
         self.is_resigning = False
         self._checked_at = inf  # the delivery is the first check
         self._longest_interval = 0.0
-        self._passes = 0
+        self._reported_at = -inf
 
-    def end_interval(self, *, has_passed: bool = False) -> None:
+    def end_interval(self) -> None:
         time = now()
-        if has_passed and self._checked_at < inf:
-            self._passes += 1
         if time - self._checked_at > self._longest_interval:
             self._longest_interval = time - self._checked_at
         self._checked_at = time  # last, so that another thread cannot store a shorter interval
@@ -58,13 +56,26 @@ class Checks:
 
     def wait(self, grace: float) -> float:
         """Returns for how many seconds a leader can be silent after a failed check."""
-        assumed = _ASSUMED_INTERVAL if self._passes < _PASSES_MIN else 0.0
+        # fault:python-leader-in-a-step-resigned _SILENCE_MIN -> 0
+        shortest = max(grace, _SILENCE_MIN)
         # fault:python-slow-leader-resigned self._longest_interval -> 0
-        return max(grace, _INTERVALS * max(self._longest_interval, assumed))
+        return max(shortest, _INTERVALS * self._longest_interval)
 
     def stopped_at(self, grace: float) -> float:
         """Returns when the leader of a valid grant counts as stopped, unless it checks again."""
         return max(self.failed_at, self.revived_at) + self.wait(grace)
+
+    def report_at(self) -> float:
+        """Returns when to log the leader's silence, or inf if it is not silent or that is done."""
+        silent_since = max(self.failed_at, self.revived_at)
+        return silent_since + _SILENCE_QUIET if self._reported_at < silent_since else inf
+
+    def report(self, time: float) -> bool:
+        """Returns whether to log the silence now, which is once."""
+        if time < self.report_at():
+            return False
+        self._reported_at = time
+        return True
 
     def resign(self, time: float, grace: float) -> bool:
         """Returns whether the leader has stopped. No check succeeds after that."""

@@ -210,7 +210,7 @@ class Hold:
     def pass_check(self, *, ends_interval: bool = True) -> bool:
         """Precedes telling the program that the grant is valid. False means that it is not."""
         if ends_interval and self.spec.terms.candidate:
-            self.checks.end_interval(has_passed=True)
+            self.checks.end_interval()
         return self.checks.succeed()
 
     def fail_check(self) -> None:

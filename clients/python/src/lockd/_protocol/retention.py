@@ -179,6 +179,8 @@ class Retention:
             return False
         self.track(hold)
         if hold.checks.failed_at < inf:
+            if grace < inf and hold.checks.report(time):
+                notices.append(_silence(hold, hold.checks.stopped_at(grace) - time))
             self._report(hold, time)
             self._await_check(hold)
         return True
@@ -191,8 +193,9 @@ class Retention:
     def _await_check(self, hold: Hold) -> None:
         stopped_at = hold.checks.stopped_at(self._silence_allowed(hold))
         if stopped_at < inf:
-            self._resignations.put(hold, stopped_at)
-            self.due = min(self.due, stopped_at)
+            due = min(stopped_at, hold.checks.report_at())
+            self._resignations.put(hold, due)
+            self.due = min(self.due, due)
 
     def _keeps_lost(self, hold: Hold, time: float, notices: list[Notice]) -> bool:
         grace = grace_period(self._lease)
@@ -230,6 +233,14 @@ class Retention:
 def grace_period(lease: Lease) -> float:
     """Returns how many seconds a leader has to stop."""
     return max(_GRACE_TTLS * lease.ttl_ms / 1000, _GRACE_MIN)
+
+
+def _silence(hold: Hold, left: float) -> Notice:
+    text = (
+        "a leader has not checked again since a check failed, and blocks its standby: "
+        f"{hold.spec.name!r}. Resign if its work has ended, or the client does in {left:.0f} s"
+    )
+    return Notice(logging.ERROR, text)
 
 
 def _can_continue(hold: Hold) -> bool:
